@@ -9,14 +9,14 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// activity describes the latest commits, so that other writes keep out of a failover's way.
+// activity tracks recent commits, so that non-urgent disk writes can avoid delaying a failover.
 type activity struct {
 	decision   uint64    // index of the last commit other than Progress
-	progressAt time.Time // of the last Progress
-	stepAt     time.Time // of the last step of a failover before its switch; zero afterwards
+	progressAt time.Time // time of the last Progress commit
+	stepAt     time.Time // time of the last failover step; zero once the failover has switched or aborted
 }
 
-func (q *Quorum) noteActivity(c Commit) {
+func (q *Quorum) recordActivity(c Commit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch c.Command.Body.(type) {
@@ -40,8 +40,8 @@ func (q *Quorum) failingOver() bool {
 	return time.Since(q.activity.stepAt) < q.timing().withDisk(proposeTimeout)
 }
 
-// YieldToFailover delays a write that can wait until a running failover has switched, for at most
-// the timeout of a proposal.
+// YieldToFailover blocks until a running failover has switched masters, for at most the proposal
+// timeout. Call it before a non-urgent disk write.
 func (q *Quorum) YieldToFailover(ctx context.Context) {
 	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
@@ -56,8 +56,9 @@ func (q *Quorum) YieldToFailover(ctx context.Context) {
 
 var errClaimed = errors.New("the failover is already claimed")
 
-// admitClaim keeps an automatic claim that would lose out of the Raft log, where its write would
-// delay the winner. Other entries pass. Call release when the entry has an outcome.
+// admitClaim rejects an automatic failover claim that is certain to lose, because appending it to the
+// Raft log would delay the winner. All other entries are admitted. Call release once the proposal
+// completes.
 func (q *Quorum) admitClaim(ctx context.Context, entry []byte) (release func(), err error) {
 	c, _ := failover.DecodeCommand(entry)
 	claim, ok := c.Body.(failover.Claim)
@@ -84,9 +85,9 @@ func (q *Quorum) admitClaim(ctx context.Context, entry []byte) (release func(), 
 	return release, nil
 }
 
-// claimedBefore reports whether a failover is claimed and has not switched yet, unless the proposal
-// id is a repetition, which must get its first result.
-func (r *agreedReplica) claimedBefore(name, id string) bool {
+// claimedBefore reports whether the master has a failover claim that has not switched yet. It returns
+// false if id is a retried proposal, which must receive its original result.
+func (r *replicatedState) claimedBefore(name, id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.agreed.Master(name)

@@ -14,8 +14,9 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
-// reconfigure takes the leader's steps until none is left, or none succeeds.
-func (q *Quorum) reconfigure(ctx context.Context, node *raftNode, state *agreedReplica) error {
+// reconfigure executes the leader's membership changes until none remains or all remaining ones have
+// failed.
+func (q *Quorum) reconfigure(ctx context.Context, node *raftNode, state *replicatedState) error {
 	var failed []membership.Step
 	var errs error
 	for ctx.Err() == nil {
@@ -25,7 +26,7 @@ func (q *Quorum) reconfigure(ctx context.Context, node *raftNode, state *agreedR
 		if len(steps) == 0 {
 			break
 		}
-		if err := q.take(ctx, node, state, steps[0]); err != nil {
+		if err := q.executeStep(ctx, node, state, steps[0]); err != nil {
 			failed, errs = append(failed, steps[0]), errors.Join(errs, err)
 			continue
 		}
@@ -35,9 +36,9 @@ func (q *Quorum) reconfigure(ctx context.Context, node *raftNode, state *agreedR
 	return errs
 }
 
-// take carries out one step. A change of the voters must not rest on old greetings, so the members are
-// probed and the step is decided again.
-func (q *Quorum) take(ctx context.Context, node *raftNode, state *agreedReplica, s membership.Step) error {
+// executeStep applies one membership change. Voter changes must not rely on stale handshakes, so it
+// first probes the members and re-evaluates the step.
+func (q *Quorum) executeStep(ctx context.Context, node *raftNode, state *replicatedState, s membership.Step) error {
 	addr := q.addrOf(s.Server)
 	if s.Action == membership.Admit {
 		return q.admit(ctx, node, state, s.Server, addr)
@@ -47,12 +48,12 @@ func (q *Quorum) take(ctx context.Context, node *raftNode, state *agreedReplica,
 			return err
 		}
 	}
-	q.probe(ctx, node)
+	q.probeMembers(ctx, node)
 	if !slices.Contains(membership.Decide(q.view(node, state)), s) {
-		return errChanged
+		return errStateChanged
 	}
 	if s.Action == membership.Remove {
-		return q.dismiss(node, s.Server)
+		return q.evictMember(node, s.Server)
 	}
 	if err := node.addVoter(s.Server, addr, joinTimeout+q.Slack()); err != nil {
 		return err
@@ -61,9 +62,9 @@ func (q *Quorum) take(ctx context.Context, node *raftNode, state *agreedReplica,
 	return nil
 }
 
-// admit makes a peer a member that receives the log, without a vote.
-func (q *Quorum) admit(ctx context.Context, node *raftNode, state *agreedReplica, server, addr string) error {
-	if err := q.callIn(ctx, server, addr); err != nil {
+// admit adds a peer as a non-voter and waits for it to catch up.
+func (q *Quorum) admit(ctx context.Context, node *raftNode, state *replicatedState, server, addr string) error {
+	if err := q.sendJoin(ctx, server, addr); err != nil {
 		return err
 	}
 	if err := node.addNonvoter(server, addr, joinTimeout+q.Slack()); err != nil {
@@ -72,28 +73,29 @@ func (q *Quorum) admit(ctx context.Context, node *raftNode, state *agreedReplica
 	return q.awaitCaughtUp(ctx, server, addr, max(1, state.index.Load()))
 }
 
-// dismiss removes a member. If it comes back, it joins as a newcomer does.
-func (q *Quorum) dismiss(node *raftNode, server string) error {
+// evictMember removes a server from the Raft configuration. If the sentinel returns, it joins as a new
+// member.
+func (q *Quorum) evictMember(node *raftNode, server string) error {
 	addr, id := q.addrOf(server), myIDOf(server)
 	if err := node.remove(server, joinTimeout+q.Slack()); err != nil {
 		return err
 	}
 	q.mu.Lock()
 	p := q.peers[id]
-	back := p != nil && q.responds(p) && p.greeting.Server != server
+	replaced := p != nil && q.responds(p) && p.handshake.Server != server
 	q.mu.Unlock()
-	if back {
+	if replaced {
 		q.log.Warn().Str("peer", id).Msg("a sentinel came back without its store: it is a new voter")
 	} else {
-		q.log.Warn().Str("peer", id).Str("addr", addr).Msg("a sentinel is gone: it has no vote any more")
+		q.log.Warn().Str("peer", id).Str("addr", addr).Msg("removed an unresponsive sentinel from the Raft configuration")
 	}
 	return nil
 }
 
-// probe greets the members that seem to respond. If another server has a member's myid, it looks whether
-// the member is still at its own address.
-func (q *Quorum) probe(ctx context.Context, node *raftNode) {
-	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+// probeMembers refreshes the handshake of every responsive member. If another server claims a member's
+// myid, it checks whether the member is still at its configured address.
+func (q *Quorum) probeMembers(ctx context.Context, node *raftNode) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -103,12 +105,12 @@ func (q *Quorum) probe(ctx context.Context, node *raftNode) {
 	for _, m := range members {
 		switch p := q.peers[myIDOf(m.ID)]; {
 		case p == nil || !q.responds(p):
-		case p.greeting.Server == m.ID:
+		case p.handshake.Server == m.ID:
 			addr := p.addr
-			calls.Go(func() { q.greet(ctx, p, addr) })
+			calls.Go(func() { q.handshakeWith(ctx, p, addr) })
 		default:
 			calls.Go(func() {
-				if g, err := q.sayHello(ctx, m.Addr); err == nil && g.Server == m.ID {
+				if g, err := q.exchangeHandshake(ctx, m.Addr); err == nil && g.Server == m.ID {
 					q.reinstate(p, g, m.Addr)
 				}
 			})
@@ -116,48 +118,48 @@ func (q *Quorum) probe(ctx context.Context, node *raftNode) {
 	}
 }
 
-// reinstate makes g, a member, the sentinel we know under its id, though another
-// one was heard under that id first.
-func (q *Quorum) reinstate(p *peer, g greeting, addr string) {
+// reinstate makes the member that sent g the owner of its myid, replacing a duplicate that was seen
+// first.
+func (q *Quorum) reinstate(p *peer, g handshake, addr string) {
 	q.mu.Lock()
-	p.twin, p.greeting, p.addr = p.greeting.Server, g, addr
-	p.said = time.Now()
+	p.duplicateID, p.handshake, p.addr = p.handshake.Server, g, addr
+	p.lastMessage = time.Now()
 	q.mu.Unlock()
-	q.hears(g, true)
+	q.applyHandshake(g, true)
 }
 
-// warnOfRivals logs, once for each, the other clusters that monitor our masters.
-func (q *Quorum) warnOfRivals() {
+// warnOfRivalClusters logs once for each other sentinel cluster that monitors the same masters.
+func (q *Quorum) warnOfRivalClusters() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range q.peers {
-		if !q.rivalLocked(p) {
+		if !q.inRivalClusterLocked(p) {
 			continue
 		}
-		q.complainLocked("stranger "+p.greeting.Cluster, func(e *zerolog.Event) {
-			e.Str("peer", p.id).Str("addr", p.addr).Strs("masters", p.greeting.Masters).
-				Str("its_cluster", p.greeting.Cluster).Str("our_cluster", q.meta.Cluster).
-				Msg("a sentinel of another cluster watches the same masters. A sentinel belongs to one cluster: it counts for " +
-					"no majority of the other one, and both may fail these masters over. Run a sentinel of its own for each set")
+		q.logOnceLocked("rival "+p.handshake.Cluster, func(e *zerolog.Event) {
+			e.Str("peer", p.id).Str("addr", p.addr).Strs("masters", p.handshake.Masters).
+				Str("its_cluster", p.handshake.Cluster).Str("our_cluster", q.meta.Cluster).
+				Msg("a sentinel of another sentinel cluster monitors the same masters. A sentinel counts toward the majority of only " +
+					"one cluster, and both clusters may fail these masters over. Run separate sentinels for each replica set")
 		})
 	}
 }
 
-// rivalLocked reports whether p belongs to another cluster that can decide. The caller holds mu.
-func (q *Quorum) rivalLocked(p *peer) bool {
-	g := &p.greeting
-	return q.meta.Ready && q.fresh(p) && p.announced && g.Ready && (g.HasLeader || g.Level < levelInherit) &&
+// inRivalClusterLocked reports whether p belongs to another operational sentinel cluster. The caller
+// holds mu.
+func (q *Quorum) inRivalClusterLocked(p *peer) bool {
+	g := &p.handshake
+	return q.meta.Ready && q.repliedRecently(p) && p.announced && g.Ready && (g.HasLeader || g.Level < levelInherit) &&
 		g.Cluster != q.meta.Cluster && !slices.Contains(q.meta.Supersedes, g.Cluster)
 }
 
-// contestedLocked lists our masters that members of another cluster watch, too. The caller
-// holds mu.
+// contestedLocked lists the masters that another sentinel cluster also monitors. The caller holds mu.
 func (q *Quorum) contestedLocked() (names []string) {
 	for _, p := range q.peers {
-		if !q.rivalLocked(p) {
+		if !q.inRivalClusterLocked(p) {
 			continue
 		}
-		for _, name := range p.greeting.Masters {
+		for _, name := range p.handshake.Masters {
 			if q.local.Master(name) != nil {
 				names = append(names, name)
 			}
@@ -167,13 +169,14 @@ func (q *Quorum) contestedLocked() (names []string) {
 	return slices.Compact(names)
 }
 
-// callIn asks an unformed sentinel to enter our cluster.
-func (q *Quorum) callIn(ctx context.Context, server, addr string) error {
+// sendJoin invites an unformed sentinel into this cluster with SENTINEL RAFT JOIN.
+func (q *Quorum) sendJoin(ctx context.Context, server, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout+q.Slack())
 	defer cancel()
-	// What it heard of us last may be from before we had a cluster: it would leave ours at once.
+	// Refresh the handshake first. If the peer's last one predates this cluster, the peer would leave
+	// again immediately.
 	meta := q.readMeta()
-	if g, err := q.sayHello(ctx, addr); err != nil || g.Server == server && g.Cluster == meta.Cluster {
+	if g, err := q.exchangeHandshake(ctx, addr); err != nil || g.Server == server && g.Cluster == meta.Cluster {
 		return err
 	}
 	body, err := json.Marshal(joinRequest{
@@ -183,38 +186,38 @@ func (q *Quorum) callIn(ctx context.Context, server, addr string) error {
 	if err != nil {
 		return err
 	}
-	v, err := q.calls.ask(ctx, addr, q.demands(), "SENTINEL", "RAFT", subJoin, body)
+	v, err := q.pool.request(ctx, addr, q.joinNeedsAuth(), "SENTINEL", "RAFT", subJoin, body)
 	if err != nil {
 		return fmt.Errorf("ask sentinel %s to join: %w", myIDOf(server), err)
 	}
-	var a joinAnswer
+	var a joinReply
 	if err := json.Unmarshal(v.Bytes(), &a); err != nil {
 		return fmt.Errorf("sentinel %s: %w", myIDOf(server), err)
 	}
 	q.mu.Lock()
 	if q.joined == nil {
-		q.joined = map[string]joinAnswer{}
+		q.joined = map[string]joinReply{}
 	}
 	q.joined[myIDOf(server)] = a
 	q.mu.Unlock()
 	return nil
 }
 
-// awaitCaughtUp asks a server until it has applied the log up to index.
+// awaitCaughtUp polls a server until it has applied the Raft log up to index.
 func (q *Quorum) awaitCaughtUp(ctx context.Context, server, addr string, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout+q.Slack())
 	defer cancel()
-	for pause := catchUpLook; ctx.Err() == nil; pause = min(2*pause, catchUpLookMost) {
-		g, err := q.sayHello(ctx, addr)
+	for delay := minCatchUpPoll; ctx.Err() == nil; delay = min(2*delay, maxCatchUpPoll) {
+		g, err := q.exchangeHandshake(ctx, addr)
 		if err != nil || g.Server != server {
-			q.missed(server)
+			q.onMissedHeartbeat(server)
 			break
 		}
-		if q.hears(g, true); g.Index >= index {
+		if q.applyHandshake(g, true); g.Index >= index {
 			return nil
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(delay):
 		case <-ctx.Done():
 		}
 	}

@@ -6,53 +6,54 @@ import (
 	"time"
 )
 
-// Sentinels tell each other what time it is. Times in the log are of the clock that most of them
-// agree on: the middle one. A clock that is wrong neither lengthens nor ends a pause, and is named.
+// Sentinels exchange their wall-clock time in handshakes. Timestamps in the Raft log use the median
+// clock ("cluster time"), so one wrong clock neither extends nor shortens a delay. Skewed clocks are
+// reported in Status.
 
-// clockSlack is by how much a clock may differ: greetings take their time.
-const clockSlack = time.Second
+// clockSkewTolerance is the clock difference that is ignored, to allow for handshake latency.
+const clockSkewTolerance = time.Second
 
-// wallNow is what our clock shows, in milliseconds.
+// wallNow returns the local wall-clock time in Unix milliseconds.
 func (q *Quorum) wallNow() int64 { return q.cfg.Wall(time.Now()).UnixMilli() }
 
-// clockAheadLocked is by how much our clock is ahead of the common one; 0 if it is not by more
-// than the slack. The caller holds mu.
+// clockAheadLocked returns how far the local clock is ahead of cluster time, or 0 if it is within
+// clockSkewTolerance. The caller holds mu.
 func (q *Quorum) clockAheadLocked() time.Duration {
-	offs := []time.Duration{0} // of others, against ours
+	offsets := []time.Duration{0} // relative to the local clock
 	for _, p := range q.peers {
-		if q.fresh(p) && p.greeting.Clock != 0 {
-			offs = append(offs, p.clockOff)
+		if q.repliedRecently(p) && p.handshake.Clock != 0 {
+			offsets = append(offsets, p.clockOffset)
 		}
 	}
-	slices.Sort(offs)
-	low, high := offs[(len(offs)-1)/2], offs[len(offs)/2]
-	ahead := -min(max(0, low), high) // of two that differ nobody knows which is wrong
-	if ahead.Abs() <= clockSlack {
+	slices.Sort(offsets)
+	low, high := offsets[(len(offsets)-1)/2], offsets[len(offsets)/2]
+	ahead := -min(max(0, low), high) // with an even count, choose the median closest to the local clock
+	if ahead.Abs() <= clockSkewTolerance {
 		return 0
 	}
 	return ahead
 }
 
-// common is a time of ours as the common clock shows it.
-func (q *Quorum) common(t time.Time) time.Time {
+// clusterTime converts a local time to the median clock of the sentinels.
+func (q *Quorum) clusterTime(t time.Time) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.cfg.Wall(t).Add(-q.clockAheadLocked())
 }
 
-// Clock is a sentinel whose clock differs from ours.
+// Clock describes a peer whose clock differs from the local one.
 type Clock struct {
 	ID    string        // myid
-	Ahead time.Duration // of ours, in full seconds; below 0: behind it
+	Ahead time.Duration // offset from the local clock, rounded to seconds; negative if behind
 }
 
-// clocksLocked names them. The caller holds mu.
-func (q *Quorum) clocksLocked() (differ []Clock) {
+// skewedClocksLocked returns the peers with significant clock skew, sorted by ID. The caller holds mu.
+func (q *Quorum) skewedClocksLocked() (skewed []Clock) {
 	for _, p := range q.peers {
-		if q.fresh(p) && p.clockOff.Abs() > 2*clockSlack {
-			differ = append(differ, Clock{p.id, p.clockOff.Round(time.Second)})
+		if q.repliedRecently(p) && p.clockOffset.Abs() > 2*clockSkewTolerance {
+			skewed = append(skewed, Clock{p.id, p.clockOffset.Round(time.Second)})
 		}
 	}
-	slices.SortFunc(differ, func(a, b Clock) int { return strings.Compare(a.ID, b.ID) })
-	return differ
+	slices.SortFunc(skewed, func(a, b Clock) int { return strings.Compare(a.ID, b.ID) })
+	return skewed
 }

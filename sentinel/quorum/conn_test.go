@@ -17,30 +17,29 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// A Raft stream needs the cluster's key, its id, and the right server at the other
-// end; everybody else is refused.
-func TestStreamIsForMembers(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// Opening a Raft stream requires the correct cluster key, cluster ID and target server ID.
+func TestRaftStreamRequiresMembership(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		meta := b.nodes[0].q.readMeta()
 		to := b.nodes[1].q.readMeta().serverID()
 		for _, c := range []struct {
 			name string
-			edit func(i *introduction, key *[]byte)
+			edit func(i *transcript, key *[]byte)
 			want string // "" is success
 		}{
-			{"member", func(*introduction, *[]byte) {}, ""},
-			{"another cluster", func(i *introduction, _ *[]byte) { i.cluster = "x" }, errStranger.Error()},
-			{"another server", func(i *introduction, _ *[]byte) { i.to = i.from }, errStranger.Error()},
-			{"another key", func(_ *introduction, k *[]byte) { *k = []byte("guess") }, errWrongProof.Error()},
+			{"member", func(*transcript, *[]byte) {}, ""},
+			{"another cluster", func(i *transcript, _ *[]byte) { i.cluster = "x" }, errNotMember.Error()},
+			{"another server", func(i *transcript, _ *[]byte) { i.to = i.from }, errNotMember.Error()},
+			{"another key", func(_ *transcript, k *[]byte) { *k = []byte("guess") }, errWrongProof.Error()},
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			conn, err := client.Dial(ctx, "tcp", b.nodes[1].addr(), client.Options{Dial: b.nodes[0].host.Dial})
 			check(t, err)
-			i := introduction{cluster: meta.Cluster, from: meta.serverID(), to: to, dialer: "n"}
+			i := transcript{cluster: meta.Cluster, from: meta.serverID(), to: to, dialer: "n"}
 			key := meta.Key
 			c.edit(&i, &key)
-			err = proveDialer(ctx, conn, i, key)
+			err = authenticateStream(ctx, conn, i, key)
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("%s: %v, want %q", c.name, err, c.want)
 			}
@@ -50,10 +49,9 @@ func TestStreamIsForMembers(t *testing.T) {
 	})
 }
 
-// Somebody who knows the ids but not the key does not get a stream, and cannot
-// propose.
+// A client that knows the IDs but not the cluster key can neither open a Raft stream nor propose.
 func TestAcceptorChecksProof(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		meta, leader := b.nodes[0].q.readMeta(), b.leader()
 		conn, err := leader.host.Dial(t.Context(), "tcp", leader.addr())
@@ -72,14 +70,14 @@ func TestAcceptorChecksProof(t *testing.T) {
 			t.Errorf("a wrong proof: %+v, %v", v, err)
 		}
 		var w resp.Writer
-		leader.q.HandleCommand(t.Context(), nil, words("PROPOSE", meta.Cluster, leader.q.readMeta().serverID(), "", "{}", "0"), &w)
+		leader.q.HandleCommand(t.Context(), nil, byteArgs("PROPOSE", meta.Cluster, leader.q.readMeta().serverID(), "", "{}", "0"), &w)
 		if !strings.Contains(string(w.Buf), errWrongProof.Error()) {
 			t.Errorf("PROPOSE without the key: %q", w.Buf)
 		}
 	})
 }
 
-func words(ss ...string) [][]byte {
+func byteArgs(ss ...string) [][]byte {
 	var bs [][]byte
 	for _, s := range ss {
 		bs = append(bs, []byte(s))
@@ -87,13 +85,13 @@ func words(ss ...string) [][]byte {
 	return bs
 }
 
-// What a peer may send before it gets an answer is bounded, whatever it claims.
+// The number of bytes that a peer can send in one RPC is limited.
 func TestStreamReadsAreBounded(t *testing.T) {
 	near, far := net.Pipe()
 	defer far.Close()
 	s := newPeerStream(nil)
 	defer s.Close()
-	c, err := s.own(near)
+	c, err := s.track(near)
 	check(t, err)
 	c.left = 10
 	go func() { _, _ = far.Write(make([]byte, 100)) }()
@@ -103,10 +101,10 @@ func TestStreamReadsAreBounded(t *testing.T) {
 	}
 }
 
-// Nothing a peer says in SENTINEL RAFT may panic; a greeting that is accepted reads
-// back as itself.
+// No SENTINEL RAFT input may cause a panic, and an accepted handshake must survive an encoding round
+// trip.
 func FuzzPeerCommands(f *testing.F) {
-	g, err := json.Marshal(greeting{Version: 1, ID: idA, Server: idA + "-x", Addr: "h:1", Reach: []string{idB}})
+	g, err := json.Marshal(handshake{Version: 1, ID: idA, Server: idA + "-x", Addr: "h:1", Reach: []string{idB}})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -124,9 +122,9 @@ func FuzzPeerCommands(f *testing.F) {
 		var w resp.Writer
 		q.HandleCommand(t.Context(), nil, [][]byte{[]byte(sub), body}, &w)
 		if len(w.Buf) == 0 {
-			t.Error("no answer")
+			t.Error("no reply")
 		}
-		g, err := decodeGreeting(body)
+		g, err := decodeHandshake(body)
 		if err != nil {
 			return
 		}
@@ -134,10 +132,10 @@ func FuzzPeerCommands(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(again) > greetingMaxBytes {
-			return // escapes take more room than what they stand for
+		if len(again) > maxHandshakeBytes {
+			return // JSON escaping can push it over the limit
 		}
-		back, err := decodeGreeting(again)
+		back, err := decodeHandshake(again)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,7 +145,7 @@ func FuzzPeerCommands(f *testing.F) {
 	})
 }
 
-// A wrong password is no sign that a sentinel is one of Redis's.
+// An authentication error must not classify the peer as a Redis Sentinel.
 func TestWrongPasswordIsNotForeign(t *testing.T) {
 	disk := NewMemoryDisk()
 	q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: fileState("m", 2, 0), Log: zerolog.Nop()})
@@ -155,11 +153,11 @@ func TestWrongPasswordIsNotForeign(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &peer{id: idB}
-	q.refused(p, answerText(fmt.Errorf("AUTH: %w", resp.NewError("WRONGPASS invalid"))))
+	q.handleRefusal(p, replyText(fmt.Errorf("AUTH: %w", resp.NewError("WRONGPASS invalid"))))
 	if p.kind != PeerUnknown || p.refusal != "WRONGPASS invalid" {
 		t.Errorf("kind %d, refusal %q", p.kind, p.refusal)
 	}
-	q.refused(p, answerText(resp.NewError("ERR unknown subcommand 'RAFT'")))
+	q.handleRefusal(p, replyText(resp.NewError("ERR unknown subcommand 'RAFT'")))
 	if p.kind != PeerForeign {
 		t.Errorf("kind %d", p.kind)
 	}

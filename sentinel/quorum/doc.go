@@ -1,20 +1,25 @@
-// Package quorum keeps the sentinels of a set in agreement: it finds the others, forms one
-// Raft cluster with them, puts commands into its log and hands out what is committed.
+// Package quorum is the sentinels' consensus layer. It discovers peers, bootstraps one Raft cluster
+// with them, proposes commands and delivers the committed ones. A sentinel that is not yet in a cluster
+// is called "unformed".
 //
-// The package knows a [failover.Agreed] and how to apply a command to it. What the commands
-// are for is up to its user, package sentinel. Raft travels over the sentinel port: the
-// user passes what peers send there to [Quorum.HandleCommand] and [Quorum.HandleConn].
+// The replicated state is a [failover.Agreed]. This package applies commands to it; package sentinel
+// acts on them. Raft traffic shares the sentinel port, so the caller passes peer requests to
+// [Quorum.HandleCommand] and [Quorum.HandleConn].
 //
-// Reading order: quorum.go (what a [Quorum] is), status.go (what it says of itself), propose.go
-// (how a command reaches the log) and state.go (how it comes back). Package membership decides who
-// belongs to the cluster, from what view.go and history.go tell it. loop.go, join.go, admit.go and
-// leave.go carry that out, merge.go brings a new member's state in, and members.go serves
-// operators. port.go and greeting.go are what sentinels say to each other; conn.go is how
-// a connection becomes a Raft stream. raft.go and transport.go wrap the library. store.go is the
-// disk, watch.go knows how writing to it goes, recover.go is the way out when a majority is
-// lost. directives.go and edits.go find what an operator changed in sentinel.conf.
+// Suggested reading order:
 //
-// Raft's library and its store are known to this package alone.
+//   - quorum.go and status.go: the [Quorum] type and its status;
+//   - propose.go and state.go: proposing and applying commands;
+//   - view.go and history.go: the inputs of package membership, which decides membership changes;
+//   - loop.go, join.go, admit.go and leave.go: executing those changes;
+//   - merge.go: merging a new member's state; members.go: operator commands;
+//   - port.go, handshake.go and conn.go: the peer protocol and the upgrade to a Raft stream;
+//   - raft.go and transport.go: wrappers around hashicorp/raft ("the library");
+//   - store.go and write_monitor.go: the Raft store and its health;
+//   - recover.go: recovery from the permanent loss of a majority;
+//   - directives.go and edits.go: detecting operator edits to sentinel.conf.
+//
+// No other package depends on the Raft library or the store format.
 //
 // Source: https://raft.github.io/raft.pdf
 package quorum

@@ -11,23 +11,23 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// findEdits is what an operator changed in the file since we read or wrote it last. A
-// file that is empty all of a sudden was truncated or mixed up more likely than emptied:
-// one such file must not make all sentinels forget everything.
+// findEdits returns the operator's changes to sentinel.conf since it was last read or written. A file
+// that suddenly has no masters is ignored. It was more likely truncated or swapped by accident, and
+// must not wipe the state of every sentinel.
 func (q *Quorum) findEdits() []failover.Command {
 	m, now, at := q.readMeta(), DirectivesOf(q.cfg.Initial), time.Now()
 	if len(now) == 0 && len(m.LastRead) > 0 {
-		q.log.Error().Msg("sentinel.conf names no master any more: nothing is removed, SENTINEL REMOVE does that")
+		q.log.Error().Msg("sentinel.conf no longer lists any master: nothing is removed. Use SENTINEL REMOVE to stop monitoring a master")
 		return nil
 	}
 	var edits []failover.Command
-	q.asked = askedOf(now, m.LastRead == nil)
+	q.asked = requestedSettings(now, m.LastRead == nil)
 	if m.LastRead != nil && !sameLines(m.LastRead, now) && !sameLines(m.ReadBefore, now) {
 		edits = fileEdits(m.LastRead, now, q.cfg.Initial, at)
 		if !q.cfg.Acquainted && m.Template != nil {
-			edits, q.omitted = takeOmissions(changedInTemplate(edits, m.Template, now), now)
+			edits, q.omitted = extractOmissions(changedInTemplate(edits, m.Template, now), now)
 		}
-		edits = takeNoLoss(edits, q.asked)
+		edits = extractNoLossEdits(edits, q.asked)
 	}
 	edits = append(edits, newerInFile(q.cfg.Initial, q.localState(), at)...)
 	for i := range edits {
@@ -39,18 +39,18 @@ func (q *Quorum) findEdits() []failover.Command {
 	return edits
 }
 
-// Asked is what sentinel.conf says of each master that the failover machine has to look after:
-// see [failover.Asked].
+// Asked returns, by master name, the sentinel.conf settings that are left to the failover state
+// machine. See [failover.Asked].
 func (q *Quorum) Asked() map[string]failover.Asked { return q.asked }
 
-// askedOf is what a file says of no-loss operation. Of a file that is read for the first time it
-// is all that the others may have decided otherwise.
-func askedOf(lines [][]string, first bool) map[string]failover.Asked {
+// requestedSettings returns the file's no-loss settings. On the first read of a file it returns all
+// replicated settings, because the cluster may already have other values.
+func requestedSettings(lines [][]string, first bool) map[string]failover.Asked {
 	asked := map[string]failover.Asked{}
 	set := byMaster(lines)
 	for _, name := range set.names {
 		var a failover.Asked
-		for _, d := range set.of[name] {
+		for _, d := range set.byName[name] {
 			if failover.ConcernsNoLoss(d[0]) || first && !failover.IsScript(d[0]) {
 				a.Edits = append(a.Edits, failover.Edit{Option: d[0], Values: d[2:]})
 			}
@@ -62,8 +62,8 @@ func askedOf(lines [][]string, first bool) map[string]failover.Asked {
 	return asked
 }
 
-// takeNoLoss moves the edits about no-loss operation from edits to asked.
-func takeNoLoss(edits []failover.Command, asked map[string]failover.Asked) []failover.Command {
+// extractNoLossEdits moves the edits of no-loss settings from edits to asked.
+func extractNoLossEdits(edits []failover.Command, asked map[string]failover.Asked) []failover.Command {
 	return slices.DeleteFunc(edits, func(c failover.Command) bool {
 		b, ok := c.Body.(failover.Set)
 		if !ok || !failover.ConcernsNoLoss(b.Edits[0].Option) {
@@ -72,60 +72,60 @@ func takeNoLoss(edits []failover.Command, asked map[string]failover.Asked) []fai
 		a, e := asked[b.Name], b.Edits[0]
 		a.Edited = append(a.Edited, e.Option)
 		if !slices.ContainsFunc(a.Edits, func(x failover.Edit) bool { return x.Option == e.Option }) {
-			a.Edits = append(a.Edits, e) // back at its default
+			a.Edits = append(a.Edits, e) // the line was removed: reset to the default
 		}
 		asked[b.Name] = a
 		return true
 	})
 }
 
-// Edits returns the operator's changes that are not agreed on yet. Until there is a majority to
-// agree on them, the file must keep them.
+// Edits returns the operator's uncommitted sentinel.conf changes. Config rewrites must preserve them
+// until they are committed.
 func (q *Quorum) Edits() []failover.Command {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.Clone(q.edits)
 }
 
-// proposeEdits makes the operator's changes a change for all. Masters to be removed
-// wait for the other files.
+// proposeEdits replicates the operator's sentinel.conf changes. Removing a master waits until a
+// majority of the sentinels' files omit it.
 func (q *Quorum) proposeEdits(ctx context.Context) {
 	now := DirectivesOf(q.cfg.Initial)
 	edits := q.Edits()
 	for i := 0; i < len(edits); i++ {
 		c := edits[i]
-		if removal(c) != "" {
+		if removedMaster(c) != "" {
 			continue
 		}
-		if b, adopts := c.Body.(failover.Adopt); !(adopts && q.refuted(ctx, b.Name, b.Old, b.Addr)) && !q.proposeEdit(ctx, c) {
+		if b, adopts := c.Body.(failover.Adopt); !(adopts && q.serversContradict(ctx, b.Name, b.Old, b.Addr)) && !q.proposeEdit(ctx, c) {
 			return
 		}
-		more := q.furtherEdits(c)
+		more := q.followUpEdits(c)
 		edits = append(edits, more...)
 		q.mu.Lock()
 		q.edits = append(slices.DeleteFunc(q.edits, func(e failover.Command) bool { return e.ID == c.ID }), more...)
 		q.mu.Unlock()
 	}
 	defer q.awaitRemovals(ctx)
-	for _, d := range q.foundRead { // those are not followed yet
-		if len(d) > 1 && slices.ContainsFunc(q.Edits(), func(e failover.Command) bool { return removal(e) == d[1] }) {
+	for _, d := range q.lastReadAtStart { // keep the lines of masters whose removal is still pending
+		if len(d) > 1 && slices.ContainsFunc(q.Edits(), func(e failover.Command) bool { return removedMaster(e) == d[1] }) {
 			now = append(now, d)
 		}
 	}
-	if len(now) == 0 && len(q.foundRead) > 0 {
+	if len(now) == 0 && len(q.lastReadAtStart) > 0 {
 		return
 	}
-	if err := q.fileFollowed(now); err != nil && ctx.Err() == nil {
-		q.log.Error().Err(err).Msg("the directives of sentinel.conf cannot be stored")
+	if err := q.markFileApplied(now); err != nil && ctx.Err() == nil {
+		q.log.Error().Err(err).Msg("cannot save the sentinel.conf directives in the Raft store")
 	}
 	if len(edits) > 0 {
 		q.editsDone()
 	}
 }
 
-// furtherEdits are the settings in the file of a master that the others knew before it was added
-// here: its line of monitor changes nothing then, and the other lines count all the same.
-func (q *Quorum) furtherEdits(c failover.Command) []failover.Command {
+// followUpEdits returns the setting edits for a master that was added to the file but that the cluster
+// already monitors. Its monitor line has no effect then, but its other lines still apply.
+func (q *Quorum) followUpEdits(c failover.Command) []failover.Command {
 	b, ok := c.Body.(failover.Monitor)
 	if !ok {
 		return nil
@@ -138,7 +138,7 @@ func (q *Quorum) furtherEdits(c failover.Command) []failover.Command {
 	if known == nil {
 		return nil
 	}
-	edits := settingsBeside(known, failover.Master{Name: b.Name, Settings: b.Settings}, c.At)
+	edits := differingSettings(known, failover.Master{Name: b.Name, Settings: b.Settings}, c.At)
 	for i := range edits {
 		edits[i].ID = q.random(12)
 	}
@@ -151,33 +151,34 @@ func (q *Quorum) editsDone() {
 	}
 }
 
-// fileFollowed remembers that the file we started from has nothing new any more.
-func (q *Quorum) fileFollowed(now [][]string) error {
-	return q.changeDirectives(func(m *storeMeta) {
+// markFileApplied records that the edits in the file read at startup have been applied.
+func (q *Quorum) markFileApplied(now [][]string) error {
+	return q.updateDirectives(func(m *storeMeta) {
 		if !q.cfg.Acquainted {
 			m.Template = now
 		} else if m.Template == nil { // any setting in a rewritten file may come from SENTINEL SET
 			m.Template = slices.DeleteFunc(slices.Clone(now), func(d []string) bool { return d[0] != "monitor" })
 		}
 		switch {
-		case sameLines(m.LastRead, q.foundRead):
+		case sameLines(m.LastRead, q.lastReadAtStart):
 			m.LastRead, m.ReadBefore = now, nil
-		case m.ReadBefore != nil: // it could not be written since
+		case m.ReadBefore != nil: // no rewrite has succeeded since startup
 			m.ReadBefore = now
 		}
 	})
 }
 
-// SaveDirectives must be called before sentinel.conf is rewritten, with the
-// [DirectivesOf] of what is agreed, and FileWritten when that is done. It also stores new addresses of
-// masters: a sentinel starts from its store, and must then name the master that its file names.
+// SaveDirectives records the directives about to be written to sentinel.conf, as returned by
+// [DirectivesOf]. Call it before a rewrite, and FileWritten after a successful one. It also persists
+// new master addresses, because a sentinel restarts from its Raft store, which must not lag behind the
+// file.
 func (q *Quorum) SaveDirectives(lines [][]string) error {
-	q.keepSwitches()
-	return q.changeDirectives(func(m *storeMeta) {
+	q.saveSwitches()
+	return q.updateDirectives(func(m *storeMeta) {
 		if sameLines(m.LastRead, lines) {
 			return
 		}
-		if m.ReadBefore == nil { // else no rewrite has succeeded since
+		if m.ReadBefore == nil { // otherwise the previous rewrite failed and the file is unchanged
 			if m.ReadBefore = m.LastRead; m.ReadBefore == nil {
 				m.ReadBefore = DirectivesOf(q.cfg.Initial)
 			}
@@ -186,24 +187,26 @@ func (q *Quorum) SaveDirectives(lines [][]string) error {
 	})
 }
 
-// FileWritten says that sentinel.conf was rewritten: what it was before is an edit again.
+// FileWritten records that sentinel.conf was rewritten. From now on, restoring its previous contents
+// counts as an edit.
 func (q *Quorum) FileWritten() error {
-	return q.changeDirectives(func(m *storeMeta) { m.ReadBefore = nil })
+	return q.updateDirectives(func(m *storeMeta) { m.ReadBefore = nil })
 }
 
-// changeDirectives stores what edit makes of LastRead, ReadBefore and Template, if that is anything.
-func (q *Quorum) changeDirectives(edit func(m *storeMeta)) error {
-	if !q.lock() {
+// updateDirectives applies edit to LastRead, ReadBefore and Template, and persists them if they
+// changed.
+func (q *Quorum) updateDirectives(edit func(m *storeMeta)) error {
+	if !q.lockStore() {
 		return ErrStopping
 	}
-	defer q.unlock()
-	was := q.readMeta()
-	next := *was
-	if edit(&next); sameLines(was.LastRead, next.LastRead) && sameLines(was.ReadBefore, next.ReadBefore) &&
-		sameLines(was.Template, next.Template) {
+	defer q.unlockStore()
+	old := q.readMeta()
+	next := *old
+	if edit(&next); sameLines(old.LastRead, next.LastRead) && sameLines(old.ReadBefore, next.ReadBefore) &&
+		sameLines(old.Template, next.Template) {
 		return nil
 	}
-	return q.change(func(m *storeMeta) error {
+	return q.updateMeta(func(m *storeMeta) error {
 		m.LastRead, m.ReadBefore, m.Template = next.LastRead, next.ReadBefore, next.Template
 		return nil
 	})
@@ -213,16 +216,17 @@ func sameLines(a, b [][]string) bool {
 	return slices.EqualFunc(a, b, func(x, y []string) bool { return slices.Equal(x, y) })
 }
 
-// proposeEdit proposes until there is a result; false: ctx has ended.
+// proposeEdit retries the proposal until it gets a result. It returns false if ctx is done or the
+// sentinel is stopping.
 func (q *Quorum) proposeEdit(ctx context.Context, c failover.Command) bool {
 	for {
 		r, err := q.Propose(ctx, c)
 		switch {
 		case err == nil && r.OK():
-			q.log.Info().Str("change", c.Kind()).Str("master", c.Master()).Str("line", lineOf(c)).Msg("sentinel.conf was edited: all sentinels follow")
+			q.log.Info().Str("change", c.Kind()).Str("master", c.Master()).Str("line", configLine(c)).Msg("sentinel.conf was edited: the change applies to all sentinels")
 			return true
 		case err == nil:
-			q.log.Warn().Str("change", c.Kind()).Str("master", c.Master()).Str("line", lineOf(c)).Str("reason", strings.TrimSpace(string(r.Reason)+" "+r.Text)).
+			q.log.Warn().Str("change", c.Kind()).Str("master", c.Master()).Str("line", configLine(c)).Str("reason", strings.TrimSpace(string(r.Reason)+" "+r.Text)).
 				Msg("sentinel.conf was edited, but the change cannot be applied")
 			return true
 		case ctx.Err() != nil || errors.Is(err, ErrStopping):
@@ -236,9 +240,9 @@ func (q *Quorum) proposeEdit(ctx context.Context, c failover.Command) bool {
 	}
 }
 
-// lineOf is the line of sentinel.conf that an edit follows, empty if there is none. It does not
-// show passwords.
-func lineOf(c failover.Command) string {
+// configLine returns the sentinel.conf line that corresponds to an edit, with passwords masked, or ""
+// if there is none.
+func configLine(c failover.Command) string {
 	if b, ok := c.Body.(failover.Monitor); ok {
 		return fmt.Sprintf("sentinel monitor %s %s %d %d", b.Name, b.Addr.Host, b.Addr.Port, b.Settings.Quorum)
 	}

@@ -14,26 +14,27 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// What counts as an edit of a file, after rewrites of it.
+// TestEditsAfterRewrites checks which differences in sentinel.conf count as operator edits after
+// successful and failed rewrites.
 func TestEditsAfterRewrites(t *testing.T) {
 	lines := func(quorum int) [][]string { return DirectivesOf(fileState("m", quorum, 0)) }
 	for _, c := range []struct {
 		name    string
-		written []int // what the quorum was in rewrites that succeeded, negative: that failed
-		file    int   // what it is at the next start; it was 2 at the first
+		written []int // quorum value of each rewrite; negative if the rewrite failed
+		file    int   // quorum in the file at the next start; initially 2
 		edits   int
 	}{
 		{"nothing happened", nil, 2, 0},
 		{"a rewrite", []int{3}, 3, 0},
-		{"a rewrite, and its opposite by hand", []int{3}, 2, 1},
+		{"rewrite reverted by hand", []int{3}, 2, 1},
 		{"a rewrite, and the same template again", []int{3}, 2, 0},
 		{"a rewrite, and a changed template", []int{3}, 4, 1},
 		{"a rewrite that failed", []int{-3}, 2, 0},
-		{"several that failed", []int{-3, -4}, 2, 0},
-		{"one that failed, one that did not", []int{-3, 4}, 4, 0},
-		{"one that did not, one that failed", []int{3, -4}, 3, 0},
-		{"one that failed, but its disk did not", []int{-3}, 3, 0},
-		{"an edit after one that failed", []int{-3}, 5, 1},
+		{"several failed rewrites", []int{-3, -4}, 2, 0},
+		{"failed rewrite, then successful rewrite", []int{-3, 4}, 4, 0},
+		{"successful rewrite, then failed rewrite", []int{3, -4}, 3, 0},
+		{"failed rewrite that reached the disk", []int{-3}, 3, 0},
+		{"edit after a failed rewrite", []int{-3}, 5, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disk := NewMemoryDisk()
@@ -46,7 +47,7 @@ func TestEditsAfterRewrites(t *testing.T) {
 				return q
 			}
 			q := open(2)
-			errs := []error{q.fileFollowed(lines(2))}
+			errs := []error{q.markFileApplied(lines(2))}
 			for _, quorum := range c.written {
 				errs = append(errs, q.SaveDirectives(lines(max(quorum, -quorum))))
 				if quorum > 0 {
@@ -65,8 +66,9 @@ func TestEditsAfterRewrites(t *testing.T) {
 	}
 }
 
-// A file that could not be rewritten since its edit was followed is no edit again.
-func TestFollowedEditInOldFile(t *testing.T) {
+// An edit that was already applied is not proposed again, even if the file could not be rewritten
+// since.
+func TestAppliedEditIsNotRepeated(t *testing.T) {
 	disk := NewMemoryDisk()
 	open := func(file *failover.Agreed) *Quorum {
 		q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: file, Log: zerolog.Nop()})
@@ -77,14 +79,14 @@ func TestFollowedEditInOldFile(t *testing.T) {
 	}
 	lines := func(quorum int) [][]string { return DirectivesOf(fileState("m", quorum, 0)) }
 	q := open(fileState("m", 2, 0))
-	for _, err := range []error{q.fileFollowed(lines(2)), q.cfg.Store.close()} {
+	for _, err := range []error{q.markFileApplied(lines(2)), q.cfg.Store.close()} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	q = open(fileState("m", 3, 0))
 	for _, err := range []error{ // the rewrites fail
-		q.SaveDirectives(lines(3)), q.fileFollowed(lines(3)), q.SaveDirectives(lines(4)), q.cfg.Store.close(),
+		q.SaveDirectives(lines(3)), q.markFileApplied(lines(3)), q.SaveDirectives(lines(4)), q.cfg.Store.close(),
 	} {
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +97,7 @@ func TestFollowedEditInOldFile(t *testing.T) {
 	}
 }
 
-// Only what changed in the file since it was read or written last is an edit.
+// Only changes since the file was last read or written count as edits.
 func TestFileEdits(t *testing.T) {
 	const before = "monitor m 127.0.0.1 6379 2\ndown-after-milliseconds m 5000\nrename-command m CONFIG c1\n"
 	set := func(edits ...failover.Edit) failover.Body { return failover.Set{Name: "m", Edits: edits} }
@@ -110,7 +112,7 @@ func TestFileEdits(t *testing.T) {
 		{"another address", strings.Replace(before, "6379", "6380", 1), nil},
 		{"quorum", strings.Replace(before, "6379 2", "6379 3", 1), []failover.Body{set(edit("quorum", "3"))}},
 		{"value", strings.Replace(before, "5000", "7000", 1), []failover.Body{set(edit("down-after-milliseconds", "7000"))}},
-		{"line taken out", "monitor m 127.0.0.1 6379 2\n", []failover.Body{
+		{"line removed", "monitor m 127.0.0.1 6379 2\n", []failover.Body{
 			set(edit("down-after-milliseconds", "30000")), set(edit("rename-command", "CONFIG", "CONFIG"))}},
 		{"line added", before + "auth-user m bob\n", []failover.Body{set(edit("auth-user", "bob"))}},
 		{"renamed again", strings.Replace(before, "c1", "c2", 1), []failover.Body{set(edit("rename-command", "CONFIG", "c2"))}},
@@ -151,9 +153,9 @@ func TestFileEdits(t *testing.T) {
 	}
 }
 
-// Lines about no-loss operation are not edits like others: the failover machine follows them when
-// that is possible, those included that were not followed before the last end.
-func TestAskedNoLoss(t *testing.T) {
+// No-loss directives are not proposed as normal edits. They are passed to the failover state machine,
+// which applies them when possible, including those still pending at the last shutdown.
+func TestNoLossEditsAreDeferred(t *testing.T) {
 	disk := NewMemoryDisk()
 	open := func(edit func(s *failover.Settings)) *Quorum {
 		file := fileState("m", 2, 0)
@@ -169,14 +171,14 @@ func TestAskedNoLoss(t *testing.T) {
 		file func(s *failover.Settings)
 		want string
 	}{
-		{"a new one", func(s *failover.Settings) { s.NoLoss = true }, "{[{quorum [2]} {no-loss [yes]}] []}"},
-		{"the same again", func(s *failover.Settings) { s.NoLoss = true }, "{[{no-loss [yes]}] []}"},
+		{"new file", func(s *failover.Settings) { s.NoLoss = true }, "{[{quorum [2]} {no-loss [yes]}] []}"},
+		{"unchanged file", func(s *failover.Settings) { s.NoLoss = true }, "{[{no-loss [yes]}] []}"},
 		{"one more line", func(s *failover.Settings) { s.NoLoss, s.MinAckReplicas = true, 2 }, "{[{min-ack-replicas [2]} {no-loss [yes]}] [min-ack-replicas]}"},
-		{"lines taken out", func(*failover.Settings) {}, "{[{min-ack-replicas [1]} {no-loss [no]}] [min-ack-replicas no-loss]}"},
+		{"lines removed", func(*failover.Settings) {}, "{[{min-ack-replicas [1]} {no-loss [no]}] [min-ack-replicas no-loss]}"},
 	} {
 		q := open(c.file)
 		if got := fmt.Sprint(q.Asked()["m"]); got != c.want {
-			t.Errorf("%s: %s, not %s", c.name, got, c.want)
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 		if edits := q.Edits(); len(edits) > 0 {
 			t.Errorf("%s: %+v", c.name, edits)
@@ -187,9 +189,9 @@ func TestAskedNoLoss(t *testing.T) {
 	}
 }
 
-// An edit of one sentinel's file reaches all; a file that is merely old does not.
+// An edit to one sentinel's file is replicated to all sentinels, but stale values in that file are not.
 func TestOperatorEditsReachAll(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		time.Sleep(time.Second)
 		change := failover.Command{At: time.Now(), Body: failover.Set{Name: "m",
@@ -202,7 +204,7 @@ func TestOperatorEditsReachAll(t *testing.T) {
 		n.file = fileState("m", 2, 0)
 		n.file.Masters[0].Settings.ParallelSyncs = 5
 		n.start()
-		n.meet(b.nodes...)
+		n.discover(b.nodes...)
 		b.await(5*time.Second, "followed", func() bool {
 			for _, n := range b.nodes {
 				_, state := n.q.cluster()
@@ -219,10 +221,10 @@ func TestOperatorEditsReachAll(t *testing.T) {
 	})
 }
 
-// A master that is new in one file may be known to the others already, at another address: the other
-// lines about it count all the same.
+// If a master added to one file is already monitored at another address, its other directives still
+// apply.
 func TestNewMasterIsKnownElsewhere(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		time.Sleep(time.Second)
 		n := b.nodes[1]
@@ -236,7 +238,7 @@ func TestNewMasterIsKnownElsewhere(t *testing.T) {
 		settings.ParallelSyncs, settings.AuthUser = 5, "bob"
 		n.file.Apply(0, failover.Command{Body: failover.Monitor{Name: "x", Addr: failover.Addr{Host: "10.0.1.9", Port: 1}, Settings: settings}})
 		n.start()
-		n.meet(b.nodes...)
+		n.discover(b.nodes...)
 		b.await(5*time.Second, "followed", func() bool {
 			_, state := b.nodes[2].q.cluster()
 			x := state.clone().Master("x")
@@ -245,21 +247,21 @@ func TestNewMasterIsKnownElsewhere(t *testing.T) {
 	})
 }
 
-// A monitor line that is gone from one file removes nothing, however often that is read. Once
-// it is gone from most files the master is removed, and the history says why.
-func TestRemovalNeedsMostFiles(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// Deleting a monitor line from one file removes nothing, even across restarts. Once a majority of the
+// files omit it, the master is removed and the history records the reason.
+func TestRemovalNeedsMajorityOfFiles(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		add := failover.Command{At: time.Now(), Body: failover.Monitor{Name: "extra", Addr: failover.Addr{Host: "127.0.0.1", Port: 1}, Settings: failover.DefaultSettings(2)}}
 		if _, err := b.nodes[0].q.Propose(t.Context(), add); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		state := func(n *benchNode) *failover.Agreed {
+		state := func(n *testNode) *failover.Agreed {
 			_, state := n.q.cluster()
 			return state.clone()
 		}
-		restart := func(n *benchNode) { // its file names m alone, though it had both
+		restart := func(n *testNode) { // restart with the master "extra" deleted from the file
 			if err := n.q.SaveDirectives(DirectivesOf(state(n))); err != nil {
 				t.Fatal(err)
 			}
@@ -269,12 +271,12 @@ func TestRemovalNeedsMostFiles(t *testing.T) {
 			n.kill()
 			n.file = fileState("m", 2, 0)
 			n.start()
-			n.meet(b.nodes...)
+			n.discover(b.nodes...)
 			time.Sleep(10 * time.Second)
 		}
 		for range 2 {
 			if restart(b.nodes[1]); state(b.nodes[0]).Master("extra") == nil || len(b.nodes[1].q.Edits()) != 1 {
-				t.Fatal("one file was enough")
+				t.Fatal("the removal is not pending after editing only one file")
 			}
 		}
 		restart(b.nodes[2])
@@ -290,22 +292,22 @@ func TestRemovalNeedsMostFiles(t *testing.T) {
 	})
 }
 
-// A file that lost its content, and with it every master, removes none.
+// An emptied sentinel.conf removes no masters.
 func TestEmptyFileRemovesNothing(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		time.Sleep(time.Second)
 		n := b.nodes[1]
-		for quorum := 3; quorum > 1; quorum-- { // as if the file was written twice since
+		for quorum := 3; quorum > 1; quorum-- { // simulate two rewrites
 			if err := n.q.SaveDirectives(DirectivesOf(fileState("m", quorum, 0))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for _, file := range []*failover.Agreed{{}, fileState("m", 2, 0)} { // and whole again
+		for _, file := range []*failover.Agreed{{}, fileState("m", 2, 0)} { // an empty file, then the restored one
 			n.kill()
 			n.file = file
 			n.start()
-			n.meet(b.nodes...)
+			n.discover(b.nodes...)
 			time.Sleep(5 * time.Second)
 			for _, n := range b.nodes {
 				_, state := n.q.cluster()
@@ -317,13 +319,14 @@ func TestEmptyFileRemovesNothing(t *testing.T) {
 	})
 }
 
-// The store has a new address before sentinel.conf has it, without waiting for a tick.
+// A new master address is saved in the Raft store before sentinel.conf is rewritten, without waiting
+// for a tick.
 func TestStoreIsNotBehindTheFile(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		n := b.follower()
 		addr := n.q.localState().Master("m").Addr
-		for epoch := range uint64(3) { // no tick falls between all of them
+		for epoch := range uint64(3) { // repeat so that a coincidental tick cannot make the test pass
 			next := failover.Addr{Host: addr.Host, Port: addr.Port + 1}
 			adopt := failover.Adopt{Name: "m", Old: addr, Addr: next, ConfigEpoch: epoch + 1, Why: "redirect"}
 			if r, err := n.q.Propose(t.Context(), failover.Command{At: time.Now(), Body: adopt}); err != nil || !r.OK() {
@@ -343,16 +346,17 @@ func TestStoreIsNotBehindTheFile(t *testing.T) {
 	})
 }
 
-// A store that has seen only rewritten files knows no template. A line that the first one lacks resets nothing.
+// A store that has seen only rewritten files has no template to compare with, so a setting missing from
+// the first template is not reset.
 func TestFirstTemplateResetsNothing(t *testing.T) {
 	disk, rewritten := NewMemoryDisk(), fileState("m", 2, 0)
 	rewritten.Masters[0].Settings.ParallelSyncs = 7
 	q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: rewritten, Acquainted: true, Log: zerolog.Nop()})
 	check(t, err)
-	check(t, q.fileFollowed(DirectivesOf(rewritten)))
+	check(t, q.markFileApplied(DirectivesOf(rewritten)))
 	q, err = New(Config{Store: disk.Open(), Initial: fileState("m", 3, 0), Log: zerolog.Nop()})
 	check(t, err)
-	if edits := q.Edits(); len(edits) != 1 || lineOf(edits[0]) != "sentinel quorum m 3" {
+	if edits := q.Edits(); len(edits) != 1 || configLine(edits[0]) != "sentinel quorum m 3" {
 		t.Errorf("edits: %+v", edits)
 	}
 }

@@ -13,41 +13,41 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// The library has one fixed timeout for an election, which includes four sequential writes. This
-// file adjusts it to the phase of the election and avoids split votes. It only moves timers, repeats
-// requests and discards pre-votes, so it cannot affect safety.
+// hashicorp/raft has one fixed timeout for a whole election, which involves four sequential disk
+// writes. This file adapts the timeout to the election phase and avoids split votes. It only adjusts
+// timers, retries requests and discards pre-votes, so it cannot affect safety.
 
-// election is what the library's timeouts depend on.
+// election is the state from which the Raft timeouts are computed.
 type election struct {
-	mu          sync.Mutex // guards what follows, and the library's ReloadableConfig
-	leaderGone  bool       // the leader is silent, and a connection was closed
-	checkLeader bool       // a follower is to check now whether its leader is overdue
-	starting    int        // pre-votes granted just now: the candidate may be about to write
-	outstanding int        // RequestVote calls without a result
-	denied      bool       // a vote of term was denied
-	term        uint64     // of our last campaign
-	campaigns   int        // since a leader was last known
+	mu          sync.Mutex // guards the fields below and Raft's ReloadableConfig
+	leaderGone  bool       // the leader is unresponsive and a peer closed a connection
+	checkLeader bool       // requests an immediate heartbeat timeout check
+	starting    int        // recently granted pre-votes; the candidate may be about to persist its term
+	outstanding int        // RequestVote RPCs in flight
+	denied      bool       // a vote was denied in term
+	term        uint64     // term of this server's last campaign
+	campaigns   int        // campaigns since a leader was last known
 	roundTrip   time.Duration
-	rivals      map[string]time.Time // when other candidates asked for our pre-vote, by server id
+	rivals      map[string]time.Time // time of each other candidate's last pre-vote request, by server ID
 }
 
-// timeout is how long the current phase of a campaign may take.
+// timeout returns the election timeout for the current phase of a campaign.
 func (e *election) timeout(t timing) time.Duration {
 	backoff := min(max(e.campaigns-1, 0), maxBackoff)
 	switch {
 	case e.starting > 0:
-		return time.Hour // replaced as soon as the library returns from its writes
+		return time.Hour // reset as soon as Raft finishes its disk writes
 	case e.outstanding == 0:
-		return t.election + 2*e.roundTrip.Truncate(candidateLead)
+		return t.election + 2*e.roundTrip.Truncate(campaignStagger)
 	case e.denied:
 		return t.withDisk(electionTimeout << backoff)
 	}
 	return t.withDisk(voteTimeout << backoff)
 }
 
-// retime applies change and passes the resulting timeouts to the library. A candidate restarts its
-// timer if the timeout differs.
-func (t *raftTransport) retime(change func(e *election)) {
+// updateTimeouts applies change and reloads the resulting timeouts into Raft. A candidate restarts its
+// timer if the timeout changed.
+func (t *raftTransport) updateTimeouts(change func(e *election)) {
 	e := &t.election
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -57,8 +57,8 @@ func (t *raftTransport) retime(change func(e *election)) {
 		return
 	}
 	heartbeat := t.timing.election
-	if lease := t.timing.scaled(leaderLease); t.leading() {
-		heartbeat = max(leadingTimeout, lease)
+	if lease := t.timing.scaled(leaderLease); t.isLeader() {
+		heartbeat = max(leaderHeartbeatTimeout, lease)
 	} else if e.leaderGone {
 		heartbeat = lease // the library's minimum
 	}
@@ -75,94 +75,97 @@ func (t *raftTransport) retime(change func(e *election)) {
 	}
 }
 
-// look makes a follower campaign now if its leader is overdue.
-func (n *raftNode) look() { n.t.retime(func(e *election) { e.checkLeader = true }) }
+// checkLeaderNow makes a follower campaign immediately if its heartbeat timeout has expired.
+func (n *raftNode) checkLeaderNow() { n.t.updateTimeouts(func(e *election) { e.checkLeader = true }) }
 
-// watchLeader calls led when the leader changes, and starts an election when it is overdue.
-func (n *raftNode) watchLeader(led func()) {
-	changed := make(chan raft.Observation, 1) // a pending one stands for those that are dropped
+// watchLeader calls onLeaderChange when the leader changes, and starts an election when the leader
+// times out.
+func (n *raftNode) watchLeader(onLeaderChange func()) {
+	changed := make(chan raft.Observation, 1) // observations are coalesced
 	o := raft.NewObserver(changed, false, func(o *raft.Observation) bool {
 		if req, ok := o.Data.(raft.RequestPreVoteRequest); ok && req.Term > n.term() && n.leader() == "" {
-			n.t.election.noteRival(string(req.ID))
+			n.t.election.recordRival(string(req.ID))
 		}
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	})
 	n.r.RegisterObserver(o)
 	defer n.r.DeregisterObserver(o)
-	check := time.NewTimer(silenceLimit)
+	check := time.NewTimer(maxLeaderSilence)
 	defer check.Stop()
 	var hangUp time.Time
 	for {
 		select {
 		case <-changed:
 			n.leaderChanged()
-			led()
+			onLeaderChange()
 			check.Reset(leaderLease) // LastContact is not set yet
 			continue
 		case <-n.r.LeaderCh():
 			n.leaderChanged()
-			led()
+			onLeaderChange()
 		case <-n.stream.hangUps:
 			hangUp = time.Now()
-			n.takeTurn()
+			n.updateCampaignRank()
 			n.watching.Go(n.electEarly)
 		case <-check.C:
-		case <-n.giveUp:
+		case <-n.shutdown:
 			return
 		}
-		n.takeTurn()
-		check.Reset(n.noticeSilence(hangUp))
+		n.updateCampaignRank()
+		check.Reset(n.checkLeaderTimeout(hangUp))
 	}
 }
 
 func (n *raftNode) leaderChanged() {
-	n.t.retime(func(e *election) {
+	n.t.updateTimeouts(func(e *election) {
 		if e.leaderGone = false; n.leader() != "" {
 			e.campaigns, e.roundTrip, e.rivals = 0, 0, nil
 		}
 	})
 }
 
-// takeTurn finds our position among the voters other than the leader, ordered by id.
-func (n *raftNode) takeTurn() {
+// updateCampaignRank computes this server's position among the non-leader voters, ordered by ID. The
+// rank staggers their campaigns.
+func (n *raftNode) updateCampaignRank() {
 	leader := n.leader()
 	if leader == "" {
-		return // too late to know which one is missing
+		return // the failed leader is no longer known; keep the previous rank
 	}
-	turn := 0
+	rank := 0
 	for _, m := range n.configuration() {
-		turn += bit.Of(m.Voter && m.ID != leader && m.ID < n.id)
+		rank += bit.Of(m.Voter && m.ID != leader && m.ID < n.id)
 	}
-	n.t.turn.Store(int64(turn))
+	n.t.campaignRank.Store(int64(rank))
 }
 
-// noticeSilence starts an election if the leader is overdue, and returns when to check again. If a
-// peer closed a connection when the silence began, the leader's process has probably ended.
-func (n *raftNode) noticeSilence(hangUp time.Time) time.Duration {
+// checkLeaderTimeout starts an election if the leader has timed out, and returns the delay until the
+// next check. The timeout is shorter if a peer closed a connection when the heartbeats stopped, because
+// the leader's process has probably exited.
+func (n *raftNode) checkLeaderTimeout(hangUp time.Time) time.Duration {
 	if n.leader() == "" || n.r.State() != raft.Follower {
 		return time.Minute // a new leader wakes watchLeader
 	}
-	contact, limit := n.r.LastContact(), n.t.timing.scaled(silenceLimit)
-	gone := contact.Before(hangUp.Add(candidateLead))
+	contact, limit := n.r.LastContact(), n.t.timing.scaled(maxLeaderSilence)
+	gone := contact.Before(hangUp.Add(campaignStagger))
 	if gone {
 		limit = n.t.timing.scaled(leaderLease)
 	}
 	if left := limit - time.Since(contact); left > 0 {
 		return left
 	}
-	n.t.retime(func(e *election) { e.leaderGone, e.checkLeader = gone, true })
+	n.t.updateTimeouts(func(e *election) { e.leaderGone, e.checkLeader = gone, true })
 	return n.t.timing.scaled(leaderLease)
 }
 
-// RequestPreVote waits for our turn: followers that miss the leader at the same instant would split
-// the vote. Those with slow disks go last. A denied request is repeated, since the peer may be about
-// to miss the leader, too.
+// RequestPreVote delays the request by this server's rank, because followers that time out
+// simultaneously would split the vote. Servers with slow disks go last. A denied request is retried,
+// since the peer's own heartbeat timeout may be about to expire.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	slowness := min(t.timing.writes.latency(), electionTimeout/4).Truncate(electionTimeout / 4)
-	time.Sleep(min(time.Duration(t.turn.Load())*candidateLead+slowness, electionTimeout/2))
-	for pause := 2 * time.Millisecond; ; pause *= 2 {
+	time.Sleep(min(time.Duration(t.campaignRank.Load())*campaignStagger+slowness, electionTimeout/2))
+	for delay := 2 * time.Millisecond; ; delay *= 2 {
 		sent := time.Now()
 		if err := t.NetworkTransport.RequestPreVote(id, to, req, resp); err != nil {
 			return err
@@ -173,22 +176,22 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 			}
 			return nil
 		}
-		if resp.Term > req.Term || pause > electionTimeout/4 || !t.campaigning(req.Term-1) {
+		if resp.Term > req.Term || delay > electionTimeout/4 || !t.campaigning(req.Term-1) {
 			return nil
 		}
-		time.Sleep(pause)
+		time.Sleep(delay)
 	}
 }
 
 // suspendTimeout keeps the candidate's own writes, which follow the deciding pre-vote, from
 // counting against its election timeout.
 func (t *raftTransport) suspendTimeout(roundTrip time.Duration) {
-	t.retime(func(e *election) { e.starting, e.roundTrip = e.starting+1, min(roundTrip, t.timing.scaled(rpcTimeout)) })
-	time.AfterFunc(candidateLead, func() { t.retime(func(e *election) { e.starting-- }) })
+	t.updateTimeouts(func(e *election) { e.starting, e.roundTrip = e.starting+1, min(roundTrip, t.timing.scaled(rpcTimeout)) })
+	time.AfterFunc(campaignStagger, func() { t.updateTimeouts(func(e *election) { e.starting-- }) })
 	time.Sleep(time.Millisecond) // the library must see the timeout before the pre-vote
 }
 
-func (e *election) noteRival(id string) {
+func (e *election) recordRival(id string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.rivals == nil {
@@ -197,8 +200,9 @@ func (e *election) noteRival(id string) {
 	e.rivals[id] = time.Now()
 }
 
-// rivalCampaigns reports whether a server that asked for our pre-vote has begun the term of req,
-// or seems to be storing it. A pre-vote request for term 0 returns a server's term after its writes.
+// rivalCampaigns reports whether another candidate has started req's term or appears to be persisting
+// it. It probes with a pre-vote request for term 0, which returns the peer's term once its disk writes
+// finish.
 func (t *raftTransport) rivalCampaigns(req *raft.RequestPreVoteRequest) bool {
 	t.election.mu.Lock()
 	rivals := maps.Clone(t.election.rivals)
@@ -206,7 +210,7 @@ func (t *raftTransport) rivalCampaigns(req *raft.RequestPreVoteRequest) bool {
 	maps.DeleteFunc(rivals, func(_ string, at time.Time) bool { return time.Since(at) > t.timing.withDisk(rivalTimeout) })
 	for i, id := range slices.Sorted(maps.Keys(rivals)) {
 		if i == 0 && id < string(req.ID) {
-			time.Sleep(candidateLead - time.Since(rivals[id])) // if both asked concurrently, the lower id wins
+			time.Sleep(campaignStagger - time.Since(rivals[id])) // if both asked concurrently, the lower id wins
 		}
 		var resp raft.RequestPreVoteResponse
 		err := t.NetworkTransport.RequestPreVote(raft.ServerID(id), target(id, ""), &raft.RequestPreVoteRequest{RPCHeader: req.RPCHeader}, &resp)
@@ -214,7 +218,7 @@ func (t *raftTransport) rivalCampaigns(req *raft.RequestPreVoteRequest) bool {
 			return true
 		}
 		if err == nil && resp.Term >= req.Term {
-			time.Sleep(candidateLead) // its RequestVote is on the way, unless that campaign is over
+			time.Sleep(campaignStagger) // its RequestVote is on the way, unless that campaign is over
 			return !t.campaigning(req.Term - 1)
 		}
 	}
@@ -226,7 +230,7 @@ func (t *raftTransport) rivalCampaigns(req *raft.RequestPreVoteRequest) bool {
 func (t *raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	var deadline time.Time
-	t.retime(func(e *election) {
+	t.updateTimeouts(func(e *election) {
 		if e.outstanding++; req.Term > e.term {
 			e.term, e.denied, e.campaigns = req.Term, false, e.campaigns+1
 		}
@@ -236,7 +240,7 @@ func (t *raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	for isTimeout(err) && t.campaigning(req.Term) && time.Now().Before(deadline) {
 		err = t.NetworkTransport.RequestVote(id, to, req, resp)
 	}
-	t.retime(func(e *election) {
+	t.updateTimeouts(func(e *election) {
 		e.outstanding--
 		e.denied = e.denied || err == nil && !resp.Granted && req.Term == e.term
 	})

@@ -11,12 +11,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// The library cannot time out in less than the leader's lease. If the leader's port refuses
-// connections, the followers forget the leader, so that they grant pre-votes. The first one in turn
-// collects them and sends itself TimeoutNow. Raft allows an election at any time; the pre-votes keep
-// a single follower behind a rejecting firewall from deposing a healthy leader.
+// Fast elections after a leader crash. hashicorp/raft cannot time out faster than the leader lease. If
+// the leader's port refuses connections, followers clear their known leader so that they grant
+// pre-votes. The first-ranked follower collects pre-votes and sends itself TimeoutNow. Raft permits an
+// election at any time; the pre-votes prevent one follower behind a rejecting firewall from deposing a
+// healthy leader.
 
-// Consumer returns the requests of peers, and our own.
+// Consumer returns the channel of incoming RPCs, including those injected by requestSelf.
 func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
 // forwardRequests feeds Consumer until the node closes.
@@ -26,27 +27,28 @@ func (n *raftNode) forwardRequests() {
 		case rpc := <-n.t.NetworkTransport.Consumer():
 			select {
 			case n.t.requests <- rpc:
-			case <-n.giveUp:
+			case <-n.shutdown:
 			}
-		case <-n.giveUp:
+		case <-n.shutdown:
 			return
 		}
 	}
 }
 
-// requestSelf passes a request to our own server. It gives up if that is busy, since the request
-// would be outdated afterwards.
+// requestSelf injects an RPC into the local Raft server and reports whether it succeeded. It gives up
+// if the server is busy, because the RPC would be stale by then.
 func (n *raftNode) requestSelf(command any) bool {
 	reply := make(chan raft.RPCResponse, 1)
 	select {
 	case n.t.requests <- raft.RPC{Command: command, RespChan: reply}:
 		return (<-reply).Error == nil
-	case <-time.After(2 * candidateLead):
+	case <-time.After(2 * campaignStagger):
 		return false
 	}
 }
 
-// electEarly replaces a leader whose process has ended. If it does not, the usual timeout applies.
+// electEarly starts an election as soon as the leader's process has exited. If that fails, the normal
+// election timeout applies.
 func (n *raftNode) electEarly() {
 	if n.electing.Swap(true) {
 		return
@@ -56,26 +58,27 @@ func (n *raftNode) electEarly() {
 	if leader == "" || leader == n.id || !n.refusesConnections(leader) || n.leader() != leader {
 		return
 	}
-	// A heartbeat without a sender changes nothing but the known leader.
+	// A heartbeat without a sender clears the known leader and has no other effect.
 	anonymous := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	if !n.requestSelf(&raft.AppendEntriesRequest{RPCHeader: anonymous, Term: term}) {
 		return
 	}
 	undecided := func() bool { return n.term() == term && n.leader() == "" && n.r.State() == raft.Follower }
 	fallback := time.After(n.t.timing.scaled(leaderLease))
-	if n.t.turn.Load() == 0 && n.winsPreVote(term+1, leader) && undecided() {
+	if n.t.campaignRank.Load() == 0 && n.winsPreVote(term+1, leader) && undecided() {
 		n.requestSelf(&raft.TimeoutNowRequest{RPCHeader: anonymous})
 	}
 	select {
 	case <-fallback:
 		if undecided() {
-			n.t.retime(func(e *election) { e.leaderGone, e.checkLeader = true, true })
+			n.t.updateTimeouts(func(e *election) { e.leaderGone, e.checkLeader = true, true })
 		}
-	case <-n.giveUp:
+	case <-n.shutdown:
 	}
 }
 
-// refusesConnections tries twice: an exiting process may close its listener last.
+// refusesConnections reports whether the server's port refuses connections. It tries twice because an
+// exiting process may close its listener last.
 func (n *raftNode) refusesConnections(id string) bool {
 	for range 2 {
 		conn, err := n.stream.dial(string(target(id, n.addrOf(id))), leaderLease)
@@ -100,14 +103,14 @@ func (n *raftNode) winsPreVote(term uint64, oldLeader string) bool {
 	others = slices.DeleteFunc(others, func(m member) bool { return m.ID == oldLeader })
 	req := &raft.RequestPreVoteRequest{RPCHeader: n.appendRequest(term).RPCHeader, Term: term, LastLogIndex: last.Index, LastLogTerm: last.Term}
 	return atLeast(voters/2, others, func(m member) bool {
-		for pause := time.Millisecond; pause < 2*candidateLead; pause *= 2 { // until it has forgotten the leader, too
+		for delay := time.Millisecond; delay < 2*campaignStagger; delay *= 2 { // retry until the peer has cleared its leader too
 			var resp raft.RequestPreVoteResponse
 			if err := n.t.NetworkTransport.RequestPreVote(raft.ServerID(m.ID), target(m.ID, m.Addr), req, &resp); err != nil || resp.Granted {
 				return err == nil
 			}
 			select {
-			case <-time.After(pause):
-			case <-n.giveUp:
+			case <-time.After(delay):
+			case <-n.shutdown:
 				return false
 			}
 		}
@@ -115,8 +118,8 @@ func (n *raftNode) winsPreVote(term uint64, oldLeader string) bool {
 	})
 }
 
-// atLeast asks all members concurrently, and returns true as soon as need of them agree. The other
-// calls end with the transport at the latest.
+// atLeast calls agrees for all members concurrently and returns true as soon as need calls succeed. The
+// remaining calls end no later than when the transport closes.
 func atLeast(need int, members []member, agrees func(member) bool) bool {
 	replies := make(chan bool, len(members))
 	for _, m := range members {

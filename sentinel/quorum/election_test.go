@@ -9,98 +9,98 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader that dies is replaced as soon as the others have noticed: the one that notices
-// first is not elected by one that still has a leader.
+// A crashed leader is replaced as soon as the followers detect the crash. The first to detect it must
+// wait for the others, which deny votes while they still have a leader.
 func TestElectionIsQuick(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
-		if usual := b.elections(func(*benchNode) {})[45]; usual > 100*time.Millisecond {
-			t.Errorf("one election of ten takes longer than %v", usual)
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+		if percentile := b.measureElections(func(*testNode) {})[45]; percentile > 100*time.Millisecond {
+			t.Errorf("90th percentile election time is %v", percentile)
 		}
 	})
 }
 
-func TestElectionAfterSilence(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
-		if usual := b.elections(b.isolate)[45]; usual > silenceLimit+100*time.Millisecond {
-			t.Errorf("one election of ten takes longer than %v", usual)
+func TestElectionAfterPartition(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+		if percentile := b.measureElections(b.isolate)[45]; percentile > maxLeaderSilence+100*time.Millisecond {
+			t.Errorf("90th percentile election time is %v", percentile)
 		}
 	})
 }
 
-func (b *bench) isolate(n *benchNode) { b.net.Isolate(n.host.IP()) }
+func (b *testCluster) isolate(n *testNode) { b.net.Isolate(n.host.IP()) }
 
-// After a decision all followers have heard of the leader at the same instant, so they miss it at
-// the same instant, too. They do not split the vote, which would cost an election timeout.
-func TestElectionAfterADecision(t *testing.T) {
-	simulate(t, 5, 3, func(t *testing.T, b *bench) {
+// A commit synchronizes the followers' last contact with the leader, so they time out simultaneously.
+// They must not split the vote, which would cost another election timeout.
+func TestElectionAfterCommit(t *testing.T) {
+	simulate(t, 5, 3, func(t *testing.T, b *testCluster) {
 		for _, n := range b.nodes {
 			n.disk.SetDelay(5 * time.Millisecond)
 		}
-		took := b.elections(func(leader *benchNode) {
+		took := b.measureElections(func(leader *testNode) {
 			if _, err := leader.monitor(fmt.Sprint("m", time.Now().UnixMilli())); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Millisecond) // the followers are told of the commit
 			b.isolate(leader)
 		})
-		if usual := took[40]; usual > silenceLimit+electionTimeout/2 {
-			t.Errorf("one election of five takes longer than %v", usual)
+		if percentile := took[40]; percentile > maxLeaderSilence+electionTimeout/2 {
+			t.Errorf("80th percentile election time is %v", percentile)
 		}
 	})
 }
 
-// The last of very many voters may be the only one whose log lets it win. It has its answers before
-// it gives its election up.
-func TestLastCandidateAsksInTime(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// In a large cluster, the last-ranked voter may be the only one with an up-to-date log. Its staggered
+// pre-vote must complete within the election timeout.
+func TestLastRankedCandidateBeatsTimeout(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		node, _ := b.follower().q.cluster()
 		other := node.others()[0]
-		node.t.turn.Store(30)
-		begun := time.Now()
+		node.t.campaignRank.Store(30)
+		start := time.Now()
 		err := node.t.RequestPreVote(raft.ServerID(other.ID), target(other.ID, other.Addr),
 			&raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, &raft.RequestPreVoteResponse{})
-		if took := time.Since(begun); err != nil || took >= electionTimeout {
+		if took := time.Since(start); err != nil || took >= electionTimeout {
 			t.Errorf("after %v: %v", took, err)
 		}
 	})
 }
 
-// elections kills the leader fifty times, each time after its last deed, and returns how long it took
-// to replace it, the shortest time first.
-func (b *bench) elections(lastDeed func(leader *benchNode)) []time.Duration {
+// measureElections kills the leader 50 times, calling beforeKill each time, and returns the election
+// times in ascending order.
+func (b *testCluster) measureElections(beforeKill func(leader *testNode)) []time.Duration {
 	b.startAll()
-	b.introduceAll()
+	b.announceAll()
 	b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
-	for i, n := range b.nodes { // as on any network
+	for i, n := range b.nodes { // add realistic network latency
 		for _, o := range b.nodes[i+1:] {
 			b.net.Delay(n.host.IP(), o.host.IP(), 200*time.Microsecond, time.Millisecond)
 			b.net.Delay(o.host.IP(), n.host.IP(), 200*time.Microsecond, time.Millisecond)
 		}
 	}
-	leads := func(n *benchNode) bool {
+	isLeader := func(n *testNode) bool {
 		if n.q == nil {
 			return false
 		}
 		node, _ := n.q.cluster()
-		return node != nil && node.leading()
+		return node != nil && node.isLeader()
 	}
 	var took []time.Duration
 	for range 50 {
-		b.await(5*time.Second, "a leader", func() bool { return slices.ContainsFunc(b.nodes, leads) })
+		b.await(5*time.Second, "a leader", func() bool { return slices.ContainsFunc(b.nodes, isLeader) })
 		time.Sleep(3 * time.Second)
-		old := b.nodes[slices.IndexFunc(b.nodes, leads)]
-		lastDeed(old)
+		old := b.nodes[slices.IndexFunc(b.nodes, isLeader)]
+		beforeKill(old)
 		old.kill()
-		begun := time.Now()
-		b.await(5*time.Second, "another leader", func() bool { return slices.ContainsFunc(b.nodes, leads) })
-		took = append(took, time.Since(begun))
+		start := time.Now()
+		b.await(5*time.Second, "another leader", func() bool { return slices.ContainsFunc(b.nodes, isLeader) })
+		took = append(took, time.Since(start))
 		b.net.HealAll()
 		old.start()
-		old.meet(b.nodes...)
+		old.discover(b.nodes...)
 		time.Sleep(time.Second)
 	}
 	slices.Sort(took)
-	b.t.Log("least", took[0], "median", took[25], "nine of ten", took[45], "most", took[49])
+	b.t.Log("least", took[0], "median", took[25], "p90", took[45], "most", took[49])
 	return took
 }

@@ -25,35 +25,35 @@ import (
 
 const idA, idB = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
-// bench is a set of quorums on a network in memory, each with a port that knows
-// SENTINEL RAFT and nothing else. It runs inside a synctest bubble.
-type bench struct {
+// testCluster runs several Quorums on an in-memory network inside a synctest bubble. Their ports serve
+// only SENTINEL RAFT.
+type testCluster struct {
 	t     *testing.T
 	net   *memnet.Network
-	nodes []*benchNode
+	nodes []*testNode
 	start time.Time
 	log   bool
 
-	warned sync.Map // the messages of all warnings
+	warned sync.Map // set of logged warning messages
 }
 
-func (b *bench) note(_ *zerolog.Event, level zerolog.Level, message string) {
+func (b *testCluster) recordWarning(_ *zerolog.Event, level zerolog.Level, message string) {
 	if level == zerolog.WarnLevel {
 		b.warned.Store(message, true)
 	}
 }
 
-// benchNode is one sentinel's consensus half. It survives being killed.
-type benchNode struct {
-	b    *bench
+// testNode is the consensus layer of one sentinel. It can be killed and restarted.
+type testNode struct {
+	b    *testCluster
 	n    int
 	id   string
 	host *memnet.Host
 	disk *MemoryDisk
 
 	secret     string
-	acquainted bool // its file was in use before
-	quorum     int  // of the master its file names
+	acquainted bool // see Config.Acquainted
+	quorum     int  // quorum of the master in its sentinel.conf
 	expect     int
 	cleanup    time.Duration
 	file       *failover.Agreed
@@ -63,27 +63,27 @@ type benchNode struct {
 	stop context.CancelFunc
 	done chan struct{}
 
-	mu      sync.Mutex
-	commits []Commit
-	at      map[string]time.Time // when the master of that name was learned
-	conns   sync.WaitGroup
+	mu        sync.Mutex
+	commits   []Commit
+	learnedAt map[string]time.Time // when each master's Monitor commit was delivered
+	conns     sync.WaitGroup
 
-	strangers atomic.Int32 // Raft connections refused to them, or to somebody else
+	rejectedConns atomic.Int32 // Raft connections rejected with errNotMember
 }
 
-func newBench(t *testing.T, size, quorum int) *bench {
-	b := &bench{t: t, net: memnet.New(1), start: time.Now()}
+func newTestCluster(t *testing.T, size, quorum int) *testCluster {
+	b := &testCluster{t: t, net: memnet.New(1), start: time.Now()}
 	for n := 1; n <= size; n++ {
-		b.nodes = append(b.nodes, &benchNode{
+		b.nodes = append(b.nodes, &testNode{
 			b: b, n: n, id: fmt.Sprintf("%d%s", n, strings.Repeat("a", 39)),
 			host: b.net.Host(fmt.Sprintf("10.0.0.%d", n)), disk: NewMemoryDisk(),
-			quorum: quorum, at: map[string]time.Time{}, file: fileState("m", quorum, 0),
+			quorum: quorum, learnedAt: map[string]time.Time{}, file: fileState("m", quorum, 0),
 		})
 	}
 	return b
 }
 
-// fileState is what a sentinel.conf with one master says.
+// fileState returns the state of a sentinel.conf with one master.
 func fileState(name string, quorum int, epoch uint64) *failover.Agreed {
 	var a failover.Agreed
 	a.Apply(0, failover.Command{Body: failover.Monitor{
@@ -94,15 +94,14 @@ func fileState(name string, quorum int, epoch uint64) *failover.Agreed {
 	return &a
 }
 
-func (b *bench) startAll() {
+func (b *testCluster) startAll() {
 	for _, n := range b.nodes {
 		n.start()
 	}
 }
 
-// slow makes everything take its time between the sentinels, so that a test sees what is
-// otherwise over at once.
-func (b *bench) slow() {
+// addLatency delays all links by 20 ms, so that tests can observe intermediate states.
+func (b *testCluster) addLatency() {
 	for _, from := range b.nodes {
 		for _, to := range b.nodes {
 			b.net.Delay(from.host.IP(), to.host.IP(), 20*time.Millisecond, 0)
@@ -110,23 +109,23 @@ func (b *bench) slow() {
 	}
 }
 
-func (b *bench) stopAll() {
+func (b *testCluster) stopAll() {
 	for _, n := range b.nodes {
 		n.kill()
 	}
 }
 
-// introduceAll lets everybody's hello reach everybody, as a data node would.
-func (b *bench) introduceAll() {
+// announceAll delivers every sentinel's hello message to all others, as a data node would.
+func (b *testCluster) announceAll() {
 	for _, n := range b.nodes {
-		n.meet(b.nodes...)
+		n.discover(b.nodes...)
 	}
 }
 
-func (n *benchNode) addr() string { return n.host.IP() + ":26379" }
+func (n *testNode) addr() string { return n.host.IP() + ":26379" }
 
-// meet makes n see the hellos of others.
-func (n *benchNode) meet(others ...*benchNode) {
+// discover delivers the hello messages of others to n.
+func (n *testNode) discover(others ...*testNode) {
 	n.q.SawDataNode(true)
 	for _, o := range others {
 		if o != n {
@@ -135,7 +134,7 @@ func (n *benchNode) meet(others ...*benchNode) {
 	}
 }
 
-func (n *benchNode) start() {
+func (n *testNode) start() {
 	n.b.t.Helper()
 	log := zerolog.New(io.Discard).Level(zerolog.WarnLevel)
 	if n.b.log {
@@ -151,7 +150,7 @@ func (n *benchNode) start() {
 		Answer: func(kind string, body []byte) ([]byte, error) {
 			return append([]byte(kind+" "), body...), nil
 		},
-		Log: log.Hook(zerolog.HookFunc(n.b.note)),
+		Log: log.Hook(zerolog.HookFunc(n.b.recordWarning)),
 	})
 	if err != nil {
 		n.b.t.Fatal(err)
@@ -173,8 +172,8 @@ func (n *benchNode) start() {
 	}()
 }
 
-// kill ends the sentinel as kill -9 does: the disk keeps what was synced.
-func (n *benchNode) kill() {
+// kill simulates kill -9. The disk keeps only synced data.
+func (n *testNode) kill() {
 	if n.q == nil {
 		return
 	}
@@ -186,7 +185,7 @@ func (n *benchNode) kill() {
 	n.q = nil
 }
 
-func (n *benchNode) read(ctx context.Context, q *Quorum) {
+func (n *testNode) read(ctx context.Context, q *Quorum) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -195,21 +194,21 @@ func (n *benchNode) read(ctx context.Context, q *Quorum) {
 			n.mu.Lock()
 			n.commits = append(n.commits, c)
 			if m, ok := c.Command.Body.(failover.Monitor); ok {
-				n.at[m.Name] = time.Now()
+				n.learnedAt[m.Name] = time.Now()
 			}
 			n.mu.Unlock()
 		}
 	}
 }
 
-// seen is what n was handed out so far.
-func (n *benchNode) seen() []Commit {
+// delivered returns the commits that n has received so far.
+func (n *testNode) delivered() []Commit {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.commits)
 }
 
-func (n *benchNode) serve(ctx context.Context, q *Quorum, ln net.Listener) {
+func (n *testNode) serve(ctx context.Context, q *Quorum, ln net.Listener) {
 	for {
 		conn, err := ln.Accept()
 		if err != nil {
@@ -219,8 +218,8 @@ func (n *benchNode) serve(ctx context.Context, q *Quorum, ln net.Listener) {
 	}
 }
 
-// session is the part of the port that the quorum needs.
-func (n *benchNode) session(ctx context.Context, q *Quorum, conn net.Conn) {
+// session serves SENTINEL RAFT commands on one connection.
+func (n *testNode) session(ctx context.Context, q *Quorum, conn net.Conn) {
 	var p resp.Parser
 	var buf []byte
 	lim := resp.DefaultLimits()
@@ -247,8 +246,8 @@ func (n *benchNode) session(ctx context.Context, q *Quorum, conn net.Conn) {
 			return
 		}
 		if strings.EqualFold(string(args[2]), subConnect) {
-			if errors.Is(q.HandleConn(conn, args[2:], rest), errStranger) {
-				n.strangers.Add(1)
+			if errors.Is(q.HandleConn(conn, args[2:], rest), errNotMember) {
+				n.rejectedConns.Add(1)
 			}
 			return
 		}
@@ -262,8 +261,8 @@ func (n *benchNode) session(ctx context.Context, q *Quorum, conn net.Conn) {
 	}
 }
 
-// await polls until cond holds; virtual time costs nothing.
-func (b *bench) await(within time.Duration, what string, cond func() bool) {
+// await polls cond in virtual time and fails the test on timeout.
+func (b *testCluster) await(within time.Duration, what string, cond func() bool) {
 	b.t.Helper()
 	deadline := time.Now().Add(within)
 	for !cond() {
@@ -273,14 +272,14 @@ func (b *bench) await(within time.Duration, what string, cond func() bool) {
 					b.t.Logf("%d: %+v waits for %q", n.n, n.q.Status(), n.q.waitsFor)
 				}
 			}
-			b.t.Fatalf("%v: not %s", time.Since(b.start), what)
+			b.t.Fatalf("%v: timed out waiting for: %s", time.Since(b.start), what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 }
 
-// formed reports that these are the voters of one cluster, and know it.
-func formed(nodes ...*benchNode) bool {
+// formed reports whether all nodes see themselves as the voters of one cluster with a leader.
+func formed(nodes ...*testNode) bool {
 	for _, n := range nodes {
 		s := n.q.Status()
 		voters := 0
@@ -296,7 +295,7 @@ func formed(nodes ...*benchNode) bool {
 	return true
 }
 
-func (b *bench) leader() *benchNode {
+func (b *testCluster) leader() *testNode {
 	for _, n := range b.nodes {
 		if n.q != nil && n.q.Status().Leading {
 			return n
@@ -306,14 +305,14 @@ func (b *bench) leader() *benchNode {
 }
 
 // monitor proposes a new master through n.
-func (n *benchNode) monitor(name string) (failover.Result, error) {
+func (n *testNode) monitor(name string) (failover.Result, error) {
 	return n.q.Propose(context.Background(), failover.Command{At: time.Now(), Body: failover.Monitor{
 		Name: name, Addr: failover.Addr{Host: "10.0.1.9", Port: 6379}, Settings: failover.DefaultSettings(2),
 	}})
 }
 
-// names are the masters n knows of.
-func (n *benchNode) names() []string {
+// names returns the sorted names of the masters that n knows.
+func (n *testNode) names() []string {
 	names := []string{}
 	if _, state := n.q.cluster(); state != nil && state.released.Load() {
 		names = state.clone().Names()
@@ -337,17 +336,16 @@ func (w testWriter) Write(b []byte) (int, error) {
 var _ io.Writer = testWriter{}
 
 // simulate runs a test in virtual time and stops every sentinel at its end.
-func simulate(t *testing.T, size, quorum int, test func(t *testing.T, b *bench)) {
+func simulate(t *testing.T, size, quorum int, test func(t *testing.T, b *testCluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, size, quorum)
+		b := newTestCluster(t, size, quorum)
 		b.log = testing.Verbose()
 		defer b.stopAll()
 		test(t, b)
 	})
 }
 
-// serveForeign answers every command as a sentinel of Redis answers one it does
-// not know.
+// serveForeign imitates a Redis Sentinel by replying to every command with an unknown-subcommand error.
 func serveForeign(ln net.Listener) {
 	for {
 		conn, err := ln.Accept()

@@ -5,36 +5,36 @@ import (
 	"time"
 )
 
-// StoreHealth is how writing to the store goes, for metrics.
+// StoreHealth holds the write metrics of the Raft store.
 type StoreHealth struct {
-	Free    int64 // bytes on its disk; -1: unknown
+	Free    int64 // free disk space in bytes; -1 if unknown
 	Writes  uint64
-	Took    time.Duration      // all of them together
-	Buckets map[float64]uint64 // how many took at most as many seconds
-	Stalled time.Duration      // how long the oldest unfinished write has taken so far
+	Took    time.Duration      // total duration of all writes
+	Buckets map[float64]uint64 // cumulative write counts by upper bound in seconds
+	Stalled time.Duration      // age of the oldest unfinished write
 }
 
-// StoreHealth reads the counters of the writes.
+// StoreHealth returns the current write metrics.
 func (q *Quorum) StoreHealth() StoreHealth {
 	w := &q.cfg.Store.writes
 	h := StoreHealth{Free: -1, Stalled: w.stalled(), Buckets: map[float64]uint64{}}
-	if free := q.room.free.Load(); free > 0 || q.room.full.Load() {
+	if free := q.diskSpace.free.Load(); free > 0 || q.diskSpace.full.Load() {
 		h.Free = int64(free)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h.Writes, h.Took = w.took.count, w.took.sum
+	h.Writes, h.Took = w.latencies.count, w.latencies.sum
 	var seen uint64
-	for i, n := range w.took.buckets {
+	for i, n := range w.latencies.buckets {
 		seen += n
-		h.Buckets[(shortestWrite << i).Seconds()] = seen
+		h.Buckets[(firstBucketBound << i).Seconds()] = seen
 	}
 	return h
 }
 
 const (
-	slowWrite  = 200 * time.Millisecond // two fsyncs
-	slowExpiry = time.Hour              // an idle sentinel does not notice that its disk has recovered
+	slowWrite  = 200 * time.Millisecond // one write includes two fsyncs
+	slowExpiry = time.Hour              // old samples expire, since an idle sentinel collects no new ones
 )
 
 // SlowWrites returns the shortest of the last three writes if all were slow, and otherwise 0.
@@ -48,22 +48,22 @@ func (q *Quorum) SlowWrites() time.Duration {
 	return 0
 }
 
-// shortestWrite is the first bound of the durations that are told apart. Each is twice the one
-// before, up to eight seconds.
-const shortestWrite = 250 * time.Microsecond
+// firstBucketBound is the upper bound of the first histogram bucket. Bounds double up to about eight
+// seconds.
+const firstBucketBound = 250 * time.Microsecond
 
-// durations counts how long something took. The zero value is empty.
-type durations struct {
+// histogram is a latency histogram with exponential buckets. The zero value is empty.
+type histogram struct {
 	count   uint64
 	sum     time.Duration
-	buckets [16]uint64 // by upper bound; what took longer is in none
+	buckets [16]uint64 // not cumulative; samples above the last bound are in no bucket
 }
 
-func (d *durations) add(took time.Duration) {
+func (d *histogram) add(took time.Duration) {
 	d.count++
 	d.sum += took
 	for i := range d.buckets {
-		if took <= shortestWrite<<i {
+		if took <= firstBucketBound<<i {
 			d.buckets[i]++
 			return
 		}

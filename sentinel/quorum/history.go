@@ -30,7 +30,7 @@ type checkpoint struct {
 
 // history remembers what this sentinel has applied. It is safe for concurrent use.
 type history struct {
-	committed atomic.Uint64 // the highest index that was applied, also before a restart
+	committed atomic.Uint64 // highest index ever applied, including before a restart
 	truncated atomic.Bool
 
 	mu     sync.Mutex   // guards recent
@@ -62,7 +62,8 @@ func (h *history) last() checkpoint {
 	return h.recent[len(h.recent)-1]
 }
 
-// conflicts reports whether a peer's checkpoint is known to be none of ours.
+// conflicts reports whether a peer's checkpoint is within the retained index range but matches no local
+// checkpoint.
 func (h *history) conflicts(c checkpoint) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -70,28 +71,29 @@ func (h *history) conflicts(c checkpoint) bool {
 	return n > 0 && c.Index > 0 && h.recent[0].Index <= c.Index && c.Index <= h.recent[n-1].Index && !slices.Contains(h.recent, c)
 }
 
-// watchedLogs is a log that notices the truncation of applied entries.
-type watchedLogs struct {
+// truncationDetector is a raft.LogStore that detects the truncation of applied entries.
+type truncationDetector struct {
 	raft.LogStore
 	history *history
 }
 
-func (l watchedLogs) DeleteRange(from, to uint64) error {
+func (l truncationDetector) DeleteRange(from, to uint64) error {
 	if first, err := l.FirstIndex(); err == nil && first < from && from <= l.history.committed.Load() { // compaction starts at first
 		l.history.truncated.Store(true)
 	}
 	return l.LogStore.DeleteRange(from, to)
 }
 
-// leaderCheck returns a function for the reply to a greeting that is sent afterwards. A leader's log has
-// every entry that was committed before. If ours are compacted, the leader cannot truncate them.
-func (q *Quorum) leaderCheck() func(greeting) {
+// leaderCheck returns a function that checks the reply to a subsequent handshake: the leader's log must
+// contain every entry committed so far. This detects lost entries that are compacted locally, which
+// truncationDetector cannot see.
+func (q *Quorum) leaderCheck() func(handshake) {
 	node, state := q.cluster()
 	if node == nil {
-		return func(greeting) {}
+		return func(handshake) {}
 	}
 	committed, term, leader := state.history.committed.Load(), node.term(), node.leader()
-	return func(g greeting) {
+	return func(g handshake) {
 		if g.Server == leader && g.Last.Term == term && g.Last.Index < committed {
 			state.history.truncated.Store(true)
 		}

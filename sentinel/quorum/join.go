@@ -14,68 +14,68 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
-// Times of growing a cluster.
+// Timeouts for adding members.
 const (
 	joinTimeout = 2 * time.Second
-	// catchUpTimeout is how long a new member may take to apply the log before it
-	// is left as a non-voter until the next look.
+	// catchUpTimeout is how long a new member may take to apply the Raft log. After that it stays a
+	// non-voter until the next tick.
 	catchUpTimeout = 2 * time.Second
-	// catchUpLook is the pause before it is asked again, which doubles up to catchUpLookMost.
-	catchUpLook     = time.Millisecond
-	catchUpLookMost = 20 * time.Millisecond
+	// minCatchUpPoll is the initial polling interval, which doubles up to maxCatchUpPoll.
+	minCatchUpPoll = time.Millisecond
+	maxCatchUpPoll = 20 * time.Millisecond
 )
 
-// resume opens what the store says we are a member of.
+// resume starts Raft if the store records a cluster membership.
 func (q *Quorum) resume() error {
 	if q.readMeta().Cluster == "" {
 		return nil
 	}
-	if !q.lock() {
+	if !q.lockStore() {
 		return ErrStopping
 	}
-	defer q.unlock()
+	defer q.unlockStore()
 	if node, _ := q.cluster(); node != nil {
-		return nil // a leader was quick to take us in: the port may be open before Run
+		return nil // a JOIN already started Raft: the port may open before Run
 	}
-	if err := q.cfg.Store.intact(); err != nil {
-		return q.startAnew(err)
+	if err := q.cfg.Store.checkReplayable(); err != nil {
+		return q.discardLog(err)
 	}
 	return q.openNode()
 }
 
-// unusable is why our log must not be used any more, nil if it may.
-func (q *Quorum) unusable() error {
-	if q.toldCopy() {
-		return errCopy
+// checkStoreUsable returns an error if the Raft log must no longer be used.
+func (q *Quorum) checkStoreUsable() error {
+	if q.takeCloneNotice() {
+		return errCloned
 	}
-	return q.cfg.Store.distrust()
+	return q.cfg.Store.dataLossError()
 }
 
-// renewStore replaces a file that the disk may have lost parts of, or that another sentinel has, too.
-func (q *Quorum) renewStore(why error) error {
-	if !q.lock() {
+// replaceStore replaces a Raft store that may have lost data or was cloned from another sentinel.
+func (q *Quorum) replaceStore(reason error) error {
+	if !q.lockStore() {
 		return nil
 	}
-	defer q.unlock()
+	defer q.unlockStore()
 	if err := q.closeNode(); err != nil {
 		return err
 	}
-	if err := q.cfg.Store.renew(); err != nil {
+	if err := q.cfg.Store.recreate(); err != nil {
 		return err
 	}
-	if err := q.startAnew(why); err != nil {
+	if err := q.discardLog(reason); err != nil {
 		return err
 	}
-	q.cfg.Store.writes.renewed()
-	q.greetAll()
+	q.cfg.Store.writes.clearErrors()
+	q.scheduleHandshakes()
 	signal(q.changed)
 	return nil
 }
 
-// startAnew makes us a sentinel that lost its log, but not what it knew last: the others take
-// it in again. The caller has the turn.
-func (q *Quorum) startAnew(why error) error {
-	q.log.Error().Err(why).Msg("the log of this sentinel cannot be used: it leaves its cluster and joins again")
+// discardLog drops the Raft log but keeps the last known state, so that the sentinel rejoins as a new
+// member. The caller holds storeLock.
+func (q *Quorum) discardLog(reason error) error {
+	q.log.Error().Err(reason).Msg("the Raft log is unusable: this sentinel leaves its cluster and rejoins")
 	r := q.localRecovery()
 	if err := r.depart(departure{peers: r.meta.Peers}); err != nil {
 		return err
@@ -83,48 +83,48 @@ func (q *Quorum) startAnew(why error) error {
 	q.mu.Lock()
 	q.meta, q.local = r.meta, r.local
 	q.mu.Unlock()
-	q.hand(Commit{State: r.local.Clone()})
+	q.deliverCommit(Commit{State: r.local.Clone()})
 	return nil
 }
 
-// openNode starts Raft on our store. The caller has the turn.
+// openNode starts Raft on the local store. The caller holds storeLock.
 func (q *Quorum) openNode() error {
 	meta := q.readMeta()
 	catchUp, err := q.cfg.Store.lastCommand(math.MaxUint64)
 	if err != nil {
 		return err
 	}
-	state := newAgreedReplica(q.log, q.hand, func() { signal(q.wake) })
+	state := newReplicatedState(q.log, q.deliverCommit, func() { signal(q.wake) })
 	if applied, err := failover.ReadSnapshot(meta.Local); err == nil {
 		state.history.committed.Store(applied.Index)
 	}
-	node, err := openRaft(raftParts{
+	node, err := openRaft(raftOptions{
 		id: meta.serverID(), addr: q.cfg.Announce, stores: q.cfg.Store, state: state, timing: q.timing(),
-		stream: newPeerStream(q.connect), addrOf: q.addrOf, led: func() { signal(q.wake); signal(q.changed) }, missed: q.missed, log: q.log,
+		stream: newPeerStream(q.connect), addrOf: q.addrOf, onLeaderChange: func() { signal(q.wake); signal(q.changed) }, onMissedHeartbeat: q.onMissedHeartbeat, log: q.log,
 	})
 	if err != nil {
 		return err
 	}
-	if meta.founded() && node.lastIndex() == 0 {
+	if meta.bootstrappedHere() && node.lastIndex() == 0 {
 		if err := node.bootstrap(); err != nil {
 			return errors.Join(fmt.Errorf("bootstrap the cluster: %w", err), node.close())
 		}
 	}
-	if node.alone() {
-		node.look() // there is nobody whose heartbeat it could wait for
+	if node.isSoleVoter() {
+		node.checkLeaderNow() // a sole voter need not wait for a heartbeat timeout
 	}
 	q.mu.Lock()
-	q.node, q.state, q.catchUp = node, state, catchUp
-	q.opened, q.ledSince = time.Now(), time.Now() // there can be no leader earlier
-	q.meetMembers(node)
+	q.node, q.state, q.replayIndex = node, state, catchUp
+	q.openedAt, q.leaderChangedAt = time.Now(), time.Now() // leaderless time counts from now
+	q.seedMemberAddrs(node)
 	q.mu.Unlock()
 	return nil
 }
 
-// meetMembers learns from the log where the other members are, as far as nothing newer is known:
-// a sentinel that died just after it had joined noted nothing else, and may have moved since, so
-// that only it can find them. The caller holds mu.
-func (q *Quorum) meetMembers(node *raftNode) {
+// seedMemberAddrs fills in unknown peer addresses from the Raft configuration. A sentinel that crashed
+// right after joining has saved no other addresses, and if its own address has changed, the peers
+// cannot find it. The caller holds mu.
+func (q *Quorum) seedMemberAddrs(node *raftNode) {
 	for _, m := range node.others() {
 		if p := q.peerLocked(myIDOf(m.ID)); p != nil && p.addr == "" {
 			p.addr = m.Addr
@@ -132,7 +132,7 @@ func (q *Quorum) meetMembers(node *raftNode) {
 	}
 }
 
-// closeNode stops Raft, if it runs.
+// closeNode stops Raft if it is running.
 func (q *Quorum) closeNode() error {
 	q.mu.Lock()
 	node := q.node
@@ -144,113 +144,115 @@ func (q *Quorum) closeNode() error {
 	return node.close()
 }
 
-// bootstrap founds a cluster of which we are the only voter, for now.
+// bootstrap creates a cluster with this sentinel as its initial sole voter.
 func (q *Quorum) bootstrap(step membership.BootstrapStep) error {
-	if !q.lock() {
+	if !q.lockStore() {
 		return nil
 	}
-	defer q.unlock()
-	inherited := q.inherited(step.Promise)
+	defer q.unlockStore()
+	inherited := q.inheritedSupersedes(step.Promise)
 	q.mu.Lock()
-	q.probation = time.Now().Add(3 * q.cfg.HelloPeriod)
+	q.probationEnd = time.Now().Add(3 * q.cfg.HelloPeriod)
 	q.mu.Unlock()
-	return q.found(step.Need, func(m *storeMeta) error {
+	return q.createCluster(step.Need, func(m *storeMeta) error {
 		if m.Promise != step.Promise && m.Promise != (membership.Promise{}) {
-			return errChanged
+			return errStateChanged
 		}
-		m.Promise, m.Round, m.Supersedes = step.Promise, step.Round, lineage(m.Supersedes, inherited...)
+		m.Promise, m.Round, m.Supersedes = step.Promise, step.Round, appendSuperseded(m.Supersedes, inherited...)
 		return nil
 	})
 }
 
-// found founds a cluster that may decide when it has need voters. The caller has the turn.
-func (q *Quorum) found(need int, also func(m *storeMeta) error) error {
-	err := q.change(func(m *storeMeta) error {
+// createCluster bootstraps a cluster that becomes ready once it has need voters. edit makes further
+// metadata changes in the same write. The caller holds storeLock.
+func (q *Quorum) createCluster(need int, edit func(m *storeMeta) error) error {
+	err := q.updateMeta(func(m *storeMeta) error {
 		if m.Cluster != "" {
-			return errChanged
+			return errStateChanged
 		}
 		m.Cluster, m.Key = q.random(20), []byte(q.random(32))
 		m.Founder, m.Joined, m.Need, m.Ready, m.Merged = m.MyID, false, need, false, false
-		return also(m)
+		return edit(m)
 	})
 	if err != nil {
 		return err
 	}
-	q.log.Info().Str("cluster", q.readMeta().Cluster).Int("need", need).Msg("this sentinel starts a cluster")
-	defer q.greetAll()
+	q.log.Info().Str("cluster", q.readMeta().Cluster).Int("need", need).Msg("bootstrapping a sentinel cluster")
+	defer q.scheduleHandshakes()
 	return q.openNode()
 }
 
-// inherited are the clusters that an operator declared lost on the sentinels that promised to join us.
-func (q *Quorum) inherited(own membership.Promise) (clusters []string) {
+// inheritedSupersedes returns the superseded clusters reported by the peers that promised to join this
+// sentinel.
+func (q *Quorum) inheritedSupersedes(own membership.Promise) (clusters []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
-		if p := q.peers[id]; q.fresh(p) && p.greeting.Promise == own {
-			clusters = append(clusters, p.greeting.Supersedes...)
+		if p := q.peers[id]; q.repliedRecently(p) && p.handshake.Promise == own {
+			clusters = append(clusters, p.handshake.Supersedes...)
 		}
 	}
 	return clusters
 }
 
-// join takes us into a cluster whose leader asks.
-func (q *Quorum) join(_ context.Context, b []byte) ([]byte, error) {
+// handleJoin serves SENTINEL RAFT JOIN, a Raft leader's invitation into its cluster.
+func (q *Quorum) handleJoin(_ context.Context, b []byte) ([]byte, error) {
 	var r joinRequest
-	if len(b) > greetingMaxBytes {
-		return nil, errBadGreeting
+	if len(b) > maxHandshakeBytes {
+		return nil, errBadHandshake
 	}
 	if err := json.Unmarshal(b, &r); err != nil {
-		return nil, fmt.Errorf("%w: %w", errBadGreeting, err)
+		return nil, fmt.Errorf("%w: %w", errBadHandshake, err)
 	}
 	if r.Cluster == "" || len(r.Cluster) > 128 || len(r.Key) < 32 || len(r.Key) > 128 || r.Need < 1 || !IsSentinelID(r.Founder) {
-		return nil, errBadGreeting
+		return nil, errBadHandshake
 	}
-	if !q.lock() {
+	if !q.lockStore() {
 		return nil, ErrStopping
 	}
-	defer q.unlock()
+	defer q.unlockStore()
 	if err := q.enterCluster(r); err != nil {
 		return nil, err
 	}
-	answer := answerWith(q.localState())
-	answer.Greeting = q.greeting()
-	return json.Marshal(answer)
+	reply := newJoinReply(q.localState())
+	reply.Greeting = q.localHandshake()
+	return json.Marshal(reply)
 }
 
-// enterCluster makes us a member, once. The caller has the turn.
+// enterCluster persists the membership and starts Raft. It is idempotent. The caller holds storeLock.
 func (q *Quorum) enterCluster(r joinRequest) error {
-	err := q.change(func(m *storeMeta) error {
+	err := q.updateMeta(func(m *storeMeta) error {
 		switch {
 		case r.Server != m.serverID():
-			return errors.New("not the sentinel this was meant for")
+			return errors.New("the join request is for another server ID")
 		case m.Cluster == r.Cluster:
-			return errChanged
+			return errStateChanged
 		case m.Cluster != "":
-			return errors.New("a member of another cluster already")
+			return errors.New("already a member of another cluster")
 		}
 		m.Cluster, m.Key, m.Founder, m.Need, m.Ready = r.Cluster, r.Key, r.Founder, r.Need, r.Ready
-		m.Joined, m.Merged, m.Supersedes = true, false, lineage(nil, r.Supersedes...)
+		m.Joined, m.Merged, m.Supersedes = true, false, appendSuperseded(nil, r.Supersedes...)
 		return nil
 	})
-	if errors.Is(err, errChanged) {
+	if errors.Is(err, errStateChanged) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	q.log.Info().Str("cluster", r.Cluster).Str("founder", r.Founder).Msg("this sentinel joins a cluster")
+	q.log.Info().Str("cluster", r.Cluster).Str("founder", r.Founder).Msg("joining a sentinel cluster")
 	if err := q.openNode(); err != nil {
 		return err
 	}
-	q.greetAll() // we know them from before they had this cluster
+	q.scheduleHandshakes() // the cached handshakes may predate this cluster
 	return nil
 }
 
-// tend does the periodic work of a member of a cluster.
-func (q *Quorum) tend(ctx context.Context, node *raftNode, state *agreedReplica) error {
+// maintainMembership runs the periodic work of a cluster member.
+func (q *Quorum) maintainMembership(ctx context.Context, node *raftNode, state *replicatedState) error {
 	q.logLeader(node)
 	q.warnLeaderless(node)
-	if err := q.noteReady(node); err != nil {
+	if err := q.markReady(node); err != nil {
 		return err
 	}
 	q.dropRemoved(node)
@@ -258,109 +260,111 @@ func (q *Quorum) tend(ctx context.Context, node *raftNode, state *agreedReplica)
 	if len(steps) > 0 && steps[0].Action == membership.Leave {
 		return q.leave(steps[0].Reason)
 	}
-	q.warnOfRivals()
-	if err := q.settleKeys(node); err != nil {
+	q.warnOfRivalClusters()
+	if err := q.finishKeyRotation(node); err != nil {
 		return err
 	}
 	meta := q.readMeta()
 	if meta.Merged && !state.released.Load() {
 		q.releaseReplayed(node, state)
 	}
-	todo := q.duties(node, state, meta, len(steps) > 0)
+	todo := q.backgroundTasks(node, state, meta, len(steps) > 0)
 	if len(todo) > 0 {
-		q.work(ctx, todo)
+		q.runTasks(ctx, todo)
 	}
 	return nil
 }
 
-// noteReady remembers for good that our cluster may decide.
-func (q *Quorum) noteReady(node *raftNode) error {
+// markReady persists that the cluster has reached the number of voters needed to complete its
+// bootstrap.
+func (q *Quorum) markReady(node *raftNode) error {
 	if m := q.readMeta(); m.Ready || node.voters() < m.Need {
 		return nil
 	}
-	if !q.lock() {
+	if !q.lockStore() {
 		return nil
 	}
-	defer q.unlock()
-	err := q.change(func(m *storeMeta) error { m.Ready = true; return nil })
+	defer q.unlockStore()
+	err := q.updateMeta(func(m *storeMeta) error { m.Ready = true; return nil })
 	if err == nil {
 		q.log.Info().Str("cluster", q.readMeta().Cluster).Int("voters", node.voters()).
-			Msg("the cluster of sentinels is formed")
-		q.greetAll()
+			Msg("the sentinel cluster is formed")
+		q.scheduleHandshakes()
 	}
 	return err
 }
 
-// logLeader says who leads when that changes.
+// logLeader logs Raft leader changes.
 func (q *Quorum) logLeader(node *raftNode) {
 	leader := myIDOf(node.leader())
 	q.mu.Lock()
-	changed := q.led != leader
-	if q.led = leader; changed {
-		q.ledSince = time.Now()
+	changed := q.lastLeader != leader
+	if q.lastLeader = leader; changed {
+		q.leaderChangedAt = time.Now()
 	}
 	q.mu.Unlock()
 	if changed {
 		q.log.Info().Str("leader", leader).Uint64("term", node.term()).Msg("raft leader")
-		q.greetAll()
+		q.scheduleHandshakes()
 		signal(q.changed)
 	}
 }
 
-// warnAfter is how long there must have been no leader before the log says what to do about it.
-const warnAfter = 10 * time.Second
+// leaderlessWarnDelay is how long the cluster must be leaderless before recovery advice is logged.
+const leaderlessWarnDelay = 10 * time.Second
 
-// warnLeaderless logs, once each time the leader is lost, how to get a majority again.
+// warnLeaderless logs how to regain a majority, once per leaderless period.
 func (q *Quorum) warnLeaderless(node *raftNode) {
 	members := node.configuration()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.led != "" {
+	if q.lastLeader != "" {
 		q.warned = false
 		return
 	}
-	if q.warned || time.Since(later(q.ledSince, q.started)) < warnAfter {
+	if q.warned || time.Since(later(q.leaderChangedAt, q.started)) < leaderlessWarnDelay {
 		return
 	}
 	q.warned = true
-	var away []string
+	var unresponsive []string
 	voters := 0
 	for _, m := range members {
 		if !m.Voter {
 			continue
 		}
 		voters++
-		if is := q.memberLocked(m, members, false); is.Replaced || is.Silent > 0 {
-			away = append(away, q.addrOfLocked(m.ID, m.Addr))
+		if status := q.memberLocked(m, members, false); status.Replaced || status.UnresponsiveFor > 0 {
+			unresponsive = append(unresponsive, q.addrOfLocked(m.ID, m.Addr))
 		}
 	}
-	q.log.Error().Strs("away", away).Int("voters", voters).
-		Msg("no majority of the sentinels: no master can be failed over. Start those that are away, or, " +
-			"if most are lost for good, send SENTINEL FAILOVER <master> TAKEOVER to one that is left")
+	q.log.Error().Strs("away", unresponsive).Int("voters", voters).
+		Msg("no majority of the sentinels: no master can be failed over. Start the missing sentinels or, " +
+			"if a majority is permanently lost, send SENTINEL FAILOVER <master> TAKEOVER to a remaining one")
 }
 
-// releaseReplayed hands the state out once it holds what our log held when we started: none of that
-// is news. The log is read anew each time, since a leader removes what never had a majority.
-func (q *Quorum) releaseReplayed(node *raftNode, state *agreedReplica) {
+// releaseReplayed starts delivering commits once the entries that were in the Raft log at startup have
+// been replayed, so that they are not published as new events. It rereads the log on each call because
+// a leader may truncate uncommitted entries.
+func (q *Quorum) releaseReplayed(node *raftNode, state *replicatedState) {
 	if node.leader() == "" {
 		return
 	}
 	q.mu.Lock()
-	written := q.catchUp
+	written := q.replayIndex
 	q.mu.Unlock()
-	last, err := q.cfg.Store.lastCommand(written) // it fails while entries are removed
+	last, err := q.cfg.Store.lastCommand(written) // may fail during a concurrent truncation
 	if err == nil && last <= max(state.index.Load(), node.snapshotIndex()) {
 		state.release(true)
 		signal(q.changed)
 	}
 }
 
-// duties returns the work that takes calls to others or proposals, in the order in which to do it.
-func (q *Quorum) duties(node *raftNode, state *agreedReplica, meta *storeMeta, reconfigure bool) (todo []func(context.Context) error) {
+// backgroundTasks returns the pending work that blocks on RPCs or proposals, in execution order.
+func (q *Quorum) backgroundTasks(node *raftNode, state *replicatedState, meta *storeMeta, reconfigure bool) (todo []func(context.Context) error) {
 	if reconfigure {
 		todo = append(todo, func(ctx context.Context) error { return q.reconfigure(ctx, node, state) })
 	}
-	if node.leading() && meta.Ready && !state.formed.Load() {
+	if node.isLeader() && meta.Ready && !state.formed.Load() {
 		todo = append(todo, q.proposeForm)
 	}
 	if meta.Ready && !meta.Merged && state.formed.Load() {
@@ -372,8 +376,8 @@ func (q *Quorum) duties(node *raftNode, state *agreedReplica, meta *storeMeta, r
 	return todo
 }
 
-// work does the duties on a goroutine, unless one is doing them already.
-func (q *Quorum) work(ctx context.Context, todo []func(context.Context) error) {
+// runTasks runs todo on a background goroutine, unless one is already running.
+func (q *Quorum) runTasks(ctx context.Context, todo []func(context.Context) error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.busy || q.closed {
@@ -382,9 +386,9 @@ func (q *Quorum) work(ctx context.Context, todo []func(context.Context) error) {
 	}
 	q.busy, q.pending = true, false
 	q.tasks.Go(func() {
-		for _, duty := range todo {
-			if err := duty(ctx); err != nil && ctx.Err() == nil {
-				q.log.Debug().Err(err).Msg("the members of the cluster cannot be updated")
+		for _, task := range todo {
+			if err := task(ctx); err != nil && ctx.Err() == nil {
+				q.log.Debug().Err(err).Msg("cannot update the cluster membership")
 			}
 		}
 		q.mu.Lock()
@@ -396,16 +400,17 @@ func (q *Quorum) work(ctx context.Context, todo []func(context.Context) error) {
 	})
 }
 
-// enterBody puts a command of our own into the log.
-func (q *Quorum) enterBody(ctx context.Context, b failover.Body) error {
+// commitInternal commits a command that originates in this package and waits until it is applied
+// locally.
+func (q *Quorum) commitInternal(ctx context.Context, b failover.Body) error {
 	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
-	entry, err := failover.Command{ID: q.random(12), From: q.cfg.MyID, At: q.common(time.Now()), Body: b}.Encode()
+	entry, err := failover.Command{ID: q.random(12), From: q.cfg.MyID, At: q.clusterTime(time.Now()), Body: b}.Encode()
 	if err != nil {
 		return err
 	}
-	if _, err = q.enter(ctx, entry); err != nil {
+	if _, err = q.commitEntry(ctx, entry); err != nil {
 		return err
 	}
-	return context.Cause(ctx) // it may not be applied here yet
+	return context.Cause(ctx) // after a timeout the entry may not be applied locally yet
 }

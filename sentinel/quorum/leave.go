@@ -7,28 +7,28 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
-// leave makes us a new incarnation outside any cluster. The state is kept for the next one.
-func (q *Quorum) leave(why membership.Reason) error {
-	if !q.lock() {
+// leave leaves the cluster and takes a new server ID. The state is kept for the next cluster.
+func (q *Quorum) leave(reason membership.Reason) error {
+	if !q.lockStore() {
 		return nil
 	}
-	defer q.unlock()
-	q.log.Warn().Str("cluster", q.readMeta().Cluster).Str("why", string(why)).Msg("this sentinel leaves its cluster")
-	if err := q.depart(departure{why: why}); err != nil {
-		return fmt.Errorf("leave a cluster: %v", err) // half-way: the next start finishes it
+	defer q.unlockStore()
+	q.log.Warn().Str("cluster", q.readMeta().Cluster).Str("why", string(reason)).Msg("this sentinel leaves its cluster")
+	if err := q.depart(departure{reason: reason}); err != nil {
+		return fmt.Errorf("leave a cluster: %v", err) // partially done; the next start completes it
 	}
 	return nil
 }
 
-// depart stops Raft and makes the store one of a sentinel that belongs to no cluster, or to
-// one of its own. The caller has the turn.
+// depart stops Raft and resets the store, either to no cluster or to a new single-member cluster. The
+// caller holds storeLock.
 func (q *Quorum) depart(d departure) error {
-	q.keepLocalLocked()
+	q.saveLocalStateLocked()
 	if err := q.closeNode(); err != nil {
 		return err
 	}
 	r, err := readRecovery(q.cfg.Store, q.cfg.Random)
-	if err != nil || !r.Agreed.Formed() || !r.meta.Merged || d.why == membership.Diverged {
+	if err != nil || !r.Agreed.Formed() || !r.meta.Merged || d.reason == membership.Diverged {
 		r = q.localRecovery()
 	}
 	d.peers = r.meta.Peers
@@ -36,16 +36,16 @@ func (q *Quorum) depart(d departure) error {
 		return err
 	}
 	q.mu.Lock()
-	q.meta, q.local, q.probation = r.meta, r.local, time.Time{}
-	q.led, q.ledSince, q.joined, q.copied = "", time.Now(), nil, nil
+	q.meta, q.local, q.probationEnd = r.meta, r.local, time.Time{}
+	q.lastLeader, q.leaderChangedAt, q.joined, q.savedState = "", time.Now(), nil, nil
 	q.mu.Unlock()
-	q.hand(Commit{State: r.local.Clone()})
-	q.greetAll()
+	q.deliverCommit(Commit{State: r.local.Clone()})
+	q.scheduleHandshakes()
 	signal(q.changed)
 	return nil
 }
 
-// localRecovery is a Recovery from our copy of the state, for when the log is of no use.
+// localRecovery builds a Recovery from the local copy of the state, for when the Raft log is unusable.
 func (q *Quorum) localRecovery() *Recovery {
 	r := &Recovery{stores: q.cfg.Store, meta: q.readMeta(), random: q.cfg.Random, Agreed: q.localState().Clone()}
 	r.dropClaims()

@@ -16,10 +16,10 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
-// greetTimeout is how long a peer may take to answer a greeting.
-const greetTimeout = time.Second
+// handshakeTimeout is how long a peer may take to reply to a handshake.
+const handshakeTimeout = time.Second
 
-// loop looks at things when something changed, and now and then.
+// loop is the membership loop. It calls tick periodically and whenever it is woken.
 func (q *Quorum) loop(ctx context.Context) error {
 	timer := time.NewTimer(q.tickPeriod())
 	defer timer.Stop()
@@ -33,15 +33,16 @@ func (q *Quorum) loop(ctx context.Context) error {
 			return nil
 		case <-q.wake:
 		case <-timer.C:
-		case answer := <-q.takeovers:
-			if err := q.takeOver(answer); err != nil {
+		case reply := <-q.takeovers:
+			if err := q.takeOver(reply); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// tickPeriod is short while there is something to do.
+// tickPeriod returns the tick interval, which is shorter until this sentinel has joined a cluster and
+// caught up.
 func (q *Quorum) tickPeriod() time.Duration {
 	if _, state := q.cluster(); state != nil && state.released.Load() {
 		return q.cfg.HelloPeriod / 2
@@ -49,51 +50,51 @@ func (q *Quorum) tickPeriod() time.Duration {
 	return q.cfg.HelloPeriod / 20
 }
 
-// tick does what is due. An error is of our store: without it we cannot go on. If it
-// merely cannot be written, nothing has changed, and the next tick tries again.
+// tick runs one iteration of the membership loop. It returns only fatal store errors. A failed write
+// changes nothing and is retried on the next tick.
 func (q *Quorum) tick(ctx context.Context) error {
 	node, state := q.cluster()
 	var err error
-	if why := q.unusable(); why != nil {
-		err = q.renewStore(why)
+	if reason := q.checkStoreUsable(); reason != nil {
+		err = q.replaceStore(reason)
 	} else if node == nil {
-		err = q.form()
+		err = q.advanceBootstrap()
 	} else if node.t.timing != q.timing() && !q.failingOver() {
 		err = q.restartNode()
 	} else {
-		err = q.tend(ctx, node, state)
+		err = q.maintainMembership(ctx, node, state)
 	}
-	q.lookAtRoom()
-	q.greetDue(ctx)
-	q.greetVacant(ctx)
-	if state != nil && state.released.Load() && q.copyDue(state) {
-		q.keepLocal()
+	q.checkDiskSpace()
+	q.sendDueHandshakes(ctx)
+	q.probeLostPeers(ctx)
+	if state != nil && state.released.Load() && q.localSaveDue(state) {
+		q.saveLocalState()
 	}
-	if errors.Is(err, errChanged) || errors.Is(err, errUnwritable) {
-		return nil // nothing was decided; the next tick looks again
+	if errors.Is(err, errStateChanged) || errors.Is(err, errUnwritable) {
+		return nil // retry on the next tick
 	}
 	return err
 }
 
-// progressCopyAfter is how long the Raft log must be idle before Progress entries alone are copied.
-// They stop when a master dies, so an earlier copy would delay its failover.
-const progressCopyAfter = time.Minute
+// progressSaveDelay is how long the Raft log must be idle before the local state is saved for Progress
+// entries alone. Those entries stop when a master dies, so an earlier save would delay its failover.
+const progressSaveDelay = time.Minute
 
-// copyDue reports whether to store a copy of the state now. A new address of a master is copied
-// immediately; anything else waits until the write is unlikely to delay a decision. With a thousand
-// masters a copy is expensive, so copies take a tenth of the time at most.
-func (q *Quorum) copyDue(state *agreedReplica) bool {
-	switched, failingOver := state.switched.Load(), q.failingOver()
+// localSaveDue reports whether to save the local copy of the state now. A new master address is saved
+// immediately; other changes wait until the write is unlikely to delay a commit. Saving is expensive
+// with 1,000 masters, so it is limited to a 10% duty cycle.
+func (q *Quorum) localSaveDue(state *replicatedState) bool {
+	switched, failingOver := state.epochSum.Load(), q.failingOver()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if time.Now().Before(q.copyNext) {
+	if time.Now().Before(q.nextSave) {
 		return false
 	}
-	idle := q.lastSeen == q.activity.decision && !failingOver
-	q.lastSeen = q.activity.decision
-	onlyProgress := q.copied == state && q.activity.decision <= q.copiedAt && time.Since(q.activity.progressAt) < progressCopyAfter &&
+	idle := q.lastDecision == q.activity.decision && !failingOver
+	q.lastDecision = q.activity.decision
+	onlyProgress := q.savedState == state && q.activity.decision <= q.savedIndex && time.Since(q.activity.progressAt) < progressSaveDelay &&
 		maps.Equal(q.peerAddrsLocked(), q.meta.Peers)
-	return q.switched != switched || idle && !onlyProgress
+	return q.savedEpochSum != switched || idle && !onlyProgress
 }
 
 // peerAddrsLocked returns the addresses for storeMeta.Peers. The caller holds mu.
@@ -107,22 +108,22 @@ func (q *Quorum) peerAddrsLocked() map[string]string {
 	return addrs
 }
 
-// keepSwitches is keepLocal if a master has a new address since the last copy.
-func (q *Quorum) keepSwitches() {
+// saveSwitches calls saveLocalState if a master's address has changed since the last save.
+func (q *Quorum) saveSwitches() {
 	q.mu.Lock()
-	due := q.state != nil && q.state.released.Load() && q.state.switched.Load() != q.switched
+	due := q.state != nil && q.state.released.Load() && q.state.epochSum.Load() != q.savedEpochSum
 	q.mu.Unlock()
 	if due {
-		q.keepLocal()
+		q.saveLocalState()
 	}
 }
 
-// errChanged says that what a decision was based on is no longer so.
-var errChanged = errors.New("the state has changed meanwhile")
+// errStateChanged means that a concurrent change invalidated an operation's precondition.
+var errStateChanged = errors.New("the state changed concurrently")
 
-// form takes the next step towards a cluster.
-func (q *Quorum) form() error {
-	v := q.formingView()
+// advanceBootstrap executes the next bootstrap step of an unformed sentinel.
+func (q *Quorum) advanceBootstrap() error {
+	v := q.bootstrapView()
 	step := membership.Bootstrap(v)
 	q.logWait(step)
 	switch {
@@ -131,50 +132,50 @@ func (q *Quorum) form() error {
 	case step.Promise == v.Promise:
 		return nil
 	}
-	return q.promise(v, step)
+	return q.savePromise(v, step)
 }
 
-// formingView is what we know, for membership.Bootstrap.
-func (q *Quorum) formingView() membership.BootstrapView {
+// bootstrapView builds the input for membership.Bootstrap.
+func (q *Quorum) bootstrapView() membership.BootstrapView {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
 	v := membership.BootstrapView{
 		Self: q.meta.MyID, Server: q.meta.serverID(), Round: q.meta.Round, Promise: q.meta.Promise,
 		Quorum: highestQuorum(q.local), Expect: q.cfg.Expect, Period: q.cfg.HelloPeriod,
-		Looking: now.Sub(q.started), Excluded: q.otherSecretsLocked(),
+		DiscoveringFor: now.Sub(q.started), Excluded: q.otherSecretsLocked(),
 	}
-	if !q.reaching.IsZero() {
-		v.Reaching = now.Sub(q.reaching)
+	if !q.dataNodeUpSince.IsZero() {
+		v.DataNodeUpFor = now.Sub(q.dataNodeUpSince)
 	}
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
 		p := q.peers[id]
-		if p.tenant != (tenant{}) {
-			continue // it is gone, and who has its place is among them
+		if p.replacedBy != (replacement{}) {
+			continue // replaced by another peer, which is listed separately
 		}
 		fp := membership.BootstrapPeer{
-			ID: id, Server: p.greeting.Server, Fresh: q.fresh(p),
-			Cluster: p.greeting.Cluster, Promise: p.greeting.Promise,
-			Silent: now.Sub(p.heard),
+			ID: id, Server: p.handshake.Server, Fresh: q.repliedRecently(p),
+			Cluster: p.handshake.Cluster, Promise: p.handshake.Promise,
+			UnresponsiveFor: now.Sub(p.lastReply),
 		}
-		if p.heard.IsZero() {
-			fp.Silent = v.Looking
+		if p.lastReply.IsZero() {
+			fp.UnresponsiveFor = v.DiscoveringFor
 		}
-		fp.Mutual = fp.Fresh && slices.Contains(p.greeting.Reach, v.Self)
+		fp.Mutual = fp.Fresh && slices.Contains(p.handshake.Reach, v.Self)
 		v.Peers = append(v.Peers, fp)
 	}
 	return v
 }
 
-// promise stores a new promise, then tells everybody.
-func (q *Quorum) promise(v membership.BootstrapView, step membership.BootstrapStep) error {
-	if !q.lock() {
+// savePromise persists a new bootstrap promise and announces it to all peers.
+func (q *Quorum) savePromise(v membership.BootstrapView, step membership.BootstrapStep) error {
+	if !q.lockStore() {
 		return nil
 	}
-	defer q.unlock()
-	err := q.change(func(m *storeMeta) error {
+	defer q.unlockStore()
+	err := q.updateMeta(func(m *storeMeta) error {
 		if m.Cluster != "" || m.Promise != v.Promise {
-			return errChanged
+			return errStateChanged
 		}
 		m.Promise, m.Round = step.Promise, step.Round
 		return nil
@@ -183,22 +184,22 @@ func (q *Quorum) promise(v membership.BootstrapView, step membership.BootstrapSt
 		return err
 	}
 	q.log.Debug().Str("candidate", step.Promise.Candidate).Uint64("round", step.Promise.Round).
-		Msg("this sentinel will join the cluster of another one")
-	q.greetAll()
+		Msg("promised to join a bootstrap candidate")
+	q.scheduleHandshakes()
 	return nil
 }
 
-// greetAll makes every greeting due.
-func (q *Quorum) greetAll() {
+// scheduleHandshakes schedules an immediate handshake with every peer.
+func (q *Quorum) scheduleHandshakes() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range q.peers {
-		p.next = time.Time{}
+		p.nextHandshake = time.Time{}
 	}
 	signal(q.wake)
 }
 
-// logWait says what forming waits for when that changes.
+// logWait logs what the bootstrap is waiting for, whenever that changes.
 func (q *Quorum) logWait(step membership.BootstrapStep) {
 	q.mu.Lock()
 	changed := q.waitsFor != step.Wait
@@ -210,147 +211,148 @@ func (q *Quorum) logWait(step membership.BootstrapStep) {
 	}
 }
 
-// greetDue greets the peers whose turn it is, each on a goroutine of its own.
-func (q *Quorum) greetDue(ctx context.Context) {
+// sendDueHandshakes starts each due handshake on its own goroutine.
+func (q *Quorum) sendDueHandshakes(ctx context.Context) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
 	for _, p := range q.peers {
-		if p.calling || p.addr == "" || p.addr == q.cfg.Announce() || now.Before(p.next) || q.closed {
+		if p.inFlight || p.addr == "" || p.addr == q.cfg.Announce() || now.Before(p.nextHandshake) || q.closed {
 			continue
 		}
-		p.calling = true
-		p.next = now.Add(q.greetPeriod(p))
+		p.inFlight = true
+		p.nextHandshake = now.Add(q.handshakeInterval(p))
 		addr := p.addr
-		if p.other != "" {
-			addr, p.other = p.other, ""
-			p.next = time.Time{}
+		if p.altAddr != "" {
+			addr, p.altAddr = p.altAddr, ""
+			p.nextHandshake = time.Time{}
 		}
-		q.tasks.Go(func() { q.greet(ctx, p, addr) })
+		q.tasks.Go(func() { q.handshakeWith(ctx, p, addr) })
 	}
 }
 
-// greetPeriod is how often a peer is greeted with nothing new. The caller holds mu.
-func (q *Quorum) greetPeriod(p *peer) time.Duration {
+// handshakeInterval returns the interval between routine handshakes with p. The caller holds mu.
+func (q *Quorum) handshakeInterval(p *peer) time.Duration {
 	switch {
-	case q.node == nil, q.led == "":
+	case q.node == nil, q.lastLeader == "":
 		return q.cfg.HelloPeriod / 4
-	case !p.lost.IsZero():
+	case !p.downSince.IsZero():
 		return q.cfg.HelloPeriod / 2
-	case p.kind == PeerOurs && p.greeting.Cluster == q.meta.Cluster && p.greeting.Ready:
-		return freshFor*q.cfg.HelloPeriod - q.cfg.HelloPeriod/2 // the next answer comes while the last one counts
+	case p.kind == PeerOurs && p.handshake.Cluster == q.meta.Cluster && p.handshake.Ready:
+		return freshPeriods*q.cfg.HelloPeriod - q.cfg.HelloPeriod/2 // refresh before the previous reply goes stale
 	case p.kind == PeerForeign:
 		return q.cfg.HelloPeriod
 	}
 	return q.cfg.HelloPeriod / 2
 }
 
-// greet says HELLO to one peer and takes in its answer.
-func (q *Quorum) greet(ctx context.Context, p *peer, addr string) {
-	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+// handshakeWith sends HELLO to one peer and processes the result.
+func (q *Quorum) handshakeWith(ctx context.Context, p *peer, addr string) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	checkLeader := q.leaderCheck()
-	g, err := q.sayHello(ctx, addr)
+	g, err := q.exchangeHandshake(ctx, addr)
 	q.mu.Lock()
-	p.calling = false
-	if p.next.IsZero() {
-		signal(q.wake) // it became due meanwhile
+	p.inFlight = false
+	if p.nextHandshake.IsZero() {
+		signal(q.wake) // another handshake was scheduled during this one
 	}
 	q.mu.Unlock()
 	switch {
 	case err == nil && g.ID == p.id:
 		checkLeader(g)
-		q.hears(g, true)
+		q.applyHandshake(g, true)
 	case err == nil:
-		q.wrongAddress(p, tenant{g.Server, addr})
-		q.hears(g, true)
-	case errors.Is(err, errUnproven):
-		q.unproven(p, addr)
-	case isAnswer(err):
-		q.refused(p, answerText(err))
+		q.markAddrReused(p, replacement{g.Server, addr})
+		q.applyHandshake(g, true)
+	case errors.Is(err, errUnauthenticated):
+		q.markUnauthenticated(p, addr)
+	case isReply(err):
+		q.handleRefusal(p, replyText(err))
 	case ctx.Err() == nil || errors.Is(ctx.Err(), context.DeadlineExceeded):
-		q.silent(p)
+		q.markUnresponsive(p)
 	}
 }
 
-// missed has a follower greeted that does not answer a heartbeat.
-func (q *Quorum) missed(server string) {
+// onMissedHeartbeat schedules a handshake with a follower that did not reply to a heartbeat.
+func (q *Quorum) onMissedHeartbeat(server string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p := q.peers[myIDOf(server)]; p != nil && p.lost.IsZero() && !p.next.IsZero() {
-		p.next = time.Time{}
+	if p := q.peers[myIDOf(server)]; p != nil && p.downSince.IsZero() && !p.nextHandshake.IsZero() {
+		p.nextHandshake = time.Time{}
 		signal(q.wake)
 	}
 }
 
-// unproven notes that the process that answers for p at an address has none of our keys.
-func (q *Quorum) unproven(p *peer, addr string) {
+// markUnauthenticated records that the process at p's address has none of the accepted keys.
+func (q *Quorum) markUnauthenticated(p *peer, addr string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.lost.IsZero() {
-		p.lost = time.Now()
+	if p.downSince.IsZero() {
+		p.downSince = time.Now()
 	}
-	if !q.fresh(p) {
-		q.strangeLocked(p.id, addr)
+	if !q.repliedRecently(p) {
+		q.recordRejectedLocked(p.id, addr)
 	}
 }
 
-// silent notes that p did not answer.
-func (q *Quorum) silent(p *peer) {
+// markUnresponsive records that p did not reply.
+func (q *Quorum) markUnresponsive(p *peer) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.lost.IsZero() {
-		p.lost = time.Now()
+	if p.downSince.IsZero() {
+		p.downSince = time.Now()
 	}
 }
 
-// sayHello exchanges greetings with the sentinel at addr.
-func (q *Quorum) sayHello(ctx context.Context, addr string) (greeting, error) {
-	body, err := json.Marshal(q.greeting())
+// exchangeHandshake sends HELLO to addr and returns the peer's handshake.
+func (q *Quorum) exchangeHandshake(ctx context.Context, addr string) (handshake, error) {
+	body, err := json.Marshal(q.localHandshake())
 	if err != nil {
-		return greeting{}, err
+		return handshake{}, err
 	}
-	v, err := q.calls.do(ctx, addr, "SENTINEL", "RAFT", subHello, body)
+	v, err := q.pool.do(ctx, addr, "SENTINEL", "RAFT", subHello, body)
 	if err != nil {
-		return greeting{}, err
+		return handshake{}, err
 	}
-	g, err := decodeGreeting(v.Bytes())
-	if g.key = v.key; err == nil && !q.trusts(g) {
-		return greeting{}, errUnproven
+	g, err := decodeHandshake(v.Bytes())
+	if g.key = v.key; err == nil && !q.acceptsHandshake(g) {
+		return handshake{}, errUnauthenticated
 	}
 	return g, err
 }
 
-// wrongAddress forgets an address that is another sentinel's now.
-func (q *Quorum) wrongAddress(p *peer, now tenant) {
+// markAddrReused clears p's address because another sentinel now replies there.
+func (q *Quorum) markAddrReused(p *peer, current replacement) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.addr != now.addr {
-		return // it has said meanwhile where it is
+	if p.addr != current.addr {
+		return // p has announced a new address in the meantime
 	}
-	p.addr, p.tenant = "", now
-	if p.lost.IsZero() {
-		p.lost = time.Now()
+	p.addr, p.replacedBy = "", current
+	if p.downSince.IsZero() {
+		p.downSince = time.Now()
 	}
 	signal(q.wake)
 }
 
-// answerText is the error reply in err, without what was being asked.
-func answerText(err error) string {
-	var answer *resp.Error
-	if errors.As(err, &answer) {
-		return answer.Error()
+// replyText returns the text of the error reply in err, without any wrapping context.
+func replyText(err error) string {
+	var reply *resp.Error
+	if errors.As(err, &reply) {
+		return reply.Error()
 	}
 	return err.Error()
 }
 
-// refused classifies a peer that answered HELLO with an error. Redis's sentinels do not know
-// the subcommand; a peer that asks for a password first, or is starting, may be of either kind.
-func (q *Quorum) refused(p *peer, text string) {
+// handleRefusal classifies a peer that replied to HELLO with an error. Authentication, loading and
+// connection-limit errors are inconclusive. Any other error indicates a Redis Sentinel, which lacks the
+// subcommand.
+func (q *Quorum) handleRefusal(p *peer, text string) {
 	for _, prefix := range []string{"NOAUTH", "WRONGPASS", "NOPERM", "LOADING", "DENIED", "ERR max number"} {
 		if strings.HasPrefix(text, prefix) {
-			q.complainOnce("refused "+p.id+prefix, func(e *zerolog.Event) {
-				e.Str("peer", p.id).Str("error", text).Msg("another sentinel refuses this one")
+			q.logOnce("refused "+p.id+prefix, func(e *zerolog.Event) {
+				e.Str("peer", p.id).Str("error", text).Msg("a peer sentinel rejected the handshake")
 			})
 			q.mu.Lock()
 			p.refusal = text
@@ -362,41 +364,41 @@ func (q *Quorum) refused(p *peer, text string) {
 	defer q.mu.Unlock()
 	if p.kind != PeerForeign {
 		p.kind = PeerForeign
-		p.greeting = greeting{}
+		p.handshake = handshake{}
 		signal(q.changed)
-		q.log.Info().Str("peer", p.id).Str("addr", p.addr).Msg("a Redis Sentinel watches the same master: it does not take part in our cluster")
+		q.log.Info().Str("peer", p.id).Str("addr", p.addr).Msg("a Redis Sentinel monitors the same master: it does not take part in the sentinel cluster")
 	}
-	p.heard = time.Now()
+	p.lastReply = time.Now()
 }
 
-// copyRest is the pause after a copy of the state, in times of what it took, and
-// copyRestMost the longest: a disk that hangs once is not to keep a new address of a
-// master from it for long.
+// After a save of the local state, the next one waits saveDelayFactor times its duration, up to
+// maxSaveDelay. The cap keeps a single disk stall from delaying the save of a new master address for
+// long.
 const (
-	copyRest     = 9
-	copyRestMost = 2 * time.Second
+	saveDelayFactor = 9
+	maxSaveDelay    = 2 * time.Second
 )
 
-// keepLocal stores the agreed state and the peers' addresses as this sentinel
-// knows them, if they changed: what it answers after a start without a quorum.
-func (q *Quorum) keepLocal() {
-	if !q.lock() {
+// saveLocalState persists a copy of the replicated state and the peer addresses if they changed. The
+// sentinel serves this copy if it restarts without a quorum.
+func (q *Quorum) saveLocalState() {
+	if !q.lockStore() {
 		return
 	}
-	defer q.unlock()
-	q.keepLocalLocked()
+	defer q.unlockStore()
+	q.saveLocalStateLocked()
 }
 
-func (q *Quorum) keepLocalLocked() {
-	began := time.Now()
+func (q *Quorum) saveLocalStateLocked() {
+	start := time.Now()
 	_, state := q.cluster()
 	var index, switched uint64
 	due := state != nil && state.released.Load()
 	if due {
-		index, switched = state.index.Load(), state.switched.Load()
+		index, switched = state.index.Load(), state.epochSum.Load()
 	}
 	q.mu.Lock()
-	due = due && (q.copied != state || q.copiedAt != index || q.switched != switched)
+	due = due && (q.savedState != state || q.savedIndex != index || q.savedEpochSum != switched)
 	meta, addrs := q.meta, q.peerAddrsLocked()
 	q.mu.Unlock()
 	local := meta.Local
@@ -404,7 +406,7 @@ func (q *Quorum) keepLocalLocked() {
 		agreed := state.clone()
 		b, err := agreed.Snapshot()
 		if err != nil {
-			q.log.Error().Err(err).Msg("the agreed state cannot be encoded")
+			q.log.Error().Err(err).Msg("cannot encode the replicated state")
 			return
 		}
 		q.mu.Lock()
@@ -413,16 +415,16 @@ func (q *Quorum) keepLocalLocked() {
 		local = b
 	}
 	if !bytes.Equal(local, meta.Local) || !maps.Equal(addrs, meta.Peers) {
-		err := q.change(func(m *storeMeta) error { m.Local, m.Peers = local, addrs; return nil })
+		err := q.updateMeta(func(m *storeMeta) error { m.Local, m.Peers = local, addrs; return nil })
 		if err != nil {
-			q.log.Debug().Err(err).Msg("the agreed state cannot be stored") // the loop says it once
+			q.log.Debug().Err(err).Msg("cannot save the replicated state") // the event loop reports store faults once
 			return
 		}
 	}
 	if due {
 		q.mu.Lock()
-		q.copied, q.copiedAt, q.switched = state, index, switched
-		q.copyNext = time.Now().Add(min(copyRest*time.Since(began), copyRestMost))
+		q.savedState, q.savedIndex, q.savedEpochSum = state, index, switched
+		q.nextSave = time.Now().Add(min(saveDelayFactor*time.Since(start), maxSaveDelay))
 		q.mu.Unlock()
 	}
 }

@@ -8,41 +8,40 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// What a sentinel asks the leader on behalf of an operator.
+// Kinds of operator requests that a sentinel forwards to the Raft leader.
 const (
 	removeKind   = "remove"
 	transferKind = "transfer"
 	absentKind   = "absent"
 )
 
-// Remove has the leader take a sentinel that is gone for good out of the cluster. Errors
-// are those of [Quorum.Ask].
+// Remove asks the Raft leader to remove a permanently stopped sentinel from the cluster. It returns the
+// same errors as [Quorum.Ask].
 func (q *Quorum) Remove(ctx context.Context, id string) error {
 	_, err := q.Ask(ctx, removeKind, []byte(id))
 	return err
 }
 
-// Transfer has the leader let another sentinel lead; which one, is left open by an empty
-// id. Errors are those of [Quorum.Ask].
+// Transfer asks the Raft leader to transfer leadership to id, or to any voter if id is empty. It
+// returns the same errors as [Quorum.Ask].
 func (q *Quorum) Transfer(ctx context.Context, id string) error {
 	_, err := q.Ask(ctx, transferKind, []byte(id))
 	return err
 }
 
-// RemoveAbsent has the leader take out every sentinel that does not answer now. Those that
-// come back join again. Without a cluster they are forgotten here. Errors are those of
-// [Quorum.Ask].
+// RemoveAbsent asks the Raft leader to remove all unresponsive sentinels; they rejoin if they return.
+// An unformed sentinel forgets them locally instead. It returns the same errors as [Quorum.Ask].
 func (q *Quorum) RemoveAbsent(ctx context.Context) error {
 	if node, _ := q.cluster(); node == nil {
-		q.forgetSilent()
+		q.forgetUnresponsive()
 		return nil
 	}
 	_, err := q.Ask(ctx, absentKind, nil)
 	return err
 }
 
-// answer serves what a member asks us as the leader.
-func (q *Quorum) answer(kind string, body []byte) ([]byte, error) {
+// handleAsk serves a member's [Quorum.Ask] request on the Raft leader.
+func (q *Quorum) handleAsk(kind string, body []byte) ([]byte, error) {
 	switch kind {
 	case removeKind:
 		return nil, q.removeMember(string(body))
@@ -54,32 +53,32 @@ func (q *Quorum) answer(kind string, body []byte) ([]byte, error) {
 	return q.cfg.Answer(kind, body)
 }
 
-// removeAbsent asks all members at once whether they are there.
+// removeAbsent probes all members concurrently and removes those that do not reply.
 func (q *Quorum) removeAbsent() error {
 	node, _ := q.cluster()
 	if node == nil {
 		return errNotLeader
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), greetTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	members := node.others()
-	there := make([]bool, len(members))
+	reachable := make([]bool, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {
 		if addr := q.addrOf(m.ID); addr != "" {
 			m.Addr = addr
 		}
 		calls.Go(func() {
-			g, err := q.sayHello(ctx, m.Addr)
-			there[i] = err == nil && g.Server == m.ID
+			g, err := q.exchangeHandshake(ctx, m.Addr)
+			reachable[i] = err == nil && g.Server == m.ID
 		})
 	}
 	calls.Wait()
 	for i, m := range members {
-		if there[i] {
+		if reachable[i] {
 			continue
 		}
-		if err := q.dismiss(node, m.ID); err != nil {
+		if err := q.evictMember(node, m.ID); err != nil {
 			return err
 		}
 		signal(q.wake)
@@ -88,8 +87,8 @@ func (q *Quorum) removeAbsent() error {
 	return nil
 }
 
-// removeMember takes a sentinel that is gone for good out of the cluster. Only the
-// leader can; errors are for the client.
+// removeMember removes a permanently stopped sentinel. It works only on the Raft leader. Errors are
+// sent to the client.
 func (q *Quorum) removeMember(id string) error {
 	node, m, err := q.memberFor(id)
 	switch {
@@ -100,12 +99,12 @@ func (q *Quorum) removeMember(id string) error {
 	case q.alive(id):
 		return resp.NewError("ERR That sentinel is alive and would come back: stop it first")
 	}
-	q.log.Warn().Str("peer", id).Msg("a sentinel is removed from our cluster")
+	q.log.Warn().Str("peer", id).Msg("removing a sentinel from the cluster")
 	return node.remove(m.ID, joinTimeout)
 }
 
-// HandOver makes another sentinel the leader if we lead; which one, is left open by an
-// empty id.
+// HandOver transfers Raft leadership from this sentinel to id, or to any voter if id is empty. It fails
+// on a follower.
 func (q *Quorum) HandOver(id string) error {
 	if id == "" {
 		node, _ := q.cluster()
@@ -119,9 +118,9 @@ func (q *Quorum) HandOver(id string) error {
 	case err != nil:
 		return err
 	case m.ID == node.id:
-		return nil // it leads already
+		return nil // already the leader
 	case !m.Voter:
-		return resp.NewError("ERR That sentinel does not vote yet")
+		return resp.NewError("ERR That sentinel is not a voter yet")
 	}
 	return node.transfer(&m)
 }
@@ -129,7 +128,7 @@ func (q *Quorum) HandOver(id string) error {
 // memberFor finds a member by its myid.
 func (q *Quorum) memberFor(id string) (*raftNode, member, error) {
 	node, _ := q.cluster()
-	if node == nil || !node.leading() {
+	if node == nil || !node.isLeader() {
 		return nil, member{}, errNotLeader
 	}
 	for _, m := range node.configuration() {
@@ -143,25 +142,25 @@ func (q *Quorum) memberFor(id string) (*raftNode, member, error) {
 	return nil, member{}, resp.NewError("ERR No such sentinel in this cluster")
 }
 
-// alive reports that a sentinel answered us lately.
+// alive reports whether the sentinel replied recently.
 func (q *Quorum) alive(id string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	p := q.peers[id]
-	return p != nil && q.fresh(p)
+	return p != nil && q.repliedRecently(p)
 }
 
-// dropRemoved forgets the sentinels that were removed from the cluster and are gone.
+// dropRemoved forgets peers that were removed from the cluster and no longer respond.
 func (q *Quorum) dropRemoved(node *raftNode) {
 	ms := node.configuration()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for id, p := range q.peers {
-		is := slices.ContainsFunc(ms, func(m member) bool { return myIDOf(m.ID) == id })
+		isMember := slices.ContainsFunc(ms, func(m member) bool { return myIDOf(m.ID) == id })
 		switch {
-		case is:
+		case isMember:
 			p.member = true
-		case p.member && !q.fresh(p):
+		case p.member && !q.repliedRecently(p):
 			delete(q.peers, id)
 			signal(q.changed)
 		}

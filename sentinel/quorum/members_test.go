@@ -10,24 +10,24 @@ import (
 	"time"
 )
 
-// live lets time pass while hellos go round.
-func (b *bench) live(d time.Duration) {
+// runFor advances time by d while delivering hello messages periodically.
+func (b *testCluster) runFor(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(min(2*time.Second, time.Until(end))) {
-		b.introduceRunning()
+		b.announceRunning()
 	}
 }
 
-// renew gives a dead sentinel another identity and an empty disk.
-func (n *benchNode) renew(round int) {
+// resetIdentity gives a stopped sentinel a new myid and an empty disk.
+func (n *testNode) resetIdentity(round int) {
 	n.id = fmt.Sprintf("%x%x%s", n.n, round, strings.Repeat("b", 38))
 	n.disk.Erase()
 	n.file = fileState("m", n.quorum, 0)
 }
 
-// decides says what keeps the sentinels that run from being the voters of one cluster that
-// takes a command, "" if nothing does within a second.
-func (b *bench) decides(name string) string {
-	var up []*benchNode
+// checkCommits checks that the running sentinels form one cluster within a second and can commit a
+// command. It returns a description of the failure, or "".
+func (b *testCluster) checkCommits(name string) string {
+	var up []*testNode
 	for _, n := range b.nodes {
 		if n.q != nil {
 			up = append(up, n)
@@ -44,41 +44,40 @@ func (b *bench) decides(name string) string {
 	return ""
 }
 
-// Sentinels without a disk and without an identity are replaced one after the other: at
-// their addresses, or at new ones, the old one or the new one first. The set decides all
-// the time.
+// Sentinels are replaced one at a time with an empty disk and a new myid, at the same or a new address,
+// stopping the old one before or after starting the new one. The cluster must stay able to commit.
 func TestReplacedOneByOne(t *testing.T) {
 	const between = 6 * time.Second
-	for name, replace := range map[string]func(b *bench, n, spare *benchNode, round int){
-		"same address": func(b *bench, n, _ *benchNode, round int) {
+	for name, replace := range map[string]func(b *testCluster, n, spare *testNode, round int){
+		"same address": func(b *testCluster, n, _ *testNode, round int) {
 			n.kill()
-			n.renew(round)
+			n.resetIdentity(round)
 			n.start()
-			b.live(between)
+			b.runFor(between)
 		},
-		"new address, the old one first": func(b *bench, n, spare *benchNode, round int) {
+		"new address, the old one first": func(b *testCluster, n, spare *testNode, round int) {
 			n.kill()
-			b.live(between)
-			spare.renew(round)
+			b.runFor(between)
+			spare.resetIdentity(round)
 			spare.start()
-			b.live(between)
+			b.runFor(between)
 		},
-		"new address, the new one first": func(b *bench, n, spare *benchNode, round int) {
-			spare.renew(round)
+		"new address, the new one first": func(b *testCluster, n, spare *testNode, round int) {
+			spare.resetIdentity(round)
 			spare.start()
-			b.live(between)
+			b.runFor(between)
 			n.kill()
-			b.live(between)
+			b.runFor(between)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, 12, 2, func(t *testing.T, b *bench) {
+			simulate(t, 12, 2, func(t *testing.T, b *testCluster) {
 				for _, n := range b.nodes[:3] {
 					n.start()
 				}
-				b.live(5 * time.Second)
-				if why := b.decides("first"); why != "" {
-					t.Fatal(why)
+				b.runFor(5 * time.Second)
+				if reason := b.checkCommits("first"); reason != "" {
+					t.Fatal(reason)
 				}
 				for i := range 9 {
 					n, spare := b.nodes[i], b.nodes[i+3]
@@ -86,8 +85,8 @@ func TestReplacedOneByOne(t *testing.T) {
 						n, spare = b.nodes[i%3], nil
 					}
 					replace(b, n, spare, i)
-					if why := b.decides(fmt.Sprint("after", i)); why != "" {
-						t.Fatalf("after %d: %s", i, why)
+					if reason := b.checkCommits(fmt.Sprint("after", i)); reason != "" {
+						t.Fatalf("after %d: %s", i, reason)
 					}
 				}
 			})
@@ -95,10 +94,10 @@ func TestReplacedOneByOne(t *testing.T) {
 	}
 }
 
-// Two of three lose identity and disk at once: what they were can never vote again, so the
-// third and they form a new cluster, with all that was known.
-func TestMostLoseTheirStores(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// Two of three sentinels lose their myid and disk simultaneously. The old voters can never return, so
+// the three form a new cluster that keeps the survivor's state.
+func TestMajorityLosesStores(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		if r, err := b.nodes[2].monitor("extra"); err != nil || !r.OK() {
 			t.Fatal(r, err)
@@ -106,14 +105,14 @@ func TestMostLoseTheirStores(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		for i, n := range b.nodes[:2] {
 			n.kill()
-			n.renew(i)
+			n.resetIdentity(i)
 		}
 		for _, n := range b.nodes[:2] {
 			n.start()
 		}
-		b.live(20 * time.Second)
-		if why := b.decides("again"); why != "" {
-			t.Fatal(why)
+		b.runFor(20 * time.Second)
+		if reason := b.checkCommits("again"); reason != "" {
+			t.Fatal(reason)
 		}
 		for _, n := range b.nodes {
 			b.await(time.Second, "known to all", func() bool { return fmt.Sprint(n.names()) == "[again extra m]" })
@@ -121,71 +120,71 @@ func TestMostLoseTheirStores(t *testing.T) {
 	})
 }
 
-// An operator has the last one of three go on. A newcomer joins it, and so do the lost ones
-// when they come back after all, though they are a majority of the old cluster.
+// An operator runs a takeover on the last of three sentinels. A new sentinel joins it, and so do the
+// two lost ones when they return, although they are a majority of the old cluster.
 func TestTakeOver(t *testing.T) {
-	simulate(t, 4, 2, func(t *testing.T, b *bench) {
+	simulate(t, 4, 2, func(t *testing.T, b *testCluster) {
 		for _, n := range b.nodes[:3] {
 			n.start()
 		}
-		b.live(5 * time.Second)
-		if why := b.decides("extra"); why != "" {
-			t.Fatal(why)
+		b.runFor(5 * time.Second)
+		if reason := b.checkCommits("extra"); reason != "" {
+			t.Fatal(reason)
 		}
-		left := b.nodes[0]
+		survivor := b.nodes[0]
 		b.nodes[1].kill()
 		b.nodes[2].kill()
-		b.live(10 * time.Second)
+		b.runFor(10 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if err := left.q.TakeOver(ctx); err != nil {
+		if err := survivor.q.TakeOver(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if !left.q.Await(ctx) {
-			t.Fatalf("%+v", left.q.Status())
+		if !survivor.q.Await(ctx) {
+			t.Fatalf("%+v", survivor.q.Status())
 		}
-		if why := b.decides("alone"); why != "" {
-			t.Fatal(why)
+		if reason := b.checkCommits("alone"); reason != "" {
+			t.Fatal(reason)
 		}
 		b.nodes[3].start()
-		b.live(5 * time.Second)
-		if why := b.decides("two"); why != "" {
-			t.Fatal(why)
+		b.runFor(5 * time.Second)
+		if reason := b.checkCommits("two"); reason != "" {
+			t.Fatal(reason)
 		}
 		b.nodes[1].start()
 		b.nodes[2].start()
-		b.live(15 * time.Second)
-		if why := b.decides("four"); why != "" {
-			t.Fatal(why)
+		b.runFor(15 * time.Second)
+		if reason := b.checkCommits("four"); reason != "" {
+			t.Fatal(reason)
 		}
-		b.await(time.Second, "known to one of the lost", func() bool {
+		b.await(time.Second, "state replicated to a returned sentinel", func() bool {
 			return fmt.Sprint(b.nodes[2].names()) == "[alone extra four m two]"
 		})
 	})
 }
 
-// Two of five are stopped for good and one more dies: after RESET on those that are left,
-// which forgets the dead, the last two still decide.
-func TestResetTakesTheDeadOut(t *testing.T) {
-	simulate(t, 5, 2, func(t *testing.T, b *bench) {
+// Two of five sentinels are stopped and removed by SENTINEL RESET. After a third one dies, the
+// remaining two still have a quorum.
+func TestResetRemovesDeadMembers(t *testing.T) {
+	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.live(8 * time.Second)
-		if why := b.decides("five"); why != "" {
-			t.Fatal(why)
+		b.runFor(8 * time.Second)
+		if reason := b.checkCommits("five"); reason != "" {
+			t.Fatal(reason)
 		}
 		b.nodes[3].kill()
 		b.nodes[4].kill()
-		b.live(2 * time.Second)
+		b.runFor(2 * time.Second)
 		for _, n := range b.nodes[:3] {
 			if err := n.q.RemoveAbsent(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if why := b.decides("three"); why != "" {
-			t.Fatal(why)
+		if reason := b.checkCommits("three"); reason != "" {
+			t.Fatal(reason)
 		}
 		b.nodes[0].kill()
-		b.live(4 * time.Second)
+		b.runFor(4 * time.Second)
 		if r, err := b.nodes[1].monitor("two"); err != nil || !r.OK() {
 			t.Fatal(r, err)
 		}
@@ -194,30 +193,31 @@ func TestResetTakesTheDeadOut(t *testing.T) {
 				n.start()
 			}
 		}
-		b.live(20 * time.Second)
-		if why := b.decides("again"); why != "" {
-			t.Fatal(why)
+		b.runFor(20 * time.Second)
+		if reason := b.checkCommits("again"); reason != "" {
+			t.Fatal(reason)
 		}
 	})
 }
 
-// Two clusters that each have masters of their own stay apart, and say which masters both watch.
+// Two clusters that each monitor a master the other does not stay separate, and report the masters they
+// share.
 func TestTwoClusters(t *testing.T) {
-	simulate(t, 5, 2, func(t *testing.T, b *bench) {
+	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
 		b.nodes[0].file, b.nodes[4].file = fileState("left", 2, 0), fileState("right", 2, 0)
 		b.startAll()
 		first, second := b.nodes[:3], b.nodes[3:]
-		for _, set := range [][]*benchNode{first, second} {
+		for _, set := range [][]*testNode{first, second} {
 			for _, n := range set {
-				n.meet(set...)
+				n.discover(set...)
 			}
 		}
 		b.await(5*time.Second, "two clusters", func() bool { return formed(first...) && formed(second...) })
 		if s := first[0].q.Status(); len(s.Contested) != 0 {
-			t.Errorf("before they meet: %v", s.Contested)
+			t.Errorf("contested masters before discovery: %v", s.Contested)
 		}
 		time.Sleep(5 * time.Second)
-		first[0].meet(second...)
+		first[0].discover(second...)
 		time.Sleep(3 * time.Second)
 		if s := first[0].q.Status(); !slices.Equal(s.Contested, []string{"m"}) || !formed(first...) || !formed(second...) {
 			t.Errorf("%+v", s)
@@ -227,16 +227,16 @@ func TestTwoClusters(t *testing.T) {
 
 // A sentinel that lost its store comes back as a new voter in place of the old one.
 func TestLostStore(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		n := b.nodes[1]
 		old := n.q.readMeta().serverID()
 		n.kill()
 		n.disk.Erase()
 		n.start()
-		n.meet(b.nodes...)
+		n.discover(b.nodes...)
 		b.await(30*time.Second, "complete again", func() bool { return formed(b.nodes...) })
 		for _, m := range b.nodes[0].q.Status().Members {
 			if m.ServerID == old {
@@ -244,34 +244,34 @@ func TestLostStore(t *testing.T) {
 			}
 		}
 		time.Sleep(5 * time.Second)
-		if _, said := b.warned.Load("a sentinel is gone: it has no vote any more"); said {
-			t.Error("the log calls the sentinel gone that has just come back")
+		if _, logged := b.warned.Load("removed an unresponsive sentinel from the Raft configuration"); logged {
+			t.Error("the returned sentinel was logged as unresponsive")
 		}
-		before := n.strangers.Load()
+		before := n.rejectedConns.Load()
 		time.Sleep(time.Minute)
-		if more := n.strangers.Load() - before; more > 0 {
-			t.Errorf("the lost incarnation is still looked for, %d times a minute", more)
+		if more := n.rejectedConns.Load() - before; more > 0 {
+			t.Errorf("the old server ID is still dialed %d times per minute", more)
 		}
 		for _, other := range b.nodes {
-			if len(other.q.complain) > 0 {
-				t.Errorf("sentinel %d complains: %v", other.n, other.q.complain)
+			if len(other.q.loggedOnce) > 0 {
+				t.Errorf("sentinel %d logged errors: %v", other.n, other.q.loggedOnce)
 			}
 		}
 	})
 }
 
-// A founder that has lost its store is called into its old cluster like any other sentinel, and
-// hears nothing more for a while. If it began a log of its own, that would replace the others'.
+// The founder loses its store, receives a JOIN for its old cluster, and is then partitioned. It must
+// not bootstrap again, because its new Raft log would overwrite the others'.
 func TestFounderLosesItsStore(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
-		if why := b.decides("before"); why != "" {
-			t.Fatal(why)
+		if reason := b.checkCommits("before"); reason != "" {
+			t.Fatal(reason)
 		}
 		meta := b.leader().q.readMeta()
-		founder := b.nodes[slices.IndexFunc(b.nodes, func(n *benchNode) bool { return n.id == meta.Founder })]
+		founder := b.nodes[slices.IndexFunc(b.nodes, func(n *testNode) bool { return n.id == meta.Founder })]
 		withOthers := func(change func(a, b string)) {
 			for _, n := range b.nodes {
 				if n != founder {
@@ -286,20 +286,20 @@ func TestFounderLosesItsStore(t *testing.T) {
 		call, err := json.Marshal(joinRequest{Cluster: meta.Cluster, Key: meta.Key, Founder: meta.Founder,
 			Need: meta.Need, Ready: true, Server: founder.q.readMeta().serverID()})
 		check(t, err)
-		_, err = founder.q.join(t.Context(), call)
+		_, err = founder.q.handleJoin(t.Context(), call)
 		check(t, err)
-		for _, when := range []string{"once it has joined", "after a restart", "after another one"} {
-			b.live(2 * time.Second)
-			if node, _ := founder.q.cluster(); node.leading() || node.lastIndex() > 0 {
-				t.Errorf("%s it has %d entries of its own; it leads: %v", when, node.lastIndex(), node.leading())
+		for _, when := range []string{"after joining", "after a restart", "after a second restart"} {
+			b.runFor(2 * time.Second)
+			if node, _ := founder.q.cluster(); node.isLeader() || node.lastIndex() > 0 {
+				t.Errorf("%s: the founder has %d log entries, leader=%v; want an empty follower", when, node.lastIndex(), node.isLeader())
 			}
 			founder.kill()
 			founder.start()
 		}
 		withOthers(b.net.Heal)
-		b.live(10 * time.Second)
-		if why := b.decides("after"); why != "" {
-			t.Fatal(why)
+		b.runFor(10 * time.Second)
+		if reason := b.checkCommits("after"); reason != "" {
+			t.Fatal(reason)
 		}
 		for _, n := range b.nodes {
 			b.await(time.Second, "all masters known", func() bool { return len(n.names()) == 3 })

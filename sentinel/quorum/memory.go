@@ -12,11 +12,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// MemoryDisk stands in for a sentinel's store in simulations. It outlives the
-// sentinel that uses it, and forgets at [MemoryDisk.Crash] what had not been
-// synced. Safe for concurrent use.
+// MemoryDisk is an in-memory Raft store for simulations. It outlives the sentinel that uses it and
+// loses unsynced writes on [MemoryDisk.Crash]. It is safe for concurrent use.
 type MemoryDisk struct {
-	mu       sync.Mutex // guards what follows; never held while waiting
+	mu       sync.Mutex // guards the fields below; never held while waiting
 	durable  *raft.InmemStore
 	snapshot *memorySnapshot
 	owner    *memoryHandle // the handle that is open, nil after a crash
@@ -25,13 +24,13 @@ type MemoryDisk struct {
 	changed  chan struct{} // closed and replaced when delay changes
 }
 
-// NewMemoryDisk is an empty disk.
+// NewMemoryDisk returns an empty disk.
 func NewMemoryDisk() *MemoryDisk {
 	return &MemoryDisk{durable: raft.NewInmemStore(), changed: make(chan struct{})}
 }
 
-// SetDelay makes each write take so long, those under way included; until then it is
-// lost by a crash.
+// SetDelay sets the write latency, also for writes in progress. A crash during the delay loses the
+// write.
 func (d *MemoryDisk) SetDelay(delay time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -40,50 +39,50 @@ func (d *MemoryDisk) SetDelay(delay time.Duration) {
 	d.changed = make(chan struct{})
 }
 
-// SetFull makes each write fail for want of space, or not.
+// SetFull sets whether writes fail with ENOSPC.
 func (d *MemoryDisk) SetFull(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = full
 }
 
-// Crash is the death of the process that has the disk open: writes in progress are lost. The
-// dead goes on in the simulation until it is stopped, so its writes still succeed,
-// on a disk of its own; take its network away first.
+// Crash simulates a crash of the process that has the disk open, losing the writes in progress. The
+// simulated process keeps running until it is stopped, and its writes succeed on a private copy, so
+// disconnect its network first.
 func (d *MemoryDisk) Crash() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.takeAway()
+	d.detachOwner()
 }
 
-// takeAway separates the disk from the process that has it open. The caller holds mu.
-func (d *MemoryDisk) takeAway() {
+// detachOwner disconnects the disk from its open handle. The caller holds mu.
+func (d *MemoryDisk) detachOwner() {
 	if d.owner != nil {
 		close(d.owner.dead)
 		d.owner = nil
 	}
 }
 
-// Copy is another disk with all that is on this one.
+// Copy returns a clone of the disk.
 func (d *MemoryDisk) Copy() *MemoryDisk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return &MemoryDisk{durable: copyStore(d.durable), snapshot: d.snapshot, changed: make(chan struct{})}
 }
 
-// Erase is Crash and the loss of everything on the disk.
+// Erase is like Crash but also wipes the disk.
 func (d *MemoryDisk) Erase() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.takeAway()
+	d.detachOwner()
 	d.durable, d.snapshot = raft.NewInmemStore(), nil
 }
 
-// open gives the disk to a sentinel, as OpenStore does a folder.
+// Open returns a Store backed by the disk. It is the in-memory counterpart of OpenStore.
 func (d *MemoryDisk) Open() *Store {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.takeAway()
+	d.detachOwner()
 	h := &memoryHandle{InmemStore: copyStore(d.durable), disk: d, dead: make(chan struct{}), snapshot: d.snapshot}
 	d.owner = h
 	return &Store{
@@ -92,15 +91,15 @@ func (d *MemoryDisk) Open() *Store {
 		setVote:       h.setVote,
 		snaps:         memorySnapshots{h},
 		dropSnapshots: func() error { return h.saveSnapshot(nil) },
-		renew:         func() error { return nil },
+		recreate:      func() error { return nil },
 		close:         func() error { return nil },
 	}
 }
 
-// copyStore copies entries and the values kept in a store.
+// copyStore copies a store's log entries and stable values.
 func copyStore(from *raft.InmemStore) *raft.InmemStore {
 	to := raft.NewInmemStore()
-	first, _ := from.FirstIndex() // an InmemStore has no other errors than "not found"
+	first, _ := from.FirstIndex() // an InmemStore fails only with "not found"
 	last, _ := from.LastIndex()
 	for i := first; i > 0 && i <= last; i++ {
 		var e raft.Log
@@ -119,18 +118,18 @@ func copyStore(from *raft.InmemStore) *raft.InmemStore {
 	return to
 }
 
-// memoryHandle is a MemoryDisk as one sentinel has it open.
+// memoryHandle is one sentinel's open handle on a MemoryDisk.
 type memoryHandle struct {
-	*raft.InmemStore // what this sentinel reads
+	*raft.InmemStore // private view that serves reads
 	disk             *MemoryDisk
-	dead             chan struct{}   // closed when the disk is taken away
-	snapshot         *memorySnapshot // what this sentinel reads; guarded by disk.mu
+	dead             chan struct{}   // closed by detachOwner
+	snapshot         *memorySnapshot // private view of the snapshot; guarded by disk.mu
 }
 
-// write makes a change durable after the disk's delay, unless it has crashed by
-// then, and visible to this sentinel.
+// write waits for the disk's latency and applies change to the private view. The change also becomes
+// durable unless the process has crashed by then.
 func (h *memoryHandle) write(change func(s *raft.InmemStore) error) error {
-	h.await()
+	h.simulateLatency()
 	h.disk.mu.Lock()
 	defer h.disk.mu.Unlock()
 	if h.disk.owner == h {
@@ -144,11 +143,11 @@ func (h *memoryHandle) write(change func(s *raft.InmemStore) error) error {
 	return change(h.InmemStore)
 }
 
-// await lets a write take its time.
-func (h *memoryHandle) await() {
-	for begun := time.Now(); ; {
+// simulateLatency blocks for the disk's write delay or until a crash.
+func (h *memoryHandle) simulateLatency() {
+	for start := time.Now(); ; {
 		h.disk.mu.Lock()
-		left, changed := h.disk.delay-time.Since(begun), h.disk.changed
+		left, changed := h.disk.delay-time.Since(start), h.disk.changed
 		h.disk.mu.Unlock()
 		if left <= 0 {
 			return
@@ -204,7 +203,7 @@ func (h *memoryHandle) saveSnapshot(s *memorySnapshot) error {
 // memorySnapshots keeps the newest complete snapshot of a MemoryDisk.
 type memorySnapshots struct{ h *memoryHandle }
 
-// memorySnapshot is one snapshot, on its way to the disk or there.
+// memorySnapshot is both a raft.SnapshotSink and the snapshot stored through it.
 type memorySnapshot struct {
 	bytes.Buffer
 	h    *memoryHandle

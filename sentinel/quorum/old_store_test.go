@@ -18,8 +18,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 )
 
-// A store that version 0.1.0 wrote, by one of three sentinels that had switched a master,
-// opens whole: who it belongs to, the cluster, and what that had decided.
+// A store written by version 0.1.0, in a three-sentinel cluster after one failover, opens with its
+// identity, membership and state intact.
 func TestOldStoreOpens(t *testing.T) {
 	st, _ := oldStore(t)
 	q, err := New(Config{Store: st, Initial: &failover.Agreed{}, Log: zerolog.Nop()})
@@ -28,41 +28,41 @@ func TestOldStoreOpens(t *testing.T) {
 	}
 	const id, cluster = "1eb217db6f60e6249294f698d055abfcd837c652", "6be33a7b3e18cf457a8d260bb0ee533fa980bbf9"
 	if meta := q.readMeta(); q.MyID() != id || meta.Cluster != cluster || !meta.Ready || !meta.Merged || len(meta.Key) == 0 {
-		t.Errorf("it is %+v", meta)
+		t.Errorf("unexpected metadata %+v", meta)
 	}
 	m := q.Local().Master("mymaster")
 	if m == nil || m.Addr.Port != 21480 || m.ConfigEpoch != 1 || m.Settings.ParallelSyncs != 2 || len(m.Replicas) != 1 {
 		t.Errorf("the master is %+v", m)
 	}
-	left, err := st.survive()
-	if err != nil || len(left.members) != 3 || left.agreed.Cluster != cluster || len(left.agreed.History) != 1 {
-		t.Errorf("the log holds %+v, %v", left, err)
+	replayed, err := st.replayLog()
+	if err != nil || len(replayed.members) != 3 || replayed.agreed.Cluster != cluster || len(replayed.agreed.History) != 1 {
+		t.Errorf("the log holds %+v, %v", replayed, err)
 	}
 	if err := st.Close(); err != nil {
 		t.Error(err)
 	}
 }
 
-// oldStore opens the store in a folder of its own.
-func oldStore(t *testing.T) (st *Store, folder string) {
+// oldStore unpacks the 0.1.0 store into a temporary directory and opens it.
+func oldStore(t *testing.T) (st *Store, dirPath string) {
 	t.Helper()
 	dir := t.TempDir()
-	folder = filepath.Join(dir, "vedette-sentinel-21380")
-	if err := os.Mkdir(folder, 0o700); err != nil {
+	dirPath = filepath.Join(dir, "vedette-sentinel-21380")
+	if err := os.Mkdir(dirPath, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	unpack(t, "testdata/store-0.1.0.db.gz", filepath.Join(folder, "raft.db"))
+	unpack(t, "testdata/store-0.1.0.db.gz", filepath.Join(dirPath, "raft.db"))
 	st, err := OpenStore(dir, 21380, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return st, folder
+	return st, dirPath
 }
 
-// A sentinel whose newest snapshot is damaged, while its log does not reach back to the one
-// before, leaves its cluster and keeps what it knew.
+// If the latest snapshot is corrupt and the Raft log does not reach back to an earlier one, the
+// sentinel leaves its cluster but keeps its local state.
 func TestDamagedSnapshot(t *testing.T) {
-	st, folder := oldStore(t)
+	st, dirPath := oldStore(t)
 	sink, err := st.snaps.Create(raft.SnapshotVersionMax, 12, 3, raft.Configuration{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -70,10 +70,10 @@ func TestDamagedSnapshot(t *testing.T) {
 	if _, err := sink.Write([]byte("{}")); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(sink.Close(), st.logs.DeleteRange(1, 10), st.intact()); err != nil {
-		t.Fatalf("whole: %v", err)
+	if err := errors.Join(sink.Close(), st.logs.DeleteRange(1, 10), st.checkReplayable()); err != nil {
+		t.Fatalf("before corruption: %v", err)
 	}
-	state := filepath.Join(folder, "snapshots", sink.ID(), "state.bin")
+	state := filepath.Join(dirPath, "snapshots", sink.ID(), "state.bin")
 	if err := os.WriteFile(state, []byte("{]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -81,15 +81,15 @@ func TestDamagedSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	was := q.readMeta().serverID()
+	oldID := q.readMeta().serverID()
 	if err := q.resume(); err != nil {
 		t.Fatal(err)
 	}
 	node, _ := q.cluster()
-	if meta := q.readMeta(); node != nil || meta.Cluster != "" || meta.serverID() == was || q.Local().Master("mymaster") == nil {
-		t.Errorf("it is %+v", meta)
+	if meta := q.readMeta(); node != nil || meta.Cluster != "" || meta.serverID() == oldID || q.Local().Master("mymaster") == nil {
+		t.Errorf("unexpected metadata %+v", meta)
 	}
-	if err := st.intact(); err != nil {
+	if err := st.checkReplayable(); err != nil {
 		t.Error(err)
 	}
 	if err := st.Close(); err != nil {
@@ -97,7 +97,7 @@ func TestDamagedSnapshot(t *testing.T) {
 	}
 }
 
-// lossyDisk reports once that it lost what was written.
+// lossyDisk fails its first write with EIO.
 type lossyDisk struct {
 	raft.StableStore
 	lost bool
@@ -111,7 +111,7 @@ func (d *lossyDisk) Set(k, v []byte) error {
 	return d.StableStore.Set(k, v)
 }
 
-// After a write that lost data the whole file is replaced, though the next write succeeds.
+// After an EIO the store file is replaced, even though the next write succeeds.
 func TestLossyDisk(t *testing.T) {
 	st, _ := oldStore(t)
 	q, err := New(Config{
@@ -132,10 +132,10 @@ func TestLossyDisk(t *testing.T) {
 	}
 	meta, err := st.readMeta()
 	if _, same := st.stable.(*lossyDisk); err != nil || same || meta.MyID != q.MyID() || meta.Cluster != "" || q.Local().Master("mymaster") == nil {
-		t.Errorf("it is %s of %q, %v", meta.serverID(), meta.Cluster, err)
+		t.Errorf("server ID %s, cluster %q, error %v", meta.serverID(), meta.Cluster, err)
 	}
-	if trouble := st.writes.trouble(); trouble != (StoreTrouble{}) || st.writes.distrust() != nil {
-		t.Errorf("trouble %+v", trouble)
+	if fault := st.writes.fault(); fault != (StoreTrouble{}) || st.writes.dataLossError() != nil {
+		t.Errorf("store fault not cleared: %+v", fault)
 	}
 	if err := st.Close(); err != nil {
 		t.Error(err)

@@ -10,22 +10,23 @@ import (
 // A truncated sentinel.conf looks like a template from which settings were removed. So such a setting returns to
 // its default only when the files of a majority lack it, as with a monitor line.
 
-// omission is a setting that our template had, and lacks now.
+// omission is a setting that was removed from the sentinel.conf template.
 type omission struct {
 	line  []string // as in DirectivesOf
 	reset failover.Command
 }
 
-// key names the setting in greeting.Dropped. No master's name contains a space.
+// key identifies the setting in handshake.Dropped. It cannot collide with a master name, which never
+// contains a space.
 func (o omission) key() string { return o.line[1] + " " + o.line[0] }
 
-// takeOmissions removes from edits those for which the directives have no line.
-func takeOmissions(edits []failover.Command, directives [][]string) (rest []failover.Command, omitted []omission) {
+// extractOmissions separates the edits caused by a missing directive from the rest.
+func extractOmissions(edits []failover.Command, directives [][]string) (rest []failover.Command, omitted []omission) {
 	file := byMaster(directives)
 	for _, c := range edits {
 		if b, ok := c.Body.(failover.Set); ok {
 			line := append([]string{b.Edits[0].Option, b.Name}, b.Edits[0].Values...)
-			if !slices.ContainsFunc(file.of[b.Name], sameOption(line)) {
+			if !slices.ContainsFunc(file.byName[b.Name], sameOption(line)) {
 				omitted = append(omitted, omission{line, c})
 				continue
 			}
@@ -35,9 +36,9 @@ func takeOmissions(edits []failover.Command, directives [][]string) (rest []fail
 	return rest, omitted
 }
 
-// settleOmissions resets the settings that a majority omits, and reports whether others still wait. It is called by
-// the goroutine that proposes the edits.
-func (q *Quorum) settleOmissions(ctx context.Context) (waiting bool) {
+// resetOmitted resets the settings that a majority of the config files omit, and reports whether any
+// are still pending. It runs on the proposeEdits goroutine.
+func (q *Quorum) resetOmitted(ctx context.Context) (waiting bool) {
 	_, state := q.cluster()
 	if len(q.omitted) == 0 || state != nil && !state.released.Load() {
 		return len(q.omitted) > 0
@@ -48,7 +49,7 @@ func (q *Quorum) settleOmissions(ctx context.Context) (waiting bool) {
 	}
 	agreed := byMaster(DirectivesOf(current))
 	rest := slices.DeleteFunc(slices.Clone(q.omitted), func(o omission) bool {
-		return !slices.ContainsFunc(agreed.of[o.line[1]], sameOption(o.line)) || q.mostDropped(o.key()) && q.proposeEdit(ctx, o.reset)
+		return !slices.ContainsFunc(agreed.byName[o.line[1]], sameOption(o.line)) || q.droppedByMajority(o.key()) && q.proposeEdit(ctx, o.reset)
 	})
 	q.mu.Lock()
 	defer q.mu.Unlock()

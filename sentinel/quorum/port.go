@@ -14,11 +14,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// HandleCommand answers SENTINEL RAFT subcommands other than CONNECT and PROVE that came on
-// conn; args starts with the subcommand's name. It may take as long as a proposal. The reply
-// is appended to w, an error reply included.
+// HandleCommand serves the SENTINEL RAFT subcommands other than CONNECT and PROVE. args starts with the
+// subcommand, received on conn. It may block for as long as a proposal. The reply or error is appended
+// to w.
 func (q *Quorum) HandleCommand(ctx context.Context, conn net.Conn, args [][]byte, w *resp.Writer) {
-	reply, err := q.handle(ctx, keyProven(conn), args)
+	reply, err := q.handle(ctx, authenticatedKey(conn), args)
 	var refused *resp.Error
 	switch {
 	case err == nil:
@@ -27,119 +27,124 @@ func (q *Quorum) HandleCommand(ctx context.Context, conn net.Conn, args [][]byte
 		w.Error(replyNotLeader)
 	case errors.As(err, &refused):
 		w.Error(refused.Error())
-	case errors.Is(err, errUnproven):
+	case errors.Is(err, errUnauthenticated):
 		w.Error(ReplyUnproven)
 	default:
 		w.Error("ERR " + err.Error())
 	}
 }
 
-// ReplyUnproven is the answer to a sentinel that has to prove the cluster-secret and does not.
+// ReplyUnproven is the error reply to a peer that has not authenticated with the required
+// cluster-secret. Peers of all versions compare the exact text, so it must not change.
 const ReplyUnproven = "DENIED this sentinel hears only those that have its cluster-secret"
 
-// handle routes a subcommand that came on a connection on which that key was proven.
+// handle dispatches a subcommand. key is the fingerprint of the key that authenticated the connection,
+// or "".
 func (q *Quorum) handle(ctx context.Context, key string, args [][]byte) ([]byte, error) {
 	sub := strings.ToUpper(string(args[0]))
-	if sub != subHello && !q.mayAsk(key, sub) {
-		return nil, errUnproven
+	if sub != subHello && !q.isAuthorized(key, sub) {
+		return nil, errUnauthenticated
 	}
 	switch {
 	case sub == subHello && len(args) == 2:
-		return q.hello(key, args[1])
+		return q.handleHello(key, args[1])
 	case sub == subJoin && len(args) == 2:
-		return q.join(ctx, args[1])
+		return q.handleJoin(ctx, args[1])
 	case sub == subPropose && len(args) == 6:
-		return q.fromMember(args, func(_ string, entry []byte) ([]byte, error) {
-			return q.proposeFor(ctx, entry)
+		return q.serveMemberRequest(args, func(_ string, entry []byte) ([]byte, error) {
+			return q.handlePropose(ctx, entry)
 		})
 	case sub == subAsk && len(args) == 6:
-		return q.fromMember(args, q.answer)
+		return q.serveMemberRequest(args, q.handleAsk)
 	}
 	return nil, errors.New("unknown subcommand or wrong number of arguments for 'sentinel|raft' command")
 }
 
-// mayAsk reports whether a request counts. Who sends it is shown by the key of the cluster,
-// but for JOIN, which brings it.
-func (q *Quorum) mayAsk(key, sub string) bool {
+// isAuthorized reports whether sub is allowed on a connection authenticated with key. Requests carry
+// their own HMAC under the cluster key, except JOIN, which delivers that key and is therefore checked
+// more strictly.
+func (q *Quorum) isAuthorized(key, sub string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
-	case !q.demandsLocked():
+	case !q.joinNeedsAuthLocked():
 		return true
 	case key != "":
 		return findKey(q.keys, key) != nil
 	}
-	return sub != subJoin && !q.closedLocked()
+	return sub != subJoin && !q.authRequiredLocked()
 }
 
-// hello answers a greeting by our own.
-func (q *Quorum) hello(key string, b []byte) ([]byte, error) {
-	g, err := decodeGreeting(b)
+// handleHello processes a peer's handshake and replies with the local one.
+func (q *Quorum) handleHello(key string, b []byte) ([]byte, error) {
+	g, err := decodeHandshake(b)
 	if err != nil {
 		return nil, err
 	}
-	if g.key = key; !q.trusts(g) {
-		return nil, errUnproven
+	if g.key = key; !q.acceptsHandshake(g) {
+		return nil, errUnauthenticated
 	}
-	q.hears(g, false)
-	answer := q.greeting()
-	answer.Copy = q.copyAmong(g)
-	return json.Marshal(answer)
+	q.applyHandshake(g, false)
+	reply := q.localHandshake()
+	reply.Copy = q.clonedServerID(g)
+	return json.Marshal(reply)
 }
 
-// trusts reports whether a greeting counts, and notes the sender if it does not.
-func (q *Quorum) trusts(g greeting) bool {
+// acceptsHandshake reports whether g is sufficiently authenticated. If not, it records the sender as
+// rejected.
+func (q *Quorum) acceptsHandshake(g handshake) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.credits(g.key, g.ID) {
+	if q.acceptsPeerLocked(g.key, g.ID) {
 		return true
 	}
 	if g.ID != q.meta.MyID {
-		q.strangeLocked(g.ID, g.Addr)
+		q.recordRejectedLocked(g.ID, g.Addr)
 	}
 	return false
 }
 
-// fromMember serves a request to the leader: cluster, server, kind, body, seal.
-func (q *Quorum) fromMember(args [][]byte, serve func(kind string, body []byte) ([]byte, error)) ([]byte, error) {
+// serveMemberRequest authenticates and serves a request to the Raft leader. The arguments after the
+// subcommand are cluster ID, server ID, kind, body and HMAC.
+func (q *Quorum) serveMemberRequest(args [][]byte, serve func(kind string, body []byte) ([]byte, error)) ([]byte, error) {
 	sub, kind, body := strings.ToUpper(string(args[0])), string(args[3]), args[4]
 	meta := q.readMeta()
 	if meta.Cluster == "" || string(args[1]) != meta.Cluster || string(args[2]) != meta.serverID() {
-		return nil, errStranger
+		return nil, errNotMember
 	}
-	if !sameProof(string(args[5]), seal(meta.Key, sub, meta.Cluster, meta.serverID(), kind, string(body))) {
+	if !equalMAC(string(args[5]), requestMAC(meta.Key, sub, meta.Cluster, meta.serverID(), kind, string(body))) {
 		return nil, errWrongProof
 	}
-	if node, _ := q.cluster(); node == nil || !node.leading() {
+	if node, _ := q.cluster(); node == nil || !node.isLeader() {
 		return nil, errNotLeader
 	}
 	return serve(kind, body)
 }
 
-func (q *Quorum) proposeFor(ctx context.Context, entry []byte) ([]byte, error) {
+func (q *Quorum) handlePropose(ctx context.Context, entry []byte) ([]byte, error) {
 	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
 	node, _ := q.cluster()
 	if node == nil {
 		return nil, errNotLeader
 	}
-	p, err := q.append(ctx, node, entry)
+	p, err := q.proposeAsLeader(ctx, node, entry)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(p)
 }
 
-// greeting is what we say of ourselves.
-func (q *Quorum) greeting() greeting {
+// localHandshake builds this sentinel's handshake.
+func (q *Quorum) localHandshake() handshake {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	m := q.meta
-	g := greeting{
-		Version: greetingVersion, ID: m.MyID, Server: m.serverID(), Addr: q.cfg.Announce(),
+	g := handshake{
+		Version: handshakeVersion, ID: m.MyID, Server: m.serverID(), Addr: q.cfg.Announce(),
 		Cluster: m.Cluster, Ready: m.Ready, Promise: m.Promise, Supersedes: m.superseded(),
-		Dropped: q.droppedLocked(), Level: levelOurs, Clock: q.wallNow(), Store: q.storeTrouble().Kind, Secret: q.keys[0].name,
-		Boot: q.boot,
+		Dropped: q.droppedLocked(), Level: currentLevel, Clock: q.wallNow(), Store: q.storeFault().Kind, Secret: q.keys[0].fingerprint,
+		Boot: q.bootID,
 	}
 	agreed := q.local
 	if q.node != nil {
@@ -149,11 +154,11 @@ func (q *Quorum) greeting() greeting {
 	}
 	g.Masters = agreed.Names()
 	for _, p := range q.peers {
-		if !q.fresh(p) {
+		if !q.repliedRecently(p) {
 			continue
 		}
 		g.Reach = append(g.Reach, p.id)
-		if m.Cluster != "" && p.greeting.Cluster == "" {
+		if m.Cluster != "" && p.handshake.Cluster == "" {
 			if g.Outside == nil {
 				g.Outside = map[string]string{}
 			}
@@ -164,44 +169,45 @@ func (q *Quorum) greeting() greeting {
 	return g
 }
 
-// peer is another sentinel as we know it. It is guarded by Quorum.mu.
+// peer is the locally known state of another sentinel. It is guarded by Quorum.mu.
 type peer struct {
-	id       string
-	addr     string // newest announced, "" if it was another's
-	other    string // announced while addr still answered; tried once
-	kind     PeerKind
-	refusal  string    // why it refuses us, empty if it does not
-	greeting greeting  // the newest, Version 0 if there is none
-	met      time.Time // when it became known; zero: before our start
-	heard    time.Time // when it last answered us
-	said     time.Time // when it last said anything
-	proven   time.Time // when it last proved a cluster-secret
-	lost     time.Time // since when it does not answer us; zero: it does, or was not asked yet
-	tenant   tenant    // who answered in its place
-	twin     string    // another server that said it was this one
-	lives    []life    // see copies.go
-	next     time.Time // when to greet it again
-	calling  bool      // a greeting is under way
-	member   bool      // of our cluster, at the last tick
-	tooOld   bool      // see tooOldLocked
+	id              string
+	addr            string // last announced address; "" if another sentinel took it over
+	altAddr         string // announced while addr was still responsive; tried once
+	kind            PeerKind
+	refusal         string        // its error reply to the last handshake, if any
+	handshake       handshake     // last one received; Version is 0 if none
+	discoveredAt    time.Time     // zero if it was loaded from the store
+	lastReply       time.Time     // when it last replied to a handshake
+	lastMessage     time.Time     // when its last handshake arrived, as a request or a reply
+	authenticatedAt time.Time     // when it last authenticated with a cluster-secret
+	downSince       time.Time     // when it stopped replying; zero if responsive or not yet contacted
+	replacedBy      replacement   // the sentinel that now replies at its address
+	duplicateID     string        // another server ID that claims the same myid
+	processes       []peerProcess // see clones.go
+	nextHandshake   time.Time     // zero means immediately
+	inFlight        bool          // a handshake is in progress
+	member          bool          // it has been seen in the Raft configuration
+	tooOld          bool          // see tooOldLocked
 
-	announced bool          // a hello about one of our masters, or sentinel.conf, has named it
-	clockOff  time.Duration // by how much its clock is ahead of ours
+	announced   bool          // listed in sentinel.conf or in a hello message for a monitored master
+	clockOffset time.Duration // how far its clock is ahead of the local one
 }
 
-// tenant is a sentinel that answered at another one's address.
-type tenant struct{ server, addr string }
+// replacement identifies a sentinel that replied at another peer's address.
+type replacement struct{ server, addr string }
 
-// freshFor is for how many hello periods a reply to a greeting counts as contact.
-const freshFor = 2
+// freshPeriods is the number of hello periods for which a handshake reply counts as recent.
+const freshPeriods = 2
 
-// fresh reports that p answered lately. The caller holds mu.
-func (q *Quorum) fresh(p *peer) bool {
-	return p.kind == PeerOurs && !p.heard.IsZero() && time.Since(p.heard) < freshFor*q.cfg.HelloPeriod
+// repliedRecently reports whether p is a Vedette sentinel that replied within freshPeriods. The caller
+// holds mu.
+func (q *Quorum) repliedRecently(p *peer) bool {
+	return p.kind == PeerOurs && !p.lastReply.IsZero() && time.Since(p.lastReply) < freshPeriods*q.cfg.HelloPeriod
 }
 
-// SawSentinel says that a hello or a known-sentinel line names a sentinel. A new
-// one, or a new address, is greeted at once.
+// SawSentinel records a sentinel from a hello message or a known-sentinel directive. A new sentinel or
+// address triggers an immediate handshake.
 func (q *Quorum) SawSentinel(id, addr string) {
 	if !IsSentinelID(id) || !isAddr(addr) {
 		return
@@ -209,7 +215,7 @@ func (q *Quorum) SawSentinel(id, addr string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if id == q.meta.MyID {
-		return // our own hello; a stranger under our id is found by its greeting
+		return // our own hello message; handshakes detect a duplicate myid
 	}
 	p := q.peerLocked(id)
 	if p == nil {
@@ -218,51 +224,51 @@ func (q *Quorum) SawSentinel(id, addr string) {
 	if p.announced = true; p.addr == addr {
 		return
 	}
-	if q.fresh(p) {
-		p.other = addr // it has moved, or another one has its id: see who answers
+	if q.repliedRecently(p) {
+		p.altAddr = addr // either it moved or its myid is duplicated; probe the new address
 	} else {
-		q.settles(p, addr)
+		q.setPeerAddr(p, addr)
 	}
-	p.next = time.Time{}
+	p.nextHandshake = time.Time{}
 	signal(q.wake)
 }
 
-// settles gives p an address. Whoever was known there is greeted at once: it has moved, or
-// is gone. The caller holds mu.
-func (q *Quorum) settles(p *peer, addr string) {
-	p.addr, p.tenant = addr, tenant{}
+// setPeerAddr sets p's address. Any other peer known at that address has moved or is gone, so it gets
+// an immediate handshake. The caller holds mu.
+func (q *Quorum) setPeerAddr(p *peer, addr string) {
+	p.addr, p.replacedBy = addr, replacement{}
 	for _, other := range q.peers {
 		if other != p && other.addr == addr {
-			other.next = time.Time{}
+			other.nextHandshake = time.Time{}
 			signal(q.wake)
 		}
 	}
 }
 
-// oldServerGone is the silence after which a sentinel's former incarnation, whose
-// store it lost, is taken for gone.
-const oldServerGone = 5 * time.Second
+// incarnationTimeout is the time without a handshake after which a peer's previous server ID is
+// presumed dead, for example because the peer lost its store.
+const incarnationTimeout = 5 * time.Second
 
-// isTwin reports that g is not of the sentinel we know under its id, which was
-// heard a moment ago: two have the same id, or it lost its store and is soon taken
-// for the new one. The caller holds mu.
-func (q *Quorum) isTwin(p *peer, g greeting) bool {
-	if p.greeting.Server == "" || time.Since(p.said) >= oldServerGone {
+// isDuplicate reports whether g has p's myid but a different server ID while p was recently active.
+// Either two sentinels share a myid, or p lost its store and g will be accepted after
+// incarnationTimeout. The caller holds mu.
+func (q *Quorum) isDuplicate(p *peer, g handshake) bool {
+	if p.handshake.Server == "" || time.Since(p.lastMessage) >= incarnationTimeout {
 		return false
 	}
-	if p.greeting.Server != g.Server && p.twin == "" && g.Addr != "" && g.Addr == p.addr {
-		return false // it has the address of the old one, which is gone
+	if p.handshake.Server != g.Server && p.duplicateID == "" && g.Addr != "" && g.Addr == p.addr {
+		return false // same address, so the old incarnation is gone
 	}
-	if p.greeting.Server != g.Server {
-		p.twin = g.Server
-		q.sawTwinLocked(p.id, g.Addr)
+	if p.handshake.Server != g.Server {
+		p.duplicateID = g.Server
+		q.recordDuplicateLocked(p.id, g.Addr)
 		return true
 	}
-	if p.twin == g.Server {
-		p.twin = "" // there is no other any more
+	if p.duplicateID == g.Server {
+		p.duplicateID = "" // the former duplicate now owns the myid
 	}
-	if p.twin != "" {
-		q.complainLocked("twins "+p.id, func(e *zerolog.Event) {
+	if p.duplicateID != "" {
+		q.logOnceLocked("duplicate peer "+p.id, func(e *zerolog.Event) {
 			e.Str("myid", p.id).Str("addr", p.addr).
 				Msg("two sentinels have the same myid: the second one is not admitted")
 		})
@@ -270,74 +276,76 @@ func (q *Quorum) isTwin(p *peer, g greeting) bool {
 	return false
 }
 
-// passOn makes the greetings of fellow members due. The caller holds mu.
-func (q *Quorum) passOn() {
+// notifyMembers schedules an immediate handshake with the other cluster members. The caller holds mu.
+func (q *Quorum) notifyMembers() {
 	for _, p := range q.peers {
-		if p.greeting.Cluster == q.meta.Cluster {
-			p.next = time.Time{}
+		if p.handshake.Cluster == q.meta.Cluster {
+			p.nextHandshake = time.Time{}
 		}
 	}
 }
 
-// introduced notes the sentinels that a fellow member hears, since we may not hear them
-// ourselves. The caller holds mu.
-func (q *Quorum) introduced(outside map[string]string) {
+// addGossipedPeers adds the unformed sentinels reported by another member, which this sentinel may not
+// discover by itself. The caller holds mu.
+func (q *Quorum) addGossipedPeers(outside map[string]string) {
 	for id, addr := range outside {
 		if !IsSentinelID(id) || !isAddr(addr) || id == q.meta.MyID {
 			continue
 		}
 		if p := q.peerLocked(id); p != nil && p.addr == "" {
-			p.addr, p.next = addr, time.Time{}
+			p.addr, p.nextHandshake = addr, time.Time{}
 		}
 	}
 }
 
-// PeersMax bounds the sentinels we remember; later ones are ignored.
-const PeersMax = greetingMaxReach
+// PeersMax is the maximum number of tracked peers. Additional sentinels are ignored.
+const PeersMax = maxHandshakePeers
 
-// peerLocked finds or makes the peer with that id; nil: too many.
+// peerLocked returns the peer with the given myid, creating it if needed. It returns nil if that would
+// exceed PeersMax.
 func (q *Quorum) peerLocked(id string) *peer {
 	p := q.peers[id]
 	if p == nil {
 		if len(q.peers) >= PeersMax {
 			return nil
 		}
-		p = &peer{id: id, met: time.Now()}
+		p = &peer{id: id, discoveredAt: time.Now()}
 		q.peers[id] = p
 		signal(q.changed)
 	}
 	return p
 }
 
-// SawDataNode says whether any data node answers us now: a sentinel that sees
-// nothing does not form a cluster of its own.
+// SawDataNode records whether any data node is reachable. A sentinel that reaches none does not
+// bootstrap a single-member cluster.
 func (q *Quorum) SawDataNode(reachable bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case !reachable:
-		q.reaching = time.Time{}
-	case q.reaching.IsZero():
-		q.reaching = time.Now()
+		q.dataNodeUpSince = time.Time{}
+	case q.dataNodeUpSince.IsZero():
+		q.dataNodeUpSince = time.Now()
 	}
 }
 
-// hears takes in what a peer says, in its answer to our greeting or in its own.
-func (q *Quorum) hears(g greeting, answer bool) {
+// applyHandshake updates a peer's state from its handshake. fromReply is true if g is the reply to a
+// local HELLO.
+func (q *Quorum) applyHandshake(g handshake, fromReply bool) {
 	if m := q.readMeta(); g.ID == m.MyID {
-		if g.Server != m.serverID() || g.Boot != "" && g.Boot != q.boot {
+		if g.Server != m.serverID() || g.Boot != "" && g.Boot != q.bootID {
 			q.SawTwin(g.ID, g.Addr)
-			q.complainOnce("twin "+g.Server, func(e *zerolog.Event) {
+			q.logOnce("duplicate self "+g.Server, func(e *zerolog.Event) {
 				e.Str("myid", g.ID).Str("addr", g.Addr).
-					Msg("another sentinel has our myid and is not admitted: give each a myid of its own")
+					Msg("another sentinel has our myid and is not admitted: give each sentinel a unique myid")
 			})
 		}
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if answer && g.Copy == q.meta.serverID() {
-		q.copy = true
+	if fromReply && g.Copy == q.meta.serverID() {
+		q.cloned = true
 		signal(q.wake)
 	}
 	p := q.peerLocked(g.ID)
@@ -345,48 +353,48 @@ func (q *Quorum) hears(g greeting, answer bool) {
 		return
 	}
 	now := time.Now()
-	news := p.kind != PeerOurs || p.greeting.Server != g.Server || p.greeting.Promise != g.Promise ||
-		p.greeting.Cluster != g.Cluster || p.greeting.Ready != g.Ready ||
-		slices.Contains(p.greeting.Reach, q.meta.MyID) != slices.Contains(g.Reach, q.meta.MyID)
-	if q.isCopy(p, g) || q.isTwin(p, g) {
+	changed := p.kind != PeerOurs || p.handshake.Server != g.Server || p.handshake.Promise != g.Promise ||
+		p.handshake.Cluster != g.Cluster || p.handshake.Ready != g.Ready ||
+		slices.Contains(p.handshake.Reach, q.meta.MyID) != slices.Contains(g.Reach, q.meta.MyID)
+	if q.isClone(p, g) || q.isDuplicate(p, g) {
 		return
 	}
-	if p.greeting.Secret != g.Secret {
-		q.spread = now // what we have open to it proves an older key, or none
-		q.calls.drop()
+	if p.handshake.Secret != g.Secret {
+		q.peerKeyChangedAt = now // pooled connections were authenticated with an older key, or none
+		q.pool.closeIdle()
 		signal(q.changed)
 	}
-	p.kind, p.greeting, p.said, p.refusal = PeerOurs, g, now, ""
-	if g.Clock == 0 { // an earlier version does not say what time it is
-		p.clockOff = 0
-	} else if answer { // its own greeting may come late, such as when the network was cut meanwhile
-		p.clockOff = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
+	p.kind, p.handshake, p.lastMessage, p.refusal = PeerOurs, g, now, ""
+	if g.Clock == 0 { // older versions do not send their time
+		p.clockOffset = 0
+	} else if fromReply { // requests may be delayed by a partition, so only replies are used
+		p.clockOffset = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
 	}
 	if g.key != "" {
-		p.proven = now
+		p.authenticatedAt = now
 	}
 	if g.Cluster != "" && g.Cluster == q.meta.Cluster {
-		q.introduced(g.Outside)
+		q.addGossipedPeers(g.Outside)
 	}
 	if g.Addr != "" && g.Addr != p.addr {
-		q.settles(p, g.Addr)
-		news = true
+		q.setPeerAddr(p, g.Addr)
+		changed = true
 	}
-	p.tenant = tenant{}
-	unaware := false // that we reach it, which counts when a cluster forms
-	if answer {
-		if !q.fresh(p) {
-			news = true
-			unaware = q.node == nil
+	p.replacedBy = replacement{}
+	mustNotify := false // for bootstrap, the peer must learn that this sentinel reaches it
+	if fromReply {
+		if !q.repliedRecently(p) {
+			changed = true
+			mustNotify = q.node == nil
 		}
-		p.heard, p.lost = now, time.Time{}
+		p.lastReply, p.downSince = now, time.Time{}
 	}
-	if news {
+	if changed {
 		if g.Cluster == "" && q.node != nil {
-			q.passOn()
+			q.notifyMembers()
 		}
-		if !answer || unaware {
-			p.next = time.Time{} // hear it over a connection of our own, or tell it
+		if !fromReply || mustNotify {
+			p.nextHandshake = time.Time{} // check outbound connectivity, or notify the peer
 		}
 		signal(q.wake)
 		signal(q.changed)

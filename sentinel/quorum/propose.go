@@ -13,39 +13,39 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// proposeAgain is the pause before a proposal is tried again: a leader is being
-// elected, or does not know of its election yet.
-const proposeAgain = 20 * time.Millisecond
+// proposeRetryDelay is the delay between proposal attempts while there is no established leader.
+const proposeRetryDelay = 20 * time.Millisecond
 
-// Propose makes c part of the agreed state and returns what Apply said, here or
-// at the leader. It gives c an ID if it has none. Within two seconds and Slack it returns
-// ErrNoQuorum, or the error of ctx. The goroutine that reads Commits must not call it.
+// Propose commits c to the replicated state and returns the result of applying it. It assigns c an ID
+// if it has none. It fails with ErrNoQuorum within two seconds plus Slack, or with ctx's error. The
+// goroutine that reads Commits must not call it.
 func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Result, error) {
-	q.sign(&c)
+	q.stamp(&c)
 	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
 	if results, err := q.applyLocally(ctx, c); results != nil || err != nil {
 		return append(results, failover.Result{})[0], err
 	}
-	if why := q.tooNew(c); why != "" {
-		return failover.Result{Reason: failover.TooNew, Text: why}, nil
+	if reason := q.unsupportedReason(c); reason != "" {
+		return failover.Result{Reason: failover.TooNew, Text: reason}, nil
 	}
 	entry, err := c.Encode()
 	if err != nil {
 		return failover.Result{}, err
 	}
-	p, err := q.enter(ctx, entry)
+	p, err := q.commitEntry(ctx, entry)
 	return p.Result, err
 }
 
-// ProposeAll is Propose for many commands. An unformed sentinel stores its state once for all of them.
+// ProposeAll is like Propose for several commands. An unformed sentinel persists its state once for the
+// whole batch.
 func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results []failover.Result, err error) {
 	for i := range cs {
-		q.sign(&cs[i])
+		q.stamp(&cs[i])
 	}
-	soon, cancel := q.proposalContext(ctx)
+	localCtx, cancel := q.proposalContext(ctx)
 	defer cancel()
-	if results, err := q.applyLocally(soon, cs...); results != nil || err != nil {
+	if results, err := q.applyLocally(localCtx, cs...); results != nil || err != nil {
 		return results, err
 	}
 	for _, c := range cs {
@@ -58,45 +58,45 @@ func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results
 	return results, nil
 }
 
-// sign says whose command c is, and when it was given.
-func (q *Quorum) sign(c *failover.Command) {
+// stamp fills in c's ID and proposer, and converts its timestamp to cluster time.
+func (q *Quorum) stamp(c *failover.Command) {
 	if c.ID == "" {
 		c.ID = q.random(12)
 	}
 	if c.From == "" {
 		c.From = q.cfg.MyID
 	}
-	c.At = q.common(c.At)
+	c.At = q.clusterTime(c.At)
 }
 
-// proposed is the outcome of a proposal.
-type proposed struct {
+// proposalResult is the Raft index and result of a committed proposal.
+type proposalResult struct {
 	Index  uint64          `json:"index"`
 	Result failover.Result `json:"result"`
 }
 
-// enter puts an entry into the log and waits until this sentinel has applied it
-// too, so that its proposer reads it here.
-func (q *Quorum) enter(ctx context.Context, entry []byte) (proposed, error) {
-	p, err := again(ctx, q, func() (proposed, error) { return q.submit(ctx, entry) })
+// commitEntry commits an entry and waits until it is applied locally, so that the proposer reads its
+// own write.
+func (q *Quorum) commitEntry(ctx context.Context, entry []byte) (proposalResult, error) {
+	p, err := retryUntilLeader(ctx, q, func() (proposalResult, error) { return q.submit(ctx, entry) })
 	if err != nil {
 		return p, err
 	}
 	if _, state := q.cluster(); state != nil {
-		state.await(ctx, p.Index) // it is committed, so it is no failure if this times out
+		state.await(ctx, p.Index) // already committed, so a timeout is not an error
 	}
 	return p, nil
 }
 
-// again repeats try until it does not fail for want of a leader.
-func again[T any](ctx context.Context, q *Quorum, try func() (T, error)) (T, error) {
+// retryUntilLeader retries try as long as it fails with errNotLeader or errLostLeader.
+func retryUntilLeader[T any](ctx context.Context, q *Quorum, try func() (T, error)) (T, error) {
 	for {
 		v, err := try()
 		if err == nil || !errors.Is(err, errNotLeader) && !errors.Is(err, errLostLeader) {
 			return v, err
 		}
 		select {
-		case <-time.After(proposeAgain):
+		case <-time.After(proposeRetryDelay):
 		case <-ctx.Done():
 			return v, context.Cause(ctx)
 		case <-q.done:
@@ -105,19 +105,20 @@ func again[T any](ctx context.Context, q *Quorum, try func() (T, error)) (T, err
 	}
 }
 
-// applyLocally serves an unformed sentinel. There are no results if a cluster decides.
+// applyLocally applies commands to the local state of an unformed sentinel. It returns nil results if
+// the commands must go through Raft.
 func (q *Quorum) applyLocally(ctx context.Context, cs ...failover.Command) (results []failover.Result, err error) {
 	if _, state := q.cluster(); state != nil && state.released.Load() {
 		return nil, nil
 	}
 	select {
-	case <-q.turn:
+	case <-q.storeLock:
 	case <-q.done:
 		return nil, ErrStopping
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	defer q.unlock()
+	defer q.unlockStore()
 	if _, state := q.cluster(); q.readMeta().Merged || state != nil && state.released.Load() {
 		return nil, nil
 	}
@@ -129,19 +130,19 @@ func (q *Quorum) applyLocally(ctx context.Context, cs ...failover.Command) (resu
 		return results, err
 	}
 	for i, c := range cs {
-		q.hand(Commit{Command: c, Result: results[i]})
+		q.deliverCommit(Commit{Command: c, Result: results[i]})
 	}
 	return results, nil
 }
 
-// storeLocal makes next the state of this unformed sentinel. The caller has the
-// turn.
+// storeLocal persists and installs next as the state of an unformed sentinel. The caller holds
+// storeLock.
 func (q *Quorum) storeLocal(next *failover.Agreed) error {
 	b, err := next.Snapshot()
 	if err != nil {
 		return err
 	}
-	if err := q.change(func(m *storeMeta) error { m.Local = b; return nil }); err != nil {
+	if err := q.updateMeta(func(m *storeMeta) error { m.Local = b; return nil }); err != nil {
 		return err
 	}
 	q.mu.Lock()
@@ -156,16 +157,17 @@ func (q *Quorum) localState() *failover.Agreed {
 	return q.local
 }
 
-// cluster is the raft node and what is behind it, nil if there is none.
-func (q *Quorum) cluster() (*raftNode, *agreedReplica) {
+// cluster returns the Raft node and its state machine, or nils if Raft is not running.
+func (q *Quorum) cluster() (*raftNode, *replicatedState) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.node, q.state
 }
 
-// hand gives a commit to the main loop, and lets ours look at a new address.
-func (q *Quorum) hand(c Commit) {
-	q.noteActivity(c)
+// deliverCommit sends c to the sentinel's event loop. A new master address also wakes the membership
+// loop, which saves it.
+func (q *Quorum) deliverCommit(c Commit) {
+	q.recordActivity(c)
 	select {
 	case q.commits <- c:
 	case <-q.done:
@@ -176,32 +178,32 @@ func (q *Quorum) hand(c Commit) {
 	}
 }
 
-// submit puts an entry into the log, here or through the leader.
-func (q *Quorum) submit(ctx context.Context, entry []byte) (proposed, error) {
+// submit proposes an entry directly on the leader, or forwards it from a follower.
+func (q *Quorum) submit(ctx context.Context, entry []byte) (proposalResult, error) {
 	node, _ := q.cluster()
 	if node == nil {
-		return proposed{}, errNotLeader // it was dissolved this moment
+		return proposalResult{}, errNotLeader // this sentinel has just left its cluster
 	}
-	if node.leading() {
-		return q.append(ctx, node, entry)
+	if node.isLeader() {
+		return q.proposeAsLeader(ctx, node, entry)
 	}
-	v, err := q.tellLeader(ctx, node, subPropose, "", entry)
+	v, err := q.forwardToLeader(ctx, node, subPropose, "", entry)
 	if err != nil {
-		return proposed{}, err
+		return proposalResult{}, err
 	}
-	var p proposed
+	var p proposalResult
 	if err := json.Unmarshal(v, &p); err != nil {
-		return p, fmt.Errorf("the leader's answer: %w", err)
+		return p, fmt.Errorf("decode the leader's reply: %w", err)
 	}
 	return p, nil
 }
 
-// append proposes as the leader. A store that hangs must not hang the caller, so
-// the proposal goes on behind ctx's back.
-func (q *Quorum) append(ctx context.Context, node *raftNode, entry []byte) (proposed, error) {
+// proposeAsLeader appends an entry and waits for its result. The proposal runs on its own goroutine and
+// may outlive ctx, so that a hung disk does not block the caller.
+func (q *Quorum) proposeAsLeader(ctx context.Context, node *raftNode, entry []byte) (proposalResult, error) {
 	type outcome struct {
 		index  uint64
-		answer any
+		result any
 		err    error
 	}
 	done := make(chan outcome, 1)
@@ -212,19 +214,19 @@ func (q *Quorum) append(ctx context.Context, node *raftNode, entry []byte) (prop
 			return
 		}
 		defer release()
-		index, answer, err := node.propose(entry, proposeTimeout+q.Slack())
-		done <- outcome{index, answer, err}
+		index, result, err := node.propose(entry, proposeTimeout+q.Slack())
+		done <- outcome{index, result, err}
 	}) {
-		return proposed{}, ErrStopping
+		return proposalResult{}, ErrStopping
 	}
 	select {
 	case o := <-done:
 		if o.err != nil {
-			return proposed{}, o.err
+			return proposalResult{}, o.err
 		}
-		return proposed{o.index, o.answer.(failover.Result)}, nil
+		return proposalResult{o.index, o.result.(failover.Result)}, nil
 	case <-ctx.Done():
-		return proposed{}, context.Cause(ctx)
+		return proposalResult{}, context.Cause(ctx)
 	}
 }
 
@@ -233,26 +235,27 @@ type RefusedError string
 
 func (e RefusedError) Error() string { return string(e) }
 
-// Ask sends body to the leader, our own Answer if we lead, outside the log: for
-// renewals. Errors: ErrUnformed, ErrNoQuorum, ctx's, or the text of the leader's.
+// Ask sends a request, such as a lease renewal, to the Raft leader without writing to the Raft log. The
+// leader serves it with Config.Answer. Ask fails with ErrUnformed, ErrNoQuorum, ctx's error or the
+// leader's error reply.
 func (q *Quorum) Ask(ctx context.Context, kind string, body []byte) ([]byte, error) {
 	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
-	return again(ctx, q, func() ([]byte, error) {
+	return retryUntilLeader(ctx, q, func() ([]byte, error) {
 		node, _ := q.cluster()
 		switch {
 		case node == nil:
 			return nil, ErrUnformed
-		case node.leading():
-			return q.answer(kind, body)
+		case node.isLeader():
+			return q.handleAsk(kind, body)
 		}
-		return q.tellLeader(ctx, node, subAsk, kind, body)
+		return q.forwardToLeader(ctx, node, subAsk, kind, body)
 	})
 }
 
-// tellLeader sends a member's request to the leader. A failure on the way is
-// errNotLeader: try again.
-func (q *Quorum) tellLeader(ctx context.Context, node *raftNode, sub, kind string, body []byte) ([]byte, error) {
+// forwardToLeader sends a request to the Raft leader. Transport failures are returned as errNotLeader
+// so that the caller retries.
+func (q *Quorum) forwardToLeader(ctx context.Context, node *raftNode, sub, kind string, body []byte) ([]byte, error) {
 	leader := node.leader()
 	if leader == "" || leader == node.id {
 		return nil, errNotLeader
@@ -262,30 +265,31 @@ func (q *Quorum) tellLeader(ctx context.Context, node *raftNode, sub, kind strin
 		return nil, errNotLeader
 	}
 	meta := q.readMeta()
-	v, err := q.calls.do(ctx, addr, "SENTINEL", "RAFT", sub, meta.Cluster, leader, kind, body,
-		seal(meta.Key, sub, meta.Cluster, leader, kind, string(body)))
+	v, err := q.pool.do(ctx, addr, "SENTINEL", "RAFT", sub, meta.Cluster, leader, kind, body,
+		requestMAC(meta.Key, sub, meta.Cluster, leader, kind, string(body)))
 	if err == nil {
 		return v.Bytes(), nil
 	}
-	if isAnswer(err) && err.Error() != replyNotLeader && err.Error() != ReplyUnproven {
+	if isReply(err) && err.Error() != replyNotLeader && err.Error() != ReplyUnproven {
 		return nil, RefusedError(err.Error())
 	}
 	return nil, errNotLeader
 }
 
-// replyNotLeader tells a member to look for the leader elsewhere.
+// replyNotLeader tells a member to retry with another leader. Peers of all versions compare the exact
+// text, so it must not change.
 const replyNotLeader = "NOTLEADER this sentinel does not lead"
 
-// seal proves under the cluster's key that a member said this.
-func seal(key []byte, words ...string) string {
+// requestMAC returns the HMAC of a request's fields under the cluster key.
+func requestMAC(key []byte, fields ...string) string {
 	mac := hmac.New(sha256.New, key)
-	for _, s := range words {
+	for _, s := range fields {
 		fmt.Fprintf(mac, "%d:%s,", len(s), s)
 	}
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
-// Verify returns nil if we lead and a majority confirmed that after the call.
+// Verify returns nil if a majority confirms this sentinel's Raft leadership after the call starts.
 func (q *Quorum) Verify(ctx context.Context) error {
 	node, _ := q.cluster()
 	if node == nil {

@@ -20,147 +20,144 @@ import (
 
 // Errors of [Quorum.Propose] and [Quorum.Ask].
 var (
-	// ErrNoQuorum: the cluster is formed, but within proposeTimeout no leader could
-	// commit. The command may be committed yet; proposing it again under the same id
-	// returns its one result.
+	// ErrNoQuorum means that the cluster is formed but no leader committed the command within
+	// proposeTimeout. It may still be committed. Retrying with the same ID is idempotent.
 	ErrNoQuorum = errors.New("no quorum of sentinels")
-	// ErrStopping: this sentinel is shutting down.
+	// ErrStopping means that this sentinel is shutting down.
 	ErrStopping = errors.New("the sentinel is shutting down")
-	// ErrUnformed: there is no leader to ask, and will not be until a cluster forms.
+	// ErrUnformed means that there is no Raft leader because no cluster has been bootstrapped yet.
 	ErrUnformed = errors.New("no cluster of sentinels is formed")
 )
 
-// commitQueue is how many commits may wait for the main loop. When it is full the
-// log is not applied any further, here and only here, until the loop has read:
-// nothing is dropped. So the loop must never wait for Propose itself.
-const commitQueue = 256
+// commitQueueSize is the number of commits buffered for the sentinel's event loop. A full queue blocks
+// the local state machine instead of dropping commits, so the event loop must never block on Propose.
+const commitQueueSize = 256
 
-// Config is what a quorum needs. Functions are called from several
-// goroutines at once and must not call back into the quorum.
+// Config configures a Quorum. Its functions are called concurrently and must not call back into the
+// Quorum.
 type Config struct {
-	MyID  string // 40 hex digits; empty: the store's, or a new one
-	Store *Store // owned by the quorum from here on
-	// Initial is what sentinel.conf says. A store that already has a state keeps
-	// that, see [Quorum.Local]; [fileEdits] has what an operator changed since.
+	MyID  string // 40 hex digits; if empty, read from the store or generated
+	Store *Store // the Quorum takes ownership
+	// Initial is the state parsed from sentinel.conf. State in the store takes precedence (see
+	// [Quorum.Local]), except for operator edits (see [fileEdits]).
 	Initial *failover.Agreed
-	// Announce is host:port where peers reach this sentinel, "" while unknown.
+	// Announce returns the host:port at which peers reach this sentinel, or "" while it is unknown.
 	Announce func() string
-	// Secret is the cluster-secret, empty for none. Certificates: without one, a sentinel proves
-	// by its TLS certificate that it is one of ours.
+	// Secret is the cluster-secret, if any. If it is empty and Certificates is set, peers authenticate
+	// with their TLS certificates.
 	Secret       string
 	Certificates bool
-	// Acquainted: sentinel.conf has been in use, so others may be there that know of no secret.
+	// Acquainted is true if a sentinel has used this sentinel.conf before, so peers without the secret
+	// may exist.
 	Acquainted bool
 	// KnownAddrs are the addresses of the known-sentinel lines.
 	KnownAddrs []string
-	// Options say how to connect to a peer's sentinel port: dialler, TLS, AUTH.
+	// Options returns the dialer, TLS and AUTH settings for peer connections.
 	Options func() client.Options
-	// Answer serves a peer's [Quorum.Ask] while this sentinel leads.
+	// Answer serves [Quorum.Ask] requests while this sentinel is the Raft leader.
 	Answer func(kind string, body []byte) ([]byte, error)
-	// IsMaster reports whether the server at addr responds as a master; m says how to log in. nil: none does.
+	// IsMaster reports whether the server at addr responds as a master, using m's credentials. If nil,
+	// no server is considered a master.
 	IsMaster func(ctx context.Context, m *failover.Master, addr failover.Addr) bool
-	// EditsDone, if it is not nil, hears that the edits of sentinel.conf are agreed on.
+	// EditsDone, if non-nil, is called when sentinel.conf edits have been committed.
 	EditsDone func()
-	// SawRoom, if it is not nil, hears now and then how many bytes are free on the store's disk.
+	// SawRoom, if non-nil, is called periodically with the free bytes on the store's disk.
 	SawRoom func(free int64)
-	// Expect is bootstrap-expect: how many sentinels to wait for before forming, 0
-	// for the usual rule.
+	// Expect is bootstrap-expect, the number of sentinels required to bootstrap a cluster. 0 selects
+	// the default rule.
 	Expect int
-	// CleanupAfter is how long a voter may be away before it loses its vote, if enough
-	// others remain; 0: DefaultCleanupAfter, negative: for ever.
+	// CleanupAfter is how long a voter may be unresponsive before it is removed, provided enough voters
+	// remain. 0 means DefaultCleanupAfter; a negative value means never.
 	CleanupAfter time.Duration
 	// ElectionTimeout is raft-election-timeout; 0 is DefaultElectionTimeout.
 	ElectionTimeout time.Duration
-	// HelloPeriod is how often data nodes carry our hello; 0 is two seconds.
+	// HelloPeriod is the interval between hello messages. It defaults to two seconds.
 	HelloPeriod time.Duration
-	Random      io.Reader                 // nil is crypto/rand
-	Wall        func(time.Time) time.Time // see [Options]; nil: the time itself
+	Random      io.Reader                 // defaults to crypto/rand
+	Wall        func(time.Time) time.Time // maps a time to the wall clock; defaults to the identity
 	Log         zerolog.Logger
 }
 
-// Quorum is this sentinel's part in the cluster: it finds the others, forms a
-// Raft cluster with them, keeps the log, and hands out what is committed. Its
-// methods are safe for concurrent use.
+// Quorum is the local member of the sentinel cluster. It discovers peers, forms a Raft cluster with
+// them and delivers committed commands. Its methods are safe for concurrent use.
 //
-// Before there is a cluster, Propose applies commands to this sentinel's own
-// state, which is durable and becomes part of the cluster's when it forms.
+// Until a cluster exists, Propose applies commands to a durable local state, which is later merged into
+// the replicated state.
 type Quorum struct {
-	cfg            Config
-	log            zerolog.Logger
-	commits        chan Commit   // never closed
-	changed        chan struct{} // holds a token when Status may have changed
-	wake           chan struct{} // holds a token when the forming loop has something to look at
-	takeovers      chan chan error
-	done           chan struct{} // closed when Run ends: nothing is proposed or handed out any more
-	turn           chan struct{} // holds a token unless the store or the raft node is being changed
-	calls          caller
-	started        time.Time
-	room           room
-	tasks          sync.WaitGroup    // goroutines of Run, HandleCommand and Propose
-	claims         sync.Map          // master name to a channel that is closed when its claim has an outcome
-	foundRead      [][]string        // the store's LastRead when we started
-	loggedSwitches []failover.Master // see readSwitches
-	asked          map[string]failover.Asked
+	cfg             Config
+	log             zerolog.Logger
+	commits         chan Commit   // never closed
+	changed         chan struct{} // signaled when Status may have changed
+	wake            chan struct{} // wakes the membership loop
+	takeovers       chan chan error
+	done            chan struct{} // closed when Run ends; stops proposals and commit delivery
+	storeLock       chan struct{} // semaphore that serializes changes to the store and the Raft node
+	pool            connPool
+	started         time.Time
+	diskSpace       diskSpace
+	tasks           sync.WaitGroup    // goroutines of Run, HandleCommand and Propose
+	claims          sync.Map          // master name to a channel that is closed when its pending failover claim completes
+	lastReadAtStart [][]string        // storeMeta.LastRead at startup
+	loggedSwitches  []failover.Master // see readSwitches
+	asked           map[string]failover.Asked
 
-	boot            string       // names this process
+	bootID          string       // random ID of this process
 	electionTimeout atomic.Int64 // see SetElectionTimeout
 
-	mu        sync.Mutex // guards what follows; never held during I/O
-	meta      *storeMeta // as stored; replaced as a whole, never changed in place
-	local     *failover.Agreed
-	omitted   []omission
-	edits     []failover.Command // of sentinel.conf that are not agreed on yet
-	peers     map[string]*peer   // by myid
-	node      *raftNode          // nil while we belong to no cluster
-	state     *agreedReplica     // behind node
-	reaching  time.Time          // since when a data node answers us; zero: none does
-	waitsFor  string             // what forming waits for, as logged last
-	led       string             // the leader, as logged last
-	ledSince  time.Time          // when that changed
-	opened    time.Time          // when node was
-	warned    bool               // it was said that there is none for long
-	busy      bool               // a goroutine is at [Quorum.duties]
-	pending   bool               // more of them came meanwhile
-	catchUp   uint64             // index up to which the log was written before we started
-	lastSeen  uint64             // activity.decision at the last tick
-	copied    *agreedReplica     // what the copy on disk is of, and ...
-	copiedAt  uint64             // ... its index then, and ...
-	switched  uint64             // ... its [agreedReplica.switched]
-	copyNext  time.Time          // no copy before
-	activity  activity
-	joined    map[string]joinAnswer
-	probation time.Time // until then, the cluster that we bootstrapped may turn out to be a minority
-	vacant    vacancies
-	closed    bool            // no new tasks
-	complain  map[string]bool // what was logged once already
+	mu              sync.Mutex // guards the fields below; never held during I/O
+	meta            *storeMeta // persisted metadata; copy-on-write
+	local           *failover.Agreed
+	omitted         []omission
+	edits           []failover.Command // uncommitted sentinel.conf edits
+	peers           map[string]*peer   // by myid
+	node            *raftNode          // nil while this sentinel is in no cluster
+	state           *replicatedState   // node's state machine
+	dataNodeUpSince time.Time          // zero if no data node is reachable
+	waitsFor        string             // last logged reason why bootstrap is waiting
+	lastLeader      string             // myid of the last logged Raft leader
+	leaderChangedAt time.Time
+	openedAt        time.Time        // when node was started
+	warned          bool             // the current leaderless period has been logged
+	busy            bool             // a goroutine is running [Quorum.backgroundTasks]
+	pending         bool             // more tasks became due while busy
+	replayIndex     uint64           // index of the last command in the Raft log when node was started
+	lastDecision    uint64           // activity.decision at the last tick
+	savedState      *replicatedState // state machine from which meta.Local was last saved
+	savedIndex      uint64           // its applied index at that save
+	savedEpochSum   uint64           // its epochSum at that save
+	nextSave        time.Time        // earliest time of the next save
+	activity        activity
+	joined          map[string]joinReply
+	probationEnd    time.Time // until then, a cluster bootstrapped here may prove to be a minority
+	lostPeers       lostPeers
+	closed          bool            // no new tasks may start
+	loggedOnce      map[string]bool // keys already passed to logOnce
 
-	keys       []*passkey // that count, that of our configuration first; never changed in place
-	keyed      time.Time  // since when
-	spread     time.Time  // when a peer last said that it has another key than before
-	priorAddrs []string   // of the peers that were known before the cluster secret was set
-	strangers  []stranger // who wanted to be one of ours lately
-	twins      map[string]sighting
-	copy       bool // we were told that another process has our store
-	streams    map[*raftStream]bool
+	keys             []*authKey // accepted keys, the configured one first; copy-on-write
+	keysChangedAt    time.Time
+	peerKeyChangedAt time.Time      // when any peer last announced a different key
+	priorAddrs       []string       // peer addresses known before the cluster-secret was set
+	rejected         []rejectedPeer // sentinels that recently failed to authenticate
+	duplicates       map[string]duplicate
+	cloned           bool // a peer reported that this sentinel's store is a clone
+	streams          map[*raftStream]bool
 }
 
-// Commit is one change of the agreed state, in the order in which all sentinels
-// see it.
+// Commit is one change to the replicated state. All sentinels receive commits in the same order.
 type Commit struct {
-	Index   uint64 // of the log; 0 while unformed
+	Index   uint64 // Raft log index; 0 while unformed
 	Command failover.Command
 	Result  failover.Result
-	// State is set, and Command is not, when the whole state was replaced: when the
-	// log is replayed after a start, when a cluster has formed, and when a follower
-	// was far behind. It belongs to the receiver.
+	// State is set instead of Command when the whole state is replaced: after log replay at startup,
+	// when a cluster forms, and when a lagging follower installs a snapshot. The receiver owns it.
 	State *failover.Agreed
-	// Replayed says that State was decided before this process started and is no
-	// news to publish.
+	// Replayed is true if State was committed before this process started, so no events should be
+	// published for it.
 	Replayed bool
 }
 
-// New takes over the store and reads it. The caller runs Run, which also closes the
-// store; after an error it is closed.
+// New loads cfg.Store and takes ownership of it. The caller must call Run, which closes the store on
+// exit. If New fails, it closes the store itself.
 func New(cfg Config) (*Quorum, error) {
 	q, err := newQuorum(cfg)
 	if err != nil {
@@ -185,34 +182,34 @@ func newQuorum(cfg Config) (*Quorum, error) {
 	q := &Quorum{
 		cfg:     cfg,
 		log:     cfg.Log,
-		commits: make(chan Commit, commitQueue),
+		commits: make(chan Commit, commitQueueSize),
 		changed: make(chan struct{}, 1),
 		wake:    make(chan struct{}, 1),
 		done:    make(chan struct{}),
 
 		takeovers: make(chan chan error),
 
-		turn:     make(chan struct{}, 1),
-		started:  time.Now(),
-		peers:    map[string]*peer{},
-		complain: map[string]bool{},
-		streams:  map[*raftStream]bool{},
+		storeLock:  make(chan struct{}, 1),
+		started:    time.Now(),
+		peers:      map[string]*peer{},
+		loggedOnce: map[string]bool{},
+		streams:    map[*raftStream]bool{},
 	}
 	q.electionTimeout.Store(int64(cfg.ElectionTimeout))
-	q.boot = q.random(8)
-	q.calls.options = q.peerOptions
-	q.turn <- struct{}{}
+	q.bootID = q.random(8)
+	q.pool.options = q.peerOptions
+	q.storeLock <- struct{}{}
 	if err := q.readStore(); err != nil {
 		return nil, err
 	}
 	if err := q.readKeys(); err != nil {
 		return nil, err
 	}
-	q.foundRead, q.edits = q.meta.LastRead, q.findEdits()
+	q.lastReadAtStart, q.edits = q.meta.LastRead, q.findEdits()
 	return q, nil
 }
 
-// readStore takes over what the store remembers, or starts a new one.
+// readStore loads the metadata and local state, or initializes a new store.
 func (q *Quorum) readStore() error {
 	m, err := q.cfg.Store.readMeta()
 	if err != nil {
@@ -228,7 +225,7 @@ func (q *Quorum) readStore() error {
 	if m == nil || m.MyID != q.cfg.MyID {
 		if m != nil {
 			q.log.Warn().Str("store", m.MyID).Str("myid", q.cfg.MyID).
-				Msg("the store belongs to a sentinel with another myid: it is replaced")
+				Msg("replacing the Raft store, which belongs to a sentinel with another myid")
 		}
 		m = &storeMeta{Version: storeVersion, MyID: q.cfg.MyID}
 	}
@@ -236,7 +233,7 @@ func (q *Quorum) readStore() error {
 		next := *m
 		next.Incarnation = q.random(8)
 		if m = &next; m.Cluster == "" {
-			if err := q.cfg.Store.forget(); err != nil {
+			if err := q.cfg.Store.clearRaftState(); err != nil {
 				return err
 			}
 		}
@@ -262,7 +259,7 @@ func (q *Quorum) readStore() error {
 // readSwitches returns the masters whose address in the Raft log is newer than in the stored copy.
 // A switch is in the log before it is published, and in the copy only afterwards.
 func (q *Quorum) readSwitches() []failover.Master {
-	logged, err := q.cfg.Store.survive()
+	logged, err := q.cfg.Store.replayLog()
 	if err != nil {
 		return nil // resume handles an unreadable log
 	}
@@ -272,17 +269,16 @@ func (q *Quorum) readSwitches() []failover.Master {
 	})
 }
 
-// MyID is who this sentinel is.
+// MyID returns this sentinel's ID.
 func (q *Quorum) MyID() string { return q.cfg.MyID }
 
-// ReadBefore is what sentinel.conf said when it was last read or written before this
-// start, as [DirectivesOf] has it; nil: never.
-func (q *Quorum) ReadBefore() [][]string { return q.foundRead }
+// ReadBefore returns the sentinel.conf directives as last read or written before this start, in the
+// format of [DirectivesOf]. It returns nil on the first start.
+func (q *Quorum) ReadBefore() [][]string { return q.lastReadAtStart }
 
-// Local is the state this sentinel starts from: the last it knew of, or that of
-// sentinel.conf. It belongs to the caller. That of a member of a cluster says so, however
-// old it is: such a sentinel decides nothing by itself while it cannot read the log. (It
-// may not know yet that the cluster decides.)
+// Local returns a copy of the startup state: the last saved state, or else that of sentinel.conf. For a
+// cluster member, Cluster is set even if the saved state predates the cluster. This prevents the
+// sentinel from acting alone before it has replayed the Raft log.
 func (q *Quorum) Local() *failover.Agreed {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -297,7 +293,7 @@ func (q *Quorum) Local() *failover.Agreed {
 // start. The entries may be uncommitted.
 func (q *Quorum) LoggedSwitches() []failover.Master { return q.loggedSwitches }
 
-// signal leaves a token in c unless one is there.
+// signal does a non-blocking send on c.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -305,8 +301,8 @@ func signal(c chan struct{}) {
 	}
 }
 
-// Run forms or joins the cluster and keeps it in order until ctx ends. It returns
-// when all goroutines have ended and the store is closed.
+// Run bootstraps or joins the cluster and maintains its membership until ctx is done. It returns after
+// all goroutines have exited and the store is closed.
 func (q *Quorum) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	err := q.resume()
@@ -319,23 +315,23 @@ func (q *Quorum) Run(ctx context.Context) error {
 	q.closed = true
 	q.mu.Unlock()
 	close(q.done)
-	q.calls.close()
-	<-q.turn            // lock may fail from now on
-	q.keepLocalLocked() // what was committed since the last time
-	q.unlock()
+	q.pool.close()
+	<-q.storeLock            // acquire directly, because lockStore may fail once done is closed
+	q.saveLocalStateLocked() // save the commits since the last save
+	q.unlockStore()
 	err = errors.Join(err, q.closeNode())
 	q.tasks.Wait()
 	return errors.Join(err, q.cfg.Store.close())
 }
 
-// Commits is where changes of the agreed state arrive. One goroutine must read it
-// all the time; it is not closed.
+// Commits returns the channel of changes to the replicated state. One goroutine must drain it
+// continuously. It is never closed.
 func (q *Quorum) Commits() <-chan Commit { return q.commits }
 
-// Changed holds a token when Status or Peers may say something new.
+// Changed returns a channel that is signaled when Status or Peers may have changed.
 func (q *Quorum) Changed() <-chan struct{} { return q.changed }
 
-// peerOptions say how to connect to a peer, proofs included.
+// peerOptions returns the options for peer connections, including cluster-secret authentication.
 func (q *Quorum) peerOptions() client.Options {
 	o := q.cfg.Options()
 	if o.Dial == nil {
@@ -345,20 +341,20 @@ func (q *Quorum) peerOptions() client.Options {
 	return o
 }
 
-// addrOf is the newest address a server announced, "" if it is unknown.
+// addrOf returns a server's last announced address, or "" if it is unknown.
 func (q *Quorum) addrOf(server string) string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.addrOfLocked(server, "")
 }
 
-// storeOfLocked is the trouble that a server has with its store, as far as we know.
-func (q *Quorum) storeOfLocked(server string) string {
+// storeFaultLocked returns the kind of store fault that a server last reported, or "".
+func (q *Quorum) storeFaultLocked(server string) string {
 	if server == q.meta.serverID() {
-		return q.storeTrouble().Kind
+		return q.storeFault().Kind
 	}
-	if p := q.peers[myIDOf(server)]; p != nil && p.greeting.Server == server {
-		return p.greeting.Store
+	if p := q.peers[myIDOf(server)]; p != nil && p.handshake.Server == server {
+		return p.handshake.Store
 	}
 	return ""
 }
@@ -368,7 +364,7 @@ func (q *Quorum) addrOfLocked(server, fallback string) string {
 		return q.cfg.Announce()
 	}
 	p := q.peers[myIDOf(server)]
-	if p == nil || p.addr == "" || p.greeting.Server != "" && p.greeting.Server != server {
+	if p == nil || p.addr == "" || p.handshake.Server != "" && p.handshake.Server != server {
 		return fallback
 	}
 	return p.addr
@@ -380,22 +376,22 @@ func (q *Quorum) readMeta() *storeMeta {
 	return q.meta
 }
 
-// lock takes the turn to change the store or the raft node; false: Run has ended.
-// It is a channel, since its holder waits for the disk.
-func (q *Quorum) lock() bool {
+// lockStore acquires storeLock, or returns false if Run has ended. The lock is a channel because it is
+// held during disk I/O.
+func (q *Quorum) lockStore() bool {
 	select {
-	case <-q.turn:
+	case <-q.storeLock:
 		return true
 	case <-q.done:
 		return false
 	}
 }
 
-func (q *Quorum) unlock() { q.turn <- struct{}{} }
+func (q *Quorum) unlockStore() { q.storeLock <- struct{}{} }
 
-// change stores what edit makes of the meta, then puts it into force. edit gets a
-// shallow copy and may refuse. The caller has the turn.
-func (q *Quorum) change(edit func(m *storeMeta) error) error {
+// updateMeta calls edit on a shallow copy of the metadata, then persists and installs the copy. An
+// error from edit aborts the update. The caller holds storeLock.
+func (q *Quorum) updateMeta(edit func(m *storeMeta) error) error {
 	next := *q.readMeta()
 	if err := edit(&next); err != nil {
 		return err
@@ -409,7 +405,7 @@ func (q *Quorum) change(edit func(m *storeMeta) error) error {
 	return nil
 }
 
-// spawn runs f on a goroutine that Run waits for; false: Run is ending.
+// spawn runs f on a goroutine that Run waits for. It returns false during shutdown.
 func (q *Quorum) spawn(f func()) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -420,22 +416,21 @@ func (q *Quorum) spawn(f func()) bool {
 	return true
 }
 
-// complainOnce logs a condition that stays until somebody does something about it.
-func (q *Quorum) complainOnce(key string, log func(e *zerolog.Event)) {
+// logOnce logs an error once per key. It is for conditions that persist until an operator intervenes.
+func (q *Quorum) logOnce(key string, log func(e *zerolog.Event)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.complainLocked(key, log)
+	q.logOnceLocked(key, log)
 }
 
-// complainLocked is complainOnce for a caller that holds mu; logging waits for
-// nobody.
-func (q *Quorum) complainLocked(key string, log func(e *zerolog.Event)) {
-	if q.complain[key] || len(q.complain) >= complaintsMax {
+// logOnceLocked is logOnce for callers that hold mu. Logging does not block.
+func (q *Quorum) logOnceLocked(key string, log func(e *zerolog.Event)) {
+	if q.loggedOnce[key] || len(q.loggedOnce) >= maxLogOnceKeys {
 		return
 	}
-	q.complain[key] = true
+	q.loggedOnce[key] = true
 	log(q.log.Error())
 }
 
-// complaintsMax bounds what is remembered of complaints; strangers have no end.
-const complaintsMax = 1024
+// maxLogOnceKeys bounds loggedOnce, because remote peers can generate unlimited keys.
+const maxLogOnceKeys = 1024

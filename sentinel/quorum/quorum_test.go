@@ -13,15 +13,15 @@ import (
 )
 
 // formThree starts three sentinels and waits until they are one cluster.
-func (b *bench) formThree() {
+func (b *testCluster) formThree() {
 	b.t.Helper()
 	b.startAll()
-	b.introduceAll()
+	b.announceAll()
 	b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
 }
 
-// follower is any sentinel but the leader.
-func (b *bench) follower() *benchNode {
+// follower returns any running sentinel other than the leader.
+func (b *testCluster) follower() *testNode {
 	for _, n := range b.nodes {
 		if n.q != nil && !n.q.Status().Leading {
 			return n
@@ -30,10 +30,9 @@ func (b *bench) follower() *benchNode {
 	return nil
 }
 
-// A command proposed anywhere is applied everywhere, within 20 ms on a network that
-// takes one.
-func TestCommitReachesAllAtOnce(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// With 1 ms of network latency, a command proposed on any sentinel is applied on all within 20 ms.
+func TestCommitPropagatesQuickly(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		for _, x := range b.nodes {
 			for _, y := range b.nodes {
 				b.net.Delay(x.host.IP(), y.host.IP(), time.Millisecond, 0)
@@ -41,7 +40,7 @@ func TestCommitReachesAllAtOnce(t *testing.T) {
 		}
 		b.formThree()
 		time.Sleep(time.Second)
-		for i, via := range []*benchNode{b.leader(), b.follower()} {
+		for i, via := range []*testNode{b.leader(), b.follower()} {
 			name := fmt.Sprintf("m%d", i)
 			start := time.Now()
 			if r, err := via.monitor(name); err != nil || !r.OK() {
@@ -50,7 +49,7 @@ func TestCommitReachesAllAtOnce(t *testing.T) {
 			b.await(time.Second, "everywhere", func() bool {
 				for _, n := range b.nodes {
 					n.mu.Lock()
-					_, ok := n.at[name]
+					_, ok := n.learnedAt[name]
 					n.mu.Unlock()
 					if !ok {
 						return false
@@ -60,20 +59,20 @@ func TestCommitReachesAllAtOnce(t *testing.T) {
 			})
 			for _, n := range b.nodes {
 				n.mu.Lock()
-				learned := n.at[name]
+				learned := n.learnedAt[name]
 				n.mu.Unlock()
 				if d := learned.Sub(start); d > 20*time.Millisecond {
-					t.Errorf("through %d: %d learned it after %v", via.n, n.n, d)
+					t.Errorf("proposed on sentinel %d, applied on %d after %v", via.n, n.n, d)
 				}
 			}
 		}
 	})
 }
 
-// A follower whose disk is slower than the others' hears of the commit when it has
-// the entry, not a commit timeout later.
-func TestSlowFollowerIsToldToo(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A follower with a slow disk learns of a commit as soon as it has stored the entry, without waiting
+// for commitTimeout.
+func TestSlowFollowerLearnsCommitPromptly(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		time.Sleep(time.Second)
 		slow := b.follower()
@@ -84,14 +83,14 @@ func TestSlowFollowerIsToldToo(t *testing.T) {
 		}
 		b.await(time.Second, "learned", func() bool { return slices.Contains(slow.names(), "x") })
 		if d := time.Since(start); d < 30*time.Millisecond || d > 60*time.Millisecond {
-			t.Errorf("it learned of the commit after %v", d)
+			t.Errorf("the follower learned of the commit after %v", d)
 		}
 	})
 }
 
-// What a sentinel proposed it reads itself as soon as Propose returns.
+// A sentinel reads its own write as soon as Propose returns.
 func TestProposerReadsItsWrite(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		n := b.follower()
 		if _, err := n.monitor("mine"); err != nil {
@@ -103,9 +102,9 @@ func TestProposerReadsItsWrite(t *testing.T) {
 	})
 }
 
-// A repeated proposal is applied once and answers its first result.
+// A retried proposal is applied once and returns its original result.
 func TestRepeatedProposal(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		c := failover.Command{ID: "same", At: time.Now(), Body: failover.Claim{
 			Name: "m", Addr: failover.Addr{Host: "10.0.1.1", Port: 6379}, Claimant: b.nodes[0].id,
@@ -116,15 +115,15 @@ func TestRepeatedProposal(t *testing.T) {
 		}
 		second, err := b.nodes[1].q.Propose(t.Context(), c)
 		if err != nil || second.Epoch != first.Epoch || !second.OK() {
-			t.Errorf("the repeat: %+v, %v; want %+v", second, err, first)
+			t.Errorf("retry: %+v, %v; want %+v", second, err, first)
 		}
 	})
 }
 
-// Without a majority changes are refused within two seconds and reads go on; the
-// majority's return heals it.
+// Without a majority, proposals fail within two seconds and reads keep working. Proposals succeed again
+// once the majority is back.
 func TestNoQuorum(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		b.nodes[1].kill()
 		b.nodes[2].kill()
@@ -136,7 +135,7 @@ func TestNoQuorum(t *testing.T) {
 			t.Errorf("err = %v, want ErrNoQuorum", err)
 		}
 		if d := time.Since(start); d > 2*time.Second {
-			t.Errorf("it took %v to say so", d)
+			t.Errorf("the proposal took %v to fail", d)
 		}
 		if got := n.names(); !slices.Equal(got, []string{"m"}) {
 			t.Errorf("masters: %v", got)
@@ -147,14 +146,14 @@ func TestNoQuorum(t *testing.T) {
 		b.nodes[1].start()
 		b.await(5*time.Second, "a leader again", func() bool { return b.leader() != nil })
 		if r, err := n.monitor("y"); err != nil || !r.OK() {
-			t.Errorf("after the return: %+v, %v", r, err)
+			t.Errorf("after regaining quorum: %+v, %v", r, err)
 		}
 	})
 }
 
-// The death of the leader costs less than two seconds.
+// A leader crash blocks commits for less than two seconds.
 func TestLeaderDies(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		n := b.follower()
 		b.leader().kill()
@@ -165,14 +164,14 @@ func TestLeaderDies(t *testing.T) {
 			}
 		}
 		if d := time.Since(start); d > 2*time.Second {
-			t.Errorf("no decision for %v", d)
+			t.Errorf("no commit for %v", d)
 		}
 	})
 }
 
-// The new leader and its followers notice the election at once.
-func TestNewLeaderIsNoticedAtOnce(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// All sentinels observe a leader change immediately.
+func TestLeaderChangeIsObservedImmediately(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		for range 5 {
 			time.Sleep(time.Second)
@@ -180,11 +179,11 @@ func TestNewLeaderIsNoticedAtOnce(t *testing.T) {
 			if err := old.q.HandOver(""); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(10 * time.Millisecond) // the followers hear of it by a heartbeat
+			time.Sleep(10 * time.Millisecond) // wait for the new leader's first heartbeat
 			for _, n := range b.nodes {
 				n.q.mu.Lock()
-				if leader := myIDOf(n.q.node.leader()); leader == "" || n.q.led != leader {
-					t.Errorf("%s: %q leads, %q was noticed", n.q.cfg.MyID, leader, n.q.led)
+				if leader := myIDOf(n.q.node.leader()); leader == "" || n.q.lastLeader != leader {
+					t.Errorf("%s: leader is %q, last observed %q", n.q.cfg.MyID, leader, n.q.lastLeader)
 				}
 				n.q.mu.Unlock()
 			}
@@ -192,10 +191,10 @@ func TestNewLeaderIsNoticedAtOnce(t *testing.T) {
 	})
 }
 
-// A leader cut off from the others stops within its lease; the others go on, and it
-// learns what they decided when it is back.
-func TestLeaderCutOff(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A partitioned leader steps down within its lease. The majority keeps committing, and the old leader
+// catches up after the partition heals.
+func TestLeaderPartitioned(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		old := b.leader()
 		for _, n := range b.nodes {
@@ -211,7 +210,7 @@ func TestLeaderCutOff(t *testing.T) {
 		if n == old {
 			n = b.nodes[(old.n)%3]
 		}
-		b.await(3*time.Second, "decided by the others", func() bool {
+		b.await(3*time.Second, "a commit by the majority", func() bool {
 			_, err := n.monitor("meanwhile")
 			return err == nil
 		})
@@ -220,9 +219,9 @@ func TestLeaderCutOff(t *testing.T) {
 	})
 }
 
-// A leader whose store hangs hands over, though nothing stops its heartbeats.
-func TestStalledStoreHandsOver(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A leader with a hung disk gives up leadership, although it could still send heartbeats.
+func TestStalledLeaderStepsDown(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		old := b.leader()
 		old.disk.SetDelay(time.Minute)
@@ -235,17 +234,17 @@ func TestStalledStoreHandsOver(t *testing.T) {
 	})
 }
 
-// A member that was away for long gets the log at once when it is back, not after
-// the library's pauses of up to ten seconds.
+// A member that returns after a long outage catches up immediately, without waiting for the Raft
+// library's backoff of up to ten seconds.
 func TestReturnAfterLongAbsence(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		away := b.follower()
 		away.kill()
 		if r, err := b.leader().monitor("missed"); err != nil || !r.OK() {
 			t.Fatalf("MONITOR: %+v, %v", r, err)
 		}
-		time.Sleep(3 * time.Minute) // the pauses have long reached ten seconds
+		time.Sleep(3 * time.Minute) // let the backoff reach its maximum
 		away.start()
 		start := time.Now()
 		b.await(3*time.Second, "caught up", func() bool { return slices.Contains(away.names(), "missed") })
@@ -253,10 +252,10 @@ func TestReturnAfterLongAbsence(t *testing.T) {
 	})
 }
 
-// Whatever was acknowledged survives kill -9 of all sentinels at any instant, also
-// while their disks are slow; and the replay is marked as such.
+// Acknowledged commands survive kill -9 of all sentinels at any time, even with slow disks. The
+// restored state is marked as Replayed.
 func TestAcknowledgedSurvivesCrash(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		for _, n := range b.nodes {
 			n.disk.SetDelay(10 * time.Millisecond)
@@ -274,7 +273,7 @@ func TestAcknowledgedSurvivesCrash(t *testing.T) {
 					acked = append(acked, name)
 				}
 				if i > 5000 {
-					t.Fatalf("refused at once, again and again: %v", err)
+					t.Fatalf("proposals keep failing immediately: %v", err)
 				}
 			}
 			cancel()
@@ -283,7 +282,7 @@ func TestAcknowledgedSurvivesCrash(t *testing.T) {
 				n.commits = nil
 			}
 			b.startAll()
-			b.introduceAll()
+			b.announceAll()
 			b.await(10*time.Second, "back", func() bool { return formed(b.nodes...) })
 			for _, n := range b.nodes {
 				n.awaitReplay()
@@ -301,10 +300,10 @@ func TestAcknowledgedSurvivesCrash(t *testing.T) {
 	})
 }
 
-// A sentinel that has told clients of a new master, is killed and comes back alone,
-// does not go back to the old one.
+// A sentinel that announced a new master does not revert to the old one when it crashes and restarts
+// without a quorum.
 func TestSwitchSurvivesCrash(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		old, next := failover.Addr{Host: "10.0.1.1", Port: 6379}, failover.Addr{Host: "10.0.1.2", Port: 6379}
 		r, err := b.follower().q.Propose(t.Context(), failover.Command{At: time.Now(), Body: failover.Adopt{
@@ -313,12 +312,12 @@ func TestSwitchSurvivesCrash(t *testing.T) {
 		if err != nil || !r.OK() {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		for i := range 20 { // no moment without commits
+		for i := range 20 { // keep the Raft log busy
 			if _, err := b.nodes[i%3].monitor(fmt.Sprintf("m%d", i)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		synctest.Wait() // the copy is written beside the log: no time passes, but its goroutine must have run
+		synctest.Wait() // let the background save of the local state run, without advancing time
 		b.stopAll()
 		for _, n := range b.nodes {
 			n.start()
@@ -329,10 +328,9 @@ func TestSwitchSurvivesCrash(t *testing.T) {
 	})
 }
 
-// Commits are handed out in the order of the log, without gaps among commands, and
-// every sentinel sees the same.
+// Every sentinel delivers the same commits, in Raft log order and without gaps.
 func TestCommitsAreOrdered(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		for i := range 30 {
 			if _, err := b.nodes[i%3].monitor(fmt.Sprintf("m%d", i)); err != nil {
@@ -344,7 +342,7 @@ func TestCommitsAreOrdered(t *testing.T) {
 		for _, n := range b.nodes {
 			var got []string
 			var last uint64
-			for _, c := range n.seen() {
+			for _, c := range n.delivered() {
 				m, ok := c.Command.Body.(failover.Monitor)
 				if !ok || c.Index == 0 {
 					continue
@@ -365,9 +363,9 @@ func TestCommitsAreOrdered(t *testing.T) {
 	})
 }
 
-// Renewals go to the leader, also from the leader itself.
+// Ask reaches the Raft leader from every sentinel, including the leader itself.
 func TestAskLeader(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		for _, n := range b.nodes {
 			got, err := n.q.Ask(t.Context(), "renew", []byte("m"))
@@ -384,9 +382,9 @@ func TestAskLeader(t *testing.T) {
 	})
 }
 
-// A snapshot brings a follower up to date whose entries the leader has dropped.
+// A follower catches up from a snapshot if the leader has compacted the entries it needs.
 func TestFollowerFarBehind(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		away := b.follower()
 		away.kill()

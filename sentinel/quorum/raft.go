@@ -17,7 +17,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Bounds of the log. Entries are small (a decision) and rare.
+// Raft log compaction and batching limits. Entries are small and infrequent.
 const (
 	snapshotInterval  = 30 * time.Second
 	snapshotThreshold = 1024
@@ -28,46 +28,46 @@ const (
 // raftNode is this sentinel's Raft server. Its methods are safe for concurrent
 // use.
 type raftNode struct {
-	id      string
-	r       *raft.Raft
-	t       *raftTransport
-	stream  *peerStream
-	logs    raft.LogStore
-	stable  raft.StableStore
-	commits spreader      // for sendCommit
-	eager   spreader      // for sendEagerly
-	giveUp  chan struct{} // closed by close: what cannot be written is not any more
+	id       string
+	r        *raft.Raft
+	t        *raftTransport
+	stream   *peerStream
+	logs     raft.LogStore
+	stable   raft.StableStore
+	commits  broadcaster   // for sendCommit
+	eager    broadcaster   // for sendEagerly
+	shutdown chan struct{} // closed by close; also stops write retries
 
 	watching sync.WaitGroup // for watchLeader, electEarly and forwardRequests
-	electing atomic.Bool    // electEarly runs
+	electing atomic.Bool    // electEarly is running
 	addrOf   func(id string) string
 
 	mu      sync.Mutex // guards closing
 	closing bool
-	asked   sync.WaitGroup // futures of the library somebody waits for
+	futures sync.WaitGroup // outstanding Raft futures
 }
 
-// raftParts is what a raftNode is made of.
-type raftParts struct {
-	id     string
-	addr   func() string // our own, "" while unknown
-	stores *Store
-	timing timing
-	state  *agreedReplica
-	stream *peerStream
-	addrOf func(id string) string // newest address of a server, "" if unknown
-	led    func()                 // called when another server leads, or none; does not block
-	missed func(server string)    // called when we lead and it does not answer; does not block
-	log    zerolog.Logger
+// raftOptions holds the dependencies of a raftNode.
+type raftOptions struct {
+	id                string
+	addr              func() string // local address; "" while unknown
+	stores            *Store
+	timing            timing
+	state             *replicatedState
+	stream            *peerStream
+	addrOf            func(id string) string // newest address of a server, "" if unknown
+	onLeaderChange    func()                 // called when the leader changes or is lost; must not block
+	onMissedHeartbeat func(server string)    // called on the leader when a follower does not reply; must not block
+	log               zerolog.Logger
 }
 
-// openRaft starts the server on what its store holds. The caller must close it.
-func openRaft(p raftParts) (*raftNode, error) {
+// openRaft starts a Raft server on the given store. The caller must close it.
+func openRaft(p raftOptions) (*raftNode, error) {
 	logger := raftLogger(p.log)
-	t := &raftTransport{timing: p.timing, missed: p.missed, requests: make(chan raft.RPC),
+	t := &raftTransport{timing: p.timing, onMissedHeartbeat: p.onMissedHeartbeat, requests: make(chan raft.RPC),
 		backoff: map[raft.ServerID]time.Duration{}, heartbeatAt: map[raft.ServerID]time.Time{}}
 	stop := make(chan struct{})
-	insist := func(write func() error) error { return p.stores.writes.insist(stop, write) }
+	retry := func(write func() error) error { return p.stores.writes.writeWithRetry(stop, write) }
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider: addressBook{p.id, p.addr, p.addrOf},
 		Logger:                logger,
@@ -76,11 +76,12 @@ func openRaft(p raftParts) (*raftNode, error) {
 		MaxRPCsInFlight:       1, // no pipeline: it would bypass our AppendEntries
 		Timeout:               p.timing.scaled(rpcTimeout),
 	})
-	// The cache also keeps the library, which panics if it cannot read a committed entry, away from a
-	// file that was damaged while open. It flattens errors, so insist must see them first.
-	logs, _ := raft.NewLogCache(trailingLogs, insistentLogs{watchedLogs{p.stores.logs, &p.state.history}, insist}) // fails only for a size of 0
-	n := &raftNode{id: p.id, t: t, stream: p.stream, logs: logs, giveUp: stop, addrOf: p.addrOf,
-		stable: &insistentStable{StableStore: p.stores.stable, insist: insist, setVote: p.stores.setVote}}
+	// The cache also avoids reads from a file that was corrupted while open; the library panics if it
+	// cannot read a committed entry. The cache does not wrap errors, so the retry layer must sit below
+	// it.
+	logs, _ := raft.NewLogCache(trailingLogs, retryingLogStore{truncationDetector{p.stores.logs, &p.state.history}, retry}) // fails only for a size of 0
+	n := &raftNode{id: p.id, t: t, stream: p.stream, logs: logs, shutdown: stop, addrOf: p.addrOf,
+		stable: &retryingStableStore{StableStore: p.stores.stable, retry: retry, setVote: p.stores.setVote}}
 	r, err := raft.NewRaft(raftConfig(p.id, p.timing, logger), fsm{p.state},
 		eagerLogs{logs, n}, n.stable, p.stores.snaps, t)
 	if err != nil {
@@ -89,7 +90,7 @@ func openRaft(p raftParts) (*raftNode, error) {
 	n.r = r
 	t.server.Store(r)
 	n.watching.Go(n.forwardRequests)
-	n.watching.Go(func() { n.watchLeader(p.led) })
+	n.watching.Go(func() { n.watchLeader(p.onLeaderChange) })
 	return n, nil
 }
 
@@ -110,36 +111,36 @@ func raftConfig(id string, t timing, logger hclog.Logger) *raft.Config {
 	return c
 }
 
-// close stops the server and returns when its goroutines have ended, but for those of the
-// library's transport, which end a moment later. What was asked of it before is answered
-// first: the library forgets some of its futures when it is shut down, and a caller that
-// waits for one waits for ever. Without a majority that takes as long as the leader's lease.
+// close stops the Raft server and waits for its goroutines, except those of the library's transport,
+// which exit shortly after. It first waits for outstanding futures, because the library abandons some
+// at shutdown and their callers would block forever. Without a majority this takes as long as the
+// leader lease.
 func (n *raftNode) close() error {
 	n.mu.Lock()
 	n.closing = true
 	n.mu.Unlock()
-	close(n.giveUp)
+	close(n.shutdown)
 	n.watching.Wait()
-	n.asked.Wait()
+	n.futures.Wait()
 	n.t.stop()
 	stopped := n.r.Shutdown()
-	err := errors.Join(n.t.Close(), stopped.Error()) // closing ends the calls that Raft waits for
+	err := errors.Join(n.t.Close(), stopped.Error()) // closing the transport aborts the RPCs that Shutdown waits for
 	n.commits.close()
 	n.eager.close()
 	return err
 }
 
-// future asks the library for something and waits for its answer.
-func (n *raftNode) future(ask func() raft.Future) error {
+// awaitFuture starts a Raft operation and waits for its result.
+func (n *raftNode) awaitFuture(call func() raft.Future) error {
 	n.mu.Lock()
 	if n.closing {
 		n.mu.Unlock()
 		return errNotLeader // Raft may be restarting
 	}
-	n.asked.Add(1)
+	n.futures.Add(1)
 	n.mu.Unlock()
-	defer n.asked.Done()
-	err := raftError(ask().Error())
+	defer n.futures.Done()
+	err := raftError(call().Error())
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil && n.closing {
@@ -150,8 +151,8 @@ func (n *raftNode) future(ask func() raft.Future) error {
 
 // bootstrap makes this server the only voter of a new cluster.
 //
-// The library stores the first term, and then the first entry. If the process ended between the two, it
-// refuses to try again. Nothing can have happened in that term, so it is taken back.
+// The library persists the first term before the first entry, and refuses to bootstrap again after a
+// crash between the two. Nothing can have happened in that term, so it is safe to reset it.
 func (n *raftNode) bootstrap() error {
 	if n.term() > 0 {
 		if err := n.stable.SetUint64([]byte(keyCurrentTerm), 0); err != nil {
@@ -163,31 +164,31 @@ func (n *raftNode) bootstrap() error {
 	}}}).Error()
 }
 
-// propose appends an entry and returns what apply answered once it is committed.
-// errNotLeader and errLostLeader say that another server leads; after the latter
-// the entry may be committed yet.
-func (n *raftNode) propose(entry []byte, timeout time.Duration) (index uint64, answer any, err error) {
+// propose appends an entry and returns the state machine's result once it is committed. It returns
+// errNotLeader or errLostLeader if this server is not the leader. After errLostLeader the entry may
+// still be committed.
+func (n *raftNode) propose(entry []byte, timeout time.Duration) (index uint64, result any, err error) {
 	var f raft.ApplyFuture
-	err = n.future(func() raft.Future { f = n.r.Apply(entry, timeout); return f })
+	err = n.awaitFuture(func() raft.Future { f = n.r.Apply(entry, timeout); return f })
 	if err != nil {
 		return 0, nil, err
 	}
 	applied := f.Response().(applied)
 	n.sendCommit(applied.index, applied.term)
-	return applied.index, applied.answer, nil
+	return applied.index, applied.result, nil
 }
 
-// nudgeAfter is how long a change of the configuration may take before another entry is
-// written behind it. The library does not count the new voter if that stores the change
-// before the library has noticed that it votes; it counts it with the next entry.
-const nudgeAfter = 50 * time.Millisecond
+// barrierDelay is how long a configuration change may be pending before a barrier entry is appended.
+// This works around a race in the library: if a new voter stores the change before the leader tracks it
+// as a voter, its acknowledgment counts only with the next entry.
+const barrierDelay = 50 * time.Millisecond
 
-// reconfigure changes the configuration and spreads that.
+// reconfigure commits a configuration change and notifies the followers of the commit.
 func (n *raftNode) reconfigure(change func() raft.IndexFuture) error {
-	nudge := time.AfterFunc(nudgeAfter, func() { n.r.Barrier(0) })
-	defer nudge.Stop()
+	barrier := time.AfterFunc(barrierDelay, func() { n.r.Barrier(0) })
+	defer barrier.Stop()
 	var f raft.IndexFuture
-	if err := n.future(func() raft.Future { f = change(); return f }); err != nil {
+	if err := n.awaitFuture(func() raft.Future { f = change(); return f }); err != nil {
 		return err
 	}
 	var entry raft.Log
@@ -230,7 +231,7 @@ func (n *raftNode) remove(id string, timeout time.Duration) error {
 	})
 }
 
-// configuration is the newest one known, committed or not.
+// configuration returns the latest Raft configuration, which may be uncommitted.
 func (n *raftNode) configuration() []member {
 	f := n.r.GetConfiguration()
 	if f.Error() != nil {
@@ -239,7 +240,7 @@ func (n *raftNode) configuration() []member {
 	return membersOf(f.Configuration())
 }
 
-// voters is how many servers of the configuration vote.
+// voters returns the number of voters in the configuration.
 func (n *raftNode) voters() int {
 	count := 0
 	for _, m := range n.configuration() {
@@ -250,8 +251,7 @@ func (n *raftNode) voters() int {
 	return count
 }
 
-// alone reports that this server is the only one that votes.
-func (n *raftNode) alone() bool {
+func (n *raftNode) isSoleVoter() bool {
 	return n.voters() == 1 && slices.ContainsFunc(n.configuration(), func(m member) bool { return m.Voter && m.ID == n.id })
 }
 
@@ -259,18 +259,19 @@ func (n *raftNode) others() []member {
 	return slices.DeleteFunc(n.configuration(), func(m member) bool { return m.ID == n.id })
 }
 
-// leader is the server id of the leader we follow or are, "" if none is known.
+// leader returns the Raft leader's server ID, or "" if none is known.
 func (n *raftNode) leader() string {
 	_, id := n.r.LeaderWithID()
 	return string(id)
 }
 
-func (n *raftNode) leading() bool       { return n.r.State() == raft.Leader }
+func (n *raftNode) isLeader() bool      { return n.r.State() == raft.Leader }
 func (n *raftNode) term() uint64        { return n.r.CurrentTerm() }
 func (n *raftNode) commitIndex() uint64 { return n.r.CommitIndex() }
 func (n *raftNode) lastIndex() uint64   { return n.r.LastIndex() }
 
-// snapshotIndex is that of the newest snapshot, which the replica holds; 0 if there is none.
+// snapshotIndex returns the index of the latest snapshot, or 0 if there is none. The state machine
+// includes all entries up to it.
 func (n *raftNode) snapshotIndex() uint64 {
 	index, _ := strconv.ParseUint(n.r.Stats()["last_snapshot_index"], 10, 64)
 	return index
@@ -278,10 +279,9 @@ func (n *raftNode) snapshotIndex() uint64 {
 
 func (n *raftNode) lastContact() time.Time { return n.r.LastContact() }
 
-// transfer makes another voter the leader: the one named, or the one that is most up
-// to date.
+// transfer transfers leadership to the given voter, or to the most up-to-date one if to is nil.
 func (n *raftNode) transfer(to *member) error {
-	return n.future(func() raft.Future {
+	return n.awaitFuture(func() raft.Future {
 		if to == nil {
 			return n.r.LeadershipTransfer()
 		}
@@ -289,8 +289,8 @@ func (n *raftNode) transfer(to *member) error {
 	})
 }
 
-// target is how an address is written in the configuration: with the id, which
-// keeps it unique and tells the dialler whom to expect there.
+// target returns the Raft address "id@addr". The ID keeps addresses unique and tells the dialer which
+// server to expect.
 func target(id, addr string) raft.ServerAddress { return raft.ServerAddress(id + "@" + addr) }
 
 func membersOf(c raft.Configuration) []member {
@@ -302,13 +302,13 @@ func membersOf(c raft.Configuration) []member {
 	return ms
 }
 
-// fsm hands the log to the replica.
-type fsm struct{ state replica }
+// fsm adapts a stateMachine to raft.FSM.
+type fsm struct{ state stateMachine }
 
-// applied is what fsm.Apply answers to the proposer's future.
+// applied is the response that fsm.Apply passes to the proposer's future.
 type applied struct {
 	index, term uint64
-	answer      any
+	result      any
 }
 
 func (f fsm) Apply(l *raft.Log) any {
@@ -326,17 +326,17 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 func (f fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	b, err := io.ReadAll(io.LimitReader(r, stateMaxBytes+1))
+	b, err := io.ReadAll(io.LimitReader(r, maxStateBytes+1))
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
-	if len(b) > stateMaxBytes {
-		return fmt.Errorf("snapshot larger than %d bytes", stateMaxBytes)
+	if len(b) > maxStateBytes {
+		return fmt.Errorf("snapshot larger than %d bytes", maxStateBytes)
 	}
 	return f.state.decode(b)
 }
 
-// encodedState is a snapshot on its way to the disk.
+// encodedState is a serialized state that implements raft.FSMSnapshot.
 type encodedState []byte
 
 func (s encodedState) Persist(sink raft.SnapshotSink) error {
@@ -348,21 +348,21 @@ func (s encodedState) Persist(sink raft.SnapshotSink) error {
 
 func (encodedState) Release() {}
 
-// raftLogger passes the library's lines on at debug level: what an operator
-// should know of them (who leads, whom we cannot reach) is logged by us, once.
+// raftLogger forwards the Raft library's log at debug level. This package logs the events that matter
+// to operators, such as leader changes and unreachable peers, once itself.
 func raftLogger(log zerolog.Logger) hclog.Logger {
 	if log.GetLevel() > zerolog.DebugLevel {
 		return hclog.NewNullLogger()
 	}
 	return hclog.New(&hclog.LoggerOptions{
-		Name: "raft", Level: hclog.Info, Output: raftLines{log}, JSONFormat: true,
+		Name: "raft", Level: hclog.Info, Output: raftLogWriter{log}, JSONFormat: true,
 	})
 }
 
-// raftLines rewrites the library's JSON lines as events of our log.
-type raftLines struct{ log zerolog.Logger }
+// raftLogWriter converts the library's JSON log lines to zerolog events.
+type raftLogWriter struct{ log zerolog.Logger }
 
-func (l raftLines) Write(line []byte) (int, error) {
+func (l raftLogWriter) Write(line []byte) (int, error) {
 	var fields map[string]any
 	if err := json.Unmarshal(bytes.TrimSpace(line), &fields); err != nil {
 		l.log.Debug().Bytes("raft", line).Msg("raft")

@@ -11,24 +11,23 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
-// Recovery is the way back for a sentinel whose cluster has lost the majority of its
-// members for good, so that nothing can be decided any more. It works on the store of a
-// sentinel that does not run.
+// Recovery restores a sentinel whose cluster has permanently lost its majority and cannot commit. It
+// operates on the Raft store of a stopped sentinel.
 type Recovery struct {
 	stores *Store
 	meta   *storeMeta
 	random io.Reader
-	local  *failover.Agreed // what it knows without a cluster, after its departure
+	local  *failover.Agreed // local state after leaving the cluster
 
 	MyID    string
-	Cluster string             // the cluster that is lost; empty: it belongs to none
-	Members []string           // myids of its members, this one included
-	Agreed  *failover.Agreed   // what it knew, including what may not have been committed
-	Dropped []failover.Attempt // failovers that were running and are given up
+	Cluster string             // ID of the lost cluster; "" if the sentinel is in none
+	Members []string           // myids of the cluster's members, including this sentinel
+	Agreed  *failover.Agreed   // last known state, including possibly uncommitted entries
+	Dropped []failover.Attempt // in-progress failovers that are abandoned
 }
 
-// OpenRecovery reads the store a sentinel has in dir for its port. The caller must
-// Close it.
+// OpenRecovery opens the Raft store of the sentinel with the given dir and port. The caller must Close
+// it.
 func OpenRecovery(dir string, port int) (*Recovery, error) {
 	st, err := openIntactStore(dir, port)
 	if err != nil {
@@ -55,20 +54,20 @@ func readRecovery(st *Store, random io.Reader) (*Recovery, error) {
 	if meta.Cluster == "" {
 		return r, nil
 	}
-	left, err := st.survive()
+	replayed, err := st.replayLog()
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range left.members {
+	for _, m := range replayed.members {
 		r.Members = append(r.Members, myIDOf(m.ID))
 	}
 	slices.Sort(r.Members)
-	r.Agreed = newestOf(left.agreed, meta)
+	r.Agreed = latestState(replayed.agreed, meta)
 	r.dropClaims()
 	return r, nil
 }
 
-// dropClaims gives up the failovers that were running.
+// dropClaims abandons the failovers that were in progress.
 func (r *Recovery) dropClaims() {
 	for i := range r.Agreed.Masters {
 		if c := r.Agreed.Masters[i].Claim; c != nil {
@@ -78,9 +77,9 @@ func (r *Recovery) dropClaims() {
 	}
 }
 
-// newestOf is the state of the log or, if that was never complete here, the copy this
-// sentinel kept for a start without the others.
-func newestOf(log *failover.Agreed, meta *storeMeta) *failover.Agreed {
+// latestState returns the state replayed from the Raft log or, if this sentinel never finished joining,
+// its saved local state.
+func latestState(log *failover.Agreed, meta *storeMeta) *failover.Agreed {
 	if log.Formed() && meta.Merged {
 		return log
 	}
@@ -93,11 +92,9 @@ func newestOf(log *failover.Agreed, meta *storeMeta) *failover.Agreed {
 // Close releases the store.
 func (r *Recovery) Close() error { return r.stores.close() }
 
-// Forget makes the sentinel one that belongs to no cluster but keeps what it knew:
-// masters, settings, replicas and epochs. With others it will form a new cluster by the
-// usual rule: as many as the quorum must meet. If alone is set it will form one by
-// itself at its next start, and others join it; then do that on one sentinel
-// only.
+// Forget removes the sentinel from its cluster but keeps its masters, settings, replicas and epochs. It
+// then bootstraps a new cluster as usual, once a quorum of sentinels is available. If alone is set, it
+// starts as a single-member cluster that others join; use that on only one sentinel.
 func (r *Recovery) Forget(alone bool) error {
 	if r.Cluster == "" {
 		return errors.New("this sentinel belongs to no cluster: there is nothing to recover from")
@@ -105,23 +102,22 @@ func (r *Recovery) Forget(alone bool) error {
 	return r.depart(departure{alone: alone, lost: []string{r.Cluster}})
 }
 
-// departure is how a sentinel leaves its cluster.
+// departure holds the options for leaving a cluster.
 type departure struct {
-	alone bool              // it goes on as the only member of a new one
-	why   membership.Reason // if it leaves by a rule
-	lost  []string          // the clusters that an operator has declared lost
-	peers map[string]string // addresses of those it keeps in mind
+	alone  bool              // continue as the only member of a new cluster
+	reason membership.Reason // set if package membership decided to leave
+	lost   []string          // the clusters that an operator has declared lost
+	peers  map[string]string // peer addresses to retain
 }
 
-// epochGap is left between the epochs of a cluster and of one that stands in for it: what
-// the old one may have decided without us, or decides yet, is older than what the new one
-// does.
+// epochGap is added to the epoch when a new cluster replaces a lost one. The new cluster's failovers
+// then outrank any that the old one committed, or may still commit, without this sentinel.
 const epochGap = 1000
 
-// lineageMax bounds the clusters a sentinel remembers to have left.
-const lineageMax = 16
+// maxSuperseded limits the number of superseded cluster IDs that a sentinel remembers.
+const maxSuperseded = 16
 
-// depart makes the store one of a sentinel that belongs to no cluster, or to one of its own.
+// depart resets the store, either to no cluster or to a new single-member cluster.
 func (r *Recovery) depart(d departure) error {
 	incarnation, err1 := randomHex(r.random, 8)
 	cluster, err2 := randomHex(r.random, 20)
@@ -129,11 +125,11 @@ func (r *Recovery) depart(d departure) error {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	// A crash half-way leaves a meta that says the rest must be forgotten.
+	// Save the metadata first, so that the next start finishes the cleanup after a crash.
 	m := *r.meta
-	m.Supersedes = lineage(m.superseded(), d.lost...)
-	r.local = r.Agreed.Detach(d.why == membership.Diverged || d.why == membership.Outranked)
-	if len(d.lost) > 0 || d.why == membership.Stranded && m.Merged {
+	m.Supersedes = appendSuperseded(m.superseded(), d.lost...)
+	r.local = r.Agreed.Detach(d.reason == membership.Diverged || d.reason == membership.Outranked)
+	if len(d.lost) > 0 || d.reason == membership.Stranded && m.Merged {
 		r.local.Epoch += epochGap
 	}
 	local, err := r.local.Snapshot()
@@ -145,7 +141,7 @@ func (r *Recovery) depart(d departure) error {
 	if err := r.stores.saveMeta(&m); err != nil {
 		return err
 	}
-	if err := r.stores.forget(); err != nil {
+	if err := r.stores.clearRaftState(); err != nil {
 		return err
 	}
 	next := m
@@ -159,13 +155,13 @@ func (r *Recovery) depart(d departure) error {
 	return nil
 }
 
-// lineage adds clusters to those superseded before.
-func lineage(old []string, more ...string) []string {
+// appendSuperseded appends cluster IDs without duplicates and keeps the newest maxSuperseded.
+func appendSuperseded(old []string, more ...string) []string {
 	all := slices.Clone(old)
 	for _, c := range more {
 		if c != "" && !slices.Contains(all, c) {
 			all = append(all, c)
 		}
 	}
-	return all[max(0, len(all)-lineageMax):]
+	return all[max(0, len(all)-maxSuperseded):]
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// recover works on the store of a sentinel that does not run.
-func (n *benchNode) recover(alone bool) *Recovery {
+// recover runs an offline recovery on the store of a stopped sentinel.
+func (n *testNode) recover(alone bool) *Recovery {
 	n.b.t.Helper()
 	st := n.disk.Open()
 	r, err := newRecovery(st)
@@ -23,15 +23,16 @@ func (n *benchNode) recover(alone bool) *Recovery {
 	return r
 }
 
-// lose forms three, adds a master and destroys all but the first.
-func lose(t *testing.T, b *bench) {
+// loseMajority forms a cluster of three, adds a master, stops all sentinels and wipes all disks but the
+// first.
+func loseMajority(t *testing.T, b *testCluster) {
 	t.Helper()
 	three := b.nodes[:3]
 	for _, n := range three {
 		n.start()
 	}
 	for _, n := range three {
-		n.meet(three...)
+		n.discover(three...)
 	}
 	b.await(3*time.Second, "formed", func() bool { return formed(three...) })
 	if r, err := three[0].monitor("extra"); err != nil || !r.OK() {
@@ -46,15 +47,16 @@ func lose(t *testing.T, b *bench) {
 	}
 }
 
-// The only sentinel left goes on alone with all it knew, and new ones join it.
+// After Forget(true), the surviving sentinel forms a single-member cluster with its state, and new
+// sentinels join it.
 func TestRecoverAlone(t *testing.T) {
-	simulate(t, 5, 2, func(t *testing.T, b *bench) {
-		lose(t, b)
+	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
+		loseMajority(t, b)
 		n := b.nodes[0]
 		n.start()
 		time.Sleep(20 * time.Second)
 		if s := n.q.Status(); s.Leader != "" {
-			t.Fatalf("one of three leads: %+v", s)
+			t.Fatalf("one of three sentinels elected a leader: %+v", s)
 		}
 		n.kill()
 		r := n.recover(true)
@@ -68,14 +70,14 @@ func TestRecoverAlone(t *testing.T) {
 			t.Errorf("masters %q", got)
 		}
 		if r, err := n.monitor("more"); err != nil || !r.OK() {
-			t.Errorf("a change: %+v, %v", r, err)
+			t.Errorf("proposal after recovery: %+v, %v", r, err)
 		}
-		later := []*benchNode{n, b.nodes[3], b.nodes[4]}
+		later := []*testNode{n, b.nodes[3], b.nodes[4]}
 		for _, m := range later[1:] {
 			m.start()
 		}
 		for _, m := range later {
-			m.meet(later...)
+			m.discover(later...)
 		}
 		b.await(20*time.Second, "formed with new ones", func() bool { return formed(later...) })
 		for _, m := range later {
@@ -84,27 +86,27 @@ func TestRecoverAlone(t *testing.T) {
 	})
 }
 
-// Without that it forms a new cluster with new sentinels, by the usual rule.
+// After Forget(false), the surviving sentinel waits for new peers and bootstraps normally.
 func TestRecoverWithOthers(t *testing.T) {
-	simulate(t, 5, 2, func(t *testing.T, b *bench) {
-		lose(t, b)
+	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
+		loseMajority(t, b)
 		n := b.nodes[0]
 		n.recover(false)
 		n.start()
-		n.meet()
+		n.discover()
 		time.Sleep(time.Minute)
 		if s := n.q.Status(); s.Formed || s.Cluster != "" {
-			t.Fatalf("alone it is %+v", s)
+			t.Fatalf("bootstrapped without peers: %+v", s)
 		}
 		if got := n.names(); !slices.Equal(got, []string{"extra", "m"}) {
 			t.Errorf("masters %q", got)
 		}
-		later := []*benchNode{n, b.nodes[3], b.nodes[4]}
+		later := []*testNode{n, b.nodes[3], b.nodes[4]}
 		for _, m := range later[1:] {
 			m.start()
 		}
 		for _, m := range later {
-			m.meet(later...)
+			m.discover(later...)
 		}
 		b.await(20*time.Second, "formed with new ones", func() bool { return formed(later...) })
 		for _, m := range later {
@@ -113,12 +115,12 @@ func TestRecoverWithOthers(t *testing.T) {
 	})
 }
 
-// There is nothing to recover where no cluster was lost.
+// Recovery fails for an empty store or a sentinel that never joined a cluster.
 func TestNothingToRecover(t *testing.T) {
-	simulate(t, 1, 2, func(t *testing.T, b *bench) {
+	simulate(t, 1, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[0]
 		if _, err := newRecovery(n.disk.Open()); err == nil {
-			t.Error("an empty store")
+			t.Error("recovery accepted an empty store")
 		}
 		n.start()
 		n.kill()

@@ -9,42 +9,43 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// A monitor line that is gone from one sentinel.conf may have been lost by mistake. So the
-// sentinel only tells the others, in its greetings, and goes on monitoring. When the line is
-// gone from the files of a majority, the master is removed.
+// A monitor line may be missing from one sentinel.conf by accident. The sentinel therefore keeps
+// monitoring the master and only reports the missing line in its handshakes. The master is removed once
+// a majority of the files omit it.
 
-// droppedMax bounds the names a greeting tells.
-const droppedMax = 256
+// maxDropped limits the length of handshake.Dropped.
+const maxDropped = 256
 
-// removal returns the name of the master that an edit removes, empty if it removes none.
-func removal(c failover.Command) string {
+// removedMaster returns the name of the master that c removes, or "".
+func removedMaster(c failover.Command) string {
 	if b, ok := c.Body.(failover.Remove); ok {
 		return b.Name
 	}
 	return ""
 }
 
-// droppedLocked returns the masters and settings that our file names no more. The caller holds mu.
+// droppedLocked returns the masters and settings that were removed from the local sentinel.conf. The
+// caller holds mu.
 func (q *Quorum) droppedLocked() (names []string) {
 	for _, c := range q.edits {
-		if name := removal(c); name != "" && len(names) < droppedMax {
+		if name := removedMaster(c); name != "" && len(names) < maxDropped {
 			names = append(names, name)
 		}
 	}
-	for _, o := range q.omitted[:min(len(q.omitted), droppedMax-len(names))] {
+	for _, o := range q.omitted[:min(len(q.omitted), maxDropped-len(names))] {
 		names = append(names, o.key())
 	}
 	return names
 }
 
-// Removals reports whether edits holds nothing but masters to remove.
+// Removals reports whether every edit is the removal of a master.
 func Removals(edits []failover.Command) bool {
-	return !slices.ContainsFunc(edits, func(c failover.Command) bool { return removal(c) == "" })
+	return !slices.ContainsFunc(edits, func(c failover.Command) bool { return removedMaster(c) == "" })
 }
 
-// mostDropped reports whether a majority of the voters have a file that does not name a
-// master any more. Alone, or without a cluster, ours is enough.
-func (q *Quorum) mostDropped(name string) bool {
+// droppedByMajority reports whether a majority of the voters have removed name from their
+// sentinel.conf. For an unformed sentinel the local file suffices.
+func (q *Quorum) droppedByMajority(name string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.node == nil {
@@ -57,14 +58,14 @@ func (q *Quorum) mostDropped(name string) bool {
 		}
 		voters++
 		p := q.peers[myIDOf(m.ID)]
-		if m.ID == q.meta.serverID() || p != nil && p.greeting.Server == m.ID && slices.Contains(p.greeting.Dropped, name) {
+		if m.ID == q.meta.serverID() || p != nil && p.handshake.Server == m.ID && slices.Contains(p.handshake.Dropped, name) {
 			dropped++
 		}
 	}
 	return 2*dropped > voters
 }
 
-// monitored reports whether a master is among those agreed on.
+// monitored reports whether the master is in the replicated state. During log replay it returns true.
 func (q *Quorum) monitored(name string) bool {
 	_, state := q.cluster()
 	if state == nil {
@@ -75,12 +76,12 @@ func (q *Quorum) monitored(name string) bool {
 	return !state.released.Load() || state.agreed.Master(name) != nil
 }
 
-// awaitRemovals removes the masters that our file names no more as soon as most files agree.
-// Whatever else removes them ends the wait, too.
+// awaitRemovals removes each master missing from the local sentinel.conf once a majority of the files
+// omit it. It also stops waiting for a master that is removed by other means.
 func (q *Quorum) awaitRemovals(ctx context.Context) {
 	for _, c := range q.Edits() {
-		q.log.Warn().Str("master", removal(c)).Msg("sentinel.conf has no monitor line for this master any more: it is " +
-			"monitored until the line is gone from most sentinels' files, or SENTINEL REMOVE removes it")
+		q.log.Warn().Str("master", removedMaster(c)).Msg("sentinel.conf no longer has a monitor line for this master: it is " +
+			"monitored until a majority of the sentinels' files omit the line, or SENTINEL REMOVE removes it")
 	}
 	for _, o := range q.omitted {
 		q.log.Warn().Str("master", o.line[1]).Str("setting", o.line[0]).Msg("sentinel.conf lacks a setting that it had: " +
@@ -88,10 +89,10 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 	}
 	for {
 		for _, c := range q.Edits() {
-			name := removal(c)
+			name := removedMaster(c)
 			if q.monitored(name) {
-				young := time.Since(q.started) < freshFor*q.cfg.HelloPeriod // not everybody has said what he understands
-				if !q.mostDropped(name) || young && !q.understood(levelReasons) {
+				justStarted := time.Since(q.started) < freshPeriods*q.cfg.HelloPeriod // peers may not have announced their feature level yet
+				if !q.droppedByMajority(name) || justStarted && !q.allSupport(levelReasons) {
 					continue
 				}
 				c.Body = failover.Remove{Name: name, Now: true, Why: q.Reason("no monitor line in most sentinels' files")}
@@ -100,11 +101,11 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 				}
 			}
 			q.mu.Lock()
-			q.edits = slices.DeleteFunc(q.edits, func(e failover.Command) bool { return removal(e) == name })
+			q.edits = slices.DeleteFunc(q.edits, func(e failover.Command) bool { return removedMaster(e) == name })
 			q.mu.Unlock()
 			q.editsDone()
 		}
-		if !q.settleOmissions(ctx) && len(q.Edits()) == 0 {
+		if !q.resetOmitted(ctx) && len(q.Edits()) == 0 {
 			return
 		}
 		select {
@@ -115,84 +116,84 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 	}
 }
 
-// Reason returns why, for the field of that name in a command, if all members of the cluster
-// know the field; else nothing: they would keep different histories.
-func (q *Quorum) Reason(why string) string {
-	if q.understood(levelReasons) {
-		return why
+// Reason returns reason, for use in a command's Why field, if all members support that field. Otherwise
+// it returns "", because their recorded histories would diverge.
+func (q *Quorum) Reason(reason string) string {
+	if q.allSupport(levelReasons) {
+		return reason
 	}
 	return ""
 }
 
-// What a sentinel understands of the log beyond its first version. A command uses what is
-// new only once every member understands it.
+// Feature levels version the Raft log format for rolling upgrades. A feature is used only after every
+// member has announced support for its level.
 const (
 	levelReasons = 1 // failover.Remove.Why
-	levelNoLoss  = 2 // failover.Lead, CopySet, what Select says of copies, and the settings of no-loss operation
+	levelNoLoss  = 2 // failover.Lead, CopySet, the copy IDs in Select, and no-loss settings
 	levelLeft    = 3 // failover.Left
-	levelCluster = 4 // failover.ClusterBegin, and all that follows from it
+	levelCluster = 4 // failover.ClusterBegin and the other Redis Cluster commands
 	levelGive    = 5 // failover.ClusterGive and ClusterLeave
 	levelLineage = 6 // failover.Confirm and Progress
-	levelInherit = 7 // the commands of failover.CarriesOver, failover.Discard, and greeting.Last
-	levelOurs    = levelInherit
+	levelInherit = 7 // the commands of failover.CarriesOver, failover.Discard, and handshake.Last
+	currentLevel = levelInherit
 )
 
-// tooNew returns why c must not be proposed yet, empty if it may be: it needs more than some
-// member understands, and nothing that is agreed on needs as much already.
-func (q *Quorum) tooNew(c failover.Command) string {
-	if _, begins := c.Body.(failover.ClusterBegin); begins && !q.understood(levelCluster) {
-		return "the sentinel at " + q.behind(levelCluster) + " cannot lead a Redis Cluster, or has not been heard yet: upgrade all sentinels first"
+// unsupportedReason returns why c cannot be proposed yet, or "" if it can. A command is rejected if
+// some member lacks its feature level and the replicated state does not already require that level.
+func (q *Quorum) unsupportedReason(c failover.Command) string {
+	if _, begins := c.Body.(failover.ClusterBegin); begins && !q.allSupport(levelCluster) {
+		return "the sentinel at " + q.memberBelowLevel(levelCluster) + " cannot supervise a Redis Cluster, or has not responded yet: upgrade all sentinels first"
 	}
 	switch c.Body.(type) {
 	case failover.Discard:
-		if !q.understood(levelInherit) {
-			return "the sentinel at " + q.behind(levelInherit) + " cannot record discarded writes, or has not been heard yet"
+		if !q.allSupport(levelInherit) {
+			return "the sentinel at " + q.memberBelowLevel(levelInherit) + " cannot record discarded writes, or has not responded yet"
 		}
 	case failover.ClusterGive, failover.ClusterLeave:
-		if !q.understood(levelGive) {
-			return "the sentinel at " + q.behind(levelGive) + " does not know moves of slots, or has not been heard yet: upgrade all sentinels first"
+		if !q.allSupport(levelGive) {
+			return "the sentinel at " + q.memberBelowLevel(levelGive) + " does not support slot migration, or has not responded yet: upgrade all sentinels first"
 		}
 	}
 	b, ok := c.Body.(failover.Set)
 	if !ok || !slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return failover.ConcernsNoLoss(e.Option) }) {
 		return ""
 	}
-	if _, state := q.cluster(); state != nil && state.level.Load() >= levelNoLoss || q.understood(levelNoLoss) {
+	if _, state := q.cluster(); state != nil && state.level.Load() >= levelNoLoss || q.allSupport(levelNoLoss) {
 		return ""
 	}
-	return "the sentinel at " + q.behind(levelNoLoss) + " does not know no-loss operation, or has not been heard yet: upgrade all sentinels first"
+	return "the sentinel at " + q.memberBelowLevel(levelNoLoss) + " does not support no-loss mode, or has not responded yet: upgrade all sentinels first"
 }
 
-// tooOldLocked reports whether p must not become a member, since what is agreed on needs more
-// than it understands. The caller holds mu.
+// tooOldLocked reports whether p cannot join because the replicated state requires a higher feature
+// level than p supports. The caller holds mu.
 func (q *Quorum) tooOldLocked(p *peer) bool {
-	if q.state != nil && q.state.uncompacted.Load() > 0 && p.greeting.Level < levelInherit {
-		return true // for a moment
+	if q.state != nil && q.state.uncompacted.Load() > 0 && p.handshake.Level < levelInherit {
+		return true // only until the log is compacted
 	}
-	if q.state == nil || int64(p.greeting.Level) >= q.state.level.Load() {
+	if q.state == nil || int64(p.handshake.Level) >= q.state.level.Load() {
 		return false
 	}
 	if !p.tooOld {
 		p.tooOld = true
 		q.log.Warn().Str("peer", p.id).Str("addr", p.addr).
-			Msg("a sentinel cannot join: its version does not know what is in use here: no-loss operation, or a Redis Cluster that the sentinels lead")
+			Msg("a sentinel cannot join: its version does not support a feature in use (no-loss mode or Redis Cluster supervision)")
 	}
 	return true
 }
 
-// understood reports whether every member of our cluster has said that it understands level.
-func (q *Quorum) understood(level int) bool { return q.behind(level) == "" }
+// allSupport reports whether every member has announced support for the feature level.
+func (q *Quorum) allSupport(level int) bool { return q.memberBelowLevel(level) == "" }
 
-// behind is the address of a member of our cluster that has not said that it understands level,
-// empty if all have.
-func (q *Quorum) behind(level int) string {
+// memberBelowLevel returns the address of a member that has not announced support for the feature
+// level, or "" if all have.
+func (q *Quorum) memberBelowLevel(level int) string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.behindLocked(level)
+	return q.memberBelowLevelLocked(level)
 }
 
-// behindLocked is behind for a caller that holds mu.
-func (q *Quorum) behindLocked(level int) string {
+// memberBelowLevelLocked is memberBelowLevel for callers that hold mu.
+func (q *Quorum) memberBelowLevelLocked(level int) string {
 	const unknown = "an unknown address"
 	if q.node == nil {
 		if q.meta.Cluster == "" {
@@ -209,17 +210,18 @@ func (q *Quorum) behindLocked(level int) string {
 		case m.ID == q.meta.serverID():
 		case p == nil:
 			return cmp.Or(m.Addr, unknown)
-		case p.greeting.Server != m.ID || p.greeting.Level < level:
+		case p.handshake.Server != m.ID || p.handshake.Level < level:
 			return cmp.Or(p.addr, m.Addr, unknown)
 		}
 	}
 	return ""
 }
 
-// knownBehindLocked reports whether a peer has said that it does not understand level. The caller holds mu.
-func (q *Quorum) knownBehindLocked(level int) bool {
+// knownBelowLevelLocked reports whether a member has announced a feature level below level. The caller
+// holds mu.
+func (q *Quorum) knownBelowLevelLocked(level int) bool {
 	return q.node != nil && slices.ContainsFunc(q.node.configuration(), func(m member) bool {
 		p := q.peers[myIDOf(m.ID)]
-		return p != nil && p.greeting.Server == m.ID && p.greeting.Level < level
+		return p != nil && p.handshake.Server == m.ID && p.handshake.Level < level
 	})
 }

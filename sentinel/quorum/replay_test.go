@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// awaitReplay returns the masters of the first state that n hands out.
-func (n *benchNode) awaitReplay() []string {
+// awaitReplay returns the masters in the first state that n delivers.
+func (n *testNode) awaitReplay() []string {
 	n.b.t.Helper()
-	n.b.await(time.Second, "replayed", func() bool { return len(n.seen()) > 0 })
-	first := n.seen()[0]
+	n.b.await(time.Second, "replayed", func() bool { return len(n.delivered()) > 0 })
+	first := n.delivered()[0]
 	if first.State == nil || !first.Replayed {
 		n.b.t.Fatalf("first commit after a start: %+v", first)
 	}
 	return first.State.Names()
 }
 
-// What was decided before a restart is no news, however long it takes to apply it: clients would
-// be sent to masters of the past.
-func TestSlowReplayIsNoNews(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// Entries committed before a restart are never delivered as new commits, however slow the replay.
+// Otherwise clients would be redirected to former masters.
+func TestSlowReplayDeliversNoOldCommits(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		n := b.nodes[0]
 		for _, name := range []string{"first", "last"} {
@@ -33,23 +33,24 @@ func TestSlowReplayIsNoNews(t *testing.T) {
 		b.stopAll()
 		n.commits = nil
 		n.start()
-		var state *agreedReplica
+		var state *replicatedState
 		b.await(time.Second, "started", func() bool { _, state = n.q.cluster(); return state != nil })
-		<-state.order // as if the goroutine that applies got no processor
+		<-state.applyLock // simulate CPU starvation of the apply goroutine
 		b.nodes[1].start()
 		b.nodes[2].start()
-		b.introduceAll()
+		b.announceAll()
 		time.Sleep(10 * time.Second)
-		state.order <- struct{}{}
+		state.applyLock <- struct{}{}
 		if names := n.awaitReplay(); !slices.Contains(names, "last") {
 			t.Errorf("the replay ends with %v", names)
 		}
 	})
 }
 
-// A leader dies with entries that nobody else has. It does not wait for as many others when it is back.
-func TestReplayOfALogThatShrinks(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A leader crashes with unreplicated entries that are later truncated. After the restart, its replay
+// must not wait for those indexes.
+func TestReplayOfTruncatedLog(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		old := b.leader()
 		if _, err := old.monitor("kept"); err != nil {
@@ -67,26 +68,26 @@ func TestReplayOfALogThatShrinks(t *testing.T) {
 			proposing.Go(func() { _, _ = old.monitor(fmt.Sprint("lost", i)) })
 		}
 		proposing.Wait()
-		if alone := node.lastIndex() - before; alone < 3 {
-			t.Fatalf("it has only %d entries alone", alone)
+		if uncommitted := node.lastIndex() - before; uncommitted < 3 {
+			t.Fatalf("the leader has only %d unreplicated entries", uncommitted)
 		}
 		old.kill()
 		b.await(5*time.Second, "another leader", func() bool { return b.leader() != nil })
 		b.net.HealAll()
 		old.commits = nil
 		old.start()
-		b.introduceAll()
-		b.await(5*time.Second, "a leader for it", func() bool { return old.q.Status().Leader != "" })
+		b.announceAll()
+		b.await(5*time.Second, "the restarted sentinel sees a leader", func() bool { return old.q.Status().Leader != "" })
 		if names := old.awaitReplay(); !slices.Contains(names, "kept") || slices.Contains(names, "lost0") {
 			t.Errorf("the replay ends with %v", names)
 		}
 	})
 }
 
-// The state in a snapshot knows nothing of an entry that could not be read, which a newer sentinel may
-// have written. The replay does not wait for that entry.
-func TestReplayOfASnapshotThatEndsUnread(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A snapshot's state does not reflect a trailing undecodable entry, such as one from a newer version.
+// Replay must not wait for that entry.
+func TestReplayOfSnapshotEndingInUndecodableEntry(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		leader, n := b.leader(), b.follower()
 		if _, err := leader.monitor("kept"); err != nil {
@@ -105,8 +106,8 @@ func TestReplayOfASnapshotThatEndsUnread(t *testing.T) {
 		n.kill()
 		n.commits = nil
 		n.start()
-		b.introduceAll()
-		b.await(5*time.Second, "a leader for it", func() bool { return n.q.Status().Leader != "" })
+		b.announceAll()
+		b.await(5*time.Second, "the restarted sentinel sees a leader", func() bool { return n.q.Status().Leader != "" })
 		if names := n.awaitReplay(); !slices.Contains(names, "kept") {
 			t.Errorf("the replay ends with %v", names)
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// AppendEntries requests that the leader sends in addition to the library's. Each is one that Raft
-// allows the leader of its term to send, and no reply counts towards a commit.
+// This file contains the AppendEntries RPCs that the leader sends in addition to the library's. Raft
+// permits the leader of a term to send each of them, and their replies never count toward a commit.
 
 func (n *raftNode) appendRequest(term uint64) *raft.AppendEntriesRequest {
 	addr := n.t.EncodePeer(raft.ServerID(n.id), n.t.LocalAddr())
@@ -24,9 +24,9 @@ func (n *raftNode) send(to member, req *raft.AppendEntriesRequest) (resp raft.Ap
 	return resp, err
 }
 
-// leadsIn reports whether we are the leader of term, which was the current term before the call.
-// The library leaves the leader state before it raises the term.
-func (n *raftNode) leadsIn(term uint64) bool { return n.leading() && n.term() == term }
+// isLeaderInTerm reports whether this server is the leader of term, which the caller read earlier. The
+// check is safe because the library leaves the leader state before it raises the term.
+func (n *raftNode) isLeaderInTerm(term uint64) bool { return n.isLeader() && n.term() == term }
 
 func (n *raftNode) otherVoters() []member {
 	return slices.DeleteFunc(n.others(), func(m member) bool { return !m.Voter })
@@ -42,7 +42,7 @@ type eagerLogs struct {
 }
 
 func (l eagerLogs) StoreLogs(entries []*raft.Log) error {
-	if l.n.t.leading() { // false until n is complete
+	if l.n.t.isLeader() { // false until l.n is fully initialized
 		l.n.sendEagerly(entries)
 		defer l.n.t.race.Store(nil)
 	}
@@ -52,7 +52,7 @@ func (l eagerLogs) StoreLogs(entries []*raft.Log) error {
 func (n *raftNode) sendEagerly(entries []*raft.Log) {
 	first := entries[0]
 	var previous raft.Log
-	if !n.leadsIn(first.Term) || first.Type == raft.LogConfiguration || n.logs.GetLog(first.Index-1, &previous) != nil {
+	if !n.isLeaderInTerm(first.Term) || first.Type == raft.LogConfiguration || n.logs.GetLog(first.Index-1, &previous) != nil {
 		return
 	}
 	req := n.appendRequest(first.Term)
@@ -60,9 +60,9 @@ func (n *raftNode) sendEagerly(entries []*raft.Log) {
 	req.LeaderCommitIndex = min(n.commitIndex(), previous.Index)
 	commitOnly := *req
 	req.Entries = entries
-	race := &writeRace{begun: time.Now(), missing: n.voters()/2 + 1}
+	race := &writeRace{start: time.Now(), missing: n.voters()/2 + 1}
 	n.t.race.Store(race)
-	n.eager.tell(n.otherVoters(), first.Index, func(to member) {
+	n.eager.broadcast(n.otherVoters(), first.Index, func(to member) {
 		// A follower applies nothing while it writes, so it first learns what is committed.
 		if resp, err := n.send(to, &commitOnly); err != nil || !resp.Success {
 			return
@@ -73,20 +73,20 @@ func (n *raftNode) sendEagerly(entries []*raft.Log) {
 	})
 }
 
-// writeRace compares a write of the leader with the followers' writes of the same entries.
+// writeRace compares the leader's disk latency with that of the followers for the same entries.
 type writeRace struct {
-	begun time.Time
+	start time.Time
 
 	mu      sync.Mutex
-	missing int           // followers, until they are a majority without the leader
-	took    time.Duration // until missing was 0
+	missing int           // follower writes still needed for a majority without the leader
+	took    time.Duration // time until missing reached 0
 }
 
 func (r *writeRace) followerDone() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.missing--; r.missing == 0 {
-		r.took = time.Since(r.begun)
+		r.took = time.Since(r.start)
 	}
 }
 
@@ -95,12 +95,13 @@ func (r *writeRace) followerDone() {
 func (r *writeRace) lostBy(margin time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.missing <= 0 && time.Since(r.begun) > 2*r.took+margin
+	return r.missing <= 0 && time.Since(r.start) > 2*r.took+margin
 }
 
-// handsOver reports whether the leader withholds its heartbeats so that another one is elected.
-// If the other disks are as slow as ours, an election would only add writes.
-func (t *raftTransport) handsOver() bool {
+// shouldYieldLeadership reports whether the leader should withhold heartbeats to force an election
+// because its disk is stalled. If the followers' disks are equally slow, an election would only add
+// writes.
+func (t *raftTransport) shouldYieldLeadership() bool {
 	stalled, limit := t.timing.writes.stalled(), t.timing.scaled(stallLimit)
 	if stalled <= limit {
 		return false
@@ -109,21 +110,21 @@ func (t *raftTransport) handsOver() bool {
 	return race != nil && race.lostBy(limit) || t.timing.writes.failure() != nil || stalled > t.timing.withDisk(hungLimit)
 }
 
-// sendCommitPause is the first wait for a follower to store an entry.
-const sendCommitPause = time.Millisecond
+// sendCommitRetryDelay is the initial retry delay for a follower that has not stored the entry yet.
+const sendCommitRetryDelay = time.Millisecond
 
-// sendCommit tells the followers that the entry at index is committed, which the library would do
-// a commitTimeout later. We proposed that entry as the leader of term. A follower that has not
-// stored it yet is told again.
+// sendCommit immediately tells the followers that the entry at index is committed; the library would
+// wait for commitTimeout. This server must have proposed the entry as the leader of term. The RPC is
+// retried for followers that have not stored the entry yet.
 func (n *raftNode) sendCommit(index, term uint64) {
 	req := n.appendRequest(term)
 	req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex = index, term, index
-	n.commits.tell(n.others(), index, func(to member) {
-		for pause := sendCommitPause; pause < commitTimeout/2; pause *= 2 {
+	n.commits.broadcast(n.others(), index, func(to member) {
+		for delay := sendCommitRetryDelay; delay < commitTimeout/2; delay *= 2 {
 			if resp, err := n.send(to, req); err != nil || resp.Success || resp.Term > term || n.t.isStopped() {
 				return
 			}
-			time.Sleep(pause)
+			time.Sleep(delay)
 		}
 	})
 }
@@ -132,7 +133,7 @@ func (n *raftNode) sendCommit(index, term uint64) {
 // VerifyLeader waits for the leader's writes, so a claim's lease would expire on a busy, slow disk.
 func (n *raftNode) verify() error {
 	term := n.term()
-	if !n.leadsIn(term) || n.t.handsOver() {
+	if !n.isLeaderInTerm(term) || n.t.shouldYieldLeadership() {
 		return errNotLeader
 	}
 	voters := slices.DeleteFunc(n.configuration(), func(m member) bool { return !m.Voter })
@@ -144,7 +145,7 @@ func (n *raftNode) verify() error {
 		resp, err := n.send(m, req)
 		return err == nil && resp.Success
 	})
-	if !accepted || !n.leadsIn(term) {
+	if !accepted || !n.isLeaderInTerm(term) {
 		return errLostLeader
 	}
 	return nil

@@ -18,83 +18,81 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// A sentinel of the set is a process that has its cluster-secret. Each sentinel makes a key of
-// the secret, and of the key whatever it is used for, so that nothing that is sent tells the
-// secret:
+// Sentinels authenticate each other with the cluster-secret. Each derives a key from the secret, and a
+// subkey for each purpose, so that the secret is never exposed on the wire:
 //
-//   - a connection between two sentinels is encrypted, and both prove that they have the key
-//     before anything is said on it (prove.go). A recorded connection is of no use to anybody,
-//     and who stands in between can only pass it on or cut it;
-//   - a hello on a data node has a code that only the key gives. Recorded, it may be published
-//     again; all it says is where a sentinel was, and who answers there has to prove himself.
+//   - Peer connections use mutual TLS based on the key (auth.go). Recorded traffic is useless, and a
+//     man in the middle can only relay or drop the connection.
+//   - Hello messages on data nodes carry a MAC. They can be replayed, but only yield an address, and
+//     the process at that address must still authenticate.
 //
-// A sentinel keeps its keys in its store, that of its configuration first. While a secret is
-// introduced, changed or taken away, the former key counts, too, until every member has said
-// that it has the new one. So no member is lost on the way, nor because a line of its
-// sentinel.conf is wrong or missing.
+// Keys are saved in the Raft store, the configured one first. While a secret is being added, rotated or
+// removed, the previous key stays valid until every member has announced the new one. Neither a
+// rotation nor a wrong or missing line in one sentinel.conf locks a member out.
 //
-// The empty key stands for "no secret". If it is the only one, everybody is heard. If there
-// are others, it lets members of the cluster be heard, and Redis's sentinels; nobody joins
-// with it.
+// The empty key means "no secret". If it is the only key, all peers are accepted. Alongside other keys
+// it admits existing members and Redis Sentinels, but no new members.
 
-// SecretLeast is the fewest characters of a cluster-secret. Who has recorded a proof can try
-// out secrets as fast as his machines allow.
+// SecretLeast is the minimum length of a cluster-secret. An attacker who records an authentication
+// exchange can brute-force the secret offline.
 const SecretLeast = 16
 
-// ErrShortSecret says what a cluster-secret must be.
-var ErrShortSecret = fmt.Errorf("cluster-secret must have %d characters or more; openssl rand -hex 32 makes a good one", SecretLeast)
+// ErrShortSecret is returned for a cluster-secret shorter than SecretLeast.
+var ErrShortSecret = fmt.Errorf("cluster-secret must have %d characters or more; generate one with openssl rand -hex 32", SecretLeast)
 
 const (
-	// certificateKey stands for a TLS certificate that the authority of ours has signed.
+	// certificateKey is the pseudo-key for authentication with a TLS certificate signed by the
+	// configured CA.
 	certificateKey = "certificate"
-	// secretRounds make trying out secrets slow; making a key takes some 20 ms.
-	secretRounds = 1 << 16
-	// keysMax bounds the keys that count at one time.
-	keysMax = 4
+	// pbkdf2Iterations slows down brute-force attacks. Deriving a key takes about 20 ms.
+	pbkdf2Iterations = 1 << 16
+	// maxKeys limits the number of keys accepted at the same time.
+	maxKeys = 4
 )
 
-// passkey is what a sentinel proves to have.
-type passkey struct {
-	kept  string // as it is in the store: 64 hex digits, certificateKey or empty
-	name  string // tells it from others, and tells nothing of it
-	hello []byte // for the codes of hellos; nil where there is no secret behind it, as ...
-	tls   *tls.Config
+// authKey is a peer authentication key with its derived subkeys.
+type authKey struct {
+	stored      string // persisted form: 64 hex digits, certificateKey or ""
+	fingerprint string // public identifier that reveals nothing about the key
+	helloKey    []byte // HMAC key for hello messages; nil, like tls, without a secret
+	tls         *tls.Config
 }
 
-// keyOf makes the key of a secret, as it is kept. certificates counts without a secret.
-func keyOf(secret string, certificates bool) (string, error) {
+// deriveKey returns the persisted form of the key for secret. certificates applies only if secret is
+// empty.
+func deriveKey(secret string, certificates bool) (string, error) {
 	switch {
 	case secret == "" && certificates:
 		return certificateKey, nil
 	case secret == "":
 		return "", nil
 	}
-	b, err := pbkdf2.Key(sha256.New, secret, []byte("vedette cluster-secret 1"), secretRounds, sha256.Size)
+	b, err := pbkdf2.Key(sha256.New, secret, []byte("vedette cluster-secret 1"), pbkdf2Iterations, sha256.Size)
 	return hex.EncodeToString(b), err
 }
 
-func newPasskey(kept string) (*passkey, error) {
-	if kept == "" || kept == certificateKey {
-		return &passkey{kept: kept, name: kept}, nil
+func newAuthKey(stored string) (*authKey, error) {
+	if stored == "" || stored == certificateKey {
+		return &authKey{stored: stored, fingerprint: stored}, nil
 	}
-	key, err := hex.DecodeString(kept)
+	key, err := hex.DecodeString(stored)
 	if err != nil {
-		return nil, fmt.Errorf("a key of a cluster-secret: %w", err)
+		return nil, fmt.Errorf("decode a cluster-secret key: %w", err)
 	}
-	made := func(purpose string) []byte {
+	derive := func(purpose string) []byte {
 		mac := hmac.New(sha256.New, key)
 		mac.Write([]byte(purpose))
 		return mac.Sum(nil)
 	}
-	k := &passkey{kept: kept, name: hex.EncodeToString(made("name")[:8]), hello: made("hello")}
-	k.tls, err = mutualTLS(made("connection"))
+	k := &authKey{stored: stored, fingerprint: hex.EncodeToString(derive("name")[:8]), helloKey: derive("hello")}
+	k.tls, err = mutualTLS(derive("connection"))
 	return k, err
 }
 
-var errOtherKey = errors.New("the other side has another key")
+var errKeyMismatch = errors.New("the peer has a different key")
 
-// mutualTLS is for both sides of a connection: each shows the certificate that is made of
-// seed, and wants to see the same.
+// mutualTLS returns a TLS config for both client and server. Each side presents a certificate derived
+// from seed and requires the same public key from its peer.
 func mutualTLS(seed []byte) (*tls.Config, error) {
 	key := ed25519.NewKeyFromSeed(seed)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Unix(1<<36, 0)}
@@ -107,63 +105,63 @@ func mutualTLS(seed []byte) (*tls.Config, error) {
 		SessionTicketsDisabled: true,
 		Certificates:           []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
 		ClientAuth:             tls.RequireAnyClientCert,
-		InsecureSkipVerify:     true, // VerifyConnection does
+		InsecureSkipVerify:     true, // VerifyConnection pins the public key instead
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if len(s.PeerCertificates) != 1 || !key.Public().(ed25519.PublicKey).Equal(s.PeerCertificates[0].PublicKey) {
-				return errOtherKey
+				return errKeyMismatch
 			}
 			return nil
 		},
 	}, nil
 }
 
-// readKeys finds out which keys count at a start.
+// readKeys determines the accepted keys at startup.
 func (q *Quorum) readKeys() error {
-	key, err := keyOf(q.cfg.Secret, q.cfg.Certificates)
+	key, err := deriveKey(q.cfg.Secret, q.cfg.Certificates)
 	if err != nil {
 		return err
 	}
-	kept := q.meta.Keys
-	if kept == nil && (key == "" || q.cfg.Acquainted || q.meta.Cluster != "" || len(q.meta.Peers) > 0) {
-		kept = []string{""} // others may be there that never heard of a secret
+	stored := q.meta.Keys
+	if stored == nil && (key == "" || q.cfg.Acquainted || q.meta.Cluster != "" || len(q.meta.Peers) > 0) {
+		stored = []string{""} // existing peers may not have a secret yet
 	}
 	m := *q.meta
-	if m.Keys = withKey(kept, key); !slices.Equal(m.Keys, q.meta.Keys) {
+	if m.Keys = withKey(stored, key); !slices.Equal(m.Keys, q.meta.Keys) {
 		if err := q.cfg.Store.saveMeta(&m); err != nil {
 			return err
 		}
 		q.meta = &m
 	}
-	if q.keys, err = passkeys(q.meta.Keys); err != nil {
+	if q.keys, err = parseAuthKeys(q.meta.Keys); err != nil {
 		return err
 	}
-	q.keyed, q.priorAddrs = time.Now(), slices.Clone(q.cfg.KnownAddrs)
+	q.keysChangedAt, q.priorAddrs = time.Now(), slices.Clone(q.cfg.KnownAddrs)
 	switch {
 	case key == "" && len(q.keys) == 1:
-		q.log.Warn().Msg("no cluster-secret: everybody who reaches this port, or may publish to the hello channel of a master, " +
-			"can become one of the sentinels that decide")
-	case !q.closedLocked():
-		q.log.Info().Msg("sentinels without the cluster-secret count until every member of the cluster has it")
+		q.log.Warn().Msg("no cluster-secret: any client that can reach this port, or publish to a master's hello channel, " +
+			"can join the sentinel cluster as a voter")
+	case !q.authRequiredLocked():
+		q.log.Info().Msg("sentinels without the cluster-secret are accepted until every member of the cluster has it")
 	}
 	return nil
 }
 
-// withKey puts a key in front of others. Without any secret the list is nil, as older
-// versions have it.
-func withKey(kept []string, key string) []string {
-	keys := append([]string{key}, slices.DeleteFunc(slices.Clone(kept), func(k string) bool { return k == key })...)
-	if keys = keys[:min(len(keys), keysMax)]; len(keys) == 1 && key == "" {
+// withKey returns the key list with key at the front. Without any secret it returns nil, as stored by
+// older versions.
+func withKey(stored []string, key string) []string {
+	keys := append([]string{key}, slices.DeleteFunc(slices.Clone(stored), func(k string) bool { return k == key })...)
+	if keys = keys[:min(len(keys), maxKeys)]; len(keys) == 1 && key == "" {
 		return nil
 	}
 	return keys
 }
 
-func passkeys(kept []string) (keys []*passkey, err error) {
-	if kept == nil {
-		kept = []string{""}
+func parseAuthKeys(stored []string) (keys []*authKey, err error) {
+	if stored == nil {
+		stored = []string{""}
 	}
-	for _, k := range kept {
-		key, err := newPasskey(k)
+	for _, k := range stored {
+		key, err := newAuthKey(k)
 		if err != nil {
 			return nil, err
 		}
@@ -172,58 +170,59 @@ func passkeys(kept []string) (keys []*passkey, err error) {
 	return keys, nil
 }
 
-// SetSecret changes the cluster-secret of this sentinel; empty takes it away. The former one
-// counts until every member of the cluster has the new one.
+// SetSecret changes this sentinel's cluster-secret; "" removes it. The previous secret stays valid
+// until every member has the new one.
 func (q *Quorum) SetSecret(secret string) error {
 	if secret != "" && len(secret) < SecretLeast {
 		return ErrShortSecret
 	}
-	key, err := keyOf(secret, q.cfg.Certificates)
+	key, err := deriveKey(secret, q.cfg.Certificates)
 	if err != nil {
 		return err
 	}
-	if !q.lock() {
+	if !q.lockStore() {
 		return ErrStopping
 	}
-	defer q.unlock()
-	kept := q.readMeta().Keys
-	if kept == nil {
-		kept = []string{""}
+	defer q.unlockStore()
+	stored := q.readMeta().Keys
+	if stored == nil {
+		stored = []string{""}
 	}
-	return q.useKeys(withKey(kept, key))
+	return q.installKeys(withKey(stored, key))
 }
 
-// DropFormerSecrets ends the time in which a former secret, or none, counts.
+// DropFormerSecrets ends a secret rotation, so that only the current setting is accepted.
 func (q *Quorum) DropFormerSecrets() error {
-	if !q.lock() {
+	if !q.lockStore() {
 		return ErrStopping
 	}
-	defer q.unlock()
-	if kept := q.readMeta().Keys; len(kept) > 1 {
-		return q.useKeys(withKey(nil, kept[0]))
+	defer q.unlockStore()
+	if stored := q.readMeta().Keys; len(stored) > 1 {
+		return q.installKeys(withKey(nil, stored[0]))
 	}
 	return nil
 }
 
-// useKeys stores keys and goes by them from here on. The caller has the turn.
-func (q *Quorum) useKeys(kept []string) error {
-	keys, err := passkeys(kept)
+// installKeys persists and activates the keys, and closes connections that use retired ones. The caller
+// holds storeLock.
+func (q *Quorum) installKeys(stored []string) error {
+	keys, err := parseAuthKeys(stored)
 	if err != nil {
 		return err
 	}
-	if err := q.change(func(m *storeMeta) error { m.Keys = kept; return nil }); err != nil {
+	if err := q.updateMeta(func(m *storeMeta) error { m.Keys = stored; return nil }); err != nil {
 		return err
 	}
 	q.mu.Lock()
-	if q.keys[0].kept == "" {
+	if q.keys[0].stored == "" {
 		q.priorAddrs = nil
 		for _, p := range q.peers {
 			q.priorAddrs = append(q.priorAddrs, p.addr)
 		}
 	}
-	q.keys, q.keyed = keys, time.Now()
-	if q.closedLocked() {
-		q.dropUnproven()
+	q.keys, q.keysChangedAt = keys, time.Now()
+	if q.authRequiredLocked() {
+		q.dropUnauthenticated()
 	}
 	var former []*raftStream
 	for s := range q.streams {
@@ -235,80 +234,79 @@ func (q *Quorum) useKeys(kept []string) error {
 	for _, s := range former {
 		s.Close()
 	}
-	q.calls.drop()
-	q.greetAll()
+	q.pool.closeIdle()
+	q.scheduleHandshakes()
 	signal(q.changed)
 	return nil
 }
 
-// dropUnproven forgets whom we know without a proof, apart from members. The caller holds mu.
-func (q *Quorum) dropUnproven() {
+// dropUnauthenticated forgets all unauthenticated peers except cluster members. The caller holds mu.
+func (q *Quorum) dropUnauthenticated() {
 	for id, p := range q.peers {
-		if p.greeting.key == "" && !q.isMember(id) {
+		if p.handshake.key == "" && !q.isMember(id) {
 			delete(q.peers, id)
 		}
 	}
 }
 
-// closedLocked reports that nobody is heard without a proof. The caller holds mu.
-func (q *Quorum) closedLocked() bool { return findKey(q.keys, "") == nil }
+// authRequiredLocked reports whether every peer must authenticate. The caller holds mu.
+func (q *Quorum) authRequiredLocked() bool { return findKey(q.keys, "") == nil }
 
-// demandsLocked reports that nobody joins without a proof. The caller holds mu.
-func (q *Quorum) demandsLocked() bool { return len(q.keys) > 1 || q.keys[0].kept != "" }
+// joinNeedsAuthLocked reports whether new members must authenticate. The caller holds mu.
+func (q *Quorum) joinNeedsAuthLocked() bool { return len(q.keys) > 1 || q.keys[0].stored != "" }
 
-func (q *Quorum) demands() bool {
+func (q *Quorum) joinNeedsAuth() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.demandsLocked()
+	return q.joinNeedsAuthLocked()
 }
 
-func findKey(keys []*passkey, name string) *passkey {
+func findKey(keys []*authKey, name string) *authKey {
 	for _, k := range keys {
-		if k.name == name {
+		if k.fingerprint == name {
 			return k
 		}
 	}
 	return nil
 }
 
-// isMember reports whether a sentinel is in the configuration of our cluster. The caller
-// holds mu.
+// isMember reports whether the myid is in the Raft configuration. The caller holds mu.
 func (q *Quorum) isMember(id string) bool {
 	return q.node != nil && slices.ContainsFunc(q.node.configuration(), func(m member) bool { return myIDOf(m.ID) == id })
 }
 
-// provenFor is for how long a sentinel that has proven the secret is not heard without: by
-// then it may have lost it, or been told that there is none any more.
-const provenFor = time.Minute
+// downgradeWindow is how long unauthenticated messages are rejected from a peer after it last
+// authenticated. After that, the peer may legitimately have lost or removed its secret.
+const downgradeWindow = time.Minute
 
-// credits reports whether what the sentinel id says counts, on a connection on which that key
-// was proven. The caller holds mu.
-func (q *Quorum) credits(key, id string) bool {
+// acceptsPeerLocked reports whether to accept messages from sentinel id on a connection authenticated
+// with key ("" for none). The caller holds mu.
+func (q *Quorum) acceptsPeerLocked(key, id string) bool {
 	switch {
-	case !q.demandsLocked():
+	case !q.joinNeedsAuthLocked():
 		return true
 	case key != "":
 		return findKey(q.keys, key) != nil
-	case q.closedLocked() || !q.isMember(id):
+	case q.authRequiredLocked() || !q.isMember(id):
 		return false
 	}
 	p := q.peers[id]
-	return p == nil || time.Since(p.proven) >= provenFor
+	return p == nil || time.Since(p.authenticatedAt) >= downgradeWindow
 }
 
-// settleKeys ends the time in which former keys count, once every member has ours. Until then
-// it names those that do not.
-func (q *Quorum) settleKeys(node *raftNode) error {
+// finishKeyRotation retires the previous keys once every member has the current one. Until then it logs
+// the members that lack it.
+func (q *Quorum) finishKeyRotation(node *raftNode) error {
 	q.mu.Lock()
-	// Everybody has time to connect anew with what the others have by now.
-	settled := min(time.Since(q.keyed), time.Since(q.spread)) > 2*q.cfg.HelloPeriod
+	// Give all peers time to reconnect with the new keys.
+	settled := min(time.Since(q.keysChangedAt), time.Since(q.peerKeyChangedAt)) > 2*q.cfg.HelloPeriod
 	due, left := len(q.keys) > 1 && q.meta.Ready, 0
 	if due {
-		lacking := q.lackingLocked(node)
-		if time.Since(q.keyed) > lackingAfter {
-			q.complainOfLacking(lacking)
+		lacking := q.secretMismatchesLocked(node)
+		if time.Since(q.keysChangedAt) > secretMismatchLogDelay {
+			q.logSecretMismatches(lacking)
 		}
-		due = settled && len(lacking) == 0 && (q.closedLocked() || q.keys[0].kept == "" || node.voters() > q.foreignLocked())
+		due = settled && len(lacking) == 0 && (q.authRequiredLocked() || q.keys[0].stored == "" || node.voters() > q.foreignLocked())
 		left = len(q.keys) - 1
 	}
 	q.mu.Unlock()
@@ -318,37 +316,37 @@ func (q *Quorum) settleKeys(node *raftNode) error {
 	if err := q.DropFormerSecrets(); err != nil {
 		return err
 	}
-	q.log.Info().Msg("all members have the same cluster-secret: from now on every sentinel needs it")
+	q.log.Info().Msg("all members have the same cluster-secret: it is now required of every sentinel")
 	return nil
 }
 
-// lackingAfter is how long members may be without a new secret before the log names them.
-const lackingAfter = 10 * time.Second
+// secretMismatchLogDelay is how long members may lack a new secret before they are logged.
+const secretMismatchLogDelay = 10 * time.Second
 
-// lackingLocked returns the members that have not said that they have our secret, by id. The
-// caller holds mu.
-func (q *Quorum) lackingLocked(node *raftNode) (ids []string) {
-	if node == nil || !q.demandsLocked() {
+// secretMismatchesLocked returns the myids of the members that have not announced the current secret.
+// The caller holds mu.
+func (q *Quorum) secretMismatchesLocked(node *raftNode) (ids []string) {
+	if node == nil || !q.joinNeedsAuthLocked() {
 		return nil
 	}
 	for _, m := range node.configuration() {
 		id := myIDOf(m.ID)
-		if p := q.peers[id]; id != q.meta.MyID && (p == nil || p.greeting.Server != m.ID || p.greeting.Secret != q.keys[0].name) {
+		if p := q.peers[id]; id != q.meta.MyID && (p == nil || p.handshake.Server != m.ID || p.handshake.Secret != q.keys[0].fingerprint) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-func (q *Quorum) complainOfLacking(ids []string) {
+func (q *Quorum) logSecretMismatches(ids []string) {
 	for _, id := range ids {
 		p := q.peers[id]
-		if p == nil || !q.fresh(p) {
-			continue // it is away, and says nothing about secrets
+		if p == nil || !q.repliedRecently(p) {
+			continue // unresponsive, so its secret is unknown
 		}
-		q.complainLocked("secret "+id+q.keys[0].name, func(e *zerolog.Event) {
-			e.Str("peer", id).Str("addr", p.addr).Msg("another sentinel has another cluster-secret, or none. " +
-				"Until it has ours, the former one counts, too: SENTINEL CONFIG SET cluster-secret changes it there")
+		q.logOnceLocked("secret "+id+q.keys[0].fingerprint, func(e *zerolog.Event) {
+			e.Str("peer", id).Str("addr", p.addr).Msg("a sentinel has a different cluster-secret, or none. " +
+				"The previous secret stays valid until you run SENTINEL CONFIG SET cluster-secret on that sentinel")
 		})
 	}
 }

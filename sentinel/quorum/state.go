@@ -11,89 +11,87 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// replica is the state Raft replicates. All methods are called by one goroutine,
-// in the order of the log.
-type replica interface {
-	// apply is given each committed entry and answers the proposer.
+// stateMachine is the state that Raft replicates. One goroutine calls all methods, in log order.
+type stateMachine interface {
+	// apply applies a committed entry and returns the result for the proposer.
 	apply(index uint64, entry []byte) any
-	// members is given each committed configuration.
+	// members is called with each committed configuration.
 	members(index uint64, ms []member)
-	// encode returns the whole state.
+	// encode serializes the whole state.
 	encode() ([]byte, error)
-	// decode replaces the whole state by what encode returned, elsewhere or earlier.
+	// decode replaces the whole state with a snapshot produced by encode.
 	decode(state []byte) error
 }
 
 // member is a server of the Raft configuration.
 type member struct {
 	ID    string // server id, "<myid>-<incarnation>"
-	Addr  string // a hint; the newest announced address wins
+	Addr  string // only a hint; the last announced address takes precedence
 	Voter bool
 }
 
-// agreedReplica is the agreed state behind the log. Until it is released it only
-// catches up: after a start with what was in the log then, at forming with what
-// the members bring in. From its release on each change is handed out.
-type agreedReplica struct {
-	log  zerolog.Logger
-	hand func(Commit) // waits while nobody reads
-	news func()       // hears that the members have changed, or that the cluster has formed
+// replicatedState is the Raft state machine around a failover.Agreed. It delivers no commits while it
+// catches up, that is, during log replay at startup and while the members' states are merged at
+// bootstrap. After release is called it delivers every change.
+type replicatedState struct {
+	log     zerolog.Logger
+	deliver func(Commit) // blocks while the commit queue is full
+	notify  func()       // called when the membership changes or the cluster forms
 
-	mu     sync.Mutex // guards agreed; not held while handing out
-	agreed *failover.Agreed
-	order  chan struct{} // holds a token unless an entry is being applied and handed out
+	mu        sync.Mutex // guards agreed; not held during deliver
+	agreed    *failover.Agreed
+	applyLock chan struct{} // semaphore held while an entry is applied and delivered
 
-	moved    atomic.Pointer[chan struct{}] // closed when index moves
+	advanced atomic.Pointer[chan struct{}] // closed and replaced when index advances
 	released atomic.Bool
-	index    atomic.Uint64 // of the last entry or configuration seen
+	index    atomic.Uint64 // index of the last applied command or configuration
 	formed   atomic.Bool   // agreed.Formed()
-	decided  atomic.Bool   // agreed has decided a failover
-	level    atomic.Int64  // what a member has to understand: see levelOurs
-	switched atomic.Uint64 // the config epochs of all masters together: each new address adds to it
-	quorum   atomic.Int64  // the highest of the masters
+	decided  atomic.Bool   // at least one failover has been committed
+	level    atomic.Int64  // feature level required of members; see currentLevel
+	epochSum atomic.Uint64 // sum of all masters' config epochs; grows with every address change
+	quorum   atomic.Int64  // highest quorum of any master
 
 	history     history
-	uncompacted atomic.Uint64 // index of an entry that waits for [Quorum.compact]; 0: none
+	uncompacted atomic.Uint64 // index of an entry that requires [Quorum.compact]; 0 if none
 }
 
-func newAgreedReplica(log zerolog.Logger, hand func(Commit), news func()) *agreedReplica {
-	r := &agreedReplica{log: log, hand: hand, news: news, agreed: &failover.Agreed{}, order: make(chan struct{}, 1)}
-	r.order <- struct{}{}
-	moved := make(chan struct{})
-	r.moved.Store(&moved)
+func newReplicatedState(log zerolog.Logger, deliver func(Commit), notify func()) *replicatedState {
+	r := &replicatedState{log: log, deliver: deliver, notify: notify, agreed: &failover.Agreed{}, applyLock: make(chan struct{}, 1)}
+	r.applyLock <- struct{}{}
+	advanced := make(chan struct{})
+	r.advanced.Store(&advanced)
 	return r
 }
 
-// advance says that everything up to index is applied.
-func (r *agreedReplica) advance(index uint64) {
+// advance sets the applied index and wakes the waiters.
+func (r *replicatedState) advance(index uint64) {
 	r.index.Store(index)
-	moved := make(chan struct{})
-	close(*r.moved.Swap(&moved))
+	advanced := make(chan struct{})
+	close(*r.advanced.Swap(&advanced))
 }
 
-// await returns when index is applied here, or ctx ends.
-func (r *agreedReplica) await(ctx context.Context, index uint64) {
+// await blocks until index is applied locally or ctx is done.
+func (r *replicatedState) await(ctx context.Context, index uint64) {
 	for {
-		moved := *r.moved.Load()
+		advanced := *r.advanced.Load()
 		if r.index.Load() >= index {
 			return
 		}
 		select {
-		case <-moved:
+		case <-advanced:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// apply implements replica. An entry nobody can read is an entry that changes
-// nothing, the same for everybody.
-func (r *agreedReplica) apply(index uint64, entry []byte) any {
-	<-r.order
-	defer func() { r.order <- struct{}{} }()
+// apply implements stateMachine. An undecodable entry is a deterministic no-op.
+func (r *replicatedState) apply(index uint64, entry []byte) any {
+	<-r.applyLock
+	defer func() { r.applyLock <- struct{}{} }()
 	c, err := failover.DecodeCommand(entry)
 	if err != nil {
-		r.log.Error().Err(err).Uint64("index", index).Msg("unreadable entry in the log")
+		r.log.Error().Err(err).Uint64("index", index).Msg("cannot decode a Raft log entry")
 		r.advance(index)
 		return failover.Result{Reason: failover.UnknownCommand, Text: err.Error()}
 	}
@@ -102,21 +100,21 @@ func (r *agreedReplica) apply(index uint64, entry []byte) any {
 	r.history.record(r.agreed, false)
 	if failover.CarriesOver(c.Body) {
 		r.uncompacted.Store(index)
-		r.news()
+		r.notify()
 	}
-	r.note()
+	r.updateAtomics()
 	r.mu.Unlock()
 	if r.released.Load() {
-		r.hand(Commit{Index: index, Command: c, Result: result})
+		r.deliver(Commit{Index: index, Command: c, Result: result})
 	}
 	r.advance(index)
 	return result
 }
 
-// note keeps what others read without the lock. The caller holds it.
-func (r *agreedReplica) note() {
+// updateAtomics refreshes the derived fields that are read without locking. The caller holds mu.
+func (r *replicatedState) updateAtomics() {
 	if now := r.agreed.Formed(); r.formed.Swap(now) != now {
-		r.news()
+		r.notify()
 	}
 	r.decided.Store(r.agreed.Decided > 0)
 	var epochs uint64
@@ -135,62 +133,62 @@ func (r *agreedReplica) note() {
 	}
 	r.level.Store(level)
 	r.quorum.Store(int64(highestQuorum(r.agreed)))
-	r.switched.Store(epochs)
+	r.epochSum.Store(epochs)
 }
 
-// members implements replica.
-func (r *agreedReplica) members(index uint64, _ []member) {
+// members implements stateMachine.
+func (r *replicatedState) members(index uint64, _ []member) {
 	r.advance(index)
-	r.news()
+	r.notify()
 }
 
-// encode implements replica.
-func (r *agreedReplica) encode() ([]byte, error) {
+// encode implements stateMachine.
+func (r *replicatedState) encode() ([]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.agreed.Snapshot()
 }
 
-// decode implements replica.
-func (r *agreedReplica) decode(state []byte) error {
+// decode implements stateMachine.
+func (r *replicatedState) decode(state []byte) error {
 	a, err := failover.ReadSnapshot(state)
 	if err != nil {
 		return err
 	}
-	<-r.order
-	defer func() { r.order <- struct{}{} }()
+	<-r.applyLock
+	defer func() { r.applyLock <- struct{}{} }()
 	r.mu.Lock()
 	r.agreed = a
 	r.history.record(a, true)
-	r.note()
+	r.updateAtomics()
 	r.mu.Unlock()
 	if r.released.Load() {
-		r.hand(Commit{Index: a.Index, State: a.Clone()})
+		r.deliver(Commit{Index: a.Index, State: a.Clone()})
 	}
 	r.advance(a.Index)
 	return nil
 }
 
-// release hands out the whole state, and each change from then on.
-func (r *agreedReplica) release(replayed bool) {
-	<-r.order
-	defer func() { r.order <- struct{}{} }()
+// release delivers the whole state and enables the delivery of all later commits.
+func (r *replicatedState) release(replayed bool) {
+	<-r.applyLock
+	defer func() { r.applyLock <- struct{}{} }()
 	if r.released.Load() {
 		return
 	}
 	a := r.clone()
 	r.released.Store(true)
-	r.hand(Commit{Index: a.Index, State: a, Replayed: replayed})
+	r.deliver(Commit{Index: a.Index, State: a, Replayed: replayed})
 }
 
-// clone is a copy of the state.
-func (r *agreedReplica) clone() *failover.Agreed {
+// clone returns a copy of the state.
+func (r *replicatedState) clone() *failover.Agreed {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.agreed.Clone()
 }
 
-// highestQuorum is that of the monitored masters, 0 if there are none.
+// highestQuorum returns the highest quorum of any monitored master, or 0 if there are none.
 func highestQuorum(a *failover.Agreed) int {
 	n := 0
 	for i := range a.Masters {

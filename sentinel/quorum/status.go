@@ -8,69 +8,71 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// Status is a snapshot for SENTINEL commands, INFO and the machine.
+// Status is a snapshot of the cluster status for SENTINEL commands, INFO and the failover state
+// machine.
 type Status struct {
-	Formed  bool   // the cluster may decide; false: this sentinel's state is its own
-	Behind  bool   // the cluster may decide, and what it decided has not come here since the start
-	Cluster string // id of the cluster, also while it is not complete yet
+	Formed  bool   // this sentinel uses the replicated state rather than a local one
+	Behind  bool   // the cluster is bootstrapped, but this sentinel has not caught up since startup
+	Cluster string // cluster ID, also set during bootstrap
 	Leader  string // myid of the Raft leader, "" if none is known
-	Leading bool   // we are it
+	Leading bool   // this sentinel is the Raft leader
 	Term    uint64
-	Commit  uint64 // index
-	// LastContact is when we last heard from the leader; now if we lead.
+	Commit  uint64 // Raft commit index
+	// LastContact is the time of the last contact with the Raft leader, or the current time on the
+	// leader.
 	LastContact time.Time
 	Members     []Member
-	// Foreign counts the live sentinels that do not speak to us as one of ours.
+	// Foreign is the number of live Redis or Valkey Sentinels.
 	Foreign int
-	// Store is what is wrong with our store, "" if nothing: while we cannot write, we
-	// take part in no decision and may not know the newest.
+	// Store is the fault of the local Raft store, if any. A sentinel that cannot write takes no part in
+	// consensus and may have stale state.
 	Store StoreTrouble
-	// Minority: our voters are no majority of all live sentinels, ours and foreign;
-	// nothing may be claimed.
+	// Minority is true if the Raft voters are not a majority of all live sentinels, including Foreign.
+	// No failover may be claimed then.
 	Minority bool
-	// Mixed: a member does not understand all that we write into the log, or was not heard yet.
+	// Mixed is true if a member does not support all Raft commands in use, or has not responded yet.
 	Mixed bool
-	// PreLineage: a member has said that it does not understand failover.Confirm.
+	// PreLineage is true if a member is known not to support failover.Confirm.
 	PreLineage bool
-	// PreInherit: likewise for failover.Inherit.
+	// PreInherit is true if a member is known not to support failover.Inherit.
 	PreInherit bool
-	// LeaderElsewhere is the address of a member that has a leader while we have none.
+	// LeaderElsewhere is the address of a member that sees a Raft leader while this sentinel does not.
 	LeaderElsewhere string
-	// Outdated is the address of a member that does not know no-loss operation, or was not heard
-	// yet; "" if there is none.
+	// Outdated is the address of a member that does not support no-loss mode or has not responded yet,
+	// or "".
 	Outdated string
-	// ClockAhead is by how much our clock is ahead of the one that most sentinels agree on, and
-	// Clocks are those that differ from ours.
+	// ClockAhead is how far the local clock is ahead of the sentinels' median clock. Clocks lists the
+	// peers whose clocks differ from the local one.
 	ClockAhead time.Duration
 	Clocks     []Clock
-	// Waits is what forming a cluster waits for, "" once that is over.
+	// Waits describes what the bootstrap is waiting for. It is "" once the cluster is ready.
 	Waits string
-	// Contested are the masters that sentinels of another cluster watch, too.
+	// Contested lists the masters that another sentinel cluster also monitors.
 	Contested []string
-	// Secret is one of the words for how far the cluster-secret counts.
+	// Secret is SecretNone, SecretChanging or SecretRequired.
 	Secret string
-	// Lacking are the members, by myid, that have another cluster-secret than we, or none.
+	// Lacking lists the myids of members with a different cluster-secret or none.
 	Lacking []string
-	// Strangers are the addresses of those who are no members for want of it.
+	// Strangers lists the addresses of sentinels rejected for lacking the cluster-secret.
 	Strangers []string
 }
 
-// How far the cluster-secret counts.
+// Enforcement states of the cluster-secret.
 const (
-	SecretNone     = "none"     // there is none: everybody is heard
-	SecretChanging = "changing" // former ones count, too, or members without
+	SecretNone     = "none"     // no secret; all peers are accepted
+	SecretChanging = "changing" // rotation: previous secrets, or members without one, are still accepted
 	SecretRequired = "required"
 )
 
-// How a sentinel stands with its quorum.
+// Values returned by Status.Health.
 const (
 	HealthOK       = "ok"
 	HealthForming  = "forming"
 	HealthNoQuorum = "no-quorum"
 )
 
-// Health is one of the words above. An election in time does not count as being cut
-// off.
+// Health returns HealthOK, HealthForming or HealthNoQuorum. A brief election does not count as a loss
+// of quorum.
 func (st Status) Health() string {
 	switch {
 	case st.Behind:
@@ -83,27 +85,27 @@ func (st Status) Health() string {
 	return HealthOK
 }
 
-// StoreTrouble is why our store cannot be written.
+// StoreTrouble describes a write fault of the Raft store.
 type StoreTrouble struct {
 	Kind string // StoreFailing, StoreStalled, StoreFull, or empty
-	Text string // the error
+	Text string // error message
 }
 
 const (
 	StoreFailing = "failing" // writes fail: the disk is full, or broken
-	StoreStalled = "stalled" // a write has not come to an end
+	StoreStalled = "stalled" // a write is hanging
 	StoreFull    = "full"    // the disk is full, and no write has failed yet
 )
 
-// Stops reports whether a sentinel with this trouble takes part in no decision.
+// Stops reports whether the fault prevents the sentinel from taking part in consensus.
 func (t StoreTrouble) Stops() bool { return t.Kind == StoreFailing || t.Kind == StoreStalled }
 
-// trouble is what is wrong with writing.
-func (w *writeWatch) trouble() StoreTrouble {
+// fault reports failing or stalled writes, or returns the zero value.
+func (w *writeMonitor) fault() StoreTrouble {
 	if err := w.failure(); err != nil {
 		return StoreTrouble{StoreFailing, err.Error()}
 	}
-	if w.stalled() > stallLimit+writesAwaited*w.latency() {
+	if w.stalled() > stallLimit+writesPerTimeout*w.latency() {
 		return StoreTrouble{Kind: StoreStalled}
 	}
 	return StoreTrouble{}
@@ -115,50 +117,51 @@ type Member struct {
 	ServerID string
 	Addr     string
 	Voter    bool
-	Store    string // the kind of trouble its store has, as it said last; empty: none
+	Store    string // last reported StoreTrouble.Kind; "" if healthy
 }
 
-// PeerKind says how a sentinel answered our greeting.
+// PeerKind is a peer's implementation, as determined by the handshake.
 type PeerKind int
 
 const (
-	PeerUnknown PeerKind = iota // not reached yet, or not allowed to speak to us
+	PeerUnknown PeerKind = iota // not reached yet, or authentication failed
 	PeerOurs
-	PeerForeign // a sentinel of Redis or Valkey
+	PeerForeign // a Redis or Valkey Sentinel
 )
 
-// PeerInfo is what the quorum knows of another sentinel.
+// PeerInfo describes another sentinel.
 type PeerInfo struct {
 	ID     string // myid
-	Addr   string // newest announced
+	Addr   string // last announced address
 	Kind   PeerKind
-	Member bool // of our cluster
+	Member bool // it is in the Raft configuration
 	Seen   time.Time
-	// Refusal is the error with which it last answered a greeting, empty if it let us in.
+	// Refusal is the peer's error reply to the last handshake, or "" if it succeeded.
 	Refusal string
-	// Proof changes when a new connection to it could prove another key than an older one.
+	// Proof is an opaque value that changes whenever a new connection to the peer might authenticate
+	// with a different key.
 	Proof string
 }
 
-// Status returns what is known now.
+// Status returns the current cluster status.
 func (q *Quorum) Status() Status {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	s := Status{Cluster: q.meta.Cluster, Store: q.storeTrouble()}
+	s := Status{Cluster: q.meta.Cluster, Store: q.storeFault()}
 	voters := 1
 	if q.node != nil {
 		s.Formed = q.state.released.Load()
 		s.Leader = myIDOf(q.node.leader())
-		s.Leading = q.node.leading()
-		if s.Leading && (s.Store.Kind == StoreFailing || q.node.t.handsOver()) {
-			s.Leader, s.Leading = "", false // the library has yet to notice
+		s.Leading = q.node.isLeader()
+		if s.Leading && (s.Store.Kind == StoreFailing || q.node.t.shouldYieldLeadership()) {
+			s.Leader, s.Leading = "", false // Raft has not stepped down yet, but will
 		}
 		s.Term, s.Commit = q.node.term(), q.node.commitIndex()
 		if s.LastContact = q.node.lastContact(); s.Leading {
 			s.LastContact = time.Now()
 		}
 		for _, m := range q.node.configuration() {
-			s.Members = append(s.Members, Member{myIDOf(m.ID), m.ID, q.addrOfLocked(m.ID, m.Addr), m.Voter, q.storeOfLocked(m.ID)})
+			s.Members = append(s.Members, Member{myIDOf(m.ID), m.ID, q.addrOfLocked(m.ID, m.Addr), m.Voter, q.storeFaultLocked(m.ID)})
 		}
 		voters = max(voters, q.node.voters())
 	}
@@ -167,22 +170,22 @@ func (q *Quorum) Status() Status {
 		s.Waits = q.waitsFor
 	}
 	if s.Formed && q.state.level.Load() < levelNoLoss {
-		s.Outdated = q.behindLocked(levelNoLoss)
+		s.Outdated = q.memberBelowLevelLocked(levelNoLoss)
 	}
-	s.Mixed = q.behindLocked(levelGive) != ""
-	s.PreLineage, s.PreInherit = q.knownBehindLocked(levelLineage), q.knownBehindLocked(levelInherit)
+	s.Mixed = q.memberBelowLevelLocked(levelGive) != ""
+	s.PreLineage, s.PreInherit = q.knownBelowLevelLocked(levelLineage), q.knownBelowLevelLocked(levelInherit)
 	for _, p := range q.peers {
-		if g := &p.greeting; s.Leader == "" && q.responds(p) && g.Cluster == s.Cluster && g.Ready && g.HasLeader && p.said.Sub(q.ledSince) > time.Second {
+		if g := &p.handshake; s.Leader == "" && q.responds(p) && g.Cluster == s.Cluster && g.Ready && g.HasLeader && p.lastMessage.Sub(q.leaderChangedAt) > time.Second {
 			s.LeaderElsewhere = max(s.LeaderElsewhere, p.addr)
 		}
 	}
-	s.ClockAhead, s.Clocks = q.clockAheadLocked(), q.clocksLocked()
+	s.ClockAhead, s.Clocks = q.clockAheadLocked(), q.skewedClocksLocked()
 	s.Contested = q.contestedLocked()
-	s.Lacking, s.Strangers = q.lackingLocked(q.node), q.strangersLocked()
+	s.Lacking, s.Strangers = q.secretMismatchesLocked(q.node), q.rejectedAddrsLocked()
 	switch {
 	case len(q.keys) > 1:
 		s.Secret = SecretChanging
-	case q.demandsLocked():
+	case q.joinNeedsAuthLocked():
 		s.Secret = SecretRequired
 	default:
 		s.Secret = SecretNone
@@ -192,21 +195,22 @@ func (q *Quorum) Status() Status {
 	return s
 }
 
-// foreignLocked counts the foreign sentinels that are alive. The caller holds mu.
+// foreignLocked counts the live Redis and Valkey Sentinels. The caller holds mu.
 func (q *Quorum) foreignLocked() (alive int) {
 	for _, p := range q.peers {
-		if p.kind == PeerForeign && time.Since(p.heard) < foreignAlive*q.cfg.HelloPeriod {
+		if p.kind == PeerForeign && time.Since(p.lastReply) < foreignAlivePeriods*q.cfg.HelloPeriod {
 			alive++
 		}
 	}
 	return alive
 }
 
-// foreignAlive is for how many hello periods a foreign sentinel counts as alive
-// after its last answer.
-const foreignAlive = 5
+// foreignAlivePeriods is the number of hello periods for which a Redis or Valkey Sentinel counts as
+// alive after its last reply.
+const foreignAlivePeriods = 5
 
-// Peers returns all sentinels known that count, sorted by id.
+// Peers returns the known sentinels, sorted by ID. If the cluster-secret is required, it omits
+// unauthenticated non-members.
 func (q *Quorum) Peers() []PeerInfo {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -218,15 +222,15 @@ func (q *Quorum) Peers() []PeerInfo {
 	}
 	own := ""
 	for _, k := range q.keys {
-		own += "," + k.name
+		own += "," + k.fingerprint
 	}
 	infos := make([]PeerInfo, 0, len(q.peers))
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
 		p := q.peers[id]
-		if q.closedLocked() && !members[id] && p.greeting.key == "" {
-			continue // a hello named it; it has yet to prove itself
+		if q.authRequiredLocked() && !members[id] && p.handshake.key == "" {
+			continue // known from a hello message, but not authenticated yet
 		}
-		infos = append(infos, PeerInfo{id, p.addr, p.kind, members[id], p.heard, p.refusal, p.greeting.Secret + own})
+		infos = append(infos, PeerInfo{id, p.addr, p.kind, members[id], p.lastReply, p.refusal, p.handshake.Secret + own})
 	}
 	return infos
 }

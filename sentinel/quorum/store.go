@@ -30,78 +30,77 @@ const (
 	keyLastVoteCand = "LastVoteCand"
 )
 
-// snapshotsKept is how many snapshots of the agreed state stay on disk: the
-// newest, and one to fall back to.
+// snapshotsKept is the number of Raft snapshots retained: the newest and one fallback.
 const snapshotsKept = 2
 
-// storeMeta is what one sentinel remembers for itself, next to Raft's own votes
-// and entries. It is written as a whole, durably, before anything it says is
-// acted upon.
+// storeMeta is a sentinel's local, unreplicated metadata, stored next to the Raft term and vote. Every
+// change is persisted atomically before it takes effect.
 type storeMeta struct {
 	Version     int    `json:"version"`
 	MyID        string `json:"myid"`
-	Incarnation string `json:"incarnation"` // drawn when the store was created
+	Incarnation string `json:"incarnation"` // random; generated when the store is created
 	Cluster     string `json:"cluster,omitempty"`
-	Key         []byte `json:"key,omitempty"` // proves membership of Cluster
-	// Keys are those of cluster-secrets that count, of sentinel.conf's first; nil: there is none.
+	Key         []byte `json:"key,omitempty"` // cluster key, which authenticates members of Cluster
+	// Keys lists the accepted cluster-secret keys, the configured one first. It is nil without a
+	// secret.
 	Keys    []string `json:"keys,omitempty"`
-	Founder string   `json:"founder,omitempty"` // myid of who bootstrapped Cluster
-	Joined  bool     `json:"joined,omitempty"`  // a leader called us into Cluster
-	Need    int      `json:"need,omitempty"`    // voters before Cluster may decide
-	Ready   bool     `json:"ready,omitempty"`   // Cluster had Need voters once
-	Merged  bool     `json:"merged,omitempty"`  // what our file said is in the log
-	// Supersedes are clusters, the newest last, that an operator has declared lost.
+	Founder string   `json:"founder,omitempty"` // myid of the sentinel that bootstrapped Cluster
+	Joined  bool     `json:"joined,omitempty"`  // this sentinel entered Cluster through JOIN
+	Need    int      `json:"need,omitempty"`    // voters required to complete the bootstrap
+	Ready   bool     `json:"ready,omitempty"`   // Cluster has reached Need voters at least once
+	Merged  bool     `json:"merged,omitempty"`  // the local state has been merged into the Raft log
+	// Supersedes lists the clusters that an operator has declared lost, newest last.
 	Supersedes []string `json:"supersedes,omitempty"`
 
 	Promise membership.Promise `json:"promise,omitzero"`
-	Round   uint64             `json:"round,omitempty"` // our candidacies so far
+	Round   uint64             `json:"round,omitempty"` // number of bootstrap candidacies so far
 
-	// Local is the agreed state of an unformed sentinel.
+	// Local is the state of an unformed sentinel, or a member's saved copy of the replicated state.
 	Local json.RawMessage `json:"local,omitempty"`
-	// LastRead holds the directives of sentinel.conf as last read or written by us,
-	// ReadBefore what it said when a rewrite last succeeded, while one has not.
+	// LastRead holds the sentinel.conf directives as last read or written. While a rewrite is pending
+	// or has failed, ReadBefore holds the file's previous directives.
 	LastRead   [][]string `json:"lastRead,omitempty"`
 	ReadBefore [][]string `json:"readBefore,omitempty"`
 	// Template holds the directives of the last sentinel.conf that no sentinel had rewritten.
 	Template [][]string `json:"template,omitempty"`
-	// Peers are the newest addresses by myid, so that peers are found when every
-	// data node is down and the file lists none.
+	// Peers maps myid to the last known address, so that peers can be found even if all data nodes are
+	// down and sentinel.conf lists none.
 	Peers map[string]string `json:"peers,omitempty"`
 }
 
-// serverID is the Raft id of this store's owner. A sentinel that lost its store
-// has another one and can never vote twice.
+// serverID returns the Raft server ID. A sentinel that loses its store gets a new ID, so it can never
+// vote twice in a term.
 func (m *storeMeta) serverID() string { return m.MyID + "-" + m.Incarnation }
 
-// superseded is Supersedes without our own cluster, which older versions may have put there.
+// superseded returns Supersedes without the current cluster, which older versions may have included.
 func (m *storeMeta) superseded() []string {
 	return slices.DeleteFunc(slices.Clone(m.Supersedes), func(id string) bool { return id == m.Cluster })
 }
 
-// founded reports that Cluster began in this store. The name alone does not tell: a founder that
-// has lost its store joins under the same myid, and must not begin the log a second time.
-func (m *storeMeta) founded() bool { return m.Founder == m.MyID && !m.Joined }
+// bootstrappedHere reports whether Cluster was bootstrapped from this store. Founder alone is not
+// enough: a founder that lost its store rejoins with the same myid and must not bootstrap again.
+func (m *storeMeta) bootstrappedHere() bool { return m.Founder == m.MyID && !m.Joined }
 
-// Store is everything a sentinel keeps on disk: Raft's entries, votes and
-// snapshots, and its own [storeMeta]. Opening locks it; close releases it.
+// Store is a sentinel's persistent state: the Raft log, term, vote and snapshots, plus its [storeMeta].
+// It is locked while open.
 type Store struct {
 	logs   raft.LogStore
 	stable raft.StableStore
 	snaps  raft.SnapshotStore
-	writes writeWatch
-	bolt   *boltStore // behind logs and stable; nil for a MemoryDisk
+	writes writeMonitor
+	bolt   *boltStore // implements logs and stable; nil for a MemoryDisk
 
 	setVote       func(term uint64, candidate []byte) error // one atomic write
 	dropSnapshots func() error
-	renew         func() error // puts an empty file in the place of one that lost data
+	recreate      func() error // replaces a file that lost data with an empty one
 	close         func() error
-	free          func() (bytes uint64, known bool) // room on the disk; nil: there is no disk
+	free          func() (bytes uint64, known bool) // free disk space; nil for a MemoryDisk
 }
 
 // The contents of a store's directory.
 const (
 	boltFile     = "raft.db"
-	snapshotsDir = "snapshots" // named by the library
+	snapshotsDir = "snapshots" // name fixed by the Raft library
 )
 
 // OpenStore opens or creates <dir>/vedette-sentinel-<port>, mode 0700. It fails if another process
@@ -122,15 +121,15 @@ func openStore(dir string, port int, log zerolog.Logger, onCorrupt func(path str
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("create the sentinel's store: %w", err)
 	}
-	if why := forgetful(path); why != "" {
-		log.Warn().Str("path", path).Msg("the sentinel's store is on " + why + ": it may not survive a reboot; set dir")
+	if reason := volatileStorage(path); reason != "" {
+		log.Warn().Str("path", path).Msg("the sentinel's store is on " + reason + ": it may not survive a reboot; set dir")
 	}
-	lock, err := lockFolder(path)
+	lock, err := lockDir(path)
 	if err != nil {
 		return nil, err
 	}
 	s := &Store{
-		dropSnapshots: func() error { return emptyFolder(filepath.Join(path, snapshotsDir)) },
+		dropSnapshots: func() error { return clearDir(filepath.Join(path, snapshotsDir)) },
 		free:          func() (uint64, bool) { return freeBytes(path) },
 	}
 	if err = s.openFiles(path, log); errors.Is(err, errCorrupt) {
@@ -142,7 +141,7 @@ func openStore(dir string, port int, log zerolog.Logger, onCorrupt func(path str
 		return nil, errors.Join(err, lock.Close())
 	}
 	s.close = func() error { return errors.Join(s.bolt.close(), lock.Close()) }
-	s.renew = func() error {
+	s.recreate = func() error {
 		err := s.bolt.close()
 		if cause := s.bolt.corruption(); cause != nil {
 			err = errors.Join(err, onCorrupt(path, cause))
@@ -170,15 +169,15 @@ func (s *Store) openFiles(path string, log zerolog.Logger) error {
 	return nil
 }
 
-// distrust returns why the open store may have lost data, or nil.
-func (s *Store) distrust() error {
+// dataLossError returns an error if the open store may have lost data.
+func (s *Store) dataLossError() error {
 	if s.bolt == nil {
-		return s.writes.distrust()
+		return s.writes.dataLossError()
 	}
-	return errors.Join(s.writes.distrust(), s.bolt.corruption())
+	return errors.Join(s.writes.dataLossError(), s.bolt.corruption())
 }
 
-func emptyFolder(path string) error {
+func clearDir(path string) error {
 	names, err := os.ReadDir(path)
 	for _, n := range names {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(path, n.Name())))
@@ -186,14 +185,14 @@ func emptyFolder(path string) error {
 	return err
 }
 
-// Close releases what [OpenStore] opened, if no [Quorum] was given it.
+// Close closes a store that was not passed to a [Quorum].
 func (s *Store) Close() error { return s.close() }
 
-// Slow makes each write take that much longer, for measurements.
+// Slow adds delay to every write, for benchmarks.
 func (s *Store) Slow(delay time.Duration) { s.writes.delay = delay }
 
-// lockFolder makes this process the only one that uses the store.
-func lockFolder(path string) (*os.File, error) {
+// lockDir takes an exclusive flock on the store directory's lock file.
+func lockDir(path string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(path, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock the sentinel's store: %w", err)
@@ -208,17 +207,17 @@ func lockFolder(path string) (*os.File, error) {
 	return f, nil
 }
 
-// forgetful names the reason why path may be emptied by a reboot, or "".
-func forgetful(path string) string {
+// volatileStorage describes the storage under path if a reboot may wipe it, and otherwise returns "".
+func volatileStorage(path string) string {
 	abs, err := filepath.Abs(path)
 	if err != nil {
 		return ""
 	}
 	if strings.HasPrefix(abs, "/tmp/") || strings.HasPrefix(abs, "/var/tmp/") {
-		return "a folder for temporary files"
+		return "a temporary directory"
 	}
 	if inMemory(abs) {
-		return "a file system in memory"
+		return "an in-memory file system"
 	}
 	return ""
 }
@@ -228,7 +227,7 @@ func (s *Store) readMeta() (*storeMeta, error) { return readStoreMeta(s.stable) 
 
 func readStoreMeta(stable raft.StableStore) (*storeMeta, error) {
 	b, err := stable.Get([]byte(storeKey))
-	if len(b) == 0 { // both kinds of store answer an unknown key with an error
+	if len(b) == 0 { // both store implementations return an error for a missing key
 		if err != nil && err.Error() != errKeyNotFound.Error() {
 			return nil, fmt.Errorf("read the sentinel's store: %w", err)
 		}
@@ -239,15 +238,15 @@ func readStoreMeta(stable raft.StableStore) (*storeMeta, error) {
 	switch {
 	case !validMetaChecksum(b):
 		return nil, fmt.Errorf("%w: %s has a wrong checksum", errCorrupt, storeKey)
-	case m.Version > storeVersion: // its fields may have other types
-		return nil, fmt.Errorf("the sentinel's store has version %d, this program knows %d", m.Version, storeVersion)
+	case m.Version > storeVersion: // checked before err: a newer version may change field types
+		return nil, fmt.Errorf("the sentinel's store has version %d, this binary supports %d", m.Version, storeVersion)
 	case err != nil || m.Version != storeVersion:
 		return nil, fmt.Errorf("%w: %s is invalid", errCorrupt, storeKey)
 	}
 	return &m, nil
 }
 
-// storeVersion changes when an older program could not read a newer store.
+// storeVersion is incremented when older binaries can no longer read the store.
 const storeVersion = 1
 
 // saveMeta returns once m is durable.
@@ -256,23 +255,22 @@ func (s *Store) saveMeta(m *storeMeta) error {
 	if err != nil {
 		panic("quorum: store meta: " + err.Error())
 	}
-	if err := s.writes.once(func() error { return s.stable.Set([]byte(storeKey), addMetaChecksum(b)) }); err != nil {
+	if err := s.writes.writeOnce(func() error { return s.stable.Set([]byte(storeKey), addMetaChecksum(b)) }); err != nil {
 		return fmt.Errorf("%w: %w", errUnwritable, err)
 	}
 	return nil
 }
 
-// errUnwritable says that nothing was stored, and nothing has changed.
+// errUnwritable means that a metadata write failed and had no effect.
 var errUnwritable = errors.New("write the sentinel's store")
 
-// forget drops every entry, vote and snapshot of the cluster this store belonged
-// to. The caller has recorded in the meta that it left the cluster, so a crash
-// half-way is finished by calling it again.
-func (s *Store) forget() error {
+// clearRaftState deletes the Raft log, term, vote and snapshots. The caller must first record in the
+// metadata that it left the cluster, so that the call is repeated after a crash.
+func (s *Store) clearRaftState() error {
 	first, err1 := s.logs.FirstIndex()
 	last, err2 := s.logs.LastIndex()
 	if err := errors.Join(err1, err2); err != nil {
-		return fmt.Errorf("forget a dissolved cluster: %w", err)
+		return fmt.Errorf("clear the Raft state: %w", err)
 	}
 	var err error
 	if last > 0 {
@@ -283,17 +281,16 @@ func (s *Store) forget() error {
 	}
 	err = errors.Join(err, s.stable.Set([]byte(keyLastVoteCand), nil), s.dropSnapshots())
 	if err != nil {
-		return fmt.Errorf("forget a dissolved cluster: %w", err)
+		return fmt.Errorf("clear the Raft state: %w", err)
 	}
 	return nil
 }
 
-// intact returns an error if the log cannot be applied from its beginning: it goes on where
-// a snapshot ends that cannot be read.
-func (s *Store) intact() error {
+// checkReplayable returns an error if the Raft log depends on a snapshot that is missing or unreadable.
+func (s *Store) checkReplayable() error {
 	first, err := s.logs.FirstIndex()
 	if err != nil {
-		return fmt.Errorf("read the sentinel's log: %w", err)
+		return fmt.Errorf("read the Raft log: %w", err)
 	}
 	list, err := s.snaps.List()
 	if err != nil {
@@ -316,13 +313,13 @@ func (s *Store) intact() error {
 	return damage
 }
 
-// lastCommand is the index of the newest entry with a command, up to an index; 0 if there is none
-// that a snapshot does not hold already.
+// lastCommand returns the index of the last command entry at or before upTo, or 0 if there is none
+// after the latest snapshot.
 func (s *Store) lastCommand(upTo uint64) (uint64, error) {
 	first, err1 := s.logs.FirstIndex()
 	last, err2 := s.logs.LastIndex()
 	if err := errors.Join(err1, err2); err != nil {
-		return 0, fmt.Errorf("read the sentinel's log: %w", err)
+		return 0, fmt.Errorf("read the Raft log: %w", err)
 	}
 	snapshots, err := s.snaps.List() // newest first
 	if err != nil {
@@ -334,7 +331,7 @@ func (s *Store) lastCommand(upTo uint64) (uint64, error) {
 	for i := min(last, upTo); i > 0 && i >= first; i-- {
 		var e raft.Log
 		if err := s.logs.GetLog(i, &e); err != nil {
-			return 0, fmt.Errorf("read the sentinel's log: %w", err)
+			return 0, fmt.Errorf("read the Raft log: %w", err)
 		}
 		if e.Type == raft.LogCommand {
 			return i, nil
@@ -343,77 +340,75 @@ func (s *Store) lastCommand(upTo uint64) (uint64, error) {
 	return 0, nil
 }
 
-// insistentLogs and insistentStable are a store as Raft uses it: what it writes is
-// written, or it is being stopped.
-type insistentLogs struct {
+// retryingLogStore and retryingStableStore retry each Raft write until it succeeds or Raft shuts down.
+type retryingLogStore struct {
 	raft.LogStore
-	insist func(write func() error) error
+	retry func(write func() error) error
 }
 
-func (l insistentLogs) StoreLog(e *raft.Log) error {
-	return l.insist(func() error { return l.LogStore.StoreLog(e) })
+func (l retryingLogStore) StoreLog(e *raft.Log) error {
+	return l.retry(func() error { return l.LogStore.StoreLog(e) })
 }
 
-func (l insistentLogs) StoreLogs(es []*raft.Log) error {
-	return l.insist(func() error { return l.LogStore.StoreLogs(es) })
+func (l retryingLogStore) StoreLogs(es []*raft.Log) error {
+	return l.retry(func() error { return l.LogStore.StoreLogs(es) })
 }
 
-func (l insistentLogs) DeleteRange(first, last uint64) error {
-	return l.insist(func() error { return l.LogStore.DeleteRange(first, last) })
+func (l retryingLogStore) DeleteRange(first, last uint64) error {
+	return l.retry(func() error { return l.LogStore.DeleteRange(first, last) })
 }
 
-type insistentStable struct {
+type retryingStableStore struct {
 	raft.StableStore
-	insist  func(write func() error) error
+	retry   func(write func() error) error
 	setVote func(term uint64, candidate []byte) error
-	// voteTerm waits for its candidate. The library sets one directly after the other, on its main
-	// goroutine, and grants the vote only after both.
+	// voteTerm buffers LastVoteTerm so that it is written atomically with LastVoteCand. The library
+	// sets them consecutively on its main goroutine and grants the vote only after both.
 	voteTerm uint64
 }
 
-func (s *insistentStable) Set(k, v []byte) error {
+func (s *retryingStableStore) Set(k, v []byte) error {
 	if string(k) == keyLastVoteCand {
-		return s.insist(func() error { return s.setVote(s.voteTerm, v) })
+		return s.retry(func() error { return s.setVote(s.voteTerm, v) })
 	}
-	return s.insist(func() error { return s.StableStore.Set(k, v) })
+	return s.retry(func() error { return s.StableStore.Set(k, v) })
 }
 
-// SetUint64 answers that a term is stored when it was not and Raft is being stopped: the
-// library panics otherwise. It can promise nothing any more in that term: its votes and
-// entries are not stored either.
-func (s *insistentStable) SetUint64(k []byte, v uint64) error {
+// SetUint64 hides a failure to persist the current term during shutdown, because the library would
+// panic. This is safe: the server cannot persist votes or entries in that term either.
+func (s *retryingStableStore) SetUint64(k []byte, v uint64) error {
 	if string(k) == keyLastVoteTerm {
 		s.voteTerm = v
 		return nil
 	}
-	err := s.insist(func() error { return s.StableStore.SetUint64(k, v) })
+	err := s.retry(func() error { return s.StableStore.SetUint64(k, v) })
 	if string(k) == keyCurrentTerm {
 		return nil
 	}
 	return err
 }
 
-// survivor is what a store knows of the cluster it belonged to.
-type survivor struct {
-	members []member         // of the newest configuration, committed or not
-	agreed  *failover.Agreed // with every entry of the log, committed or not
+// replayedLog is the cluster state reconstructed from a store without running Raft.
+type replayedLog struct {
+	members []member         // latest configuration, possibly uncommitted
+	agreed  *failover.Agreed // state after all entries, including uncommitted ones
 }
 
-// survive reads the newest snapshot and the log behind it.
-func (s *Store) survive() (*survivor, error) {
-	v := &survivor{agreed: &failover.Agreed{}}
+// replayLog loads the latest snapshot and applies all later log entries.
+func (s *Store) replayLog() (*replayedLog, error) {
+	v := &replayedLog{agreed: &failover.Agreed{}}
 	from, err := s.restoreSnapshot(v)
 	if err != nil {
 		return nil, err
 	}
 	last, err := s.logs.LastIndex()
 	if err != nil {
-		return nil, fmt.Errorf("read the sentinel's log: %w", err)
+		return nil, fmt.Errorf("read the Raft log: %w", err)
 	}
 	for i := from + 1; i <= last; i++ {
 		var e raft.Log
 		if err := s.logs.GetLog(i, &e); err != nil {
-			return nil, fmt.Errorf("read entry %d of the sentinel's log: %w", i, err)
+			return nil, fmt.Errorf("read Raft log entry %d: %w", i, err)
 		}
 		switch e.Type {
 		case raft.LogConfiguration:
@@ -427,9 +422,8 @@ func (s *Store) survive() (*survivor, error) {
 	return v, nil
 }
 
-// restoreSnapshot reads the newest snapshot, if there is one, and answers up to which
-// entry of the log it reaches.
-func (s *Store) restoreSnapshot(v *survivor) (index uint64, err error) {
+// restoreSnapshot loads the latest snapshot, if any, into v and returns its last index.
+func (s *Store) restoreSnapshot(v *replayedLog) (index uint64, err error) {
 	list, err := s.snaps.List()
 	if err != nil || len(list) == 0 {
 		return 0, err
@@ -439,7 +433,7 @@ func (s *Store) restoreSnapshot(v *survivor) (index uint64, err error) {
 		return 0, fmt.Errorf("open the newest snapshot: %w", err)
 	}
 	defer r.Close()
-	b, err := io.ReadAll(io.LimitReader(r, stateMaxBytes))
+	b, err := io.ReadAll(io.LimitReader(r, maxStateBytes))
 	if err != nil {
 		return 0, fmt.Errorf("read the newest snapshot: %w", err)
 	}

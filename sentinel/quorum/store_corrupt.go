@@ -43,8 +43,8 @@ func verifyPages(file string) error {
 	return boltcheck.Verify(f, info.Size())
 }
 
-// verifyValues decodes every value. The meta comes first: a newer store version may encode the
-// others differently.
+// verifyValues decodes every value. It checks the metadata first, because a newer store version may
+// encode the other values differently.
 func (s *boltStore) verifyValues() error {
 	meta, err := readStoreMeta(s)
 	if err != nil {
@@ -93,7 +93,8 @@ func verifyKeys(b *bbolt.Bucket) error {
 	})
 }
 
-// The meta ends with a checksum of the preceding bytes. Earlier releases ignore and drop the field.
+// The JSON metadata ends with a checksum of the preceding bytes. Earlier releases ignore and drop the
+// field.
 const (
 	checksumField      = `,"crc32":"`
 	checksumFieldBytes = len(checksumField + `01234567"}`)

@@ -18,7 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// filledStore has branch, leaf, overflow and free pages. Its port is 1.
+// filledStore returns a store for port 1 whose bbolt file has branch, leaf, overflow and free pages.
 func filledStore(t *testing.T) (s *Store, dir, file string) {
 	dir = t.TempDir()
 	s, err := OpenStore(dir, 1, zerolog.Nop())
@@ -48,7 +48,7 @@ func dumpStore(logs raft.LogStore, stable raft.StableStore) string {
 	return b.String()
 }
 
-// Damage is either detected or outside the data.
+// Injected file corruption is either detected or leaves the stored data unchanged.
 func TestGeneratedDamage(t *testing.T) {
 	s, _, file := filledStore(t)
 	want := dumpStore(s.logs, s.stable)
@@ -111,7 +111,7 @@ func TestIntactStoreIsAccepted(t *testing.T) {
 		}
 		check(t, verifyPages(file))
 	}
-	check(t, errors.Join(s.bolt.verifyValues(), s.forget(), verifyPages(file), s.bolt.verifyValues()))
+	check(t, errors.Join(s.bolt.verifyValues(), s.clearRaftState(), verifyPages(file), s.bolt.verifyValues()))
 }
 
 func TestCorruptStoreIsReplaced(t *testing.T) {
@@ -140,10 +140,10 @@ func TestStoreTruncatedWhileOpen(t *testing.T) {
 	for _, pages := range []int{0, 2} {
 		s, _, file := filledStore(t)
 		check(t, os.Truncate(file, int64(pages*os.Getpagesize())))
-		if err := s.logs.StoreLog(&raft.Log{Index: 21}); !errors.Is(err, errCorrupt) || s.distrust() == nil {
+		if err := s.logs.StoreLog(&raft.Log{Index: 21}); !errors.Is(err, errCorrupt) || s.dataLossError() == nil {
 			t.Errorf("StoreLog: %v", err)
 		}
-		check(t, errors.Join(s.renew(), s.distrust(), s.Close()))
+		check(t, errors.Join(s.recreate(), s.dataLossError(), s.Close()))
 	}
 }
 
@@ -158,7 +158,7 @@ func TestUnusableStoreIsNotCorrupt(t *testing.T) {
 	}
 }
 
-// Earlier releases use raft-boltdb.
+// The store stays compatible in both directions with raft-boltdb, which earlier releases use.
 func TestStoreSurvivesDowngrade(t *testing.T) {
 	s, _, file := filledStore(t)
 	want := dumpStore(s.logs, s.stable)
@@ -184,15 +184,15 @@ type lossyLogs struct{ raft.LogStore }
 func (lossyLogs) StoreLogs([]*raft.Log) error { return syscall.EIO }
 
 func TestLostEntryIsNoticed(t *testing.T) {
-	simulate(t, 1, 1, func(t *testing.T, _ *bench) {
+	simulate(t, 1, 1, func(t *testing.T, _ *testCluster) {
 		s := NewMemoryDisk().Open()
 		s.logs = lossyLogs{s.logs}
-		n, err := openRaft(raftParts{id: idA, addr: func() string { return "" }, stores: s, timing: timing{electionTimeout, &s.writes},
-			state: newAgreedReplica(zerolog.Nop(), nil, nil), stream: newPeerStream(nil), led: func() {}, log: zerolog.Nop()})
+		n, err := openRaft(raftOptions{id: idA, addr: func() string { return "" }, stores: s, timing: timing{electionTimeout, &s.writes},
+			state: newReplicatedState(zerolog.Nop(), nil, nil), stream: newPeerStream(nil), onLeaderChange: func() {}, log: zerolog.Nop()})
 		check(t, err)
-		check(t, n.close()) // so that the write is not repeated
-		if n.logs.StoreLogs([]*raft.Log{{Index: 1}}) == nil || s.distrust() == nil {
-			t.Error("the store is still trusted")
+		check(t, n.close()) // disables write retries
+		if n.logs.StoreLogs([]*raft.Log{{Index: 1}}) == nil || s.dataLossError() == nil {
+			t.Error("the EIO was not recorded as data loss")
 		}
 	})
 }

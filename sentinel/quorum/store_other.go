@@ -2,9 +2,8 @@
 
 package quorum
 
-// freeBytes returns how much can be written to the file system of a folder; not known here.
+// freeBytes reports that free disk space is unknown on this platform.
 func freeBytes(string) (uint64, bool) { return 0, false }
 
-// inMemory reports whether a folder lies on a file system that a reboot empties; not
-// known here.
+// inMemory returns false because in-memory file systems are not detected on this platform.
 func inMemory(string) bool { return false }

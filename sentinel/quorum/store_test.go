@@ -13,8 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
-// The store is a private folder named after the port, and one process's at a time.
-func TestStoreFolder(t *testing.T) {
+// The store is a mode 0700 directory named after the port, and only one process can open it.
+func TestStoreDirectory(t *testing.T) {
 	dir := t.TempDir()
 	var log strings.Builder
 	s, err := OpenStore(dir, 26379, zerolog.New(&log))
@@ -23,7 +23,7 @@ func TestStoreFolder(t *testing.T) {
 	}
 	st, err := os.Stat(filepath.Join(dir, "vedette-sentinel-26379"))
 	if err != nil || st.Mode().Perm() != 0o700 {
-		t.Errorf("folder: %v, %v", st, err)
+		t.Errorf("directory: %v, %v", st, err)
 	}
 	if !strings.Contains(log.String(), "may not survive a reboot") {
 		t.Errorf("no warning about %s: %q", dir, log.String())
@@ -43,8 +43,8 @@ func TestStoreFolder(t *testing.T) {
 	}
 }
 
-// Both kinds of store keep and forget the same.
-func TestStoreKeepsAndForgets(t *testing.T) {
+// The on-disk and in-memory stores persist and clear the same data.
+func TestStorePersistsAndClears(t *testing.T) {
 	dir, disk := t.TempDir(), NewMemoryDisk()
 	for name, open := range map[string]func() *Store{
 		"folder": func() *Store {
@@ -84,7 +84,7 @@ func TestStoreKeepsAndForgets(t *testing.T) {
 					t.Errorf("last command up to %d at %d, %v", upTo, n, err)
 				}
 			}
-			check(t, s.forget())
+			check(t, s.clearRaftState())
 			if n, _ := s.logs.LastIndex(); n != 0 {
 				t.Errorf("entries left up to %d", n)
 			}
@@ -92,7 +92,7 @@ func TestStoreKeepsAndForgets(t *testing.T) {
 				t.Errorf("term %d left", term)
 			}
 			if m, err := s.readMeta(); err != nil || m.MyID != idA {
-				t.Errorf("meta after forgetting: %+v, %v", m, err)
+				t.Errorf("metadata after clearRaftState: %+v, %v", m, err)
 			}
 		})
 	}

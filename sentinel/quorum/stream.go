@@ -10,31 +10,29 @@ import (
 	"time"
 )
 
-// errStreamClosed ends Raft's use of the sentinel port.
+// errStreamClosed is returned by a closed peerStream.
 var errStreamClosed = errors.New("the sentinel's raft stream is closed")
 
-// rpcMaxBytes bounds what a peer may send before we have answered it (a request)
-// and what it may answer to one request: the decoder behind it allocates only
-// what has arrived. The largest message is a snapshot of the agreed state.
-const rpcMaxBytes = stateMaxBytes + 1<<20
+// maxRPCBytes limits the size of one Raft request or response. It also bounds memory, because the
+// decoder allocates only for bytes received. The largest message is a snapshot of the replicated state.
+const maxRPCBytes = maxStateBytes + 1<<20
 
-// stateMaxBytes bounds the encoded agreed state: thousands of masters.
-const stateMaxBytes = 64 << 20
+// maxStateBytes limits the encoded replicated state. It allows for thousands of masters.
+const maxStateBytes = 64 << 20
 
-// peerStream is where connections of the sentinel port become Raft's: those that
-// peers opened to us, after they proved to belong to our cluster, and those that
-// we open. It is a net.Listener but for Addr. Safe for concurrent use.
+// peerStream supplies Raft with authenticated inbound and outbound connections on the sentinel port. It
+// implements net.Listener except for Addr, and is safe for concurrent use.
 type peerStream struct {
-	// connect opens a connection to the server "id@host:port", the proofs included.
+	// connect dials and authenticates the server "id@host:port".
 	connect func(ctx context.Context, to string) (net.Conn, error)
 
-	incoming chan net.Conn // not closed; Accept ends with ctx
-	hangUps  chan struct{} // holds a token when a peer has closed a connection
-	// ctx is the stream's life: the library's interface to it passes none.
+	incoming chan net.Conn // never closed; Accept returns when ctx is done
+	hangUps  chan struct{} // signaled when a peer closes a connection
+	// ctx is canceled by Close. It is stored because raft.StreamLayer methods take no context.
 	ctx  context.Context
 	stop context.CancelFunc
 
-	mu    sync.Mutex // guards what follows; not held while closing connections
+	mu    sync.Mutex // guards conns; not held while closing connections
 	conns map[*streamConn]struct{}
 }
 
@@ -50,7 +48,7 @@ func newPeerStream(connect func(context.Context, string) (net.Conn, error)) *pee
 	}
 }
 
-// Accept returns the next connection of a peer.
+// Accept returns the next inbound peer connection.
 func (s *peerStream) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.incoming:
@@ -60,10 +58,10 @@ func (s *peerStream) Accept() (net.Conn, error) {
 	}
 }
 
-// deliver gives a connection to Accept, which owns it from then on. It fails when
-// the stream is closed; the connection is then closed too.
+// deliver passes ownership of conn to Accept. If the stream is closed, it closes conn and returns an
+// error.
 func (s *peerStream) deliver(conn net.Conn) error {
-	c, err := s.own(conn)
+	c, err := s.track(conn)
 	if err != nil {
 		return err
 	}
@@ -84,13 +82,12 @@ func (s *peerStream) dial(to string, timeout time.Duration) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.own(conn)
+	return s.track(conn)
 }
 
-// own makes conn one that Close closes and that reads no more than rpcMaxBytes
-// between two writes.
-func (s *peerStream) own(conn net.Conn) (*streamConn, error) {
-	c := &streamConn{Conn: conn, stream: s, left: rpcMaxBytes}
+// track registers conn to be closed by Close, and limits it to reading maxRPCBytes between writes.
+func (s *peerStream) track(conn net.Conn) (*streamConn, error) {
+	c := &streamConn{Conn: conn, stream: s, left: maxRPCBytes}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
@@ -101,7 +98,7 @@ func (s *peerStream) own(conn net.Conn) (*streamConn, error) {
 	return c, nil
 }
 
-// Close ends Accept and every connection.
+// Close unblocks Accept and closes all connections.
 func (s *peerStream) Close() error {
 	s.stop()
 	s.mu.Lock()
@@ -109,13 +106,13 @@ func (s *peerStream) Close() error {
 	s.conns = nil
 	s.mu.Unlock()
 	for c := range conns {
-		_ = c.Conn.Close() // it ends either way
+		_ = c.Conn.Close() // best effort
 	}
 	return nil
 }
 
-// streamConn is a connection of a peerStream. Requests and answers alternate on
-// it, so a write says that what was read before it was whole.
+// streamConn is a peerStream connection with a per-message size limit. Requests and responses
+// alternate, so each write marks the end of the message read before it.
 type streamConn struct {
 	net.Conn
 	stream *peerStream
@@ -146,7 +143,7 @@ func (c *streamConn) Read(b []byte) (int, error) {
 
 func (c *streamConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
-	c.left = rpcMaxBytes
+	c.left = maxRPCBytes
 	c.mu.Unlock()
 	return c.Conn.Write(b)
 }

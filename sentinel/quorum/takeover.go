@@ -8,81 +8,83 @@ import (
 	"time"
 )
 
-// When most sentinels of a cluster are lost for good, those that are left cannot know it: they
-// may be cut off and go on deciding. An operator does, and says so by a command. The
-// sentinel that is told founds a cluster of its own, which stands in for the old one: what
-// is left of that, and what comes back of it, gives way and joins (see [membership.Superseded]).
+// Surviving sentinels cannot distinguish the permanent loss of a majority from a partition behind which
+// that majority still commits. An operator resolves this with a takeover. The chosen sentinel
+// bootstraps a new cluster that supersedes the old one, and all remaining or returning members join it
+// (see [membership.Superseded]).
 
-// errTrouble refuses a takeover by a sentinel that could not remember it.
-var errTrouble = errors.New("this sentinel cannot write its store")
+// errStoreFault rejects a takeover on a sentinel that cannot persist it.
+var errStoreFault = errors.New("this sentinel cannot write its store")
 
-// Await returns when the cluster can decide, as far as we can see, or ctx has ended.
+// Await blocks until the cluster is formed and has a Raft leader. It returns false if ctx is done
+// first.
 func (q *Quorum) Await(ctx context.Context) bool {
-	look := time.NewTicker(awaitPoll)
-	defer look.Stop()
+	ticker := time.NewTicker(awaitPollInterval)
+	defer ticker.Stop()
 	for {
 		if st := q.Status(); st.Formed && st.Leader != "" {
 			return true
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return false
 		}
 	}
 }
 
-// awaitPoll is how often Await looks.
-const awaitPoll = 20 * time.Millisecond
+const awaitPollInterval = 20 * time.Millisecond
 
-// TakeOver makes this sentinel go on alone, until others join it, with all it knows. If its
-// cluster has a leader and may decide, nothing is done. It returns before the new cluster can decide: see
-// [Quorum.Await].
+// TakeOver bootstraps a new single-member cluster from this sentinel's state, which other sentinels
+// then join. It is a no-op if the current cluster is ready and has a leader. It returns before the new
+// cluster is operational; see [Quorum.Await].
 func (q *Quorum) TakeOver(ctx context.Context) error {
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	select {
-	case q.takeovers <- answer:
+	case q.takeovers <- result:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-q.done:
 		return ErrStopping
 	}
 	select {
-	case err := <-answer:
+	case err := <-result:
 		return err
 	case <-q.done:
 		return ErrStopping
 	}
 }
 
-// takeOver does it, on the loop of the quorum. An error ends that: the store is half-way.
-func (q *Quorum) takeOver(answer chan error) error {
+// takeOver executes TakeOver on the membership loop. A returned error stops the loop, because the store
+// is only partially updated.
+func (q *Quorum) takeOver(result chan error) error {
 	st := q.Status()
 	switch {
 	case st.Leader != "" && q.readMeta().Ready:
-		answer <- nil
+		result <- nil
 		return nil
 	case st.Store.Kind != "":
-		answer <- errTrouble
+		result <- errStoreFault
 		return nil
-	case !q.lock():
-		answer <- ErrStopping
+	case !q.lockStore():
+		result <- ErrStopping
 		return nil
 	}
-	defer q.unlock()
-	q.log.Warn().Str("cluster", st.Cluster).Msg("an operator told this sentinel to go on without the others")
-	err := q.goAlone()
-	answer <- err
-	if errors.Is(err, errChanged) {
+	defer q.unlockStore()
+	q.log.Warn().Str("cluster", st.Cluster).Msg("operator takeover: this sentinel continues without the other members")
+	err := q.forceNewCluster()
+	result <- err
+	if errors.Is(err, errStateChanged) {
 		return nil
 	}
 	return err
 }
 
-// goAlone founds a cluster of which we are the only member. The caller has the turn.
-func (q *Quorum) goAlone() error {
-	q.rememberSilent()
-	q.forgetSilent()
+// forceNewCluster bootstraps a cluster with this sentinel as its only member. The caller holds
+// storeLock.
+func (q *Quorum) forceNewCluster() error {
+	q.recordLostPeers()
+	q.forgetUnresponsive()
 	seen := q.clustersSeen()
 	if own := q.readMeta().Cluster; own != "" {
 		if err := q.depart(departure{alone: true, lost: append(seen, own)}); err != nil {
@@ -90,69 +92,69 @@ func (q *Quorum) goAlone() error {
 		}
 		return q.openNode()
 	}
-	return q.found(1, func(m *storeMeta) error {
-		m.Supersedes = lineage(m.Supersedes, seen...)
+	return q.createCluster(1, func(m *storeMeta) error {
+		m.Supersedes = appendSuperseded(m.Supersedes, seen...)
 		return nil
 	})
 }
 
-// forgetSilent drops the sentinels that do not answer.
-func (q *Quorum) forgetSilent() {
+// forgetUnresponsive forgets the peers that have not replied recently, except Redis Sentinels.
+func (q *Quorum) forgetUnresponsive() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	maps.DeleteFunc(q.peers, func(_ string, p *peer) bool { return !q.fresh(p) && p.kind != PeerForeign })
+	maps.DeleteFunc(q.peers, func(_ string, p *peer) bool { return !q.repliedRecently(p) && p.kind != PeerForeign })
 	signal(q.changed)
 }
 
-// clustersSeen are the clusters of the sentinels that respond, and that a takeover replaces.
+// clustersSeen returns the cluster IDs of responsive peers that a takeover supersedes.
 func (q *Quorum) clustersSeen() (ids []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range q.peers {
-		if q.fresh(p) && p.greeting.Cluster != "" && (q.node == nil || q.sameSetLocked(p)) {
-			ids = append(ids, p.greeting.Cluster)
+		if q.repliedRecently(p) && p.handshake.Cluster != "" && (q.node == nil || q.monitorsSameMastersLocked(p)) {
+			ids = append(ids, p.handshake.Cluster)
 		}
 	}
 	slices.Sort(ids)
 	return ids
 }
 
-// vacantFor is how long the addresses of lost sentinels are greeted after a takeover. Their replacements
-// hear no hellos if their files name a dead master.
-const vacantFor = 10 * time.Minute
+// lostPeerProbeDuration is how long the addresses of lost sentinels are probed after a takeover. Their
+// replacements receive no hello messages if their config files name a dead master.
+const lostPeerProbeDuration = 10 * time.Minute
 
-// vacancies are those addresses.
-type vacancies struct {
+// lostPeers holds the addresses to probe after a takeover, and the probe schedule.
+type lostPeers struct {
 	addrs       []string
 	next, until time.Time
 }
 
-func (q *Quorum) rememberSilent() {
+func (q *Quorum) recordLostPeers() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.vacant = vacancies{until: time.Now().Add(vacantFor)}
+	q.lostPeers = lostPeers{until: time.Now().Add(lostPeerProbeDuration)}
 	for _, p := range q.peers {
 		if !q.responds(p) && p.kind != PeerForeign && p.addr != "" {
-			q.vacant.addrs = append(q.vacant.addrs, p.addr)
+			q.lostPeers.addrs = append(q.lostPeers.addrs, p.addr)
 		}
 	}
 }
 
-// greetVacant greets them if that is due.
-func (q *Quorum) greetVacant(ctx context.Context) {
+// probeLostPeers sends handshakes to the addresses of lost sentinels, once per hello period.
+func (q *Quorum) probeLostPeers(ctx context.Context) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	if now.After(q.vacant.until) || now.Before(q.vacant.next) || q.closed {
+	if now.After(q.lostPeers.until) || now.Before(q.lostPeers.next) || q.closed {
 		return
 	}
-	q.vacant.next = now.Add(q.cfg.HelloPeriod)
-	for _, addr := range q.vacant.addrs {
+	q.lostPeers.next = now.Add(q.cfg.HelloPeriod)
+	for _, addr := range q.lostPeers.addrs {
 		q.tasks.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+			ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 			defer cancel()
-			if g, err := q.sayHello(ctx, addr); err == nil {
-				q.hears(g, true)
+			if g, err := q.exchangeHandshake(ctx, addr); err == nil {
+				q.applyHandshake(g, true)
 			}
 		})
 	}

@@ -19,9 +19,9 @@ const (
 	electionTimeout = 500 * time.Millisecond
 	// leaderLease is how long a leader continues without replies from a majority.
 	leaderLease = 400 * time.Millisecond
-	// silenceLimit is when a follower campaigns at the latest. The library checks at random times,
-	// and may need three election timeouts.
-	silenceLimit = 3 * electionTimeout / 2
+	// maxLeaderSilence is the longest a follower waits for its leader before campaigning. The library
+	// alone checks at random intervals and may take three election timeouts.
+	maxLeaderSilence = 3 * electionTimeout / 2
 	// voteTimeout is how long a candidate waits for votes if none was denied. A voter writes twice.
 	voteTimeout = 5 * time.Second
 	// rivalTimeout is how long a candidate defers to another one that does not reply.
@@ -32,44 +32,46 @@ const (
 	proposeTimeout = 1800 * time.Millisecond
 	// stallLimit is how much longer than expected a write may take before it counts as stalled.
 	stallLimit = electionTimeout
-	// hungLimit is when a stalled leader hands over without knowing that other disks are faster.
+	// hungLimit is how long a leader's write may stall before it yields leadership even without
+	// evidence that the followers' disks are faster.
 	hungLimit = 5 * time.Second
 )
 
-// Intervals that do not scale.
+// Intervals that do not scale with raft-election-timeout.
 const (
-	// candidateLead is the head start of a candidate over the next one.
-	candidateLead = 50 * time.Millisecond
-	// leadingTimeout is the leader's HeartbeatTimeout. The library sends a heartbeat every tenth to
+	// campaignStagger is the delay between the campaigns of consecutively ranked candidates.
+	campaignStagger = 50 * time.Millisecond
+	// leaderHeartbeatTimeout is the leader's HeartbeatTimeout. The library sends a heartbeat every tenth to
 	// fifth of it, and each one wakes two idle processes.
-	leadingTimeout = time.Second
+	leaderHeartbeatTimeout = time.Second
 	// commitTimeout is how late a follower may learn of a commit, up to twice that, if
 	// [raftNode.sendCommit] has failed.
 	commitTimeout = 500 * time.Millisecond
 )
 
 const (
-	// writesAwaited is how many sequential writes a timeout allows for: the leader's and a
+	// writesPerTimeout is how many sequential writes a timeout allows for: the leader's and a
 	// follower's, each queued behind another one.
-	writesAwaited = 4
-	// maxBackoff is how often failed elections double the timeout.
+	writesPerTimeout = 4
+	// maxBackoff is the maximum number of times that failed elections double the timeout.
 	maxBackoff = 4
 )
 
 // timing adapts the default timeouts to the configuration and to the disk.
 type timing struct {
 	election time.Duration // raft-election-timeout
-	writes   *writeWatch
+	writes   *writeMonitor
 }
 
-// scaled is for a timeout that covers only the network and the CPU.
+// scaled scales the default timeout d in proportion to raft-election-timeout. Use it for timeouts that
+// involve no disk I/O.
 func (t timing) scaled(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (float64(t.election) / float64(electionTimeout)))
 }
 
-// withDisk is for a timeout that also covers writes.
+// withDisk is like scaled, but adds the expected latency of disk writes.
 func (t timing) withDisk(d time.Duration) time.Duration {
-	return t.scaled(d) + writesAwaited*t.writes.latency()
+	return t.scaled(d) + writesPerTimeout*t.writes.latency()
 }
 
 func (q *Quorum) timing() timing {
@@ -85,23 +87,24 @@ func (q *Quorum) SetElectionTimeout(d time.Duration) {
 
 // restartNode puts a new raft-election-timeout into effect.
 func (q *Quorum) restartNode() error {
-	if !q.lock() {
+	if !q.lockStore() {
 		return nil
 	}
-	defer q.unlock()
-	q.keepLocalLocked()
+	defer q.unlockStore()
+	q.saveLocalStateLocked()
 	if err := q.closeNode(); err != nil {
 		return err
 	}
 	return q.openNode()
 }
 
-// Slack is how much longer than by default a proposal may take now, in whole seconds.
+// Slack returns the extra time, in whole seconds, that proposals currently get for a slow disk or a
+// longer election timeout.
 func (q *Quorum) Slack() time.Duration {
 	return (q.timing().withDisk(proposeTimeout) - proposeTimeout).Truncate(time.Second)
 }
 
-// proposalContext ends with ErrNoQuorum when a proposal has taken too long.
+// proposalContext returns a context that is canceled with ErrNoQuorum after the proposal timeout.
 func (q *Quorum) proposalContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, proposeTimeout+q.Slack(), ErrNoQuorum)
 }

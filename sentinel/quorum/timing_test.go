@@ -9,22 +9,23 @@ import (
 )
 
 // awaitCommit proposes through n until it has applied the entry, and returns how long that took.
-func (b *bench) awaitCommit(n *benchNode, limit time.Duration) time.Duration {
+func (b *testCluster) awaitCommit(n *testNode, limit time.Duration) time.Duration {
 	b.t.Helper()
-	begun := time.Now()
+	start := time.Now()
 	b.await(limit, "committed", func() bool {
 		_, _ = n.monitor("new") // it may be committed after an error
 		return slices.Contains(n.names(), "new")
 	})
-	return time.Since(begun)
+	return time.Since(start)
 }
 
-// The disks become slow when the leader dies, each to another degree in half of the cases.
+// An election succeeds even if all disks become slow when the leader dies. In half of the cases their
+// latencies differ.
 func TestElectionOnSlowDisks(t *testing.T) {
 	for _, write := range []time.Duration{400 * time.Millisecond, 2 * time.Second, 8 * time.Second} {
 		for seed := range 8 {
 			t.Run(fmt.Sprint(write, " ", seed), func(t *testing.T) {
-				simulate(t, 3+seed&2, 2, func(t *testing.T, b *bench) {
+				simulate(t, 3+seed&2, 2, func(t *testing.T, b *testCluster) {
 					b.formAll()
 					time.Sleep(3 * time.Second)
 					r, old, survivor := rand.New(rand.NewPCG(uint64(seed), uint64(write))), b.leader(), b.follower()
@@ -42,9 +43,10 @@ func TestElectionOnSlowDisks(t *testing.T) {
 	}
 }
 
-// A commit takes one write, and a leader whose disk is no slower than the others' stays.
+// A commit takes the latency of one disk write, and a leader keeps its role if its disk is no slower
+// than the followers'.
 func TestLeaderAndFollowersWriteInParallel(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formAll()
 		time.Sleep(3 * time.Second)
 		const write = 1500 * time.Millisecond
@@ -54,14 +56,14 @@ func TestLeaderAndFollowersWriteInParallel(t *testing.T) {
 		leader := b.leader()
 		term := leader.q.Status().Term
 		if took := b.awaitCommit(leader, time.Minute); took != write || leader.q.Status().Term != term {
-			t.Errorf("it took %v: %+v", took, leader.q.Status())
+			t.Errorf("the commit took %v: %+v", took, leader.q.Status())
 		}
 	})
 }
 
 // The followers have an entry that the leader loses in a crash.
 func TestLeaderCrashesBeforeItsWrite(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formAll()
 		time.Sleep(3 * time.Second)
 		old, follower := b.leader(), b.follower()
@@ -86,7 +88,7 @@ func TestLeaderCrashesBeforeItsWrite(t *testing.T) {
 
 // With a longer election timeout, a round trip may exceed the default lease and RPC timeout.
 func TestConfiguredElectionTimeout(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formAll()
 		time.Sleep(3 * time.Second)
 		for _, n := range b.nodes {
@@ -107,7 +109,7 @@ func TestConfiguredElectionTimeout(t *testing.T) {
 
 // Connections that are closed or refused for one follower only do not depose the leader.
 func TestOneFollowerCannotElectEarly(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formAll()
 		leader := b.leader()
 		term := leader.q.Status().Term

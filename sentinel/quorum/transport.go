@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// addressBook tells the transport where a server is now.
+// addressBook resolves a Raft server ID to its last announced address.
 type addressBook struct {
 	self   string
 	addr   func() string
@@ -61,62 +61,68 @@ type raftAddr string
 func (raftAddr) Network() string  { return "sentinel" }
 func (a raftAddr) String() string { return string(a) }
 
-// raftTransport is Raft's transport with four additions: it falls silent while
-// our store is stalled, it paces elections (election.go), it ends the
-// growing pauses (up to ten seconds) in which Raft does not try a peer that was
-// away as soon as that peer is back, and an append commits nothing beyond its end.
+// raftTransport extends raft.NetworkTransport in four ways:
+//
+//   - it withholds heartbeats while the local store is stalled;
+//   - it staggers elections (election.go);
+//   - it resumes replication as soon as a peer is reachable again, bypassing Raft's backoff of up to
+//     ten seconds;
+//   - it caps the commit index of an AppendEntries RPC at the RPC's last entry.
 type raftTransport struct {
 	*raft.NetworkTransport
-	timing   timing
-	election election
-	requests chan raft.RPC             // see Consumer
-	race     atomic.Pointer[writeRace] // of the leader's write in progress, or nil
-	missed   func(server string)       // called when a heartbeat is not answered; does not block
-	server   atomic.Pointer[raft.Raft] // nil until it runs
-	turn     atomic.Int64              // how many candidates go before us
+	timing            timing
+	election          election
+	requests          chan raft.RPC             // see Consumer
+	race              atomic.Pointer[writeRace] // tracks the leader's write in progress; nil if none
+	onMissedHeartbeat func(server string)       // must not block
+	server            atomic.Pointer[raft.Raft] // nil until Raft has started
+	campaignRank      atomic.Int64              // number of voters that campaign before this one
 
-	mu          sync.Mutex                      // guards what follows
-	back        map[raft.ServerID]chan struct{} // closed by the next heartbeat that is answered
+	mu          sync.Mutex                      // guards the fields below
+	reachable   map[raft.ServerID]chan struct{} // closed on the peer's next heartbeat reply
 	backoff     map[raft.ServerID]time.Duration // see rpcSlack
-	heartbeatAt map[raft.ServerID]time.Time     // of the last reply
+	heartbeatAt map[raft.ServerID]time.Time     // time of the last heartbeat reply
 	stopped     bool
 }
 
-var errStalled = errors.New("our store is stalled")
+var errStalled = errors.New("the local Raft store is stalled")
 
-// AppendEntries also carries the heartbeats.
+// AppendEntries sends log entries or a heartbeat. A failed append is retried once the peer replies to a
+// heartbeat.
 func (t *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.handsOver() {
+	if t.shouldYieldLeadership() {
 		return errStalled
 	}
-	// The library's follower commits up to its own last entry, which may be one that a former leader never
-	// committed. And its leader reads the commit index after it has chosen the entries, so that may be beyond them.
+	// Cap the commit index. The library's leader reads it after selecting the entries, so it may exceed
+	// them. The follower would then commit up to its own last entry, which may be an uncommitted one
+	// from a former leader.
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 	err := t.timedAppend(id, to, req, resp)
 	if isHeartbeat(req) {
 		if err == nil {
-			t.answered(id)
+			t.markReachable(id)
 		} else {
-			t.missed(string(id))
+			t.onMissedHeartbeat(string(id))
 		}
 		return err
 	}
-	if err == nil || !t.awaitBack(id) {
+	if err == nil || !t.awaitReachable(id) {
 		return err
 	}
 	return t.timedAppend(id, to, req, resp)
 }
 
-// rpcSlack is added to the timeout of an RPC: for a disk like ours, or for a follower that replies to
-// heartbeats but is slower with appends.
+// rpcSlack returns the extra timeout for an RPC to id. It allows for a disk as slow as the local one,
+// or for a follower whose heartbeats succeed but whose appends are slow.
 func (t *raftTransport) rpcSlack(id raft.ServerID) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return max(t.timing.withDisk(0), t.backoff[id])
 }
 
-// timedAppend allows the next append rpcTimeout more than twice what this one took.
+// timedAppend sends AppendEntries and adapts the peer's timeout. After a slow append, the next one gets
+// rpcTimeout plus twice the observed latency.
 func (t *raftTransport) timedAppend(id raft.ServerID, to raft.ServerAddress,
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
@@ -141,55 +147,55 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && req.LeaderCommitIndex == 0 && len(req.Entries) == 0
 }
 
-// answered wakes those that wait for id to be back.
-func (t *raftTransport) answered(id raft.ServerID) {
+// markReachable wakes the awaitReachable calls for id.
+func (t *raftTransport) markReachable(id raft.ServerID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c := t.back[id]; c != nil {
+	if c := t.reachable[id]; c != nil {
 		close(c)
-		delete(t.back, id)
+		delete(t.reachable, id)
 	}
 }
 
-// awaitBack waits until id answers a heartbeat; it reports false if we stop, no longer
-// lead, or id was removed before that.
-func (t *raftTransport) awaitBack(id raft.ServerID) bool {
-	back := t.backOf(id)
+// awaitReachable blocks until id replies to a heartbeat. It returns false if the transport stops,
+// leadership is lost, or id is removed first.
+func (t *raftTransport) awaitReachable(id raft.ServerID) bool {
+	reachable := t.reachableChan(id)
 	tick := time.NewTicker(electionTimeout)
 	defer tick.Stop()
 	for {
 		select {
-		case <-back:
-			return t.leading()
+		case <-reachable:
+			return t.isLeader()
 		case <-tick.C:
-			if t.isStopped() || !t.leading() || !t.serves(id) {
+			if t.isStopped() || !t.isLeader() || !t.inConfiguration(id) {
 				return false
 			}
 		}
 	}
 }
 
-func (t *raftTransport) backOf(id raft.ServerID) chan struct{} {
+func (t *raftTransport) reachableChan(id raft.ServerID) chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := t.back[id]
+	c := t.reachable[id]
 	if c == nil {
 		c = make(chan struct{})
-		if t.back == nil {
-			t.back = map[raft.ServerID]chan struct{}{}
+		if t.reachable == nil {
+			t.reachable = map[raft.ServerID]chan struct{}{}
 		}
-		t.back[id] = c
+		t.reachable[id] = c
 	}
 	return c
 }
 
-func (t *raftTransport) leading() bool {
+func (t *raftTransport) isLeader() bool {
 	r := t.server.Load()
 	return r != nil && r.State() == raft.Leader
 }
 
-// serves reports whether id is in the configuration.
-func (t *raftTransport) serves(id raft.ServerID) bool {
+// inConfiguration reports whether id is in the Raft configuration.
+func (t *raftTransport) inConfiguration(id raft.ServerID) bool {
 	servers := t.server.Load().GetConfiguration().Configuration().Servers
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id })
 }
@@ -200,13 +206,13 @@ func (t *raftTransport) isStopped() bool {
 	return t.stopped
 }
 
-// stop makes awaitBack give up.
+// stop unblocks all awaitReachable calls.
 func (t *raftTransport) stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stopped = true
-	for id, c := range t.back {
+	for id, c := range t.reachable {
 		close(c)
-		delete(t.back, id)
+		delete(t.reachable, id)
 	}
 }

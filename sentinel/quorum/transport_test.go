@@ -7,10 +7,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower may have an entry that was never committed, as a former leader has. An append that ends
-// before that entry must not commit it, though the leader has committed another one in its place.
-func TestAppendCommitsOnlyWhatItVouchesFor(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A follower, such as a former leader, may have an uncommitted entry. An AppendEntries RPC that ends
+// before that entry must not commit it, even if the leader has committed a different entry at that
+// index.
+func TestAppendCapsCommitIndex(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		time.Sleep(4 * commitTimeout)
 		leader, follower := b.leader(), b.follower()

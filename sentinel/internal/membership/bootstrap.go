@@ -5,92 +5,91 @@ import (
 	"time"
 )
 
-// The rules by which sentinels that do not know each other become one
-// Raft cluster, as a pure function: BootstrapView in, BootstrapStep out.
+// This file implements cluster bootstrap as a pure function from BootstrapView to BootstrapStep.
 //
-// An unformed sentinel promises itself to one candidate, the smallest id among
-// those it reaches and that reach it. The promise is durable. A candidate that
-// holds enough of them bootstraps a cluster of its own and takes the others in.
-// What makes this safe is not the promise but the cluster: it may not decide
-// anything before it has as many voters as its founder held promises, and a
-// sentinel is a member of one cluster only. Promises make it quick: they keep
-// several founders from competing for members.
+// A sentinel without a cluster durably promises to join one candidate: the lowest ID among the mutually
+// reachable sentinels. A candidate with enough promises bootstraps a Raft cluster and invites the
+// others.
+//
+// Safety does not depend on promises. A new cluster makes no decisions until it has the required number
+// of voters, and a sentinel belongs to only one cluster. Promises only speed up bootstrap, by keeping
+// candidates from competing for members.
 
-// Waiting times of forming, in hello periods.
+// Bootstrap timeouts, in hello periods.
 const (
-	// aloneAfter is how long a sentinel with quorum 1 looks for others before it
-	// forms a cluster of its own.
-	aloneAfter = 5
-	// promiseLapses is how long a candidate may be silent before a promise to it is
-	// taken back.
-	promiseLapses = 10
+	// soloBootstrapPeriods is how long a sentinel with quorum 1 waits for peers before it bootstraps a
+	// single-member cluster.
+	soloBootstrapPeriods = 5
+	// promiseExpiryPeriods is how long a candidate may be unresponsive before a promise to it expires.
+	promiseExpiryPeriods = 10
 )
 
-// Promise says whose cluster a sentinel is ready to join. The round makes promises
-// that a candidate gave up with its candidacy worthless.
+// Promise names the bootstrap candidate whose cluster a sentinel will join. Round invalidates promises
+// made for a candidacy that was since withdrawn.
 type Promise struct {
 	Candidate string `json:"candidate,omitempty"` // server id
-	Round     uint64 `json:"round,omitempty"`     // of that candidate
+	Round     uint64 `json:"round,omitempty"`     // the candidate's candidacy number
 }
 
-// BootstrapView is what an unformed sentinel knows.
+// BootstrapView is the input of Bootstrap: the local view of a sentinel that has no cluster.
 type BootstrapView struct {
 	Self    string // myid
 	Server  string // our server id
-	Round   uint64 // our candidacies so far
+	Round   uint64 // number of this sentinel's candidacies so far
 	Promise Promise
 
-	Quorum int // the highest of the monitored masters; 0 if there are none
+	Quorum int // highest quorum of any monitored master; 0 if there are none
 	Expect int // bootstrap-expect, 0 if not set
 	Period time.Duration
-	// Reaching is how long a data node has answered us, 0 if none does.
-	Reaching time.Duration
-	// Looking is how long we have been looking for others.
-	Looking time.Duration
-	Peers   []BootstrapPeer // all known, foreign ones included, sorted by id
-	// Excluded counts the sentinels with another cluster secret. They cannot join, but may decide for the same masters.
+	// DataNodeUpFor is how long at least one data node has been reachable, or 0 if none is.
+	DataNodeUpFor time.Duration
+	// DiscoveringFor is the time since peer discovery started.
+	DiscoveringFor time.Duration
+	Peers          []BootstrapPeer // all known peers, including Redis Sentinels, sorted by ID
+	// Excluded counts the sentinels with a different cluster-secret. They cannot join, but may fail
+	// over the same masters.
 	Excluded int
 }
 
-// BootstrapPeer is another sentinel.
+// BootstrapPeer describes another sentinel during bootstrap.
 type BootstrapPeer struct {
-	ID      string
-	Server  string // "" if it never answered
-	Fresh   bool   // it answered lately
-	Mutual  bool   // fresh, and it reaches us too
-	Silent  time.Duration
-	Cluster string  // "" while unformed
-	Promise Promise // to itself if it is a candidate
+	ID              string
+	Server          string // server ID; "" if it has never replied
+	Fresh           bool   // it replied recently
+	Mutual          bool   // Fresh, and it also reaches this sentinel
+	UnresponsiveFor time.Duration
+	Cluster         string  // "" if it is in no cluster
+	Promise         Promise // a candidate's promise names itself
 }
 
-// BootstrapStep is what to do next.
+// BootstrapStep is the result of Bootstrap.
 type BootstrapStep struct {
-	Promise   Promise // as it shall be
+	Promise   Promise // the promise to persist
 	Round     uint64
-	Bootstrap bool // found a cluster now
-	Need      int  // voters it takes before it may decide
-	Held      int  // promises we hold
+	Bootstrap bool // bootstrap a cluster now
+	Need      int  // voters required before the cluster is ready
+	Held      int  // promises received, including this sentinel's own
 	Wait      string
 }
 
 // Bootstrap returns the next step of a sentinel that belongs to no cluster.
 func Bootstrap(v BootstrapView) BootstrapStep {
-	s := BootstrapStep{Promise: v.Promise, Round: v.Round, Need: v.need()}
-	if p := v.memberAmong(); p != "" {
-		s.Wait = "to be taken in by the cluster of " + p
+	s := BootstrapStep{Promise: v.Promise, Round: v.Round, Need: v.requiredVoters()}
+	if p := v.clusteredPeer(); p != "" {
+		s.Wait = "to be admitted to the cluster of " + p
 		return s
 	}
-	s.choose(v)
+	s.updatePromise(v)
 	if s.Promise.Candidate != v.Server {
 		s.Wait = "for the candidate " + s.Promise.Candidate
 		return s
 	}
-	s.Held = v.held(s.Promise)
+	s.Held = v.countPromises(s.Promise)
 	switch {
 	case v.Quorum == 0:
 		s.Wait = "for a master to monitor"
 	case len(v.Peers)+v.Excluded == 0 && v.Expect <= 1:
-		s.Bootstrap = v.Quorum == 1 && v.Reaching >= aloneAfter*v.Period && v.Looking >= aloneAfter*v.Period
+		s.Bootstrap = v.Quorum == 1 && v.DataNodeUpFor >= soloBootstrapPeriods*v.Period && v.DiscoveringFor >= soloBootstrapPeriods*v.Period
 		s.Wait = "for other sentinels"
 	default:
 		s.Bootstrap = s.Held >= s.Need
@@ -99,14 +98,14 @@ func Bootstrap(v BootstrapView) BootstrapStep {
 	return s
 }
 
-// need is how many sentinels make a cluster: the quorum, and a majority of all
-// that are known, the dead and the foreign included.
-func (v BootstrapView) need() int {
+// requiredVoters returns the minimum initial cluster size: at least the quorum, bootstrap-expect, and a
+// majority of all known sentinels, including dead ones and Redis Sentinels.
+func (v BootstrapView) requiredVoters() int {
 	return max(v.Quorum, (len(v.Peers)+v.Excluded+1)/2+1, v.Expect, 1)
 }
 
-// memberAmong returns the name of a live peer that belongs to a cluster.
-func (v BootstrapView) memberAmong() string {
+// clusteredPeer returns the myid of a live peer that already belongs to a cluster, or "".
+func (v BootstrapView) clusteredPeer() string {
 	for _, p := range v.Peers {
 		if p.Fresh && p.Cluster != "" {
 			return p.ID
@@ -115,15 +114,15 @@ func (v BootstrapView) memberAmong() string {
 	return ""
 }
 
-// choose gives, keeps or takes back the promise.
-func (s *BootstrapStep) choose(v BootstrapView) {
+// updatePromise makes, keeps or replaces this sentinel's promise.
+func (s *BootstrapStep) updatePromise(v BootstrapView) {
 	best := v.candidate()
 	switch {
 	case s.Promise.Candidate == v.Server:
-		if best != nil { // a smaller id: step back, which voids what we hold
+		if best != nil { // withdraw in favor of a lower ID, which voids the promises received
 			s.Promise = best.Promise
 		}
-	case s.Promise.Candidate != "" && !v.lapsed(s.Promise):
+	case s.Promise.Candidate != "" && !v.promiseExpired(s.Promise):
 	case best != nil:
 		s.Promise = best.Promise
 	default:
@@ -132,7 +131,8 @@ func (s *BootstrapStep) choose(v BootstrapView) {
 	}
 }
 
-// candidate is the peer with the smallest id that is one, nil if that is us.
+// candidate returns the mutually reachable candidate with the lowest ID, or nil if none has a lower ID
+// than this sentinel.
 func (v BootstrapView) candidate() *BootstrapPeer {
 	for i, p := range v.Peers {
 		if p.ID > v.Self {
@@ -145,25 +145,25 @@ func (v BootstrapView) candidate() *BootstrapPeer {
 	return nil
 }
 
-// lapsed reports that a promise to somebody else no longer binds us: the candidate
-// stepped back, started over, or is gone.
-func (v BootstrapView) lapsed(given Promise) bool {
+// promiseExpired reports whether a promise is void because its candidate withdrew, started a new round
+// or is unresponsive.
+func (v BootstrapView) promiseExpired(given Promise) bool {
 	for _, p := range v.Peers {
 		if p.Server != given.Candidate {
 			if p.Fresh && strings.HasPrefix(given.Candidate, p.ID) {
-				return true // it has lost its store, or left a cluster, and is another server
+				return true // it has a new server ID after losing its store or leaving a cluster
 			}
 			continue
 		}
-		stepped := p.Fresh && p.Promise != given
-		return stepped || p.Silent >= promiseLapses*v.Period
+		withdrew := p.Fresh && p.Promise != given
+		return withdrew || p.UnresponsiveFor >= promiseExpiryPeriods*v.Period
 	}
-	// Not among those known: we have not heard of it since we started.
-	return v.Looking >= promiseLapses*v.Period
+	// The candidate has not been seen since startup.
+	return v.DiscoveringFor >= promiseExpiryPeriods*v.Period
 }
 
-// held counts the promises for our candidacy, our own included.
-func (v BootstrapView) held(own Promise) int {
+// countPromises counts the promises for this sentinel's candidacy, including its own.
+func (v BootstrapView) countPromises(own Promise) int {
 	n := 1
 	for _, p := range v.Peers {
 		if p.Fresh && p.Cluster == "" && p.Promise == own {

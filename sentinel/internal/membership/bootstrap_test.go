@@ -6,7 +6,6 @@ import (
 	"time"
 )
 
-// The rule, case by case.
 func TestBootstrap(t *testing.T) {
 	id := func(n string) string { return n + strings.Repeat("a", 39) }
 	server := func(n string) string { return id(n) + "-x" }
@@ -36,35 +35,35 @@ func TestBootstrap(t *testing.T) {
 			v.Promise, v.Round = toTwo, 4
 			v.Peers = []BootstrapPeer{{ID: id("3"), Server: server("3"), Promise: toTwo}}
 		}, BootstrapStep{Promise: toTwo, Round: 4, Need: 2, Held: 1}},
-		{"the dead count for the majority", func(v *BootstrapView) {
+		{"dead peers raise the required majority", func(v *BootstrapView) {
 			v.Promise, v.Round = toTwo, 4
 			v.Peers = []BootstrapPeer{mutual("3", toTwo), {ID: id("4")}, {ID: id("5")}}
 		}, BootstrapStep{Promise: toTwo, Round: 4, Need: 3, Held: 2}},
-		{"steps back for a smaller id", func(v *BootstrapView) {
+		{"withdraws for a lower ID", func(v *BootstrapView) {
 			v.Promise, v.Round = toTwo, 4
 			v.Peers = []BootstrapPeer{mutual("1", Promise{server("1"), 9}), mutual("3", toTwo)}
 		}, BootstrapStep{Promise: Promise{server("1"), 9}, Round: 4, Need: 2}},
-		{"not for one that does not reach us", func(v *BootstrapView) {
+		{"does not withdraw for a peer with one-way connectivity", func(v *BootstrapView) {
 			v.Promise, v.Round = toTwo, 4
 			v.Peers = []BootstrapPeer{{ID: id("1"), Server: server("1"), Fresh: true, Promise: Promise{server("1"), 9}}, mutual("3", toTwo)}
 		}, BootstrapStep{Promise: toTwo, Round: 4, Need: 2, Held: 2, Bootstrap: true}},
-		{"a promise given away is kept", func(v *BootstrapView) {
+		{"keeps an existing promise", func(v *BootstrapView) {
 			v.Promise = Promise{server("3"), 1}
 			v.Peers = []BootstrapPeer{mutual("1", Promise{server("1"), 9}), mutual("3", Promise{server("3"), 1})}
 		}, BootstrapStep{Promise: Promise{server("3"), 1}, Round: 3, Need: 2}},
-		{"until its candidate steps back", func(v *BootstrapView) {
+		{"promise expires when the candidate withdraws", func(v *BootstrapView) {
 			v.Promise = Promise{server("3"), 1}
 			v.Peers = []BootstrapPeer{mutual("1", Promise{server("1"), 9}), mutual("3", Promise{server("1"), 9})}
 		}, BootstrapStep{Promise: Promise{server("1"), 9}, Round: 3, Need: 2}},
-		{"or is gone", func(v *BootstrapView) {
+		{"promise expires when the candidate is unresponsive", func(v *BootstrapView) {
 			v.Promise = Promise{server("3"), 1}
-			v.Peers = []BootstrapPeer{{ID: id("3"), Server: server("3"), Silent: 20 * time.Second}}
+			v.Peers = []BootstrapPeer{{ID: id("3"), Server: server("3"), UnresponsiveFor: 20 * time.Second}}
 		}, BootstrapStep{Promise: toTwo, Round: 4, Need: 2, Held: 1}},
-		{"or is another server", func(v *BootstrapView) {
+		{"promise expires when the candidate has a new server ID", func(v *BootstrapView) {
 			v.Promise = Promise{id("3") + "-old", 1}
 			v.Peers = []BootstrapPeer{mutual("3", Promise{})}
 		}, BootstrapStep{Promise: toTwo, Round: 4, Need: 2, Held: 1}},
-		{"a member of a cluster is waited for", func(v *BootstrapView) {
+		{"waits to join a peer's existing cluster", func(v *BootstrapView) {
 			v.Promise, v.Round = toTwo, 4
 			p := mutual("1", Promise{})
 			p.Cluster = "c"

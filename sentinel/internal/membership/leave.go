@@ -11,18 +11,19 @@ import (
 // Reason says why a sentinel leaves its cluster.
 type Reason string
 
-// The reasons. A sentinel that merely hears nothing has none: the others may still decide.
+// Reasons to leave. Loss of contact alone is not one, because the other members may still have a
+// quorum.
 const (
 	Diverged   Reason = "it has applied entries that the other sentinels have lost"
-	Superseded Reason = "an operator has let another cluster take over"
-	Outranked  Reason = "a stronger cluster monitors the same masters"
-	Premature  Reason = "its founders were not a majority of the sentinels"
+	Superseded Reason = "an operator's takeover superseded the cluster"
+	Outranked  Reason = "a higher-ranked sentinel cluster monitors the same masters"
+	Premature  Reason = "the cluster was bootstrapped without a majority of the sentinels"
 	Stranded   Reason = "the cluster cannot elect a leader again"
 )
 
-// strandedAfter is how long a cluster may be without a leader before its members ask whether it can have
-// one again: several elections.
-const strandedAfter = 3 * time.Second
+// leaderlessTimeout is how long a cluster may be leaderless before its members check whether it can
+// ever elect a leader again. It covers several elections.
+const leaderlessTimeout = 3 * time.Second
 
 func (v View) reasonToLeave() Reason {
 	switch {
@@ -32,7 +33,7 @@ func (v View) reasonToLeave() Reason {
 		return Superseded
 	case slices.ContainsFunc(v.Peers, v.outrankedBy):
 		return Outranked
-	case v.Overlooked >= max(len(v.Peers)+1, v.Cluster.Voters):
+	case v.UnreachableAtBootstrap >= max(len(v.Peers)+1, v.Cluster.Voters):
 		return Premature
 	case v.stranded():
 		return Stranded
@@ -40,11 +41,11 @@ func (v View) reasonToLeave() Reason {
 	return ""
 }
 
-// diverged reports whether our history has lost against another one. That takes a vote by a sentinel
-// whose disk was rolled back.
+// diverged reports whether the locally applied entries were truncated or conflict with at least half of
+// the voters. This can happen only after a sentinel has voted with a rolled-back disk.
 func (v View) diverged() bool {
 	conflicts := v.countVoters(func(m Member) bool {
-		p := v.fellow(m.Server)
+		p := v.memberPeer(m.Server)
 		return p != nil && p.Conflicts
 	})
 	return v.Truncated || conflicts > 0 && 2*conflicts >= v.Cluster.Voters
@@ -52,13 +53,14 @@ func (v View) diverged() bool {
 
 func (v View) supersededBy(p Peer) bool {
 	return p.Cluster.ID != v.Cluster.ID && slices.Contains(p.Cluster.Supersedes, v.Cluster.ID) &&
-		(p.Cluster.Ready || v.Leaderless > strandedAfter && !p.Legacy)
+		(p.Cluster.Ready || v.Leaderless > leaderlessTimeout && !p.Legacy)
 }
 
 // outrankedBy reports whether the cluster of p competes with ours, and wins.
 func (v View) outrankedBy(p Peer) bool {
-	ours, theirs := v.strongest(), p.Cluster
-	// A former voter that continues a rolled-back log alone is a cluster of its own under the same ID.
+	ours, theirs := v.withMaxLiveVoters(), p.Cluster
+	// A former voter that continues alone on a rolled-back log is effectively a separate cluster with
+	// the same ID.
 	split := p.Conflicts && !v.isMember(p.Server)
 	if theirs.Voters == 0 || theirs.ID == ours.ID && !split || slices.Contains(ours.Supersedes, theirs.ID) {
 		return false
@@ -67,23 +69,24 @@ func (v View) outrankedBy(p Peer) bool {
 	case p.Legacy:
 		theirs.Live = theirs.Voters
 		return tentative && ours.HasLeader && rank(theirs, ours) > 0
-	case !theirs.HasLeader, !tentative && !p.SameSet && !split && !sameAncestor(ours, theirs):
+	case !theirs.HasLeader, !tentative && !p.SameMasters && !split && !sameAncestor(ours, theirs):
 		return false
 	case ours.HasLeader:
 		return rank(theirs, ours) > 0
 	}
-	// Our cluster may be alive behind a partition, so the other one has to be more than a minority of it.
-	return v.Leaderless > strandedAfter && theirs.Live >= max(minVoters, majority(ours.Voters)) && !v.othersKnowMore()
+	// This cluster may still be working behind a partition, so yield only to one at least as large as
+	// its majority.
+	return v.Leaderless > leaderlessTimeout && theirs.Live >= max(minVoters, majority(ours.Voters)) && !v.configMayBeStale()
 }
 
-// strongest returns our cluster with the highest number of live voters that a member reports.
-func (v View) strongest() Cluster {
+// withMaxLiveVoters returns v.Cluster with Live raised to the highest count that any member reports.
+func (v View) withMaxLiveVoters() Cluster {
 	c := v.Cluster
 	if c.HasLeader {
 		c.Live = max(c.Live, majority(c.Voters))
 	}
 	for _, m := range v.Members {
-		if p := v.fellow(m.Server); p != nil {
+		if p := v.memberPeer(m.Server); p != nil {
 			c.Live = max(c.Live, p.Cluster.Live)
 		}
 	}
@@ -106,21 +109,23 @@ func sameAncestor(a, b Cluster) bool {
 	return slices.ContainsFunc(a.Supersedes, func(id string) bool { return slices.Contains(b.Supersedes, id) })
 }
 
-// stranded reports whether waiting for a leader is pointless.
+// stranded reports whether this sentinel should stop waiting for a leader, because too many voters have
+// lost their logs or it never received the cluster's state.
 func (v View) stranded() bool {
 	voters := v.Cluster.Voters
-	if v.Leaderless <= strandedAfter || v.countVoters(v.responds) >= majority(voters) || v.othersKnowMore() {
+	if v.Leaderless <= leaderlessTimeout || v.countVoters(v.responds) >= majority(voters) || v.configMayBeStale() {
 		return false
 	}
 	lost := v.countVoters(func(m Member) bool { return m.Replaced })
-	// Half of the voters are a minority if one more was added. Any member that is silent may know of that.
+	// Losing exactly half is conclusive only if all other members respond: an unresponsive one may know
+	// of an added voter.
 	accounted := !slices.ContainsFunc(v.Members, func(m Member) bool { return !m.Replaced && !v.responds(m) })
 	return !v.Merged || 2*lost > voters || 2*lost == voters && accounted
 }
 
-// othersKnowMore reports whether a sentinel of our cluster has a leader or a newer log. Our configuration
-// may be outdated then.
-func (v View) othersKnowMore() bool {
+// configMayBeStale reports whether a peer in the same cluster has a leader or a newer Raft log, in
+// which case the local configuration may be outdated.
+func (v View) configMayBeStale() bool {
 	return slices.ContainsFunc(v.Peers, func(p Peer) bool {
 		return p.Cluster.ID == v.Cluster.ID &&
 			(p.Cluster.HasLeader || p.Last.after(v.Last) || p.Legacy && p.Cluster.Voters > 0 && !v.isMember(p.Server))

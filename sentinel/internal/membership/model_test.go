@@ -11,29 +11,29 @@ import (
 
 var moreFaults = flag.Int("more-faults", 0, "explore this many more faults in each run of the model")
 
-// move is a transition of the model.
-type move struct {
-	to    world
-	who   int
+// transition is one step of the model: a sentinel's action or an injected fault.
+type transition struct {
+	to    modelState
+	node  int
 	fault string
 	step  Step
 }
 
-func (m move) String() string {
+func (m transition) String() string {
 	if m.fault != "" {
-		return fmt.Sprintf("%d: %s (partition %05b)", m.who, m.fault, m.to.side)
+		return fmt.Sprintf("%d: %s (partition %05b)", m.node, m.fault, m.to.side)
 	}
-	return fmt.Sprintf("%d: %s %x %s", m.who, []string{"leave", "remove", "admit", "promote"}[m.step.Action], m.step.Server, m.step.Reason)
+	return fmt.Sprintf("%d: %s %x %s", m.node, []string{"leave", "remove", "admit", "promote"}[m.step.Action], m.step.Server, m.step.Reason)
 }
 
-// moves returns everything that the sentinels may do.
-func (w world) moves() (moves []move) {
+// transitions returns every action that a sentinel can take in this state.
+func (w modelState) transitions() (moves []transition) {
 	leaders := w.leaders()
-	var greetings []Peer
+	var handshakes []Peer
 	for i := range w.size {
-		greetings = append(greetings, w.greeting(i, leaders))
+		handshakes = append(handshakes, w.handshake(i, leaders))
 	}
-	add := func(m move, change func(*world)) {
+	add := func(m transition, change func(*modelState)) {
 		m.to = w
 		if change(&m.to); m.to != w {
 			moves = append(moves, m)
@@ -41,15 +41,15 @@ func (w world) moves() (moves []move) {
 	}
 	for i, n := range w.nodes[:w.size] {
 		if n.cluster == 0 {
-			add(move{who: i, fault: "bootstrap"}, func(w *world) { w.bootstrap(i, greetings) })
+			add(transition{node: i, fault: "bootstrap"}, func(w *modelState) { w.bootstrap(i, handshakes) })
 			continue
 		}
 		if leaders[i] == i {
-			add(move{who: i, fault: "replicate"}, func(w *world) { w.replicate(i) })
+			add(transition{node: i, fault: "replicate"}, func(w *modelState) { w.replicate(i) })
 		}
 		for _, waited := range []time.Duration{time.Hour, 0} {
-			for _, s := range Decide(w.view(i, leaders[i], greetings, waited)) {
-				add(move{who: i, step: s}, func(w *world) {
+			for _, s := range Decide(w.view(i, leaders[i], handshakes, waited)) {
+				add(transition{node: i, step: s}, func(w *modelState) {
 					if s.Action == Leave {
 						w.leave(i)
 						return
@@ -63,37 +63,38 @@ func (w world) moves() (moves []move) {
 	return moves
 }
 
-// faultMoves returns everything that may happen to the sentinels.
-func (w world) faultMoves() (moves []move) {
-	add := func(i int, fault string, change func(*world)) {
-		m := move{to: w, who: i, fault: fault}
+// faultTransitions returns every fault that can be injected in this state.
+func (w modelState) faultTransitions() (moves []transition) {
+	add := func(i int, fault string, change func(*modelState)) {
+		m := transition{to: w, node: i, fault: fault}
 		m.to.faults++
 		change(&m.to)
 		moves = append(moves, m)
 	}
 	leaders := w.leaders()
 	for i, n := range w.nodes[:w.size] {
-		wipe := func(w *world) { w.leave(i); w.nodes[i].supersedes = ""; w.damaged |= 1 << i }
+		wipe := func(w *modelState) { w.leave(i); w.nodes[i].supersedes = ""; w.damaged |= 1 << i }
 		add(i, "wipe", wipe)
-		add(i, "replace", func(w *world) { wipe(w); w.nodes[i].movedIn, w.unprovable = w.nodes[i].life, true })
+		add(i, "replace", func(w *modelState) { wipe(w); w.nodes[i].replacedAt, w.undetectableLoss = w.nodes[i].incarnation, true })
 		for end := len(n.log) - 2; end > 0; end -= 2 {
 			founded := Action(n.log[end]) != Promote || strings.Contains(n.log[:end], entry(Admit, n.log[end+1:end+2]))
 			if founded && (View{Members: configuration(n.log[:end])}).isMember(w.server(i)) {
-				add(i, fmt.Sprint("roll back to entry ", end/2), func(w *world) { w.nodes[i].log, w.unprovable = n.log[:end], true; w.damaged |= 1 << i })
+				add(i, fmt.Sprint("roll back to entry ", end/2), func(w *modelState) { w.nodes[i].log, w.undetectableLoss = n.log[:end], true; w.damaged |= 1 << i })
 			}
 		}
 		if leaders[i] < 0 {
-			add(i, "take over", func(w *world) { w.takeOver(i) })
+			add(i, "take over", func(w *modelState) { w.takeOver(i) })
 		}
 	}
 	for side := uint8(1); side < 1<<(w.size-1); side++ {
-		add(0, "split", func(w *world) { w.side, w.partitioned = side, true })
+		add(0, "split", func(w *modelState) { w.side, w.partitioned = side, true })
 	}
 	return moves
 }
 
-// needed reports whether i is a voter of the original cluster, and a majority of those have their logs.
-func (w world) needed(i int) bool {
+// inIntactMajority reports whether i is a voter of the original cluster and a majority of its voters
+// still have their logs.
+func (w modelState) inIntactMajority(i int) bool {
 	newest := ""
 	for _, n := range w.nodes {
 		if n.cluster == 1 && len(n.log) > len(newest) {
@@ -106,70 +107,70 @@ func (w world) needed(i int) bool {
 		intact >= majority(v.countVoters(func(Member) bool { return true }))
 }
 
-func (w world) forked() bool {
+func (w modelState) forked() bool {
 	return slices.ContainsFunc(w.nodes[:], func(a sentinel) bool {
 		return slices.ContainsFunc(w.nodes[:], func(b sentinel) bool { return a.cluster == b.cluster && !related(a.log, b.log) })
 	})
 }
 
-func (w world) united() bool {
-	c := w.greeting(0, w.leaders()).Cluster
+func (w modelState) converged() bool {
+	c := w.handshake(0, w.leaders()).Cluster
 	return c.HasLeader && c.Live == w.size && c.Voters == w.size &&
 		!slices.ContainsFunc(w.nodes[:w.size], func(n sentinel) bool { return n.log != w.nodes[0].log })
 }
 
-// violation returns the invariant that a state or one of its moves breaks.
-func (w world) violation(moves []move) string {
+// violation describes the invariant that the state or one of its transitions violates, or returns "".
+func (w modelState) violation(moves []transition) string {
 	for _, m := range moves {
-		switch healthy := w.damaged>>m.who&1 == 0; {
-		case m.to.nodes[m.who].life > 12 || len(m.to.nodes[m.who].log) > 120:
-			return "the rules do not come to rest"
+		switch healthy := w.damaged>>m.node&1 == 0; {
+		case m.to.nodes[m.node].incarnation > 12 || len(m.to.nodes[m.node].log) > 120:
+			return "membership changes do not terminate"
 		case m.step.Reason == "" || m.step.Reason == Diverged || !healthy || !w.minorityDamaged() || w.forked():
-		case !w.partitioned || w.needed(m.who):
+		case !w.partitioned || w.inIntactMajority(m.node):
 			return "a minority dissolves the cluster: " + m.String()
 		}
 	}
 	switch {
-	case w.side != 0 || len(moves) > 0 || w.united():
+	case w.side != 0 || len(moves) > 0 || w.converged():
 		return ""
-	case !w.unprovable || w.minorityDamaged() && !w.partitioned:
-		return "the sentinels do not unite"
+	case !w.undetectableLoss || w.minorityDamaged() && !w.partitioned:
+		return "the sentinels do not converge on one cluster"
 	}
-	return "" // that takes an operator: see explore
+	return "" // requires an operator's takeover; see explore
 }
 
-// explore visits every state that so many faults can lead to.
+// explore visits every state reachable with at most the given number of faults.
 func explore(t *testing.T, size, faults int) {
-	start := newWorld(size)
-	seen := map[world]bool{start: true}
+	start := newModelState(size)
+	seen := map[modelState]bool{start: true}
 	reasons := map[Reason]int{}
-	var visit func(w world, path []move)
-	visit = func(w world, path []move) {
-		moves := w.moves()
-		if why := w.violation(moves); why != "" {
+	var visit func(w modelState, path []transition)
+	visit = func(w modelState, path []transition) {
+		moves := w.transitions()
+		if reason := w.violation(moves); reason != "" {
 			for _, m := range path {
 				t.Log(m)
 			}
-			t.Fatal(why)
+			t.Fatal(reason)
 		}
 		if next := w; w.side != 0 {
 			next.side = 0
-			moves = append(moves, move{to: next, fault: "heal"})
-		} else if leaders := w.leaders(); len(moves) == 0 && !w.united() { // one takeover has to suffice
+			moves = append(moves, transition{to: next, fault: "heal"})
+		} else if leaders := w.leaders(); len(moves) == 0 && !w.converged() { // one takeover has to suffice
 			i := slices.Index(leaders[:size], -1)
 			next.takeOver(max(i, 0))
-			next.unprovable, next.faults = false, faults
-			moves = append(moves, move{to: next, who: i, fault: "take over"})
+			next.undetectableLoss, next.faults = false, faults
+			moves = append(moves, transition{to: next, node: i, fault: "take over"})
 		}
 		if w.faults < faults {
-			moves = append(moves, w.faultMoves()...)
+			moves = append(moves, w.faultTransitions()...)
 		}
 		for _, m := range moves {
 			if m.to.faults == faults {
 				m.to.compact()
 			}
-			if slices.ContainsFunc(path, func(earlier move) bool { return earlier.to == m.to }) {
-				t.Fatalf("the rules go round in circles: %v", append(path, m))
+			if slices.ContainsFunc(path, func(earlier transition) bool { return earlier.to == m.to }) {
+				t.Fatalf("membership changes form a cycle: %v", append(path, m))
 			}
 			if reasons[m.step.Reason]++; !seen[m.to] {
 				seen[m.to] = true
@@ -182,7 +183,8 @@ func explore(t *testing.T, size, faults int) {
 	t.Logf("%d sentinels, %d faults: %d states; reasons to leave: %v", size, faults, len(seen), reasons)
 }
 
-// The invariants of decision 11 hold in every order of wipes, replacements, rollbacks, partitions and takeovers.
+// TestModel checks the invariants of docs/decisions/0011 for every interleaving of disk wipes,
+// replacements, rollbacks, partitions and takeovers.
 func TestModel(t *testing.T) {
 	for size, faults := range map[int]int{3: 3, 4: 2, 5: 2} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) { explore(t, size, faults+*moreFaults) })

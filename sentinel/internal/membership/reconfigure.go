@@ -6,13 +6,15 @@ import (
 )
 
 const (
-	// minVoters is the size below which silence alone does not shrink a cluster.
+	// minVoters is the size below which voters are not removed merely for being unresponsive.
 	minVoters = 3
-	// SurplusAfter is how long a member may be silent if removing it costs no fault tolerance.
-	SurplusAfter = 3 * time.Second
+	// FastRemovalTimeout is how long a member may be unresponsive if removing it does not reduce fault
+	// tolerance.
+	FastRemovalTimeout = 3 * time.Second
 )
 
-// reconfigure returns the leader's steps. Removals come first and alone: a dead voter raises the majority.
+// reconfigure returns the leader's membership changes. Removals preempt all other changes, because a
+// dead voter increases the required majority.
 func (v View) reconfigure() (steps []Step) {
 	for _, m := range v.Members {
 		if m.Server != v.Self && v.removable(m) {
@@ -23,15 +25,15 @@ func (v View) reconfigure() (steps []Step) {
 		return steps
 	}
 	for _, m := range v.Members {
-		if v.awaitsVote(m) && v.mayGrow() {
+		if v.promotable(m) && v.canAddVoter() {
 			steps = append(steps, Step{Action: Promote, Server: m.Server})
 		}
 	}
 	for _, p := range v.Peers {
 		// If its history conflicts with ours, ours may be the one that was rolled back.
-		doubt := p.Conflicts && (p.Cluster.HasLeader || 2*v.Cluster.Voters < p.Cluster.Voters)
-		free := p.Cluster.ID == "" || p.Cluster.ID == v.Cluster.ID && !doubt
-		if free && p.Admissible && !v.isMember(p.Server) {
+		suspect := p.Conflicts && (p.Cluster.HasLeader || 2*v.Cluster.Voters < p.Cluster.Voters)
+		eligible := p.Cluster.ID == "" || p.Cluster.ID == v.Cluster.ID && !suspect
+		if eligible && p.Admissible && !v.isMember(p.Server) {
 			steps = append(steps, Step{Action: Admit, Server: p.Server})
 		}
 	}
@@ -44,27 +46,30 @@ func (v View) removable(m Member) bool {
 	case m.Replaced:
 		return true
 	case !m.Voter:
-		return m.Silent > SurplusAfter
+		return m.UnresponsiveFor > FastRemovalTimeout
 	case v.CleanupAfter < 0:
 		return false
-	case !v.mayGrow() && slices.ContainsFunc(v.Members, v.awaitsVote): // it makes room for its successor
-		return m.Silent > SurplusAfter
+	case !v.canAddVoter() && slices.ContainsFunc(v.Members, v.promotable): // removing it unblocks the promotion of its replacement
+		return m.UnresponsiveFor > FastRemovalTimeout
 	case voters-1 < max(minVoters, v.Quorum):
 		return false
-	case voters%2 == 0: // one voter less tolerates as many failures
-		return m.Silent > min(v.CleanupAfter, SurplusAfter)
+	case voters%2 == 0: // with an even count, removing one voter keeps the same fault tolerance
+		return m.UnresponsiveFor > min(v.CleanupAfter, FastRemovalTimeout)
 	}
-	return m.Silent > v.CleanupAfter
+	return m.UnresponsiveFor > v.CleanupAfter
 }
 
-func (v View) awaitsVote(m Member) bool {
-	p := v.fellow(m.Server)
+func (v View) promotable(m Member) bool {
+	p := v.memberPeer(m.Server)
 	return !m.Voter && p != nil && p.Admissible && p.Replicates && !p.Conflicts
 }
 
-// mayGrow reports whether the cluster would keep its majority if it added a voter that fails immediately.
-// A single voter has to take that risk, and so has a cluster that must keep its silent voters.
-func (v View) mayGrow() bool {
-	reliable := v.countVoters(func(m Member) bool { return v.responds(m) || v.CleanupAfter < 0 && m.Silent > SurplusAfter })
+// canAddVoter reports whether the cluster would keep its majority if a newly added voter failed
+// immediately. A single-voter cluster must accept that risk, as must one configured never to remove
+// unresponsive voters.
+func (v View) canAddVoter() bool {
+	reliable := v.countVoters(func(m Member) bool {
+		return v.responds(m) || v.CleanupAfter < 0 && m.UnresponsiveFor > FastRemovalTimeout
+	})
 	return v.Cluster.Voters == 1 || reliable >= majority(v.Cluster.Voters+1)
 }

@@ -13,37 +13,38 @@ import (
 	"time"
 )
 
-// View is what a member of a cluster knows.
+// View is the input of Decide: one member's local view of its cluster and peers.
 type View struct {
 	Self    string // server ID
 	Cluster Cluster
-	Last    Position // of our log
+	Last    Position // last entry of the local Raft log
 	Leading bool
-	// Merged is set once we have received the cluster's state. Until then our log is worth nothing.
+	// Merged is set once this sentinel has received the cluster's state. Until then its Raft log can be
+	// discarded safely.
 	Merged bool
 	// Truncated is set if the leader lacks entries that we have applied.
 	Truncated  bool
 	Leaderless time.Duration // 0 while there is a leader
 
-	Members []Member // of the newest configuration in our log, including us
+	Members []Member // latest Raft configuration, including this sentinel
 	Peers   []Peer   // the sentinels that respond, members or not
-	// Overlooked counts the sentinels that a founder has heard of and cannot reach, until every sentinel has
-	// had the time to announce itself. Otherwise it is 0.
-	Overlooked int
+	// UnreachableAtBootstrap counts the known sentinels that the bootstrapping sentinel cannot reach.
+	// It is nonzero only shortly after bootstrap, until every sentinel has had time to announce itself.
+	UnreachableAtBootstrap int
 
-	Quorum       int           // the highest of the monitored masters
+	Quorum       int           // highest quorum of any monitored master
 	CleanupAfter time.Duration // peer-cleanup-after; negative: never
 }
 
 // Cluster describes a cluster as one of its members sees it. The zero value is no cluster.
 type Cluster struct {
 	ID         string
-	Ready      bool // it has had enough voters to decide
-	Decided    bool // it has decided a failover
+	Ready      bool // it has reached the number of voters required at bootstrap
+	Decided    bool // it has committed a failover
 	HasLeader  bool
 	Voters     int
-	Live       int      // voters that respond
-	Supersedes []string // clusters that an operator has declared lost in favour of this one
+	Live       int      // number of responsive voters
+	Supersedes []string // clusters that this one replaced in an operator's takeover
 }
 
 // Position identifies an entry of a Raft log.
@@ -60,9 +61,10 @@ func (p Position) after(o Position) bool {
 type Member struct {
 	Server string
 	Voter  bool
-	// Replaced is set if its log is gone: another server responds under its myid or at its address.
-	Replaced bool
-	Silent   time.Duration // since it first failed to respond; 0 if it has not
+	// Replaced is set if the member's Raft log is gone: a different server responds with its myid or at
+	// its address.
+	Replaced        bool
+	UnresponsiveFor time.Duration // 0 while it responds
 }
 
 // Peer is a sentinel that responds.
@@ -71,22 +73,22 @@ type Peer struct {
 	Cluster Cluster
 	Last    Position
 	// Legacy is set for a version that reports neither Last, nor Cluster.HasLeader and Cluster.Live.
-	Legacy     bool
-	Admissible bool // it has the cluster secret, and understands the log
-	Replicates bool // it has applied entries of its cluster
-	SameSet    bool // it monitors all of our masters
-	Conflicts  bool // it has applied other entries of our cluster than we have
+	Legacy      bool
+	Admissible  bool // it has the cluster-secret and supports the required feature level
+	Replicates  bool // it has applied entries of its cluster
+	SameMasters bool // it monitors all of our masters
+	Conflicts   bool // its applied entries conflict with the local ones
 }
 
 // Action is a kind of [Step].
 type Action int
 
-// The actions. All but Leave are for the leader.
+// Membership actions. Only the Raft leader performs those other than Leave.
 const (
 	Leave   Action = iota // discard the log, and keep the state for the next cluster
-	Remove                // take Server out of the configuration
+	Remove                // remove Server from the configuration
 	Admit                 // add Server as a non-voter
-	Promote               // give Server a vote
+	Promote               // make Server a voter
 )
 
 // Step is a change of membership.
@@ -96,8 +98,8 @@ type Step struct {
 	Reason Reason // for Leave
 }
 
-// Decide returns the steps that are allowed now, the most urgent first. After one has succeeded the others
-// are void: Decide has to see the new configuration.
+// Decide returns the currently allowed steps, most urgent first. Once one succeeds, the caller must
+// discard the rest and call Decide again with the new configuration.
 func Decide(v View) []Step {
 	if reason := v.reasonToLeave(); reason != "" {
 		return []Step{{Action: Leave, Reason: reason}}
@@ -108,8 +110,8 @@ func Decide(v View) []Step {
 	return v.reconfigure()
 }
 
-// fellow returns the peer that responds as this server of our cluster, or nil.
-func (v View) fellow(server string) *Peer {
+// memberPeer returns the responsive peer in this cluster with the given server ID, or nil.
+func (v View) memberPeer(server string) *Peer {
 	i := slices.IndexFunc(v.Peers, func(p Peer) bool { return p.Server == server && p.Cluster.ID == v.Cluster.ID })
 	if i < 0 {
 		return nil
@@ -117,15 +119,15 @@ func (v View) fellow(server string) *Peer {
 	return &v.Peers[i]
 }
 
-func (v View) responds(m Member) bool { return m.Server == v.Self || v.fellow(m.Server) != nil }
+func (v View) responds(m Member) bool { return m.Server == v.Self || v.memberPeer(m.Server) != nil }
 
 func (v View) isMember(server string) bool {
 	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.Server == server })
 }
 
-func (v View) countVoters(is func(Member) bool) (n int) {
+func (v View) countVoters(match func(Member) bool) (n int) {
 	for _, m := range v.Members {
-		if m.Voter && is(m) {
+		if m.Voter && match(m) {
 			n++
 		}
 	}

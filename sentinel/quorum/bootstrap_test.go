@@ -9,29 +9,29 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// Three sentinels started at once with an unchanged sentinel.conf are one cluster
-// within three seconds.
+// Three sentinels started together with an unmodified sentinel.conf form one cluster within three
+// seconds.
 func TestThreeSentinelsForm(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// With quorum 1 each of them could form alone; started at once they do not.
-func TestQuorumOneThreeAtOnce(t *testing.T) {
-	simulate(t, 3, 1, func(t *testing.T, b *bench) {
+// With quorum 1 each sentinel could bootstrap alone, but three started together form one cluster.
+func TestQuorumOneConcurrentStart(t *testing.T) {
+	simulate(t, 3, 1, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// A sentinel alone forms only with quorum 1, and only after it has looked for
-// others for five hello periods while a data node answered.
-func TestAlone(t *testing.T) {
-	simulate(t, 1, 1, func(t *testing.T, b *bench) {
+// A single sentinel bootstraps only with quorum 1, and only after five hello periods with a reachable
+// data node and no peers.
+func TestSingleSentinelBootstrap(t *testing.T) {
+	simulate(t, 1, 1, func(t *testing.T, b *testCluster) {
 		n := b.nodes[0]
 		n.start()
 		time.Sleep(time.Minute)
@@ -45,7 +45,7 @@ func TestAlone(t *testing.T) {
 		}
 		b.await(3*time.Second, "formed", func() bool { return formed(n) })
 	})
-	simulate(t, 1, 2, func(t *testing.T, b *bench) {
+	simulate(t, 1, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[0]
 		n.start()
 		n.q.SawDataNode(true)
@@ -56,17 +56,17 @@ func TestAlone(t *testing.T) {
 	})
 }
 
-// Two that formed alone, because they could not see each other, become one cluster
-// when they meet, and nothing either monitors is lost.
-func TestTwoAloneMeet(t *testing.T) {
-	simulate(t, 2, 1, func(t *testing.T, b *bench) {
+// Two sentinels that bootstrapped separately merge into one cluster when they discover each other,
+// keeping the masters of both.
+func TestSingleMemberClustersMerge(t *testing.T) {
+	simulate(t, 2, 1, func(t *testing.T, b *testCluster) {
 		b.nodes[0].file = fileState("first", 1, 0)
 		b.nodes[1].file = fileState("second", 1, 0)
 		b.startAll()
 		b.nodes[0].q.SawDataNode(true)
 		b.nodes[1].q.SawDataNode(true)
 		b.await(15*time.Second, "alone", func() bool { return formed(b.nodes[0]) && formed(b.nodes[1]) })
-		b.introduceAll()
+		b.announceAll()
 		b.await(10*time.Second, "together", func() bool { return formed(b.nodes...) })
 		for _, n := range b.nodes {
 			b.await(time.Second, "merged", func() bool { return slices.Equal(n.names(), []string{"first", "second"}) })
@@ -74,17 +74,17 @@ func TestTwoAloneMeet(t *testing.T) {
 	})
 }
 
-// Four sentinels, quorum 2, split into two pairs from the start: as long as each
-// pair knows of the other (known-sentinel lines) none forms; then all four do.
-func TestTwoAgainstTwo(t *testing.T) {
-	simulate(t, 4, 2, func(t *testing.T, b *bench) {
+// Four sentinels with quorum 2 start partitioned into two pairs. Neither pair bootstraps, because it
+// knows of the other from known-sentinel lines. After the partition heals, all four form one cluster.
+func TestEvenSplitBlocksBootstrap(t *testing.T) {
+	simulate(t, 4, 2, func(t *testing.T, b *testCluster) {
 		for _, x := range b.nodes[:2] {
 			for _, y := range b.nodes[2:] {
 				b.net.Cut(x.host.IP(), y.host.IP())
 			}
 		}
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		time.Sleep(time.Minute)
 		for _, n := range b.nodes {
 			if s := n.q.Status(); s.Cluster != "" {
@@ -96,50 +96,50 @@ func TestTwoAgainstTwo(t *testing.T) {
 	})
 }
 
-// Pairs that have promised themselves to different candidates when they meet still
-// become one cluster: the candidate with the greater id steps back.
-func TestPromisedApart(t *testing.T) {
-	simulate(t, 4, 3, func(t *testing.T, b *bench) {
+// Two pairs with different bootstrap candidates still form one cluster, because the candidate with the
+// higher ID withdraws.
+func TestCompetingBootstrapCandidates(t *testing.T) {
+	simulate(t, 4, 3, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.nodes[0].meet(b.nodes[1])
-		b.nodes[1].meet(b.nodes[0])
-		b.nodes[2].meet(b.nodes[3])
-		b.nodes[3].meet(b.nodes[2])
+		b.nodes[0].discover(b.nodes[1])
+		b.nodes[1].discover(b.nodes[0])
+		b.nodes[2].discover(b.nodes[3])
+		b.nodes[3].discover(b.nodes[2])
 		time.Sleep(time.Minute)
-		promisedTo := func(n *benchNode) string { return n.q.readMeta().Promise.Candidate[:1] }
+		promisedTo := func(n *testNode) string { return n.q.readMeta().Promise.Candidate[:1] }
 		if promisedTo(b.nodes[1]) != "1" || promisedTo(b.nodes[3]) != "3" {
 			t.Fatalf("promises: 2 to %s, 4 to %s", promisedTo(b.nodes[1]), promisedTo(b.nodes[3]))
 		}
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// The sentinel with the smallest id hears everybody but nothing it sends arrives.
-// It is nobody's candidate; the others form, and take it in when it can be heard.
+// The sentinel with the lowest ID can receive but not send. The others must bootstrap without it and
+// admit it once the one-way partition heals.
 func TestOneWayVisibility(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		mute := b.nodes[0]
 		for _, n := range b.nodes[1:] {
 			b.net.CutOneWay(mute.host.IP(), n.host.IP())
 		}
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool {
 			s := b.nodes[1].q.Status()
 			return s.Formed && s.Cluster == b.nodes[2].q.Status().Cluster
 		})
 		if s := mute.q.Status(); s.Formed {
-			t.Fatalf("the mute sentinel is formed: %+v", s)
+			t.Fatalf("the partitioned sentinel is formed: %+v", s)
 		}
 		b.net.HealAll()
 		b.await(10*time.Second, "complete", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// No data node answers when the sentinels start: the known-sentinel lines suffice.
+// Sentinels bootstrap from their known-sentinel lines even if no data node is reachable.
 func TestMasterDownAtBoot(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()
 		for _, n := range b.nodes {
 			for _, o := range b.nodes {
@@ -150,42 +150,42 @@ func TestMasterDownAtBoot(t *testing.T) {
 	})
 }
 
-// It is enough that one of two sentinels hears of the other.
-func TestGreetingIntroduces(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// One-way discovery suffices, because a handshake identifies its sender.
+func TestDiscoveryThroughHandshake(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.nodes[2].meet(b.nodes[0], b.nodes[1])
+		b.nodes[2].discover(b.nodes[0], b.nodes[1])
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// bootstrap-expect waits for all of them.
+// With bootstrap-expect 3, no cluster forms until the third sentinel starts.
 func TestBootstrapExpect(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		for _, n := range b.nodes {
 			n.expect = 3
 		}
 		b.nodes[0].start()
 		b.nodes[1].start()
-		b.nodes[0].meet(b.nodes[1])
+		b.nodes[0].discover(b.nodes[1])
 		time.Sleep(time.Minute)
 		if s := b.nodes[0].q.Status(); s.Cluster != "" {
 			t.Fatalf("did not wait for the third: %+v", s)
 		}
 		b.nodes[2].start()
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// A promise survives kill -9, and is not given to another candidate while the first
-// may still count on it.
+// A bootstrap promise survives kill -9 and does not move to another candidate while the first may still
+// rely on it.
 func TestPromiseIsDurable(t *testing.T) {
-	simulate(t, 3, 3, func(t *testing.T, b *bench) {
+	simulate(t, 3, 3, func(t *testing.T, b *testCluster) {
 		b.nodes[0].start()
 		b.nodes[2].start()
-		b.nodes[0].meet(b.nodes[2])
-		b.nodes[2].meet(b.nodes[0])
+		b.nodes[0].discover(b.nodes[2])
+		b.nodes[2].discover(b.nodes[0])
 		time.Sleep(3 * time.Second)
 		given := b.nodes[2].q.readMeta().Promise
 		if myIDOf(given.Candidate) != b.nodes[0].id {
@@ -195,8 +195,8 @@ func TestPromiseIsDurable(t *testing.T) {
 		b.nodes[2].kill()
 		b.nodes[1].start()
 		b.nodes[2].start()
-		b.nodes[1].meet(b.nodes[2])
-		b.nodes[2].meet(b.nodes[1])
+		b.nodes[1].discover(b.nodes[2])
+		b.nodes[2].discover(b.nodes[1])
 		time.Sleep(10 * time.Second)
 		if p := b.nodes[2].q.readMeta().Promise; p != given {
 			t.Fatalf("3 promised to %q while bound to %q", p.Candidate, given.Candidate)
@@ -207,32 +207,32 @@ func TestPromiseIsDurable(t *testing.T) {
 	})
 }
 
-// A founder killed before anybody joined, and back only after the others have
-// formed without it, gives its cluster up.
+// A sentinel bootstraps a cluster and is killed before any peer joins. When it returns, it abandons
+// that cluster for the one the others have formed.
 func TestFounderComesBackLate(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
-		b.slow()
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+		b.addLatency()
 		b.startAll()
-		b.introduceAll()
-		i := -1 // usually the smallest id, but another one may have had its promises sooner
+		b.announceAll()
+		i := -1 // the founder usually has the lowest ID, but another may collect promises first
 		b.await(2*time.Second, "founded", func() bool {
-			i = slices.IndexFunc(b.nodes, func(n *benchNode) bool { return n.q.readMeta().Founder == n.id })
+			i = slices.IndexFunc(b.nodes, func(n *testNode) bool { return n.q.readMeta().Founder == n.id })
 			return i >= 0
 		})
 		founder, others := b.nodes[i], slices.Delete(slices.Clone(b.nodes), i, i+1)
 		founder.kill()
 		b.await(time.Minute, "formed without it", func() bool { return formed(others...) })
 		founder.start()
-		founder.meet(b.nodes...)
-		others[0].meet(founder)
+		founder.discover(b.nodes...)
+		others[0].discover(founder)
 		b.await(10*time.Second, "complete", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// The library stores the first term before the first entry. A founder that is killed between the two
-// starts again.
+// The Raft library persists the first term before the first entry. Bootstrap must recover from a crash
+// between the two.
 func TestFounderKilledAtItsFirstTerm(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		founder := b.nodes[0]
 		founder.start()
 		meta := *founder.q.readMeta()
@@ -242,20 +242,20 @@ func TestFounderKilledAtItsFirstTerm(t *testing.T) {
 		check(t, store.saveMeta(&meta))
 		check(t, store.stable.SetUint64([]byte(keyCurrentTerm), 1))
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(10*time.Second, "formed", func() bool { return formed(b.nodes...) })
 	})
 }
 
-// The first state of a master is that of the file with the highest config-epoch.
+// A master's initial state comes from the config file with the highest config-epoch.
 func TestHighestConfigEpochWins(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		newer := fileState("m", 2, 7)
 		newer.Masters[0].Addr = failover.Addr{Host: "10.0.1.2", Port: 6379}
 		b.nodes[2].file = newer
 		b.nodes[0].file = fileState("m", 2, 3)
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		for _, n := range b.nodes {
 			_, state := n.q.cluster()
@@ -267,10 +267,10 @@ func TestHighestConfigEpochWins(t *testing.T) {
 	})
 }
 
-// What an unformed sentinel was told is durable, and is part of the cluster's state
-// when it forms.
+// Changes made on an unformed sentinel are durable and are merged into the replicated state at
+// bootstrap.
 func TestUnformedChangesAreMerged(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[2]
 		n.start()
 		if r, err := n.monitor("extra"); err != nil || !r.OK() {
@@ -278,27 +278,27 @@ func TestUnformedChangesAreMerged(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if st := n.q.Status(); st.Health() != HealthForming || st.Waits != "for other sentinels" {
-			t.Errorf("alone it is %s and waits %q", st.Health(), st.Waits)
+			t.Errorf("before bootstrap: health %s, waiting %q", st.Health(), st.Waits)
 		}
 		n.kill()
 		b.startAll()
 		if got := n.names(); !slices.Equal(got, []string{"extra", "m"}) {
 			t.Fatalf("after kill -9: %v", got)
 		}
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		for _, n := range b.nodes {
 			b.await(time.Second, "merged", func() bool { return slices.Equal(n.names(), []string{"extra", "m"}) })
 			if st := n.q.Status(); st.Health() != HealthOK || st.Waits != "" {
-				t.Errorf("formed it is %s and waits %q", st.Health(), st.Waits)
+				t.Errorf("after bootstrap: health %s, waiting %q", st.Health(), st.Waits)
 			}
 		}
 	})
 }
 
-// Many changes at once have the results of one after the other, before there is a cluster and after.
+// ProposeAll returns the same results as sequential proposals, both before and after bootstrap.
 func TestProposeAll(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[2]
 		n.start()
 		resets := func() (reasons []failover.Reason) {
@@ -322,7 +322,7 @@ func TestProposeAll(t *testing.T) {
 		}
 		n.kill()
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		if got := resets(); !slices.Equal(got, want) {
 			t.Errorf("in a cluster: %q", got)
@@ -330,44 +330,44 @@ func TestProposeAll(t *testing.T) {
 	})
 }
 
-// A copied sentinel.conf brings a second sentinel with the same myid. It is not
-// admitted, and the first keeps its vote.
-func TestTwinIsNotAdmitted(t *testing.T) {
-	simulate(t, 4, 2, func(t *testing.T, b *bench) {
-		twin := b.nodes[3]
-		twin.id = b.nodes[1].id
+// A second sentinel with the same myid, from a copied sentinel.conf, is not admitted. The original
+// remains a voter.
+func TestDuplicateMyIDIsNotAdmitted(t *testing.T) {
+	simulate(t, 4, 2, func(t *testing.T, b *testCluster) {
+		dup := b.nodes[3]
+		dup.id = b.nodes[1].id
 		three := b.nodes[:3]
 		for _, n := range three {
 			n.start()
 		}
 		for _, n := range three {
-			n.meet(three...)
+			n.discover(three...)
 		}
 		b.await(3*time.Second, "formed", func() bool { return formed(three...) })
-		twin.start()
-		twin.meet(three[0], three[2])
+		dup.start()
+		dup.discover(three[0], three[2])
 		time.Sleep(time.Minute)
 		if !formed(three...) {
 			t.Errorf("the cluster changed: %+v", three[0].q.Status())
 		}
-		if s := twin.q.Status(); s.Cluster != "" {
-			t.Errorf("the twin was admitted: %+v", s)
+		if s := dup.q.Status(); s.Cluster != "" {
+			t.Errorf("the duplicate was admitted: %+v", s)
 		}
 	})
 }
 
-// All sentinels come back at once with new addresses, which only hellos tell.
+// All sentinels restart together at new addresses, which they learn only from hello messages.
 func TestAllAddressesChange(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		b.stopAll()
-		for i, n := range b.nodes { // each gets the address another one had
+		for i, n := range b.nodes { // reuse other members' old addresses
 			n.host = b.net.Host([]string{"10.0.0.2", "10.0.0.3", "10.0.0.9"}[i])
 		}
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		if r, err := b.nodes[0].monitor("later"); err != nil || !r.OK() {
 			t.Errorf("MONITOR: %+v, %v", r, err)
@@ -375,10 +375,10 @@ func TestAllAddressesChange(t *testing.T) {
 	})
 }
 
-// A sentinel that answers SENTINEL RAFT by an error is foreign: it is counted, and
-// as long as ours are no majority of all, nothing may be claimed.
+// A peer that rejects SENTINEL RAFT counts as a Redis Sentinel. No failover may be claimed until the
+// Vedette sentinels are a majority of all sentinels.
 func TestForeignSentinels(t *testing.T) {
-	simulate(t, 4, 2, func(t *testing.T, b *bench) {
+	simulate(t, 4, 2, func(t *testing.T, b *testCluster) {
 		for _, n := range b.nodes[2:] {
 			ln, err := n.host.Listen(":26379")
 			if err != nil {
@@ -392,7 +392,7 @@ func TestForeignSentinels(t *testing.T) {
 			n.start()
 		}
 		for _, n := range ours {
-			n.meet(b.nodes...)
+			n.discover(b.nodes...)
 		}
 		time.Sleep(20 * time.Second)
 		s := ours[0].q.Status()
@@ -406,11 +406,11 @@ func TestForeignSentinels(t *testing.T) {
 		if kinds != "122" {
 			t.Errorf("kinds of peers = %s", kinds)
 		}
-		// The third is replaced by one of ours.
+		// Replace the third with a Vedette sentinel.
 		b.nodes[2].host.Kill()
 		b.nodes[2].start()
 		for _, n := range b.nodes[:3] {
-			n.meet(b.nodes...)
+			n.discover(b.nodes...)
 		}
 		b.await(20*time.Second, "three of four", func() bool { return formed(b.nodes[:3]...) })
 		if s := ours[0].q.Status(); s.Foreign != 1 || s.Minority {
@@ -419,33 +419,33 @@ func TestForeignSentinels(t *testing.T) {
 	})
 }
 
-// A voter that is away for longer than peer-cleanup-after loses its vote while at least
-// three remain, and joins again when it is back.
+// A voter that is down for longer than peer-cleanup-after is removed if at least three remain. It
+// rejoins when it returns.
 func TestAbsentVoterLeaves(t *testing.T) {
-	simulate(t, 5, 2, func(t *testing.T, b *bench) {
+	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
 		for _, n := range b.nodes {
 			n.cleanup = 20 * time.Second
 		}
 		b.startAll()
-		b.introduceAll()
+		b.announceAll()
 		b.await(15*time.Second, "formed", func() bool { return formed(b.nodes...) && votersOf(b.nodes[0]) == 5 })
 		for _, gone := range b.nodes[2:] {
 			gone.kill()
-			b.introduceRunning()
+			b.announceRunning()
 			time.Sleep(time.Minute)
 		}
 		b.nodes[4].start()
-		b.nodes[4].meet(b.nodes[0])
+		b.nodes[4].discover(b.nodes[0])
 		b.await(time.Minute, "three of the five left", func() bool { return votersOf(b.nodes[0]) == 3 })
 		for _, n := range b.nodes[2:4] {
 			n.start()
 		}
-		b.introduceAll()
+		b.announceAll()
 		b.await(time.Minute, "all back", func() bool { return formed(b.nodes...) && votersOf(b.nodes[0]) == 5 })
 	})
 }
 
-func votersOf(n *benchNode) (voters int) {
+func votersOf(n *testNode) (voters int) {
 	for _, m := range n.q.Status().Members {
 		if m.Voter {
 			voters++
@@ -454,12 +454,12 @@ func votersOf(n *benchNode) (voters int) {
 	return voters
 }
 
-// introduceRunning repeats the hellos of those who run.
-func (b *bench) introduceRunning() {
+// announceRunning delivers hello messages among all running sentinels.
+func (b *testCluster) announceRunning() {
 	for _, n := range b.nodes {
 		for _, o := range b.nodes {
 			if n.q != nil && o.q != nil {
-				n.meet(o)
+				n.discover(o)
 			}
 		}
 	}

@@ -10,50 +10,50 @@ import (
 	"time"
 )
 
-// A leader whose disk is full hands over, says so, answers what it knows, and is as
-// before when there is room again: nothing it could not write is decided behind its back.
-func TestFullDiskHandsOver(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A leader with a full disk steps down, reports the fault and keeps serving its last state. It applies
+// nothing that it could not write, and recovers once space is freed.
+func TestLeaderWithFullDiskStepsDown(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		old := b.leader()
 		old.disk.SetFull(true)
 		go func() { _, _ = old.monitor("a write that fails") }()
-		others := slices.DeleteFunc(slices.Clone(b.nodes), func(n *benchNode) bool { return n == old })
-		b.await(4*time.Second, "led by another one", func() bool {
-			return slices.ContainsFunc(others, func(n *benchNode) bool { return n.q.Status().Leading })
+		others := slices.DeleteFunc(slices.Clone(b.nodes), func(n *testNode) bool { return n == old })
+		b.await(4*time.Second, "a new leader", func() bool {
+			return slices.ContainsFunc(others, func(n *testNode) bool { return n.q.Status().Leading })
 		})
 		if r, err := others[0].monitor("meanwhile"); err != nil || !r.OK() {
-			t.Errorf("the others decide: %+v, %v", r, err)
+			t.Errorf("proposal on a healthy sentinel: %+v, %v", r, err)
 		}
 		time.Sleep(10 * time.Second)
 		st := old.q.Status()
 		if st.Leading || st.Store.Kind != StoreFailing || !strings.Contains(st.Store.Text, "no space left") || st.Health() != HealthNoQuorum {
-			t.Errorf("the full one says %+v, %s", st, st.Health())
+			t.Errorf("status with a full disk: %+v, %s", st, st.Health())
 		}
 		if names := old.names(); !slices.Contains(names, "m") || slices.Contains(names, "meanwhile") {
-			t.Errorf("the full one knows %v", names)
+			t.Errorf("masters known with a full disk: %v", names)
 		}
 		old.disk.SetFull(false)
 		b.await(12*time.Second, "caught up", func() bool {
 			return slices.Contains(old.names(), "meanwhile") && old.q.Status().Health() == HealthOK
 		})
 		if r, err := old.monitor("again"); err != nil || !r.OK() {
-			t.Errorf("with room again: %+v, %v", r, err)
+			t.Errorf("after freeing space: %+v, %v", r, err)
 		}
 	})
 }
 
-// Without room anywhere nothing is decided and everything goes on: elections, which
-// store a term, included.
+// If all disks are full, nothing is committed but the sentinels keep running, even through elections,
+// which must persist a term.
 func TestAllDisksFull(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		for _, n := range b.nodes {
 			n.disk.SetFull(true)
 		}
-		begun := time.Now()
-		if r, err := b.nodes[0].monitor("refused"); !errors.Is(err, ErrNoQuorum) || time.Since(begun) > 2*time.Second {
-			t.Errorf("without room: %+v, %v after %v", r, err, time.Since(begun))
+		start := time.Now()
+		if r, err := b.nodes[0].monitor("refused"); !errors.Is(err, ErrNoQuorum) || time.Since(start) > 2*time.Second {
+			t.Errorf("with full disks: %+v, %v after %v", r, err, time.Since(start))
 		}
 		time.Sleep(time.Minute)
 		for _, n := range b.nodes {
@@ -71,27 +71,27 @@ func TestAllDisksFull(t *testing.T) {
 	})
 }
 
-// A sentinel that must end does, though it cannot write.
-func TestEndWithFullDisk(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+// A sentinel shuts down promptly even if it cannot write.
+func TestShutdownWithFullDisk(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		n := b.leader()
 		n.disk.SetFull(true)
 		go func() { _, _ = n.monitor("a write that fails") }()
 		time.Sleep(3 * time.Second)
-		begun := time.Now()
+		start := time.Now()
 		n.life.End()
 		n.stop()
 		<-n.done
-		if took := time.Since(begun); took > 5*time.Second {
-			t.Errorf("it took %v", took)
+		if took := time.Since(start); took > 5*time.Second {
+			t.Errorf("shutdown took %v", took)
 		}
 	})
 }
 
-// A sentinel without peers says what its disk says, and lives.
+// An unformed sentinel with a full disk returns ENOSPC and keeps running.
 func TestFullDiskUnformed(t *testing.T) {
-	simulate(t, 1, 2, func(t *testing.T, b *bench) {
+	simulate(t, 1, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[0]
 		n.start()
 		n.disk.SetFull(true)
@@ -112,15 +112,15 @@ func TestFullDiskUnformed(t *testing.T) {
 	})
 }
 
-// A write that is over does not hide one that still hangs.
+// A completed write does not mask another one that is still hanging.
 func TestStalledWriteIsSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w writeWatch
+		var w writeMonitor
 		release := make(chan struct{})
-		go func() { _ = w.once(func() error { <-release; return nil }) }()
+		go func() { _ = w.writeOnce(func() error { <-release; return nil }) }()
 		synctest.Wait()
 		time.Sleep(time.Second)
-		_ = w.once(func() error { return nil })
+		_ = w.writeOnce(func() error { return nil })
 		if d := w.stalled(); d != time.Second {
 			t.Errorf("stalled for %v, want 1s", d)
 		}

@@ -9,46 +9,48 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// The model abstracts Raft and keeps the rules. A log holds only configuration changes. A voter can lead if
-// it reaches a majority whose logs are no longer than its own. Greetings are current, and at any moment the
-// timeouts may or may not have expired.
+// The model runs the real membership rules on an abstraction of Raft. Logs contain only configuration
+// changes. A voter can become leader if it reaches a majority whose logs are no longer than its own.
+// Handshakes are always current, and timeouts expire nondeterministically.
 
 // sentinel is one process and its disk.
 type sentinel struct {
-	life       byte   // counts its server IDs
-	movedIn    byte   // earlier lives had another address and myid, so they are silent rather than replaced
-	cluster    byte   // 0: none
-	log        string // two bytes an entry: the Action and the server
-	supersedes string // a byte for each cluster
+	incarnation byte   // incremented for each new server ID
+	replacedAt  byte   // incarnations before this one had another address and myid, so they appear unresponsive rather than replaced
+	cluster     byte   // 0: none
+	log         string // two bytes per entry: the Action and the server ID
+	supersedes  string // one byte per cluster ID
 }
 
-// world is one state of the model.
-type world struct {
+// modelState is one state of the model.
+type modelState struct {
 	nodes    [5]sentinel
 	size     int
-	side     uint8 // the sentinels behind the partition
-	clusters byte  // ever bootstrapped; the first is the original one
+	side     uint8 // bitmask of the sentinels on one side of the partition
+	clusters byte  // number of clusters ever bootstrapped; cluster 1 is the original
 
 	faults                int
-	damaged               uint8 // whose disks were wiped or rolled back
+	damaged               uint8 // bitmask of the sentinels whose disks were wiped or rolled back
 	partitioned, tookOver bool
-	unprovable            bool // a sentinel was replaced or rolled back, which the others cannot prove
+	undetectableLoss      bool // a sentinel was replaced or rolled back in a way that its peers cannot verify
 }
 
-func newWorld(size int) world {
-	w := world{size: size}
-	w.found(1<<size-1, "")
+func newModelState(size int) modelState {
+	w := modelState{size: size}
+	w.createCluster(1<<size-1, "")
 	return w
 }
 
-func (w *world) server(i int) string   { return string([]byte{byte(i)<<5 | w.nodes[i].life}) }
-func (w *world) reaches(i, j int) bool { return w.side>>i&1 == w.side>>j&1 }
-func (w *world) minorityDamaged() bool { return 2*bits.OnesCount8(w.damaged) < w.size && !w.tookOver }
+func (w *modelState) server(i int) string   { return string([]byte{byte(i)<<5 | w.nodes[i].incarnation}) }
+func (w *modelState) reaches(i, j int) bool { return w.side>>i&1 == w.side>>j&1 }
+func (w *modelState) minorityDamaged() bool {
+	return 2*bits.OnesCount8(w.damaged) < w.size && !w.tookOver
+}
 
 func indexOf(server string) int            { return int(server[0] >> 5) }
 func entry(a Action, server string) string { return string([]byte{byte(a)}) + server }
 
-func (w *world) found(founders uint8, supersedes string) {
+func (w *modelState) createCluster(founders uint8, supersedes string) {
 	w.clusters++
 	log := ""
 	for i := range w.size {
@@ -63,12 +65,12 @@ func (w *world) found(founders uint8, supersedes string) {
 	}
 }
 
-func (w *world) leave(i int) {
+func (w *modelState) leave(i int) {
 	n := &w.nodes[i]
-	n.life, n.cluster, n.log = n.life+1, 0, ""
+	n.incarnation, n.cluster, n.log = n.incarnation+1, 0, ""
 }
 
-func (w *world) takeOver(i int) {
+func (w *modelState) takeOver(i int) {
 	lost := w.nodes[i].supersedes
 	for j, n := range w.nodes[:w.size] {
 		if id := string([]byte{n.cluster}); w.reaches(i, j) && n.cluster != 0 && !strings.Contains(lost, id) {
@@ -76,7 +78,7 @@ func (w *world) takeOver(i int) {
 		}
 	}
 	w.leave(i)
-	w.found(1<<i, lost)
+	w.createCluster(1<<i, lost)
 	w.tookOver = true
 }
 
@@ -91,15 +93,15 @@ func configuration(log string) []Member {
 	return members
 }
 
-// present reports whether i reaches that server.
-func (w *world) present(i int, server string) bool {
+// reachesServer reports whether the server ID still exists and sentinel i can reach it.
+func (w *modelState) reachesServer(i int, server string) bool {
 	return w.reaches(i, indexOf(server)) && w.server(indexOf(server)) == server
 }
 
 func related(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// leaders returns whom each sentinel follows, or -1. Of several candidates the longest log wins.
-func (w *world) leaders() [5]int {
+// leaders returns the index of each sentinel's leader, or -1. The candidate with the longest log wins.
+func (w *modelState) leaders() [5]int {
 	leaders := [5]int{-1, -1, -1, -1, -1}
 	order := []int{0, 1, 2, 3, 4}[:w.size]
 	slices.SortStableFunc(order, func(a, b int) int { return len(w.nodes[b].log) - len(w.nodes[a].log) })
@@ -110,7 +112,7 @@ func (w *world) leaders() [5]int {
 				continue
 			}
 			voters++
-			if j := indexOf(m.Server); w.present(i, m.Server) && leaders[j] < 0 && len(w.nodes[j].log) <= len(w.nodes[i].log) {
+			if j := indexOf(m.Server); w.reachesServer(i, m.Server) && leaders[j] < 0 && len(w.nodes[j].log) <= len(w.nodes[i].log) {
 				votes++
 			}
 		}
@@ -118,7 +120,7 @@ func (w *world) leaders() [5]int {
 			continue
 		}
 		for _, m := range members {
-			if j := indexOf(m.Server); w.present(i, m.Server) && leaders[j] < 0 {
+			if j := indexOf(m.Server); w.reachesServer(i, m.Server) && leaders[j] < 0 {
 				leaders[j] = i
 			}
 		}
@@ -126,9 +128,9 @@ func (w *world) leaders() [5]int {
 	return leaders
 }
 
-func (w *world) greeting(i int, leaders [5]int) Peer {
+func (w *modelState) handshake(i int, leaders [5]int) Peer {
 	n := w.nodes[i]
-	p := Peer{Server: w.server(i), Last: Position{Index: uint64(len(n.log))}, Admissible: true, Replicates: true, SameSet: true}
+	p := Peer{Server: w.server(i), Last: Position{Index: uint64(len(n.log))}, Admissible: true, Replicates: true, SameMasters: true}
 	if n.cluster == 0 {
 		return p
 	}
@@ -136,7 +138,7 @@ func (w *world) greeting(i int, leaders [5]int) Peer {
 	for _, m := range configuration(n.log) {
 		if m.Voter {
 			p.Cluster.Voters++
-			if w.present(i, m.Server) {
+			if w.reachesServer(i, m.Server) {
 				p.Cluster.Live++
 			}
 		}
@@ -144,9 +146,9 @@ func (w *world) greeting(i int, leaders [5]int) Peer {
 	return p
 }
 
-// view is what i knows after nothing has changed for that long.
-func (w *world) view(i, leader int, greetings []Peer, waited time.Duration) View {
-	n, self := w.nodes[i], greetings[i]
+// view returns sentinel i's View after the state has been stable for the duration waited.
+func (w *modelState) view(i, leader int, handshakes []Peer, waited time.Duration) View {
+	n, self := w.nodes[i], handshakes[i]
 	v := View{
 		Self: self.Server, Cluster: self.Cluster, Last: self.Last, Leading: leader == i, Merged: true,
 		Truncated: leader >= 0 && !strings.HasPrefix(w.nodes[leader].log, n.log),
@@ -156,11 +158,11 @@ func (w *world) view(i, leader int, greetings []Peer, waited time.Duration) View
 		v.Leaderless = waited
 	}
 	for k, m := range v.Members {
-		if j := indexOf(m.Server); !w.present(i, m.Server) {
-			v.Members[k].Silent, v.Members[k].Replaced = waited, w.reaches(i, j) && m.Server[0]&31 >= w.nodes[j].movedIn
+		if j := indexOf(m.Server); !w.reachesServer(i, m.Server) {
+			v.Members[k].UnresponsiveFor, v.Members[k].Replaced = waited, w.reaches(i, j) && m.Server[0]&31 >= w.nodes[j].replacedAt
 		}
 	}
-	for j, p := range greetings {
+	for j, p := range handshakes {
 		if other := w.nodes[j]; j != i && w.reaches(i, j) {
 			p.Conflicts = other.cluster == n.cluster &&
 				(!related(other.log, n.log) || v.Leading && v.Cluster.Voters == 1 && len(other.log) > len(n.log))
@@ -170,33 +172,34 @@ func (w *world) view(i, leader int, greetings []Peer, waited time.Duration) View
 	return v
 }
 
-// replicate gives the leader's log to the members that it reaches.
-func (w *world) replicate(leader int) {
+// replicate copies the leader's log to all reachable members.
+func (w *modelState) replicate(leader int) {
 	from := w.nodes[leader]
 	for _, m := range configuration(from.log) {
-		if n := &w.nodes[indexOf(m.Server)]; w.present(leader, m.Server) && strings.HasPrefix(from.log, n.log) {
+		if n := &w.nodes[indexOf(m.Server)]; w.reachesServer(leader, m.Server) && strings.HasPrefix(from.log, n.log) {
 			n.cluster, n.log, n.supersedes = from.cluster, from.log, from.supersedes
 		}
 	}
 }
 
 // bootstrap lets the sentinels that i reaches form a cluster. In the worst case they know of no others.
-func (w *world) bootstrap(i int, greetings []Peer) {
+func (w *modelState) bootstrap(i int, handshakes []Peer) {
 	own, founders := Promise{w.server(i), 1}, uint8(1)<<i
 	v := BootstrapView{Self: own.Candidate, Server: own.Candidate, Promise: own, Quorum: 2}
-	for j, p := range greetings {
+	for j, p := range handshakes {
 		if j != i && w.reaches(i, j) {
 			founders |= 1 << j
 			v.Peers = append(v.Peers, BootstrapPeer{ID: p.Server, Server: p.Server, Fresh: true, Cluster: p.Cluster.ID, Promise: own})
 		}
 	}
 	if Bootstrap(v).Bootstrap {
-		w.found(founders, w.nodes[i].supersedes)
+		w.createCluster(founders, w.nodes[i].supersedes)
 	}
 }
 
-// compact forgets the order of entries that all members have. Only a rollback could tell the difference.
-func (w *world) compact() {
+// compact normalizes fully replicated logs to shrink the state space. Only a rollback could observe the
+// lost entry order.
+func (w *modelState) compact() {
 	before := w.nodes
 	for i, n := range before {
 		if slices.ContainsFunc(before[:], func(o sentinel) bool { return o.cluster == n.cluster && o.log != n.log }) {

@@ -1,0 +1,94 @@
+package quorum
+
+import (
+	"errors"
+	"slices"
+	"time"
+)
+
+// Cloning a host also clones its Raft store. Two processes then share one Raft server ID and could vote
+// twice. Peers detect this because the older process keeps sending handshakes well after the newer one
+// appeared. They ignore the newer process and notify it, and it discards its Raft log and takes a new
+// server ID. From then on it is handled as a duplicate myid; see isDuplicate.
+
+// peerProcess is one process that has claimed a peer's myid.
+type peerProcess struct {
+	bootID    string
+	server    string // its latest server ID
+	firstSeen time.Time
+	// Times of the last two handshakes. One handshake from a dead process may arrive late, but not two.
+	lastSeen, previouslySeen time.Time
+}
+
+const (
+	maxPeerProcesses = 8 // per peer
+	// processExpiry is the time without a handshake after which a process is presumed dead.
+	processExpiry = 3 * incarnationTimeout
+)
+
+var errCloned = errors.New("this host is a clone: another sentinel has the same myid and Raft log")
+
+// isClone reports whether a process older than the sender of g is alive and also claims to be p. The
+// caller holds mu.
+func (q *Quorum) isClone(p *peer, g handshake) bool {
+	if g.Boot == "" {
+		return false // older versions send no boot ID
+	}
+	now := time.Now()
+	i := p.processIndex(g)
+	if i < 0 {
+		p.processes = slices.DeleteFunc(p.processes, func(l peerProcess) bool { return now.Sub(l.lastSeen) >= processExpiry })
+		if len(p.processes) == maxPeerProcesses {
+			p.processes = slices.Delete(p.processes, 0, 1)
+		}
+		i = len(p.processes)
+		p.processes = append(p.processes, peerProcess{bootID: g.Boot, firstSeen: now})
+	}
+	l := &p.processes[i]
+	l.previouslySeen, l.lastSeen, l.server = l.lastSeen, now, g.Server
+	if q.olderLiveProcess(p, i) == nil {
+		return false
+	}
+	q.recordDuplicateLocked(p.id, g.Addr)
+	return true
+}
+
+func (p *peer) processIndex(g handshake) int {
+	return slices.IndexFunc(p.processes, func(l peerProcess) bool { return l.bootID == g.Boot })
+}
+
+// olderLiveProcess returns a process that predates p.processes[i] and kept sending handshakes well
+// after that process appeared, or nil. The caller holds mu.
+func (q *Quorum) olderLiveProcess(p *peer, i int) *peerProcess {
+	for k := range p.processes[:i] {
+		if l := &p.processes[k]; time.Since(l.lastSeen) < processExpiry && l.previouslySeen.Sub(p.processes[i].firstSeen) >= 2*q.cfg.HelloPeriod {
+			return l
+		}
+	}
+	return nil
+}
+
+// clonedServerID returns g.Server if an older live process has the same server ID, and "" otherwise.
+func (q *Quorum) clonedServerID(g handshake) string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	p := q.peers[g.ID]
+	if p == nil {
+		return ""
+	}
+	if i := p.processIndex(g); i >= 0 {
+		if l := q.olderLiveProcess(p, i); l != nil && l.server == g.Server {
+			return g.Server
+		}
+	}
+	return ""
+}
+
+// takeCloneNotice reports whether a peer has identified this sentinel as a clone, and clears the flag.
+func (q *Quorum) takeCloneNotice() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	cloned := q.cloned
+	q.cloned = false
+	return cloned
+}

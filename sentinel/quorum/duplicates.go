@@ -1,0 +1,54 @@
+package quorum
+
+import "time"
+
+// duplicate records where and when a second sentinel claimed a known myid. The cause is a cloned host
+// or a copied sentinel.conf.
+type duplicate struct {
+	addr string
+	at   time.Time
+}
+
+// duplicateTTL is how long a duplicate is remembered. It exceeds the handshake interval of a sentinel
+// that was not admitted.
+const duplicateTTL = time.Minute
+
+// recordDuplicateLocked records a duplicate of the local myid or a peer's, so the map is bounded by the
+// number of peers. The caller holds mu.
+func (q *Quorum) recordDuplicateLocked(id, addr string) {
+	if q.duplicates == nil {
+		q.duplicates = map[string]duplicate{}
+	}
+	q.duplicates[id] = duplicate{addr, time.Now()}
+}
+
+// isDuplicateAddrLocked reports whether addr belongs to a duplicate of the peer with the given myid.
+// The caller holds mu.
+func (q *Quorum) isDuplicateAddrLocked(id, addr string) bool {
+	p, s := q.peers[id], q.duplicates[id]
+	return p != nil && p.addr != addr && s.addr == addr && time.Since(s.at) <= duplicateTTL
+}
+
+// SawTwin records that a second sentinel, at addr, uses an already known myid.
+func (q *Quorum) SawTwin(id, addr string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.recordDuplicateLocked(id, addr)
+}
+
+// Twins returns the address of each recently seen duplicate sentinel, keyed by the duplicated myid.
+func (q *Quorum) Twins() map[string]string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	addrs := map[string]string{}
+	for id, s := range q.duplicates {
+		if time.Since(s.at) > duplicateTTL {
+			delete(q.duplicates, id)
+			continue
+		}
+		if p := q.peers[id]; p == nil || p.addr != s.addr { // otherwise it has replaced its predecessor
+			addrs[id] = s.addr
+		}
+	}
+	return addrs
+}

@@ -1,0 +1,170 @@
+package quorum
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"unicode"
+
+	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
+)
+
+// Subcommands of SENTINEL RAFT, the protocol between Vedette sentinels. HELLO exchanges handshakes; it
+// also identifies Redis Sentinels, which reject it. JOIN invites an unformed sentinel into a cluster.
+// PROPOSE and ASK are sent to the Raft leader. CONNECT upgrades the connection to a Raft stream.
+const (
+	subHello   = "HELLO"
+	subJoin    = "JOIN"
+	subPropose = "PROPOSE"
+	subAsk     = "ASK"
+	subConnect = "CONNECT"
+)
+
+// Size limits for peer messages.
+const (
+	maxHandshakeBytes = 32 << 10
+	maxHandshakePeers = 256
+	maxJoinBytes      = failover.MaxCommandBytes
+)
+
+// handshakeVersion is incremented only to exclude older sentinels from the cluster.
+const handshakeVersion = 1
+
+// handshake is a sentinel's identity and status. Peers exchange it periodically as the request and
+// reply of SENTINEL RAFT HELLO.
+type handshake struct {
+	Version int                `json:"v"`
+	ID      string             `json:"id"`     // myid
+	Server  string             `json:"server"` // "<myid>-<incarnation>"
+	Addr    string             `json:"addr,omitempty"`
+	Cluster string             `json:"cluster,omitempty"`
+	Ready   bool               `json:"ready,omitempty"`   // the cluster has completed its bootstrap
+	Voters  int                `json:"voters,omitempty"`  // number of voters in the cluster
+	Decided bool               `json:"decided,omitempty"` // the cluster has committed a failover
+	Index   uint64             `json:"index,omitempty"`   // last applied Raft index
+	Promise membership.Promise `json:"promise,omitzero"`
+
+	HasLeader bool                `json:"has_leader,omitempty"`
+	Live      int                 `json:"live,omitempty"` // number of responsive voters
+	Last      membership.Position `json:"last,omitzero"`  // last entry of the sender's Raft log
+	Applied   checkpoint          `json:"applied,omitzero"`
+
+	// Supersedes lists the clusters whose members must leave them and join the sender's.
+	Supersedes []string `json:"supersedes,omitempty"`
+	// Reach lists the myids of the peers that recently replied to the sender.
+	Reach []string `json:"reach,omitempty"`
+	// Outside maps myid to address for the unformed sentinels in contact with the sender. The Raft
+	// leader may not have discovered them.
+	Outside map[string]string `json:"outside,omitempty"`
+	// Masters lists the monitored master names, to detect overlap between clusters.
+	Masters []string `json:"masters,omitempty"`
+	// Dropped lists the masters and settings that were removed from the sender's sentinel.conf.
+	Dropped []string `json:"dropped,omitempty"`
+	// Store is the kind of fault in the sender's Raft store, if any. See [StoreTrouble].
+	Store string `json:"store,omitempty"`
+	// Level is the highest feature level that the sender supports. See [currentLevel].
+	Level int `json:"level,omitempty"`
+	// Clock is the sender's wall-clock time in Unix milliseconds.
+	Clock int64 `json:"clock,omitempty"`
+	// Secret is the key fingerprint of the sender's cluster-secret, or "" if it has none.
+	Secret string `json:"secret,omitempty"`
+
+	// Boot is a random ID of the sender's process.
+	Boot string `json:"boot,omitempty"`
+	// Copy, in a reply, is the requester's server ID if the requester is a clone. See clones.go.
+	Copy string `json:"copy,omitempty"`
+
+	key string // fingerprint of the key that authenticated the connection
+}
+
+// cluster describes the sender's cluster.
+func (g *handshake) cluster() membership.Cluster {
+	return membership.Cluster{
+		ID: g.Cluster, Ready: g.Ready, Decided: g.Decided, HasLeader: g.HasLeader, Voters: g.Voters, Live: g.Live, Supersedes: g.Supersedes,
+	}
+}
+
+// joinRequest invites an unformed sentinel into a cluster. Without a cluster-secret, any client with
+// access to the port can send one.
+type joinRequest struct {
+	Cluster string `json:"cluster"`
+	Key     []byte `json:"key"`
+	Founder string `json:"founder"` // myid
+	Need    int    `json:"need"`
+	Ready   bool   `json:"ready"`
+	Server  string `json:"server"` // server ID of the intended recipient
+
+	Supersedes []string `json:"supersedes,omitempty"`
+}
+
+// joinReply carries the local state of the joining sentinel.
+type joinReply struct {
+	Greeting handshake         `json:"greeting"`
+	Epoch    uint64            `json:"epoch,omitempty"`
+	Masters  []failover.Master `json:"masters,omitempty"`
+	Survivor bool              `json:"survivor,omitempty"` // the state comes from a previous cluster
+}
+
+var errBadHandshake = errors.New("malformed handshake")
+
+// decodeHandshake parses and validates a handshake received from a peer.
+func decodeHandshake(b []byte) (handshake, error) {
+	var g handshake
+	if len(b) > maxHandshakeBytes {
+		return g, fmt.Errorf("%w: longer than %d bytes", errBadHandshake, maxHandshakeBytes)
+	}
+	if err := json.Unmarshal(b, &g); err != nil {
+		return handshake{}, fmt.Errorf("%w: %w", errBadHandshake, err)
+	}
+	switch {
+	case g.Version != handshakeVersion:
+		return handshake{}, fmt.Errorf("%w: version %d, this binary supports %d", errBadHandshake, g.Version, handshakeVersion)
+	case !IsSentinelID(g.ID), myIDOf(g.Server) != g.ID, len(g.Server) > 128, len(g.Boot) > 64:
+		return handshake{}, fmt.Errorf("%w: id", errBadHandshake)
+	case len(g.Reach) > maxHandshakePeers, len(g.Outside) > maxHandshakePeers, len(g.Supersedes) > maxSuperseded:
+		return handshake{}, fmt.Errorf("%w: too many peers", errBadHandshake)
+	case g.Addr != "" && !isAddr(g.Addr):
+		return handshake{}, fmt.Errorf("%w: address", errBadHandshake)
+	}
+	return g, nil
+}
+
+// IsSentinelID reports whether id has the form of a myid: 40 hex digits.
+func IsSentinelID(id string) bool {
+	if len(id) != 40 {
+		return false
+	}
+	for i := range len(id) {
+		c := id[i]
+		if (c < '0' || c > '9') && (c < 'a' || c > 'f') && (c < 'A' || c > 'F') {
+			return false
+		}
+	}
+	return true
+}
+
+func isAddr(addr string) bool {
+	host, port, err := net.SplitHostPort(addr)
+	return err == nil && host != "" && port != "" && !strings.ContainsFunc(addr, func(r rune) bool { return r == ' ' || unicode.IsControl(r) })
+}
+
+// myIDOf returns the myid part of a server ID, or "" if the ID is malformed.
+func myIDOf(server string) string {
+	if len(server) < 41 || server[40] != '-' {
+		return ""
+	}
+	return server[:40]
+}
+
+// splitTarget splits "<server id>@<host:port>" into its two parts.
+func splitTarget(to string) (server, addr string) {
+	for i := range len(to) {
+		if to[i] == '@' {
+			return to[:i], to[i+1:]
+		}
+	}
+	return "", to
+}

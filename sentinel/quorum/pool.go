@@ -1,0 +1,138 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// Connection pool limits.
+const (
+	maxIdleConns    = 16 // per address
+	maxPooledAddrs  = 256
+	idleConnTimeout = 30 * time.Second
+)
+
+// replyLimits returns the size limits for a peer's reply.
+func replyLimits() resp.ReaderLimits {
+	return resp.ReaderLimits{BytesMax: maxJoinBytes, ElemsMax: 64, DepthMax: 2}
+}
+
+// connPool sends commands to peers over pooled connections. It is safe for concurrent use.
+type connPool struct {
+	options func() client.Options
+
+	mu     sync.Mutex // guards the fields below; not held during I/O
+	idle   map[string][]idleConn
+	closed bool
+}
+
+type idleConn struct {
+	conn  *client.Conn
+	since time.Time
+}
+
+// peerReply is a reply plus the fingerprint of the key that authenticated its connection.
+type peerReply struct {
+	resp.Value
+	key string
+}
+
+// do sends one command and returns the reply. An error reply is a [*resp.Error]. If a pooled connection
+// turns out to be dead, do retries once on a new one, so the command may execute twice.
+func (c *connPool) do(ctx context.Context, addr string, args ...any) (peerReply, error) {
+	return c.request(ctx, addr, false, args...)
+}
+
+// request is like do, but sends a confidential command only over an authenticated connection.
+func (c *connPool) request(ctx context.Context, addr string, confidential bool, args ...any) (peerReply, error) {
+	if conn := c.get(addr); conn != nil && confidential && authenticatedKey(conn.NetConn()) == "" {
+		conn.Close()
+	} else if conn != nil {
+		v, err := conn.Do(ctx, args...)
+		if isReply(err) {
+			c.put(addr, conn)
+			return peerReply{v, authenticatedKey(conn.NetConn())}, err
+		}
+		conn.Close()
+		if ctx.Err() != nil {
+			return peerReply{}, err
+		}
+	}
+	opts := c.options()
+	opts.Limits = replyLimits()
+	conn, err := client.Dial(ctx, "tcp", addr, opts)
+	if err != nil {
+		return peerReply{}, err
+	}
+	if confidential && authenticatedKey(conn.NetConn()) == "" {
+		conn.Close()
+		return peerReply{}, errUnauthenticated
+	}
+	v, err := conn.Do(ctx, args...)
+	if isReply(err) {
+		c.put(addr, conn)
+	} else {
+		conn.Close()
+	}
+	return peerReply{v, authenticatedKey(conn.NetConn())}, err
+}
+
+// isReply reports whether err is nil or an error reply, as opposed to a transport failure.
+func isReply(err error) bool {
+	var refused *resp.Error
+	return err == nil || errors.As(err, &refused)
+}
+
+func (c *connPool) get(addr string) *client.Conn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for conns := c.idle[addr]; len(conns) > 0; conns = c.idle[addr] {
+		last := conns[len(conns)-1]
+		c.idle[addr] = conns[:len(conns)-1]
+		if time.Since(last.since) < idleConnTimeout {
+			return last.conn
+		}
+		last.conn.Close()
+	}
+	delete(c.idle, addr)
+	return nil
+}
+
+func (c *connPool) put(addr string, conn *client.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	full := len(c.idle[addr]) >= maxIdleConns || len(c.idle) >= maxPooledAddrs
+	if c.closed || full {
+		conn.Close()
+		return
+	}
+	if c.idle == nil {
+		c.idle = map[string][]idleConn{}
+	}
+	c.idle[addr] = append(c.idle[addr], idleConn{conn, time.Now()})
+}
+
+// close closes the idle connections and disables pooling.
+func (c *connPool) close() {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
+	c.closeIdle()
+}
+
+// closeIdle closes the idle connections, whose authentication is outdated after a key change.
+func (c *connPool) closeIdle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conns := range c.idle {
+		for _, i := range conns {
+			i.conn.Close()
+		}
+	}
+	c.idle = nil
+}
