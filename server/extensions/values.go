@@ -246,7 +246,7 @@ func (o *Values) CarryOut() error {
 			if done += n; done >= maxFieldsPerApply {
 				done = 0
 				if err := o.Host.Poll(); err != nil {
-					return err // shutting down; the partial changes are never acknowledged or propagated
+					return err // shutting down; the partial changes are never acknowledged
 				}
 			}
 		}

@@ -166,7 +166,7 @@ func (d *decoder) decodePreamble(ctx context.Context, f aof.File, p *Part, size 
 	return l.Offset(), nil
 }
 
-// command adds a command to the batch. A transaction is never split across batches, so that an
+// command adds a command to the batch. An open transaction is never split across batches, so that an
 // incomplete one can be dropped.
 func (d *decoder) command(ctx context.Context, c *aof.Command, open bool) error {
 	size := 0

@@ -203,7 +203,7 @@ func TestLoadErrors(t *testing.T) {
 		corrupt  string // expected CorruptError text
 		want     error
 	}{
-		{"sound", good, nil, "", nil},
+		{"valid", good, nil, "", nil},
 		{"empty", []byte{}, nil, "at offset 0: Unexpected EOF reading RDB file", nil},
 		{"truncated", good[:len(good)-20], nil, "Unexpected EOF reading RDB file", nil},
 		{"a byte changed", changed, nil, "at offset", nil},
