@@ -56,8 +56,8 @@ func TestProtocolErrors(t *testing.T) {
 		"after good commands":            {defaultConfig, "PING\r\n*1\r\n$4\r\nPING\r\n*1\r\n$-1\r\nPING\r\n", "+PONG\r\n+PONG\r\n-ERR Protocol error: invalid bulk length\r\n"},
 		"a browser":                      {defaultConfig, "POST / HTTP/1.1\r\nContent-Type: text/plain\r\n\r\nSET a 1\r\n", ""},
 		"a browser's header":             {defaultConfig, "GET /\r\nhost: localhost\r\nSET a 1\r\n", ""},
-		"stranger's array":               {secret, "*11\r\n", "-ERR Protocol error: unauthenticated multibulk length\r\n"},
-		"stranger's bulk":                {secret, "*1\r\n$16385\r\n", "-ERR Protocol error: unauthenticated bulk length\r\n"},
+		"unauthenticated array":          {secret, "*11\r\n", "-ERR Protocol error: unauthenticated multibulk length\r\n"},
+		"unauthenticated bulk":           {secret, "*1\r\n$16385\r\n", "-ERR Protocol error: unauthenticated bulk length\r\n"},
 		"unauthenticated after commands": {secret, "PING\r\n*11\r\n", "-NOAUTH Authentication required.\r\n-ERR Protocol error: unauthenticated multibulk length\r\n"},
 	} {
 		t.Run(name, func(t *testing.T) {

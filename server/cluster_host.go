@@ -101,15 +101,15 @@ func (h nodeHost) Left(elsewhere func(name string) bool) {
 			c.updateClass()
 		}
 	}
-	var watchers []*session
+	var affected []*session
 	for key, watching := range s.watched[0] {
 		if elsewhere(key) {
 			for c := range watching.All() {
-				watchers = append(watchers, c)
+				affected = append(affected, c)
 			}
 		}
 	}
-	for _, c := range watchers {
+	for _, c := range affected {
 		c.markWatchDirty()
 	}
 }

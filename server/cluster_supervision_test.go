@@ -25,7 +25,7 @@ func TestClusterSupervisionCommands(t *testing.T) {
 		}
 	}
 	expect("CLUSTER ADDSLOTSRANGE 0 16383", "OK")
-	expect("CLUSTER OBEY c0ffee 1", "ERR Only sentinels give this order")
+	expect("CLUSTER OBEY c0ffee 1", "ERR Only sentinels may send this command")
 	expect("CLUSTER FREE", "ERR No sentinels lead this cluster")
 	expect("CLIENT SETNAME sentinel-test-cmd", "OK")
 	expect("CLUSTER OBEY c0ffee x", "ERR value is not an integer")
@@ -43,13 +43,13 @@ func TestClusterSupervisionCommands(t *testing.T) {
 	}
 	expect("SET a 2", "OK")
 	for _, line := range []string{"CLUSTER DELSLOTS 5", "CLUSTER SETSLOT 5 NODE x", "CLUSTER BUMPEPOCH", "CLUSTER FAILOVER TAKEOVER", "CLUSTER RESET"} {
-		expect(line, "ERR Sentinels lead this cluster")
+		expect(line, "ERR Sentinels supervise this cluster")
 	}
 	expect("CLUSTER FOLLOW c0ffee 1 5 "+strings.Repeat("a", 40), "NOTYET ")
-	expect("CLUSTER FREE other 2", "ERR This node obeys other sentinels")
+	expect("CLUSTER FREE other 2", "ERR This node is supervised by another sentinel cluster")
 	expect("CLUSTER FREE", "OK")
 	expect("CLUSTER BUMPEPOCH", fmt.Sprintf("BUMPED %d", 2<<40+2))
-	expect("CLUSTER OBEY c0ffee 1", "ERR This order is outdated")
+	expect("CLUSTER OBEY c0ffee 1", "ERR This sentinel command is stale")
 	expect("GET a", "2")
 }
 

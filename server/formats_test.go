@@ -95,7 +95,7 @@ func TestUnreadableSnapshotBacksOff(t *testing.T) {
 		"REDIS0016\x21\x03oak\xff" + emptySnapshot[10:]:            `the value of key "oak" in database 0 has the unknown type 33`,
 		"VALKEY081\x17\x03oak\xff" + emptySnapshot[10:]:            `the value of key "oak" in database 0 has the unknown type 23`,
 		"OTHER0001\xff" + emptySnapshot[10:]:                       "Wrong signature",
-		"REDIS0010\xff12345678":                                    "wrong checksum",
+		"REDIS0010\xff12345678":                                    "checksum mismatch",
 		"REDIS0010\xfe\x20\x00\x01k\x01v\xff" + emptySnapshot[10:]: "is in database 32",
 	} {
 		withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
@@ -325,8 +325,8 @@ func TestConvertForAnotherServer(t *testing.T) {
 
 func TestConvertRefusesWhatTheTargetCannotLoad(t *testing.T) {
 	for want, argv := range map[string][]string{
-		"table server": {"FUNCTION", "LOAD", "#!lua name=l\nserver.register_function('f', function() end)"},
-		"vector set":   {"VADD", "v", "VALUES", "1", "1", "a"},
+		"table 'server'": {"FUNCTION", "LOAD", "#!lua name=l\nserver.register_function('f', function() end)"},
+		"vector set":     {"VADD", "v", "VALUES", "1", "1", "a"},
 	} {
 		dir := t.TempDir()
 		n := startServer(t, func(c *config.Config) { c.Dir = dir })

@@ -31,9 +31,9 @@ func (s *Server) Touch(db int, key []byte) {
 	if len(s.watched[db]) == 0 {
 		return
 	}
-	if watchers := s.watched[db][string(key)]; watchers != nil {
+	if watching := s.watched[db][string(key)]; watching != nil {
 		_, ok := s.space.DB(db).Stored(key)
-		for _, w := range watchers.All() {
+		for _, w := range watching.All() {
 			w.touch(ok)
 		}
 	}

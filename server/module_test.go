@@ -198,9 +198,9 @@ func TestModulesThatCannotBeLoaded(t *testing.T) {
 	n.want("KEY.DELIF a b", "0")
 	for line, want := range map[string]string{
 		"MODULE LOAD " + native:       "JSON.* (2)",
-		"MODULE LOAD " + dir:          "is no file",
+		"MODULE LOAD " + dir:          "is not a regular file",
 		"MODULE LOAD /nowhere/x.wasm": "no such file",
-		"MODULE RESTORE abc x":        "this is no WebAssembly module, at byte 0",
+		"MODULE RESTORE abc x":        "not a WebAssembly module, at byte 0",
 		"MODULE LOADEX x CONFIG a b":  "ARGS a=b",
 	} {
 		if got := n.do(line); !strings.HasPrefix(got, "ERR Error loading the extension: ") || !strings.Contains(got, want) {

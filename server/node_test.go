@@ -212,7 +212,7 @@ func forEachServerPair(t *testing.T, run func(t *testing.T, master, replica *tes
 	for _, m := range []struct {
 		name            string
 		master, replica func(*testing.T) *testServer
-	}{{"ours-ours", startVedette, startVedette}, {"ours-redis", startVedette, startRedis}, {"redis-ours", startRedis, startVedette}} {
+	}{{"vedette-vedette", startVedette, startVedette}, {"vedette-redis", startVedette, startRedis}, {"redis-vedette", startRedis, startVedette}} {
 		t.Run(m.name, func(t *testing.T) { run(t, m.master(t), m.replica(t)) })
 	}
 }

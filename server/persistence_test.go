@@ -202,7 +202,7 @@ func TestBadFileIsRefused(t *testing.T) {
 			w.SelectDB(3)
 			elements := [][]byte{[]byte("x"), []byte("1"), []byte("x"), []byte("2")}
 			w.Key(rdb.NoMeta(), []byte("myhash"), rdb.Value{Kind: rdb.KindHash, Type: rdb.TypeHash, Elements: elements})
-		}), `key \"myhash\" in database 3: it holds an element twice`},
+		}), `key \"myhash\" in database 3: the value contains a duplicate element`},
 		{"duplicate member in a large set", build(func(w *rdb.Writer) {
 			w.SelectDB(0)
 			elements := [][]byte{[]byte("member 7")}
@@ -213,7 +213,7 @@ func TestBadFileIsRefused(t *testing.T) {
 			for i := range 10_000 {
 				w.StringKey(rdb.NoMeta(), fmt.Append(nil, "key", i), make([]byte, 100))
 			}
-		}), `key \"myset\" in database 0: it holds an element twice`},
+		}), `key \"myset\" in database 0: the value contains a duplicate element`},
 		{"database out of range", build(func(w *rdb.Writer) {
 			w.SelectDB(16)
 			w.StringKey(rdb.NoMeta(), []byte("k"), []byte("v"))
@@ -222,7 +222,7 @@ func TestBadFileIsRefused(t *testing.T) {
 			w.SelectDB(0)
 			w.StringKey(rdb.NoMeta(), []byte("k"), []byte("v"))
 			w.StringKey(rdb.NoMeta(), []byte("k"), []byte("w"))
-		}), "twice"},
+		}), "duplicate key"},
 		{"a function", build(func(w *rdb.Writer) { w.Function([]byte("#!lua name=x")) }), "function"},
 	}
 	for _, tt := range tests {

@@ -378,7 +378,7 @@ func TestReplicaUser(t *testing.T) {
 // A password can be rotated on the replica first and then on the master. The link can reconnect at each
 // step.
 func TestMasterAuthChanges(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) *testServer{"ours": func(t *testing.T) *testServer { return startServer(t, nil) }, "redis": startRedis} {
+	for name, start := range map[string]func(*testing.T) *testServer{"vedette": func(t *testing.T) *testServer { return startServer(t, nil) }, "redis": startRedis} {
 		t.Run(name, func(t *testing.T) {
 			master, replica := start(t), startServer(t, nil)
 			master.want("CONFIG SET requirepass one", "OK")

@@ -27,7 +27,7 @@ func TestRescueFileOnDemotion(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join(n.dir, "dump.rdb.alone-*"))
 		return files
 	}
-	eventually(t, "a file", func() bool { return len(kept(old)) == 1 })
+	eventually(t, "the rescue file exists", func() bool { return len(kept(old)) == 1 })
 	saved := startServer(t, func(c *config.Config) { c.Dir, c.DBFilename = old.dir, filepath.Base(kept(old)[0]) })
 	saved.want("GET alone", "1")
 	saved.want("GET both", "1")
@@ -71,7 +71,7 @@ func TestRescueFileAfterRestart(t *testing.T) {
 			}
 			continue
 		}
-		eventually(t, "a file", func() bool { return len(find()) == 1 })
+		eventually(t, "the rescue file exists", func() bool { return len(find()) == 1 })
 		saved := startServer(t, func(c *config.Config) { c.Dir, c.DBFilename = dir, filepath.Base(find()[0]) })
 		saved.want("GET alone", "1")
 	}

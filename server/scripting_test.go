@@ -12,7 +12,7 @@ import (
 // panickingHost panics in Log to simulate an interpreter bug.
 type panickingHost struct{ scriptHost }
 
-func (panickingHost) Log(int, string) { panic("a mistake") }
+func (panickingHost) Log(int, string) { panic("simulated bug") }
 
 // An interpreter panic fails only that call. The script's earlier writes are kept and propagated as one
 // transaction.
@@ -25,7 +25,7 @@ func TestInterpreterPanic(t *testing.T) {
 		<-ready
 		for i := range 2 {
 			got := client.do(`EVAL "redis.call('incr','a') redis.call('incr','b') redis.log(3,'') redis.call('incr','c')" 0`)
-			if !strings.HasPrefix(got, "-ERR The script met a fault") {
+			if !strings.HasPrefix(got, "-ERR The script was aborted by an internal interpreter error") {
 				t.Errorf("EVAL = %q", got)
 			}
 			if got := client.do("EXISTS a b c"); got != ":2" {

@@ -84,7 +84,7 @@ func TestTLSReplication(t *testing.T) {
 		return connectNode(t, fmt.Sprintf("127.0.0.1:%d", port))
 	}
 	for name, sides := range map[string][2]func(*testing.T) *testServer{
-		"ours-ours": {startVedette, startVedette}, "ours-redis": {startVedette, startRedis}, "redis-ours": {startRedis, startVedette},
+		"vedette-vedette": {startVedette, startVedette}, "vedette-redis": {startVedette, startRedis}, "redis-vedette": {startRedis, startVedette},
 	} {
 		t.Run(name, func(t *testing.T) {
 			master, replica := sides[0](t), sides[1](t)

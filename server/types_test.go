@@ -99,7 +99,7 @@ func TestAmplifiedWritesAreRefused(t *testing.T) {
 	n := startServer(t, nil)
 	n.want(`JSON.SET j $ [{"s":[]}`+strings.Repeat(`,{"s":[]}`, 20_000)+"]", "OK")
 	for _, name := range []string{"SET", "MERGE", "MSET", "ARRAPPEND"} {
-		n.wantPrefix("JSON."+name+` j $[*].s "`+strings.Repeat("x", 5000)+`"`, "ERR the value in 20001 places")
+		n.wantPrefix("JSON."+name+` j $[*].s "`+strings.Repeat("x", 5000)+`"`, "ERR copying the value to 20001 matches")
 	}
 	n.want("CMS.INITBYDIM c 100000 2", "OK")
 	n.do("CMS.INCRBY c" + repeated("# 1", 200))
