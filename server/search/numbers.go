@@ -16,7 +16,7 @@ type numericIndex struct {
 	maxValues int // most values ever seen in one document
 }
 
-// numericBucket lists the documents with a value between low and the next bucket's lower bound.
+// span is a value bucket. It lists the documents with a value from low up to the next bucket.
 type span struct {
 	low     float64
 	list    postingList

@@ -1,6 +1,6 @@
 #include "textflag.h"
 
-// Each function looks at 1024 values, and keeps those of the 1024 bits at w whose value is in the range.
+// Each function scans 1024 values and clears the bits in w of those that are out of range.
 
 // RANGE loads the range of codes, low and span, into X0 and X1.
 #define RANGE \
@@ -38,7 +38,7 @@ loop:
 	VZEROUPPER
 	RET
 
-// HALF compares 32 codes of 16 bits from off on, and has their bits in reg.
+// HALF tests the 32 16-bit codes at offset off and leaves the result mask in reg.
 #define HALF(off, reg) \
 	VMOVDQU off(SI), Y2 \
 	VMOVDQU off+32(SI), Y3 \
@@ -96,7 +96,7 @@ eight:
 	VZEROUPPER
 	RET
 
-// func scan8AVX2(w *[16]uint64, values *loose, low, high float64)
+// func scan8AVX2(w *[16]uint64, values *rawColumn, low, high float64)
 TEXT ·scan8AVX2(SB), NOSPLIT, $0-32
 	MOVQ w+0(FP), DI
 	MOVQ values+8(FP), SI
@@ -108,7 +108,7 @@ loop:
 	MOVQ $16, DX
 four:
 	VMOVUPD (SI), Y2
-	VCMPPD $0x1d, Y0, Y2, Y3 // value >= low; not if it is NaN
+	VCMPPD $0x1d, Y0, Y2, Y3 // value >= low; false for NaN
 	VCMPPD $0x12, Y1, Y2, Y4 // value <= high
 	VANDPD Y3, Y4, Y4
 	VMOVMSKPD Y4, BX

@@ -62,7 +62,7 @@ sum: \
 	VZEROUPPER \
 	RET
 
-// The sum of each row's accumulators, to the four lanes of X0.
+// SUM_ROWS reduces each row's accumulators into one of the four lanes of X0.
 #define SUM_ROWS(VADD, VHADD) \
 	VADD Y4, Y0, Y0 \
 	VADD Y5, Y1, Y1 \

@@ -1,7 +1,7 @@
 #include "textflag.h"
 
-// Each function takes two slices of one length, a multiple of its block, and adds up in
-// several registers at once, so that one addition need not wait for the other.
+// Each function takes two slices of equal length, a multiple of its block size. It accumulates in
+// several registers to hide the latency of additions.
 
 #define ARGS \
 	MOVQ a_base+0(FP), SI \
@@ -12,7 +12,7 @@
 	VXORPS Y2, Y2, Y2 \
 	VXORPS Y3, Y3, Y3
 
-// The sum of eight floats in Y0, to X0.
+// SUM_FLOATS computes the horizontal sum of the eight floats in Y0 into X0.
 #define SUM_FLOATS \
 	VEXTRACTF128 $1, Y0, X1 \
 	VADDPS X1, X0, X0 \
@@ -23,7 +23,7 @@
 	VZEROUPPER
 
 // func dotFloat32AVX2(a, b []byte) float32
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·dotFloat32AVX2(SB), NOSPLIT, $0-52
 	ARGS
 	SUBQ $128, CX
@@ -60,7 +60,7 @@ sum:
 	RET
 
 // func l2Float32AVX2(a, b []byte) float32
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·l2Float32AVX2(SB), NOSPLIT, $0-52
 	ARGS
 	SUBQ $128, CX
@@ -102,7 +102,7 @@ sum:
 	RET
 
 // func dotFloat64AVX2(a, b []byte) float64
-// Blocks of 4 numbers.
+// The block size is 4 elements.
 TEXT ·dotFloat64AVX2(SB), NOSPLIT, $0-56
 	ARGS
 	SUBQ $128, CX
@@ -142,7 +142,7 @@ sum:
 	RET
 
 // func l2Float64AVX2(a, b []byte) float64
-// Blocks of 4 numbers.
+// The block size is 4 elements.
 TEXT ·l2Float64AVX2(SB), NOSPLIT, $0-56
 	ARGS
 	SUBQ $128, CX
@@ -187,7 +187,7 @@ sum:
 	RET
 
 // func dotFloat16AVX2(a, b []byte) float32
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·dotFloat16AVX2(SB), NOSPLIT, $0-52
 	ARGS
 	SUBQ $64, CX
@@ -229,7 +229,7 @@ sum:
 	RET
 
 // func l2Float16AVX2(a, b []byte) float32
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·l2Float16AVX2(SB), NOSPLIT, $0-52
 	ARGS
 	SUBQ $64, CX
@@ -276,7 +276,7 @@ sum:
 	RET
 
 // func dotBFloat16AVX2(a, b []byte) float32
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·dotBFloat16AVX2(SB), NOSPLIT, $0-52
 	ARGS
 	SUBQ $64, CX
@@ -328,7 +328,7 @@ sum:
 	RET
 
 // func l2BFloat16AVX2(a, b []byte) float32
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·l2BFloat16AVX2(SB), NOSPLIT, $0-52
 	ARGS
 	SUBQ $64, CX
@@ -385,7 +385,7 @@ sum:
 	RET
 
 // func dotInt8AVX2(a, b []byte) int32
-// Blocks of 16 numbers.
+// The block size is 16 elements.
 TEXT ·dotInt8AVX2(SB), NOSPLIT, $0-52
 	ARGS
 	SUBQ $64, CX

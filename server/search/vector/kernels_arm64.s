@@ -1,8 +1,8 @@
 #include "textflag.h"
 
-// Each function takes two slices of one length, a multiple of its block, and adds up in
-// V0 to V3, so that one addition need not wait for the other. Instructions that Go's assembler
-// does not know are numbers, with Arm's names behind them.
+// Each function takes two slices of equal length, a multiple of its block size. It accumulates in
+// V0 to V3 to hide the latency of additions. Instructions that Go's assembler lacks are encoded
+// with WORD, followed by the Arm mnemonic in a comment.
 
 #define ARGS \
 	MOVD a_base+0(FP), R0 \
@@ -14,7 +14,7 @@
 	VEOR V3.B16, V3.B16, V3.B16
 
 // func dotFloat32NEON(a, b []byte) float32
-// Blocks of 16 numbers.
+// The block size is 16 elements.
 TEXT ·dotFloat32NEON(SB), NOSPLIT, $0-52
 	ARGS
 	CBZ R2, sum
@@ -37,7 +37,7 @@ sum:
 	RET
 
 // func l2Float32NEON(a, b []byte) float32
-// Blocks of 16 numbers.
+// The block size is 16 elements.
 TEXT ·l2Float32NEON(SB), NOSPLIT, $0-52
 	ARGS
 	CBZ R2, sum
@@ -64,7 +64,7 @@ sum:
 	RET
 
 // func dotFloat64NEON(a, b []byte) float64
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·dotFloat64NEON(SB), NOSPLIT, $0-56
 	ARGS
 	CBZ R2, sum
@@ -86,7 +86,7 @@ sum:
 	RET
 
 // func l2Float64NEON(a, b []byte) float64
-// Blocks of 8 numbers.
+// The block size is 8 elements.
 TEXT ·l2Float64NEON(SB), NOSPLIT, $0-56
 	ARGS
 	CBZ R2, sum
@@ -112,7 +112,7 @@ sum:
 	RET
 
 // func dotFloat16NEON(a, b []byte) float32
-// Blocks of 16 numbers.
+// The block size is 16 elements.
 TEXT ·dotFloat16NEON(SB), NOSPLIT, $0-52
 	ARGS
 	CBZ R2, sum
@@ -143,7 +143,7 @@ sum:
 	RET
 
 // func l2Float16NEON(a, b []byte) float32
-// Blocks of 16 numbers.
+// The block size is 16 elements.
 TEXT ·l2Float16NEON(SB), NOSPLIT, $0-52
 	ARGS
 	CBZ R2, sum
@@ -178,7 +178,7 @@ sum:
 	RET
 
 // func dotBFloat16NEON(a, b []byte) float32
-// Blocks of 16 numbers.
+// The block size is 16 elements.
 TEXT ·dotBFloat16NEON(SB), NOSPLIT, $0-52
 	ARGS
 	CBZ R2, sum
@@ -209,7 +209,7 @@ sum:
 	RET
 
 // func l2BFloat16NEON(a, b []byte) float32
-// Blocks of 16 numbers.
+// The block size is 16 elements.
 TEXT ·l2BFloat16NEON(SB), NOSPLIT, $0-52
 	ARGS
 	CBZ R2, sum
@@ -244,7 +244,7 @@ sum:
 	RET
 
 // func dotInt8NEON(a, b []byte) int32
-// Blocks of 32 numbers.
+// The block size is 32 elements.
 TEXT ·dotInt8NEON(SB), NOSPLIT, $0-52
 	ARGS
 	CBZ R2, sum

@@ -33,7 +33,7 @@ func (d *Dense) getScratch() *scratch {
 	return d.scratch
 }
 
-// encodeQuery converts vector to the stored row format in a scratch buffer.
+// query converts vector to the stored row format in a scratch buffer.
 func (d *Dense) query(vector []byte) []byte {
 	w := d.getScratch()
 	w.row = slices.Grow(w.row[:0], d.width)[:d.width]
