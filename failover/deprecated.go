@@ -60,7 +60,7 @@ func (m *Machine) Obstacles(now time.Time, name string) (found []Obstacle) {
 	if f == nil {
 		return nil
 	}
-	for _, finding := range diagnosis.Judge(f) {
+	for _, finding := range diagnosis.Diagnose(f) {
 		if finding.Code != "" {
 			found = append(found, Obstacle{finding.Code, finding.Line()})
 		}

@@ -171,9 +171,9 @@ func (m *Machine) held(now time.Time, w *watch) diagnosis.Reason {
 	if w.master.sdown.down {
 		switch {
 		case !w.reached:
-			return diagnosis.Reason{Code: diagnosis.Apart}
+			return diagnosis.Reason{Code: diagnosis.NeverReached}
 		case m.abstains(w):
-			return diagnosis.Reason{Code: diagnosis.TurnedAway}
+			return diagnosis.Reason{Code: diagnosis.Rejected}
 		}
 	}
 	why, until := m.hold(w)
@@ -191,7 +191,7 @@ func (m *Machine) held(now time.Time, w *watch) diagnosis.Reason {
 		r.Code = diagnosis.Interval
 	case !w.odown:
 	case w.check.token != 0:
-		r.Code = diagnosis.Asking
+		r.Code = diagnosis.ScriptPending
 	case now.Before(w.notBefore) && m.best(w, nil) != nil:
 		r = diagnosis.Reason{Code: diagnosis.Retry, For: w.notBefore.Sub(now)}
 	}
@@ -275,13 +275,13 @@ func (m *Machine) copyAbsent(w *watch, n *node) string {
 func (m *Machine) copyGap(w *watch, n *node) string {
 	switch {
 	case m.trouble(w, n) != TroubleNone, !n.up, n.sdown.down, n.infoAt.IsZero():
-		return diagnosis.CopyAway
+		return diagnosis.CopyUnavailable
 	case n.info.NoLoss.Copy == "":
-		return diagnosis.CopyOld
+		return diagnosis.CopyUnsupported
 	case n.info.Syncing:
 		return diagnosis.CopySyncing
 	case !n.info.MasterLinkUp || !m.follows(w, n):
-		return diagnosis.CopyApart
+		return diagnosis.CopyDisconnected
 	}
 	return ""
 }

@@ -263,7 +263,7 @@ func (w *world) command(f []string) error {
 	case "ckquorum":
 		usable, known := s.m.Usable("m")
 		w.printf("%s %d of %d sentinels are usable", s.name, usable, known)
-		for _, f := range diagnosis.Judge(s.m.Facts(w.now, "m")) {
+		for _, f := range diagnosis.Diagnose(s.m.Facts(w.now, "m")) {
 			if f.Code != "" {
 				w.printf("%s %s %s", s.name, f.Code, f.Text)
 			}

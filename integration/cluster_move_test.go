@@ -205,7 +205,7 @@ func ownerOf(t *testing.T, c *loopback.Cluster, tag string) (owner int) {
 			if err != nil {
 				return err
 			}
-			for _, n := range diagnosis.ReadNodes(r.text, p.Addr()) {
+			for _, n := range diagnosis.ParseNodes(r.text, p.Addr()) {
 				for _, run := range n.Slots {
 					if run.First <= number && number <= run.Last {
 						ids = append(ids, n.ID)

@@ -281,7 +281,7 @@ func claimIn(line string) claim {
 // was said by others before: each claim is read once.
 func (p *promises) heard(nodes, via string) {
 	if p.view == nil {
-		p.view = diagnosis.ReadNodes(nodes, via)
+		p.view = diagnosis.ParseNodes(nodes, via)
 	}
 	for line := range strings.Lines(nodes) {
 		if p.claims[claimIn(line)] {
@@ -289,7 +289,7 @@ func (p *promises) heard(nodes, via string) {
 		}
 		line = strings.Clone(line) // and not keep all others
 		p.claims[claimIn(line)] = true
-		for _, n := range diagnosis.ReadNodes(line, via) {
+		for _, n := range diagnosis.ParseNodes(line, via) {
 			p.claimed(n)
 		}
 	}
@@ -390,7 +390,7 @@ func (c *cluster) nodes(ctx context.Context, at failover.Addr) ([]diagnosis.Clus
 	if err != nil {
 		return nil, err
 	}
-	return diagnosis.ReadNodes(answers[0].Text(), at.String()), nil
+	return diagnosis.ParseNodes(answers[0].Text(), at.String()), nil
 }
 
 // ask sends commands to a node, one after the other, and ends with the first error.

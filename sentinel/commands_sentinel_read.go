@@ -185,7 +185,7 @@ func sentinelCkquorum(ctx context.Context, c *session, args [][]byte) error {
 	if err := c.look(ctx, args[2], func(lp *loop, m *failover.Master) {
 		usable, known = lp.m.Usable(m.Name)
 		quorum = m.Settings.Quorum
-		found = diagnosis.Judge(lp.facts(own, m.Name))
+		found = diagnosis.Diagnose(lp.facts(own, m.Name))
 	}); err != nil {
 		return err
 	}

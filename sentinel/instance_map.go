@@ -88,7 +88,7 @@ func masterFields(v failover.MasterView) (f fields) {
 		f.text("not-in-force", v.NotInForce)
 	}
 	if len(v.Ignored) > 0 {
-		f.text("ignored-lines", diagnosis.WriteLines(v.Ignored))
+		f.text("ignored-lines", diagnosis.EncodeLines(v.Ignored))
 	}
 	f.trouble(v.InstanceView)
 	return f

@@ -34,7 +34,7 @@ type nodeLinks struct {
 	// tlsMismatch is the error of a connection on which only one side spoke TLS; empty: none.
 	tlsMismatch string
 	lockedOut   string // the error that a new connection got, see [Sentinel.checkLogins]; empty: none
-	past        diagnosis.Past
+	past        diagnosis.TrendTracker
 	// stream is how the replication stream of a master has grown, for the dashboard and metrics.
 	stream overview.Offsets
 }

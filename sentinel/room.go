@@ -10,7 +10,7 @@ import (
 // diskRoom estimates when the disk of our store will be full. The zero value is ready to use.
 type diskRoom struct {
 	mu   sync.Mutex // guards what follows
-	past diagnosis.Room
+	past diagnosis.DiskForecast
 	free int64
 	at   time.Time
 }

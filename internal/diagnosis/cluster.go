@@ -9,42 +9,42 @@ import (
 	"time"
 )
 
-// SlotCount is the number of slots of every Redis Cluster.
+// SlotCount is the number of hash slots in a Redis Cluster.
 const SlotCount = 16384
 
-// Cluster is what is known of a Redis Cluster at one moment. It has no sentinels: its nodes watch
-// each other.
+// Cluster is a snapshot of a Redis Cluster, built from the replies of its nodes rather than of
+// sentinels.
 type Cluster struct {
 	At    time.Time
-	Via   string // host:port of the node whose view it is
-	Up    bool   // that node serves its slots
+	Via   string // host:port of the node that supplied the topology
+	Up    bool   // the Via node reports cluster_state:ok
 	Nodes []ClusterNode
 }
 
-// ClusterNode is a node as another one, or itself, lists it in CLUSTER NODES.
+// ClusterNode is one entry of CLUSTER NODES, plus the results of querying that node directly.
 type ClusterNode struct {
 	ID     string
 	Addr   string   // host:port for clients
-	Bus    string   // port for other nodes
+	Bus    string   // cluster bus port
 	Name   string   // cluster-announce-hostname, or empty
 	Flags  []string // "myself", "master", "slave", "fail?", "fail", "handshake", "noaddr", "nofailover"
-	Master string   // id of the node that it follows; "" for masters
-	Epoch  int64    // the version of its claim to its slots
-	Linked bool     // the node that lists it is connected to it, or is itself
+	Master string   // node ID of its master; empty for a master
+	Epoch  int64    // config epoch
+	Linked bool     // the link state is "connected"
 	Slots  []SlotRange
-	Open   []OpenSlot // those that are being moved; only the node itself tells
+	Open   []OpenSlot // migrating or importing; only reported by the node itself
 
-	Asked   bool // a tool asked it, too
+	Asked   bool // a tool queried this node directly
 	Refusal string
-	Info    Info // if it answered
-	Down    bool // it says that it serves nothing
-	// Differs names the slots for which this node names another owner than Via does: "5 slots".
+	Info    Info // zero unless the node replied
+	Down    bool // the node reports cluster_state:fail
+	// Differs is the number of slots whose owner this node and Cluster.Via disagree on.
 	Differs int
 
-	Definitions Definitions // if it replied
+	Definitions Definitions // nil unless the node replied
 }
 
-// SlotRange is a run of slots with one owner.
+// SlotRange is an inclusive range of slots.
 type SlotRange struct{ First, Last int }
 
 func (r SlotRange) String() string {
@@ -54,17 +54,17 @@ func (r SlotRange) String() string {
 	return fmt.Sprintf("%d-%d", r.First, r.Last)
 }
 
-// OpenSlot is a slot that is being moved.
+// OpenSlot is a slot in the migrating or importing state.
 type OpenSlot struct {
 	Slot  int
-	Leave bool   // it migrates from the node; else the node imports it
-	Other string // id of the other side
+	Leave bool   // true if migrating, false if importing
+	Other string // ID of the other node in the migration
 }
 
 // Is reports whether a node has a flag.
 func (n *ClusterNode) Is(flag string) bool { return slices.Contains(n.Flags, flag) }
 
-// Count is the number of its slots.
+// Count returns the number of slots that the node owns.
 func (n *ClusterNode) Count() (count int) {
 	for _, r := range n.Slots {
 		count += r.Last - r.First + 1
@@ -72,7 +72,7 @@ func (n *ClusterNode) Count() (count int) {
 	return count
 }
 
-// Node returns the node with an id, or nil.
+// Node returns the node with the given ID, or nil.
 func (c *Cluster) Node(id string) *ClusterNode {
 	for i := range c.Nodes {
 		if c.Nodes[i].ID == id {
@@ -82,7 +82,7 @@ func (c *Cluster) Node(id string) *ClusterNode {
 	return nil
 }
 
-// Replicas are the nodes that follow a master.
+// Replicas returns the replicas of the master with the given ID.
 func (c *Cluster) Replicas(master string) (list []*ClusterNode) {
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; n.Master == master && master != "" {
@@ -92,7 +92,7 @@ func (c *Cluster) Replicas(master string) (list []*ClusterNode) {
 	return list
 }
 
-// The fields of a line of CLUSTER NODES.
+// Field indexes in a CLUSTER NODES line.
 const (
 	nodeID = iota
 	nodeAddress
@@ -102,34 +102,34 @@ const (
 	nodePong
 	nodeEpoch
 	nodeLink
-	nodeSlots // and all that follow
+	nodeSlots // first of any number of slot fields
 )
 
-// ReadNodes reads the answer to CLUSTER NODES of the node at via. It ignores lines that it does not know,
-// which other versions may have.
-func ReadNodes(text, via string) (nodes []ClusterNode) {
+// ParseNodes parses the CLUSTER NODES reply of the node at via. It skips unrecognized lines, which
+// other versions may emit.
+func ParseNodes(text, via string) (nodes []ClusterNode) {
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
 		if len(f) < nodeSlots || f[0] == "vars" {
 			continue
 		}
 		n := ClusterNode{ID: f[nodeID], Flags: strings.Split(f[nodeFlags], ","), Linked: f[nodeLink] == "connected"}
-		n.place(f[nodeAddress], via)
+		n.parseAddress(f[nodeAddress], via)
 		n.Epoch, _ = strconv.ParseInt(f[nodeEpoch], 10, 64)
 		if f[nodeMaster] != "-" {
 			n.Master = f[nodeMaster]
 		}
-		for _, word := range f[nodeSlots:] {
-			n.slots(word)
+		for _, field := range f[nodeSlots:] {
+			n.parseSlots(field)
 		}
 		nodes = append(nodes, n)
 	}
 	return nodes
 }
 
-// place reads IP:PORT@BUSPORT,HOSTNAME,name=value. A node that has met no other does not know its own
-// address: then it is via.
-func (n *ClusterNode) place(text, via string) {
+// parseAddress parses IP:PORT@BUSPORT,HOSTNAME,name=value. A node without peers does not know its own
+// IP address, so the host of via is used instead.
+func (n *ClusterNode) parseAddress(text, via string) {
 	addr, more, _ := strings.Cut(text, ",")
 	n.Name, _, _ = strings.Cut(more, ",")
 	if strings.Contains(n.Name, "=") {
@@ -148,9 +148,9 @@ func (n *ClusterNode) place(text, via string) {
 	n.Addr = net.JoinHostPort(host, port)
 }
 
-// slots reads "5", "7-9", "[93->-ID]" or "[77-<-ID]".
-func (n *ClusterNode) slots(word string) {
-	if open, ok := strings.CutPrefix(word, "["); ok {
+// parseSlots parses one slot field: "5", "7-9", "[93->-ID]" or "[77-<-ID]".
+func (n *ClusterNode) parseSlots(field string) {
+	if open, ok := strings.CutPrefix(field, "["); ok {
 		open = strings.TrimSuffix(open, "]")
 		number, rest, _ := strings.Cut(open, "-")
 		slot, err := strconv.Atoi(number)
@@ -159,8 +159,8 @@ func (n *ClusterNode) slots(word string) {
 		}
 		return
 	}
-	first, last, run := strings.Cut(word, "-")
-	if !run {
+	first, last, isRange := strings.Cut(field, "-")
+	if !isRange {
 		last = first
 	}
 	a, err1 := strconv.Atoi(first)
@@ -170,7 +170,7 @@ func (n *ClusterNode) slots(word string) {
 	}
 }
 
-// Owners says for each slot which node has it; "" for none.
+// Owners returns the node ID of each slot's owner, or "" for an unassigned slot.
 func Owners(nodes []ClusterNode) (owners [SlotCount]string) {
 	for i := range nodes {
 		for _, r := range nodes[i].Slots {
@@ -182,10 +182,10 @@ func Owners(nodes []ClusterNode) (owners [SlotCount]string) {
 	return owners
 }
 
-// Believe reads a node's own answer to CLUSTER NODES: which slots it moves, and for how many it names other
-// owners than these.
+// ApplyOwnView parses the node's own CLUSTER NODES reply. It records the node's open slots and counts
+// the slots on which the reply disagrees with owners.
 func (n *ClusterNode) Believe(text string, owners *[SlotCount]string) {
-	nodes := ReadNodes(text, n.Addr)
+	nodes := ParseNodes(text, n.Addr)
 	for i := range nodes {
 		if nodes[i].Is("myself") {
 			n.Open = nodes[i].Open

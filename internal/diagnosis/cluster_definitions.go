@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// DefinitionKind is a kind of state that applications expect on every shard, and that the cluster does not spread.
+// DefinitionKind is a kind of state that applications expect on every shard but that Redis Cluster does
+// not propagate between shards.
 type DefinitionKind string
 
-// The kinds of definitions. Replicas get all but ACL users from their master.
+// Definition kinds. All except ACL users are replicated from a master to its replicas.
 const (
 	ACLUser         DefinitionKind = "ACL user"
 	Module          DefinitionKind = "module"
@@ -25,8 +26,8 @@ type Definitions map[DefinitionKind]map[string]string
 type Difference struct {
 	Kind    DefinitionKind
 	Name    string
-	Has     []*ClusterNode // the first version found; never empty
-	Differs []*ClusterNode // other versions
+	Has     []*ClusterNode // nodes with the first version found; never empty
+	Differs []*ClusterNode // nodes with another version
 	Lacks   []*ClusterNode
 }
 
@@ -53,7 +54,7 @@ func addrList(nodes []*ClusterNode) string {
 	if len(nodes) > maxNamed {
 		names = append(names, fmt.Sprint(len(nodes)-maxNamed, " more"))
 	}
-	return list(names)
+	return joinAnd(names)
 }
 
 // CompareDefinitions compares the ACL users of all nodes, and the other definitions of all masters.
@@ -94,16 +95,16 @@ func compareDefinition(nodes []*ClusterNode, kind DefinitionKind, name string) D
 	return d
 }
 
-// definitions reports shards that differ.
-func (j *clusterJudge) definitions() {
-	for _, d := range CompareDefinitions(j.c.Nodes) {
+// checkDefinitions reports definitions that are missing on some nodes or differ between nodes.
+func (ck *clusterChecker) checkDefinitions() {
+	for _, d := range CompareDefinitions(ck.c.Nodes) {
 		switch {
 		case d.Harmless():
-			j.say("users-differ", "", d.String()).help("If that is not intended, compare ACL GETUSER on both.")
+			ck.report("users-differ", "", d.String()).advise("If that is not intended, compare ACL GETUSER on both.")
 		case len(d.Differs) > 0:
-			j.say("shards-differ", "", d.String()).so("Results depend on the shard.").help("Choose a version, and install it on all nodes.")
+			ck.report("shards-differ", "", d.String()).impact("Results depend on the shard.").advise("Choose a version, and install it on all nodes.")
 		default:
-			j.say("shards-differ", "", d.String()).so("Clients that use it fail there.").help("Delete it everywhere, or copy it", j.fix())
+			ck.report("shards-differ", "", d.String()).impact("Commands that use it fail on those nodes.").advise("Delete it everywhere, or copy it", ck.fixCommand())
 		}
 	}
 }

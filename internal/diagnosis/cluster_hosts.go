@@ -6,42 +6,42 @@ import (
 	"slices"
 )
 
-// machine identifies the node's host. All loopback addresses are the same one.
-func (n *ClusterNode) machine() string {
+// hostKey identifies the node's host. All loopback addresses map to the same key.
+func (n *ClusterNode) hostKey() string {
 	if net.ParseIP(n.Host()).IsLoopback() {
 		return "localhost"
 	}
 	return n.Host()
 }
 
-// colocation reports replicas on their master's host, unless the cluster has only one host.
-func (j *clusterJudge) colocation() {
+// checkColocation reports replicas on their master's host, unless the cluster has only one host.
+func (ck *clusterChecker) checkColocation() {
 	hosts := map[string]bool{}
-	for i := range j.c.Nodes {
-		if n := &j.c.Nodes[i]; !n.Is("noaddr") && !n.Is("handshake") {
-			hosts[n.machine()] = true
+	for i := range ck.c.Nodes {
+		if n := &ck.c.Nodes[i]; !n.Is("noaddr") && !n.Is("handshake") {
+			hosts[n.hostKey()] = true
 		}
 	}
 	if len(hosts) < 2 {
 		return
 	}
-	for i := range j.c.Nodes {
-		master := &j.c.Nodes[i]
+	for i := range ck.c.Nodes {
+		master := &ck.c.Nodes[i]
 		if len(master.Slots) == 0 || master.Is("noaddr") {
 			continue
 		}
-		replicas := j.successors(master)
-		elsewhere := slices.ContainsFunc(replicas, func(r *ClusterNode) bool { return r.machine() != master.machine() })
+		replicas := ck.candidates(master)
+		elsewhere := slices.ContainsFunc(replicas, func(r *ClusterNode) bool { return r.hostKey() != master.hostKey() })
 		for _, r := range replicas {
-			if r.machine() != master.machine() {
+			if r.hostKey() != master.hostKey() {
 				continue
 			}
-			f := j.say("replica-colocated", r.Addr, fmt.Sprintf("The replica %s is on the same host as its master %s.", r.Addr, master.Addr)).
-				help("Replace it with a node on another host", "vedette cluster replace "+r.Addr+" NEW-HOST:PORT")
+			f := ck.report("replica-colocated", r.Addr, fmt.Sprintf("The replica %s is on the same host as its master %s.", r.Addr, master.Addr)).
+				advise("Replace it with a node on another host", "vedette cluster replace "+r.Addr+" NEW-HOST:PORT")
 			if elsewhere {
 				f.Health = Healthy
 			} else {
-				f.so(fmt.Sprintf("If that host fails, no replica can take over its %d slots.", master.Count()))
+				f.impact(fmt.Sprintf("If that host fails, no replica can take over its %d slots.", master.Count()))
 			}
 		}
 	}

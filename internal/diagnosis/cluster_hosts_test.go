@@ -10,7 +10,7 @@ import (
 )
 
 func kindsAndHealth(c *Cluster) (text string) {
-	for _, f := range JudgeCluster(c) {
+	for _, f := range DiagnoseCluster(c) {
 		text += fmt.Sprintf("%s %s;", f.Kind, f.Health)
 	}
 	return text
@@ -28,25 +28,25 @@ func TestColocation(t *testing.T) {
 		{"a single host", []string{"10.0.0.", "10.0.0.1:", ":7000", ""}, ""},
 		{"loopback", []string{"10.0.0.4:7000", "127.0.0.1:7001", "10.0.0.", "127.0.0."}, ""},
 	} {
-		c := &Cluster{Via: clusterVia, Up: true, Nodes: ReadNodes(strings.NewReplacer(tt.change...).Replace(sixNodes()), clusterVia)}
+		c := &Cluster{Via: clusterVia, Up: true, Nodes: ParseNodes(strings.NewReplacer(tt.change...).Replace(sixNodes()), clusterVia)}
 		if got := kindsAndHealth(c); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestSilentSupervisors(t *testing.T) {
+func TestUnresponsiveSupervisors(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		ages []time.Duration // in seconds, of each sentinel's last hello
+		ages []time.Duration // age of each sentinel's last hello message, in seconds
 		want string
 	}{
 		{"all alive", []time.Duration{1, 1, 1}, ""},
 		{"one of three is dead", []time.Duration{1, 1, 3600}, "sentinel-silent degraded;"},
 		{"one of four has just died", []time.Duration{1, 1, 1, 20}, "sentinel-silent degraded;"},
-		{"it was replaced", []time.Duration{1, 1, 1, 3600}, ""},
+		{"the failed sentinel was replaced", []time.Duration{1, 1, 1, 3600}, ""},
 	} {
-		c := &Cluster{Via: clusterVia, Up: true, Nodes: ReadNodes(sixNodes(), clusterVia)}
+		c := &Cluster{Via: clusterVia, Up: true, Nodes: ParseNodes(sixNodes(), clusterVia)}
 		heard, partitioned := &c.Nodes[0].Info, &c.Nodes[1].Info
 		heard.Supervised, heard.Supervision = true, info.Supervision{Known: true, Confirmed: true}
 		partitioned.Supervised, partitioned.Supervision = true, info.Supervision{Known: true}

@@ -15,12 +15,13 @@ const (
 	minSentinels = 3
 )
 
-// supervisors reports the sentinels that no node hears, and the lack of a majority.
-func (j *clusterJudge) supervisors() {
+// checkSupervisors reports supervising sentinels that no node has heard from recently, and the loss of
+// their majority.
+func (ck *clusterChecker) checkSupervisors() {
 	heard := map[string]info.Supervisor{}
 	masters, confirmed := 0, false
-	for i := range j.c.Nodes {
-		n := &j.c.Nodes[i]
+	for i := range ck.c.Nodes {
+		n := &ck.c.Nodes[i]
 		s := &n.Info.Supervision
 		if n.Info.Supervised && len(n.Slots) > 0 {
 			masters++
@@ -33,9 +34,9 @@ func (j *clusterJudge) supervisors() {
 		}
 	}
 	if masters > 0 && !confirmed {
-		j.say("sentinels-down", "", "No sentinel has confirmed a master recently: a majority of the supervising sentinels is down or unreachable.").
-			so("No master can be failed over, and no slot can migrate.").
-			help("Restart them. If they are permanently lost", "vedette cluster free "+j.c.Via)
+		ck.report("sentinels-down", "", "No sentinel has confirmed a master recently: a majority of the supervising sentinels is down or unreachable.").
+			impact("No master can be failed over, and no slot can migrate.").
+			advise("Restart them. If they are permanently lost", "vedette cluster free "+ck.c.Via)
 	}
 	alive := 0
 	for _, h := range heard {
@@ -45,8 +46,8 @@ func (j *clusterJudge) supervisors() {
 	}
 	for _, addr := range slices.Sorted(maps.Keys(heard)) {
 		if h := heard[addr]; h.Silent() && (alive < minSentinels || h.Age < peerCleanup) {
-			j.say("sentinel-silent", addr, fmt.Sprintf("No node has heard from the sentinel %s for %s.", addr, Span(h.Age))).
-				so(fmt.Sprintf("Sentinels still heard: %d.", alive)).help("Restart it, or install another one.")
+			ck.report("sentinel-silent", addr, fmt.Sprintf("No node has heard from the sentinel %s for %s.", addr, FormatDuration(h.Age))).
+				impact(fmt.Sprintf("Sentinels still active: %d.", alive)).advise("Restart or replace it.")
 		}
 	}
 }

@@ -1,13 +1,14 @@
-// Package diagnosis says what is wrong with a set, in words, and what helps.
+// Package diagnosis turns the observed state of a replica set or Redis Cluster into findings:
+// human-readable descriptions of faults, each with a remedy.
 //
-//	findings := diagnosis.Judge(&facts) // the most important first; none: all is well
+//	findings := diagnosis.Diagnose(&facts) // most severe first; empty if healthy
 //
-// [Facts] are what is known of a set at one moment: the view of a sentinel, the INFO of each server, and
-// the errors of connections. A sentinel has only its own view; the tools add what they learn by asking the
-// servers. SENTINEL WHY and CKQUORUM, `vedette status`, the dashboard, metrics and alerts all show these
-// findings.
+// [Facts] is a snapshot of a replica set: one sentinel's view, each server's INFO, and connection
+// errors. That sentinel is called the reporting sentinel. The command-line tools add what they learn by
+// querying the servers directly. SENTINEL WHY and CKQUORUM, `vedette status`, the dashboard, metrics
+// and alerts all show these findings.
 //
-// There is one finding for a cause, and none for its symptoms: servers.go, says.go and sentinels.go find
-// what is wrong with each part, and set.go says what that means for the set. The package does no I/O and
-// reads no clock.
+// Each root cause yields one finding; its symptoms are suppressed. servers.go, server_info.go and
+// sentinels.go check individual processes, and set.go derives the impact on the replica set. The
+// package does no I/O and reads no clock.
 package diagnosis

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Every event that a sentinel publishes has its words.
-func TestEventsHaveWords(t *testing.T) {
+// Every event that a sentinel publishes has a description.
+func TestEventsHaveDescriptions(t *testing.T) {
 	event := regexp.MustCompile(`"([+-][a-z]{3,}(?:-[a-z]+)*)"`)
 	seen := 0
 	for _, pattern := range []string{"../../failover/*.go", "../../sentinel/*.go"} {
@@ -21,11 +21,11 @@ func TestEventsHaveWords(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, m := range event.FindAllStringSubmatch(string(text), -1) {
-				if strings.HasSuffix(file, "_test.go") || slices.Contains([]string{"-file", "-env", "-script"}, m[1]) { // they end directives
+				if strings.HasSuffix(file, "_test.go") || slices.Contains([]string{"-file", "-env", "-script"}, m[1]) { // directive suffixes, not events
 					continue
 				}
-				if seen++; Event(m[1]) == "" && !strings.HasPrefix(m[1], "-failover-abort-") {
-					t.Errorf("%s: %s has no words", file, m[1])
+				if seen++; DescribeEvent(m[1]) == "" && !strings.HasPrefix(m[1], "-failover-abort-") {
+					t.Errorf("%s: %s has no description", file, m[1])
 				}
 			}
 		}

@@ -2,39 +2,40 @@ package diagnosis
 
 import "time"
 
-// Facts is what is known of one set at one moment. Addresses are host:port.
+// Facts is a snapshot of one replica set, as seen by the reporting sentinel. Addresses are host:port.
+// Facts is exchanged as JSON between versions, so its field names and codes must not change.
 type Facts struct {
 	At   time.Time
-	Name string // of the set
-	// Via is the address of the sentinel whose view this is, for commands. Empty: it does not know
-	// its own address.
+	Name string // master name
+	// Via is the address of the reporting sentinel, used in suggested commands. It is empty if that
+	// sentinel does not know its own address.
 	Via       string
 	Epoch     uint64 // config-epoch
 	Master    Server
 	Replicas  []Server
-	Sentinels []Sentinel // all that watch the set, the one whose view this is included
+	Sentinels []Sentinel // includes the reporting sentinel
 	Quorum    int
-	Votes     int    // how many sentinels say that the master is down
-	Next      string // the replica that would be promoted; empty: none
-	// Careless: a replica could be promoted if the data that it lacks may be lost. The sentinels do
-	// so by themselves after CarelessIn; 0: they do not.
+	Votes     int    // number of sentinels that report the master down
+	Next      string // the replica that would be promoted, if any
+	// Careless is set if a replica could be promoted by accepting data loss. The sentinels do so
+	// automatically after CarelessIn, or never if that is 0.
 	Careless   bool
 	CarelessIn time.Duration
-	Undecided  Reason // why no failover can be decided from here; no code: one can
-	Held       Reason // why none is started, though one could be decided
-	Contested  bool   // sentinels of another cluster watch the master, too
-	// NotInForce is a sentence about settings in sentinel.conf that are not in force yet, and why.
+	Undecided  Reason // why a failover cannot be authorized; zero if it can
+	Held       Reason // why failovers are suppressed; zero if they are not
+	Contested  bool   // another sentinel cluster also monitors the master
+	// NotInForce is a sentence explaining which sentinel.conf settings are not in effect yet, and why.
 	NotInForce string
-	// Cluster is the name of the Redis Cluster that the sentinels lead, if the set is a shard of it.
+	// Cluster is the name of the supervised Redis Cluster, if the replica set is one of its shards.
 	Cluster string
-	// NotLed is why the sentinels could not take over the Redis Cluster that the master belongs to.
+	// NotLed explains why the sentinels could not start supervising the master's Redis Cluster.
 	NotLed     string
-	Foreign    []string // sentinels that do not prove the cluster-secret, and take no part
-	Running    *Attempt // the failover that runs
-	Copies     *Copies  // no-loss operation; nil: off
-	Last       *Attempt // the last failover that ended
-	Failovers  int      // automatic ones that ended within the last hour
-	Unrecorded bool     // nobody keeps records of failovers
+	Foreign    []string // sentinels excluded for failing cluster-secret authentication
+	Running    *Attempt // the failover in progress, or nil
+	Copies     *Copies  // state of no-loss mode; nil if it is off
+	Last       *Attempt // the most recent finished failover, or nil
+	Failovers  int      // number of automatic failovers in the last hour
+	Unrecorded bool     // the sentinels keep no failover history
 	// Losses are the records of the last [LossWindow] that lost writes or may have, newest first.
 	Losses []Attempt
 	// Awaited are the servers that have, or may have, newer data than any that could be master now, best
@@ -43,87 +44,88 @@ type Facts struct {
 	AwaitedFor time.Duration
 }
 
-// Reason is why something does not happen. Codes are constants below.
+// Reason explains why no failover takes place. Code is one of the constants below.
 type Reason struct {
 	Code string
-	Text string        // what somebody else said of it
-	For  time.Duration // how long it will last; 0: unknown
+	Text string        // detail, such as a script's output
+	For  time.Duration // remaining duration; 0 if unknown
 }
 
 // Codes of [Facts.Undecided], from the least to the most serious.
 const (
-	Tilt       = "tilt"        // the sentinel does not trust its clock and view
-	Behind     = "behind"      // it has not heard from the others since it started
-	Forming    = "forming"     // the sentinels have not found each other; Text says what they wait for
-	NoMajority = "no-majority" // too few of the others can be reached
-	Outvoted   = "outvoted"    // as many Redis Sentinels watch the set: they decide
-	Standby    = "standby"     // another sentinel cluster supervises the servers under the name in Text; empty: it may
-	HighQuorum = "high-quorum" // more sentinels are asked for than there are
+	Tilt       = "tilt"        // the sentinel is in TILT mode
+	Behind     = "behind"      // the sentinel has not caught up with its peers since startup
+	Forming    = "forming"     // the sentinel cluster is not formed yet; Text says what it waits for
+	NoMajority = "no-majority" // a majority of the sentinels is unreachable
+	Outvoted   = "outvoted"    // passive mode: at least half of the sentinels are Redis Sentinels
+	Standby    = "standby"     // another sentinel cluster supervises the servers as Text (empty while checking)
+	HighQuorum = "high-quorum" // the quorum exceeds the number of sentinels
 )
 
-// Codes of [Facts.Held]. The first three also hold for a master that is well.
+// Codes of [Facts.Held]. The first three can also apply while the master is healthy.
 const (
-	Paused     = "paused"
-	Interval   = "interval"    // failover-min-interval
-	Veto       = "veto"        // of the pre-failover script, in Text
-	Asking     = "asking"      // the pre-failover script
-	Retry      = "retry"       // the last attempt failed
-	TurnedAway = "turned-away" // the master cannot be judged: its name, a password or a certificate is wrong
-	Apart      = "apart"       // the sentinel has never reached a server of the set
+	Paused        = "paused"
+	Interval      = "interval"    // failover-min-interval has not elapsed
+	Veto          = "veto"        // the pre-failover script vetoed; Text has its reason
+	ScriptPending = "asking"      // the pre-failover script is still running
+	Retry         = "retry"       // backing off after a failed attempt
+	Rejected      = "turned-away" // a DNS, password or certificate error hides the master's state
+	NeverReached  = "apart"       // the sentinel has never reached a server of the set
 )
 
-// Server is a data server of the set.
+// Server is a master or replica of the replica set.
 type Server struct {
 	Addr string
-	Role string // master or slave, as it says
-	Up   bool   // it answers the sentinel
-	Down bool   // it counts as down
-	// Silent is how long an answer has been missing, 0 if none is. It counts as down after another
-	// CountsIn.
+	Role string // self-reported: "master" or "slave"
+	Up   bool   // responds to the reporting sentinel
+	Down bool   // marked down by the reporting sentinel
+	// Silent is how long a reply has been outstanding, or 0. CountsIn is the time left until the server
+	// is marked down.
 	Silent, CountsIn time.Duration
-	Silences         int // how often it fell silent within the last ten minutes, if that goes on
-	// Trouble is one of the kinds in docs/events.md, empty: none. Text is the error of its
-	// connection or its answer, if known.
+	Silences         int // unresponsive periods in the last ten minutes, if still flapping
+	// Trouble is one of the fault kinds in docs/events.md, or empty. Text is the connection error or
+	// error reply, if known.
 	Trouble, Text string
-	LockedOut     string        // it answers, and would refuse a new connection of the sentinel with this error
-	Unfit         string        // why a replica could not be promoted: a code of SENTINEL HISTORY's candidates
-	OtherSet      string        // the set whose master answers at its address
-	Newer         string        // of the two names, the one that was given later
-	Raised        time.Duration // it was made a master by hand, and is made a replica again after this time
-	Copy          string        // why its copy does not count in no-loss operation: a code below
-	HadAll        bool          // its copy was among those with every answered write
-	LinkUp        bool          // a replica's to its master
-	LinkDown      time.Duration // for so long; below 0: it never was up
+	LockedOut     string        // auth error that a new connection would get; the current one works
+	Unfit         string        // why the replica is ineligible: a candidate code of SENTINEL HISTORY
+	OtherSet      string        // another replica set whose master is at this address
+	Newer         string        // whichever of Facts.Name and OtherSet was added later
+	Raised        time.Duration // time until a manually promoted replica is demoted again
+	Copy          string        // why the server is not in the in-sync set: a Copy* code
+	HadAll        bool          // the server was in the in-sync set
+	LinkUp        bool          // the replica's link to its master is up
+	LinkDown      time.Duration // how long that link has been down; negative if never up
 	Syncing       bool
-	Follows       string        // the master that a replica names
-	MovedTo       string        // the other set whose master it follows
-	BackIn        time.Duration // the sentinels point it to the master again after this time; 0: they do not
+	Follows       string        // address that the replica replicates from
+	MovedTo       string        // the other replica set whose master is at Follows, if any
+	BackIn        time.Duration // time until the sentinels repoint it to the master; 0 means never
 	Info          Info
 	Trend         Trend
-	// Asked: a tool asked it, too, and Refusal is why it got no answer.
+	// Asked is set if a tool queried the server directly. Refusal is the error, if that query failed.
 	Asked   bool
 	Refusal string
 }
 
 // Codes of [Server.Copy].
 const (
-	CopyAway    = "away"    // the server has a trouble of its own, or does not answer
-	CopyOld     = "old"     // its version does not know no-loss operation
-	CopySyncing = "syncing" // it receives the master's data
-	CopyApart   = "apart"   // it has no link to the master
-	CopyPending = "pending" // it does not take part yet
-	CopyBehind  = "behind"  // it lacks answered writes
-	CopyLost    = "lost"    // it had every answered write, and restarted without them
+	CopyUnavailable  = "away"    // the server is faulty or unresponsive
+	CopyUnsupported  = "old"     // its version does not support no-loss mode
+	CopySyncing      = "syncing" // a full sync is in progress
+	CopyDisconnected = "apart"   // its replication link is down
+	CopyPending      = "pending" // it has not entered no-loss mode yet
+	CopyBehind       = "behind"  // it lacks acknowledged writes
+	CopyLost         = "lost"    // it lost acknowledged writes in a restart
 )
 
-// Copies is the state of no-loss operation.
+// Copies is the state of no-loss mode (synchronous replication).
 type Copies struct {
 	State   string // starting, safe, degraded, blocked or superseded, as in SENTINEL MASTER
-	Need    int    // copies that must confirm a write, the master's included
+	Need    int    // servers that must acknowledge a write, including the master
 	Have    int
 	Prefer  bool // no-loss-prefer availability
-	Pending bool // the master does not take part yet
-	// Superseded: whether other sentinels lead, or these did and forgot it.
+	Pending bool // the master has not entered no-loss mode yet
+	// In the superseded state, NeverLed means that no sentinel has ever activated the master, and Led
+	// means that these sentinels were in control until others took over.
 	NeverLed, Led bool
 }
 
@@ -131,51 +133,51 @@ type Copies struct {
 type Attempt struct {
 	ID         uint64
 	Old, New   string
-	By         string // the sentinel that carries it out
+	By         string // the failover leader
 	Step       string // claimed, selected or switched
 	Manual     bool
 	Outcome    string
-	Since      time.Duration // since it began, or since it ended
+	Since      time.Duration // time since the start, or since the end if finished
 	Lost       int64         // bytes of the replication stream, at least; 0: proven lossless; -1: unknown
 	Repeats    int
 	EndedAt    time.Time
 	SwitchedAt time.Time // when New took over; zero if it did not
 }
 
-// Sentinel is one of those that watch the set.
+// Sentinel describes one of the sentinels that monitor the replica set.
 type Sentinel struct {
 	Addr       string
 	ID         string // myid
-	Self       bool   // the facts are its view
-	Up         bool   // it answers the one whose view this is
-	Down       bool   // it counts as down
+	Self       bool   // this is the reporting sentinel
+	Up         bool   // responds to the reporting sentinel
+	Down       bool   // marked down by the reporting sentinel
 	Silent     time.Duration
-	Refused    bool          // nobody listens at its address
-	Refusal    string        // the error with which it turns the one away whose view this is
-	Text       string        // which TLS certificate is not accepted
-	Language   string        // one side speaks TLS, and the other does not: which
-	SaysDown   bool          // the master
-	Unproven   bool          // it has another cluster-secret
-	Store      string        // its disk: full, failing or stalled; empty: well
-	StoreText  string        // the error
-	SlowWrites time.Duration // how long recent writes to its store took; 0: not slow
-	FullIn     time.Duration // at the rate of the last minutes; 0: not soon
-	ClockOff   time.Duration // its clock is ahead by that
-	Expires    time.Time     // its TLS certificate
+	Refused    bool          // TCP connections to it are refused
+	Refusal    string        // error with which it rejects the reporting sentinel
+	Text       string        // TLS certificate error
+	Language   string        // TLS mismatch: says which side uses TLS
+	SaysDown   bool          // it reports the master down
+	Unproven   bool          // it has a different cluster-secret
+	Store      string        // Raft store fault: "full", "failing", "stalled" or empty
+	StoreText  string        // error message for that fault
+	SlowWrites time.Duration // recent Raft store write latency; 0 unless slow
+	FullIn     time.Duration // estimated time until its disk is full; 0 unless soon
+	ClockOff   time.Duration // clock skew; positive if its clock is ahead
+	Expires    time.Time     // expiry of its TLS certificate
 	Twin       string        // the address of another sentinel that has the same myid
-	Ignored    []Line        // of its sentinel.conf, about the set, that do not count
+	Ignored    []Line        // overridden sentinel.conf directives for this replica set
 
-	// The fields below are set by a tool that has asked it.
+	// The fields below are set by a tool that queried this sentinel directly.
 	Asked         bool
-	Answer        string // why it did not answer; empty: it did
+	Answer        string // error from the query; empty on success
 	State         string // ok, forming or no-quorum
 	Waits         string
 	Tilt, Joining bool
-	Master        string // where it sends clients
+	Master        string // master address that it gives to clients
 }
 
-// Usable reports whether s can take part in a decision.
+// Usable reports whether s can vote: it is reachable and its Raft store is writable.
 func (s *Sentinel) Usable() bool { return (s.Self || s.Answers()) && s.Store == "" }
 
-// Answers reports whether s answers the one whose view this is.
-func (s *Sentinel) Answers() bool { return s.Up && !s.Down && s.Silent < silentLeast }
+// Responsive reports whether s responds promptly to the reporting sentinel.
+func (s *Sentinel) Answers() bool { return s.Up && !s.Down && s.Silent < unresponsiveAfter }

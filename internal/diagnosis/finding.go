@@ -7,56 +7,57 @@ import (
 	"strings"
 )
 
-// Health is how bad things are. Its number is the exit status of `vedette status`.
+// Health is a health status. Its numeric value is the exit status of `vedette status`.
 type Health int
 
-// The grades of [Health].
+// Values of [Health], in order of increasing severity.
 const (
-	Healthy  Health = iota // a finding of this grade is a hint
-	Degraded               // clients are served, but something needs repair
-	Down                   // a master does not answer, or no sentinel does
-	CutOff                 // the sentinel that was asked does not reach the others: ask another one
+	Healthy     Health = iota // a finding with this status is only a hint
+	Degraded                  // clients are served, but something needs repair
+	Down                      // a master is down, or no sentinel responds
+	Partitioned               // the queried sentinel cannot reach its peers
 )
 
 func (h Health) String() string { return [...]string{"healthy", "degraded", "down", "cut off"}[h] }
 
-// MarshalText makes JSON readable.
+// MarshalText encodes h by name.
 func (h Health) MarshalText() ([]byte, error) { return []byte(h.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText is the inverse of MarshalText.
 func (h *Health) UnmarshalText(text []byte) error {
-	for *h = Healthy; *h <= CutOff; *h++ {
+	for *h = Healthy; *h <= Partitioned; *h++ {
 		if h.String() == string(text) {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q is no health", text)
+	return fmt.Errorf("invalid health status %q", text)
 }
 
-// Finding is one thing that is wrong.
+// Finding describes one problem, its impact and its remedy.
 type Finding struct {
-	Kind   string `json:"kind"`   // a row of [Kinds]
-	Health Health `json:"health"` // what it means for the whole; Healthy: a hint
-	Master string `json:"master"` // the name of the set; empty: it is about the sentinels
+	Kind   string `json:"kind"`   // one of [Kinds]
+	Health Health `json:"health"` // severity; Healthy for a hint
+	Master string `json:"master"` // master name; empty if not specific to one replica set
 	About  string `json:"about"`  // host:port of a server or sentinel, or empty
-	// Text is what is wrong, and what follows from that: sentences.
+	// Text is Cause followed by Consequence.
 	Text        string `json:"text"`
 	Cause       string `json:"cause"`
 	Consequence string `json:"consequence"`
-	// Advice is what helps, with the Commands. Each of them can be typed into a shell as it
-	// stands, but for words such as PASSWORD.
+	// Advice is the remedy, and ends with Commands. Each command can be pasted into a shell after
+	// replacing placeholders such as PASSWORD.
 	Advice   string   `json:"advice"`
 	Commands []string `json:"commands,omitempty"`
-	// Code says that it keeps the master from being replaced: the first word of CKQUORUM's error.
+	// Code is set if the problem prevents a failover. It is the error prefix of SENTINEL CKQUORUM.
 	Code string `json:"code,omitempty"`
 
-	away []string // of the kind machine: what is silent there
+	unresponsive []string // for kind "machine": the affected addresses on the host
 }
 
 // Line returns the whole finding as one line.
 func (f *Finding) Line() string { return strings.TrimSpace(f.Text + " " + f.Advice) }
 
-// Steady returns the text without the numbers of seconds, which change all the time.
+// StableText returns Text with durations in seconds or milliseconds masked, so that it does not change
+// on every poll.
 func (f *Finding) Steady() string {
 	words := strings.Split(f.Text, " ")
 	for i := 1; i < len(words); i++ {
@@ -76,45 +77,46 @@ func (f *Finding) finish() {
 	}
 }
 
-// Unite sorts findings about several sets, and makes one of those about the same machine.
-func Unite(found []Finding) []Finding {
-	united := make([]Finding, 0, len(found)) // JSON has [], not null
-	first := map[string]int{}                // by machine
+// Merge sorts the findings of several replica sets and combines those about the same unreachable host.
+func Merge(found []Finding) []Finding {
+	merged := make([]Finding, 0, len(found)) // non-nil, to encode as [] in JSON
+	first := map[string]int{}                // host -> index in merged
 	for _, f := range found {
 		host := hostOf(f.About)
 		i, known := first[host]
 		switch {
-		case f.Kind != "machine" || len(f.away) == 0:
+		case f.Kind != "machine" || len(f.unresponsive) == 0:
 		case known:
-			united[i].with(&f)
+			merged[i].mergeHost(&f)
 			continue
 		default:
-			first[host] = len(united)
+			first[host] = len(merged)
 		}
-		united = append(united, f)
+		merged = append(merged, f)
 	}
-	away := map[string]bool{}
-	for i := range united {
-		for _, addr := range united[i].away {
-			away[addr] = true
+	covered := map[string]bool{}
+	for i := range merged {
+		for _, addr := range merged[i].unresponsive {
+			covered[addr] = true
 		}
 	}
-	united = slices.DeleteFunc(united, func(f Finding) bool { return f.Kind == "sentinel-silent" && away[f.About] }) // of a set with nothing else there
-	Sort(united)
-	return united
+	// A replica set with no server on the host reports only the sentinel there.
+	merged = slices.DeleteFunc(merged, func(f Finding) bool { return f.Kind == "sentinel-silent" && covered[f.About] })
+	Sort(merged)
+	return merged
 }
 
-// with adds a finding of another set about the same machine.
-func (f *Finding) with(g *Finding) {
-	f.Consequence = strings.TrimSpace(f.ofSet() + " " + g.ofSet())
+// mergeHost merges g, another replica set's finding about the same host, into f.
+func (f *Finding) mergeHost(g *Finding) {
+	f.Consequence = strings.TrimSpace(f.labeledConsequence() + " " + g.labeledConsequence())
 	f.Master, f.Health = "", max(f.Health, g.Health)
-	f.away = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.away, g.away))))
-	f.Cause = machineAway(hostOf(f.About), f.away)
+	f.unresponsive = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.unresponsive, g.unresponsive))))
+	f.Cause = hostDownText(hostOf(f.About), f.unresponsive)
 	f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
 }
 
-// ofSet returns the consequence with the name of the set that it is about.
-func (f *Finding) ofSet() string {
+// labeledConsequence returns the consequence, prefixed with the master name.
+func (f *Finding) labeledConsequence() string {
 	if f.Consequence == "" || f.Master == "" {
 		return f.Consequence
 	}

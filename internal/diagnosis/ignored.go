@@ -6,47 +6,47 @@ import (
 	"strings"
 )
 
-// Line is a line of a sentinel.conf about a set that does not count, since the sentinels have agreed
-// on something else.
+// Line is a per-master sentinel.conf directive that is ignored because the replicated state has a
+// different value.
 type Line struct {
 	Option  string   `json:"option"`
-	Values  []string `json:"values"`  // behind the name of the set; passwords are hidden
-	Instead string   `json:"instead"` // what holds
+	Values  []string `json:"values"`  // arguments after the master name, with passwords masked
+	Instead string   `json:"instead"` // the value in effect
 }
 
-// WriteLines is lines as one text, for [ReadLines].
-func WriteLines(lines []Line) string {
-	text, _ := json.Marshal(lines) // strings alone cannot fail
+// EncodeLines encodes lines as JSON, for [DecodeLines].
+func EncodeLines(lines []Line) string {
+	text, _ := json.Marshal(lines) // marshaling strings cannot fail
 	return string(text)
 }
 
-// ReadLines returns nothing for a text that is none of WriteLines.
-func ReadLines(text string) (lines []Line) {
+// DecodeLines is the inverse of [EncodeLines]. It returns nil for invalid input.
+func DecodeLines(text string) (lines []Line) {
 	if json.Unmarshal([]byte(text), &lines) != nil {
 		return nil
 	}
 	return lines
 }
 
-// ignored names a line that a sentinel does not follow.
-func (j *judge) ignored(s *Sentinel, l Line) {
+// reportIgnored reports a directive that s ignores.
+func (ck *checker) reportIgnored(s *Sentinel, l Line) {
 	where, values := "the sentinel "+s.Addr, make([]string, len(l.Values))
 	if s.Addr == "" {
 		where = "this sentinel"
 	}
 	for i, v := range l.Values {
-		values[i] = ShellWord(v)
+		values[i] = ShellQuote(v)
 	}
-	said := strings.Join(values, " ")
-	cause := fmt.Sprintf("A line in the sentinel.conf of %s does not count: sentinel %s %s %s.", where, l.Option, j.f.Name, strings.Join(l.Values, " "))
+	args := strings.Join(values, " ")
+	cause := fmt.Sprintf("A directive in sentinel.conf is ignored by %s: sentinel %s %s %s.", where, l.Option, ck.f.Name, strings.Join(l.Values, " "))
 	if l.Option == "monitor" {
-		j.say("line-ignored", s.Addr, cause).so("The set answers at "+l.Instead+".").help("If it is to be replaced by another set",
-			j.sentinel("REMOVE %s", j.name()), j.sentinel("MONITOR %s %s", j.name(), said))
+		ck.report("line-ignored", s.Addr, cause).impact("The current master is "+l.Instead+".").advise("To monitor a different replica set under this name",
+			ck.sentinelCommand("REMOVE %s", ck.name()), ck.sentinelCommand("MONITOR %s %s", ck.name(), args))
 		return
 	}
 	if l.Option == "auth-pass" {
-		said = "PASSWORD"
+		args = "PASSWORD"
 	}
-	j.say("line-ignored", s.Addr, cause).so("The sentinels have agreed on "+l.Instead+".").
-		help("If the line is right, tell all of them", j.sentinel("SET %s %s %s", j.name(), l.Option, said))
+	ck.report("line-ignored", s.Addr, cause).impact("The replicated setting takes precedence: "+l.Instead+".").
+		advise("If the file is correct, apply its value to all sentinels", ck.sentinelCommand("SET %s %s %s", ck.name(), l.Option, args))
 }

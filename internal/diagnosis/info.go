@@ -9,5 +9,5 @@ import (
 // Info is a parsed INFO reply.
 type Info = info.Server
 
-// ReadInfo describes a server from an INFO reply that was received at the given time.
+// ReadInfo builds an Info from the fields of an INFO reply received at the given time.
 func ReadInfo(fields []info.Field, at time.Time) Info { return info.Describe(fields, at) }

@@ -9,7 +9,7 @@ import (
 
 var update = flag.Bool("update", false, "write the table of kinds into docs/troubleshooting.md")
 
-// The manual lists what can be found.
+// The table in docs/troubleshooting.md must match Kinds.
 func TestKindsAreListed(t *testing.T) {
 	const page, head = "../../docs/troubleshooting.md", "| kind | means |\n| --- | --- |\n"
 	text, err := os.ReadFile(page)
@@ -23,7 +23,7 @@ func TestKindsAreListed(t *testing.T) {
 	_, after, _ := strings.Cut(rest, "\n\n")
 	var table strings.Builder
 	for _, r := range Kinds() {
-		table.WriteString("| `" + r.Kind + "` | " + r.Means + " |\n")
+		table.WriteString("| `" + r.Kind + "` | " + r.Description + " |\n")
 	}
 	want := before + head + table.String()
 	if after != "" {
@@ -33,7 +33,7 @@ func TestKindsAreListed(t *testing.T) {
 		return
 	}
 	if !*update {
-		t.Fatal("docs/troubleshooting.md lists other kinds: go test ./internal/diagnosis -run Listed -args -update")
+		t.Fatal("docs/troubleshooting.md is out of date; run: go test ./internal/diagnosis -run Listed -args -update")
 	}
 	if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 // Values of [Info.Guard] that need attention. The others are "off" and "on".
 const (
 	GuardWaiting     = "waiting"     // a master accepts no writes until a sentinel confirms it
-	GuardUnconfirmed = "unconfirmed" // a master serves because that wait timed out
+	GuardUnconfirmed = "unconfirmed" // a master accepts writes because confirmation timed out
 	GuardRefusing    = "refusing"    // a replica keeps data that its master lacks
 )
 
@@ -28,10 +28,10 @@ const (
 // rolledBack reports whether a master restarted with older data, or with none.
 func (s *Server) rolledBack() bool { return s.Trouble == "stale" || s.Trouble == "empty" }
 
-// Diverged reports whether a replica failed or skipped a write of its master.
+// Diverged reports whether a replica failed to apply, or skipped, a replicated write.
 func (s *Server) Diverged() bool { return s.Unfit == UnfitDiverged || failedWrites(&s.Info) > 0 }
 
-// failedWrites returns how many commands of its master a replica could not execute.
+// failedWrites returns the number of replicated commands that a replica failed to apply.
 func failedWrites(i *Info) int64 {
 	if i.Vedette || i.SkippedCommands > 0 {
 		return i.SkippedCommands
@@ -39,55 +39,57 @@ func failedWrites(i *Info) int64 {
 	return i.UnexpectedErrors
 }
 
-// acceptData returns the command that makes the data of the server at addr win.
-func (j *judge) acceptData(addr string) string {
-	return j.sentinel("ACCEPT-DATA %s %s %s", j.name(), ShellWord(hostOf(addr)), portOf(addr))
+// acceptDataCommand returns the shell command that makes the dataset at addr authoritative.
+func (ck *checker) acceptDataCommand(addr string) string {
+	return ck.sentinelCommand("ACCEPT-DATA %s %s %s", ck.name(), ShellQuote(hostOf(addr)), portOf(addr))
 }
 
-// keepMasterAdvice is the way to keep a rolled-back master. Commands that choose between datasets appear
-// only in the advice: [Finding.Commands] are steps to run in order, not alternatives.
-func (j *judge) keepMasterAdvice() string {
-	return "To keep the master's data and discard newer writes: " + j.acceptData(j.f.Master.Addr) + "."
+// keepMasterAdvice explains how to keep a rolled-back master. Commands that choose between datasets
+// appear only in the advice text, because [Finding.Commands] are steps to run in order, not
+// alternatives.
+func (ck *checker) keepMasterAdvice() string {
+	return "To keep the master's data and discard newer writes: " + ck.acceptDataCommand(ck.f.Master.Addr) + "."
 }
 
-// awaited names the awaited servers, unless the finding about the master already does.
-func (j *judge) awaited() {
-	if len(j.f.Awaited) == 0 {
+// checkAwaited reports the servers that the sentinels are waiting for, unless the master's finding
+// already lists them.
+func (ck *checker) checkAwaited() {
+	if len(ck.f.Awaited) == 0 {
 		return
 	}
-	text := j.awaitedText()
-	if master := j.about(j.f.Master.Addr); master == nil || !strings.Contains(master.Consequence, text) {
-		j.say("awaited", "", text).help(j.awaitedAdvice())
+	text := ck.awaitedText()
+	if master := ck.findingFor(ck.f.Master.Addr); master == nil || !strings.Contains(master.Consequence, text) {
+		ck.report("awaited", "", text).advise(ck.awaitedAdvice())
 	}
 }
 
-func (j *judge) awaitedText() string {
-	text := "The sentinels wait for " + list(j.f.Awaited) + ", which may have newer data."
-	for _, r := range j.f.Replicas {
-		if r.Unfit == "priority 0" && slices.Contains(j.f.Awaited, r.Addr) {
+func (ck *checker) awaitedText() string {
+	text := "The sentinels wait for " + joinAnd(ck.f.Awaited) + ", which may have newer data."
+	for _, r := range ck.f.Replicas {
+		if r.Unfit == "priority 0" && slices.Contains(ck.f.Awaited, r.Addr) {
 			text += " " + r.Addr + " is running, but has replica-priority 0."
 		}
 	}
 	switch {
-	case j.f.AwaitedFor <= 0:
+	case ck.f.AwaitedFor <= 0:
 		return text + " They continue only when that data is available or an operator decides."
-	case j.f.onHold() || j.f.Undecided.Code != "": // the timeout alone would not end the wait
+	case ck.f.suppressed() || ck.f.Undecided.Code != "": // the timeout alone would not end the wait
 		return text
 	}
-	return text + " In " + Span(j.f.AwaitedFor) + " they continue without that data."
+	return text + " In " + FormatDuration(ck.f.AwaitedFor) + " they continue without that data."
 }
 
-func (j *judge) awaitedAdvice() string {
-	advice := j.recoveryAdvice(j.f.Awaited[0]) + " If that data cannot be recovered, "
-	if j.f.Careless {
-		advice += "promote the best available replica: " + j.tool("failover", "--accept-data-loss") + ". Or "
+func (ck *checker) awaitedAdvice() string {
+	advice := ck.recoveryAdvice(ck.f.Awaited[0]) + " If that data cannot be recovered, "
+	if ck.f.Careless {
+		advice += "promote the best available replica: " + ck.toolCommand("failover", "--accept-data-loss") + ". Or "
 	}
-	return advice + "choose the master or replica whose data wins: " + j.acceptData("HOST:PORT")
+	return advice + "choose the server whose data to keep: " + ck.acceptDataCommand("HOST:PORT")
 }
 
 // recoveryAdvice says how to make the data of an awaited server available.
-func (j *judge) recoveryAdvice(addr string) string {
-	servers := append([]Server{j.f.Master}, j.f.Replicas...)
+func (ck *checker) recoveryAdvice(addr string) string {
+	servers := append([]Server{ck.f.Master}, ck.f.Replicas...)
 	var s Server // a server that is no longer listed counts as unreachable
 	if i := slices.IndexFunc(servers, func(s Server) bool { return s.Addr == addr }); i >= 0 {
 		s = servers[i]
@@ -100,62 +102,62 @@ func (j *judge) recoveryAdvice(addr string) string {
 	case !s.Up || s.Trouble == "silent":
 		return "Start " + addr + ", or restore the connection to it."
 	case s.Unfit == "priority 0":
-		return "Allow " + addr + " to be promoted: " + at(addr, "CONFIG SET replica-priority 100") + "."
+		return "Allow " + addr + " to be promoted: " + cliCommand(addr, "CONFIG SET replica-priority 100") + "."
 	case s.Unfit != "":
 		return "Check " + addr + ": " + s.WhyUnfit() + "."
 	}
 	return "Check the log file of " + addr + "."
 }
 
-// guard reports the state of the startup gate of a master, or of the guard of a replica.
-func (j *judge) guard(s *Server, who string) {
+// checkGuard reports the state of a master's startup gate or a replica's guard.
+func (ck *checker) checkGuard(s *Server, subject string) {
 	switch s.Info.Guard {
 	case GuardWaiting:
-		j.say("guard-waiting", s.Addr, who+" accepts no writes until a sentinel confirms its role.").
-			help("If this lasts, check that a majority of the sentinels is running and can reach all servers of the set.")
+		ck.report("guard-waiting", s.Addr, subject+" accepts no writes until a sentinel confirms its role.").
+			advise("If this persists, check that a majority of the sentinels is running and can reach all servers of the replica set.")
 	case GuardUnconfirmed:
-		j.say("guard-unconfirmed", s.Addr, who+" accepts writes although no sentinel has confirmed its role since it started.").
-			so("Another server may have newer data.").help("Check that a majority of the sentinels is running and can reach it.")
+		ck.report("guard-unconfirmed", s.Addr, subject+" accepts writes although no sentinel has confirmed its role since it started.").
+			impact("Another server may have newer data.").advise("Check that a majority of the sentinels is running and can reach it.")
 	case GuardRefusing:
-		j.say("guard-refusing", s.Addr, who+" refuses to synchronize: it has data that its master lacks.").help(j.refusingAdvice(s))
+		ck.report("guard-refusing", s.Addr, subject+" refuses to synchronize: it has data that its master lacks.").advise(ck.refusingAdvice(s))
 	}
 }
 
-func (j *judge) refusingAdvice(s *Server) string {
+func (ck *checker) refusingAdvice(s *Server) string {
 	switch {
-	case j.f.Name == "":
-		return "Keep it running. vedette status shows the options for its set."
-	case j.f.Master.Down || j.f.Running != nil:
-		return "Keep it running: it may have the newest data of the set."
+	case ck.f.Name == "":
+		return "Keep it running. Run vedette status to see the recovery options."
+	case ck.f.Master.Down || ck.f.Running != nil:
+		return "Keep it running: it may have the newest data in the replica set."
 	}
-	return "If this lasts, choose which data wins. The replica's: " + j.acceptData(s.Addr) + ". The master's: " + strings.Join(j.comeBack(s.Addr), "; ")
+	return "If this persists, choose which data to keep. The replica's: " + ck.acceptDataCommand(s.Addr) + ". The master's: " + strings.Join(ck.repointCommands(s.Addr), "; ")
 }
 
-// diverged reports a replica for which [Server.Diverged] holds.
-func (j *judge) diverged(s *Server, who string) {
-	f := j.say("differs", s.Addr, who+" has diverged from its master.")
+// reportDiverged reports a replica for which [Server.Diverged] is true.
+func (ck *checker) reportDiverged(s *Server, subject string) {
+	f := ck.report("differs", s.Addr, subject+" has diverged from its master.")
 	if n := failedWrites(&s.Info); n > 0 {
-		f.Cause = fmt.Sprintf("%s could not execute %s of its master: its data differ.", who, plural.Count(int(n), "command"))
+		f.Cause = fmt.Sprintf("%s could not execute %s from its master, so its data has diverged.", subject, plural.Count(int(n), "command"))
 	}
 	switch {
-	case j.f.Master.Down:
-		f.help("Its log file names the commands. Do not resynchronize it until the set has a working master.")
+	case ck.f.Master.Down:
+		f.advise("Its log file lists the commands. Do not resynchronize it until the replica set has a working master.")
 	case s.Info.Guard != "":
-		f.help("It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version.")
+		f.advise("It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version.")
 	case s.Info.Vedette || s.Info.SkippedCommands > 0: // a version that does not resynchronize automatically
-		f.help("Its log file names the commands. Install the master's version, then force a full sync", j.anew(s.Addr)...)
+		f.advise("Its log file names the commands. Install the master's version, then force a full sync", ck.resyncCommands(s.Addr)...)
 	default:
-		f.help("Remove the cause named in its log file, such as JSON keys that it cannot hold. Then force a full sync, and reset unexpected_error_replies",
-			append(j.fullSync(s.Addr), at(s.Addr, "CONFIG RESETSTAT"))...)
+		f.advise("Fix the cause shown in its log file, such as unsupported JSON keys. Then force a full sync and reset unexpected_error_replies",
+			append(ck.fullSyncCommands(s.Addr), cliCommand(s.Addr, "CONFIG RESETSTAT"))...)
 	}
 }
 
-// fullSync returns the commands that force a full sync of a Redis or Valkey replica. The transaction
-// keeps sentinels and clients from seeing it as a master.
-func (j *judge) fullSync(addr string) []string {
-	if j.clustered() {
-		return j.anew(addr)
+// fullSyncCommands returns the shell commands that force a full sync of a Redis or Valkey replica. The
+// transaction keeps sentinels and clients from seeing it as a master.
+func (ck *checker) fullSyncCommands(addr string) []string {
+	if ck.clustered() {
+		return ck.resyncCommands(addr)
 	}
-	follow := ShellWord("REPLICAOF " + hostOf(j.f.Master.Addr) + " " + portOf(j.f.Master.Addr))
-	return []string{`printf '%s\n' MULTI 'REPLICAOF NO ONE' ` + follow + " EXEC | " + strings.TrimSpace(at(addr, ""))}
+	follow := ShellQuote("REPLICAOF " + hostOf(ck.f.Master.Addr) + " " + portOf(ck.f.Master.Addr))
+	return []string{`printf '%s\n' MULTI 'REPLICAOF NO ONE' ` + follow + " EXEC | " + strings.TrimSpace(cliCommand(addr, ""))}
 }

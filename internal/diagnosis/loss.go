@@ -13,22 +13,23 @@ const LossWindow = time.Hour
 const (
 	Restarted = "restarted" // the master restarted, and lost writes or may have
 	Restored  = "restored"  // an operator chose older data
-	Discarded = "discarded" // another server gave up writes that the master lacks
+	Discarded = "discarded" // another server discarded writes that the master lacks
 )
 
-// Kinds of findings about past losses. Their grade is Healthy, because the grade describes how the set
-// serves now and scripts wait for it. Unlike hints, they are shown next to the verdict.
+// Kinds of findings about past data loss. Their severity is Healthy, because the health status
+// describes current service and scripts wait on it. Unlike hints, they are shown next to the health
+// status.
 const (
 	kindWritesLost  = "writes-lost"
 	kindLossUnknown = "loss-unknown"
 )
 
-const maxLossesListed = 3 // in one finding
+const maxLossesListed = 3 // per finding
 
 // RescueAdvice says where lost writes may still be found.
-const RescueAdvice = "A Vedette server saves its data before it discards writes: look for dump.rdb.alone-* in its dir, and read it with vedette rdb json FILE."
+const RescueAdvice = "A Vedette server saves a rescue file before it discards writes: look for dump.rdb.alone-* in its data directory, and read it with vedette rdb json FILE."
 
-// KeepsMaster reports whether an outcome is one of those, and not that of a failover.
+// KeepsMaster reports whether outcome belongs to a history record that is not a failover.
 func KeepsMaster(outcome string) bool {
 	return outcome == Restarted || outcome == Restored || outcome == Discarded
 }
@@ -36,7 +37,7 @@ func KeepsMaster(outcome string) bool {
 // IsLoss reports whether f is about writes that were lost or may have been.
 func (f *Finding) IsLoss() bool { return f.Kind == kindWritesLost || f.Kind == kindLossUnknown }
 
-// Loss describes the lost bytes of a record that has switched; see [Attempt.Lost].
+// Loss formats [Attempt.Lost] for display.
 func Loss(bytes int64) string {
 	switch {
 	case bytes < 0:
@@ -44,10 +45,10 @@ func Loss(bytes int64) string {
 	case bytes == 0:
 		return "nothing lost"
 	}
-	return "at least " + Size(bytes) + " lost"
+	return "at least " + FormatSize(bytes) + " lost"
 }
 
-// Rollback describes a record for which [KeepsMaster] holds: a sentence without its period.
+// Rollback describes a record for which [KeepsMaster] is true, as a sentence without the final period.
 func Rollback(outcome, server string) string {
 	switch outcome {
 	case Restored:
@@ -60,11 +61,11 @@ func Rollback(outcome, server string) string {
 
 // LossTotal sums up history records that are not proven lossless.
 type LossTotal struct {
-	Bytes   int64 `json:"bytes"`   // of the replication stream, at least
+	Bytes   int64 `json:"bytes"`   // lower bound, in bytes of the replication stream
 	Unknown int   `json:"unknown"` // number of records whose loss is unknown
 }
 
-// Label returns the words that accompany a verdict; empty if there is no loss.
+// Label returns the note shown next to the health status, or "" if nothing was lost.
 func (t LossTotal) Label() string {
 	switch {
 	case t.Bytes > 0:
@@ -87,34 +88,34 @@ func (f *Facts) RecentLoss() (total LossTotal) {
 	return total
 }
 
-// losses adds one finding for the measured losses and one for those of unknown size.
-func (j *judge) losses() {
+// checkLosses adds one finding for the measured losses and one for those of unknown size.
+func (ck *checker) checkLosses() {
 	var measured, unknown []string
-	for i := range j.f.Losses {
-		if r := &j.f.Losses[i]; r.Lost > 0 {
-			measured = append(measured, "at least "+Size(r.Lost)+" "+r.occasion())
+	for i := range ck.f.Losses {
+		if r := &ck.f.Losses[i]; r.Lost > 0 {
+			measured = append(measured, "at least "+FormatSize(r.Lost)+" "+r.lossContext())
 		} else {
-			unknown = append(unknown, r.occasion())
+			unknown = append(unknown, r.lossContext())
 		}
 	}
 	if len(measured) > 0 {
-		j.say(kindWritesLost, "", "Writes were lost: "+listLosses(measured)+".").
-			help(RescueAdvice+" Details", j.tool("history"))
+		ck.report(kindWritesLost, "", "Writes were lost: "+listLosses(measured)+".").
+			advise(RescueAdvice+" Details", ck.toolCommand("history"))
 	}
 	if len(unknown) > 0 {
-		j.say(kindLossUnknown, "", "Writes may have been lost "+listLosses(unknown)+".").so("The amount is unknown.").
-			help("If a server is still down, start it, so that the sentinels can compare its data. "+RescueAdvice+" Details", j.tool("history"))
+		ck.report(kindLossUnknown, "", "Writes may have been lost "+listLosses(unknown)+".").impact("The amount is unknown.").
+			advise("If a server is still down, start it, so that the sentinels can compare its data. "+RescueAdvice+" Details", ck.toolCommand("history"))
 	}
 }
 
-// occasion completes the sentence "Writes were lost".
-func (r *Attempt) occasion() string {
+// lossContext returns the "when ..." clause that follows "Writes were lost".
+func (r *Attempt) lossContext() string {
 	what := "when " + r.New + " replaced " + r.Old
 	if KeepsMaster(r.Outcome) {
 		text := Rollback(r.Outcome, r.Old)
 		what = "when " + strings.ToLower(text[:1]) + text[1:]
 	}
-	return fmt.Sprintf("%s (no. %d, %s)", what, r.ID, stamp(r.SwitchedAt))
+	return fmt.Sprintf("%s (no. %d, %s)", what, r.ID, formatTime(r.SwitchedAt))
 }
 
 func listLosses(items []string) string {

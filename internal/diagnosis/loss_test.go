@@ -5,15 +5,15 @@ import (
 	"testing"
 )
 
-func TestLossFollowsTheVerdict(t *testing.T) {
-	f := well()
+func TestLossListedAfterHealthStatus(t *testing.T) {
+	f := healthyFacts()
 	f.Held.Code = Interval // another hint, which must not come first
 	f.Losses = []Attempt{{ID: 4, Old: "10.0.0.3:6379", New: "10.0.0.1:6379", Lost: 2048, SwitchedAt: f.At}}
 	lines := Lines(f)
 	if !strings.HasPrefix(lines[0], "m is healthy") || !strings.Contains(lines[1], "at least 2.0 KB") || !strings.Contains(lines[1], "dump.rdb.alone-*") {
 		t.Errorf("%q", lines)
 	}
-	if first := Judge(f)[0]; first.Kind != "writes-lost" || first.Health != Healthy {
+	if first := Diagnose(f)[0]; first.Kind != "writes-lost" || first.Health != Healthy {
 		t.Errorf("%+v", first)
 	}
 	lines = ClusterLines("c", []*Facts{f})

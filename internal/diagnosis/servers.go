@@ -7,98 +7,100 @@ import (
 	"time"
 )
 
-// silentLeast is how long a server may be silent without a finding: it is asked once a second.
-const silentLeast = time.Second
+// unresponsiveAfter is how long a reply may be outstanding without a finding. It matches the ping
+// interval.
+const unresponsiveAfter = time.Second
 
-// OtherProtocol is the [Server.Text] of a server that does not answer in Redis's protocol.
+// OtherProtocol is the [Server.Text] of a server whose replies are not RESP. Other versions compare
+// this text.
 const OtherProtocol = "it does not speak Redis's protocol"
 
-// reach says why a server does not answer, or not as it should; nil if it does. There is one
-// finding at most: the rest would be its symptoms.
-func (j *judge) reach(s *Server, who string) *Finding {
-	if f := j.refusal(s, who); f != nil {
+// checkAvailability reports why a server is unavailable, or returns nil if it is available. It adds at
+// most one finding, since any others would be symptoms.
+func (ck *checker) checkAvailability(s *Server, subject string) *Finding {
+	if f := ck.checkErrors(s, subject); f != nil {
 		return f
 	}
 	if s.Trouble == "loading" || s.Info.Loading && s.Up {
-		f := j.say("loading", s.Addr, who+" is loading its data.").help("Wait until it is done.")
+		f := ck.report("loading", s.Addr, subject+" is loading its data.").advise("Wait for loading to complete.")
 		if s.Info.LoadingLeft > 0 {
-			f.so("That takes another " + Span(s.Info.LoadingLeft) + ".")
+			f.impact("Estimated time remaining: " + FormatDuration(s.Info.LoadingLeft) + ".")
 		}
 		return f
 	}
-	if f := j.role(s, who); f != nil {
+	if f := ck.checkRole(s, subject); f != nil {
 		return f
 	}
-	if s.Down || s.Silent >= silentLeast || s.Trouble == "silent" {
-		return j.silence(s, who)
+	if s.Down || s.Silent >= unresponsiveAfter || s.Trouble == "silent" {
+		return ck.reportUnresponsive(s, subject)
 	}
 	return nil
 }
 
-// refusal is about a server that is alive, and says no.
-func (j *judge) refusal(s *Server, who string) *Finding {
+// checkErrors reports a server's connection error or error reply. It returns nil if there is none.
+func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 	text := s.Text
 	switch s.Trouble {
 	case "refused":
-		f := j.say("refused", s.Addr, who+" does not run: nobody listens at its address.").help("Start it.")
-		return j.countsIn(f, s, "away")
+		f := ck.report("refused", s.Addr, subject+" is not running: connection refused.").advise("Start it.")
+		return ck.addCountdown(f, s, "away")
 	case "busy":
 		kill := "SCRIPT KILL"
 		if strings.Contains(text, "FUNCTION KILL") {
 			kill = "FUNCTION KILL"
 		}
-		hard := "then only SHUTDOWN NOSAVE ends it"
-		if s.Addr == j.f.Master.Addr {
-			hard += ", and a replica takes over"
+		lastResort := "only SHUTDOWN NOSAVE stops it"
+		if s.Addr == ck.f.Master.Addr {
+			lastResort += ", which triggers a failover"
 		}
-		return j.say("busy", s.Addr, who+" is kept busy by a script, and answers nobody else.").
-			help("End the script. If the answer is UNKILLABLE, it has written: "+hard, at(s.Addr, kill))
+		return ck.report("busy", s.Addr, subject+" is blocked by a long-running script.").
+			advise("Kill the script. If the reply is UNKILLABLE, it has already written data and "+lastResort, cliCommand(s.Addr, kill))
 	case "denied":
-		return j.denied(s, who)
+		return ck.reportAccessDenied(s, subject)
 	case "renamed_command":
-		return j.say("renamed", s.Addr, who+" does not know the command PING or INFO: it has another name there.").
-			help("Tell the sentinels its name", j.sentinel("SET %s rename-command PING NAME", j.name()))
+		return ck.report("renamed", s.Addr, subject+" does not recognize PING or INFO: the command has been renamed.").
+			advise("Configure the new name on the sentinels", ck.sentinelCommand("SET %s rename-command PING NAME", ck.name()))
 	case "unresolved":
-		return j.say("unresolved", s.Addr, who+" is away: its host name does not resolve.").
-			help("Look at the name service, or at /etc/hosts of the sentinels' machines.")
+		return ck.report("unresolved", s.Addr, subject+" is unreachable: its host name does not resolve.").
+			advise("Check DNS or /etc/hosts on the sentinels' hosts.")
 	case "certificate":
-		return j.certificate(s.Addr, who, text)
+		return ck.reportCertError(s.Addr, subject, text)
 	case "disk_error":
-		return j.disk(s, who)
+		return ck.reportDiskFault(s, subject)
 	}
 	switch {
 	case s.Info.Sentinel:
-		return j.otherProgram(s, who+" is a sentinel: there are no data at this port.")
+		return ck.reportWrongPort(s, subject+" is a sentinel, not a data server.")
 	case text == OtherProtocol:
-		return j.otherProgram(s, who+" is no data server: another program answers at this port.")
+		return ck.reportWrongPort(s, subject+" is not a data server: another service is listening on this port.")
 	case strings.Contains(text, "max number of clients"):
-		return j.say("clients-full", s.Addr, who+" accepts no more connections: maxclients is reached.").
-			help("End clients that are not needed. Then raise the limit", at(s.Addr, "CONFIG SET maxclients 10000"))
+		return ck.report("clients-full", s.Addr, subject+" accepts no more connections: maxclients is reached.").
+			advise("Stop unneeded clients, then raise the limit", cliCommand(s.Addr, "CONFIG SET maxclients 10000"))
 	case strings.HasPrefix(text, "DENIED"):
-		return j.say("protected", s.Addr, who+" refuses other machines: protected-mode is on, and it has no password.").
-			help("On its own machine", at("127.0.0.1:"+portOf(s.Addr), "CONFIG SET protected-mode no"))
+		return ck.report("protected", s.Addr, subject+" rejects remote connections: protected-mode is on, and no password is set.").
+			advise("Run on its host", cliCommand("127.0.0.1:"+portOf(s.Addr), "CONFIG SET protected-mode no"))
 	case strings.Contains(text, "TLS"):
-		return j.say("tls", s.Addr, who+" cannot be spoken to: "+text+".").
-			help("Both sides must use TLS, or none: tls-replication in sentinel.conf, and tls-port or port of the server.")
+		return ck.report("tls", s.Addr, subject+" is unreachable: "+text+".").
+			advise("Enable TLS on both sides or neither: check tls-replication in sentinel.conf, and tls-port or port on the server.")
 	case text != "":
-		return j.say("error", s.Addr, fmt.Sprintf("%s answers with an error: %s.", who, strings.TrimRight(text, "."))).
-			help("Look at its log, and whether the address is right.")
+		return ck.report("error", s.Addr, fmt.Sprintf("%s replies with an error: %s.", subject, strings.TrimRight(text, "."))).
+			advise("Check its log file, and that the address is correct.")
 	}
 	return nil
 }
 
-// otherProgram is about an address at which another program than a data server answers.
-func (j *judge) otherProgram(s *Server, cause string) *Finding {
-	f := j.say("wrong-port", s.Addr, cause)
-	if s.Addr != j.f.Master.Addr {
-		return f.help("Forget it", j.sentinel("RESET %s", j.name()))
+// reportWrongPort reports an address at which something other than a data server is listening.
+func (ck *checker) reportWrongPort(s *Server, cause string) *Finding {
+	f := ck.report("wrong-port", s.Addr, cause)
+	if s.Addr != ck.f.Master.Addr {
+		return f.advise("Remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	}
-	return f.help("Watch the right one", j.rightAddress()...)
+	return f.advise("Monitor the correct address", ck.remonitorCommands()...)
 }
 
-// rightAddress returns the commands to watch a set at another address.
-func (j *judge) rightAddress() []string {
-	return []string{j.sentinel("REMOVE %s", j.whole()), j.sentinel("MONITOR %s HOST 6379 %d", j.whole(), j.f.Quorum)}
+// remonitorCommands returns the shell commands that monitor the replica set at a different address.
+func (ck *checker) remonitorCommands() []string {
+	return []string{ck.sentinelCommand("REMOVE %s", ck.monitoredName()), ck.sentinelCommand("MONITOR %s HOST 6379 %d", ck.monitoredName(), ck.f.Quorum)}
 }
 
 func portOf(addr string) string {
@@ -106,139 +108,139 @@ func portOf(addr string) string {
 	return port
 }
 
-func (j *judge) denied(s *Server, who string) *Finding {
+func (ck *checker) reportAccessDenied(s *Server, subject string) *Finding {
 	if strings.HasPrefix(s.Text, "NOPERM") {
-		f := j.say("permission", s.Addr, fmt.Sprintf("%s denies the sentinels' user a right: %s.", who, strings.TrimRight(s.Text, ".")))
-		if user, command := missingRight(s.Text); command != "" {
-			return f.help("Give it that right", at(s.Addr, "ACL SETUSER "+ShellWord(user)+" "+ShellWord("+"+command)))
+		f := ck.report("permission", s.Addr, fmt.Sprintf("%s denies a permission to the sentinels' ACL user: %s.", subject, strings.TrimRight(s.Text, ".")))
+		if user, command := parseNoPerm(s.Text); command != "" {
+			return f.advise("Grant the permission", cliCommand(s.Addr, "ACL SETUSER "+ShellQuote(user)+" "+ShellQuote("+"+command)))
 		}
-		return f.help("Its ACL LOG names the command", at(s.Addr, "ACL LOG 1"))
+		return f.advise("To find the denied command", cliCommand(s.Addr, "ACL LOG 1"))
 	}
-	cause := who + " refuses the sentinels' password or user."
+	cause := subject + " rejects the sentinels' credentials."
 	if strings.HasPrefix(s.Text, "NOAUTH") {
-		cause = who + " wants a password, and the sentinels send none."
+		cause = subject + " requires a password, but the sentinels have none configured."
 	}
-	return j.say("password", s.Addr, cause).
-		help("Each sentinel that says so must be told", j.tellEach("SENTINEL SET "+j.name()+" auth-pass PASSWORD")...)
+	return ck.report("password", s.Addr, cause).
+		advise("Set the password on each sentinel that reports this", ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
 }
 
-// missingRight reads the user and the command from an error of a server; before Redis 7.2 it has no name
-// of the user.
-func missingRight(text string) (user, command string) {
-	who, what, _ := strings.Cut(text, " has no permissions to run the '")
-	command, _, _ = strings.Cut(what, "'")
-	if _, name, ok := strings.Cut(who, "User "); ok {
+// parseNoPerm extracts the user and command from a NOPERM error. Before Redis 7.2 the error omits the
+// user, so a placeholder is returned.
+func parseNoPerm(text string) (user, command string) {
+	subject, rest, _ := strings.Cut(text, " has no permissions to run the '")
+	command, _, _ = strings.Cut(rest, "'")
+	if _, name, ok := strings.Cut(subject, "User "); ok {
 		return name, command
 	}
 	return "USER", command
 }
 
-// tellEach is a command for each sentinel that may have to hear it: sentinels that have not formed
-// a cluster do not pass settings on.
-func (j *judge) tellEach(command string) (commands []string) {
-	if j.f.Undecided.Code == Forming {
-		for i := range j.f.Sentinels {
-			if s := &j.f.Sentinels[i]; s.Addr != "" {
-				commands = append(commands, at(s.Addr, command))
+// broadcastCommands returns the shell commands that apply a setting to all sentinels. One suffices once
+// they have formed a cluster; until then, settings are not replicated.
+func (ck *checker) broadcastCommands(command string) (commands []string) {
+	if ck.f.Undecided.Code == Forming {
+		for i := range ck.f.Sentinels {
+			if s := &ck.f.Sentinels[i]; s.Addr != "" {
+				commands = append(commands, cliCommand(s.Addr, command))
 			}
 		}
 	}
 	if len(commands) == 0 {
-		commands = []string{j.sentinel("%s", strings.TrimPrefix(command, "SENTINEL "))}
+		commands = []string{ck.sentinelCommand("%s", strings.TrimPrefix(command, "SENTINEL "))}
 	}
 	return commands
 }
 
-// certificate is about a TLS certificate that one side does not accept; text says which.
-func (j *judge) certificate(addr, who, text string) *Finding {
+// reportCertError reports a TLS verification failure. text says which side's certificate was rejected.
+func (ck *checker) reportCertError(addr, subject, text string) *Finding {
 	if text == "" {
-		text = "a TLS certificate is not accepted"
+		text = "TLS certificate verification failed"
 	}
-	f := j.say("certificate", addr, who+" cannot be spoken to: "+text+".")
+	f := ck.report("certificate", addr, subject+" is unreachable: "+text+".")
 	if strings.Contains(text, "of this side") {
-		return f.help("Replace the files that tls-cert-file and tls-key-file of the sentinels name. No restart is needed.")
+		return f.advise("Replace the sentinels' tls-cert-file and tls-key-file. No restart is needed.")
 	}
-	return f.help("Replace the files that its tls-cert-file and tls-key-file name. No restart is needed.")
+	return f.advise("Replace its tls-cert-file and tls-key-file. No restart is needed.")
 }
 
-// role is about a server that answers, but is the wrong server or has the wrong role.
-func (j *judge) role(s *Server, who string) *Finding {
+// checkRole reports a responsive server with the wrong identity, role or dataset.
+func (ck *checker) checkRole(s *Server, subject string) *Finding {
 	switch {
 	case s.OtherSet != "":
-		return j.say("other-set", s.Addr, fmt.Sprintf("%s is the master of another set, %s. It is left alone.", who, s.OtherSet)).
-			help("To take it back, "+j.follow(s.Addr)+". If it is to stay there, forget it here", j.sentinel("RESET %s", j.name()))
+		return ck.report("other-set", s.Addr, fmt.Sprintf("%s is the master of another replica set, %s. It will not be reconfigured.", subject, s.OtherSet)).
+			advise("To move it back: "+ck.addReplicaCommand(s.Addr)+". If the move is intended, remove it from this replica set", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.Trouble == "stranger":
-		return j.say("stranger", s.Addr, who+" is gone: a server that is not of this set answers at its address, and is left alone.").
-			help("If it belongs here, "+j.follow(s.Addr)+". If not, forget it", j.sentinel("RESET %s", j.name()))
+		return ck.report("stranger", s.Addr, subject+" is gone: a foreign server has taken over its address, and will not be reconfigured.").
+			advise("To add that server to this replica set: "+ck.addReplicaCommand(s.Addr)+". Otherwise, remove the address", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.Raised > 0:
-		return j.say("raised", s.Addr, fmt.Sprintf("%s was made a master by hand. It becomes a replica again in %s, and what only it has is lost.", who, Span(s.Raised))).
-			help("To make it the master of the set", j.tool("failover", "--to", s.Addr))
+		return ck.report("raised", s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, FormatDuration(s.Raised))).
+			advise("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))
 	case s.Trouble == "empty":
-		return j.say("empty", s.Addr, who+" came back without its data.").help("Start any server that still has the data. " + j.keepMasterAdvice())
+		return ck.report("empty", s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
 	case s.Trouble == "stale":
-		return j.say("stale", s.Addr, who+" restarted with older data than the set had.").help("Start any server that has newer data. " + j.keepMasterAdvice())
-	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot change its role for good
-		return j.disk(s, who)
+		return ck.report("stale", s.Addr, subject+" restarted with older data than the replica set had.").advise("Start any server that has newer data. " + ck.keepMasterAdvice())
+	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot persist a role change
+		return ck.reportDiskFault(s, subject)
 	case s.Trouble == "wrong_role":
 		role := strings.Replace(s.Role, "slave", "replica", 1)
 		if role == "" {
-			role = "server of another role"
+			role = "server with an unexpected role"
 		}
-		return j.say("role", s.Addr, who+" says that it is a "+role+".").help("The sentinels put that right by themselves.")
+		return ck.report("role", s.Addr, subject+" reports that it is a "+role+".").advise("The sentinels correct this automatically.")
 	}
 	return nil
 }
 
-// silence is about a server that says nothing.
-func (j *judge) silence(s *Server, who string) *Finding {
+func (ck *checker) reportUnresponsive(s *Server, subject string) *Finding {
 	since := ""
-	if s.Silent >= silentLeast {
-		since = " for " + Span(s.Silent)
+	if s.Silent >= unresponsiveAfter {
+		since = " for " + FormatDuration(s.Silent)
 	}
-	f := j.say("silent", s.Addr, who+" has not answered"+since+".")
+	f := ck.report("silent", s.Addr, subject+" has not responded"+since+".")
 	if since == "" {
-		f.Cause = who + " does not answer."
+		f.Cause = subject + " is not responding."
 	}
-	return j.countsIn(f, s, "silent").help("Look at its machine and its network.")
+	return ck.addCountdown(f, s, "silent").advise("Check its host and network.")
 }
 
-// countsIn adds when a server that does not answer counts as down, and what comes then.
-func (j *judge) countsIn(f *Finding, s *Server, as string) *Finding {
+// addCountdown appends to f when the server will be marked down, and which replica would then be
+// promoted.
+func (ck *checker) addCountdown(f *Finding, s *Server, state string) *Finding {
 	if s.Down || s.CountsIn <= 0 {
 		return f
 	}
-	then := "."
-	if s.Addr == j.f.Master.Addr && j.f.Next != "" && j.f.Undecided.Code == "" && j.f.Held.Code == "" {
-		then = ". Then, if enough sentinels agree, " + j.f.Next + " takes its place."
+	suffix := "."
+	if s.Addr == ck.f.Master.Addr && ck.f.Next != "" && ck.f.Undecided.Code == "" && ck.f.Held.Code == "" {
+		suffix = ". Then, if enough sentinels agree, " + ck.f.Next + " will be promoted."
 	}
-	return f.so("If it stays " + as + ", it counts as down in " + Span(s.CountsIn) + then)
+	return f.impact("If it stays " + state + ", it will be marked down in " + FormatDuration(s.CountsIn) + suffix)
 }
 
-// disk is about files that a server cannot write.
-func (j *judge) disk(s *Server, who string) *Finding {
-	what := s.Info.SaveFailed
-	if what == "" {
-		what = "files"
+// reportDiskFault reports a server that cannot write its RDB file, AOF or nodes.conf.
+func (ck *checker) reportDiskFault(s *Server, subject string) *Finding {
+	file := s.Info.SaveFailed
+	if file == "" {
+		file = "files"
 	}
-	f := j.say("disk", s.Addr, who+" cannot write its "+what+": its disk is full, or fails.")
-	roomy := s.Info.DiskFree > 2*s.Info.Memory
-	if roomy {
-		f.Cause = who + " cannot write its " + what + ", though there is room on its disk."
+	f := ck.report("disk", s.Addr, subject+" cannot write its "+file+": its disk is full or failing.")
+	hasSpace := s.Info.DiskFree > 2*s.Info.Memory
+	if hasSpace {
+		f.Cause = subject + " cannot write its " + file + ", although its disk has free space."
 	}
-	byItself := what == "append-only file" || what == "nodes.conf"
+	autoRetries := file == "append-only file" || file == "nodes.conf"
 	switch {
-	case what == "nodes.conf":
-		f.so("Until it can, it takes no part in a failover, and no slots.")
-	case s.Addr == j.f.Master.Addr:
-		f.so("It may refuse writes with MISCONF.")
+	case file == "nodes.conf":
+		f.impact("Until it can, it cannot take part in a failover or accept slots.")
+	case s.Addr == ck.f.Master.Addr:
+		f.impact("It may reject writes with MISCONF.")
 	}
 	switch {
-	case byItself && roomy:
-		return f.help("Its log says why: rights of its folder, perhaps. It goes on by itself.")
-	case byItself:
-		return f.help("Make room there: it goes on by itself.")
-	case roomy:
-		return f.help("Have it try again. If that fails, too, its log says why: rights of its folder, perhaps", at(s.Addr, "BGSAVE"))
+	case autoRetries && hasSpace:
+		return f.advise("Check its log file and directory permissions. The server recovers automatically.")
+	case autoRetries:
+		return f.advise("Free disk space. The server recovers automatically.")
+	case hasSpace:
+		return f.advise("Check its log file and directory permissions, then retry the save", cliCommand(s.Addr, "BGSAVE"))
 	}
-	return f.help("Make room there. Then have it try again", at(s.Addr, "BGSAVE"))
+	return f.advise("Free disk space, then retry the save", cliCommand(s.Addr, "BGSAVE"))
 }

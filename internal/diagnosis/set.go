@@ -8,135 +8,135 @@ import (
 	"time"
 )
 
-// set looks at all parts, and then at what their state means for the set.
-func (j *judge) set() {
-	if j.f.Undecided.Code == Standby { // any other advice would interfere with the supervising cluster
-		j.standby()
+// checkReplicaSet checks each sentinel and server, then derives the impact on the replica set.
+func (ck *checker) checkReplicaSet() {
+	if ck.f.Undecided.Code == Standby { // any other advice would interfere with the supervising cluster
+		ck.reportStandby()
 		return
 	}
-	j.sentinels()
-	cutOff := j.cutOff()
-	m := &j.f.Master
-	who := "The master " + m.Addr
+	ck.checkSentinels()
+	partitioned := ck.checkPartitioned()
+	m := &ck.f.Master
+	subject := "The master " + m.Addr
 	if m.OtherSet != "" {
-		m = j.twoNames(m)
+		m = ck.reportTwoNames(m)
 	}
-	found := j.reach(m, who)
-	ill := found != nil
-	if cutOff && ill { // the view of a sentinel that is cut off proves nothing
-		j.drop(m.Addr)
-		found, ill = nil, false
+	found := ck.checkAvailability(m, subject)
+	faulty := found != nil
+	if partitioned && faulty { // a partitioned sentinel's view is unreliable
+		ck.drop(m.Addr)
+		found, faulty = nil, false
 	}
 	switch {
-	case ill && m.Down:
-		j.dead(found)
-	case !ill && (m.Up || m.Asked && m.Refusal == ""):
-		j.says(m, who)
+	case faulty && m.Down:
+		ck.explainMasterDown(found)
+	case !faulty && (m.Up || m.Asked && m.Refusal == ""):
+		ck.checkInfo(m, subject)
 	}
-	for i := range j.f.Replicas {
-		r := &j.f.Replicas[i]
-		who := "The replica " + r.Addr
-		if j.reach(r, who) == nil && r.Up {
-			j.follows(r, who)
-			j.says(r, who)
+	for i := range ck.f.Replicas {
+		r := &ck.f.Replicas[i]
+		subject := "The replica " + r.Addr
+		if ck.checkAvailability(r, subject) == nil && r.Up {
+			ck.checkReplication(r, subject)
+			ck.checkInfo(r, subject)
 		}
-		if cutOff && !r.Up {
-			j.drop(r.Addr)
+		if partitioned && !r.Up {
+			ck.drop(r.Addr)
 		}
 	}
-	if cutOff {
+	if partitioned {
 		return
 	}
-	j.machines()
-	if m := &j.f.Master; !ill && m.Info.Known() && m.lacksReplicas() {
-		j.fewReplicas(m, who)
+	ck.mergeByHost()
+	if m := &ck.f.Master; !faulty && m.Info.Known() && m.lacksReplicas() {
+		ck.reportMinReplicas(m, subject)
 	}
-	j.awaited()
-	j.copies()
-	j.prospects()
-	for i := range j.f.Replicas {
-		j.refusesLogins(&j.f.Replicas[i], "The replica "+j.f.Replicas[i].Addr)
+	ck.checkAwaited()
+	ck.checkNoLoss()
+	ck.checkReadiness()
+	for i := range ck.f.Replicas {
+		ck.checkAuthFailures(&ck.f.Replicas[i], "The replica "+ck.f.Replicas[i].Addr)
 	}
-	j.refusesLogins(&j.f.Master, who)
-	j.together()
-	j.toolRefused()
-	j.again()
+	ck.checkAuthFailures(&ck.f.Master, subject)
+	ck.correlate()
+	ck.checkToolAccess()
+	ck.checkStability()
 }
 
-// twoNames is about a master that is also watched under another name. It returns the master
-// without that.
-func (j *judge) twoNames(m *Server) *Server {
-	alone := *m
-	alone.OtherSet = ""
-	if m.OtherSet == j.f.Cluster { // the name by which it was monitored before the sentinels led it
-		j.say("two-names", m.Addr, "A sentinel takes the cluster "+j.f.Cluster+" for a single master: its version cannot lead one.").
-			so("It gives clients no master of a shard.").help("Install this version for all sentinels, and restart the old one.")
-		return &alone
+// reportTwoNames reports a master that is also monitored under another name. It returns a copy of m
+// with OtherSet cleared.
+func (ck *checker) reportTwoNames(m *Server) *Server {
+	stripped := *m
+	stripped.OtherSet = ""
+	if m.OtherSet == ck.f.Cluster { // the name under which it was monitored before supervision began
+		ck.report("two-names", m.Addr, "A sentinel treats the cluster "+ck.f.Cluster+" as a single master: its version cannot supervise a Redis Cluster.").
+			impact("It cannot give clients the masters of the shards.").advise("Upgrade all sentinels to this version, and restart the outdated one.")
+		return &stripped
 	}
-	names := []string{j.f.Name, m.OtherSet}
+	names := []string{ck.f.Name, m.OtherSet}
 	slices.Sort(names) // so that both sets have the same finding, with the same remedy
 	newer := cmp.Or(m.Newer, names[1])
-	j.say("two-names", m.Addr, fmt.Sprintf("%s is the master of two sets, %s and %s: the same servers are watched under two names.", m.Addr, names[0], names[1])).
-		so("Each failover is decided twice.").
-		help("Forget the name that no client asks for. If that is "+newer, j.sentinel("REMOVE %s", ShellWord(newer)))
-	return &alone
+	ck.report("two-names", m.Addr, fmt.Sprintf("%s is the master of two replica sets, %s and %s: the same servers are monitored under two names.", m.Addr, names[0], names[1])).
+		impact("Each name is failed over independently.").
+		advise("Remove the name that clients do not use. If that is "+newer, ck.sentinelCommand("REMOVE %s", ShellQuote(newer)))
+	return &stripped
 }
 
-// drop forgets what was found about an address.
-func (j *judge) drop(addr string) {
-	j.found = slices.DeleteFunc(j.found, func(f *Finding) bool { return f.About == addr })
+// drop removes all findings about addr.
+func (ck *checker) drop(addr string) {
+	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.About == addr })
 }
 
-// cutOff reports whether the sentinel whose view this is knows too little of the others to judge
-// the set, and says so instead of what it seems to see.
-func (j *judge) cutOff() bool {
-	f := j.f
+// checkPartitioned reports whether the reporting sentinel is too isolated for its view to be trusted.
+// If so, a finding about that replaces the findings about its peers.
+func (ck *checker) checkPartitioned() bool {
+	f := ck.f
 	if f.Undecided.Code != NoMajority && f.Undecided.Code != Behind {
 		return false
 	}
-	self, refused, silent := "", []string{}, []string{}
+	self, refused, unresponsive := "", []string{}, []string{}
 	for i := range f.Sentinels {
 		switch s := &f.Sentinels[i]; {
 		case s.Self:
 			self = s.Addr
-			if s.Store != "" { // that is why it does not follow the others
-				j.keep("sentinel-disk")
+			if s.Store != "" { // the disk fault is the root cause
+				ck.keepOnly("sentinel-disk")
 				return true
 			}
 		case s.Answers(), s.Asked && s.Answer == "": // it reports its own state
 		case s.Refused:
 			refused = append(refused, s.Addr)
 		default:
-			silent = append(silent, s.Addr)
+			unresponsive = append(unresponsive, s.Addr)
 		}
 	}
-	if f.Undecided.Code == NoMajority && len(silent) < len(f.Sentinels)/2+1 {
-		return false // nobody else can have a majority: see undecided
+	if f.Undecided.Code == NoMajority && len(unresponsive) < len(f.Sentinels)/2+1 {
+		return false // the unreachable peers are not a majority either; see reportNoQuorum
 	}
-	slices.Sort(silent)
-	for _, addr := range slices.Concat(silent, refused, []string{self}) {
-		j.drop(addr)
+	slices.Sort(unresponsive)
+	for _, addr := range slices.Concat(unresponsive, refused, []string{self}) {
+		ck.drop(addr)
 	}
-	who := "This sentinel"
+	subject := "This sentinel"
 	if self != "" {
-		who += " (" + self + ")"
+		subject += " (" + self + ")"
 	}
-	if f.Undecided.Code == Behind && len(silent) == 0 {
-		found := j.say("cut-off", self, who+" does not know yet what the others decided: it decides nothing, and what it knows of the set may be old.")
-		found.help("Ask another one, or this one again in some seconds.").Code = NoQuorum
+	if f.Undecided.Code == Behind && len(unresponsive) == 0 {
+		found := ck.report("cut-off", self, subject+" has not caught up with the Raft log: it takes no action, and its view may be stale.")
+		found.advise("Query another sentinel, or retry in a few seconds.").Code = NoQuorum
 		return true
 	}
-	found := j.say("cut-off", self, who+" is cut off from the others: it decides nothing, and what it knows of the set may be old.")
-	if found.Code = NoQuorum; len(silent) == 0 {
-		found.help("Ask another one.")
+	found := ck.report("cut-off", self, subject+" is partitioned from its peers: it takes no action, and its view may be stale.")
+	if found.Code = NoQuorum; len(unresponsive) == 0 {
+		found.advise("Query another sentinel.")
 		return true
 	}
-	found.so("The others act without it.")
-	found.help("Ask another one, from a machine that reaches it", "vedette status --sentinel "+joined(silent))
+	found.impact("The other sentinels operate without it.")
+	found.advise("Query another sentinel from a host that can reach it", "vedette status --sentinel "+joinComma(unresponsive))
 	return true
 }
 
-func joined(addrs []string) (text string) {
+func joinComma(addrs []string) (text string) {
 	for i, a := range addrs {
 		if i > 0 {
 			text += ","
@@ -146,175 +146,177 @@ func joined(addrs []string) (text string) {
 	return text
 }
 
-// keep forgets all but one kind.
-func (j *judge) keep(kind string) {
-	j.found = slices.DeleteFunc(j.found, func(f *Finding) bool { return f.Kind != kind })
+// keepOnly removes the findings of all other kinds.
+func (ck *checker) keepOnly(kind string) {
+	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.Kind != kind })
 }
 
-// dead says whether a master that is down will be replaced. found is what is wrong with it.
-func (j *judge) dead(found *Finding) {
-	f, m := j.f, &j.f.Master
-	start, run, refused := found.Advice, found.Commands, found.Kind == "refused"
+// explainMasterDown extends found, the finding about a master that is down, with the progress of the
+// failover or what prevents it.
+func (ck *checker) explainMasterDown(found *Finding) {
+	f, m := ck.f, &ck.f.Master
+	baseAdvice, baseCommands, refused := found.Advice, found.Commands, found.Kind == "refused"
 	found.Health, found.Consequence = Down, ""
 	if found.Kind == "refused" || found.Kind == "silent" {
 		found.Kind = "master-down"
 	}
-	alive := j.seeing()
+	alive := ck.peersSeeingMaster()
 	switch {
 	case found.Kind == "wrong-port":
 	case found.Kind == "unresolved":
-		found.so("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
-	case f.Held.Code == TurnedAway || f.Held.Code == Apart && found.Kind != "master-down":
-		found.so("It answers, so no replica takes its place.")
-		if !slices.Contains([]string{"certificate", "tls"}, found.Kind) { // clients may have another password
+		found.impact("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
+	case f.Held.Code == Rejected || f.Held.Code == NeverReached && found.Kind != "master-down":
+		found.impact("It is still responding, so no failover is started.")
+		if !slices.Contains([]string{"certificate", "tls"}, found.Kind) { // clients may have valid credentials
 			found.Health = Degraded
 		}
 	case f.Running != nil:
-		found.so(j.running()).help("Wait for it.")
+		found.impact(ck.progressText()).advise("Wait for the failover to complete.")
 	case f.Undecided.Code != "":
-		found.so("It is not replaced: " + j.undecidedText()).help(j.undecidedHelp()).Code = NoQuorum
+		found.impact("Failover is not possible: " + ck.noQuorumText()).advise(ck.noQuorumAdvice()).Code = NoQuorum
 	case f.Held.Code != "":
-		advice, commands := j.heldHelp()
+		advice, commands := ck.suppressedAdvice()
 		switch {
 		case advice == "":
-			advice, commands = start, run
-		case refused && f.Held.Code == Apart: // the network is well
-			advice, commands = trimmed(start)+". If the address is wrong, watch the right one", j.rightAddress()
+			advice, commands = baseAdvice, baseCommands
+		case refused && f.Held.Code == NeverReached: // connection refused, so the network works
+			advice, commands = trimPeriods(baseAdvice)+". If the address is wrong, monitor the correct one", ck.remonitorCommands()
 		}
-		found.so("It is not replaced yet: "+j.heldText()+".").help(advice, commands...)
-		if f.onHold() {
+		found.impact("Failover has not started: "+ck.suppressedText()+".").advise(advice, commands...)
+		if f.suppressed() {
 			found.Code = OnHold
 		}
-	case len(f.Awaited) > 0 && f.Next == "" && f.Votes >= f.Quorum && !f.short():
-		found.so(j.awaitedText()).help(j.awaitedAdvice()).Code = NoGoodReplica
+	case len(f.Awaited) > 0 && f.Next == "" && f.Votes >= f.Quorum && !f.lacksVoters():
+		found.impact(ck.awaitedText()).advise(ck.awaitedAdvice()).Code = NoGoodReplica
 	case f.Votes < f.Quorum && (m.rolledBack() || m.Trouble == "loading"): // it responds: the network is not the cause
-		found.so(fmt.Sprintf("It is not replaced yet. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
-			help("If this lasts, check that the other sentinels run the same version and can reach all servers of the set.")
+		found.impact(fmt.Sprintf("Failover has not started. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
+			advise("If this persists, check that the other sentinels run the same version and can reach all servers of the replica set.")
 	case f.Votes < f.Quorum && len(alive) > 0:
 		found.Kind, found.Health = "master-unseen", Degraded
-		found.Cause = fmt.Sprintf("The master %s does not answer this sentinel, but it answers %s.", m.Addr, list(alive))
-		found.so("So it is not replaced.").help("Look at the network between this sentinel's machine and the master's.")
+		found.Cause = fmt.Sprintf("The master %s is not responding to this sentinel, but responds to %s.", m.Addr, joinAnd(alive))
+		found.impact("No failover is started.").advise("Check the network between this sentinel and the master.")
 	case f.Votes < f.Quorum:
-		found.so(fmt.Sprintf("It is not replaced: %d sentinels must say that it is down, and %d do.", f.Quorum, f.Votes)).
-			help("Start the sentinels that do not answer.")
-	case f.short():
-		found.so("It is not replaced: " + f.shortText()).help(j.undecidedHelp())
+		found.impact(fmt.Sprintf("Failover is not possible. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
+			advise("Start the sentinels that are down.")
+	case f.lacksVoters():
+		found.impact("Failover is not possible: " + f.lacksVotersText()).advise(ck.noQuorumAdvice())
 	case f.Next == "":
-		j.noSuccessor(found)
+		ck.explainNoCandidate(found)
 	default:
-		found.so(f.Next + " takes its place in a moment.").help("Wait for it.")
+		found.impact(f.Next + " is about to be promoted.").advise("Wait for the failover to complete.")
 	}
 }
 
-// seeing returns the sentinels that do not see the master as down.
-func (j *judge) seeing() (names []string) {
-	for i := range j.f.Sentinels {
-		if s := &j.f.Sentinels[i]; !s.Self && s.Up && !s.Down && !s.SaysDown {
+// peersSeeingMaster returns the reachable peers that do not report the master down.
+func (ck *checker) peersSeeingMaster() (names []string) {
+	for i := range ck.f.Sentinels {
+		if s := &ck.f.Sentinels[i]; !s.Self && s.Up && !s.Down && !s.SaysDown {
 			names = append(names, s.Addr)
 		}
 	}
 	return names
 }
 
-// noSuccessor is about a dead master that no replica may replace.
-func (j *judge) noSuccessor(found *Finding) {
-	start := found.Advice
+// explainNoCandidate extends the finding about a failed master that has no eligible replica.
+func (ck *checker) explainNoCandidate(found *Finding) {
+	baseAdvice := found.Advice
 	found.Code = NoGoodReplica
-	if len(j.f.Replicas) == 0 {
-		found.so("There is no replica that could take its place.").help(start)
+	if len(ck.f.Replicas) == 0 {
+		found.impact("There is no replica to fail over to.").advise(baseAdvice)
 		return
 	}
-	found.so("No replica may take its place.").help(start)
-	if !j.f.Careless {
+	found.impact("No replica is eligible for promotion.").advise(baseAdvice)
+	if !ck.f.Careless {
 		return
 	}
-	if j.f.CarelessIn > 0 {
-		found.so("A server that is away may have the data: it is waited for, and in " + Span(j.f.CarelessIn) + " a replica is promoted without it.")
+	if ck.f.CarelessIn > 0 {
+		found.impact("An unreachable server may have the data. Unless it returns within " + FormatDuration(ck.f.CarelessIn) + ", a replica will be promoted without that data.")
 	}
-	found.help(trimmed(start)+". If its data are lost for good, promote a replica with what it has", j.tool("failover", "--accept-data-loss"))
+	found.advise(trimPeriods(baseAdvice)+". If its data is permanently lost, promote the best available replica", ck.toolCommand("failover", "--accept-data-loss"))
 }
 
-func trimmed(text string) string {
+func trimPeriods(text string) string {
 	for len(text) > 0 && text[len(text)-1] == '.' {
 		text = text[:len(text)-1]
 	}
 	return text
 }
 
-func (j *judge) running() string {
-	r := j.f.Running
+func (ck *checker) progressText() string {
+	r := ck.f.Running
 	switch {
 	case r.Step == "switched":
-		return fmt.Sprintf("%s has taken its place, and the other replicas are told to follow it.", r.New)
+		return fmt.Sprintf("%s has been promoted, and the other replicas are being reconfigured.", r.New)
 	case r.New != "":
-		return fmt.Sprintf("%s is taking its place: the failover began %s ago.", r.New, Span(r.Since))
+		return fmt.Sprintf("%s is being promoted: the failover began %s ago.", r.New, FormatDuration(r.Since))
 	}
-	return fmt.Sprintf("A replica is being chosen: the failover began %s ago.", Span(r.Since))
+	return fmt.Sprintf("A replica is being selected: the failover began %s ago.", FormatDuration(r.Since))
 }
 
-// machines makes one finding of all servers and sentinels that are silent on one machine.
-func (j *judge) machines() {
-	silent, well := map[string][]string{}, map[string]bool{}
+// mergeByHost combines the findings for a host on which all servers and sentinels are unresponsive.
+func (ck *checker) mergeByHost() {
+	unresponsive, reachable := map[string][]string{}, map[string]bool{}
 	note := func(addr string, up, down, refused bool) {
 		host, _, _ := net.SplitHostPort(addr)
 		if up && !down || refused {
-			well[host] = true
+			reachable[host] = true
 		} else if down {
-			silent[host] = append(silent[host], addr)
+			unresponsive[host] = append(unresponsive[host], addr)
 		}
 	}
-	servers := append([]Server{j.f.Master}, j.f.Replicas...)
+	servers := append([]Server{ck.f.Master}, ck.f.Replicas...)
 	for i := range servers {
 		note(servers[i].Addr, servers[i].Up, servers[i].Down, servers[i].Trouble != "silent" && servers[i].Trouble != "")
 	}
-	for i := range j.f.Sentinels {
-		s := &j.f.Sentinels[i]
+	for i := range ck.f.Sentinels {
+		s := &ck.f.Sentinels[i]
 		note(s.Addr, s.Up || s.Self, s.Down, s.Refused || s.Refusal != "" || s.Text != "")
 	}
-	for host, addrs := range silent {
-		if len(addrs) < 2 || well[host] {
+	for host, addrs := range unresponsive {
+		if len(addrs) < 2 || reachable[host] {
 			continue
 		}
-		first := j.about(addrs[0])
+		first := ck.findingFor(addrs[0])
 		if first == nil {
 			continue
 		}
 		if first.Kind != "master-down" {
 			first.Kind = "machine"
-			first.away = addrs
-			first.Cause = machineAway(host, addrs)
-			first.help("Look at the machine and its network.")
+			first.unresponsive = addrs
+			first.Cause = hostDownText(host, addrs)
+			first.advise("Check the host and its network.")
 		} else {
-			first.Cause = fmt.Sprintf("The machine %s does not answer, and with it the master %s.", host, j.f.Master.Addr)
+			first.Cause = fmt.Sprintf("The host %s is unreachable, including the master %s.", host, ck.f.Master.Addr)
 		}
 		for _, addr := range addrs[1:] {
-			j.drop(addr)
+			ck.drop(addr)
 		}
 	}
 }
 
-func machineAway(host string, addrs []string) string {
-	return fmt.Sprintf("The machine %s does not answer: %s are away.", host, list(addrs))
+func hostDownText(host string, addrs []string) string {
+	return fmt.Sprintf("The host %s is unreachable: %s are not responding.", host, joinAnd(addrs))
 }
 
-const again = 3 // automatic failovers within an hour
+const repeatsWarn = 3 // automatic failovers per hour, or retries of one failover
 
-// again is about failovers that repeat themselves.
-func (j *judge) again() {
-	f := j.f
-	if f.Failovers >= again {
-		j.say("failovers", "", fmt.Sprintf("%s has been failed over %d times within the last hour.", f.Name, f.Failovers)).
-			help("What was wrong with each master", j.tool("history"))
+// checkStability reports frequent failovers, repeated failed attempts, and having fewer than three
+// sentinels.
+func (ck *checker) checkStability() {
+	f := ck.f
+	if f.Failovers >= repeatsWarn {
+		ck.report("failovers", "", fmt.Sprintf("%s has been failed over %d times within the last hour.", f.Name, f.Failovers)).
+			advise("To see the cause of each failover", ck.toolCommand("history"))
 	}
-	if r := f.Last; r != nil && r.Repeats >= again && r.New == "" && f.At.Sub(r.EndedAt) < 10*time.Minute && f.Master.Down {
-		j.say("tries", "", fmt.Sprintf("A failover was tried %d times, and ended each time like this: %s.", r.Repeats+1, r.Outcome)).
-			help("The steps of the last one", j.tool("history"))
+	if r := f.Last; r != nil && r.Repeats >= repeatsWarn && r.New == "" && f.At.Sub(r.EndedAt) < 10*time.Minute && f.Master.Down {
+		ck.report("tries", "", fmt.Sprintf("A failover was attempted %d times with the same outcome: %s.", r.Repeats+1, r.Outcome)).
+			advise("To see the steps of the last attempt", ck.toolCommand("history"))
 	}
 	if n := len(f.Sentinels); n < 3 && n > 0 && f.Undecided.Code != Forming {
-		text := fmt.Sprintf("There are only %d sentinels: if one dies, nobody decides.", n)
+		text := fmt.Sprintf("There are only %d sentinels: if one fails, automatic failover is not possible.", n)
 		if n == 1 {
-			text = "There is only one sentinel: if it dies, nobody decides."
+			text = "There is only one sentinel: if it fails, automatic failover is not possible."
 		}
-		j.say("few-sentinels", "", text).help("Run three, on three machines.")
+		ck.report("few-sentinels", "", text).advise("Run three sentinels on separate hosts.")
 	}
 }

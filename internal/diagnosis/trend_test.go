@@ -7,11 +7,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// A disk that fills is noticed within a minute, and one that has room for long is not called full
-// for what happened within minutes.
-func TestDiskFills(t *testing.T) {
+// A filling disk is detected within a minute, but a short burst of writes on a large disk raises no
+// warning.
+func TestDiskForecast(t *testing.T) {
 	start := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC)
-	var p Past
+	var p TrendTracker
 	left := func(after time.Duration, free int64) time.Duration {
 		i := Info{RunID: "a", Role: info.RoleMaster, DiskFree: free}
 		p.Add(start.Add(after), &i)
@@ -23,9 +23,9 @@ func TestDiskFills(t *testing.T) {
 		left(0, free)
 	}
 	if in := left(0, 6*mb); in == 0 {
-		t.Error("a disk that fills since the server started is not noticed")
+		t.Error("no forecast for a disk that has been filling since startup")
 	}
-	start, p = start.Add(time.Hour), Past{}
+	start, p = start.Add(time.Hour), TrendTracker{}
 	for after := time.Duration(0); after <= 20*time.Minute; after += 10 * time.Second {
 		if in := left(after, 500*mb); in != 0 {
 			t.Fatalf("after %s, full in %s though nothing is written", after, in)
@@ -39,14 +39,14 @@ func TestDiskFills(t *testing.T) {
 		t.Errorf("full in %s", in)
 	}
 	if in := fullIn(80<<30, 78<<30, 6*time.Minute); in != 0 {
-		t.Errorf("a build of some minutes fills the disk in %s", in)
+		t.Errorf("a short burst of writes gave a forecast of %s, want none", in)
 	}
 }
 
-// What was counted before a restart is no trend, and restarts are.
+// Restarts are counted, and each one resets the baseline of the other counters.
 func TestRestartsAreCounted(t *testing.T) {
 	at := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC)
-	var p Past
+	var p TrendTracker
 	for _, run := range []string{"a", "b", "c", "d"} {
 		at = at.Add(time.Minute)
 		p.Add(at, &Info{RunID: run, FullSyncs: 3})
@@ -58,51 +58,51 @@ func TestRestartsAreCounted(t *testing.T) {
 	}
 }
 
-// Passwords that are refused once a second are a trend until that ends, and no longer.
-func TestTrendsEnd(t *testing.T) {
+// Authentication failures are reported while they continue, and clear soon after they stop.
+func TestAuthFailureTrendClears(t *testing.T) {
 	at := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC)
-	var p Past
-	look := func(logins int64) int64 {
+	var p TrendTracker
+	poll := func(logins int64) int64 {
 		at = at.Add(time.Second)
 		i := Info{RunID: "a", AuthFailures: logins}
 		p.Add(at, &i)
 		return p.Trend(at, &i).BadLogins
 	}
 	for n := range int64(45) {
-		look(n)
+		poll(n)
 	}
-	if got := look(45); got < loginsWarn {
-		t.Errorf("%d refused passwords are seen", got)
+	if got := poll(45); got < authFailuresWarn {
+		t.Errorf("got only %d authentication failures", got)
 	}
 	for range 6 {
-		look(45)
+		poll(45)
 	}
-	if got := look(45); got != 0 {
-		t.Errorf("%d are seen after the end", got)
+	if got := poll(45); got != 0 {
+		t.Errorf("got %d authentication failures after they stopped, want 0", got)
 	}
 }
 
-// A replica that received the data set again and again, and has them, is no trouble any more.
-func TestSynchronizationsEnd(t *testing.T) {
+// The full sync count clears once the sync loop has ended.
+func TestFullSyncTrendClears(t *testing.T) {
 	at := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC)
-	var p Past
-	look := func(syncs int64) int64 {
+	var p TrendTracker
+	poll := func(syncs int64) int64 {
 		at = at.Add(10 * time.Second)
 		i := Info{RunID: "a", FullSyncs: syncs}
 		p.Add(at, &i)
 		return p.Trend(at, &i).FullSyncs
 	}
-	look(1)
+	poll(1)
 	for n := range int64(12) {
-		look(1 + n/2) // each takes 20 s
+		poll(1 + n/2) // one full sync every 20 s
 	}
-	if got := look(7); got < syncsWarn {
-		t.Errorf("%d synchronizations are seen", got)
+	if got := poll(7); got < syncsWarn {
+		t.Errorf("got only %d full syncs", got)
 	}
 	for range 10 {
-		look(7)
+		poll(7)
 	}
-	if got := look(7); got != 0 {
-		t.Errorf("%d are seen after the end", got)
+	if got := poll(7); got != 0 {
+		t.Errorf("got %d full syncs after the loop ended, want 0", got)
 	}
 }

@@ -34,7 +34,7 @@ func helpers() template.FuncMap {
 		"rescue":   func() string { return diagnosis.RescueAdvice },
 		"reason":   reasonText,
 		"headline": headlineOf,
-		"meaning":  diagnosis.Event,
+		"meaning":  diagnosis.DescribeEvent,
 		"parts":    partsOf,
 		"step":     stepText,
 		"meanWrite": func(w overview.Writes) string {
@@ -118,7 +118,7 @@ func healthText(h diagnosis.Health) string {
 func downText(trouble string) string {
 	switch trouble {
 	case "stale", "empty":
-		return diagnosis.Troubles()[trouble]
+		return diagnosis.FaultDescriptions()[trouble]
 	case "loading":
 		return "is loading its data"
 	}
@@ -126,7 +126,7 @@ func downText(trouble string) string {
 }
 
 // stepText says what happened in a step of a failover.
-func stepText(what string) string { return cmp.Or(diagnosis.Step(what), sentence(what)) }
+func stepText(what string) string { return cmp.Or(diagnosis.DescribeStep(what), sentence(what)) }
 
 // afterText is how long after a moment another one was.
 func afterText(from, to time.Time) string {
@@ -224,7 +224,7 @@ func reasonText(f overview.Failover) string {
 	case f.Kind == "removed", f.Kind == "refused":
 		return sentence(f.Outcome)
 	}
-	what := diagnosis.Troubles()[f.Trouble]
+	what := diagnosis.FaultDescriptions()[f.Trouble]
 	if what == "" {
 		what = "was down"
 	}
@@ -249,7 +249,7 @@ func headlineOf(st *overview.State) headline {
 	if len(found) > 0 {
 		page = found[0].Master
 	}
-	found = diagnosis.Unite(found)
+	found = diagnosis.Merge(found)
 	switch {
 	case len(st.Masters) == 0:
 		return headline{Text: "No master is monitored."}

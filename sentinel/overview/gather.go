@@ -45,7 +45,7 @@ func (v View) Master(name string) (Master, bool) {
 		Sentinels: Sentinels{Known: known, Usable: usable, Quorum: m.Settings.Quorum, Votes: facts.Votes,
 			Spare: usable - max(m.Settings.Quorum, known/2+1)},
 		Next: facts.Next, Paused: m.Paused, RecentLoss: facts.RecentLoss(),
-		Replicas: []Replica{}, Problems: []Problem{}, Findings: diagnosis.Judge(facts),
+		Replicas: []Replica{}, Problems: []Problem{}, Findings: diagnosis.Diagnose(facts),
 	}
 	if m.SDown {
 		out.DownSince = new(v.Wall(v.Now).Add(-m.SDownTime))

@@ -34,9 +34,9 @@ type view struct {
 }
 
 type shard struct {
-	Colour   int
+	Color    int
 	Slots    int
-	Runs     []diagnosis.SlotRange
+	Ranges   []diagnosis.SlotRange
 	Text     string // the slot ranges, formatted for display
 	Master   *diagnosis.ClusterNode
 	Replicas []*diagnosis.ClusterNode
@@ -50,7 +50,7 @@ const maxListedRanges = 6
 
 // Write renders the page for c, one node's view of the cluster.
 func (b *Board) Write(w http.ResponseWriter, c *diagnosis.Cluster) error {
-	v := view{Via: c.Via, Findings: diagnosis.JudgeCluster(c)}
+	v := view{Via: c.Via, Findings: diagnosis.DiagnoseCluster(c)}
 	health := diagnosis.Healthy
 	for _, f := range v.Findings {
 		health = max(health, f.Health)
@@ -61,7 +61,7 @@ func (b *Board) Write(w http.ResponseWriter, c *diagnosis.Cluster) error {
 		if n.Master != "" && c.Node(n.Master) != nil {
 			continue
 		}
-		s := shard{Slots: n.Count(), Runs: n.Slots, Master: n, Replicas: c.Replicas(n.ID)}
+		s := shard{Slots: n.Count(), Ranges: n.Slots, Master: n, Replicas: c.Replicas(n.ID)}
 		for _, r := range n.Slots[:min(len(n.Slots), maxListedRanges)] {
 			s.Text += r.String() + " "
 		}
@@ -72,7 +72,7 @@ func (b *Board) Write(w http.ResponseWriter, c *diagnosis.Cluster) error {
 	}
 	slices.SortStableFunc(v.Shards, func(a, b shard) int { return a.first() - b.first() })
 	for i := range v.Shards {
-		v.Shards[i].Colour = i % numColors
+		v.Shards[i].Color = i % numColors
 	}
 	var out bytes.Buffer
 	if err := b.page.Execute(&out, v); err != nil {
@@ -87,10 +87,10 @@ func (b *Board) Write(w http.ResponseWriter, c *diagnosis.Cluster) error {
 
 // first returns the shard's first slot as a sort key. Shards without slots sort last.
 func (s shard) first() int {
-	if len(s.Runs) == 0 {
+	if len(s.Ranges) == 0 {
 		return diagnosis.SlotCount
 	}
-	return s.Runs[0].First
+	return s.Ranges[0].First
 }
 
 // State returns the status label for n.
@@ -101,7 +101,7 @@ func (s shard) State(n *diagnosis.ClusterNode) string {
 	case n.Is("fail?"):
 		return "not responding"
 	case n.Is("handshake"):
-		return "joins"
+		return "joining"
 	case n.Is("myself"):
 		return "this node"
 	}

@@ -31,7 +31,7 @@ func (n *Node) View() *View {
 // peers, which does not know its own IP address.
 func (v *View) Read(host string) {
 	v.Via = net.JoinHostPort(host, strconv.Itoa(v.port))
-	v.Nodes = diagnosis.ReadNodes(v.text, v.Via)
+	v.Nodes = diagnosis.ParseNodes(v.text, v.Via)
 	for _, n := range v.Nodes {
 		if n.Is("myself") {
 			v.Via = n.Addr

@@ -64,14 +64,14 @@ func (d *Deployment) Cluster(ctx context.Context, addrs []string) (*Cluster, err
 			failed = errors.Join(failed, errors.New(addr+": "+client.Reason(err)))
 			continue
 		case answers[0].Err() != nil:
-			if text := answers[0].Text(); !diagnosis.IsRefusal(text) { // as a sentinel answers, or a server without cluster mode
+			if text := answers[0].Text(); !diagnosis.IsAuthError(text) { // as a sentinel answers, or a server without cluster mode
 				return nil, ErrNoCluster
 			}
 			failed = errors.Join(failed, errors.New(addr+": "+answers[0].Text()))
 			continue
 		}
 		f := &diagnosis.Cluster{At: time.Now(), Via: addr, Up: infoFields(answers[1].Text())["cluster_state"] == "ok",
-			Nodes: diagnosis.ReadNodes(answers[0].Text(), addr)}
+			Nodes: diagnosis.ParseNodes(answers[0].Text(), addr)}
 		return composeCluster(f, d.members(ctx, f)), nil
 	}
 	return nil, failed
@@ -121,7 +121,7 @@ func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[stri
 
 // composeCluster makes the picture of all answers. It does no I/O.
 func composeCluster(f *diagnosis.Cluster, nodes map[string]told) *Cluster {
-	c := &Cluster{At: f.At, Via: f.Via, Up: f.Up, Shards: []Shard{}, Warnings: diagnosis.JudgeCluster(f)}
+	c := &Cluster{At: f.At, Via: f.Via, Up: f.Up, Shards: []Shard{}, Warnings: diagnosis.DiagnoseCluster(f)}
 	for _, w := range c.Warnings {
 		c.Health = max(c.Health, w.Health)
 	}

@@ -95,7 +95,7 @@ func heardOf(s *diagnosis.Server, err error) {
 		s.Trouble, s.Text = "busy", said.Error()
 	case errors.As(err, &said) && said.Prefix() == "LOADING":
 		s.Trouble = "loading"
-	case errors.As(err, &said) && !diagnosis.IsRefusal(said.Error()):
+	case errors.As(err, &said) && !diagnosis.IsAuthError(said.Error()):
 		s.Text = said.Error()
 	case !s.Up && errors.Is(err, syscall.ECONNREFUSED):
 		s.Trouble = "refused"
@@ -142,7 +142,7 @@ func heard(list []diagnosis.Sentinel, a *account, m *Master, witness bool) []dia
 	if known := a.master(m.Name); known != nil {
 		s.Master = known.addr()
 		if !witness {
-			s.Ignored = diagnosis.ReadLines(known["ignored-lines"])
+			s.Ignored = diagnosis.DecodeLines(known["ignored-lines"])
 		}
 	}
 	return list
@@ -224,7 +224,7 @@ func unfit(m *Master, f fields) string {
 // troubleFlag finds the kind of trouble among the flags of a node that is down.
 func troubleFlag(flags string) string {
 	for flag := range strings.SplitSeq(flags, ",") {
-		if _, known := diagnosis.Troubles()[flag]; known {
+		if _, known := diagnosis.FaultDescriptions()[flag]; known {
 			return flag
 		}
 	}

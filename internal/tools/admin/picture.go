@@ -46,7 +46,7 @@ const (
 	Healthy  = diagnosis.Healthy
 	Degraded = diagnosis.Degraded
 	Down     = diagnosis.Down
-	CutOff   = diagnosis.CutOff
+	CutOff   = diagnosis.Partitioned
 )
 
 // Warning says what is wrong and what helps.
@@ -67,7 +67,7 @@ func (s *Span) UnmarshalJSON(text []byte) error {
 }
 
 // String returns the duration rounded down, as in "5 min".
-func (s Span) String() string { return diagnosis.Span(time.Duration(s)) }
+func (s Span) String() string { return diagnosis.FormatDuration(time.Duration(s)) }
 
 // Node is what masters and replicas have in common. The sentinels know Addr to DownFor; the
 // rest is the node's own INFO, or, if it does not let us in, the last one a sentinel had.

@@ -109,7 +109,7 @@ func compose(now time.Time, accounts []*account, reports []*report, nodes map[st
 		}
 		m.RecentLoss = f.RecentLoss()
 		p.electing = p.electing || f.Leaderless()
-		found := diagnosis.Judge(f)
+		found := diagnosis.Diagnose(f)
 		for i := range found {
 			m.Health = max(m.Health, found[i].Health)
 		}
@@ -120,7 +120,7 @@ func compose(now time.Time, accounts []*account, reports []*report, nodes map[st
 		p.add(found)
 	}
 	if len(reports) == 0 {
-		p.add(diagnosis.Nobody(unanswered(accounts)))
+		p.add(diagnosis.DiagnoseNoView(unanswered(accounts)))
 	}
 	return p
 }
@@ -181,7 +181,7 @@ func (p *Picture) add(found []diagnosis.Finding) {
 		}
 		p.Health = max(p.Health, f.Health)
 	}
-	p.Warnings = diagnosis.Unite(p.Warnings)
+	p.Warnings = diagnosis.Merge(p.Warnings)
 }
 
 // byAddr orders host:port, ports as numbers.
@@ -291,7 +291,7 @@ func sentinels(accounts []*account, reports []*report) (list []Sentinel) {
 			CertificateExpires: a.process.CertificateExpires}
 		s.Joining = a.joining()
 		if a.err != nil {
-			s.Up = diagnosis.IsRefusal(a.err.Error())
+			s.Up = diagnosis.IsAuthError(a.err.Error())
 			s.Refusal = client.Reason(a.err)
 		}
 		for _, m := range a.masters {

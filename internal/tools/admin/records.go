@@ -56,7 +56,7 @@ func named(names map[string]string, id string) string {
 // TroubleText is what was wrong with the old master, such as "refused connections"; "" if nothing
 // is known.
 func (f *Failover) TroubleText() string {
-	if was := diagnosis.Troubles()[f.Trouble]; was != "" || f.Trouble == "" {
+	if was := diagnosis.FaultDescriptions()[f.Trouble]; was != "" || f.Trouble == "" {
 		return was
 	}
 	return "was in trouble: " + Printable(strings.ReplaceAll(f.Trouble, "_", " "))

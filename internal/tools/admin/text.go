@@ -9,4 +9,4 @@ import (
 func Printable(s string) string { return resp.Printable(s) }
 
 // ShellWord quotes a name so that a command with it can be pasted.
-func ShellWord(s string) string { return diagnosis.ShellWord(s) }
+func ShellWord(s string) string { return diagnosis.ShellQuote(s) }

@@ -51,7 +51,7 @@ func (l Live) server(ctx context.Context, f file) []Finding {
 	} else {
 		s.Info = info.ParseServer(v.Text(), time.Now())
 	}
-	return told(diagnosis.Alone(time.Now(), s))
+	return told(diagnosis.DiagnoseServer(time.Now(), s))
 }
 
 func told(found []diagnosis.Finding) (findings []Finding) {

@@ -83,7 +83,7 @@ func nodeState(n *admin.ShardNode, replica bool) cell {
 	case !n.LinkUp:
 		return cell{"no link", yellow}
 	case n.Lag > 0:
-		return cell{diagnosis.Size(n.Lag) + " behind", green}
+		return cell{diagnosis.FormatSize(n.Lag) + " behind", green}
 	}
 	return cell{"in sync", green}
 }

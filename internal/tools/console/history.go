@@ -108,7 +108,7 @@ func (s Style) steps(f *admin.Failover) (lines []string) {
 			text = "left out: " + c.Excluded
 		}
 		if c.Lag > 0 {
-			text += ", " + diagnosis.Size(c.Lag) + " behind"
+			text += ", " + diagnosis.FormatSize(c.Lag) + " behind"
 		}
 		table = append(table, []cell{{c.Addr, plain}, {text, plain}})
 	}

@@ -87,7 +87,7 @@ func (v *Live) set(s Style, m *admin.Master) []string {
 		row := []string{role + " " + n.Addr, state.text, lag, "", "", "", ""}
 		if n.Answered {
 			const kb = 1024
-			row = append(row[:3], number(n.Ops), number(n.Clients), diagnosis.Size(n.Memory), diagnosis.Size(int64((n.InKBps+n.OutKBps)*kb)))
+			row = append(row[:3], number(n.Ops), number(n.Clients), diagnosis.FormatSize(n.Memory), diagnosis.FormatSize(int64((n.InKBps+n.OutKBps)*kb)))
 		}
 		table, states = append(table, row), append(states, state)
 	}
@@ -103,7 +103,7 @@ func (v *Live) set(s Style, m *admin.Master) []string {
 		case !r.Up:
 			lag = downSpan(&r.Node)
 		case r.Lag >= 0:
-			lag = diagnosis.Size(r.Lag)
+			lag = diagnosis.FormatSize(r.Lag)
 		}
 		add(&r.Node, "replica", liveState(r), lag)
 	}

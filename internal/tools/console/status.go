@@ -168,9 +168,9 @@ func load(n *admin.Node) string {
 	if n.Version == "" {
 		return ""
 	}
-	text := fmt.Sprintf("%s commands/s, %s %s, %s", number(n.Ops), number(n.Clients), plural.Form(int(n.Clients), "client", "clients"), diagnosis.Size(n.Memory))
+	text := fmt.Sprintf("%s commands/s, %s %s, %s", number(n.Ops), number(n.Clients), plural.Form(int(n.Clients), "client", "clients"), diagnosis.FormatSize(n.Memory))
 	if n.MaxMemory > 0 {
-		text += " of " + diagnosis.Size(n.MaxMemory)
+		text += " of " + diagnosis.FormatSize(n.MaxMemory)
 	}
 	if n.LoopBusy >= busyWorthTelling {
 		text += fmt.Sprintf(", loop %.0f %% busy", n.LoopBusy)
@@ -197,7 +197,7 @@ func replicaState(r *admin.Replica) cell {
 	case !r.LinkUp:
 		return cell{"no link", yellow}
 	case r.Lag > 0:
-		return cell{diagnosis.Size(r.Lag) + " behind", green}
+		return cell{diagnosis.FormatSize(r.Lag) + " behind", green}
 	case r.Lag < 0:
 		return cell{"linked", green}
 	}

@@ -196,7 +196,7 @@ func (d *clusterDemo) watchFailover(ctx context.Context, dead, successor int) er
 		if err != nil {
 			return err
 		}
-		view := diagnosis.Cluster{Nodes: diagnosis.ReadNodes(text, d.nodes[successor].Addr)}
+		view := diagnosis.Cluster{Nodes: diagnosis.ParseNodes(text, d.nodes[successor].Addr)}
 		lost, next := view.Node(d.nodes[dead].ID), view.Node(d.nodes[successor].ID)
 		if lost == nil || next == nil {
 			return errors.New("a node is unknown")

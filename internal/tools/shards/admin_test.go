@@ -99,7 +99,7 @@ func topologyOf(lines ...string) (t topology) {
 		f := strings.Fields(line)
 		fmt.Fprintf(&text, "%s %[1]s:1@2 %s %s 0 0 1 connected %s\n", f[0], f[1], f[2], strings.Join(f[3:], " "))
 	}
-	view := diagnosis.ReadNodes(text.String(), "")
+	view := diagnosis.ParseNodes(text.String(), "")
 	for _, n := range view {
 		m := &member{ClusterNode: n, endpoint: n.Addr, err: errors.New("down")}
 		if !n.Is("fail") {

@@ -37,7 +37,7 @@ func (u memoryUsage) checkFits(bytes int64) error {
 	}
 	return fmt.Errorf("the data would not fit: %s uses %s of its maxmemory of %s, and would receive about %s. "+
 		"No keys were moved. Raise its maxmemory, or override this estimate with --skip-memory-check",
-		u.addr, diagnosis.Size(u.used), diagnosis.Size(u.limit), diagnosis.Size(bytes))
+		u.addr, diagnosis.FormatSize(u.used), diagnosis.FormatSize(u.limit), diagnosis.FormatSize(bytes))
 }
 
 // CheckCapacity returns an error if the transfers would take a target over its maxmemory. keys holds the number of

@@ -77,7 +77,7 @@ func readView(ctx context.Context, conn *client.Conn, addr string) (me diagnosis
 	case err != nil:
 		return me, nil, nodeError{addr, err}
 	}
-	view = slices.DeleteFunc(diagnosis.ReadNodes(v.Text(), addr), func(n diagnosis.ClusterNode) bool { return n.Is("handshake") })
+	view = slices.DeleteFunc(diagnosis.ParseNodes(v.Text(), addr), func(n diagnosis.ClusterNode) bool { return n.Is("handshake") })
 	i := slices.IndexFunc(view, func(n diagnosis.ClusterNode) bool { return n.Is("myself") })
 	if i < 0 {
 		return me, nil, permanentf("%s is not a cluster node: its reply to CLUSTER NODES does not list it", addr)

@@ -21,7 +21,7 @@ func (s *Session) learnSlots(ctx context.Context, m *admin.Master) error {
 		return nil // it is in no cluster, or the trial write will say what is wrong
 	}
 	var own []int
-	for _, n := range diagnosis.ReadNodes(v.Text(), m.Addr) {
+	for _, n := range diagnosis.ParseNodes(v.Text(), m.Addr) {
 		if !n.Is("myself") {
 			if s.neighbour == "" && n.Is("master") && n.Linked && len(n.Slots) > 0 {
 				s.neighbour = n.Addr

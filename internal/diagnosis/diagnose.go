@@ -1,0 +1,224 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// Diagnose returns the findings for a replica set, most severe first.
+func Diagnose(f *Facts) []Finding {
+	ck := &checker{f: f, explainedBy: map[string]*Finding{}}
+	ck.checkReplicaSet()
+	ck.checkLosses()
+	return ck.results()
+}
+
+// DiagnoseServer returns the findings for a single server, without knowledge of its replica set.
+func DiagnoseServer(at time.Time, s Server) []Finding {
+	subject := "The master " + s.Addr
+	if s.Role = s.Info.RoleName(); s.Role == "slave" {
+		subject = "The replica " + s.Addr
+	}
+	ck := &checker{f: &Facts{At: at, Master: Server{Addr: s.Addr}}, explainedBy: map[string]*Finding{}}
+	if ck.checkAvailability(&s, subject) == nil {
+		ck.checkInfo(&s, subject)
+		if s.Role == "master" && s.lacksReplicas() {
+			ck.reportMinReplicas(&s, subject)
+		}
+		if s.Info.LinkError != "" && s.Info.Guard != GuardRefusing {
+			ck.reportLinkDown(&s, subject)
+		}
+	}
+	return ck.results()
+}
+
+func (ck *checker) results() []Finding {
+	found := make([]Finding, 0, len(ck.found))
+	for _, finding := range ck.found {
+		if !kindInfoOf(finding.Kind).shared && !ck.isSentinel(finding.About) {
+			finding.Master = ck.f.Name
+		}
+		finding.finish()
+		found = append(found, *finding)
+	}
+	Sort(found)
+	return found
+}
+
+// isSentinel reports whether addr belongs to a sentinel. Findings about a sentinel apply to all replica
+// sets.
+func (ck *checker) isSentinel(addr string) bool {
+	return addr != "" && addr != ck.f.Master.Addr && slices.ContainsFunc(ck.f.Sentinels, func(s Sentinel) bool { return s.Addr == addr })
+}
+
+// Sort orders findings by descending severity, then by their position in [Kinds].
+func Sort(found []Finding) {
+	slices.SortStableFunc(found, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(b.Health, a.Health), cmp.Compare(rankOf(a.Kind), rankOf(b.Kind)))
+	})
+}
+
+// checker collects findings about one replica set. Its methods take a subject such as "The master
+// 10.0.0.1:6379", which starts their messages.
+type checker struct {
+	f     *Facts
+	found []*Finding
+	// explainedBy maps a server's address to a finding about another server that is the root cause of
+	// its state.
+	explainedBy map[string]*Finding
+}
+
+// report adds a finding with the default severity of its kind, and returns it for chaining.
+func (ck *checker) report(kind, about, cause string) *Finding {
+	found := &Finding{Kind: kind, Health: kindInfoOf(kind).health, About: about, Cause: cause}
+	ck.found = append(ck.found, found)
+	return found
+}
+
+// findingFor returns the first finding about addr that is not a hint. It falls back to explainedBy, and
+// may return nil.
+func (ck *checker) findingFor(addr string) *Finding {
+	i := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.About == addr && addr != "" && f.Health > Healthy })
+	if i < 0 {
+		return ck.explainedBy[addr]
+	}
+	return ck.found[i]
+}
+
+func (f *Finding) advise(advice string, commands ...string) *Finding {
+	f.Advice, f.Commands = advice, slices.DeleteFunc(commands, func(c string) bool { return c == "" })
+	return f
+}
+
+func (f *Finding) impact(consequence string) *Finding {
+	f.Consequence = strings.TrimSpace(f.Consequence + " " + consequence)
+	return f
+}
+
+// cliCommand returns the shell command that sends command to addr.
+func cliCommand(addr, command string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return "vedette cli " + command
+	}
+	return fmt.Sprintf("vedette cli -h %s -p %s %s", ShellQuote(host), port, command)
+}
+
+// sentinelCommand returns the shell command that sends a SENTINEL subcommand to the reporting sentinel.
+func (ck *checker) sentinelCommand(format string, args ...any) string {
+	if ck.f.Via == "" {
+		return "vedette cli -p 26379 SENTINEL " + fmt.Sprintf(format, args...)
+	}
+	return cliCommand(ck.f.Via, "SENTINEL "+fmt.Sprintf(format, args...))
+}
+
+// sentinelPort guesses the port of the other sentinels.
+func (ck *checker) sentinelPort() string { return cmp.Or(portOf(ck.f.Via), "26379") }
+
+// toolCommand returns the shell command that runs a vedette subcommand on this replica set.
+func (ck *checker) toolCommand(command string, options ...string) string {
+	words := append([]string{"vedette", command, ck.name()}, options...)
+	if ck.f.Via != "" {
+		words = append(words, "--sentinel", ck.f.Via)
+	}
+	return strings.Join(words, " ")
+}
+
+func (ck *checker) name() string { return ShellQuote(ck.f.Name) }
+
+// addReplicaCommand returns the shell command that makes addr a replica of the master.
+func (ck *checker) addReplicaCommand(addr string) string {
+	if ck.clustered() {
+		return "vedette cluster add --replica " + ck.f.Master.Addr + " " + addr
+	}
+	host, port, _ := net.SplitHostPort(ck.f.Master.Addr)
+	return cliCommand(addr, "REPLICAOF "+host+" "+port)
+}
+
+// repointCommands returns the shell commands that move a replica from another master back to this one.
+func (ck *checker) repointCommands(addr string) []string {
+	if ck.clustered() {
+		return ck.resyncCommands(addr)
+	}
+	return []string{ck.addReplicaCommand(addr)}
+}
+
+// resyncCommands returns the shell commands that force a full sync of a replica.
+func (ck *checker) resyncCommands(addr string) []string {
+	if ck.clustered() {
+		return []string{"vedette cluster remove " + addr, ck.addReplicaCommand(addr)}
+	}
+	return []string{cliCommand(addr, "REPLICAOF NO ONE"), ck.addReplicaCommand(addr)}
+}
+
+// clustered reports whether the servers are nodes of a Redis Cluster, which refuse REPLICAOF.
+func (ck *checker) clustered() bool { return ck.f.Cluster != "" || ck.f.Master.Info.Cluster }
+
+// monitoredName returns the shell-quoted name for SENTINEL REMOVE and MONITOR. For a shard, that is the
+// cluster's name.
+func (ck *checker) monitoredName() string { return ShellQuote(cmp.Or(ck.f.Cluster, ck.f.Name)) }
+
+// ShellQuote quotes s for a POSIX shell, if necessary.
+func ShellQuote(s string) string {
+	plain := func(r rune) bool {
+		return r < 0x80 && (unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_.:/@%+=,", r))
+	}
+	if s != "" && !strings.HasPrefix(s, "-") && !strings.ContainsFunc(s, func(r rune) bool { return !plain(r) }) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// FormatDuration formats d for display, such as "17 s" or "2 h 5 min".
+func FormatDuration(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", max(0, d.Milliseconds()))
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
+	}
+	return fmt.Sprintf("%d days", int(d.Hours()/24))
+}
+
+// FormatSize formats a byte count for display, such as "1.5 MB".
+func FormatSize(n int64) string {
+	const unit = 1024
+	if n < unit {
+		return fmt.Sprintf("%d B", max(n, 0))
+	}
+	f, names := float64(n)/unit, []string{"KB", "MB", "GB", "TB"}
+	for f >= unit && len(names) > 1 {
+		f, names = f/unit, names[1:]
+	}
+	if f < 10 {
+		return fmt.Sprintf("%.1f %s", f, names[0])
+	}
+	return fmt.Sprintf("%.0f %s", f, names[0])
+}
+
+// withHeadroom returns 1.5 times n bytes as a CONFIG SET value in megabytes.
+func withHeadroom(n int64) string {
+	const mb = 1 << 20
+	return fmt.Sprintf("%dmb", (n+n/2)/mb+1)
+}
+
+// joinAnd joins names as "a, b and c".
+func joinAnd(names []string) string {
+	switch n := len(names); n {
+	case 0:
+		return ""
+	case 1:
+		return names[0]
+	default:
+		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+}

@@ -1,0 +1,139 @@
+package diagnosis
+
+import "fmt"
+
+// checkNoLoss checks no-loss mode. If a faulty replica has left the in-sync set, the impact on writes
+// is appended to that replica's finding.
+func (ck *checker) checkNoLoss() {
+	c := ck.f.Copies
+	if text := ck.f.NotInForce; text != "" && ck.f.Undecided.Code != Forming {
+		ck.report("not-in-force", "", text).advise("The setting takes effect automatically once this is resolved.")
+		return
+	}
+	if c == nil || c.State == "safe" || c.State == "" || ck.f.Running != nil {
+		return
+	}
+	if c.State == "superseded" {
+		ck.reportSuperseded()
+		return
+	}
+	kind, impact := "copies", ""
+	switch {
+	case c.State == "starting":
+		impact = fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers.", c.Need)
+	case c.State == "blocked":
+		kind, impact = "blocked", fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers, including the master.", c.Need)
+	case c.Prefer:
+		impact = fmt.Sprintf("One more failure can lose acknowledged writes. In-sync servers required: %d. Available: %d.", c.Need, c.Have)
+	default:
+		impact = "If one more in-sync server fails, no-loss mode will block writes."
+	}
+	if ck.f.Master.Down {
+		ck.reportLastInSync()
+		return
+	}
+	if c.Pending {
+		ck.report(kind, ck.f.Master.Addr, "The master has not entered no-loss mode yet.").impact(impact).
+			advise("If this persists, either it cannot write to its data directory (see its log file) or the sentinels' ACL user lacks a permission", cliCommand(ck.f.Master.Addr, "ACL SETUSER USER +noloss"))
+		return
+	}
+	var first *Finding
+	for i := range ck.f.Replicas {
+		r := &ck.f.Replicas[i]
+		found := ck.findingFor(r.Addr)
+		if found == nil && r.Copy != "" {
+			found = ck.reportOutOfSync(r)
+		}
+		if found != nil && first == nil && (r.Copy != "" || c.State == "blocked") {
+			first = found
+		}
+	}
+	switch {
+	case first != nil && c.State == "blocked":
+		first.Kind = kind
+		fallthrough
+	case first != nil:
+		first.impact(impact)
+	case len(ck.f.Replicas) < c.Need:
+		ck.report(kind, "", impact).advise("Add a replica to tolerate a server failure: " + ck.addReplicaCommand("HOST:PORT"))
+	default:
+		ck.report(kind, "", impact).advise("Check the lag of each replica to find the one that is not acknowledging writes", cliCommand(ck.f.Master.Addr, "INFO replication"))
+	}
+}
+
+func (ck *checker) reportOutOfSync(r *Server) *Finding {
+	f := ck.report("copies", r.Addr, "The replica "+r.Addr+" is not in the in-sync set: "+r.WhyNoCopy()+".")
+	switch r.Copy {
+	case CopyUnsupported:
+		return f.advise("Upgrade it to the master's version.")
+	case CopySyncing, CopyBehind:
+		return f.advise("Wait: it joins automatically once it has caught up.")
+	case CopyDisconnected:
+		return f.advise("Check its log file.")
+	case CopyPending:
+		return f.advise("If this persists, either it cannot write to its data directory (see its log file) or the sentinels' ACL user lacks a permission", cliCommand(r.Addr, "ACL SETUSER USER +noloss"))
+	}
+	return f.advise("Start it.")
+}
+
+// OutOfSyncReason explains why a replica is not in the in-sync set of no-loss mode. It returns "" for a
+// member.
+func (s *Server) WhyNoCopy() string {
+	switch s.Copy {
+	case CopyUnsupported:
+		return "its version does not support no-loss mode"
+	case CopySyncing:
+		return "a full sync is in progress"
+	case CopyDisconnected:
+		return "it is disconnected from the master"
+	case CopyPending:
+		return "it has not entered no-loss mode yet"
+	case CopyBehind:
+		return "it lacks acknowledged writes"
+	case CopyLost:
+		return "it lost acknowledged writes in a restart"
+	case CopyUnavailable:
+		return s.faultText()
+	}
+	return ""
+}
+
+// reportLastInSync lists the replicas that last held every acknowledged write, when the master is down
+// and no replica is eligible for promotion.
+func (ck *checker) reportLastInSync() {
+	if ck.f.Next != "" {
+		return
+	}
+	for i := range ck.f.Replicas {
+		r := &ck.f.Replicas[i]
+		switch r.Copy {
+		case CopyLost:
+			ck.report("copies", r.Addr, "The replica "+r.Addr+" had every acknowledged write, but lost data in a restart.")
+		case CopyUnavailable:
+			if r.HadAll {
+				ck.report("copies", r.Addr, "The replica "+r.Addr+" has every acknowledged write, but is not responding.").
+					advise("Start it or check its network. The replica set recovers automatically when it returns.")
+			}
+		}
+	}
+}
+
+// reportSuperseded reports a replica set whose no-loss mode is not controlled by this sentinel cluster.
+func (ck *checker) reportSuperseded() {
+	c := ck.f.Copies
+	if c.NeverLed {
+		ck.report("blocked", "", "The master is not serving clients: it is configured with no-loss yes, and no sentinel has activated it as master.").
+			advise("Enable no-loss mode on these sentinels", ck.sentinelCommand("SET %s no-loss yes", ck.name()))
+		return
+	}
+	detail := "the servers reject role changes from these sentinels"
+	if c.Led {
+		detail = "these sentinels have been superseded"
+	}
+	f := ck.report("superseded", "", "No-loss mode was enabled by another sentinel cluster, or before this one lost its state: "+detail+".")
+	if ck.f.Master.Down {
+		f.advise("Disable no-loss mode on all reachable servers", ck.sentinelCommand("SET %s no-loss no", ck.name()))
+		return
+	}
+	f.advise("If the other sentinels are gone, take control and keep the master's data", ck.sentinelCommand("SET %s no-loss yes", ck.name()))
+}

@@ -1,0 +1,348 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+)
+
+// Error prefixes of SENTINEL CKQUORUM, which checks whether a failover would succeed now.
+const (
+	NoQuorum      = "NOQUORUM"
+	NoGoodReplica = "NOGOODSLAVE"
+	OnHold        = "PAUSED"
+)
+
+// checkReadiness reports anything that would prevent a failover if the master failed now.
+func (ck *checker) checkReadiness() {
+	f := ck.f
+	if f.Master.Down {
+		if f.Next == "" && f.Running == nil {
+			ck.checkCandidates()
+		}
+		return
+	}
+	if f.Running != nil {
+		ck.report("failover", "", "A failover of "+f.Name+" is in progress. "+ck.progressText()).advise("Wait for the failover to complete.")
+		return
+	}
+	cloned := f.Undecided.Code == Forming && slices.ContainsFunc(f.Sentinels, func(s Sentinel) bool { return s.Self && s.Twin != "" })
+	explained := cloned || slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Kind == "same-address" })
+	if f.Undecided.Code != "" && !explained {
+		ck.reportNoQuorum()
+	} else if reason := ck.unusableSentinelFinding(); f.lacksVoters() && !explained && reason != nil {
+		reason.impact("Automatic failover is not possible: " + f.lacksVotersText())
+	}
+	if f.suppressed() {
+		advice, commands := ck.suppressedAdvice()
+		ck.report(f.Held.Code, "", upperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
+	}
+	ck.checkCandidates()
+}
+
+// suppressed reports whether an operator or a setting prevents failovers from starting.
+func (f *Facts) suppressed() bool {
+	return f.Held.Code == Paused || f.Held.Code == Interval || f.Held.Code == Veto
+}
+
+// lacksVoters reports whether too few sentinels are usable to authorize a failover. They may still have
+// a Raft leader.
+func (f *Facts) lacksVoters() bool {
+	return len(f.Sentinels) > 0 && f.usableSentinels() < f.votersNeeded()
+}
+
+func (f *Facts) votersNeeded() int { return max(f.Quorum, len(f.Sentinels)/2+1) }
+
+func (f *Facts) lacksVotersText() string {
+	return fmt.Sprintf("it requires %d working sentinels, and has %d.", f.votersNeeded(), f.usableSentinels())
+}
+
+// unusableSentinelFinding returns the finding about the first sentinel that cannot vote, or nil.
+func (ck *checker) unusableSentinelFinding() *Finding {
+	for i := range ck.f.Sentinels {
+		if found := ck.findingFor(ck.f.Sentinels[i].Addr); found != nil && !ck.f.Sentinels[i].Usable() {
+			return found
+		}
+	}
+	return nil
+}
+
+// reportNoQuorum reports that the sentinels could not authorize a failover now.
+func (ck *checker) reportNoQuorum() {
+	f := ck.f
+	var unavailable []string
+	for i := range f.Sentinels {
+		if s := &f.Sentinels[i]; !s.Usable() && !s.Self {
+			unavailable = append(unavailable, s.Addr)
+		}
+	}
+	kind, cause := f.Undecided.Code, upperFirst(ck.noQuorumText())
+	if f.quorumBlocksBootstrap() {
+		kind = HighQuorum
+	}
+	if kind == NoMajority && len(unavailable) > 0 && !f.Leaderless() { // during an election, missing peers are not the cause
+		cause = fmt.Sprintf("Sentinels unavailable (%d of %d): %s.", len(unavailable), len(f.Sentinels), joinAnd(unavailable))
+		for _, addr := range unavailable {
+			ck.drop(addr)
+		}
+	}
+	found := ck.report(kind, "", cause).impact("Automatic failover is not possible.").advise(ck.noQuorumAdvice())
+	if found.Code = NoQuorum; kind == HighQuorum && f.Undecided.Code == Forming {
+		found.advise("Start the remaining sentinels. If there are none, lower the quorum on each", ck.broadcastCommands(fmt.Sprintf("SENTINEL SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1))...)
+	}
+	if kind == Forming && f.Master.Trend.BadLogins >= authFailuresWarn { // sentinels discover each other through the master
+		found.Cause += " The master reports repeated authentication failures, possibly from other sentinels."
+		host := cmp.Or(f.Master.authFailureHost(), "HOST")
+		addr := net.JoinHostPort(host, ck.sentinelPort())
+		if addr == f.Via { // another sentinel on this host; its port is unknown
+			addr = net.JoinHostPort(host, "PORT")
+		}
+		found.advise("Set the correct password on each of the other sentinels", cliCommand(addr, "SENTINEL SET "+ck.name()+" auth-pass PASSWORD"))
+	}
+}
+
+func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+
+// noQuorumText explains Facts.Undecided in a sentence that starts in lower case.
+func (ck *checker) noQuorumText() string {
+	f := ck.f
+	switch f.Undecided.Code {
+	case Tilt:
+		return "this sentinel stalled and is in TILT mode: it takes no action for another " + FormatDuration(f.Undecided.For) + "."
+	case Behind:
+		return "this sentinel has not caught up with its peers since it started: it takes no action, and its view may be stale."
+	case Forming:
+		if f.quorumBlocksBootstrap() {
+			return fmt.Sprintf("the quorum is %d, and there are only %d sentinels: they have not formed a cluster yet.", f.Quorum, len(f.Sentinels))
+		}
+		if f.Undecided.Text != "" {
+			return "the sentinels have not formed a cluster yet: this one is waiting " + f.Undecided.Text + "."
+		}
+		return "the sentinels have not formed a cluster yet."
+	case Outvoted:
+		return "at least half of the sentinels are Redis Sentinels: they control failovers, and this sentinel is passive."
+	case HighQuorum:
+		return fmt.Sprintf("the quorum is %d, but there are only %d sentinels.", f.Quorum, len(f.Sentinels))
+	}
+	if f.Leaderless() {
+		return "the sentinels currently have no Raft leader."
+	}
+	return fmt.Sprintf("only %d of %d sentinels can vote, which is not a majority.", f.usableSentinels(), len(f.Sentinels))
+}
+
+// sentinelsWithDiskFault returns the addresses of the sentinels that cannot write to their Raft store.
+func (f *Facts) sentinelsWithDiskFault() (addrs []string) {
+	for i := range f.Sentinels {
+		if s := &f.Sentinels[i]; s.Store != "" {
+			addrs = append(addrs, s.Addr)
+		}
+	}
+	return addrs
+}
+
+func (f *Facts) usableSentinels() (n int) {
+	for i := range f.Sentinels {
+		if f.Sentinels[i].Usable() {
+			n++
+		}
+	}
+	return n
+}
+
+// quorumBlocksBootstrap reports whether the sentinels cannot form a cluster because the quorum exceeds
+// their number. A sentinel with no known peers is assumed to be still discovering them.
+func (f *Facts) quorumBlocksBootstrap() bool {
+	return f.Undecided.Code == Forming && len(f.Sentinels) > 1 && f.Quorum > len(f.Sentinels)
+}
+
+// Leaderless reports whether enough sentinels are available but they have yet to elect a Raft leader.
+func (f *Facts) Leaderless() bool {
+	return f.Undecided.Code == NoMajority && f.usableSentinels() >= max(len(f.Sentinels)/2+1, f.Quorum)
+}
+
+func (ck *checker) noQuorumAdvice() (advice string, command string) {
+	f := ck.f
+	switch f.Undecided.Code {
+	case Tilt:
+		return "Check the load on its host.", ""
+	case Forming:
+		return "All sentinels must monitor the same master, and be able to reach the servers and each other.", ""
+	case HighQuorum:
+		return "Lower the quorum to a majority", ck.sentinelCommand("SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1)
+	case Outvoted:
+		return "Stop the Redis Sentinels when you want Vedette to take control.", ""
+	}
+	if f.Leaderless() {
+		return "Retry in a few seconds.", ""
+	}
+	if full := f.sentinelsWithDiskFault(); len(full) > 0 {
+		return fmt.Sprintf("Free disk space on %s, or repair the disks.", joinAnd(full)), ""
+	}
+	if f.Master.Down {
+		return "Start the sentinels that are down. Only if they are permanently lost and not running anywhere", ck.toolCommand("failover", "--takeover")
+	}
+	return "Start the sentinels that are down.", ""
+}
+
+func (ck *checker) suppressedText() string {
+	h := &ck.f.Held
+	remaining := ""
+	if h.For > 0 {
+		remaining = " for another " + FormatDuration(h.For)
+	}
+	switch h.Code {
+	case Paused:
+		if remaining == "" {
+			remaining = " indefinitely"
+		}
+		return "automatic failovers of " + ck.f.Name + " are paused" + remaining
+	case Interval:
+		return "the next failover of " + ck.f.Name + " is delayed by failover-min-interval" + remaining
+	case Veto:
+		return "the pre-failover-script of " + ck.f.Name + " vetoed the failover: " + strings.TrimRight(h.Text, ".")
+	case ScriptPending:
+		return "the pre-failover-script is still running"
+	case Retry:
+		return "the last attempt failed, and the next one begins in " + FormatDuration(h.For)
+	case NeverReached:
+		return "this sentinel has not reached any server of the replica set since it started"
+	}
+	return "the master is running, and the sentinels may be misconfigured"
+}
+
+func (ck *checker) suppressedAdvice() (string, []string) {
+	switch ck.f.Held.Code {
+	case Paused:
+		if ck.f.Master.rolledBack() {
+			return ck.keepMasterAdvice() + " To keep the newer data of a replica", []string{ck.toolCommand("resume")}
+		}
+		return "To resume automatic failovers", []string{ck.toolCommand("resume")}
+	case Interval:
+		return "To fail over anyway", []string{ck.toolCommand("failover", "--force")}
+	case Veto:
+		return "Check the script's conditions. To fail over anyway", []string{ck.toolCommand("failover", "--force")}
+	case NeverReached:
+		return "Check the network between this sentinel and the servers.", nil
+	}
+	return "", nil
+}
+
+// checkCandidates reports replicas that are ineligible for promotion, and the lack of any eligible one.
+func (ck *checker) checkCandidates() {
+	f := ck.f
+	if found := ck.findingFor(f.Master.Addr); found != nil && found.Kind == "wrong-port" && len(f.Replicas) == 0 {
+		found.Code = NoGoodReplica // the monitored address is not a data server
+		return
+	}
+	if len(f.Replicas) == 0 && !f.Master.Down {
+		ck.report("no-replica", "", "The master "+f.Master.Addr+" has no replica to fail over to.").
+			advise("Add a replica: " + ck.addReplicaCommand("HOST:PORT")).Code = NoGoodReplica
+		return
+	}
+	var first *Finding
+	for i := range f.Replicas {
+		r := &f.Replicas[i]
+		found := ck.findingFor(r.Addr)
+		if found == nil && r.Unfit != "" {
+			found = ck.reportIneligible(r)
+		}
+		if f.Next == "" && found != nil {
+			found.Code = NoGoodReplica
+			if first == nil && !f.Master.Down {
+				first = found
+				found.impact("If the master fails now, no replica can be promoted.")
+			}
+		}
+	}
+	if f.Next == "" && first == nil && !f.Master.Down {
+		ck.report("no-replica", "", "No replica is currently eligible for promotion.").advise("Retry in a few seconds.").Code = NoGoodReplica
+	}
+}
+
+// reportIneligible reports a replica that responds but cannot be promoted. It returns nil if there is
+// nothing to report.
+func (ck *checker) reportIneligible(r *Server) *Finding {
+	switch r.Unfit {
+	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette":
+		if ck.f.Next != "" {
+			return nil // transient or harmless, and another replica is eligible
+		}
+	}
+	f := ck.report("unfit", r.Addr, "The replica "+r.Addr+" cannot be promoted: "+r.WhyUnfit()+".")
+	switch r.Unfit {
+	case "priority 0":
+		return f.advise("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))
+	case "follows another history":
+		return f.advise("Force a full sync", ck.resyncCommands(r.Addr)...)
+	case "lacks answered writes":
+		return f.advise("Wait until it has caught up.")
+	case UnfitBehind, UnfitNoNewer:
+		return f.advise("It catches up once it replicates from a master with the newest data.")
+	case UnfitUnverified:
+		return f.advise("Start the other servers of the replica set: data recovered from disk must be compared with a second copy.")
+	case "empty, as the master is":
+		return f.advise("Restore a backup.")
+	case "no Vedette":
+		return f.advise("Add a Vedette server as a replica.")
+	}
+	return f.advise("Check its log file.")
+}
+
+// IneligibleReason explains why a replica cannot be promoted. It returns "" for an eligible replica.
+func (s *Server) WhyUnfit() string {
+	switch s.Unfit {
+	case "s_down", "disconnected", "no valid ping reply", "info too old":
+		return s.faultText()
+	case "priority 0":
+		return "its replica-priority is 0"
+	case "never in sync":
+		if s.Syncing {
+			return "a full sync is in progress"
+		}
+		return "it has never synchronized with the master"
+	case "master link down too long":
+		return "its replication link went down " + FormatDuration(s.LinkDown) + " ago, so its data is stale"
+	case "lacks answered writes":
+		return "it is not in the in-sync set, so it may lack acknowledged writes"
+	case UnfitBehind:
+		return "it lacks writes that another server is known to have"
+	case UnfitDiverged:
+		return "it has diverged from its master"
+	case UnfitNoNewer:
+		return "its data is no newer than the master's"
+	case UnfitUnverified:
+		return "it restarted, and its data has not been verified"
+	case "obeys other sentinels":
+		return "its no-loss mode is controlled by another sentinel cluster"
+	case "follows another history":
+		return "its data comes from another master"
+	case "empty, as the master is":
+		return "it is empty, like the master"
+	case "no Vedette":
+		return "only Vedette servers can be promoted in a supervised cluster"
+	case "does not obey the sentinels":
+		return "it is not supervised by the sentinels yet"
+	}
+	return s.Unfit
+}
+
+// faultText returns a short clause explaining why the server is unavailable.
+func (s *Server) faultText() string {
+	text := map[string]string{
+		"refused": "it is not running", "loading": "it is loading its data", "busy": "it is blocked by a script",
+		"disk_error": "it cannot write to its disk", "denied": "it rejects the sentinels' credentials",
+		"renamed_command": "it does not recognize PING or INFO", "unresolved": "its host name does not resolve",
+		"wrong_role": "it reports an unexpected role", "empty": "it restarted with an empty dataset",
+		"stale":    "it restarted with older data",
+		"stranger": "a foreign server has taken over its address",
+	}[s.Trouble]
+	switch {
+	case s.Trouble == "certificate" && s.Text != "":
+		return s.Text
+	case text != "":
+		return text
+	}
+	return "it is not responding"
+}

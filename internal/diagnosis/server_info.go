@@ -1,0 +1,445 @@
+package diagnosis
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/plural"
+)
+
+// This file holds the checks based on a responsive server's INFO reply.
+
+const (
+	nearLimitRatio        = 0.95             // fraction of a limit at which to warn
+	maxLagBytes           = 10 << 20         // replication lag tolerated without a finding
+	maxAckAge             = 10 * time.Second // the default of min-replicas-max-lag
+	clockSkewWarn         = 2 * time.Second
+	restartsWarn          = 3
+	syncsWarn             = 4 // full or partial resyncs per replica in the trend window
+	slowFsyncsWarn        = 10
+	flapsWarn             = 8
+	bufferDisconnectsWarn = 5
+	authFailuresWarn      = 20 // per minute; indicates a retry loop
+	readOnlyErrorsWarn    = 20
+	minDiskFree           = 1 << 20 // bytes; a disk with less is considered full
+)
+
+// checkInfo runs the INFO-based checks on a responsive server.
+func (ck *checker) checkInfo(s *Server, subject string) {
+	i := &s.Info
+	if !i.Known() {
+		return
+	}
+	ck.checkGuard(s, subject)
+	ck.checkPasswordChanged(s, subject)
+	ck.checkMemory(s, subject)
+	if i.SaveFailed != "" && s.Trouble != "disk_error" {
+		ck.reportDiskFault(s, subject)
+	}
+	if i.ClientsMax > 0 && float64(i.Clients) >= nearLimitRatio*float64(i.ClientsMax) {
+		f := ck.report("clients-full", s.Addr, fmt.Sprintf("%s has %d clients, and maxclients is %d.", subject, i.Clients, i.ClientsMax))
+		raise := cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", 2*i.ClientsMax))
+		if f.impact("Connections over the limit are rejected, including the sentinels'."); i.Clients < i.ClientsMax {
+			f.advise("Check clients for connection leaks. Meanwhile, raise the limit", raise)
+		} else {
+			f.advise("This tool cannot connect either. Run ss -tn on that host to find clients with many connections, and stop one of them. Then raise the limit", raise)
+		}
+	}
+	if i.FailoverStage() != "" {
+		ck.report("handover", s.Addr, fmt.Sprintf("%s is executing a FAILOVER command: %s.", subject, i.FailoverStage())).impact("Writes are blocked.").
+			advise("If it does not complete", cliCommand(s.Addr, "FAILOVER ABORT"))
+	}
+	if i.Paused > unresponsiveAfter && i.FailoverStage() == "" && ck.f.Running == nil {
+		impact := "Writes are blocked."
+		if i.PausedAll {
+			impact = "All commands are blocked."
+		}
+		ck.report("client-pause", s.Addr, fmt.Sprintf("CLIENT PAUSE is in effect on %s for another %s.", lowerFirst(subject), FormatDuration(i.Paused))).impact(impact).
+			advise("To end the pause", cliCommand(s.Addr, "CLIENT UNPAUSE"))
+	}
+	if i.Cluster && ck.f.Cluster == "" && s.Addr == ck.f.Master.Addr {
+		ck.reportUnsupervised(s, subject, i.Supervised)
+	}
+	ck.checkCertExpiry(s.Addr, subject, i.CertificateExpires)
+	if skew := max(i.ClockSkew, -i.ClockSkew); skew >= clockSkewWarn {
+		ck.reportClockSkew(s.Addr, subject, i.ClockSkew)
+	}
+	ck.checkTrends(s, subject)
+	ck.checkFlapping(s, subject)
+}
+
+// reportUnsupervised reports a master that belongs to a Redis Cluster but is not monitored as a shard.
+// supervised is set if the node has already accepted supervision by some sentinel cluster.
+func (ck *checker) reportUnsupervised(s *Server, subject string, supervised bool) {
+	f, remove := ck.report("cluster", s.Addr, subject+" is a node of a Redis Cluster."), ck.sentinelCommand("REMOVE %s", ck.name())
+	if supervised {
+		f.impact("It is in supervised mode, but is not yet a shard under this name: neither its cluster nor these sentinels will fail it over.").
+			advise("If this persists, it is supervised under another name or by other sentinels. If those are permanently gone, as after SENTINEL RAFT TAKEOVER, "+
+				"remove all its names here, run vedette cluster free, and monitor it again. In either case", remove)
+	} else {
+		f.impact("The cluster handles its own failovers until the sentinels supervise it.").
+			advise("Supervision starts when all masters are reachable Vedette servers and no slot is migrating; the Raft leader reports what prevents it. To stop monitoring it", remove)
+	}
+	if ck.f.NotLed != "" {
+		f.impact("Supervision could not start: " + ck.f.NotLed + ".")
+	}
+}
+
+// checkPasswordChanged reports a password that was changed while the sentinels were connected.
+func (ck *checker) checkPasswordChanged(s *Server, subject string) {
+	if s.LockedOut == "" || s.Role == "slave" && ck.f.Master.LockedOut != "" { // the master's finding covers it: one auth-pass serves all
+		return
+	}
+	cause := subject + " no longer accepts the sentinels' password."
+	if strings.HasPrefix(s.LockedOut, "NOAUTH") {
+		cause = subject + " requires a password, but the sentinels have none configured."
+	}
+	f := ck.report("password", s.Addr, cause).impact("Their existing connections work, but they will be unable to reconnect.")
+	advice := "Set the password on the sentinels"
+	if s.Addr == ck.f.Master.Addr && len(ck.f.Replicas) > 0 {
+		f.impact("The same applies to replicas with an outdated masterauth.")
+		advice += ", and on the replicas with CONFIG SET masterauth PASSWORD. For the sentinels"
+	}
+	f.advise(advice, ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
+}
+
+// checkMemory compares memory usage with maxmemory and with the host's memory.
+func (ck *checker) checkMemory(s *Server, subject string) {
+	i := &s.Info
+	// Only the allkeys-* policies evict keys without a TTL.
+	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.VolatileKeys > 0
+	switch {
+	case i.Role == info.RoleSlave && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax: // maxmemory only applies after promotion
+		ck.checkReplicaMaxmemory(s, subject, evicts)
+	case i.MemoryMax > 0 && !evicts && i.Policy != "" && i.MemoryCounted >= i.MemoryMax*99/100:
+		reason := "maxmemory-policy " + i.Policy + " prevents eviction"
+		if i.Policy != "noeviction" {
+			reason = "no key has a TTL, so maxmemory-policy " + i.Policy + " cannot evict any"
+		}
+		ck.report("memory-full", s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, FormatSize(i.MemoryMax), reason)).impact("Writes fail with OOM.").
+			advise("Raise the limit, or choose an eviction policy such as allkeys-lru", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(max(i.MemoryMax, i.MemoryCounted))))
+	case i.MemoryMax > 0 && !evicts && i.Policy != "" && float64(i.MemoryCounted) >= 0.9*float64(i.MemoryMax):
+		ck.report("memory-soon", s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, FormatSize(i.MemoryCounted), FormatSize(i.MemoryMax))).
+			impact("Writes will fail at the limit.").advise("Raise the limit, or choose an eviction policy such as allkeys-lru", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(i.MemoryMax)))
+	case i.MemorySystem > 0 && float64(i.MemoryProcess) >= 0.9*float64(i.MemorySystem):
+		ck.report("machine-full", s.Addr, fmt.Sprintf("%s uses %s of its host's %s of memory.", subject, FormatSize(i.MemoryProcess), FormatSize(i.MemorySystem))).
+			impact("The OOM killer may terminate it.").advise("Set maxmemory below the host's memory", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxmemory %dmb", i.MemorySystem/2>>20)))
+	case i.MemorySystem > 0 && i.MemoryMax > i.MemorySystem:
+		ck.report("machine-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its host has only %s.", subject, FormatSize(i.MemoryMax), FormatSize(i.MemorySystem))).
+			impact("The host would run out of memory before the limit is reached.").advise("Lower the limit", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxmemory %dmb", i.MemorySystem/2>>20))).Health = Healthy
+	}
+}
+
+// checkReplicaMaxmemory reports a replica whose maxmemory is too low for its master's dataset.
+func (ck *checker) checkReplicaMaxmemory(s *Server, subject string, evicts bool) {
+	i := &s.Info
+	if masterLimit := ck.f.Master.Info.MemoryMax; masterLimit > 0 && masterLimit <= i.MemoryMax {
+		return // the master's limit is no higher, so it gets the finding
+	}
+	impact := "If promoted, it will reject writes with OOM."
+	if evicts {
+		impact = "If promoted, it will evict keys until the dataset fits."
+	}
+	ck.report("memory-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, FormatSize(i.MemoryMax), FormatSize(i.MemoryCounted))).impact(impact).
+		advise("Raise the limit", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(max(i.MemoryCounted, ck.f.Master.Info.MemoryMax))))
+}
+
+// checkCertExpiry adds a hint 30 days before a TLS certificate expires, and escalates to Degraded in
+// the last week.
+func (ck *checker) checkCertExpiry(addr, subject string, at time.Time) {
+	const day = 24 * time.Hour
+	left := at.Sub(ck.f.At)
+	if at.IsZero() || left > 30*day {
+		return
+	}
+	text := fmt.Sprintf("%s has a TLS certificate that expires in %s, on %s.", subject, FormatDuration(left), formatTime(at))
+	if left < 0 {
+		text = fmt.Sprintf("%s has a TLS certificate that expired on %s.", subject, formatTime(at))
+	}
+	f := ck.report("certificate-soon", addr, text).advise("Replace its tls-cert-file and tls-key-file. No restart is needed.")
+	if left > 7*day {
+		f.Health = Healthy
+	}
+}
+
+// formatTime formats t as RFC 3339 in UTC. The console and dashboard convert such timestamps to local
+// time.
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
+	direction := "ahead of"
+	if skew < 0 {
+		skew, direction = -skew, "behind"
+	}
+	reference := "the sentinel's"
+	if ck.f.Via != "" {
+		reference = "that of " + ck.f.Via
+	}
+	ck.report("clock", addr, fmt.Sprintf("The clock of %s is %s %s %s.", addr, FormatDuration(skew), direction, reference)).
+		impact("Log timestamps and key expiration are wrong on one of the hosts.").advise("Check time synchronization on both hosts", "timedatectl status")
+}
+
+// checkTrends reports recurring problems, detected from the growth of INFO counters.
+func (ck *checker) checkTrends(s *Server, subject string) {
+	t := &s.Trend
+	if t.Restarts >= restartsWarn {
+		ck.report("restarts", s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", subject, t.Restarts)).
+			advise("Check its log file before each restart, and dmesg for OOM kills.")
+	}
+	if replicas := max(1, len(ck.f.Replicas)); t.FullSyncs >= int64(syncsWarn*replicas) && !ck.replicaHasDiskFault() {
+		ck.report("sync-again", s.Addr, fmt.Sprintf("%s has served %d full syncs in the last few minutes: a replica is in a sync loop.", subject, t.FullSyncs)).
+			advise("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog",
+				cliCommand(s.Addr, "CONFIG SET client-output-buffer-limit 'replica 1gb 512mb 120'"), cliCommand(s.Addr, "CONFIG SET repl-backlog-size 256mb"))
+	}
+	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearLimitRatio*float64(i.ClientsMax) { // otherwise clients-full covers it
+		ck.report("rejected", s.Addr, fmt.Sprintf("%s has rejected %s in the last few minutes.", subject, plural.Count(int(t.Rejected), "connection"))).
+			advise("Raise maxclients, or look for clients that connect too often", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", max(10000, 2*s.Info.ClientsMax))))
+	}
+	ck.checkDiskSpace(s, subject)
+	if t.Resumed >= int64(syncsWarn*max(1, len(ck.f.Replicas))) {
+		ck.report("link-breaks", s.Addr, fmt.Sprintf("Replicas of %s have reconnected %d times in the last few minutes.", lowerFirst(subject), t.Resumed)).
+			advise("Check the network between them. Their log files show when the links dropped.")
+	}
+	if t.SlowFlushes >= slowFsyncsWarn {
+		ck.report("disk-slow", s.Addr, fmt.Sprintf("The disk of %s is too slow: fsync delayed writes %d times in the last few minutes.", lowerFirst(subject), t.SlowFlushes)).
+			advise("Check for other I/O on that disk (iostat).")
+	}
+	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
+		ck.report("slow-readers", s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
+			advise("Its log file lists them. To raise the limit", cliCommand(s.Addr, "CONFIG SET client-output-buffer-limit 'pubsub 256mb 64mb 60'"))
+	}
+	if t.Misled >= readOnlyErrorsWarn && s.Role == "slave" {
+		ck.report("misled", s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", lowerFirst(subject), t.Misled)).
+			advise("Clients must get the master's address from the sentinels", ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name()))
+	}
+}
+
+// replicaHasDiskFault reports whether any replica cannot write to disk, which would explain repeated
+// full syncs.
+func (ck *checker) replicaHasDiskFault() bool {
+	return slices.ContainsFunc(ck.f.Replicas, func(s Server) bool { return s.Trouble == "disk_error" || s.Info.SaveFailed != "" })
+}
+
+// checkFlapping reports a server that responds now but has often been unresponsive.
+func (ck *checker) checkFlapping(s *Server, subject string) {
+	if s.Silences >= flapsWarn {
+		ck.report("flaps", s.Addr, fmt.Sprintf("%s is intermittently unresponsive: %d times in the last ten minutes.", subject, s.Silences)).
+			advise("Check the load on its host, and the network between it and this sentinel.")
+	}
+}
+
+// checkDiskSpace reports a disk that is full or filling up.
+func (ck *checker) checkDiskSpace(s *Server, subject string) {
+	i := &s.Info
+	switch {
+	case i.SaveFailed != "": // covered by reportDiskFault
+	case s.Trend.DiskFullIn > 0 && i.DiskFree >= minDiskFree:
+		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s will be full in %s at the current rate (%s free).", lowerFirst(subject), FormatDuration(s.Trend.DiskFullIn), FormatSize(i.DiskFree))).
+			impact("It will then be unable to save its data, and may reject writes.").advise("Free disk space.")
+	case i.DiskFree > 0 && i.DiskFree < minDiskFree:
+		ck.report("disk-soon", s.Addr, "The disk of "+lowerFirst(subject)+" is full.").impact("The next save will fail, and the server may then reject writes.").advise("Free disk space.")
+	case i.DiskFree > 0 && i.DiskFree < i.Memory/2:
+		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s has only %s free, and its dataset uses %s of memory.", lowerFirst(subject), FormatSize(i.DiskFree), FormatSize(i.Memory))).
+			impact("The next save may fail.").advise("Free disk space.")
+	}
+}
+
+// lacksReplicas reports whether a master rejects writes because min-replicas-to-write is not met.
+func (s *Server) lacksReplicas() bool {
+	i := &s.Info
+	return i.GoodReplicas == 0 || i.GoodReplicas > 0 && (i.GoodReplicas < i.MinReplicas || s.Trend.Lonely > 0)
+}
+
+// reportMinReplicas reports that min-replicas-to-write is not met. If a faulty replica is the cause,
+// the impact is appended to that replica's finding.
+func (ck *checker) reportMinReplicas(s *Server, subject string) {
+	detail := "min-replicas-to-write is not met (no replica is within min-replicas-max-lag)."
+	if n := s.Info.GoodReplicas; n > 0 {
+		detail = fmt.Sprintf("min-replicas-to-write is not met (replicas within min-replicas-max-lag: %d).", n)
+	}
+	text := "The master rejects writes with NOREPLICAS: " + detail
+	for i := range ck.f.Replicas {
+		if found := ck.findingFor(ck.f.Replicas[i].Addr); found != nil {
+			found.impact(text)
+			return
+		}
+	}
+	for i := range ck.f.Replicas {
+		if r := &ck.f.Replicas[i]; r.Role == "slave" && r.Follows != "" && r.Follows != s.Addr {
+			ck.report("elsewhere", r.Addr, fmt.Sprintf("The replica %s replicates from %s, which is not the master.", r.Addr, r.Follows)).impact(text).
+				advise("Point it to the master", ck.repointCommands(r.Addr)...)
+			return
+		}
+	}
+	ck.report("few-replicas", s.Addr, subject+" rejects writes with NOREPLICAS: "+detail).
+		advise("Start a replica. Meanwhile, to accept writes with less redundancy", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET min-replicas-to-write %d", s.Info.GoodReplicas)))
+}
+
+// checkAuthFailures reports repeated authentication failures on a server. They may be the only sign of
+// a new replica with a wrong masterauth, which cannot be discovered.
+func (ck *checker) checkAuthFailures(s *Server, subject string) {
+	known := func(f *Finding) bool {
+		return slices.Contains([]string{"masterauth", "password", "unlinked", "sentinel-refuses", "not-let-in", Forming}, f.Kind)
+	}
+	if s.Trend.BadLogins < authFailuresWarn || slices.ContainsFunc(ck.found, known) {
+		return
+	}
+	from := s.authFailureHost()
+	if from == "" {
+		ck.report("logins", s.Addr, fmt.Sprintf("%s reports repeated authentication failures: %d in the last minute.", subject, s.Trend.BadLogins)).
+			advise("The source is an application, or a new replica with a wrong masterauth. To find its address", cliCommand(s.Addr, "ACL LOG 1"))
+		return
+	}
+	f := ck.report("logins", s.Addr, fmt.Sprintf("%s reports repeated authentication failures from %s: %d in the last minute.", subject, from, s.Trend.BadLogins))
+	hasSentinel, hasServer := ck.rolesOnHost(from)
+	switch {
+	case hasSentinel && hasServer:
+		f.advise("An application, new replica or sentinel on that host has a wrong or missing password. To find the user", cliCommand(s.Addr, "ACL LOG 1"))
+	case hasServer:
+		f.advise("A sentinel or application on that host has a wrong or missing password. For a sentinel", cliCommand(net.JoinHostPort(from, ck.sentinelPort()), "SENTINEL SET "+ck.name()+" auth-pass PASSWORD"))
+	default:
+		f.advise("A new replica or application on that host has a wrong or missing password. For a replica", cliCommand(net.JoinHostPort(from, portOf(s.Addr)), "CONFIG SET masterauth PASSWORD"))
+	}
+}
+
+// authFailureHost returns the source host of the last authentication failure, or "" if the server does
+// not report it.
+func (s *Server) authFailureHost() string {
+	if net.ParseIP(s.Info.AuthFailureHost).IsLoopback() {
+		return hostOf(s.Addr)
+	}
+	return s.Info.AuthFailureHost
+}
+
+// rolesOnHost reports whether host runs a sentinel, and whether it runs a server of the replica set.
+func (ck *checker) rolesOnHost(host string) (sentinel, server bool) {
+	sentinel = slices.ContainsFunc(ck.f.Sentinels, func(s Sentinel) bool { return hostOf(s.Addr) == host })
+	server = slices.ContainsFunc(ck.f.Replicas, func(s Server) bool { return hostOf(s.Addr) == host })
+	return sentinel, server || hostOf(ck.f.Master.Addr) == host
+}
+
+// checkReplication checks a replica's upstream address, link state and lag.
+func (ck *checker) checkReplication(s *Server, subject string) {
+	m := &ck.f.Master
+	link, listed := m.Info.ReplicaLinks[s.Addr]
+	lag := m.Info.MasterOffset - link.Offset
+	switch {
+	case s.MovedTo != "":
+		ck.report("other-set", s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, %s.", subject, s.Follows, s.MovedTo)).
+			impact(fmt.Sprintf("It no longer has the data of %s and cannot be promoted.", ck.f.Name)).
+			advise("To move it back: "+strings.Join(ck.repointCommands(s.Addr), "; ")+". If the move is intended, remove it from this replica set", ck.sentinelCommand("RESET %s", ck.name()))
+	case s.Follows != "" && s.Follows != m.Addr && s.Role == "slave" && (!s.LinkUp || s.Unfit == "follows another history") && ck.isForeign(s.Follows):
+		ck.reportWrongMaster(s, subject)
+	case s.Info.Guard == GuardRefusing: // checkGuard reports why the link is down
+	case !s.LinkUp && ck.checkIncompatible(s.Addr, s.Info.LinkError, subject): // takes precedence over Syncing during retries
+	case s.Syncing:
+		ck.report("syncing", s.Addr, subject+" is performing a full sync.").advise("Wait for the sync to complete.")
+	case !s.LinkUp && listed && !link.Online && s.Info.LinkError == "" && m.Up:
+		ck.report("syncing", s.Addr, subject+" is waiting for the master to start a full sync.").advise("Wait for the sync to complete.")
+	case !s.LinkUp && s.LinkDown != 0 && m.Up && !m.Down:
+		ck.reportLinkDown(s, subject)
+	case listed && link.Online && link.AckAge > maxAckAge:
+		ck.report("unheard", s.Addr, fmt.Sprintf("The master has received no acknowledgment from the replica %s for %s.", s.Addr, FormatDuration(link.AckAge))).
+			advise("Check the replica's load and its network path to the master.")
+	case listed && link.Online && lag > maxLagBytes:
+		f := ck.report("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", subject, FormatSize(lag))).
+			advise("Check the replica's load and its network path to the master.")
+		if ck.f.Next == s.Addr || ck.f.Next == "" {
+			f.impact("If the master fails now, those writes will be lost.")
+		} else {
+			f.impact("Reads from this replica are stale.")
+		}
+	}
+	if s.Diverged() {
+		ck.reportDiverged(s, subject)
+	}
+	if s.Info.Writable {
+		ck.report("writable", s.Addr, subject+" accepts client writes, which never reach the master.").advise("If this is not intended", cliCommand(s.Addr, "CONFIG SET replica-read-only yes"))
+	}
+}
+
+// reportWrongMaster reports a replica that was pointed to a server outside the replica set.
+func (ck *checker) reportWrongMaster(s *Server, subject string) {
+	f := ck.report("elsewhere", s.Addr, fmt.Sprintf("%s replicates from %s, which is not the master.", subject, s.Follows)).
+		advise("If this is intended, remove it with SENTINEL RESET "+ck.name()+". To move it back now", ck.repointCommands(s.Addr)...)
+	if s.BackIn > 0 {
+		f.impact("The sentinels will point it back to the master in " + FormatDuration(s.BackIn) + ".")
+	}
+}
+
+// isForeign reports whether addr is not the address of a known replica.
+func (ck *checker) isForeign(addr string) bool {
+	for i := range ck.f.Replicas {
+		if ck.f.Replicas[i].Addr == addr {
+			return false
+		}
+	}
+	return true
+}
+
+// checkMasterCert reports whether a replica's link is down because it rejects the master's TLS
+// certificate. If so, it attributes the finding to the master.
+func (ck *checker) checkMasterCert(s *Server, subject string) bool {
+	if !strings.Contains(s.Info.LinkError, "its TLS certificate") || ck.f.Master.Addr == s.Addr {
+		return false
+	}
+	text := subject + " cannot replicate from it as a result."
+	for _, f := range ck.found {
+		if f.About == ck.f.Master.Addr && (f.Kind == "certificate-soon" || f.Kind == "certificate") {
+			f.Kind = "certificate"
+			f.impact(text)
+			ck.explainedBy[s.Addr] = f
+			return true
+		}
+	}
+	f := ck.reportCertError(ck.f.Master.Addr, "The master "+ck.f.Master.Addr, s.Info.LinkError)
+	ck.explainedBy[s.Addr] = f
+	f.Cause = fmt.Sprintf("%s cannot verify the master %s: %s.", subject, ck.f.Master.Addr, strings.TrimRight(s.Info.LinkError, "."))
+	return true
+}
+
+// checkIncompatible adds a finding and returns true if linkError shows that the replica cannot load its
+// master's snapshot or apply its replication stream.
+func (ck *checker) checkIncompatible(addr, linkError, subject string) bool {
+	if !strings.HasPrefix(linkError, info.SnapshotUnreadable) && !strings.HasPrefix(linkError, info.StreamUnusable) {
+		return false
+	}
+	ck.report("incompatible", addr, fmt.Sprintf("%s does not replicate: %s.", subject, strings.TrimRight(linkError, "."))).
+		impact("It retries with exponential backoff, and each attempt costs the master a snapshot.").
+		advise("Fix the cause. `vedette migrate check` lists the unsupported data and features on a master.")
+	return true
+}
+
+// reportLinkDown reports a replica that is disconnected from a healthy master.
+func (ck *checker) reportLinkDown(s *Server, subject string) {
+	if ck.checkMasterCert(s, subject) || ck.checkIncompatible(s.Addr, s.Info.LinkError, subject) {
+		return
+	}
+	since := "."
+	if s.LinkDown >= time.Second {
+		since = " for " + FormatDuration(s.LinkDown) + "."
+	}
+	f := ck.report("unlinked", s.Addr, subject+" has been disconnected from its master"+since)
+	if since == "." {
+		f.Cause = subject + " is disconnected from its master."
+	}
+	switch reason := s.Info.LinkError; {
+	case isCredentialError(reason):
+		f.Kind = "masterauth"
+		f.Cause = fmt.Sprintf("%s cannot authenticate with its master: masterauth is wrong or missing (%s).", subject, reason)
+		f.advise("Set the master's password on the replica", cliCommand(s.Addr, "CONFIG SET masterauth PASSWORD"))
+	case reason == "" && ck.f.Master.Trend.BadLogins >= authFailuresWarn:
+		f.Kind = "masterauth"
+		f.Cause = subject + " cannot authenticate with its master, which reports repeated authentication failures: masterauth is wrong or missing."
+		f.advise("Set the master's password on the replica", cliCommand(s.Addr, "CONFIG SET masterauth PASSWORD"))
+	case reason != "":
+		f.Cause += " Reason: " + strings.TrimRight(reason, ".") + "."
+		f.advise("Check the network between them, and the replica's log file.")
+	default:
+		f.advise("Check its log file. If authentication is failing", cliCommand(s.Addr, "CONFIG SET masterauth PASSWORD"))
+	}
+}
