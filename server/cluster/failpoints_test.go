@@ -10,7 +10,7 @@ import (
 
 // The tests of this package must detect each seeded bug.
 func TestFailpointsAreFound(t *testing.T) {
-	const electionTests, supervisionTests = "^Test(World[^C]|Vote|Migrat|Claims)", "^Test(Obey|Supervised|Staged|Promot|MasterLease|Successor|Free|LateNode|WorldChanges)"
+	const electionTests, supervisionTests = "^Test(World[^C]|Vote|Migrat|Claims)", "^Test(Obey|Supervised|Promot|MasterLease|Successor|Free|LateNode|WorldChanges)"
 	const migrationTests = "^Test(PromotedReplicaClaimsStagedSlots|RestartWithPendingMigrationDecision)$"
 	for m, tests := range map[failpoint.Bug]string{
 		failpoint.EarlyVote: electionTests, failpoint.SecondVote: electionTests, failpoint.OldClaim: electionTests, failpoint.DeleteOwn: electionTests,

@@ -254,7 +254,7 @@ func (s *State) loadOpen(n *Node, f string) error {
 	other := s.Node(id)
 	switch {
 	case !ok:
-		return errors.New("neither ->- nor -<-")
+		return errors.New("expected ->- or -<-")
 	case err != nil:
 		return err
 	case n != s.self:

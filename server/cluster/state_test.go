@@ -131,7 +131,7 @@ func TestCorruptNodesConf(t *testing.T) {
 		{strings.Replace(me, "master", "chief", 1), `unknown flag "chief"`},
 		{me + " 5-16384", `slots "5-16384": "16384" is not a slot from 0 to 16383`},
 		{me + " [5->-" + id(9) + "]", `is not listed in the file`},
-		{me + " [5--" + id(1) + "]", `neither ->- nor -<-`},
+		{me + " [5--" + id(1) + "]", `expected ->- or -<-`},
 		{strings.Replace(me, "- 0", id(7)+" 0", 1), `master "` + id(7) + `" is not listed`},
 		{me + "\nvars currentEpoch", "line 2: currentEpoch has no value"},
 		{me + "\nvars currentEpoch x", "line 2: currentEpoch \"x\""},

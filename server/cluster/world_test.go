@@ -186,14 +186,14 @@ func (m *simNode) schedule(d time.Duration, do func()) {
 
 // replicate syncs a replica with its master. On a master it simulates a write.
 func (m *simNode) replicate() {
-	if m.IsLeading() {
+	if m.hasMasterRole() {
 		if m.w.now.After(m.paused) && m.Up() {
 			m.offset++
 		}
 		return
 	}
 	for _, other := range m.w.nodes {
-		if other.State != nil && m.master != nil && other.self.ID == m.master.ID && other.IsLeading() && m.w.reaches(m, other) && !m.w.now.Before(other.stalled) {
+		if other.State != nil && m.master != nil && other.self.ID == m.master.ID && other.hasMasterRole() && m.w.reaches(m, other) && !m.w.now.Before(other.stalled) {
 			m.synced, m.offset = m.w.now, other.offset
 			m.keys = maps.Clone(other.keys)
 		}
@@ -201,7 +201,7 @@ func (m *simNode) replicate() {
 }
 
 // hasMasterRole reports whether m's simulated replication role is master.
-func (m *simNode) IsLeading() bool { return m.master == nil }
+func (m *simNode) hasMasterRole() bool { return m.master == nil }
 
 func (m *simNode) runActions() {
 	m.Turn(m.w.now)
