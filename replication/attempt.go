@@ -113,7 +113,7 @@ type FullSync struct {
 	Size   int64
 	// Dataset is the lineage of the snapshot. The event loop overwrites it if the RDB file records a
 	// lineage.
-	Dataset lineage.Dataset
+	Dataset *lineage.Dataset
 
 	discardsWrites bool // the master lacks writes that this server has
 }

@@ -69,7 +69,7 @@ func (h *handshake) acceptFullSync(ctx context.Context, full *FullSync) error {
 		h.master.Chain, h.ancestryUnknown = lineage.Root(id), !h.master.Known()
 	}
 	h.master.Offset, h.master.Written = int64(full.Offset), int64(full.Offset)
-	full.Dataset = h.master
+	full.Dataset = new(h.master)
 	if h.checkReplicaGuard() == nil {
 		return nil
 	}

@@ -353,8 +353,8 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 	switch {
 	case n.link.legacySync:
 		n.stream.Adopt(n.opt.NewID(), n.stream.Offset())
-	case f.Dataset.Chain.ID() == string(f.ReplID) && f.Dataset.Offset == int64(f.Offset):
-		n.stream.RestoreDataset(f.Dataset, false)
+	case f.Dataset != nil && f.Dataset.Chain.ID() == string(f.ReplID) && f.Dataset.Offset == int64(f.Offset):
+		n.stream.RestoreDataset(*f.Dataset, false)
 		n.stream.skipped = false // a diverged master disconnects us when it has synchronized again
 	default:
 		n.stream.Adopt(f.ReplID, f.Offset)

@@ -34,7 +34,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 			}
 			s.skipped = skipped{}
 			if l.Trail.Dataset.Known() {
-				full.Dataset = l.Trail.Dataset
+				full.Dataset = new(l.Trail.Dataset)
 			}
 		case !o.staged:
 			s.indexes.Clear()

@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"math"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -15,10 +16,6 @@ type Host interface {
 	After(d time.Duration, do func()) (cancel func())
 	// Loading reports whether a dataset is being loaded. The server calls [Set.Rescan] afterward.
 	Loading() bool
-	// IsReplica reports whether the server has a master.
-	IsReplica() bool
-	// Room returns the headroom below maxmemory in bytes; it is negative when over the limit.
-	Room() int64
 	// MayDelete reports whether the server may initiate key deletions. It may not as a replica or while
 	// writes are paused.
 	MayDelete() bool
@@ -29,9 +26,6 @@ type Host interface {
 	// MayUse reports whether the command's user may read (or, if writes is set, write) every key with
 	// the given prefix.
 	MayUse(ctx *command.Ctx, prefix []byte, writes bool) bool
-	// IdleOnShards asynchronously passes the minimum [Set.Idle] across all shards to the callback. If
-	// indexes are local to this server, it returns false and never invokes the callback.
-	IdleOnShards(name string, then func(idle time.Duration)) bool
 	// Configure runs CONFIG SET for one directive.
 	Configure(ctx *command.Ctx, name, value string) error
 
@@ -40,13 +34,40 @@ type Host interface {
 	// callbacks may use only ctx.Out from the context. In a transaction or script, the work runs to
 	// completion without yielding.
 	InSlices(ctx *command.Ctx, step func(more func() bool) (done bool), reply func() error)
-	// Finally calls do when InSlices ends, either before the reply or on client disconnect. It calls do
-	// immediately if the command is not suspended.
-	Finally(ctx *command.Ctx, do func())
 	// Extend ensures that a chunked reply has buffer space for more output.
 	Extend(*Pieces)
 	// Send appends a chunked reply to the client's output.
 	Send(*command.Ctx, *Pieces)
+}
+
+// fullHost adds the methods that the server has beyond [Host], which is released and cannot grow.
+type fullHost interface {
+	Host
+	// IsReplica reports whether the server has a master.
+	IsReplica() bool
+	// Room returns the headroom below maxmemory in bytes; it is negative when over the limit.
+	Room() int64
+	// IdleOnShards asynchronously passes the minimum [Set.Idle] across all shards to the callback. If
+	// indexes are local to this server, it returns false and never invokes the callback.
+	IdleOnShards(name string, then func(idle time.Duration)) bool
+	// Finally calls do when InSlices ends, either before the reply or on client disconnect. It calls do
+	// immediately if the command is not suspended.
+	Finally(ctx *command.Ctx, do func())
+}
+
+// standaloneHost completes a plain [Host] as a standalone master without a memory limit.
+type standaloneHost struct{ Host }
+
+func (standaloneHost) IsReplica() bool                               { return false }
+func (standaloneHost) Room() int64                                   { return math.MaxInt64 }
+func (standaloneHost) IdleOnShards(string, func(time.Duration)) bool { return false }
+func (standaloneHost) Finally(_ *command.Ctx, do func())             { do() }
+
+func completeHost(h Host) fullHost {
+	if full, ok := h.(fullHost); ok {
+		return full
+	}
+	return standaloneHost{h}
 }
 
 // Pieces is a chunked buffer for a large reply that is written incrementally. Full chunks are immutable

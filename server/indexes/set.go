@@ -18,7 +18,7 @@ import (
 // Set holds all search indexes and keeps them in sync with database 0. Touch queues each modified key,
 // and the key's final value is indexed after the command completes.
 type Set struct {
-	host  Host
+	host  fullHost
 	space *keyspace.Space
 	cfg   *config.Config
 	log   *zerolog.Logger
@@ -43,7 +43,7 @@ type Set struct {
 
 // New returns a Set without indexes.
 func New(h Host, space *keyspace.Space, cfg *config.Config, log *zerolog.Logger) *Set {
-	return &Set{host: h, space: space, cfg: cfg, log: log,
+	return &Set{host: completeHost(h), space: space, cfg: cfg, log: log,
 		byName: map[string]*index{}, aliases: map[string]*index{}, cursors: map[int64]*rowCursor{}}
 }
 

@@ -106,7 +106,7 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 		case errors.As(err, &bad) && bad.CutOff && p.Last && d.settings.Truncated:
 			d.cur.replay.dropOpenTransaction(mark, in.InTransaction())
 			d.cut = bad
-			d.facts.Trail.Extra = 0 // a torn write was never acknowledged as durable
+			d.trail.Extra = 0 // a torn write was never acknowledged as durable
 			d.facts.At.Forget()
 			d.send(ctx)
 			return context.Cause(ctx)
@@ -118,10 +118,10 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 		done.Store(in.Offset())
 		if c.Args == nil {
 			d.facts.At.Read(c.Remark)
-			d.facts.Trail.Remark(c.Remark)
+			d.trail.Remark(c.Remark)
 			continue
 		}
-		d.facts.Trail.Command(c.Args[0], in.Offset()-c.Offset)
+		d.trail.Command(c.Args[0], in.Offset()-c.Offset)
 		d.facts.At.Forget()
 		if err := d.command(ctx, &c, in.InTransaction()); err != nil {
 			return err

@@ -103,6 +103,7 @@ type decoder struct {
 	cur       *batch
 	db        int // currently selected database
 	facts     Facts
+	trail     aof.Trail
 	cut       *aof.Error // see Result
 	dropped   map[string]int
 	expired   int
@@ -220,7 +221,7 @@ func (d *decoder) aux(a *rdb.Aux) {
 	case rdb.AuxIndex, rdb.AuxGraph:
 		d.cur.indexes = append(d.cur.indexes, bytes.Clone(a.Value))
 	case lineage.AuxField:
-		f.Trail.Dataset = lineage.Parse(value)
+		d.trail.Dataset = lineage.Parse(value)
 	case "repl-id":
 		if len(value) == aof.ReplIDLength {
 			f.At.ID = value

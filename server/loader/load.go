@@ -80,6 +80,7 @@ type Load struct {
 // Result summarizes a finished load.
 type Result struct {
 	Facts
+	Trail         aof.Trail // the lineage that a monitored server has recorded in its files
 	Keys, Expired int
 	Dels          []ExpiredKey   // expired keys, if they all fit within Source.CollectDels
 	Cut           *aof.Error     // start of the AOF's truncated tail, or nil
@@ -91,7 +92,6 @@ type Facts struct {
 	Version    string        // redis-ver
 	Created    int64         // ctime in Unix seconds; 0 if absent
 	UsedMemory int64         // used-mem in bytes; 0 if absent
-	Trail      aof.Trail     // the lineage that a monitored server has recorded in its files
 	At         aof.StreamPos // repl-id, repl-offset and repl-stream-db, or the end of an append-only file
 	StreamDB   int           // repl-stream-db, even if this server has no such database
 }
@@ -238,7 +238,7 @@ func (l *Load) End(err error) (Result, error) {
 		err = l.loadLibraries()
 	}
 	d := l.decoder
-	return Result{Facts: d.facts, Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut, Dropped: d.dropped}, err
+	return Result{Facts: d.facts, Trail: d.trail, Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut, Dropped: d.dropped}, err
 }
 
 // Progress describes how much of the input has been read.

@@ -3,15 +3,21 @@ package node
 import (
 	"slices"
 
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // CLUSTER DEFINITIONS
 //
 // The reply lists the commands that recreate this node's modules, search indexes and dictionaries on a new shard.
 func (n *Node) cmdDefinitions(ctx *command.Ctx) error {
+	host, ok := n.host.(definitionSource)
+	if !ok {
+		return resp.Errorf("ERR this server cannot list its definitions")
+	}
 	var commands []string
-	for _, d := range n.host.Definitions() {
+	for _, d := range host.Definitions() {
 		if d.Later != nil {
 			commands = slices.AppendSeq(commands, d.Later)
 		} else {
@@ -23,4 +29,10 @@ func (n *Node) cmdDefinitions(ctx *command.Ctx) error {
 		ctx.Out.Buf = append(ctx.Out.Buf, encoded...)
 	}
 	return nil
+}
+
+// definitionSource is an optional extension of [Host], which is released and cannot grow.
+type definitionSource interface {
+	// Definitions returns the commands that create the modules and search indexes.
+	Definitions() []persist.Aux
 }

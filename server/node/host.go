@@ -16,7 +16,6 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // Host is the interface that a Node needs from the server.
@@ -33,8 +32,6 @@ type Host interface {
 	// Command looks up a command by its name in the replication stream. It returns nil if the name is
 	// unknown.
 	Command(name []byte) *command.Command
-	// Definitions returns the commands that create the modules and search indexes.
-	Definitions() []persist.Aux
 	// HearsSentinels reports whether a sentinel has sent a command recently.
 	HearsSentinels() bool
 
