@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
@@ -103,7 +104,7 @@ func topologyOf(lines ...string) (t topology) {
 	for _, n := range view {
 		m := &member{ClusterNode: n, endpoint: n.Addr, err: errors.New("down")}
 		if !n.Is("fail") {
-			m.err, m.view, m.info = nil, view, map[string]string{}
+			m.err, m.view = nil, view
 		}
 		t = append(t, m)
 	}
@@ -124,11 +125,11 @@ func TestPlanSlots(t *testing.T) {
 			"Assign them to b:1, and move their keys there from a:1", ""},
 		{"dead replica does not block the repair", []string{a, b, "c slave,fail a"}, nil, "Assign them to a:1.", ""},
 		{"dead master without slots may hold the keys", []string{a, b, "c master,fail -"}, nil, "!may be on c:1", "Assign"},
-		{"orphaned replica may hold the keys", []string{a, b, "c slave -"}, func(t topology) { t[2].info["db0"] = "keys=1" }, "!may be on c:1", "Assign"},
+		{"orphaned replica may hold the keys", []string{a, b, "c slave -"}, func(t topology) { t[2].Info.Keys = 1 }, "!may be on c:1", "Assign"},
 		{"dead owner", []string{a, b, "c master,fail - 100"}, nil, "!--accept-data-loss", "Assign"},
-		{"dead owner with a live replica", []string{a, b, "c master,fail - 100", "d slave c"}, func(t topology) { t[3].info["db0"] = "keys=1" }, "!TAKEOVER to d:1", ""},
+		{"dead owner with a live replica", []string{a, b, "c master,fail - 100", "d slave c"}, func(t topology) { t[3].Info.Keys = 1 }, "!TAKEOVER to d:1", ""},
 		{"dead owner with an empty replica", []string{a, b, "c master,fail - 100", "d slave c"}, nil, "!would discard", ""},
-		{"supervised", []string{a, b}, func(t topology) { t[0].info["cluster_epoch"] = "1" }, "!SENTINEL REMOVE", ""},
+		{"supervised", []string{a, b}, func(t topology) { t[0].Info.Shard.HasEpoch = true }, "!SENTINEL REMOVE", ""},
 		{"migrating", []string{a + " 100 [5->-b]", b}, nil, "Finish its migration to b:1", ""},
 		{"only importing", []string{a + " 100", b + " [5-<-a]"}, nil, "Move its keys to a:1", ""},
 		{"target was failed over", []string{a + " 100 [5->-c]", b, "c slave b"}, nil, "Finish its migration to b:1", ""},
@@ -154,11 +155,11 @@ func TestPlanSlots(t *testing.T) {
 
 func TestReplicaWithNewerDataIsNotRemoved(t *testing.T) {
 	top := topologyOf("a master - 0-16383", "b slave a")
-	top[1].info = map[string]string{"db0": "keys=1", "master_repl_offset": "100", "master_link_status": "down"}
+	top[1].Info = info.Server{Keys: 1, MasterOffset: 100}
 	if err := top.checkRemovable(top[1]); !errorContains(err, "last copy") {
 		t.Error(err)
 	}
-	top[0].info["master_repl_offset"] = "100"
+	top[0].Info.MasterOffset = 100
 	if err := top.checkRemovable(top[1]); err != nil {
 		t.Error(err)
 	}
@@ -167,7 +168,7 @@ func TestReplicaWithNewerDataIsNotRemoved(t *testing.T) {
 func TestFreeWaitsForTheLastInSyncReplica(t *testing.T) {
 	for state, refused := range map[string]bool{"leading": false, "no_term": true} {
 		top := topologyOf("a master - 0-16383", "b slave,fail a")
-		top[0].info = map[string]string{"noloss_state": state, "cluster_epoch": "1"}
+		top[0].Info = info.ParseServer("cluster_epoch:1\nnoloss_state:"+state, time.Time{})
 		if _, err := top.planFree(false); (err != nil) != refused {
 			t.Errorf("%s: %v", state, err)
 		}

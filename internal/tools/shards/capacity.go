@@ -18,8 +18,8 @@ type memoryUsage struct {
 	keys    int64
 }
 
-func readMemoryUsage(addr string, i *diagnosis.Info, fields map[string]string) memoryUsage {
-	return memoryUsage{addr: addr, used: i.MemoryCounted, limit: i.MemoryMax, keys: i.Keys, dataset: info.Int(fields["used_memory_dataset"], 0)}
+func readMemoryUsage(addr string, i *info.Server) memoryUsage {
+	return memoryUsage{addr: addr, used: i.MemoryCounted, limit: i.MemoryMax, keys: i.Keys, dataset: i.MemoryDataset}
 }
 
 // sizeOf estimates the memory of some of the node's keys from their average size.
@@ -49,8 +49,8 @@ func CheckCapacity(ctx context.Context, masters []Master, transfers []Transfer, 
 		if err != nil {
 			return nodeError{m.Addr, err}
 		}
-		i := diagnosis.ReadInfo(info.Parse(v.Text()), time.Now())
-		usage = append(usage, readMemoryUsage(m.Addr, &i, info.Map(v.Text())))
+		i := info.ParseServer(v.Text(), time.Now())
+		usage = append(usage, readMemoryUsage(m.Addr, &i))
 	}
 	return checkCapacity(usage, transfers, keys)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -18,7 +19,7 @@ func DefinitionQueries() [][]any {
 
 // ReadDefinitions parses a node's ACL users, function libraries, search indexes and modules. It omits
 // any kind whose query failed.
-func ReadDefinitions(i *diagnosis.Info, replies []resp.Value) diagnosis.Definitions {
+func ReadDefinitions(i *info.Server, replies []resp.Value) diagnosis.Definitions {
 	d := diagnosis.Definitions{}
 	read := func(kind diagnosis.DefinitionKind, reply resp.Value, entry func(resp.Value) (name, content string)) {
 		if reply.Err() != nil || i.Loading {

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Free ends the supervision of a cluster whose sentinels are permanently lost, and with it no-loss mode. It returns
@@ -72,7 +70,7 @@ func (t topology) planFree(force bool) (topology, error) {
 	}
 	known := slices.ContainsFunc(nodes, func(m *member) bool { return m.Info.Supervision.Known })
 	for _, m := range nodes {
-		if !known && info.Int(m.info["sentinel_connections"], 0) > 0 {
+		if !known && m.Info.SentinelClients > 0 {
 			return nil, fmt.Errorf("sentinels are connected to %v. Stop them, or use --force", m)
 		}
 		for _, s := range m.Info.Supervision.Sentinels {
@@ -92,7 +90,7 @@ func (t topology) checkAcknowledgedWrites() error {
 		return nil
 	}
 	for _, m := range t {
-		if master := t.byID(m.Master); !m.up() && master != nil && (!master.up() || master.info["noloss_state"] == "no_term") {
+		if master := t.byID(m.Master); !m.up() && master != nil && (!master.up() || master.Info.NoLoss.NoTerm) {
 			return fmt.Errorf("the replica %v is down, and may have acknowledged writes that no live node has, since its master %v "+
 				"is down or has restarted. Start the replica, or use --force", m, master)
 		}

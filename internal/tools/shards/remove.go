@@ -8,8 +8,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-
-	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Remove takes a node, named by its address or node ID, out of its cluster: the others forget it and, if it is up,
@@ -90,7 +88,7 @@ func (t topology) checkRemovable(m *member) error {
 			return permanentf("the master of %v is down, so this replica may have the last copy of its data. %s", m, t.recoveryAdvice(master))
 		}
 	case len(master.Slots) == 0:
-	case !m.linkUp() && m.hasKeys() && m.info["master_sync_in_progress"] != "1" && m.offset() > master.offset():
+	case !m.linkUp() && m.hasKeys() && !m.Info.Syncing && m.offset() > master.offset():
 		return fmt.Errorf("%v is disconnected from its master %v and has a higher replication offset, so it may have the last copy of some writes", m, master)
 	default:
 		return checkInSyncSet(master, m)
@@ -120,17 +118,15 @@ const endSupervision = "end the supervision with SENTINEL REMOVE (vedette cluste
 
 // inSyncSet returns the addresses in the in-sync set of a master in no-loss mode, including its own.
 func (m *member) inSyncSet() (addrs []string) {
-	for entry := range strings.SplitSeq(m.info["noloss_set"], ",") {
-		if addr, _, ok := strings.Cut(entry, "="); ok {
-			addrs = append(addrs, addr)
-		}
+	for _, c := range m.Info.NoLoss.Set {
+		addrs = append(addrs, c.Addr.String())
 	}
 	return addrs
 }
 
 // checkInSyncSet returns an error if a master in no-loss mode depends on this replica.
 func checkInSyncSet(master, replica *member) error {
-	set, minCopies := master.inSyncSet(), int(info.Int(master.info["noloss_min_copies"], 0))
+	set, minCopies := master.inSyncSet(), master.Info.NoLoss.MinCopies
 	if len(set) <= minCopies && slices.Contains(set, replica.Addr) {
 		return permanentf("%v would refuse all writes without %v: no-loss mode needs %d in-sync servers. Use vedette cluster replace, "+
 			"or add a replica first: vedette cluster add --replica --master %[1]v %[1]v NEW-HOST:PORT", master, replica, minCopies)

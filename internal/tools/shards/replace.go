@@ -201,8 +201,8 @@ func (a *Admin) checkReplacement(ctx context.Context, r *Replacement, t topology
 		return err
 	}
 	if !r.SkipMemoryCheck && next.isMaster() {
-		source := readMemoryUsage(master.Addr, &master.Info, master.info)
-		if err := readMemoryUsage(r.New, &next.Info, next.info).checkFits(source.sizeOf(source.keys)); err != nil {
+		source := readMemoryUsage(master.Addr, &master.Info)
+		if err := readMemoryUsage(r.New, &next.Info).checkFits(source.sizeOf(source.keys)); err != nil {
 			return err
 		}
 	}

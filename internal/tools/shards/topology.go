@@ -25,7 +25,6 @@ type member struct {
 
 	// The node's CLUSTER NODES and INFO output, if it is up.
 	view []diagnosis.ClusterNode
-	info map[string]string
 	// keys holds the key counts of slots that this master does not own; see countForeignKeys.
 	keys map[int]int
 }
@@ -35,18 +34,18 @@ var errDisplaced = errors.New("another node responds at this address")
 
 func (m *member) up() bool             { return m.err == nil }
 func (m *member) isMaster() bool       { return m.Is("master") }
-func (m *member) hasKeys() bool        { return m.info["db0"] != "" }
-func (m *member) linkUp() bool         { return m.info["master_link_status"] == "up" }
-func (m *member) offset() int64        { return info.Int(m.info["master_repl_offset"], 0) }
+func (m *member) hasKeys() bool        { return m.Info.Keys > 0 }
+func (m *member) linkUp() bool         { return m.Info.MasterLinkUp }
+func (m *member) offset() int64        { return m.Info.MasterOffset }
 func (m *member) alone() bool          { return len(m.view) == 1 }
-func (m *member) supervisorID() string { return m.info["cluster_sentinels"] }
+func (m *member) supervisorID() string { return m.Info.Shard.Log }
 
 // supervised reports whether sentinels supervise m, or m has learned through gossip that they supervise
 // its cluster.
-func (m *member) supervised() bool { return m.info["cluster_epoch"] != "" }
+func (m *member) supervised() bool { return m.Info.Shard.HasEpoch }
 
 func (m *member) noLoss() bool {
-	return m.info["noloss_state"] != "" && m.info["noloss_state"] != "off"
+	return m.Info.NoLoss.On
 }
 
 // lostAddress reports whether the node is known to have left its address: it was reset, or its directory wiped.
@@ -105,7 +104,7 @@ func inspect(ctx context.Context, addr string, o client.Options) (*member, error
 	if err != nil {
 		return nil, nodeError{addr, err}
 	}
-	m.info, m.Info = info.Map(v.Text()), diagnosis.ReadInfo(info.Parse(v.Text()), time.Now())
+	m.Info = info.ParseServer(v.Text(), time.Now())
 	return m, nil
 }
 
