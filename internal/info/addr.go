@@ -24,7 +24,7 @@ func (a Addr) String() string {
 	return a.Host + ":" + port
 }
 
-// IsZero reports whether a names nothing.
+// IsZero reports whether a is the zero Addr.
 func (a Addr) IsZero() bool { return a == Addr{} }
 
 // ParseAddr is the inverse of [Addr.String]. The port is 1 to 65535.
@@ -37,8 +37,7 @@ func ParseAddr(s string) (Addr, error) {
 	return Addr{Host: host, Port: int(n)}, nil
 }
 
-// cutPort takes host:port apart. A host with colons stands in brackets, and no other
-// host has any.
+// cutPort splits host:port. A host that contains colons must be enclosed in brackets.
 func cutPort(s string) (host, port string, ok bool) {
 	if inner, found := strings.CutPrefix(s, "["); found {
 		host, port, ok = strings.Cut(inner, "]:")
@@ -53,7 +52,7 @@ func (a Addr) Compare(b Addr) int {
 	return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Port, b.Port))
 }
 
-// MarshalText makes an Addr a JSON string.
+// MarshalText encodes a as host:port, or as empty text if a is zero.
 func (a Addr) MarshalText() ([]byte, error) {
 	if a.IsZero() {
 		return nil, nil

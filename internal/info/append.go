@@ -10,7 +10,7 @@ func Append(b []byte, pairs ...any) []byte {
 	return b
 }
 
-// Status is INFO's word for how something ended.
+// Status returns "ok" or "err", as used in INFO status fields.
 func Status(ok bool) string {
 	if ok {
 		return "ok"

@@ -1,5 +1,5 @@
-// Package info reads the replies of INFO from Redis and servers like it. The text comes from outside, so
-// the size of what is kept is bounded. The meaning of most fields is left to the callers.
+// Package info parses INFO replies from Redis and compatible servers. The input is untrusted, so the
+// size of the result is bounded. Callers interpret most fields themselves.
 package info
 
 import (
@@ -9,22 +9,22 @@ import (
 )
 
 const (
-	Longest     = 1 << 20 // bytes of a text that are looked at; a full one has some 10 kB
-	longestLine = 4 << 10 // a line that is longer is skipped
-	mostFields  = 1 << 14
-	usualFields = 256
+	Longest       = 1 << 20 // maximum bytes parsed; a full INFO reply is about 10 kB
+	maxLineBytes  = 4 << 10 // longer lines are skipped
+	maxFields     = 1 << 14
+	typicalFields = 256
 )
 
 // Field is one line, "name:value".
 type Field struct{ Name, Value string }
 
-// Parse returns the fields in their order. Headings, and lines that are none, are left out.
+// Parse returns the fields in order, skipping section headers and malformed lines.
 func Parse(text string) []Field {
-	fields := make([]Field, 0, usualFields)
+	fields := make([]Field, 0, typicalFields)
 	for line := range strings.Lines(text[:min(len(text), Longest)]) {
 		name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
-		if ok && name != "" && len(line) <= longestLine {
-			if fields = append(fields, Field{name, value}); len(fields) == mostFields {
+		if ok && name != "" && len(line) <= maxLineBytes {
+			if fields = append(fields, Field{name, value}); len(fields) == maxFields {
 				break
 			}
 		}
@@ -32,7 +32,7 @@ func Parse(text string) []Field {
 	return fields
 }
 
-// Map returns the fields by name. The last one of a name counts.
+// Map returns the fields by name. For duplicate names, the last value wins.
 func Map(text string) map[string]string {
 	m := map[string]string{}
 	for _, f := range Parse(text) {
@@ -41,7 +41,7 @@ func Map(text string) map[string]string {
 	return m
 }
 
-// Pairs takes a value like "a=1,b=2" apart.
+// Pairs parses a value such as "a=1,b=2".
 func Pairs(value string) map[string]string {
 	m := map[string]string{}
 	for pair := range strings.SplitSeq(value, ",") {
@@ -51,11 +51,11 @@ func Pairs(value string) map[string]string {
 	return m
 }
 
-// Numbered reports whether a field's name is word and a number, as slave0 and db15 are.
-func (f Field) Numbered(word string) bool {
-	n, ok := strings.CutPrefix(f.Name, word)
+// Numbered reports whether the field's name is prefix followed by a number, such as slave0 or db15.
+func (f Field) Numbered(prefix string) bool {
+	n, ok := strings.CutPrefix(f.Name, prefix)
 	if !ok {
-		return false // as nearly always
+		return false // the common case
 	}
 	_, err := strconv.ParseUint(n, 10, 31)
 	return err == nil
@@ -64,17 +64,17 @@ func (f Field) Numbered(word string) bool {
 // Replica is a replica as its master's INFO shows it.
 type Replica struct {
 	Host, Port string
-	Online     bool  // it has the data, and gets what is new
-	Offset     int64 // of the stream, up to where it has acknowledged; -1: unknown
-	Lag        int64 // seconds since it acknowledged something
+	Online     bool  // the initial sync is complete
+	Offset     int64 // acknowledged replication offset; -1 if unknown
+	Lag        int64 // seconds since the last acknowledgment
 }
 
 // Addr is host:port.
 func (r Replica) Addr() string { return net.JoinHostPort(r.Host, r.Port) }
 
-// Replica reads "slave0:ip=…,port=…,state=…,offset=…,lag=…", and the form before Redis 2.8,
-// "slave0:ip,port,state". ok is false for other fields, and for the second connection over which a
-// replica of Valkey gets its snapshot.
+// Replica parses "slave0:ip=…,port=…,state=…,offset=…,lag=…" and the pre-2.8 form
+// "slave0:ip,port,state". ok is false for other fields, and for the RDB channel of Valkey's
+// dual-channel replication.
 func (f Field) Replica() (r Replica, ok bool) {
 	if !f.Numbered("slave") {
 		return r, false
@@ -100,11 +100,11 @@ func (f Field) Keys() (keys, expiring int64, ok bool) {
 	return Int(p["keys"], 0), Int(p["expires"], 0), true
 }
 
-// Int is a number, or otherwise if text is none.
-func Int(text string, otherwise int64) int64 {
+// Int parses a decimal integer, returning fallback if text is invalid.
+func Int(text string, fallback int64) int64 {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return otherwise
+		return fallback
 	}
 	return n
 }

@@ -9,7 +9,7 @@ import (
 func TestParse(t *testing.T) {
 	const text = "# Server\r\nredis_version:7.0.15\r\nconfig_file:\r\n\r\n# Replication\r\n:\r\nrole\r\nmaster_host:::1\n"
 	want := []Field{{"redis_version", "7.0.15"}, {"config_file", ""}, {"master_host", "::1"}}
-	if got := Parse(text + "long:" + strings.Repeat("x", longestLine)); !reflect.DeepEqual(got, want) {
+	if got := Parse(text + "long:" + strings.Repeat("x", maxLineBytes)); !reflect.DeepEqual(got, want) {
 		t.Errorf("%q", got)
 	}
 	if got := Map("role:slave\nrole:master\n"); len(got) != 1 || got["role"] != "master" {
@@ -42,26 +42,26 @@ func TestKeys(t *testing.T) {
 		t.Error(keys, expiring, ok)
 	}
 	if _, _, ok := (Field{"dbsize", "keys=12"}).Keys(); ok {
-		t.Error("dbsize is a database")
+		t.Error("dbsize was parsed as a database")
 	}
 }
 
-// Whatever a server says, what is taken of it is bounded, and is in it.
+// For any input, Parse returns a bounded number of fields, each of which appears in the input.
 func FuzzParse(f *testing.F) {
 	f.Add("# Replication\r\nrole:master\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0\r\n")
 	f.Add("role:slave\nmaster_host:::1\ndb0:keys=99999999999999999999\n")
-	f.Add(strings.Repeat("a:\n", mostFields+1))
+	f.Add(strings.Repeat("a:\n", maxFields+1))
 	f.Fuzz(func(t *testing.T, text string) {
 		fields := Parse(text)
-		if len(fields) > mostFields {
+		if len(fields) > maxFields {
 			t.Fatalf("%d fields", len(fields))
 		}
 		rest := text
 		for _, x := range fields {
 			line := x.Name + ":" + x.Value
 			i := strings.Index(rest, line)
-			if x.Name == "" || i < 0 || strings.Contains(x.Name, ":") || strings.Contains(line, "\n") || len(line) > longestLine {
-				t.Fatalf("%q is no line of %q", line, rest)
+			if x.Name == "" || i < 0 || strings.Contains(x.Name, ":") || strings.Contains(line, "\n") || len(line) > maxLineBytes {
+				t.Fatalf("%q is not a line of %q", line, rest)
 			}
 			rest = rest[i+len(line):]
 			if r, ok := x.Replica(); ok && !x.Numbered("slave") {

@@ -19,7 +19,7 @@ func TestParseServer(t *testing.T) {
 		{"search indexes are being built", "vedette_indexes_building:2", Server{Priority: 100, Announced: true, Written: -1, Indexing: true}},
 		{"nothing", "", Server{Priority: 100, Announced: true, Written: -1}},
 		{
-			"a master of Redis 7",
+			"Redis 7 master",
 			"# Server\r\nredis_version:7.0.15\r\nrun_id:" + runID + "\r\nuptime_in_seconds:12\r\n\r\n# Replication\r\n" +
 				"role:master\r\nconnected_slaves:2\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0\r\n" +
 				"slave1:ip=::1,port=6380,state=wait_bgsave,offset=0,lag=3\r\nmaster_repl_offset:43\r\n",
@@ -41,14 +41,14 @@ func TestParseServer(t *testing.T) {
 			},
 		},
 		{
-			"a master of Redis 2.4",
+			"Redis 2.4 master",
 			"role:master\nslave0:10.0.0.2,6379,online\n",
 			Server{Role: RoleMaster, Priority: 100, Announced: true, Written: -1,
 				ReplicaLinks: map[string]ReplicaLink{"10.0.0.2:6379": {Offset: -1, Online: true}},
 				Replicas:     []Addr{{Host: "10.0.0.2", Port: 6379}}},
 		},
 		{
-			"a master of Valkey that sends a snapshot over a connection of its own, with an append-only file",
+			"Valkey master with dual-channel replication and AOF",
 			"redis_version:7.2.4\naof_enabled:1\nrole:master\n" +
 				"slave0:ip=10.0.0.2,port=6379,state=wait_bgsave,offset=0,lag=0,type=main-channel\n" +
 				"slave1:ip=10.0.0.2,port=0,state=send_bulk,offset=0,lag=0,type=rdb-channel\n" +
@@ -60,7 +60,7 @@ func TestParseServer(t *testing.T) {
 				Replicas:     []Addr{{Host: "10.0.0.2", Port: 6379}, {Host: "10.0.0.3", Port: 6379}}},
 		},
 		{
-			"values that make no sense",
+			"invalid values",
 			"run_id:x\nrole:king\nmaster_port:99999\nslave_priority:-4\nmaster_link_down_since_seconds:-1\n" +
 				"slave0:ip=,port=1\nslave1:ip=a,port=0\nslavex:ip=a,port=1\n:\nrole\n",
 			Server{Announced: true, Written: -1, MasterLinkDown: -time.Second,
@@ -77,7 +77,7 @@ func TestParseServer(t *testing.T) {
 	}
 }
 
-// Whatever a node answers, what is kept is bounded and usable as an address.
+// For any input, the replica list is bounded and contains only valid addresses.
 func FuzzParseServer(f *testing.F) {
 	f.Add("role:master\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0\r\n")
 	f.Add("role:slave\r\nmaster_host:::1\r\nmaster_port:6379\r\nmaster_link_down_since_seconds:9999999999999999999\r\n")
@@ -96,7 +96,7 @@ func FuzzParseServer(f *testing.F) {
 			t.Errorf("link down %v, priority %d", got.MasterLinkDown, got.Priority)
 		}
 		if !reflect.DeepEqual(got, ParseServer(text, time.Time{})) {
-			t.Error("equal bytes, different INFO")
+			t.Error("ParseServer is not deterministic")
 		}
 	})
 }
