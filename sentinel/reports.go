@@ -96,14 +96,14 @@ func (lp *loop) linkDown(ev link.Down, now time.Time) {
 	lp.noteReason(ev)
 	lp.step(failover.LinkDown{
 		At: now, Node: ev.Link.Node, Fault: ev.Fault(), Unresolved: ev.Unresolved(),
-		Certificate: tlsconfig.Trouble(ev.Cause),
+		Certificate: tlsconfig.DescribeCertError(ev.Cause),
 	})
 }
 
 // noteReason stores why a connection ended, if that is known. Otherwise the last reason stays.
 func (lp *loop) noteReason(ev link.Down) {
 	told, wasTold := ev.Told()
-	var language tlsconfig.LanguageError
+	var language tlsconfig.TLSMismatchError
 	switch n := lp.links[ev.Link.Node]; {
 	case wasTold:
 		n.reason = told
@@ -118,7 +118,7 @@ func (lp *loop) noteReason(ev link.Down) {
 
 // noteCertificate logs that a link failed because of a TLS certificate, once for each reason.
 func (lp *loop) noteCertificate(ev link.Down) {
-	n, why := lp.links[ev.Link.Node], tlsconfig.Trouble(ev.Cause)
+	n, why := lp.links[ev.Link.Node], tlsconfig.DescribeCertError(ev.Cause)
 	if why != "" && why != n.certificate {
 		lp.s.log.Warn().Stringer("node", ev.Link.Node).Str("why", why).Msg("a TLS certificate is not accepted")
 		n.certificate = why

@@ -70,7 +70,7 @@ func (s *Server) clusterDashboard() http.HandlerFunc {
 		defer cancel()
 		view, err := loop.Ask(ctx, &s.loop, s.cluster.View)
 		if err != nil {
-			web.Answer(w, http.StatusServiceUnavailable, err.Error())
+			web.WriteText(w, http.StatusServiceUnavailable, err.Error())
 			return
 		}
 		host, _, _ := net.SplitHostPort(r.Host)
@@ -83,7 +83,7 @@ func (s *Server) clusterDashboard() http.HandlerFunc {
 
 // openHTTP listens on http-port at the bind addresses. It uses TLS if tls-port is set.
 func (s *Server) openHTTP() error {
-	var handshake web.Greet
+	var handshake web.HandshakeFunc
 	if s.cfg.TLSPort > 0 {
 		handshake = s.listeners.Secure
 	}
@@ -119,10 +119,10 @@ func (s *Server) probe(check func() string) http.HandlerFunc {
 			reason = err.Error()
 		}
 		if reason != "" {
-			web.Answer(w, http.StatusServiceUnavailable, reason)
+			web.WriteText(w, http.StatusServiceUnavailable, reason)
 			return
 		}
-		web.Answer(w, http.StatusOK, "ok")
+		web.WriteText(w, http.StatusOK, "ok")
 	}
 }
 

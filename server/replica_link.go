@@ -37,8 +37,8 @@ func (s *Server) runAttempt(a *replication.Attempt) {
 
 // diagnoseTLSMismatch logs a hint if the handshake failed because the master expects TLS.
 func (s *Server) diagnoseTLSMismatch(ctx context.Context, addr string, err error) {
-	var mismatch tlsconfig.LanguageError
-	if errors.As(tlsconfig.Explain(ctx, s.dialMaster, "tcp", addr, err), &mismatch) {
+	var mismatch tlsconfig.TLSMismatchError
+	if errors.As(tlsconfig.ProbeMismatch(ctx, s.dialMaster, "tcp", addr, err), &mismatch) {
 		s.log.Warn().Msgf("Cannot connect to MASTER %s: %s. Set tls-replication yes, or replicate from its plaintext port", addr, mismatch)
 		s.loop.Post(func() { s.repl.Explain(mismatch.Error()) })
 	}

@@ -46,17 +46,17 @@ func serve(t *testing.T, handle func(c net.Conn)) *memnet.Network {
 
 func options(n *memnet.Network) Options { return Options{Dial: n.Host("10.0.0.1").Dial} }
 
-// scripted answers the commands it expects, in order, each with raw bytes.
+// scripted returns a mock server handler. steps alternates expected commands and raw replies.
 func scripted(t *testing.T, steps ...string) func(net.Conn) {
 	return func(c net.Conn) {
 		in := resp.NewReader(c, resp.DefaultReaderLimits())
 		for i := 0; i < len(steps); i += 2 {
 			v, err := in.Read()
 			if err != nil {
-				t.Errorf("instead of %s: %v", steps[i], err)
+				t.Errorf("reading %s: %v", steps[i], err)
 				return
 			}
-			if got := words(v); got != steps[i] {
+			if got := formatValue(v); got != steps[i] {
 				t.Errorf("got %s, want %s", got, steps[i])
 			}
 			io.WriteString(c, steps[i+1])
@@ -80,9 +80,9 @@ func TestDialSetsUp(t *testing.T) {
 		{name: "name refused", o: Options{Name: "x"}, steps: []string{"CLIENT SETNAME x", "-NOPERM no\r\n"}},
 		{name: "wrong password", o: Options{Password: "p", Name: "x"}, err: "AUTH: WRONGPASS no",
 			steps: []string{"AUTH p", "-WRONGPASS no\r\n", "CLIENT SETNAME x", "-NOAUTH no\r\n"}},
-		{name: "no password there", o: Options{Password: "p"}, err: "AUTH: ERR AUTH <password> called without any password configured for x",
+		{name: "server has no password", o: Options{Password: "p"}, err: "AUTH: ERR AUTH <password> called without any password configured for x",
 			steps: []string{"AUTH p", "-ERR AUTH <password> called without any password configured for x\r\n"}},
-		{name: "no password there, optional", o: Options{Password: "p", AuthOptional: true},
+		{name: "server has no password, optional", o: Options{Password: "p", AuthOptional: true},
 			steps: []string{"AUTH p", "-ERR AUTH <password> called without any password configured for x\r\n"}},
 		{name: "wrong password, optional", o: Options{Password: "p", AuthOptional: true}, err: "AUTH: WRONGPASS no",
 			steps: []string{"AUTH p", "-WRONGPASS no\r\n"}},
@@ -97,7 +97,7 @@ func TestDialSetsUp(t *testing.T) {
 				if err == nil {
 					c.Close()
 				} else if !errors.As(err, new(*resp.Error)) {
-					t.Errorf("%T is no *resp.Error", err)
+					t.Errorf("got %T, want *resp.Error", err)
 				}
 			})
 		})
@@ -144,20 +144,20 @@ func TestDoAndPipeline(t *testing.T) {
 	})
 }
 
-// A port that answers nothing in either language may be anything.
-func TestSilentPort(t *testing.T) {
+// If a port responds to neither TLS nor plaintext, Dial times out and only suggests a TLS mismatch.
+func TestUnresponsivePort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := options(serve(t, func(c net.Conn) { io.Copy(io.Discard, c) }))
 		o.TLS = &tls.Config{InsecureSkipVerify: true}
 		start := time.Now()
 		_, err := Dial(t.Context(), "tcp", serverAddr, o)
-		if err == nil || !strings.Contains(err.Error(), "it may not speak TLS") || time.Since(start) != 10*time.Second {
+		if err == nil || !strings.Contains(err.Error(), "the server may not use TLS") || time.Since(start) != 10*time.Second {
 			t.Errorf("%v after %v", err, time.Since(start))
 		}
 	})
 }
 
-// A context bounds each call; after that the connection is of no more use.
+// A call fails when its context is done, and the connection is then broken.
 func TestContextBoundsCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := serve(t, func(c net.Conn) { io.Copy(io.Discard, c) })
@@ -233,11 +233,11 @@ func TestLinkReplies(t *testing.T) {
 		if err := l.Go(nil, "PING"); !errors.Is(err, ErrLinkDown) {
 			t.Error(err)
 		}
-		time.Sleep(time.Second) // until the server has heard of the end, too
+		time.Sleep(time.Second) // let the server see the close
 	})
 }
 
-// When the link ends, whatever is pending hears why, in order.
+// When the link ends, all pending commands fail in order.
 func TestLinkFailsPending(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -277,12 +277,12 @@ func TestLinkFailsPending(t *testing.T) {
 	}
 }
 
-// A peer that has stopped reading, or answering, never makes Go wait.
+// Link.Go returns an error instead of blocking when the peer stops reading or replying.
 func TestLinkIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := serve(t, func(c net.Conn) { time.Sleep(time.Hour) })
 		ctx, cancel := context.WithCancel(t.Context())
-		l, done := startLink(t, ctx, n, LinkOptions{PendingMax: 100})
+		l, done := startLink(t, ctx, n, LinkOptions{MaxPending: 100})
 		big := strings.Repeat("x", 200<<10)
 		sent := 0
 		for l.Go(nil, "SET", big) == nil {
@@ -296,7 +296,7 @@ func TestLinkIsBounded(t *testing.T) {
 		<-done
 
 		ctx, cancel = context.WithCancel(t.Context())
-		l, done = startLink(t, ctx, n, LinkOptions{PendingMax: 100})
+		l, done = startLink(t, ctx, n, LinkOptions{MaxPending: 100})
 		for range 100 {
 			if err := l.Go(nil, "PING"); err != nil {
 				t.Fatal(err)
@@ -307,12 +307,12 @@ func TestLinkIsBounded(t *testing.T) {
 		}
 		cancel()
 		<-done
-		time.Sleep(time.Hour) // until the server's end has woken
+		time.Sleep(time.Hour) // let the sleeping server handlers exit
 	})
 }
 
-// A server that closes with an error says why, also before anything was asked.
-func TestLinkReportsLastWords(t *testing.T) {
+// Run returns the error that a server sends before closing, even if no command was sent.
+func TestLinkReturnsUnsolicitedError(t *testing.T) {
 	for _, first := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			n := serve(t, func(c net.Conn) {
@@ -335,8 +335,8 @@ func TestLinkReportsLastWords(t *testing.T) {
 	}
 }
 
-// words shows a reply on one line.
-func words(v resp.Value) string {
+// formatValue formats a reply on one line.
+func formatValue(v resp.Value) string {
 	if v.Array == nil {
 		return v.Text()
 	}
@@ -361,14 +361,14 @@ func realLink(t *testing.T, o Options, lo LinkOptions) *Link {
 	return l
 }
 
-// Messages and replies on one connection of a real server, in RESP2 and RESP3.
-func TestLinkPubSubOfRedis(t *testing.T) {
+// Pub/Sub messages and replies can be interleaved on a connection to a real server, in RESP2 and RESP3.
+func TestLinkPubSubWithRedis(t *testing.T) {
 	for _, resp3 := range []bool{false, true} {
 		t.Run(fmt.Sprint("RESP3 ", resp3), func(t *testing.T) {
 			events := make(chan string, 100)
 			l := realLink(t, Options{RESP3: resp3, Name: "link"},
-				LinkOptions{Push: func(v resp.Value, _ time.Time) { events <- words(v) }})
-			reply := func(r Reply) { events <- "reply " + words(r.Value) }
+				LinkOptions{Push: func(v resp.Value, _ time.Time) { events <- formatValue(v) }})
+			reply := func(r Reply) { events <- "reply " + formatValue(r.Value) }
 			err := errors.Join(
 				l.Go(reply, "CLIENT", "GETNAME"),
 				l.Subscribe("SUBSCRIBE", "a", "b"),
@@ -391,7 +391,7 @@ func TestLinkPubSubOfRedis(t *testing.T) {
 			for range want {
 				got = append(got, <-events)
 			}
-			// UNSUBSCRIBE goes through the channels in an order of its own.
+			// UNSUBSCRIBE confirms channels in unspecified order.
 			if strings.HasPrefix(got[5], "unsubscribe b") {
 				got[5], got[6] = "unsubscribe a 2", "unsubscribe b 1"
 			}

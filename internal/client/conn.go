@@ -18,8 +18,7 @@ import (
 // DialFunc makes a connection; net.Dialer.DialContext is one.
 type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Options say how to connect. The zero value connects without TLS, does not log in
-// and speaks RESP2.
+// Options configures a connection. The zero value uses RESP2 without TLS or authentication.
 type Options struct {
 	// Dial makes the connection; nil means a net.Dialer.
 	Dial DialFunc
@@ -28,26 +27,25 @@ type Options struct {
 	TLS *tls.Config
 	// Username and Password are what AUTH sends; no AUTH without a Password.
 	Username, Password string
-	// AuthOptional accepts a server that has no password and so refuses AUTH. That
-	// is how Sentinel treats data nodes.
+	// AuthOptional tolerates a server that rejects AUTH because it has no password, as Sentinel does
+	// for data nodes.
 	AuthOptional bool
-	// Name is what CLIENT SETNAME sends; "" means none. A server that refuses it
-	// is accepted.
+	// Name, if set, is sent with CLIENT SETNAME. An error reply is ignored.
 	Name string
 	// RESP3 asks for RESP3 with HELLO 3.
 	RESP3 bool
 	// Limits bound each reply; zero means [resp.DefaultReaderLimits].
 	Limits resp.ReaderLimits
-	// Hurry leaves the reason open if the server ends the connection at once. Without it, a
-	// second connection finds out whether the server speaks TLS, which may take a second.
+	// SkipTLSProbe disables TLS detection. By default, if the server closes a plaintext connection
+	// without replying, a second connection checks whether it expects TLS, which can take a second.
 	Hurry bool
-	// BufferBytes is the buffer replies are read through; 0 means one that is good for
-	// a pipeline. Longer replies only take more reads.
+	// BufferBytes is the size of the read buffer; 0 selects a default suitable for pipelining. It does
+	// not limit reply size.
 	BufferBytes int
 }
 
-// ErrBroken is returned, wrapped, by a Conn on which an earlier call failed: its
-// replies may be out of step.
+// ErrBroken is returned, wrapped, after an earlier I/O failure on the Conn, because replies may no
+// longer match their commands.
 var ErrBroken = errors.New("connection is broken")
 
 // Conn is a connection to a server. Not safe for concurrent use, except for Close
@@ -55,12 +53,12 @@ var ErrBroken = errors.New("connection is broken")
 type Conn struct {
 	nc     net.Conn
 	reader *resp.Reader
-	out    []byte // what Send appended and Flush has not written
-	broken error  // the first failure of the stream
+	out    []byte // commands queued by Send and not yet flushed
+	broken error  // first I/O or protocol error
 }
 
-// Dial connects to addr, over TLS if o says so, and does [Conn.Setup]. ctx bounds
-// all of it. An error reply to the set-up is a [*resp.Error], wrapped.
+// Dial connects to addr, using TLS if configured, and calls [Conn.Setup], all bounded by ctx. An error
+// reply during setup is returned as a wrapped [*resp.Error].
 func Dial(ctx context.Context, network, addr string, o Options) (*Conn, error) {
 	dial := o.Dial
 	if dial == nil {
@@ -78,8 +76,8 @@ func Dial(ctx context.Context, network, addr string, o Options) (*Conn, error) {
 	}
 	var in io.Reader = nc
 	if _, overTLS := nc.(*tls.Conn); !overTLS && network != "unix" && !o.Hurry {
-		in = &opening{Reader: nc, explain: func(err error) error {
-			return tlsconfig.Explain(context.WithoutCancel(ctx), tlsconfig.Dial(dial), network, addr, err)
+		in = &tlsMismatchReader{Reader: nc, explain: func(err error) error {
+			return tlsconfig.ProbeMismatch(context.WithoutCancel(ctx), tlsconfig.Dial(dial), network, addr, err)
 		}}
 	}
 	c := newConn(nc, in, o.Limits, o.BufferBytes)
@@ -107,21 +105,22 @@ func handshake(ctx context.Context, dial DialFunc, network, addr string, conf *t
 	return nc, nil
 }
 
-// opening is a plain connection whose end is explained if nothing has come before it.
-type opening struct {
+// tlsMismatchReader inspects the first read of a plaintext connection to detect that the server expects
+// TLS.
+type tlsMismatchReader struct {
 	io.Reader
-	explain func(error) error // nil once something has come
+	explain func(error) error // nil after the first read
 }
 
-func (o *opening) Read(p []byte) (int, error) {
+func (o *tlsMismatchReader) Read(p []byte) (int, error) {
 	n, err := o.Reader.Read(p)
 	if o.explain == nil {
 		return n, err
 	}
 	if n == 0 && err != nil {
 		err = o.explain(err)
-	} else if away := tlsconfig.TurnedAway(p[:n]); away != nil {
-		n, err = 0, away
+	} else if mismatch := tlsconfig.MismatchFromReply(p[:n]); mismatch != nil {
+		n, err = 0, mismatch
 	}
 	o.explain = nil
 	return n, err
@@ -141,8 +140,7 @@ func newConn(nc net.Conn, in io.Reader, lim resp.ReaderLimits, bufferBytes int) 
 	return &Conn{nc: nc, reader: resp.NewReader(in, lim)}
 }
 
-// Setup says HELLO, AUTH and CLIENT SETNAME as far as o asks for them, in one
-// flight.
+// Setup sends AUTH, HELLO and CLIENT SETNAME, as required by o, in one round trip.
 func (c *Conn) Setup(ctx context.Context, o Options) error {
 	steps := setupSteps(o)
 	for _, s := range steps {
@@ -157,7 +155,7 @@ func (c *Conn) Setup(ctx context.Context, o Options) error {
 	for _, s := range steps {
 		v, err := c.Receive(ctx)
 		if err != nil && v.Err() == nil {
-			return err // of the stream
+			return err // an I/O or protocol error, not an error reply
 		}
 		if err != nil && refused == nil && !s.mayFail(err, o) {
 			refused = fmt.Errorf("%s: %w", s.name, err)
@@ -171,13 +169,13 @@ type setupStep struct {
 	args []any
 }
 
-// mayFail reports whether the connection serves although the server refused s.
+// mayFail reports whether the error reply err to step s can be ignored.
 func (s setupStep) mayFail(err error, o Options) bool {
 	switch s.name {
 	case "CLIENT SETNAME":
 		return true
 	case "AUTH":
-		// What Redis says since 6.0, and before.
+		// The error texts of Redis 6.0 and later, and of older versions.
 		return o.AuthOptional && (strings.Contains(err.Error(), "without any password configured") ||
 			strings.Contains(err.Error(), "no password is set"))
 	}
@@ -201,9 +199,8 @@ func setupSteps(o Options) (steps []setupStep) {
 	return steps
 }
 
-// Do sends one command and returns its reply. Arguments are strings, byte slices
-// or integers. An error reply comes back twice, as v and as an err that is a
-// [*resp.Error]; any other err is of the stream, which is then broken.
+// Do sends one command and returns its reply. Arguments are strings, byte slices or integers. An error
+// reply is returned both in v and as a [*resp.Error]. An I/O or protocol error breaks the connection.
 func (c *Conn) Do(ctx context.Context, args ...any) (v resp.Value, err error) {
 	if err := c.Send(args...); err != nil {
 		return resp.Value{}, err
@@ -232,7 +229,7 @@ func (c *Conn) Flush(ctx context.Context) error {
 	if c.broken != nil {
 		return c.brokenError()
 	}
-	return c.within(ctx, func() error {
+	return c.withContext(ctx, func() error {
 		_, err := c.nc.Write(c.out)
 		c.out = c.out[:0]
 		return err
@@ -244,7 +241,7 @@ func (c *Conn) Receive(ctx context.Context) (v resp.Value, err error) {
 	if c.broken != nil {
 		return resp.Value{}, c.brokenError()
 	}
-	err = c.within(ctx, func() error {
+	err = c.withContext(ctx, func() error {
 		v, err = c.reader.Read()
 		return err
 	})
@@ -254,8 +251,8 @@ func (c *Conn) Receive(ctx context.Context) (v resp.Value, err error) {
 	return v, err
 }
 
-// Reader returns the buffer in front of the connection, for a caller who takes the
-// stream over, as a replica does after PSYNC.
+// Reader returns the buffered reader, for callers that take over the stream, as a replica does after
+// PSYNC.
 func (c *Conn) Reader() *bufio.Reader { return c.reader.Buffered() }
 
 // NetConn returns the connection itself. Reading from it directly misses what
@@ -265,8 +262,9 @@ func (c *Conn) NetConn() net.Conn { return c.nc }
 // Close closes the connection; calls under way fail.
 func (c *Conn) Close() error { return c.nc.Close() }
 
-// within runs one piece of I/O and ends it when ctx ends. A failure breaks the Conn.
-func (c *Conn) within(ctx context.Context, do func() error) error {
+// withContext runs the I/O operation do and interrupts it when ctx is done. A failure marks the Conn
+// broken.
+func (c *Conn) withContext(ctx context.Context, do func() error) error {
 	deadline, _ := ctx.Deadline() // the zero time means none
 	if err := c.nc.SetDeadline(deadline); err != nil {
 		c.broken = err
@@ -279,7 +277,7 @@ func (c *Conn) within(ctx context.Context, do func() error) error {
 	})
 	err := do()
 	if !stop() {
-		<-interrupted // or it would cut a later call short
+		<-interrupted // otherwise the expired deadline could hit a later call
 	}
 	if err == nil {
 		return nil

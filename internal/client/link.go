@@ -13,18 +13,18 @@ import (
 
 // Errors of a [Link].
 var (
-	// ErrBusy: the link has LinkOptions.PendingMax commands without a reply, or
-	// over outMax bytes that the peer has not taken. The command was not sent.
+	// ErrBusy means that the command was not sent, because LinkOptions.MaxPending commands await
+	// replies or the output buffer is full.
 	ErrBusy = errors.New("too many commands pending")
-	// ErrLinkDown: Run has ended. Wrapped with the reason.
+	// ErrLinkDown means that Run has returned. It is wrapped together with the cause.
 	ErrLinkDown = errors.New("link is down")
 )
 
 // Reply is the outcome of one command on a [Link].
 type Reply struct {
 	Value resp.Value
-	// Err is why there is no reply: the link ended. It is nil for an error reply,
-	// whose error is Value.Err().
+	// Err is set if the link failed before the reply arrived. For an error reply it is nil; see
+	// Value.Err.
 	Err error
 	// At is when the reply had arrived, or the link ended.
 	At time.Time
@@ -32,65 +32,61 @@ type Reply struct {
 
 // LinkOptions configure a [Link].
 type LinkOptions struct {
-	// PendingMax bounds the commands sent and not answered; 0 means 1024.
-	PendingMax int
-	// Push receives push messages, and in RESP2 what a subscribed connection is
-	// sent: message, pmessage, smessage and the confirmations of SUBSCRIBE and its
-	// relatives. It is called on Run's goroutine and must not block for long. nil
-	// means they are dropped.
+	// MaxPending limits the number of commands awaiting replies; 0 means 1024.
+	MaxPending int
+	// Push receives RESP3 push messages and their RESP2 Pub/Sub equivalents: message, pmessage,
+	// smessage and (un)subscribe confirmations. It runs on Run's goroutine and must not block for long.
+	// If Push is nil, they are dropped.
 	Push func(v resp.Value, at time.Time)
 }
 
 const (
-	pendingMaxDefault = 1024
-	// outMax bounds the bytes that wait for a peer that does not read.
-	outMax = 1 << 20
-	// outKeep is how much of a buffer that grew is kept for the next commands: there
-	// may be thousands of links.
-	outKeep = 4 << 10
+	defaultMaxPending = 1024
+	// maxOutputBytes limits the output buffered for a peer that is not reading.
+	maxOutputBytes = 1 << 20
+	// maxRetainedBuffer is the largest output buffer kept for reuse. It is small because there may be
+	// thousands of links.
+	maxRetainedBuffer = 4 << 10
 )
 
-// Link is an asynchronous connection: [Link.Go] queues a command at once, and its
-// callback gets the reply. It takes a [Conn] over, which must have no replies
-// outstanding. Safe for concurrent use.
+// Link is an asynchronous connection: [Link.Go] queues a command without blocking, and a callback
+// receives the reply. It takes ownership of a [Conn], which must have no outstanding replies. It is
+// safe for concurrent use.
 type Link struct {
 	conn *Conn
 	opts LinkOptions
 
 	mu      sync.Mutex     // guards the rest; never held while writing or in a callback
 	out     []byte         // encoded commands that the writer has not taken
-	writing bool           // there is a writer, or none may begin: before Run, after a failure
-	writers sync.WaitGroup // of the goroutine that writes, while there is something to write
+	writing bool           // a writer is running; also set before Run and after a write error
+	writers sync.WaitGroup // tracks the on-demand writer goroutine
 	pending []pending      // commands without a reply, oldest first
 	down    error          // why Run has ended
-	subs    bool           // SUBSCRIBE or a relative was sent: arrays may be messages
+	subs    bool           // Subscribe was called, so arrays may be Pub/Sub messages
 }
 
-// pending is a command sent and not answered.
+// pending is a command that awaits its reply.
 type pending struct {
 	done func(Reply)
-	// confirms is how many confirmations are still to come for SUBSCRIBE and its
-	// relatives, which have no reply; 0 for other commands.
+	// confirms is the number of confirmations still expected for an (un)subscribe command, which has no
+	// regular reply. It is 0 for other commands.
 	confirms int
 }
 
-// NewLink returns a link over c, which it owns from now on. [Link.Run] makes it
-// work.
+// NewLink returns a link that owns c. Call [Link.Run] to start it.
 func NewLink(c *Conn, o LinkOptions) *Link {
-	if o.PendingMax == 0 {
-		o.PendingMax = pendingMaxDefault
+	if o.MaxPending == 0 {
+		o.MaxPending = defaultMaxPending
 	}
 	return &Link{conn: c, opts: o, writing: true}
 }
 
-// Run carries commands and replies until the connection fails or ctx ends, whose
-// cause it then returns. It closes the connection and gives every command without
-// a reply that error, in order, before it returns. Callbacks run on its goroutine,
-// so they must not block; they may call Go. Run may be called once.
+// Run sends commands and dispatches replies until the connection fails or ctx is done, and returns the
+// cause. Before returning, it closes the connection and fails all pending commands in order. Callbacks
+// run on its goroutine and must not block; they may call Go. Run may be called only once.
 //
-// If the server refuses a subscription, or closes the connection with an error that
-// answers no command ("ERR max number of clients reached"), Run returns that
-// [*resp.Error].
+// If the server rejects a subscription or sends an unsolicited error ("ERR max number of clients
+// reached"), Run returns that [*resp.Error].
 func (l *Link) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { l.conn.Close() })
 	err := l.conn.nc.SetDeadline(time.Time{})
@@ -122,8 +118,7 @@ func (l *Link) Go(done func(Reply), args ...any) error {
 	return l.queue(pending{done: done}, args)
 }
 
-// Subscribe queues SUBSCRIBE, PSUBSCRIBE, or one of their relatives. It has no
-// reply of its own: its confirmations go to LinkOptions.Push.
+// Subscribe queues a subscribe or unsubscribe command. Its confirmations go to LinkOptions.Push.
 func (l *Link) Subscribe(args ...any) error {
 	return l.queue(pending{confirms: max(len(args)-1, 1)}, args)
 }
@@ -147,7 +142,7 @@ func (l *Link) queue(p pending, args []any) error {
 	switch {
 	case l.down != nil:
 		return fmt.Errorf("%w: %w", ErrLinkDown, l.down)
-	case len(l.pending) >= l.opts.PendingMax, len(l.out) >= outMax:
+	case len(l.pending) >= l.opts.MaxPending, len(l.out) >= maxOutputBytes:
 		return ErrBusy
 	}
 	out, err := appendArgs(l.out, args)
@@ -161,8 +156,8 @@ func (l *Link) queue(p pending, args []any) error {
 	return nil
 }
 
-// startWriter has what is queued written, by the goroutine that is at it or by a new
-// one: an idle link has none. It is called with mu held.
+// startWriter starts the writer goroutine if output is queued and none is running. An idle link has no
+// writer. The caller holds mu.
 func (l *Link) startWriter() {
 	if !l.writing && len(l.out) > 0 {
 		l.writing = true
@@ -170,25 +165,26 @@ func (l *Link) startWriter() {
 	}
 }
 
-// lastWordsTimeout is how long replies are still awaited on a connection that can
-// not be written: a server says why it closes.
-const lastWordsTimeout = time.Second
+// finalReadTimeout is how long to keep reading after a write error, since the server may have sent its
+// reason for closing.
+const finalReadTimeout = time.Second
 
 // write writes until nothing is queued, or writing fails.
 func (l *Link) write() {
 	for out := l.take(nil); len(out) > 0; out = l.take(out) {
 		if _, err := l.conn.nc.Write(out); err != nil {
-			l.conn.nc.SetReadDeadline(time.Now().Add(lastWordsTimeout))
-			return // still writing, so that nobody tries again
+			l.conn.nc.SetReadDeadline(time.Now().Add(finalReadTimeout))
+			return // leave l.writing set so that no new writer starts
 		}
 	}
 }
 
-// take returns what is queued, and leaves spare for what comes; empty ends the writer.
+// take returns the queued output and installs spare as the new buffer. The writer must exit if the
+// result is empty.
 func (l *Link) take(spare []byte) (out []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if cap(spare) > outKeep {
+	if cap(spare) > maxRetainedBuffer {
 		spare = nil
 	}
 	if len(l.out) == 0 {
@@ -202,7 +198,7 @@ func (l *Link) take(spare []byte) (out []byte) {
 	return out
 }
 
-// read hands out replies until there are no more.
+// read dispatches replies and push messages until an error occurs.
 func (l *Link) read() error {
 	for {
 		v, err := l.conn.reader.Read()
@@ -221,7 +217,7 @@ func (l *Link) read() error {
 		case (!ok || p.confirms > 0) && v.Err() != nil:
 			return v.Err()
 		case !ok || p.confirms > 0:
-			return fmt.Errorf("%w: nobody asked for %q", resp.ErrBadReply, v.Kind)
+			return fmt.Errorf("%w: unsolicited reply of type %q", resp.ErrBadReply, v.Kind)
 		case p.done != nil:
 			p.done(Reply{Value: v, At: at})
 		}
@@ -240,8 +236,8 @@ func (l *Link) next() (p pending, ok bool) {
 	return p, true
 }
 
-// isPush tells messages from replies. A confirmation counts for the subscription
-// that waits for it.
+// isPush reports whether v is a push or Pub/Sub message rather than a reply. It also counts
+// confirmations against the pending (un)subscribe command.
 func (l *Link) isPush(v resp.Value) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -258,7 +254,7 @@ func (l *Link) isPush(v resp.Value) bool {
 	return v.Kind == resp.KindPush
 }
 
-// confirm is called with mu held.
+// confirm counts one confirmation for the oldest pending command. The caller holds mu.
 func (l *Link) confirm() {
 	if len(l.pending) == 0 || l.pending[0].confirms == 0 {
 		return
@@ -268,8 +264,7 @@ func (l *Link) confirm() {
 	}
 }
 
-// fail ends the link for Go, and once nothing is written any more gives what is pending
-// its error.
+// fail rejects new commands, waits for the writer to exit, and fails all pending commands with err.
 func (l *Link) fail(err error) {
 	l.mu.Lock()
 	l.down = err

@@ -10,25 +10,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
-// OneSidedTLS reports whether a server was not reached because only one side speaks TLS.
-func OneSidedTLS(err error) bool {
-	var language tlsconfig.LanguageError
-	return errors.As(err, &language)
+// IsTLSMismatch reports whether err means that only one side of the connection uses TLS.
+func IsTLSMismatch(err error) bool {
+	var mismatch tlsconfig.TLSMismatchError
+	return errors.As(err, &mismatch)
 }
 
-// Reason says in a few words why a server was not reached, such as "connection refused" or "no answer in
-// time". The text has neither the address, which its reader knows, nor a full stop.
+// Reason returns a short description of a connection error, such as "connection refused", without the
+// address or a trailing period.
 func Reason(err error) string {
 	var op *net.OpError
 	var call *os.SyscallError
 	var name *net.DNSError
-	var language tlsconfig.LanguageError
-	why := tlsconfig.Trouble(err)
+	var mismatch tlsconfig.TLSMismatchError
+	reason := tlsconfig.DescribeCertError(err)
 	switch {
-	case errors.As(err, &language):
-		return language.Error()
-	case why != "":
-		return why
+	case errors.As(err, &mismatch):
+		return mismatch.Error()
+	case reason != "":
+		return reason
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "no answer in time"
 	case errors.As(err, &name):

@@ -20,9 +20,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
-// A port without TLS never answers a handshake: it waits for the end of a line. One with TLS
-// closes a plain connection. A second connection finds out, in the time that the caller gives.
-func TestTLSOnOneSide(t *testing.T) {
+// A TLS mismatch is detected in both directions within the caller's deadline. This takes a probe
+// connection: a plaintext port ignores a ClientHello while waiting for a newline, and a TLS port just
+// closes a plaintext connection.
+func TestTLSMismatch(t *testing.T) {
 	ctx := func(t *testing.T) context.Context {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		t.Cleanup(cancel)
@@ -40,25 +41,25 @@ func TestTLSOnOneSide(t *testing.T) {
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
-		for _, theyUseTLS := range []bool{true, false} {
+		for _, peerUsesTLS := range []bool{true, false} {
 			c, err := Dial(ctx(t), "tcp", serverAddr, options(serve(t, func(c net.Conn) {
-				if theyUseTLS {
-					_ = tls.Server(c, &tls.Config{}).Handshake() // without a certificate it says no, in TLS
+				if peerUsesTLS {
+					_ = tls.Server(c, &tls.Config{}).Handshake() // fails with a TLS alert, since there is no certificate
 				}
 				c.Close()
 			})))
 			if err != nil {
 				t.Fatal(err)
 			}
-			var language tlsconfig.LanguageError
-			if _, err := c.Do(t.Context(), "PING"); err == nil || errors.As(err, &language) != theyUseTLS || language.TheyUseTLS != theyUseTLS {
-				t.Errorf("%v, and it uses TLS: %v", err, theyUseTLS)
+			var mismatch tlsconfig.TLSMismatchError
+			if _, err := c.Do(t.Context(), "PING"); err == nil || errors.As(err, &mismatch) != peerUsesTLS || mismatch.PeerUsesTLS != peerUsesTLS {
+				t.Errorf("err = %v, server uses TLS: %v", err, peerUsesTLS)
 			}
 		}
 	})
 }
 
-// Over TLS, with the server's name verified.
+// Dial connects over TLS and verifies the server's certificate.
 func TestTLS(t *testing.T) {
 	cert, pool := selfSigned(t)
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{cert}})
@@ -91,7 +92,7 @@ func TestTLS(t *testing.T) {
 		t.Error(v, err)
 	}
 	if _, err := Dial(ctx, "tcp", l.Addr().String(), Options{TLS: &tls.Config{}}); err == nil {
-		t.Error("an unknown authority was accepted")
+		t.Error("an unknown CA was accepted")
 	}
 }
 

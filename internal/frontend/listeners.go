@@ -52,7 +52,7 @@ type Listeners struct {
 	Listen func(ctx context.Context, host string, port, backlog int) (net.Listener, error)
 
 	log       *zerolog.Logger
-	greetings *tlsconfig.Greetings
+	greetings *tlsconfig.HandshakeTracker
 	accepting sync.WaitGroup // and the handshakes
 
 	place Place
@@ -65,7 +65,7 @@ type Listeners struct {
 
 // NewListeners returns some that are closed.
 func NewListeners(log *zerolog.Logger) *Listeners {
-	return &Listeners{log: log, greetings: tlsconfig.NewGreetings(log), open: map[int][]net.Listener{}}
+	return &Listeners{log: log, greetings: tlsconfig.NewHandshakeTracker(log), open: map[int][]net.Listener{}}
 }
 
 // opened is a listener that nobody accepts from yet, and the port that it was opened for, or 0.
@@ -214,7 +214,7 @@ func (l *Listeners) takeTLS(ctx context.Context, nc net.Conn) {
 // byte tells which of the two he wants.
 func (l *Listeners) takeEither(ctx context.Context, nc net.Conn) {
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
-	isTLS := l.greetings.BeginsTLS(nc)
+	isTLS := l.greetings.SniffTLS(nc)
 	if !stop() {
 		return // closed
 	}
@@ -227,7 +227,7 @@ func (l *Listeners) takeEither(ctx context.Context, nc net.Conn) {
 
 // Secure does the handshake of a client over TLS. The port for HTTP needs it, too.
 func (l *Listeners) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
-	return l.greetings.Greet(nc, func(nc net.Conn) (net.Conn, error) { return l.Greet(ctx, nc) })
+	return l.greetings.Handshake(nc, func(nc net.Conn) (net.Conn, error) { return l.Greet(ctx, nc) })
 }
 
 // Refused is how many handshakes came to nothing.

@@ -1,15 +1,12 @@
-// Package netpoll opens listeners and turns accepted connections into ones an
-// event loop can drive without ever blocking.
+// Package netpoll opens listeners and provides non-blocking connections for an event loop.
 //
-// [Serve] accepts (through redcon's server, whose readers stay out of the way:
-// see docs/decisions) and hands each connection on. A [Poller] tells the loop
-// which connections are ready: sockets, with TLS or not, through epoll on Linux,
-// everything else (in-memory transports, other platforms) through one reading and
-// one writing goroutine per connection. The loop sees one [Conn] either way.
+// [Serve] accepts connections through redcon's server, bypassing its readers (see docs/decisions). A
+// [Poller] reports which connections are ready. On Linux, plain and TLS sockets use epoll. In-memory
+// transports and other platforms use a reader and a writer goroutine per connection. Both implement
+// [Conn].
 //
-// [Poller.Spread] gives the sockets to threads that read and write them for the loop, which
-// is told of bytes then, and of nothing else: see crew. A connection moves between the loop
-// and threads while it is used.
+// [Poller.SetIOThreads] offloads socket reads and writes to I/O threads (see ioThreadPool). A live
+// connection can migrate between the event loop and the threads.
 //
-// It knows nothing of RESP, sessions or commands.
+// The package does not depend on RESP, sessions or commands.
 package netpoll

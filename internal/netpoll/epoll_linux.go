@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxEvents is how many ready sockets one wait reports; the rest come with the next.
+// maxEvents is the maximum number of ready sockets per epoll_wait call.
 const maxEvents = 512
 
 // NewPoller returns a poller that waits in epoll.
@@ -23,7 +23,7 @@ func NewPoller() (*Poller, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.w.(*epoll).crew = &crew{poller: p}
+	p.w.(*epoll).pool = &ioThreadPool{poller: p}
 	return p, nil
 }
 
@@ -43,25 +43,25 @@ func newPoller() (*Poller, error) {
 		unix.Close(wfd)
 		return nil, fmt.Errorf("epoll_ctl: %w", err)
 	}
-	return &Poller{w: &epoll{epfd: epfd, wakefd: wfd, began: time.Now()}}, nil
+	return &Poller{w: &epoll{epfd: epfd, wakefd: wfd, startTime: time.Now()}}, nil
 }
 
-// epoll waits for sockets. Connections are found by descriptor number.
+// epoll is the Linux implementation of waiter.
 type epoll struct {
 	epfd, wakefd int
-	woken        atomic.Bool // spares the write when a wake is already under way
-	conns        []*fdConn   // by descriptor
-	joined       int         // how many they are
-	sealedIn     []byte      // lent to a TLS connection for one read, and for one write
-	sealedOut    []byte
-	rests        uint // made so far
+	woken        atomic.Bool // a wakeup is pending; avoids redundant eventfd writes
+	conns        []*fdConn   // indexed by file descriptor
+	numConns     int         // number of non-nil entries in conns
+	tlsReadBuf   []byte      // scratch buffers shared by all TLS connections
+	tlsWriteBuf  []byte
+	numDelays    uint // number of delay calls so far
 
-	crew    *crew       // the threads of a loop; nil in a thread
-	mayRest func() bool // asked once asleep says that others must wake it
-	asleep  atomic.Bool
-	began   time.Time
-	slept   atomic.Int64 // for how long since then, in ns, without now
-	dozes   atomic.Int64 // since when it sleeps, in ns since then; 0: it is awake
+	pool       *ioThreadPool // nil if this epoll belongs to an I/O thread
+	canSleep   func() bool   // rechecks for work after asleep is set
+	asleep     atomic.Bool
+	startTime  time.Time
+	slept      atomic.Int64 // total duration of completed sleeps, in ns
+	sleepStart atomic.Int64 // start of the current sleep, in ns since startTime; 0 if awake
 
 	evs [maxEvents]unix.EpollEvent
 }
@@ -75,29 +75,29 @@ func (e *epoll) wake() {
 }
 
 func (e *epoll) close() {
-	if e.crew != nil {
-		e.crew.close()
+	if e.pool != nil {
+		e.pool.close()
 	}
 	unix.Close(e.epfd)
 	unix.Close(e.wakefd)
 }
 
 func (e *epoll) wait(evs []Event, timeout time.Duration) ([]Event, error) {
-	if e.crew == nil || !e.crew.busy() {
-		return e.look(evs, timeout)
+	if e.pool == nil || !e.pool.active() {
+		return e.poll(evs, timeout)
 	}
-	if evs = e.crew.collect(evs); len(evs) > 0 {
-		if e.joined == 0 {
+	if evs = e.pool.collect(evs); len(evs) > 0 {
+		if e.numConns == 0 {
 			return evs, nil
 		}
 		timeout = 0
 	}
-	evs, err := e.look(evs, timeout)
-	return e.crew.hear(evs), err
+	evs, err := e.poll(evs, timeout)
+	return e.pool.drainResults(evs), err
 }
 
-// look appends what epoll reports.
-func (e *epoll) look(evs []Event, timeout time.Duration) ([]Event, error) {
+// poll calls epoll_wait and appends the events to evs.
+func (e *epoll) poll(evs []Event, timeout time.Duration) ([]Event, error) {
 	n, err := e.epollWait(timeout)
 	if err != nil {
 		if errors.Is(err, unix.EINTR) {
@@ -110,7 +110,9 @@ func (e *epoll) look(evs []Event, timeout time.Duration) ([]Event, error) {
 		if int(ev.Fd) == e.wakefd {
 			var b [8]byte
 			_, _ = unix.Read(e.wakefd, b[:])
-			e.woken.Store(false) // last: a wake in between would be read, and those after it spared
+			// Reset only after the read. Otherwise the read could consume a concurrent wakeup and leave
+			// woken set, suppressing all later ones.
+			e.woken.Store(false)
 			continue
 		}
 		c := e.conns[ev.Fd]
@@ -119,8 +121,8 @@ func (e *epoll) look(evs []Event, timeout time.Duration) ([]Event, error) {
 		}
 		c.hungUp = ev.Events&(unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLRDHUP) != 0
 		writable := ev.Events&unix.EPOLLOUT != 0
-		if writable && c.sealed != nil {
-			writable = c.sealed.writable()
+		if writable && c.tlsLayer != nil {
+			writable = c.tlsLayer.writable()
 		}
 		evs = append(evs, Event{
 			Owner:    c.owner,
@@ -131,11 +133,12 @@ func (e *epoll) look(evs []Event, timeout time.Duration) ([]Event, error) {
 	return evs, nil
 }
 
-// epollWait waits in a call that the scheduler knows of. One that must not wait is a raw call, which
-// spares the hand-over. So is a first look where threads work together: to sleep costs them a wake-up.
+// epollWait calls epoll_wait. A blocking wait goes through the Go scheduler; a non-blocking poll uses a
+// cheaper raw system call. With I/O threads it always polls first, because sleeping would cost the
+// other side a wakeup.
 func (e *epoll) epollWait(timeout time.Duration) (int, error) {
-	alone := e.crew != nil && !e.crew.busy()
-	if timeout == 0 || !alone {
+	noThreads := e.pool != nil && !e.pool.active()
+	if timeout == 0 || !noThreads {
 		n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(e.epfd),
 			uintptr(unsafe.Pointer(&e.evs[0])), maxEvents, 0, 0, 0)
 		if errno != 0 {
@@ -149,64 +152,63 @@ func (e *epoll) epollWait(timeout time.Duration) (int, error) {
 	if timeout > 0 {
 		ms = int((timeout + time.Millisecond - 1) / time.Millisecond)
 	}
-	if alone {
+	if noThreads {
 		return unix.EpollWait(e.epfd, e.evs[:], ms)
 	}
 	return e.sleep(ms)
 }
 
-// sleep waits for others, too, who look at asleep once there is something from them.
+// sleep blocks in epoll_wait with asleep set, so that the other side of a ring knows to wake it.
 func (e *epoll) sleep(ms int) (n int, err error) {
 	e.asleep.Store(true)
-	if e.mayRest() {
-		start := int64(time.Since(e.began))
-		e.dozes.Store(start)
+	if e.canSleep() {
+		start := int64(time.Since(e.startTime))
+		e.sleepStart.Store(start)
 		n, err = unix.EpollWait(e.epfd, e.evs[:], ms)
-		e.dozes.Store(0)
-		e.slept.Add(int64(time.Since(e.began)) - start)
+		e.sleepStart.Store(0)
+		e.slept.Add(int64(time.Since(e.startTime)) - start)
 	}
 	e.asleep.Store(false)
 	return n, err
 }
 
-// worked is for how long it has not slept.
-func (e *epoll) worked() time.Duration {
-	now, slept := int64(time.Since(e.began)), e.slept.Load()
-	if since := e.dozes.Load(); since > 0 {
+// busyTime returns the total time spent awake.
+func (e *epoll) busyTime() time.Duration {
+	now, slept := int64(time.Since(e.startTime)), e.slept.Load()
+	if since := e.sleepStart.Load(); since > 0 {
 		slept += now - since
 	}
 	return time.Duration(now - slept)
 }
 
-// timerSlack is by how much the kernel may be late, instead of its usual 50 µs.
+// timerSlack replaces the kernel's default timer slack of 50 µs.
 const timerSlack = time.Microsecond
 
-// rest sleeps in a raw call, as a read is: it is over before the scheduler would have
-// handed over. The slack is the thread's, and the loop moves to another now and then.
-func (e *epoll) rest(d time.Duration) {
-	if e.crew != nil {
-		e.crew.publish()
+// delay sleeps in a raw system call, since it returns before the scheduler would hand off the P. Timer
+// slack is per OS thread and the goroutine can migrate, so it is set again periodically.
+func (e *epoll) delay(d time.Duration) {
+	if e.pool != nil {
+		e.pool.publish()
 	}
-	if e.rests%64 == 0 {
+	if e.numDelays%64 == 0 {
 		_, _, _ = syscall.RawSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
 	}
-	e.rests++
+	e.numDelays++
 	t := unix.NsecToTimespec(int64(d))
 	_, _, _ = syscall.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&t)), 0, 0)
 }
 
-// Add makes nc a connection of the loop; its events carry owner. A plain socket's
-// descriptor is duplicated and nc closed; anything else gets two goroutines. Only
-// the loop's goroutine may call it.
+// Add registers nc; its events carry owner. For a socket, Add duplicates the descriptor and closes nc.
+// Any other connection is served by two goroutines. Add must be called on the event loop.
 func (p *Poller) Add(nc net.Conn, owner any) (Conn, error) {
 	e, ok := p.w.(*epoll)
 	if !ok {
 		return p.addGoroutine(nc, owner), nil
 	}
-	plain, w := nc, (*Wire)(nil)
+	plain, w := nc, (*TLSTransport)(nil)
 	secured, isTLS := nc.(*tls.Conn)
 	if isTLS {
-		if w, ok = secured.NetConn().(*Wire); !ok {
+		if w, ok = secured.NetConn().(*TLSTransport); !ok {
 			return p.addGoroutine(nc, owner), nil
 		}
 		plain = w.Conn
@@ -220,11 +222,11 @@ func (p *Poller) Add(nc net.Conn, owner any) (Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &socket{native: c, crew: e.crew, fd: int32(c.fd)}
+	s := &socket{native: c, pool: e.pool, fd: int32(c.fd)}
 	if isTLS {
-		s.native = newSealed(c, secured, w)
+		s.native = newTLSConn(c, secured, w)
 	}
-	if err := e.crew.add(s, owner); err != nil {
+	if err := e.pool.add(s, owner); err != nil {
 		s.native.Close()
 		return nil, err
 	}
@@ -249,20 +251,20 @@ func newFDConn(sc syscall.Conn, nc net.Conn) (*fdConn, error) {
 		unix: nc.LocalAddr().Network() == "unix", remote: addrString(nc.RemoteAddr()), local: addrString(nc.LocalAddr())}, nil
 }
 
-// fdConn is a non-blocking socket. Its reads and writes are raw calls: they never
-// wait, so the scheduler need not hear of them.
+// fdConn is a non-blocking socket. Reads and writes never block, so they use raw system calls that
+// bypass the Go scheduler.
 type fdConn struct {
-	e             *epoll // that it has joined; or nil
+	e             *epoll // the epoll instance it is registered with, or nil
 	fd            int
 	owner         any
 	events        uint32
-	sealed        *sealed // TLS above it; nil for most
+	tlsLayer      *tlsConn // nil for plaintext connections
 	unix          bool
-	hungUp        bool // says its last event
+	hungUp        bool // the last event reported a hangup or error
 	remote, local string
 }
 
-func (c *fdConn) join(p *Poller, owner any) error {
+func (c *fdConn) register(p *Poller, owner any) error {
 	e := p.w.(*epoll)
 	ev := unix.EpollEvent{Events: c.events, Fd: int32(c.fd)}
 	if err := unix.EpollCtl(e.epfd, unix.EPOLL_CTL_ADD, c.fd, &ev); err != nil {
@@ -272,23 +274,23 @@ func (c *fdConn) join(p *Poller, owner any) error {
 		e.conns = append(e.conns, make([]*fdConn, max(64, c.fd+1-len(e.conns)))...)
 	}
 	e.conns[c.fd] = c
-	e.joined++
+	e.numConns++
 	c.e, c.owner = e, owner
 	return nil
 }
 
-func (c *fdConn) leave() {
+func (c *fdConn) unregister() {
 	if c.e == nil {
 		return
 	}
 	_ = unix.EpollCtl(c.e.epfd, unix.EPOLL_CTL_DEL, c.fd, nil)
-	c.forgotten()
+	c.removeFromTable()
 }
 
-func (c *fdConn) forgotten() {
+func (c *fdConn) removeFromTable() {
 	if c.e != nil {
 		c.e.conns[c.fd] = nil
-		c.e.joined--
+		c.e.numConns--
 		c.e = nil
 	}
 }
@@ -297,16 +299,16 @@ func (c *fdConn) state() (owner any, write, paused bool) {
 	return c.owner, c.events&unix.EPOLLOUT != 0, c.events&unix.EPOLLIN == 0
 }
 
-// atOnce is how many bytes one call of the system moves at most. Otherwise it goes on for as long as the
-// other side does, and everybody waits.
-const atOnce = 256 << 10
+// maxSyscallBytes limits a single read or write. Without it, one call could continue for as long as the
+// peer keeps up, stalling all other clients.
+const maxSyscallBytes = 256 << 10
 
 func (c *fdConn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, ErrAgain
 	}
-	p = p[:min(len(p), atOnce)]
-	// Not read, which takes a detour through the kernel's code for files.
+	p = p[:min(len(p), maxSyscallBytes)]
+	// recvfrom is cheaper than read, which goes through the kernel's file layer.
 	n, _, errno := syscall.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)), 0, 0, 0)
 	if errno != 0 {
 		return 0, ioError(errno)
@@ -323,7 +325,7 @@ func (c *fdConn) Write(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	p = p[:min(len(p), atOnce)]
+	p = p[:min(len(p), maxSyscallBytes)]
 	n, _, errno := syscall.RawSyscall6(unix.SYS_SENDTO, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)),
 		unix.MSG_NOSIGNAL|unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
@@ -343,10 +345,10 @@ func ioError(errno syscall.Errno) error {
 
 func (c *fdConn) WantWrite(on bool) { c.set(unix.EPOLLOUT, on) }
 
-// PauseRead also stops the hang-up event, which would otherwise keep a wait from waiting.
+// PauseRead also disables the hangup event, which would otherwise make Wait spin.
 func (c *fdConn) PauseRead(on bool) { c.set(unix.EPOLLIN|unix.EPOLLRDHUP, !on) }
 
-// set changes the events waited for, when they differ.
+// set turns the given bits of the epoll event mask on or off.
 func (c *fdConn) set(bit uint32, on bool) {
 	events := c.events &^ bit
 	if on {
@@ -367,7 +369,7 @@ func (c *fdConn) Close() {
 	if c.fd < 0 {
 		return
 	}
-	c.forgotten()
+	c.removeFromTable()
 	unix.Close(c.fd)
 	c.fd = -1
 }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Small writes go out at once until SetNoDelay says otherwise.
+// TCP_NODELAY is on by default, and SetNoDelay toggles it.
 func TestSetNoDelay(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -43,23 +43,23 @@ func TestSetNoDelay(t *testing.T) {
 	check(true)
 }
 
-// TestRest: a rest lasts, and a wake in the midst of it is not lost.
-func TestRest(t *testing.T) {
+// A concurrent Wake neither shortens Delay nor gets lost.
+func TestDelay(t *testing.T) {
 	p, err := NewPoller()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	const rest, rests = time.Millisecond, 20
+	const delay, rounds = time.Millisecond, 20
 	start := time.Now()
-	for range rests {
+	for range rounds {
 		go p.Wake()
-		p.Rest(rest)
+		p.Rest(delay)
 		if _, err := p.Wait(nil, -1); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if took := time.Since(start); took < rests/2*rest { // a signal may end one early
-		t.Fatalf("%d rests took only %v", rests, took)
+	if took := time.Since(start); took < rounds/2*delay { // a signal may interrupt a sleep
+		t.Fatalf("%d delays took only %v", rounds, took)
 	}
 }

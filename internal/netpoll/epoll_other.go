@@ -4,20 +4,20 @@ package netpoll
 
 import "net"
 
-// NewPoller returns a poller whose connections have a goroutine each way.
+// NewPoller returns a poller that uses a reader and a writer goroutine per connection.
 func NewPoller() (*Poller, error) { return NewChannelPoller(), nil }
 
-// Add makes nc a connection of the loop; its events carry owner.
+// Add registers nc; its events carry owner.
 func (p *Poller) Add(nc net.Conn, owner any) (Conn, error) { return p.addGoroutine(nc, owner), nil }
 
-// Spread does nothing: every connection has its goroutines.
+// SetIOThreads is a no-op: I/O threads exist only on Linux.
 func (p *Poller) Spread(int) error { return nil }
 
-// Retain changes nothing: there are no threads.
+// PinToLoop always returns true: I/O threads exist only on Linux.
 func (p *Poller) Retain(Conn, bool) bool { return true }
 
-// HungUp reports false: the end of a connection is known only when it is read.
+// HungUp always returns false: on this platform only a read detects a closed connection.
 func (p *Poller) HungUp(Conn) bool { return false }
 
-// Loads returns nothing: there are no threads.
-func (p *Poller) Loads() []Load { return nil }
+// ThreadStats returns nil: I/O threads exist only on Linux.
+func (p *Poller) Loads() []ThreadStats { return nil }

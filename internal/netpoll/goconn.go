@@ -8,43 +8,43 @@ import (
 )
 
 const (
-	// goReadSize is one batch of a goroutine connection: at most one is in flight.
+	// goReadSize is the size of a goConn's single read buffer.
 	goReadSize = 16 << 10
-	// goWriteSize bounds what a goroutine connection takes beyond what its socket
-	// has; the rest stays in the session's own, counted output.
+	// goWriteSize limits the output that a goConn buffers. The rest stays in the session's output
+	// buffer, where it is accounted for.
 	goWriteSize = 64 << 10
 )
 
-// goConn drives a net.Conn with one reading and one writing goroutine. The reader
-// has at most one batch in flight: it reads again once the loop has taken it all.
+// goConn adapts a net.Conn to Conn with a reader and a writer goroutine. The reader does not read again
+// until the event loop has consumed the previous batch.
 type goConn struct {
 	p     *Poller
 	nc    net.Conn
 	owner any
 
 	mu       sync.Mutex // guards all below; never held during I/O
-	in       []byte     // the batch, from inOff on not yet read by the loop
+	in       []byte     // current batch; in[inOff:] is unread
 	inOff    int
 	inErr    error
 	paused   bool
-	out      []byte // what the writer has still to write
+	out      []byte // output not yet written
 	outErr   error
 	wantW    bool
 	closed   bool
-	reported bool // queued at the poller and not yet taken
+	reported bool // currently in the poller's ready list
 	readable bool
 	writable bool
 
-	taken *sync.Cond // the loop took the whole batch, or closed
-	filed *sync.Cond // there is output, or closed
+	inputConsumed *sync.Cond // signaled when the batch is consumed, and on close
+	outputQueued  *sync.Cond // signaled when output is queued, and on close
 
 	buf [goReadSize]byte
 }
 
 func newGoConn(p *Poller, nc net.Conn, owner any) *goConn {
 	c := &goConn{p: p, nc: nc, owner: owner}
-	c.taken = sync.NewCond(&c.mu)
-	c.filed = sync.NewCond(&c.mu)
+	c.inputConsumed = sync.NewCond(&c.mu)
+	c.outputQueued = sync.NewCond(&c.mu)
 	return c
 }
 
@@ -61,7 +61,7 @@ func (c *goConn) reader() {
 		c.in, c.inOff, c.inErr = c.buf[:n], 0, err
 		c.signal(true, false)
 		for (c.inOff < len(c.in) || c.paused) && !c.closed {
-			c.taken.Wait()
+			c.inputConsumed.Wait()
 		}
 		done := c.closed || err != nil
 		c.mu.Unlock()
@@ -75,12 +75,12 @@ func (c *goConn) writer() {
 	for {
 		c.mu.Lock()
 		for len(c.out) == 0 && !c.closed {
-			c.filed.Wait()
+			c.outputQueued.Wait()
 		}
 		out := c.out
 		c.mu.Unlock()
 		if len(out) == 0 {
-			c.nc.Close() // closed, and everything written
+			c.nc.Close() // Close was called and all output is flushed
 			return
 		}
 		n, err := c.nc.Write(out)
@@ -101,7 +101,8 @@ func (c *goConn) writer() {
 	}
 }
 
-// signal notes what is ready and queues c once. The caller holds mu.
+// signal records readiness and adds c to the ready list if it is not already there. The caller holds
+// mu.
 func (c *goConn) signal(readable, writable bool) {
 	c.readable = c.readable || readable
 	c.writable = c.writable || writable
@@ -112,7 +113,7 @@ func (c *goConn) signal(readable, writable bool) {
 	c.p.report(c)
 }
 
-// take is called by the poller on the loop's goroutine.
+// take returns and clears the pending event. The poller calls it on the event loop.
 func (c *goConn) take() Event {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +146,7 @@ func (c *goConn) Read(p []byte) (int, error) {
 		c.signal(true, false) // level-triggered, as epoll is
 		return n, nil
 	}
-	c.taken.Signal()
+	c.inputConsumed.Signal()
 	return n, nil
 }
 
@@ -163,7 +164,7 @@ func (c *goConn) Write(p []byte) (int, error) {
 	// A fresh slice: the writer may be in the middle of writing the old one.
 	out := make([]byte, 0, len(c.out)+n)
 	c.out = append(append(out, c.out...), p[:n]...)
-	c.filed.Signal()
+	c.outputQueued.Signal()
 	return n, nil
 }
 
@@ -185,7 +186,7 @@ func (c *goConn) PauseRead(on bool) {
 	defer c.mu.Unlock()
 	c.paused = on
 	if !on {
-		c.taken.Signal()
+		c.inputConsumed.Signal()
 		if c.readable || c.inOff < len(c.in) || c.inErr != nil {
 			c.signal(true, false)
 		}
@@ -204,8 +205,8 @@ func (c *goConn) Close() {
 	c.closed = true
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 	_ = c.nc.SetWriteDeadline(time.Now().Add(closeLinger))
-	c.taken.Broadcast()
-	c.filed.Broadcast()
+	c.inputConsumed.Broadcast()
+	c.outputQueued.Broadcast()
 }
 
 func (c *goConn) RemoteAddr() string { return addrString(c.nc.RemoteAddr()) }
@@ -228,7 +229,7 @@ func (c *goConn) SetNoDelay(on bool) {
 	}
 }
 
-// tcpOf is the connection of TCP, also below TLS, or nil.
+// tcpOf unwraps nc to its underlying TCP connection, or returns nil if there is none.
 func tcpOf(nc net.Conn) *net.TCPConn {
 	for {
 		t, ok := nc.(interface{ NetConn() net.Conn })

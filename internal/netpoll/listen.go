@@ -14,9 +14,8 @@ import (
 	"github.com/tidwall/redcon"
 )
 
-// ListenTCP opens a TCP listener on host:port. An empty host is every IPv4
-// address, "::" or "*" every address of its family. The accept queue has the
-// kernel's limit (net.core.somaxconn); backlog is applied where it is smaller.
+// ListenTCP opens a TCP listener on host:port. An empty host or "*" means all IPv4 addresses, and "::"
+// all IPv6 addresses. The kernel caps backlog at net.core.somaxconn.
 func ListenTCP(ctx context.Context, host string, port, backlog int) (net.Listener, error) {
 	network := "tcp4"
 	switch {
@@ -69,17 +68,15 @@ func ListenUnix(path string, perm os.FileMode) (net.Listener, error) {
 }
 
 const (
-	// acceptBackoff spaces accepts that fail (out of descriptors, say), which would
-	// otherwise spin.
+	// acceptBackoff is the delay after a failed accept (such as EMFILE), to avoid spinning.
 	acceptBackoff = 20 * time.Millisecond
-	// acceptTell spaces what is said of such failures.
-	acceptTell = time.Second
+	// acceptReportInterval rate-limits reports of accept errors.
+	acceptReportInterval = time.Second
 )
 
-// Serve accepts connections from ln until it is closed, and calls accept with
-// each on the accepting goroutine; accept owns the connection from then on. No error
-// of accept(2) ends it: Linux also returns those of the next connection. failed is
-// called with them, at most once a second.
+// Serve accepts connections until ln is closed. It calls accept on the accepting goroutine, passing
+// ownership of the connection. All other accept(2) errors are retried, because Linux also returns the
+// new connection's pending network errors there. They are reported to failed at most once a second.
 func Serve(ln net.Listener, accept func(net.Conn), failed func(error)) {
 	srv := redcon.NewServerNetwork(ln.Addr().Network(), ln.Addr().String(),
 		func(redcon.Conn, redcon.Command) {},
@@ -87,13 +84,12 @@ func Serve(ln net.Listener, accept func(net.Conn), failed func(error)) {
 			h := c.NetConn().(*handover)
 			h.taken = true
 			accept(h.Conn)
-			return false // redcon now closes its side, a no-op on a taken handover
+			return false // redcon now calls handover.Close, which is a no-op
 		}, nil)
 	_ = srv.Serve(&listener{Listener: ln, closed: srv.Close, failed: failed})
 }
 
-// handover is a connection that leaves redcon: once taken, closing it here
-// leaves the connection open for its new owner.
+// handover lets us take a connection away from redcon: once taken is set, Close is a no-op.
 type handover struct {
 	net.Conn
 	taken bool
@@ -109,9 +105,9 @@ func (h *handover) Close() error {
 // listener wraps accepted connections and tries again after a failure.
 type listener struct {
 	net.Listener
-	closed func() error // ends redcon's loop, which would retry a closed listener for ever
-	failed func(error)
-	toldAt time.Time
+	closed     func() error // stops redcon's accept loop, which would retry a closed listener forever
+	failed     func(error)
+	lastReport time.Time
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -124,8 +120,8 @@ func (l *listener) Accept() (net.Conn, error) {
 			_ = l.closed()
 			return nil, err
 		}
-		if now := time.Now(); now.Sub(l.toldAt) >= acceptTell {
-			l.toldAt = now
+		if now := time.Now(); now.Sub(l.lastReport) >= acceptReportInterval {
+			l.lastReport = now
 			l.failed(err)
 		}
 		time.Sleep(acceptBackoff)

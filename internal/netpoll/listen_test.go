@@ -9,13 +9,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
-// failing is a listener whose accept(2) fails now and then.
-type failing struct {
+// flakyListener returns each of errs from Accept before accepting normally.
+type flakyListener struct {
 	net.Listener
 	errs []syscall.Errno
 }
 
-func (f *failing) Accept() (net.Conn, error) {
+func (f *flakyListener) Accept() (net.Conn, error) {
 	if len(f.errs) > 0 {
 		err := f.errs[0]
 		f.errs = f.errs[1:]
@@ -24,22 +24,21 @@ func (f *failing) Accept() (net.Conn, error) {
 	return f.Listener.Accept()
 }
 
-// Whatever accept(2) answers, the next connection is taken: the manual page wants network
-// errors to be tried again.
-func TestAcceptGoesOnAfterErrors(t *testing.T) {
+// Serve keeps accepting after any error. The accept(2) man page says to retry on network errors.
+func TestAcceptRetriesAfterErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New(1)
 		ln, err := network.Host("10.0.0.1").Listen("10.0.0.1:6379")
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := &failing{ln, []syscall.Errno{syscall.ENETDOWN, syscall.EPROTO, syscall.EHOSTUNREACH, syscall.ENOMEM,
+		f := &flakyListener{ln, []syscall.Errno{syscall.ENETDOWN, syscall.EPROTO, syscall.EHOSTUNREACH, syscall.ENOMEM,
 			syscall.EPERM, syscall.EMFILE, syscall.ETIMEDOUT}}
-		accepted, told := make(chan net.Conn, 1), 0
+		accepted, reported := make(chan net.Conn, 1), 0
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			Serve(f, func(c net.Conn) { accepted <- c }, func(error) { told++ })
+			Serve(f, func(c net.Conn) { accepted <- c }, func(error) { reported++ })
 		}()
 		c, err := network.Host("10.0.0.2").Dial(t.Context(), "tcp", ln.Addr().String())
 		if err != nil {
@@ -49,8 +48,8 @@ func TestAcceptGoesOnAfterErrors(t *testing.T) {
 		c.Close()
 		ln.Close()
 		<-done
-		if told != 1 {
-			t.Errorf("%d failures were told within a second, want the first", told)
+		if reported != 1 {
+			t.Errorf("%d errors reported within a second, want 1", reported)
 		}
 	})
 }

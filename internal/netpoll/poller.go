@@ -8,83 +8,81 @@ import (
 	"time"
 )
 
-// ErrAgain says that a connection has nothing to read, or no room to write, now;
-// the poller reports when that changes.
-var ErrAgain = errors.New("endpoint: try again")
+// ErrAgain means that a read or write would block. The poller reports when to retry.
+var ErrAgain = errors.New("netpoll: try again")
 
-// ReceiveMin is from how many bytes on [Conn].Receive has an advantage over Read.
+// ReceiveMin is the smallest buffer, in bytes, for which [Conn].Receive can avoid a copy.
 const ReceiveMin = 64 << 10
 
-// Conn is a connection as an event loop sees it. No method blocks. All methods
-// are for the loop's goroutine alone.
+// Conn is a non-blocking connection. Its methods must be called on the event loop.
 type Conn interface {
 	// Read copies bytes that have arrived into p. ErrAgain when there are none;
 	// io.EOF or another error when the connection has ended.
 	Read(p []byte) (int, error)
-	// Receive is Read for a caller who leaves p alone until all of it is read, and asks for the
-	// rest next. So a thread can read a p of [ReceiveMin] bytes or more to where it belongs.
+	// Receive is like Read, but lets an I/O thread read directly into a p of at least [ReceiveMin]
+	// bytes. The caller must not modify p until it is full, and passes the unfilled remainder to the
+	// next call.
 	Receive(p []byte) (int, error)
-	// Write takes as much of p as fits now; ErrAgain when nothing does. After a
-	// short write or ErrAgain the caller asks for a Writable event.
+	// Write accepts as much of p as fits, or returns ErrAgain if nothing does. After a short write or
+	// ErrAgain, the caller should request a Writable event.
 	Write(p []byte) (int, error)
-	// Send is Write for a caller who leaves p as it is until all of it is taken, and then goes
-	// on where it was. So a thread can send a large p from where it is.
+	// Send is like Write, but lets an I/O thread send a large p without copying. The caller must not
+	// modify p until all of it is accepted, and must pass the remainder to the next call.
 	Send(p []byte) (int, error)
 	// WantWrite switches Writable events on or off.
 	WantWrite(on bool)
-	// PauseRead stops Readable events (a client that sends faster than it is
-	// served), or starts them again.
+	// PauseRead suspends or resumes Readable events, to apply backpressure to a client.
 	PauseRead(on bool)
 	// Close ends the connection. Its owner sees no event afterwards.
 	Close()
 	RemoteAddr() string
 	LocalAddr() string
-	// Unix tells a Unix socket, and TCP a network one, for INFO and CLIENT LIST.
+	// Unix reports whether this is a Unix domain socket.
 	Unix() bool
 	// FD is the descriptor's number, or -1 for a connection that has none.
 	FD() int
 	// SetKeepAlive sets TCP keep-alive probes every period; 0 switches them off.
 	SetKeepAlive(period time.Duration)
-	// SetNoDelay says whether small writes of TCP go out at once, as they do at first.
+	// SetNoDelay sets TCP_NODELAY, which is on by default.
 	SetNoDelay(on bool)
 }
 
-// Event tells that the connection added with owner is ready. A hang-up is
-// reported as Readable: the read returns the error.
+// Event reports that the connection registered with Owner is ready. A hangup is reported as Readable,
+// and the read returns the error.
 type Event struct {
 	Owner    any
 	Readable bool
 	Writable bool
 }
 
-// Poller waits for connections to become ready, or to be woken. Wake and Add may
-// be called from any goroutine, Wait and the Conns from the loop's alone.
+// Poller waits for connections to become ready. Wake may be called from any goroutine. Add, Wait and
+// the methods of its Conns must be called on the event loop.
 type Poller struct {
 	w waiter
 
 	mu    sync.Mutex // guards ready; held for an append or a swap
-	ready []reporter // connections with something to report that the waiter does not know of
+	ready []reporter // connections with events that do not come from w
 	spare []reporter
 }
 
-// reporter is a connection whose events do not, or not all, come from the system.
+// reporter is a connection that generates events in user space.
 type reporter interface {
-	take() Event // on the loop's goroutine; the zero Event is none
+	take() Event // called by Wait; returns the zero Event if there is none
 }
 
-// Load is what a thread does for a loop: see [Poller.Spread].
-type Load struct {
+// ThreadStats describes the load of one I/O thread. See [Poller.SetIOThreads].
+type ThreadStats struct {
 	Connections int
-	Worked      time.Duration // since it started
+	Worked      time.Duration // time spent awake since the thread started
 }
 
-// waiter is what a loop sleeps in: epoll with an eventfd, or a channel.
+// waiter is a Poller's blocking primitive: epoll with an eventfd, or a channel.
 type waiter interface {
-	// wait appends ready connections to evs; it returns at once when timeout is
-	// zero, after a wake, or after the timeout; negative waits without limit.
+	// wait blocks until a connection is ready, wake is called or the timeout expires, and appends the
+	// events to evs. A zero timeout polls; a negative one never expires.
 	wait(evs []Event, timeout time.Duration) ([]Event, error)
-	// rest sleeps, whatever happens.
-	rest(time.Duration)
+	// delay sleeps without reacting to events or wakeups.
+	delay(time.Duration)
 	// wake makes the current or the next wait return.
 	wake()
 	close()
@@ -116,9 +114,9 @@ func (p *Poller) Wait(evs []Event, timeout time.Duration) ([]Event, error) {
 	return evs, nil
 }
 
-// Rest lets requests gather for d, some microseconds, where the system sleeps that
-// exactly: nothing ends it early. Elsewhere it returns at once.
-func (p *Poller) Rest(d time.Duration) { p.w.rest(d) }
+// Delay sleeps for d, typically microseconds, so that requests accumulate into a batch. Events and Wake
+// do not interrupt it. Without epoll it returns immediately.
+func (p *Poller) Rest(d time.Duration) { p.w.delay(d) }
 
 func (p *Poller) hasReady() bool {
 	p.mu.Lock()
@@ -129,24 +127,24 @@ func (p *Poller) hasReady() bool {
 // Wake makes Wait return soon.
 func (p *Poller) Wake() { p.w.wake() }
 
-// Close frees what the poller itself holds; connections are their owners' to close.
+// Close releases the poller's resources. The caller must close the connections separately.
 func (p *Poller) Close() { p.w.close() }
 
-// report queues c for the next Wait, and ends the one that goes on.
+// report adds c to the ready list and wakes Wait.
 func (p *Poller) report(c reporter) {
 	p.queue(c)
 	p.w.wake()
 }
 
-// queue is report for the loop's own goroutine, which is not waiting.
+// queue is like report without the wakeup, for use by the goroutine that calls Wait.
 func (p *Poller) queue(c reporter) {
 	p.mu.Lock()
 	p.ready = append(p.ready, c)
 	p.mu.Unlock()
 }
 
-// forget takes c out of what is queued. Only the goroutine that waits may call it.
-func (p *Poller) forget(c reporter) {
+// dequeue removes c from the ready list. Only the goroutine that calls Wait may use it.
+func (p *Poller) dequeue(c reporter) {
 	p.mu.Lock()
 	p.ready = slices.DeleteFunc(p.ready, func(r reporter) bool { return r == c })
 	p.mu.Unlock()
@@ -159,7 +157,7 @@ func (p *Poller) addGoroutine(nc net.Conn, owner any) Conn {
 	return c
 }
 
-// channelWaiter sleeps on a channel with room for one wake.
+// channelWaiter is a waiter that blocks on a channel of capacity 1.
 type channelWaiter struct{ woken chan struct{} }
 
 func newChannelWaiter() *channelWaiter { return &channelWaiter{woken: make(chan struct{}, 1)} }
@@ -184,7 +182,7 @@ func (w *channelWaiter) wait(evs []Event, timeout time.Duration) ([]Event, error
 	return evs, nil
 }
 
-func (w *channelWaiter) rest(time.Duration) {} // goroutines hand over what has come
+func (w *channelWaiter) delay(time.Duration) {} // no-op: the reader goroutines deliver input as it arrives
 
 func (w *channelWaiter) wake() {
 	select {

@@ -5,39 +5,38 @@ import "sync/atomic"
 const (
 	ringItems = 4 << 10
 	ringBytes = 512 << 10
-	// ringBatch is after how many items a reader who is awake hears of them at the latest, and
-	// ringWake after how many one who sleeps is woken, which takes as long as some requests.
+	// The writer publishes at least every ringBatch items. It wakes a sleeping reader only every
+	// ringWake items, because a wakeup costs as much as several requests.
 	ringBatch, ringWake = 32, 128
 )
 
-// ring carries items, and bytes that belong to them, from one goroutine to another, in order.
-// One writes and the other reads, so it needs no lock. Neither waits: the writer of a full
-// ring is told that there is no room, and woken when there is.
+// ring is a lock-free single-producer, single-consumer queue of items with optional payloads. It never
+// blocks: when it is full, reserve fails and the writer is woken once space is available.
 type ring struct {
-	reader, writer *epoll // what they sleep in
+	reader, writer *epoll // used to wake each side
 
-	_       [64]byte      // what one side writes often is not next to what the other does
-	filled  atomic.Uint64 // how many items the reader may look at
-	starved atomic.Bool   // the writer sleeps until there is room
+	_       [64]byte      // padding against false sharing
+	filled  atomic.Uint64 // total items visible to the reader
+	starved atomic.Bool   // the writer is waiting for space
 
 	_     [64]byte
-	freed atomic.Uint64 // how many items, and their bytes, the writer may write over
+	freed atomic.Uint64 // total items released by the reader, with their payloads
 
 	_ [64]byte
-	// The writer's own.
-	put      uint64 // items so far
-	told     uint64 // which the reader may look at
-	called   uint64 // for which it would have been woken
-	end      uint64 // bytes so far
-	free     uint64 // freed, when it was last looked at
-	freeEnd  uint64 // up to where the bytes were free then
-	awaits   uint64 // goes on once the reader has freed this number of items; 0: waits for none
-	unplaced []item // items without bytes that found no room
+	// Fields owned by the writer.
+	written     uint64 // total items written
+	published   uint64 // last value stored in filled
+	notified    uint64 // value of written at the last wakeup check
+	end         uint64 // end offset of the payloads written
+	cachedFreed uint64 // last loaded value of freed
+	freeEnd     uint64 // end offset of the payloads released as of cachedFreed
+	waitFreed   uint64 // the writer resumes when freed reaches this; 0 if not waiting
+	overflow    []item // control items that did not fit
 
 	_ [64]byte
-	// The reader's own.
-	got  uint64 // items so far
-	seen uint64 // filled, when it was last looked at
+	// Fields owned by the reader.
+	consumed     uint64 // total items read
+	cachedFilled uint64 // last loaded value of filled
 
 	items [ringItems]item
 	bytes [ringBytes]byte
@@ -45,183 +44,186 @@ type ring struct {
 
 // item is a message about a connection.
 type item struct {
-	line *line
-	end  uint64 // where its bytes end, counted from the first that the ring had
-	n    uint32 // how many they are
-	kind kind
+	conn *threadConn
+	end  uint64 // end offset of the payload; increases without wrapping
+	n    uint32 // payload length in bytes
+	kind msgKind
 }
 
-// kind is what an item says.
-type kind uint8
+// msgKind is the message type of an item.
+type msgKind uint8
 
 const (
-	// To a thread.
-	take   kind = iota // read and write this socket from now on
-	send               // its bytes
-	lend               // line.loan, from where it is
-	fetch              // bytes to where line.wanted says
-	pause              // do not read
-	resume             // read again
-	leave              // send what you have, and give it back
-	shut               // send what you have, and close it
-	quit               // end, once all that are to be closed are
-	// From a thread.
-	arrived // these bytes
-	fetched // a number of bytes are where they were wanted
-	ended   // it has ended, or broken: see line.why
-	drained // there is room for more output
-	left    // given back
+	// Requests from the event loop to an I/O thread.
+	msgAttach      msgKind = iota // take over the socket
+	msgWrite                      // write the payload
+	msgDirectWrite                // write threadConn.directBuf without copying
+	msgDirectRead                 // start the direct read in threadConn.readRequest
+	msgPause                      // stop reading
+	msgResume                     // resume reading
+	msgDetach                     // flush output, then hand back the socket
+	msgClose                      // flush output, then close the socket
+	msgQuit                       // exit once pending closes have finished
+	// Results from an I/O thread to the event loop.
+	msgData       // the payload was read from the socket
+	msgDirectData // n bytes were read directly into the session's buffer
+	msgEOF        // the connection ended or failed; see threadConn.err
+	msgDrained    // the thread can accept more output
+	msgDetached   // the socket was handed back
 )
 
-// room returns free memory for the bytes of the next item, at least as many as asked for, or
-// nil.
-func (r *ring) room(least int) []byte {
-	if len(r.unplaced) > 0 {
+// reserve returns at least minBytes of free space for the next item's payload, or nil if the ring is
+// full.
+func (r *ring) reserve(minBytes int) []byte {
+	if len(r.overflow) > 0 {
 		return nil
 	}
-	if room := r.look(least); room != nil {
-		return room
+	if buf := r.freeSpace(minBytes); buf != nil {
+		return buf
 	}
 	r.refresh()
-	room := r.look(least)
-	if room == nil {
+	buf := r.freeSpace(minBytes)
+	if buf == nil {
 		r.awaitHalf()
 	}
-	return room
+	return buf
 }
 
-// await has the writer go on once the reader has freed n items.
+// await arranges for the writer to resume once freed reaches n.
 func (r *ring) await(n uint64) {
-	if r.awaits == 0 || n < r.awaits {
-		r.awaits = n
+	if r.waitFreed == 0 || n < r.waitFreed {
+		r.waitFreed = n
 	}
 }
 
-// awaitHalf leaves some distance to full, so that both sides do not wake each other for every
-// item.
-func (r *ring) awaitHalf() { r.await(r.free + (r.put-r.free+1)/2) }
+// awaitHalf makes the writer wait until half the outstanding items are released, so the two sides do
+// not wake each other for every item.
+func (r *ring) awaitHalf() { r.await(r.cachedFreed + (r.written-r.cachedFreed+1)/2) }
 
-func (r *ring) look(least int) []byte {
-	if r.put-r.free == ringItems {
+func (r *ring) freeSpace(minBytes int) []byte {
+	if r.written-r.cachedFreed == ringItems {
 		return nil
 	}
 	free, at := ringBytes-int(r.end-r.freeEnd), int(r.end%ringBytes)
 	toEnd := ringBytes - at
 	switch {
-	case min(free, toEnd) >= least:
+	case min(free, toEnd) >= minBytes:
 		return r.bytes[at : at+min(free, toEnd)]
-	case free-toEnd >= least:
-		r.end += uint64(toEnd) // the rest is too short
+	case free-toEnd >= minBytes:
+		r.end += uint64(toEnd) // the tail is too short: wrap around
 		return r.bytes[:free-toEnd]
 	}
 	return nil
 }
 
-// refresh looks how much the reader has freed.
+// refresh reloads the writer's cached view of the released space.
 func (r *ring) refresh() {
 	free := r.freed.Load()
 	switch {
-	case free == r.put:
+	case free == r.written:
 		r.freeEnd = r.end
-	case free != r.free:
+	case free != r.cachedFreed:
 		r.freeEnd = r.items[(free-1)%ringItems].end
 	}
-	r.free = free
+	r.cachedFreed = free
 }
 
-// add writes an item with the first n bytes of the memory that room returned last.
-func (r *ring) add(l *line, k kind, n int) {
+// commit appends an item whose payload is the first n bytes of the last reservation.
+func (r *ring) commit(l *threadConn, k msgKind, n int) {
 	r.end += uint64(n)
-	r.place(item{line: l, kind: k, end: r.end, n: uint32(n)})
+	r.push(item{conn: l, kind: k, end: r.end, n: uint32(n)})
 }
 
-// say writes an item without bytes: sooner or later it arrives, and in order.
-func (r *ring) say(it item) {
-	if r.look(0) == nil {
+// pushControl appends an item without a payload. It never fails or reorders: if the ring is full, the
+// item waits in overflow.
+func (r *ring) pushControl(it item) {
+	if r.freeSpace(0) == nil {
 		r.refresh()
 	}
-	if len(r.unplaced) > 0 || r.look(0) == nil {
-		r.unplaced = append(r.unplaced, it)
+	if len(r.overflow) > 0 || r.freeSpace(0) == nil {
+		r.overflow = append(r.overflow, it)
 		r.awaitHalf()
 		return
 	}
 	it.end = r.end
-	r.place(it)
+	r.push(it)
 }
 
-func (r *ring) place(it item) {
-	r.items[r.put%ringItems] = it
-	r.put++
+func (r *ring) push(it item) {
+	r.items[r.written%ringItems] = it
+	r.written++
 	switch {
-	case r.put-r.called >= ringWake:
+	case r.written-r.notified >= ringWake:
 		r.publish()
-	case r.put-r.told >= ringBatch:
-		r.told = r.put
-		r.filled.Store(r.put)
+	case r.written-r.published >= ringBatch:
+		r.published = r.written
+		r.filled.Store(r.written)
 	}
 }
 
-// publish tells the reader of all items.
+// publish makes all written items visible and wakes the reader if it is asleep.
 func (r *ring) publish() {
-	if r.put == r.called {
+	if r.written == r.notified {
 		return
 	}
-	r.told, r.called = r.put, r.put
-	r.filled.Store(r.put)
+	r.published, r.notified = r.written, r.written
+	r.filled.Store(r.written)
 	if r.reader.asleep.Load() {
 		r.reader.wake()
 	}
 }
 
-// relieved reports whether what the writer waits for has happened.
-func (r *ring) relieved() bool {
-	if r.awaits == 0 || r.freed.Load() < r.awaits {
+// tryUnblock reports whether the space that the writer was waiting for is now free. If so, it retries
+// the overflow items.
+func (r *ring) tryUnblock() bool {
+	if r.waitFreed == 0 || r.freed.Load() < r.waitFreed {
 		return false
 	}
 	r.refresh()
-	waiting := r.unplaced
-	r.unplaced, r.awaits = nil, 0
+	waiting := r.overflow
+	r.overflow, r.waitFreed = nil, 0
 	for _, it := range waiting {
-		r.say(it)
+		r.pushControl(it)
 	}
 	return true
 }
 
-// mayRest is asked by a writer who is about to sleep: not if what it waits for has happened.
-func (r *ring) mayRest() bool {
-	r.starved.Store(r.awaits != 0)
-	return r.awaits == 0 || r.freed.Load() < r.awaits
+// canSleep reports whether the writer may sleep, which is false if the space it waits for is already
+// free. A waiting writer is registered for a wakeup.
+func (r *ring) canSleep() bool {
+	r.starved.Store(r.waitFreed != 0)
+	return r.waitFreed == 0 || r.freed.Load() < r.waitFreed
 }
 
-// next returns an item, or nil. It and its bytes stay until release.
+// next returns the next item, or nil. The item and its payload are valid until release.
 func (r *ring) next() *item {
-	if r.got == r.seen {
-		if r.seen = r.filled.Load(); r.got == r.seen {
+	if r.consumed == r.cachedFilled {
+		if r.cachedFilled = r.filled.Load(); r.consumed == r.cachedFilled {
 			return nil
 		}
 	}
-	r.got++
-	return &r.items[(r.got-1)%ringItems]
+	r.consumed++
+	return &r.items[(r.consumed-1)%ringItems]
 }
 
-// back makes next return the last item again.
-func (r *ring) back() { r.got-- }
+// unread makes next return the last item again.
+func (r *ring) unread() { r.consumed-- }
 
-// data is the memory of an item's bytes.
+// data returns an item's payload, which aliases the ring.
 func (r *ring) data(it *item) []byte {
 	start := (it.end - uint64(it.n)) % ringBytes
 	return r.bytes[start : start+uint64(it.n) : start+uint64(it.n)]
 }
 
-// waiting reports whether there are items to read.
-func (r *ring) waiting() bool { return r.got != r.filled.Load() }
+// hasItems reports whether there are items to read.
+func (r *ring) hasItems() bool { return r.consumed != r.filled.Load() }
 
-// release lets the writer use the memory of all that was read.
+// release returns the space of all consumed items to the writer.
 func (r *ring) release() {
-	if r.freed.Load() == r.got {
+	if r.freed.Load() == r.consumed {
 		return
 	}
-	r.freed.Store(r.got)
+	r.freed.Store(r.consumed)
 	if r.starved.Load() && r.writer.asleep.Load() {
 		r.writer.wake()
 	}

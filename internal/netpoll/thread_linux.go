@@ -8,319 +8,319 @@ import (
 )
 
 const (
-	// ringLeast is the least room in a ring for which a thread reads a socket.
-	ringLeast = 16 << 10
-	// readMost is what it reads from one before it looks at the others.
-	readMost = 64 << 10
-	// ordersMost is how many orders it carries out before it reads again.
-	ordersMost = 512
-	// flowMost is after how much of a connection it waits until the loop has seen that, so that
-	// others come in between.
-	flowMost = readMost + 1
+	// minRingSpace is the free ring space, in bytes, that a thread needs to read a socket.
+	minRingSpace = 16 << 10
+	// maxReadBytes is how much a thread reads from one socket before serving the others.
+	maxReadBytes = 64 << 10
+	// maxRequestBatch is how many requests a thread processes before polling again.
+	maxRequestBatch = 512
+	// flowWindow ensures fairness: after reading this many bytes from a connection, a thread stops
+	// reading it until the event loop has caught up.
+	flowWindow = maxReadBytes + 1
 )
 
-// thread reads and writes sockets for a loop. It knows nothing of them but their bytes: these
-// come and go through two rings.
-type thread struct {
-	crew   *crew
-	poller *Poller // its own
-	orders ring    // from the loop
-	news   ring    // to the loop
+// ioThread reads and writes sockets for an event loop. It does no parsing; raw bytes pass through two
+// rings.
+type ioThread struct {
+	pool     *ioThreadPool
+	poller   *Poller // separate from the event loop's poller
+	requests ring    // from the event loop
+	results  ring    // to the event loop
 
-	// The loop's.
-	lines int // that it has, but for those it was asked to close
+	// Owned by the event loop.
+	numConns int // assigned connections, excluding those being closed
 
-	// Its own.
-	parked  []*line // not read from while news has no room
-	closing []*line // with output that the socket has not taken yet
-	quits   bool
-	ended   atomic.Bool
+	// Owned by the thread.
+	parked   []*threadConn // reading is suspended until results has space
+	closing  []*threadConn // waiting to flush output before closing
+	quitting bool
+	exited   atomic.Bool
 }
 
-// farEnd is what a thread keeps of a connection.
-type farEnd struct {
-	conn    native
-	out     []byte    // output that the socket has not taken
-	lent    bool      // it is the session's memory
-	until   time.Time // for how long a closed connection may take for that
-	read    uint64    // bytes so far
-	wanted  []byte    // memory of the session, to read into
-	flow    int       // bytes that were read since the loop was seen to have caught up
-	last    uint64    // how many items news had with the last of them
-	paused  bool      // by the loop
-	parked  bool
-	leaving bool
-	closing bool
-	gone    bool // closed, or given back
-	over    bool // there is nothing more to read, or to write
+// workerState is the part of a threadConn that the I/O thread owns.
+type workerState struct {
+	conn          native
+	out           []byte    // unsent output
+	borrowed      bool      // out aliases the session's buffer
+	closeDeadline time.Time // when to stop flushing a closing connection
+	bytesRead     uint64    // total bytes read
+	directBuf     []byte    // remaining destination of a direct read
+	inFlight      int       // bytes read since the event loop last caught up
+	lastResult    uint64    // value of results.written after the latest read
+	paused        bool      // paused by the event loop
+	parked        bool
+	detaching     bool
+	closing       bool
+	released      bool // closed, or handed back to the event loop
+	eof           bool // EOF or an I/O error occurred
 }
 
-// run drives the thread until it is told to quit.
-func (t *thread) run() {
-	defer t.ended.Store(true)
+// run is the thread's main loop. It returns after msgQuit.
+func (t *ioThread) run() {
+	defer t.exited.Store(true)
 	var evs []Event
-	for !t.quits || len(t.closing) > 0 {
+	for !t.quitting || len(t.closing) > 0 {
 		var err error
-		if evs, err = t.poller.Wait(evs[:0], t.patience()); err != nil {
-			panic("endpoint: a thread cannot wait: " + err.Error())
+		if evs, err = t.poller.Wait(evs[:0], t.waitTimeout()); err != nil {
+			panic("netpoll: I/O thread poll failed: " + err.Error())
 		}
 		for _, ev := range evs {
-			l, ok := ev.Owner.(*line)
-			if !ok || l.end.gone {
+			l, ok := ev.Owner.(*threadConn)
+			if !ok || l.worker.released {
 				continue
 			}
 			if ev.Writable {
 				t.flush(l)
 			}
-			if ev.Readable && !l.end.gone {
+			if ev.Readable && !l.worker.released {
 				t.receive(l)
 			}
 		}
-		t.obey()
-		if t.news.relieved() {
+		t.processRequests()
+		if t.results.tryUnblock() {
 			t.unpark()
 		}
-		t.news.publish()
-		t.endClosing()
+		t.results.publish()
+		t.sweepClosing()
 	}
 }
 
-// patience is how long the thread may sleep: until the next closed connection has had its time.
-func (t *thread) patience() time.Duration {
+// waitTimeout returns the time until the earliest close deadline, or -1 if there is none.
+func (t *ioThread) waitTimeout() time.Duration {
 	if len(t.closing) == 0 {
 		return -1
 	}
-	return max(time.Until(t.closing[0].end.until), 0)
+	return max(time.Until(t.closing[0].worker.closeDeadline), 0)
 }
 
-// mayRest is asked when the thread is about to sleep.
-func (t *thread) mayRest() bool { return !t.orders.waiting() && t.news.mayRest() }
+// canSleep reports whether the thread has no work in its rings.
+func (t *ioThread) canSleep() bool { return !t.requests.hasItems() && t.results.canSleep() }
 
 // receive reads a socket once.
-func (t *thread) receive(l *line) {
-	if l.end.closing || l.end.over {
-		t.deaf(l)
+func (t *ioThread) receive(l *threadConn) {
+	if l.worker.closing || l.worker.eof {
+		t.handleHangup(l)
 		return
 	}
-	room := t.roomFor(l)
-	if room == nil {
-		l.end.parked = true
+	buf := t.readBuffer(l)
+	if buf == nil {
+		l.worker.parked = true
 		t.parked = append(t.parked, l)
-		t.listen(l)
+		t.updateReadInterest(l)
 		return
 	}
-	n, err := l.end.conn.Read(room)
-	l.end.read += uint64(max(n, 0))
+	n, err := l.worker.conn.Read(buf)
+	l.worker.bytesRead += uint64(max(n, 0))
 	switch {
 	case err != nil:
 		if !errors.Is(err, ErrAgain) {
-			t.end(l, err)
+			t.fail(l, err)
 		}
-	case len(l.end.wanted) > 0:
-		l.end.wanted = l.end.wanted[n:]
-		t.news.say(item{line: l, kind: fetched, n: uint32(n)})
+	case len(l.worker.directBuf) > 0:
+		l.worker.directBuf = l.worker.directBuf[n:]
+		t.results.pushControl(item{conn: l, kind: msgDirectData, n: uint32(n)})
 	default:
-		t.news.add(l, arrived, n)
-		l.end.flow += n
-		l.end.last = t.news.put
+		t.results.commit(l, msgData, n)
+		l.worker.inFlight += n
+		l.worker.lastResult = t.results.written
 	}
 }
 
-// roomFor returns memory to read into, or nil if the loop has to catch up first.
-func (t *thread) roomFor(l *line) []byte {
-	if wanted := l.end.wanted; len(wanted) > 0 {
-		if t.news.room(0) == nil {
+// readBuffer returns the buffer for the next read, or nil if the event loop must catch up first.
+func (t *ioThread) readBuffer(l *threadConn) []byte {
+	if dst := l.worker.directBuf; len(dst) > 0 {
+		if t.results.reserve(0) == nil {
 			return nil
 		}
-		return wanted[:min(len(wanted), fetchMost)]
+		return dst[:min(len(dst), maxDirectRead)]
 	}
-	if l.end.flow >= flowMost {
-		if l.end.last > t.news.freed.Load() {
-			t.news.await(l.end.last)
+	if l.worker.inFlight >= flowWindow {
+		if l.worker.lastResult > t.results.freed.Load() {
+			t.results.await(l.worker.lastResult)
 			return nil
 		}
-		l.end.flow = 0
+		l.worker.inFlight = 0
 	}
-	room := t.news.room(ringLeast)
-	return room[:min(len(room), readMost)]
+	buf := t.results.reserve(minRingSpace)
+	return buf[:min(len(buf), maxReadBytes)]
 }
 
-// deaf is called when a connection has something to read that nobody wants: as it is
-// watched for nothing but room, it has broken.
-func (t *thread) deaf(l *line) {
-	if l.end.closing {
+// handleHangup handles a Readable event on a closing or ended connection. Reads are disabled there, so
+// the event can only mean a hangup or error.
+func (t *ioThread) handleHangup(l *threadConn) {
+	if l.worker.closing {
 		t.close(l)
 		return
 	}
-	l.end.conn.leave() // or each wait would report it
+	l.worker.conn.unregister() // otherwise every Wait would report it again
 }
 
-// end tells the loop that a connection is over.
-func (t *thread) end(l *line, why error) {
-	l.taken.Add(uint64(len(l.end.out)))
-	l.end.out = nil
-	if l.end.over {
+// fail discards pending output and reports err to the event loop.
+func (t *ioThread) fail(l *threadConn, err error) {
+	l.bytesSent.Add(uint64(len(l.worker.out)))
+	l.worker.out = nil
+	if l.worker.eof {
 		return
 	}
-	l.end.over = true
-	t.listen(l)
-	if !l.end.closing {
-		l.why = why
-		t.news.say(item{line: l, kind: ended})
+	l.worker.eof = true
+	t.updateReadInterest(l)
+	if !l.worker.closing {
+		l.err = err
+		t.results.pushControl(item{conn: l, kind: msgEOF})
 	}
 }
 
-// listen has the socket read, or not.
-func (t *thread) listen(l *line) {
-	e := &l.end
-	l.end.conn.PauseRead(e.paused || e.parked || e.closing || e.over)
+// updateReadInterest enables or disables read events to match the connection's state.
+func (t *ioThread) updateReadInterest(l *threadConn) {
+	e := &l.worker
+	l.worker.conn.PauseRead(e.paused || e.parked || e.closing || e.eof)
 }
 
-// unpark reads again from those for whose bytes there was no room.
-func (t *thread) unpark() {
+// unpark resumes reading the connections that were waiting for ring space.
+func (t *ioThread) unpark() {
 	for _, l := range t.parked {
-		l.end.parked = false
-		if !l.end.gone {
-			t.listen(l)
+		l.worker.parked = false
+		if !l.worker.released {
+			t.updateReadInterest(l)
 		}
 	}
 	clear(t.parked)
 	t.parked = t.parked[:0]
 }
 
-// obey does what the loop has asked for.
-func (t *thread) obey() {
-	for range ordersMost {
-		it := t.orders.next()
+// processRequests handles one batch of requests from the event loop.
+func (t *ioThread) processRequests() {
+	for range maxRequestBatch {
+		it := t.requests.next()
 		if it == nil {
 			break
 		}
-		l := it.line
+		l := it.conn
 		switch it.kind {
-		case take:
-			l.end.conn.WantWrite(false)
-			t.listen(l)
-			if err := l.end.conn.join(t.poller, l); err != nil {
-				t.end(l, err)
+		case msgAttach:
+			l.worker.conn.WantWrite(false)
+			t.updateReadInterest(l)
+			if err := l.worker.conn.register(t.poller, l); err != nil {
+				t.fail(l, err)
 			}
-		case send:
-			t.send(l, t.orders.data(it), false)
-		case lend:
-			p := l.loan
-			l.loan = nil
+		case msgWrite:
+			t.send(l, t.requests.data(it), false)
+		case msgDirectWrite:
+			p := l.directBuf
+			l.directBuf = nil
 			t.send(l, p, true)
-		case fetch:
-			t.want(l)
-		case pause, resume:
-			l.end.paused = it.kind == pause
-			if !l.end.gone {
-				t.listen(l)
+		case msgDirectRead:
+			t.startDirectRead(l)
+		case msgPause, msgResume:
+			l.worker.paused = it.kind == msgPause
+			if !l.worker.released {
+				t.updateReadInterest(l)
 			}
-		case leave:
-			l.end.leaving = true
+		case msgDetach:
+			l.worker.detaching = true
 			t.flush(l)
-		case shut:
-			t.shut(l)
-		case quit:
-			t.quits = true
+		case msgClose:
+			t.closeAfterFlush(l)
+		case msgQuit:
+			t.quitting = true
 		}
 	}
-	t.orders.release()
+	t.requests.release()
 }
 
-// send writes p, and keeps what the socket does not take: a copy, unless p is lent.
-func (t *thread) send(l *line, p []byte, lent bool) {
-	if l.end.over {
-		l.taken.Add(uint64(len(p)))
+// send writes p and buffers the unsent remainder, copying it unless borrowed is set.
+func (t *ioThread) send(l *threadConn, p []byte, borrowed bool) {
+	if l.worker.eof {
+		l.bytesSent.Add(uint64(len(p)))
 		return
 	}
-	if len(l.end.out) > 0 {
-		l.end.out = append(l.end.out, p...)
+	if len(l.worker.out) > 0 {
+		l.worker.out = append(l.worker.out, p...)
 		return
 	}
 	if p = t.write(l, p); len(p) == 0 {
 		return
 	}
-	if !lent {
+	if !borrowed {
 		p = slices.Clone(p)
 	}
-	l.end.out, l.end.lent = p, lent
-	l.end.conn.WantWrite(true)
+	l.worker.out, l.worker.borrowed = p, borrowed
+	l.worker.conn.WantWrite(true)
 }
 
-// write returns what the socket does not take of p.
-func (t *thread) write(l *line, p []byte) []byte {
+// write writes p until the socket would block, and returns the unsent remainder.
+func (t *ioThread) write(l *threadConn, p []byte) []byte {
 	for len(p) > 0 {
-		n, err := l.end.conn.Write(p)
-		l.taken.Add(uint64(n))
+		n, err := l.worker.conn.Write(p)
+		l.bytesSent.Add(uint64(n))
 		p = p[n:]
 		if err != nil && !errors.Is(err, ErrAgain) {
-			l.taken.Add(uint64(len(p)))
-			t.end(l, err)
+			l.bytesSent.Add(uint64(len(p)))
+			t.fail(l, err)
 			return nil
 		}
 		if err != nil || n == 0 {
 			return p
 		}
 	}
-	if l.tell.Load() {
-		l.tell.Store(false)
-		t.news.say(item{line: l, kind: drained})
+	if l.notifyDrained.Load() {
+		l.notifyDrained.Store(false)
+		t.results.pushControl(item{conn: l, kind: msgDrained})
 	}
 	return nil
 }
 
-// flush goes on with what the socket did not take, and then with what waits for that.
-func (t *thread) flush(l *line) {
-	e := &l.end
+// flush writes buffered output. Once it is all sent, flush completes a pending close or detach.
+func (t *ioThread) flush(l *threadConn) {
+	e := &l.worker
 	if len(e.out) > 0 {
 		out := e.out
-		e.out = nil // or a broken connection would count it twice
+		e.out = nil // otherwise a write error would count these bytes twice
 		if e.out = t.write(l, out); len(e.out) > 0 {
 			return
 		}
-		l.end.conn.WantWrite(false)
+		l.worker.conn.WantWrite(false)
 	}
 	switch {
-	case e.gone:
+	case e.released:
 	case e.closing:
 		t.close(l)
-	case e.leaving:
-		e.gone = true
-		l.end.conn.leave()
-		t.news.say(item{line: l, kind: left})
+	case e.detaching:
+		e.released = true
+		l.worker.conn.unregister()
+		t.results.pushControl(item{conn: l, kind: msgDetached})
 	}
 }
 
-// shut closes a connection once its output is sent, but for what is lent: its session has not
-// given that away.
-func (t *thread) shut(l *line) {
-	e := &l.end
+// closeAfterFlush closes a connection once its output is sent. An unfinished direct write is dropped,
+// because the session still owns that buffer.
+func (t *ioThread) closeAfterFlush(l *threadConn) {
+	e := &l.worker
 	e.closing = true
-	if e.gone || len(e.out) == 0 || e.lent {
+	if e.released || len(e.out) == 0 || e.borrowed {
 		t.close(l)
 		return
 	}
-	e.until = time.Now().Add(closeLinger)
+	e.closeDeadline = time.Now().Add(closeLinger)
 	t.closing = append(t.closing, l)
-	t.listen(l)
+	t.updateReadInterest(l)
 }
 
-func (t *thread) close(l *line) {
-	l.end.gone, l.end.out = true, nil
-	l.end.conn.Close()
+func (t *ioThread) close(l *threadConn) {
+	l.worker.released, l.worker.out = true, nil
+	l.worker.conn.Close()
 }
 
-// endClosing forgets closed connections, and closes those that have had their time.
-func (t *thread) endClosing() {
+// sweepClosing closes connections whose deadline has passed and removes closed ones from t.closing.
+func (t *ioThread) sweepClosing() {
 	if len(t.closing) == 0 {
 		return
 	}
 	now := time.Now()
-	t.closing = slices.DeleteFunc(t.closing, func(l *line) bool {
-		if !l.end.gone && !now.Before(l.end.until) {
+	t.closing = slices.DeleteFunc(t.closing, func(l *threadConn) bool {
+		if !l.worker.released && !now.Before(l.worker.closeDeadline) {
 			t.close(l)
 		}
-		return l.end.gone
+		return l.worker.released
 	})
 }

@@ -13,17 +13,17 @@ import (
 	"time"
 )
 
-// relay is a session of a test's loop: it sends back what it reads.
-type relay struct {
+// echoSession is a test session that writes back its input.
+type echoSession struct {
 	conn   Conn
 	out    []byte
 	paused bool
-	large  []byte // what it reads next belongs here
-	got    int    // of that
+	large  []byte // destination of the current Receive, or nil
+	got    int    // bytes of large filled so far
 }
 
-// read reads into buf, or now and then a large argument to its place.
-func (r *relay) read(buf []byte) error {
+// read randomly chooses between a Read into buf and a Receive into a large buffer.
+func (r *echoSession) read(buf []byte) error {
 	if r.large == nil && rand.IntN(4) == 0 {
 		r.large = make([]byte, ReceiveMin+rand.IntN(300_000))
 	}
@@ -35,16 +35,16 @@ func (r *relay) read(buf []byte) error {
 	n, err := r.conn.Receive(r.large[r.got:])
 	n = max(n, 0)
 	r.out = append(r.out, r.large[r.got:r.got+n]...)
-	if r.got += n; r.got == len(r.large) || rand.IntN(50) == 0 { // or it is given up
+	if r.got += n; r.got == len(r.large) || rand.IntN(50) == 0 { // occasionally abandon the buffer early
 		r.large, r.got = nil, 0
 	}
 	return err
 }
 
-const relayMost = 256 << 10 // of output, before it reads no more
+const maxEchoOutput = 256 << 10 // pending output bytes above which reading pauses
 
-// serve does what an event calls for; an error ends the relay.
-func (r *relay) serve(ev Event, buf []byte) error {
+// serve handles one event. An error ends the session.
+func (r *echoSession) serve(ev Event, buf []byte) error {
 	if ev.Readable && !r.paused {
 		if err := r.read(buf); err != nil && !errors.Is(err, ErrAgain) {
 			return err
@@ -60,31 +60,31 @@ func (r *relay) serve(ev Event, buf []byte) error {
 		}
 	}
 	r.conn.WantWrite(len(r.out) > 0)
-	if paused := len(r.out) > relayMost; paused != r.paused {
+	if paused := len(r.out) > maxEchoOutput; paused != r.paused {
 		r.paused = paused
 		r.conn.PauseRead(paused)
 	}
 	return nil
 }
 
-// relays runs a loop of them until stop; between calls between its turns.
-func relays(t *testing.T, accepted <-chan net.Conn, between func(*Poller), stop *atomic.Bool) {
+// runEchoLoop serves echo sessions until stop is set. It calls beforeWait in every iteration.
+func runEchoLoop(t *testing.T, accepted <-chan net.Conn, beforeWait func(*Poller), stop *atomic.Bool) {
 	p, err := NewPoller()
 	if err != nil {
 		t.Error(err)
 		return
 	}
 	defer p.Close()
-	buf := make([]byte, 10_000) // not a multiple of anything
+	buf := make([]byte, 10_000) // deliberately not aligned with any buffer size
 	var evs []Event
 	for !stop.Load() {
-		between(p)
+		beforeWait(p)
 		if evs, err = p.Wait(evs[:0], time.Millisecond); err != nil {
 			t.Error(err)
 			return
 		}
 		for _, ev := range evs {
-			r, ok := ev.Owner.(*relay)
+			r, ok := ev.Owner.(*echoSession)
 			if !ok || r.conn == nil {
 				continue
 			}
@@ -97,7 +97,7 @@ func relays(t *testing.T, accepted <-chan net.Conn, between func(*Poller), stop 
 		for more := true; more; {
 			select {
 			case nc := <-accepted:
-				r := new(relay)
+				r := new(echoSession)
 				if r.conn, err = p.Add(nc, r); err != nil {
 					t.Error(err)
 				}
@@ -108,7 +108,7 @@ func relays(t *testing.T, accepted <-chan net.Conn, between func(*Poller), stop 
 	}
 }
 
-// expectEcho sends bytes in pieces while it reads them back, and then hears of the end.
+// expectEcho sends size random bytes in chunks and checks that they are echoed, followed by EOF.
 func expectEcho(t *testing.T, nc net.Conn, size int) {
 	defer nc.Close()
 	sent := make([]byte, size)
@@ -132,40 +132,39 @@ func expectEcho(t *testing.T, nc net.Conn, size int) {
 		return
 	}
 	if !bytes.Equal(got, sent) {
-		t.Error("something else came back")
+		t.Error("echoed data differs from sent data")
 	}
 	if err := nc.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
 		t.Error(err)
 	}
 	if n, err := nc.Read(got); n != 0 || !errors.Is(err, io.EOF) {
-		t.Errorf("at the end %d bytes and %v come", n, err)
+		t.Errorf("final Read = %d, %v, want EOF", n, err)
 	}
 }
 
-// Clients notice nothing while their sockets move between the loop and its threads, whatever
-// they send, and however slowly they read.
-func TestSocketsMove(t *testing.T) {
-	for _, secured := range []bool{false, true} {
+// No data is lost or reordered while sockets migrate between the event loop and I/O threads.
+func TestSocketMigration(t *testing.T) {
+	for _, useTLS := range []bool{false, true} {
 		name := "plain"
-		if secured {
+		if useTLS {
 			name = "TLS"
 		}
-		t.Run(name, func(t *testing.T) { socketsMove(t, secured) })
+		t.Run(name, func(t *testing.T) { testSocketMigration(t, useTLS) })
 	}
 }
 
-func socketsMove(t *testing.T, secured bool) {
+func testSocketMigration(t *testing.T, useTLS bool) {
 	var (
 		accepted = make(chan net.Conn, 32)
-		dial     = listenFor(t, accepted, secured)
+		dial     = startListener(t, accepted, useTLS)
 		stop     atomic.Bool
 		loop     sync.WaitGroup
 		moved    time.Time
 		served   atomic.Int32
 	)
 	loop.Go(func() {
-		relays(t, accepted, func(p *Poller) {
-			// In the end they stay where they are: a further move would make up for an event that was lost.
+		runEchoLoop(t, accepted, func(p *Poller) {
+			// Stop resizing the pool toward the end, because another migration could mask a lost event.
 			if time.Since(moved) < 3*time.Millisecond || served.Load() >= 10 {
 				return
 			}
@@ -192,20 +191,20 @@ func socketsMove(t *testing.T, secured bool) {
 	loop.Wait()
 }
 
-// listenFor hands on what connects through dial.
-func listenFor(t *testing.T, accepted chan<- net.Conn, secured bool) (dial func() (net.Conn, error)) {
+// startListener sends incoming connections to accepted, and returns a function that dials the listener.
+func startListener(t *testing.T, accepted chan<- net.Conn, useTLS bool) (dial func() (net.Conn, error)) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
 	dial = func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
-	greet := func(nc net.Conn) (net.Conn, error) { return nc, nil }
-	if secured {
+	handshake := func(nc net.Conn) (net.Conn, error) { return nc, nil }
+	if useTLS {
 		dial = func() (net.Conn, error) {
 			return tls.Dial("tcp", ln.Addr().String(), &tls.Config{InsecureSkipVerify: true})
 		}
-		greet = greeterFor(t)
+		handshake = newServerHandshake(t)
 	}
 	go func() {
 		for {
@@ -214,7 +213,7 @@ func listenFor(t *testing.T, accepted chan<- net.Conn, secured bool) (dial func(
 				return
 			}
 			go func() {
-				if nc, err := greet(nc); err != nil {
+				if nc, err := handshake(nc); err != nil {
 					t.Error(err)
 				} else {
 					accepted <- nc
@@ -225,10 +224,11 @@ func listenFor(t *testing.T, accepted chan<- net.Conn, secured bool) (dial func(
 	return dial
 }
 
-// A thread sends large output from where it is: Send tells of it once it is sent.
-func TestLargeOutputIsLent(t *testing.T) {
+// An I/O thread sends large output directly from the caller's buffer, so Send counts bytes only after
+// they are sent.
+func TestLargeOutputIsNotCopied(t *testing.T) {
 	accepted := make(chan net.Conn, 1)
-	client, err := listenFor(t, accepted, false)()
+	client, err := startListener(t, accepted, false)()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,12 +245,12 @@ func TestLargeOutputIsLent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Wait(nil, 0); err != nil { // until then it is the loop's
+	if _, err := p.Wait(nil, 0); err != nil { // moves the socket to the thread
 		t.Fatal(err)
 	}
 	out := bytes.Repeat([]byte("0123456789"), 100_000)
 	if n, err := conn.Send(out); n != 0 || !errors.Is(err, ErrAgain) {
-		t.Fatalf("at once %d bytes are sent, and %v", n, err)
+		t.Fatalf("first Send = %d, %v, want 0, ErrAgain", n, err)
 	}
 	conn.WantWrite(true)
 	got := make(chan []byte)
@@ -272,16 +272,16 @@ func TestLargeOutputIsLent(t *testing.T) {
 		}
 	}
 	if !bytes.Equal(<-got, out) {
-		t.Error("something else came")
+		t.Error("received data differs from sent data")
 	}
 	conn.Close()
 }
 
-// The loop reads what it retains itself: what has come is there without a Wait. A thread gives
-// back what it has.
-func TestRetain(t *testing.T) {
+// The event loop reads a pinned socket directly, so input is available without a Wait. Pinning takes a
+// socket back from its I/O thread.
+func TestPinToLoop(t *testing.T) {
 	accepted := make(chan net.Conn, 1)
-	dial := listenFor(t, accepted, false)
+	dial := startListener(t, accepted, false)
 	p, err := NewPoller()
 	if err != nil {
 		t.Fatal(err)
@@ -290,7 +290,7 @@ func TestRetain(t *testing.T) {
 	if err := p.Spread(2); err != nil {
 		t.Fatal(err)
 	}
-	for _, spread := range []bool{false, true} {
+	for _, onThread := range []bool{false, true} {
 		client, err := dial()
 		if err != nil {
 			t.Fatal(err)
@@ -300,13 +300,13 @@ func TestRetain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if spread {
+		if onThread {
 			if _, err := p.Wait(nil, 0); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if p.Retain(conn, true) == spread {
-			t.Errorf("whether a thread has it: not %v", spread)
+		if p.Retain(conn, true) == onThread {
+			t.Errorf("PinToLoop = %v, want the opposite", onThread)
 		}
 		for !p.Retain(conn, true) {
 			if _, err := p.Wait(nil, time.Millisecond); err != nil {
@@ -330,11 +330,11 @@ func TestRetain(t *testing.T) {
 	}
 }
 
-// givenBack returns a connection of which a thread has read "ab", and which it has given back to the loop
-// before it ended. The owner has paused, and read nothing.
-func givenBack(t *testing.T, secured bool) (p *Poller, conn *socket, client net.Conn) {
+// detachedConn returns a paused connection with the unread input "ab". The I/O thread that read it has
+// handed back the socket and exited.
+func detachedConn(t *testing.T, useTLS bool) (p *Poller, conn *socket, client net.Conn) {
 	accepted := make(chan net.Conn, 1)
-	client, err := listenFor(t, accepted, secured)()
+	client, err := startListener(t, accepted, useTLS)()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -349,7 +349,7 @@ func givenBack(t *testing.T, secured bool) (p *Poller, conn *socket, client net.
 	}
 	conn = added.(*socket)
 	t.Cleanup(conn.Close)
-	spread := func(threads int, until func() bool) {
+	setThreads := func(threads int, until func() bool) {
 		for err = p.Spread(threads); err == nil && !until(); {
 			_, err = p.Wait(nil, time.Millisecond)
 		}
@@ -357,17 +357,17 @@ func givenBack(t *testing.T, secured bool) (p *Poller, conn *socket, client net.
 			t.Fatal(err)
 		}
 	}
-	spread(1, func() bool { return conn.line != nil })
+	setThreads(1, func() bool { return conn.threaded != nil })
 	if _, err := client.Write([]byte("ab")); err != nil {
 		t.Fatal(err)
 	}
-	spread(1, conn.line.unread)
+	setThreads(1, conn.threaded.hasUnread)
 	conn.PauseRead(true)
-	spread(0, func() bool { return len(conn.crew.threads)+len(conn.crew.ending) == 0 })
+	setThreads(0, func() bool { return len(conn.pool.threads)+len(conn.pool.stopping) == 0 })
 	return p, conn, client
 }
 
-// readByEvents reads a byte for each event, until a wait brings none.
+// readByEvents reads one byte per Readable event until Wait returns no events.
 func readByEvents(t *testing.T, p *Poller, conn Conn) string {
 	var got []byte
 	for {
@@ -387,28 +387,29 @@ func readByEvents(t *testing.T, p *Poller, conn Conn) string {
 	}
 }
 
-// What a thread has read is reported when no thread is left, though the socket has nothing.
-func TestInputOutlastsItsThread(t *testing.T) {
-	p, conn, _ := givenBack(t, false)
+// Input read by an I/O thread is still reported after the last thread has exited, although the socket
+// is empty.
+func TestInputSurvivesThreadExit(t *testing.T) {
+	p, conn, _ := detachedConn(t, false)
 	conn.PauseRead(false)
 	if got := readByEvents(t, p, conn); got != "ab" {
-		t.Errorf("the owner gets %q", got)
+		t.Errorf("read %q, want ab", got)
 	}
 }
 
-// What TLS has taken from the socket is reported after what a thread has read before it.
-func TestDecryptedInputFollowsThatOfAThread(t *testing.T) {
-	p, conn, client := givenBack(t, true)
+// Input buffered in the TLS layer is delivered after the input that an I/O thread read earlier.
+func TestTLSInputOrderAfterDetach(t *testing.T) {
+	p, conn, client := detachedConn(t, true)
 	if _, err := client.Write([]byte("-cd")); err != nil {
 		t.Fatal(err)
 	}
-	for n, err := 0, ErrAgain; n == 0; n, err = conn.native.Read(make([]byte, 1)) { // as if the thread had no room for more
+	for n, err := 0, ErrAgain; n == 0; n, err = conn.native.Read(make([]byte, 1)) { // simulate a short read by the thread
 		if !errors.Is(err, ErrAgain) {
 			t.Fatal(err)
 		}
 	}
 	conn.PauseRead(false)
 	if got := readByEvents(t, p, conn); got != "abcd" {
-		t.Errorf("the owner gets %q", got)
+		t.Errorf("read %q, want abcd", got)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// suites are those of TLS 1.2 that Go holds for safe, as OpenSSL calls them.
+// suites lists the TLS 1.2 cipher suites that Go considers secure, with their OpenSSL names.
 var suites = [...]struct {
 	name string
 	id   uint16
@@ -24,8 +24,7 @@ var suites = [...]struct {
 	{"ECDHE-RSA-AES256-SHA", tls.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA},
 }
 
-// classes are OpenSSL's words for several suites at once, and what the names of those of ours
-// contain, between hyphens.
+// classes maps OpenSSL's cipher group keywords to a substring that identifies the matching suite names.
 var classes = [...]struct{ words, part string }{
 	{"ALL DEFAULT PROFILE=SYSTEM HIGH ECDHE EECDH kECDHE kEECDH ECDH", "-ECDHE-"},
 	{"ECDSA aECDSA", "-ECDSA-"},
@@ -40,27 +39,27 @@ var classes = [...]struct{ words, part string }{
 	{"TLSv1.2", "-POLY1305-"},
 }
 
-// othersWords are the classes to which none of our suites belongs, and parts of others' names.
-const othersWords = " MEDIUM LOW EXP EXPORT EXPORT40 EXPORT56 COMPLEMENTOFDEFAULT COMPLEMENTOFALL eNULL NULL aNULL" +
+// unsupportedKeywords lists the OpenSSL groups that match none of our suites, and the components of
+// other suites' names.
+const unsupportedKeywords = " MEDIUM LOW EXP EXPORT EXPORT40 EXPORT56 COMPLEMENTOFDEFAULT COMPLEMENTOFALL eNULL NULL aNULL" +
 	" RSA kRSA DH DHE EDH ADH AECDH kDH kDHE kEDH kDHr kDHd kECDH aDH aECDH DSS aDSS SSLv3 SSLv2" +
 	" 3DES DES CBC3 RC2 RC4 IDEA SEED MD5 SHA256 SHA384 AESCCM AESCCM8 CCM CCM8 GCM 128 256 POLY1305" +
 	" ARIA ARIA128 ARIA256 ARIAGCM CAMELLIA CAMELLIA128 CAMELLIA256 GOST GOST94 GOST89MAC kGOST aGOST aGOST01" +
 	" aECDH kECDHr kECDHe TLSv1.1 TLSv1.3 PSK kPSK aPSK kRSAPSK kECDHEPSK kDHEPSK SRP kSRP aSRP KRB5 aKRB5 kKRB5 "
 
-// cipherList is what a list in OpenSSL's form comes to, such as "DEFAULT:!MEDIUM" or
-// "EECDH+AESGCM:!aNULL". The order of a list has no meaning: Go puts the fastest first that is
-// safe.
+// cipherList is a parsed OpenSSL cipher list, such as "DEFAULT:!MEDIUM" or "EECDH+AESGCM:!aNULL". Order
+// is ignored, because Go applies its own preference order.
 type cipherList struct {
-	ids     []uint16
-	missing []string // items that would add what Go does not have
-	others  bool     // some of them are known: it is suites of others that they add
-	level   int      // @SECLEVEL
+	ids          []uint16
+	missing      []string // items that add no suite that Go supports
+	knownMissing bool     // at least one missing item is a valid OpenSSL name
+	level        int      // @SECLEVEL
 }
 
-// readCipherList reads such a list. An item that adds suites Go does not have adds nothing, and
-// one that removes them is right already; OpenSSL does the same with suites it does not have.
-func readCipherList(list string) (l cipherList, err error) {
-	var removed []uint16 // for good
+// parseCipherList parses an OpenSSL cipher list. As in OpenSSL, adding or removing an unsupported suite
+// has no effect.
+func parseCipherList(list string) (l cipherList, err error) {
+	var removed []uint16 // permanently excluded with "!"
 	separator := func(r rune) bool { return strings.ContainsRune(":,; ", r) }
 	for _, item := range strings.FieldsFunc(strings.ReplaceAll(list, "@", ":@"), separator) {
 		if item[0] == '@' {
@@ -70,15 +69,15 @@ func readCipherList(list string) (l cipherList, err error) {
 			continue
 		}
 		words := strings.TrimLeft(item, "!-+")
-		chosen, known := chosenSuites(words)
+		chosen, known := matchingSuites(words)
 		if !known && item != words && item[0] != '+' {
-			return l, fmt.Errorf("tls-ciphers: %s is not known, so what it excludes would be offered; these are: %s", item, suiteNames())
+			return l, fmt.Errorf("tls-ciphers: %s is not known, so the exclusion cannot be enforced; supported suites: %s", item, suiteNames())
 		} else if !known || len(chosen) == 0 && words == item {
-			l.missing, l.others = append(l.missing, item), l.others || known
+			l.missing, l.knownMissing = append(l.missing, item), l.knownMissing || known
 		}
 		among := func(id uint16) bool { return slices.Contains(chosen, id) }
 		switch item[0] {
-		case '+': // it only moves them to the end
+		case '+': // only changes the order
 		case '!':
 			removed = append(removed, chosen...)
 			l.ids = slices.DeleteFunc(l.ids, among)
@@ -95,36 +94,36 @@ func readCipherList(list string) (l cipherList, err error) {
 	return l, nil
 }
 
-// command is an item that is about the whole list.
+// command applies an "@" item, which affects the whole list.
 func (l *cipherList) command(item string) error {
 	digit, isLevel := strings.CutPrefix(item, "@SECLEVEL=")
 	switch {
-	case item == "@STRENGTH": // an order
-	case isLevel && len(digit) == 1 && digit[0] >= '0' && int(digit[0]-'0') < len(shortestKeys):
+	case item == "@STRENGTH": // only changes the order
+	case isLevel && len(digit) == 1 && digit[0] >= '0' && int(digit[0]-'0') < len(minKeyBits):
 		l.level = int(digit[0] - '0')
 	case isLevel:
-		return fmt.Errorf("tls-ciphers: %s excludes suites of TLS 1.3 that are always offered; levels up to %d can be kept", item, len(shortestKeys)-1)
+		return fmt.Errorf("tls-ciphers: %s excludes TLS 1.3 suites that cannot be disabled; the highest supported level is %d", item, len(minKeyBits)-1)
 	default:
-		return fmt.Errorf("tls-ciphers: %s is not known; @STRENGTH and @SECLEVEL=%d are", item, len(shortestKeys)-1)
+		return fmt.Errorf("tls-ciphers: %s is not known; use @STRENGTH, or up to @SECLEVEL=%d", item, len(minKeyBits)-1)
 	}
 	return nil
 }
 
-// chosenSuites are those to which all words apply, which have a + in between. Known is false if
-// one of them says nothing to anybody.
-func chosenSuites(words string) (ids []uint16, known bool) {
+// matchingSuites returns the suites that match all of the "+"-separated keywords. known is false if a
+// keyword is unrecognized.
+func matchingSuites(words string) (ids []uint16, known bool) {
 	list := strings.Split(words, "+")
-	known = !slices.ContainsFunc(list, func(w string) bool { return !isCipherWord(w) })
+	known = !slices.ContainsFunc(list, func(w string) bool { return !isCipherKeyword(w) })
 	for _, s := range suites {
-		if known && !slices.ContainsFunc(list, func(w string) bool { return !belongs(s.name, w) }) {
+		if known && !slices.ContainsFunc(list, func(w string) bool { return !suiteMatches(s.name, w) }) {
 			ids = append(ids, s.id)
 		}
 	}
 	return ids, known
 }
 
-// belongs reports whether a suite has that name, or is of that class.
-func belongs(name, word string) bool {
+// suiteMatches reports whether word is the suite's name or a group that contains it.
+func suiteMatches(name, word string) bool {
 	if strings.EqualFold(name, word) {
 		return true
 	}
@@ -136,11 +135,11 @@ func belongs(name, word string) bool {
 	return false
 }
 
-// isCipherWord reports whether a word is a class of OpenSSL's or the name of a suite, of ours or
-// another one.
-func isCipherWord(word string) bool {
+// isCipherKeyword reports whether word is an OpenSSL group or suite name, whether or not Go supports
+// it.
+func isCipherKeyword(word string) bool {
 	return !slices.ContainsFunc(strings.Split(word, "-"), func(part string) bool {
-		known := contains(othersWords, part)
+		known := contains(unsupportedKeywords, part)
 		for _, c := range classes {
 			known = known || contains(c.words, part)
 		}
@@ -148,7 +147,7 @@ func isCipherWord(word string) bool {
 	})
 }
 
-// contains reports whether a word is one of those in the text.
+// contains reports whether the space-separated list text contains word, ignoring case.
 func contains(text, word string) bool {
 	return slices.ContainsFunc(strings.Fields(text), func(w string) bool { return strings.EqualFold(w, word) })
 }

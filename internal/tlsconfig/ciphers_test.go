@@ -9,19 +9,19 @@ import (
 	"testing"
 )
 
-// names are the suites that a list leaves, in the order of the table.
-func names(list string) (left []string, err error) {
-	l, err := readCipherList(list)
+// selectedSuites returns the names of the suites that a cipher list selects, in table order.
+func selectedSuites(list string) (selected []string, err error) {
+	l, err := parseCipherList(list)
 	for _, s := range suites {
 		if slices.Contains(l.ids, s.id) {
-			left = append(left, s.name)
+			selected = append(selected, s.name)
 		}
 	}
-	return left, err
+	return selected, err
 }
 
-// What Go offers is what we know, so DEFAULT is the same as no list.
-func TestSuitesAreThoseOfGo(t *testing.T) {
+// The suites table matches Go's TLS 1.2 suites, so DEFAULT is equivalent to no list.
+func TestSuitesMatchGo(t *testing.T) {
 	var ours, theirs []uint16
 	for _, s := range suites {
 		ours = append(ours, s.id)
@@ -38,12 +38,12 @@ func TestSuitesAreThoseOfGo(t *testing.T) {
 	}
 }
 
-// Lists that people have in their configurations mean what they mean to OpenSSL.
-func TestCipherListsOfPeople(t *testing.T) {
+// Commonly used cipher lists have the same meaning as in OpenSSL.
+func TestCommonCipherLists(t *testing.T) {
 	for list, want := range map[string]int{
 		"DEFAULT:!MEDIUM":                                10,
 		"HIGH:!aNULL:!MD5":                               10,
-		"PROFILE=SYSTEM":                                 10, // of Red Hat
+		"PROFILE=SYSTEM":                                 10, // Red Hat extension
 		"DEFAULT@SECLEVEL=1":                             10,
 		"EECDH+AESGCM:EDH+AESGCM":                        4,
 		"ECDHE-RSA-AES128-GCM-SHA256":                    1,
@@ -55,34 +55,34 @@ func TestCipherListsOfPeople(t *testing.T) {
 		"MEDIUM:LOW":                                     0,
 		"HIGH:!ALL:HIGH":                                 0,
 	} {
-		if left, err := names(list); err != nil || len(left) != want {
-			t.Errorf("%s leaves %q, %v", list, left, err)
+		if selected, err := selectedSuites(list); err != nil || len(selected) != want {
+			t.Errorf("%s selects %q, %v", list, selected, err)
 		}
 	}
 	for list, want := range map[string]string{
-		"HIGH:!AESGMC":       "!AESGMC is not known, so what it excludes would be offered; these are: ECDHE-",
-		"DEFAULT@SECLEVEL=4": "@SECLEVEL=4 excludes suites of TLS 1.3",
+		"HIGH:!AESGMC":       "!AESGMC is not known, so the exclusion cannot be enforced; supported suites: ECDHE-",
+		"DEFAULT@SECLEVEL=4": "@SECLEVEL=4 excludes TLS 1.3 suites",
 		"DEFAULT@SECLEVEL=x": "@SECLEVEL=x excludes",
 		"DEFAULT@FAST":       "@FAST is not known",
 		"!":                  "! is not known",
 	} {
-		if left, err := names(list); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s leaves %q, %v", list, left, err)
+		if selected, err := selectedSuites(list); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s selects %q, %v", list, selected, err)
 		}
 	}
 }
 
-// OpenSSL makes the same of lists at random, of its suites that we have.
-func TestCipherListsAreThoseOfOpenSSL(t *testing.T) {
+// Random cipher lists select the same suites as in OpenSSL, among those that Go supports.
+func TestCipherListsMatchOpenSSL(t *testing.T) {
 	program, err := exec.LookPath("openssl")
 	if err != nil {
 		t.Skip("openssl is not installed")
 	}
-	words := strings.Fields(othersWords)
+	words := strings.Fields(unsupportedKeywords)
 	for _, c := range classes {
 		words = append(words, strings.Fields(c.words)...)
 	}
-	words = slices.DeleteFunc(words, func(w string) bool { // parts of names, and what counts only in front
+	words = slices.DeleteFunc(words, func(w string) bool { // drop name fragments and keywords that must come first
 		return slices.Contains([]string{"DEFAULT", "PROFILE=SYSTEM", "CBC", "CBC3", "GCM", "CCM", "CCM8", "128", "256", "POLY1305"}, w)
 	})
 	for _, s := range suites {
@@ -99,32 +99,32 @@ func TestCipherListsAreThoseOfOpenSSL(t *testing.T) {
 			list = append(list, item)
 		}
 		if r.IntN(2) == 0 {
-			list[0] = "" // openssl would take -ALL in front for an option
+			list[0] = "" // keep a leading colon, or openssl would parse -ALL as a flag
 		}
 		text := strings.Join(list, ":")
-		theirs, _ := exec.Command(program, "ciphers", text).Output() // it fails if nothing is left
+		theirs, _ := exec.Command(program, "ciphers", text).Output() // fails if no suite matches
 		var want []string
 		for _, s := range suites {
 			if slices.Contains(strings.Split(strings.TrimSpace(string(theirs)), ":"), s.name) {
 				want = append(want, s.name)
 			}
 		}
-		if got, err := names(text); !slices.Equal(got, want) || err != nil {
-			t.Errorf("%s leaves %q, %v; with OpenSSL %q", text, got, err, want)
+		if got, err := selectedSuites(text); !slices.Equal(got, want) || err != nil {
+			t.Errorf("%s selects %q, %v; OpenSSL selects %q", text, got, err, want)
 		}
 	}
 }
 
-// No list does harm, and what is taken is offered by Go.
+// No cipher list causes a panic or selects an unsupported suite.
 func FuzzCipherSuites(f *testing.F) {
 	for _, list := range []string{"DEFAULT:!MEDIUM", "EECDH+AESGCM:-aRSA:+SHA1@STRENGTH", "!+-:@", "ECDHE-RSA-AES128-SHA+"} {
 		f.Add(list)
 	}
 	f.Fuzz(func(t *testing.T, list string) {
-		left, err := names(list)
-		l, _ := readCipherList(list)
-		if len(left) != len(l.ids) || l.level < 0 || l.level >= len(shortestKeys) {
-			t.Errorf("%q leaves %q, %v", list, left, err)
+		selected, err := selectedSuites(list)
+		l, _ := parseCipherList(list)
+		if len(selected) != len(l.ids) || l.level < 0 || l.level >= len(minKeyBits) {
+			t.Errorf("%q selects %q, %v", list, selected, err)
 		}
 	})
 }

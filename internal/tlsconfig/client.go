@@ -5,42 +5,42 @@ import (
 	"errors"
 )
 
-// ClientOptions are what a tool knows that only connects.
+// ClientOptions holds the TLS options of a command-line client.
 type ClientOptions struct {
 	Files             // CACert or CADir; Cert and Key if the servers ask for a certificate
-	ServerName string // sent as SNI, and then the server's certificate must carry it
-	Insecure   bool   // take any certificate
+	ServerName string // if set, sent as SNI and verified against the server's certificate
+	Insecure   bool   // skip certificate verification
 }
 
-// ClientConfig is the configuration of a TLS client. A server counts if an authority of ours
-// signed its certificate, whatever name that carries, as it does for other nodes; without an
-// authority of ours the system's count, and the name must be that of the host.
+// ClientConfig returns a TLS client configuration. If CAs are configured, it accepts any certificate
+// they signed, and checks the name only if ServerName is set. Otherwise it uses the system roots and
+// verifies the host name.
 func ClientConfig(o ClientOptions) (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: o.ServerName, InsecureSkipVerify: o.Insecure}
 	if (o.Cert == "") != (o.Key == "") {
-		return nil, errors.New("a certificate needs its key, and a key its certificate")
+		return nil, errors.New("a certificate and its key must be given together")
 	}
-	authorities, err := o.authorities()
+	cas, err := o.loadCAs()
 	if err != nil {
 		return nil, err
 	}
-	if len(authorities.certs) == 0 && o.CADir != "" {
-		return nil, authorities.noneIn(o.CADir)
+	if len(cas.certs) == 0 && o.CADir != "" {
+		return nil, cas.noCAError(o.CADir)
 	}
 	if o.Cert != "" {
-		own, err := readPair(o.Cert, o.Key, o.KeyPass, authorities.certs)
+		own, err := readKeyPair(o.Cert, o.Key, o.KeyPass, cas.certs)
 		if err != nil {
 			return nil, err
 		}
-		showAlways(conf, &own)
+		alwaysPresentCert(conf, &own)
 	}
-	if len(authorities.certs) == 0 || o.Insecure {
+	if len(cas.certs) == 0 || o.Insecure {
 		return conf, nil
 	}
-	trust := authorities.trust(0)
-	conf.InsecureSkipVerify = true // VerifyConnection does
+	trust := cas.newVerifier(0)
+	conf.InsecureSkipVerify = true // VerifyConnection verifies instead
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
-		err := trust.server(s)
+		err := trust.verifyServer(s)
 		if err == nil && o.ServerName != "" {
 			err = s.PeerCertificates[0].VerifyHostname(o.ServerName)
 		}

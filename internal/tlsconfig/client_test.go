@@ -9,7 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// A tool trusts servers that its authority signed, whatever their name, unless it asks for one.
+// ClientConfig accepts any server signed by the configured CA, and checks the name only if ServerName
+// is set.
 func TestClientConfig(t *testing.T) {
 	ours, theirs := testca.New(t), testca.New(t)
 	server := open(t, files(ours, "server"))
@@ -24,13 +25,13 @@ func TestClientConfig(t *testing.T) {
 		o  ClientOptions
 		ok bool
 	}{
-		"our authority":             {ClientOptions{Files: tool}, true},
-		"its name":                  {ClientOptions{Files: tool, ServerName: "localhost"}, true},
-		"another name":              {ClientOptions{Files: tool, ServerName: "other"}, false},
-		"another authority":         {ClientOptions{Files: Files{CACert: theirs.File, Cert: cert, Key: key}}, false},
-		"the system's authorities":  {ClientOptions{Files: Files{Cert: cert, Key: key}, ServerName: "localhost"}, false},
-		"no certificate of our own": {ClientOptions{Files: Files{CACert: ours.File}}, false},
-		"anybody":                   {ClientOptions{Files: Files{Cert: cert, Key: key}, Insecure: true}, true},
+		"trusted CA":            {ClientOptions{Files: tool}, true},
+		"matching name":         {ClientOptions{Files: tool, ServerName: "localhost"}, true},
+		"another name":          {ClientOptions{Files: tool, ServerName: "other"}, false},
+		"untrusted CA":          {ClientOptions{Files: Files{CACert: theirs.File, Cert: cert, Key: key}}, false},
+		"system roots":          {ClientOptions{Files: Files{Cert: cert, Key: key}, ServerName: "localhost"}, false},
+		"no client certificate": {ClientOptions{Files: Files{CACert: ours.File}}, false},
+		"anybody":               {ClientOptions{Files: Files{Cert: cert, Key: key}, Insecure: true}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			conf, err := ClientConfig(test.o)
@@ -54,7 +55,7 @@ func TestClientConfig(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer nc.Close()
-			_, err = tls.Client(nc, conf).Read(make([]byte, 1)) // a refusal of ours comes after the handshake
+			_, err = tls.Client(nc, conf).Read(make([]byte, 1)) // a rejected client certificate shows up on the first read
 			if (err == nil) != test.ok {
 				t.Error(err)
 			}
@@ -63,6 +64,6 @@ func TestClientConfig(t *testing.T) {
 		})
 	}
 	if _, err := ClientConfig(ClientOptions{Files: Files{Cert: cert}}); err == nil {
-		t.Error("a certificate without its key is taken")
+		t.Error("a certificate without its key was accepted")
 	}
 }

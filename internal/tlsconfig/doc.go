@@ -1,11 +1,11 @@
-// Package tlsconfig makes TLS out of files of certificates and keys, and follows the files
-// when they change.
+// Package tlsconfig builds TLS configurations from certificate and key files, and reloads them when the
+// files change.
 //
 //	id, err := tlsconfig.Open(files)
-//	nc, err = id.Greet(ctx, nc)    // the handshake of a connection that was accepted
-//	dial = id.Dialer(dial)         // connects to servers whose certificate our CA signed
-//	changed, err := id.Refresh()   // now and then: the old ones stay in use if the new ones are bad
+//	nc, err = id.Handshake(ctx, nc) // server side of an accepted connection
+//	dial = id.Dialer(dial)          // verifies servers against the configured CAs
+//	changed, err := id.Refresh()    // call periodically; keeps the old certificates on error
 //
-// As in Redis, a certificate is valid if our CA signed it, whatever name it carries: nodes
-// are known by addresses that change. The package knows no RESP and no configuration.
+// As in Redis, any certificate signed by a configured CA is accepted without host name verification,
+// because node addresses change. The package does not parse RESP or configuration directives.
 package tlsconfig

@@ -12,88 +12,84 @@ import (
 	"time"
 )
 
-// Identity has the certificates that this process shows to others, and those that it trusts. Safe for
-// concurrent use.
+// Identity holds this process's certificates and trusted CAs. It is safe for concurrent use.
 type Identity struct {
-	files Files
-	now   atomic.Pointer[material]
+	files   Files
+	current atomic.Pointer[loadedConfig]
 
-	mu     sync.Mutex // guards what Renew and Warn have told
-	failed string     // why changed files could not be used
-	urgent int        // of the last warning about expiry
+	mu        sync.Mutex // guards the fields below, which suppress duplicate log lines
+	lastError string     // last reload error logged
+	urgency   int        // Urgency at the last expiry check
 }
 
 // Open reads the files.
 func Open(f Files) (*Identity, error) {
-	m, err := f.read()
+	m, err := f.load()
 	if err != nil {
 		return nil, err
 	}
 	id := &Identity{files: f}
-	id.now.Store(m)
+	id.current.Store(m)
 	return id, nil
 }
 
-// Remarks are what the files and lists say and has no effect.
-func (id *Identity) Remarks() []string { return id.now.Load().remarks }
+// Warnings describes the settings and file contents that are ignored.
+func (id *Identity) Remarks() []string { return id.current.Load().warnings }
 
-// Refresh reads the files again if one of them has changed. On an error all stays as it
-// was: certificate and key may have been caught between two writes, and the next call
-// tries again.
+// Refresh reloads the files if any has changed. On error it keeps the current configuration and the
+// next call retries, since the certificate and key may be in the middle of an update.
 func (id *Identity) Refresh() (changed bool, err error) {
-	old := id.now.Load()
-	if !slices.ContainsFunc(old.read, func(s stamp) bool { return stampOf(s.path) != s }) {
+	old := id.current.Load()
+	if !slices.ContainsFunc(old.stamps, func(s fileStamp) bool { return stampOf(s.path) != s }) {
 		return false, nil
 	}
-	m, err := id.files.read()
+	m, err := id.files.load()
 	if err != nil {
 		return false, err
 	}
 	if now := time.Now(); m.expires.Before(now) && old.expires.After(now) {
-		return false, fmt.Errorf("a certificate in them expired on %s", m.expires.UTC().Format(time.DateTime))
+		return false, fmt.Errorf("a new certificate expired on %s", m.expires.UTC().Format(time.DateTime))
 	}
-	id.now.Store(m)
+	id.current.Store(m)
 	return true, nil
 }
 
 // Expires returns when the first of our certificates expires.
-func (id *Identity) Expires() time.Time { return id.now.Load().expires }
+func (id *Identity) Expires() time.Time { return id.current.Load().expires }
 
-// handshakeTimeout is how long the other side may take.
 const handshakeTimeout = 10 * time.Second
 
-// Greet does the handshake of a connection that was accepted. It closes nc if that comes to
-// nothing.
+// Handshake performs the server side of the TLS handshake. It closes nc on failure.
 func (id *Identity) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
-	secure := tls.Server(nc, id.now.Load().server)
-	err := shake(ctx, secure)
+	tlsConn := tls.Server(nc, id.current.Load().server)
+	err := handshakeWithTimeout(ctx, tlsConn)
 	if err == nil {
-		return secure, nil
+		return tlsConn, nil
 	}
 	var plain tls.RecordHeaderError
 	if errors.As(err, &plain) {
-		turnAway(plain)
+		rejectPlaintext(plain)
 	}
 	nc.Close()
 	return nil, err
 }
 
-func shake(ctx context.Context, secure *tls.Conn) error {
+func handshakeWithTimeout(ctx context.Context, tlsConn *tls.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	return secure.HandshakeContext(ctx)
+	return tlsConn.HandshakeContext(ctx)
 }
 
-// Dial is how connections are made.
+// Dial is a function that opens a connection, like net.Dialer.DialContext.
 type Dial = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Dialer makes dial speak TLS.
+// Dialer wraps dial with TLS.
 func (id *Identity) Dialer(dial Dial) Dial {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conf := id.now.Load().client.Clone()
+		conf := id.current.Load().client.Clone()
 		conf.ServerName, _, _ = net.SplitHostPort(addr) // for SNI
 		if conf.ClientSessionCache != nil {
-			conf.ClientSessionCache = sessionsOf{conf.ClientSessionCache, addr}
+			conf.ClientSessionCache = addrSessionCache{conf.ClientSessionCache, addr}
 		}
 		return Connect(ctx, dial, network, addr, conf)
 	}

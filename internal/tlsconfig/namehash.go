@@ -9,10 +9,10 @@ import (
 	"unicode/utf16"
 )
 
-// OpenSSL finds a certificate in a folder by a hash of its subject, in a form in which the kind
-// of text, upper case and additional blanks make no difference.
+// OpenSSL looks up certificates in a directory by a hash of the canonical subject, which ignores string
+// type, case and extra whitespace.
 
-// The slices whose names end in SET are sets in ASN.1.
+// encoding/asn1 encodes a slice type whose name ends in SET as an ASN.1 SET.
 type (
 	nameSET   []attribute
 	attribute struct {
@@ -21,7 +21,7 @@ type (
 	}
 )
 
-// nameHash is what `openssl x509 -subject_hash` prints; empty for what is no name.
+// nameHash returns the same hash as `openssl x509 -subject_hash`, or "" if subject is malformed.
 func nameHash(subject []byte) string {
 	var name []nameSET
 	if _, err := asn1.Unmarshal(subject, &name); err != nil {
@@ -30,7 +30,7 @@ func nameHash(subject []byte) string {
 	h := sha1.New()
 	for _, set := range name {
 		for i := range set {
-			set[i].Value = plainest(set[i].Value)
+			set[i].Value = canonicalString(set[i].Value)
 		}
 		der, err := asn1.Marshal(set)
 		if err != nil {
@@ -41,19 +41,20 @@ func nameHash(subject []byte) string {
 	return fmt.Sprintf("%08x", binary.LittleEndian.Uint32(h.Sum(nil)))
 }
 
-// The kinds of text that package asn1 has no names for.
+// ASN.1 string tags that encoding/asn1 does not define.
 const (
 	tagVisibleString   = 26
 	tagUniversalString = 28
 )
 
-// plainest makes text UTF-8 in lower case, with single blanks inside and none around.
-func plainest(v asn1.RawValue) asn1.RawValue {
+// canonicalString converts an ASN.1 string to UTF-8, lowercases ASCII letters, and trims and collapses
+// whitespace.
+func canonicalString(v asn1.RawValue) asn1.RawValue {
 	var text string
 	switch b := v.Bytes; v.Tag {
 	case asn1.TagUTF8String:
 		text = string(b)
-	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, tagVisibleString: // a byte a character
+	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, tagVisibleString: // one byte per character
 		runes := make([]rune, len(b))
 		for i := range b {
 			runes[i] = rune(b[i])

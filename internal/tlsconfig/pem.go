@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// readPEM returns the blocks of a file. As for OpenSSL, there may be text around them, a byte
-// order mark in front and carriage returns at the ends of lines.
+// readPEM returns the PEM blocks of a file. Like OpenSSL, it tolerates surrounding text, a byte order
+// mark and CRLF line endings.
 func readPEM(path string) (blocks []*pem.Block, err error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -21,14 +21,14 @@ func readPEM(path string) (blocks []*pem.Block, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		blocks = append(blocks, block)
 	}
-	const derSequence = 0x30 // which every certificate and key begins with
+	const derSequence = 0x30 // first byte of every DER certificate and key
 	switch {
 	case len(blocks) < begun:
-		return nil, fmt.Errorf("%s: a PEM block in it is damaged", path)
+		return nil, fmt.Errorf("%s: malformed PEM block", path)
 	case len(blocks) == 0 && len(raw) > 0 && raw[0] == derSequence:
-		return nil, fmt.Errorf("%s: it is DER, and PEM is needed: openssl x509, or openssl pkey for a key, with -inform DER converts it", path)
+		return nil, fmt.Errorf("%s: the file is DER, not PEM; convert it with openssl x509 -inform DER (openssl pkey for a key)", path)
 	case len(blocks) == 0:
-		return nil, fmt.Errorf("%s: there is no PEM block in it", path)
+		return nil, fmt.Errorf("%s: no PEM block found", path)
 	}
 	return blocks, nil
 }

@@ -6,41 +6,39 @@ import (
 	"time"
 )
 
-// Sessions. A client that was here lately takes up its session again, which costs less than a
-// new handshake. It keeps the session itself, sealed in a ticket, so that the server has no
-// memory of it.
+// TLS session resumption lets a returning client skip the full handshake. The client stores the session
+// in an encrypted ticket, so the server keeps no state.
 
-// endSessions has the tickets that c seals count for a while only. They have the time of their
-// making in them.
-func endSessions(c *tls.Config, after time.Duration) {
-	c.WrapSession = func(at tls.ConnectionState, s *tls.SessionState) ([]byte, error) {
+// limitTicketLifetime makes c's session tickets expire, by embedding the issue time in each one.
+func limitTicketLifetime(c *tls.Config, lifetime time.Duration) {
+	c.WrapSession = func(state tls.ConnectionState, s *tls.SessionState) ([]byte, error) {
 		s.Extra = append(s.Extra, binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixNano())))
-		return c.EncryptTicket(at, s)
+		return c.EncryptTicket(state, s)
 	}
-	c.UnwrapSession = func(ticket []byte, at tls.ConnectionState) (*tls.SessionState, error) {
-		s, err := c.DecryptTicket(ticket, at)
+	c.UnwrapSession = func(ticket []byte, state tls.ConnectionState) (*tls.SessionState, error) {
+		s, err := c.DecryptTicket(ticket, state)
 		if s == nil || err != nil || len(s.Extra) == 0 {
 			return nil, err
 		}
-		made := int64(binary.BigEndian.Uint64(s.Extra[len(s.Extra)-1]))
-		if time.Since(time.Unix(0, made)) >= after {
-			return nil, nil // which asks for a new handshake
+		issued := int64(binary.BigEndian.Uint64(s.Extra[len(s.Extra)-1]))
+		if time.Since(time.Unix(0, issued)) >= lifetime {
+			return nil, nil // forces a full handshake
 		}
 		return s, nil
 	}
 }
 
-// sessionsOf keeps the sessions with one address apart: servers may have the same name, and
-// only their own tickets are of use to them.
-type sessionsOf struct {
+// addrSessionCache keys cached sessions by address instead of server name. Servers can share a name,
+// but each accepts only its own tickets.
+type addrSessionCache struct {
 	tls.ClientSessionCache
 	addr string
 }
 
-func (s sessionsOf) Get(string) (*tls.ClientSessionState, bool) {
+func (s addrSessionCache) Get(string) (*tls.ClientSessionState, bool) {
 	return s.ClientSessionCache.Get(s.addr)
 }
 
-func (s sessionsOf) Put(_ string, state *tls.ClientSessionState) {
+func (s addrSessionCache) Put(_ string, state *tls.ClientSessionState) {
 	s.ClientSessionCache.Put(s.addr, state)
 }

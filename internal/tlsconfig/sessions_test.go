@@ -11,22 +11,22 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// A client takes up its session again with the server that it was made with, as long as that
-// wants it, with both versions.
+// With TLS 1.2 and 1.3, a client resumes its session with the server that issued it, until that
+// server's timeout expires.
 func TestSessions(t *testing.T) {
 	ca := testca.New(t)
 	for _, version := range []string{"TLSv1.2", "TLSv1.3"} {
 		for server, want := range map[time.Duration]bool{time.Hour: true, time.Nanosecond: false, 0: false} {
 			t.Run(fmt.Sprint(version, server), func(t *testing.T) {
 				f := files(ca, "server")
-				f.Sessions, f.Protocols = server, version
+				f.SessionTimeout, f.Protocols = server, version
 				one, other := serve(t, open(t, f)), serve(t, open(t, f))
 				f = files(ca, "client")
-				f.Sessions = time.Hour
+				f.SessionTimeout = time.Hour
 				client := open(t, f)
 				for i, addr := range []string{one, other, one, other} { // both are 127.0.0.1
 					if got := resumes(t, client, addr); got != (want && i > 1) {
-						t.Errorf("connection %d takes up a session: %v", i, got)
+						t.Errorf("connection %d: resumed = %v", i, got)
 					}
 				}
 			})
@@ -34,7 +34,7 @@ func TestSessions(t *testing.T) {
 	}
 }
 
-// serve greets all who come with one byte.
+// serve starts a TLS server that sends one byte to each client.
 func serve(t *testing.T, id *Identity) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -5,17 +5,17 @@ import (
 	"crypto/x509"
 )
 
-// trust checks the certificates of others. As for OpenSSL, a certificate that another authority has
-// signed is only a step on the way to that one: a file may have it because our own chain needs it.
-// If there is no root among them, the authorities in between are all that can be meant.
-type trust struct {
-	all, roots, between *x509.CertPool
-	mixed               bool // there are both
-	level               int  // of security, for the length of keys
+// verifier verifies peer certificates. As in OpenSSL, an intermediate CA is not a trust anchor, since
+// it may be configured only to complete our own chain. If no root is configured, however, the
+// intermediates are trusted.
+type verifier struct {
+	all, roots, intermediates *x509.CertPool
+	mixed                     bool // both roots and intermediates are configured
+	level                     int  // OpenSSL security level; sets the minimum key size
 }
 
-func (a *authorities) trust(level int) *trust {
-	t := &trust{all: x509.NewCertPool(), roots: x509.NewCertPool(), between: x509.NewCertPool(), level: level}
+func (a *caSet) newVerifier(level int) *verifier {
+	t := &verifier{all: x509.NewCertPool(), roots: x509.NewCertPool(), intermediates: x509.NewCertPool(), level: level}
 	var roots int
 	for _, c := range a.certs {
 		t.all.AddCert(c)
@@ -23,40 +23,41 @@ func (a *authorities) trust(level int) *trust {
 			t.roots.AddCert(c)
 			roots++
 		} else {
-			t.between.AddCert(c)
+			t.intermediates.AddCert(c)
 		}
 	}
 	if roots == 0 {
-		t.roots = t.between
+		t.roots = t.intermediates
 	}
 	t.mixed = roots > 0 && roots < len(a.certs)
 	return t
 }
 
-// server checks the certificate of a server, whatever name it carries.
-func (t *trust) server(s tls.ConnectionState) error {
+// verifyServer verifies a server's chain without checking its host name.
+func (t *verifier) verifyServer(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return errNoCertificate
 	}
-	return t.signed(s.PeerCertificates, x509.ExtKeyUsageServerAuth)
+	return t.verifyChain(s.PeerCertificates, x509.ExtKeyUsageServerAuth)
 }
 
-// client checks what package tls does not when it compares a client with all of them.
-func (t *trust) client(s tls.ConnectionState) error {
+// verifyClient adds the checks that crypto/tls omits when it verifies a client against t.all: that the
+// chain ends at a root, and key sizes.
+func (t *verifier) verifyClient(s tls.ConnectionState) error {
 	if t.mixed && len(s.PeerCertificates) > 0 && !s.DidResume {
-		return t.signed(s.PeerCertificates, x509.ExtKeyUsageClientAuth)
+		return t.verifyChain(s.PeerCertificates, x509.ExtKeyUsageClientAuth)
 	}
-	return longEnough(t.level, s.PeerCertificates)
+	return checkKeySizes(t.level, s.PeerCertificates)
 }
 
-func (t *trust) signed(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
-	between := t.between.Clone()
+func (t *verifier) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
+	intermediates := t.intermediates.Clone()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
-	o := x509.VerifyOptions{Roots: t.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}}
+	o := x509.VerifyOptions{Roots: t.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}}
 	if _, err := chain[0].Verify(o); err != nil {
 		return err
 	}
-	return longEnough(t.level, chain)
+	return checkKeySizes(t.level, chain)
 }

@@ -1,6 +1,6 @@
-// Package web is the HTTP port of a server or a sentinel: where it listens, what a client
-// may cost it, and the page of metrics. What else is served comes from the caller.
+// Package web implements the HTTP port of a server or sentinel: listeners, per-client resource limits
+// and the metrics endpoint. The caller supplies all other handlers.
 //
-// It is the door to Prometheus's library: callers describe a metric once ([Gauge],
-// [Counter], [Histogram]) and give its values when they are asked for ([Samples]).
+// It also wraps the Prometheus client library. Callers declare each metric once ([Gauge], [Counter],
+// [Histogram]) and supply values at scrape time ([Samples]).
 package web

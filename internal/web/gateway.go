@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// gateway is the router of this machine's network. In a container it is the machine around it,
-// and what comes through a port that is published there has its address.
+// gateway returns the default gateway. In a container this is the host, which is also the source
+// address of connections through a published port.
 func gateway() netip.Addr {
 	table, err := os.ReadFile("/proc/net/route")
 	if err != nil {
@@ -18,8 +18,8 @@ func gateway() netip.Addr {
 	return defaultRoute(string(table))
 }
 
-// defaultRoute reads the kernel's table: interface, destination and gateway, as the processor has
-// the four bytes.
+// defaultRoute returns the default gateway from the contents of /proc/net/route. The columns are
+// interface, destination and gateway, with addresses in hex in host byte order.
 func defaultRoute(table string) netip.Addr {
 	for line := range strings.Lines(table) {
 		f := strings.Fields(line)

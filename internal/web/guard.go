@@ -11,23 +11,22 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// policy lets a page load nothing but what this port serves, and run no script that stands
-// in the page.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+// contentSecurityPolicy allows only same-origin resources and forbids inline scripts.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"manifest-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-// guard is what holds for everything that is served: no other site may embed it, or change
-// anything through somebody's browser.
+// guard is the security middleware for all requests. It blocks framing, cross-site request forgery and
+// DNS rebinding, and enforces Admit and the body size limit.
 func (p *Port) guard(h http.Handler) http.Handler {
-	h = http.NewCrossOriginProtection().Handler(checks(h))
+	h = http.NewCrossOriginProtection().Handler(normalizeHealthChecks(h))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
-		header.Set("Content-Security-Policy", policy)
+		header.Set("Content-Security-Policy", contentSecurityPolicy)
 		header.Set("X-Content-Type-Options", "nosniff")
 		header.Set("Referrer-Policy", "same-origin")
 		header.Set("Cross-Origin-Resource-Policy", "same-origin")
-		if rebound(r) {
-			http.Error(w, "This port is reached over the loopback interface. Call it by its address, or as localhost.",
+		if mayBeDNSRebinding(r) {
+			http.Error(w, "Host name not allowed on the loopback interface. Use the IP address or localhost.",
 				http.StatusMisdirectedRequest)
 			return
 		}
@@ -37,16 +36,16 @@ func (p *Port) guard(h http.Handler) http.Handler {
 				return
 			}
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, bodyMax)
+		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 		h.ServeHTTP(w, r)
 	})
 }
 
-// checks answers health checks whatever method they ask with: HAProxy sends OPTIONS, and that for
-// "/", unless it is told otherwise.
-func checks(h http.Handler) http.Handler {
+// normalizeHealthChecks treats health checks as GET requests regardless of method. HAProxy sends
+// "OPTIONS /" by default, which is mapped to /healthz.
+func normalizeHealthChecks(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet && r.Method != http.MethodHead && (r.Method == http.MethodOptions || isCheck(r.URL.Path)) {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead && (r.Method == http.MethodOptions || isHealthCheck(r.URL.Path)) {
 			r = r.Clone(r.Context())
 			r.Method = http.MethodGet
 			if r.URL.Path == "/" {
@@ -57,20 +56,21 @@ func checks(h http.Handler) http.Handler {
 	})
 }
 
-func isCheck(path string) bool {
+func isHealthCheck(path string) bool {
 	return path == "/healthz" || path == "/readyz" || strings.HasPrefix(path, "/primary/") || strings.HasPrefix(path, "/replica/")
 }
 
-// isLocal reports whether a request comes from this machine.
+// isLocal reports whether r comes from a loopback address.
 func isLocal(r *http.Request) bool {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	return err == nil && from.Addr().Unmap().IsLoopback()
 }
 
-// rebound reports whether a request came over the loopback interface, or through a port of this
-// container that may be published on that of the machine around it, under a name that somebody on the internet may own. A page of theirs could read what is served here: to the
-// browser it would be their own site. Names without a dot belong to nobody.
-func rebound(r *http.Request) bool {
+// mayBeDNSRebinding reports whether r uses a possibly public host name but arrived over loopback, or
+// through a container port that may be published on the host's loopback. A browser would treat the
+// response as same-origin with that public site. Names without a dot cannot be registered, so they are
+// allowed.
+func mayBeDNSRebinding(r *http.Request) bool {
 	host := r.Host
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -87,28 +87,29 @@ func rebound(r *http.Request) bool {
 	return err == nil && from.Addr().Unmap() == gateway()
 }
 
-// Patient lifts the time limits of a request that has been read, for an answer that takes
-// its time. See [Extend].
-func Patient(w http.ResponseWriter) *http.ResponseController {
+// ClearReadDeadline removes the read deadline of a fully read request, to allow a long-running
+// response. See also [ExtendWriteDeadline].
+func ClearReadDeadline(w http.ResponseWriter) *http.ResponseController {
 	c := http.NewResponseController(w)
 	_ = c.SetReadDeadline(time.Time{})
 	return c
 }
 
-// Extend gives the client time to take one more part of an answer.
-func Extend(c *http.ResponseController) { _ = c.SetWriteDeadline(time.Now().Add(writeTimeout)) }
+// ExtendWriteDeadline gives the client another writeTimeout to read the next part of a response.
+func ExtendWriteDeadline(c *http.ResponseController) {
+	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
+}
 
-// Stream begins an answer of server-sent events, which goes on for as long as the client
-// reads.
+// Stream starts a server-sent events response, which lasts as long as the client keeps reading.
 func Stream(w http.ResponseWriter) *http.ResponseController {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("X-Accel-Buffering", "no") // a proxy in between must pass it on at once
-	return Patient(w)
+	w.Header().Set("X-Accel-Buffering", "no") // disable proxy buffering
+	return ClearReadDeadline(w)
 }
 
-// quietLog takes the complaints of the HTTP server: they are about clients.
-func quietLog(l zerolog.Logger) *log.Logger { return log.New(debugWriter{l}, "", 0) }
+// debugLogger logs http.Server errors at debug level, since clients cause them.
+func debugLogger(l zerolog.Logger) *log.Logger { return log.New(debugWriter{l}, "", 0) }
 
 type debugWriter struct{ log zerolog.Logger }
 
@@ -117,8 +118,8 @@ func (w debugWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Answer writes a line of text.
-func Answer(w http.ResponseWriter, status int, text string) {
+// WriteText responds with the given status and one line of plain text.
+func WriteText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)

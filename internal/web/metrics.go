@@ -12,10 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// scrapeTimeout is how long a scrape may wait for its values: less than Prometheus waits.
+// scrapeTimeout bounds metric collection. It is below Prometheus's default scrape timeout.
 const scrapeTimeout = 8 * time.Second
 
-// Metric is a metric by its name, with the labels that tell its values apart.
+// Metric describes a metric: its name, type and label names.
 type Metric struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
@@ -37,12 +37,12 @@ func Histogram(name, help string, labels ...string) Metric { return Gauge(name, 
 // Samples collects the values of one scrape. The zero value is empty.
 type Samples struct{ all []prometheus.Metric }
 
-// Put adds a value, with the values of the labels in the order of their names.
+// Put adds a sample. Label values must be in the order in which the labels were declared.
 func (s *Samples) Put(m Metric, value float64, labels ...string) {
-	s.add(prometheus.NewConstMetric(m.desc, m.kind, value, valid(labels)...))
+	s.add(prometheus.NewConstMetric(m.desc, m.kind, value, sanitizeLabels(labels)...))
 }
 
-// Flag adds 1 or 0.
+// Flag adds a boolean sample as 1 or 0.
 func (s *Samples) Flag(m Metric, on bool, labels ...string) {
 	value := 0.0
 	if on {
@@ -51,10 +51,9 @@ func (s *Samples) Flag(m Metric, on bool, labels ...string) {
 	s.Put(m, value, labels...)
 }
 
-// Distribution adds a histogram: how many values there were, their sum, and how many were
-// at most as large as each bound.
+// Distribution adds a histogram sample. buckets maps each upper bound to its cumulative count.
 func (s *Samples) Distribution(m Metric, count uint64, sum float64, buckets map[float64]uint64, labels ...string) {
-	s.add(prometheus.NewConstHistogram(m.desc, count, sum, buckets, valid(labels)...))
+	s.add(prometheus.NewConstHistogram(m.desc, count, sum, buckets, sanitizeLabels(labels)...))
 }
 
 func (s *Samples) add(m prometheus.Metric, err error) {
@@ -64,15 +63,16 @@ func (s *Samples) add(m prometheus.Metric, err error) {
 	s.all = append(s.all, m)
 }
 
-// valid makes text of others fit for a label.
-func valid(labels []string) []string {
+// sanitizeLabels replaces invalid UTF-8 in label values, in place.
+func sanitizeLabels(labels []string) []string {
 	for i, l := range labels {
 		labels[i] = strings.ToValidUTF8(l, "\uFFFD")
 	}
 	return labels
 }
 
-// Describe implements [prometheus.Collector]: what there is shows when it is collected.
+// Describe implements [prometheus.Collector]. It sends no descriptors, which makes s an unchecked
+// collector.
 func (s *Samples) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements [prometheus.Collector].
@@ -82,13 +82,13 @@ func (s *Samples) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// Metrics serves what gather finds, and what there is to know of the process itself: to many at
-// once, see [Shared].
+// Metrics returns a handler that serves the samples from gather, plus Go runtime and process metrics.
+// Concurrent scrapes share a response; see [Coalesce].
 func Metrics(gather func(context.Context, *Samples) error) http.Handler {
 	process := prometheus.NewRegistry()
 	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return Shared(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeoutCause(r.Context(), scrapeTimeout, errors.New("no answer in time"))
+	return Coalesce(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeoutCause(r.Context(), scrapeTimeout, errors.New("timed out collecting metrics"))
 		defer cancel()
 		var s Samples
 		if err := gather(ctx, &s); err != nil {
@@ -98,8 +98,8 @@ func Metrics(gather func(context.Context, *Samples) error) http.Handler {
 		own := prometheus.NewRegistry()
 		own.MustRegister(&s)
 		promhttp.HandlerFor(prometheus.Gatherers{own, process}, promhttp.HandlerOpts{
-			ErrorHandling:      promhttp.ContinueOnError, // one odd name must not hide the rest
-			DisableCompression: true,                     // [Shared] does that
+			ErrorHandling:      promhttp.ContinueOnError, // one invalid metric must not hide the rest
+			DisableCompression: true,                     // Coalesce compresses the response
 		}).ServeHTTP(w, &http.Request{})
 	}))
 }

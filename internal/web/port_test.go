@@ -20,12 +20,12 @@ import (
 )
 
 // open returns a port that serves h, and the address it is at.
-func open(t *testing.T, greet Greet, h http.HandlerFunc) (*Port, string) {
+func open(t *testing.T, handshake HandshakeFunc, h http.HandlerFunc) (*Port, string) {
 	t.Helper()
 	addr := ""
 	p := &Port{Handler: func() http.Handler { return h }, Log: zerolog.Nop(), Listen: func(_ context.Context, port int) ([]net.Listener, error) {
 		if port == 1 {
-			port = 0 // any
+			port = 0 // pick a free port
 		}
 		ln, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
@@ -34,7 +34,7 @@ func open(t *testing.T, greet Greet, h http.HandlerFunc) (*Port, string) {
 		addr = ln.Addr().String()
 		return []net.Listener{ln}, nil
 	}}
-	if err := p.Open(t.Context(), 1, greet); err != nil {
+	if err := p.Open(t.Context(), 1, handshake); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
@@ -60,23 +60,22 @@ func get(t *testing.T, addr, host string, header http.Header) (int, http.Header,
 	return res.StatusCode, res.Header, string(b)
 }
 
-// Other sites can neither send something through a visitor's browser nor read the port under
-// a name of their own.
-func TestOtherSitesAreKeptOut(t *testing.T) {
+// Cross-site requests and DNS rebinding are rejected.
+func TestCrossSiteRequestsAreRejected(t *testing.T) {
 	_, addr := open(t, nil, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "done") })
 	_, port, _ := net.SplitHostPort(addr)
 	for _, c := range []struct {
 		host, origin, site string
 		want               int
 	}{
-		{addr, "", "", 200}, // no browser
+		{addr, "", "", 200}, // not a browser
 		{addr, "http://" + addr, "", 200},
 		{"localhost:" + port, "http://localhost:" + port, "same-origin", 200},
 		{addr, "http://evil.example", "", 403},
 		{addr, "null", "", 403},
 		{addr, "http://" + addr, "cross-site", 403},
 		{"evil.example:" + port, "http://evil.example:" + port, "same-origin", 421},
-		{"sentinel1:" + port, "", "", 200}, // a name of this network
+		{"sentinel1:" + port, "", "", 200}, // a local host name
 	} {
 		h := http.Header{}
 		if c.origin != "" {
@@ -95,9 +94,9 @@ func TestOtherSitesAreKeptOut(t *testing.T) {
 	}
 }
 
-// The port moves while requests run, which end; one that is taken is refused, and after
-// Close nothing opens any more.
-func TestPortMoves(t *testing.T) {
+// Reopening the port cancels in-flight requests. Opening a port that is in use fails, and Open is a
+// no-op after Close.
+func TestPortReopen(t *testing.T) {
 	entered := make(chan struct{}, 1)
 	p, addr := open(t, nil, func(_ http.ResponseWriter, r *http.Request) {
 		entered <- struct{}{}
@@ -123,7 +122,7 @@ func TestPortMoves(t *testing.T) {
 	if err := p.Open(t.Context(), taken.Addr().(*net.TCPAddr).Port, nil); err == nil {
 		t.Error("a port that is taken was opened")
 	}
-	<-ended // with an answer, or without
+	<-ended // the request may succeed or fail
 	if err := p.Open(t.Context(), 1, nil); err != nil || p.server == nil {
 		t.Errorf("opened again: %v", err)
 	}
@@ -132,13 +131,13 @@ func TestPortMoves(t *testing.T) {
 	}
 	p.Close()
 	if err := p.Open(t.Context(), 1, nil); err != nil || p.server != nil {
-		t.Errorf("after the end: %v, open: %v", err, p.server != nil)
+		t.Errorf("after Close: %v, open: %v", err, p.server != nil)
 	}
 }
 
-// With TLS, a client that says nothing holds nobody up, and one that does not speak it is told
-// nothing.
-func TestPortSpeaksTLS(t *testing.T) {
+// With TLS, a stalled handshake does not block other clients, and a plaintext client gets only a 400
+// error.
+func TestPortServesTLS(t *testing.T) {
 	ca := testca.New(t)
 	cert, key := ca.Issue("server", time.Hour)
 	id, err := tlsconfig.Open(tlsconfig.Files{Cert: cert, Key: key, CACert: ca.File, ClientAuth: tls.VerifyClientCertIfGiven})
@@ -170,7 +169,7 @@ func TestPortSpeaksTLS(t *testing.T) {
 	}
 }
 
-// Clients of other machines are asked about, this machine's are not.
+// Admit applies to remote clients but not to loopback clients.
 func TestAdmit(t *testing.T) {
 	p := &Port{Admit: func(context.Context) error { return errors.New("protected") }}
 	h := p.guard(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") }))
@@ -184,11 +183,11 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
-// Health checks are answered whatever method they ask with; nothing else is.
-func TestMethodsOfHealthChecks(t *testing.T) {
+// Health check paths accept any HTTP method; other paths do not.
+func TestHealthCheckMethods(t *testing.T) {
 	mux := http.NewServeMux()
 	for _, path := range []string{"/healthz", "/readyz", "/primary/{name}", "/metrics", "/"} {
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) { Answer(w, http.StatusOK, r.URL.Path) })
+		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) { WriteText(w, http.StatusOK, r.URL.Path) })
 	}
 	_, addr := open(t, nil, mux.ServeHTTP)
 	for _, c := range []struct {

@@ -48,7 +48,7 @@ func (d *dashboard) act(w http.ResponseWriter, r *http.Request, a action) error 
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), actTimeout)
 	defer cancel()
-	web.Extend(web.Patient(w))
+	web.ExtendWriteDeadline(web.ClearReadDeadline(w))
 	if err := d.authorize(ctx, a); err != nil {
 		return err
 	}

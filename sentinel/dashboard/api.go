@@ -49,7 +49,7 @@ func (d *dashboard) routeAPI(mux *http.ServeMux) {
 
 // routeState serves a part of the state. With many masters it is large, and shared therefore.
 func (d *dashboard) routeState(mux *http.ServeMux, name string, part func(*overview.State) any) {
-	mux.Handle("GET /api/v1/"+name, web.Shared(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET /api/v1/"+name, web.Coalesce(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		st, err := d.fresh(r.Context())
 		if err != nil {
 			reply(w, nil, err)

@@ -37,7 +37,7 @@ func (d *dashboard) primary(w http.ResponseWriter, r *http.Request) {
 	case m.Trouble == "wrong_role":
 		refuse(w, m.Addr+" says that it is a replica")
 	default:
-		web.Answer(w, http.StatusOK, m.Addr)
+		web.WriteText(w, http.StatusOK, m.Addr)
 	}
 }
 
@@ -45,7 +45,7 @@ func (d *dashboard) primary(w http.ResponseWriter, r *http.Request) {
 func (d *dashboard) replica(w http.ResponseWriter, r *http.Request) {
 	limit, err := parseLag(r.URL.Query().Get("max-lag"))
 	if err != nil {
-		web.Answer(w, http.StatusBadRequest, err.Error())
+		web.WriteText(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	m, asked, ok := d.asked(w, r)
@@ -58,14 +58,14 @@ func (d *dashboard) replica(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		if why = limit.refuses(x); why == "" {
-			web.Answer(w, http.StatusOK, x.Addr)
+			web.WriteText(w, http.StatusOK, x.Addr)
 			return
 		}
 	}
 	refuse(w, why)
 }
 
-func refuse(w http.ResponseWriter, why string) { web.Answer(w, http.StatusServiceUnavailable, why) }
+func refuse(w http.ResponseWriter, why string) { web.WriteText(w, http.StatusServiceUnavailable, why) }
 
 // asked finds the master, and says which servers the question is about. It has answered if ok
 // is false.
@@ -76,7 +76,7 @@ func (d *dashboard) asked(w http.ResponseWriter, r *http.Request) (m overview.Ma
 	var unknown ErrNoMaster
 	switch {
 	case errors.As(err, &unknown):
-		web.Answer(w, http.StatusNotFound, err.Error())
+		web.WriteText(w, http.StatusNotFound, err.Error())
 		return m, nil, false
 	case err != nil:
 		refuse(w, "the sentinel does not answer: "+err.Error())

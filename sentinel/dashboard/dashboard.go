@@ -121,10 +121,10 @@ func (d *dashboard) healthz(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
 	defer cancel()
 	if _, err := d.state(ctx); err != nil {
-		web.Answer(w, http.StatusServiceUnavailable, "the sentinel does not answer: "+err.Error())
+		web.WriteText(w, http.StatusServiceUnavailable, "the sentinel does not answer: "+err.Error())
 		return
 	}
-	web.Answer(w, http.StatusOK, "ok")
+	web.WriteText(w, http.StatusOK, "ok")
 }
 
 // readyz: the sentinel takes part in decisions, and what it says is current.
@@ -134,12 +134,12 @@ func (d *dashboard) readyz(w http.ResponseWriter, r *http.Request) {
 	st, err := d.state(ctx)
 	switch {
 	case err != nil:
-		web.Answer(w, http.StatusServiceUnavailable, "the sentinel does not answer: "+err.Error())
+		web.WriteText(w, http.StatusServiceUnavailable, "the sentinel does not answer: "+err.Error())
 	case st.Sentinel.Tilt:
-		web.Answer(w, http.StatusServiceUnavailable, "tilt: the sentinel was held up and does not trust what it sees")
+		web.WriteText(w, http.StatusServiceUnavailable, "tilt: the sentinel was held up and does not trust what it sees")
 	case st.Cluster.Health != "ok":
-		web.Answer(w, http.StatusServiceUnavailable, st.Cluster.Health)
+		web.WriteText(w, http.StatusServiceUnavailable, st.Cluster.Health)
 	default:
-		web.Answer(w, http.StatusOK, "ok")
+		web.WriteText(w, http.StatusOK, "ok")
 	}
 }

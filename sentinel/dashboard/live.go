@@ -30,7 +30,7 @@ func (d *dashboard) stream(w http.ResponseWriter, r *http.Request, master string
 		defer func() { <-d.streams }()
 	default:
 		w.Header().Set("Retry-After", "10")
-		web.Answer(w, http.StatusServiceUnavailable, "too many live pages are open")
+		web.WriteText(w, http.StatusServiceUnavailable, "too many live pages are open")
 		return
 	}
 	out := web.Stream(w)
@@ -92,7 +92,7 @@ func send(w http.ResponseWriter, out *http.ResponseController, text []byte) bool
 		}
 		b.WriteByte('\n')
 	}
-	web.Extend(out)
+	web.ExtendWriteDeadline(out)
 	_, err := w.Write(b.Bytes())
 	return err == nil && out.Flush() == nil
 }

@@ -34,7 +34,7 @@ func (d Down) Fault() failover.Fault {
 	switch {
 	case errors.Is(err, errLinkReset):
 		return failover.FaultClosed
-	case tlsconfig.Trouble(err) != "":
+	case tlsconfig.DescribeCertError(err) != "":
 		return failover.FaultCertificate
 	case IsRefused(err):
 		return failover.FaultRefused

@@ -122,7 +122,7 @@ type Link struct {
 // connection.
 func (l *Link) noteRefusal(r client.Reply) {
 	err := r.Value.Err()
-	if err != nil && tlsconfig.TurnedAway([]byte("-"+err.Error()+"\r\n")) != nil {
+	if err != nil && tlsconfig.MismatchFromReply([]byte("-"+err.Error()+"\r\n")) != nil {
 		return // the next connections find out, see unansweredMost
 	}
 	if r.Err == nil {
@@ -207,7 +207,7 @@ func (l *Link) connection(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	opts := client.LinkOptions{PendingMax: 2 * l.pendingMax()}
+	opts := client.LinkOptions{MaxPending: 2 * l.pendingMax()}
 	if l.Channel == PubSub {
 		quiet := time.AfterFunc(l.env.Quiet(), l.Reset)
 		defer quiet.Stop()

@@ -39,7 +39,7 @@ func (c *Config) Identity() (*tlsconfig.Identity, error) {
 	return tlsconfig.Open(tlsconfig.Files{
 		Cert: t.CertFile, Key: t.KeyFile, KeyPass: t.KeyFilePass,
 		ClientCert: t.ClientCertFile, ClientKey: t.ClientKeyFile, ClientKeyPass: t.ClientKeyFilePass,
-		CACert: t.CACertFile, CADir: t.CACertDir, ClientAuth: auth, Sessions: sessions,
+		CACert: t.CACertFile, CADir: t.CACertDir, ClientAuth: auth, SessionTimeout: sessions,
 		Protocols: t.Protocols, Ciphers: t.Ciphers, CipherSuites: t.CipherSuites,
 	})
 }

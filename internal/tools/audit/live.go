@@ -210,7 +210,7 @@ func (l Live) connect(ctx context.Context, d conf.Directive, addr, what string, 
 	var refused *resp.Error
 	var dns *net.DNSError
 	switch {
-	case client.OneSidedTLS(err):
+	case client.IsTLSMismatch(err):
 		finding.Remedy = "Both sides must use TLS, or none: tls-replication here, and the port or tls-port of that server."
 	case errors.As(err, &refused):
 		finding.Text = fmt.Sprintf("%s at %s refuses the password or user of this file: %s", what, addr, refused)

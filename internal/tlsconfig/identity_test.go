@@ -17,7 +17,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// files are those of a server that wants certificates, and has one.
+// files returns the settings of a server that has a certificate from ca and requires client
+// certificates.
 func files(ca *testca.CA, name string) Files {
 	cert, key := ca.Issue(name, time.Hour)
 	return Files{Cert: cert, Key: key, CACert: ca.File, ClientAuth: tls.RequireAndVerifyClientCert}
@@ -32,9 +33,9 @@ func open(t *testing.T, f Files) *Identity {
 	return id
 }
 
-// meet has one side connect to the other and say a word, and returns the server's
-// certificate's name.
-func meet(t *testing.T, server, client *Identity) (name string, err error) {
+// connect connects client to server, transfers one byte, and returns the common name of the server's
+// certificate.
+func connect(t *testing.T, server, client *Identity) (name string, err error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -59,52 +60,51 @@ func meet(t *testing.T, server, client *Identity) (name string, err error) {
 	}
 	defer nc.Close()
 	if _, err := io.ReadAll(nc); err != nil {
-		return "", err // with TLS 1.3 a client hears of its refusal here
+		return "", err // with TLS 1.3, a rejected client certificate shows up here
 	}
 	return nc.(*tls.Conn).ConnectionState().PeerCertificates[0].Subject.CommonName, <-served
 }
 
-// Both sides must show a certificate that the other's authority signed.
-func TestBothSidesProveThemselves(t *testing.T) {
+// Each side must present a valid certificate signed by a CA that the other trusts.
+func TestMutualTLS(t *testing.T) {
 	ours, theirs := testca.New(t), testca.New(t)
-	a, b, stranger := open(t, files(ours, "a")), open(t, files(ours, "b")), open(t, files(theirs, "c"))
-	if name, err := meet(t, a, b); name != "a" || err != nil {
-		t.Errorf("b meets %q, %v", name, err)
+	a, b, untrusted := open(t, files(ours, "a")), open(t, files(ours, "b")), open(t, files(theirs, "c"))
+	if name, err := connect(t, a, b); name != "a" || err != nil {
+		t.Errorf("connect = %q, %v", name, err)
 	}
-	if _, err := meet(t, a, stranger); err == nil {
-		t.Error("a stranger is let in")
+	if _, err := connect(t, a, untrusted); err == nil {
+		t.Error("an untrusted client was accepted")
 	}
-	if _, err := meet(t, stranger, a); err == nil || !strings.Contains(err.Error(), "unknown authority") {
-		t.Errorf("a trusts a stranger: %v", err)
+	if _, err := connect(t, untrusted, a); err == nil || !strings.Contains(err.Error(), "unknown authority") {
+		t.Errorf("untrusted server: %v", err)
 	}
 	expired := files(ours, "old")
 	expired.Cert, expired.Key = ours.Issue("old", -time.Minute)
-	if _, err := meet(t, open(t, expired), b); err == nil || !strings.Contains(err.Error(), "expired") {
+	if _, err := connect(t, open(t, expired), b); err == nil || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("an expired certificate: %v", err)
 	}
 }
 
-// As a client it shows the certificate for that, whose key may have a password of its own.
+// Outgoing connections use the client certificate, whose key can have its own password.
 func TestClientCertificate(t *testing.T) {
 	ours := testca.New(t)
 	f := files(testca.New(t), "server's")
 	f.CACert = ours.File
 	f.ClientCert, f.ClientKey = ours.Issue("client's", time.Hour)
 	f.ClientKey, f.ClientKeyPass = encrypted(t, f.ClientKey, "secret"), "secret"
-	if name, err := meet(t, open(t, files(ours, "a")), open(t, f)); name != "a" || err != nil {
-		t.Errorf("it meets %q, %v", name, err)
+	if name, err := connect(t, open(t, files(ours, "a")), open(t, f)); name != "a" || err != nil {
+		t.Errorf("connect = %q, %v", name, err)
 	}
 	f.ClientKeyPass = "wrong"
 	if _, err := Open(f); err == nil {
-		t.Error("takes a wrong password")
+		t.Error("a wrong password was accepted")
 	}
 }
 
-// What is wrong with a certificate is said in words, on both sides; other failures are not of
-// that kind.
-func TestTrouble(t *testing.T) {
+// DescribeCertError describes problems with either side's certificate, and returns "" for other errors.
+func TestDescribeCertError(t *testing.T) {
 	ours := testca.New(t)
-	good, stranger := open(t, files(ours, "good")), open(t, files(testca.New(t), "stranger"))
+	good, untrusted := open(t, files(ours, "good")), open(t, files(testca.New(t), "stranger"))
 	old := files(ours, "old")
 	old.Cert, old.Key = ours.Issue("old", -time.Minute)
 	expired := open(t, old)
@@ -113,50 +113,50 @@ func TestTrouble(t *testing.T) {
 		want           string
 	}{
 		{expired, good, "its TLS certificate expired on 2"},
-		{stranger, good, "signed by an authority that is not trusted here"},
+		{untrusted, good, "signed by an untrusted CA"},
 		{good, expired, "does not accept the TLS certificate of this side: "},
 		{good, good, ""},
 	} {
-		_, err := meet(t, c.server, c.client)
-		if got := Trouble(err); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		_, err := connect(t, c.server, c.client)
+		if got := DescribeCertError(err); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%v is %q, want %q", err, got, c.want)
 		}
 	}
-	if got := Trouble(io.EOF); got != "" {
+	if got := DescribeCertError(io.EOF); got != "" {
 		t.Error(got)
 	}
 }
 
-// A port that speaks both tells by the first byte, which it leaves where it is.
-func TestBeginsTLS(t *testing.T) {
+// SniffTLS detects TLS from the first byte without consuming it.
+func TestSniffTLS(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	for said, want := range map[string]bool{"\x16\x03\x01": true, "*1\r\n": false, "": false} {
-		there, err := net.Dial("tcp", ln.Addr().String())
+	for sent, want := range map[string]bool{"\x16\x03\x01": true, "*1\r\n": false, "": false} {
+		client, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		here, err := ln.Accept()
+		server, err := ln.Accept()
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = io.WriteString(there, said)
-		there.Close()
-		if got := BeginsTLS(here); got != want {
-			t.Errorf("%q: %v", said, got)
+		_, _ = io.WriteString(client, sent)
+		client.Close()
+		if got := SniffTLS(server); got != want {
+			t.Errorf("%q: %v", sent, got)
 		}
-		if got, err := io.ReadAll(here); string(got) != said || err != nil {
-			t.Errorf("of %q is left %q, %v", said, got, err)
+		if got, err := io.ReadAll(server); string(got) != sent || err != nil {
+			t.Errorf("sent %q, read %q, %v", sent, got, err)
 		}
-		here.Close()
+		server.Close()
 	}
 }
 
-// New files are served from the next handshake on; bad ones change nothing, and are tried
-// again.
+// New certificates take effect on the next handshake. Invalid files leave the old ones in use and are
+// retried.
 func TestRefresh(t *testing.T) {
 	ca := testca.New(t)
 	f := files(ca, "one")
@@ -171,7 +171,7 @@ func TestRefresh(t *testing.T) {
 	if changed, err := server.Refresh(); changed || err == nil {
 		t.Errorf("half a file: %v, %v", changed, err)
 	}
-	if name, err := meet(t, server, client); name != "one" || err != nil {
+	if name, err := connect(t, server, client); name != "one" || err != nil {
 		t.Errorf("meanwhile %q, %v", name, err)
 	}
 	replace := func(cert, key string) {
@@ -189,7 +189,7 @@ func TestRefresh(t *testing.T) {
 	if changed, err := server.Refresh(); !changed || err != nil {
 		t.Errorf("new files: %v, %v", changed, err)
 	}
-	if name, err := meet(t, server, client); name != "two" || err != nil {
+	if name, err := connect(t, server, client); name != "two" || err != nil {
 		t.Errorf("afterwards %q, %v", name, err)
 	}
 	if left := time.Until(server.Expires()); left < 9*time.Hour {
@@ -197,19 +197,19 @@ func TestRefresh(t *testing.T) {
 	}
 }
 
-// What cannot be served is refused with its file or its word.
+// Open rejects invalid settings with an error that names the file or value.
 func TestBadFiles(t *testing.T) {
 	ca := testca.New(t)
 	for want, change := range map[string]func(*Files){
 		"Failed to load certificate: open /nowhere": func(f *Files) { f.Cert = "/nowhere" },
-		"does not match":                             func(f *Files) { _, f.Key = ca.Issue("other", time.Hour) },
-		"TLSv1 and TLSv1.1 can be broken":            func(f *Files) { f.Protocols = "TLSv1 TLSv1.1" },
-		"Invalid tls-protocols":                      func(f *Files) { f.Protocols = "SSLv3" },
-		"leaves none of what is offered: ECDHE-":     func(f *Files) { f.Ciphers, f.Protocols = "RC4-MD5", "TLSv1.2" },
-		"no certificate of an authority":             func(f *Files) { f.CACert = f.Key },
-		"there is no certificate in it, but PRIVATE": func(f *Files) { f.Cert = f.Key },
-		"tls-key-file-pass is not set":               func(f *Files) { f.Key = encrypted(t, f.Key, "secret") },
-		"incorrect password":                         func(f *Files) { f.Key, f.KeyPass = encrypted(t, f.Key, "secret"), "x" },
+		"does not match":                               func(f *Files) { _, f.Key = ca.Issue("other", time.Hour) },
+		"TLSv1 and TLSv1.1 ignored: insecure":          func(f *Files) { f.Protocols = "TLSv1 TLSv1.1" },
+		"Invalid tls-protocols":                        func(f *Files) { f.Protocols = "SSLv3" },
+		"matches none of the supported suites: ECDHE-": func(f *Files) { f.Ciphers, f.Protocols = "RC4-MD5", "TLSv1.2" },
+		"no CA certificate":                            func(f *Files) { f.CACert = f.Key },
+		"expected a certificate, found PRIVATE":        func(f *Files) { f.Cert = f.Key },
+		"tls-key-file-pass is not set":                 func(f *Files) { f.Key = encrypted(t, f.Key, "secret") },
+		"incorrect password":                           func(f *Files) { f.Key, f.KeyPass = encrypted(t, f.Key, "secret"), "x" },
 		"": func(f *Files) { // certificate and key in one file
 			f.Key, f.KeyPass, f.Protocols = encrypted(t, f.Key, "secret"), "secret", "tlsv1.3"
 			cert, _ := os.ReadFile(f.Cert)
@@ -229,7 +229,7 @@ func TestBadFiles(t *testing.T) {
 	}
 }
 
-// encrypted writes a key again, under a password.
+// encrypted writes a password-protected copy of a key file and returns its path.
 func encrypted(t *testing.T, path, pass string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -252,14 +252,14 @@ func encrypted(t *testing.T, path, pass string) string {
 	return path
 }
 
-// A handshake that does not come to an end holds up nobody for long.
-func TestGreetGivesUp(t *testing.T) {
+// A stalled handshake fails when its context is canceled.
+func TestHandshakeCanceled(t *testing.T) {
 	id := open(t, files(testca.New(t), "a"))
 	near, far := net.Pipe()
 	defer far.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := id.Greet(ctx, near); err == nil {
-		t.Error("greets the silent")
+		t.Error("handshake with an unresponsive client succeeded")
 	}
 }

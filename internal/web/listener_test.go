@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// However many connections are held, and whatever for, a probe is answered.
-func TestHeldConnectionsGiveWay(t *testing.T) {
+// A new request succeeds even when idle or stalled connections fill the limit.
+func TestIdleConnectionsAreEvicted(t *testing.T) {
 	stuck := make(chan struct{})
 	defer close(stuck)
 	for name, first := range map[string]string{
-		"silent":             "",
-		"half a request":     "GET / HTTP/1.1\r\n",
-		"between requests":   "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
-		"waiting for answer": "GET /slow HTTP/1.1\r\nHost: localhost\r\n\r\n",
+		"silent":               "",
+		"half a request":       "GET / HTTP/1.1\r\n",
+		"between requests":     "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
+		"waiting for response": "GET /slow HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, addr := open(t, nil, func(w http.ResponseWriter, r *http.Request) {
@@ -29,7 +29,7 @@ func TestHeldConnectionsGiveWay(t *testing.T) {
 				_, _ = io.WriteString(w, "page")
 			})
 			var held []net.Conn
-			for range connectionsMax {
+			for range maxConnections {
 				conn, err := net.Dial("tcp", addr)
 				if err != nil {
 					t.Fatal(err)
@@ -39,24 +39,24 @@ func TestHeldConnectionsGiveWay(t *testing.T) {
 				held = append(held, conn)
 			}
 			var last error
-			for end := time.Now().Add(time.Minute); time.Now().Before(end); { // those in the middle of a request have a second
+			for end := time.Now().Add(time.Minute); time.Now().Before(end); { // active connections are evicted only after stallTimeout
 				client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 				res, err := client.Get("http://" + addr)
 				if last = err; err == nil {
 					res.Body.Close()
 					break
 				}
-				time.Sleep(stuckAfter / 10)
+				time.Sleep(stallTimeout / 10)
 			}
 			if last != nil {
 				t.Fatal(last)
 			}
 			if first != "" {
-				return // the server met them in any order
+				return // the eviction order is not deterministic in these cases
 			}
 			_ = held[0].SetReadDeadline(time.Now().Add(time.Minute))
 			if _, err := io.Copy(io.Discard, held[0]); err != nil {
-				t.Errorf("the one that was held longest: %v", err)
+				t.Errorf("oldest connection was not closed: %v", err)
 			}
 		})
 	}

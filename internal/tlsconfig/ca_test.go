@@ -11,8 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// linked is a folder in which OpenSSL finds the certificates of files.
-func linked(t *testing.T, files ...string) (dir string) {
+// hashedCADir returns a directory with `openssl rehash`-style links to the certificate files.
+func hashedCADir(t *testing.T, files ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	for _, path := range files {
@@ -34,58 +34,58 @@ func link(t *testing.T, dir, path, number string) (name string) {
 	return name
 }
 
-// A folder has the authorities that OpenSSL finds in it, and a change of any of its files counts.
-func TestFolderOfAuthorities(t *testing.T) {
-	ours, theirs := testca.New(t), testca.New(t) // of the same name
+// A CA directory follows OpenSSL's lookup rules, and Refresh picks up a change to any of its files.
+func TestCADir(t *testing.T) {
+	ours, theirs := testca.New(t), testca.New(t) // both CAs have the same subject
 	us, they := open(t, files(ours, "us")), open(t, files(theirs, "they"))
 	f := files(ours, "server")
-	f.CACert, f.CADir = "", linked(t, ours.File)
+	f.CACert, f.CADir = "", hashedCADir(t, ours.File)
 	server := open(t, f)
-	lets := func(who *Identity, want bool, when string) {
+	expectAccepted := func(client *Identity, want bool, when string) {
 		t.Helper()
 		if _, err := server.Refresh(); err != nil {
 			t.Fatal(err)
 		}
-		if err := greets(t, server, who); (err == nil) != want {
+		if err := handshakeAs(t, server, client); (err == nil) != want {
 			t.Errorf("%s: %v", when, err)
 		}
 	}
-	lets(us, true, "with a link")
-	lets(they, false, "without one")
+	expectAccepted(us, true, "with a link")
+	expectAccepted(they, false, "without one")
 
 	gap := link(t, f.CADir, theirs.File, ".2")
-	lets(they, false, "after a gap")
+	expectAccepted(they, false, "after a gap")
 	next := strings.TrimSuffix(gap, "2") + "1"
 	if err := os.Rename(gap, next); err != nil {
 		t.Fatal(err)
 	}
-	lets(they, true, "as the second of a name")
+	expectAccepted(they, true, "second link with the same hash")
 	if err := os.Rename(next, next+".bak"); err != nil {
 		t.Fatal(err)
 	}
-	lets(they, false, "renamed")
+	expectAccepted(they, false, "renamed")
 
 	text, err := os.ReadFile(theirs.File)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(ours.File, text, 0o600); err != nil { // behind the link
+	if err := os.WriteFile(ours.File, text, 0o600); err != nil { // overwrite the symlink's target
 		t.Fatal(err)
 	}
-	lets(they, true, "changed in place")
-	lets(us, false, "no longer there")
+	expectAccepted(they, true, "changed in place")
+	expectAccepted(us, false, "no longer there")
 }
 
-// greets has a client be let in or not.
-func greets(t *testing.T, server, client *Identity) error {
+// handshakeAs connects client to server and returns the server's handshake error.
+func handshakeAs(t *testing.T, server, client *Identity) error {
 	t.Helper()
-	conf := client.now.Load().client.Clone()
-	conf.VerifyConnection = nil // who the server is does not matter
-	return greet(t, server, conf)
+	conf := client.current.Load().client.Clone()
+	conf.VerifyConnection = nil // do not verify the server
+	return serverHandshake(t, server, conf)
 }
 
-// What a folder has and does not count is said.
-func TestRemarksOnAuthorities(t *testing.T) {
+// Ignored files in a CA directory produce warnings.
+func TestCAWarnings(t *testing.T) {
 	ca := testca.New(t)
 	f := files(ca, "a")
 	f.CADir = filepath.Dir(ca.File)
@@ -101,13 +101,13 @@ func TestRemarksOnAuthorities(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	f.CACert, f.CADir = "", t.TempDir()
-	if _, err := ClientConfig(ClientOptions{Files: f}); err == nil || !strings.Contains(err.Error(), "no certificate of an authority in "+f.CADir) {
+	if _, err := ClientConfig(ClientOptions{Files: f}); err == nil || !strings.Contains(err.Error(), "no CA certificate in "+f.CADir) {
 		t.Error(err)
 	}
 }
 
-// A server whose folder has no authority starts, as Redis does, and trusts nobody.
-func TestFolderWithoutAuthority(t *testing.T) {
+// As in Redis, a server whose CA directory has no usable certificate starts, but trusts no client.
+func TestCADirWithoutCertificates(t *testing.T) {
 	ca := testca.New(t)
 	f := files(ca, "server")
 	f.CACert, f.CADir = "", filepath.Dir(ca.File)
@@ -115,12 +115,12 @@ func TestFolderWithoutAuthority(t *testing.T) {
 	if got := server.Remarks(); len(got) != 1 || !strings.Contains(got[0], "openssl rehash "+f.CADir) {
 		t.Errorf("%q", got)
 	}
-	if greets(t, server, open(t, files(ca, "client"))) == nil {
-		t.Error("a client is let in")
+	if handshakeAs(t, server, open(t, files(ca, "client"))) == nil {
+		t.Error("the client was accepted")
 	}
 }
 
-// The hash is OpenSSL's, however a name is written.
+// nameHash matches OpenSSL for various subject encodings.
 func TestNameHash(t *testing.T) {
 	program, err := exec.LookPath("openssl")
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// A port with TLS that is slow with a handshake is asked plainly meanwhile, and refuses that in plain
-// words. The refusal does not make it a port without TLS.
+// A slow handshake triggers the plaintext probe, which the TLS port rejects with a RESP error. That
+// reply must not be mistaken for a plaintext port.
 func TestSlowHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := files(testca.New(t), "server")
@@ -25,15 +25,15 @@ func TestSlowHandshake(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer ln.Close()
-		greetings := NewGreetings(&log)
+		tracker := NewHandshakeTracker(&log)
 		go func() {
-			for wait := 3 * silence; ; wait = 0 {
+			for wait := 3 * probeDelay; ; wait = 0 {
 				nc, err := ln.Accept()
 				if err != nil {
 					return
 				}
 				time.AfterFunc(wait, func() {
-					_, _ = greetings.Greet(nc, func(nc net.Conn) (net.Conn, error) { return id.Greet(t.Context(), nc) })
+					_, _ = tracker.Handshake(nc, func(nc net.Conn) (net.Conn, error) { return id.Greet(t.Context(), nc) })
 				})
 			}
 		}()
@@ -42,8 +42,8 @@ func TestSlowHandshake(t *testing.T) {
 			t.Fatal(err)
 		}
 		nc.Close()
-		if n := greetings.Refused(); n != 1 {
-			t.Errorf("the port was asked plainly %d times, want once", n)
+		if n := tracker.Refused(); n != 1 {
+			t.Errorf("got %d plaintext probes, want 1", n)
 		}
 	})
 }

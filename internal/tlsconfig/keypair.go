@@ -14,9 +14,9 @@ import (
 	"github.com/youmark/pkcs8"
 )
 
-// readPair reads a certificate and its key. What lies between the certificate and its root
-// comes from the same file, in any order, or from known: every peer can check what we show.
-func readPair(certFile, keyFile, pass string, known []*x509.Certificate) (own tls.Certificate, err error) {
+// readKeyPair reads a certificate and its key. It completes the chain with intermediates from the same
+// file, in any order, or from known, so peers need only the root.
+func readKeyPair(certFile, keyFile, pass string, known []*x509.Certificate) (own tls.Certificate, err error) {
 	certs, err := readCertificates(certFile)
 	if err != nil {
 		return own, fmt.Errorf("Failed to load certificate: %w", err)
@@ -33,26 +33,26 @@ func readPair(certFile, keyFile, pass string, known []*x509.Certificate) (own tl
 		return own, fmt.Errorf("Failed to load private key: %s, for the certificate in %s: %w", keyFile, certFile, err)
 	}
 	rest := slices.Concat(certs[:leaf], certs[leaf+1:])
-	for _, c := range chainOf(certs[leaf], rest, known) {
+	for _, c := range buildChain(certs[leaf], rest, known) {
 		own.Certificate = append(own.Certificate, c.Raw)
 	}
 	return own, nil
 }
 
-// longestChain bounds a chain: authorities may have signed each other.
-const longestChain = 10
+// maxChainLength bounds chain building, since cross-signed CAs can form a cycle.
+const maxChainLength = 10
 
-// chainOf is what is sent behind a certificate: the rest of its file, each followed by its
-// issuer as far as there is one, and the issuers that are only known. A root is known to
-// everybody who trusts it.
-func chainOf(leaf *x509.Certificate, rest, known []*x509.Certificate) (chain []*x509.Certificate) {
+// buildChain returns the certificates to send after leaf. It follows issuers through rest (the other
+// certificates in the leaf's file) and known, then appends the remainder of rest. Roots in known are
+// omitted, because a peer that trusts them already has them.
+func buildChain(leaf *x509.Certificate, rest, known []*x509.Certificate) (chain []*x509.Certificate) {
 	signer := func(list []*x509.Certificate, of *x509.Certificate) int {
 		return slices.IndexFunc(list, func(c *x509.Certificate) bool {
 			return bytes.Equal(c.RawSubject, of.RawIssuer) && of.CheckSignatureFrom(c) == nil
 		})
 	}
 	known = slices.DeleteFunc(slices.Clone(known), isRoot)
-	for last := leaf; !isRoot(last) && len(chain) < longestChain; last = chain[len(chain)-1] {
+	for last := leaf; !isRoot(last) && len(chain) < maxChainLength; last = chain[len(chain)-1] {
 		if i := signer(rest, last); i >= 0 {
 			chain = append(chain, rest[i])
 			rest = slices.Delete(rest, i, i+1)
@@ -70,8 +70,8 @@ func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIs
 
 const blockCertificate = "CERTIFICATE"
 
-// parseCertificate reads a block; c is nil if it has something else. What follows a certificate in
-// a block of OpenSSL's own form says whom it may vouch for.
+// parseCertificate parses a PEM block; c is nil if it is not a certificate. For OpenSSL's TRUSTED
+// CERTIFICATE format it also returns the trailing trust settings.
 func parseCertificate(b *pem.Block) (c *x509.Certificate, trust []byte, err error) {
 	switch b.Type {
 	case blockCertificate, "X509 CERTIFICATE":
@@ -85,7 +85,7 @@ func parseCertificate(b *pem.Block) (c *x509.Certificate, trust []byte, err erro
 	return c, trust, err
 }
 
-// readCertificates returns those of a file, at least one.
+// readCertificates returns the certificates in a PEM file, or an error if there are none.
 func readCertificates(path string) (certs []*x509.Certificate, err error) {
 	blocks, err := readPEM(path)
 	if err != nil {
@@ -101,12 +101,12 @@ func readCertificates(path string) (certs []*x509.Certificate, err error) {
 		}
 	}
 	if len(certs) == 0 {
-		return nil, fmt.Errorf("%s: there is no certificate in it, but %s", path, blocks[0].Type)
+		return nil, fmt.Errorf("%s: expected a certificate, found %s", path, blocks[0].Type)
 	}
 	return certs, nil
 }
 
-// readKey returns the private key of a file as PEM, opened if a password protects it.
+// readKey returns the private key in a file as unencrypted PEM.
 func readKey(path, pass string) ([]byte, error) {
 	blocks, err := readPEM(path)
 	if err != nil {
@@ -114,7 +114,7 @@ func readKey(path, pass string) ([]byte, error) {
 	}
 	i := slices.IndexFunc(blocks, func(b *pem.Block) bool { return strings.HasSuffix(b.Type, "PRIVATE KEY") })
 	if i < 0 { // the file may hold the certificate, too
-		return nil, fmt.Errorf("%s: there is no private key in it, but %s", path, blocks[0].Type)
+		return nil, fmt.Errorf("%s: expected a private key, found %s", path, blocks[0].Type)
 	}
 	block, err := decrypt(blocks[i], pass)
 	if err != nil {
@@ -123,7 +123,7 @@ func readKey(path, pass string) ([]byte, error) {
 	return pem.EncodeToMemory(block), nil
 }
 
-// decrypt opens a key that a password protects; others stay as they are.
+// decrypt decrypts a password-protected key. An unencrypted key is returned unchanged.
 func decrypt(block *pem.Block, pass string) (*pem.Block, error) {
 	//lint:ignore SA1019 OpenSSL's old form is weak, but people have such files
 	old := x509.IsEncryptedPEMBlock(block)
@@ -131,7 +131,7 @@ func decrypt(block *pem.Block, pass string) (*pem.Block, error) {
 		return block, nil
 	}
 	if pass == "" {
-		return nil, errors.New("it is encrypted, and tls-key-file-pass is not set")
+		return nil, errors.New("the key is encrypted, but tls-key-file-pass is not set")
 	}
 	if old {
 		//lint:ignore SA1019 see above
@@ -140,7 +140,7 @@ func decrypt(block *pem.Block, pass string) (*pem.Block, error) {
 	}
 	key, err := pkcs8.ParsePKCS8PrivateKey(block.Bytes, []byte(pass))
 	if err != nil && strings.Contains(err.Error(), "only PBES2") {
-		return nil, errors.New("it is encrypted in an old way that is not read here: openssl pkcs8 -topk8 encrypts it again")
+		return nil, errors.New("the key uses an unsupported legacy encryption scheme; re-encrypt it with openssl pkcs8 -topk8")
 	} else if err != nil {
 		return nil, err
 	}

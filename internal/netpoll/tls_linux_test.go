@@ -13,25 +13,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// greeterFor returns what does a server's end of a handshake.
-func greeterFor(t *testing.T) func(net.Conn) (net.Conn, error) {
+// newServerHandshake returns a function that performs the server side of a TLS handshake.
+func newServerHandshake(t *testing.T) func(net.Conn) (net.Conn, error) {
 	t.Helper()
 	cert, key := testca.New(t).Issue("server", time.Hour)
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	greeter := NewGreeter()
+	limiter := NewHandshakeLimiter()
 	return func(nc net.Conn) (net.Conn, error) {
-		return greeter.Greet(nc, func(nc net.Conn) (net.Conn, error) {
+		return limiter.Handshake(nc, func(nc net.Conn) (net.Conn, error) {
 			s := tls.Server(nc, &tls.Config{Certificates: []tls.Certificate{pair}})
 			return s, s.Handshake()
 		})
 	}
 }
 
-// sealedPair is a TLS connection whose server's end a poller drives.
-func sealedPair(t *testing.T, p *Poller) (client *tls.Conn, server Conn) {
+// newTLSPair returns both ends of a TLS connection. The server end is registered with p.
+func newTLSPair(t *testing.T, p *Poller) (client *tls.Conn, server Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -49,24 +49,24 @@ func sealedPair(t *testing.T, p *Poller) (client *tls.Conn, server Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secured, err := greeterFor(t)(accepted)
+	secured, err := newServerHandshake(t)(accepted)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if server, err = p.Add(secured, "owner"); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := server.(*socket).native.(*sealed); !ok {
-		t.Fatalf("it is a %T", server)
+	if _, ok := server.(*socket).native.(*tlsConn); !ok {
+		t.Fatalf("server is a %T, want a socket wrapping *tlsConn", server)
 	}
 	return client, server
 }
 
-// echo answers what it reads until there is an error, as a session does: with a bound on
-// what it holds.
-func echo(p *Poller, c Conn, most int) error {
-	var held []byte
-	buf := make([]byte, 10_000) // not a multiple of anything
+// echo writes back its input until an error occurs. Like a session, it pauses reading while more than
+// maxPending bytes are unsent.
+func echo(p *Poller, c Conn, maxPending int) error {
+	var pending []byte
+	buf := make([]byte, 10_000) // deliberately not aligned with any buffer size
 	for {
 		evs, err := p.Wait(nil, -1)
 		if err != nil {
@@ -78,29 +78,28 @@ func echo(p *Poller, c Conn, most int) error {
 				if err != nil && !errors.Is(err, ErrAgain) {
 					return err
 				}
-				held = append(held, buf[:n]...)
+				pending = append(pending, buf[:n]...)
 			}
 		}
-		for len(held) > 0 {
-			n, err := c.Write(held)
-			if held = held[n:]; err != nil || n == 0 {
+		for len(pending) > 0 {
+			n, err := c.Write(pending)
+			if pending = pending[n:]; err != nil || n == 0 {
 				break
 			}
 		}
-		c.WantWrite(len(held) > 0)
-		c.PauseRead(len(held) > most)
+		c.WantWrite(len(pending) > 0)
+		c.PauseRead(len(pending) > maxPending)
 	}
 }
 
-// Whatever a client sends over TLS comes back, though it reads slowly and in other pieces, and
-// it hears of the end.
-func TestSealedEcho(t *testing.T) {
+// Data echoed over TLS arrives intact with mismatched read and write sizes, and both sides see EOF.
+func TestTLSEcho(t *testing.T) {
 	p, err := NewPoller()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	client, server := sealedPair(t, p)
+	client, server := newTLSPair(t, p)
 	done := make(chan error, 1)
 	go func() {
 		err := echo(p, server, 1<<20)
@@ -130,28 +129,28 @@ func TestSealedEcho(t *testing.T) {
 		at += n
 	}
 	if !bytes.Equal(got, sent) {
-		t.Error("something else came back")
+		t.Error("echoed data differs from sent data")
 	}
 	if err := client.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := client.Read(got); n != 0 || !errors.Is(err, io.EOF) {
-		t.Errorf("at the end %d bytes and %v come", n, err)
+		t.Errorf("final Read = %d, %v, want EOF", n, err)
 	}
 	if err := <-done; !errors.Is(err, io.EOF) {
-		t.Errorf("the server's end reads %v", err)
+		t.Errorf("server read error = %v, want EOF", err)
 	}
 }
 
-// A request that came together with the end of the handshake, and a second record behind a
-// short read, are reported though the socket has nothing more.
-func TestSealedReportsWhatItHolds(t *testing.T) {
+// Input buffered in the TLS layer triggers Readable events even though the socket is empty. This covers
+// data that arrived with the handshake and records left over after a short read.
+func TestTLSReportsBufferedInput(t *testing.T) {
 	p, err := NewPoller()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	client, server := sealedPair(t, p)
+	client, server := newTLSPair(t, p)
 	defer server.Close()
 	for _, text := range []string{"one", "two", "three"} {
 		if _, err := io.WriteString(client, text); err != nil {

@@ -1,0 +1,86 @@
+package netpoll
+
+import "slices"
+
+// Direct (zero-copy) reads: an I/O thread reads a large argument straight into the session's buffer, so
+// the event loop neither copies the data nor is the first to touch the memory. Bytes read before the
+// thread sees the request still arrive through the ring. Both sides track the stream offset, so they
+// agree on each byte's position.
+
+// maxDirectRead is the maximum size of one direct read, in bytes.
+const maxDirectRead = 4 * maxReadBytes
+
+// directReadRequest asks an I/O thread to read the stream into buf, starting at offset.
+type directReadRequest struct {
+	buf    []byte
+	offset uint64
+}
+
+// directReadState is the event loop's view of a direct read.
+type directReadState struct {
+	buf       []byte // part of the destination that the owner has not consumed yet
+	filled    int    // bytes that the I/O thread has written to buf
+	prefixLen int    // bytes of threadConn.in that precede them; buf leaves a gap for these
+}
+
+// add records a direct read of n bytes. unread is the length of the buffered input that precedes them.
+func (f *directReadState) add(n, unread int) {
+	if f.filled == 0 {
+		f.prefixLen = unread
+	}
+	f.filled += n
+}
+
+// hasUnread reports whether l has input that the owner has not consumed.
+func (l *threadConn) hasUnread() bool { return len(l.in) > 0 || l.directRead.filled > 0 }
+
+// next consumes input into p. It skips the copy if a direct read already put the bytes there.
+func (l *threadConn) next(p []byte) (n int) {
+	f := &l.directRead
+	switch {
+	case f.filled == 0:
+		n = copy(p, l.in)
+		l.in = l.in[n:]
+	case f.prefixLen > 0:
+		n = copy(p, l.in[:f.prefixLen])
+		l.in = l.in[n:]
+		f.prefixLen -= n
+	default:
+		n = min(len(p), f.filled)
+		if n > 0 && &p[0] != &f.buf[0] { // the owner switched to a different buffer
+			copy(p, f.buf[:n])
+		}
+		f.filled -= n
+	}
+	f.buf = f.buf[min(n, len(f.buf)):]
+	return n
+}
+
+// receive is like read, but starts a direct read if the unfilled part of p is large.
+func (l *threadConn) receive(p []byte) (int, error) {
+	n, err := l.read(p)
+	rest := p[n:]
+	if len(rest) >= ReceiveMin && len(l.directRead.buf) == 0 && !l.hasUnread() && !l.eof && !l.detaching && !l.onLoop && !l.closed {
+		l.directRead.buf = rest
+		l.readRequest.Store(&directReadRequest{rest, l.bytesReceived})
+		l.thread.requests.pushControl(item{conn: l, kind: msgDirectRead})
+	}
+	return n, err
+}
+
+// finishDirectRead moves directly read bytes into l.in after the thread has detached the socket.
+func (l *threadConn) finishDirectRead() {
+	f := &l.directRead
+	if f.filled > 0 {
+		filled := f.buf[f.prefixLen : f.prefixLen+f.filled] // skip the gap left for earlier input
+		l.in, l.inCopied = slices.Concat(l.in[:f.prefixLen], filled, l.in[f.prefixLen:]), true
+	}
+	l.directRead = directReadState{}
+}
+
+// startDirectRead picks up a direct read request, skipping bytes already delivered through the ring.
+func (t *ioThread) startDirectRead(l *threadConn) {
+	if w := l.readRequest.Swap(nil); w != nil {
+		l.worker.directBuf = w.buf[min(l.worker.bytesRead-w.offset, uint64(len(w.buf))):]
+	}
+}

@@ -1,0 +1,90 @@
+package netpoll
+
+import (
+	"errors"
+	"io"
+	"net"
+	"runtime"
+	"syscall"
+	"time"
+)
+
+// HandshakeLimiter limits how many TLS handshakes use the CPU concurrently, so that a connection storm
+// leaves a CPU for the event loop. A handshake that is waiting for its client does not count.
+type HandshakeLimiter struct {
+	sem chan struct{}
+}
+
+// NewHandshakeLimiter returns a limiter that allows GOMAXPROCS-1 handshakes, and at least one.
+func NewHandshakeLimiter() *HandshakeLimiter {
+	return &HandshakeLimiter{sem: make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))}
+}
+
+// ErrClosedBeforeHandshake means that the client disconnected without sending data, as a TCP health
+// check does.
+var ErrClosedBeforeHandshake = errors.New("the client disconnected without sending data")
+
+// Handshake wraps nc in a [TLSTransport] and passes it to handshake, which must return the established
+// TLS connection. On Linux, a [Poller] can serve the result without extra goroutines.
+func (g *HandshakeLimiter) Handshake(nc net.Conn, handshake func(net.Conn) (net.Conn, error)) (net.Conn, error) {
+	w := &TLSTransport{Conn: nc, sem: g.sem}
+	w.sem <- struct{}{}
+	secured, err := handshake(w)
+	<-w.sem
+	w.sem = nil
+	if !w.gotData && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+		return nil, ErrClosedBeforeHandshake
+	}
+	return secured, err
+}
+
+// TLSTransport is the transport under a TLS connection. It is a blocking [net.Conn] during the
+// handshake, and becomes non-blocking if a Poller takes it over.
+type TLSTransport struct {
+	net.Conn
+	sem     chan struct{} // the limiter's semaphore; nil after the handshake
+	gotData bool          // the client sent data during the handshake
+	loop    io.ReadWriter // non-blocking I/O; nil until a Poller takes over
+}
+
+// Read implements [net.Conn]. During the handshake it releases the semaphore while blocked.
+func (w *TLSTransport) Read(p []byte) (int, error) {
+	switch {
+	case w.loop != nil:
+		return w.loop.Read(p)
+	case w.sem == nil:
+		return w.Conn.Read(p)
+	}
+	<-w.sem
+	n, err := w.Conn.Read(p)
+	w.gotData = w.gotData || n > 0
+	w.sem <- struct{}{}
+	return n, err
+}
+
+func (w *TLSTransport) Write(p []byte) (int, error) {
+	if w.loop != nil {
+		return w.loop.Write(p)
+	}
+	return w.Conn.Write(p)
+}
+
+// Close is a no-op once a Poller owns the socket.
+func (w *TLSTransport) Close() error {
+	if w.loop != nil {
+		return nil
+	}
+	return w.Conn.Close()
+}
+
+// SetWriteDeadline is a no-op once a Poller owns the socket. crypto/tls calls it before sending
+// close_notify.
+func (w *TLSTransport) SetWriteDeadline(t time.Time) error {
+	if w.loop != nil {
+		return nil
+	}
+	return w.Conn.SetWriteDeadline(t)
+}
+
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
+func (w *TLSTransport) NetConn() net.Conn { return w.Conn }

@@ -1,0 +1,115 @@
+package tlsconfig
+
+import (
+	"container/list"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/netpoll"
+)
+
+const (
+	// maxHandshakes limits concurrent handshakes, which do not count toward maxclients yet.
+	maxHandshakes = 4096
+	// maxLogsPerMinute rate-limits the logging of failed handshakes, since a misconfigured client
+	// retries endlessly.
+	maxLogsPerMinute = 5
+)
+
+// HandshakeTracker limits the number of concurrent incoming TLS handshakes, and counts and logs
+// failures. It is safe for concurrent use.
+type HandshakeTracker struct {
+	log     *zerolog.Logger
+	limiter *netpoll.HandshakeLimiter
+	refused atomic.Int64
+
+	mu          sync.Mutex // guards what follows
+	active      list.List  // net.Conns in mid-handshake, oldest first
+	windowStart time.Time  // start of the one-minute logging window
+	windowCount int        // failures in that window
+}
+
+// NewHandshakeTracker returns a tracker that logs failures to log.
+func NewHandshakeTracker(log *zerolog.Logger) *HandshakeTracker {
+	return &HandshakeTracker{log: log, limiter: netpoll.NewHandshakeLimiter()}
+}
+
+// Refused returns how many handshakes have failed. Connections that only test whether the port is open
+// do not count.
+func (g *HandshakeTracker) Refused() int64 { return g.refused.Load() }
+
+// Handshake runs and tracks a server-side handshake. See [netpoll.HandshakeLimiter.Handshake].
+func (g *HandshakeTracker) Handshake(nc net.Conn, handshake func(net.Conn) (net.Conn, error)) (net.Conn, error) {
+	defer g.begin(nc)()
+	tlsConn, err := g.limiter.Handshake(nc, handshake)
+	if err != nil && !errors.Is(err, netpoll.ErrClosedBeforeHandshake) {
+		g.recordFailure(nc, err)
+	}
+	return tlsConn, err
+}
+
+// SniffTLS calls [SniffTLS], counting the wait toward the handshake limit.
+func (g *HandshakeTracker) SniffTLS(nc net.Conn) bool {
+	defer g.begin(nc)()
+	return SniffTLS(nc)
+}
+
+// begin registers a handshake. At the limit it aborts the oldest one, since a legitimate client needs
+// only milliseconds.
+func (g *HandshakeTracker) begin(nc net.Conn) (end func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.active.Len() >= maxHandshakes {
+		g.active.Remove(g.active.Front()).(net.Conn).Close()
+	}
+	at := g.active.PushBack(nc)
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.active.Remove(at)
+	}
+}
+
+func (g *HandshakeTracker) recordFailure(nc net.Conn, err error) {
+	refused := g.refused.Add(1)
+	g.mu.Lock()
+	if now := time.Now(); now.Sub(g.windowStart) >= time.Minute {
+		g.windowStart, g.windowCount = now, 0
+	}
+	g.windowCount++
+	shouldLog := g.windowCount <= maxLogsPerMinute
+	g.mu.Unlock()
+	if shouldLog {
+		g.log.Warn().Str("client", nc.RemoteAddr().String()).Str("why", failureReason(err)).Int64("refused", refused).
+			Msg("Error accepting a client connection: TLS handshake")
+	}
+}
+
+// failureReason describes a failed incoming handshake for the log.
+func failureReason(err error) string {
+	var plain tls.RecordHeaderError
+	switch reason := DescribeCertError(err); {
+	case reason != "":
+		return reason
+	case errors.As(err, &plain):
+		return "the client sent plaintext to a TLS-only port"
+	case strings.Contains(err.Error(), "client didn't provide a certificate"):
+		return "the client sent no TLS certificate, but tls-auth-clients requires one"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "the handshake timed out after " + handshakeTimeout.String()
+	case errors.Is(err, net.ErrClosed):
+		return "the handshake was aborted: the port closed, or too many handshakes were in progress"
+	case errors.Is(err, io.EOF):
+		return "the client disconnected: it may have rejected this server's TLS certificate"
+	}
+	return strings.TrimPrefix(err.Error(), "tls: ")
+}
