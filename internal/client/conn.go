@@ -36,7 +36,7 @@ type Options struct {
 	RESP3 bool
 	// Limits bound each reply; zero means [resp.DefaultReaderLimits].
 	Limits resp.ReaderLimits
-	// SkipTLSProbe disables TLS detection. By default, if the server closes a plaintext connection
+	// Hurry disables TLS detection. By default, if the server closes a plaintext connection
 	// without replying, a second connection checks whether it expects TLS, which can take a second.
 	Hurry bool
 	// BufferBytes is the size of the read buffer; 0 selects a default suitable for pipelining. It does

@@ -5,7 +5,7 @@
 // transports and other platforms use a reader and a writer goroutine per connection. Both implement
 // [Conn].
 //
-// [Poller.SetIOThreads] offloads socket reads and writes to I/O threads (see ioThreadPool). A live
+// [Poller.Spread] offloads socket reads and writes to I/O threads (see ioThreadPool). A live
 // connection can migrate between the event loop and the threads.
 //
 // The package does not depend on RESP, sessions or commands.

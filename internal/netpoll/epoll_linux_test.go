@@ -43,8 +43,8 @@ func TestSetNoDelay(t *testing.T) {
 	check(true)
 }
 
-// A concurrent Wake neither shortens Delay nor gets lost.
-func TestDelay(t *testing.T) {
+// A concurrent Wake neither shortens Rest nor gets lost.
+func TestRest(t *testing.T) {
 	p, err := NewPoller()
 	if err != nil {
 		t.Fatal(err)

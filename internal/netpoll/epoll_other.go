@@ -10,14 +10,14 @@ func NewPoller() (*Poller, error) { return NewChannelPoller(), nil }
 // Add registers nc; its events carry owner.
 func (p *Poller) Add(nc net.Conn, owner any) (Conn, error) { return p.addGoroutine(nc, owner), nil }
 
-// SetIOThreads is a no-op: I/O threads exist only on Linux.
+// Spread is a no-op: I/O threads exist only on Linux.
 func (p *Poller) Spread(int) error { return nil }
 
-// PinToLoop always returns true: I/O threads exist only on Linux.
+// Retain always returns true: I/O threads exist only on Linux.
 func (p *Poller) Retain(Conn, bool) bool { return true }
 
 // HungUp always returns false: on this platform only a read detects a closed connection.
 func (p *Poller) HungUp(Conn) bool { return false }
 
-// ThreadStats returns nil: I/O threads exist only on Linux.
+// Loads returns nil: I/O threads exist only on Linux.
 func (p *Poller) Loads() []ThreadStats { return nil }

@@ -70,7 +70,7 @@ type reporter interface {
 	take() Event // called by Wait; returns the zero Event if there is none
 }
 
-// ThreadStats describes the load of one I/O thread. See [Poller.SetIOThreads].
+// ThreadStats describes the load of one I/O thread. See [Poller.Spread].
 type ThreadStats struct {
 	Connections int
 	Worked      time.Duration // time spent awake since the thread started
@@ -114,7 +114,7 @@ func (p *Poller) Wait(evs []Event, timeout time.Duration) ([]Event, error) {
 	return evs, nil
 }
 
-// Delay sleeps for d, typically microseconds, so that requests accumulate into a batch. Events and Wake
+// Rest sleeps for d, typically microseconds, so that requests accumulate into a batch. Events and Wake
 // do not interrupt it. Without epoll it returns immediately.
 func (p *Poller) Rest(d time.Duration) { p.w.delay(d) }
 

@@ -16,7 +16,7 @@ type socket struct {
 	unreportedSent int         // bytes of a direct write that were sent but not yet returned by Send
 	closed         bool
 
-	pinned bool // see Poller.PinToLoop
+	pinned bool // see Poller.Retain
 }
 
 // native is a plain or TLS socket that can migrate between epoll instances.

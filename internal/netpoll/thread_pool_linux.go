@@ -28,7 +28,7 @@ type ioThreadPool struct {
 	writeWaiters   []*threadConn // connections waiting for a Writable event
 }
 
-// SetIOThreads offloads socket I/O to n threads, or moves it back to the event loop if n is 0. Sockets
+// Spread offloads socket I/O to n threads, or moves it back to the event loop if n is 0. Sockets
 // migrate transparently over several iterations. It must be called on the event loop, between
 // iterations.
 func (p *Poller) Spread(n int) error {
@@ -50,9 +50,9 @@ func (p *Poller) Spread(n int) error {
 	return nil
 }
 
-// PinToLoop sets whether c stays on the event loop even if there are I/O threads. It reports whether
+// Retain sets whether c stays on the event loop even if there are I/O threads. It reports whether
 // the event loop currently reads the socket directly; an I/O thread hands it back within a few
-// iterations. A new connection stays on the event loop until the next Wait. PinToLoop must be called on
+// iterations. A new connection stays on the event loop until the next Wait. Retain must be called on
 // the event loop.
 func (p *Poller) Retain(c Conn, on bool) bool {
 	s, ok := c.(*socket)
@@ -83,7 +83,7 @@ func (p *Poller) HungUp(c Conn) bool {
 	return err == nil && n > 0
 }
 
-// ThreadStats returns the load of each I/O thread. It must be called on the event loop.
+// Loads returns the load of each I/O thread. It must be called on the event loop.
 func (p *Poller) Loads() []ThreadStats {
 	e, ok := p.w.(*epoll)
 	if !ok || len(e.pool.threads) == 0 {

@@ -279,7 +279,7 @@ func TestLargeOutputIsNotCopied(t *testing.T) {
 
 // The event loop reads a pinned socket directly, so input is available without a Wait. Pinning takes a
 // socket back from its I/O thread.
-func TestPinToLoop(t *testing.T) {
+func TestRetain(t *testing.T) {
 	accepted := make(chan net.Conn, 1)
 	dial := startListener(t, accepted, false)
 	p, err := NewPoller()
@@ -306,7 +306,7 @@ func TestPinToLoop(t *testing.T) {
 			}
 		}
 		if p.Retain(conn, true) == onThread {
-			t.Errorf("PinToLoop = %v, want the opposite", onThread)
+			t.Errorf("Retain = %v, want the opposite", onThread)
 		}
 		for !p.Retain(conn, true) {
 			if _, err := p.Wait(nil, time.Millisecond); err != nil {

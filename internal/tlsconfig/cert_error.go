@@ -22,7 +22,7 @@ func DescribeCertError(err error) string {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert.NotAfter.Before(time.Now()):
 		return "its TLS certificate expired on " + invalid.Cert.NotAfter.UTC().Format(time.RFC3339)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "its TLS certificate is valid from " + invalid.Cert.NotBefore.UTC().Format(time.RFC3339) + " on only"
+		return "its TLS certificate is not valid before " + invalid.Cert.NotBefore.UTC().Format(time.RFC3339)
 	case errors.As(err, &invalid):
 		return "its TLS certificate is not valid: " + invalid.Error()
 	case errors.As(err, &authority):

@@ -2,7 +2,7 @@
 // files change.
 //
 //	id, err := tlsconfig.Open(files)
-//	nc, err = id.Handshake(ctx, nc) // server side of an accepted connection
+//	nc, err = id.Greet(ctx, nc)     // server side of an accepted connection
 //	dial = id.Dialer(dial)          // verifies servers against the configured CAs
 //	changed, err := id.Refresh()    // call periodically; keeps the old certificates on error
 //

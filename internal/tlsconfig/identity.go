@@ -33,7 +33,7 @@ func Open(f Files) (*Identity, error) {
 	return id, nil
 }
 
-// Warnings describes the settings and file contents that are ignored.
+// Remarks describes the settings and file contents that are ignored.
 func (id *Identity) Remarks() []string { return id.current.Load().warnings }
 
 // Refresh reloads the files if any has changed. On error it keeps the current configuration and the
@@ -59,7 +59,7 @@ func (id *Identity) Expires() time.Time { return id.current.Load().expires }
 
 const handshakeTimeout = 10 * time.Second
 
-// Handshake performs the server side of the TLS handshake. It closes nc on failure.
+// Greet performs the server side of the TLS handshake. It closes nc on failure.
 func (id *Identity) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	tlsConn := tls.Server(nc, id.current.Load().server)
 	err := handshakeWithTimeout(ctx, tlsConn)

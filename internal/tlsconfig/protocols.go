@@ -64,7 +64,7 @@ func applyVersions(c *tls.Config, list string) (warnings []string, err error) {
 	if len(enabled) > 0 {
 		c.MinVersion, c.MaxVersion = slices.Min(enabled), slices.Max(enabled)
 	} else if len(insecure) > 0 {
-		return nil, errors.New(warnings[0] + ". 'TLSv1.2' and 'TLSv1.3' are")
+		return nil, errors.New(warnings[0] + ". Use 'TLSv1.2' or 'TLSv1.3'")
 	}
 	return warnings, nil
 }

@@ -21,7 +21,7 @@ func TestListsForOpenSSL(t *testing.T) {
 		{"", "", "", tls.VersionTLS12, tls.VersionTLS13, "", ""},
 		{"TLSv1.1 TLSv1.2", "", "", tls.VersionTLS12, tls.VersionTLS12, "TLSv1.1 ignored: insecure", ""},
 		{"TLSv1 TLSv1.3", "", "", tls.VersionTLS13, tls.VersionTLS13, "TLSv1 ignored: insecure", ""},
-		{"TLSv1 TLSv1.1", "", "", 0, 0, "", "'TLSv1.2' and 'TLSv1.3' are"},
+		{"TLSv1 TLSv1.1", "", "", 0, 0, "", "Use 'TLSv1.2' or 'TLSv1.3'"},
 		{"", "", all, tls.VersionTLS12, tls.VersionTLS13, "", ""},
 		{"", "", all + ":TLS_AES_128_CCM_SHA256", tls.VersionTLS12, tls.VersionTLS13, "TLS_AES_128_CCM_SHA256 is not supported", ""},
 		{"", "", "TLS_AES_256_GCM_SHA384", 0, 0, "", "TLS_AES_128_GCM_SHA256 and TLS_CHACHA20_POLY1305_SHA256 cannot be disabled"},

@@ -7,7 +7,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// LogWarnings logs id's warnings, except those already logged by prev, the identity that it replaces.
+// Tell logs id's warnings, except those already logged by prev, the identity that it replaces.
 // prev may be nil.
 func (id *Identity) Tell(log *zerolog.Logger, prev *Identity) {
 	var logged []string
@@ -31,7 +31,7 @@ func logNewWarnings(log *zerolog.Logger, warnings, logged []string) {
 	}
 }
 
-// Reload calls Refresh and logs the outcome. Call it periodically.
+// Renew calls Refresh and logs the outcome. Call it periodically.
 func (id *Identity) Renew(log *zerolog.Logger) {
 	logged := id.Remarks()
 	changed, err := id.Refresh()
@@ -48,7 +48,7 @@ func (id *Identity) Renew(log *zerolog.Logger) {
 	}
 }
 
-// WarnIfExpiring logs a warning 30, 7 and 1 days before a certificate expires, and daily after that.
+// Warn logs a warning 30, 7 and 1 days before a certificate expires, and daily after that.
 // Call it periodically.
 func (id *Identity) Warn(log *zerolog.Logger, now time.Time) {
 	id.mu.Lock()
