@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// aofLoads are the cases of part aof that send traffic, with their appendfsync.
+// aofLoads returns the throughput workloads of the aof suite, each with its appendfsync policy.
 func aofLoads() []struct {
 	policy string
 	load
@@ -23,22 +23,22 @@ func aofLoads() []struct {
 	}
 }
 
-// aofRewriting is the case of a rewrite under load; aofLoading those of a start, by
-// aof-use-rdb-preamble.
+// aofRewriting names the case that rewrites the AOF under load. aofLoading maps each startup case to
+// its aof-use-rdb-preamble setting.
 const aofRewriting = "bgrewriteaof"
 
 var aofLoading = map[string]string{"load-hybrid": "yes", "load-plain": "no"}
 
-func aofPart() part {
-	return part{
+func aofSuite() suite {
+	return suite{
 		name: "aof", title: "Append-only file", run: runAOF, report: reportAOF,
-		cases: func(*options) []measured {
-			var cases []measured
+		cases: func(*options) []benchCase {
+			var cases []benchCase
 			for _, l := range aofLoads() {
-				cases = append(cases, measured{l.policy + "-" + l.name(), "appendfsync " + l.policy + ", " + l.title()})
+				cases = append(cases, benchCase{l.policy + "-" + l.name(), "appendfsync " + l.policy + ", " + l.title()})
 			}
-			return append(cases, measured{aofRewriting, "BGREWRITEAOF at 15 000 requests/s"},
-				measured{"load-hybrid", "start with 1 GB, hybrid"}, measured{"load-plain", "start with 1 GB, plain"})
+			return append(cases, benchCase{aofRewriting, "BGREWRITEAOF at 15 000 requests/s"},
+				benchCase{"load-hybrid", "startup, 1 GB with RDB preamble"}, benchCase{"load-plain", "startup, 1 GB without preamble"})
 		},
 	}
 }
@@ -63,7 +63,7 @@ func runAOF(ctx context.Context, b *bench) error {
 	}
 	for name, preamble := range aofLoading {
 		if b.includes(name) {
-			if err := aofStarts(ctx, b, name, preamble); err != nil {
+			if err := measureAOFStartup(ctx, b, name, preamble); err != nil {
 				return err
 			}
 		}
@@ -71,7 +71,7 @@ func runAOF(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// aofTraffic sends the loads to one server of each side.
+// aofTraffic runs aofLoads against one Vedette server and one Redis server.
 func aofTraffic(ctx context.Context, b *bench) error {
 	servers, err := b.startPair(ctx, "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
 	if err != nil {
@@ -109,7 +109,7 @@ func aofTraffic(ctx context.Context, b *bench) error {
 	return nil
 }
 
-func rewriteUnderLoad(ctx context.Context, b *bench, side string) (figures, error) {
+func rewriteUnderLoad(ctx context.Context, b *bench, side string) (metrics, error) {
 	p, err := b.startServer(ctx, side, "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func rewriteUnderLoad(ctx context.Context, b *bench, side string) (figures, erro
 	if err := data.load(ctx, p.Addr()); err != nil {
 		return nil, err
 	}
-	time.Sleep(settling(b.quick))
+	time.Sleep(settleTime(b.quick))
 	base, err := p.rss()
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func rewriteUnderLoad(ctx context.Context, b *bench, side string) (figures, erro
 	return snapshotUnderLoad(ctx, p, data, base, aofRewriting)
 }
 
-// rewriteAOF returns when the append-only file has been rewritten.
+// rewriteAOF sends BGREWRITEAOF and waits for the rewrite to finish.
 func rewriteAOF(ctx context.Context, p *process) error {
 	c := p.client()
 	defer c.Close()
@@ -137,14 +137,14 @@ func rewriteAOF(ctx context.Context, p *process) error {
 	return p.Until(ctx, 5*time.Minute, func() error {
 		running, err := infoField(ctx, c, "persistence", "aof_rewrite_in_progress")
 		if err == nil && running != 0 {
-			return errors.New("the rewrite goes on")
+			return errors.New("AOF rewrite still in progress")
 		}
 		return err
 	})
 }
 
-// mixedData sends commands of a hundred bytes for five types, about a gigabyte.
-func mixedData(ctx context.Context, b *bench, addr string) error {
+// loadMixedData writes about 1 GB across five data types, in commands of about 100 bytes.
+func loadMixedData(ctx context.Context, b *bench, addr string) error {
 	n := 8_000_000
 	if b.quick {
 		n /= 50
@@ -155,21 +155,21 @@ func mixedData(ctx context.Context, b *bench, addr string) error {
 			v, group := string(value.next()), strconv.Itoa(i/500)
 			switch i % 5 {
 			case 0:
-				return appendWords(out, "SET", "string:"+strconv.Itoa(i), v)
+				return appendCommand(out, "SET", "string:"+strconv.Itoa(i), v)
 			case 1:
-				return appendWords(out, "HSET", "hash:"+group, strconv.Itoa(i), v)
+				return appendCommand(out, "HSET", "hash:"+group, strconv.Itoa(i), v)
 			case 2:
-				return appendWords(out, "RPUSH", "list:"+group, v)
+				return appendCommand(out, "RPUSH", "list:"+group, v)
 			case 3:
-				return appendWords(out, "SADD", "set:"+group, v)
+				return appendCommand(out, "SADD", "set:"+group, v)
 			}
-			return appendWords(out, "ZADD", "zset:"+group, strconv.Itoa(i), v)
+			return appendCommand(out, "ZADD", "zset:"+group, strconv.Itoa(i), v)
 		}
 	})
 }
 
-// aofStarts measures how long a start takes, again and again with the same files.
-func aofStarts(ctx context.Context, b *bench, name, preamble string) error {
+// measureAOFStartup measures startup time by repeatedly restarting each server from the same AOF.
+func measureAOFStartup(ctx context.Context, b *bench, name, preamble string) error {
 	servers, err := b.startPair(ctx, "--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0",
 		"--aof-use-rdb-preamble", preamble)
 	if err != nil {
@@ -177,7 +177,7 @@ func aofStarts(ctx context.Context, b *bench, name, preamble string) error {
 	}
 	defer killAll(servers)
 	for _, p := range servers {
-		if err := mixedData(ctx, b, p.Addr()); err != nil {
+		if err := loadMixedData(ctx, b, p.Addr()); err != nil {
 			return err
 		}
 		if err := rewriteAOF(ctx, p); err != nil {
@@ -195,15 +195,15 @@ func aofStarts(ctx context.Context, b *bench, name, preamble string) error {
 			if err := p.Start(); err != nil {
 				return err
 			}
-			if err := p.Ready(ctx, loadLimit); err != nil {
+			if err := p.Ready(ctx, loadTimeout); err != nil {
 				return fmt.Errorf("start with an append-only file: %w", err)
 			}
-			took := time.Since(begin).Seconds()
+			elapsed := time.Since(begin).Seconds()
 			rss, err := p.rss()
 			if err != nil {
 				return err
 			}
-			if err := b.journal.add(name, side, pair, figures{"start_s": took, "rss_mb": rss / megabyte}); err != nil {
+			if err := b.journal.add(name, side, pair, metrics{"start_s": elapsed, "rss_mb": rss / megabyte}); err != nil {
 				return err
 			}
 		}
@@ -211,22 +211,22 @@ func aofStarts(ctx context.Context, b *bench, name, preamble string) error {
 	return nil
 }
 
-func reportAOF(t *table, j *journal, cases []measured) {
+func reportAOF(t *table, j *journal, cases []benchCase) {
 	t.head = []string{"append-only file", "ours", "Redis", "ratio"}
 	rows := []struct {
-		figure, title string
+		metric, title string
 		digits        int
 	}{
 		{"rps", "requests/s", 0}, {"p99_ms", "p99, ms", 2}, {"snapshot_s", "duration, s", 1}, {"extra_percent", "extra memory, %", 1},
-		{"p999_ms", "p99.9, ms", 1}, {"start_s", "until it serves, s", 2}, {"rss_mb", "RSS then, MiB", 0},
+		{"p999_ms", "p99.9, ms", 1}, {"start_s", "time until ready, s", 2}, {"rss_mb", "RSS, MiB", 0},
 	}
 	for _, c := range cases {
 		for _, row := range rows {
-			if j.pairs(c.name) == 0 || len(j.values(c.name, ours, row.figure)) == 0 {
+			if j.pairs(c.name) == 0 || len(j.values(c.name, vedetteSide, row.metric)) == 0 {
 				continue
 			}
-			t.compare(j, c.name, row.figure, c.title+": "+row.title, row.digits)
+			t.compare(j, c.name, row.metric, c.title+": "+row.title, row.digits)
 		}
 	}
-	t.note("The gigabyte is strings, hashes, lists, sets and sorted sets with values of 90 bytes.")
+	t.note("The 1 GB dataset mixes strings, hashes, lists, sets and sorted sets with 90-byte values.")
 }

@@ -26,7 +26,7 @@ func TestQuantile(t *testing.T) {
 		}
 	}
 	if !math.IsNaN(quantile(nil, 0.5)) {
-		t.Error("the median of nothing is a number")
+		t.Error("median of no values is not NaN")
 	}
 }
 
@@ -47,14 +47,14 @@ Summary:
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := figures{"rps": 91743.12, "p50_ms": 0.343, "p99_ms": 1.1, "p999_ms": 2.5}
+	want := metrics{"rps": 91743.12, "p50_ms": 0.343, "p99_ms": 1.1, "p999_ms": 2.5}
 	for name, want := range want {
 		if f[name] != want {
 			t.Errorf("%s = %v, want %v", name, f[name], want)
 		}
 	}
 	if _, err := parseBenchmark("Could not connect"); err == nil {
-		t.Error("no error for a report without figures")
+		t.Error("no error for output without results")
 	}
 }
 
@@ -74,20 +74,19 @@ func TestReadSnapshotFindsTheEndOfBothFramings(t *testing.T) {
 	}
 }
 
-// A journal gives back what was added, also after it was opened again, and pairs what
-// belongs together.
-func TestJournalGoesOn(t *testing.T) {
+// A reopened journal keeps its earlier results and computes ratios within each pair.
+func TestJournalResumes(t *testing.T) {
 	o := &options{out: t.TempDir()}
 	for pair := range 2 {
 		j, err := openJournal(o, "serving")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if j.has("x", ours, pair) {
-			t.Errorf("pair %d is there before it was run", pair)
+		if j.has("x", vedetteSide, pair) {
+			t.Errorf("pair %d is in the journal before it was run", pair)
 		}
-		for side, v := range map[string]float64{ours: 3, theirs: float64(2 - pair)} {
-			if err := j.add("x", side, pair, figures{"rps": v}); err != nil {
+		for side, v := range map[string]float64{vedetteSide: 3, redisSide: float64(2 - pair)} {
+			if err := j.add("x", side, pair, metrics{"rps": v}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -11,10 +11,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
-// noCluster is the third setting of part cluster: our server with cluster-enabled no.
+// noCluster is the baseline configuration of the cluster suite: Vedette with cluster-enabled no.
 const noCluster = "no cluster"
 
-// clusterLoads are sent to one server that is a whole cluster.
+// clusterLoads returns the workloads to run against a single-node cluster.
 func clusterLoads() (all []load) {
 	for _, pipeline := range []int{1, 16} {
 		all = append(all, load{"set", 100, 50, pipeline, servingKeys}, load{"get", 100, 50, pipeline, servingKeys})
@@ -22,38 +22,38 @@ func clusterLoads() (all []load) {
 	return all
 }
 
-// shardDeath is a case in which masters of a cluster of three, each with a replica, are killed.
-type shardDeath struct {
+// shardFailure is a case that kills masters in a three-shard cluster with one replica per shard.
+type shardFailure struct {
 	name, title string
 	killed      int
 	timeout     time.Duration
-	led         bool // by our sentinels; Redis has nothing like it
+	supervised  bool // by Vedette sentinels; Redis has no equivalent
 }
 
-func shardDeaths() []shardDeath {
-	return []shardDeath{
+func shardFailures() []shardFailure {
+	return []shardFailure{
 		{"votes-1000", "one master, `cluster-node-timeout 1000`", 1, time.Second, false},
 		{"votes-5000", "one master, `cluster-node-timeout 5000`", 1, 5 * time.Second, false},
 		{"led-one", "one master, sentinels with `down-after-milliseconds 1000`", 1, time.Second, true},
-		{"led-two", "two masters, the same", 2, time.Second, true},
+		{"led-two", "two masters, same sentinels", 2, time.Second, true},
 	}
 }
 
-func clusterPart() part {
-	return part{name: "cluster", title: "Cluster mode", run: runCluster, report: reportCluster,
-		cases: func(*options) (cases []measured) {
+func clusterSuite() suite {
+	return suite{name: "cluster", title: "Cluster mode", run: runCluster, report: reportCluster,
+		cases: func(*options) (cases []benchCase) {
 			for _, l := range clusterLoads() {
-				cases = append(cases, measured{l.name(), l.title()})
+				cases = append(cases, benchCase{l.name(), l.title()})
 			}
 			return cases
 		}}
 }
 
-func shardsPart() part {
-	return part{name: "shards", title: "Masters of a cluster die", run: runShards, report: reportShards,
-		cases: func(*options) (cases []measured) {
-			for _, d := range shardDeaths() {
-				cases = append(cases, measured{d.name, d.title})
+func shardsSuite() suite {
+	return suite{name: "shards", title: "Cluster failover", run: runShards, report: reportShards,
+		cases: func(*options) (cases []benchCase) {
+			for _, d := range shardFailures() {
+				cases = append(cases, benchCase{d.name, d.title})
 			}
 			return cases
 		}}
@@ -62,19 +62,19 @@ func shardsPart() part {
 func runCluster(ctx context.Context, b *bench) error {
 	servers := map[string]*process{}
 	defer killAll(servers)
-	for _, side := range []string{ours, theirs} {
+	for _, side := range []string{vedetteSide, redisSide} {
 		c, err := b.startCluster(ctx, side, 1, 1, time.Minute)
 		if err != nil {
 			return err
 		}
 		servers[side] = &process{c.Nodes[0]}
 	}
-	plain, err := b.startServer(ctx, ours)
+	plain, err := b.startServer(ctx, vedetteSide)
 	if err != nil {
 		return err
 	}
 	servers[noCluster] = plain
-	settings := []string{ours, theirs, noCluster}
+	settings := []string{vedetteSide, redisSide, noCluster}
 	for _, l := range clusterLoads() {
 		for i := range b.pairs * len(settings) {
 			pair := i / len(settings)
@@ -99,12 +99,14 @@ func (b *bench) startCluster(ctx context.Context, side string, nodes, masters in
 		Nodes: slices.Repeat([]string{b.binary(side)}, nodes), Masters: masters, Timeout: timeout})
 }
 
-func reportCluster(t *table, j *journal, cases []measured) {
-	t.head = []string{"`cluster-enabled yes`", "throughput, to Redis", "CPU per request, to Redis", "throughput, to `no`", "CPU per request, to `no`"}
+func reportCluster(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"`cluster-enabled yes`", "throughput vs. Redis", "CPU per request vs. Redis", "throughput vs. `no`", "CPU per request vs. `no`"}
 	for _, c := range cases {
 		if j.pairs(c.name) > 0 {
-			ratio := func(to, figure string) string { return spread(j.over(c.name, ours, to, figure), 2) }
-			t.row(c.title, ratio(theirs, "rps"), ratio(theirs, "cpu_us"), ratio(noCluster, "rps"), ratio(noCluster, "cpu_us"))
+			ratio := func(to, metric string) string {
+				return formatQuartiles(j.ratiosBetween(c.name, vedetteSide, to, metric), 2)
+			}
+			t.row(c.title, ratio(redisSide, "rps"), ratio(redisSide, "cpu_us"), ratio(noCluster, "rps"), ratio(noCluster, "cpu_us"))
 		}
 	}
 }
@@ -112,8 +114,8 @@ func reportCluster(t *table, j *journal, cases []measured) {
 func runShards(ctx context.Context, b *bench) error {
 	for pair := range b.pairs {
 		for _, side := range sides(pair) {
-			for _, d := range shardDeaths() {
-				if !b.includes(d.name) || b.journal.has(d.name, side, pair) || d.led && side == theirs {
+			for _, d := range shardFailures() {
+				if !b.includes(d.name) || b.journal.has(d.name, side, pair) || d.supervised && side == redisSide {
 					continue
 				}
 				f, err := b.killMasters(ctx, side, d)
@@ -129,8 +131,8 @@ func runShards(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// killMasters measures the time until the replica of each killed master takes a write.
-func (b *bench) killMasters(ctx context.Context, side string, d shardDeath) (figures, error) {
+// killMasters measures the time until the replica of each killed master accepts a write.
+func (b *bench) killMasters(ctx context.Context, side string, d shardFailure) (metrics, error) {
 	const masters, settle = 3, 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
@@ -139,14 +141,14 @@ func (b *bench) killMasters(ctx context.Context, side string, d shardDeath) (fig
 		return nil, err
 	}
 	defer c.End()
-	if d.led {
-		if err := b.lead(ctx, c, d.timeout); err != nil {
+	if d.supervised {
+		if err := b.supervise(ctx, c, d.timeout); err != nil {
 			return nil, err
 		}
 	}
-	keys := []string{"b", "c"}[:d.killed] // of the first master, and of the second
+	keys := []string{"b", "c"}[:d.killed] // these hash to the first and second shard
 	for i, key := range keys {
-		if err := insist(ctx, c.Nodes[i], "SET", key, 1); err != nil { // Redis promotes no replica that has got nothing
+		if err := retryCommand(ctx, c.Nodes[i], "SET", key, 1); err != nil { // Redis does not promote a replica that has replicated nothing
 			return nil, err
 		}
 	}
@@ -158,15 +160,15 @@ func (b *bench) killMasters(ctx context.Context, side string, d shardDeath) (fig
 		c.Nodes[i].Kill()
 	}
 	for i, key := range keys {
-		if err := insist(ctx, c.Nodes[masters+i], "SET", key, 2); err != nil {
+		if err := retryCommand(ctx, c.Nodes[masters+i], "SET", key, 2); err != nil {
 			return nil, err
 		}
 	}
-	return figures{"s": time.Since(start).Seconds()}, nil
+	return metrics{"s": time.Since(start).Seconds()}, nil
 }
 
-// lead starts three sentinels, which end with the cluster, and waits until they lead it.
-func (b *bench) lead(ctx context.Context, c *loopback.Cluster, downAfter time.Duration) error {
+// supervise starts three sentinels and waits until they supervise c. They stop when c stops.
+func (b *bench) supervise(ctx context.Context, c *loopback.Cluster, downAfter time.Duration) error {
 	watch := loopback.Watch{Name: "c", Port: c.Nodes[0].Port, Quorum: 2, DownAfter: downAfter}
 	for range 3 {
 		p := &child.Process{Program: b.vedette}
@@ -185,29 +187,29 @@ func (b *bench) lead(ctx context.Context, c *loopback.Cluster, downAfter time.Du
 		}
 		c.Nodes = append(c.Nodes, p)
 	}
-	return insist(ctx, c.Nodes[len(c.Nodes)-1], "SENTINEL", "MASTER", "c/3")
+	return retryCommand(ctx, c.Nodes[len(c.Nodes)-1], "SENTINEL", "MASTER", "c/3")
 }
 
-// insist sends a command until it is not refused.
-func insist(ctx context.Context, p *child.Process, words ...any) error {
+// retryCommand resends a command until it succeeds or ctx is done.
+func retryCommand(ctx context.Context, p *child.Process, args ...any) error {
 	c := (&process{p}).client()
 	defer c.Close()
 	for {
-		refused := c.Do(ctx, words...).Err()
-		if refused == nil {
+		cmdErr := c.Do(ctx, args...).Err()
+		if cmdErr == nil {
 			return nil
 		}
 		if err := sleep(ctx, 2*time.Millisecond); err != nil {
-			return fmt.Errorf("%v: %w", words, refused)
+			return fmt.Errorf("%v: %w", args, cmdErr)
 		}
 	}
 }
 
-func reportShards(t *table, j *journal, cases []measured) {
-	t.head = []string{"killed, of three; s until their slots take writes", "Vedette", "Redis"}
+func reportShards(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"masters killed; write outage, s", "Vedette", "Redis"}
 	for _, c := range cases {
-		if s := j.values(c.name, ours, "s"); len(s) > 0 {
-			t.row(c.title, spread(s, 2), spread(j.values(c.name, theirs, "s"), 2))
+		if s := j.values(c.name, vedetteSide, "s"); len(s) > 0 {
+			t.row(c.title, formatQuartiles(s, 2), formatQuartiles(j.values(c.name, redisSide, "s"), 2))
 		}
 	}
 }

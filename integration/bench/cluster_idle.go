@@ -15,9 +15,9 @@ const (
 	idleTimeout = 15 * time.Second // the default cluster-node-timeout
 )
 
-func idleClusterPart() part {
-	return part{name: "idlecluster", title: "An idle cluster", run: runIdleCluster, report: reportIdleCluster,
-		cases: func(*options) []measured { return []measured{{idleCase, "ten masters with a replica each"}} }}
+func idleClusterSuite() suite {
+	return suite{name: "idlecluster", title: "Idle cluster", run: runIdleCluster, report: reportIdleCluster,
+		cases: func(*options) []benchCase { return []benchCase{{idleCase, "ten masters with a replica each"}} }}
 }
 
 // runIdleCluster measures both clusters over the same intervals.
@@ -35,11 +35,11 @@ func runIdleCluster(ctx context.Context, b *bench) error {
 	if b.quick {
 		interval = time.Second
 	}
-	if err := sleep(ctx, interval); err != nil { // until the gossip has settled
+	if err := sleep(ctx, interval); err != nil { // let the gossip settle
 		return err
 	}
 	for pair := range b.pairs {
-		if b.journal.has(idleCase, ours, pair) && b.journal.has(idleCase, theirs, pair) {
+		if b.journal.has(idleCase, vedetteSide, pair) && b.journal.has(idleCase, redisSide, pair) {
 			continue
 		}
 		before, err := clusterUsage(ctx, clusters)
@@ -65,11 +65,11 @@ func runIdleCluster(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// clusterUsage returns the CPU time and the packets sent of each cluster so far.
-func clusterUsage(ctx context.Context, clusters map[string]*loopback.Cluster) (map[string]figures, error) {
-	usage := map[string]figures{}
+// clusterUsage returns each cluster's cumulative CPU time and number of cluster bus packets sent.
+func clusterUsage(ctx context.Context, clusters map[string]*loopback.Cluster) (map[string]metrics, error) {
+	usage := map[string]metrics{}
 	for side, c := range clusters {
-		usage[side] = figures{}
+		usage[side] = metrics{}
 		for _, n := range c.Nodes {
 			p := &process{n}
 			cpu, err := p.cpu()
@@ -93,12 +93,12 @@ func clusterUsage(ctx context.Context, clusters map[string]*loopback.Cluster) (m
 	return usage, nil
 }
 
-func reportIdleCluster(t *table, j *journal, _ []measured) {
-	t.head = []string{"one of twenty idle nodes, per second", "Vedette", "Redis", "ratio"}
+func reportIdleCluster(t *table, j *journal, _ []benchCase) {
+	t.head = []string{"per idle node, per second", "Vedette", "Redis", "ratio"}
 	for _, f := range [][2]string{{"cpu_ms", "CPU time, ms"}, {"packets", "packets sent"}} {
 		if j.pairs(idleCase) > 0 {
-			t.row(f[1], spread(j.values(idleCase, ours, f[0]), 2), spread(j.values(idleCase, theirs, f[0]), 2),
-				spread(j.over(idleCase, ours, theirs, f[0]), 2))
+			t.row(f[1], formatQuartiles(j.values(idleCase, vedetteSide, f[0]), 2), formatQuartiles(j.values(idleCase, redisSide, f[0]), 2),
+				formatQuartiles(j.ratiosBetween(idleCase, vedetteSide, redisSide, f[0]), 2))
 		}
 	}
 }

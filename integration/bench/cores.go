@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
-// coreLoads are the cases of part cores.
+// coreLoads returns the workloads of the cores suite.
 func coreLoads() []load {
 	var ls []load
 	for _, pipeline := range []int{1, 16} {
@@ -18,22 +18,22 @@ func coreLoads() []load {
 	return ls
 }
 
-// coreThreads are the values of io-threads that a case is measured with.
+// coreThreads lists the io-threads settings that each workload runs with.
 var coreThreads = []int{1, 3}
 
-func coreCase(l load, threads int) measured {
-	m := measured{l.name() + "-t" + strconv.Itoa(threads), l.title() + ", the loop alone"}
+func coreCase(l load, threads int) benchCase {
+	m := benchCase{l.name() + "-t" + strconv.Itoa(threads), l.title() + ", no I/O threads"}
 	if threads > 1 {
-		m.title = l.title() + ", " + plural.Count(threads-1, "thread") + " for sockets"
+		m.title = l.title() + ", " + plural.Count(threads-1, "thread") + " for I/O"
 	}
 	return m
 }
 
-func coresPart() part {
-	return part{
-		name: "cores", title: "The loop's time", run: runCores, report: reportCores,
-		cases: func(*options) []measured {
-			var cases []measured
+func coresSuite() suite {
+	return suite{
+		name: "cores", title: "Event-loop time", run: runCores, report: reportCores,
+		cases: func(*options) []benchCase {
+			var cases []benchCase
 			for _, l := range coreLoads() {
 				for _, threads := range coreThreads {
 					cases = append(cases, coreCase(l, threads))
@@ -46,14 +46,14 @@ func coresPart() part {
 
 func runCores(ctx context.Context, b *bench) error {
 	for _, threads := range coreThreads {
-		theirServer, err := b.startServer(ctx, theirs)
+		theirServer, err := b.startServer(ctx, redisSide)
 		if err != nil {
 			return err
 		}
-		ourServer, err := b.startServer(ctx, ours, "--io-threads", strconv.Itoa(threads))
-		servers := map[string]*process{theirs: theirServer}
+		ourServer, err := b.startServer(ctx, vedetteSide, "--io-threads", strconv.Itoa(threads))
+		servers := map[string]*process{redisSide: theirServer}
 		if err == nil {
-			servers[ours] = ourServer
+			servers[vedetteSide] = ourServer
 			err = coresPairs(ctx, b, servers, threads)
 		}
 		killAll(servers)
@@ -65,7 +65,7 @@ func runCores(ctx context.Context, b *bench) error {
 }
 
 func coresPairs(ctx context.Context, b *bench, servers map[string]*process, threads int) error {
-	for _, l := range coreLoads() { // the first fills the servers
+	for _, l := range coreLoads() { // the first workload populates the servers
 		name := coreCase(l, threads).name
 		if !b.includes(name) {
 			continue
@@ -88,12 +88,12 @@ func coresPairs(ctx context.Context, b *bench, servers map[string]*process, thre
 	return nil
 }
 
-// loopTime adds to the figures of a load how long the loop worked for each request, in µs.
-func loopTime(ctx context.Context, p *process, side string, l load, n int) (figures, error) {
+// loopTime runs a workload and adds the event loop's busy time per request, in µs, to its metrics.
+func loopTime(ctx context.Context, p *process, side string, l load, n int) (metrics, error) {
 	c := p.client()
 	defer c.Close()
-	worked := func() (us float64, err error) {
-		if side == ours {
+	busyTime := func() (us float64, err error) {
+		if side == vedetteSide {
 			return infoField(ctx, c, "everything", "eventloop_duration_sum")
 		}
 		for _, field := range []string{"used_cpu_user_main_thread", "used_cpu_sys_main_thread"} {
@@ -105,7 +105,7 @@ func loopTime(ctx context.Context, p *process, side string, l load, n int) (figu
 		}
 		return us, nil
 	}
-	before, err := worked()
+	before, err := busyTime()
 	if err != nil {
 		return nil, err
 	}
@@ -113,15 +113,15 @@ func loopTime(ctx context.Context, p *process, side string, l load, n int) (figu
 	if err != nil {
 		return nil, err
 	}
-	after, err := worked()
+	after, err := busyTime()
 	f["loop_us"] = (after - before) / float64(n)
 	return f, err
 }
 
-func reportCores(t *table, j *journal, cases []measured) {
-	t.head = []string{"µs of the loop for a request", "Vedette", "Redis", "ratio"}
+func reportCores(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"event-loop time per request, µs", "Vedette", "Redis", "ratio"}
 	for _, c := range cases {
 		t.compare(j, c.name, "loop_us", c.title, 2)
 	}
-	t.note("Vedette's loop is measured by the clock, so that waiting for a processor counts; Redis's one thread by its processor time.")
+	t.note("Vedette: wall-clock time, including waits for a CPU. Redis: CPU time of its main thread.")
 }

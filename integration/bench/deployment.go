@@ -16,14 +16,14 @@ const (
 	masterName = "mymaster"
 	sigStop    = syscall.SIGSTOP
 	sigCont    = syscall.SIGCONT
-	members    = 3 // data servers, and as many sentinels
+	members    = 3 // number of data servers, and of sentinels
 )
 
-// deployment is a master, two replicas and three sentinels of one side.
+// deployment is a master, two replicas and three sentinels, either all Vedette or all Redis.
 type deployment struct {
 	side      string
-	set       *loopback.Set // nil where others than data servers of a side are watched
-	nodes     []*process    // the first is the master to begin with
+	set       *loopback.Set // nil if the sentinels monitor fake data servers
+	nodes     []*process    // nodes[0] is the initial master
 	sentinels []*process
 }
 
@@ -33,8 +33,8 @@ type slowDisk interface {
 	AddFsyncDelay(time.Duration)
 }
 
-// startDeployment returns once every sentinel knows everything and a majority of them may
-// fail over.
+// startDeployment starts a deployment and waits until the sentinels have discovered all instances and
+// are able to fail over.
 func startDeployment(ctx context.Context, b *bench, side string, s scenario, disk slowDisk) (*deployment, error) {
 	c := loopback.Config{Dir: b.dir, Ports: b.ports, Doors: s.fault == isolate,
 		Watch: loopback.Watch{Name: masterName, Quorum: 2, DownAfter: time.Second}}
@@ -44,7 +44,7 @@ func startDeployment(ctx context.Context, b *bench, side string, s scenario, dis
 	if disk != nil {
 		c.OnHost = disk.Do
 	}
-	if side == ours {
+	if side == vedetteSide {
 		c.Env = s.env
 	}
 	for _, l := range s.conf {
@@ -61,7 +61,7 @@ func startDeployment(ctx context.Context, b *bench, side string, s scenario, dis
 	return d, nil
 }
 
-// killSentinel ends the sentinel on this port as kill -9 does.
+// killSentinel sends SIGKILL to the sentinel listening on port.
 func (d *deployment) killSentinel(port int) {
 	for _, p := range d.sentinels {
 		if p.Port == port {
@@ -70,7 +70,8 @@ func (d *deployment) killSentinel(port int) {
 	}
 }
 
-// raftLeader returns the port of the Raft leader. Redis has none, so it is the first sentinel's.
+// raftLeader returns the port of the Raft leader. Redis Sentinel has no such leader, so the first
+// sentinel stands in.
 func (d *deployment) raftLeader(ctx context.Context) int {
 	for _, p := range d.sentinels {
 		c := p.client()
@@ -83,7 +84,7 @@ func (d *deployment) raftLeader(ctx context.Context) int {
 	return d.sentinels[0].Port
 }
 
-// stop ends everything.
+// stop kills all processes of the deployment.
 func (d *deployment) stop() {
 	if d.set != nil {
 		d.set.End()
@@ -94,7 +95,7 @@ func (d *deployment) stop() {
 	}
 }
 
-// master is a client of the node that the sentinels name.
+// master returns a client for the master at addr.
 func (d *deployment) master(addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, DisableIdentity: true})
 }

@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// scenario is one fault, in one setting.
+// scenario is a fault together with the configuration under which it is injected.
 type scenario struct {
 	name, title string
 	fault       fault
-	oursOnly    bool
-	conf        []string      // further lines of sentinel.conf; "%s" stands for the master's name
-	env         []string      // of our sentinels
-	fsync       time.Duration // of the sentinels of both sides, from the warm-up on; 0: the real disk
+	vedetteOnly bool
+	conf        []string      // extra sentinel.conf lines; "%s" is the master name
+	env         []string      // environment of the Vedette sentinels
+	fsync       time.Duration // delay added to each sentinel fsync after the warm-up; 0 for none
 }
 
-// fault is what happens to the set.
+// fault is a kind of failure injected into the replica set.
 type fault int
 
 const (
-	killMaster   fault = iota
-	freezeMaster       // SIGSTOP, and SIGCONT later
-	killClaimant       // kill -9 of the master, and of the sentinel that says +elected-leader
-	killLeader         // kill -9 of the master and the Raft leader together
-	manual             // SENTINEL FAILOVER
-	isolate            // the master and one client of it are cut off from everything else
+	killMaster         fault = iota
+	freezeMaster             // SIGSTOP, and SIGCONT later
+	killFailoverLeader       // kill -9 of the master, then of the sentinel that emits +elected-leader
+	killRaftLeader           // kill -9 of the master and the Raft leader together
+	manual                   // SENTINEL FAILOVER
+	isolate                  // partition the master and one client from everything else
 )
 
 // slowStore makes each write of the sentinel's Raft store take ten milliseconds longer.
@@ -40,27 +40,27 @@ func scenarios() []scenario {
 	return []scenario{
 		{name: "kill", title: "(a) kill -9 of the master", fault: killMaster},
 		{name: "freeze", title: "(b) SIGSTOP of the master", fault: freezeMaster},
-		{name: "claimant", title: "(c) kill -9 of the master, then of the sentinel elected", fault: killClaimant},
+		{name: "claimant", title: "(c) kill -9 of the master, then of the failover leader", fault: killFailoverLeader},
 		{name: "manual", title: "(d) SENTINEL FAILOVER", fault: manual},
-		{name: "isolate", title: "(e) master and one client cut off", fault: isolate},
+		{name: "isolate", title: "(e) master and one client partitioned", fault: isolate},
 		{name: "fsync-400", title: "(f) kill -9 of the master, 400 ms per fsync", fault: killMaster, fsync: 400 * time.Millisecond},
-		{name: "fsync-400-leader", title: "(g) as (f), and of the Raft leader (Redis: of one sentinel)", fault: killLeader, fsync: 400 * time.Millisecond},
-		{name: "crash-200", title: "(a) with crash-down-after-milliseconds 200", fault: killMaster, oursOnly: true, conf: crash},
-		{name: "kill-slow", title: "(a), 10 ms more for each write of the store", fault: killMaster, oursOnly: true, env: slow},
-		{name: "crash-200-slow", title: "(a) with crash-down-after-milliseconds 200, 10 ms more for each write", fault: killMaster, oursOnly: true, conf: crash, env: slow},
-		{name: "freeze-slow", title: "(b), 10 ms more for each write", fault: freezeMaster, oursOnly: true, env: slow},
-		{name: "claimant-slow", title: "(c), 10 ms more for each write", fault: killClaimant, oursOnly: true, env: slow},
-		{name: "manual-slow", title: "(d), 10 ms more for each write", fault: manual, oursOnly: true, env: slow},
+		{name: "fsync-400-leader", title: "(g) as (f), also killing the Raft leader (Redis: one sentinel)", fault: killRaftLeader, fsync: 400 * time.Millisecond},
+		{name: "crash-200", title: "(a) with crash-down-after-milliseconds 200", fault: killMaster, vedetteOnly: true, conf: crash},
+		{name: "kill-slow", title: "(a), slow Raft store", fault: killMaster, vedetteOnly: true, env: slow},
+		{name: "crash-200-slow", title: "(a) with crash-down-after-milliseconds 200, slow Raft store", fault: killMaster, vedetteOnly: true, conf: crash, env: slow},
+		{name: "freeze-slow", title: "(b), slow Raft store", fault: freezeMaster, vedetteOnly: true, env: slow},
+		{name: "claimant-slow", title: "(c), slow Raft store", fault: killFailoverLeader, vedetteOnly: true, env: slow},
+		{name: "manual-slow", title: "(d), slow Raft store", fault: manual, vedetteOnly: true, env: slow},
 	}
 }
 
-func failoverPart() part {
-	return part{
+func failoverSuite() suite {
+	return suite{
 		name: "failover", title: "Failover", run: runFailover, report: reportFailover,
-		cases: func(*options) []measured {
-			var cases []measured
+		cases: func(*options) []benchCase {
+			var cases []benchCase
 			for _, s := range scenarios() {
-				cases = append(cases, measured{s.name, s.title})
+				cases = append(cases, benchCase{s.name, s.title})
 			}
 			return cases
 		},
@@ -74,7 +74,7 @@ func runFailover(ctx context.Context, b *bench) error {
 				continue
 			}
 			for _, side := range sides(pair) {
-				if s.oursOnly && side == theirs || b.journal.has(s.name, side, pair) {
+				if s.vedetteOnly && side == redisSide || b.journal.has(s.name, side, pair) {
 					continue
 				}
 				f, err := s.run(ctx, b, side)
@@ -91,20 +91,20 @@ func runFailover(ctx context.Context, b *bench) error {
 }
 
 const (
-	warmUp = 2 * time.Second // of the writers, before the fault
-	// switchLimit bounds the wait for a failover: Redis takes 22 s for the slowest.
-	switchLimit = 60 * time.Second
-	// downTime is how long the old master stays away once all know the new one.
+	warmUp = 2 * time.Second // how long the writers run before the fault
+	// switchTimeout bounds the wait for a failover. Redis takes 22 s in the slowest scenario.
+	switchTimeout = 60 * time.Second
+	// downTime is how long the old master stays down after all sentinels report the new one.
 	downTime = 2 * time.Second
-	// returnLimit bounds the wait for the old master to replicate again.
-	returnLimit = 60 * time.Second
-	// aftermath is how long the set is watched after that, for a second failover.
-	aftermath = 3 * time.Second
+	// rejoinTimeout bounds the wait for the old master to rejoin as a replica.
+	rejoinTimeout = 60 * time.Second
+	// observationTime is how long to watch for a spurious second failover after the old master rejoins.
+	observationTime = 3 * time.Second
 )
 
-// run starts a set, harms it while two clients write, repairs it, and says how long
-// everything took and what was lost.
-func (s scenario) run(ctx context.Context, b *bench, side string) (figures, error) {
+// run starts a deployment, injects the fault while two clients write, and repairs it. It returns the
+// timings and the number of lost writes.
+func (s scenario) run(ctx context.Context, b *bench, side string) (metrics, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var disk slowDisk
@@ -121,13 +121,13 @@ func (s scenario) run(ctx context.Context, b *bench, side string) (figures, erro
 		return nil, err
 	}
 	defer d.stop()
-	w := d.watch(ctx)
+	w := d.observe(ctx)
 	defer w.close()
 	writers := d.startWriters(ctx)
 	if disk != nil {
-		time.Sleep(warmUp) // the sentinels finish storing what they have discovered
+		time.Sleep(warmUp) // let the sentinels persist what they have discovered
 		disk.AddFsyncDelay(s.fsync)
-		time.Sleep(rand.N(warmUp)) // the fault must not keep step with periodic writes
+		time.Sleep(rand.N(warmUp)) // jitter, so that the fault is not in phase with periodic writes
 	}
 	time.Sleep(warmUp)
 	f, err := s.execute(ctx, d, w)
@@ -141,47 +141,48 @@ func (s scenario) run(ctx context.Context, b *bench, side string) (figures, erro
 	return f, d.countLost(context.Background(), f, writers, w)
 }
 
-// execute is the course of events.
-func (s scenario) execute(ctx context.Context, d *deployment, w *watch) (figures, error) {
-	if s.fault == killClaimant {
+// execute injects the fault, waits for the failover, repairs the fault and waits for the old master to
+// rejoin.
+func (s scenario) execute(ctx context.Context, d *deployment, w *observer) (metrics, error) {
+	if s.fault == killFailoverLeader {
 		w.onElected = d.killSentinel
 	}
-	if s.fault == killLeader {
+	if s.fault == killRaftLeader {
 		w.dead = d.raftLeader(ctx)
 		d.killSentinel(w.dead)
 	}
 	w.begin()
-	if err := s.harm(ctx, d); err != nil {
+	if err := s.inject(ctx, d); err != nil {
 		return nil, err
 	}
-	if err := w.waitAnswers(ctx, switchLimit); err != nil {
+	if err := w.waitNewMaster(ctx, switchTimeout); err != nil {
 		return nil, err
 	}
 	if err := sleep(ctx, downTime); err != nil {
 		return nil, err
 	}
-	back := w.start // a manual failover demotes a master that is there
+	repairedAt := w.start // in a manual failover the old master never goes down
 	if s.fault != manual {
-		back = time.Now()
+		repairedAt = time.Now()
 		if err := s.repair(d); err != nil {
 			return nil, err
 		}
 	}
-	role, link, err := d.waitReturn(ctx, w.newAddr())
-	if err != nil && w.figures()["false_failovers"] == 0 {
+	role, link, err := d.waitRejoin(ctx, w.newAddr())
+	if err != nil && w.metrics()["false_failovers"] == 0 {
 		return nil, err
 	}
-	returned := err == nil // after a second, false failover nobody follows the first new master
-	if err := sleep(ctx, aftermath); err != nil {
+	rejoined := err == nil // after a spurious second failover, the old master replicates from another node
+	if err := sleep(ctx, observationTime); err != nil {
 		return nil, err
 	}
-	f := w.figures()
+	f := w.metrics()
 	if s.fsync > 0 {
 		f["fsyncs"] = (f["switch_ms"] - f["odown_ms"]) / milliseconds(s.fsync)
 	}
-	if s.fault != manual && returned {
-		f["return_role_ms"] = milliseconds(role.Sub(back))
-		f["return_link_ms"] = milliseconds(link.Sub(back))
+	if s.fault != manual && rejoined {
+		f["return_role_ms"] = milliseconds(role.Sub(repairedAt))
+		f["return_link_ms"] = milliseconds(link.Sub(repairedAt))
 	}
 	return f, nil
 }
@@ -195,10 +196,10 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// harm is the fault.
-func (s scenario) harm(ctx context.Context, d *deployment) error {
+// inject causes the scenario's fault.
+func (s scenario) inject(ctx context.Context, d *deployment) error {
 	switch s.fault {
-	case killMaster, killClaimant, killLeader:
+	case killMaster, killFailoverLeader, killRaftLeader:
 		d.nodes[0].Kill()
 	case freezeMaster:
 		return d.nodes[0].Signal(sigStop)
@@ -215,7 +216,7 @@ func (s scenario) harm(ctx context.Context, d *deployment) error {
 // repair undoes the fault.
 func (s scenario) repair(d *deployment) error {
 	switch s.fault {
-	case killMaster, killClaimant, killLeader:
+	case killMaster, killFailoverLeader, killRaftLeader:
 		return d.nodes[0].Start()
 	case freezeMaster:
 		return d.nodes[0].Signal(sigCont)
@@ -225,25 +226,25 @@ func (s scenario) repair(d *deployment) error {
 	return nil
 }
 
-// waitReturn waits until the first master is a replica of the new one, and says when it
-// was and when it was in step.
-func (d *deployment) waitReturn(ctx context.Context, master string) (role, link time.Time, err error) {
+// waitRejoin waits until the old master replicates from the new one. It returns when its role changed
+// and when its replication link came up.
+func (d *deployment) waitRejoin(ctx context.Context, master string) (role, link time.Time, err error) {
 	_, port, _ := strings.Cut(master, ":")
 	c := d.nodes[0].client()
 	defer c.Close()
-	err = d.nodes[0].Until(ctx, returnLimit, func() error {
+	err = d.nodes[0].Until(ctx, rejoinTimeout, func() error {
 		text, err := c.Info(ctx, "replication").Result()
 		if err != nil {
 			return err
 		}
 		if !strings.Contains(text, "master_port:"+port+"\r\n") {
-			return errors.New("the old master is no replica of the new one")
+			return errors.New("the old master is not a replica of the new master")
 		}
 		if role.IsZero() {
 			role = time.Now()
 		}
 		if !strings.Contains(text, "master_link_status:up") {
-			return errors.New("the old master's link is down")
+			return errors.New("the old master's replication link is down")
 		}
 		link = time.Now()
 		return nil
@@ -251,32 +252,32 @@ func (d *deployment) waitReturn(ctx context.Context, master string) (role, link 
 	return role, link, err
 }
 
-func reportFailover(t *table, j *journal, cases []measured) {
+func reportFailover(t *table, j *journal, cases []benchCase) {
 	t.head = []string{"fault", "side", "first +sdown", "first +switch-master",
-		"write outage", "acknowledged writes lost", "old master in step again"}
-	falseOnes := map[string]float64{}
+		"write outage", "acknowledged writes lost", "old master resynced"}
+	spurious := map[string]float64{}
 	for _, c := range cases {
-		for _, side := range []string{ours, theirs} {
+		for _, side := range []string{vedetteSide, redisSide} {
 			if len(j.values(c.name, side, "outage_ms")) == 0 {
 				continue
 			}
-			falseOnes[side] += sum(j.values(c.name, side, "false_failovers"))
-			lost := extremes(j.values(c.name, side, "lost"), 0)
-			if cut := j.values(c.name, side, "lost_isolated"); len(cut) > 0 {
-				lost += "; of the client cut off " + extremes(cut, 0)
+			spurious[side] += sum(j.values(c.name, side, "false_failovers"))
+			lost := formatRange(j.values(c.name, side, "lost"), 0)
+			if isolated := j.values(c.name, side, "lost_isolated"); len(isolated) > 0 {
+				lost += "; partitioned client: " + formatRange(isolated, 0)
 			}
-			cells := []string{c.title, map[string]string{ours: "ours", theirs: "Redis"}[side]}
-			for _, figure := range []string{"sdown_ms", "switch_ms"} {
-				cells = append(cells, mid(j.values(c.name, side, figure), 0))
+			cells := []string{c.title, map[string]string{vedetteSide: "ours", redisSide: "Redis"}[side]}
+			for _, metric := range []string{"sdown_ms", "switch_ms"} {
+				cells = append(cells, formatMedian(j.values(c.name, side, metric), 0))
 			}
-			t.row(append(cells, spread(j.values(c.name, side, "outage_ms"), 0), lost, mid(j.values(c.name, side, "return_link_ms"), 0))...)
+			t.row(append(cells, formatQuartiles(j.values(c.name, side, "outage_ms"), 0), lost, formatMedian(j.values(c.name, side, "return_link_ms"), 0))...)
 		}
 	}
-	t.note("Milliseconds from the fault (the return: from the old master's restart, SIGCONT or reconnection), medians; in parentheses the first and third quartile of the outage, and the least and most writes lost in a run. False failovers in all runs: ours %.0f, Redis's %.0f.",
-		falseOnes[ours], falseOnes[theirs])
-	if fsyncs := j.values("fsync-400", ours, "fsyncs"); len(fsyncs) > 0 {
-		t.note("Sequential fsyncs in (f), as the time from the first +odown to the first +switch-master divided by 400 ms: ours %s, Redis's %s.",
-			spread(fsyncs, 1), spread(j.values("fsync-400", theirs, "fsyncs"), 1))
+	t.note("Median milliseconds since the fault (last column: since the old master returned). Parentheses give the quartiles of the outage and the range of lost writes. Spurious failovers in all runs: Vedette %.0f, Redis %.0f.",
+		spurious[vedetteSide], spurious[redisSide])
+	if fsyncs := j.values("fsync-400", vedetteSide, "fsyncs"); len(fsyncs) > 0 {
+		t.note("Sequential fsyncs in (f), estimated as the time from first +odown to first +switch-master divided by 400 ms: Vedette %s, Redis %s.",
+			formatQuartiles(fsyncs, 1), formatQuartiles(j.values("fsync-400", redisSide, "fsyncs"), 1))
 	}
 }
 

@@ -14,21 +14,21 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// fakes are replication sets of responders in this process: what a sentinel sees of
-// data servers, at the price of a goroutine a connection.
+// fakes is a group of in-process fake replica sets. They implement only the commands that a sentinel
+// sends, and cost one goroutine per connection.
 //
-// A master listens itself, so that it can refuse connections once it is dead. The
-// replicas share one listener, each at a loopback address of its own: a thousand sets
-// and the links of three sentinels to them fit into twenty thousand files.
+// Each master has its own listener, so that it can refuse connections once killed. The replicas share
+// one listener and differ by loopback address. This keeps 1000 replica sets and the connections of
+// three sentinels within 20,000 file descriptors.
 type fakes struct {
 	sets     []*fakeSet
 	shared   net.Listener
-	replicas map[string]*fakeNode // by host; not changed once connections come
+	replicas map[string]*fakeNode // by host; read-only once connections are accepted
 }
 
-// fakeSet is a master and its replicas. Roles are indexes into nodes.
+// fakeSet is a fake master and its replicas.
 type fakeSet struct {
-	mu    sync.Mutex // guards what follows and the nodes' subscribers
+	mu    sync.Mutex // guards nodes and their subscribers
 	nodes []*fakeNode
 }
 
@@ -37,29 +37,29 @@ type fakeNode struct {
 	host   string
 	port   int
 	ln     net.Listener // nil for a replica
-	master *fakeNode    // whom it follows, nil: it is a master
+	master *fakeNode    // replication source; nil for a master
 	dead   bool
 	conns  map[*fakeConn]struct{}
 }
 
-// fakeConn is one connection of a sentinel.
+// fakeConn is a connection from a sentinel to a fake node.
 type fakeConn struct {
 	node   *fakeNode
 	conn   net.Conn
-	mu     sync.Mutex // guards out; taken after the set's
+	mu     sync.Mutex // guards out; lock order: fakeSet.mu first
 	out    *bufio.Writer
 	sub    bool
 	multi  bool
 	queued [][]string
 }
 
-// moreFiles lets this process and its children open as many files as the part needs.
-func moreFiles() {
+// raiseFileLimit raises RLIMIT_NOFILE for this process and its children.
+func raiseFileLimit() {
 	limit := syscall.Rlimit{Cur: 1 << 16, Max: 1 << 16}
-	_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) // without the right to, fewer sets fit
+	_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) // best effort: a lower limit allows fewer replica sets
 }
 
-// startFakes makes sets of a master and two replicas, on free ports of loopback.
+// startFakes starts fake replica sets, each a master and two replicas, on free ports.
 func startFakes(sets int) (_ *fakes, err error) {
 	f := &fakes{replicas: map[string]*fakeNode{}}
 	if f.shared, err = net.Listen("tcp4", "0.0.0.0:0"); err != nil {
@@ -94,7 +94,7 @@ func (f *fakes) addSet(i int) error {
 			if err != nil {
 				return
 			}
-			master.connected(conn)
+			master.accept(conn)
 		}
 	}()
 	return nil
@@ -114,7 +114,7 @@ func (f *fakes) acceptReplicas() {
 			return
 		}
 		if n := f.replicas[conn.LocalAddr().(*net.TCPAddr).IP.String()]; n != nil {
-			n.connected(conn)
+			n.accept(conn)
 			continue
 		}
 		conn.Close()
@@ -125,13 +125,14 @@ func (f *fakes) stop() {
 	f.shared.Close()
 	for _, s := range f.sets {
 		for _, n := range s.nodes {
-			n.die()
+			n.kill()
 		}
 	}
 }
 
-// die ends the node as kill -9 does. A replica that is dead closes what comes.
-func (n *fakeNode) die() {
+// kill simulates kill -9. A killed replica shares its listener, so it closes new connections instead of
+// refusing them.
+func (n *fakeNode) kill() {
 	if n.ln != nil {
 		n.ln.Close()
 	}
@@ -143,7 +144,7 @@ func (n *fakeNode) die() {
 	}
 }
 
-func (n *fakeNode) connected(conn net.Conn) {
+func (n *fakeNode) accept(conn net.Conn) {
 	c := &fakeConn{node: n, conn: conn, out: bufio.NewWriterSize(conn, 512)}
 	n.set.mu.Lock()
 	if n.dead {
@@ -181,8 +182,8 @@ func (c *fakeConn) serve() {
 	}
 }
 
-// execute answers the complete commands in buf and returns how long they are, -1 after
-// an error.
+// execute replies to the complete commands in buf. It returns the number of bytes consumed, or -1 on
+// error.
 func (c *fakeConn) execute(p *resp.Parser, limits *resp.Limits, buf []byte) (used int) {
 	for {
 		args, n, err := p.Next(buf[used:], limits)
@@ -198,7 +199,7 @@ func (c *fakeConn) execute(p *resp.Parser, limits *resp.Limits, buf []byte) (use
 			for i, a := range args {
 				words[i] = string(a)
 			}
-			c.answer(words)
+			c.reply(words)
 		}
 	}
 	c.mu.Lock()
@@ -209,25 +210,25 @@ func (c *fakeConn) execute(p *resp.Parser, limits *resp.Limits, buf []byte) (use
 	return used
 }
 
-func (c *fakeConn) answer(words []string) {
+func (c *fakeConn) reply(args []string) {
 	var w resp.Writer
-	words[0] = strings.ToUpper(words[0])
+	args[0] = strings.ToUpper(args[0])
 	c.node.set.mu.Lock()
 	switch {
-	case words[0] == "MULTI":
+	case args[0] == "MULTI":
 		c.multi = true
 		w.Status("OK")
-	case words[0] == "EXEC":
+	case args[0] == "EXEC":
 		w.Array(len(c.queued))
 		for _, q := range c.queued {
 			c.node.run(c, q, &w)
 		}
 		c.multi, c.queued = false, nil
 	case c.multi:
-		c.queued = append(c.queued, words)
+		c.queued = append(c.queued, args)
 		w.Status("QUEUED")
 	default:
-		c.node.run(c, words, &w)
+		c.node.run(c, args, &w)
 	}
 	c.node.set.mu.Unlock()
 	c.mu.Lock()
@@ -235,33 +236,33 @@ func (c *fakeConn) answer(words []string) {
 	c.mu.Unlock()
 }
 
-// run executes one command. The set's lock is held.
-func (n *fakeNode) run(c *fakeConn, words []string, w *resp.Writer) {
-	switch words[0] {
+// run executes one command. The caller holds n.set.mu.
+func (n *fakeNode) run(c *fakeConn, args []string, w *resp.Writer) {
+	switch args[0] {
 	case "PING":
 		w.Status("PONG")
 	case "INFO":
 		w.BulkString(n.info())
 	case "PUBLISH":
-		w.Int(n.publish(words[1], words[2]))
+		w.Int(n.publish(args[1], args[2]))
 	case "SUBSCRIBE":
 		c.sub = true
 		w.Array(3)
 		w.BulkString("subscribe")
-		w.BulkString(words[1])
+		w.BulkString(args[1])
 		w.Int(1)
 	case "SLAVEOF", "REPLICAOF":
-		n.master = n.set.at(words[1], words[2])
+		n.master = n.set.nodeAt(args[1], args[2])
 		w.Status("OK")
 	case "CLIENT", "CONFIG":
 		w.Status("OK")
 	default:
-		w.Error("ERR unknown command '" + words[0] + "'")
+		w.Error("ERR unknown command '" + args[0] + "'")
 	}
 }
 
-// at returns the node of that address, nil if there is none or it is "no one".
-func (s *fakeSet) at(host, port string) *fakeNode {
+// nodeAt returns the node with the given address, or nil for an unknown address or "NO ONE".
+func (s *fakeSet) nodeAt(host, port string) *fakeNode {
 	for _, n := range s.nodes {
 		if n.host == host && strconv.Itoa(n.port) == port {
 			return n
@@ -270,7 +271,7 @@ func (s *fakeSet) at(host, port string) *fakeNode {
 	return nil
 }
 
-// publish hands a hello to the subscribers of this node and of its replicas.
+// publish delivers a hello message to the subscribers of n and of its replicas.
 func (n *fakeNode) publish(channel, payload string) (count int64) {
 	var w resp.Writer
 	w.Array(3)
@@ -294,12 +295,12 @@ func (n *fakeNode) publish(channel, payload string) (count int64) {
 	return count
 }
 
-// id is the address as a number.
+// id encodes the node's address as an integer, for use as its run ID.
 func (n *fakeNode) id() uint64 {
 	return uint64(binary.BigEndian.Uint32(net.ParseIP(n.host).To4()))<<16 | uint64(n.port)
 }
 
-// info is INFO as far as a sentinel reads it. The offset is the same for all.
+// info returns the INFO fields that a sentinel reads. All nodes report the same replication offset.
 func (n *fakeNode) info() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Server\r\nredis_version:7.0.15\r\nrun_id:%040x\r\n\r\n# Replication\r\n", n.id())

@@ -7,34 +7,33 @@ import (
 	"time"
 )
 
-// The cases of part fullsync.
+// Cases of the fullsync suite.
 const (
 	syncReplica = "replica"
 	syncDiscard = "discard"
 )
 
-// bigData is about a gigabyte that does not compress.
-func bigData(quick bool) fill {
+// bigData returns a dataset of about 1 GB of incompressible values.
+func bigData(quick bool) dataset {
 	if quick {
-		return fill{20_000, 1000}
+		return dataset{20_000, 1000}
 	}
-	return fill{1_000_000, 1000}
+	return dataset{1_000_000, 1000}
 }
 
-func fullSyncPart() part {
-	return part{
-		name: "fullsync", title: "Full synchronization of 1 GB", run: runFullSync, report: reportFullSync,
-		cases: func(*options) []measured {
-			return []measured{
-				{syncReplica, "a replica of the same kind, from REPLICAOF until the link is up"},
-				{syncDiscard, "a replica that discards what it reads"},
+func fullSyncSuite() suite {
+	return suite{
+		name: "fullsync", title: "Full sync of 1 GB", run: runFullSync, report: reportFullSync,
+		cases: func(*options) []benchCase {
+			return []benchCase{
+				{syncReplica, "real replica, REPLICAOF to link up"},
+				{syncDiscard, "replica that discards the data"},
 			}
 		},
 	}
 }
 
-// runFullSync keeps one filled master of each side up and synchronizes one replica after
-// the other.
+// runFullSync populates one Vedette and one Redis master and measures successive full syncs from each.
 func runFullSync(ctx context.Context, b *bench) error {
 	masters, err := b.startPair(ctx, "--repl-diskless-sync-delay", "0")
 	if err != nil {
@@ -48,7 +47,7 @@ func runFullSync(ctx context.Context, b *bench) error {
 	}
 	for pair := range b.pairs {
 		for _, side := range sides(pair) {
-			for _, c := range b.wants(pair, side) {
+			for _, c := range b.pendingCases(pair, side) {
 				f, err := fullSync(ctx, b, side, masters[side], c.name)
 				if err != nil {
 					return err
@@ -62,8 +61,8 @@ func runFullSync(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// fullSync makes one replica.
-func fullSync(ctx context.Context, b *bench, side string, master *process, kind string) (figures, error) {
+// fullSync measures one full sync from master.
+func fullSync(ctx context.Context, b *bench, side string, master *process, kind string) (metrics, error) {
 	before, err := master.cpu()
 	if err != nil {
 		return nil, err
@@ -73,27 +72,27 @@ func fullSync(ctx context.Context, b *bench, side string, master *process, kind 
 	if err != nil {
 		return nil, err
 	}
-	var took time.Duration
+	var elapsed time.Duration
 	if kind == syncDiscard {
 		start := time.Now()
 		if _, err := discardSync(ctx, master.Addr(), 0); err != nil {
 			return nil, err
 		}
-		took = time.Since(start)
-	} else if took, err = syncRealReplica(ctx, b, side, master); err != nil {
+		elapsed = time.Since(start)
+	} else if elapsed, err = syncRealReplica(ctx, b, side, master); err != nil {
 		return nil, err
 	}
-	if err := noChild(ctx, master); err != nil { // its time counts once it was waited for
+	if err := waitSnapshotDone(ctx, master); err != nil { // a child's CPU time is counted only after it is reaped
 		return nil, err
 	}
 	after, err := master.cpu()
 	if err != nil {
 		return nil, err
 	}
-	return figures{"sync_s": took.Seconds(), "master_cpu_s": (after - before).Seconds(), "extra_mb": (peak() - base) / megabyte}, nil
+	return metrics{"sync_s": elapsed.Seconds(), "master_cpu_s": (after - before).Seconds(), "extra_mb": (peak() - base) / megabyte}, nil
 }
 
-// syncRealReplica starts a server, makes it a replica and returns how long that took.
+// syncRealReplica starts a server and returns the time from REPLICAOF until its replication link is up.
 func syncRealReplica(ctx context.Context, b *bench, side string, master *process) (time.Duration, error) {
 	replica, err := b.startServer(ctx, side)
 	if err != nil {
@@ -110,39 +109,39 @@ func syncRealReplica(ctx context.Context, b *bench, side string, master *process
 	return time.Since(start), err
 }
 
-// linkUp returns nil once the process is a replica in step with its master.
+// linkUp returns nil if p reports master_link_status:up.
 func linkUp(ctx context.Context, p *process) error {
 	c := p.client()
 	defer c.Close()
 	status, err := infoText(ctx, c, "replication", "master_link_status")
 	if err == nil && status != "up" {
-		return errors.New("the link is " + status)
+		return errors.New("replication link is " + status)
 	}
 	return err
 }
 
-// noChild waits until no snapshot is being taken.
-func noChild(ctx context.Context, p *process) error {
+// waitSnapshotDone waits until no background save is in progress.
+func waitSnapshotDone(ctx context.Context, p *process) error {
 	c := p.client()
 	defer c.Close()
 	return p.Until(ctx, time.Minute, func() error {
 		running, err := infoField(ctx, c, "persistence", "rdb_bgsave_in_progress")
 		if err == nil && running != 0 {
-			return errors.New("the snapshot goes on")
+			return errors.New("snapshot still in progress")
 		}
 		return err
 	})
 }
 
-func reportFullSync(t *table, j *journal, cases []measured) {
-	t.head = []string{"full synchronization of 1 GB (a million values of 1000 B)", "ours", "Redis", "ratio"}
+func reportFullSync(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"full sync of 1 GB", "ours", "Redis", "ratio"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue
 		}
-		for _, row := range []struct{ figure, title string }{{"sync_s", "s"}, {"master_cpu_s", "CPU of the master, s"}} {
-			t.compare(j, c.name, row.figure, c.title+": "+row.title, 2)
+		for _, row := range []struct{ metric, title string }{{"sync_s", "s"}, {"master_cpu_s", "master CPU, s"}} {
+			t.compare(j, c.name, row.metric, c.title+": "+row.title, 2)
 		}
 	}
-	t.note("The CPU of Redis's master includes its child.")
+	t.note("Redis's CPU time includes its forked child.")
 }

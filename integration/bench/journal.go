@@ -11,55 +11,55 @@ import (
 	"path/filepath"
 )
 
-// The two sides of a pair.
+// The two implementations under comparison. A pair is one run of each.
 const (
-	ours   = "vedette"
-	theirs = "redis"
+	vedetteSide = "vedette"
+	redisSide   = "redis"
 )
 
-// figures are what one run measured, by name; the unit ends the name.
-type figures map[string]float64
+// metrics holds the results of one run by name. A name ends in its unit, as in "p99_ms".
+type metrics map[string]float64
 
 // entry is one line of a journal.
 type entry struct {
 	Case    string  `json:"case"`
 	Side    string  `json:"side"`
 	Pair    int     `json:"pair"`
-	Figures figures `json:"figures"`
+	Figures metrics `json:"figures"`
 }
 
-// journal keeps the results of a part, so that a long part may be stopped and gone
-// on with, and tables be made without measuring again.
+// journal stores a suite's results as JSON lines, so that an interrupted suite can resume and tables
+// can be regenerated without rerunning it.
 type journal struct {
 	f       *os.File
 	entries []entry
 }
 
-func journalPath(o *options, part string) string {
-	return filepath.Join(o.out, part+".jsonl")
+func journalPath(o *options, suiteName string) string {
+	return filepath.Join(o.out, suiteName+".jsonl")
 }
 
-// openJournal reads what there is and appends to it from now on.
-func openJournal(o *options, part string) (*journal, error) {
+// openJournal loads a suite's existing results and opens the file for appending.
+func openJournal(o *options, suiteName string) (*journal, error) {
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return nil, err
 	}
 	if o.fresh {
-		if err := os.Remove(journalPath(o, part)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(journalPath(o, suiteName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 	}
-	j, err := readJournal(o, part)
+	j, err := readJournal(o, suiteName)
 	if err != nil {
 		return nil, err
 	}
-	j.f, err = os.OpenFile(journalPath(o, part), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	j.f, err = os.OpenFile(journalPath(o, suiteName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	return j, err
 }
 
-// readJournal reads what there is; a journal that is not there is empty.
-func readJournal(o *options, part string) (*journal, error) {
-	f, err := os.Open(journalPath(o, part))
+// readJournal loads a suite's results. A missing file yields an empty journal.
+func readJournal(o *options, suiteName string) (*journal, error) {
+	f, err := os.Open(journalPath(o, suiteName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return &journal{}, nil
 	}
@@ -90,8 +90,8 @@ func (j *journal) has(name, side string, pair int) bool {
 	return false
 }
 
-// add keeps a run's figures and shows them.
-func (j *journal) add(name, side string, pair int, f figures) error {
+// add appends the metrics of a run to the journal and prints them to stderr.
+func (j *journal) add(name, side string, pair int, f metrics) error {
 	e := entry{Case: name, Side: side, Pair: pair, Figures: f}
 	line, err := json.Marshal(e)
 	if err != nil {
@@ -105,57 +105,59 @@ func (j *journal) add(name, side string, pair int, f figures) error {
 	return nil
 }
 
-// values are one figure of a case on one side, in the order of the pairs.
-func (j *journal) values(name, side, figure string) []float64 {
+// values returns one metric of a case for one side, in run order.
+func (j *journal) values(name, side, metric string) []float64 {
 	var vs []float64
 	for _, e := range j.entries {
-		if v, ok := e.Figures[figure]; ok && e.Case == name && e.Side == side {
+		if v, ok := e.Figures[metric]; ok && e.Case == name && e.Side == side {
 			vs = append(vs, v)
 		}
 	}
 	return vs
 }
 
-// ratios are ours over theirs, for the pairs both sides of which have been run.
-func (j *journal) ratios(name, figure string) []float64 { return j.over(name, ours, theirs, figure) }
+// ratios returns the Vedette/Redis ratio of a metric for each complete pair.
+func (j *journal) ratios(name, metric string) []float64 {
+	return j.ratiosBetween(name, vedetteSide, redisSide, metric)
+}
 
-// over is the same for any two sides.
-func (j *journal) over(name, side, other, figure string) []float64 {
-	below := map[int]float64{}
+// ratiosBetween returns the side/other ratio of a metric for each complete pair.
+func (j *journal) ratiosBetween(name, side, other, metric string) []float64 {
+	denominators := map[int]float64{}
 	for _, e := range j.entries {
-		if v, ok := e.Figures[figure]; ok && e.Case == name && e.Side == other && v != 0 {
-			below[e.Pair] = v
+		if v, ok := e.Figures[metric]; ok && e.Case == name && e.Side == other && v != 0 {
+			denominators[e.Pair] = v
 		}
 	}
 	var rs []float64
 	for _, e := range j.entries {
-		v, ok := e.Figures[figure]
-		if r, both := below[e.Pair]; ok && both && e.Case == name && e.Side == side {
+		v, ok := e.Figures[metric]
+		if r, both := denominators[e.Pair]; ok && both && e.Case == name && e.Side == side {
 			rs = append(rs, v/r)
 		}
 	}
 	return rs
 }
 
-// extent says how many runs the medians of a table are of.
-func (j *journal) extent(cases []measured) string {
-	least, most := 0, 0
+// sampleSizeNote returns a table footnote with the number of pairs behind the medians.
+func (j *journal) sampleSizeNote(cases []benchCase) string {
+	minPairs, maxPairs := 0, 0
 	for _, c := range cases {
 		if n := j.pairs(c.name); n > 0 {
-			least, most = min(cmp.Or(least, n), n), max(most, n)
+			minPairs, maxPairs = min(cmp.Or(minPairs, n), n), max(maxPairs, n)
 		}
 	}
-	if least == most {
-		return fmt.Sprintf("Pairs: %d.", most)
+	if minPairs == maxPairs {
+		return fmt.Sprintf("Pairs: %d.", maxPairs)
 	}
-	return fmt.Sprintf("Pairs: %d to %d.", least, most)
+	return fmt.Sprintf("Pairs: %d to %d.", minPairs, maxPairs)
 }
 
-// pairs is how many runs of ours there are of a case.
+// pairs returns the number of Vedette runs recorded for a case.
 func (j *journal) pairs(name string) int {
 	n := 0
 	for _, e := range j.entries {
-		if e.Case == name && e.Side == ours {
+		if e.Case == name && e.Side == vedetteSide {
 			n++
 		}
 	}

@@ -1,17 +1,17 @@
-// Command bench measures vedette against redis-server and Redis Sentinel on one
-// machine, interleaved: every pair runs both sides one after the other, and what
-// counts is the median of the pairs' ratios.
+// Command bench compares Vedette with redis-server and Redis Sentinel on one host. Runs are
+// interleaved: a pair runs both implementations back to back, and the result is the median of the
+// per-pair ratios.
 //
-//	go run ./integration/bench [flags] [PART ...]
+//	go run ./integration/bench [flags] [SUITE ...]
 //
-// The parts are serving, cores, types, scripts, memory, typememory, stalls, snapshot, fullsync, aof,
-// failover, noloss, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors; without one, all run. Each run's figures are appended to a file per part in the folder of -out as
-// soon as they are known, and a call goes on where the last one was stopped; -fresh
-// begins again. `bench report` prints the tables of what is there, and -write puts
-// them between the markers of a Markdown page.
+// The suites are serving, cores, types, scripts, memory, typememory, stalls, snapshot, fullsync, aof,
+// failover, noloss, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
+// By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
+// next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
+// of the stored results, and -write inserts them between the markers of a Markdown page.
 //
-// It is a program and not a test, because it takes minutes to hours, judges nothing,
-// and its results are kept.
+// It is a command rather than a test because it runs for minutes to hours, asserts nothing, and keeps
+// its results.
 package main
 
 import (
@@ -34,42 +34,42 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// options are what the command line says.
+// options holds the command-line flags.
 type options struct {
 	pairs   int
-	quick   bool // sizes for developing the harness; the figures mean nothing
+	quick   bool // use small sizes to test the harness; results are meaningless
 	fresh   bool
 	vedette string
 	redis   string
-	out     string // folder of the results
+	out     string // results directory
 	page    string // Markdown page whose tables are replaced
-	only    string // regular expression on the names of cases
+	only    string // regular expression that selects cases by name
 }
 
-// part is one group of measurements.
-type part struct {
+// suite is a group of benchmark cases that produces one table.
+type suite struct {
 	name  string
 	title string
-	cases func(*options) []measured // in the order of the table
-	// run measures what the journal lacks.
+	cases func(*options) []benchCase // in table order
+	// run measures the cases that are not yet in the journal.
 	run    func(context.Context, *bench) error
-	report func(*table, *journal, []measured)
+	report func(*table, *journal, []benchCase)
 }
 
-// measured is one line of a part's table.
-type measured struct {
+// benchCase identifies one case of a suite.
+type benchCase struct {
 	name  string // also the key in the journal
 	title string
 }
 
-// parts in the order they run.
-func parts() []part {
-	return []part{servingPart(), coresPart(), typesPart(), scriptsPart(), memoryPart(), typeMemoryPart(), stallsPart(), snapshotPart(), fullSyncPart(), aofPart(),
-		failoverPart(), noLossPart(), clusterPart(), shardsPart(), idleClusterPart(), movesPart(), sentinelsPart(), tlsPart(), modulesPart(), searchPart(), vectorsPart()}
+// suites returns all suites in run order.
+func suites() []suite {
+	return []suite{servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), snapshotSuite(), fullSyncSuite(), aofSuite(),
+		failoverSuite(), noLossSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
 }
 
 func main() {
-	redis.SetLogger(silent{})
+	redis.SetLogger(nopLogger{})
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, os.Args[1:]); err != nil {
@@ -81,18 +81,18 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	o := &options{}
 	fs := flag.NewFlagSet("bench", flag.ExitOnError)
-	fs.IntVar(&o.pairs, "pairs", 15, "interleaved pairs of each case")
-	fs.BoolVar(&o.quick, "quick", false, "small sizes, to try the harness; the figures mean nothing")
-	fs.BoolVar(&o.fresh, "fresh", false, "forget what earlier calls measured")
-	fs.StringVar(&o.vedette, "vedette", "./vedette", "the binary to measure")
-	fs.StringVar(&o.redis, "redis", "redis-server", "what to measure it against")
-	fs.StringVar(&o.out, "out", "bin/bench", "folder for the results")
-	fs.StringVar(&o.page, "write", "", "Markdown page whose tables to replace")
+	fs.IntVar(&o.pairs, "pairs", 15, "number of interleaved pairs of runs per case")
+	fs.BoolVar(&o.quick, "quick", false, "use small sizes to test the harness; results are meaningless")
+	fs.BoolVar(&o.fresh, "fresh", false, "discard earlier results")
+	fs.StringVar(&o.vedette, "vedette", "./vedette", "Vedette binary to measure")
+	fs.StringVar(&o.redis, "redis", "redis-server", "Redis binary to compare with")
+	fs.StringVar(&o.out, "out", "bin/bench", "directory for the results")
+	fs.StringVar(&o.page, "write", "", "Markdown file in which to update the tables")
 	fs.StringVar(&o.only, "only", "", "run only the cases that match this regular expression")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	chosen, reportOnly, err := choose(fs.Args())
+	chosen, reportOnly, err := selectSuites(fs.Args())
 	if err != nil {
 		return err
 	}
@@ -107,16 +107,16 @@ func run(ctx context.Context, args []string) error {
 	return report(o, chosen)
 }
 
-// choose resolves the names on the command line.
-func choose(names []string) (chosen []part, reportOnly bool, err error) {
-	all := parts()
+// selectSuites resolves the suite names given on the command line.
+func selectSuites(names []string) (chosen []suite, reportOnly bool, err error) {
+	all := suites()
 	for _, name := range names {
-		i := slices.IndexFunc(all, func(p part) bool { return p.name == name })
+		i := slices.IndexFunc(all, func(p suite) bool { return p.name == name })
 		switch {
 		case name == "report":
 			reportOnly = true
 		case i < 0:
-			return nil, false, fmt.Errorf("there is no part %q", name)
+			return nil, false, fmt.Errorf("unknown suite %q", name)
 		default:
 			chosen = append(chosen, all[i])
 		}
@@ -127,16 +127,16 @@ func choose(names []string) (chosen []part, reportOnly bool, err error) {
 	return chosen, reportOnly, nil
 }
 
-// bench is what a part needs to run.
+// bench holds the state of a running suite.
 type bench struct {
 	*options
 	journal *journal
-	cases   []measured
-	dir     string // for the data of the servers
+	cases   []benchCase
+	dir     string // parent of the servers' data directories
 	ports   *child.Ports
 }
 
-func measure(ctx context.Context, o *options, chosen []part) error {
+func measure(ctx context.Context, o *options, chosen []suite) error {
 	for _, bin := range []*string{&o.vedette, &o.redis} {
 		path, err := exec.LookPath(*bin)
 		if err != nil {
@@ -151,14 +151,14 @@ func measure(ctx context.Context, o *options, chosen []part) error {
 		return err
 	}
 	for _, p := range chosen {
-		if err := measurePart(ctx, o, p, only); err != nil {
+		if err := measureSuite(ctx, o, p, only); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
 	return nil
 }
 
-func measurePart(ctx context.Context, o *options, p part, only *regexp.Regexp) error {
+func measureSuite(ctx context.Context, o *options, p suite, only *regexp.Regexp) error {
 	j, err := openJournal(o, p.name)
 	if err != nil {
 		return err
@@ -180,9 +180,9 @@ func measurePart(ctx context.Context, o *options, p part, only *regexp.Regexp) e
 	return errors.Join(err, j.close(), os.RemoveAll(dir))
 }
 
-// wants is the cases of which this pair's run is still to be made.
-func (b *bench) wants(pair int, side string) []measured {
-	var todo []measured
+// pendingCases returns the cases that have no result yet for this pair and side.
+func (b *bench) pendingCases(pair int, side string) []benchCase {
+	var todo []benchCase
 	for _, c := range b.cases {
 		if !b.journal.has(c.name, side, pair) {
 			todo = append(todo, c)
@@ -191,8 +191,8 @@ func (b *bench) wants(pair int, side string) []measured {
 	return todo
 }
 
-// report prints the chosen parts' tables, and writes them into the page.
-func report(o *options, chosen []part) error {
+// report prints the tables of the chosen suites and, with -write, updates the Markdown page.
+func report(o *options, chosen []suite) error {
 	for _, p := range chosen {
 		j, err := readJournal(o, p.name)
 		if err != nil {
@@ -200,7 +200,7 @@ func report(o *options, chosen []part) error {
 		}
 		t := &table{}
 		p.report(t, j, p.cases(o))
-		t.note("%s", j.extent(p.cases(o)))
+		t.note("%s", j.sampleSizeNote(p.cases(o)))
 		text := t.markdown()
 		fmt.Printf("## %s\n\n%s\n", p.title, text)
 		if o.page != "" && len(t.rows) > 0 {
@@ -212,7 +212,7 @@ func report(o *options, chosen []part) error {
 	return nil
 }
 
-// replaceTable puts text between the part's two markers in a Markdown page.
+// replaceTable replaces the text between a suite's two markers in a Markdown page.
 func replaceTable(page, name, text string) error {
 	b, err := os.ReadFile(page)
 	if err != nil {
@@ -222,7 +222,7 @@ func replaceTable(page, name, text string) error {
 	before, rest, ok1 := strings.Cut(string(b), begin)
 	_, after, ok2 := strings.Cut(rest, end)
 	if !ok1 || !ok2 {
-		return fmt.Errorf("%s has no %q … %q", page, begin, end)
+		return fmt.Errorf("%s lacks the markers %q … %q", page, begin, end)
 	}
 	return os.WriteFile(page, []byte(before+begin+"\n"+text+end+after), 0o644)
 }

@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// smallKeys is the data set of the memory and snapshot parts: 16-byte keys, 32-byte
-// values.
-func smallKeys(quick bool) fill {
+// smallKeys returns the dataset of the memory and snapshot suites: 16-byte keys with 32-byte values.
+func smallKeys(quick bool) dataset {
 	if quick {
-		return fill{200_000, 32}
+		return dataset{200_000, 32}
 	}
-	return fill{5_000_000, 32}
+	return dataset{5_000_000, 32}
 }
 
-// settling is how long after the load the memory is read.
-func settling(quick bool) time.Duration {
+// settleTime returns how long to wait after loading data before measuring memory.
+func settleTime(quick bool) time.Duration {
 	if quick {
 		return time.Second
 	}
@@ -24,11 +23,11 @@ func settling(quick bool) time.Duration {
 
 const megabyte = 1 << 20
 
-func memoryPart() part {
-	return part{
+func memorySuite() suite {
+	return suite{
 		name: "memory", title: "Memory", run: runMemory, report: reportMemory,
-		cases: func(*options) []measured {
-			return []measured{{"small-keys", "small keys"}}
+		cases: func(*options) []benchCase {
+			return []benchCase{{"small-keys", "small keys"}}
 		},
 	}
 }
@@ -36,7 +35,7 @@ func memoryPart() part {
 func runMemory(ctx context.Context, b *bench) error {
 	for pair := range b.pairs {
 		for _, side := range sides(pair) {
-			if len(b.wants(pair, side)) == 0 {
+			if len(b.pendingCases(pair, side)) == 0 {
 				continue
 			}
 			f, err := measureMemory(ctx, b, side)
@@ -51,8 +50,8 @@ func runMemory(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// measureMemory fills a fresh server, reads its memory, saves, and starts it again.
-func measureMemory(ctx context.Context, b *bench, side string) (figures, error) {
+// measureMemory populates a new server and measures its RSS, SAVE time and restart time.
+func measureMemory(ctx context.Context, b *bench, side string) (metrics, error) {
 	p, err := b.startServer(ctx, side)
 	if err != nil {
 		return nil, err
@@ -67,8 +66,8 @@ func measureMemory(ctx context.Context, b *bench, side string) (figures, error) 
 	if err := data.load(ctx, p.Addr()); err != nil {
 		return nil, err
 	}
-	f := figures{"load_s": time.Since(start).Seconds(), "empty_mb": empty / megabyte}
-	time.Sleep(settling(b.quick))
+	f := metrics{"load_s": time.Since(start).Seconds(), "empty_mb": empty / megabyte}
+	time.Sleep(settleTime(b.quick))
 	full, err := p.rss()
 	if err != nil {
 		return nil, err
@@ -86,7 +85,7 @@ func measureMemory(ctx context.Context, b *bench, side string) (figures, error) 
 	if err := p.Start(); err != nil {
 		return nil, err
 	}
-	if err := p.Ready(ctx, loadLimit); err != nil {
+	if err := p.Ready(ctx, loadTimeout); err != nil {
 		return nil, err
 	}
 	f["start_s"] = time.Since(start).Seconds()
@@ -96,23 +95,23 @@ func measureMemory(ctx context.Context, b *bench, side string) (figures, error) 
 	return f, nil
 }
 
-func reportMemory(t *table, j *journal, _ []measured) {
-	t.head = []string{"five million keys of 16 B with values of 32 B", "ours", "Redis", "ratio"}
+func reportMemory(t *table, j *journal, _ []benchCase) {
+	t.head = []string{"five million keys", "ours", "Redis", "ratio"}
 	const name = "small-keys"
 	if j.pairs(name) == 0 {
 		return
 	}
 	for _, row := range []struct {
-		figure, title string
+		metric, title string
 		digits        int
 	}{
-		{"rss_mb", "RSS 30 s after the load, MiB", 0},
+		{"rss_mb", "RSS 30 s after loading, MiB", 0},
 		{"per_key_bytes", "RSS per key, bytes", 1},
 		{"empty_mb", "RSS of the empty server, MiB", 1},
-		{"load_s", "loading through four pipelined connections, s", 1},
+		{"load_s", "load time, s", 1},
 		{"save_s", "SAVE, s", 1},
-		{"start_s", "start with the RDB file until PING is answered, s", 1},
+		{"start_s", "startup from RDB until PING succeeds, s", 1},
 	} {
-		t.compare(j, name, row.figure, row.title, row.digits)
+		t.compare(j, name, row.metric, row.title, row.digits)
 	}
 }

@@ -6,58 +6,59 @@ import (
 	"strings"
 )
 
-// modulesPart compares commands that are of modules in Redis with GET and SET, on one server, and
-// measures the memory of their values.
-func modulesPart() part {
-	return part{name: "modules", title: "JSON, Bloom filters and time series", run: runModules, report: reportModules,
-		cases: func(*options) []measured {
+// modulesSuite compares commands that Redis provides through modules with GET and SET on the same
+// Vedette server, and measures the memory of their values.
+func modulesSuite() suite {
+	return suite{name: "modules", title: "JSON, Bloom filters and time series", run: runModules, report: reportModules,
+		cases: func(*options) []benchCase {
 			cases := casesOf(moduleLoads)(nil)
 			for _, v := range moduleValues() {
-				cases = append(cases, measured{v.name, v.title})
+				cases = append(cases, benchCase{v.name, v.title})
 			}
 			return cases
 		}}
 }
 
-// kilobyteOfJSON is JSON of about a kilobyte.
+// kilobyteOfJSON returns a JSON document of about 1 KB.
 func kilobyteOfJSON() string {
 	order := `{"sku":"A-0001","title":"punched_cards","price":10.5,"n":1}`
 	return `{"id":"0190c3f2-5a61-7bd4-9a0e-1f2d3c4b5a69","name":"Ada","age":36,"orders":[` +
 		strings.Repeat(order+",", 14) + order + `],"updated":1766541600}`
 }
 
-// moduleLoads are commands; after each stands what it is compared with.
+// moduleLoads returns the module workloads. Here the after field holds the baseline command to compare
+// with.
 func moduleLoads() []typeLoad {
 	loads := []typeLoad{
-		{name: "json-get", title: "JSON.GET of 1 KB, to GET of the same text", command: "JSON.GET doc", after: "GET text"},
-		{name: "json-get-field", title: "JSON.GET of one field in it, to GET of 10 B", command: "JSON.GET doc $.updated", after: "GET item:000000000000"},
-		{name: "json-set-field", title: "JSON.SET of one field in it, to SET of 10 B", command: "JSON.SET doc $.updated 1766541601", after: "SET other xxxxxxxxxx"},
-		{name: "bf-exists", title: "BF.EXISTS, to GET of 10 B", command: "BF.EXISTS seen item:__rand_int__", after: "GET item:__rand_int__"},
-		{name: "ts-add-one", title: "TS.ADD to one series, to SET of one key", command: "TS.ADD series * 21.5 ON_DUPLICATE LAST", after: "SET other xxxxxxxxxx"},
-		{name: "ts-add", title: "TS.ADD to 10 000 series, to SET of as many keys", command: "TS.ADD series:__rand_int__ * 21.5", after: "SET item:__rand_int__ xxxxxxxxxx"},
+		{name: "json-get", title: "JSON.GET of 1 KB vs. GET of the same text", command: "JSON.GET doc", after: "GET text"},
+		{name: "json-get-field", title: "JSON.GET of one field vs. GET of 10 B", command: "JSON.GET doc $.updated", after: "GET item:000000000000"},
+		{name: "json-set-field", title: "JSON.SET of one field vs. SET of 10 B", command: "JSON.SET doc $.updated 1766541601", after: "SET other xxxxxxxxxx"},
+		{name: "bf-exists", title: "BF.EXISTS vs. GET of 10 B", command: "BF.EXISTS seen item:__rand_int__", after: "GET item:__rand_int__"},
+		{name: "ts-add-one", title: "TS.ADD to one series vs. SET of one key", command: "TS.ADD series * 21.5 ON_DUPLICATE LAST", after: "SET other xxxxxxxxxx"},
+		{name: "ts-add", title: "TS.ADD to 10 000 series vs. SET of as many keys", command: "TS.ADD series:__rand_int__ * 21.5", after: "SET item:__rand_int__ xxxxxxxxxx"},
 	}
 	for i := range loads {
 		l := &loads[i]
-		l.conns, l.pipeline, l.requests, l.spread = 50, 16, 400_000, 10_000
+		l.conns, l.pipeline, l.requests, l.randRange = 50, 16, 400_000, 10_000
 	}
 	return loads
 }
 
-// turns is in how many parts the requests of both sides are sent, one after the other: what
-// disturbs the machine then disturbs both.
-const turns = 10
+// rounds is the number of alternating batches into which a workload and its baseline are split, so that
+// noise on the host affects both equally.
+const rounds = 10
 
-// compare sends a load and what it is compared with.
-func (p *process) compare(ctx context.Context, l typeLoad) (map[string]figures, error) {
-	l.requests /= turns
+// compare runs a workload and its baseline command, and returns the metrics of both.
+func (p *process) compare(ctx context.Context, l typeLoad) (map[string]metrics, error) {
+	l.requests /= rounds
 	wall, cpu := map[string]float64{}, map[string]float64{}
-	for turn := range turns {
-		for _, side := range sides(turn) {
+	for round := range rounds {
+		for _, side := range sides(round) {
 			load := l
-			if load.after = ""; side == theirs {
+			if load.after = ""; side == redisSide {
 				load.command = l.after
 			}
-			f, err := p.repeat(ctx, load)
+			f, err := p.runCounted(ctx, load)
 			if err != nil {
 				return nil, err
 			}
@@ -65,15 +66,15 @@ func (p *process) compare(ctx context.Context, l typeLoad) (map[string]figures, 
 			cpu[side] += f["cpu_us"]
 		}
 	}
-	all := map[string]figures{}
+	all := map[string]metrics{}
 	for side := range wall {
-		all[side] = figures{"rps": turns / wall[side], "cpu_us": cpu[side] / turns}
+		all[side] = metrics{"rps": rounds / wall[side], "cpu_us": cpu[side] / rounds}
 	}
 	return all, nil
 }
 
 func runModules(ctx context.Context, b *bench) error {
-	p, err := b.startServer(ctx, ours)
+	p, err := b.startServer(ctx, vedetteSide)
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func runModules(ctx context.Context, b *bench) error {
 	defer c.Close()
 	for pair := range b.pairs {
 		for _, v := range moduleValues() {
-			if !b.includes(v.name) || b.journal.has(v.name, ours, pair) {
+			if !b.includes(v.name) || b.journal.has(v.name, vedetteSide, pair) {
 				continue
 			}
 			if err := v.measure(ctx, b, p, c, pair); err != nil {
@@ -93,7 +94,7 @@ func runModules(ctx context.Context, b *bench) error {
 			return err
 		}
 		for _, l := range moduleLoads() {
-			if !b.includes(l.name) || b.journal.has(l.name, ours, pair) {
+			if !b.includes(l.name) || b.journal.has(l.name, vedetteSide, pair) {
 				continue
 			}
 			if b.quick {
@@ -113,18 +114,18 @@ func runModules(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// fillModules makes the values that the loads read and change.
+// fillModules creates the keys that the workloads read and modify.
 func fillModules(ctx context.Context, p *process) error {
 	c := p.client()
 	defer c.Close()
-	for _, words := range [][]any{{"FLUSHALL"}, {"JSON.SET", "doc", "$", kilobyteOfJSON()}, {"SET", "text", kilobyteOfJSON()},
-		{"SET", "item:" + randomWord, "xxxxxxxxxx"}, // newRepeated sends a command as it is written
+	for _, args := range [][]any{{"FLUSHALL"}, {"JSON.SET", "doc", "$", kilobyteOfJSON()}, {"SET", "text", kilobyteOfJSON()},
+		{"SET", "item:" + randPlaceholder, "xxxxxxxxxx"}, // newRequestPool probes with the placeholder unexpanded
 		{"BF.RESERVE", "seen", "0.01", "1000000"}} {
-		if err := c.Do(ctx, words...).Err(); err != nil {
+		if err := c.Do(ctx, args...).Err(); err != nil {
 			return err
 		}
 	}
-	n := moduleLoads()[0].spread
+	n := moduleLoads()[0].randRange
 	for _, command := range []string{"SET item:%012d xxxxxxxxxx", "TS.CREATE series:%012d", "BF.ADD seen item:%012d"} {
 		if err := fillKey(ctx, p.Addr(), command, n); err != nil {
 			return err
@@ -133,18 +134,18 @@ func fillModules(ctx context.Context, p *process) error {
 	return nil
 }
 
-func reportModules(t *table, j *journal, cases []measured) {
-	t.head = []string{"pipeline 16", "requests/s", "of GET or SET", "throughput, ratio", "CPU per request, µs", "of GET or SET"}
+func reportModules(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"pipeline 16", "requests/s", "baseline", "throughput, ratio", "CPU per request, µs", "baseline"}
 	for _, c := range cases {
-		if len(j.values(c.name, ours, "rps")) > 0 {
-			t.row(c.title, mid(j.values(c.name, ours, "rps"), 0), mid(j.values(c.name, theirs, "rps"), 0), spread(j.ratios(c.name, "rps"), 2),
-				mid(j.values(c.name, ours, "cpu_us"), 2), mid(j.values(c.name, theirs, "cpu_us"), 2))
+		if len(j.values(c.name, vedetteSide, "rps")) > 0 {
+			t.row(c.title, formatMedian(j.values(c.name, vedetteSide, "rps"), 0), formatMedian(j.values(c.name, redisSide, "rps"), 0), formatQuartiles(j.ratios(c.name, "rps"), 2),
+				formatMedian(j.values(c.name, vedetteSide, "cpu_us"), 2), formatMedian(j.values(c.name, redisSide, "cpu_us"), 2))
 		}
 	}
 	for _, c := range cases {
-		if each := j.values(c.name, ours, "bytes"); len(each) > 0 {
-			t.note("* %s: %s", c.title, mid(each, 2))
+		if each := j.values(c.name, vedetteSide, "bytes"); len(each) > 0 {
+			t.note("* %s: %s", c.title, formatMedian(each, 2))
 		}
 	}
-	t.note("Both commands run on this server, in turns.")
+	t.note("The baseline is GET or SET, run alternately on the same server.")
 }

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// The settings of part noloss, next to [ours], which is no-loss operation switched on, and
-// [theirs], which is Redis with WAIT after each write.
+// withoutNoLoss is Vedette with no-loss mode off. In this suite [vedetteSide] has it on, and
+// [redisSide] sends WAIT after each write.
 const withoutNoLoss = "off"
 
-func noLossPart() part {
-	return part{
-		name: "noloss", title: "No-loss operation", run: runNoLoss, report: reportNoLoss,
-		cases: func(*options) []measured {
-			var cases []measured
+func noLossSuite() suite {
+	return suite{
+		name: "noloss", title: "No-loss mode", run: runNoLoss, report: reportNoLoss,
+		cases: func(*options) []benchCase {
+			var cases []benchCase
 			for _, l := range noLossLoads() {
-				cases = append(cases, measured{l.name, l.title})
+				cases = append(cases, benchCase{l.name, l.title})
 			}
 			return cases
 		},
@@ -25,18 +25,18 @@ func noLossPart() part {
 }
 
 func noLossLoads() []typeLoad {
-	const set = "SET key:" + randomWord + " "
+	const set = "SET key:" + randPlaceholder + " "
 	value := strings.Repeat("x", 100)
 	return []typeLoad{
-		{name: "set-P1", title: "SET 100 B, 50 connections, pipeline 1", command: set + value, conns: 50, pipeline: 1, requests: 200_000, spread: servingKeys},
-		{name: "set-P16", title: "SET 100 B, 50 connections, pipeline 16", command: set + value, conns: 50, pipeline: 16, requests: 3_200_000, spread: servingKeys},
+		{name: "set-P1", title: "SET 100 B, 50 connections, pipeline 1", command: set + value, conns: 50, pipeline: 1, requests: 200_000, randRange: servingKeys},
+		{name: "set-P16", title: "SET 100 B, 50 connections, pipeline 16", command: set + value, conns: 50, pipeline: 16, requests: 3_200_000, randRange: servingKeys},
 	}
 }
 
-// runNoLoss measures a master with two replicas and three sentinels of each side.
+// runNoLoss measures write throughput on a master with two replicas and three sentinels.
 func runNoLoss(ctx context.Context, b *bench) error {
 	sets := map[string]*deployment{}
-	for _, side := range []string{ours, theirs} {
+	for _, side := range []string{vedetteSide, redisSide} {
 		d, err := startDeployment(ctx, b, side, scenario{}, nil)
 		if err != nil {
 			return err
@@ -44,7 +44,7 @@ func runNoLoss(ctx context.Context, b *bench) error {
 		defer d.stop()
 		sets[side] = d
 	}
-	sets[withoutNoLoss] = sets[ours]
+	sets[withoutNoLoss] = sets[vedetteSide]
 	for pair := range b.pairs {
 		for _, setting := range noLossSettings(pair) {
 			d := sets[setting]
@@ -55,13 +55,13 @@ func runNoLoss(ctx context.Context, b *bench) error {
 				if b.quick {
 					l.requests /= 50
 				}
-				if err := d.guard(ctx, setting); err != nil {
+				if err := d.setNoLoss(ctx, setting); err != nil {
 					return err
 				}
-				if setting == theirs {
+				if setting == redisSide {
 					l.after = "WAIT 1 0"
 				}
-				f, err := d.nodes[0].repeat(ctx, l)
+				f, err := d.nodes[0].runCounted(ctx, l)
 				if err == nil {
 					err = b.journal.add(l.name, setting, pair, f)
 				}
@@ -74,24 +74,25 @@ func runNoLoss(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// noLossSettings is the order in which a pair measures them.
+// noLossSettings returns the three configurations, rotated so that each pair starts with a different
+// one.
 func noLossSettings(pair int) []string {
-	all := []string{ours, theirs, withoutNoLoss}
+	all := []string{vedetteSide, redisSide, withoutNoLoss}
 	return append(all[pair%len(all):], all[:pair%len(all)]...)
 }
 
-// guard switches no-loss operation on or off, and waits until it holds.
-func (d *deployment) guard(ctx context.Context, setting string) error {
-	if setting == theirs {
+// setNoLoss turns no-loss mode on or off and waits for the change to take effect.
+func (d *deployment) setNoLoss(ctx context.Context, setting string) error {
+	if setting == redisSide {
 		return nil
 	}
-	p, word := d.sentinels[0], "yes"
+	p, value := d.sentinels[0], "yes"
 	if setting == withoutNoLoss {
-		word = "no"
+		value = "no"
 	}
 	c := p.client()
 	defer c.Close()
-	if err := c.Do(ctx, "SENTINEL", "SET", masterName, "no-loss", word).Err(); err != nil {
+	if err := c.Do(ctx, "SENTINEL", "SET", masterName, "no-loss", value).Err(); err != nil {
 		return err
 	}
 	return p.Until(ctx, time.Minute, func() error {
@@ -99,23 +100,23 @@ func (d *deployment) guard(ctx context.Context, setting string) error {
 		if err != nil {
 			return err
 		}
-		if is := fmt.Sprint(m); strings.Contains(is, "no-loss-state safe") != (setting == ours) {
-			return fmt.Errorf("no-loss %s: %s", word, is)
+		if state := fmt.Sprint(m); strings.Contains(state, "no-loss-state safe") != (setting == vedetteSide) {
+			return fmt.Errorf("no-loss %s: %s", value, state)
 		}
 		return nil
 	})
 }
 
-func reportNoLoss(t *table, j *journal, cases []measured) {
+func reportNoLoss(t *table, j *journal, cases []benchCase) {
 	t.head = []string{"writes/s", "no-loss on", "off", "Redis with WAIT 1", "on/off", "on/Redis"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue
 		}
-		t.row(c.title, mid(j.values(c.name, ours, "rps"), 0), mid(j.values(c.name, withoutNoLoss, "rps"), 0), mid(j.values(c.name, theirs, "rps"), 0),
-			spread(j.over(c.name, ours, withoutNoLoss, "rps"), 2), spread(j.over(c.name, ours, theirs, "rps"), 2))
-		t.row(c.title+": p99, ms", mid(j.values(c.name, ours, "p99_ms"), 2), mid(j.values(c.name, withoutNoLoss, "p99_ms"), 2), mid(j.values(c.name, theirs, "p99_ms"), 2),
-			spread(j.over(c.name, ours, withoutNoLoss, "p99_ms"), 2), spread(j.over(c.name, ours, theirs, "p99_ms"), 2))
+		t.row(c.title, formatMedian(j.values(c.name, vedetteSide, "rps"), 0), formatMedian(j.values(c.name, withoutNoLoss, "rps"), 0), formatMedian(j.values(c.name, redisSide, "rps"), 0),
+			formatQuartiles(j.ratiosBetween(c.name, vedetteSide, withoutNoLoss, "rps"), 2), formatQuartiles(j.ratiosBetween(c.name, vedetteSide, redisSide, "rps"), 2))
+		t.row(c.title+": p99, ms", formatMedian(j.values(c.name, vedetteSide, "p99_ms"), 2), formatMedian(j.values(c.name, withoutNoLoss, "p99_ms"), 2), formatMedian(j.values(c.name, redisSide, "p99_ms"), 2),
+			formatQuartiles(j.ratiosBetween(c.name, vedetteSide, withoutNoLoss, "p99_ms"), 2), formatQuartiles(j.ratiosBetween(c.name, vedetteSide, redisSide, "p99_ms"), 2))
 	}
 	t.note("The master, two replicas, three sentinels and the client share two cores.")
 }

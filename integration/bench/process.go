@@ -16,8 +16,8 @@ import (
 // process is a server under measurement.
 type process struct{ *child.Process }
 
-// startServer starts a data server of one side on a free port, without save points
-// unless args say otherwise, and waits until it answers.
+// startServer starts a Vedette or Redis data server on a free port and waits until it is ready. Save
+// points are disabled unless args sets them.
 func (b *bench) startServer(ctx context.Context, side string, args ...string) (*process, error) {
 	port, err := b.ports.Free()
 	if err != nil {
@@ -32,33 +32,33 @@ func (b *bench) startServer(ctx context.Context, side string, args ...string) (*
 	if err := p.Start(); err != nil {
 		return nil, err
 	}
-	if err := p.Ready(ctx, loadLimit); err != nil {
+	if err := p.Ready(ctx, loadTimeout); err != nil {
 		p.Kill()
 		return nil, err
 	}
 	return p, nil
 }
 
-// loadLimit bounds the wait for a server that loads its data.
-const loadLimit = 5 * time.Minute
+// loadTimeout bounds the wait for a server to load its dataset.
+const loadTimeout = 5 * time.Minute
 
 func (b *bench) binary(side string) string {
-	if side == ours {
+	if side == vedetteSide {
 		return b.vedette
 	}
 	return b.redis
 }
 
-// client is a go-redis client of the process; the caller closes it.
+// client returns a new go-redis client for p. The caller must close it.
 func (p *process) client() *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: p.Addr(), Protocol: 2, DisableIdentity: true,
 		ReadTimeout: time.Minute, MaxRetries: -1})
 }
 
-// pair starts a server of each side.
+// startPair starts one Vedette and one Redis server.
 func (b *bench) startPair(ctx context.Context, args ...string) (map[string]*process, error) {
 	servers := map[string]*process{}
-	for _, side := range []string{theirs, ours} {
+	for _, side := range []string{redisSide, vedetteSide} {
 		p, err := b.startServer(ctx, side, args...)
 		if err != nil {
 			killAll(servers)
@@ -75,22 +75,22 @@ func killAll(servers map[string]*process) {
 	}
 }
 
-// sides is the order of the two in a pair: each goes first every other time.
+// sides returns the run order within a pair. Vedette and Redis alternate in going first.
 func sides(pair int) []string {
 	if pair%2 == 0 {
-		return []string{theirs, ours}
+		return []string{redisSide, vedetteSide}
 	}
-	return []string{ours, theirs}
+	return []string{vedetteSide, redisSide}
 }
 
-// cpu is the processor time the process has used, that of the children it has waited
-// for included: a fork for a snapshot is part of the price.
+// cpu returns the CPU time used by p and its reaped children, so that the cost of a snapshot fork is
+// included.
 func (p *process) cpu() (time.Duration, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(string(b), ") ") // the name may hold anything
+	_, rest, _ := strings.Cut(string(b), ") ") // skip the process name, which may contain spaces
 	fields := strings.Fields(rest)
 	if len(fields) < 15 {
 		return 0, fmt.Errorf("unexpected /proc/%d/stat", p.PID())
@@ -106,7 +106,7 @@ func (p *process) cpu() (time.Duration, error) {
 	return ticks * (time.Second / 100), nil
 }
 
-// rss is the resident memory of the process in bytes.
+// rss returns the resident set size of p in bytes.
 func (p *process) rss() (float64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.PID()))
 	if err != nil {
@@ -119,7 +119,7 @@ func (p *process) rss() (float64, error) {
 	return float64(resident * os.Getpagesize()), nil
 }
 
-// infoField reads one number of INFO.
+// infoField returns a numeric INFO field.
 func infoField(ctx context.Context, c *redis.Client, section, field string) (float64, error) {
 	v, err := infoText(ctx, c, section, field)
 	if err != nil {
@@ -128,7 +128,7 @@ func infoField(ctx context.Context, c *redis.Client, section, field string) (flo
 	return strconv.ParseFloat(v, 64)
 }
 
-// infoText reads one field of INFO.
+// infoText returns an INFO field as a string.
 func infoText(ctx context.Context, c *redis.Client, section, field string) (string, error) {
 	text, err := c.Info(ctx, section).Result()
 	if err != nil {

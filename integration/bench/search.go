@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// searchDocuments is how many hashes of five fields are indexed. A quarter is enough to try the harness: each
-// search must find ten.
+// searchDocuments returns the number of five-field hashes to index. Even -quick needs 250,000, because
+// every query must return ten results.
 func (o *options) searchDocuments() int {
 	if o.quick {
 		return 250_000
@@ -19,64 +19,64 @@ func (o *options) searchDocuments() int {
 	return 1_000_000
 }
 
-// searchWords is how many different words there are in titles, as frequent as in a language.
+// searchWords is the vocabulary size of the titles. Word frequencies follow a Zipf distribution.
 const searchWords = 50_000
 
-// searchPart measures an index of a million hashes: searches by tag and range, how long others wait
-// meanwhile, how fast it is filled, and its memory.
-func searchPart() part {
-	return part{name: "search", title: "Search", run: runSearch, report: reportSearch,
-		cases: func(o *options) []measured {
-			cases := []measured{{"indexed", "hashes of five fields are indexed on writing"}}
+// searchSuite measures an index of a million hashes: indexing cost, tag and range queries, and the
+// latency of other clients during queries.
+func searchSuite() suite {
+	return suite{name: "search", title: "Search", run: runSearch, report: reportSearch,
+		cases: func(o *options) []benchCase {
+			cases := []benchCase{{"indexed", "HSET with indexing"}}
 			for _, l := range searchLoads(o.searchDocuments()) {
-				cases = append(cases, measured{l.name, l.title})
+				cases = append(cases, benchCase{l.name, l.title})
 			}
-			return append(cases, measured{"alone", "GET, while nobody searches"}, measured{"others", "GET, while four others search without a pause"},
-				measured{"grouping", "GET, while another client groups all documents again and again"})
+			return append(cases, benchCase{"alone", "GET, no concurrent queries"}, benchCase{"others", "GET, four clients searching continuously"},
+				benchCase{"grouping", "GET, one client repeatedly grouping all documents"})
 		}}
 }
 
-// searchLoads are searches of one client. Each search is for another tag.
+// searchLoads returns single-client query workloads. Each query picks a random tag.
 func searchLoads(documents int) []typeLoad {
 	var loads []typeLoad
 	add := func(name, title, query string) {
-		loads = append(loads, typeLoad{name: name, title: title, command: "FT.SEARCH ix " + strings.ReplaceAll(query, " ", blank),
-			conns: 1, pipeline: 1, requests: 5000, spread: 100})
+		loads = append(loads, typeLoad{name: name, title: title, command: "FT.SEARCH ix " + strings.ReplaceAll(query, " ", escapedSpace),
+			conns: 1, pipeline: 1, requests: 5000, randRange: 100})
 	}
-	for _, of := range []struct{ share, last int }{{1, 209}, {10, 299}, {50, 699}} {
-		add(fmt.Sprintf("city-%d", of.share), fmt.Sprintf("a tag that one in 100 has, and a range of %d %%", of.share),
-			fmt.Sprintf("@city:{c__rand_int__} @price:[200 %d]", of.last))
+	for _, priceRange := range []struct{ share, last int }{{1, 209}, {10, 299}, {50, 699}} {
+		add(fmt.Sprintf("city-%d", priceRange.share), fmt.Sprintf("tag matching 1 in 100, range matching %d %%", priceRange.share),
+			fmt.Sprintf("@city:{c__rand_int__} @price:[200 %d]", priceRange.last))
 	}
-	add("street-50", "a tag that one in 10 000 has, and a range of 50 %", "@street:{s__rand_int__} @price:[200 699]")
-	loads[len(loads)-1].spread = documents / documentsOfStreet
-	add("price-10", "a range of 10 % alone", "@price:[200 299]")
-	add("city", "a tag that one in 100 has, alone", "@city:{c__rand_int__}")
+	add("street-50", "tag matching 1 in 10 000, range matching 50 %", "@street:{s__rand_int__} @price:[200 699]")
+	loads[len(loads)-1].randRange = documents / documentsPerStreet
+	add("price-10", "range matching 10 %", "@price:[200 299]")
+	add("city", "tag matching 1 in 100", "@city:{c__rand_int__}")
 	return loads
 }
 
-// documentsOfStreet is how many documents have the same street.
-const documentsOfStreet = 100
+// documentsPerStreet is the average number of documents that share a street tag.
+const documentsPerStreet = 100
 
-// searchHash writes the documents from first on.
+// searchHash returns a generator of HSET commands for random documents, seeded with first.
 func (o *options) searchHash(first int) request {
 	r := rand.New(rand.NewPCG(1, uint64(first)))
-	often := rand.NewZipf(r, 1.1, 4, searchWords-1)
+	zipf := rand.NewZipf(r, 1.1, 4, searchWords-1)
 	return func(out []byte, i int) []byte {
 		title := make([]string, 8)
 		for k := range title {
-			title[k] = fmt.Sprintf("w%x", often.Uint64()*7919)
+			title[k] = fmt.Sprintf("w%x", zipf.Uint64()*7919)
 		}
-		city, street, price := fmt.Sprintf("%012d", r.IntN(100)), fmt.Sprintf("%012d", r.IntN(o.searchDocuments()/documentsOfStreet)), r.IntN(1000)
-		if i < 10 { // newRepeated sends a command as it is written, and finds these
-			city, street, price = randomWord, randomWord, 200
+		city, street, price := fmt.Sprintf("%012d", r.IntN(100)), fmt.Sprintf("%012d", r.IntN(o.searchDocuments()/documentsPerStreet)), r.IntN(1000)
+		if i < 10 { // these match newRequestPool's probe, which leaves the placeholder unexpanded
+			city, street, price = randPlaceholder, randPlaceholder, 200
 		}
-		return appendWords(out, "HSET", fmt.Sprint("doc:", i), "city", "c"+city, "street", "s"+street, "price", fmt.Sprint(price), "year", fmt.Sprint(1950+r.IntN(70)), "title", strings.Join(title, " "))
+		return appendCommand(out, "HSET", fmt.Sprint("doc:", i), "city", "c"+city, "street", "s"+street, "price", fmt.Sprint(price), "year", fmt.Sprint(1950+r.IntN(70)), "title", strings.Join(title, " "))
 	}
 }
 
 func runSearch(ctx context.Context, b *bench) error {
 	for pair := range b.pairs {
-		if len(b.wants(pair, ours)) == 0 {
+		if len(b.pendingCases(pair, vedetteSide)) == 0 {
 			continue
 		}
 		if err := b.searchOnce(ctx, pair); err != nil {
@@ -86,9 +86,9 @@ func runSearch(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// searchOnce fills a server, and measures what the journal lacks.
+// searchOnce populates a server and runs the cases that are not yet in the journal.
 func (b *bench) searchOnce(ctx context.Context, pair int) error {
-	p, err := b.startServer(ctx, ours)
+	p, err := b.startServer(ctx, vedetteSide)
 	if err != nil {
 		return err
 	}
@@ -99,38 +99,38 @@ func (b *bench) searchOnce(ctx context.Context, pair int) error {
 	if err != nil {
 		return err
 	}
-	for _, wanted := range b.wants(pair, ours) {
+	for _, wanted := range b.pendingCases(pair, vedetteSide) {
 		f := filled
 		for _, l := range searchLoads(b.searchDocuments()) {
 			if b.quick {
 				l.requests /= 50
 			}
 			if l.name == wanted.name {
-				f, err = p.repeat(ctx, l)
+				f, err = p.runCounted(ctx, l)
 			}
 		}
 		switch wanted.name {
 		case "alone":
-			f, err = p.repeat(ctx, b.getLoad())
+			f, err = p.runCounted(ctx, b.getLoad())
 		case "others":
 			search := searchLoads(b.searchDocuments())[2]
 			search.conns = 4
-			f, err = b.getAmid(ctx, p, search)
+			f, err = b.getDuringSearch(ctx, p, search)
 		case "grouping":
-			f, err = b.getAmid(ctx, p, typeLoad{command: "FT.AGGREGATE ix * GROUPBY 1 @city REDUCE QUANTILE 2 @price 0.5 TIMEOUT 0", conns: 1, pipeline: 1})
+			f, err = b.getDuringSearch(ctx, p, typeLoad{command: "FT.AGGREGATE ix * GROUPBY 1 @city REDUCE QUANTILE 2 @price 0.5 TIMEOUT 0", conns: 1, pipeline: 1})
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", wanted.name, err)
 		}
-		if err := b.journal.add(wanted.name, ours, pair, f); err != nil {
+		if err := b.journal.add(wanted.name, vedetteSide, pair, f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fillIndex writes hashes that an index wants.
-func (b *bench) fillIndex(ctx context.Context, p *process, c *redis.Client) (figures, error) {
+// fillIndex creates the index, writes the hashes and returns the CPU time per hash.
+func (b *bench) fillIndex(ctx context.Context, p *process, c *redis.Client) (metrics, error) {
 	if err := c.Do(ctx, "FT.CREATE", "ix", "PREFIX", 1, "doc:", "SCHEMA", "city", "TAG", "street", "TAG", "price", "NUMERIC", "year", "NUMERIC", "title", "TEXT").Err(); err != nil {
 		return nil, err
 	}
@@ -145,10 +145,10 @@ func (b *bench) fillIndex(ctx context.Context, p *process, c *redis.Client) (fig
 	if err != nil {
 		return nil, err
 	}
-	return figures{"cpu_us": (after - before).Seconds() * 1e6 / float64(b.searchDocuments())}, c.Set(ctx, "key", "value", 0).Err()
+	return metrics{"cpu_us": (after - before).Seconds() * 1e6 / float64(b.searchDocuments())}, c.Set(ctx, "key", "value", 0).Err()
 }
 
-// getLoad reads a key again and again.
+// getLoad returns a workload that repeatedly reads one key.
 func (b *bench) getLoad() typeLoad {
 	get := typeLoad{command: "GET key", conns: 1, pipeline: 1, requests: 20_000}
 	if b.quick {
@@ -157,32 +157,32 @@ func (b *bench) getLoad() typeLoad {
 	return get
 }
 
-// getAmid has one client read a key while others search.
-func (b *bench) getAmid(ctx context.Context, p *process, search typeLoad) (figures, error) {
+// getDuringSearch measures GET latency while other clients run the search workload.
+func (b *bench) getDuringSearch(ctx context.Context, p *process, search typeLoad) (metrics, error) {
 	ctx, stop := context.WithCancel(ctx)
-	search.requests = 10_000_000 // until it is stopped
+	search.requests = 10_000_000 // effectively until canceled
 	ended := make(chan error, 1)
 	go func() {
-		_, err := p.repeat(ctx, search)
+		_, err := p.runCounted(ctx, search)
 		ended <- err
 	}()
-	f, err := p.repeat(ctx, b.getLoad())
+	f, err := p.runCounted(ctx, b.getLoad())
 	stop()
-	if searched := <-ended; err == nil && !errors.Is(searched, context.Canceled) {
-		err = fmt.Errorf("the searches ended: %w", searched)
+	if searchErr := <-ended; err == nil && !errors.Is(searchErr, context.Canceled) {
+		err = fmt.Errorf("search workload stopped early: %w", searchErr)
 	}
 	return f, err
 }
 
-func reportSearch(t *table, j *journal, cases []measured) {
-	t.head = []string{"a million hashes of five fields", "median, ms", "p99, ms", "p99.9, ms", "CPU for each, µs"}
+func reportSearch(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"a million hashes of five fields", "median, ms", "p99, ms", "p99.9, ms", "CPU per request, µs"}
 	for _, c := range cases {
-		if cpu := j.values(c.name, ours, "cpu_us"); len(cpu) > 0 {
-			if c.name == "others" || c.name == "grouping" { // most of it is for the searches
+		if cpu := j.values(c.name, vedetteSide, "cpu_us"); len(cpu) > 0 {
+			if c.name == "others" || c.name == "grouping" { // the concurrent queries dominate the CPU time
 				cpu = nil
 			}
-			t.row(c.title, mid(j.values(c.name, ours, "p50_ms"), 3), mid(j.values(c.name, ours, "p99_ms"), 2), mid(j.values(c.name, ours, "p999_ms"), 2), mid(cpu, 0))
+			t.row(c.title, formatMedian(j.values(c.name, vedetteSide, "p50_ms"), 3), formatMedian(j.values(c.name, vedetteSide, "p99_ms"), 2), formatMedian(j.values(c.name, vedetteSide, "p999_ms"), 2), formatMedian(cpu, 0))
 		}
 	}
-	t.note("Searches return ten documents, and the number of all. One client waits for each reply before it searches again.")
+	t.note("One client, without pipelining. Queries return ten documents and the total count.")
 }

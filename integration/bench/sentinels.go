@@ -13,30 +13,30 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// scale is how many sets three sentinels watch, and how many of their masters die.
+// scale is a case in which three sentinels monitor many replica sets, some of whose masters are killed.
 type scale struct {
-	name, title string
-	sets, die   int
-	oursOnly    bool
+	name, title  string
+	sets, killed int
+	vedetteOnly  bool
 }
 
 func scales(o *options) []scale {
 	if o.quick {
-		return []scale{{name: "idle-1", title: "1 master", sets: 1}, {name: "death-30", title: "30 masters, 10 of them die at once", sets: 30, die: 10}}
+		return []scale{{name: "idle-1", title: "1 master", sets: 1}, {name: "death-30", title: "30 masters, 10 fail simultaneously", sets: 30, killed: 10}}
 	}
 	return []scale{
 		{name: "idle-1", title: "1 master", sets: 1},
 		{name: "idle-100", title: "100 masters", sets: 100},
-		{name: "death-1000", title: "1000 masters, 100 of them die at once", sets: 1000, die: 100, oursOnly: true},
+		{name: "death-1000", title: "1000 masters, 100 fail simultaneously", sets: 1000, killed: 100, vedetteOnly: true},
 	}
 }
 
-func sentinelsPart() part {
-	return part{
+func sentinelsSuite() suite {
+	return suite{
 		name: "sentinels", title: "Many masters", run: runSentinels, report: reportSentinels,
-		cases: func(o *options) (cases []measured) {
+		cases: func(o *options) (cases []benchCase) {
 			for _, s := range scales(o) {
-				cases = append(cases, measured{s.name, s.title})
+				cases = append(cases, benchCase{s.name, s.title})
 			}
 			return cases
 		},
@@ -44,17 +44,17 @@ func sentinelsPart() part {
 }
 
 const (
-	scaleForm   = 3 * time.Minute  // until all sentinels know everything
-	scaleIdle   = 20 * time.Second // of measuring
-	scaleSwitch = time.Minute      // for every dead master to be replaced everywhere
+	discoveryTimeout    = 3 * time.Minute  // for all sentinels to discover all instances
+	idleDuration        = 20 * time.Second // duration of the idle measurement
+	massFailoverTimeout = time.Minute      // for all sentinels to report all failovers
 )
 
 func runSentinels(ctx context.Context, b *bench) error {
-	moreFiles()
+	raiseFileLimit()
 	for pair := range b.pairs {
 		for _, side := range sides(pair) {
 			for _, s := range scales(b.options) {
-				if !wanted(b.wants(pair, side), s.name) || s.oursOnly && side == theirs {
+				if !containsCase(b.pendingCases(pair, side), s.name) || s.vedetteOnly && side == redisSide {
 					continue
 				}
 				f, err := s.run(ctx, b, side)
@@ -70,7 +70,7 @@ func runSentinels(ctx context.Context, b *bench) error {
 	return nil
 }
 
-func wanted(cases []measured, name string) bool {
+func containsCase(cases []benchCase, name string) bool {
 	for _, c := range cases {
 		if c.name == name {
 			return true
@@ -79,7 +79,7 @@ func wanted(cases []measured, name string) bool {
 	return false
 }
 
-func (s scale) run(ctx context.Context, b *bench, side string) (figures, error) {
+func (s scale) run(ctx context.Context, b *bench, side string) (metrics, error) {
 	f, err := startFakes(s.sets)
 	if err != nil {
 		return nil, err
@@ -94,18 +94,18 @@ func (s scale) run(ctx context.Context, b *bench, side string) (figures, error) 
 		}
 	}
 	for _, p := range d.sentinels {
-		if err := p.Until(ctx, scaleForm, func() error { return s.knowsAll(ctx, p) }); err != nil {
+		if err := p.Until(ctx, discoveryTimeout, func() error { return s.checkDiscovery(ctx, p) }); err != nil {
 			return nil, err
 		}
 	}
-	got := figures{"form_s": time.Since(began).Seconds()}
-	if err := sleep(ctx, settling(b.quick)); err != nil {
+	got := metrics{"form_s": time.Since(began).Seconds()}
+	if err := sleep(ctx, settleTime(b.quick)); err != nil {
 		return nil, err
 	}
 	if err := idleCost(ctx, d, got); err != nil {
 		return nil, err
 	}
-	if s.die > 0 {
+	if s.killed > 0 {
 		err = s.kill(ctx, d, f, got)
 	}
 	return got, err
@@ -137,9 +137,10 @@ func (s scale) startSentinel(b *bench, d *deployment, f *fakes) error {
 	return nil
 }
 
-// knowsAll returns nil once a sentinel knows all replicas and both peers of each master.
-func (s scale) knowsAll(ctx context.Context, p *process) error {
-	time.Sleep(200 * time.Millisecond) // INFO of a thousand masters is not free
+// checkDiscovery returns nil if sentinel p has discovered both replicas and both peers for every
+// master.
+func (s scale) checkDiscovery(ctx context.Context, p *process) error {
+	time.Sleep(200 * time.Millisecond) // poll slowly: INFO is expensive with 1000 masters
 	c := p.client()
 	defer c.Close()
 	text, err := c.Info(ctx, "sentinel").Result()
@@ -147,13 +148,13 @@ func (s scale) knowsAll(ctx context.Context, p *process) error {
 		return err
 	}
 	if n := strings.Count(text, ",slaves=2,sentinels=3\r\n"); n != s.sets {
-		return fmt.Errorf("%d of %d masters are known with all that belongs to them", n, s.sets)
+		return fmt.Errorf("discovery is complete for only %d of %d masters", n, s.sets)
 	}
 	return nil
 }
 
-// idleCost measures what the sentinels take while nothing happens, each on average.
-func idleCost(ctx context.Context, d *deployment, got figures) error {
+// idleCost measures the average CPU use and RSS of an idle sentinel.
+func idleCost(ctx context.Context, d *deployment, got metrics) error {
 	total := func() (sum time.Duration, err error) {
 		for _, p := range d.sentinels {
 			cpu, err := p.cpu()
@@ -169,7 +170,7 @@ func idleCost(ctx context.Context, d *deployment, got figures) error {
 		return err
 	}
 	start := time.Now()
-	if err := sleep(ctx, scaleIdle); err != nil {
+	if err := sleep(ctx, idleDuration); err != nil {
 		return err
 	}
 	after, err := total()
@@ -188,14 +189,14 @@ func idleCost(ctx context.Context, d *deployment, got figures) error {
 	return nil
 }
 
-// kill ends masters at once and waits until all sentinels name others.
-func (s scale) kill(ctx context.Context, d *deployment, f *fakes, got figures) error {
+// kill kills s.killed masters simultaneously and waits until all sentinels report their replacements.
+func (s scale) kill(ctx context.Context, d *deployment, f *fakes, got metrics) error {
 	start := time.Now()
-	for _, set := range f.sets[:s.die] {
-		set.nodes[0].die()
+	for _, set := range f.sets[:s.killed] {
+		set.nodes[0].kill()
 	}
 	for _, p := range d.sentinels {
-		if err := p.Until(ctx, scaleSwitch, func() error { return s.switched(ctx, p, f) }); err != nil {
+		if err := p.Until(ctx, massFailoverTimeout, func() error { return s.switched(ctx, p, f) }); err != nil {
 			return err
 		}
 	}
@@ -212,30 +213,30 @@ func (s scale) switched(ctx context.Context, p *process, f *fakes) error {
 		return err
 	}
 	left := 0
-	for i, set := range f.sets[:s.die] {
+	for i, set := range f.sets[:s.killed] {
 		if strings.Contains(text, fmt.Sprintf("name=m%d,", i)) &&
 			strings.Contains(text, ",address=127.0.0.1:"+strconv.Itoa(set.nodes[0].port)+",") {
 			left++
 		}
 	}
 	if left > 0 {
-		return errors.New(strconv.Itoa(left) + " dead masters are not replaced")
+		return errors.New(strconv.Itoa(left) + " killed masters have not been failed over")
 	}
 	return nil
 }
 
-func reportSentinels(t *table, j *journal, cases []measured) {
-	t.head = []string{"three sentinels, two replicas a master", "side", "CPU of one sentinel, % of a core", "its RSS, MiB", "from start until all is known, s", "all dead masters replaced everywhere, s"}
+func reportSentinels(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"monitored", "side", "CPU per sentinel, % of a core", "RSS, MiB", "startup and discovery, s", "all failovers complete, s"}
 	for _, c := range cases {
-		for _, side := range []string{ours, theirs} {
+		for _, side := range []string{vedetteSide, redisSide} {
 			runs := j.values(c.name, side, "rss_mb")
 			if len(runs) == 0 {
 				continue
 			}
-			t.row(c.title, map[string]string{ours: "ours", theirs: "Redis"}[side],
-				mid(j.values(c.name, side, "idle_core_percent"), 2), mid(runs, 0),
-				mid(j.values(c.name, side, "form_s"), 1), mid(j.values(c.name, side, "switched_s"), 1))
+			t.row(c.title, map[string]string{vedetteSide: "ours", redisSide: "Redis"}[side],
+				formatMedian(j.values(c.name, side, "idle_core_percent"), 2), formatMedian(runs, 0),
+				formatMedian(j.values(c.name, side, "form_s"), 1), formatMedian(j.values(c.name, side, "switched_s"), 1))
 		}
 	}
-	t.note("down-after-milliseconds 5000; the time to replace includes it. The data servers are responders in the measuring process.")
+	t.note("Failover time includes `down-after-milliseconds 5000`. The benchmark process simulates the data servers.")
 }

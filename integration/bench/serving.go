@@ -11,13 +11,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
-// load is one shape of traffic of redis-benchmark.
+// load is a GET or SET workload for redis-benchmark.
 type load struct {
 	command  string
-	bytes    int // of the values
+	bytes    int // value size
 	conns    int
 	pipeline int
-	keys     int // drawn from
+	keys     int // size of the random key range
 }
 
 func (l load) name() string {
@@ -39,13 +39,13 @@ func (l load) title() string {
 func upper(command string) string { return map[string]string{"set": "SET", "get": "GET"}[command] }
 
 const (
-	// servingKeys is how many keys redis-benchmark draws from.
+	// servingKeys is the default size of redis-benchmark's random key range.
 	servingKeys = 100_000
-	// manyKeys is the same for the cases in which no cache holds the table of keys.
+	// manyKeys is a key range large enough that the hash table does not fit in the CPU caches.
 	manyKeys = 10_000_000
 )
 
-// loads are the cases of part serving, sorted so that a data set serves several.
+// loads returns the workloads of the serving suite, ordered so that consecutive ones share a dataset.
 func loads() []load {
 	var ls []load
 	for _, bytes := range []int{100, 3} {
@@ -63,7 +63,7 @@ func loads() []load {
 	return ls
 }
 
-// requests is how many make about two seconds.
+// requests returns a request count that takes about two seconds.
 func (l load) requests(quick bool) int {
 	n := 200_000
 	switch {
@@ -78,28 +78,28 @@ func (l load) requests(quick bool) int {
 	return n
 }
 
-func servingPart() part {
-	return part{
+func servingSuite() suite {
+	return suite{
 		name: "serving", title: "Serving", run: runServing, report: reportServing,
-		cases: func(*options) []measured {
-			var cases []measured
+		cases: func(*options) []benchCase {
+			var cases []benchCase
 			for _, l := range loads() {
-				cases = append(cases, measured{l.name(), l.title()})
+				cases = append(cases, benchCase{l.name(), l.title()})
 			}
 			return cases
 		},
 	}
 }
 
-// runServing keeps one server of each side up and sends them one load after the other;
-// the one that is not measured is idle.
+// runServing runs each workload against one Vedette and one Redis server. One server idles while the
+// other is measured.
 func runServing(ctx context.Context, b *bench) error {
 	servers, err := b.startPair(ctx)
 	if err != nil {
 		return err
 	}
 	defer killAll(servers)
-	filled := 0 // the size of the values the servers hold
+	filled := 0 // value size of the current dataset
 	for _, l := range loads() {
 		if !b.includes(l.name()) {
 			continue
@@ -131,7 +131,7 @@ func runServing(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// includes reports whether a case is among those to run.
+// includes reports whether -only selects the named case.
 func (b *bench) includes(name string) bool {
 	for _, c := range b.cases {
 		if c.name == name {
@@ -142,13 +142,13 @@ func (b *bench) includes(name string) bool {
 }
 
 // run sends n requests.
-func (l load) run(ctx context.Context, p *process, n int) (figures, error) {
+func (l load) run(ctx context.Context, p *process, n int) (metrics, error) {
 	return p.benchmark(ctx, n, "-t", l.command, "-r", strconv.Itoa(l.keys), "-d", strconv.Itoa(l.bytes),
 		"-c", strconv.Itoa(l.conns), "-P", strconv.Itoa(l.pipeline))
 }
 
-// benchmark lets redis-benchmark send n requests and returns what it and the system say.
-func (p *process) benchmark(ctx context.Context, n int, args ...string) (figures, error) {
+// benchmark sends n requests with redis-benchmark and returns throughput, latency and CPU metrics.
+func (p *process) benchmark(ctx context.Context, n int, args ...string) (metrics, error) {
 	args = append([]string{"-p", strconv.Itoa(p.Port), "-n", strconv.Itoa(n), "--precision", "3"}, args...)
 	before, err := p.cpu()
 	if err != nil {
@@ -173,31 +173,31 @@ func (p *process) benchmark(ctx context.Context, n int, args ...string) (figures
 	return f, nil
 }
 
-// parseBenchmark reads the report of redis-benchmark: its throughput, and of the list of
-// latencies, which goes up, the first at or above each percentile wanted.
-func parseBenchmark(text string) (figures, error) {
-	f := figures{}
+// parseBenchmark extracts throughput and latencies from redis-benchmark's output. For each percentile
+// it takes the first line at or above that percentile.
+func parseBenchmark(text string) (metrics, error) {
+	f := metrics{}
 	m := regexp.MustCompile(`throughput summary: ([\d.]+) requests`).FindStringSubmatch(text)
 	if m == nil {
-		return nil, fmt.Errorf("redis-benchmark's report is not understood: %.300s", text)
+		return nil, fmt.Errorf("cannot parse redis-benchmark output: %.300s", text)
 	}
 	f["rps"], _ = strconv.ParseFloat(m[1], 64)
 	for _, m := range regexp.MustCompile(`(?m)^([\d.]+)% <= ([\d.]+) milliseconds \(cum`).FindAllStringSubmatch(text, -1) {
-		share, _ := strconv.ParseFloat(m[1], 64)
+		percentile, _ := strconv.ParseFloat(m[1], 64)
 		ms, _ := strconv.ParseFloat(m[2], 64)
 		for name, want := range map[string]float64{"p50_ms": 50, "p99_ms": 99, "p999_ms": 99.9} {
-			if _, found := f[name]; !found && share >= want {
+			if _, found := f[name]; !found && percentile >= want {
 				f[name] = ms
 			}
 		}
 	}
 	if len(f) != 4 {
-		return nil, fmt.Errorf("redis-benchmark's percentiles are not understood: %.300s", text)
+		return nil, fmt.Errorf("cannot parse redis-benchmark percentiles: %.300s", text)
 	}
 	return f, nil
 }
 
-func reportServing(t *table, j *journal, cases []measured) {
+func reportServing(t *table, j *journal, cases []benchCase) {
 	reportLoads(t, j, cases)
 	t.head[0] = "load"
 }

@@ -8,24 +8,24 @@ import (
 	"time"
 )
 
-// The cases of part snapshot.
+// Cases of the snapshot suite.
 const (
 	toDisk    = "bgsave"
 	toReplica = "slow-replica"
 )
 
 const (
-	// snapshotRate is the traffic during a snapshot, requests per second.
+	// snapshotRate is the request rate during a snapshot, per second.
 	snapshotRate = 15_000
-	// slowReplica is what the slow replica reads, bytes per second.
+	// slowReplica is the read rate of the slow replica, in bytes per second.
 	slowReplica = 10_000_000
 )
 
-func snapshotPart() part {
-	return part{
+func snapshotSuite() suite {
+	return suite{
 		name: "snapshot", title: "Snapshot under load", run: runSnapshot, report: reportSnapshot,
-		cases: func(*options) []measured {
-			return []measured{{toDisk, "BGSAVE"}, {toReplica, "full synchronization of a replica that reads 10 MB/s"}}
+		cases: func(*options) []benchCase {
+			return []benchCase{{toDisk, "BGSAVE"}, {toReplica, "full sync at 10 MB/s"}}
 		},
 	}
 }
@@ -36,7 +36,7 @@ func unexpectedSize(n int64, err error) error {
 
 func runSnapshot(ctx context.Context, b *bench) error {
 	for pair := range b.pairs {
-		if len(b.wants(pair, ours))+len(b.wants(pair, theirs)) == 0 {
+		if len(b.pendingCases(pair, vedetteSide))+len(b.pendingCases(pair, redisSide)) == 0 {
 			continue
 		}
 		for _, side := range sides(pair) {
@@ -48,10 +48,10 @@ func runSnapshot(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// snapshotSide fills a fresh server, so that each run's memory is as after a load, and
-// takes the snapshots of one pair.
+// snapshotSide runs the snapshot cases of one pair for one side. It uses a new server, so that every
+// run starts with the memory layout of freshly loaded data.
 func snapshotSide(ctx context.Context, b *bench, pair int, side string) error {
-	todo := b.wants(pair, side)
+	todo := b.pendingCases(pair, side)
 	if len(todo) == 0 {
 		return nil
 	}
@@ -64,7 +64,7 @@ func snapshotSide(ctx context.Context, b *bench, pair int, side string) error {
 	if err := data.load(ctx, p.Addr()); err != nil {
 		return err
 	}
-	time.Sleep(settling(b.quick))
+	time.Sleep(settleTime(b.quick))
 	base, err := p.rss()
 	if err != nil {
 		return err
@@ -81,15 +81,16 @@ func snapshotSide(ctx context.Context, b *bench, pair int, side string) error {
 	return nil
 }
 
-// snapshotUnderLoad sends traffic for some seconds, takes one snapshot, and compares.
-func snapshotUnderLoad(ctx context.Context, p *process, data fill, base float64, kind string) (figures, error) {
+// snapshotUnderLoad takes a snapshot under steady traffic, and measures latency and memory before and
+// during it.
+func snapshotUnderLoad(ctx context.Context, p *process, data dataset, base float64, kind string) (metrics, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	traffic := &steady{rate: snapshotRate, data: data}
+	traffic := &openLoopLoad{rate: snapshotRate, data: data}
 	ended := make(chan error, 1)
 	go func() { ended <- traffic.run(ctx, p.Addr()) }()
-	time.Sleep(time.Second) // connections and caches
-	quiet := time.Now()
+	time.Sleep(time.Second) // warm up connections and caches
+	baselineStart := time.Now()
 	time.Sleep(4 * time.Second)
 	before, err := p.rss()
 	if err != nil {
@@ -102,30 +103,30 @@ func snapshotUnderLoad(ctx context.Context, p *process, data fill, base float64,
 	}
 	end := time.Now()
 	highest := peak()
-	time.Sleep(200 * time.Millisecond) // replies to what was due before the end
+	time.Sleep(200 * time.Millisecond) // collect the replies still in flight
 	stop()
 	if err := <-ended; err != nil {
 		return nil, fmt.Errorf("traffic: %w", err)
 	}
-	copied, err := p.copiedByChild(kind)
+	copied, err := p.cowSize(kind)
 	if err != nil {
 		return nil, err
 	}
-	calm, busy := traffic.between(quiet, begin), traffic.between(begin, end)
-	return figures{
+	baseline, busy := traffic.latenciesBetween(baselineStart, begin), traffic.latenciesBetween(begin, end)
+	return metrics{
 		"snapshot_s":    end.Sub(begin).Seconds(),
 		"extra_mb":      (highest - before + copied) / megabyte,
 		"extra_percent": 100 * (max(highest-base, 0) + copied) / base,
 		"p99_ms":        quantile(busy, 0.99),
 		"p999_ms":       quantile(busy, 0.999),
 		"worst_ms":      slices.Max(busy),
-		"calm_p999_ms":  quantile(calm, 0.999),
-		"calm_worst_ms": slices.Max(calm),
+		"calm_p999_ms":  quantile(baseline, 0.999),
+		"calm_worst_ms": slices.Max(baseline),
 		"requests":      float64(len(busy)),
 	}, nil
 }
 
-// takeSnapshot returns when the snapshot has been taken.
+// takeSnapshot triggers a snapshot of the given kind and waits for it to finish.
 func takeSnapshot(ctx context.Context, p *process, kind string) error {
 	switch kind {
 	case toReplica:
@@ -142,29 +143,28 @@ func takeSnapshot(ctx context.Context, p *process, kind string) error {
 	return p.Until(ctx, 5*time.Minute, func() error {
 		running, err := infoField(ctx, c, "persistence", "rdb_bgsave_in_progress")
 		if err == nil && running != 0 {
-			return errors.New("the snapshot goes on")
+			return errors.New("snapshot still in progress")
 		}
 		return err
 	})
 }
 
-// watchRSS samples the memory of the process until the function it returns is called,
-// which returns the highest.
+// watchRSS starts sampling the RSS of p. The returned function stops sampling and returns the peak.
 func (p *process) watchRSS(ctx context.Context) func() float64 {
 	ctx, stop := context.WithCancel(ctx)
 	highest := make(chan float64, 1)
 	go func() {
-		most := 0.0
+		peak := 0.0
 		for ctx.Err() == nil {
 			if now, err := p.rss(); err == nil {
-				most = max(most, now)
+				peak = max(peak, now)
 			}
 			select {
 			case <-ctx.Done():
 			case <-time.After(20 * time.Millisecond):
 			}
 		}
-		highest <- most
+		highest <- peak
 	}()
 	return func() float64 {
 		stop()
@@ -172,9 +172,9 @@ func (p *process) watchRSS(ctx context.Context) func() float64 {
 	}
 }
 
-// copiedByChild is the memory a forked child held of its own, in bytes, by the server's own
-// account; a server that does not fork says 0.
-func (p *process) copiedByChild(kind string) (float64, error) {
+// cowSize returns the copy-on-write bytes of the last forked child, as reported by INFO. A server that
+// does not fork reports 0.
+func (p *process) cowSize(kind string) (float64, error) {
 	c := p.client()
 	defer c.Close()
 	field := "rdb_last_cow_size"
@@ -184,26 +184,26 @@ func (p *process) copiedByChild(kind string) (float64, error) {
 	return infoField(context.Background(), c, "persistence", field)
 }
 
-func reportSnapshot(t *table, j *journal, cases []measured) {
-	t.head = []string{"snapshot of five million keys at 15 000 requests/s", "ours", "Redis", "ratio"}
+func reportSnapshot(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"snapshot", "ours", "Redis", "ratio"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue
 		}
 		for _, row := range []struct {
-			figure, title string
+			metric, title string
 			digits        int
 		}{
 			{"snapshot_s", "duration, s", 1},
 			{"extra_mb", "extra memory, MiB", 1},
-			{"extra_percent", "extra memory, % of the RSS 30 s after loading", 1},
+			{"extra_percent", "extra memory, % of RSS 30 s after loading", 1},
 			{"p999_ms", "p99.9, ms", 1},
-			{"worst_ms", "longest stall, ms", 1},
-			{"calm_p999_ms", "p99.9 before the snapshot, ms", 1},
-			{"calm_worst_ms", "longest stall before it, ms", 1},
+			{"worst_ms", "max latency, ms", 1},
+			{"calm_p999_ms", "baseline p99.9, ms", 1},
+			{"calm_worst_ms", "baseline max latency, ms", 1},
 		} {
-			t.compare(j, c.name, row.figure, c.title+": "+row.title, row.digits)
+			t.compare(j, c.name, row.metric, c.title+": "+row.title, row.digits)
 		}
 	}
-	t.note("Half SET, half GET, of random keys, at a fixed rate over eight connections; a latency counts from when the request was due. Extra memory is the highest RSS less that before the snapshot; for Redis, what its child copied (`rdb_last_cow_size`) is added.")
+	t.note("Half SET, half GET, on random keys at a fixed rate over eight connections. Latency counts from the scheduled send time; baselines precede the snapshot. Extra memory is peak RSS minus prior RSS, plus `rdb_last_cow_size` for Redis.")
 }

@@ -8,56 +8,55 @@ import (
 	"time"
 )
 
-// slowestOf is a run of one command against a large data set, of which the slowest is
-// looked for.
-type slowestOf struct {
+// stallCase runs one command many times against a large dataset to find its slowest execution.
+type stallCase struct {
 	name    string
 	title   string
-	n       int // how many, in thousandths of the keys
+	n       int // number of requests per 1000 keys
 	request func(keys int, rng *rand.Rand, i int) []string
 }
 
-// Each case finds the data set as the ones before it left it, so they run in order.
-func stallCases() []slowestOf {
+// stallCases returns the cases in run order. Each depends on the dataset that the previous ones leave.
+func stallCases() []stallCase {
 	key := func(i int) string { return "key:" + strconv.Itoa(i) }
 	random := func(command string, more ...string) func(int, *rand.Rand, int) []string {
 		return func(keys int, rng *rand.Rand, _ int) []string {
 			return append([]string{command, key(rng.IntN(keys))}, more...)
 		}
 	}
-	return []slowestOf{
-		{"set", "SET of new keys, from none to ten million", 1000, func(_ int, _ *rand.Rand, i int) []string {
+	return []stallCase{
+		{"set", "SET of ten million new keys", 1000, func(_ int, _ *rand.Rand, i int) []string {
 			return []string{"SET", key(i), "value:" + strconv.Itoa(i)}
 		}},
 		{"get", "GET", 200, random("GET")},
-		{"overwrite", "SET of keys that are there", 200, random("SET", "another value")},
+		{"overwrite", "SET of existing keys", 200, random("SET", "another value")},
 		{"expire", "EXPIRE", 200, random("EXPIRE", "86400")},
-		{"hset", "HSET, one hash growing to a million fields", 100, func(_ int, _ *rand.Rand, i int) []string {
+		{"hset", "HSET, growing one hash", 100, func(_ int, _ *rand.Rand, i int) []string {
 			return []string{"HSET", "hash", "field:" + strconv.Itoa(i), "value"}
 		}},
-		{"sadd", "SADD, one set growing to a million members", 100, func(_ int, _ *rand.Rand, i int) []string {
+		{"sadd", "SADD, growing one set", 100, func(_ int, _ *rand.Rand, i int) []string {
 			return []string{"SADD", "set", "member:" + strconv.Itoa(i)}
 		}},
-		{"zadd", "ZADD, one sorted set growing to a million members", 100, func(_ int, rng *rand.Rand, i int) []string {
+		{"zadd", "ZADD, growing one sorted set", 100, func(_ int, rng *rand.Rand, i int) []string {
 			return []string{"ZADD", "zset", strconv.Itoa(rng.IntN(1e9)), "member:" + strconv.Itoa(i)}
 		}},
-		{"lpush", "LPUSH, one list growing to a million elements", 100, func(_ int, _ *rand.Rand, i int) []string {
+		{"lpush", "LPUSH, growing one list", 100, func(_ int, _ *rand.Rand, i int) []string {
 			return []string{"LPUSH", "list", "value:" + strconv.Itoa(i)}
 		}},
-		{"xadd", "XADD, one stream growing to a million entries", 100, func(_ int, _ *rand.Rand, i int) []string {
+		{"xadd", "XADD, growing one stream", 100, func(_ int, _ *rand.Rand, i int) []string {
 			return []string{"XADD", "stream", "*", "field", strconv.Itoa(i)}
 		}},
-		{"unlink", "UNLINK of what holds a million each", 0, func(_ int, _ *rand.Rand, i int) []string {
+		{"unlink", "UNLINK of these collections", 0, func(_ int, _ *rand.Rand, i int) []string {
 			return []string{"UNLINK", []string{"hash", "set", "zset", "list", "stream"}[i]}
 		}},
 		{"del", "DEL of nine keys in ten", 900, func(_ int, _ *rand.Rand, i int) []string { return []string{"DEL", key(i)} }},
 	}
 }
 
-// unlinked is how many keys the case unlink has.
+// unlinked is the number of keys that the unlink case deletes.
 const unlinked = 5
 
-func (s slowestOf) requests(keys int) int {
+func (s stallCase) requests(keys int) int {
 	if s.n == 0 {
 		return unlinked
 	}
@@ -71,31 +70,31 @@ func stallKeys(quick bool) int {
 	return 10_000_000
 }
 
-// noticed is from where on the servers note how long a command took.
-const noticed = 50 * time.Microsecond
+// slowlogThreshold is the slowlog-log-slower-than setting of both servers.
+const slowlogThreshold = 50 * time.Microsecond
 
-func stallsPart() part {
-	return part{
+func stallsSuite() suite {
+	return suite{
 		name: "stalls", title: "Longest stalls", run: runStalls, report: reportStalls,
-		cases: func(*options) []measured {
-			var cases []measured
+		cases: func(*options) []benchCase {
+			var cases []benchCase
 			for _, c := range stallCases() {
-				cases = append(cases, measured{c.name, c.title})
+				cases = append(cases, benchCase{c.name, c.title})
 			}
 			return cases
 		},
 	}
 }
 
-// runStalls goes through all cases on a fresh server of each side, whichever are still
-// wanted: each needs what the others made.
+// runStalls runs all cases on a new server, even those already in the journal, because later cases need
+// their data.
 func runStalls(ctx context.Context, b *bench) error {
 	for pair := range b.pairs {
 		for _, side := range sides(pair) {
-			if len(b.wants(pair, side)) == 0 {
+			if len(b.pendingCases(pair, side)) == 0 {
 				continue
 			}
-			if err := stallsOf(ctx, b, pair, side); err != nil {
+			if err := measureStalls(ctx, b, pair, side); err != nil {
 				return err
 			}
 		}
@@ -103,9 +102,9 @@ func runStalls(ctx context.Context, b *bench) error {
 	return nil
 }
 
-func stallsOf(ctx context.Context, b *bench, pair int, side string) error {
+func measureStalls(ctx context.Context, b *bench, pair int, side string) error {
 	p, err := b.startServer(ctx, side, "--slowlog-max-len", "1000000",
-		"--slowlog-log-slower-than", strconv.FormatInt(noticed.Microseconds(), 10))
+		"--slowlog-log-slower-than", strconv.FormatInt(slowlogThreshold.Microseconds(), 10))
 	if err != nil {
 		return err
 	}
@@ -126,8 +125,8 @@ func stallsOf(ctx context.Context, b *bench, pair int, side string) error {
 	return nil
 }
 
-// slowest sends the commands and asks the server which took longest.
-func (s slowestOf) slowest(ctx context.Context, p *process, keys int) (figures, error) {
+// slowest sends the commands and reads the longest execution time from SLOWLOG.
+func (s stallCase) slowest(ctx context.Context, p *process, keys int) (metrics, error) {
 	c := p.client()
 	defer c.Close()
 	if err := c.Do(ctx, "SLOWLOG", "RESET").Err(); err != nil {
@@ -135,7 +134,7 @@ func (s slowestOf) slowest(ctx context.Context, p *process, keys int) (figures, 
 	}
 	err := pipelined(ctx, p.Addr(), s.requests(keys), func(first int) request {
 		rng := rand.New(rand.NewPCG(uint64(first), 1))
-		return func(out []byte, i int) []byte { return appendWords(out, s.request(keys, rng, i)...) }
+		return func(out []byte, i int) []byte { return appendCommand(out, s.request(keys, rng, i)...) }
 	})
 	if err != nil {
 		return nil, err
@@ -144,24 +143,24 @@ func (s slowestOf) slowest(ctx context.Context, p *process, keys int) (figures, 
 	if err != nil {
 		return nil, err
 	}
-	longest, over := noticed, 0
+	longest, over := slowlogThreshold, 0
 	for _, entry := range log {
 		longest = max(longest, entry.Duration)
 		if entry.Duration > time.Millisecond {
 			over++
 		}
 	}
-	return figures{"longest_ms": milliseconds(longest), "over_1ms": float64(over)}, nil
+	return metrics{"longest_ms": milliseconds(longest), "over_1ms": float64(over)}, nil
 }
 
-func reportStalls(t *table, j *journal, cases []measured) {
-	t.head = []string{"command, ten million keys", "longest ms, ours", "longest ms, Redis", "longer than 1 ms, ours – Redis"}
+func reportStalls(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"command, ten million keys", "max ms, Vedette", "max ms, Redis", "commands over 1 ms, Vedette – Redis"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue
 		}
-		t.row(c.title, extremes(j.values(c.name, ours, "longest_ms"), 2), extremes(j.values(c.name, theirs, "longest_ms"), 2),
-			mid(j.values(c.name, ours, "over_1ms"), 0)+" – "+mid(j.values(c.name, theirs, "over_1ms"), 0))
+		t.row(c.title, formatRange(j.values(c.name, vedetteSide, "longest_ms"), 2), formatRange(j.values(c.name, redisSide, "longest_ms"), 2),
+			formatMedian(j.values(c.name, vedetteSide, "over_1ms"), 0)+" – "+formatMedian(j.values(c.name, redisSide, "over_1ms"), 0))
 	}
-	t.note("By the servers' own account, SLOWLOG: how long one command kept the loop, median of the runs (shortest–longest). Times below 0.05 ms are not told apart.")
+	t.note("Median (range) across runs. The SLOWLOG threshold is 0.05 ms.")
 }

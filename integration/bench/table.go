@@ -17,16 +17,16 @@ type table struct {
 
 func (t *table) row(cells ...string) { t.rows = append(t.rows, cells) }
 
-// compare adds a row with one figure of a case: ours, Redis's, and the ratio.
-func (t *table) compare(j *journal, name, figure, title string, digits int) {
-	t.row(title, mid(j.values(name, ours, figure), digits), mid(j.values(name, theirs, figure), digits), spread(j.ratios(name, figure), 2))
+// compare adds a row with one metric of a case: Vedette's median, Redis's median and their ratio.
+func (t *table) compare(j *journal, name, metric, title string, digits int) {
+	t.row(title, formatMedian(j.values(name, vedetteSide, metric), digits), formatMedian(j.values(name, redisSide, metric), digits), formatQuartiles(j.ratios(name, metric), 2))
 }
 
 func (t *table) note(format string, args ...any) {
 	t.notes = append(t.notes, fmt.Sprintf(format, args...))
 }
 
-// markdown is the table as text; "nothing measured" without rows.
+// markdown renders the table, or a placeholder if it has no rows.
 func (t *table) markdown() string {
 	if len(t.rows) == 0 {
 		return "Nothing measured yet.\n"
@@ -44,7 +44,7 @@ func (t *table) markdown() string {
 	return b.String()
 }
 
-// quantile of values, between neighbours by proportion; NaN without values.
+// quantile returns the q-quantile of values using linear interpolation, or NaN if values is empty.
 func quantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
@@ -58,36 +58,36 @@ func quantile(values []float64, q float64) float64 {
 
 func median(values []float64) float64 { return quantile(values, 0.5) }
 
-// spread is "median (first quartile–third)", or "–" without values.
-func spread(values []float64, digits int) string {
+// formatQuartiles returns "median (Q1–Q3)", or "–" if values is empty.
+func formatQuartiles(values []float64, digits int) string {
 	if len(values) == 0 {
 		return "–"
 	}
 	if len(values) == 1 {
-		return number(values[0], digits)
+		return formatNumber(values[0], digits)
 	}
-	return fmt.Sprintf("%s (%s–%s)", number(median(values), digits),
-		number(quantile(values, 0.25), digits), number(quantile(values, 0.75), digits))
+	return fmt.Sprintf("%s (%s–%s)", formatNumber(median(values), digits),
+		formatNumber(quantile(values, 0.25), digits), formatNumber(quantile(values, 0.75), digits))
 }
 
-// extremes is "median (smallest–largest)", or "–" without values.
-func extremes(values []float64, digits int) string {
+// formatRange returns "median (min–max)", or "–" if values is empty.
+func formatRange(values []float64, digits int) string {
 	switch {
 	case len(values) == 0:
 		return "–"
 	case slices.Min(values) == slices.Max(values):
-		return number(values[0], digits)
+		return formatNumber(values[0], digits)
 	}
-	return fmt.Sprintf("%s (%s–%s)", number(median(values), digits),
-		number(slices.Min(values), digits), number(slices.Max(values), digits))
+	return fmt.Sprintf("%s (%s–%s)", formatNumber(median(values), digits),
+		formatNumber(slices.Min(values), digits), formatNumber(slices.Max(values), digits))
 }
 
-// mid is the median alone, or "–" without values.
-func mid(values []float64, digits int) string {
+// formatMedian returns the median, or "–" if values is empty.
+func formatMedian(values []float64, digits int) string {
 	if len(values) == 0 {
 		return "–"
 	}
-	return number(median(values), digits)
+	return formatNumber(median(values), digits)
 }
 
-func number(v float64, digits int) string { return strconv.FormatFloat(v, 'f', digits, 64) }
+func formatNumber(v float64, digits int) string { return strconv.FormatFloat(v, 'f', digits, 64) }

@@ -24,7 +24,7 @@ import (
 	"time"
 )
 
-// tlsLoads are the cases of part tls that send traffic.
+// tlsLoads returns the throughput workloads of the tls suite.
 func tlsLoads() []load {
 	return []load{
 		{"set", 100, 50, 1, servingKeys}, {"get", 100, 50, 1, servingKeys},
@@ -36,26 +36,26 @@ const (
 	tlsIdle            = "idle"
 	tlsHandshakesRSA   = "handshakes-rsa"
 	tlsHandshakesECDSA = "handshakes-ecdsa"
-	// handshakeRate is how many connections come in a second.
+	// handshakeRate is the number of new TLS connections per second.
 	handshakeRate = 1000
 )
 
-func tlsPart() part {
-	return part{
+func tlsSuite() suite {
+	return suite{
 		name: "tls", title: "TLS", run: runTLS, report: reportTLS,
-		cases: func(*options) []measured {
-			var cases []measured
+		cases: func(*options) []benchCase {
+			var cases []benchCase
 			for _, l := range tlsLoads() {
-				cases = append(cases, measured{l.name(), l.title()})
+				cases = append(cases, benchCase{l.name(), l.title()})
 			}
-			return append(cases, measured{tlsIdle, "an idle connection"},
-				measured{tlsHandshakesRSA, "1000 clients a second connect, RSA key of 2048 bits"},
-				measured{tlsHandshakesECDSA, "the same, ECDSA key of 256 bits"})
+			return append(cases, benchCase{tlsIdle, "idle connection"},
+				benchCase{tlsHandshakesRSA, "1000 connections/s, RSA-2048"},
+				benchCase{tlsHandshakesECDSA, "1000 connections/s, ECDSA-256"})
 		},
 	}
 }
 
-// tlsServer is a server with a TLS port next to the plain one.
+// tlsServer is a server that listens on both a TLS port and a plaintext port.
 type tlsServer struct {
 	*process
 	tlsPort int
@@ -99,14 +99,14 @@ func runTLS(ctx context.Context, b *bench) error {
 				if b.journal.has(c.name, side, pair) {
 					continue
 				}
-				s, shown := servers[side], withRSA
+				s, cert := servers[side], withRSA
 				if c.name == tlsHandshakesECDSA {
-					shown = withECDSA
+					cert = withECDSA
 				}
-				if err := s.show(shown); err != nil {
+				if err := s.setCertificate(cert); err != nil {
 					return err
 				}
-				f, err := s.measureTLS(ctx, c.name, shown.cert, b.quick)
+				f, err := s.measureTLS(ctx, c.name, cert.cert, b.quick)
 				if err == nil {
 					err = b.journal.add(c.name, side, pair, f)
 				}
@@ -119,12 +119,12 @@ func runTLS(ctx context.Context, b *bench) error {
 	return nil
 }
 
-func (s *tlsServer) measureTLS(ctx context.Context, name, cert string, quick bool) (figures, error) {
+func (s *tlsServer) measureTLS(ctx context.Context, name, cert string, quick bool) (metrics, error) {
 	switch name {
 	case tlsIdle:
 		return s.idleMemory(quick)
 	case tlsHandshakesRSA, tlsHandshakesECDSA:
-		return s.pingAmongHandshakes(ctx, quick)
+		return s.pingDuringHandshakes(ctx, quick)
 	}
 	for _, l := range tlsLoads() {
 		if l.name() == name {
@@ -136,11 +136,11 @@ func (s *tlsServer) measureTLS(ctx context.Context, name, cert string, quick boo
 }
 
 func (s *tlsServer) dial() (net.Conn, error) {
-	// The certificate is our own, made a moment ago: what it says is not what is measured.
+	// The benchmark generated this certificate itself, and verification is not being measured.
 	return tls.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(s.tlsPort)), &tls.Config{InsecureSkipVerify: true})
 }
 
-// ping asks once.
+// ping sends one PING and reads the reply.
 func ping(c net.Conn) error {
 	if _, err := io.WriteString(c, "PING\r\n"); err != nil {
 		return err
@@ -149,9 +149,9 @@ func ping(c net.Conn) error {
 	return err
 }
 
-// idleMemory is what the server's memory grows by for each of many connections that have
-// asked once.
-func (s *tlsServer) idleMemory(quick bool) (figures, error) {
+// idleMemory measures the server's RSS growth per idle TLS connection. Each connection sends one PING
+// first.
+func (s *tlsServer) idleMemory(quick bool) (metrics, error) {
 	n := 4000
 	if quick {
 		n = 200
@@ -184,7 +184,7 @@ func (s *tlsServer) idleMemory(quick bool) (figures, error) {
 				c.Close()
 			}
 		}
-		time.Sleep(settle) // the next run begins without them
+		time.Sleep(settle) // let the server release the connections before the next run
 	}()
 	close(errs)
 	for err := range errs {
@@ -194,12 +194,12 @@ func (s *tlsServer) idleMemory(quick bool) (figures, error) {
 	}
 	time.Sleep(settle)
 	after, err := s.rss()
-	return figures{"idle_kb": (after - before) / float64(n) / 1024}, err
+	return metrics{"idle_kb": (after - before) / float64(n) / 1024}, err
 }
 
-// pingAmongHandshakes asks again and again on a plain connection, while others connect over
-// TLS.
-func (s *tlsServer) pingAmongHandshakes(ctx context.Context, quick bool) (figures, error) {
+// pingDuringHandshakes measures PING latency on a plaintext connection while other clients open TLS
+// connections.
+func (s *tlsServer) pingDuringHandshakes(ctx context.Context, quick bool) (metrics, error) {
 	duration := 8 * time.Second
 	if quick {
 		duration = time.Second
@@ -213,54 +213,54 @@ func (s *tlsServer) pingAmongHandshakes(ctx context.Context, quick bool) (figure
 	defer stop()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	var mu sync.Mutex // guards made
-	made := 0
+	var mu sync.Mutex // guards handshakes
+	handshakes := 0
 	wg.Go(func() {
 		var dials sync.WaitGroup
 		defer dials.Wait()
-		room := make(chan struct{}, 100) // a server that lags is not drowned
+		sem := make(chan struct{}, 100) // limits concurrent dials if the server falls behind
 		for tick := time.Tick(time.Second / handshakeRate); ; {
 			select {
 			case <-tick:
 			case <-ctx.Done():
 				return
 			}
-			room <- struct{}{}
+			sem <- struct{}{}
 			dials.Go(func() {
-				defer func() { <-room }()
+				defer func() { <-sem }()
 				c, err := s.dial()
 				if err != nil {
 					return
 				}
 				if ping(c) == nil && ctx.Err() == nil {
 					mu.Lock()
-					made++
+					handshakes++
 					mu.Unlock()
 				}
 				c.Close()
 			})
 		}
 	})
-	var took []float64
+	var elapsed []float64
 	for ctx.Err() == nil {
 		start := time.Now()
 		if err := ping(c); err != nil {
 			return nil, err
 		}
-		took = append(took, milliseconds(time.Since(start)))
+		elapsed = append(elapsed, milliseconds(time.Since(start)))
 		time.Sleep(time.Millisecond)
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	return figures{"ping_p50_ms": quantile(took, 0.5), "ping_p99_ms": quantile(took, 0.99), "ping_longest_ms": quantile(took, 1),
-		"handshakes": float64(made) / duration.Seconds()}, nil
+	return metrics{"ping_p50_ms": quantile(elapsed, 0.5), "ping_p99_ms": quantile(elapsed, 0.99), "ping_longest_ms": quantile(elapsed, 1),
+		"handshakes": float64(handshakes) / duration.Seconds()}, nil
 }
 
-// certificate is the files of one.
+// certificate holds the paths of a certificate and its private key.
 type certificate struct{ cert, key string }
 
-// show makes the server show another certificate.
-func (s *tlsServer) show(c certificate) error {
+// setCertificate switches the server to certificate c with CONFIG SET.
+func (s *tlsServer) setCertificate(c certificate) error {
 	conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(s.Port)))
 	if err != nil {
 		return err
@@ -278,11 +278,11 @@ func (s *tlsServer) show(c certificate) error {
 // selfSigned writes a certificate for 127.0.0.1.
 func selfSigned(dir, name string, key crypto.Signer) (certificate, error) {
 	c := certificate{filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")}
-	about := &x509.Certificate{
+	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "bench"}, IsCA: true, BasicConstraintsValid: true,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 	}
-	cert, err := x509.CreateCertificate(rand.Reader, about, about, key.Public(), key)
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return c, err
 	}
@@ -295,21 +295,21 @@ func selfSigned(dir, name string, key crypto.Signer) (certificate, error) {
 		os.WriteFile(c.key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: text}), 0o600))
 }
 
-func reportTLS(t *table, j *journal, cases []measured) {
+func reportTLS(t *table, j *journal, cases []benchCase) {
 	t.head = []string{"TLS", "ours", "Redis", "ratio"}
 	for _, c := range cases {
 		for _, row := range []struct {
-			figure, title string
+			metric, title string
 			digits        int
 		}{
 			{"rps", "requests/s", 0}, {"cpu_us", "CPU per request, µs", 2}, {"idle_kb", "memory, KiB", 1},
-			{"ping_p50_ms", "plain PING meanwhile, median, ms", 2}, {"ping_p99_ms", "plain PING, p99, ms", 2}, {"ping_longest_ms", "plain PING, longest, ms", 1},
+			{"ping_p50_ms", "plaintext PING median, ms", 2}, {"ping_p99_ms", "plaintext PING p99, ms", 2}, {"ping_longest_ms", "plaintext PING max, ms", 1},
 			{"handshakes", "handshakes/s", 0},
 		} {
-			if len(j.values(c.name, ours, row.figure)) == 0 {
+			if len(j.values(c.name, vedetteSide, row.metric)) == 0 {
 				continue
 			}
-			t.compare(j, c.name, row.figure, c.title+": "+row.title, row.digits)
+			t.compare(j, c.name, row.metric, c.title+": "+row.title, row.digits)
 		}
 	}
 }

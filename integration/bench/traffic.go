@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// fill is a data set of string keys: `key:000000000000` and so on.
-type fill struct {
+// dataset describes a set of string keys named `key:000000000000` and up.
+type dataset struct {
 	keys       int
 	valueBytes int
 }
 
-// load stores the keys.
-func (d fill) load(ctx context.Context, addr string) error {
+// load writes the dataset to the server at addr.
+func (d dataset) load(ctx context.Context, addr string) error {
 	return pipelined(ctx, addr, d.keys, func(first int) request {
 		value := newValues(d.valueBytes, uint64(first))
 		return func(out []byte, i int) []byte { return appendSet(out, i, value.next()) }
@@ -30,26 +30,25 @@ func (d fill) load(ctx context.Context, addr string) error {
 // request appends command number i to out.
 type request func(out []byte, i int) []byte
 
-// pipeBatch is how many commands a connection of pipelined sends before it reads the
-// replies.
+// pipeBatch is the pipeline depth used by pipelined.
 const pipeBatch = 500
 
-// pipelined sends n commands through four pipelined connections. Each takes a share of
-// the numbers, and a request of its own, made with the first of them.
-func pipelined(ctx context.Context, addr string, n int, make func(first int) request) error {
+// pipelined sends n commands over four pipelined connections. Each connection handles a contiguous
+// range of command numbers and gets its own generator from newRequest.
+func pipelined(ctx context.Context, addr string, n int, newRequest func(first int) request) error {
 	const conns = 4
 	errs := [conns]error{}
 	var wg sync.WaitGroup
 	for i := range conns {
 		first, last := n*i/conns, n*(i+1)/conns
-		wg.Go(func() { errs[i] = pipelineShare(ctx, addr, first, last, make(first)) })
+		wg.Go(func() { errs[i] = pipelineRange(ctx, addr, first, last, newRequest(first)) })
 	}
 	wg.Wait()
 	return errors.Join(errs[:]...)
 }
 
-// pipelineShare sends the commands from first to before last.
-func pipelineShare(ctx context.Context, addr string, first, last int, next request) error {
+// pipelineRange sends the commands numbered [first, last) on one connection.
+func pipelineRange(ctx context.Context, addr string, first, last int, next request) error {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return err
@@ -76,12 +75,12 @@ func pipelineShare(ctx context.Context, addr string, first, last int, next reque
 	return ctx.Err()
 }
 
-// appendWords appends one command.
-func appendWords(out []byte, words ...string) []byte {
+// appendCommand appends a RESP-encoded command to out.
+func appendCommand(out []byte, args ...string) []byte {
 	out = append(out, '*')
-	out = strconv.AppendInt(out, int64(len(words)), 10)
+	out = strconv.AppendInt(out, int64(len(args)), 10)
 	out = append(out, "\r\n"...)
-	for _, w := range words {
+	for _, w := range args {
 		out = append(out, '$')
 		out = strconv.AppendInt(out, int64(len(w)), 10)
 		out = append(out, "\r\n"...)
@@ -91,7 +90,7 @@ func appendWords(out []byte, words ...string) []byte {
 	return out
 }
 
-// values makes values that do not compress.
+// values generates random, incompressible values.
 type values struct {
 	rng *rand.Rand
 	buf []byte
@@ -101,7 +100,7 @@ func newValues(size int, seed uint64) *values {
 	return &values{rand.New(rand.NewPCG(seed, 1)), make([]byte, size)}
 }
 
-// next is valid until the next call.
+// next returns a new value, which is valid until the next call.
 func (v *values) next() []byte {
 	const letters = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ+-"
 	for i := 0; i < len(v.buf); {
@@ -136,7 +135,7 @@ func appendKey(out []byte, key int) []byte {
 	return append(out, "\r\n"...)
 }
 
-// readReply reads a status, an integer or a bulk; an error reply is an error.
+// readReply discards one simple string, integer or bulk string reply. Any other reply is an error.
 func readReply(r *bufio.Reader) error {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
@@ -152,44 +151,43 @@ func readReply(r *bufio.Reader) error {
 		}
 		return err
 	}
-	return fmt.Errorf("reply %q", line)
+	return fmt.Errorf("unexpected reply %q", line)
 }
 
-// steady sends requests at a fixed rate whatever the server does, half SET and half
-// GET of random keys. A latency counts from the moment the request was due, so that a
-// stall is felt by every request it delays.
-type steady struct {
+// openLoopLoad sends half SET and half GET on random keys at a fixed rate, regardless of the replies.
+// Latency counts from the scheduled send time, which avoids coordinated omission.
+type openLoopLoad struct {
 	rate int // requests per second
-	data fill
+	data dataset
 	mu   sync.Mutex // guards samples
 	// samples are in the order of the replies.
 	samples []sample
 }
 
 type sample struct {
-	due  time.Time
-	took time.Duration
+	due     time.Time
+	latency time.Duration
 }
 
-// steadyConns share the requests.
-const steadyConns = 8
+// openLoopConns is the number of connections that an openLoopLoad uses.
+const openLoopConns = 8
 
-// run sends until ctx ends, and returns the first error other than that.
-func (s *steady) run(ctx context.Context, addr string) error {
+// run sends requests until ctx is canceled or an error occurs. Cancellation is not an error.
+func (s *openLoopLoad) run(ctx context.Context, addr string) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var conns [steadyConns]net.Conn
-	var due [steadyConns]chan time.Time
+	var conns [openLoopConns]net.Conn
+	var due [openLoopConns]chan time.Time
 	for i := range conns {
 		c, err := net.Dial("tcp", addr)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		// Ten seconds of requests may be under way on a connection.
-		conns[i], due[i] = c, make(chan time.Time, 10*s.rate/steadyConns)
+		// Allow ten seconds of requests in flight per connection.
+		conns[i], due[i] = c, make(chan time.Time, 10*s.rate/openLoopConns)
 		wg.Go(func() {
 			if err := s.receive(ctx, c, due[i]); err != nil {
 				stop(err)
@@ -204,8 +202,8 @@ func (s *steady) run(ctx context.Context, addr string) error {
 	return nil
 }
 
-// send writes, a millisecond's requests at a time.
-func (s *steady) send(ctx context.Context, stop context.CancelCauseFunc, conns []net.Conn, due []chan time.Time) {
+// send writes requests as they become due, in batches of about one millisecond.
+func (s *openLoopLoad) send(ctx context.Context, stop context.CancelCauseFunc, conns []net.Conn, due []chan time.Time) {
 	rng := rand.New(rand.NewPCG(1, uint64(time.Now().UnixNano())))
 	value := newValues(s.data.valueBytes, 7)
 	start, sent := time.Now(), 0
@@ -239,7 +237,7 @@ func (s *steady) send(ctx context.Context, stop context.CancelCauseFunc, conns [
 }
 
 // receive reads a connection's replies in the order of its requests.
-func (s *steady) receive(ctx context.Context, c net.Conn, due chan time.Time) error {
+func (s *openLoopLoad) receive(ctx context.Context, c net.Conn, due chan time.Time) error {
 	r := bufio.NewReaderSize(c, 16<<10)
 	for ctx.Err() == nil {
 		if err := readReply(r); err != nil {
@@ -256,14 +254,14 @@ func (s *steady) receive(ctx context.Context, c net.Conn, due chan time.Time) er
 	return nil
 }
 
-// between are the latencies in ms of requests that were due from one time to another.
-func (s *steady) between(from, to time.Time) []float64 {
+// latenciesBetween returns the latencies, in ms, of the requests scheduled in [from, to).
+func (s *openLoopLoad) latenciesBetween(from, to time.Time) []float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var ms []float64
 	for _, x := range s.samples {
 		if !x.due.Before(from) && x.due.Before(to) {
-			ms = append(ms, milliseconds(x.took))
+			ms = append(ms, milliseconds(x.latency))
 		}
 	}
 	return ms
@@ -271,9 +269,8 @@ func (s *steady) between(from, to time.Time) []float64 {
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// discardSync takes part in a full synchronization as a replica that throws the data
-// away and reads at most bytesPerSecond, 0 for as fast as it comes. It returns how many
-// bytes the data set took.
+// discardSync performs a full sync as a replica that discards the data. It reads at most bytesPerSecond
+// (0 means unlimited) and returns the snapshot size in bytes.
 func discardSync(ctx context.Context, addr string, bytesPerSecond int) (int64, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -282,10 +279,10 @@ func discardSync(ctx context.Context, addr string, bytesPerSecond int) (int64, e
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	if bytesPerSecond > 0 {
-		// What the kernel takes in ahead is not read by a slow replica.
+		// Keep the socket buffer small, so that the kernel does not read far ahead of the rate limit.
 		_ = c.(*net.TCPConn).SetReadBuffer(64 << 10)
 	}
-	r := bufio.NewReaderSize(&paced{r: c, perSecond: bytesPerSecond}, 64<<10)
+	r := bufio.NewReaderSize(&throttledReader{r: c, perSecond: bytesPerSecond}, 64<<10)
 	for _, command := range []string{"REPLCONF listening-port 1\r\n", "REPLCONF capa eof capa psync2\r\n"} {
 		if _, err := io.WriteString(c, command); err != nil {
 			return 0, err
@@ -300,8 +297,8 @@ func discardSync(ctx context.Context, addr string, bytesPerSecond int) (int64, e
 	return readSnapshot(r)
 }
 
-// readSnapshot reads "+FULLRESYNC …", line feeds of a master that prepares, and the data
-// set in one of its two framings.
+// readSnapshot consumes "+FULLRESYNC …", any keepalive newlines, and the RDB payload, either
+// length-prefixed or EOF-delimited.
 func readSnapshot(r *bufio.Reader) (int64, error) {
 	var line string
 	for line = "\n"; line == "\n" || line[0] == '+'; {
@@ -322,8 +319,8 @@ func readSnapshot(r *bufio.Reader) (int64, error) {
 	return io.CopyN(io.Discard, r, n)
 }
 
-// skipUntil reads to the end of the first mark. The mark is random: it does not begin
-// with a part of itself.
+// skipUntil reads through the first occurrence of mark. The mark is random, so the search assumes that
+// it does not overlap itself.
 func skipUntil(r *bufio.Reader, mark string) (int64, error) {
 	matched := 0
 	for n := int64(1); ; n++ {
@@ -345,15 +342,15 @@ func skipUntil(r *bufio.Reader, mark string) (int64, error) {
 	}
 }
 
-// paced reads at most perSecond bytes a second, 0 for no limit.
-type paced struct {
+// throttledReader reads at most perSecond bytes per second; 0 means unlimited.
+type throttledReader struct {
 	r         io.Reader
 	perSecond int
 	start     time.Time
 	read      int
 }
 
-func (p *paced) Read(b []byte) (int, error) {
+func (p *throttledReader) Read(b []byte) (int, error) {
 	if p.perSecond == 0 {
 		return p.r.Read(b)
 	}

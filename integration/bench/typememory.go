@@ -15,7 +15,7 @@ type collection struct {
 	request  func(first int) request
 }
 
-// collections are the cases of part typememory: a million of each.
+// collections returns the cases of the typememory suite, each with a million keys or elements.
 func collections(quick bool) []collection {
 	n := 1_000_000
 	if quick {
@@ -32,20 +32,20 @@ func collections(quick bool) []collection {
 
 func manyHashes(first int) request {
 	value := newValues(10, uint64(first))
-	words := []string{"HSET", "", "name", "", "city", "", "mail", "", "phone", "", "visits", ""}
+	args := []string{"HSET", "", "name", "", "city", "", "mail", "", "phone", "", "visits", ""}
 	return func(out []byte, i int) []byte {
-		words[1] = "user:" + strconv.Itoa(i)
-		for k := 3; k < len(words); k += 2 {
-			words[k] = string(value.next())
+		args[1] = "user:" + strconv.Itoa(i)
+		for k := 3; k < len(args); k += 2 {
+			args[k] = string(value.next())
 		}
-		return appendWords(out, words...)
+		return appendCommand(out, args...)
 	}
 }
 
 func oneSet(first int) request {
 	value := newValues(12, uint64(first))
 	return func(out []byte, _ int) []byte {
-		return appendWords(out, "SADD", "key", "member:"+string(value.next()))
+		return appendCommand(out, "SADD", "key", "member:"+string(value.next()))
 	}
 }
 
@@ -53,38 +53,38 @@ func oneZSet(first int) request {
 	rng := rand.New(rand.NewPCG(uint64(first), 1))
 	value := newValues(12, uint64(first))
 	return func(out []byte, _ int) []byte {
-		return appendWords(out, "ZADD", "key", strconv.Itoa(rng.IntN(1e9)), "member:"+string(value.next()))
+		return appendCommand(out, "ZADD", "key", strconv.Itoa(rng.IntN(1e9)), "member:"+string(value.next()))
 	}
 }
 
 func manyLists(first int) request {
 	value := newValues(10, uint64(first))
-	words := make([]string, 12)
-	words[0] = "RPUSH"
+	args := make([]string, 12)
+	args[0] = "RPUSH"
 	return func(out []byte, i int) []byte {
-		words[1] = "list:" + strconv.Itoa(i)
-		for k := 2; k < len(words); k++ {
-			words[k] = string(value.next())
+		args[1] = "list:" + strconv.Itoa(i)
+		for k := 2; k < len(args); k++ {
+			args[k] = string(value.next())
 		}
-		return appendWords(out, words...)
+		return appendCommand(out, args...)
 	}
 }
 
 func oneStream(first int) request {
 	rng := rand.New(rand.NewPCG(uint64(first), 1))
 	return func(out []byte, _ int) []byte {
-		return appendWords(out, "XADD", "key", "*", "sensor", strconv.Itoa(rng.IntN(10_000)),
+		return appendCommand(out, "XADD", "key", "*", "sensor", strconv.Itoa(rng.IntN(10_000)),
 			"temperature", strconv.FormatFloat(float64(rng.IntN(1000))/10, 'f', 1, 64))
 	}
 }
 
-func typeMemoryPart() part {
-	return part{
-		name: "typememory", title: "Memory of the data types", run: runTypeMemory, report: reportTypeMemory,
-		cases: func(o *options) []measured {
-			var cases []measured
+func typeMemorySuite() suite {
+	return suite{
+		name: "typememory", title: "Memory by data type", run: runTypeMemory, report: reportTypeMemory,
+		cases: func(o *options) []benchCase {
+			var cases []benchCase
 			for _, c := range collections(o.quick) {
-				cases = append(cases, measured{c.name, c.title})
+				cases = append(cases, benchCase{c.name, c.title})
 			}
 			return cases
 		},
@@ -114,8 +114,8 @@ func runTypeMemory(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// measure fills a fresh server and reads its memory when it has settled.
-func (c collection) measure(ctx context.Context, b *bench, side string) (figures, error) {
+// measure populates a new server and reads its RSS after settleTime.
+func (c collection) measure(ctx context.Context, b *bench, side string) (metrics, error) {
 	p, err := b.startServer(ctx, side)
 	if err != nil {
 		return nil, err
@@ -129,25 +129,25 @@ func (c collection) measure(ctx context.Context, b *bench, side string) (figures
 	if err := pipelined(ctx, p.Addr(), c.requests, c.request); err != nil {
 		return nil, err
 	}
-	took := time.Since(start)
-	time.Sleep(settling(b.quick))
+	elapsed := time.Since(start)
+	time.Sleep(settleTime(b.quick))
 	full, err := p.rss()
 	if err != nil {
 		return nil, err
 	}
-	return figures{"rss_mb": full / megabyte, "each_bytes": (full - empty) / float64(c.requests), "load_s": took.Seconds()}, nil
+	return metrics{"rss_mb": full / megabyte, "each_bytes": (full - empty) / float64(c.requests), "load_s": elapsed.Seconds()}, nil
 }
 
-func reportTypeMemory(t *table, j *journal, cases []measured) {
-	t.head = []string{"data", "RSS, ratio", "RSS MiB, ours – Redis", "bytes each, ours – Redis"}
+func reportTypeMemory(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"data", "RSS, ratio", "RSS MiB, ours – Redis", "bytes per item, Vedette – Redis"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue
 		}
-		both := func(figure string, digits int) string {
-			return mid(j.values(c.name, ours, figure), digits) + " – " + mid(j.values(c.name, theirs, figure), digits)
+		both := func(metric string, digits int) string {
+			return formatMedian(j.values(c.name, vedetteSide, metric), digits) + " – " + formatMedian(j.values(c.name, redisSide, metric), digits)
 		}
-		t.row(c.title, spread(j.ratios(c.name, "rss_mb"), 2), both("rss_mb", 0), both("each_bytes", 1))
+		t.row(c.title, formatQuartiles(j.ratios(c.name, "rss_mb"), 2), both("rss_mb", 0), both("each_bytes", 1))
 	}
-	t.note("The RSS is the whole process's, 30 s after the load; bytes each leave out that of the empty server.")
+	t.note("RSS is measured 30 s after loading. Bytes per item exclude the empty server's RSS.")
 }

@@ -12,20 +12,20 @@ import (
 )
 
 // A case's name is its key in the journal.
-func TestNamesOfCasesAreUnique(t *testing.T) {
-	for _, p := range parts() {
+func TestCaseNamesAreUnique(t *testing.T) {
+	for _, p := range suites() {
 		seen := map[string]bool{}
 		for _, c := range p.cases(&options{}) {
 			if seen[c.name] || c.name == "" || c.title == "" {
-				t.Errorf("%s: the case %q", p.name, c.name)
+				t.Errorf("%s: case %q is a duplicate or lacks a name or title", p.name, c.name)
 			}
 			seen[c.name] = true
 		}
 	}
 }
 
-// serveCommands answers commands on a port of its own until the test ends.
-func serveCommands(t *testing.T, note func(words string)) (addr string) {
+// serveCommands runs a fake server until the test ends, passing each command to record.
+func serveCommands(t *testing.T, record func(args string)) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -38,32 +38,32 @@ func serveCommands(t *testing.T, note func(words string)) (addr string) {
 			if err != nil {
 				return
 			}
-			go answerCommands(c, note)
+			go replyToCommands(c, record)
 		}
 	}()
 	return ln.Addr().String()
 }
 
-// What is sent repeatedly is a pipeline, and another one each time where words are drawn.
-func TestRepeatedRequests(t *testing.T) {
+// Each pooled request is a full pipeline, and requests with random arguments are all distinct.
+func TestRequestPool(t *testing.T) {
 	addr := serveCommands(t, func(string) {})
 	for _, c := range []struct {
 		command  string
 		requests int
-	}{{"LPUSH key value", 1}, {"SADD key member:__rand_int__", drawnRequests}} {
-		r, err := newRepeated(addr, typeLoad{command: c.command, pipeline: 16, spread: 1 << 30})
+	}{{"LPUSH key value", 1}, {"SADD key member:__rand_int__", randomPoolSize}} {
+		r, err := newRequestPool(addr, typeLoad{command: c.command, pipeline: 16, randRange: 1 << 30})
 		if err != nil {
 			t.Fatal(err)
 		}
 		seen := map[string]bool{}
 		for _, request := range r.requests {
 			seen[string(request)] = true
-			if n := strings.Count(string(request), "*"); n != 16 || strings.Contains(string(request), randomWord) {
+			if n := strings.Count(string(request), "*"); n != 16 || strings.Contains(string(request), randPlaceholder) {
 				t.Fatalf("%s: %d commands in %.200q", c.command, n, request)
 			}
 		}
 		if r.lines != 16 || len(seen) != c.requests {
-			t.Errorf("%s: %d lines of replies to one of %d requests", c.command, r.lines, len(seen))
+			t.Errorf("%s: got %d reply lines and %d distinct requests", c.command, r.lines, len(seen))
 		}
 	}
 }
@@ -72,10 +72,10 @@ func TestRepeatedRequests(t *testing.T) {
 func TestPipelinedSendsEachCommandOnce(t *testing.T) {
 	var mu sync.Mutex
 	var got []string
-	addr := serveCommands(t, func(words string) {
+	addr := serveCommands(t, func(args string) {
 		mu.Lock()
 		defer mu.Unlock()
-		got = append(got, words)
+		got = append(got, args)
 	})
 	const n = 1234
 	if err := fillKey(context.Background(), addr, "RPUSH key value:%04d", n); err != nil {
@@ -89,12 +89,12 @@ func TestPipelinedSendsEachCommandOnce(t *testing.T) {
 	}
 }
 
-// answerCommands reads commands in arrays and answers each with an integer.
-func answerCommands(c net.Conn, note func(words string)) {
+// replyToCommands reads RESP commands and replies with an integer, or with PONG to PING.
+func replyToCommands(c net.Conn, record func(args string)) {
 	defer c.Close()
 	r := bufio.NewReader(c)
 	for {
-		var words []string
+		var args []string
 		var n, size int
 		if _, err := fmt.Fscanf(r, "*%d\r\n", &n); err != nil {
 			return
@@ -107,11 +107,11 @@ func answerCommands(c net.Conn, note func(words string)) {
 			if _, err := fmt.Fscanf(r, "%s\r\n", &word); err != nil || len(word) != size {
 				return
 			}
-			words = append(words, word)
+			args = append(args, word)
 		}
-		note(strings.Join(words, " "))
+		record(strings.Join(args, " "))
 		reply := ":1\r\n"
-		if words[0] == "PING" {
+		if args[0] == "PING" {
 			reply = "+PONG\r\n"
 		}
 		if _, err := c.Write([]byte(reply)); err != nil {

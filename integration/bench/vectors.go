@@ -15,45 +15,45 @@ import (
 )
 
 const (
-	neighbours    = 10
+	neighbors     = 10
 	wantedRecall  = 0.985
 	vectorQueries = 2000
-	flatQueries   = 100 // of those, for scans
-	truthQueries  = 500 // of those, for the recall
+	flatQueries   = 100 // queries used for brute-force scans
+	truthQueries  = 500 // queries used to compute recall
 )
 
 func vectorDims() []int { return []int{128, 1536} }
 
-// vectorsPart measures vector search against hnswlib, with the same vectors and queries.
-func vectorsPart() part {
-	return part{name: "vectors", title: "Vector search", run: runVectors, report: reportVectors,
-		cases: func(*options) (cases []measured) {
+// vectorsSuite compares vector search with hnswlib on the same vectors and queries.
+func vectorsSuite() suite {
+	return suite{name: "vectors", title: "Vector search", run: runVectors, report: reportVectors,
+		cases: func(*options) (cases []benchCase) {
 			for _, dim := range vectorDims() {
-				for _, c := range []measured{{"flat", "`FLAT`, KNN, µs"}, {"hnsw", "`HNSW`, KNN, µs"},
-					{"multi", "the same in transactions, which spare most writes to the socket"}, {"vsim", "`VSIM`, `NOQUANT`, µs"},
-					{"range", "`HNSW`, `VECTOR_RANGE`, µs; against our KNN"}, {"build", "building the graph, ms"},
-					{"restart", "start to first KNN result, ms; against our build"}, {"restored", "start until the graph is restored, ms; against our build"}} {
-					cases = append(cases, measured{fmt.Sprint(c.name, "-", dim), fmt.Sprintf("%d dimensions: %s", dim, c.title)})
+				for _, c := range []benchCase{{"flat", "`FLAT`, KNN, µs"}, {"hnsw", "`HNSW`, KNN, µs"},
+					{"multi", "`HNSW`, KNN in transactions (fewer socket writes), µs"}, {"vsim", "`VSIM`, `NOQUANT`, µs"},
+					{"range", "`HNSW`, `VECTOR_RANGE` vs. Vedette's KNN, µs"}, {"build", "graph build, ms"},
+					{"restart", "startup to first KNN result vs. Vedette's build, ms"}, {"restored", "startup to restored graph vs. Vedette's build, ms"}} {
+					cases = append(cases, benchCase{fmt.Sprint(c.name, "-", dim), fmt.Sprintf("%d dimensions: %s", dim, c.title)})
 				}
 			}
 			return cases
 		}}
 }
 
-// vectorRun is the measurement of one dimension.
+// vectorRun holds the benchmark state for one vector dimension.
 type vectorRun struct {
 	*bench
 	*vectorData
 	peer   *vectorPeer
 	server *process
 	c      *redis.Client
-	truth  searched
-	multi  bool // send uses transactions
+	truth  searchResult
+	multi  bool // whether send wraps each batch in MULTI/EXEC
 }
 
 func runVectors(ctx context.Context, b *bench) error {
 	for _, dim := range vectorDims() {
-		if slices.ContainsFunc(b.wants(b.pairs-1, ours), func(c measured) bool { return strings.HasSuffix(c.name, fmt.Sprint("-", dim)) }) {
+		if slices.ContainsFunc(b.pendingCases(b.pairs-1, vedetteSide), func(c benchCase) bool { return strings.HasSuffix(c.name, fmt.Sprint("-", dim)) }) {
 			if err := b.runVectorsOf(ctx, dim); err != nil {
 				return fmt.Errorf("%d dimensions: %w", dim, err)
 			}
@@ -72,13 +72,13 @@ func (b *bench) runVectorsOf(ctx context.Context, dim int) (err error) {
 		return err
 	}
 	defer r.peer.stop()
-	if r.server, err = b.startServer(ctx, ours, "--search-timeout", "0"); err != nil {
+	if r.server, err = b.startServer(ctx, vedetteSide, "--search-timeout", "0"); err != nil {
 		return err
 	}
 	defer r.server.Kill()
 	r.c = r.server.client()
 	defer r.c.Close()
-	if r.truth, err = r.peer.ask("flat", truthQueries); err != nil {
+	if r.truth, err = r.peer.call("flat", truthQueries); err != nil {
 		return err
 	}
 	if _, err := r.send(ctx, r.vectors, func(i int, v string) []any { return []any{"HSET", i, "v", v} }); err != nil {
@@ -92,15 +92,16 @@ func (b *bench) runVectorsOf(ctx context.Context, dim int) (err error) {
 	return nil
 }
 
-// threadTime is the CPU time of the server's threads in seconds, more exact than [process.cpu].
+// threadTime returns the CPU time of the server's threads in seconds, with finer resolution than
+// [process.cpu].
 func (r *vectorRun) threadTime() (seconds float64, err error) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", r.server.PID()))
 	if len(files) == 0 {
-		return 0, errors.New("the kernel reports no CPU time of threads")
+		return 0, errors.New("the kernel does not report per-thread CPU time")
 	}
 	for _, file := range files {
 		var ns float64
-		if text, err := os.ReadFile(file); err == nil { // else the thread has ended
+		if text, err := os.ReadFile(file); err == nil { // an error means that the thread has exited
 			if _, err := fmt.Sscan(string(text), &ns); err != nil {
 				return 0, err
 			}
@@ -110,8 +111,8 @@ func (r *vectorRun) threadTime() (seconds float64, err error) {
 	return seconds, nil
 }
 
-// send pipelines a command for each vector, so that the socket's share of the CPU time is small.
-func (r *vectorRun) send(ctx context.Context, vectors []string, command func(i int, v string) []any) (s searched, err error) {
+// send runs one command per vector, pipelined so that socket I/O takes little of the CPU time.
+func (r *vectorRun) send(ctx context.Context, vectors []string, command func(i int, v string) []any) (s searchResult, err error) {
 	before, err := r.threadTime()
 	if err != nil {
 		return s, err
@@ -144,13 +145,13 @@ func (r *vectorRun) send(ctx context.Context, vectors []string, command func(i i
 	return s, err
 }
 
-func (r *vectorRun) search(ctx context.Context, queries []string, query string) (searched, error) {
+func (r *vectorRun) search(ctx context.Context, queries []string, query string) (searchResult, error) {
 	return r.send(ctx, queries, func(_ int, v string) []any {
 		return []any{"FT.SEARCH", "ix", query, "NOCONTENT", "PARAMS", 2, "q", v, "DIALECT", 2}
 	})
 }
 
-// createIndex waits until an index of the hashes is complete, and returns the CPU time that took.
+// createIndex indexes the hashes, waits for the build to finish and returns its CPU time.
 func (r *vectorRun) createIndex(ctx context.Context, algorithm string) (seconds float64, err error) {
 	before, err := r.threadTime()
 	if err == nil {
@@ -167,7 +168,7 @@ func (r *vectorRun) createIndex(ctx context.Context, algorithm string) (seconds 
 }
 
 func (r *vectorRun) awaitIndex(ctx context.Context) error {
-	return r.server.Until(ctx, loadLimit, func() error {
+	return r.server.Until(ctx, loadTimeout, func() error {
 		info, err := r.c.Do(ctx, "FT.INFO", "ix").Slice()
 		if err == nil && fmt.Sprint(info[slices.Index(info, "indexing")+1]) != "0" {
 			err = errors.New("the index is not complete")
@@ -176,20 +177,20 @@ func (r *vectorRun) awaitIndex(ctx context.Context) error {
 	})
 }
 
-// side is a series of queries by one of the two that are compared.
-type side func() (searched, error)
+// queryFunc runs a batch of queries on one of the implementations under comparison.
+type queryFunc func() (searchResult, error)
 
-// compare records the pairs of a case.
-func (r *vectorRun) compare(name string, our, their side) error {
+// compare runs and records all pairs of a case.
+func (r *vectorRun) compare(name string, our, their queryFunc) error {
 	name = fmt.Sprint(name, "-", r.dim)
 	for pair := range r.pairs {
 		for _, who := range sides(pair) {
 			if r.journal.has(name, who, pair) {
 				continue
 			}
-			s, err := map[string]side{ours: our, theirs: their}[who]()
+			s, err := map[string]queryFunc{vedetteSide: our, redisSide: their}[who]()
 			if err == nil {
-				err = r.journal.add(name, who, pair, figures{"cpu": s.microseconds(), "recall": s.recall(r.truth)})
+				err = r.journal.add(name, who, pair, metrics{"cpu": s.microseconds(), "recall": s.recall(r.truth)})
 			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
@@ -199,20 +200,21 @@ func (r *vectorRun) compare(name string, our, their side) error {
 	return nil
 }
 
-// once records a case that is too slow to repeat.
-func (r *vectorRun) once(name string, our, their float64) error {
+// recordOnce records a single pair for a case that is too slow to repeat.
+func (r *vectorRun) recordOnce(name string, our, their float64) error {
 	name = fmt.Sprint(name, "-", r.dim)
-	if r.journal.has(name, ours, 0) {
+	if r.journal.has(name, vedetteSide, 0) {
 		return nil
 	}
-	return errors.Join(r.journal.add(name, theirs, 0, figures{"cpu": their * 1000}), r.journal.add(name, ours, 0, figures{"cpu": our * 1000}))
+	return errors.Join(r.journal.add(name, redisSide, 0, metrics{"cpu": their * 1000}), r.journal.add(name, vedetteSide, 0, metrics{"cpu": our * 1000}))
 }
 
-// tuned returns the search with the fewest candidates that reaches wantedRecall.
-func (r *vectorRun) tuned(search func(ef int) (searched, error)) side {
+// tuned returns a queryFunc that uses the smallest EF reaching wantedRecall, found by binary search on
+// first use.
+func (r *vectorRun) tuned(search func(ef int) (searchResult, error)) queryFunc {
 	ef := 0
-	return func() (searched, error) {
-		for low, high := neighbours, 266; ef == 0; {
+	return func() (searchResult, error) {
+		for low, high := neighbors, 266; ef == 0; {
 			s, err := search((low + high) / 2)
 			switch {
 			case err != nil:
@@ -229,16 +231,16 @@ func (r *vectorRun) tuned(search func(ef int) (searched, error)) side {
 	}
 }
 
-func (r *vectorRun) peerGraph() side {
-	return r.tuned(func(ef int) (searched, error) { return r.peer.ask("hnsw", ef) })
+func (r *vectorRun) peerGraph() queryFunc {
+	return r.tuned(func(ef int) (searchResult, error) { return r.peer.call("hnsw", ef) })
 }
 
 func (r *vectorRun) flat(ctx context.Context) error {
 	if _, err := r.createIndex(ctx, "FLAT"); err != nil {
 		return err
 	}
-	err := r.compare("flat", func() (searched, error) { return r.search(ctx, r.queries[:flatQueries], "*=>[KNN 10 @v $q]") },
-		func() (searched, error) { return r.peer.ask("flat", flatQueries) })
+	err := r.compare("flat", func() (searchResult, error) { return r.search(ctx, r.queries[:flatQueries], "*=>[KNN 10 @v $q]") },
+		func() (searchResult, error) { return r.peer.call("flat", flatQueries) })
 	return errors.Join(err, r.c.Do(ctx, "FT.DROPINDEX", "ix").Err())
 }
 
@@ -247,29 +249,29 @@ func (r *vectorRun) graph(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	peerBuilt, err := r.peer.ask("build", 0)
+	peerBuilt, err := r.peer.call("build", 0)
 	if err != nil {
 		return err
 	}
-	knn := r.tuned(func(ef int) (searched, error) {
+	knn := r.tuned(func(ef int) (searchResult, error) {
 		return r.search(ctx, r.queries, fmt.Sprintf("*=>[KNN 10 @v $q EF_RUNTIME %d]", ef))
 	})
 	radii, err := r.radii(ctx)
 	if err != nil {
 		return err
 	}
-	within := func() (searched, error) {
+	within := func() (searchResult, error) {
 		return r.send(ctx, r.queries, func(i int, v string) []any {
 			return []any{"FT.SEARCH", "ix", "@v:[VECTOR_RANGE $r $q]", "NOCONTENT", "LIMIT", 0, 100, "PARAMS", 4, "q", v, "r", radii[i], "DIALECT", 2}
 		})
 	}
-	multi := func() (searched, error) {
+	multi := func() (searchResult, error) {
 		r.multi = true
 		defer func() { r.multi = false }()
 		return knn()
 	}
 	peer := r.peerGraph()
-	if err := errors.Join(r.once("build", built, peerBuilt.seconds), r.compare("hnsw", knn, peer), r.compare("multi", multi, peer),
+	if err := errors.Join(r.recordOnce("build", built, peerBuilt.seconds), r.compare("hnsw", knn, peer), r.compare("multi", multi, peer),
 		r.compare("range", within, knn)); err != nil {
 		return err
 	}
@@ -277,7 +279,7 @@ func (r *vectorRun) graph(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.once("restart", first, built), r.once("restored", restored, built))
+	return errors.Join(r.recordOnce("restart", first, built), r.recordOnce("restored", restored, built))
 }
 
 // radii returns for each query a radius that holds about ten vectors.
@@ -293,8 +295,8 @@ func (r *vectorRun) radii(ctx context.Context) (radii []float64, err error) {
 	return radii, err
 }
 
-// restart returns the CPU time from the start of the process until its first result, and until the graph
-// is complete.
+// restart restarts the server from a snapshot. It returns the CPU seconds until the first query result
+// and until the graph is fully restored.
 func (r *vectorRun) restart(ctx context.Context) (first, restored float64, err error) {
 	if err := r.c.Save(ctx).Err(); err != nil {
 		return 0, 0, err
@@ -303,7 +305,7 @@ func (r *vectorRun) restart(ctx context.Context) (first, restored float64, err e
 	if err := r.server.Start(); err != nil {
 		return 0, 0, err
 	}
-	var s searched
+	var s searchResult
 	if err := r.server.Until(ctx, time.Minute, func() (err error) {
 		s, err = r.search(ctx, r.queries[:1], "*=>[KNN 10 @v $q EF_RUNTIME 200]")
 		return err
@@ -323,19 +325,19 @@ func (r *vectorRun) vectorSet(ctx context.Context) error {
 	if _, err := r.send(ctx, r.vectors, func(i int, v string) []any { return []any{"VADD", "set", "FP32", v, i, "NOQUANT"} }); err != nil {
 		return err
 	}
-	return r.compare("vsim", r.tuned(func(ef int) (searched, error) {
+	return r.compare("vsim", r.tuned(func(ef int) (searchResult, error) {
 		return r.send(ctx, r.queries, func(_ int, v string) []any { return []any{"VSIM", "set", "FP32", v, "EF", ef} })
 	}), r.peerGraph())
 }
 
-func reportVectors(t *table, j *journal, cases []measured) {
+func reportVectors(t *table, j *journal, cases []benchCase) {
 	t.head = []string{"30 000 vectors, CPU time", "Vedette", "hnswlib", "ratio", "recall"}
 	for _, c := range cases {
 		if j.pairs(c.name) > 0 {
-			t.row(c.title, mid(j.values(c.name, ours, "cpu"), 0), mid(j.values(c.name, theirs, "cpu"), 0), spread(j.ratios(c.name, "cpu"), 2),
-				mid(j.values(c.name, ours, "recall"), 3))
+			t.row(c.title, formatMedian(j.values(c.name, vedetteSide, "cpu"), 0), formatMedian(j.values(c.name, redisSide, "cpu"), 0), formatQuartiles(j.ratios(c.name, "cpu"), 2),
+				formatMedian(j.values(c.name, vedetteSide, "recall"), 3))
 		}
 	}
-	t.note("The ten nearest by cosine. Each graph search keeps the fewest candidates that reach a recall of %v. "+
-		"Vedette's time is that of the whole server, with pipelined commands; hnswlib's is that of the library call.", wantedRecall)
+	t.note("Ten nearest neighbors by cosine distance, with the smallest `EF` that reaches a recall of %v. "+
+		"Times cover the whole Vedette server with pipelined commands, but only the library call for hnswlib.", wantedRecall)
 }

@@ -20,13 +20,13 @@ import (
 //go:embed testdata/hnswlib_peer.cpp
 var peerSource string
 
-// vectorData are vectors of unit length and queries for them, as 32-bit floats.
+// vectorData holds unit-length data vectors and query vectors, encoded as float32 blobs.
 type vectorData struct {
 	dim              int
 	vectors, queries []string
 }
 
-// newVectorData draws vectors whose numbers follow from 24 hidden ones, as those of texts do.
+// newVectorData generates vectors from 24 latent dimensions plus noise, to resemble text embeddings.
 func newVectorData(dim, vectors, queries int) *vectorData {
 	r := rand.New(rand.NewPCG(1, uint64(dim)))
 	mix := make([]float64, 24*dim)
@@ -39,9 +39,9 @@ func newVectorData(dim, vectors, queries int) *vectorData {
 			v[j] = 0.1 * r.NormFloat64()
 		}
 		for row := range slices.Chunk(mix, dim) {
-			hidden := r.NormFloat64()
+			latent := r.NormFloat64()
 			for j, x := range row {
-				v[j] += hidden * x
+				v[j] += latent * x
 			}
 		}
 		squares := 0.0
@@ -64,7 +64,7 @@ type vectorPeer struct {
 	out *bufio.Reader
 }
 
-// startVectorPeer compiles the peer for this CPU, and starts it with the data.
+// startVectorPeer compiles the hnswlib driver for this CPU and starts it on d.
 func (b *bench) startVectorPeer(ctx context.Context, d *vectorData) (*vectorPeer, error) {
 	program, file := filepath.Join(b.dir, "peer"), filepath.Join(b.dir, "vectors")
 	compile := exec.CommandContext(ctx, "g++", "-O3", "-march=native", "-x", "c++", "-o", program, "-")
@@ -89,19 +89,19 @@ func (b *bench) startVectorPeer(ctx context.Context, d *vectorData) (*vectorPeer
 
 func (p *vectorPeer) stop() {
 	_ = p.in.Close()
-	_ = p.cmd.Wait() // ask has reported any failure
+	_ = p.cmd.Wait() // call has already reported any failure
 }
 
-// searched is the outcome of a series of queries.
-type searched struct {
-	seconds float64    // of CPU time, for all
-	found   [][]string // for each query
+// searchResult is the result of a batch of queries.
+type searchResult struct {
+	seconds float64    // total CPU time
+	found   [][]string // result IDs per query
 }
 
-func (s searched) microseconds() float64 { return s.seconds * 1e6 / float64(len(s.found)) }
+func (s searchResult) microseconds() float64 { return s.seconds * 1e6 / float64(len(s.found)) }
 
-// recall returns the share of the true neighbours that were found.
-func (s searched) recall(truth searched) float64 {
+// recall returns the fraction of the true nearest neighbors that s contains.
+func (s searchResult) recall(truth searchResult) float64 {
 	hits, all := 0, 0
 	for i, want := range truth.found[:min(len(truth.found), len(s.found))] {
 		for _, id := range want {
@@ -113,16 +113,16 @@ func (s searched) recall(truth searched) float64 {
 	return float64(hits) / float64(all)
 }
 
-func (p *vectorPeer) ask(order string, arg int) (s searched, err error) {
-	if _, err := fmt.Fprintln(p.in, order, arg); err != nil {
+func (p *vectorPeer) call(command string, arg int) (s searchResult, err error) {
+	if _, err := fmt.Fprintln(p.in, command, arg); err != nil {
 		return s, err
 	}
 	line, err := p.out.ReadString('\n')
 	if err != nil {
 		return s, fmt.Errorf("read the peer's reply: %w", err)
 	}
-	words := strings.Fields(line)
-	s.found = slices.Collect(slices.Chunk(words[1:], neighbours))
-	s.seconds, err = strconv.ParseFloat(words[0], 64)
+	fields := strings.Fields(line)
+	s.found = slices.Collect(slices.Chunk(fields[1:], neighbors))
+	s.seconds, err = strconv.ParseFloat(fields[0], 64)
 	return s, err
 }

@@ -8,11 +8,10 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// writer is a client that writes one key after the other and remembers which were
-// acknowledged.
+// writer is a client that writes sequential keys and records which writes were acknowledged.
 type writer struct {
 	prefix   string
-	isolated bool // it has no sentinel and stays with the first master
+	isolated bool // bypasses the sentinels and stays connected to the initial master
 	client   *redis.Client
 	done     chan struct{}
 	acks     []ack // owned by the writer until done is closed
@@ -23,14 +22,14 @@ type ack struct {
 	key int
 }
 
-// pause between a writer's writes makes about 700 a second.
+// A pause after each write limits a writer to about 700 writes per second.
 const (
 	pause      = 1300 * time.Microsecond
 	retryAfter = 5 * time.Millisecond
 )
 
-// startWriters starts two failover clients; where a master will be cut off, one of them,
-// and a client that is cut off together with it.
+// startWriters starts two Sentinel-aware writers. In the partition scenario the second one instead
+// connects directly to the master and is partitioned with it.
 func (d *deployment) startWriters(ctx context.Context) []*writer {
 	var writers []*writer
 	for i := range 2 {
@@ -47,13 +46,13 @@ func (d *deployment) startWriters(ctx context.Context) []*writer {
 	return writers
 }
 
-// failoverClient is go-redis's own, set to look for the master at once and not in steps of
-// its patience: the servers are measured.
+// failoverClient returns a go-redis failover client without retries or backoff, so that the measured
+// outage is due to the servers alone.
 func (d *deployment) failoverClient() *redis.Client {
 	o := &redis.FailoverOptions{MasterName: masterName, Protocol: 2, DisableIdentity: true,
 		MaxRetries: -1, DialerRetries: 1,
 		PipelinePoolSize: -1,
-		PoolSize:         10_000} // it counts failed dials, and rests for a second after that number
+		PoolSize:         10_000} // go-redis backs off for a second after PoolSize failed dials
 	for _, p := range d.sentinels {
 		o.SentinelAddrs = append(o.SentinelAddrs, p.Addr())
 	}
@@ -76,7 +75,7 @@ func (w *writer) run(ctx context.Context) {
 
 func (w *writer) name(key int) string { return fmt.Sprintf("%s:%d", w.prefix, key) }
 
-// outage is the longest time without an acknowledged write since shortly before the fault.
+// outage returns the longest gap between acknowledged writes that ends after the fault.
 func (w *writer) outage(fault time.Time) time.Duration {
 	longest := time.Duration(0)
 	for i := 1; i < len(w.acks); i++ {
@@ -96,22 +95,22 @@ func (w *writer) lost(ctx context.Context, c *redis.Client) (int, error) {
 		for i, a := range chunk {
 			keys[i] = w.name(a.key)
 		}
-		there, err := c.Exists(ctx, keys...).Result()
+		existing, err := c.Exists(ctx, keys...).Result()
 		if err != nil {
 			return 0, err
 		}
-		n += len(chunk) - int(there)
+		n += len(chunk) - int(existing)
 	}
 	return n, nil
 }
 
-// silent keeps go-redis from telling of every dial that fails during an outage.
-type silent struct{}
+// nopLogger suppresses the go-redis log line for each failed dial during an outage.
+type nopLogger struct{}
 
-func (silent) Printf(context.Context, string, ...any) {}
+func (nopLogger) Printf(context.Context, string, ...any) {}
 
-// countLost adds what the writers went through. They have ended.
-func (d *deployment) countLost(ctx context.Context, f figures, writers []*writer, w *watch) error {
+// countLost adds lost writes, acknowledged writes and the outage to f. The writers must have stopped.
+func (d *deployment) countLost(ctx context.Context, f metrics, writers []*writer, w *observer) error {
 	s := d.sentinels[0]
 	for _, p := range d.sentinels {
 		if p.Port != w.dead {

@@ -15,33 +15,34 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// atOnce is the third setting of part moves, next to [ours] and [theirs], which move slots key by key.
-const atOnce = "at once"
+// atomicMigration is the configuration that uses atomic slot migration. [vedetteSide] and [redisSide]
+// migrate key by key. The value is a journal key.
+const atomicMigration = "at once"
 
-// The cases of part moves.
+// Cases of the moves suite.
 const (
 	movingKeys = "keys"
 	movingHash = "hash"
 )
 
-// movedSlots is how many slots of the first master move, from the first one on.
+// movedSlots is the number of slots that each case migrates, starting at slot 0.
 var movedSlots = map[string]int{movingKeys: 1000, movingHash: 1}
 
-func movesPart() part {
-	return part{
-		name: "moves", title: "Slots that move", run: runMoves, report: reportMoves,
-		cases: func(*options) []measured {
-			return []measured{{movingKeys, "61 000 keys of 100 B in 1000 slots"}, {movingHash, "a hash of two million fields"}}
+func migrationSuite() suite {
+	return suite{
+		name: "moves", title: "Slot migration", run: runMoves, report: reportMoves,
+		cases: func(*options) []benchCase {
+			return []benchCase{{movingKeys, "61 000 keys of 100 B in 1000 slots"}, {movingHash, "a hash of two million fields"}}
 		},
 	}
 }
 
 func runMoves(ctx context.Context, b *bench) error {
-	settings := []string{ours, theirs, atOnce}
+	settings := []string{vedetteSide, redisSide, atomicMigration}
 	for pair := range b.pairs {
 		for i := range settings {
 			setting := settings[(pair+i)%len(settings)]
-			for _, c := range b.wants(pair, setting) {
+			for _, c := range b.pendingCases(pair, setting) {
 				f, err := b.moveSlots(ctx, setting, c.name)
 				if err == nil {
 					err = b.journal.add(c.name, setting, pair, f)
@@ -55,11 +56,12 @@ func runMoves(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// moveSlots has the first master of a new cluster give slots to the second one, while a client asks both.
-func (b *bench) moveSlots(ctx context.Context, setting, name string) (figures, error) {
-	side := ours
-	if setting == theirs {
-		side = theirs
+// moveSlots starts a cluster and migrates slots from its first master to its second, while measuring
+// PING latency on both.
+func (b *bench) moveSlots(ctx context.Context, setting, name string) (metrics, error) {
+	side := vedetteSide
+	if setting == redisSide {
+		side = redisSide
 	}
 	c, err := b.startCluster(ctx, side, 3, 3, 15*time.Second)
 	if err != nil {
@@ -71,7 +73,7 @@ func (b *bench) moveSlots(ctx context.Context, setting, name string) (figures, e
 		return nil, err
 	}
 	command := []string{b.vedette, "cluster", "move", "--to", target.Addr(), fmt.Sprintf("0-%d", movedSlots[name]-1)}
-	if setting != atOnce {
+	if setting != atomicMigration {
 		var ids [2]string
 		for i := range ids {
 			if ids[i], err = c.ID(ctx, i); err != nil {
@@ -81,18 +83,18 @@ func (b *bench) moveSlots(ctx context.Context, setting, name string) (figures, e
 		command = []string{"redis-cli", "--cluster", "reshard", source.Addr(), "--cluster-from", ids[0], "--cluster-to", ids[1],
 			"--cluster-slots", strconv.Itoa(movedSlots[name]), "--cluster-timeout", "60000", "--cluster-yes"}
 	}
-	waits := pingAll(ctx, source.Process, target.Process)
+	latencies := pingAll(ctx, source.Process, target.Process)
 	start := time.Now()
 	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
-	took := time.Since(start)
-	all := waits()
+	elapsed := time.Since(start)
+	all := latencies()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %.500s", err, out)
 	}
-	return figures{"s": took.Seconds(), "p99_ms": quantile(all, 0.99), "longest_ms": slices.Max(all)}, nil
+	return metrics{"s": elapsed.Seconds(), "p99_ms": quantile(all, 0.99), "longest_ms": slices.Max(all)}, nil
 }
 
-// fillSlots writes what is to move.
+// fillSlots writes the data to be migrated.
 func fillSlots(ctx context.Context, p *process, name string, quick bool) error {
 	c := p.client()
 	defer c.Close()
@@ -116,18 +118,18 @@ func fillSlots(ctx context.Context, p *process, name string, quick bool) error {
 		return nil
 	}
 	for from := 0; from < fields; from += batch {
-		var words []any
+		var args []any
 		for i := from; i < from+batch; i++ {
-			words = append(words, "field"+strconv.Itoa(i), "value"+strconv.Itoa(i))
+			args = append(args, "field"+strconv.Itoa(i), "value"+strconv.Itoa(i))
 		}
-		if err := c.HSet(ctx, "{"+tags[0]+"}hash", words...).Err(); err != nil {
+		if err := c.HSet(ctx, "{"+tags[0]+"}hash", args...).Err(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// slotTags are hash tags, one for each of the first n slots.
+// slotTags returns a hash tag for each of the first n slots.
 func slotTags(n int) (tags []string) {
 	bySlot := make(map[int]string, n)
 	for i := 0; len(bySlot) < n; i++ {
@@ -141,10 +143,11 @@ func slotTags(n int) (tags []string) {
 	return tags
 }
 
-// pingAll asks each server again and again, and returns what ends that and says how long the answers took, in ms.
+// pingAll pings each server continuously. The returned function stops the pings and returns their
+// latencies in ms.
 func pingAll(ctx context.Context, servers ...*child.Process) (end func() []float64) {
 	ctx, stop := context.WithCancel(ctx)
-	waits := make([][]float64, len(servers))
+	latencies := make([][]float64, len(servers))
 	var wg sync.WaitGroup
 	for i, p := range servers {
 		wg.Go(func() {
@@ -153,7 +156,7 @@ func pingAll(ctx context.Context, servers ...*child.Process) (end func() []float
 			for ctx.Err() == nil {
 				start := time.Now()
 				if c.Ping(context.WithoutCancel(ctx)).Err() == nil {
-					waits[i] = append(waits[i], milliseconds(time.Since(start)))
+					latencies[i] = append(latencies[i], milliseconds(time.Since(start)))
 				}
 				_ = sleep(ctx, time.Millisecond)
 			}
@@ -162,23 +165,23 @@ func pingAll(ctx context.Context, servers ...*child.Process) (end func() []float
 	return func() []float64 {
 		stop()
 		wg.Wait()
-		return slices.Concat(waits...)
+		return slices.Concat(latencies...)
 	}
 }
 
-func reportMoves(t *table, j *journal, cases []measured) {
-	t.head = []string{"", "at once", "key by key", "Redis, key by key", "key by key, ratio"}
+func reportMoves(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"", "atomic", "key by key", "Redis, key by key", "key by key, ratio"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue
 		}
 		for _, row := range []struct {
-			figure, title string
+			metric, title string
 			digits        int
-		}{{"s", "s", 2}, {"p99_ms", "PING meanwhile, p99, ms", 2}, {"longest_ms", "PING meanwhile, the longest, ms", 0}} {
-			t.row(c.title+": "+row.title, mid(j.values(c.name, atOnce, row.figure), row.digits), mid(j.values(c.name, ours, row.figure), row.digits),
-				mid(j.values(c.name, theirs, row.figure), row.digits), spread(j.over(c.name, ours, theirs, row.figure), 2))
+		}{{"s", "s", 2}, {"p99_ms", "PING p99, ms", 2}, {"longest_ms", "PING max, ms", 0}} {
+			t.row(c.title+": "+row.title, formatMedian(j.values(c.name, atomicMigration, row.metric), row.digits), formatMedian(j.values(c.name, vedetteSide, row.metric), row.digits),
+				formatMedian(j.values(c.name, redisSide, row.metric), row.digits), formatQuartiles(j.ratiosBetween(c.name, vedetteSide, redisSide, row.metric), 2))
 		}
 	}
-	t.note("Three masters, `redis-cli` or `vedette cluster move`, and the clients share two cores.")
+	t.note("The masters, the migration tool and the clients share two cores.")
 }

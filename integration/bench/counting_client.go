@@ -15,77 +15,77 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
-// repeated is a command, or a pipeline of one, whose replies always have as many lines, so
-// that a client need only count them. redis-benchmark makes an object of every element
-// it reads: it is at its limit before either server is, and measures itself.
-type repeated struct {
-	requests [][]byte // sent in turn
-	lines    int      // of the replies to one
+// requestPool holds pre-encoded requests whose replies all have the same number of lines, so that the
+// client can count lines instead of parsing them. redis-benchmark allocates an object per reply element
+// and saturates before either server does.
+type requestPool struct {
+	requests [][]byte // sent round-robin; each is a full pipeline
+	lines    int      // reply lines per request
 }
 
-// drawnRequests is how many requests are made where each must differ.
-const drawnRequests = 1 << 14
+// randomPoolSize is the number of requests generated for a command with random arguments.
+const randomPoolSize = 1 << 14
 
-// newRepeated makes the requests of a load, and finds out how long a reply is by sending
-// one command.
-func newRepeated(addr string, l typeLoad) (repeated, error) {
-	words := strings.Fields(l.command)
-	for i := range words {
-		words[i] = strings.ReplaceAll(words[i], blank, " ")
+// newRequestPool encodes the requests of a workload. It sends the command once to learn the length of
+// its reply.
+func newRequestPool(addr string, l typeLoad) (requestPool, error) {
+	args := strings.Fields(l.command)
+	for i := range args {
+		args[i] = strings.ReplaceAll(args[i], escapedSpace, " ")
 	}
-	one, err := countLines(addr, words)
+	replyLines, err := countLines(addr, args)
 	if err != nil {
-		return repeated{}, err
+		return requestPool{}, err
 	}
 	after := strings.Fields(l.after)
 	if len(after) > 0 {
 		lines, err := countLines(addr, after)
 		if err != nil {
-			return repeated{}, err
+			return requestPool{}, err
 		}
-		one += lines
+		replyLines += lines
 	}
-	r := repeated{lines: one * l.pipeline, requests: make([][]byte, 1)}
-	if strings.Contains(l.command, randomWord) {
-		r.requests = make([][]byte, drawnRequests)
+	r := requestPool{lines: replyLines * l.pipeline, requests: make([][]byte, 1)}
+	if strings.Contains(l.command, randPlaceholder) {
+		r.requests = make([][]byte, randomPoolSize)
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
 	for i := range r.requests {
 		for range l.pipeline {
-			r.requests[i] = appendDrawn(r.requests[i], words, rng, l.spread)
+			r.requests[i] = appendRandomized(r.requests[i], args, rng, l.randRange)
 			if len(after) > 0 {
-				r.requests[i] = appendWords(r.requests[i], after...)
+				r.requests[i] = appendCommand(r.requests[i], after...)
 			}
 		}
 	}
 	return r, nil
 }
 
-// blank is a space within a word of a command.
-const blank = "␣"
+// escapedSpace stands for a space inside a command argument.
+const escapedSpace = "␣"
 
-// randomWord is what redis-benchmark replaces by a number below spread.
-const randomWord = "__rand_int__"
+// randPlaceholder is replaced by a random number below typeLoad.randRange, as in redis-benchmark.
+const randPlaceholder = "__rand_int__"
 
-func appendDrawn(out []byte, words []string, rng *rand.Rand, spread int) []byte {
-	now := make([]string, len(words))
-	for i, w := range words {
-		if now[i] = w; strings.Contains(w, randomWord) {
-			now[i] = strings.Replace(w, randomWord, fmt.Sprintf("%012d", rng.IntN(spread)), 1)
+func appendRandomized(out []byte, args []string, rng *rand.Rand, randRange int) []byte {
+	expanded := make([]string, len(args))
+	for i, w := range args {
+		if expanded[i] = w; strings.Contains(w, randPlaceholder) {
+			expanded[i] = strings.Replace(w, randPlaceholder, fmt.Sprintf("%012d", rng.IntN(randRange)), 1)
 		}
 	}
-	return appendWords(out, now...)
+	return appendCommand(out, expanded...)
 }
 
 // countLines sends a command and counts the lines of its reply.
-func countLines(addr string, words []string) (int, error) {
+func countLines(addr string, args []string) (int, error) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return 0, err
 	}
 	defer conn.Close()
 	const pong = "+PONG\r\n"
-	if _, err := conn.Write(appendWords(appendWords(nil, words...), "PING")); err != nil {
+	if _, err := conn.Write(appendCommand(appendCommand(nil, args...), "PING")); err != nil {
 		return 0, err
 	}
 	var reply []byte
@@ -102,16 +102,17 @@ func countLines(addr string, words []string) (int, error) {
 	return bytes.Count(reply, []byte("\n")) - 1, nil
 }
 
-// waiting is a connection on which replies are on their way.
-type waiting struct {
+// pendingConn is a connection with a request in flight.
+type pendingConn struct {
 	fd    int
-	left  int // lines of the replies that are missing
+	left  int // reply lines still expected
 	since time.Time
 }
 
-// repeat sends a load: a pipeline at a time on each connection.
-func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
-	r, err := newRepeated(p.Addr(), l)
+// runCounted runs a workload with the line-counting client, keeping one pipeline in flight per
+// connection.
+func (p *process) runCounted(ctx context.Context, l typeLoad) (metrics, error) {
+	r, err := newRequestPool(p.Addr(), l)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +121,7 @@ func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
 		return nil, err
 	}
 	defer syscall.Close(epoll)
-	all := map[int32]*waiting{}
+	all := map[int32]*pendingConn{}
 	defer func() {
 		for _, w := range all {
 			syscall.Close(w.fd)
@@ -131,7 +132,7 @@ func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
 		if err != nil {
 			return nil, err
 		}
-		all[int32(fd)] = &waiting{fd: fd}
+		all[int32(fd)] = &pendingConn{fd: fd}
 		if err := syscall.EpollCtl(epoll, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)}); err != nil {
 			return nil, err
 		}
@@ -141,7 +142,7 @@ func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
 		return nil, err
 	}
 	start, busyBefore := time.Now(), growth.ProcessTime()
-	took, err := r.exchange(ctx, epoll, all, l.requests/l.pipeline)
+	elapsed, err := r.exchange(ctx, epoll, all, l.requests/l.pipeline)
 	if err != nil {
 		return nil, err
 	}
@@ -150,10 +151,10 @@ func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.Sort(took)
-	at := func(share float64) float64 { return milliseconds(took[int(share*float64(len(took)-1))]) }
-	n := float64(len(took) * l.pipeline)
-	return figures{
+	slices.Sort(elapsed)
+	at := func(q float64) float64 { return milliseconds(elapsed[int(q*float64(len(elapsed)-1))]) }
+	n := float64(len(elapsed) * l.pipeline)
+	return metrics{
 		"rps": n / wall.Seconds(), "cpu_us": float64(after-before) / n / float64(time.Microsecond),
 		"p50_ms": at(0.5), "p99_ms": at(0.99), "p999_ms": at(0.999),
 		"client_busy": busy.Seconds() / wall.Seconds(),
@@ -161,10 +162,10 @@ func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
 }
 
 // exchange sends n requests and returns how long each took.
-func (r repeated) exchange(ctx context.Context, epoll int, all map[int32]*waiting, n int) ([]time.Duration, error) {
-	took := make([]time.Duration, 0, n)
+func (r requestPool) exchange(ctx context.Context, epoll int, all map[int32]*pendingConn, n int) ([]time.Duration, error) {
+	elapsed := make([]time.Duration, 0, n)
 	left := n // requests to send
-	send := func(w *waiting) error {
+	send := func(w *pendingConn) error {
 		left--
 		w.left, w.since = r.lines, time.Now()
 		_, err := syscall.Write(w.fd, r.requests[left%len(r.requests)])
@@ -178,7 +179,7 @@ func (r repeated) exchange(ctx context.Context, epoll int, all map[int32]*waitin
 		}
 	}
 	events, buf := make([]syscall.EpollEvent, len(all)), make([]byte, 64<<10)
-	for len(took) < n {
+	for len(elapsed) < n {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -199,9 +200,9 @@ func (r repeated) exchange(ctx context.Context, epoll int, all map[int32]*waitin
 				continue
 			}
 			if w.left < 0 {
-				return nil, fmt.Errorf("replies of %d lines are %d longer than the first", r.lines, -w.left)
+				return nil, fmt.Errorf("expected %d reply lines, got %d more", r.lines, -w.left)
 			}
-			took = append(took, time.Since(w.since))
+			elapsed = append(elapsed, time.Since(w.since))
 			if left > 0 {
 				if err := send(w); err != nil {
 					return nil, err
@@ -209,7 +210,7 @@ func (r repeated) exchange(ctx context.Context, epoll int, all map[int32]*waitin
 			}
 		}
 	}
-	return took, nil
+	return elapsed, nil
 }
 
 // connect returns a blocking socket, connected to a server on loopback.

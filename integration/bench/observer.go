@@ -12,48 +12,49 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// event is what a sentinel published.
+// event is a Pub/Sub event published by a sentinel.
 type event struct {
 	at       time.Time
-	sentinel int // its port
+	sentinel int // port of the publishing sentinel
 	name     string
 	payload  string
 }
 
-// watch listens to all sentinels and, from begin on, keeps asking each for the master.
-type watch struct {
-	ctx     context.Context // of the asking goroutines; ends with close
-	stop    context.CancelFunc
-	wg      sync.WaitGroup
-	sent    []*process // the sentinels
-	oldAddr string
-	start   time.Time // of the fault
+// observer records the events of all sentinels. After begin, it also polls each of them for the master
+// address.
+type observer struct {
+	ctx       context.Context // canceled by close
+	stop      context.CancelFunc
+	wg        sync.WaitGroup
+	sentinels []*process
+	oldAddr   string
+	start     time.Time // when the fault was injected
 	// onElected is called with a sentinel's port at the first +elected-leader.
 	onElected func(port int)
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	events  []event
-	answers map[int]answer // by port: the first that named another address
+	replies map[int]masterReply // by sentinel port: its first reply with a new master address
 	elected bool
-	dead    int // the sentinel that onElected was called for
+	dead    int // port of the killed sentinel, if any
 }
 
-type answer struct {
+type masterReply struct {
 	at   time.Time
 	addr string
 }
 
-// watch subscribes to every sentinel.
-func (d *deployment) watch(ctx context.Context) *watch {
-	w := &watch{sent: d.sentinels, oldAddr: d.set.Addr(0), answers: map[int]answer{}}
+// observe subscribes to the events of every sentinel.
+func (d *deployment) observe(ctx context.Context) *observer {
+	w := &observer{sentinels: d.sentinels, oldAddr: d.set.Addr(0), replies: map[int]masterReply{}}
 	w.ctx, w.stop = context.WithCancel(ctx)
 	for _, p := range d.sentinels {
 		c := p.client()
 		sub := c.PSubscribe(w.ctx, "*")
-		_, _ = sub.Receive(w.ctx) // subscribed
+		_, _ = sub.Receive(w.ctx) // wait for the subscription confirmation
 		w.wg.Go(func() {
 			defer c.Close()
-			// ReceiveMessage does not end with its context.
+			// ReceiveMessage ignores context cancellation.
 			defer context.AfterFunc(w.ctx, func() { sub.Close() })()
 			w.listen(p.Port, sub)
 		})
@@ -61,12 +62,12 @@ func (d *deployment) watch(ctx context.Context) *watch {
 	return w
 }
 
-func (w *watch) close() {
+func (w *observer) close() {
 	w.stop()
 	w.wg.Wait()
 }
 
-func (w *watch) listen(port int, sub *redis.PubSub) {
+func (w *observer) listen(port int, sub *redis.PubSub) {
 	for {
 		m, err := sub.ReceiveMessage(w.ctx)
 		if w.ctx.Err() != nil {
@@ -76,11 +77,11 @@ func (w *watch) listen(port int, sub *redis.PubSub) {
 			_ = sleep(w.ctx, 50*time.Millisecond)
 			continue
 		}
-		w.note(event{time.Now(), port, m.Channel, m.Payload})
+		w.record(event{time.Now(), port, m.Channel, m.Payload})
 	}
 }
 
-func (w *watch) note(e event) {
+func (w *observer) record(e event) {
 	if e.name == "__sentinel__:hello" {
 		return
 	}
@@ -96,25 +97,25 @@ func (w *watch) note(e event) {
 	}
 }
 
-// begin notes the time of the fault and starts to ask.
-func (w *watch) begin() {
+// begin records the time of the fault and starts polling.
+func (w *observer) begin() {
 	w.mu.Lock()
 	w.start = time.Now()
 	w.mu.Unlock()
-	for _, p := range w.sent {
-		w.wg.Go(func() { w.ask(p) })
+	for _, p := range w.sentinels {
+		w.wg.Go(func() { w.poll(p) })
 	}
 }
 
-// ask polls one sentinel until it names another master.
-func (w *watch) ask(p *process) {
+// poll queries one sentinel until it reports a new master.
+func (w *observer) poll(p *process) {
 	c := p.client()
 	defer c.Close()
 	for w.ctx.Err() == nil {
 		a, err := c.Do(w.ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName).StringSlice()
 		if addr := strings.Join(a, ":"); err == nil && len(a) == 2 && addr != w.oldAddr {
 			w.mu.Lock()
-			w.answers[p.Port] = answer{time.Now(), addr}
+			w.replies[p.Port] = masterReply{time.Now(), addr}
 			w.mu.Unlock()
 			return
 		}
@@ -122,12 +123,12 @@ func (w *watch) ask(p *process) {
 	}
 }
 
-// waitAnswers waits until every sentinel that lives has named the new master.
-func (w *watch) waitAnswers(ctx context.Context, limit time.Duration) error {
+// waitNewMaster waits until every live sentinel has reported the new master.
+func (w *observer) waitNewMaster(ctx context.Context, limit time.Duration) error {
 	deadline := time.Now().Add(limit)
-	for !w.allAnswered() {
+	for !w.allSwitched() {
 		if time.Now().After(deadline) {
-			return errors.New("no failover that all sentinels know of")
+			return errors.New("timed out waiting for all sentinels to report the new master")
 		}
 		if err := sleep(ctx, 5*time.Millisecond); err != nil {
 			return err
@@ -136,32 +137,32 @@ func (w *watch) waitAnswers(ctx context.Context, limit time.Duration) error {
 	return nil
 }
 
-func (w *watch) allAnswered() bool {
+func (w *observer) allSwitched() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, p := range w.sent {
-		if _, ok := w.answers[p.Port]; !ok && p.Port != w.dead {
+	for _, p := range w.sentinels {
+		if _, ok := w.replies[p.Port]; !ok && p.Port != w.dead {
 			return false
 		}
 	}
 	return true
 }
 
-// newAddr is the address the sentinels named.
-func (w *watch) newAddr() string {
+// newAddr returns the new master's address as reported by the sentinels.
+func (w *observer) newAddr() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, a := range w.answers {
+	for _, a := range w.replies {
 		return a.addr
 	}
 	return ""
 }
 
-// figures are the times since the fault.
-func (w *watch) figures() figures {
+// metrics returns the event times, in ms since the fault, and the counts of false alarms.
+func (w *observer) metrics() metrics {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	f := figures{"false_failovers": float64(w.falseFailovers()), "false_sdown": float64(w.falseSdown())}
+	f := metrics{"false_failovers": float64(w.falseFailovers()), "false_sdown": float64(w.falseSdown())}
 	since := func(t time.Time) float64 { return milliseconds(t.Sub(w.start)) }
 	for _, e := range w.events {
 		name := map[string]string{"+sdown": "sdown_ms", "+odown": "odown_ms", "+elected-leader": "elected_ms", "+switch-master": "switch_ms"}[e.name]
@@ -176,7 +177,7 @@ func (w *watch) figures() figures {
 		}
 	}
 	var at []time.Time
-	for _, a := range w.answers {
+	for _, a := range w.replies {
 		at = append(at, a.at)
 	}
 	first, last := slices.MinFunc(at, time.Time.Compare), slices.MaxFunc(at, time.Time.Compare)
@@ -184,24 +185,24 @@ func (w *watch) figures() figures {
 	return f
 }
 
-// falseFailovers is how many switches a sentinel saw beyond the one that was due. The
+// falseFailovers returns the largest number of extra +switch-master events from any sentinel. The
 // caller holds mu.
-func (w *watch) falseFailovers() int {
-	most := 0
-	for _, p := range w.sent {
+func (w *observer) falseFailovers() int {
+	maxExtra := 0
+	for _, p := range w.sentinels {
 		n := 0
 		for _, e := range w.events {
 			if e.sentinel == p.Port && e.name == "+switch-master" {
 				n++
 			}
 		}
-		most = max(most, n-1)
+		maxExtra = max(maxExtra, n-1)
 	}
-	return most
+	return maxExtra
 }
 
-// falseSdown counts masters believed down that were not. The caller holds mu.
-func (w *watch) falseSdown() int {
+// falseSdown counts +sdown events for healthy masters. The caller holds mu.
+func (w *observer) falseSdown() int {
 	n := 0
 	old := strings.Replace(w.oldAddr, ":", " ", 1)
 	for _, e := range w.events {
@@ -212,8 +213,8 @@ func (w *watch) falseSdown() int {
 	return n
 }
 
-// String lists the events, for a run that failed.
-func (w *watch) String() string {
+// String formats the recorded events for a failure message.
+func (w *observer) String() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var b strings.Builder
