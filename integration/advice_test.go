@@ -74,7 +74,7 @@ func (one *staged) test(s *set, http string) {
 	one.stage(s)
 	var first admin.Warning
 	eventually(s.t, func() error {
-		var p admin.Picture
+		var p admin.Snapshot
 		out, status := s.look(&p)
 		if status == 0 && one.passes {
 			one.stage(s)
@@ -260,7 +260,7 @@ func TestLongQuorumOfFive(t *testing.T) {
 	x := newIsles(t, 3)
 	x.watched(5)
 	x.status(1, "vedette status", 1, "The quorum is 5, and there are only 3 sentinels")
-	var p admin.Picture
+	var p admin.Snapshot
 	if err := json.Unmarshal([]byte(x.status(1, "vedette status --json", 1)), &p); err != nil || len(p.Warnings[0].Commands) != 3 {
 		t.Fatalf("%+v %v", p.Warnings, err)
 	}

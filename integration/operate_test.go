@@ -45,7 +45,7 @@ func TestToolsPage(t *testing.T) {
 			} else if out, status := s.tool("history"); status != 1 || !strings.Contains(out, "Redis's sentinels") {
 				t.Errorf("history = %d\n%s", status, out)
 			}
-			var p admin.Picture
+			var p admin.Snapshot
 			s.look(&p)
 			for _, n := range s.data {
 				if n.Addr() != p.Masters[0].Addr {
@@ -108,10 +108,10 @@ func (s *set) elsewhere(args ...string) {
 	}
 }
 
-func (s *set) look(p *admin.Picture) (out string, status int) {
+func (s *set) look(p *admin.Snapshot) (out string, status int) {
 	s.t.Helper()
 	out, status = s.tool("status", "--json")
-	*p = admin.Picture{}
+	*p = admin.Snapshot{}
 	if err := json.Unmarshal([]byte(out), p); err != nil || len(p.Masters) == 0 {
 		s.t.Fatalf("%v: %s", err, out)
 	}

@@ -78,8 +78,8 @@ func access(c *cli.Context) (a admin.Access, err error) {
 	if c.IsSet("data-user") {
 		a.Node.Username = c.String("data-user")
 	}
-	if a.Patience = c.Duration("timeout"); a.Patience == 0 {
-		a.Patience = promptPatience
+	if a.Timeout = c.Duration("timeout"); a.Timeout == 0 {
+		a.Timeout = promptPatience
 	}
 	own, err := password(c.String("data-password-file"), "VEDETTE_DATA_PASSWORD")
 	if own != "" {

@@ -59,8 +59,8 @@ work: the file cannot be used, or a server cannot be reached.
 				}
 				findings, files = append(findings, found...), append(files, lines)
 			}
-			findings = append(findings, audit.Together(files)...)
-			audit.Order(findings)
+			findings = append(findings, audit.CrossCheck(files)...)
+			audit.Sort(findings)
 			if c.Bool("json") {
 				if err := writeJSON(std.Out, findings); err != nil {
 					return err
@@ -92,15 +92,15 @@ func checkConf(c *cli.Context, path string) ([]audit.Finding, audit.File, error)
 	if isSentinel {
 		rules = audit.Sentinel
 	}
-	usable, refused := audit.Sift(ds, func(ds []conf.Directive) error { return load(path, ds) })
-	findings = slices.Concat(audit.Settle(append(findings, refused...), rules(ds)), settings.findings(path, usable))
+	usable, refused := audit.FilterValid(ds, func(ds []conf.Directive) error { return load(path, ds) })
+	findings = slices.Concat(audit.Merge(append(findings, refused...), rules(ds)), settings.findings(path, usable))
 	if nodes := audit.NodesFile(ds); nodes != "" && !isSentinel {
 		if text, err := os.ReadFile(nodes); err == nil && len(text) > 0 {
 			findings = append(findings, checkNodes(nodes, text)...)
 		}
 	}
 	if c.Bool("live") {
-		live := audit.Live{Dial: settings.dial, Patience: c.Duration("timeout")}
+		live := audit.Live{Dial: settings.dial, Timeout: c.Duration("timeout")}
 		try := live.Server
 		if isSentinel {
 			try = live.Sentinel
@@ -190,7 +190,7 @@ func (s *confSettings) findings(path string, ds []conf.Directive) (list []audit.
 		if bad, ok := m.Err.(*conf.Error); ok {
 			f.File, f.Line, f.Text = bad.Pos.File, bad.Pos.Line, bad.Err.Error()
 			if i := slices.IndexFunc(ds, func(d conf.Directive) bool { return d.Pos == bad.Pos }); i >= 0 {
-				f.Directive = audit.Subject(ds[i].Text)
+				f.Directive = audit.DirectiveName(ds[i].Text)
 			}
 		}
 		list = append(list, f)

@@ -78,9 +78,9 @@ func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w. vedette why %s says more", explain(err), admin.ShellWord(m.Name))
+		return fmt.Errorf("%w. vedette why %s says more", explain(err), admin.ShellQuote(m.Name))
 	case !f.Succeeded():
-		return fmt.Errorf("%s is still the master: %s. vedette why %s says more", f.Old, admin.Printable(f.Outcome), admin.ShellWord(m.Name))
+		return fmt.Errorf("%s is still the master: %s. vedette why %s says more", f.Old, admin.Printable(f.Outcome), admin.ShellQuote(m.Name))
 	}
 	say(std.Out, "%s is the master now, %s.", f.New, diagnosis.Loss(f.Lost))
 	if f.Lost > 0 {

@@ -43,8 +43,8 @@ func masterCommand(c cli.Command, flags []cli.Flag, act func(*cli.Context, *admi
 }
 
 // lookAt asks all sentinels and servers, and returns the master that the command is about.
-func lookAt(c *cli.Context, d *admin.Deployment) (*admin.Picture, *admin.Master, error) {
-	p := d.Look(c.Context)
+func lookAt(c *cli.Context, d *admin.Deployment) (*admin.Snapshot, *admin.Master, error) {
+	p := d.Inspect(c.Context)
 	switch len(p.Masters) {
 	case 1:
 		return p, &p.Masters[0], nil
@@ -54,7 +54,7 @@ func lookAt(c *cli.Context, d *admin.Deployment) (*admin.Picture, *admin.Master,
 	return nil, nil, ambiguous(p)
 }
 
-func ambiguous(p *admin.Picture) error {
+func ambiguous(p *admin.Snapshot) error {
 	var names []string
 	for i := range p.Masters {
 		names = append(names, p.Masters[i].Name)
@@ -65,7 +65,7 @@ func ambiguous(p *admin.Picture) error {
 // lookAtAll is lookAt for commands that take the name of a cluster, too: then it returns all of its masters, first
 // those with the worst trouble.
 func lookAtAll(c *cli.Context, d *admin.Deployment) ([]admin.Master, error) {
-	p := d.Look(c.Context)
+	p := d.Inspect(c.Context)
 	switch {
 	case len(p.Masters) == 0:
 		return nil, nobodyKnows(p, d.Access())
@@ -77,7 +77,7 @@ func lookAtAll(c *cli.Context, d *admin.Deployment) ([]admin.Master, error) {
 }
 
 // nobodyKnows says why there is no master in a picture.
-func nobodyKnows(p *admin.Picture, a admin.Access) error {
+func nobodyKnows(p *admin.Snapshot, a admin.Access) error {
 	var refusals []string
 	text, help := "no sentinel answers", "name others with --sentinel"
 	for i := range p.Sentinels {
@@ -151,7 +151,7 @@ func historyCommand(std Streams) *cli.Command {
 		}
 		records, err := d.History(c.Context, d.Access().Master, c.Int("count"))
 		switch {
-		case admin.Unknown(err):
+		case admin.IsUnknownCommand(err):
 			return errors.New("these are Redis's sentinels, which keep no history")
 		case err != nil:
 			return explain(err)

@@ -42,7 +42,7 @@ resume. vedette failover still works.
 				return err
 			}
 			say(std.Out, "Automatic failovers of %s are paused%s. vedette resume %s ends that.",
-				admin.Printable(m.Name), until, admin.ShellWord(m.Name))
+				admin.Printable(m.Name), until, admin.ShellQuote(m.Name))
 		}
 		return nil
 	})
@@ -73,7 +73,7 @@ func resumeCommand(std Streams) *cli.Command {
 // tell has a sentinel change something that all agree on.
 func tell(c *cli.Context, d *admin.Deployment, m *admin.Master, args []any) error {
 	err := d.Propose(c.Context, m.Source, args...)
-	if admin.Unknown(err) {
+	if admin.IsUnknownCommand(err) {
 		return errors.New("these are Redis's sentinels, which cannot pause")
 	}
 	return explain(err)

@@ -50,7 +50,7 @@ func statusCommand(std Streams) *cli.Command {
 			}
 			switch {
 			case !c.Bool("watch"):
-				p := admin.AfterElection(c.Context, d.Look, (*admin.Picture).Electing)
+				p := admin.AfterElection(c.Context, d.Inspect, (*admin.Snapshot).Electing)
 				if len(p.Masters) == 0 { // the address may be that of a cluster's node
 					if _, err := d.Cluster(c.Context, a.Sentinels); err == nil {
 						return clusterStatus(c, std, d, a.Sentinels)
@@ -94,11 +94,11 @@ func after(err error, h admin.Health) error {
 	return statusError(int(h))
 }
 
-func showStatus(out io.Writer, p *admin.Picture, s console.Style) error {
+func showStatus(out io.Writer, p *admin.Snapshot, s console.Style) error {
 	return print(out, console.Status(p, s))
 }
 
-func jsonStatus(out io.Writer, p *admin.Picture, _ console.Style) error {
+func jsonStatus(out io.Writer, p *admin.Snapshot, _ console.Style) error {
 	return writeJSON(out, p)
 }
 
@@ -113,12 +113,12 @@ func writeJSON(out io.Writer, v any) error {
 // watchStatus writes one picture after the other, for files, pipes and programs. The exit status is
 // that of the last.
 func watchStatus(ctx context.Context, d *admin.Deployment, std Streams, every time.Duration,
-	show func(io.Writer, *admin.Picture, console.Style) error) error {
+	show func(io.Writer, *admin.Snapshot, console.Style) error) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	last := admin.Healthy
 	for {
-		p := d.Look(ctx)
+		p := d.Inspect(ctx)
 		if ctx.Err() != nil { // it broke off
 			return statusError(int(last))
 		}

@@ -42,7 +42,7 @@ func topCommand(std Streams) *cli.Command {
 }
 
 func topOptions(c *cli.Context, std Streams) top.Options {
-	return top.Options{In: std.In, Out: std.Out, Every: c.Duration("every"), Color: screenStyle(std.Out).Color}
+	return top.Options{In: std.In, Out: std.Out, Interval: c.Duration("every"), Color: screenStyle(std.Out).Color}
 }
 
 const topDescription = `q ends it, space holds the screen, tab shows the next master.

@@ -15,88 +15,88 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Access says how to reach a deployment.
+// Access holds the addresses and credentials needed to connect to a deployment.
 type Access struct {
-	Sentinels []string       // host:port; one that answers is enough, the others are found through it
-	Master    string         // the one master that counts; "": all that the sentinels watch
+	Sentinels []string       // seed addresses (host:port); the other sentinels are discovered
+	Master    string         // master to operate on; empty means all
 	Sentinel  client.Options // TLS and credentials for sentinels
-	Node      client.Options // the same for data servers
-	// Patience is how long it may take to connect, and to answer a question; 0 means 1 s.
-	Patience time.Duration
+	Node      client.Options // TLS and credentials for data servers
+	// Timeout limits each connection attempt and each request. The default is 1 s.
+	Timeout time.Duration
 }
 
-const defaultPatience = time.Second
+const defaultTimeout = time.Second
 
-// Deployment keeps a connection to each sentinel and data server it was asked to talk to.
-// Safe for concurrent use: questions to one address wait for each other.
+// Deployment caches one connection per sentinel and data server. It is safe for concurrent use;
+// requests to the same address are serialized.
 type Deployment struct {
 	access Access
 
-	mu    sync.Mutex // guards lines; not held while talking
-	lines map[string]*line
+	mu    sync.Mutex // guards conns; not held during I/O
+	conns map[string]*lazyConn
 }
 
-// line is a connection that is made when it is needed, and again after a failure.
-type line struct {
+// lazyConn is a connection that is dialed on first use and redialed after a failure.
+type lazyConn struct {
 	addr string
 	o    client.Options
 
-	mu   sync.Mutex // held for one conversation
-	conn *client.Conn
-	used time.Time // when it answered last
+	mu       sync.Mutex // held for the duration of a request
+	conn     *client.Conn
+	lastUsed time.Time // time of the last reply
 }
 
-// Open returns a deployment without connecting to anything yet. Call Close at the end.
+// Open returns a Deployment that connects on demand. The caller must call Close.
 func Open(a Access) *Deployment {
-	if a.Patience == 0 {
-		a.Patience = defaultPatience
+	if a.Timeout == 0 {
+		a.Timeout = defaultTimeout
 	}
 	a.Sentinels = slices.Clone(a.Sentinels)
-	return &Deployment{access: a, lines: map[string]*line{}}
+	return &Deployment{access: a, conns: map[string]*lazyConn{}}
 }
 
-// Access returns what the deployment was opened with.
+// Access returns the settings passed to Open, with defaults applied.
 func (d *Deployment) Access() Access { return d.access }
 
 // Close closes all connections.
 func (d *Deployment) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, l := range d.lines {
+	for _, l := range d.conns {
 		l.mu.Lock()
-		l.hangUp()
+		l.disconnect()
 		l.mu.Unlock()
 	}
-	clear(d.lines)
+	clear(d.conns)
 }
 
-// Sentinel asks one sentinel. An error reply is a [*resp.Error], as in [client.Conn.Do]. An
-// answer may take until the deadline of ctx, or [Access.Patience] if it has none.
+// Sentinel sends a command to one sentinel. An error reply is returned as a [*resp.Error], as in
+// [client.Conn.Do]. It waits until the deadline of ctx, or for [Access.Timeout] if there is none.
 func (d *Deployment) Sentinel(ctx context.Context, addr string, args ...any) (resp.Value, error) {
-	return first(d.askSentinel(ctx, addr, args))
+	return firstReply(d.querySentinel(ctx, addr, args))
 }
 
-// Data asks one data server, in the same way.
+// Data is like [Deployment.Sentinel], for a data server.
 func (d *Deployment) Data(ctx context.Context, addr string, args ...any) (resp.Value, error) {
-	return first(d.askNode(ctx, addr, args))
+	return firstReply(d.queryNode(ctx, addr, args))
 }
 
-func first(answers []resp.Value, err error) (resp.Value, error) {
+func firstReply(replies []resp.Value, err error) (resp.Value, error) {
 	if err != nil {
 		return resp.Value{}, err
 	}
-	return answers[0], answers[0].Err()
+	return replies[0], replies[0].Err()
 }
 
-func (d *Deployment) askSentinel(ctx context.Context, addr string, commands ...[]any) ([]resp.Value, error) {
-	return d.line("sentinel "+addr, addr, d.access.Sentinel).ask(ctx, d.access.Patience, commands)
+func (d *Deployment) querySentinel(ctx context.Context, addr string, commands ...[]any) ([]resp.Value, error) {
+	return d.connFor("sentinel "+addr, addr, d.access.Sentinel).query(ctx, d.access.Timeout, commands)
 }
 
-func (d *Deployment) askNode(ctx context.Context, addr string, commands ...[]any) ([]resp.Value, error) {
-	return d.line("node "+addr, addr, d.access.Node).ask(ctx, d.access.Patience, commands)
+func (d *Deployment) queryNode(ctx context.Context, addr string, commands ...[]any) ([]resp.Value, error) {
+	return d.connFor("node "+addr, addr, d.access.Node).query(ctx, d.access.Timeout, commands)
 }
 
-// Any asks the sentinels of [Access] in turn until one answers, if only with an error reply.
+// Any tries the seed sentinels in order and returns the first reply, which may be an error reply.
 func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 	var reasons []string
 	for _, addr := range d.access.Sentinels {
@@ -107,12 +107,12 @@ func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 		reasons = append(reasons, addr+": "+client.Reason(err))
 	}
 	if len(reasons) == 0 {
-		return resp.Value{}, errors.New("no sentinel is named")
+		return resp.Value{}, errors.New("no sentinel address specified")
 	}
-	return resp.Value{}, fmt.Errorf("no sentinel answers (%s); name others with --sentinel", strings.Join(reasons, "; "))
+	return resp.Value{}, fmt.Errorf("no sentinel is responding (%s); specify others with --sentinel", strings.Join(reasons, "; "))
 }
 
-// MasterName is the name of the master that counts: that of [Access], or the only one there is.
+// MasterName returns [Access.Master] or, if that is empty, the name of the only monitored master.
 func (d *Deployment) MasterName(ctx context.Context) (string, error) {
 	if d.access.Master != "" {
 		return d.access.Master, nil
@@ -127,15 +127,16 @@ func (d *Deployment) MasterName(ctx context.Context) (string, error) {
 	}
 	switch len(names) {
 	case 0:
-		return "", errors.New("the sentinels watch no master")
+		return "", errors.New("the sentinels monitor no master")
 	case 1:
 		return names[0], nil
 	}
 	return "", AmbiguousError{Names: names}
 }
 
-// chosen are the masters to look at. If none has the name, it is that of a cluster, and stands for its shards.
-func (a *Access) chosen(masters []fields) []fields {
+// filterMasters selects the masters that match a.Master. Without an exact match, the name is treated as
+// a Redis Cluster and selects all of its shards.
+func (a *Access) filterMasters(masters []fields) []fields {
 	for _, f := range masters {
 		if f["name"] == a.Master {
 			return []fields{f}
@@ -144,65 +145,66 @@ func (a *Access) chosen(masters []fields) []fields {
 	return slices.DeleteFunc(masters, func(f fields) bool { return a.Master != "" && !strings.HasPrefix(f["name"], a.Master+"/") })
 }
 
-// AmbiguousError says that a master must be named.
+// AmbiguousError is returned when several masters are monitored and none was specified.
 type AmbiguousError struct{ Names []string }
 
 func (e AmbiguousError) Error() string {
-	return fmt.Sprintf("the sentinels watch %d masters, name one: %s", len(e.Names), Printable(strings.Join(e.Names, ", ")))
+	return fmt.Sprintf("the sentinels monitor %d masters; specify one of: %s", len(e.Names), Printable(strings.Join(e.Names, ", ")))
 }
 
-// MasterAddr asks where a master is, as clients do.
+// MasterAddr resolves a master name with SENTINEL GET-MASTER-ADDR-BY-NAME, as clients do.
 func (d *Deployment) MasterAddr(ctx context.Context, name string) (addr string, err error) {
 	v, err := d.Any(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
 	if err != nil {
 		return "", err
 	}
 	if len(v.Array) != 2 {
-		return "", fmt.Errorf("the sentinels know no master %s", strconv.Quote(name))
+		return "", fmt.Errorf("the sentinels do not monitor a master named %s", strconv.Quote(name))
 	}
 	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
 }
 
-func (d *Deployment) line(key, addr string, o client.Options) *line {
+func (d *Deployment) connFor(key, addr string, o client.Options) *lazyConn {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	l := d.lines[key]
+	l := d.conns[key]
 	if l == nil {
-		l = &line{addr: addr, o: o}
-		d.lines[key] = l
+		l = &lazyConn{addr: addr, o: o}
+		d.conns[key] = l
 	}
 	return l
 }
 
-// idleAfter is when a connection has been silent for so long that it may have died unnoticed.
+// idleAfter is the idle time after which a connection is checked with PING before reuse.
 const idleAfter = time.Second
 
-// ask sends several commands in one flight, never twice. Error replies are among the answers;
-// err is of the connection. A server that does not even answer PING is given up after patience.
-func (l *line) ask(ctx context.Context, patience time.Duration, commands [][]any) ([]resp.Value, error) {
+// query pipelines the commands and never retries them. Error replies are returned as values; the error
+// is for connection failures only. The initial liveness check is limited by timeout, even if ctx allows
+// longer.
+func (l *lazyConn) query(ctx context.Context, timeout time.Duration, commands [][]any) ([]resp.Value, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.reach(ctx, patience); err != nil {
+	if err := l.ensureConnected(ctx, timeout); err != nil {
 		return nil, err
 	}
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, patience)
+		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	return l.talk(ctx, commands)
+	return l.roundTrip(ctx, commands)
 }
 
-// reach makes sure that somebody listens.
-func (l *line) reach(ctx context.Context, patience time.Duration) error {
-	if l.conn != nil && time.Since(l.used) < idleAfter {
+// ensureConnected pings an idle connection, and dials a new one if necessary.
+func (l *lazyConn) ensureConnected(ctx context.Context, timeout time.Duration) error {
+	if l.conn != nil && time.Since(l.lastUsed) < idleAfter {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	ping := [][]any{{"PING"}}
 	if l.conn != nil {
-		if _, err := l.talk(ctx, ping); err == nil {
+		if _, err := l.roundTrip(ctx, ping); err == nil {
 			return nil
 		}
 	}
@@ -211,15 +213,15 @@ func (l *line) reach(ctx context.Context, patience time.Duration) error {
 		return err
 	}
 	l.conn = conn
-	_, err = l.talk(ctx, ping)
+	_, err = l.roundTrip(ctx, ping)
 	return err
 }
 
-// talk uses the connection there is, and closes it after a failure.
-func (l *line) talk(ctx context.Context, commands [][]any) (answers []resp.Value, err error) {
+// roundTrip sends the commands and reads their replies. It closes the connection on failure.
+func (l *lazyConn) roundTrip(ctx context.Context, commands [][]any) (replies []resp.Value, err error) {
 	defer func() {
 		if err != nil {
-			l.hangUp()
+			l.disconnect()
 		}
 	}()
 	for _, c := range commands {
@@ -235,13 +237,13 @@ func (l *line) talk(ctx context.Context, commands [][]any) (answers []resp.Value
 		if err != nil && v.Err() == nil {
 			return nil, err
 		}
-		answers = append(answers, v)
+		replies = append(replies, v)
 	}
-	l.used = time.Now()
-	return answers, nil
+	l.lastUsed = time.Now()
+	return replies, nil
 }
 
-func (l *line) hangUp() {
+func (l *lazyConn) disconnect() {
 	if l.conn != nil {
 		l.conn.Close()
 		l.conn = nil

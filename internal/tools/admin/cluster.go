@@ -16,14 +16,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
-// Cluster is a Redis Cluster at one time, as its nodes describe it.
+// Cluster is a snapshot of a Redis Cluster, as reported by its nodes.
 type Cluster struct {
 	At       time.Time `json:"at"`
-	Health   Health    `json:"health"` // the worst of Warnings
-	Via      string    `json:"asked"`  // host:port of the node that was believed
-	Up       bool      `json:"up"`     // that node serves its slots
+	Health   Health    `json:"health"` // highest severity in Warnings
+	Via      string    `json:"asked"`  // host:port of the node that supplied the topology
+	Up       bool      `json:"up"`     // the Via node reports cluster_state:ok
 	Served   int       `json:"slots_served"`
-	Shards   []Shard   `json:"shards"` // in the order of their slots
+	Shards   []Shard   `json:"shards"` // ordered by first slot
 	Warnings []Warning `json:"warnings"`
 }
 
@@ -40,75 +40,76 @@ type ShardNode struct {
 	Node
 	ID     string `json:"id"`
 	Name   string `json:"hostname,omitempty"`
-	LinkUp bool   `json:"link_up"`   // of a replica to its master
-	Lag    int64  `json:"lag_bytes"` // of a replica; -1: unknown
+	LinkUp bool   `json:"link_up"`   // state of a replica's replication link
+	Lag    int64  `json:"lag_bytes"` // replication lag; -1 if unknown
 }
 
-// ErrNoCluster says that a server is no node of a cluster.
-var ErrNoCluster = errors.New("it is no node of a Redis Cluster")
+// ErrNoCluster is returned for a server that is not in cluster mode.
+var ErrNoCluster = errors.New("not a Redis Cluster node")
 
 const (
-	// askedAtOnce bounds how many nodes are asked at the same time: each tells about all others.
-	askedAtOnce = 32
-	// slotsMost is how many runs of slots a shard lists; one that was resharded often may have thousands.
-	slotsMost = 100
+	// maxConcurrentQueries limits how many nodes are queried concurrently. Each reply lists the whole
+	// cluster.
+	maxConcurrentQueries = 32
+	// maxSlotRanges limits the ranges listed per shard. Frequent resharding can leave thousands.
+	maxSlotRanges = 100
 )
 
-// Cluster asks the nodes at addrs in turn until one tells of its cluster, and then all nodes.
+// Cluster gets the topology from the first node in addrs that replies, then queries every node.
 func (d *Deployment) Cluster(ctx context.Context, addrs []string) (*Cluster, error) {
 	var failed error
 	for _, addr := range addrs {
-		answers, err := d.askNode(ctx, addr, []any{"CLUSTER", "NODES"}, []any{"CLUSTER", "INFO"})
+		replies, err := d.queryNode(ctx, addr, []any{"CLUSTER", "NODES"}, []any{"CLUSTER", "INFO"})
 		switch {
 		case err != nil:
 			failed = errors.Join(failed, errors.New(addr+": "+client.Reason(err)))
 			continue
-		case answers[0].Err() != nil:
-			if text := answers[0].Text(); !diagnosis.IsAuthError(text) { // as a sentinel answers, or a server without cluster mode
+		case replies[0].Err() != nil:
+			if text := replies[0].Text(); !diagnosis.IsAuthError(text) { // a sentinel, or cluster mode is off
 				return nil, ErrNoCluster
 			}
-			failed = errors.Join(failed, errors.New(addr+": "+answers[0].Text()))
+			failed = errors.Join(failed, errors.New(addr+": "+replies[0].Text()))
 			continue
 		}
-		f := &diagnosis.Cluster{At: time.Now(), Via: addr, Up: infoFields(answers[1].Text())["cluster_state"] == "ok",
-			Nodes: diagnosis.ParseNodes(answers[0].Text(), addr)}
-		return composeCluster(f, d.members(ctx, f)), nil
+		f := &diagnosis.Cluster{At: time.Now(), Via: addr, Up: infoFields(replies[1].Text())["cluster_state"] == "ok",
+			Nodes: diagnosis.ParseNodes(replies[0].Text(), addr)}
+		return composeCluster(f, d.queryClusterNodes(ctx, f)), nil
 	}
 	return nil, failed
 }
 
-// members asks every node for its INFO, its view of the slots, and whether it serves its own.
-func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[string]told {
+// queryClusterNodes fetches every node's INFO, slot map, cluster state and definitions.
+func (d *Deployment) queryClusterNodes(ctx context.Context, f *diagnosis.Cluster) map[string]nodeReply {
 	owners := diagnosis.Owners(f.Nodes)
 	var mu sync.Mutex
-	nodes := map[string]told{}
-	room := make(chan struct{}, askedAtOnce)
-	each(f.Nodes, func(i int, _ diagnosis.ClusterNode) {
+	nodes := map[string]nodeReply{}
+	sem := make(chan struct{}, maxConcurrentQueries)
+	forEachParallel(f.Nodes, func(i int, _ diagnosis.ClusterNode) {
 		n := &f.Nodes[i]
 		if n.Is("noaddr") || n.Is("handshake") {
 			return
 		}
-		room <- struct{}{}
-		defer func() { <-room }()
+		sem <- struct{}{}
+		defer func() { <-sem }()
 		addr := n.Addr
 		if n.Is("myself") {
-			addr = f.Via // which we reach
+			addr = f.Via // known to be reachable from here
 		}
-		answers, err := d.askNode(ctx, addr, []any{"INFO"}, []any{"CLUSTER", "NODES"}, []any{"CLUSTER", "INFO"})
+		replies, err := d.queryNode(ctx, addr, []any{"INFO"}, []any{"CLUSTER", "NODES"}, []any{"CLUSTER", "INFO"})
 		if err == nil {
-			err = cmp.Or(answers[0].Err(), answers[1].Err())
+			err = cmp.Or(replies[0].Err(), replies[1].Err())
 		}
-		t := told{err: err}
+		t := nodeReply{err: err}
 		if n.Asked = true; err != nil {
 			n.Refusal = client.Reason(err)
-			if !n.Linked && !n.Is("fail") && !n.Is("fail?") { // the other nodes say so only after their timeout
+			if !n.Linked && !n.Is("fail") && !n.Is("fail?") { // peers flag it only after the node timeout
 				n.Flags = append(n.Flags, "fail?")
 			}
 		} else {
-			t.info = new(info.ParseServer(answers[0].Text(), time.Now()))
-			n.Info, n.Down = *t.info, infoFields(answers[2].Text())["cluster_state"] == "fail"
-			n.Believe(answers[1].Text(), &owners)
-			if replies, err := d.askNode(ctx, addr, shards.DefinitionQueries()...); err == nil { // apart: they may be large
+			t.info = new(info.ParseServer(replies[0].Text(), time.Now()))
+			n.Info, n.Down = *t.info, infoFields(replies[2].Text())["cluster_state"] == "fail"
+			n.Believe(replies[1].Text(), &owners)
+			if replies, err := d.queryNode(ctx, addr, shards.DefinitionQueries()...); err == nil { // separate request: may be large
 				n.Definitions = shards.ReadDefinitions(&n.Info, replies)
 			}
 		}
@@ -119,13 +120,13 @@ func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[stri
 	return nodes
 }
 
-// composeCluster makes the picture of all answers. It does no I/O.
-func composeCluster(f *diagnosis.Cluster, nodes map[string]told) *Cluster {
+// composeCluster builds the snapshot from the replies. It does no I/O.
+func composeCluster(f *diagnosis.Cluster, nodes map[string]nodeReply) *Cluster {
 	c := &Cluster{At: f.At, Via: f.Via, Up: f.Up, Shards: []Shard{}, Warnings: diagnosis.DiagnoseCluster(f)}
 	for _, w := range c.Warnings {
 		c.Health = max(c.Health, w.Health)
 	}
-	first := map[string]int{} // slot of each shard, by its master's id
+	first := map[string]int{} // master ID -> first slot of the shard
 	for i := range f.Nodes {
 		n := &f.Nodes[i]
 		if n.Master != "" && f.Node(n.Master) != nil || n.Is("handshake") {
@@ -137,7 +138,7 @@ func composeCluster(f *diagnosis.Cluster, nodes map[string]told) *Cluster {
 			if i == 0 {
 				first[n.ID] = r.First
 			}
-			if i < slotsMost {
+			if i < maxSlotRanges {
 				s.Ranges = append(s.Ranges, r.String())
 			}
 		}
@@ -145,11 +146,11 @@ func composeCluster(f *diagnosis.Cluster, nodes map[string]told) *Cluster {
 			c.Served += s.Slots - int(n.Info.HeldSlots)
 		}
 		for _, r := range f.Replicas(n.ID) {
-			follower := shardNode(r, nodes)
-			if follower.Lag = -1; s.Master.Offset >= 0 && follower.Offset >= 0 {
-				follower.Lag = max(0, s.Master.Offset-follower.Offset)
+			replica := shardNode(r, nodes)
+			if replica.Lag = -1; s.Master.Offset >= 0 && replica.Offset >= 0 {
+				replica.Lag = max(0, s.Master.Offset-replica.Offset)
 			}
-			s.Replicas = append(s.Replicas, follower)
+			s.Replicas = append(s.Replicas, replica)
 		}
 		slices.SortFunc(s.Replicas, func(a, b ShardNode) int { return byAddr(a.Addr, b.Addr) })
 		c.Shards = append(c.Shards, s)
@@ -160,8 +161,8 @@ func composeCluster(f *diagnosis.Cluster, nodes map[string]told) *Cluster {
 	return c
 }
 
-// shardNode is a node with what it said of itself. The other nodes know whether it is up.
-func shardNode(n *diagnosis.ClusterNode, nodes map[string]told) ShardNode {
+// shardNode combines a node's own INFO with its liveness as seen by the cluster.
+func shardNode(n *diagnosis.ClusterNode, nodes map[string]nodeReply) ShardNode {
 	host, port, _ := net.SplitHostPort(n.Addr)
 	s := ShardNode{ID: n.ID, Name: n.Name, Node: node(fields{"ip": host, "port": port, "flags": strings.Join(n.Flags, ",")}, nodes, nil)}
 	s.Up = !n.Is("fail") && !n.Is("fail?") && !n.Is("noaddr")

@@ -11,8 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// Each master is asked whether it serves its slots: the first one does not know that of the others.
-func TestEveryMasterIsAsked(t *testing.T) {
+// Every master must be queried for its cluster_state, because the seed node knows only its own.
+func TestEveryMasterIsQueried(t *testing.T) {
 	var listeners [2]net.Listener
 	for i := range listeners {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -30,13 +30,13 @@ func TestEveryMasterIsAsked(t *testing.T) {
 			return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
 		})
 	}
-	d := Open(Access{Patience: time.Minute})
+	d := Open(Access{Timeout: time.Minute})
 	defer d.Close()
 	c, err := d.Cluster(t.Context(), []string{first})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Health != diagnosis.Down || c.Served != 100 || !strings.HasPrefix(c.Warnings[0].Text, second+" serves nothing") {
+	if c.Health != diagnosis.Down || c.Served != 100 || !strings.HasPrefix(c.Warnings[0].Text, second+" reports CLUSTERDOWN") {
 		t.Errorf("%+v", c)
 	}
 }

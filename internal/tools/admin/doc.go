@@ -1,12 +1,13 @@
-// Package admin reaches a deployment through its sentinels, for the tools of an operator.
+// Package admin inspects and controls a deployment through its sentinels. The operator tools are built
+// on it.
 //
 //	d := admin.Open(admin.Access{Sentinels: []string{"10.0.0.1:26379"}})
 //	defer d.Close()
-//	p := d.Look(ctx)                          // masters, replicas, sentinels, warnings
-//	v, err := d.Any(ctx, "SENTINEL", "…")     // of the first sentinel that answers
+//	p := d.Inspect(ctx)                   // masters, replicas, sentinels, warnings
+//	v, err := d.Any(ctx, "SENTINEL", "…") // reply of the first reachable sentinel
 //	v, err = d.Data(ctx, p.Masters[0].Addr, "INFO")
 //
-// It works with our sentinels and with Redis's; what only ours say is left empty for the
-// others. access.go has the connections, look.go asks, read.go makes a [Picture] of the
-// answers, and judge.go says what is wrong and what helps. The last two do no I/O.
+// It works with both Vedette sentinels and Redis Sentinel; Vedette-only fields are left empty for the
+// latter. access.go manages connections, inspect.go sends the queries, compose.go builds a [Snapshot]
+// from the replies, and facts.go prepares the input for package diagnosis. The last two do no I/O.
 package admin

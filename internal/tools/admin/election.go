@@ -5,34 +5,33 @@ import (
 	"time"
 )
 
-// ElectionLimit is how long a tool waits for sentinels that choose a leader, and electionPause the
-// time between its looks.
-const ElectionLimit, electionPause = 5 * time.Second, 250 * time.Millisecond
+// ElectionTimeout is how long a tool waits for the sentinels to elect a Raft leader. It polls every
+// electionPollInterval.
+const ElectionTimeout, electionPollInterval = 5 * time.Second, 250 * time.Millisecond
 
-// AfterElection looks until electing is false of the picture, for ElectionLimit at most. An election
-// takes less than a second and needs nobody's hand: a tool that looks once must not take it for the
-// state of the set.
-func AfterElection(ctx context.Context, look func(context.Context) *Picture, electing func(*Picture) bool) *Picture {
+// AfterElection calls inspect until electing returns false, for at most ElectionTimeout. An election
+// resolves itself in under a second, so a one-shot tool should not report it as a fault.
+func AfterElection(ctx context.Context, inspect func(context.Context) *Snapshot, electing func(*Snapshot) bool) *Snapshot {
 	for began := time.Now(); ; {
-		p := look(ctx)
-		if !electing(p) || time.Since(began) >= ElectionLimit {
+		p := inspect(ctx)
+		if !electing(p) || time.Since(began) >= ElectionTimeout {
 			return p
 		}
 		select {
 		case <-ctx.Done():
 			return p
-		case <-time.After(electionPause):
+		case <-time.After(electionPollInterval):
 		}
 	}
 }
 
-// Electing reports whether the sentinels have no leader, and are enough to choose one.
-func (p *Picture) Electing() bool { return p.electing }
+// Electing reports whether the sentinels have no Raft leader but have the majority to elect one.
+func (p *Snapshot) Electing() bool { return p.electing }
 
-// Propose is [Deployment.Sentinel] for a change that all agree on. In an election, the answer to
-// that comes when there is a leader.
+// Propose is like [Deployment.Sentinel], for a command that changes the replicated state. It allows
+// extra time, because the reply is delayed during a leader election.
 func (d *Deployment) Propose(ctx context.Context, addr string, args ...any) error {
-	ctx, cancel := context.WithTimeout(ctx, ElectionLimit+d.access.Patience)
+	ctx, cancel := context.WithTimeout(ctx, ElectionTimeout+d.access.Timeout)
 	defer cancel()
 	_, err := d.Sentinel(ctx, addr, args...)
 	return err

@@ -10,9 +10,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// The answer to a change may wait for an election, but not for ever.
+// Propose waits long enough for a leader election, but eventually times out.
 func TestProposalWaitsForAnElection(t *testing.T) {
-	for takes, answered := range map[time.Duration]bool{ElectionLimit: true, time.Minute: false} {
+	for delay, wantOK := range map[time.Duration]bool{ElectionTimeout: true, time.Minute: false} {
 		synctest.Test(t, func(t *testing.T) {
 			n := memnet.New(1)
 			ln, err := n.Host("10.0.0.2").Listen("10.0.0.2:26379")
@@ -25,15 +25,15 @@ func TestProposalWaitsForAnElection(t *testing.T) {
 					return "+PONG\r\n"
 				}
 				select {
-				case <-time.After(takes):
+				case <-time.After(delay):
 				case <-t.Context().Done():
 				}
 				return "+OK\r\n"
 			})
 			d := Open(Access{Sentinel: client.Options{Dial: n.Host("10.0.0.1").Dial}})
 			defer d.Close()
-			if err := d.Propose(t.Context(), "10.0.0.2:26379", "SENTINEL", "PAUSE", "m"); (err == nil) != answered {
-				t.Errorf("an answer after %v: %v", takes, err)
+			if err := d.Propose(t.Context(), "10.0.0.2:26379", "SENTINEL", "PAUSE", "m"); (err == nil) != wantOK {
+				t.Errorf("reply delayed by %v: err = %v", delay, err)
 			}
 		})
 	}

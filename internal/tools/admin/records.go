@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// records reads the answer to SENTINEL HISTORY; names are those of sentinels by their ids.
+// records parses a SENTINEL HISTORY reply. names maps sentinel IDs to addresses.
 func records(v resp.Value, names map[string]string) []Failover {
 	list := make([]Failover, 0, len(v.Array))
 	for _, e := range v.Array {
@@ -18,26 +18,27 @@ func records(v resp.Value, names map[string]string) []Failover {
 }
 
 func record(v resp.Value, names map[string]string) Failover {
-	f := pairs(v) // lists come out as ""
+	f := toFields(v) // nested arrays become ""
 	r := Failover{
 		ID: f.int("id"), Master: f["name"], Kind: f["kind"], Outcome: f["outcome"], Old: f["old"], New: f["new"],
-		By: named(names, f["claimant"]), Epoch: f.int("epoch"), Trouble: f["trouble"],
+		By: addrOrID(names, f["claimant"]), Epoch: f.int("epoch"), Trouble: f["trouble"],
 		DownSince: f.time("down-since"), Started: f.time("started"), Selected: f.time("selected"),
 		Switched: f.time("switched"), Ended: f.time("ended"),
-		Takeovers: f.int("takeovers"), Repeats: f.int("repeats"), Lost: f.known("lost-bytes"),
+		Takeovers: f.int("takeovers"), Repeats: f.int("repeats"), Lost: f.intOrUnknown("lost-bytes"),
 	}
 	candidates, _ := v.Lookup("candidates")
-	for _, c := range maps(candidates) {
-		r.Candidates = append(r.Candidates, Candidate{Addr: c["addr"], Priority: c.int("priority"), Lag: c.known("lag"), Excluded: c["excluded"]})
+	for _, c := range toFieldsList(candidates) {
+		r.Candidates = append(r.Candidates, Candidate{Addr: c["addr"], Priority: c.int("priority"), Lag: c.intOrUnknown("lag"), Excluded: c["excluded"]})
 	}
 	steps, _ := v.Lookup("steps")
-	for _, s := range maps(steps) {
-		r.Steps = append(r.Steps, Step{At: s.time("at"), What: s["what"], By: named(names, s["by"]), Detail: s["detail"]})
+	for _, s := range toFieldsList(steps) {
+		r.Steps = append(r.Steps, Step{At: s.time("at"), What: s["what"], By: addrOrID(names, s["by"]), Detail: s["detail"]})
 	}
 	return r
 }
 
-// time reads Unix milliseconds; 0 stands for an event that did not happen.
+// time parses Unix milliseconds. It returns the zero time for 0, which means that the event did not
+// happen.
 func (f fields) time(name string) time.Time {
 	if ms := f.int(name); ms > 0 {
 		return time.UnixMilli(ms)
@@ -45,19 +46,19 @@ func (f fields) time(name string) time.Time {
 	return time.Time{}
 }
 
-// named returns the address of a sentinel, or its id if the address is not known any more.
-func named(names map[string]string, id string) string {
+// addrOrID returns the address of a sentinel, or its ID if the address is no longer known.
+func addrOrID(names map[string]string, id string) string {
 	if addr := names[id]; addr != "" {
 		return addr
 	}
 	return id
 }
 
-// TroubleText is what was wrong with the old master, such as "refused connections"; "" if nothing
-// is known.
-func (f *Failover) TroubleText() string {
-	if was := diagnosis.FaultDescriptions()[f.Trouble]; was != "" || f.Trouble == "" {
-		return was
+// FaultText describes the old master's fault, such as "refused connections". It returns "" if none was
+// recorded.
+func (f *Failover) FaultText() string {
+	if text := diagnosis.FaultDescriptions()[f.Trouble]; text != "" || f.Trouble == "" {
+		return text
 	}
-	return "was in trouble: " + Printable(strings.ReplaceAll(f.Trouble, "_", " "))
+	return "had a fault: " + Printable(strings.ReplaceAll(f.Trouble, "_", " "))
 }

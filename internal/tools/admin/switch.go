@@ -12,16 +12,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// SwitchRequest is a failover by hand. Redis's sentinels know only Name.
+// SwitchRequest describes a manual failover. Redis Sentinel supports none of the options after
+// Sentinel.
 type SwitchRequest struct {
 	Name        string
-	Sentinel    string        // host:port of who is asked: [Master.Source]
-	To          string        // host:port of the replica; "": the best one
-	CatchUp     time.Duration // how long the replica may take to catch up; 0: as the sentinel thinks
-	Coordinated bool          // never without the old master's part in it
-	Force       bool          // in spite of failover-min-interval
-	AcceptLoss  bool          // also to a replica that lacks data
-	TakeOver    bool          // without a majority of the sentinels
+	Sentinel    string        // host:port to send the request to, usually [Master.Source]
+	To          string        // host:port of the replica to promote; empty selects the best
+	CatchUp     time.Duration // time allowed for the replica to catch up; 0 uses the sentinel's default
+	Coordinated bool          // abort unless the old master takes part in the handover
+	Force       bool          // ignore failover-min-interval
+	AcceptLoss  bool          // allow promoting a replica that lacks data
+	TakeOver    bool          // proceed without a majority of the sentinels
 }
 
 func (r SwitchRequest) command() ([]any, error) {
@@ -29,7 +30,7 @@ func (r SwitchRequest) command() ([]any, error) {
 	if r.To != "" {
 		host, port, err := net.SplitHostPort(r.To)
 		if err != nil {
-			return nil, fmt.Errorf("%q is no host:port", r.To)
+			return nil, fmt.Errorf("invalid address %q: expected host:port", r.To)
 		}
 		args = append(args, "TO", host, port)
 	}
@@ -47,56 +48,56 @@ func (r SwitchRequest) command() ([]any, error) {
 	return args, nil
 }
 
-// SwitchAnswer is how long a sentinel may take to say yes or no: one that has just started
-// waits for the others.
-const SwitchAnswer = 25 * time.Second
+// SwitchReplyTimeout is how long a sentinel may take to accept or reject a failover. One that has just
+// started first waits for its peers.
+const SwitchReplyTimeout = 25 * time.Second
 
-// switchPoll spaces the questions how far it is.
-const switchPoll = 50 * time.Millisecond
+// switchPollInterval is the time between progress queries.
+const switchPollInterval = 50 * time.Millisecond
 
-// Switch has a replica take over, and waits until that is done, given up, or ctx ends. told,
-// which may be nil, hears of each step once. The record is nil if the sentinel refused, and has
-// only Old, New and Switched if it is one of Redis's.
-func (d *Deployment) Switch(ctx context.Context, r SwitchRequest, told func(Step)) (*Failover, error) {
-	if told == nil {
-		told = func(Step) {}
+// Switch starts a manual failover and waits until it completes, is aborted, or ctx is done. onStep, if
+// not nil, is called once per step. The record is nil if the sentinel rejects the request. Redis
+// Sentinel keeps no history, so a minimal record is synthesized for it.
+func (d *Deployment) Switch(ctx context.Context, r SwitchRequest, onStep func(Step)) (*Failover, error) {
+	if onStep == nil {
+		onStep = func(Step) {}
 	}
 	command, err := r.command()
 	if err != nil {
 		return nil, err
 	}
-	old, err := d.where(ctx, r)
+	old, err := d.currentMaster(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	before, noHistory := d.newest(ctx, r)
-	asking, cancel := context.WithTimeout(ctx, SwitchAnswer)
+	before, noHistory := d.lastFinished(ctx, r)
+	replyCtx, cancel := context.WithTimeout(ctx, SwitchReplyTimeout)
 	defer cancel()
-	reply, err := d.Sentinel(asking, r.Sentinel, command...)
+	reply, err := d.Sentinel(replyCtx, r.Sentinel, command...)
 	if err != nil {
 		return nil, err
 	}
-	if but, is := strings.CutPrefix(reply.Text(), "OK "); is { // a takeover without a failover
-		return nil, errors.New(Printable(but))
+	if note, ok := strings.CutPrefix(reply.Text(), "OK "); ok { // a takeover without a failover
+		return nil, errors.New(Printable(note))
 	}
-	if noHistory != nil { // one of Redis's
-		return d.followRedis(ctx, r, old)
+	if noHistory != nil { // Redis Sentinel
+		return d.awaitRedisFailover(ctx, r, old)
 	}
-	return d.follow(ctx, r, before, told)
+	return d.awaitFailover(ctx, r, before, onStep)
 }
 
-// mark tells a record from later ones.
-type mark struct{ id, repeats int64 }
+// historyMark identifies a history record, to distinguish it from later ones.
+type historyMark struct{ id, repeats int64 }
 
-// newest returns the mark of the last complete record.
-func (d *Deployment) newest(ctx context.Context, r SwitchRequest) (mark, error) {
+// lastFinished returns the mark of the most recent finished record.
+func (d *Deployment) lastFinished(ctx context.Context, r SwitchRequest) (historyMark, error) {
 	list, err := d.recent(ctx, r)
 	for _, f := range list {
 		if f.Outcome != "running" {
-			return mark{f.ID, f.Repeats}, err
+			return historyMark{f.ID, f.Repeats}, err
 		}
 	}
-	return mark{}, err
+	return historyMark{}, err
 }
 
 func (d *Deployment) recent(ctx context.Context, r SwitchRequest) ([]Failover, error) {
@@ -108,12 +109,12 @@ func (d *Deployment) recent(ctx context.Context, r SwitchRequest) ([]Failover, e
 	if err != nil && raft.Err() == nil {
 		return nil, err
 	}
-	return records(v, sentinelNames(raft)), nil
+	return records(v, sentinelAddrs(raft)), nil
 }
 
-// follow waits for the record of the failover. A sentinel that does not answer for a moment
-// is asked again.
-func (d *Deployment) follow(ctx context.Context, r SwitchRequest, before mark, told func(Step)) (*Failover, error) {
+// awaitFailover polls the history until a failover newer than before has finished. Query errors are
+// retried.
+func (d *Deployment) awaitFailover(ctx context.Context, r SwitchRequest, before historyMark, onStep func(Step)) (*Failover, error) {
 	seen := 0
 	var last error
 	for {
@@ -124,63 +125,64 @@ func (d *Deployment) follow(ctx context.Context, r SwitchRequest, before mark, t
 		for i := range list {
 			f := &list[i]
 			running := f.Outcome == "running"
-			if !running && (mark{f.ID, f.Repeats}) == before {
-				break // it and all that follow are older
+			if !running && (historyMark{f.ID, f.Repeats}) == before {
+				break // this record and the rest predate the request
 			}
 			if diagnosis.KeepsMaster(f.Outcome) {
 				continue
 			}
 			for ; seen < len(f.Steps); seen++ {
-				told(f.Steps[seen])
+				onStep(f.Steps[seen])
 			}
 			if !running {
 				return f, nil
 			}
 			break
 		}
-		if err := pause(ctx, switchPoll); err != nil {
-			return nil, errors.Join(errors.New("the failover is not over yet"), last)
+		if err := sleep(ctx, switchPollInterval); err != nil {
+			return nil, errors.Join(errors.New("the failover has not finished yet"), last)
 		}
 	}
 }
 
-// where returns the master's address as the sentinel tells it to clients.
-func (d *Deployment) where(ctx context.Context, r SwitchRequest) (string, error) {
+// currentMaster returns the master address that the sentinel gives to clients.
+func (d *Deployment) currentMaster(ctx context.Context, r SwitchRequest) (string, error) {
 	v, err := d.Sentinel(ctx, r.Sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", r.Name)
 	if err != nil {
 		return "", err
 	}
 	if len(v.Array) != 2 {
-		return "", fmt.Errorf("the sentinel knows no master %q", r.Name)
+		return "", fmt.Errorf("the sentinel does not monitor a master named %q", r.Name)
 	}
 	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
 }
 
-// ErrGivenUp says that a sentinel of Redis has given a failover up. Its log says why.
-var ErrGivenUp = errors.New("the sentinel gave the failover up; its log says why")
+// ErrAborted is returned when a Redis Sentinel aborts the failover.
+var ErrAborted = errors.New("the sentinel aborted the failover; see its log file")
 
-// followRedis waits until the address changes, or the failover has ended without that.
-func (d *Deployment) followRedis(ctx context.Context, r SwitchRequest, old string) (*Failover, error) {
+// awaitRedisFailover polls a Redis Sentinel until the master address changes or the failover is
+// aborted.
+func (d *Deployment) awaitRedisFailover(ctx context.Context, r SwitchRequest, old string) (*Failover, error) {
 	began := time.Now()
 	for {
-		addr, err := d.where(ctx, r)
+		addr, err := d.currentMaster(ctx, r)
 		if err == nil && addr != old {
 			return &Failover{Master: r.Name, Kind: "manual", Outcome: "done", Old: old, New: addr,
 				Started: began, Switched: time.Now(), Lost: -1}, nil
 		}
 		v, err := d.Sentinel(ctx, r.Sentinel, "SENTINEL", "MASTER", r.Name)
-		if err == nil && !pairs(v).flag("failover_in_progress") && addr == old {
-			if addr, err = d.where(ctx, r); err == nil && addr == old { // it may have ended in between
-				return nil, ErrGivenUp
+		if err == nil && !toFields(v).flag("failover_in_progress") && addr == old {
+			if addr, err = d.currentMaster(ctx, r); err == nil && addr == old { // recheck: it may have just succeeded
+				return nil, ErrAborted
 			}
 		}
-		if err := pause(ctx, switchPoll); err != nil {
-			return nil, errors.New("the failover is not over yet")
+		if err := sleep(ctx, switchPollInterval); err != nil {
+			return nil, errors.New("the failover has not finished yet")
 		}
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -189,8 +191,9 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Unknown reports whether an error says that a sentinel does not know a command: Redis's lack ours.
-func Unknown(err error) bool {
+// IsUnknownCommand reports whether err is an "unknown command" reply, as Redis Sentinel gives for
+// Vedette's extensions.
+func IsUnknownCommand(err error) bool {
 	var refused *resp.Error
 	return errors.As(err, &refused) && strings.Contains(strings.ToLower(refused.Error()), "unknown")
 }

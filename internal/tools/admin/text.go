@@ -5,8 +5,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Printable is [resp.Printable], for those who show a deployment.
+// Printable escapes control characters in s; see [resp.Printable].
 func Printable(s string) string { return resp.Printable(s) }
 
-// ShellWord quotes a name so that a command with it can be pasted.
-func ShellWord(s string) string { return diagnosis.ShellQuote(s) }
+// ShellQuote quotes s for a POSIX shell, if necessary.
+func ShellQuote(s string) string { return diagnosis.ShellQuote(s) }

@@ -11,67 +11,67 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Rules about nodes of a Redis Cluster.
+// This file holds the rules for Redis Cluster nodes.
 
-// inCluster reports whether a file is that of a node.
+// inCluster reports whether the file enables cluster mode.
 func (f file) inCluster() bool { return f.yes("no", "cluster-enabled") }
 
-// nodeTimeouts: below the first a node is dead all the time, below the second whenever the machine
-// is busy. In milliseconds.
+// Thresholds for cluster-node-timeout, in milliseconds. Below the first, nodes are constantly marked as
+// failed; below the second, whenever their host is busy.
 const (
-	hopelessTimeout = 100
-	hastyTimeout    = 1000
+	minNodeTimeout     = 100
+	minSafeNodeTimeout = 1000
 )
 
-// clusterNode judges what a node has in its file.
-func clusterNode(f file) (findings []Finding) {
+// checkClusterNode checks the cluster-mode directives.
+func checkClusterNode(f file) (findings []Finding) {
 	if !f.inCluster() {
-		return nil // see [server.Config.Dormant]
+		return nil // see [diagnoseServer.Config.Dormant]
 	}
 	if d, ok := f.last("replicaof", "slaveof"); ok && len(d.Args) == 2 && !strings.EqualFold(d.Args[0], "no") {
-		findings = append(findings, at(d, Fault, "a node of a cluster does not start with "+d.Name+": the cluster says whom it follows",
-			"Remove the line. Later: redis-cli -h ADDRESS-OF-THIS-NODE CLUSTER REPLICATE ID-OF-THE-MASTER"))
+		findings = append(findings, findingAt(d, Fault, "a cluster node cannot start with "+d.Name+": the cluster manages replication",
+			"Remove the line. After startup, run redis-cli -h ADDRESS-OF-THIS-NODE CLUSTER REPLICATE ID-OF-THE-MASTER"))
 	}
 	if d, ok := f.last("databases"); ok && f.value("1", "databases") != "1" {
-		findings = append(findings, at(d, Hint, "a cluster has one database: SELECT of another one is an error", "databases 1"))
+		findings = append(findings, findingAt(d, Hint, "cluster mode supports only database 0: selecting another is an error", "databases 1"))
 	}
 	if d, ok := f.last("cluster-node-timeout"); ok {
 		switch ms, err := strconv.Atoi(f.value("", "cluster-node-timeout")); {
 		case err != nil:
-		case ms < hopelessTimeout:
-			findings = append(findings, at(d, Fault, fmt.Sprintf("%d milliseconds: every node counts as dead all the time", ms),
-				fmt.Sprintf("cluster-node-timeout %d, if seconds were meant", max(1, ms)*1000)))
-		case ms < hastyTimeout:
-			findings = append(findings, at(d, Warning, fmt.Sprintf("a master that is busy for %d milliseconds is replaced", ms), "cluster-node-timeout 5000"))
+		case ms < minNodeTimeout:
+			findings = append(findings, findingAt(d, Fault, fmt.Sprintf("with a timeout of %d milliseconds, nodes are constantly marked as failed", ms),
+				fmt.Sprintf("cluster-node-timeout %d, if you meant seconds", max(1, ms)*1000)))
+		case ms < minSafeNodeTimeout:
+			findings = append(findings, findingAt(d, Warning, fmt.Sprintf("a master that stalls for only %d milliseconds will be failed over", ms), "cluster-node-timeout 5000"))
 		}
 	}
-	return append(findings, announcedNode(f)...)
+	return append(findings, checkClusterAnnounce(f)...)
 }
 
-// announcedNode is about the address that other nodes and clients are told.
-func announcedNode(f file) (findings []Finding) {
+// checkClusterAnnounce checks the address that the node announces to peers and clients.
+func checkClusterAnnounce(f file) (findings []Finding) {
 	ip, given := f.last("cluster-announce-ip")
 	name := f.value("", "cluster-announce-hostname")
 	addr := f.value("", "cluster-announce-ip")
-	port, ported := f.last("cluster-announce-port", "cluster-announce-bus-port", "cluster-announce-tls-port")
+	port, hasPort := f.last("cluster-announce-port", "cluster-announce-bus-port", "cluster-announce-tls-port")
 	switch {
-	case addr == "" && ported:
-		findings = append(findings, at(port, Warning, "there is a port for others and no address: they are told the one that the other nodes see, which is often that of the container",
+	case addr == "" && hasPort:
+		findings = append(findings, findingAt(port, Warning, "a port is announced without an IP address: clients get the address that the other nodes see, which is often internal to a container",
 			"cluster-announce-ip ADDRESS-OF-THE-MACHINE"))
 	case addr == "" && name == "" && inContainer():
-		findings = append(findings, about(f, ip, Warning, "in a container, clients are told the container's address: those outside its network do not reach it",
+		findings = append(findings, findingIn(f, ip, Warning, "clients are redirected to the container's address, which is unreachable from outside its network",
 			"cluster-announce-ip ADDRESS-OF-THE-MACHINE, with cluster-announce-port and cluster-announce-bus-port if other ports are published."))
 	case !given || addr == "":
 	case !isAddress(addr):
-		findings = append(findings, at(ip, Fault, addr+" is no IP address: other nodes cannot use it", "cluster-announce-hostname "+addr+" and cluster-preferred-endpoint-type hostname"))
-	case nobody(addr) || loopback(addr) && f.reachable():
-		findings = append(findings, at(ip, Fault, "other nodes and clients are told to find this one at "+addr+", which is themselves", "cluster-announce-ip ADDRESS-OF-THIS-MACHINE"))
+		findings = append(findings, findingAt(ip, Fault, addr+" is not an IP address, so other nodes cannot use it", "cluster-announce-hostname "+addr+" and cluster-preferred-endpoint-type hostname"))
+	case isUnspecified(addr) || loopback(addr) && f.reachable():
+		findings = append(findings, findingAt(ip, Fault, "this node announces "+addr+", which is unreachable from other hosts", "cluster-announce-ip ADDRESS-OF-THIS-MACHINE"))
 	}
 	if d, ok := f.last("cluster-announce-hostname"); ok && name != "" && f.value("ip", "cluster-preferred-endpoint-type") == "ip" {
-		findings = append(findings, at(d, Hint, "clients are still told the IP address", "cluster-preferred-endpoint-type hostname"))
+		findings = append(findings, findingAt(d, Hint, "clients are still redirected to the IP address, not the host name", "cluster-preferred-endpoint-type hostname"))
 	}
 	if d, ok := f.last("cluster-preferred-endpoint-type"); ok && name == "" && f.value("", "cluster-preferred-endpoint-type") == "hostname" {
-		findings = append(findings, at(d, Fault, "clients are told a host name, and this node has none: they get a question mark", "cluster-announce-hostname NAME"))
+		findings = append(findings, findingAt(d, Fault, "redirects use host names, but this node announces none: clients receive \"?\" as its address", "cluster-announce-hostname NAME"))
 	}
 	return findings
 }
@@ -81,11 +81,11 @@ func isAddress(text string) bool {
 	return err == nil
 }
 
-// containerMarks are files that Docker and Podman put into containers.
-func containerMarks() []string { return []string{"/.dockerenv", "/run/.containerenv"} }
+// containerMarkerFiles returns the files that Docker and Podman create in containers.
+func containerMarkerFiles() []string { return []string{"/.dockerenv", "/run/.containerenv"} }
 
 func inContainer() bool {
-	for _, name := range containerMarks() {
+	for _, name := range containerMarkerFiles() {
 		if _, err := os.Stat(name); err == nil {
 			return true
 		}
@@ -93,7 +93,7 @@ func inContainer() bool {
 	return false
 }
 
-// NodesFile is where a node keeps what it knows of its cluster, "" if the file is not that of a node.
+// NodesFile returns the path of the cluster-config-file, or "" if cluster mode is off.
 func NodesFile(ds []conf.Directive) string {
 	f := file(ds)
 	name := f.value("nodes.conf", "cluster-config-file")
@@ -106,9 +106,10 @@ func NodesFile(ds []conf.Directive) string {
 	return filepath.Join(f.value(".", "dir"), name)
 }
 
-// sharedNodes finds files of nodes that cannot live together, or with sentinels.
-func sharedNodes(sentinels, servers []file) (findings []Finding) {
-	owner, place := map[string]conf.Directive{}, map[string]conf.Directive{}
+// checkNodeConflicts reports cluster nodes that share a nodes.conf or an announced address, or that a
+// sentinel monitors.
+func checkNodeConflicts(sentinels, servers []file) (findings []Finding) {
+	owner, announced := map[string]conf.Directive{}, map[string]conf.Directive{}
 	for _, f := range servers {
 		if !f.inCluster() {
 			continue
@@ -116,20 +117,20 @@ func sharedNodes(sentinels, servers []file) (findings []Finding) {
 		on, _ := f.last("cluster-enabled")
 		name := NodesFile(f)
 		if before, ok := owner[name]; ok {
-			findings = append(findings, at(on, Fault, fmt.Sprintf("this node and that of %s keep %s: the second one does not start", before.Pos.File, name), "cluster-config-file, or dir, of its own for each node."))
+			findings = append(findings, findingAt(on, Fault, fmt.Sprintf("this node and the one in %s both use %s: the second will fail to start", before.Pos.File, name), "Give each node its own cluster-config-file or dir."))
 		}
 		owner[name] = on
 		if d, ok := f.last("cluster-announce-ip"); ok && len(d.Args) == 1 && d.Args[0] != "" {
-			at1 := d.Args[0] + ":" + f.value(f.value(serverPort, "port"), "cluster-announce-port")
-			if before, ok := place[at1]; ok {
-				findings = append(findings, at(d, Fault, fmt.Sprintf("the node of %s says that it is at %s, too", before.Pos.File, at1), "An address, or a cluster-announce-port, of its own for each node."))
+			addr := d.Args[0] + ":" + f.value(f.value(serverPort, "port"), "cluster-announce-port")
+			if before, ok := announced[addr]; ok {
+				findings = append(findings, findingAt(d, Fault, fmt.Sprintf("the node in %s also announces %s", before.Pos.File, addr), "Give each node its own cluster-announce-ip or cluster-announce-port."))
 			}
-			place[at1] = d
+			announced[addr] = d
 		}
 		for _, s := range sentinels {
-			for _, d := range s.sentinels("monitor") {
+			for _, d := range s.sentinelLines("monitor") {
 				if len(d.Args) == 4 && d.Args[2] == f.value(serverPort, "port") {
-					findings = append(findings, at(d, Warning, "this is a node of a cluster ("+on.Pos.File+"), which replaces its masters itself: sentinels disturb that", "Remove the line; or cluster-enabled no there."))
+					findings = append(findings, findingAt(d, Warning, "this server is a cluster node ("+on.Pos.File+"): sentinels can interfere with the cluster's own failover", "Remove this line, or set cluster-enabled no on that server."))
 				}
 			}
 		}

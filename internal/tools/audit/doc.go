@@ -1,10 +1,10 @@
-// Package audit reads a redis.conf or a sentinel.conf as an experienced operator would, and says
-// what is wrong or risky in each line, why, and what helps.
+// Package audit is a linter for redis.conf and sentinel.conf. It reports invalid or risky directives,
+// each with an explanation and a remedy.
 //
-//	ds, findings := audit.Read(path)
-//	ds, more := audit.Sift(ds, load)      // load: what the program does with them at its start
+//	ds, findings, err := audit.Read(path)
+//	ds, rejected := audit.FilterValid(ds, load) // load is the server's own config loader
 //	findings = append(findings, audit.Server(ds)...)
 //
-// server.go and sentinel.go are the rules; they look at lines alone. live.go connects to the
-// servers that a file names.
+// server.go and sentinel.go list the offline rules. live.go connects to the servers that a file refers
+// to.
 package audit

@@ -12,69 +12,70 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Grade is how bad a finding is. Its number is the exit status of `vedette check`.
+// Grade is the severity of a finding. Its numeric value is the exit status of `vedette check`.
 type Grade int
 
-// The grades of [Finding].
+// Values of [Grade].
 const (
-	Hint    Grade = iota // worth a thought
-	Warning              // it will hurt one day
-	Fault                // it does not start, or does not work
+	Hint    Grade = iota // a suggestion
+	Warning              // likely to cause problems eventually
+	Fault                // the server will not start or not work
 )
 
 func (g Grade) String() string { return [...]string{"hint", "warning", "fault"}[g] }
 
-// MarshalText makes JSON readable.
+// MarshalText encodes g by name.
 func (g Grade) MarshalText() ([]byte, error) { return []byte(g.String()), nil }
 
-// Finding is something to change.
+// Finding describes a configuration problem and its remedy.
 type Finding struct {
 	File      string `json:"file"`
-	Line      int    `json:"line"`      // 0: the file as a whole
-	Directive string `json:"directive"` // what the line sets, without values: they may be secret
+	Line      int    `json:"line"`      // 0 if the finding applies to the whole file
+	Directive string `json:"directive"` // name only, since values may be secret
 	Grade     Grade  `json:"grade"`
 	Text      string `json:"text"`
 	Remedy    string `json:"remedy"`
 
-	// Running: it is about what runs, in the words of `vedette status`, and not about the file.
+	// Running is set for a finding about the running process, as `vedette status` reports it, rather
+	// than about the file.
 	Running bool `json:"running,omitempty"`
 
-	lacks string // the directive whose absence it is about
+	missing string // the directive whose absence caused the finding
 }
 
-func at(d conf.Directive, g Grade, text, remedy string) Finding {
-	return Finding{File: d.Pos.File, Line: d.Pos.Line, Directive: Subject(d.Text), Grade: g, Text: text, Remedy: remedy}
+func findingAt(d conf.Directive, g Grade, text, remedy string) Finding {
+	return Finding{File: d.Pos.File, Line: d.Pos.Line, Directive: DirectiveName(d.Text), Grade: g, Text: text, Remedy: remedy}
 }
 
-// without marks a finding as one about a directive that is not there.
-func (f Finding) without(name string) Finding {
-	f.lacks = name
+// ifMissing marks f as caused by the absence of the named directive; see [Merge].
+func (f Finding) ifMissing(name string) Finding {
+	f.missing = name
 	return f
 }
 
-// nameMost is the longest name of a directive that is shown.
-const nameMost = 40
+// maxNameLen is the length of the longest directive name that is displayed.
+const maxNameLen = 40
 
-// Subject is what a line is about: "maxmemory", "sentinel auth-pass".
-func Subject(line string) string {
+// DirectiveName returns the directive that a line sets, such as "maxmemory" or "sentinel auth-pass".
+func DirectiveName(line string) string {
 	words := strings.Fields(line)
 	if len(words) > 1 && strings.EqualFold(words[0], "sentinel") {
 		words[0] += " " + words[1]
 	}
-	if len(words) == 0 || len(words[0]) > nameMost {
+	if len(words) == 0 || len(words[0]) > maxNameLen {
 		return ""
 	}
 	return words[0]
 }
 
-// Order sorts findings: what runs, then the worst first, then by file and line.
-func Order(findings []Finding) {
+// Sort puts runtime findings first, then orders by descending severity, file and line.
+func Sort(findings []Finding) {
 	slices.SortStableFunc(findings, func(a, b Finding) int {
 		return cmp.Or(bit.Of(b.Running)-bit.Of(a.Running), int(b.Grade-a.Grade), strings.Compare(a.File, b.File), bit.Of(a.Line == 0)-bit.Of(b.Line == 0), a.Line-b.Line)
 	})
 }
 
-// Worst is the highest grade there is.
+// Worst returns the highest severity among findings.
 func Worst(findings []Finding) (g Grade) {
 	for _, f := range findings {
 		g = max(g, f.Grade)
@@ -82,12 +83,11 @@ func Worst(findings []Finding) (g Grade) {
 	return g
 }
 
-// linesMost bounds how many lines of a file may be unusable: a file with more is no
-// configuration.
-const linesMost = 100
+// maxInvalidLines is the number of invalid lines at which a file is assumed not to be a configuration
+// file.
+const maxInvalidLines = 100
 
-// Read reads a file and those it includes. Lines that cannot be taken apart are findings, and
-// left out.
+// Read parses a file and its includes. Lines with syntax errors are skipped and returned as findings.
 func Read(path string) ([]conf.Directive, []Finding, error) {
 	text, err := conf.ReadText(path)
 	if err != nil {
@@ -95,14 +95,14 @@ func Read(path string) ([]conf.Directive, []Finding, error) {
 	}
 	lines := strings.Split(text, "\n")
 	var findings []Finding
-	for range linesMost {
+	for range maxInvalidLines {
 		ds, err := conf.Parse(path, strings.Join(lines, "\n"))
 		var bad *conf.Error
 		if !errors.As(err, &bad) {
 			return ds, findings, err
 		}
-		findings = append(findings, unusable(bad))
-		if bad.Pos.File != path { // what includes it cannot be told: do without all
+		findings = append(findings, parseFinding(bad))
+		if bad.Pos.File != path { // in an included file; drop all includes, as the culprit is unknown
 			for i, l := range lines {
 				if f := strings.Fields(l); len(f) > 0 && strings.EqualFold(f[0], "include") {
 					lines[i] = ""
@@ -112,15 +112,15 @@ func Read(path string) ([]conf.Directive, []Finding, error) {
 		}
 		lines[bad.Pos.Line-1] = ""
 	}
-	return nil, findings, errors.New("this is no configuration file")
+	return nil, findings, errors.New("not a configuration file")
 }
 
-// Sift has load take all directives, again and again without those it refuses, which are
-// findings. It returns those that are left.
-func Sift(ds []conf.Directive, load func([]conf.Directive) error) ([]conf.Directive, []Finding) {
+// FilterValid calls load repeatedly, each time removing the directive that it rejects. It returns the
+// accepted directives and a finding for each rejected one.
+func FilterValid(ds []conf.Directive, load func([]conf.Directive) error) ([]conf.Directive, []Finding) {
 	ds = slices.Clone(ds)
 	var findings []Finding
-	for len(findings) < linesMost {
+	for len(findings) < maxInvalidLines {
 		err := load(ds)
 		if err == nil {
 			break
@@ -129,14 +129,14 @@ func Sift(ds []conf.Directive, load func([]conf.Directive) error) ([]conf.Direct
 		if !errors.As(err, &bad) {
 			return ds, append(findings, Finding{Grade: Fault, Text: err.Error()})
 		}
-		findings = append(findings, unusable(bad))
+		findings = append(findings, parseFinding(bad))
 		left := slices.DeleteFunc(slices.Clone(ds), func(d conf.Directive) bool { return d.Pos == bad.Pos })
 		if len(left) == len(ds) {
-			break // it is about no line that could be left out
+			break // the error does not refer to a removable line
 		}
 		ds = left
 	}
-	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Directive == "sentinel monitor" }) { // that is why others name nobody
+	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Directive == "sentinel monitor" }) { // suppress follow-on errors
 		findings = slices.DeleteFunc(findings, func(f Finding) bool {
 			return strings.HasPrefix(f.Text, "No such master") && !strings.Contains(f.Text, "did you mean")
 		})
@@ -144,40 +144,40 @@ func Sift(ds []conf.Directive, load func([]conf.Directive) error) ([]conf.Direct
 	return ds, findings
 }
 
-// Settle joins what the program refuses with what the rules say. A rule that finds a fault in a
-// refused line knows more of it; what else rules say of such a line is void, and so is that a
-// directive is missing which stands in one.
-func Settle(refused, judged []Finding) []Finding {
-	sameLine := func(a Finding, list []Finding, least Grade) bool {
+// Merge combines the loader's errors with the rules' findings. On a rejected line, a rule's Fault
+// replaces the less specific loader error, and lesser findings are dropped. A directive on a rejected
+// line is not also reported as missing.
+func Merge(rejected, fromRules []Finding) []Finding {
+	sameLine := func(a Finding, list []Finding, minGrade Grade) bool {
 		return a.Line > 0 && slices.ContainsFunc(list, func(b Finding) bool {
-			return a.File == b.File && a.Line == b.Line && b.Grade >= least
+			return a.File == b.File && a.Line == b.Line && b.Grade >= minGrade
 		})
 	}
-	judged = slices.DeleteFunc(judged, func(f Finding) bool {
-		return f.Grade < Fault && sameLine(f, refused, Fault) ||
-			f.lacks != "" && slices.ContainsFunc(refused, func(r Finding) bool { return strings.EqualFold(r.Directive, f.lacks) })
+	fromRules = slices.DeleteFunc(fromRules, func(f Finding) bool {
+		return f.Grade < Fault && sameLine(f, rejected, Fault) ||
+			f.missing != "" && slices.ContainsFunc(rejected, func(r Finding) bool { return strings.EqualFold(r.Directive, f.missing) })
 	})
-	refused = slices.DeleteFunc(refused, func(f Finding) bool { return sameLine(f, judged, Fault) })
-	return slices.Concat(refused, judged)
+	rejected = slices.DeleteFunc(rejected, func(f Finding) bool { return sameLine(f, fromRules, Fault) })
+	return slices.Concat(rejected, fromRules)
 }
 
-// Unreadable is the finding of a file that Read gave up.
+// Unreadable converts an error from [Read] into a finding.
 func Unreadable(path string, err error) Finding {
 	var at *os.PathError
 	if errors.As(err, &at) {
 		err = at.Err
 	}
-	return Finding{File: path, Grade: Fault, Text: "the file cannot be read: " + err.Error(), Remedy: "The path of a redis.conf or sentinel.conf that this user may read."}
+	return Finding{File: path, Grade: Fault, Text: "the file cannot be read: " + err.Error(), Remedy: "Specify a redis.conf or sentinel.conf that the current user can read."}
 }
 
-func unusable(bad *conf.Error) Finding {
-	return Finding{File: bad.Pos.File, Line: bad.Pos.Line, Directive: Subject(bad.Text), Grade: Fault, Text: bad.Err.Error(), Remedy: remedyFor(bad)}
+func parseFinding(bad *conf.Error) Finding {
+	return Finding{File: bad.Pos.File, Line: bad.Pos.Line, Directive: DirectiveName(bad.Text), Grade: Fault, Text: bad.Err.Error(), Remedy: remedyFor(bad)}
 }
 
-// file is what rules look at.
+// file is a parsed configuration file, the input of every rule.
 type file []conf.Directive
 
-// last returns the line that counts for a directive with one of these names.
+// last returns the last, and therefore effective, directive with one of the given names.
 func (f file) last(names ...string) (d conf.Directive, ok bool) {
 	for i := len(f) - 1; i >= 0; i-- {
 		if slices.Contains(names, f[i].Name) {
@@ -187,37 +187,37 @@ func (f file) last(names ...string) (d conf.Directive, ok bool) {
 	return d, false
 }
 
-// value is its first argument, or what counts without a line.
-func (f file) value(otherwise string, names ...string) string {
+// value returns the first argument of the effective directive, or fallback if there is none.
+func (f file) value(fallback string, names ...string) string {
 	if d, ok := f.last(names...); ok && len(d.Args) > 0 {
 		return d.Args[0]
 	}
-	return otherwise
+	return fallback
 }
 
-// secret is a password that the file has or names a place of, "" if there is none.
+// secret returns the password set by name, name-file or name-env, or "".
 func (f file) secret(name string) string {
 	d, ok := f.last(name, name+"-file", name+"-env")
 	if !ok || len(d.Args) != 1 {
 		return ""
 	}
-	return passwordAt(strings.TrimPrefix(d.Name, name), d.Args[0])
+	return resolvePassword(strings.TrimPrefix(d.Name, name), d.Args[0])
 }
 
-// passwordAt reads the value of a directive of passwords, whose name may end in -file or -env. A
-// place that cannot be read is a finding of the program itself.
-func passwordAt(end, value string) string {
-	place := passwords.Place{File: value}
-	switch end {
+// resolvePassword returns the password for a directive with the given suffix: "", "-file" or "-env".
+// Read errors are ignored, because the loader reports them.
+func resolvePassword(suffix, value string) string {
+	source := passwords.Place{File: value}
+	switch suffix {
 	case "":
 		return value
 	case "-env":
-		place = passwords.Place{Env: value}
+		source = passwords.Place{Env: value}
 	}
-	pass, _ := place.Read()
+	pass, _ := source.Read()
 	return pass
 }
 
-func (f file) yes(otherwise string, names ...string) bool {
-	return strings.EqualFold(f.value(otherwise, names...), "yes")
+func (f file) yes(fallback string, names ...string) bool {
+	return strings.EqualFold(f.value(fallback, names...), "yes")
 }

@@ -18,19 +18,19 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Live tries what a file implies: names, connections, credentials and rights. It changes
-// nothing on the servers it talks to.
+// Live checks a configuration against the network: DNS, connectivity, credentials and ACL permissions.
+// It does not modify the servers.
 type Live struct {
-	Dial     client.DialFunc // of links to other nodes; nil: without TLS
-	Patience time.Duration   // for each server
+	Dial    client.DialFunc // dials other nodes; nil means plain TCP
+	Timeout time.Duration   // per server
 
-	runs bool // the sentinel of the file: it has said already whom it does not reach
+	sentinelRunning bool // if set, the sentinel has already reported unreachable servers
 }
 
-// Server tries the address and the master of a redis.conf.
+// Server checks the listen address and the master of a redis.conf.
 func (l Live) Server(ctx context.Context, ds []conf.Directive) []Finding {
 	f := file(ds)
-	findings := append(l.server(ctx, f), l.listens(ctx, f, f.value(serverPort, "port"), f.secret("requirepass"))...)
+	findings := append(l.diagnoseServer(ctx, f), l.checkListen(ctx, f, f.value(serverPort, "port"), f.secret("requirepass"))...)
 	d, ok := f.last("replicaof", "slaveof")
 	if !ok || len(d.Args) != 2 || strings.EqualFold(d.Args[0], "no") {
 		return findings
@@ -41,42 +41,42 @@ func (l Live) Server(ctx context.Context, ds []conf.Directive) []Finding {
 		return append(findings, *bad)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, l.Patience)
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	// With these words PSYNC is refused by every master, after it has looked at rights.
+	// Every master rejects PSYNC with these arguments, but only after the ACL check.
 	for _, command := range [][]any{{"PING"}, {"REPLCONF", "capa", "eof"}, {"PSYNC", "?", "-1", "FAILOVER"}} {
 		switch _, err := conn.Do(ctx, command...); {
 		case isNoPerm(err):
-			return append(findings, at(d, Fault, "the master does not let this user replicate: "+err.Error(), grant(o.Username, "psync +replconf +ping")))
-		case isBroken(err):
-			return append(findings, untried(d, "the master", err))
+			return append(findings, findingAt(d, Fault, "this user lacks permission to replicate from the master: "+err.Error(), grant(o.Username, "psync +replconf +ping")))
+		case isConnError(err):
+			return append(findings, incompleteCheck(d, "the master", err))
 		}
 	}
 	return findings
 }
 
-// Sentinel tries the masters, their replicas and the sentinels that a sentinel.conf names.
+// Sentinel checks the masters in a sentinel.conf, their replicas, and the known sentinels.
 func (l Live) Sentinel(ctx context.Context, ds []conf.Directive) []Finding {
 	f := file(ds)
-	findings, runs := l.set(ctx, f)
-	l.runs = runs
-	findings = append(findings, l.listens(ctx, f, f.value(sentinelPort, "port"), f.secret("requirepass"))...)
-	for _, d := range f.sentinels("monitor") {
+	findings, runs := l.diagnoseSentinel(ctx, f)
+	l.sentinelRunning = runs
+	findings = append(findings, l.checkListen(ctx, f, f.value(sentinelPort, "port"), f.secret("requirepass"))...)
+	for _, d := range f.sentinelLines("monitor") {
 		if len(d.Args) == 4 {
-			findings = append(findings, l.master(ctx, f, d)...)
+			findings = append(findings, l.checkMaster(ctx, f, d)...)
 		}
 	}
 	o := client.Options{AuthOptional: true, Password: f.secret("requirepass")}
-	for _, end := range []string{"", "-file", "-env"} {
-		for _, d := range f.sentinels("sentinel-pass" + end) {
-			o.Password = passwordAt(end, strings.Join(d.Args, " "))
+	for _, suffix := range []string{"", "-file", "-env"} {
+		for _, d := range f.sentinelLines("sentinel-pass" + suffix) {
+			o.Password = resolvePassword(suffix, strings.Join(d.Args, " "))
 		}
 	}
-	for _, d := range f.sentinels("sentinel-user") {
+	for _, d := range f.sentinelLines("sentinel-user") {
 		o.Username = strings.Join(d.Args, " ")
 	}
 	tried := map[string]bool{}
-	for _, d := range f.sentinels("known-sentinel") {
+	for _, d := range f.sentinelLines("known-sentinel") {
 		if len(d.Args) != 4 {
 			continue
 		}
@@ -87,7 +87,7 @@ func (l Live) Sentinel(ctx context.Context, ds []conf.Directive) []Finding {
 		tried[addr] = true
 		conn, bad := l.connect(ctx, d, addr, "the sentinel", o, "sentinel sentinel-pass and sentinel-user")
 		if bad != nil {
-			findings = append(findings, l.unsaid(bad)...)
+			findings = append(findings, l.unlessReported(bad)...)
 			continue
 		}
 		conn.Close()
@@ -95,15 +95,15 @@ func (l Live) Sentinel(ctx context.Context, ds []conf.Directive) []Finding {
 	return findings
 }
 
-// listens finds out whether a port can be had, or belongs to the server that the file is for.
-func (l Live) listens(ctx context.Context, f file, port, pass string) (findings []Finding) {
+// checkListen verifies that the port is free, or in use by the server that the file configures.
+func (l Live) checkListen(ctx context.Context, f file, port, pass string) (findings []Finding) {
 	bind, ok := f.last("bind")
 	hosts := bind.Args
 	if !ok || len(hosts) == 0 {
 		hosts = []string{"*"}
 	}
 	for _, host := range hosts {
-		mayLack := strings.HasPrefix(host, "-")
+		optional := strings.HasPrefix(host, "-")
 		host = strings.TrimPrefix(host, "-")
 		if host == "*" {
 			host = ""
@@ -112,21 +112,22 @@ func (l Live) listens(ctx context.Context, f file, port, pass string) (findings 
 		switch {
 		case err == nil:
 			ln.Close()
-		case errors.Is(err, syscall.EADDRNOTAVAIL) && mayLack:
+		case errors.Is(err, syscall.EADDRNOTAVAIL) && optional:
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
-			findings = append(findings, about(f, bind, Fault, "no interface of this machine has the address "+host, "ip address shows those there are."))
+			findings = append(findings, findingIn(f, bind, Fault, "no network interface on this host has the address "+host, "Run `ip address` to list the available addresses."))
 		case errors.Is(err, syscall.EADDRINUSE):
-			findings = append(findings, l.inUse(ctx, f, host, port, pass)...)
+			findings = append(findings, l.checkPortOwner(ctx, f, host, port, pass)...)
 			return findings
 		case errors.Is(err, os.ErrPermission):
-			findings = append(findings, about(f, bind, Fault, "port "+port+" is for root alone", "A port above 1023."))
+			findings = append(findings, findingIn(f, bind, Fault, "port "+port+" requires root privileges", "Use a port above 1023."))
 		}
 	}
 	return findings
 }
 
-// inUse looks who has the port: the server itself may be running.
-func (l Live) inUse(ctx context.Context, f file, host, port, pass string) []Finding {
+// checkPortOwner probes a port that is in use, since the configured server may already be running on
+// it.
+func (l Live) checkPortOwner(ctx context.Context, f file, host, port, pass string) []Finding {
 	if host == "" {
 		host = "127.0.0.1"
 	}
@@ -138,92 +139,92 @@ func (l Live) inUse(ctx context.Context, f file, host, port, pass string) []Find
 	}
 	var refused *resp.Error
 	if errors.As(err, &refused) {
-		return []Finding{about(f, d, Warning, "the server that runs on port "+port+" does not take the password of this file: "+refused.Error(),
-			"Restart it, or CONFIG SET requirepass.")}
+		return []Finding{findingIn(f, d, Warning, "the server running on port "+port+" rejects the password in this file: "+refused.Error(),
+			"Restart it, or update the password with CONFIG SET requirepass.")}
 	}
-	return []Finding{about(f, d, Fault, "port "+port+" belongs to another program: "+client.Reason(err), "ss -ltnp shows which one.")}
+	return []Finding{findingIn(f, d, Fault, "port "+port+" is in use by another process: "+client.Reason(err), "Run `ss -ltnp` to identify the process.")}
 }
 
-// master tries one master as a sentinel would use it, and its replicas.
-func (l Live) master(ctx context.Context, f file, d conf.Directive) []Finding {
+// checkMaster connects to a master and its replicas with the sentinel's credentials.
+func (l Live) checkMaster(ctx context.Context, f file, d conf.Directive) []Finding {
 	name, o := d.Args[0], client.Options{AuthOptional: true}
 	o.Username, o.Password = f.credentials(name)
 	credentials := fmt.Sprintf("sentinel auth-pass %s PASSWORD, and auth-user", name)
 	conn, bad := l.connect(ctx, d, net.JoinHostPort(d.Args[1], d.Args[2]), "the master", o, credentials)
 	if bad != nil {
-		return l.unsaid(bad)
+		return l.unlessReported(bad)
 	}
 	defer conn.Close()
-	within, cancel := context.WithTimeout(ctx, l.Patience)
+	reqCtx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	v, err := conn.Do(within, "INFO") // first: rights leaves the connection in a transaction
-	if isBroken(err) {
-		return []Finding{untried(d, "the master", err)}
+	v, err := conn.Do(reqCtx, "INFO") // before checkPermissions, which leaves a transaction open
+	if isConnError(err) {
+		return []Finding{incompleteCheck(d, "the master", err)}
 	}
-	said := info.ParseServer(v.Text(), time.Now())
-	needed := neededRights(f, name, said.Cluster)
-	findings := rights(within, conn, d, "the master", o.Username, needed)
+	state := info.ParseServer(v.Text(), time.Now())
+	needed := requiredCommands(f, name, state.Cluster)
+	findings := checkPermissions(reqCtx, conn, d, "the master", o.Username, needed)
 	if err != nil {
-		return append(findings, at(d, Fault, "the master does not answer INFO: "+client.Reason(err), ""))
+		return append(findings, findingAt(d, Fault, "INFO failed on the master: "+client.Reason(err), ""))
 	}
-	if said.Role == info.RoleSlave {
-		return append(findings, at(d, Hint, fmt.Sprintf("this server is a replica of %s now", said.MasterAddr),
-			"Nothing to do if the sentinels have failed over since; otherwise name the master."))
+	if state.Role == info.RoleSlave {
+		return append(findings, findingAt(d, Hint, fmt.Sprintf("this server is currently a replica of %s", state.MasterAddr),
+			"This is expected after a failover. Otherwise, specify the master's address."))
 	}
-	for _, addr := range slices.Sorted(maps.Keys(said.ReplicaLinks)) {
-		findings = append(findings, l.replica(ctx, d, addr, o, credentials, needed)...)
+	for _, addr := range slices.Sorted(maps.Keys(state.ReplicaLinks)) {
+		findings = append(findings, l.checkReplica(ctx, d, addr, o, credentials, needed)...)
 	}
-	if len(said.ReplicaLinks) == 0 && !l.runs {
-		findings = append(findings, at(d, Warning, "the master has no replica: nobody could take over", fmt.Sprintf("REPLICAOF %s %s, on another server.", d.Args[1], d.Args[2])))
+	if len(state.ReplicaLinks) == 0 && !l.sentinelRunning {
+		findings = append(findings, findingAt(d, Warning, "the master has no replica to fail over to", fmt.Sprintf("Run REPLICAOF %s %s on another server.", d.Args[1], d.Args[2])))
 	}
 	return findings
 }
 
-// replica tries one of the replicas that a master names.
-func (l Live) replica(ctx context.Context, d conf.Directive, addr string, o client.Options, credentials string, needed [][]any) []Finding {
+// checkReplica checks access to a replica listed in the master's INFO.
+func (l Live) checkReplica(ctx context.Context, d conf.Directive, addr string, o client.Options, credentials string, needed [][]any) []Finding {
 	conn, bad := l.connect(ctx, d, addr, "the replica", o, credentials)
 	if bad != nil {
-		return l.unsaid(bad)
+		return l.unlessReported(bad)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, l.Patience)
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	return rights(ctx, conn, d, "the replica "+addr, o.Username, needed)
+	return checkPermissions(ctx, conn, d, "the replica "+addr, o.Username, needed)
 }
 
-// unsaid is a failure to connect, unless the sentinel has told of it. It does not know a password
-// that only the file has.
-func (l Live) unsaid(bad *Finding) []Finding {
-	if l.runs && !strings.Contains(bad.Text, "refuses the password") {
+// unlessReported drops a connection failure that the running sentinel has already reported.
+// Authentication failures are kept, because the file's password may differ from the running sentinel's.
+func (l Live) unlessReported(bad *Finding) []Finding {
+	if l.sentinelRunning && !strings.Contains(bad.Text, "rejects the credentials") {
 		return nil
 	}
 	return []Finding{*bad}
 }
 
-// connect dials as a node would, and says what is in the way.
+// connect dials and authenticates as the configured node would. On failure it returns a finding.
 func (l Live) connect(ctx context.Context, d conf.Directive, addr, what string, o client.Options, credentials string) (*client.Conn, *Finding) {
 	conn, err := l.dial(ctx, addr, o, l.Dial)
 	if err == nil {
 		return conn, nil
 	}
-	finding := at(d, Fault, fmt.Sprintf("%s at %s cannot be reached: %s", what, addr, client.Reason(err)), "Is it running, and does its bind allow this machine?")
+	finding := findingAt(d, Fault, fmt.Sprintf("%s at %s cannot be reached: %s", what, addr, client.Reason(err)), "Check that it is running and that its bind address is reachable from this host.")
 	var refused *resp.Error
 	var dns *net.DNSError
 	switch {
 	case client.IsTLSMismatch(err):
-		finding.Remedy = "Both sides must use TLS, or none: tls-replication here, and the port or tls-port of that server."
+		finding.Remedy = "Enable TLS on both sides or neither: check tls-replication here, and port or tls-port on that server."
 	case errors.As(err, &refused):
-		finding.Text = fmt.Sprintf("%s at %s refuses the password or user of this file: %s", what, addr, refused)
-		finding.Remedy = credentials + " with what it expects."
+		finding.Text = fmt.Sprintf("%s at %s rejects the credentials in this file: %s", what, addr, refused)
+		finding.Remedy = credentials + " must match that server's credentials."
 	case errors.As(err, &dns):
-		finding.Text = fmt.Sprintf("the name of %s does not resolve: %s", what, dns.Name)
-		finding.Remedy = "Mend the name, or use an address."
+		finding.Text = fmt.Sprintf("the host name of %s does not resolve: %s", what, dns.Name)
+		finding.Remedy = "Correct the host name, or use an IP address."
 	}
 	return nil, &finding
 }
 
 func (l Live) dial(ctx context.Context, addr string, o client.Options, dial client.DialFunc) (*client.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.Patience)
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	o.Dial = dial
 	conn, err := client.Dial(ctx, "tcp", addr, o)

@@ -10,9 +10,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// replicaRights is about the user as whom replicas log in. All servers of a set have the same users, since
-// each may be the master tomorrow.
-func replicaRights(f file) []Finding {
+// checkMasteruserACL verifies that masteruser is defined locally and may replicate. Any server may be
+// promoted, so all need the same ACL users.
+func checkMasteruserACL(f file) []Finding {
 	d, ok := f.last("masteruser")
 	if !ok || len(d.Args) != 1 || d.Args[0] == "" {
 		return nil
@@ -25,14 +25,14 @@ func replicaRights(f file) []Finding {
 	}
 	table := frontend.OfServer.ACL()
 	users, err := acl.NewFrom(table, s)
-	if err != nil || s.File == "" && len(s.Lines) == 0 { // it is told elsewhere, or another file has them
+	if err != nil || s.File == "" && len(s.Lines) == 0 { // reported by the loader, or users are defined elsewhere
 		return nil
 	}
 	name := d.Args[0]
 	u := users.Get(name)
 	if u == nil {
-		return []Finding{at(d, Warning, "no user "+name+" is defined here: when this server becomes master, replicas cannot log in to it",
-			fmt.Sprintf("user %s on >PASSWORD +psync +replconf +ping, on every server of the set.", name))}
+		return []Finding{findingAt(d, Warning, "no user "+name+" is defined here: if this server is promoted, replicas cannot authenticate",
+			fmt.Sprintf("Add user %s on >PASSWORD +psync +replconf +ping on every server of the replica set.", name))}
 	}
 	var lacks []string
 	for _, command := range []string{"psync", "replconf", "ping"} {
@@ -43,28 +43,29 @@ func replicaRights(f file) []Finding {
 	if len(lacks) == 0 {
 		return nil
 	}
-	return []Finding{at(d, Fault, "the user "+name+" may not do what a replica has to: when this server becomes master, no replica can follow it",
-		fmt.Sprintf("%s for the user %s, on every server of the set.", strings.Join(lacks, " "), name))}
+	return []Finding{findingAt(d, Fault, "the user "+name+" lacks replication permissions: if this server is promoted, replicas cannot sync from it",
+		fmt.Sprintf("Add %s for the user %s on every server of the replica set.", strings.Join(lacks, " "), name))}
 }
 
-// lateLeast is how many seconds a new replica may wait for others before that looks like a mistake.
-const lateLeast = 60
+// maxSyncDelay is the highest plausible repl-diskless-sync-delay, in seconds.
+const maxSyncDelay = 60
 
-func lateReplicas(f file) []Finding {
+func checkSyncDelay(f file) []Finding {
 	d, ok := f.last("repl-diskless-sync-delay")
-	if n, err := strconv.Atoi(f.value("5", "repl-diskless-sync-delay")); !ok || err != nil || n <= lateLeast {
+	if n, err := strconv.Atoi(f.value("5", "repl-diskless-sync-delay")); !ok || err != nil || n <= maxSyncDelay {
 		return nil
 	}
-	return []Finding{at(d, Warning, fmt.Sprintf("a replica that needs all data waits %s s before it gets any: until then it cannot take over", d.Args[0]),
+	return []Finding{findingAt(d, Warning, fmt.Sprintf("each full sync is delayed by %s s, during which the replica cannot be promoted", d.Args[0]),
 		"repl-diskless-sync-delay 5")}
 }
 
-// twoSupervisors: the server obeys systemd if that started it, and goes to the background otherwise.
-func twoSupervisors(f file) []Finding {
+// checkDaemonizeSupervised reports daemonize yes combined with systemd supervision. The server stays in
+// the foreground if it detects systemd, and forks otherwise.
+func checkDaemonizeSupervised(f file) []Finding {
 	d, ok := f.last("daemonize")
 	if !ok || !f.yes("no", "daemonize") || !slices.Contains([]string{"systemd", "auto"}, f.value("no", "supervised")) {
 		return nil
 	}
-	return []Finding{at(d, Warning, "supervised says that systemd watches the process, which then stays in the foreground: daemonize yes does nothing there, and with Type=simple systemd takes the server for ended",
+	return []Finding{findingAt(d, Warning, "daemonize yes conflicts with supervised: it is ignored under systemd supervision, and with Type=simple systemd assumes that the server has exited",
 		"daemonize no")}
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// A server or sentinel that is running can be asked for more than its file says.
+// This file adds runtime findings if the configured server or sentinel is running.
 
-// set returns what is wrong with the sets that the sentinel of a file watches, as `vedette status` says
-// it; ok is false if the sentinel does not run.
-func (l Live) set(ctx context.Context, f file) (findings []Finding, ok bool) {
-	access := admin.Access{Sentinels: []string{f.ownAddr(sentinelPort)}, Patience: l.Patience,
-		Sentinel: client.Options{Password: f.secret("requirepass"), AuthOptional: true, Dial: l.own(f)}, Node: client.Options{AuthOptional: true, Dial: l.Dial}}
-	for _, d := range f.sentinels("monitor") {
+// diagnoseSentinel returns the `vedette status` findings of the sentinel that f configures. ok is false
+// if it is not running.
+func (l Live) diagnoseSentinel(ctx context.Context, f file) (findings []Finding, ok bool) {
+	access := admin.Access{Sentinels: []string{f.localAddr(sentinelPort)}, Timeout: l.Timeout,
+		Sentinel: client.Options{Password: f.secret("requirepass"), AuthOptional: true, Dial: l.localDialer(f)}, Node: client.Options{AuthOptional: true, Dial: l.Dial}}
+	for _, d := range f.sentinelLines("monitor") {
 		if len(d.Args) == 4 {
 			access.Node.Username, access.Node.Password = f.credentials(d.Args[0])
 			break
@@ -31,18 +31,18 @@ func (l Live) set(ctx context.Context, f file) (findings []Finding, ok bool) {
 	if _, err := d.Sentinel(ctx, access.Sentinels[0], "PING"); err != nil {
 		return nil, false
 	}
-	return told(d.Look(ctx).Warnings), true
+	return fromDiagnosis(d.Inspect(ctx).Warnings), true
 }
 
-// server returns what is wrong with the data server of a file, if it runs.
-func (l Live) server(ctx context.Context, f file) []Finding {
-	addr := f.ownAddr(serverPort)
-	conn, err := l.dial(ctx, addr, client.Options{Password: f.secret("requirepass"), AuthOptional: true}, l.own(f))
+// diagnoseServer returns the findings of the data server that f configures, if it is running.
+func (l Live) diagnoseServer(ctx context.Context, f file) []Finding {
+	addr := f.localAddr(serverPort)
+	conn, err := l.dial(ctx, addr, client.Options{Password: f.secret("requirepass"), AuthOptional: true}, l.localDialer(f))
 	if err != nil {
 		return nil
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, l.Patience)
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	v, err := conn.Do(ctx, "INFO")
 	s := diagnosis.Server{Addr: addr, Up: err == nil}
@@ -51,10 +51,10 @@ func (l Live) server(ctx context.Context, f file) []Finding {
 	} else {
 		s.Info = info.ParseServer(v.Text(), time.Now())
 	}
-	return told(diagnosis.DiagnoseServer(time.Now(), s))
+	return fromDiagnosis(diagnosis.DiagnoseServer(time.Now(), s))
 }
 
-func told(found []diagnosis.Finding) (findings []Finding) {
+func fromDiagnosis(found []diagnosis.Finding) (findings []Finding) {
 	for i := range found {
 		grade := Grade(min(found[i].Health, diagnosis.Down))
 		findings = append(findings, Finding{Running: true, Grade: grade, Text: found[i].Text, Remedy: found[i].Advice})
@@ -62,17 +62,18 @@ func told(found []diagnosis.Finding) (findings []Finding) {
 	return findings
 }
 
-// own dials the server that a file is for: with TLS if it has no other port.
-func (l Live) own(f file) client.DialFunc {
+// localDialer returns the dialer for the configured server. It uses TLS only if the plaintext port is
+// disabled.
+func (l Live) localDialer(f file) client.DialFunc {
 	if f.value("", "port") == "0" {
 		return l.Dial
 	}
 	return nil
 }
 
-// ownAddr returns the address at which this machine reaches the server of a file.
-func (f file) ownAddr(usual string) string {
-	port := f.value(usual, "port")
+// localAddr returns the address of the configured server, as seen from this host.
+func (f file) localAddr(fallback string) string {
+	port := f.value(fallback, "port")
 	if port == "0" {
 		port = f.value(port, "tls-port")
 	}
@@ -85,16 +86,16 @@ func (f file) ownAddr(usual string) string {
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-// credentials are those with which a sentinel logs in to the servers of a master.
+// credentials returns the auth-user and auth-pass for the named master.
 func (f file) credentials(name string) (user, password string) {
-	for _, end := range []string{"", "-file", "-env"} {
-		for _, d := range f.sentinels("auth-pass" + end) {
+	for _, suffix := range []string{"", "-file", "-env"} {
+		for _, d := range f.sentinelLines("auth-pass" + suffix) {
 			if len(d.Args) == 2 && d.Args[0] == name {
-				password = passwordAt(end, d.Args[1])
+				password = resolvePassword(suffix, d.Args[1])
 			}
 		}
 	}
-	for _, d := range f.sentinels("auth-user") {
+	for _, d := range f.sentinelLines("auth-user") {
 		if len(d.Args) == 2 && d.Args[0] == name {
 			user = d.Args[1]
 		}

@@ -12,50 +12,53 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Server judges the lines of a redis.conf.
+// Server runs the offline rules on a redis.conf.
 func Server(ds []conf.Directive) (findings []Finding) {
 	f := file(ds)
 	for _, rule := range []func(file) []Finding{
-		repeated, serverPorts, listensNowhere, exposed, followsWhom, followerLogsIn, unequalPasswords, examplePassword, nothingOnDisk,
-		unboundedMemory, memoryLimit, lonelyWrites, replicaTimes, replicaBuffers, writableReplica, listedAddresses, announcedServer,
-		absentFiles, tightLimits, onlyExpiring, neverPromoted, renamed, folder, openSecrets, clusterNode,
-		replicaRights, lateReplicas, twoSupervisors,
+		checkOverridden, checkServerPorts, checkNoListener, checkNoPassword, checkReplicaAddrs, checkMissingMasterauth, checkPasswordMismatch, checkExamplePassword, checkNoPersistence,
+		checkNoMaxmemory, checkMaxmemory, checkMinReplicas, checkReplicationTiming, checkReplicaBuffers, checkWritableReplica, checkBindCommas, checkReplicaAnnounce,
+		checkMissingFiles, checkLowLimits, checkVolatilePolicy, checkZeroPriority, checkRenamedCommands, checkDir, checkWorldReadable, checkClusterNode,
+		checkMasteruserACL, checkSyncDelay, checkDaemonizeSupervised,
 	} {
 		findings = append(findings, rule(f)...)
 	}
 	return findings
 }
 
-// additive are directives whose lines add up.
+// additive returns the directives that accumulate when repeated, instead of overriding each other.
 func additive() []string {
 	return []string{"save", "user", "rename-command", "client-output-buffer-limit", "include", "loadmodule", "sentinel"}
 }
 
-// repeated finds lines that a later one overrides.
-func repeated(f file) (findings []Finding) {
-	counts := map[string]conf.Directive{}
+// checkOverridden reports directives that a later line overrides.
+func checkOverridden(f file) (findings []Finding) {
+	effective := map[string]conf.Directive{}
 	for i := len(f) - 1; i >= 0; i-- {
 		d := f[i]
 		if slices.Contains(additive(), d.Name) {
 			continue
 		}
-		name := strings.Replace(strings.Replace(d.Name, "slaveof", "replicaof", 1), "slave", "replica", 1) // the older names
-		if later, ok := counts[name]; ok && !slices.Equal(later.Args, d.Args) {
-			findings = append(findings, at(d, Warning, fmt.Sprintf("%s is overridden by line %d", d.Name, later.Pos.Line), "Keep one of them."))
+		name := strings.Replace(strings.Replace(d.Name, "slaveof", "replicaof", 1), "slave", "replica", 1) // normalize legacy aliases
+		if later, ok := effective[name]; ok && !slices.Equal(later.Args, d.Args) {
+			findings = append(findings, findingAt(d, Warning, fmt.Sprintf("%s is overridden by line %d", d.Name, later.Pos.Line), "Keep one of them."))
 			continue
 		}
-		counts[name] = d
+		effective[name] = d
 	}
 	return findings
 }
 
-func serverPorts(f file) []Finding { return f.ports(serverPort, nil) }
+func checkServerPorts(f file) []Finding { return f.portConflicts(serverPort, nil) }
 
-func sentinelPorts(f file) []Finding { return f.ports(sentinelPort, f.sentinels("http-port")) }
+func checkSentinelPorts(f file) []Finding {
+	return f.portConflicts(sentinelPort, f.sentinelLines("http-port"))
+}
 
-// ports finds a port that two directives want. Those in more count, too.
-func (f file) ports(usual string, more []conf.Directive) (findings []Finding) {
-	taken := map[string]string{f.value(usual, "port"): "port"}
+// portConflicts reports a port number used by more than one of port, tls-port, http-port and the
+// directives in more.
+func (f file) portConflicts(fallback string, more []conf.Directive) (findings []Finding) {
+	taken := map[string]string{f.value(fallback, "port"): "port"}
 	for _, name := range []string{"tls-port", "http-port"} {
 		if d, ok := f.last(name); ok {
 			more = append([]conf.Directive{d}, more...)
@@ -66,14 +69,14 @@ func (f file) ports(usual string, more []conf.Directive) (findings []Finding) {
 			continue
 		}
 		if other := taken[d.Args[0]]; other != "" {
-			findings = append(findings, at(d, Fault, other+" is "+d.Args[0]+", too", "Another port for one of them."))
+			findings = append(findings, findingAt(d, Fault, other+" is "+d.Args[0]+", too", "Change one of the two ports."))
 		}
-		taken[d.Args[0]] = Subject(d.Text)
+		taken[d.Args[0]] = DirectiveName(d.Text)
 	}
 	return findings
 }
 
-// reachable reports whether other machines can connect.
+// reachable reports whether the server listens on a non-loopback address.
 func (f file) reachable() bool {
 	d, ok := f.last("bind")
 	if !ok {
@@ -87,8 +90,8 @@ func loopback(host string) bool {
 	return err == nil && ip.IsLoopback() || host == "localhost"
 }
 
-// guarded reports whether clients must say who they are.
-func (f file) guarded() bool {
+// requiresAuth reports whether clients must authenticate.
+func (f file) requiresAuth() bool {
 	if f.secret("requirepass") != "" || f.value("", "aclfile") != "" {
 		return true
 	}
@@ -97,119 +100,119 @@ func (f file) guarded() bool {
 	})
 }
 
-func exposed(f file) []Finding {
-	if f.guarded() || !f.reachable() {
+func checkNoPassword(f file) []Finding {
+	if f.requiresAuth() || !f.reachable() {
 		return nil
 	}
 	d, ok := f.last("protected-mode")
 	if ok && f.yes("yes", "protected-mode") || !ok {
 		bind, _ := f.last("bind")
-		return []Finding{about(f, bind, Warning, "without a password, protected mode refuses every client, replica and sentinel of another machine",
-			"requirepass and masterauth, with the same password on all servers of the set; or bind 127.0.0.1 if only this machine is meant.").without("requirepass")}
+		return []Finding{findingIn(f, bind, Warning, "without a password, protected mode rejects all clients, replicas and sentinels on other hosts",
+			"Set requirepass and masterauth to the same password on all servers of the replica set, or use bind 127.0.0.1 for local access only.").ifMissing("requirepass")}
 	}
-	return []Finding{at(d, Warning, "protected-mode is off and there is no password: everybody who reaches the port can read and delete everything",
-		"requirepass and masterauth, or a bind to a network of their own.").without("requirepass")}
+	return []Finding{findingAt(d, Warning, "protected-mode is off and there is no password: anyone who can reach the port can read and delete all data",
+		"Set requirepass and masterauth, or bind to a private network.").ifMissing("requirepass")}
 }
 
-// about is a finding at a line, or at the file as a whole if there is none.
-func about(f file, d conf.Directive, g Grade, text, remedy string) Finding {
+// findingIn returns a finding at d, or for the whole file if d is the zero value.
+func findingIn(f file, d conf.Directive, g Grade, text, remedy string) Finding {
 	if d.Pos.File == "" && len(f) > 0 {
 		d.Pos.File = f[0].Pos.File
 	}
-	return at(d, g, text, remedy)
+	return findingAt(d, g, text, remedy)
 }
 
-func followerLogsIn(f file) []Finding {
+func checkMissingMasterauth(f file) []Finding {
 	d, ok := f.last("requirepass", "requirepass-file", "requirepass-env")
 	if !ok || f.secret("requirepass") == "" || f.secret("masterauth") != "" {
 		return nil
 	}
-	text := "there is a requirepass but no masterauth: after a failover this server cannot follow the new master"
+	text := "requirepass is set but masterauth is not: after a failover, this server cannot replicate from the new master"
 	if _, replica := f.last("replicaof", "slaveof"); replica {
-		text = "there is a requirepass but no masterauth: this replica cannot follow a master that asks for the same password"
+		text = "requirepass is set but masterauth is not: this replica cannot authenticate with a master that requires the same password"
 	}
-	return []Finding{at(d, Warning, text,
-		"masterauth with the password of the others, on every server of the set; and sentinel auth-pass NAME PASSWORD in every sentinel.conf.").without("masterauth")}
+	return []Finding{findingAt(d, Warning, text,
+		"Set masterauth on every server of the replica set, and sentinel auth-pass NAME PASSWORD in every sentinel.conf.").ifMissing("masterauth")}
 }
 
-func nothingOnDisk(f file) []Finding {
+func checkNoPersistence(f file) []Finding {
 	d, ok := f.last("save")
 	off := ok && (len(d.Args) == 0 || d.Args[0] == "")
 	if !off || f.yes("no", "appendonly") {
 		return nil
 	}
 	if f.inCluster() {
-		return []Finding{at(d, Hint, "nothing is kept on disk: a master that restarts within cluster-node-timeout comes back empty, and its replicas follow", "appendonly yes; or no automatic restart.")}
+		return []Finding{findingAt(d, Hint, "persistence is off: a master that restarts within cluster-node-timeout comes back empty, and its replicas sync the empty dataset", "Set appendonly yes, or disable automatic restarts.")}
 	}
-	return []Finding{at(d, Hint, "nothing is kept on disk: a server that restarts comes back empty, and the data is lost if all servers of the set stop",
-		"appendonly yes. Otherwise disable automatic restarts unless both servers and sentinels are Vedette: replicas may copy an empty master.")}
+	return []Finding{findingAt(d, Hint, "persistence is off: a server restarts empty, and the data is lost if all servers of the replica set stop",
+		"Set appendonly yes. Otherwise, disable automatic restarts unless both servers and sentinels are Vedette: replicas may sync from an empty master.")}
 }
 
-func unboundedMemory(f file) []Finding {
+func checkNoMaxmemory(f file) []Finding {
 	d, _ := f.last("maxmemory")
 	if n, err := conf.ParseMemory(f.value("0", "maxmemory")); err == nil && n > 0 {
 		return nil
 	}
-	return []Finding{about(f, d, Hint, "there is no maxmemory: a server that fills the machine is killed by the system",
-		"maxmemory with two thirds of what the machine can spare.").without("maxmemory")}
+	return []Finding{findingIn(f, d, Hint, "maxmemory is not set: the OOM killer terminates a server that exhausts the host's memory",
+		"Set maxmemory to two thirds of the available memory.").ifMissing("maxmemory")}
 }
 
-func lonelyWrites(f file) []Finding {
+func checkMinReplicas(f file) []Finding {
 	if f.value("0", "min-replicas-to-write", "min-slaves-to-write") != "0" {
 		return nil
 	}
 	d, _ := f.last("min-replicas-to-write", "min-slaves-to-write")
-	return []Finding{about(f, d, Hint, "a master that is cut off from its replicas goes on taking writes, which are lost when it is replaced",
-		"min-replicas-to-write 1, if losing writes is worse than refusing them.")}
+	return []Finding{findingIn(f, d, Hint, "a master that is partitioned from its replicas keeps accepting writes, which are lost on failover",
+		"Set min-replicas-to-write 1 if losing writes is worse than rejecting them.")}
 }
 
-func neverPromoted(f file) []Finding {
+func checkZeroPriority(f file) []Finding {
 	d, ok := f.last("replica-priority", "slave-priority")
 	if !ok || f.value("", "replica-priority", "slave-priority") != "0" {
 		return nil
 	}
-	return []Finding{at(d, Hint, "with priority 0 this server never becomes a master", "replica-priority 100, if that is not meant.")}
+	return []Finding{findingAt(d, Hint, "with priority 0, this server is never promoted", "Set replica-priority 100 if this is not intended.")}
 }
 
-// neededNames are commands that sentinels and replicas send.
-func neededNames() []string {
+// essentialCommands returns the commands that sentinels and replicas depend on.
+func essentialCommands() []string {
 	return []string{"PING", "INFO", "SLAVEOF", "REPLICAOF", "CONFIG", "CLIENT", "SCRIPT", "PUBLISH", "SUBSCRIBE", "MULTI", "EXEC", "FAILOVER", "PSYNC", "REPLCONF", "AUTH"}
 }
 
-func renamed(f file) (findings []Finding) {
+func checkRenamedCommands(f file) (findings []Finding) {
 	for _, d := range f {
-		if d.Name != "rename-command" || len(d.Args) != 2 || !slices.Contains(neededNames(), strings.ToUpper(d.Args[0])) {
+		if d.Name != "rename-command" || len(d.Args) != 2 || !slices.Contains(essentialCommands(), strings.ToUpper(d.Args[0])) {
 			continue
 		}
 		name := strings.ToUpper(d.Args[0])
-		text, remedy := "sentinels send "+name+" under its own name", fmt.Sprintf("sentinel rename-command NAME %s %s in every sentinel.conf.", name, d.Args[1])
+		text, remedy := "sentinels send "+name+" under its original name", fmt.Sprintf("Add sentinel rename-command NAME %s %s to every sentinel.conf.", name, d.Args[1])
 		if d.Args[1] == "" {
-			text, remedy = "sentinels need "+name+", which this line takes away", "Take the right from users instead: user default on >PASSWORD ~* &* +@all -"+strings.ToLower(name)
+			text, remedy = "sentinels need "+name+", which this line disables", "Restrict it with an ACL instead: user default on >PASSWORD ~* &* +@all -"+strings.ToLower(name)
 		}
 		if name == "PSYNC" || name == "REPLCONF" || name == "AUTH" {
-			text, remedy = "replicas need "+name, "Remove the line, and use users."
+			text, remedy = "replicas need "+name, "Remove the line, and restrict the command with ACLs."
 		}
-		findings = append(findings, at(d, Warning, text, remedy))
+		findings = append(findings, findingAt(d, Warning, text, remedy))
 	}
 	return findings
 }
 
-func folder(f file) []Finding {
+func checkDir(f file) []Finding {
 	d, ok := f.last("dir")
 	if !ok || len(d.Args) == 0 {
-		return []Finding{about(f, d, Hint, "there is no dir: files go to the folder in which the server is started", "dir with a path that begins with /.").without("dir")}
+		return []Finding{findingIn(f, d, Hint, "dir is not set: files are written to the server's working directory", "Set dir to an absolute path.").ifMissing("dir")}
 	}
 	path := d.Args[0]
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		return []Finding{at(d, Fault, "the folder cannot be used: "+reason(err), "mkdir -p "+path+", and chown it to the user of the server.")}
+		return []Finding{findingAt(d, Fault, "the directory cannot be used: "+reason(err), "mkdir -p "+path+", and chown it to the server's user.")}
 	case !info.IsDir():
-		return []Finding{at(d, Fault, path+" is no folder", "Name the folder, not a file in it.")}
+		return []Finding{findingAt(d, Fault, path+" is not a directory", "Specify a directory, not a file.")}
 	case !filepath.IsAbs(path):
-		return []Finding{at(d, Hint, "dir is relative to the folder in which the server is started", "A path that begins with /.")}
+		return []Finding{findingAt(d, Hint, "dir is relative to the server's working directory", "Use an absolute path.")}
 	case path == "/tmp" || strings.HasPrefix(path, "/tmp/"):
-		return []Finding{at(d, Warning, "/tmp is emptied when the machine starts", "A folder such as /var/lib/vedette.")}
+		return []Finding{findingAt(d, Warning, "/tmp is cleared on reboot", "Use a persistent directory such as /var/lib/vedette.")}
 	}
 	return nil
 }
@@ -222,8 +225,8 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// openSecrets finds files with passwords that everybody on the machine can read.
-func openSecrets(f file) (findings []Finding) {
+// checkWorldReadable reports world-readable files that contain passwords.
+func checkWorldReadable(f file) (findings []Finding) {
 	seen := map[string]bool{}
 	for _, d := range f {
 		secret := slices.Contains([]string{"requirepass", "masterauth", "user", "tls-key-file-pass"}, d.Name) ||
@@ -233,7 +236,7 @@ func openSecrets(f file) (findings []Finding) {
 		}
 		seen[d.Pos.File] = true
 		if info, err := os.Stat(d.Pos.File); err == nil && info.Mode().Perm()&0o004 != 0 {
-			findings = append(findings, at(d, Warning, "the file has a password, and every user of this machine can read it", "chmod o-r "+d.Pos.File))
+			findings = append(findings, findingAt(d, Warning, "the file contains a password and is world-readable", "chmod o-r "+d.Pos.File))
 		}
 	}
 	return findings

@@ -9,25 +9,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Rules about numbers in the wrong unit, and numbers that do not fit each other.
+// This file holds the rules for values in the wrong unit or inconsistent with each other.
 
-// secondsMost is up to which number milliseconds are likely to be meant as seconds. Nobody calls a
-// server dead after a tenth of a second, and no failover ends in one.
-const secondsMost = 999
+// maxLikelySeconds is the largest failover-timeout that was probably meant as seconds rather than
+// milliseconds. A tenth of it applies to down-after-milliseconds.
+const maxLikelySeconds = 999
 
-func milliseconds(f file) (findings []Finding) {
+func checkMillisecondUnits(f file) (findings []Finding) {
 	for _, name := range []string{"failover-timeout", "down-after-milliseconds"} {
-		for _, d := range f.sentinels(name) {
+		for _, d := range f.sentinelLines(name) {
 			if len(d.Args) != 2 {
 				continue
 			}
 			ms, err := strconv.Atoi(d.Args[1])
-			most, what := secondsMost, "every failover is given up before a replica can become master"
+			limit, impact := maxLikelySeconds, "every failover times out before a replica is promoted"
 			if name == "down-after-milliseconds" {
-				most, what = secondsMost/10, "a master that is busy for a moment is replaced"
+				limit, impact = maxLikelySeconds/10, "even a brief stall of the master triggers a failover"
 			}
-			if err == nil && ms > 0 && ms <= most {
-				findings = append(findings, at(d, Fault, fmt.Sprintf("%s is in milliseconds, and %d of them are no time: %s", name, ms, what),
+			if err == nil && ms > 0 && ms <= limit {
+				findings = append(findings, findingAt(d, Fault, fmt.Sprintf("%s is in milliseconds, and %d is too short: %s", name, ms, impact),
 					fmt.Sprintf("sentinel %s %s %d", name, d.Args[0], ms*int(time.Second/time.Millisecond))))
 			}
 		}
@@ -35,17 +35,17 @@ func milliseconds(f file) (findings []Finding) {
 	return findings
 }
 
-// timeoutFits finds a failover that must end before the master counts as down.
-func timeoutFits(f file) (findings []Finding) {
-	for _, d := range f.sentinels("failover-timeout") {
-		for _, down := range f.sentinels("down-after-milliseconds") {
+// checkFailoverTimeout reports a failover-timeout that is shorter than down-after-milliseconds.
+func checkFailoverTimeout(f file) (findings []Finding) {
+	for _, d := range f.sentinelLines("failover-timeout") {
+		for _, down := range f.sentinelLines("down-after-milliseconds") {
 			if len(d.Args) != 2 || len(down.Args) != 2 || d.Args[0] != down.Args[0] {
 				continue
 			}
 			limit, _ := strconv.Atoi(d.Args[1])
 			after, _ := strconv.Atoi(down.Args[1])
-			if limit > secondsMost && limit < after {
-				findings = append(findings, at(d, Warning, fmt.Sprintf("a failover has %d ms, less than it takes to notice a dead server (line %d)", limit, down.Pos.Line),
+			if limit > maxLikelySeconds && limit < after {
+				findings = append(findings, findingAt(d, Warning, fmt.Sprintf("failover-timeout is %d ms, which is shorter than down-after-milliseconds (line %d)", limit, down.Pos.Line),
 					fmt.Sprintf("sentinel failover-timeout %s %d", d.Args[0], max(60_000, 6*after))))
 			}
 		}
@@ -53,36 +53,36 @@ func timeoutFits(f file) (findings []Finding) {
 	return findings
 }
 
-// memoryLeast is less than an empty server takes.
-const memoryLeast = 1 << 20
+// minMaxmemory, in bytes, is below the memory usage of an empty server.
+const minMaxmemory = 1 << 20
 
-func memoryLimit(f file) []Finding {
+func checkMaxmemory(f file) []Finding {
 	d, ok := f.last("maxmemory")
 	n, err := conf.ParseMemory(f.value("0", "maxmemory"))
 	if !ok || err != nil || n <= 0 {
 		return nil
 	}
-	if n < memoryLeast {
-		return []Finding{at(d, Fault, fmt.Sprintf("maxmemory is in bytes, and %d of them are less than an empty server takes: no write succeeds", n),
-			fmt.Sprintf("maxmemory %sgb, or mb if that is what was meant", d.Args[0]))}
+	if n < minMaxmemory {
+		return []Finding{findingAt(d, Fault, fmt.Sprintf("maxmemory is in bytes, and %d is less than an empty server uses: all writes will fail", n),
+			fmt.Sprintf("Add a unit: maxmemory %sgb (or mb)", d.Args[0]))}
 	}
 	if _, ok := f.last("maxmemory-policy"); ok {
 		return nil
 	}
-	return []Finding{at(d, Warning, "there is a maxmemory but no maxmemory-policy: when it is reached, every write is refused (OOM)",
-		"maxmemory-policy allkeys-lru for a cache; maxmemory-policy noeviction if refusing is meant.")}
+	return []Finding{findingAt(d, Warning, "maxmemory is set without maxmemory-policy: at the limit, writes fail with OOM",
+		"Set maxmemory-policy allkeys-lru for a cache, or maxmemory-policy noeviction if rejecting writes is intended.")}
 }
 
-// replicaTimes finds links that are called dead between two signs of life, and a limit without
-// effect.
-func replicaTimes(f file) (findings []Finding) {
-	number := func(usual string, names ...string) int {
-		n, _ := strconv.Atoi(f.value(usual, names...))
+// checkReplicationTiming reports a repl-timeout that does not exceed the ping period, and a
+// min-replicas-to-write that is ineffective or too strict.
+func checkReplicationTiming(f file) (findings []Finding) {
+	number := func(fallback string, names ...string) int {
+		n, _ := strconv.Atoi(f.value(fallback, names...))
 		return n
 	}
 	if d, ok := f.last("repl-timeout"); ok {
-		if every := number("10", "repl-ping-replica-period", "repl-ping-slave-period"); number("60", "repl-timeout") <= every {
-			findings = append(findings, at(d, Fault, fmt.Sprintf("replicas take the master for dead after %s s, but it sends a sign of life only every %d s: idle links break all the time", d.Args[0], every),
+		if period := number("10", "repl-ping-replica-period", "repl-ping-slave-period"); number("60", "repl-timeout") <= period {
+			findings = append(findings, findingAt(d, Fault, fmt.Sprintf("replicas time out after %s s, but the master pings them only every %d s: idle links will keep dropping", d.Args[0], period),
 				"repl-timeout 60"))
 		}
 	}
@@ -90,20 +90,20 @@ func replicaTimes(f file) (findings []Finding) {
 		need := number("0", "min-replicas-to-write", "min-slaves-to-write")
 		switch lag, set := f.last("min-replicas-max-lag", "min-slaves-max-lag"); {
 		case need > 0 && set && number("10", "min-replicas-max-lag", "min-slaves-max-lag") == 0:
-			findings = append(findings, at(lag, Warning, "0 switches min-replicas-to-write off: a master that is cut off goes on taking writes", lag.Name+" 10"))
+			findings = append(findings, findingAt(lag, Warning, "0 disables min-replicas-to-write: a partitioned master keeps accepting writes", lag.Name+" 10"))
 		case need > 1:
-			findings = append(findings, at(d, Hint, fmt.Sprintf("a master with fewer than %d replicas refuses writes: in a set of three servers that is after each failover", need),
+			findings = append(findings, findingAt(d, Hint, fmt.Sprintf("a master with fewer than %d replicas rejects writes: with three servers, that happens after every failover", need),
 				d.Name+" 1"))
 		}
 	}
 	return findings
 }
 
-// smallBuffer is the limit for replicas, in bytes, below which full synchronizations with a busy master
-// fail again and again.
-const smallBuffer = 16 << 20
+// minReplicaBuffer is the replica output buffer limit, in bytes, below which full syncs from a busy
+// master fail repeatedly.
+const minReplicaBuffer = 16 << 20
 
-func replicaBuffers(f file) (findings []Finding) {
+func checkReplicaBuffers(f file) (findings []Finding) {
 	for _, d := range f {
 		if d.Name != "client-output-buffer-limit" {
 			continue
@@ -112,8 +112,8 @@ func replicaBuffers(f file) (findings []Finding) {
 			if !slices.Contains([]string{"replica", "slave"}, d.Args[i]) {
 				continue
 			}
-			if n, err := conf.ParseMemory(d.Args[i+1]); err == nil && n > 0 && n < smallBuffer {
-				findings = append(findings, at(d, Warning, "a replica that copies the data is cut off when "+d.Args[i+1]+" of new writes wait for it, and begins again, for ever on a busy master",
+			if n, err := conf.ParseMemory(d.Args[i+1]); err == nil && n > 0 && n < minReplicaBuffer {
+				findings = append(findings, findingAt(d, Warning, "a full sync is aborted once "+d.Args[i+1]+" of writes are buffered for the replica, which causes a sync loop on a busy master",
 					"client-output-buffer-limit replica 256mb 64mb 60"))
 			}
 		}

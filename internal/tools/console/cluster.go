@@ -10,18 +10,17 @@ import (
 )
 
 const (
-	// shardsMost is the number of shards up to which each is shown with its nodes. Of more, those
-	// that are well take a line.
-	shardsMost = 12
-	// rangesMost is how many runs of slots a shard is shown with.
-	rangesMost = 4
+	// With more than maxDetailedShards shards, each healthy shard is collapsed to one line.
+	maxDetailedShards = 12
+	// maxRangesShown limits the slot ranges shown per shard.
+	maxRangesShown = 4
 )
 
-// Cluster is a Redis Cluster on one screen: what is wrong first, then shard by shard, hints last.
+// Cluster renders the status of a Redis Cluster: problems first, then the shards, then hints.
 func Cluster(c *admin.Cluster, s Style) []string {
-	p := &admin.Picture{At: c.At, Health: c.Health, Warnings: c.Warnings}
+	p := &admin.Snapshot{At: c.At, Health: c.Health, Warnings: c.Warnings}
 	lines := []string{s.headline(p), ""}
-	n := problems(p)
+	n := countProblems(p)
 	if n > 0 {
 		lines = append(append(lines, s.warnings(p, p.Warnings[:n])...), "")
 	}
@@ -29,10 +28,10 @@ func Cluster(c *admin.Cluster, s Style) []string {
 	for i := range c.Shards {
 		nodes += 1 + len(c.Shards[i].Replicas)
 	}
-	lines = append(lines, s.paint(bold, "cluster")+fmt.Sprintf("  %d of %d slots are served, by %d %s", c.Served, diagnosis.SlotCount, nodes, plural.Form(nodes, "node", "nodes")), "")
+	lines = append(lines, s.paint(bold, "cluster")+fmt.Sprintf("  %d of %d slots served by %d %s", c.Served, diagnosis.SlotCount, nodes, plural.Form(nodes, "node", "nodes")), "")
 	var table [][]cell
 	for i := range c.Shards {
-		table = append(table, shardRows(&c.Shards[i], len(c.Shards) > shardsMost)...)
+		table = append(table, shardRows(&c.Shards[i], len(c.Shards) > maxDetailedShards)...)
 	}
 	lines = append(lines, s.rows("", table)...)
 	if n < len(p.Warnings) {
@@ -41,24 +40,24 @@ func Cluster(c *admin.Cluster, s Style) []string {
 	return lines
 }
 
-// shardRows has a row for each node, or for the whole shard if all is well and it must be brief.
+// shardRows returns one row per node, or a single row if brief is set and all nodes are up.
 func shardRows(sh *admin.Shard, brief bool) (rows [][]cell) {
 	slots := "no slots"
 	if sh.Slots > 0 {
-		slots = strings.Join(sh.Ranges[:min(len(sh.Ranges), rangesMost)], " ")
-		if len(sh.Ranges) > rangesMost {
+		slots = strings.Join(sh.Ranges[:min(len(sh.Ranges), maxRangesShown)], " ")
+		if len(sh.Ranges) > maxRangesShown {
 			slots = fmt.Sprintf("%s … (%d)", slots, sh.Slots)
 		}
 	}
-	well := sh.Master.Up
+	healthy := sh.Master.Up
 	for i := range sh.Replicas {
-		well = well && sh.Replicas[i].Up
+		healthy = healthy && sh.Replicas[i].Up
 	}
-	first := []cell{{slots, bold}, {"master", plain}, {sh.Master.Addr, plain}, nodeState(&sh.Master, false), {load(&sh.Master.Node), plain}}
+	first := []cell{{slots, bold}, {"master", plain}, {sh.Master.Addr, plain}, nodeState(&sh.Master, false), {loadText(&sh.Master.Node), plain}}
 	if sh.Master.Answered {
-		first[4].text = fmt.Sprintf("%s %s, %s", number(sh.Master.Keys), plural.Form(int(sh.Master.Keys), "key", "keys"), first[4].text)
+		first[4].text = fmt.Sprintf("%s %s, %s", formatCount(sh.Master.Keys), plural.Form(int(sh.Master.Keys), "key", "keys"), first[4].text)
 	}
-	if brief && well {
+	if brief && healthy {
 		first[4].text = fmt.Sprintf("%d %s", len(sh.Replicas), plural.Form(len(sh.Replicas), "replica", "replicas"))
 		return [][]cell{first}
 	}
@@ -75,13 +74,13 @@ func nodeState(n *admin.ShardNode, replica bool) cell {
 	case !n.Up:
 		return cell{"down", red}
 	case !n.Answered:
-		return cell{"up, not from here", plain}
+		return cell{"up, query failed", plain}
 	case n.Loading:
 		return cell{"loading", yellow}
 	case !replica:
 		return cell{"up", green}
 	case !n.LinkUp:
-		return cell{"no link", yellow}
+		return cell{"link down", yellow}
 	case n.Lag > 0:
 		return cell{diagnosis.FormatSize(n.Lag) + " behind", green}
 	}

@@ -1,6 +1,6 @@
-// Package console draws what an operator asks for: a deployment on one screen, the history of
-// its failovers. It draws for any width, and uses colours only if [Style] says so.
+// Package console renders deployment status, failover history and configuration findings as lines of
+// text. [Style] sets the width and enables color.
 //
-// It makes lines of package admin's picture and does no I/O. Names and reasons that others
-// chose are shown as text, whatever characters they have.
+// The package does no I/O. Control characters in untrusted text, such as master names and error
+// messages, are escaped.
 package console

@@ -10,13 +10,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/audit"
 )
 
-// Findings lists what is wrong in configuration files.
+// Findings renders the results of `vedette check`.
 func Findings(findings []audit.Finding, s Style) (lines []string) {
 	counts := map[audit.Grade]int{}
 	for _, f := range findings {
 		counts[f.Grade]++
 		if f.Running {
-			lines = append(lines, s.warnings(&admin.Picture{At: time.Now()}, []admin.Warning{{Health: diagnosis.Health(f.Grade), Text: f.Text, Advice: f.Remedy}})...)
+			lines = append(lines, s.warnings(&admin.Snapshot{At: time.Now()}, []admin.Warning{{Health: diagnosis.Health(f.Grade), Text: f.Text, Advice: f.Remedy}})...)
 			lines = append(lines, "")
 			continue
 		}
@@ -37,7 +37,7 @@ func Findings(findings []audit.Finding, s Style) (lines []string) {
 		lines = append(lines, "")
 	}
 	if len(findings) == 0 {
-		return []string{s.paint(green, "Nothing to say against it.")}
+		return []string{s.paint(green, "No problems found.")}
 	}
 	return append(lines, fmt.Sprintf("%d %s, %d %s, %d %s", counts[audit.Fault], plural.Form(counts[audit.Fault], "fault", "faults"),
 		counts[audit.Warning], plural.Form(counts[audit.Warning], "warning", "warnings"), counts[audit.Hint], plural.Form(counts[audit.Hint], "hint", "hints")))

@@ -13,7 +13,7 @@ import (
 // History lists failovers, the newest first, with the steps of each if details is set.
 func History(now time.Time, records []admin.Failover, details bool, s Style) (lines []string) {
 	if len(records) == 0 {
-		return []string{"There was no failover."}
+		return []string{"No failover has been recorded."}
 	}
 	several := false
 	for i := range records {
@@ -24,7 +24,7 @@ func History(now time.Time, records []admin.Failover, details bool, s Style) (li
 		if i > 0 {
 			lines = append(lines, "")
 		}
-		title := fmt.Sprintf("%s  no. %d, %s", s.when(now, began(f)), f.ID, f.Kind)
+		title := fmt.Sprintf("%s  no. %d, %s", s.formatTime(now, startTime(f)), f.ID, f.Kind)
 		if several {
 			title += ", " + admin.Printable(f.Master)
 		}
@@ -37,8 +37,9 @@ func History(now time.Time, records []admin.Failover, details bool, s Style) (li
 	return lines
 }
 
-// began returns when a failover started; if that is not known, when it ended, or when the master went down.
-func began(f *admin.Failover) time.Time {
+// startTime returns when a failover started, falling back to when it ended or when the master went
+// down.
+func startTime(f *admin.Failover) time.Time {
 	for _, t := range []time.Time{f.Started, f.Ended} {
 		if !t.IsZero() {
 			return t
@@ -54,7 +55,8 @@ func outcomeColor(f *admin.Failover) color {
 	return yellow
 }
 
-// summary describes a record, and says where to look for the writes that it lost.
+// summary describes a record in one sentence. If writes were lost, it adds where to find the rescue
+// file.
 func summary(f *admin.Failover) string {
 	end := "."
 	if f.Lost > 0 {
@@ -72,26 +74,25 @@ func summary(f *admin.Failover) string {
 		}
 		parts = append(parts, diagnosis.Loss(f.Lost))
 	case f.Old != "":
-		parts = append(parts, fmt.Sprintf("%s was not replaced", f.Old))
+		parts = append(parts, fmt.Sprintf("%s was not failed over", f.Old))
 	}
 	if f.Outcome != "done" {
 		parts = append(parts, admin.Printable(f.Outcome))
 	}
-	if trouble := f.TroubleText(); trouble != "" {
-		text := "the old master " + trouble
+	if fault := f.FaultText(); fault != "" {
+		text := "the old master " + fault
 		if wait := f.Started.Sub(f.DownSince); !f.DownSince.IsZero() && wait >= time.Second {
 			text += fmt.Sprintf(" for %s", admin.Span(wait))
 		}
 		parts = append(parts, text)
 	}
 	if f.Repeats > 0 {
-		parts = append(parts, fmt.Sprintf("%d more times", f.Repeats))
+		parts = append(parts, fmt.Sprintf("repeated %d more times", f.Repeats))
 	}
 	return strings.Join(parts, ", ") + end
 }
 
-// steps returns a table of the steps of a failover, with times counted from its start, and one of the
-// replicas that could have been chosen.
+// steps renders two tables: the failover's steps, timed from its start, and the promotion candidates.
 func (s Style) steps(f *admin.Failover) (lines []string) {
 	var table [][]cell
 	for _, x := range f.Steps {
@@ -100,12 +101,12 @@ func (s Style) steps(f *admin.Failover) (lines []string) {
 	lines = s.rows(gap+gap, table)
 	table = nil
 	for _, c := range f.Candidates {
-		text := "could take over"
+		text := "eligible"
 		switch {
 		case c.Addr == f.New:
 			text = "chosen"
 		case c.Excluded != "":
-			text = "left out: " + c.Excluded
+			text = "excluded: " + c.Excluded
 		}
 		if c.Lag > 0 {
 			text += ", " + diagnosis.FormatSize(c.Lag) + " behind"
@@ -115,7 +116,7 @@ func (s Style) steps(f *admin.Failover) (lines []string) {
 	return append(lines, s.rows(gap+gap, table)...)
 }
 
-// StepText is a moment of a failover in words.
+// StepText formats one failover step.
 func StepText(x admin.Step) string {
 	text := admin.Printable(x.What)
 	if x.Detail != "" {
@@ -127,24 +128,24 @@ func StepText(x admin.Step) string {
 	return text
 }
 
-// utc is a time as sentences of SENTINEL WHY have it.
-var utc = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+// utcTimestamp matches the timestamps in findings and SENTINEL WHY replies.
+var utcTimestamp = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 
-// local has the times in a sentence as the clock of the reader shows them.
-func (s Style) local(now time.Time, text string) string {
-	return utc.ReplaceAllStringFunc(text, func(stamp string) string {
+// localizeTimes rewrites the UTC timestamps in text in the style's time zone.
+func (s Style) localizeTimes(now time.Time, text string) string {
+	return utcTimestamp.ReplaceAllStringFunc(text, func(stamp string) string {
 		t, err := time.Parse(time.RFC3339, stamp)
 		if err != nil {
 			return stamp
 		}
-		return s.when(now, t)
+		return s.formatTime(now, t)
 	})
 }
 
-// Sentences shows lines that a sentinel wrote, with local times.
+// Sentences renders messages from a sentinel as a bulleted list, with timestamps in local time.
 func Sentences(now time.Time, sentences []string, s Style) (lines []string) {
 	for _, text := range sentences {
-		text = s.local(now, admin.Printable(text))
+		text = s.localizeTimes(now, admin.Printable(text))
 		lines = append(lines, s.rows("", [][]cell{{{"-", dim}, {text, plain}}})...)
 	}
 	return lines

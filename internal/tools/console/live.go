@@ -10,124 +10,123 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// Live is the content of the screen of `vedette top`.
+// Live is the state displayed by `vedette top`.
 type Live struct {
-	Picture *admin.Picture
-	Focus   int     // the master that is shown with its replicas
-	Rates   []int64 // commands a second of that master, the newest last
-	Events  []Event // of the sentinels, the newest first
-	Height  int     // lines there are
-	Held    bool    // the screen stands still
+	Snapshot *admin.Snapshot
+	Focus    int     // index of the master shown in detail
+	Rates    []int64 // commands per second of that master, oldest first
+	Events   []Event // sentinel events, newest first
+	Height   int     // terminal height in lines
+	Paused   bool    // display updates are paused
 }
 
-// Event is something that sentinels said.
+// Event is an event published by one or more sentinels.
 type Event struct {
 	At   time.Time
-	Name string // +sdown
+	Name string // for example "+sdown"
 	Text string
-	By   int // how many sentinels said it
+	By   int // number of sentinels that published it
 }
 
-// Lines fills the screen: what is wrong, the set in focus, its throughput, then events in the
-// room that is left, and the keys.
+// Lines renders one full screen: problems, the focused replica set and its throughput, as many events
+// as fit, and the key bindings.
 func (v *Live) Lines(s Style) []string {
-	p := v.Picture
+	p := v.Snapshot
 	lines := []string{s.headline(p), ""}
-	if n := prominent(p); n > 0 {
-		lines = append(append(lines, v.troubles(s, p.Warnings[:n])...), "")
+	if n := countProminent(p); n > 0 {
+		lines = append(append(lines, v.warningLines(s, p.Warnings[:n])...), "")
 	}
 	for i := range p.Masters {
 		if i != v.Focus {
-			lines = append(lines, s.rows("", [][]cell{briefly(&p.Masters[i], healthOf(p, &p.Masters[i]))})...)
+			lines = append(lines, s.rows("", [][]cell{summaryRow(&p.Masters[i], healthOf(p, &p.Masters[i]))})...)
 		}
 	}
 	if v.Focus < len(p.Masters) {
-		lines = append(lines, v.set(s, &p.Masters[v.Focus])...)
+		lines = append(lines, v.replicaSetLines(s, &p.Masters[v.Focus])...)
 	}
 	lines = append(append(lines, ""), s.rows("", [][]cell{{{"sentinels", bold}, {sentinelNames(p), plain}}})...)
 	lines = append(lines, "")
-	if room := v.Height - len(lines) - 1; room > 0 {
-		lines = append(lines, v.events(s, room)...)
+	if space := v.Height - len(lines) - 1; space > 0 {
+		lines = append(lines, v.events(s, space)...)
 	}
 	lines = lines[:min(len(lines), max(0, v.Height-1))]
 	for len(lines) < v.Height-1 {
 		lines = append(lines, "")
 	}
-	return append(lines, s.paint(dim, v.keys()))
+	return append(lines, s.paint(dim, v.keyHelp()))
 }
 
-func (v *Live) keys() string {
-	keys := "q quit   space hold"
-	if v.Held {
-		keys = "q quit   space go on (the screen is held)"
+func (v *Live) keyHelp() string {
+	keys := "q quit   space pause"
+	if v.Paused {
+		keys = "q quit   space resume (display paused)"
 	}
-	if len(v.Picture.Masters) > 1 {
+	if len(v.Snapshot.Masters) > 1 {
 		keys += "   tab next master"
 	}
 	return keys
 }
 
-// troublesShare is the part of the screen that warnings may take: a third.
-const troublesShare = 3
+// Warnings may take up at most a third of the screen.
+const warningsHeightDivisor = 3
 
-func (v *Live) troubles(s Style, list []admin.Warning) []string {
-	lines := s.warnings(v.Picture, list)
-	most := max(2, v.Height/troublesShare)
-	if len(lines) <= most {
+func (v *Live) warningLines(s Style, list []admin.Warning) []string {
+	lines := s.warnings(v.Snapshot, list)
+	limit := max(2, v.Height/warningsHeightDivisor)
+	if len(lines) <= limit {
 		return lines
 	}
-	return append(lines[:most-1], s.paint(dim, "   … vedette status shows the rest"))
+	return append(lines[:limit-1], s.paint(dim, "   … vedette status shows the rest"))
 }
 
-// set is a master with its replicas, as numbers.
-func (v *Live) set(s Style, m *admin.Master) []string {
+// replicaSetLines renders the statistics of a master and its replicas, and a throughput sparkline.
+func (v *Live) replicaSetLines(s Style, m *admin.Master) []string {
 	table := [][]string{{admin.Printable(m.Name), "", "behind", "commands/s", "clients", "memory", "network/s"}}
 	states := []cell{{}}
 	add := func(n *admin.Node, role string, state cell, lag string) {
 		row := []string{role + " " + n.Addr, state.text, lag, "", "", "", ""}
 		if n.Answered {
 			const kb = 1024
-			row = append(row[:3], number(n.Ops), number(n.Clients), diagnosis.FormatSize(n.Memory), diagnosis.FormatSize(int64((n.InKBps+n.OutKBps)*kb)))
+			row = append(row[:3], formatCount(n.Ops), formatCount(n.Clients), diagnosis.FormatSize(n.Memory), diagnosis.FormatSize(int64((n.InKBps+n.OutKBps)*kb)))
 		}
 		table, states = append(table, row), append(states, state)
 	}
 	if m.Up {
 		add(&m.Node, "master ", masterState(m), "")
 	} else {
-		add(&m.Node, "master ", cell{"down", red}, downSpan(&m.Node))
+		add(&m.Node, "master ", cell{"down", red}, downtime(&m.Node))
 	}
 	for i := range m.Replicas {
 		r := &m.Replicas[i]
 		lag := ""
 		switch {
 		case !r.Up:
-			lag = downSpan(&r.Node)
+			lag = downtime(&r.Node)
 		case r.Lag >= 0:
 			lag = diagnosis.FormatSize(r.Lag)
 		}
 		add(&r.Node, "replica", liveState(r), lag)
 	}
-	lines := s.numbers(table, states)
-	if chart := sparks(v.Rates, s.width()-len("commands/s  ")-len("  at most 9999k")); chart != "" {
-		most := int64(0)
+	lines := s.numericTable(table, states)
+	if chart := sparkline(v.Rates, s.width()-len("commands/s  ")-len("  peak 9999k")); chart != "" {
+		peak := int64(0)
 		for _, n := range v.Rates {
-			most = max(most, n)
+			peak = max(peak, n)
 		}
-		lines = append(lines, s.paint(dim, "commands/s  ")+chart+s.paint(dim, "  at most "+number(most)))
+		lines = append(lines, s.paint(dim, "commands/s  ")+chart+s.paint(dim, "  peak "+formatCount(peak)))
 	}
 	return lines
 }
 
-// downSpan returns how long a node has been down, for the column that shows how many bytes others are
-// behind.
-func downSpan(n *admin.Node) string {
+// downtime returns how long a node has been down. It is shown in the lag column.
+func downtime(n *admin.Node) string {
 	if n.DownFor <= 0 {
 		return ""
 	}
 	return n.DownFor.String()
 }
 
-// liveState leaves out how far a replica is behind, which has a column.
+// liveState is like replicaState but omits the lag, which has its own column.
 func liveState(r *admin.Replica) cell {
 	if !r.Up {
 		return cell{"down", red}
@@ -142,10 +141,10 @@ func liveState(r *admin.Replica) cell {
 	return state
 }
 
-// numbers is a table whose columns, but for the first two, are flush right.
-func (s Style) numbers(table [][]string, states []cell) (lines []string) {
+// numericTable renders a table with all columns except the first two right-aligned.
+func (s Style) numericTable(table [][]string, states []cell) (lines []string) {
 	widths := make([]int, len(table[0]))
-	widths[1] = len("in sync") // the columns stay in place when a state changes
+	widths[1] = len("in sync") // minimum width, so that columns do not jump between refreshes
 	for _, row := range table {
 		for i, text := range row {
 			widths[i] = max(widths[i], utf8.RuneCountInString(text))
@@ -177,23 +176,23 @@ func (s Style) numbers(table [][]string, states []cell) (lines []string) {
 	return lines
 }
 
-// sparks draws numbers as blocks of eight heights, the newest on the right.
-func sparks(values []int64, width int) string {
+// sparkline draws the last width values as block characters of eight heights.
+func sparkline(values []int64, width int) string {
 	values = values[max(0, len(values)-max(width, 0)):]
-	most := int64(1)
+	peak := int64(1)
 	for _, n := range values {
-		most = max(most, n)
+		peak = max(peak, n)
 	}
 	blocks := []rune("▁▂▃▄▅▆▇█")
 	line := make([]rune, len(values))
 	for i, n := range values {
-		line[i] = blocks[max(0, n)*int64(len(blocks)-1)/most]
+		line[i] = blocks[max(0, n)*int64(len(blocks)-1)/peak]
 	}
 	return string(line)
 }
 
-// sentinelNames returns all sentinels on one line, with remarks such as which one leads.
-func sentinelNames(p *admin.Picture) string {
+// sentinelNames lists the sentinels on one line, marking the Raft leader and any abnormal state.
+func sentinelNames(p *admin.Snapshot) string {
 	var names []string
 	for i := range p.Sentinels {
 		x := &p.Sentinels[i]
@@ -209,21 +208,21 @@ func sentinelNames(p *admin.Picture) string {
 	return strings.Join(names, ", ")
 }
 
-func (v *Live) events(s Style, room int) []string {
+func (v *Live) events(s Style, space int) []string {
 	title := s.paint(bold, "events")
 	if len(v.Events) == 0 {
-		return []string{title + "  none since this began"}
+		return []string{title + "  none yet"}
 	}
 	lines := []string{title}
 	for _, e := range v.Events {
-		if len(lines) >= room {
+		if len(lines) >= space {
 			break
 		}
 		text := admin.Printable(e.Name + " " + e.Text)
 		if e.By > 1 {
 			text += fmt.Sprintf(" (%d sentinels)", e.By)
 		}
-		line := s.when(v.Picture.At, e.At) + gap + text
+		line := s.formatTime(v.Snapshot.At, e.At) + gap + text
 		if r := []rune(line); len(r) > s.width() {
 			line = string(r[:s.width()-1]) + "…"
 		}

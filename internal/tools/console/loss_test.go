@@ -7,11 +7,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-func TestLossIsNextToTheVerdict(t *testing.T) {
-	p := night()
+func TestLossShownInHeadline(t *testing.T) {
+	p := degradedSnapshot()
 	p.Health, p.Masters[0].RecentLoss.Bytes = admin.Healthy, 500
 	p.Warnings[0] = admin.Warning{Kind: "writes-lost", Text: "Writes were lost."}
-	live := Live{Picture: p, Height: 24}
+	live := Live{Snapshot: p, Height: 24}
 	for _, lines := range [][]string{Status(p, Style{}), live.Lines(Style{})} {
 		if !strings.HasPrefix(lines[0], "HEALTHY, writes lost") || lines[2] != "!  Writes were lost." {
 			t.Errorf("%q", lines[:3])
@@ -19,16 +19,16 @@ func TestLossIsNextToTheVerdict(t *testing.T) {
 	}
 	text := strings.ToLower(strings.Join(Status(p, Style{Color: true}), "\n"))
 	if strings.Contains(text, string(green)+"mhealthy") {
-		t.Errorf("the verdict is green: %q", text)
+		t.Errorf("the health status is green despite data loss: %q", text)
 	}
 }
 
-func TestRestartIsNoFailover(t *testing.T) {
+func TestRestartIsNotAFailover(t *testing.T) {
 	for kind, want := range map[string]string{
 		"restarted": "The master a:1 restarted, at least 500 B lost.",
 		"restored":  "An operator restored older data on a:1, at least 500 B lost.",
 	} {
-		f := admin.Failover{Kind: kind, Outcome: kind, Old: "a:1", New: "a:1", Switched: night().At, Lost: 500}
+		f := admin.Failover{Kind: kind, Outcome: kind, Old: "a:1", New: "a:1", Switched: degradedSnapshot().At, Lost: 500}
 		if got := summary(&f); !strings.HasPrefix(got, want) || f.Succeeded() {
 			t.Errorf("%q, succeeded: %v", got, f.Succeeded())
 		}

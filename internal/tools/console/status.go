@@ -12,22 +12,21 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// fullMost is the number of masters up to which each is shown with its replicas. Of more,
-// those that are well take a line.
-const fullMost = 3
+// With more than maxDetailedMasters masters, each healthy one is collapsed to one line.
+const maxDetailedMasters = 3
 
-// Status is the whole deployment on one screen: what is wrong first, hints last.
-func Status(p *admin.Picture, s Style) []string {
+// Status renders the output of `vedette status`: problems, replica sets, sentinels, then hints.
+func Status(p *admin.Snapshot, s Style) []string {
 	lines := []string{s.headline(p), ""}
-	n := prominent(p)
+	n := countProminent(p)
 	if n > 0 {
 		lines = append(append(lines, s.warnings(p, p.Warnings[:n])...), "")
 	}
 	var brief [][]cell
 	for i := range p.Masters {
 		m := &p.Masters[i]
-		if h := healthOf(p, m); len(p.Masters) > fullMost && h == admin.Healthy {
-			brief = append(brief, briefly(m, h))
+		if h := healthOf(p, m); len(p.Masters) > maxDetailedMasters && h == admin.Healthy {
+			brief = append(brief, summaryRow(m, h))
 			continue
 		}
 		lines = append(lines, s.master(p, m)...)
@@ -42,10 +41,10 @@ func Status(p *admin.Picture, s Style) []string {
 	return lines
 }
 
-func (s Style) headline(p *admin.Picture) string {
+func (s Style) headline(p *admin.Snapshot) string {
 	word := strings.ToUpper(p.Health.String())
 	text := ""
-	if n := problems(p); n > 0 {
+	if n := countProblems(p); n > 0 {
 		text = fmt.Sprintf(": %d %s", n, plural.Form(n, "problem", "problems"))
 	}
 	c := healthColor(p.Health)
@@ -62,8 +61,8 @@ func (s Style) headline(p *admin.Picture) string {
 	return s.paint(c, word) + text + strings.Repeat(" ", pad) + s.paint(dim, stamp)
 }
 
-// problems is the number of warnings that are no hints. They come first.
-func problems(p *admin.Picture) (n int) {
+// countProblems returns the number of warnings that are not hints. They sort first.
+func countProblems(p *admin.Snapshot) (n int) {
 	for _, w := range p.Warnings {
 		if w.Health > admin.Healthy {
 			n++
@@ -72,17 +71,17 @@ func problems(p *admin.Picture) (n int) {
 	return n
 }
 
-// prominent is the number of warnings shown below the headline: the problems, and the recent losses,
-// which sort next.
-func prominent(p *admin.Picture) int {
-	n := problems(p)
+// countProminent returns the number of warnings shown below the headline: the problems, followed by
+// recent data loss.
+func countProminent(p *admin.Snapshot) int {
+	n := countProblems(p)
 	for n < len(p.Warnings) && p.Warnings[n].IsLoss() {
 		n++
 	}
 	return n
 }
 
-func recentLoss(p *admin.Picture) (total diagnosis.LossTotal) {
+func recentLoss(p *admin.Snapshot) (total diagnosis.LossTotal) {
 	for i := range p.Masters {
 		total.Bytes += p.Masters[i].RecentLoss.Bytes
 		total.Unknown += p.Masters[i].RecentLoss.Unknown
@@ -90,17 +89,17 @@ func recentLoss(p *admin.Picture) (total diagnosis.LossTotal) {
 	return total
 }
 
-// verdict is the health of a set. It is never green after a recent loss.
-func verdict(m *admin.Master, h admin.Health) cell {
+// healthCell renders the health status of a replica set. It is never green after a recent loss.
+func healthCell(m *admin.Master, h admin.Health) cell {
 	if label := m.RecentLoss.Label(); label != "" {
 		return cell{h.String() + ", " + label, healthColor(max(h, admin.Degraded))}
 	}
 	return cell{h.String(), healthColor(h)}
 }
 
-// healthOf returns the worst health that was found for a master.
-func healthOf(p *admin.Picture, m *admin.Master) (h admin.Health) {
-	if p.Health == admin.CutOff {
+// healthOf returns the highest severity among the findings that affect m.
+func healthOf(p *admin.Snapshot, m *admin.Master) (h admin.Health) {
+	if p.Health == admin.Partitioned {
 		return p.Health
 	}
 	h = m.Health
@@ -112,25 +111,25 @@ func healthOf(p *admin.Picture, m *admin.Master) (h admin.Health) {
 	return h
 }
 
-// briefly is a master on one line.
-func briefly(m *admin.Master, h admin.Health) []cell {
-	fit := 0
+// summaryRow summarizes a replica set in one row.
+func summaryRow(m *admin.Master, h admin.Health) []cell {
+	eligible := 0
 	for i := range m.Replicas {
 		if m.Replicas[i].Unfit == "" {
-			fit++
+			eligible++
 		}
 	}
 	replicas := "no replica"
 	if n := len(m.Replicas); n > 0 {
-		replicas = fmt.Sprintf("%d of %d %s can take over", fit, n, plural.Form(n, "replica", "replicas"))
+		replicas = fmt.Sprintf("%d of %d %s eligible for promotion", eligible, n, plural.Form(n, "replica", "replicas"))
 	}
-	return []cell{{admin.Printable(m.Name), bold}, verdict(m, h), {m.Addr, plain}, {replicas, plain}}
+	return []cell{{admin.Printable(m.Name), bold}, healthCell(m, h), {m.Addr, plain}, {replicas, plain}}
 }
 
-func (s Style) master(p *admin.Picture, m *admin.Master) []string {
-	v := verdict(m, healthOf(p, m))
+func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
+	v := healthCell(m, healthOf(p, m))
 	lines := []string{s.paint(bold, admin.Printable(m.Name)) + "  " + s.paint(v.color, v.text)}
-	table := [][]cell{{{"master", plain}, {m.Addr, bold}, masterState(m), {load(&m.Node), plain}}}
+	table := [][]cell{{{"master", plain}, {m.Addr, bold}, masterState(m), {loadText(&m.Node), plain}}}
 	for i := range m.Replicas {
 		table = append(table, replicaRow(&m.Replicas[i]))
 	}
@@ -160,26 +159,26 @@ func downFor(d admin.Span) string {
 	return "down " + d.String()
 }
 
-// busyWorthTelling is the load, in percent of a processor, from which it is shown.
-const busyWorthTelling = 30
+// minBusyPercent is the lowest thread load that is shown, in percent of one CPU.
+const minBusyPercent = 30
 
-// load returns a text about the load of a data server, as far as its INFO shows it.
-func load(n *admin.Node) string {
+// loadText summarizes a data server's load, or returns "" if its INFO is unavailable.
+func loadText(n *admin.Node) string {
 	if n.Version == "" {
 		return ""
 	}
-	text := fmt.Sprintf("%s commands/s, %s %s, %s", number(n.Ops), number(n.Clients), plural.Form(int(n.Clients), "client", "clients"), diagnosis.FormatSize(n.Memory))
+	text := fmt.Sprintf("%s commands/s, %s %s, %s", formatCount(n.Ops), formatCount(n.Clients), plural.Form(int(n.Clients), "client", "clients"), diagnosis.FormatSize(n.Memory))
 	if n.MaxMemory > 0 {
 		text += " of " + diagnosis.FormatSize(n.MaxMemory)
 	}
-	if n.LoopBusy >= busyWorthTelling {
-		text += fmt.Sprintf(", loop %.0f %% busy", n.LoopBusy)
+	if n.LoopBusy >= minBusyPercent {
+		text += fmt.Sprintf(", event loop %.0f %% busy", n.LoopBusy)
 	}
-	if n.Busiest >= busyWorthTelling {
+	if n.Busiest >= minBusyPercent {
 		text += fmt.Sprintf(", busiest thread %.0f %%", n.Busiest)
 	}
 	if !n.Answered {
-		text += " (a while ago)"
+		text += " (cached)"
 	}
 	return text
 }
@@ -195,7 +194,7 @@ func replicaState(r *admin.Replica) cell {
 	case r.Diverged:
 		return cell{"diverged", yellow}
 	case !r.LinkUp:
-		return cell{"no link", yellow}
+		return cell{"link down", yellow}
 	case r.Lag > 0:
 		return cell{diagnosis.FormatSize(r.Lag) + " behind", green}
 	case r.Lag < 0:
@@ -205,30 +204,30 @@ func replicaState(r *admin.Replica) cell {
 }
 
 func replicaRow(r *admin.Replica) []cell {
-	fitness := cell{"can take over", plain}
+	eligibility := cell{"can be promoted", plain}
 	switch {
-	case !r.Up: // it is said above why
-		fitness = cell{}
+	case !r.Up: // the warnings above give the reason
+		eligibility = cell{}
 	case r.Unfit != "":
-		fitness = cell{"cannot take over: " + r.Unfit, yellow}
+		eligibility = cell{"cannot be promoted: " + r.Unfit, yellow}
 	}
-	return []cell{{"replica", plain}, {r.Addr, plain}, replicaState(r), fitness}
+	return []cell{{"replica", plain}, {r.Addr, plain}, replicaState(r), eligibility}
 }
 
-// lastFailover says when, from where to where, why, and what it cost.
+// lastFailover describes the time, direction, cause and data loss of the most recent failover.
 func lastFailover(now time.Time, m *admin.Master, s Style) string {
 	f := m.Last
 	if f == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%s, %s ago: from %s to %s, %s", s.when(now, f.Switched), admin.Span(now.Sub(f.Switched)), f.Old, f.New, f.Kind)
-	if trouble := f.TroubleText(); trouble != "" {
-		text += " (the old master " + trouble + ")"
+	text := fmt.Sprintf("%s, %s ago: from %s to %s, %s", s.formatTime(now, f.Switched), admin.Span(now.Sub(f.Switched)), f.Old, f.New, f.Kind)
+	if fault := f.FaultText(); fault != "" {
+		text += " (the old master " + fault + ")"
 	}
 	return text + ", " + diagnosis.Loss(f.Lost)
 }
 
-func (s Style) sentinels(p *admin.Picture) []string {
+func (s Style) sentinels(p *admin.Snapshot) []string {
 	up, voters := 0, 0
 	for i := range p.Sentinels {
 		if p.Sentinels[i].Up {
@@ -240,7 +239,7 @@ func (s Style) sentinels(p *admin.Picture) []string {
 	}
 	title := fmt.Sprintf("%d of %d up", up, len(p.Sentinels))
 	if voters > 0 {
-		title += fmt.Sprintf(", %d %s, %d needed to decide", voters, plural.Form(voters, "vote", "votes"), voters/2+1)
+		title += fmt.Sprintf(", %d %s, majority is %d", voters, plural.Form(voters, "vote", "votes"), voters/2+1)
 	}
 	lines := []string{s.paint(bold, "sentinels") + "  " + title}
 	var table [][]cell
@@ -257,7 +256,7 @@ func sentinelState(x *admin.Sentinel) cell {
 	case !x.Up:
 		return cell{"down", red}
 	case x.State == "no-quorum":
-		return cell{"cut off", red}
+		return cell{"partitioned", red}
 	case x.State == "forming":
 		return cell{"joining", yellow}
 	case x.Store != "" && x.Store != "ok":
@@ -265,13 +264,12 @@ func sentinelState(x *admin.Sentinel) cell {
 	case x.Tilt:
 		return cell{"tilt", yellow}
 	case !x.Answered:
-		return cell{"up, not from here", plain}
+		return cell{"up, query failed", plain}
 	}
 	return cell{"up", green}
 }
 
-// sentinelAddr returns the address by which the others know a sentinel: the one it was asked at may be
-// 127.0.0.1.
+// sentinelAddr returns the address that a sentinel's peers use. The queried address may be 127.0.0.1.
 func sentinelAddr(x *admin.Sentinel) string { return cmp.Or(x.Known, x.Addr) }
 
 func sentinelRow(x *admin.Sentinel) []cell {
@@ -285,27 +283,27 @@ func sentinelRow(x *admin.Sentinel) []cell {
 		role = x.Version
 	}
 	var down []string
-	for name, sight := range x.Masters {
-		if sight.Down {
+	for name, view := range x.Masters {
+		if view.Down {
 			down = append(down, admin.Printable(name))
 		}
 	}
 	slices.Sort(down)
-	says := ""
+	note := ""
 	if len(down) > 0 {
-		says = "says that " + strings.Join(down, ", ") + " " + plural.Form(len(down), "is", "are") + " down"
+		note = "reports that " + strings.Join(down, ", ") + " " + plural.Form(len(down), "is", "are") + " down"
 	}
-	return []cell{{sentinelAddr(x), plain}, sentinelState(x), {role, plain}, {says, yellow}}
+	return []cell{{sentinelAddr(x), plain}, sentinelState(x), {role, plain}, {note, yellow}}
 }
 
-// warnings lists what is wrong, with what helps.
-func (s Style) warnings(p *admin.Picture, list []admin.Warning) (lines []string) {
+// warnings renders each warning followed by its remedy.
+func (s Style) warnings(p *admin.Snapshot, list []admin.Warning) (lines []string) {
 	for _, w := range list {
 		mark, c := "!", healthColor(max(w.Health, admin.Degraded))
 		if w.Health == admin.Healthy && !w.IsLoss() {
 			mark, c = "-", dim
 		}
-		text := s.local(p.At, admin.Printable(w.Text))
+		text := s.localizeTimes(p.At, admin.Printable(w.Text))
 		if w.Master != "" && len(p.Masters) > 1 {
 			text = admin.Printable(w.Master) + ": " + text
 		}
@@ -317,8 +315,8 @@ func (s Style) warnings(p *admin.Picture, list []admin.Warning) (lines []string)
 	return lines
 }
 
-// number shortens big ones.
-func number(n int64) string {
+// formatCount abbreviates large numbers, as in "12k" or "1.5M".
+func formatCount(n int64) string {
 	switch {
 	case n < 10_000:
 		return fmt.Sprint(n)

@@ -8,24 +8,24 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// Style is how lines may look.
+// Style holds the rendering options.
 type Style struct {
 	Width int            // columns; 0 means 80
-	Color bool           // with escape sequences
-	Zone  *time.Location // of times; nil means the local one
+	Color bool           // use ANSI colors
+	Zone  *time.Location // time zone; nil means local
 }
 
-const plainWidth = 80
+const defaultWidth = 80
 
 func (s Style) width() int {
 	if s.Width <= 0 {
-		return plainWidth
+		return defaultWidth
 	}
-	return max(s.Width, narrowest)
+	return max(s.Width, minWidth)
 }
 
-// narrowest is the least width, in columns, that lines are broken for.
-const narrowest = 40
+// minWidth is the narrowest width, in columns, at which lines are wrapped.
+const minWidth = 40
 
 type color string
 
@@ -45,11 +45,10 @@ func (s Style) paint(c color, text string) string {
 	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
 }
 
-// healthColor is how a grade is shown.
 func healthColor(h admin.Health) color { return [...]color{green, yellow, red, red}[h] }
 
-// when is a local time, with the day unless that is today.
-func (s Style) when(now, t time.Time) string {
+// formatTime formats t in the style's time zone, omitting the date if it is today.
+func (s Style) formatTime(now, t time.Time) string {
 	zone := s.Zone
 	if zone == nil {
 		zone = time.Local
@@ -64,14 +63,13 @@ func (s Style) when(now, t time.Time) string {
 	return t.Format("2 Jan 2006 15:04:05")
 }
 
-// cell is a part of a line.
+// cell is one table cell.
 type cell struct {
 	text  string
 	color color
 }
 
-// rows lays cells out in columns, behind an indent. The last cell of a row is broken into
-// lines where it does not fit.
+// rows renders an indented table with aligned columns. The last cell of each row is word-wrapped.
 func (s Style) rows(indent string, table [][]cell) (lines []string) {
 	var widths []int
 	for _, row := range table {
@@ -90,8 +88,8 @@ func (s Style) rows(indent string, table [][]cell) (lines []string) {
 
 const gap = "  "
 
-// least is the room that a text in the last column needs to be readable.
-const least = 28
+// minLastColumnWidth is the narrowest last column that is still readable when wrapped.
+const minLastColumnWidth = 28
 
 func (s Style) row(indent string, row []cell, widths []int) (lines []string) {
 	line, at := indent, len(indent)
@@ -102,13 +100,13 @@ func (s Style) row(indent string, row []cell, widths []int) (lines []string) {
 			at += widths[i] + len(gap)
 			continue
 		}
-		room := s.width() - at
-		if utf8.RuneCountInString(c.text) > room && room < least { // on lines of its own
+		space := s.width() - at
+		if utf8.RuneCountInString(c.text) > space && space < minLastColumnWidth { // too narrow: continue on a new line
 			lines = append(lines, strings.TrimRight(line, " "))
 			at = len(indent) + 2*len(gap)
-			line, room = strings.Repeat(" ", at), s.width()-at
+			line, space = strings.Repeat(" ", at), s.width()-at
 		}
-		for _, part := range wrap(c.text, room) {
+		for _, part := range wrap(c.text, space) {
 			lines = append(lines, strings.TrimRight(line+s.paint(c.color, part), " "))
 			line = strings.Repeat(" ", at)
 		}
@@ -116,7 +114,7 @@ func (s Style) row(indent string, row []cell, widths []int) (lines []string) {
 	return lines
 }
 
-// wrap breaks a text between words. A word that is too long stays whole: it may be an address.
+// wrap word-wraps text. Overlong words are not split, since they may be addresses.
 func wrap(text string, width int) (lines []string) {
 	line := ""
 	for _, word := range strings.Fields(text) {

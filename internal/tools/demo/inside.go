@@ -71,7 +71,7 @@ func (d *demo) partition(ctx context.Context, a act) error {
 // switchNoLossOn returns once no-loss operation holds.
 func (d *demo) switchNoLossOn(ctx context.Context) error {
 	access := d.access
-	access.Patience = settleLimit
+	access.Timeout = settleLimit
 	set := admin.Open(access)
 	defer set.Close()
 	// With this set every refusal passes: it is for an election, a failover or a replica that is behind.

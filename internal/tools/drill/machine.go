@@ -50,11 +50,11 @@ type damage struct {
 type Machine struct {
 	means  Means
 	name   string           // of the master
-	start  *admin.Picture   // before anything was done
+	start  *admin.Snapshot  // before anything was done
 	master *admin.Master    // in start
 	old    string           // who was master then
 	now    time.Time        // of the last event
-	seen   *admin.Picture   // the last look, nil if none began after the last order
+	seen   *admin.Snapshot  // the last look, nil if none began after the last order
 	acted  time.Time        // when the last order was given or carried out
 	steps  []step           // what is left; the first is under way
 	began  time.Time        // when the first step was begun, zero: not yet
@@ -86,7 +86,7 @@ type Unrestored struct {
 }
 
 // New begins a scenario for the master called name. start is the deployment as it is.
-func New(s Scenario, name string, start *admin.Picture, means Means) *Machine {
+func New(s Scenario, name string, start *admin.Snapshot, means Means) *Machine {
 	m := &Machine{means: means, name: name, start: start, master: start.Master(name), open: map[int]struct{}{}, now: start.At}
 	m.old = m.master.Addr
 	m.outcome.Old = m.old

@@ -49,7 +49,7 @@ type (
 	// out, and then shows nothing of that.
 	Seen struct {
 		Began, At time.Time
-		Picture   *admin.Picture
+		Picture   *admin.Snapshot
 	}
 	// Done says what became of an order; Err is nil if it was carried out. It comes once for each
 	// order but Say, within a time limit.

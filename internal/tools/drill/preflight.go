@@ -67,7 +67,7 @@ func (p *Plan) add(g Grade, advice, format string, args ...any) {
 }
 
 // Preflight judges whether s may begin, and says what it will do and cost.
-func Preflight(s Scenario, name string, p *admin.Picture, f Facts, means Means) Plan {
+func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, means Means) Plan {
 	var plan Plan
 	m := p.Master(name)
 	if m == nil {
@@ -100,7 +100,7 @@ func Preflight(s Scenario, name string, p *admin.Picture, f Facts, means Means) 
 }
 
 // elsewhere names the machines of the set that the master is not on.
-func elsewhere(m *admin.Master, p *admin.Picture) string {
+func elsewhere(m *admin.Master, p *admin.Snapshot) string {
 	host := func(addr string) string { h, _, _ := net.SplitHostPort(addr); return h }
 	var hosts []string
 	add := func(addr string) {
@@ -120,7 +120,7 @@ func elsewhere(m *admin.Master, p *admin.Picture) string {
 	return "on " + strings.Join(hosts, " or ")
 }
 
-func (p *Plan) sentinels(s Scenario, m *admin.Master, pic *admin.Picture) {
+func (p *Plan) sentinels(s Scenario, m *admin.Master, pic *admin.Snapshot) {
 	answer, astray := 0, ""
 	for _, g := range pic.Sentinels {
 		switch addr := g.Masters[m.Name].Addr; {
@@ -244,7 +244,7 @@ func Together(scenarios []Scenario, plans []Plan) Plan {
 const unnoticed = "Clients of the master notice nothing."
 
 // foretell says what will happen.
-func (p *Plan) foretell(s Scenario, name string, m *admin.Master, pic *admin.Picture, f Facts, means Means) {
+func (p *Plan) foretell(s Scenario, name string, m *admin.Master, pic *admin.Snapshot, f Facts, means Means) {
 	for _, o := range Preview(s, name, pic, means) {
 		if o.Do == Disarm {
 			continue // only after a drill that did not come to its end
@@ -322,7 +322,7 @@ func most(peers []Peer) string {
 
 // Preview lists the orders of the regular course of a scenario, as far as they are known now.
 // There are none if the master is unknown.
-func Preview(s Scenario, name string, p *admin.Picture, means Means) []Order {
+func Preview(s Scenario, name string, p *admin.Snapshot, means Means) []Order {
 	if p.Master(name) == nil {
 		return nil
 	}

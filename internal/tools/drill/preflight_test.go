@@ -12,36 +12,36 @@ import (
 
 // Each fault of the deployment keeps the drill from beginning, or is named.
 func TestPreflight(t *testing.T) {
-	pause := func(p *admin.Picture, _ *Facts, _ *Means) {
+	pause := func(p *admin.Snapshot, _ *Facts, _ *Means) {
 		p.Masters[0].Paused, p.Masters[0].Replaceable, p.Masters[0].Verdict = true, false, "PAUSED 3 usable Sentinels."
 	}
 	for _, tt := range []struct {
 		name, scenario string
-		change         func(*admin.Picture, *Facts, *Means)
+		change         func(*admin.Snapshot, *Facts, *Means)
 		grade          Grade
 		text           string
 	}{
-		{"all well", "switchover", func(*admin.Picture, *Facts, *Means) {}, Good, "2 replicas could take over"},
-		{"sentinels that disagree", "switchover", func(p *admin.Picture, _ *Facts, _ *Means) {
-			p.Sentinels[2].Masters["m"] = admin.Sight{Addr: "10.0.0.3:6379"}
+		{"all well", "switchover", func(*admin.Snapshot, *Facts, *Means) {}, Good, "2 replicas could take over"},
+		{"sentinels that disagree", "switchover", func(p *admin.Snapshot, _ *Facts, _ *Means) {
+			p.Sentinels[2].Masters["m"] = admin.MasterView{Addr: "10.0.0.3:6379"}
 		}, Halt, "do not agree"},
-		{"a sentinel that is away", "switchover", func(p *admin.Picture, _ *Facts, _ *Means) { p.Sentinels[2].Answered = false }, Mind, "does not answer"},
-		{"too few sentinels to end one", "kill-sentinel", func(p *admin.Picture, _ *Facts, _ *Means) { p.Sentinels[2].Answered = false }, Halt, "Without one of 2"},
-		{"no quorum", "switchover", func(p *admin.Picture, _ *Facts, _ *Means) { p.Masters[0].Replaceable = false }, Halt, "Nobody would replace"},
+		{"a sentinel that is away", "switchover", func(p *admin.Snapshot, _ *Facts, _ *Means) { p.Sentinels[2].Answered = false }, Mind, "does not answer"},
+		{"too few sentinels to end one", "kill-sentinel", func(p *admin.Snapshot, _ *Facts, _ *Means) { p.Sentinels[2].Answered = false }, Halt, "Without one of 2"},
+		{"no quorum", "switchover", func(p *admin.Snapshot, _ *Facts, _ *Means) { p.Masters[0].Replaceable = false }, Halt, "Nobody would replace"},
 		{"a pause", "kill-master", pause, Halt, "paused"},
 		{"a pause that does not matter", "switchover", pause, Mind, "paused"},
-		{"a failover that runs", "switchover", func(p *admin.Picture, _ *Facts, _ *Means) { p.Masters[0].Failover = "wait_promotion" }, Halt, "is running"},
-		{"no fit replica", "switchover", func(p *admin.Picture, _ *Facts, _ *Means) {
+		{"a failover that runs", "switchover", func(p *admin.Snapshot, _ *Facts, _ *Means) { p.Masters[0].Failover = "wait_promotion" }, Halt, "is running"},
+		{"no fit replica", "switchover", func(p *admin.Snapshot, _ *Facts, _ *Means) {
 			p.Masters[0].Replicas[0].Unfit, p.Masters[0].Replicas[1].LinkUp = "its replica-priority is 0", false
 		}, Halt, "No replica could take over"},
-		{"a probe that may not write", "switchover", func(_ *admin.Picture, f *Facts, _ *Means) { f.WriteErr = errors.New("NOPERM") }, Halt, "cannot write"},
-		{"a command that is refused", "freeze-master", func(_ *admin.Picture, f *Facts, _ *Means) { f.Refused = []string{"CLIENT PAUSE"} }, Halt, "refuses CLIENT PAUSE"},
-		{"nothing that starts it again", "kill-master", func(_ *admin.Picture, _ *Facts, m *Means) { m.Restarts = false }, Mind, "Nothing is known that starts"},
-		{"cut off with the master", "partition-master", func(_ *admin.Picture, f *Facts, m *Means) { f.Beside, m.Break, m.Mend = true, "is hit", "is mended" }, Halt, "runs on the machine of the master"},
-		{"nothing that cuts the network", "partition-master", func(*admin.Picture, *Facts, *Means) {}, Halt, "Nothing is known that could do this"},
-		{"no other shard", "move-slots", func(*admin.Picture, *Facts, *Means) {}, Halt, "is in no cluster"},
-		{"another shard", "move-slots", func(_ *admin.Picture, _ *Facts, m *Means) { m.Neighbour = "10.0.1.1:6379" }, Good, "could take over"},
-		{"a master that may come back without data", "kill-master", func(_ *admin.Picture, _ *Facts, m *Means) { m.Break, m.Mend = "is hit", "is mended" }, Mind, "no append-only file"},
+		{"a probe that may not write", "switchover", func(_ *admin.Snapshot, f *Facts, _ *Means) { f.WriteErr = errors.New("NOPERM") }, Halt, "cannot write"},
+		{"a command that is refused", "freeze-master", func(_ *admin.Snapshot, f *Facts, _ *Means) { f.Refused = []string{"CLIENT PAUSE"} }, Halt, "refuses CLIENT PAUSE"},
+		{"nothing that starts it again", "kill-master", func(_ *admin.Snapshot, _ *Facts, m *Means) { m.Restarts = false }, Mind, "Nothing is known that starts"},
+		{"cut off with the master", "partition-master", func(_ *admin.Snapshot, f *Facts, m *Means) { f.Beside, m.Break, m.Mend = true, "is hit", "is mended" }, Halt, "runs on the machine of the master"},
+		{"nothing that cuts the network", "partition-master", func(*admin.Snapshot, *Facts, *Means) {}, Halt, "Nothing is known that could do this"},
+		{"no other shard", "move-slots", func(*admin.Snapshot, *Facts, *Means) {}, Halt, "is in no cluster"},
+		{"another shard", "move-slots", func(_ *admin.Snapshot, _ *Facts, m *Means) { m.Neighbour = "10.0.1.1:6379" }, Good, "could take over"},
+		{"a master that may come back without data", "kill-master", func(_ *admin.Snapshot, _ *Facts, m *Means) { m.Break, m.Mend = "is hit", "is mended" }, Mind, "no append-only file"},
 	} {
 		means := Means{Restarts: true, Return: time.Minute}
 		w := newWorld(means)

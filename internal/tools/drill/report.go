@@ -49,7 +49,7 @@ const (
 )
 
 // Usual is the longest outage that a scenario may cause if nobody says anything else.
-func Usual(s Scenario, name string, p *admin.Picture) Millis {
+func Usual(s Scenario, name string, p *admin.Snapshot) Millis {
 	m := p.Master(name)
 	need := redisNeed
 	if ours(p) {
@@ -69,7 +69,7 @@ func Usual(s Scenario, name string, p *admin.Picture) Millis {
 }
 
 // Members lists who belongs to a master, and the sentinels.
-func Members(p *admin.Picture, name string) (list []Member) {
+func Members(p *admin.Snapshot, name string) (list []Member) {
 	if m := p.Master(name); m != nil {
 		list = append(list, Member{Addr: m.Addr, Role: "master", Version: m.Version})
 		for _, r := range m.Replicas {

@@ -21,12 +21,12 @@ const (
 
 // ours reports whether all sentinels are Vedettes. They coordinate a failover on request, and
 // another one continues at once what a dead one has begun.
-func ours(p *admin.Picture) bool {
+func ours(p *admin.Snapshot) bool {
 	return !slices.ContainsFunc(p.Sentinels, func(s admin.Sentinel) bool { return s.Answered && !s.Ours })
 }
 
 // guard is the sentinel to ask or to end: the leader, or, of Redis's, any that answers.
-func guard(p *admin.Picture) string {
+func guard(p *admin.Snapshot) string {
 	addr := ""
 	for _, s := range p.Sentinels {
 		if s.Answered && (addr == "" || s.Leader) {

@@ -154,20 +154,20 @@ func (w *world) failOver() {
 }
 
 // look is what a drill sees.
-func (w *world) look() *admin.Picture {
+func (w *world) look() *admin.Snapshot {
 	m := admin.Master{Name: "m", Node: w.node(w.master), Replaceable: true, DownAfter: admin.Span(downAfter), Timeout: admin.Span(3 * time.Second)}
 	for _, p := range w.data {
 		if p != w.master {
 			m.Replicas = append(m.Replicas, admin.Replica{Node: w.node(p), Follows: p.follows, LinkUp: p.follows == w.master.addr})
 		}
 	}
-	pic := &admin.Picture{At: w.now, Masters: []admin.Master{m}}
+	pic := &admin.Snapshot{At: w.now, Masters: []admin.Master{m}}
 	leads := true
 	for _, p := range w.sentinels {
 		up := p.answers(w.now)
 		s := admin.Sentinel{Addr: p.addr, Ours: !w.redis, Answered: up, Up: up, State: "ok", Leader: leads && up}
 		if up {
-			s.Masters, leads = map[string]admin.Sight{"m": {Addr: w.master.addr}}, false
+			s.Masters, leads = map[string]admin.MasterView{"m": {Addr: w.master.addr}}, false
 		}
 		pic.Sentinels = append(pic.Sentinels, s)
 	}

@@ -1,5 +1,5 @@
-// Package top is the live screen of `vedette top` and `vedette status --watch`: a deployment that is
-// looked at every second, with the events of its sentinels as they come. Package console draws it;
-// screen.go has the keys and what changes when, events.go listens to the sentinels. It is the door
-// to bubbletea.
+// Package top implements the live display of `vedette top` and `vedette status --watch`. It polls a
+// deployment, by default every second, and subscribes to its sentinels' events. Package console does
+// the rendering. screen.go handles keys and refreshes, and events.go the subscriptions. The dependency
+// on bubbletea is confined to this package.
 package top

@@ -13,44 +13,45 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/console"
 )
 
-// ears listen to sentinels, each on a connection of its own, and keep what they say.
-type ears struct {
+// eventCollector subscribes to each sentinel on a dedicated connection and keeps the most recent
+// events.
+type eventCollector struct {
 	options client.Options
 
-	mu     sync.Mutex
-	heard  map[string]bool // sentinels that are listened to
-	events []console.Event // the newest first
+	mu         sync.Mutex
+	subscribed map[string]bool // by sentinel address
+	events     []console.Event // newest first
 }
 
-// eventsMost is how many events are kept: more than a screen has lines.
-const eventsMost = 200
+// maxEvents is the number of events kept. It exceeds the height of a terminal.
+const maxEvents = 200
 
-// again is how long to wait before a sentinel that is gone is called again.
-const again = time.Second
+// reconnectInterval is the delay before reconnecting to a sentinel, and also the dial timeout.
+const reconnectInterval = time.Second
 
-// listen adds the sentinels that nobody listens to yet.
-func (e *ears) listen(ctx context.Context, addrs []string) {
+// listen starts a subscription for each address that does not have one yet.
+func (e *eventCollector) listen(ctx context.Context, addrs []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, addr := range addrs {
-		if e.heard[addr] {
+		if e.subscribed[addr] {
 			continue
 		}
-		e.heard[addr] = true
+		e.subscribed[addr] = true
 		go func() {
 			for ctx.Err() == nil {
 				e.subscribe(ctx, addr)
 				select {
 				case <-ctx.Done():
-				case <-time.After(again):
+				case <-time.After(reconnectInterval):
 				}
 			}
 		}()
 	}
 }
 
-func (e *ears) subscribe(ctx context.Context, addr string) {
-	dialing, cancel := context.WithTimeout(ctx, again)
+func (e *eventCollector) subscribe(ctx context.Context, addr string) {
+	dialing, cancel := context.WithTimeout(ctx, reconnectInterval)
 	defer cancel()
 	conn, err := client.Dial(dialing, "tcp", addr, e.options)
 	if err != nil {
@@ -68,32 +69,32 @@ func (e *ears) subscribe(ctx context.Context, addr string) {
 	_ = link.Run(ctx) // closes the connection
 }
 
-// together is how far apart sentinels may say the same to mean the same.
-const together = 5 * time.Second
+// Identical events within dedupWindow are treated as one event seen by several sentinels.
+const dedupWindow = 5 * time.Second
 
-// add keeps an event, or counts one more sentinel that says it.
-func (e *ears) add(name, payload string, at time.Time) {
+// add records an event, or increments the count of a recent duplicate.
+func (e *eventCollector) add(name, payload string, at time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	text := eventText(payload)
 	i := slices.IndexFunc(e.events, func(x console.Event) bool {
-		return x.Name == name && x.Text == text && at.Sub(x.At) < together
+		return x.Name == name && x.Text == text && at.Sub(x.At) < dedupWindow
 	})
 	if i >= 0 {
 		e.events[i].By++
 		return
 	}
 	e.events = slices.Insert(e.events, 0, console.Event{At: at, Name: name, Text: text, By: 1})
-	e.events = e.events[:min(len(e.events), eventsMost)]
+	e.events = e.events[:min(len(e.events), maxEvents)]
 }
 
-func (e *ears) latest() []console.Event {
+func (e *eventCollector) latest() []console.Event {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.Clone(e.events)
 }
 
-// eventText shortens what Redis and we publish: addresses as host:port, and no ids.
+// eventText shortens an event payload: addresses become host:port, and instance names are dropped.
 //
 //	slave 10.0.0.2:6379 10.0.0.2 6379 @ mymaster 10.0.0.1 6379  →  slave 10.0.0.2:6379 of mymaster
 //	mymaster 10.0.0.1 6379 10.0.0.2 6379                        →  mymaster 10.0.0.1:6379 10.0.0.2:6379
@@ -112,7 +113,7 @@ func eventText(payload string) string {
 			out = append(out, words[i])
 		}
 	}
-	if len(out) > 2 && (out[0] == "slave" || out[0] == "sentinel") { // the name of an instance is its address again, or an id
+	if len(out) > 2 && (out[0] == "slave" || out[0] == "sentinel") { // the instance name is a repeated address or an ID
 		out = slices.Delete(out, 1, 2)
 	}
 	return strings.Join(out, " ")

@@ -16,21 +16,21 @@ import (
 	terminal "github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
-// Options say what to show, and where.
+// Options configures [Run].
 type Options struct {
-	In    io.Reader
-	Out   io.Writer
-	Every time.Duration // between two looks
-	Color bool
+	In       io.Reader
+	Out      io.Writer
+	Interval time.Duration // refresh interval
+	Color    bool
 }
 
-// Run shows the deployment until the user has had enough, the terminal is closed, or ctx ends. last
-// is how the deployment was then.
+// Run displays the deployment until the user quits, the terminal is closed, or ctx is done. It returns
+// the most recent health status.
 func Run(ctx context.Context, d *admin.Deployment, o Options) (last admin.Health, err error) {
-	ctx, cancel := signal.NotifyContext(ctx, syscall.SIGHUP) // which servers ignore, and so does main
+	ctx, cancel := signal.NotifyContext(ctx, syscall.SIGHUP) // main ignores SIGHUP, for the servers' sake
 	defer cancel()
 	s := &screen{ctx: ctx, deployment: d, options: o, rates: map[string][]int64{},
-		ears: &ears{options: d.Access().Sentinel, heard: map[string]bool{}}, style: console.Style{Color: o.Color}}
+		collector: &eventCollector{options: d.Access().Sentinel, subscribed: map[string]bool{}}, style: console.Style{Color: o.Color}}
 	_, err = tea.NewProgram(s, tea.WithContext(ctx), tea.WithInput(o.In), tea.WithOutput(o.Out)).Run()
 	if errors.Is(err, tea.ErrInterrupted) || ctx.Err() != nil {
 		err = nil
@@ -38,30 +38,30 @@ func Run(ctx context.Context, d *admin.Deployment, o Options) (last admin.Health
 	return s.last, err
 }
 
-// screen is what is shown, and how it changes. bubbletea calls its methods one after the other.
+// screen is the bubbletea model. Init, Update and View are never called concurrently.
 type screen struct {
 	ctx        context.Context
 	deployment *admin.Deployment
 	options    Options
-	ears       *ears
+	collector  *eventCollector
 
 	style  console.Style
 	height int
 	live   console.Live
-	last   admin.Health       // of the newest picture, also while the screen is held
-	rates  map[string][]int64 // commands a second of each master, the newest last
+	last   admin.Health       // updated even while the display is paused
+	rates  map[string][]int64 // commands per second by master, oldest first
 }
 
-// ratesMost is how many looks a chart remembers.
-const ratesMost = 300
+// maxRateSamples is the number of samples kept per sparkline.
+const maxRateSamples = 300
 
-// looked is a picture that has come.
-type looked struct{ picture *admin.Picture }
+// snapshotMsg delivers the result of a poll to Update.
+type snapshotMsg struct{ snapshot *admin.Snapshot }
 
-func (s *screen) Init() tea.Cmd { return s.look }
+func (s *screen) Init() tea.Cmd { return s.poll }
 
-// look asks everybody. It runs beside Update.
-func (s *screen) look() tea.Msg { return looked{s.deployment.Look(s.ctx)} }
+// poll inspects the deployment. It runs concurrently with Update.
+func (s *screen) poll() tea.Msg { return snapshotMsg{s.deployment.Inspect(s.ctx)} }
 
 func (s *screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
@@ -69,9 +69,9 @@ func (s *screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		s.style.Width, s.height = msg.Width, msg.Height
 	case tea.KeyPressMsg:
 		return s, s.press(msg.String())
-	case looked:
-		s.take(msg.picture)
-		return s, tea.Tick(s.options.Every, func(time.Time) tea.Msg { return s.look() })
+	case snapshotMsg:
+		s.applySnapshot(msg.snapshot)
+		return s, tea.Tick(s.options.Interval, func(time.Time) tea.Msg { return s.poll() })
 	}
 	return s, nil
 }
@@ -81,30 +81,30 @@ func (s *screen) press(key string) tea.Cmd {
 	case "q", "esc", "ctrl+c":
 		return tea.Quit
 	case "space":
-		s.live.Held = !s.live.Held
+		s.live.Paused = !s.live.Paused
 	case "tab", "down", "right", "j":
-		s.turn(1)
+		s.moveFocus(1)
 	case "shift+tab", "up", "left", "k":
-		s.turn(-1)
+		s.moveFocus(-1)
 	}
 	return nil
 }
 
-// turn shows the next master.
-func (s *screen) turn(by int) {
-	if p := s.live.Picture; p != nil && len(p.Masters) > 0 {
+// moveFocus moves the focus by the given number of masters, wrapping around.
+func (s *screen) moveFocus(by int) {
+	if p := s.live.Snapshot; p != nil && len(p.Masters) > 0 {
 		s.live.Focus = (s.live.Focus + by + len(p.Masters)) % len(p.Masters)
 		s.live.Rates = s.rates[p.Masters[s.live.Focus].Name]
 	}
 }
 
-// take shows a new picture, unless the screen is held.
-func (s *screen) take(p *admin.Picture) {
+// applySnapshot records a new snapshot, and displays it unless the display is paused.
+func (s *screen) applySnapshot(p *admin.Snapshot) {
 	s.last = p.Health
 	for i := range p.Masters {
 		m := &p.Masters[i]
 		rates := append(s.rates[m.Name], m.Ops)
-		s.rates[m.Name] = rates[max(0, len(rates)-ratesMost):]
+		s.rates[m.Name] = rates[max(0, len(rates)-maxRateSamples):]
 	}
 	var sentinels []string
 	for i := range p.Sentinels {
@@ -112,16 +112,16 @@ func (s *screen) take(p *admin.Picture) {
 			sentinels = append(sentinels, p.Sentinels[i].Addr)
 		}
 	}
-	s.ears.listen(s.ctx, sentinels)
-	if s.live.Held {
+	s.collector.listen(s.ctx, sentinels)
+	if s.live.Paused {
 		return
 	}
-	s.live.Picture, s.live.Events = p, named(s.ears.latest(), p)
-	s.turn(0)
+	s.live.Snapshot, s.live.Events = p, replaceIDs(s.collector.latest(), p)
+	s.moveFocus(0)
 }
 
-// named puts the addresses of sentinels in the place of their ids.
-func named(events []console.Event, p *admin.Picture) []console.Event {
+// replaceIDs replaces sentinel IDs in the events with addresses.
+func replaceIDs(events []console.Event, p *admin.Snapshot) []console.Event {
 	var pairs []string
 	for i := range p.Sentinels {
 		if x := &p.Sentinels[i]; x.ID != "" {
@@ -136,8 +136,8 @@ func named(events []console.Event, p *admin.Picture) []console.Event {
 }
 
 func (s *screen) View() tea.View {
-	text := "Asking the sentinels …"
-	if s.live.Picture != nil {
+	text := "Querying the sentinels …"
+	if s.live.Snapshot != nil {
 		s.live.Height = s.height
 		text = terminal.Clean(strings.Join(s.live.Lines(s.style), "\n"))
 	}

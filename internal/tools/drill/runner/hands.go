@@ -44,7 +44,7 @@ func (h *hands) do(ctx context.Context, o drill.Order) error {
 	case drill.MoveBack:
 		return h.moveBack(ctx, o)
 	}
-	ctx, cancel := context.WithTimeout(ctx, admin.SwitchAnswer)
+	ctx, cancel := context.WithTimeout(ctx, admin.SwitchReplyTimeout)
 	defer cancel()
 	for _, c := range h.commands(ctx, o) {
 		if err := h.tell(ctx, o, c); err != nil {
@@ -91,7 +91,7 @@ func (h *hands) commands(ctx context.Context, o drill.Order) [][]any {
 // freeze makes a data server silent. Ours answers sentinels in a usual pause; Redis does not, and refuses
 // the word SILENT.
 func (h *hands) freeze(ctx context.Context, o drill.Order) error {
-	ctx, cancel := context.WithTimeout(ctx, admin.SwitchAnswer)
+	ctx, cancel := context.WithTimeout(ctx, admin.SwitchReplyTimeout)
 	defer cancel()
 	usual := h.commands(ctx, o)[0]
 	err := h.tell(ctx, o, append(slices.Clip(usual), "SILENT"))

@@ -31,7 +31,7 @@ func (s *Session) Publish(ctx context.Context) (page string, err error) {
 			switch {
 			case err == nil:
 				pages[i] = v.Text()
-			case v.Err() != nil && !admin.Unknown(err):
+			case v.Err() != nil && !admin.IsUnknownCommand(err):
 				errs[i] = fmt.Errorf("the sentinel %s does not keep the report: %w", addr, err)
 			}
 		})

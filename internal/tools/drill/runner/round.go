@@ -38,7 +38,7 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 	}
 	start := s.start
 	if len(s.report.Rounds) > 0 {
-		start = s.d.Look(work)
+		start = s.d.Inspect(work)
 		if plan := s.judge(work, start, []drill.Scenario{sc}); !plan.Ready() {
 			r.Failure = "it did not begin: " + plan.Obstacle()
 			s.report.Rounds = append(s.report.Rounds, r)
@@ -83,7 +83,7 @@ func (s *Session) drive(ctx, work context.Context, m *drill.Machine) (zero time.
 	crew.Go(func() {
 		for work.Err() == nil {
 			began := time.Now()
-			p := s.d.Look(work)
+			p := s.d.Inspect(work)
 			send(drill.Seen{Began: began, At: time.Now(), Picture: p})
 			time.Sleep(lookPause)
 		}
@@ -172,7 +172,7 @@ func (s *Session) lookUp(ctx context.Context, r *drill.Round, rec *probe.Record,
 		return
 	}
 	access := s.d.Access()
-	access.Patience = max(access.Patience, lookupPatience)
+	access.Timeout = max(access.Timeout, lookupPatience)
 	patient := admin.Open(access)
 	defer patient.Close()
 	missing, checked, err := s.probe.Lookup(ctx, rec, func(ctx context.Context, args ...any) (resp.Value, error) {

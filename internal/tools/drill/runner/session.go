@@ -57,7 +57,7 @@ type Session struct {
 	slots     []int  // where they lie, if the master leads a shard of a cluster
 	neighbour string // the master of another shard, or ""
 	scenarios []drill.Scenario
-	start     *admin.Picture
+	start     *admin.Snapshot
 	plan      drill.Plan
 	ids       map[string]string // addresses of sentinels by id
 	report    drill.Report
@@ -102,7 +102,7 @@ func (s *Session) prepare(ctx context.Context) (err error) {
 	if s.name, err = s.d.MasterName(ctx); err != nil {
 		return err
 	}
-	s.start = afterElection(ctx, s.name, s.d.Look)
+	s.start = afterElection(ctx, s.name, s.d.Inspect)
 	s.know(s.start)
 	if m := s.start.Master(s.name); m != nil {
 		if err := s.learnSlots(ctx, m); err != nil {
@@ -120,8 +120,8 @@ func (s *Session) prepare(ctx context.Context) (err error) {
 
 // afterElection looks until the sentinels could decide on the master name. A drill that a timer starts must not
 // be refused because they choose a new leader at that moment.
-func afterElection(ctx context.Context, name string, look func(context.Context) *admin.Picture) *admin.Picture {
-	return admin.AfterElection(ctx, look, func(p *admin.Picture) bool {
+func afterElection(ctx context.Context, name string, look func(context.Context) *admin.Snapshot) *admin.Snapshot {
+	return admin.AfterElection(ctx, look, func(p *admin.Snapshot) bool {
 		m := p.Master(name)
 		return m != nil && strings.HasPrefix(m.Verdict, "NOQUORUM")
 	})
@@ -129,7 +129,7 @@ func afterElection(ctx context.Context, name string, look func(context.Context) 
 
 // know takes all sentinels of a picture for those to ask from now on: the one that was named
 // may be the one that ends.
-func (s *Session) know(p *admin.Picture) {
+func (s *Session) know(p *admin.Snapshot) {
 	a := s.o.Access
 	a.Sentinels, a.Master = nil, s.name
 	for _, g := range p.Sentinels {
@@ -145,7 +145,7 @@ func (s *Session) know(p *admin.Picture) {
 }
 
 // judge returns the result of the preflight for several scenarios together.
-func (s *Session) judge(ctx context.Context, p *admin.Picture, scenarios []drill.Scenario) drill.Plan {
+func (s *Session) judge(ctx context.Context, p *admin.Snapshot, scenarios []drill.Scenario) drill.Plan {
 	var plans []drill.Plan
 	for _, sc := range scenarios {
 		var f drill.Facts

@@ -16,17 +16,17 @@ func TestPreflightWaitsForAnElection(t *testing.T) {
 		lasts, want time.Duration
 	}{
 		{"NOQUORUM 3 usable Sentinels.", time.Second, time.Second},
-		{"NOQUORUM 1 usable Sentinels.", time.Hour, admin.ElectionLimit},
+		{"NOQUORUM 1 usable Sentinels.", time.Hour, admin.ElectionTimeout},
 		{"NOGOODSLAVE 3 usable Sentinels.", time.Second, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			p := afterElection(t.Context(), "m", func(context.Context) *admin.Picture {
+			p := afterElection(t.Context(), "m", func(context.Context) *admin.Snapshot {
 				m := admin.Master{Name: "m", Verdict: c.verdict}
 				if time.Since(began) >= c.lasts {
 					m.Verdict, m.Replaceable = "OK", true
 				}
-				return &admin.Picture{Masters: []admin.Master{m}}
+				return &admin.Snapshot{Masters: []admin.Master{m}}
 			})
 			if took := time.Since(began); took != c.want || p.Master("m").Replaceable != (c.want == c.lasts) {
 				t.Errorf("%s for %v: %q after %v", c.verdict, c.lasts, p.Master("m").Verdict, took)

@@ -18,7 +18,7 @@ type state struct {
 }
 
 // see notes what has changed since the last look.
-func (s *states) see(at time.Time, p *admin.Picture, name string) {
+func (s *states) see(at time.Time, p *admin.Snapshot, name string) {
 	if m := p.Master(name); m != nil {
 		s.node(at, &m.Node)
 		for i := range m.Replicas {

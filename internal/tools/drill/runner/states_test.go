@@ -19,7 +19,7 @@ func TestStates(t *testing.T) {
 		{"master", "slave"}, {"master", ""}, {"", "slave"}, {"", "slave"}, {"slave", "master"}, {"slave", "master"},
 	} {
 		node := func(addr, role string) admin.Node { return admin.Node{Addr: addr, Role: role, Answered: role != ""} }
-		s.see(at(100*i), &admin.Picture{Masters: []admin.Master{{Name: "m", Node: node("a:1", look.first),
+		s.see(at(100*i), &admin.Snapshot{Masters: []admin.Master{{Name: "m", Node: node("a:1", look.first),
 			Replicas: []admin.Replica{{Node: node("b:1", look.second)}}}}}, "m")
 	}
 	s.promoted("b:1", at(320))

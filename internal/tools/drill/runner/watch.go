@@ -78,7 +78,7 @@ func (s *Session) heard(addr, channel, payload string, at time.Time) {
 }
 
 // idsOf are the addresses of the sentinels by their ids.
-func idsOf(p *admin.Picture) map[string]string {
+func idsOf(p *admin.Snapshot) map[string]string {
 	ids := map[string]string{}
 	for _, g := range p.Sentinels {
 		ids[g.ID] = g.Addr

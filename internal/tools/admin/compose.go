@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// fields are a map of texts: an instance of SENTINEL MASTERS, or the lines of INFO.
+// fields holds the name-value pairs of a SENTINEL MASTERS entry or an INFO reply.
 type fields map[string]string
 
 func (f fields) int(name string) int64 {
@@ -23,8 +23,8 @@ func (f fields) int(name string) int64 {
 	return n
 }
 
-// known is the number, or -1 if there is none.
-func (f fields) known(name string) int64 {
+// intOrUnknown returns the field as an integer, or -1 if it is absent.
+func (f fields) intOrUnknown(name string) int64 {
 	if f[name] == "" {
 		return -1
 	}
@@ -39,7 +39,7 @@ func (f fields) flag(name string) bool {
 	return slices.Contains(strings.Split(f["flags"], ","), name)
 }
 
-func pairs(v resp.Value) fields {
+func toFields(v resp.Value) fields {
 	f := fields{}
 	for i := 0; i+1 < len(v.Array); i += 2 {
 		f[v.Array[i].Text()] = v.Array[i+1].Text()
@@ -47,10 +47,10 @@ func pairs(v resp.Value) fields {
 	return f
 }
 
-func maps(v resp.Value) []fields {
+func toFieldsList(v resp.Value) []fields {
 	list := make([]fields, len(v.Array))
 	for i, e := range v.Array {
-		list[i] = pairs(e)
+		list[i] = toFields(e)
 	}
 	return list
 }
@@ -62,18 +62,18 @@ func text(v resp.Value, name string) string {
 
 func infoFields(text string) fields { return info.Map(text) }
 
-// witness returns the sentinel whose view of a master counts: one that can decide before one that
-// cannot, then the one with the newest config-epoch, then the leader.
-func witness(accounts []*account, name string) *account {
-	var best *account
+// bestSource returns the sentinel with the most reliable view of a master. It prefers, in order: one
+// that has a quorum, the highest config epoch, one that has not just started, and the Raft leader.
+func bestSource(views []*sentinelView, name string) *sentinelView {
+	var best *sentinelView
 	var bestEpoch int64
-	for _, a := range accounts {
+	for _, a := range views {
 		m := a.master(name)
 		if m == nil {
 			continue
 		}
 		epoch := m.int("config-epoch")
-		if best != nil && cmp.Or(a.soundness()-best.soundness(), int(epoch-bestEpoch), a.seasoned()-best.seasoned(), a.rank()-best.rank()) <= 0 {
+		if best != nil && cmp.Or(a.quorumScore()-best.quorumScore(), int(epoch-bestEpoch), a.uptimeScore()-best.uptimeScore(), a.leaderScore()-best.leaderScore()) <= 0 {
 			continue
 		}
 		best, bestEpoch = a, epoch
@@ -81,31 +81,33 @@ func witness(accounts []*account, name string) *account {
 	return best
 }
 
-// soundness is 0 for a sentinel that does not trust its own view, or has not joined the others.
-func (a *account) soundness() int {
+// quorumScore returns 0 for a sentinel that is in TILT mode or has no quorum, and 1 otherwise.
+func (a *sentinelView) quorumScore() int {
 	if a.info["sentinel_tilt"] == "1" || a.info["raft_state"] == "no-quorum" || a.info["raft_state"] == "forming" {
 		return 0
 	}
 	return 1
 }
 
-// newcomer is how many seconds after its start a sentinel may still lack information.
-const newcomer = 3
+// warmupSeconds is how long after startup a sentinel's view may be incomplete.
+const warmupSeconds = 3
 
-// seasoned is 0 for a sentinel that has just started.
-func (a *account) seasoned() int { return bit.Of(a.info.int("uptime_in_seconds") >= newcomer) }
+// uptimeScore returns 0 for a sentinel that has just started, and 1 otherwise.
+func (a *sentinelView) uptimeScore() int {
+	return bit.Of(a.info.int("uptime_in_seconds") >= warmupSeconds)
+}
 
-func (a *account) rank() int { return int(a.info.int("raft_leading")) }
+func (a *sentinelView) leaderScore() int { return int(a.info.int("raft_leading")) }
 
-// compose makes the picture of all answers. It does no I/O.
-func compose(now time.Time, accounts []*account, reports []*report, nodes map[string]told) *Picture {
-	p := &Picture{At: now, Masters: []Master{}, Warnings: []Warning{}} // JSON has [], not null
-	p.Sentinels = sentinels(accounts, reports)
+// compose builds the snapshot from all replies. It does no I/O.
+func compose(now time.Time, views []*sentinelView, reports []*report, nodes map[string]nodeReply) *Snapshot {
+	p := &Snapshot{At: now, Masters: []Master{}, Warnings: []Warning{}} // non-nil, to encode as [] in JSON
+	p.Sentinels = sentinels(views, reports)
 	for _, r := range reports {
 		m := r.compose(nodes)
-		f := p.facts(&m, r, nodes, accounts)
+		f := p.facts(&m, r, nodes, views)
 		for i := range m.Replicas {
-			m.Replicas[i].explain(f)
+			m.Replicas[i].setEligibility(f)
 		}
 		m.RecentLoss = f.RecentLoss()
 		p.electing = p.electing || f.Leaderless()
@@ -113,32 +115,32 @@ func compose(now time.Time, accounts []*account, reports []*report, nodes map[st
 		for i := range found {
 			m.Health = max(m.Health, found[i].Health)
 		}
-		if len(m.Why) == 0 { // Redis's sentinels give no reasons
+		if len(m.Why) == 0 { // Redis Sentinel has no SENTINEL WHY
 			m.Why = diagnosis.Lines(f)
 		}
 		p.Masters = append(p.Masters, m)
-		p.add(found)
+		p.addFindings(found)
 	}
 	if len(reports) == 0 {
-		p.add(diagnosis.DiagnoseNoView(unanswered(accounts)))
+		p.addFindings(diagnosis.DiagnoseNoView(queryResults(views)))
 	}
 	return p
 }
 
-func (r *report) compose(nodes map[string]told) Master {
+func (r *report) compose(nodes map[string]nodeReply) Master {
 	f := r.master
-	cache := r.cached()
+	cache := r.cachedInfo()
 	m := Master{
-		Source: r.witness.addr, Name: f["name"], Node: node(f, nodes, cache), Agreed: f.flag("o_down"),
+		Source: r.source.addr, Name: f["name"], Node: node(f, nodes, cache), Agreed: f.flag("o_down"),
 		Epoch: f.int("config-epoch"), Quorum: int(f.int("quorum")), Watching: int(f.int("num-other-sentinels")) + 1,
 		Failover: f["failover-state"], Paused: f["failover-paused-for"] != "" || f.flag("failover_paused"), PausedFor: f.ms("failover-paused-for"),
-		Replaceable: r.verdict.Err() == nil, Verdict: r.verdict.Text(),
+		Replaceable: r.ckquorum.Err() == nil, Verdict: r.ckquorum.Text(),
 		DownAfter: f.ms("down-after-milliseconds"), Timeout: f.ms("failover-timeout"),
 		Replicas: []Replica{}, Why: []string{},
-		Last: lastFailover(records(r.history, sentinelNames(r.witness.raft))),
+		Last: lastFailover(records(r.history, sentinelAddrs(r.source.raft))),
 	}
 	if r.err != nil {
-		m.Replaceable, m.Verdict = false, "no sentinel says whether it could fail over: "+client.Reason(r.err)
+		m.Replaceable, m.Verdict = false, "no sentinel replied to the failover readiness check: "+client.Reason(r.err)
 	}
 	for _, line := range r.why.Array {
 		m.Why = append(m.Why, line.Text())
@@ -150,8 +152,8 @@ func (r *report) compose(nodes map[string]told) Master {
 	return m
 }
 
-// explain says why a replica cannot be promoted.
-func (r *Replica) explain(f *diagnosis.Facts) {
+// setEligibility sets r.Unfit and r.Diverged from f.
+func (r *Replica) setEligibility(f *diagnosis.Facts) {
 	for i := range f.Replicas {
 		if f.Replicas[i].Addr == r.Addr {
 			r.Unfit, r.Diverged = f.Replicas[i].WhyUnfit(), f.Replicas[i].Diverged()
@@ -159,9 +161,9 @@ func (r *Replica) explain(f *diagnosis.Facts) {
 	}
 }
 
-// unanswered returns the sentinels, for the case that none of them named a master.
-func unanswered(accounts []*account) (list []diagnosis.Sentinel) {
-	for _, a := range accounts {
+// queryResults returns each sentinel's query error, for diagnosis when none of them reported a master.
+func queryResults(views []*sentinelView) (list []diagnosis.Sentinel) {
+	for _, a := range views {
 		s := diagnosis.Sentinel{Addr: a.addr, Asked: true}
 		if a.err != nil {
 			s.Answer = client.Reason(a.err)
@@ -171,8 +173,9 @@ func unanswered(accounts []*account) (list []diagnosis.Sentinel) {
 	return list
 }
 
-// add takes findings in. What is about the sentinels is found with each master.
-func (p *Picture) add(found []diagnosis.Finding) {
+// addFindings adds findings to p.Warnings. Findings about sentinels recur for every master, and are
+// deduplicated.
+func (p *Snapshot) addFindings(found []diagnosis.Finding) {
 	for _, f := range found {
 		if !slices.ContainsFunc(p.Warnings, func(w Warning) bool {
 			return f.Master == "" && w.Kind == f.Kind && w.About == f.About && w.Cause == f.Cause
@@ -184,7 +187,7 @@ func (p *Picture) add(found []diagnosis.Finding) {
 	p.Warnings = diagnosis.Merge(p.Warnings)
 }
 
-// byAddr orders host:port, ports as numbers.
+// byAddr compares host:port addresses, with ports in numeric order.
 func byAddr(a, b string) int {
 	hostA, portA, _ := net.SplitHostPort(a)
 	hostB, portB, _ := net.SplitHostPort(b)
@@ -193,8 +196,8 @@ func byAddr(a, b string) int {
 	return cmp.Or(strings.Compare(hostA, hostB), nA-nB)
 }
 
-// cached is the INFO of data servers that the witness keeps, by run id.
-func (r *report) cached() map[string]*info.Server {
+// cachedInfo returns the source sentinel's cached INFO of each data server, by run ID.
+func (r *report) cachedInfo() map[string]*info.Server {
 	cache := map[string]*info.Server{}
 	if len(r.cache.Array) < 2 {
 		return cache
@@ -208,12 +211,12 @@ func (r *report) cached() map[string]*info.Server {
 	return cache
 }
 
-// node reads what masters and replicas have in common.
-func node(f fields, nodes map[string]told, cache map[string]*info.Server) Node {
+// node builds a Node from a sentinel's fields and the server's INFO.
+func node(f fields, nodes map[string]nodeReply, cache map[string]*info.Server) Node {
 	n := Node{Addr: f.addr(), RunID: f["runid"], Flags: f["flags"], Trouble: f["trouble"],
 		Up: !f.flag("s_down") && !f.flag("disconnected"), DownFor: f.ms("s-down-time"), Offset: -1}
 	if n.Trouble == "" {
-		n.Trouble = troubleFlag(f["flags"])
+		n.Trouble = faultFlag(f["flags"])
 	}
 	t := nodes[n.Addr]
 	s := t.info
@@ -223,7 +226,7 @@ func node(f fields, nodes map[string]told, cache map[string]*info.Server) Node {
 		s = cache[n.RunID]
 	default:
 		n.Answered = s != nil
-		// A sentinel that has just started has yet to connect, and says nothing against it.
+		// A sentinel that has just started flags healthy nodes as disconnected until it connects.
 		n.Up = n.Up || n.Answered && !f.flag("s_down") && n.Trouble == ""
 	}
 	if s == nil {
@@ -243,8 +246,8 @@ func node(f fields, nodes map[string]told, cache map[string]*info.Server) Node {
 	return n
 }
 
-// replica puts together what is known of a replica. master is its master's INFO and own its
-// own INFO, nil if there is none. Redis's sentinels ask for that every ten seconds only.
+// replica builds a Replica. master and own are the INFO of the master and the replica, and may be nil.
+// They take precedence over f, which Redis Sentinel refreshes only every ten seconds.
 func replica(m *Master, f fields, n Node, master, own *info.Server) Replica {
 	r := Replica{Node: n, Follows: net.JoinHostPort(f["master-host"], f["master-port"]),
 		LinkUp: f["master-link-status"] == "ok", LinkDown: f.ms("master-link-down-time"),
@@ -272,11 +275,11 @@ func replica(m *Master, f fields, n Node, master, own *info.Server) Replica {
 	return r
 }
 
-// sentinels lists all sentinels: those that answered, and those that others know.
-func sentinels(accounts []*account, reports []*report) (list []Sentinel) {
+// sentinels lists all seed and discovered sentinels, including unreachable ones.
+func sentinels(views []*sentinelView, reports []*report) (list []Sentinel) {
 	leader, voters := "", map[string]bool{}
-	for _, a := range accounts {
-		if a.soundness() > 0 && text(a.raft, "leader") != "" {
+	for _, a := range views {
+		if a.quorumScore() > 0 && text(a.raft, "leader") != "" {
 			leader = text(a.raft, "leader")
 			members, _ := a.raft.Lookup("members")
 			for _, m := range members.Array {
@@ -284,10 +287,10 @@ func sentinels(accounts []*account, reports []*report) (list []Sentinel) {
 			}
 		}
 	}
-	for _, a := range accounts {
-		s := Sentinel{Addr: a.addr, ID: a.id, Ours: a.ours(), Version: a.process.Version,
+	for _, a := range views {
+		s := Sentinel{Addr: a.addr, ID: a.id, Ours: a.isVedette(), Version: a.process.Version,
 			Answered: a.err == nil, Up: a.err == nil, State: a.info["raft_state"], Waits: a.info["raft_waits"],
-			Store: a.info["raft_store"], Tilt: a.info["sentinel_tilt"] == "1", Masters: map[string]Sight{},
+			Store: a.info["raft_store"], Tilt: a.info["sentinel_tilt"] == "1", Masters: map[string]MasterView{},
 			CertificateExpires: a.process.CertificateExpires}
 		s.Joining = a.joining()
 		if a.err != nil {
@@ -295,9 +298,9 @@ func sentinels(accounts []*account, reports []*report) (list []Sentinel) {
 			s.Refusal = client.Reason(a.err)
 		}
 		for _, m := range a.masters {
-			s.Masters[m["name"]] = Sight{Addr: m.addr(), Down: m.flag("s_down")}
+			s.Masters[m["name"]] = MasterView{Addr: m.addr(), Down: m.flag("s_down")}
 		}
-		s.hearsay(reports)
+		s.fillFromPeers(reports)
 		s.Leader, s.Voter = s.ID != "" && s.ID == leader, voters[s.ID]
 		list = append(list, s)
 	}
@@ -305,8 +308,8 @@ func sentinels(accounts []*account, reports []*report) (list []Sentinel) {
 	return list
 }
 
-// hearsay completes a sentinel that did not answer by what others say of it.
-func (s *Sentinel) hearsay(reports []*report) {
+// fillFromPeers sets the ID and liveness of an unreachable sentinel from its peers' reports.
+func (s *Sentinel) fillFromPeers(reports []*report) {
 	for _, r := range reports {
 		for _, f := range r.sentinels {
 			if s.Answered || f.addr() != s.Addr {
@@ -318,8 +321,8 @@ func (s *Sentinel) hearsay(reports []*report) {
 	}
 }
 
-// sentinelNames are the addresses of sentinels by their ids, out of SENTINEL RAFT STATUS.
-func sentinelNames(raft resp.Value) map[string]string {
+// sentinelAddrs maps sentinel IDs to addresses, given a SENTINEL RAFT STATUS reply.
+func sentinelAddrs(raft resp.Value) map[string]string {
 	names := map[string]string{}
 	members, _ := raft.Lookup("members")
 	for _, m := range members.Array {

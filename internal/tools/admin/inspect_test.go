@@ -11,10 +11,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// A sentinel names its masters and then falls silent: another one tells the rest. If none does, the
-// master does not count as one that would be replaced.
-func TestLookAsksTheNextWitness(t *testing.T) {
-	for silent, want := range []string{"OK 0", "OK 1", "no sentinel says"} {
+// If a sentinel stops responding after listing its masters, another one supplies the details. If none
+// does, the master is not reported as ready for failover.
+func TestInspectFallsBackToNextSentinel(t *testing.T) {
+	for unresponsive, want := range []string{"OK 0", "OK 1", "no sentinel replied"} {
 		synctest.Test(t, func(t *testing.T) {
 			n := memnet.New(1)
 			var addrs []string
@@ -33,7 +33,7 @@ func TestLookAsksTheNextWitness(t *testing.T) {
 					case "SENTINEL MASTERS":
 						return "*1\r\n*6\r\n+name\r\n+m\r\n+ip\r\n+10.0.0.9\r\n+port\r\n+6379\r\n"
 					case "SENTINEL CKQUORUM m":
-						if i < silent {
+						if i < unresponsive {
 							<-t.Context().Done()
 						}
 						return fmt.Sprintf("+OK %d\r\n", i)
@@ -44,8 +44,8 @@ func TestLookAsksTheNextWitness(t *testing.T) {
 			o := client.Options{Dial: n.Host("10.0.0.8").Dial}
 			d := Open(Access{Sentinels: addrs, Sentinel: o, Node: o})
 			defer d.Close()
-			if m := d.Look(t.Context()).Master("m"); m == nil || !strings.HasPrefix(m.Verdict, want) || m.Replaceable != (silent < 2) {
-				t.Errorf("%d silent: %+v", silent, m)
+			if m := d.Inspect(t.Context()).Master("m"); m == nil || !strings.HasPrefix(m.Verdict, want) || m.Replaceable != (unresponsive < 2) {
+				t.Errorf("%d unresponsive sentinels: %+v", unresponsive, m)
 			}
 		})
 	}

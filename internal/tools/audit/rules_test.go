@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Files that are well: each mistake below is one of these with a line changed or added.
+// Valid configurations. Each test case below changes or adds a line.
 const (
 	goodSentinel = `port 26379
 dir /var
@@ -37,12 +37,11 @@ func parsed(t *testing.T, name, text string) []conf.Directive {
 	return ds
 }
 
-// What people usually get wrong is found in its line, with what it leads to and the line to write
-// instead.
-func TestUsualMistakes(t *testing.T) {
+// Each common misconfiguration is reported with a line number, an explanation and a remedy.
+func TestCommonMisconfigurations(t *testing.T) {
 	for _, tt := range []struct {
 		sentinel bool
-		was, is  string // "": is is added
+		was, is  string // old and new text; if the old is empty, the new is appended
 		remedy   string
 	}{
 		{true, "failover-timeout m 60000", "failover-timeout m 180", "sentinel failover-timeout m 180000"},
@@ -105,13 +104,13 @@ func TestUsualMistakes(t *testing.T) {
 			return f.Grade >= Warning && f.Line > 0 && f.Text != "" && strings.Contains(f.Remedy, tt.remedy)
 		})
 		if !found {
-			t.Errorf("%q instead of %q: nothing says %q in\n%+v", tt.is, tt.was, tt.remedy, rules(parsed(t, "a.conf", text)))
+			t.Errorf("%q instead of %q: no remedy contains %q in\n%+v", tt.is, tt.was, tt.remedy, rules(parsed(t, "a.conf", text)))
 		}
 	}
 }
 
-// Nothing is said against files that are well, nor against styles that many use.
-func TestGoodFilesRaiseNoAlarm(t *testing.T) {
+// Valid files, including common variations, yield nothing more severe than a hint.
+func TestNoFalsePositives(t *testing.T) {
 	for _, text := range []string{
 		goodSentinel,
 		goodSentinel + "sentinel monitor n 10.0.0.2 6379 2\nsentinel parallel-syncs m 1\nsentinel resolve-hostnames yes\nsentinel announce-ip 10.0.0.5\n",
@@ -138,8 +137,8 @@ func TestGoodFilesRaiseNoAlarm(t *testing.T) {
 	}
 }
 
-// Files of one set are also judged by each other.
-func TestFilesOfOneSet(t *testing.T) {
+// Files of one deployment are checked against each other.
+func TestCrossCheck(t *testing.T) {
 	watch := func(name, text string) File { return File{Sentinel: true, Lines: parsed(t, name, text)} }
 	id := "sentinel myid 0123456789012345678901234567890123456789\n"
 	server := File{Lines: parsed(t, "redis.conf", goodServer)}
@@ -147,25 +146,25 @@ func TestFilesOfOneSet(t *testing.T) {
 		files []File
 		want  string
 	}{
-		"well":             {[]File{watch("a", goodSentinel), watch("b", goodSentinel), watch("c", goodSentinel), server}, ""},
-		"copied":           {[]File{watch("a", goodSentinel+id), watch("b", goodSentinel+id)}, "same myid"},
-		"other secrets":    {[]File{watch("a", goodSentinel), watch("b", strings.Replace(goodSentinel, "0123", "3210", 1))}, "cluster-secret"},
-		"quorum":           {[]File{watch("a", strings.Replace(goodSentinel, "6379 2", "6379 3", 1)), watch("b", goodSentinel)}, "quorum is 3"},
-		"without password": {[]File{watch("a", strings.Replace(goodSentinel, "sentinel auth-pass m 8d27e0", "", 1)), server}, "no auth-pass"},
-		"other password":   {[]File{watch("a", strings.Replace(goodSentinel, "8d27e0", "x", 1)), server}, "not the requirepass"},
+		"well":              {[]File{watch("a", goodSentinel), watch("b", goodSentinel), watch("c", goodSentinel), server}, ""},
+		"copied":            {[]File{watch("a", goodSentinel+id), watch("b", goodSentinel+id)}, "same myid"},
+		"different secrets": {[]File{watch("a", goodSentinel), watch("b", strings.Replace(goodSentinel, "0123", "3210", 1))}, "cluster-secret"},
+		"quorum":            {[]File{watch("a", strings.Replace(goodSentinel, "6379 2", "6379 3", 1)), watch("b", goodSentinel)}, "quorum is 3"},
+		"without password":  {[]File{watch("a", strings.Replace(goodSentinel, "sentinel auth-pass m 8d27e0", "", 1)), server}, "no auth-pass"},
+		"wrong password":    {[]File{watch("a", strings.Replace(goodSentinel, "8d27e0", "x", 1)), server}, "not the requirepass"},
 	} {
-		findings := Together(tt.files)
+		findings := CrossCheck(tt.files)
 		if tt.want == "" && len(findings) > 0 {
 			t.Errorf("%s: %+v", name, findings)
 		}
 		if tt.want != "" && (len(findings) != 1 || !strings.Contains(findings[0].Text, tt.want)) {
-			t.Errorf("%s: %+v, want one that says %q", name, findings, tt.want)
+			t.Errorf("%s: %+v, want one finding containing %q", name, findings, tt.want)
 		}
 	}
 }
 
-// The same for a node of a cluster.
-func TestUsualMistakesOfNodes(t *testing.T) {
+// Common misconfigurations of a cluster node are reported with a line number and a remedy.
+func TestClusterMisconfigurations(t *testing.T) {
 	const good = goodServer + "cluster-enabled yes\ncluster-announce-ip 10.0.0.5\ncluster-node-timeout 5000\n"
 	quiet := Server(parsed(t, "redis.conf", good))
 	for _, tt := range []struct {
@@ -198,13 +197,14 @@ func TestUsualMistakesOfNodes(t *testing.T) {
 		if !slices.ContainsFunc(found, func(f Finding) bool {
 			return f.Grade == tt.grade && f.Line > 0 && strings.Contains(f.Remedy, tt.remedy)
 		}) {
-			t.Errorf("%s instead of %s: nobody says %q: %+v", tt.is, tt.was, tt.remedy, found)
+			t.Errorf("%s instead of %s: no remedy contains %q: %+v", tt.is, tt.was, tt.remedy, found)
 		}
 	}
 }
 
-// Two nodes need two places for what they know, and no sentinels.
-func TestNodesTogether(t *testing.T) {
+// Cluster nodes must not share a nodes.conf or an address, and monitoring one with a sentinel raises a
+// warning.
+func TestCrossCheckClusterNodes(t *testing.T) {
 	node := func(name, more string) File {
 		return File{Lines: parsed(t, name, "port 6379\ndir /var\ncluster-enabled yes\n"+more)}
 	}
@@ -216,9 +216,9 @@ func TestNodesTogether(t *testing.T) {
 		{[]File{node("a", ""), node("b", "cluster-config-file b.conf\n")}, ""},
 		{[]File{node("a", ""), node("b", "")}, "keep /var/nodes.conf"},
 		{[]File{node("a", "cluster-announce-ip 10.0.0.1\n"), node("b", "cluster-announce-ip 10.0.0.1\ndir /b\n")}, "at 10.0.0.1:6379, too"},
-		{[]File{node("a", "requirepass 8d27e0\n"), sentinel}, "sentinels disturb that"},
+		{[]File{node("a", "requirepass 8d27e0\n"), sentinel}, "sentinels can interfere"},
 	} {
-		found := Together(tt.files)
+		found := CrossCheck(tt.files)
 		if tt.want == "" && len(found) > 0 || !slices.ContainsFunc(found, func(f Finding) bool { return strings.Contains(f.Text, tt.want) }) && tt.want != "" {
 			t.Errorf("%q: %+v", tt.want, found)
 		}

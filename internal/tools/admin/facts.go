@@ -14,55 +14,56 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// facts returns what is known of a master's set, from its witness and from the answers of all others.
-// A sentinel of Vedette reports its own Facts; for one of Redis they are made from its replies.
-func (p *Picture) facts(m *Master, r *report, nodes map[string]told, accounts []*account) *diagnosis.Facts {
+// facts merges the source sentinel's view of a replica set with the replies of all other sentinels and
+// servers. A Vedette sentinel supplies its own Facts; for Redis Sentinel they are derived from the
+// standard replies.
+func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views []*sentinelView) *diagnosis.Facts {
 	f := r.facts
 	if f == nil {
-		f = r.read(m)
+		f = r.deriveFacts(m)
 	}
 	f.At = p.At
-	if s := p.Sentinel(r.witness.addr); s != nil && s.Known == "" {
-		s.Known = f.Via // it knows its own address before the others do
+	if s := p.Sentinel(r.source.addr); s != nil && s.Known == "" {
+		s.Known = f.Via // a sentinel learns its own address before its peers do
 	}
-	if f.Via == "" || !network(accounts) {
-		f.Via = r.witness.addr
+	if f.Via == "" || !reachedRemotely(views) {
+		f.Via = r.source.addr
 	}
-	names := sentinelNames(r.witness.raft)
+	names := sentinelAddrs(r.source.raft)
 	for i := range p.Sentinels {
 		if s := &p.Sentinels[i]; s.Known == "" {
 			s.Known = names[s.ID]
 		}
 	}
-	for _, one := range f.Sentinels {
-		for i := range p.Sentinels { // of two with the same myid, the one that waits is the copy
-			if s := &p.Sentinels[i]; one.Twin != "" && s.ID == one.ID && s.State == diagnosis.Forming {
-				s.Known = one.Twin
+	for _, peer := range f.Sentinels {
+		for i := range p.Sentinels { // of two with the same myid, the one still forming is the clone
+			if s := &p.Sentinels[i]; peer.Twin != "" && s.ID == peer.ID && s.State == diagnosis.Forming {
+				s.Known = peer.Twin
 			}
 		}
 	}
-	asked(&f.Master, nodes)
+	mergeNodeReply(&f.Master, nodes)
 	for i := range f.Replicas {
-		asked(&f.Replicas[i], nodes)
+		mergeNodeReply(&f.Replicas[i], nodes)
 	}
-	for _, a := range accounts {
-		f.Sentinels = heard(f.Sentinels, a, m, a == r.witness)
+	for _, a := range views {
+		f.Sentinels = mergeSentinelView(f.Sentinels, a, m, a == r.source)
 	}
 	return f
 }
 
-// network reports whether we reach a sentinel at an address of the network that they share. Then
-// commands name the one on this machine as the others know it, too: they may be typed elsewhere.
-func network(accounts []*account) bool {
-	return slices.ContainsFunc(accounts, func(a *account) bool {
+// reachedRemotely reports whether any sentinel replied at a non-loopback IP address. If so, suggested
+// commands use the local sentinel's announced address, so that they also work from other hosts.
+func reachedRemotely(views []*sentinelView) bool {
+	return slices.ContainsFunc(views, func(a *sentinelView) bool {
 		host, _, _ := net.SplitHostPort(a.addr)
 		ip, err := netip.ParseAddr(host)
 		return a.err == nil && err == nil && !ip.IsLoopback()
 	})
 }
 
-// asked adds what a server answered to us.
-func asked(s *diagnosis.Server, nodes map[string]told) {
+// mergeNodeReply updates s with the result of querying the server directly.
+func mergeNodeReply(s *diagnosis.Server, nodes map[string]nodeReply) {
 	t, ok := nodes[s.Addr]
 	if !ok {
 		return
@@ -71,14 +72,14 @@ func asked(s *diagnosis.Server, nodes map[string]told) {
 	if t.err != nil {
 		s.Refusal = client.Reason(t.err)
 		if s.Trouble == "" || s.Trouble == "silent" {
-			heardOf(s, t.err)
+			classifyError(s, t.err)
 		}
 		return
 	}
 	s.Info = *t.info
 	if s.Role = t.info.RoleName(); s.Role == "slave" {
 		s.LinkUp, s.Syncing = t.info.MasterLinkUp, t.info.Syncing
-		if s.Follows == "" || !s.Up { // sentinels know it by the name that all use
+		if s.Follows == "" || !s.Up { // otherwise prefer the sentinels' canonical address
 			s.Follows = t.info.MasterAddr.String()
 		}
 		if s.LinkUp {
@@ -87,34 +88,35 @@ func asked(s *diagnosis.Server, nodes map[string]told) {
 	}
 }
 
-// heardOf takes from an error what the sentinels have not noticed, or, as Redis's, do not tell.
-func heardOf(s *diagnosis.Server, err error) {
-	var said *resp.Error
+// classifyError derives a fault from a query error. The sentinels may not have detected it yet, and
+// Redis Sentinel does not report fault kinds.
+func classifyError(s *diagnosis.Server, err error) {
+	var replyErr *resp.Error
 	switch {
-	case errors.As(err, &said) && said.Prefix() == "BUSY":
-		s.Trouble, s.Text = "busy", said.Error()
-	case errors.As(err, &said) && said.Prefix() == "LOADING":
+	case errors.As(err, &replyErr) && replyErr.Prefix() == "BUSY":
+		s.Trouble, s.Text = "busy", replyErr.Error()
+	case errors.As(err, &replyErr) && replyErr.Prefix() == "LOADING":
 		s.Trouble = "loading"
-	case errors.As(err, &said) && !diagnosis.IsAuthError(said.Error()):
-		s.Text = said.Error()
+	case errors.As(err, &replyErr) && !diagnosis.IsAuthError(replyErr.Error()):
+		s.Text = replyErr.Error()
 	case !s.Up && errors.Is(err, syscall.ECONNREFUSED):
 		s.Trouble = "refused"
 	}
 }
 
-// heard adds what a sentinel answered to us.
-func heard(list []diagnosis.Sentinel, a *account, m *Master, witness bool) []diagnosis.Sentinel {
+// mergeSentinelView updates list with the result of querying one sentinel directly.
+func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, source bool) []diagnosis.Sentinel {
 	i := slices.IndexFunc(list, func(s diagnosis.Sentinel) bool {
-		return s.Self && witness || !s.Self && (s.Addr == a.addr || a.id != "" && s.ID == a.id)
+		return s.Self && source || !s.Self && (s.Addr == a.addr || a.id != "" && s.ID == a.id)
 	})
 	if i >= 0 && list[i].Twin != "" && list[i].Addr != a.addr && a.info["raft_state"] == diagnosis.Forming {
-		return list // it has the myid of another one, which is said already
+		return list // the duplicate myid is already reported
 	}
 	if i < 0 && a.master(m.Name) == nil {
-		return list // it watches other sets
+		return list // this sentinel does not monitor m
 	}
 	if i < 0 {
-		list = append(list, diagnosis.Sentinel{Addr: a.addr, Up: a.err == nil, Self: witness})
+		list = append(list, diagnosis.Sentinel{Addr: a.addr, Up: a.err == nil, Self: source})
 		i = len(list) - 1
 	}
 	s := &list[i]
@@ -136,33 +138,33 @@ func heard(list []diagnosis.Sentinel, a *account, m *Master, witness bool) []dia
 	s.SlowWrites = time.Duration(a.info.int("raft_store_slow_write_ms")) * time.Millisecond
 	s.FullIn = time.Duration(a.info.int("raft_store_full_in_seconds")) * time.Second
 	s.Expires = a.process.CertificateExpires
-	if usec := a.info.int("server_time_usec"); usec > 0 && !a.ours() { // ours compare their clocks themselves
+	if usec := a.info.int("server_time_usec"); usec > 0 && !a.isVedette() { // Vedette sentinels measure skew themselves
 		s.ClockOff = time.UnixMicro(usec).Sub(a.at)
 	}
 	if known := a.master(m.Name); known != nil {
 		s.Master = known.addr()
-		if !witness {
+		if !source {
 			s.Ignored = diagnosis.DecodeLines(known["ignored-lines"])
 		}
 	}
 	return list
 }
 
-func (a *account) joining() bool {
+func (a *sentinelView) joining() bool {
 	state := a.info["raft_state"]
-	return a.err == nil && a.seasoned() == 0 && (state == "no-quorum" || state == "forming")
+	return a.err == nil && a.uptimeScore() == 0 && (state == "no-quorum" || state == "forming")
 }
 
-// read makes facts of the fields that all sentinels have.
-func (r *report) read(m *Master) *diagnosis.Facts {
+// deriveFacts builds Facts from the fields that Redis Sentinel also reports.
+func (r *report) deriveFacts(m *Master) *diagnosis.Facts {
 	f := &diagnosis.Facts{Unrecorded: true, Name: m.Name, Epoch: uint64(m.Epoch), Quorum: m.Quorum, Master: r.server(m, r.master),
-		Sentinels: []diagnosis.Sentinel{{Addr: r.witness.addr, Self: true, Up: true, SaysDown: r.master.flag("s_down")}}}
+		Sentinels: []diagnosis.Sentinel{{Addr: r.source.addr, Self: true, Up: true, SaysDown: r.master.flag("s_down")}}}
 	if m.Agreed {
 		f.Votes = m.Quorum
 	}
 	for _, x := range r.replicas {
 		s := r.server(m, x)
-		s.Unfit = unfit(m, x)
+		s.Unfit = ineligibleCode(m, x)
 		if f.Replicas = append(f.Replicas, s); s.Unfit == "" && f.Next == "" {
 			f.Next = s.Addr
 		}
@@ -190,7 +192,7 @@ func (r *report) server(m *Master, x fields) diagnosis.Server {
 	s := diagnosis.Server{Addr: x.addr(), Role: x["role-reported"], Up: !x.flag("disconnected"), Down: x.flag("s_down"), Trouble: x["trouble"],
 		LinkUp: x["master-link-status"] == "ok" || x["master-link-status"] == "", LinkDown: time.Duration(x.ms("master-link-down-time"))}
 	if s.Trouble == "" {
-		s.Trouble = troubleFlag(x["flags"])
+		s.Trouble = faultFlag(x["flags"])
 	}
 	if sent := time.Duration(x.ms("last-ping-sent")); sent > 0 {
 		s.Silent, s.CountsIn = sent, max(0, time.Duration(m.DownAfter)-sent)
@@ -198,12 +200,13 @@ func (r *report) server(m *Master, x fields) diagnosis.Server {
 	return s
 }
 
-// linkDownMax times down-after is how long a replica may have been without its master: the
-// rule of Redis.
-const linkDownMax = 10
+// As in Redis Sentinel, a replica is ineligible once its link has been down for maxLinkDownFactor times
+// down-after-milliseconds.
+const maxLinkDownFactor = 10
 
-// unfit returns why a replica cannot be promoted by Redis's rules, as a code of SENTINEL HISTORY.
-func unfit(m *Master, f fields) string {
+// ineligibleCode applies Redis Sentinel's promotion rules to a replica. It returns a candidate code of
+// SENTINEL HISTORY, or "" if the replica is eligible.
+func ineligibleCode(m *Master, f fields) string {
 	down := f.ms("master-link-down-time")
 	linked := f["master-link-status"] == "ok"
 	switch {
@@ -215,14 +218,14 @@ func unfit(m *Master, f fields) string {
 		return "priority 0"
 	case !linked && down < 0 && f.int("slave-repl-offset") <= 1:
 		return "never in sync"
-	case down > m.DownFor+linkDownMax*m.DownAfter:
+	case down > m.DownFor+maxLinkDownFactor*m.DownAfter:
 		return "master link down too long"
 	}
 	return ""
 }
 
-// troubleFlag finds the kind of trouble among the flags of a node that is down.
-func troubleFlag(flags string) string {
+// faultFlag returns the fault kind in a node's comma-separated flags, or "".
+func faultFlag(flags string) string {
 	for flag := range strings.SplitSeq(flags, ",") {
 		if _, known := diagnosis.FaultDescriptions()[flag]; known {
 			return flag
