@@ -9,15 +9,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// newUsers returns the users of the configuration.
+// newUsers builds the ACL user table from the configuration.
 func newUsers(c *Config) (*acl.Users, error) {
 	return acl.NewFrom(frontend.OfSentinel.ACL(), acl.Setup{
 		AllChannels: c.ACLAllChannels, LogMost: c.ACLLogMost, Password: c.RequirePass, File: c.ACLFile, Lines: c.Users,
 	})
 }
 
-// userLines returns the lines of sentinel.conf about users, by name; nil if they are in an aclfile.
-// The line of the default user is "", so that it is left out, if requirepass says the same.
+// userLines returns the "user" directives for sentinel.conf, keyed by name, or nil if an aclfile is
+// used. The default user's line is "" (omitted) if requirepass alone is equivalent.
 func (s *Sentinel) userLines() map[string]string {
 	c := s.settings()
 	if c.ACLFile != "" {
@@ -35,115 +35,116 @@ func (s *Sentinel) userLines() map[string]string {
 	return lines
 }
 
-// needsAuth says whether the session has to log in before anything else.
+// needsAuth reports whether the client must authenticate before running commands.
 func (c *session) needsAuth() bool {
 	return !c.authenticated && !c.s.users.Default().OpenToAll()
 }
 
-// startOver makes the session one of the default user. It is logged in if that user needs no
-// password, and stays so if a password is set later.
-func (c *session) startOver() {
+// resetUser switches the session to the default user. If that user needs no password, the session
+// counts as authenticated, even if a password is set later.
+func (c *session) resetUser() {
 	u := c.s.users.Default()
-	c.become(u, u.OpenToAll())
+	c.setUser(u, u.OpenToAll())
 }
 
-// become makes the session that of a user.
-func (c *session) become(u *acl.User, authenticated bool) {
+// setUser sets the session's ACL user and authentication state.
+func (c *session) setUser(u *acl.User, authenticated bool) {
 	c.user, c.authenticated = u, authenticated
-	c.became = time.Now()
-	c.s.clients.became(c, authenticated, c.became.Sub(c.s.started))
+	c.userSetAt = time.Now()
+	c.s.clients.setAuthenticated(c, authenticated, c.userSetAt.Sub(c.s.started))
 	c.stats.mu.Lock()
 	defer c.stats.mu.Unlock()
 	c.stats.user = u
 }
 
-// authenticate logs in, or returns the error for the client. command is the name by which AUTH or
-// HELLO was called.
+// authenticate checks the credentials and switches to that user, or returns WRONGPASS. command is AUTH
+// or HELLO as the client spelled it, for ACL LOG.
 func (c *session) authenticate(ctx context.Context, command, name, pass []byte) error {
-	c.slowDown(ctx)
+	c.throttleAuth(ctx)
 	u := c.s.users.Authenticate(string(name), pass)
 	if u == nil {
-		c.deny(acl.Denial{Reason: acl.DeniedAuth, Object: string(command)}, string(name))
-		if from := c.source(); from.IsValid() {
-			c.s.guesses.Wrong(from, string(name), pass, time.Now())
+		c.logDenial(acl.Denial{Reason: acl.DeniedAuth, Object: string(command)}, string(name))
+		if from := c.remoteIP(); from.IsValid() {
+			c.s.authThrottle.Wrong(from, string(name), pass, time.Now())
 		}
 		return resp.ErrWrongPass
 	}
-	c.become(u, true)
+	c.setUser(u, true)
 	return nil
 }
 
-// deny notes a denial in ACL LOG.
-func (c *session) deny(d acl.Denial, user string) {
+// logDenial records a denial in ACL LOG.
+func (c *session) logDenial(d acl.Denial, user string) {
 	c.s.users.Deny(acl.Entry{
 		Reason: d.Reason, Context: "toplevel", Object: d.Object, User: user, Client: c.describe(time.Now()),
 	}, time.Now())
 }
 
-// permitted checks the user's permissions.
-func (c *session) permitted(cmd *command, args [][]byte) error {
+// checkACL returns a NOPERM error if the session's user may not run the command.
+func (c *session) checkACL(cmd *command, args [][]byte) error {
 	if c.user.Unlimited() {
 		return nil
 	}
 	r := cmd.ACLRequest(args, nil)
 	d := c.user.Check(&r)
-	if d.Reason == acl.Allowed || isPeerTalk(cmd, args) && c.s.maySpeakAsPeer(c.user, cmd) {
+	if d.Reason == acl.Allowed || isPeerCommand(cmd, args) && c.s.allowsPeerCommands(c.user, cmd) {
 		return nil
 	}
-	c.deny(d, c.user.Name())
+	c.logDenial(d, c.user.Name())
 	return resp.NewError(d.Error(c.user))
 }
 
-// isPeerTalk says whether a command is one that only sentinels send: those of SENTINEL RAFT
-// but for the operator's.
-func isPeerTalk(cmd *command, args [][]byte) bool {
+// isPeerCommand reports whether cmd is a SENTINEL RAFT subcommand other than the operator commands
+// STATUS, REMOVE and TRANSFER.
+func isPeerCommand(cmd *command, args [][]byte) bool {
 	return cmd.Full == "sentinel|raft" && !resp.Is(args[2], "status") && !resp.Is(args[2], "remove") && !resp.Is(args[2], "transfer")
 }
 
-// maySpeakAsPeer reports whether a user may send what only sentinels send, though no rule allows it
-// by name: it may send IS-MASTER-DOWN-BY-ADDR, and no rule forbids SENTINEL RAFT by name. So users
-// that were written for Redis's sentinels are enough for ours.
-func (s *Sentinel) maySpeakAsPeer(u *acl.User, raft *command) bool {
+// allowsPeerCommands reports whether u is implicitly allowed to run peer commands: it may run
+// IS-MASTER-DOWN-BY-ADDR, and no rule explicitly denies SENTINEL RAFT. This lets ACL rules written for
+// Redis Sentinel work unchanged.
+func (s *Sentinel) allowsPeerCommands(u *acl.User, raft *command) bool {
 	ask := s.table.Named([]byte("SENTINEL|IS-MASTER-DOWN-BY-ADDR"))
 	return ask != nil && !u.Lacks(raft.Full) && u.Check(&acl.Request{ID: ask.ID}).Reason == acl.Allowed
 }
 
 // aclCommands: https://redis.io/docs/latest/commands/?name=acl
-func aclCommands() (rows []row) {
+func aclCommands() (rows []commandEntry) {
 	for _, sub := range acl.Subcommands() {
-		rows = append(rows, row{Name: "ACL " + sub.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
+		rows = append(rows, commandEntry{Name: "ACL " + sub.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
 			return sub.Run(c.aclEnv(), args)
 		}})
 	}
 	return rows
 }
 
-// aclEnv is the session as ACL's subcommands see it.
+// aclEnv returns the environment in which ACL subcommands run for this session.
 func (c *session) aclEnv() *acl.Env {
 	return &acl.Env{
 		Users: c.s.users, User: c.user, File: c.s.settings().ACLFile, Log: &c.s.log, Out: &c.w, Now: time.Now(), Random: c.s.opts.Random,
-		Request: c.s.table.ACLRequestOf, Ended: c.endUsers, Changed: c.s.endSubscribers,
+		Request: c.s.table.ACLRequestOf, Ended: c.disconnectUsers, Changed: c.s.disconnectRevokedSubscribers,
 	}
 }
 
-// endUsers ends all sessions of some users, the caller's own once its reply is out.
-func (c *session) endUsers(users map[*acl.User]bool) {
-	for _, o := range c.s.clients.list(func(o *session) bool { return users[o.userNow()] }) {
-		o.end(o == c)
+// disconnectUsers closes all sessions of the given users. The calling session is closed after its reply
+// is sent.
+func (c *session) disconnectUsers(users map[*acl.User]bool) {
+	for _, o := range c.s.clients.list(func(o *session) bool { return users[o.currentUser()] }) {
+		o.disconnect(o == c)
 	}
 }
 
-// userNow returns the user of the session, for other goroutines.
-func (c *session) userNow() *acl.User {
+// currentUser returns the session's user. It is safe to call from any goroutine.
+func (c *session) currentUser() *acl.User {
 	c.stats.mu.Lock()
 	defer c.stats.mu.Unlock()
 	return c.stats.user
 }
 
-// endSubscribers ends the sessions of a user that are subscribed to a channel which the user may no
-// longer read.
-func (s *Sentinel) endSubscribers(u *acl.User) {
-	for _, c := range s.clients.list(func(o *session) bool { return o.userNow() == u && o.listensTooFar(u) }) {
+// disconnectRevokedSubscribers closes u's sessions that are subscribed to a channel u may no longer
+// access.
+func (s *Sentinel) disconnectRevokedSubscribers(u *acl.User) {
+	for _, c := range s.clients.list(func(o *session) bool { return o.currentUser() == u && o.hasForbiddenSubscription(u) }) {
 		c.kill()
 	}
 }

@@ -10,26 +10,26 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// Users are kept from what they may not do, told so as in Redis, and ACL LOG remembers.
-func TestUsersOfTheSentinelPort(t *testing.T) {
-	inWorld(t, func(w *world) {
-		x := w.sens[0]
+// ACL rules are enforced with the same errors as in Redis, and denials appear in ACL LOG.
+func TestACLEnforcement(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		x := w.sentinels[0]
 		admin := w.dial(x)
-		admin.says("ACL SETUSER reader on >pw +@read +info +subscribe +psubscribe +sentinel|masters +ping &+switch-master\r\n", "+OK\r\n")
-		admin.says("ACL SETUSER x +get\r\n", "-ERR Error in ACL SETUSER modifier '+get': Unknown command or category name in ACL\r\n")
-		admin.says("ACL DRYRUN reader sentinel master m\r\n",
+		admin.roundTrip("ACL SETUSER reader on >pw +@read +info +subscribe +psubscribe +sentinel|masters +ping &+switch-master\r\n", "+OK\r\n")
+		admin.roundTrip("ACL SETUSER x +get\r\n", "-ERR Error in ACL SETUSER modifier '+get': Unknown command or category name in ACL\r\n")
+		admin.roundTrip("ACL DRYRUN reader sentinel master m\r\n",
 			bulk("User reader has no permissions to run the 'sentinel|master' command"))
-		admin.says("ACL DRYRUN reader nosuch\r\n", "-ERR Command 'nosuch' not found\r\n")
-		admin.says("ACL DRYRUN reader sentinel nosuch\r\n", "-ERR Command 'sentinel' not found\r\n")
-		admin.says("ACL DRYRUN reader publish x\r\n", "-ERR wrong number of arguments for 'publish' command\r\n")
+		admin.roundTrip("ACL DRYRUN reader nosuch\r\n", "-ERR Command 'nosuch' not found\r\n")
+		admin.roundTrip("ACL DRYRUN reader sentinel nosuch\r\n", "-ERR Command 'sentinel' not found\r\n")
+		admin.roundTrip("ACL DRYRUN reader publish x\r\n", "-ERR wrong number of arguments for 'publish' command\r\n")
 		c := w.dial(x)
-		c.says("AUTH reader no\r\n", "-WRONGPASS invalid username-password pair or user is disabled.\r\n")
-		c.says("AUTH reader pw\r\n", "+OK\r\n")
-		c.says("ACL WHOAMI\r\n", "-NOPERM User reader has no permissions to run the 'acl|whoami' command\r\n")
-		c.says("SENTINEL REMOVE m\r\n", "-NOPERM User reader has no permissions to run the 'sentinel|remove' command\r\n")
-		c.says("SUBSCRIBE +sdown\r\n", "-NOPERM No permissions to access a channel\r\n")
-		c.says("PSUBSCRIBE +switch-*\r\n", "-NOPERM No permissions to access a channel\r\n")
-		c.says("PING\r\n", "+PONG\r\n")
+		c.roundTrip("AUTH reader no\r\n", "-WRONGPASS invalid username-password pair or user is disabled.\r\n")
+		c.roundTrip("AUTH reader pw\r\n", "+OK\r\n")
+		c.roundTrip("ACL WHOAMI\r\n", "-NOPERM User reader has no permissions to run the 'acl|whoami' command\r\n")
+		c.roundTrip("SENTINEL REMOVE m\r\n", "-NOPERM User reader has no permissions to run the 'sentinel|remove' command\r\n")
+		c.roundTrip("SUBSCRIBE +sdown\r\n", "-NOPERM No permissions to access a channel\r\n")
+		c.roundTrip("PSUBSCRIBE +switch-*\r\n", "-NOPERM No permissions to access a channel\r\n")
+		c.roundTrip("PING\r\n", "+PONG\r\n")
 		got, err := x.do("ACL LOG 1")
 		if err != nil || !strings.Contains(got, `$"reason" $"channel" $"context" $"toplevel" $"object" $"+switch-*" $"username" $"reader"`) ||
 			!strings.Contains(got, "user=reader") {
@@ -39,28 +39,29 @@ func TestUsersOfTheSentinelPort(t *testing.T) {
 			`acl_access_denied_key:0\r\nacl_access_denied_channel:2\r\n`) {
 			t.Errorf("INFO: %s", got)
 		}
-		c.says("SUBSCRIBE +switch-master\r\n", "*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n")
-		admin.says("ACL SETUSER reader resetchannels\r\n", "+OK\r\n")
-		c.closed()
+		c.roundTrip("SUBSCRIBE +switch-master\r\n", "*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n")
+		admin.roundTrip("ACL SETUSER reader resetchannels\r\n", "+OK\r\n")
+		c.expectClosed()
 		c = w.dial(x)
-		c.says("HELLO 2 AUTH reader pw\r\n", "*12\r\n")
-		admin.says("CLIENT KILL USER nosuch\r\n", "-ERR No such user 'nosuch'\r\n")
-		admin.says("ACL DELUSER reader\r\n", ":1\r\n")
+		c.roundTrip("HELLO 2 AUTH reader pw\r\n", "*12\r\n")
+		admin.roundTrip("CLIENT KILL USER nosuch\r\n", "-ERR No such user 'nosuch'\r\n")
+		admin.roundTrip("ACL DELUSER reader\r\n", ":1\r\n")
 		rest := make([]byte, 200)
 		_, _ = c.conn.Read(rest)
-		c.closed()
-		admin.says("ACL SETUSER default >secret\r\n", "+OK\r\n") // those who are logged in stay
-		admin.says("PING\r\n", "+PONG\r\n")
-		w.dial(x).says("PING\r\n", "-NOAUTH Authentication required.\r\n")
-		admin.says("AUTH secret\r\nACL WHOAMI\r\nRESET\r\nPING\r\n", "+OK\r\n$7\r\ndefault\r\n+RESET\r\n-NOAUTH Authentication required.\r\n")
+		c.expectClosed()
+		admin.roundTrip("ACL SETUSER default >secret\r\n", "+OK\r\n") // existing sessions stay authenticated
+		admin.roundTrip("PING\r\n", "+PONG\r\n")
+		w.dial(x).roundTrip("PING\r\n", "-NOAUTH Authentication required.\r\n")
+		admin.roundTrip("AUTH secret\r\nACL WHOAMI\r\nRESET\r\nPING\r\n", "+OK\r\n$7\r\ndefault\r\n+RESET\r\n-NOAUTH Authentication required.\r\n")
 	})
 }
 
-// bulk is a bulk string.
+// bulk encodes s as a RESP bulk string.
 func bulk(s string) string { return strings.TrimPrefix(bulks(s), "*1\r\n") }
 
-// Users stand in sentinel.conf or in a file of their own, and are written back there.
-func TestUsersAreKept(t *testing.T) {
+// ACL users are loaded from sentinel.conf or an aclfile. A config rewrite includes them only in the
+// first case.
+func TestACLUsersArePersisted(t *testing.T) {
 	path := writeConf(t, "port 26379\nrequirepass secret\nuser a on nopass +ping\nuser gone on\n")
 	c, err := ReadConf(path)
 	if err != nil {
@@ -104,25 +105,25 @@ func TestUsersAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err = New(Options{Config: c.Config, Disk: NewMemoryDisk()}); err == nil {
-			t.Errorf("%q is taken", text)
+			t.Errorf("invalid config %q was accepted", text)
 		}
 	}
 }
 
-// Sentinels with a user of their own for each other work together, also if its rules were
-// written for Redis's sentinels, which know no SENTINEL RAFT.
+// Failover works with a dedicated sentinel-user, even if its ACL rules were written for Redis Sentinel
+// and do not mention SENTINEL RAFT.
 func TestSentinelUser(t *testing.T) {
 	for _, rule := range []string{"+sentinel", "+sentinel|is-master-down-by-addr"} {
 		t.Run(rule, func(t *testing.T) {
-			inWorld(t, func(w *world) {
-				for _, x := range w.sens {
+			withEnv(t, func(w *testEnv) {
+				for _, x := range w.sentinels {
 					c := w.dial(x)
-					c.says("ACL SETUSER peer on >pw +client|setname +ping +publish "+rule+" &__sentinel__:hello\r\n", "+OK\r\n")
-					c.says("SENTINEL CONFIG SET sentinel-user peer sentinel-pass pw\r\n", "+OK\r\n")
-					c.says("ACL SETUSER default resetpass >other\r\n", "+OK\r\n")
+					c.roundTrip("ACL SETUSER peer on >pw +client|setname +ping +publish "+rule+" &__sentinel__:hello\r\n", "+OK\r\n")
+					c.roundTrip("SENTINEL CONFIG SET sentinel-user peer sentinel-pass pw\r\n", "+OK\r\n")
+					c.roundTrip("ACL SETUSER default resetpass >other\r\n", "+OK\r\n")
 				}
 				time.Sleep(10 * time.Second)
-				for _, x := range w.sens {
+				for _, x := range w.sentinels {
 					x.host.Reset()
 				}
 				time.Sleep(10 * time.Second)
@@ -133,19 +134,19 @@ func TestSentinelUser(t *testing.T) {
 	}
 }
 
-// What a sentinel may say to others is no right to what an operator may, and a rule that
-// names SENTINEL RAFT counts.
-func TestPeerTalkIsForPeers(t *testing.T) {
-	inWorld(t, func(w *world) {
-		c := w.dial(w.sens[0])
+// The implicit permission for peer commands does not cover RAFT STATUS or TRANSFER, and an explicit
+// -sentinel|raft rule revokes it.
+func TestPeerCommandPermissions(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		c := w.dial(w.sentinels[0])
 		const denied = "-NOPERM User default has no permissions to run the 'sentinel|raft' command\r\n"
-		c.says("ACL SETUSER default -@all +acl +sentinel|masters\r\n", "+OK\r\n")
-		c.says("SENTINEL RAFT SIGHT x 1\r\n", denied)
-		c.says("ACL SETUSER default +sentinel|is-master-down-by-addr\r\n", "+OK\r\n")
-		c.says("SENTINEL RAFT SIGHT x 1\r\n", "-ERR syntax error\r\n")
-		c.says("SENTINEL RAFT TRANSFER\r\n", denied)
-		c.says("SENTINEL RAFT STATUS\r\n", denied)
-		c.says("ACL SETUSER default -sentinel|raft\r\n", "+OK\r\n")
-		c.says("SENTINEL RAFT SIGHT x 1\r\n", denied)
+		c.roundTrip("ACL SETUSER default -@all +acl +sentinel|masters\r\n", "+OK\r\n")
+		c.roundTrip("SENTINEL RAFT SIGHT x 1\r\n", denied)
+		c.roundTrip("ACL SETUSER default +sentinel|is-master-down-by-addr\r\n", "+OK\r\n")
+		c.roundTrip("SENTINEL RAFT SIGHT x 1\r\n", "-ERR syntax error\r\n")
+		c.roundTrip("SENTINEL RAFT TRANSFER\r\n", denied)
+		c.roundTrip("SENTINEL RAFT STATUS\r\n", denied)
+		c.roundTrip("ACL SETUSER default -sentinel|raft\r\n", "+OK\r\n")
+		c.roundTrip("SENTINEL RAFT SIGHT x 1\r\n", denied)
 	})
 }

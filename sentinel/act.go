@@ -9,12 +9,12 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
-// What a reply on a command link answers.
+// Tags attached to the requests on a command link, used to route their replies.
 type (
-	pingTag struct{}
-	infoTag struct{}
-	rollTag struct{} // INFO replication
-	sendTag struct {
+	pingTag            struct{}
+	infoTag            struct{}
+	replicationInfoTag struct{} // INFO replication
+	sendTag            struct {
 		seq      uint64
 		commands [][]string
 	}
@@ -24,7 +24,7 @@ type (
 	}
 )
 
-// act does one thing the machine asks for. It only routes.
+// act dispatches one state machine action to its handler.
 func (lp *loop) act(a failover.Action) {
 	switch a := a.(type) {
 	case failover.Connect:
@@ -36,28 +36,28 @@ func (lp *loop) act(a failover.Action) {
 	case failover.Ping:
 		lp.ping(a)
 	case failover.AskInfo:
-		lp.askInfo(a)
+		lp.requestInfo(a)
 	case failover.CallRoll:
-		lp.sendTo(a.Node, rollTag{}, []any{a.Command, "replication"})
+		lp.sendTo(a.Node, replicationInfoTag{}, []any{a.Command, "replication"})
 	case failover.SayHello:
-		lp.sayHello(a)
+		lp.publishHello(a)
 	case failover.Send:
 		lp.send(a)
 	case failover.Report:
-		lp.tellPeers(a)
+		lp.reportToPeers(a)
 	case failover.AskMasterDown:
 		lp.askMasterDown(a)
 	case failover.Propose:
 		lp.propose(a.Command)
 	case failover.Renew:
-		lp.askRenewal(a)
+		lp.queueRenewal(a)
 	case failover.AnswerRenew:
 		lp.answerRenew(a)
 	case failover.Answer:
-		lp.answerRequest(a)
+		lp.completeRequest(a)
 	case failover.Publish:
 		lp.s.publish(a)
-		lp.s.simulate(a.Event)
+		lp.s.maybeSimulateCrash(a.Event)
 	case failover.RunScript:
 		lp.s.scripts.Add(a.Path, a.Args)
 	case failover.RunCheck:
@@ -65,9 +65,9 @@ func (lp *loop) act(a failover.Action) {
 	case failover.Sight:
 		lp.sendTo(failover.Node{Sentinel: a.To}, nil, []any{"SENTINEL", "RAFT", "SIGHT", lp.s.id, a.Nodes})
 	case failover.Yield:
-		lp.yield(a)
+		lp.transferLeadership(a)
 	case failover.TendCluster:
-		lp.tendCluster(a)
+		lp.startClusterJob(a)
 	case failover.Rewrite:
 		signal(lp.s.rewrite)
 	default:
@@ -75,7 +75,8 @@ func (lp *loop) act(a failover.Action) {
 	}
 }
 
-// sendTo sends commands on a node's command link; false if that is down or full.
+// sendTo sends commands on a node's command link. It returns false if the link is down or has too many
+// pending requests.
 func (lp *loop) sendTo(node failover.Node, tag any, cmds ...[]any) bool {
 	n := lp.links[node]
 	return n != nil && n.command.Send(tag, cmds...)
@@ -86,22 +87,22 @@ func (lp *loop) ping(a failover.Ping) {
 	if n == nil || !n.command.Send(pingTag{}, []any{a.Command}) {
 		return
 	}
-	if _, waits := lp.waiting[n.command]; !waits {
-		lp.waiting[n.command] = &owed{overdue: time.Now().Add(a.Patience)}
+	if _, waits := lp.pendingPings[n.command]; !waits {
+		lp.pendingPings[n.command] = &pendingPing{overdue: time.Now().Add(a.Patience)}
 	}
 }
 
-// askInfo sends INFO. The machine always gets an answer, InfoFailed if nothing could be sent, or the
-// end of the link.
-func (lp *loop) askInfo(a failover.AskInfo) {
+// requestInfo sends INFO. The state machine always learns the outcome: a reply, LinkDown, or InfoFailed
+// if the command could not be sent.
+func (lp *loop) requestInfo(a failover.AskInfo) {
 	if !lp.sendTo(a.Node, infoTag{}, []any{a.Command}) {
 		lp.step(failover.InfoFailed{At: time.Now(), Node: a.Node, Reply: failover.ReplyOther})
 	}
 }
 
-// sayHello introduces this sentinel with the address of announce-ip, else the one it has on this
-// connection.
-func (lp *loop) sayHello(a failover.SayHello) {
+// publishHello publishes a hello message that advertises announce-ip or, if unset, the connection's
+// local address.
+func (lp *loop) publishHello(a failover.SayHello) {
 	n := lp.links[a.Node]
 	if n == nil {
 		return
@@ -118,8 +119,9 @@ func (lp *loop) sayHello(a failover.SayHello) {
 	n.command.Send(nil, []any{a.Command, frontend.HelloChannel, h.String()})
 }
 
-// tellPeers passes our view of a master to one sentinel, or to all that are not Redis's.
-func (lp *loop) tellPeers(a failover.Report) {
+// reportToPeers sends this sentinel's SDOWN state for a master to a.To, or to all Vedette peers if a.To
+// is empty.
+func (lp *loop) reportToPeers(a failover.Report) {
 	down := "0"
 	if a.Down {
 		down = "1"
@@ -138,12 +140,13 @@ func (lp *loop) askMasterDown(a failover.AskMasterDown) {
 	})
 }
 
-// propose puts a command into the log. Its outcome is a commit or ProposalFailed.
+// propose submits a command to Raft in the background. The state machine later receives the commit or
+// ProposalFailed.
 func (lp *loop) propose(c failover.Command) {
 	failed := func(lp *loop) { lp.step(failover.ProposalFailed{At: time.Now(), ID: c.ID}) }
 	if !lp.s.background(lp.ctx, func(ctx context.Context) {
 		if _, err := lp.s.quorum.Propose(ctx, c); err != nil {
-			lp.s.log.Debug().Err(err).Str("kind", c.Kind()).Msg("a proposal to the other sentinels failed")
+			lp.s.log.Debug().Err(err).Str("kind", c.Kind()).Msg("Raft proposal failed")
 			_ = lp.s.do(ctx, failed)
 		}
 	}) {
@@ -151,20 +154,20 @@ func (lp *loop) propose(c failover.Command) {
 	}
 }
 
-func (lp *loop) answerRequest(a failover.Answer) {
-	if f := lp.answer[a.Token]; f != nil {
-		delete(lp.answer, a.Token)
+func (lp *loop) completeRequest(a failover.Answer) {
+	if f := lp.onAnswer[a.Token]; f != nil {
+		delete(lp.onAnswer, a.Token)
 		f(a.Err)
 	}
 }
 
-// yield has another sentinel lead.
-func (lp *loop) yield(a failover.Yield) {
+// transferLeadership transfers Raft leadership to a.To in the background.
+func (lp *loop) transferLeadership(a failover.Yield) {
 	lp.s.log.Warn().Str("to", a.To).Int("reaches", a.Reaches).Int("here", a.Here).
-		Msg("another sentinel reaches more data nodes: it becomes the leader")
+		Msg("transferring Raft leadership to a sentinel that reaches more data nodes")
 	lp.s.background(lp.ctx, func(context.Context) {
 		if err := lp.s.quorum.HandOver(a.To); err != nil {
-			lp.s.log.Warn().Err(err).Msg("the leadership cannot be handed over")
+			lp.s.log.Warn().Err(err).Msg("Raft leadership transfer failed")
 		}
 	})
 }

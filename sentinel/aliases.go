@@ -5,9 +5,9 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/config"
 )
 
-// Package config holds what these names stand for. A program that runs a sentinel in itself may use either.
+// This file re-exports package config for programs that embed a sentinel.
 
-// Types of the configuration.
+// Aliases for the types of package config.
 type (
 	Conf          = config.Conf
 	Config        = config.Config

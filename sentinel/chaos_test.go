@@ -10,59 +10,60 @@ import (
 	"time"
 )
 
-// Random faults, several at once, then peace: within a minute there is one master,
-// the others follow it, all sentinels agree on it and on the whole history, and no
-// epoch ever had two masters.
+// Within a minute after random overlapping faults are healed, there is one master, the other nodes
+// replicate from it, and all sentinels agree on it and on the failover history. No epoch ever has two
+// masters.
 func TestRandomFaultsHeal(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			inWorld(t, func(w *world) {
-				f := &faults{w: w, r: rand.New(rand.NewPCG(seed, 1))}
-				answers := map[string]string{} // config-epoch to address
+			withEnv(t, func(w *testEnv) {
+				f := &faultInjector{w: w, r: rand.New(rand.NewPCG(seed, 1))}
+				masterByEpoch := map[string]string{} // config-epoch to address
 				for range 8 {
-					f.strike(t)
+					f.inject(t)
 					for end := time.Now().Add(time.Duration(f.r.IntN(6000)) * time.Millisecond); time.Now().Before(end); {
 						time.Sleep(50 * time.Millisecond)
-						w.noteAnswers(answers)
+						w.checkEpochs(masterByEpoch)
 					}
 				}
 				f.heal(t)
 				t.Log("faults:", strings.Join(f.done, ", "))
-				w.await(time.Minute, "peace", func() bool { w.noteAnswers(answers); return w.peaceful() })
+				w.await(time.Minute, "peace", func() bool { w.checkEpochs(masterByEpoch); return w.converged() })
 			})
 		})
 	}
 }
 
-// noteAnswers records what each sentinel answers now and complains of two addresses
-// for one epoch.
-func (w *world) noteAnswers(answers map[string]string) {
-	for _, x := range w.sens {
+// checkEpochs records the master each sentinel reports, and fails the test if one epoch has two
+// addresses.
+func (w *testEnv) checkEpochs(masterByEpoch map[string]string) {
+	for _, x := range w.sentinels {
 		if x.s == nil {
 			continue
 		}
 		m := x.master()
 		epoch, addr := m["config-epoch"], m["ip"]
-		if known, ok := answers[epoch]; ok && known != addr {
+		if known, ok := masterByEpoch[epoch]; ok && known != addr {
 			w.t.Errorf("s%d: epoch %s has %s, had %s", x.n, epoch, addr, known)
 		}
-		answers[epoch] = addr
+		masterByEpoch[epoch] = addr
 	}
 }
 
-// peaceful says whether there is one master which all agree on and follow.
-func (w *world) peaceful() bool {
+// converged reports whether there is exactly one master, all other nodes replicate from it, and all
+// sentinels agree.
+func (w *testEnv) converged() bool {
 	masters := w.set.masters()
-	if len(masters) != 1 || !w.agree("") || w.sens[0].master()["ip"] != masters[0] {
+	if len(masters) != 1 || !w.agree("") || w.sentinels[0].master()["ip"] != masters[0] {
 		return false
 	}
 	for i, n := range w.set.nodes {
-		if n.ip != masters[0] && w.set.follows(i) != masters[0] {
+		if n.ip != masters[0] && w.set.masterOf(i) != masters[0] {
 			return false
 		}
 	}
-	for _, x := range w.sens {
-		if !x.s.quorum.Status().Formed || x.history() != w.sens[0].history() {
+	for _, x := range w.sentinels {
+		if !x.s.quorum.Status().Formed || x.history() != w.sentinels[0].history() {
 			return false
 		}
 		if m := x.master(); m["flags"] != "master" || m["failover-state"] != "" && m["failover-state"] != "none" {
@@ -72,8 +73,8 @@ func (w *world) peaceful() bool {
 	return true
 }
 
-// history is what the sentinel knows of failovers, as text.
-func (x *worldSentinel) history() (text string) {
+// history returns the sentinel's failover history as JSON.
+func (x *testSentinel) history() (text string) {
 	_ = x.s.do(context.Background(), func(lp *loop) {
 		b, err := json.Marshal(lp.m.Agreed().History)
 		if err != nil {
@@ -84,18 +85,18 @@ func (x *worldSentinel) history() (text string) {
 	return text
 }
 
-// faults does harm and undoes it.
-type faults struct {
-	w    *world
+// faultInjector injects and heals random faults.
+type faultInjector struct {
+	w    *testEnv
 	r    *rand.Rand
 	done []string
 }
 
-// strike does one thing at random; what is broken may be mended.
-func (f *faults) strike(t *testing.T) {
+// inject performs one random fault or repair.
+func (f *faultInjector) inject(t *testing.T) {
 	w := f.w
-	node, sen := w.set.nodes[f.r.IntN(3)], w.sens[f.r.IntN(3)]
-	other := w.sens[f.r.IntN(3)]
+	node, sen := w.set.nodes[f.r.IntN(3)], w.sentinels[f.r.IntN(3)]
+	other := w.sentinels[f.r.IntN(3)]
 	what := ""
 	switch f.r.IntN(9) {
 	case 0, 1:
@@ -129,20 +130,20 @@ func (f *faults) strike(t *testing.T) {
 	f.done = append(f.done, what)
 }
 
-func (f *faults) revive(t *testing.T, n *fakeNode) {
+func (f *faultInjector) revive(t *testing.T, n *fakeNode) {
 	n.host.Thaw()
 	if !n.alive {
 		n.start(t)
 	}
 }
 
-// heal undoes everything.
-func (f *faults) heal(t *testing.T) {
+// heal restores the network and restarts all stopped processes.
+func (f *faultInjector) heal(t *testing.T) {
 	f.w.net.HealAll()
 	for _, n := range f.w.set.nodes {
 		f.revive(t, n)
 	}
-	for _, x := range f.w.sens {
+	for _, x := range f.w.sentinels {
 		if x.s == nil {
 			x.start()
 		}

@@ -12,30 +12,30 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// clients is the register of sessions. Safe for concurrent use.
+// clients is the registry of client sessions. It is safe for concurrent use.
 type clients struct {
 	max   int // directive maxclients
 	pause pause
 
-	mu        sync.Mutex // guards what follows; never held while calling out
-	next      int64
-	byID      map[int64]*session
-	strangers frontend.Strangers[*session]
-	total     int64 // sessions since the start
-	rejected  int64
+	mu              sync.Mutex // guards what follows; never held while calling out
+	next            int64
+	byID            map[int64]*session
+	unauthenticated frontend.Strangers[*session]
+	total           int64 // sessions accepted since startup
+	rejected        int64
 }
 
 func newClients(limit int, users *acl.Users) *clients {
 	mayAct := func(c *session) bool { return c.loggedIn || users.Default().OpenToAll() }
-	return &clients{max: limit, byID: map[int64]*session{}, strangers: frontend.Strangers[*session]{MayAct: mayAct}}
+	return &clients{max: limit, byID: map[int64]*session{}, unauthenticated: frontend.Strangers[*session]{MayAct: mayAct}}
 }
 
-// add gives the session its id, or returns frontend.ErrTooMany. at is the time since the start.
+// add registers c and assigns its ID, or returns frontend.ErrTooMany. at is the process uptime.
 func (cs *clients) add(c *session, at time.Duration) error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	open := func() int { return len(cs.byID) }
-	if !cs.strangers.MakeRoom(open, cs.max, at, cs.dismiss) {
+	if !cs.unauthenticated.MakeRoom(open, cs.max, at, cs.evict) {
 		cs.rejected++
 		return frontend.ErrTooMany
 	}
@@ -43,25 +43,25 @@ func (cs *clients) add(c *session, at time.Duration) error {
 	cs.next++
 	c.id = cs.next
 	cs.byID[c.id] = c
-	cs.strangers.Enter(c, &c.stranger, at)
+	cs.unauthenticated.Enter(c, &c.unauthEntry, at)
 	return nil
 }
 
-// dismiss ends a session that has not logged in. cs.mu is held.
-func (cs *clients) dismiss(c *session) {
+// evict closes an unauthenticated session to free a maxclients slot. cs.mu must be held.
+func (cs *clients) evict(c *session) {
 	delete(cs.byID, c.id)
-	cs.strangers.Leave(&c.stranger)
+	cs.unauthenticated.Leave(&c.unauthEntry)
 	c.drop(nil)
 }
 
-// became notes whether a session has logged in. at is the time since the start.
-func (cs *clients) became(c *session, loggedIn bool, at time.Duration) {
+// setAuthenticated records whether c is authenticated. at is the process uptime.
+func (cs *clients) setAuthenticated(c *session, loggedIn bool, at time.Duration) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if c.loggedIn = loggedIn; loggedIn {
-		cs.strangers.Leave(&c.stranger)
+		cs.unauthenticated.Leave(&c.unauthEntry)
 	} else if cs.byID[c.id] == c {
-		cs.strangers.Enter(c, &c.stranger, at)
+		cs.unauthenticated.Enter(c, &c.unauthEntry, at)
 	}
 }
 
@@ -76,17 +76,17 @@ func (cs *clients) remove(c *session) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	delete(cs.byID, c.id)
-	cs.strangers.Leave(&c.stranger)
+	cs.unauthenticated.Leave(&c.unauthEntry)
 }
 
-func (cs *clients) get(id int64) (c *session, there bool) {
+func (cs *clients) get(id int64) (c *session, ok bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	c, there = cs.byID[id]
-	return c, there
+	c, ok = cs.byID[id]
+	return c, ok
 }
 
-// list answers the sessions that match, the oldest first.
+// list returns the matching sessions, oldest first.
 func (cs *clients) list(match func(*session) bool) []*session {
 	cs.mu.Lock()
 	all := make([]*session, 0, len(cs.byID))
@@ -104,10 +104,10 @@ func (cs *clients) counts() (open int, total, rejected int64) {
 	return len(cs.byID), cs.total, cs.rejected
 }
 
-// describe is the session's line in CLIENT LIST, without the line break. Fields
-// that mean nothing on a sentinel have the value Redis shows for them.
+// describe returns the session's CLIENT LIST line, without a newline. Fields that do not apply to a
+// sentinel have the same values as in Redis.
 func (c *session) describe(now time.Time) string {
-	channels, patterns := c.s.subscribers.of(c)
+	channels, patterns := c.s.subscribers.countsFor(c)
 	c.stats.mu.Lock()
 	defer c.stats.mu.Unlock()
 	st := &c.stats
@@ -115,7 +115,7 @@ func (c *session) describe(now time.Time) string {
 	for _, f := range []struct {
 		set  bool
 		flag string
-	}{{channels+patterns > 0, "P"}, {st.tracking.On, "t"}, {st.tracking.BCast, "B"}, {c.unix(), "U"}, {st.said.NoEvict, "e"}} {
+	}{{channels+patterns > 0, "P"}, {st.tracking.On, "t"}, {st.tracking.BCast, "B"}, {c.unix(), "U"}, {st.attrs.NoEvict, "e"}} {
 		if f.set {
 			flags += f.flag
 		}
@@ -127,14 +127,14 @@ func (c *session) describe(now time.Time) string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=0 sub=%d psub=%d "+
 		"ssub=0 multi=-1 watch=0 qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=0 rbs=%d rbp=0 obl=0 oll=%d omem=%d "+
 		"tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.remote(), c.local(), st.said.Name,
+		c.id, c.remote(), c.local(), st.attrs.Name,
 		int64(now.Sub(c.opened).Seconds()), int64(now.Sub(st.active).Seconds()), flags, channels,
-		patterns, st.queued, readChunk, min(out, 1), out, readChunk+out, orNull(st.last), userName(st.user), st.tracking.Redir(), st.resp, st.said.LibName, st.said.LibVer)
+		patterns, st.queued, readChunk, min(out, 1), out, readChunk+out, orNull(st.last), userName(st.user), st.tracking.Redir(), st.resp, st.attrs.LibName, st.attrs.LibVer)
 }
 
 // class is the session's type in CLIENT LIST TYPE and CLIENT KILL TYPE.
 func (c *session) class() string {
-	if channels, patterns := c.s.subscribers.of(c); channels+patterns > 0 {
+	if channels, patterns := c.s.subscribers.countsFor(c); channels+patterns > 0 {
 		return "pubsub"
 	}
 	return "normal"
@@ -154,8 +154,8 @@ func orNull(s string) string {
 	return s
 }
 
-// remote and local are the ends of the connection as CLIENT LIST shows them. The client
-// of a Unix socket has the socket's path at both.
+// remote returns the client's address as shown by CLIENT LIST. For a Unix socket, both the remote and
+// the local address are the socket path.
 func (c *session) remote() string {
 	if c.unix() {
 		return c.local()

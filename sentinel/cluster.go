@@ -22,48 +22,52 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
-// How the Raft leader takes a Redis Cluster over, and gives it back: it asks the nodes on connections of
-// its own, and puts what they said into the log. The machine says when, see [failover.TendCluster]; its
-// shards are masters like others.
+// This file starts and ends sentinel supervision of a Redis Cluster. When the state machine emits
+// [failover.TendCluster], the Raft leader queries the nodes over dedicated connections and commits the
+// result to the Raft log. Each shard is then monitored like any other master.
+//
+// A master's "promise" is its acknowledgment of CLUSTER OBEY, by which it leaves failovers to the
+// sentinels. A "change number" is a fencing token that increases each time supervision starts or ends.
 
 const (
-	// promiseLimit is how long the masters of a cluster may keep us waiting for the next promise to obey.
-	promiseLimit = 5 * time.Second
-	promiseAgain = 100 * time.Millisecond
-	clusterAsk   = 2 * time.Second // for the answer of a node
-	// clusterAsked is how many nodes are asked at the same time: there may be thousands.
-	clusterAsked = 16
+	// promiseTimeout is how long to wait for one more master to accept CLUSTER OBEY before aborting.
+	promiseTimeout        = 5 * time.Second
+	promiseRetryInterval  = 100 * time.Millisecond
+	clusterRequestTimeout = 2 * time.Second // per node
+	// maxClusterRequests limits how many nodes are queried concurrently; a cluster may have thousands.
+	maxClusterRequests = 16
 )
 
-// cluster is one that is taken over, or given back.
-type cluster struct {
+// clusterJob is a background job that performs one stage of starting or ending supervision of a Redis
+// Cluster.
+type clusterJob struct {
 	failover.TendCluster
 	s *Sentinel
 }
 
-func (lp *loop) tendCluster(a failover.TendCluster) {
-	if lp.tending[a.Name] {
+func (lp *loop) startClusterJob(a failover.TendCluster) {
+	if lp.clusterJobs[a.Name] {
 		return
 	}
-	lp.tending[a.Name] = lp.s.background(lp.ctx, func(ctx context.Context) {
-		c := &cluster{a, lp.s}
-		err := c.tend(ctx)
+	lp.clusterJobs[a.Name] = lp.s.background(lp.ctx, func(ctx context.Context) {
+		c := &clusterJob{a, lp.s}
+		err := c.run(ctx)
 		_ = lp.s.do(ctx, func(lp *loop) {
-			delete(lp.tending, a.Name)
+			delete(lp.clusterJobs, a.Name)
 			switch {
 			case err != nil:
-				if lp.notLed[a.Name] != err.Error() && ctx.Err() == nil { // it is tried every second
-					lp.s.log.Warn().Err(err).Str("cluster", a.Name).Msg("a Redis Cluster is not led by the sentinels yet, or not free of them")
+				if lp.clusterErrors[a.Name] != err.Error() && ctx.Err() == nil { // retried every second, so log only new errors
+					lp.s.log.Warn().Err(err).Str("cluster", a.Name).Msg("cannot start or end supervision of a Redis Cluster yet")
 				}
-				lp.notLed[a.Name] = err.Error()
-			case a.Stage == failover.ClusterBegun || lp.m.Agreed().Master(a.Name) == nil: // else it is tried again, and was in vain
-				delete(lp.notLed, a.Name)
+				lp.clusterErrors[a.Name] = err.Error()
+			case a.Stage == failover.ClusterBegun || lp.m.Agreed().Master(a.Name) == nil: // otherwise a retry follows, so keep the last error
+				delete(lp.clusterErrors, a.Name)
 			}
 		})
 	})
 }
 
-func (c *cluster) tend(ctx context.Context) error {
+func (c *clusterJob) run(ctx context.Context) error {
 	switch c.Stage {
 	case failover.ClusterFound:
 		return c.begin(ctx)
@@ -73,11 +77,12 @@ func (c *cluster) tend(ctx context.Context) error {
 		c.locate(ctx)
 		return nil
 	}
-	return c.free(ctx)
+	return c.release(ctx)
 }
 
-// locate gives the machine a node's view of the cluster. If that node does not respond, the machine asks another.
-func (c *cluster) locate(ctx context.Context) {
+// locate passes one node's CLUSTER NODES view to the state machine, which tries another node if this
+// one does not respond.
+func (c *clusterJob) locate(ctx context.Context) {
 	nodes, err := c.nodes(ctx, c.Nodes[0])
 	if err != nil {
 		return
@@ -94,15 +99,15 @@ func (c *cluster) locate(ctx context.Context) {
 	})
 }
 
-// begin chooses a number for the change, above all that the masters have heard of.
-func (c *cluster) begin(ctx context.Context) error {
+// begin proposes ClusterBegin with an odd change number higher than any the masters have seen.
+func (c *clusterJob) begin(ctx context.Context) error {
 	nodes, err := c.nodes(ctx, c.Nodes[0])
 	if err != nil {
 		return err
 	}
 	masters := slices.DeleteFunc(nodes, func(n diagnosis.ClusterNode) bool { return len(n.Slots) == 0 })
 	addrs, changes := make([]failover.Addr, len(masters)), make([]uint64, len(masters))
-	if err := together(len(masters), func(i int) (err error) {
+	if err := forEachParallel(len(masters), func(i int) (err error) {
 		if addrs[i], err = failover.ParseAddr(masters[i].Addr); err == nil {
 			changes[i], err = c.lastChange(ctx, addrs[i])
 		}
@@ -117,37 +122,38 @@ func (c *cluster) begin(ctx context.Context) error {
 	return c.propose(ctx, failover.ClusterBegin{Name: c.Name, Change: last + 1 + last%2, Masters: addrs})
 }
 
-// lastChange is the highest number of a change that a master has heard of.
-func (c *cluster) lastChange(ctx context.Context, addr failover.Addr) (uint64, error) {
-	answers, err := c.ask(ctx, addr, []any{"INFO", "replication"}, []any{"CLUSTER", "INFO"})
+// lastChange returns the highest change number (the supervision fencing token) that a master has seen.
+func (c *clusterJob) lastChange(ctx context.Context, addr failover.Addr) (uint64, error) {
+	replies, err := c.query(ctx, addr, []any{"INFO", "replication"}, []any{"CLUSTER", "INFO"})
 	if err != nil {
 		return 0, err
 	}
-	change, ours := numberIn(answers[0].Text(), "cluster_change")
-	if !ours {
-		return 0, fmt.Errorf("%s is no Vedette that sentinels can lead: replace it first", addr)
+	change, supported := infoUint(replies[0].Text(), "cluster_change")
+	if !supported {
+		return 0, fmt.Errorf("%s is not a Vedette server that supports sentinel supervision: replace it first", addr)
 	}
-	epoch, _ := numberIn(answers[1].Text(), "cluster_current_epoch")
+	epoch, _ := infoUint(replies[1].Text(), "cluster_current_epoch")
 	return max(change, failover.ChangeOf(epoch)), nil
 }
 
-// together calls do with 0 to count−1, some at a time, until one fails.
-func together(count int, do func(i int) error) (failed error) {
+// forEachParallel calls do(0) through do(count-1) with bounded concurrency. It starts no new calls
+// after the first error, which it returns.
+func forEachParallel(count int, do func(i int) error) (failed error) {
 	var (
 		mu      sync.Mutex // guards failed
 		running sync.WaitGroup
-		places  = make(chan struct{}, clusterAsked)
+		sem     = make(chan struct{}, maxClusterRequests)
 	)
 	for i := range count {
-		places <- struct{}{}
+		sem <- struct{}{}
 		mu.Lock()
-		over := failed != nil
+		aborted := failed != nil
 		mu.Unlock()
-		if over {
+		if aborted {
 			break
 		}
 		running.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-sem }()
 			if err := do(i); err != nil {
 				mu.Lock()
 				failed = cmp.Or(failed, err)
@@ -159,8 +165,8 @@ func together(count int, do func(i int) error) (failed error) {
 	return failed
 }
 
-// numberIn returns a field of INFO that is a number.
-func numberIn(text, name string) (n uint64, there bool) {
+// infoUint returns a numeric INFO field.
+func infoUint(text, name string) (n uint64, ok bool) {
 	for _, f := range info.Parse(text) {
 		if f.Name == name {
 			n, err := strconv.ParseUint(f.Value, 10, 64)
@@ -170,18 +176,18 @@ func numberIn(text, name string) (n uint64, there bool) {
 	return 0, false
 }
 
-// takeOver collects the promises of all masters, and decides the map. If one refuses, or is silent for too
-// long, everything stays as it was.
-func (c *cluster) takeOver(ctx context.Context) error {
-	p := promises{c: c, promised: map[string]bool{}, claims: map[claim]bool{}, named: map[string]diagnosis.ClusterNode{}}
+// takeOver sends CLUSTER OBEY to all masters and then commits the slot map. If any master refuses or
+// times out, the attempt is rolled back.
+func (c *clusterJob) takeOver(ctx context.Context) error {
+	p := promiseCollector{c: c, promised: map[string]bool{}, claims: map[slotClaim]bool{}, slotOwners: map[string]diagnosis.ClusterNode{}}
 	var err error
-	for end := time.Now().Add(promiseLimit); time.Now().Before(end); time.Sleep(promiseAgain) {
+	for end := time.Now().Add(promiseTimeout); time.Now().Before(end); time.Sleep(promiseRetryInterval) {
 		before := len(p.promised)
 		if err = p.collect(ctx); err == nil {
 			return c.propose(ctx, failover.ClusterMap{Name: c.Name, Change: c.Change, Parts: p.parts()})
 		}
 		if len(p.promised) > before {
-			end = time.Now().Add(promiseLimit)
+			end = time.Now().Add(promiseTimeout)
 		}
 		var refused *resp.Error
 		if ctx.Err() != nil || errors.As(err, &refused) && refused.Prefix() == "ERR" {
@@ -194,51 +200,54 @@ func (c *cluster) takeOver(ctx context.Context) error {
 	return errors.Join(err, c.propose(ctx, failover.ClusterEnd{Name: c.Name, Change: c.Change, Nodes: p.asked, GivesUp: true}))
 }
 
-// promises are what masters said of the slots when they had promised to obey.
-type promises struct {
-	c        *cluster
-	mu       sync.Mutex              // guards what follows
-	promised map[string]bool         // by id
-	view     []diagnosis.ClusterNode // the cluster as the first of them saw it
-	asked    []failover.Addr
-	claims   map[claim]bool                             // that were heard
-	owners   [diagnosis.SlotCount]diagnosis.ClusterNode // with the newest claims
-	named    map[string]diagnosis.ClusterNode           // all owners that they know, who have to promise, too
-	order    []string                                   // their ids
+// promiseCollector tracks which masters have accepted CLUSTER OBEY and merges the slot ownership they
+// reported afterwards.
+type promiseCollector struct {
+	c          *clusterJob
+	mu         sync.Mutex              // guards what follows
+	promised   map[string]bool         // keyed by node ID
+	view       []diagnosis.ClusterNode // CLUSTER NODES of the first master to accept
+	asked      []failover.Addr
+	claims     map[slotClaim]bool                         // lines already merged
+	owners     [diagnosis.SlotCount]diagnosis.ClusterNode // per slot, the owner with the highest config epoch
+	slotOwners map[string]diagnosis.ClusterNode           // every reported slot owner, by ID; all must accept
+	ownerIDs   []string                                   // keys of slotOwners, in discovery order
 }
 
-// collect has each master promise that owns a slot in the eyes of anybody.
-func (p *promises) collect(ctx context.Context) error {
+// collect sends CLUSTER OBEY to every master that owns a slot in any master's view.
+func (p *promiseCollector) collect(ctx context.Context) error {
 	first, err := p.c.nodes(ctx, p.c.Nodes[0])
 	if err != nil {
 		return err
 	}
-	if err := together(len(first), func(i int) error { return p.ask(ctx, first[i]) }); err != nil && !p.most() {
+	if err := forEachParallel(len(first), func(i int) error { return p.requestPromise(ctx, first[i]) }); err != nil && !p.majoritySuffices() {
 		return err
 	}
-	for from := 0; from < len(p.order); { // it grows meanwhile
-		some := p.order[from:]
-		if err := together(len(some), func(i int) error { return p.ask(ctx, p.ownerOf(some[i])) }); err != nil && !p.most() {
+	for from := 0; from < len(p.ownerIDs); { // ownerIDs grows during the loop
+		batch := p.ownerIDs[from:]
+		if err := forEachParallel(len(batch), func(i int) error { return p.requestPromise(ctx, p.ownerOf(batch[i])) }); err != nil && !p.majoritySuffices() {
 			return err
 		}
-		from += len(some)
+		from += len(batch)
 	}
 	return nil
 }
 
-// most reports whether most masters have promised, if that is to be enough.
-func (p *promises) most() bool {
-	return failpoint.Enabled(failpoint.MostMasters) && len(p.promised) > len(p.named)/2
+// majoritySuffices implements a seeded bug that settles for a majority of masters instead of all. It is
+// false unless the failpoint is enabled.
+func (p *promiseCollector) majoritySuffices() bool {
+	return failpoint.Enabled(failpoint.MostMasters) && len(p.promised) > len(p.slotOwners)/2
 }
 
-func (p *promises) ownerOf(id string) diagnosis.ClusterNode {
+func (p *promiseCollector) ownerOf(id string) diagnosis.ClusterNode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.named[id]
+	return p.slotOwners[id]
 }
 
-// ask has a node promise, if it owns slots and has not yet.
-func (p *promises) ask(ctx context.Context, n diagnosis.ClusterNode) error {
+// requestPromise sends CLUSTER OBEY to n and merges its view, unless n owns no slots or has already
+// accepted.
+func (p *promiseCollector) requestPromise(ctx context.Context, n diagnosis.ClusterNode) error {
 	addr, err := failover.ParseAddr(n.Addr)
 	p.mu.Lock()
 	done := p.promised[n.ID] || len(n.Slots) == 0
@@ -252,54 +261,56 @@ func (p *promises) ask(ctx context.Context, n diagnosis.ClusterNode) error {
 	case err != nil:
 		return err
 	}
-	answers, err := p.c.ask(ctx, addr, []any{"CLUSTER", "OBEY", p.c.Log, p.c.Change}, []any{"CLUSTER", "NODES"})
+	replies, err := p.c.query(ctx, addr, []any{"CLUSTER", "OBEY", p.c.Log, p.c.Change}, []any{"CLUSTER", "NODES"})
 	if err != nil {
 		return err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.promised[n.ID] = true
-	p.heard(answers[1].Text(), n.Addr)
+	p.mergeView(replies[1].Text(), n.Addr)
 	return nil
 }
 
-// claim is a line of CLUSTER NODES without what differs from master to master and does not matter here.
-type claim struct {
-	id   string
-	what string // epoch, state of the link, slots
+// slotClaim is the deduplication key of a CLUSTER NODES line. It omits the irrelevant fields that vary
+// by observer.
+type slotClaim struct {
+	id    string
+	state string // config epoch, link state and slots
 }
 
-func claimIn(line string) claim {
+func parseSlotClaim(line string) slotClaim {
 	id, rest, _ := strings.Cut(line, " ")
-	for range 5 { // address, flags, master, two times
+	for range 5 { // skip address, flags, master, ping-sent, pong-recv
 		_, rest, _ = strings.Cut(rest, " ")
 	}
-	return claim{id, rest}
+	return slotClaim{id, rest}
 }
 
-// heard notes what the master at via knows of the slots. With a thousand masters that is long, and nearly all of it
-// was said by others before: each claim is read once.
-func (p *promises) heard(nodes, via string) {
+// mergeView merges the CLUSTER NODES output of the master at via. In a large cluster the output is long
+// and nearly identical across masters, so each distinct line is parsed only once.
+func (p *promiseCollector) mergeView(nodes, via string) {
 	if p.view == nil {
 		p.view = diagnosis.ParseNodes(nodes, via)
 	}
 	for line := range strings.Lines(nodes) {
-		if p.claims[claimIn(line)] {
+		if p.claims[parseSlotClaim(line)] {
 			continue
 		}
-		line = strings.Clone(line) // and not keep all others
-		p.claims[claimIn(line)] = true
+		line = strings.Clone(line) // avoid retaining the whole reply
+		p.claims[parseSlotClaim(line)] = true
 		for _, n := range diagnosis.ParseNodes(line, via) {
-			p.claimed(n)
+			p.mergeClaim(n)
 		}
 	}
 }
 
-// claimed notes the slots of a node.
-func (p *promises) claimed(n diagnosis.ClusterNode) {
-	if _, known := p.named[n.ID]; !known && len(n.Slots) > 0 {
-		p.named[n.ID] = n
-		p.order = append(p.order, n.ID)
+// mergeClaim records n as the owner of its slots, except where the known owner's config epoch is at
+// least as high.
+func (p *promiseCollector) mergeClaim(n diagnosis.ClusterNode) {
+	if _, known := p.slotOwners[n.ID]; !known && len(n.Slots) > 0 {
+		p.slotOwners[n.ID] = n
+		p.ownerIDs = append(p.ownerIDs, n.ID)
 	}
 	for _, r := range n.Slots {
 		for slot := r.First; slot <= r.Last; slot++ {
@@ -310,8 +321,9 @@ func (p *promises) claimed(n diagnosis.ClusterNode) {
 	}
 }
 
-// parts is the map: each slot goes to the newest claim.
-func (p *promises) parts() (parts []failover.Part) {
+// parts returns the slot map, one Part per shard. Each slot belongs to the claimant with the highest
+// config epoch.
+func (p *promiseCollector) parts() (parts []failover.Part) {
 	slots := map[string][]string{}
 	var order []diagnosis.ClusterNode
 	for slot := 0; slot < diagnosis.SlotCount; {
@@ -340,18 +352,19 @@ func (p *promises) parts() (parts []failover.Part) {
 	return parts
 }
 
-// free tells the nodes that votes decide again. Who is away is told later.
-func (c *cluster) free(ctx context.Context) error {
+// release sends CLUSTER FREE, which returns the nodes to native Redis Cluster elections. Unreachable
+// nodes are retried later.
+func (c *clusterJob) release(ctx context.Context) error {
 	var (
 		mu     sync.Mutex // guards what follows
 		free   []failover.Addr
 		failed error
 	)
-	_ = together(len(c.Nodes), func(i int) error {
-		_, err := c.ask(ctx, c.Nodes[i], c.freeOrder(c.Nodes[i]))
+	_ = forEachParallel(len(c.Nodes), func(i int) error {
+		_, err := c.query(ctx, c.Nodes[i], c.releaseCommand(c.Nodes[i]))
 		mu.Lock()
 		defer mu.Unlock()
-		if err != nil && !isFree(err) {
+		if err != nil && !isAlreadyReleased(err) {
 			failed = cmp.Or(failed, err)
 			return nil
 		}
@@ -364,49 +377,50 @@ func (c *cluster) free(ctx context.Context) error {
 	return errors.Join(failed, c.propose(ctx, failover.ClusterFreed{Name: c.Name, Change: c.Change, Nodes: free}))
 }
 
-// freeOrder frees a node. If there was a map, it says what that gave the node.
-func (c *cluster) freeOrder(addr failover.Addr) []any {
-	order := []any{"CLUSTER", "FREE", c.Log, c.Change}
+// releaseCommand builds CLUSTER FREE for a node. If a slot map was committed, the command includes the
+// node's epoch and slots.
+func (c *clusterJob) releaseCommand(addr failover.Addr) []any {
+	cmd := []any{"CLUSTER", "FREE", c.Log, c.Change}
 	if len(c.Parts) == 0 {
-		return order
+		return cmd
 	}
 	i := slices.IndexFunc(c.Parts, func(p failover.Part) bool { return p.Addr == addr })
 	if i < 0 {
-		return append(order, 0)
+		return append(cmd, 0)
 	}
-	return append(order, c.Parts[i].Epoch, c.Parts[i].Slots)
+	return append(cmd, c.Parts[i].Epoch, c.Parts[i].Slots)
 }
 
-// isFree reports whether a node refuses to be freed since it does not obey us: it is one of Redis, obeys
-// others by now, or is another server.
-func isFree(err error) bool {
+// isAlreadyReleased reports whether CLUSTER FREE was rejected because these sentinels do not supervise
+// the node: it runs Redis, has other supervisors, or was replaced by another server.
+func isAlreadyReleased(err error) bool {
 	var refused *resp.Error
 	return errors.As(err, &refused) && refused.Prefix() == "ERR" && !strings.Contains(refused.Error(), "error saving")
 }
 
-// nodes is the cluster as a node sees it.
-func (c *cluster) nodes(ctx context.Context, at failover.Addr) ([]diagnosis.ClusterNode, error) {
-	answers, err := c.ask(ctx, at, []any{"CLUSTER", "NODES"})
+// nodes returns a node's parsed CLUSTER NODES output.
+func (c *clusterJob) nodes(ctx context.Context, at failover.Addr) ([]diagnosis.ClusterNode, error) {
+	replies, err := c.query(ctx, at, []any{"CLUSTER", "NODES"})
 	if err != nil {
 		return nil, err
 	}
-	return diagnosis.ParseNodes(answers[0].Text(), at.String()), nil
+	return diagnosis.ParseNodes(replies[0].Text(), at.String()), nil
 }
 
-// ask sends commands to a node, one after the other, and ends with the first error.
-func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) (answers []resp.Value, err error) {
-	ctx, cancel := context.WithTimeout(ctx, clusterAsk)
+// query runs commands sequentially on a new connection to a node, stopping at the first error.
+func (c *clusterJob) query(ctx context.Context, at failover.Addr, commands ...[]any) (replies []resp.Value, err error) {
+	ctx, cancel := context.WithTimeout(ctx, clusterRequestTimeout)
 	defer cancel()
 	defer func() {
 		switch {
 		case link.IsRefused(err):
-			err = fmt.Errorf("%s does not run", at)
+			err = fmt.Errorf("%s is not running", at)
 		case errors.Is(err, os.ErrDeadlineExceeded) || err != nil && ctx.Err() == context.DeadlineExceeded:
-			err = fmt.Errorf("%s does not answer", at)
+			err = fmt.Errorf("%s does not respond", at)
 		}
 	}()
-	who := c.s.loginOf(failover.Node{Master: c.Name, Addr: at}, c.Greeting)
-	conn, err := client.Dial(ctx, "tcp", at.String(), client.Options{Dial: c.s.dialNode, Username: who.user, Password: who.pass,
+	creds := c.s.credentialsFor(failover.Node{Master: c.Name, Addr: at}, c.Greeting)
+	conn, err := client.Dial(ctx, "tcp", at.String(), client.Options{Dial: c.s.dialNode, Username: creds.user, Password: creds.pass,
 		AuthOptional: true, Name: frontend.SentinelName + c.s.id[:8] + "-" + string(link.Command)})
 	if err != nil {
 		return nil, err
@@ -417,20 +431,20 @@ func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) 
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", at, err)
 		}
-		answers = append(answers, v)
+		replies = append(replies, v)
 	}
-	return answers, nil
+	return replies, nil
 }
 
-// isMaster asks a server for its role, on a connection of its own.
+// isMaster reports whether the server at addr has the master role, using a new connection.
 func (s *Sentinel) isMaster(ctx context.Context, m *failover.Master, addr failover.Addr) bool {
-	c := cluster{failover.TendCluster{Name: m.Name, Greeting: failover.Greeting{User: m.Settings.AuthUser, Pass: m.Settings.AuthPass}}, s}
-	replies, err := c.ask(ctx, addr, []any{m.Settings.Command("INFO"), "replication"})
+	c := clusterJob{failover.TendCluster{Name: m.Name, Greeting: failover.Greeting{User: m.Settings.AuthUser, Pass: m.Settings.AuthPass}}, s}
+	replies, err := c.query(ctx, addr, []any{m.Settings.Command("INFO"), "replication"})
 	return err == nil && info.ParseServer(replies[0].Text(), time.Time{}).Role == info.RoleMaster
 }
 
-// propose puts an entry into the log.
-func (c *cluster) propose(ctx context.Context, body failover.Body) error {
+// propose appends an entry to the Raft log and returns an error if it fails or is rejected.
+func (c *clusterJob) propose(ctx context.Context, body failover.Body) error {
 	r, err := c.s.quorum.Propose(ctx, failover.Command{From: c.s.id, At: time.Now(), Body: body})
 	if err == nil && !r.OK() {
 		err = fmt.Errorf("%s: %s", r.Reason, r.Text)

@@ -10,80 +10,79 @@ import (
 	"time"
 )
 
-// A killed master is replaced within down-after and 300 ms, all sentinels say so
-// within 50 ms of each other, each publishes +switch-master once, the other replica
-// follows the new master, and the old one when it is back.
+// A killed master is replaced within down-after plus 300 ms, and each sentinel publishes +switch-master
+// once. The other replica, and the old master after its restart, replicate from the new master.
 func TestKilledMasterIsReplaced(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withEnv(t, func(w *testEnv) {
 		time.Sleep(5 * time.Second)
 		w.set.nodes[0].kill()
 		if d := w.await(5*time.Second, "switch", func() bool { return w.agree("10.0.1.1") }); d > testDownAfter+300*time.Millisecond {
-			t.Errorf("all sentinels answer a new address after %v", d)
+			t.Errorf("sentinels took %v to agree on a new master", d)
 		}
 		w.await(time.Second, "one master", func() bool { return len(w.set.masters()) == 1 })
 		now := w.set.masters()[0]
-		w.await(5*time.Second, "the end", func() bool { return w.count("+failover-end master") == 1 })
+		w.await(5*time.Second, "+failover-end", func() bool { return w.count("+failover-end master") == 1 })
 		for i, node := range w.set.nodes {
-			if i > 0 && node.ip != now && w.set.follows(i) != now {
-				t.Errorf("the other replica follows %q, not %q", w.set.follows(i), now)
+			if i > 0 && node.ip != now && w.set.masterOf(i) != now {
+				t.Errorf("the other replica replicates from %q, want %q", w.set.masterOf(i), now)
 			}
 		}
 		if n := w.count("+switch-master m 10.0.1.1 6379 " + now + " 6379"); n != 3 {
 			t.Errorf("%d +switch-master, want 3\n%s", n, strings.Join(w.events(), "\n"))
 		}
-		for _, x := range w.sens {
+		for _, x := range w.sentinels {
 			if m := x.master(); m["flags"] != "master" || m["config-epoch"] != "1" {
 				t.Errorf("s%d: flags %q config-epoch %q", x.n, m["flags"], m["config-epoch"])
 			}
 		}
 		w.set.nodes[0].start(t)
-		if d := w.await(5*time.Second, "return", func() bool { return w.set.follows(0) == now }); d > 500*time.Millisecond {
-			t.Errorf("the old master follows after %v", d)
+		if d := w.await(5*time.Second, "return", func() bool { return w.set.masterOf(0) == now }); d > 500*time.Millisecond {
+			t.Errorf("demoting the old master took %v", d)
 		}
 	})
 }
 
 // A frozen master, whose connections stay open, is replaced as well.
 func TestFrozenMasterIsReplaced(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withEnv(t, func(w *testEnv) {
 		time.Sleep(5 * time.Second)
 		w.set.nodes[0].host.Freeze()
 		if d := w.await(5*time.Second, "switch", func() bool { return w.agree("10.0.1.1") }); d > 1400*time.Millisecond {
-			t.Errorf("all sentinels answer a new address after %v", d)
+			t.Errorf("sentinels took %v to agree on a new master", d)
 		}
 		time.Sleep(3 * time.Second)
 		w.set.nodes[0].host.Thaw()
-		w.await(2*time.Second, "its conversion", func() bool { return w.set.follows(0) != "" })
+		w.await(2*time.Second, "demotion of the old master", func() bool { return w.set.masterOf(0) != "" })
 		if m := w.set.masters(); len(m) != 1 {
 			t.Errorf("masters: %v", m)
 		}
 	})
 }
 
-// The claimant dies right after its election: the others resume.
-func TestClaimantDies(t *testing.T) {
-	inWorld(t, func(w *world) {
+// If the failover leader crashes right after its election, another sentinel resumes the failover.
+func TestFailoverLeaderCrash(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
 		time.Sleep(5 * time.Second)
 		w.set.nodes[0].kill()
 		w.await(3*time.Second, "claim", func() bool { return w.count("+elected-leader") > 0 })
 		for _, e := range w.events() {
 			if strings.Contains(e, "+elected-leader") {
-				w.sens[atoi(e[1:2])].kill()
+				w.sentinels[atoi(e[1:2])].kill()
 			}
 		}
 		if d := w.await(10*time.Second, "switch", func() bool { return w.agree("10.0.1.1") }); d > 2500*time.Millisecond {
-			t.Errorf("switched %v after the claimant died", d)
+			t.Errorf("master switched %v after the failover leader crashed", d)
 		}
 		w.await(time.Second, "one master", func() bool { return len(w.set.masters()) == 1 })
 	})
 }
 
-// One sentinel without contact to the master is not enough, and does not disturb
-// the others.
-func TestOneSentinelCutOffTheMaster(t *testing.T) {
-	inWorld(t, func(w *world) {
+// One sentinel partitioned from the master reports SDOWN, but causes neither ODOWN nor SDOWN on its
+// peers.
+func TestOneSentinelPartitionedFromMaster(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
 		time.Sleep(5 * time.Second)
-		w.net.Cut(w.sens[0].host.IP(), "10.0.1.1")
+		w.net.Cut(w.sentinels[0].host.IP(), "10.0.1.1")
 		w.await(5*time.Second, "+sdown", func() bool { return w.count("s0 +sdown master") == 1 })
 		time.Sleep(20 * time.Second)
 		w.net.HealAll()
@@ -94,26 +93,26 @@ func TestOneSentinelCutOffTheMaster(t *testing.T) {
 	})
 }
 
-// All sentinels die and come back: they know the new master and do not repeat
-// what they announced.
-func TestRestartRemembers(t *testing.T) {
-	inWorld(t, func(w *world) {
+// After all sentinels crash and restart, they report the new master and do not publish +switch-master
+// again.
+func TestStateSurvivesRestart(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
 		w.set.nodes[0].kill()
 		w.await(5*time.Second, "switch", func() bool { return w.agree("10.0.1.1") })
-		w.await(5*time.Second, "the end", func() bool { return w.count("+failover-end master") == 1 })
-		time.Sleep(time.Second) // for the copy that answers clients before there is a leader
-		now := w.sens[0].master()["ip"]
-		for _, x := range w.sens {
+		w.await(5*time.Second, "+failover-end", func() bool { return w.count("+failover-end master") == 1 })
+		time.Sleep(time.Second) // let them persist the state that is served until a leader is elected
+		now := w.sentinels[0].master()["ip"]
+		for _, x := range w.sentinels {
 			x.kill()
 		}
 		w.log = nil
-		for _, x := range w.sens {
+		for _, x := range w.sentinels {
 			x.start()
 		}
-		w.await(5*time.Second, "leader", func() bool { return w.sens[0].s.quorum.Status().Leader != "" })
-		for _, x := range w.sens {
+		w.await(5*time.Second, "leader", func() bool { return w.sentinels[0].s.quorum.Status().Leader != "" })
+		for _, x := range w.sentinels {
 			if m := x.master(); m["ip"] != now || m["num-other-sentinels"] != "2" {
-				t.Errorf("s%d answers %v with %v others, want %s", x.n, m["ip"], m["num-other-sentinels"], now)
+				t.Errorf("s%d reports master %v and %v peers, want %s", x.n, m["ip"], m["num-other-sentinels"], now)
 			}
 		}
 		if n := w.count("+switch-master"); n > 0 {
@@ -122,9 +121,9 @@ func TestRestartRemembers(t *testing.T) {
 	})
 }
 
-// What one sentinel is told all of them do.
+// Configuration commands sent to any sentinel are replicated to all.
 func TestSettingsApplyEverywhere(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withEnv(t, func(w *testEnv) {
 		steps := []struct{ cmd, want string }{
 			{"SENTINEL SET m down-after-milliseconds 2000 parallel-syncs 3", `+"OK"`},
 			{"SENTINEL MONITOR other 10.0.1.9 6379 2", `+"OK"`},
@@ -132,13 +131,13 @@ func TestSettingsApplyEverywhere(t *testing.T) {
 			{"SENTINEL CKQUORUM m", `+"OK 3 usable Sentinels. Quorum and failover authorization can be reached"`},
 		}
 		for i, s := range steps {
-			got, err := w.sens[i%3].do(s.cmd)
+			got, err := w.sentinels[i%3].do(s.cmd)
 			if err != nil || got != s.want {
 				t.Errorf("%s: %s, %v", s.cmd, got, err)
 			}
 		}
 		time.Sleep(50 * time.Millisecond)
-		for _, x := range w.sens {
+		for _, x := range w.sentinels {
 			if m := x.master(); m["down-after-milliseconds"] != "2000" || m["parallel-syncs"] != "3" {
 				t.Errorf("s%d: %v", x.n, m)
 			}
@@ -149,12 +148,12 @@ func TestSettingsApplyEverywhere(t *testing.T) {
 	})
 }
 
-// A leader that reaches fewer data nodes than the others lets another lead, once, though
-// it is well and keeps its vote.
-func TestLeaderThatSeesLess(t *testing.T) {
-	inWorld(t, func(w *world) {
+// A healthy Raft leader that reaches fewer data nodes than its peers transfers leadership, exactly
+// once.
+func TestPoorlyConnectedLeaderStepsDown(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
 		lead := func() (leader string) {
-			for _, x := range w.sens {
+			for _, x := range w.sentinels {
 				st := x.s.quorum.Status()
 				if leader != "" && st.Leader != leader {
 					return ""
@@ -165,15 +164,15 @@ func TestLeaderThatSeesLess(t *testing.T) {
 		}
 		w.await(5*time.Second, "leader", func() bool { return lead() != "" })
 		first := lead()
-		i := slices.IndexFunc(w.sens, func(x *worldSentinel) bool { return x.s.id == first })
-		w.net.Cut(w.sens[i].host.IP(), w.set.nodes[2].ip)
+		i := slices.IndexFunc(w.sentinels, func(x *testSentinel) bool { return x.s.id == first })
+		w.net.Cut(w.sentinels[i].host.IP(), w.set.nodes[2].ip)
 		w.await(10*time.Second, "another leader", func() bool { return lead() != "" && lead() != first })
-		term := w.sens[i].s.quorum.Status().Term
+		term := w.sentinels[i].s.quorum.Status().Term
 		time.Sleep(time.Minute)
 		w.net.HealAll()
 		time.Sleep(time.Minute)
-		if now := w.sens[i].s.quorum.Status().Term; now != term {
-			t.Errorf("the leadership went on from term %d to %d", term, now)
+		if now := w.sentinels[i].s.quorum.Status().Term; now != term {
+			t.Errorf("Raft term changed again, from %d to %d", term, now)
 		}
 		if n := w.count("+odown") + w.count("+switch-master"); n > 0 {
 			t.Errorf("events:\n%s", strings.Join(w.events(), "\n"))
@@ -181,13 +180,13 @@ func TestLeaderThatSeesLess(t *testing.T) {
 	})
 }
 
-// Whoever was told that a change is made finds it made by its next command, on every
-// sentinel, however busy that is.
-func TestChangesAreReadBack(t *testing.T) {
-	inWorld(t, func(w *world) {
+// An acknowledged change is visible to the client's next command, on leader and followers, even when
+// the event loop is busy.
+func TestReadYourWrites(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
 		ctx, cancel := context.WithCancel(context.Background())
 		var busy sync.WaitGroup
-		for _, x := range w.sens {
+		for _, x := range w.sentinels {
 			busy.Go(func() {
 				for x.s.do(ctx, func(*loop) { time.Sleep(5 * time.Millisecond) }) == nil {
 				}
@@ -196,67 +195,67 @@ func TestChangesAreReadBack(t *testing.T) {
 		defer busy.Wait()
 		defer cancel()
 		for i := range 60 {
-			c := w.dial(w.sens[i%3])
+			c := w.dial(w.sentinels[i%3])
 			name := fmt.Sprintf("n%d", i)
-			c.says("SENTINEL MONITOR "+name+" 10.0.1.9 6379 2\r\n", "+OK\r\n")
-			c.says("SENTINEL SET "+name+" quorum 3\r\n", "+OK\r\n")
-			c.says("SENTINEL REMOVE "+name+"\r\n", "+OK\r\n")
-			c.says("SENTINEL SET "+name+" quorum 3\r\n", "-ERR No such master with that name\r\n")
+			c.roundTrip("SENTINEL MONITOR "+name+" 10.0.1.9 6379 2\r\n", "+OK\r\n")
+			c.roundTrip("SENTINEL SET "+name+" quorum 3\r\n", "+OK\r\n")
+			c.roundTrip("SENTINEL REMOVE "+name+"\r\n", "+OK\r\n")
+			c.roundTrip("SENTINEL SET "+name+" quorum 3\r\n", "-ERR No such master with that name\r\n")
 		}
 	})
 }
 
-// A sentinel that was away is brought up to date with exactly what was committed,
-// though it was proposed through followers, on connections used again since.
+// A restarted sentinel catches up to exactly the committed state, even for proposals that followers
+// forwarded over connections whose buffers have since been reused.
 func TestLateSentinelCatchesUp(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.sens[2].kill()
-		time.Sleep(2 * time.Second) // one of the others leads
+	withEnv(t, func(w *testEnv) {
+		w.sentinels[2].kill()
+		time.Sleep(2 * time.Second) // wait for a leader election
 		for i := range 20 {
 			cmd := fmt.Sprintf("SENTINEL SET m parallel-syncs %d", i+1)
-			if got, err := w.sens[i%2].do(cmd); err != nil || got != `+"OK"` {
+			if got, err := w.sentinels[i%2].do(cmd); err != nil || got != `+"OK"` {
 				t.Fatalf("%s: %s, %v", cmd, got, err)
 			}
 		}
-		w.sens[2].start()
-		w.await(10*time.Second, "the same state", func() bool { return w.sens[2].snapshot() == w.sens[0].snapshot() })
+		w.sentinels[2].start()
+		w.await(10*time.Second, "the same state", func() bool { return w.sentinels[2].snapshot() == w.sentinels[0].snapshot() })
 	})
 }
 
-// A sentinel of a cluster that comes back and reaches the data nodes but no sentinel
-// knows that it has to ask: it does not follow a replica to its master, nor a hello.
-func TestMemberDecidesNothingAlone(t *testing.T) {
-	inWorld(t, func(w *world) {
-		away := w.sens[2]
-		away.kill()
+// A cluster member that restarts while partitioned from its peers must not adopt a new master from INFO
+// or hello messages. It waits for the Raft log.
+func TestPartitionedMemberKeepsMaster(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		isolated := w.sentinels[2]
+		isolated.kill()
 		w.set.nodes[0].kill()
-		w.await(5*time.Second, "the end", func() bool { return w.count("+failover-end master") == 1 })
+		w.await(5*time.Second, "+failover-end", func() bool { return w.count("+failover-end master") == 1 })
 		w.set.nodes[0].start(t)
-		w.await(5*time.Second, "return", func() bool { return w.set.follows(0) != "" })
-		for _, x := range w.sens[:2] {
-			w.net.Cut(x.host.IP(), away.host.IP())
+		w.await(5*time.Second, "return", func() bool { return w.set.masterOf(0) != "" })
+		for _, x := range w.sentinels[:2] {
+			w.net.Cut(x.host.IP(), isolated.host.IP())
 		}
-		away.start()
+		isolated.start()
 		time.Sleep(10 * time.Second)
-		if m := away.master(); m["ip"] != "10.0.1.1" || m["config-epoch"] != "0" {
-			t.Errorf("alone it answers %s in config-epoch %s", m["ip"], m["config-epoch"])
+		if m := isolated.master(); m["ip"] != "10.0.1.1" || m["config-epoch"] != "0" {
+			t.Errorf("partitioned sentinel reports %s in config-epoch %s", m["ip"], m["config-epoch"])
 		}
 		w.net.HealAll()
 		w.await(5*time.Second, "agreement", func() bool { return w.agree("10.0.1.1") })
 	})
 }
 
-// A sentinel that is told to stop does so while a client waits for SENTINEL FAILOVER.
-func TestStopWhileFailoverIsAsked(t *testing.T) {
-	inWorld(t, func(w *world) {
-		for _, x := range w.sens[1:] {
-			w.net.Cut(w.sens[0].host.IP(), x.host.IP())
+// A pending SENTINEL FAILOVER does not delay shutdown.
+func TestShutdownDuringFailoverRequest(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		for _, x := range w.sentinels[1:] {
+			w.net.Cut(w.sentinels[0].host.IP(), x.host.IP())
 		}
 		var asked sync.WaitGroup
-		asked.Go(func() { _, _ = w.sens[0].do("SENTINEL FAILOVER m") })
+		asked.Go(func() { _, _ = w.sentinels[0].do("SENTINEL FAILOVER m") })
 		time.Sleep(100 * time.Millisecond)
 		start := time.Now()
-		w.sens[0].kill()
+		w.sentinels[0].kill()
 		if took := time.Since(start); took > 2*time.Second {
 			t.Errorf("stopping took %v", took)
 		}

@@ -8,8 +8,8 @@ import (
 )
 
 // clientCommands: https://redis.io/docs/latest/commands/?group=connection
-func clientCommands() []row {
-	rows := []row{
+func clientCommands() []commandEntry {
+	rows := []commandEntry{
 		{Name: "CLIENT CACHING", Run: clientCaching},
 		{Name: "CLIENT GETREDIR", Run: clientGetRedir},
 		{Name: "CLIENT HELP", Run: func(_ context.Context, c *session, _ [][]byte) error {
@@ -30,16 +30,16 @@ func clientCommands() []row {
 		{Name: "CLIENT UNBLOCK", Run: clientUnblock},
 		{Name: "CLIENT UNPAUSE", Run: clientUnpause},
 	}
-	for _, said := range frontend.SaidCommands() {
-		rows = append(rows, row{Name: said.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
-			defer c.noteSaid()
-			return said.Run(&c.said, &c.w, args)
+	for _, cmd := range frontend.SaidCommands() {
+		rows = append(rows, commandEntry{Name: cmd.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
+			defer c.publishAttrs()
+			return cmd.Run(&c.attrs, &c.w, args)
 		}})
 	}
 	return rows
 }
 
-// sessions are the clients for CLIENT LIST and CLIENT KILL.
+// sessions adapts the session registry for CLIENT LIST and CLIENT KILL.
 func (s *Sentinel) sessions() *frontend.Clients[*session] {
 	now := time.Now()
 	return &frontend.Clients[*session]{
@@ -51,27 +51,28 @@ func (s *Sentinel) sessions() *frontend.Clients[*session] {
 		Get:   s.clients.get,
 		Users: s.users,
 		ID:    func(c *session) int64 { return c.id },
-		Type:  (*session).class, Addr: (*session).remote, LocalAddr: (*session).local, User: (*session).userNow,
+		Type:  (*session).class, Addr: (*session).remote, LocalAddr: (*session).local, User: (*session).currentUser,
 		Age:  func(c *session) int64 { return int64(now.Sub(c.opened).Seconds()) },
 		Line: func(b []byte, c *session) []byte { return append(b, c.describe(now)...) },
-		End:  (*session).end,
+		End:  (*session).disconnect,
 	}
 }
 
-// end ends the session; its own command has to be answered first.
-func (c *session) end(own bool) {
-	if own {
-		c.leaving = true
+// disconnect closes the session, either immediately or after the reply to its current command.
+func (c *session) disconnect(afterReply bool) {
+	if afterReply {
+		c.closeAfterReply = true
 	} else {
 		c.kill()
 	}
 }
 
-// noteSaid tells others what the client has said about itself.
-func (c *session) noteSaid() {
+// publishAttrs copies the client's attributes (name, library and so on) to c.stats, where other
+// goroutines can read them.
+func (c *session) publishAttrs() {
 	c.stats.mu.Lock()
 	defer c.stats.mu.Unlock()
-	c.stats.said = c.said
+	c.stats.attrs = c.attrs
 }
 
 func clientID(_ context.Context, c *session, _ [][]byte) error {
@@ -84,7 +85,7 @@ func clientInfo(_ context.Context, c *session, _ [][]byte) error {
 	return nil
 }
 
-// No command blocks on a sentinel, so there is never anyone to unblock.
+// clientUnblock always replies 0, because a sentinel has no blocked clients.
 func clientUnblock(_ context.Context, c *session, args [][]byte) error {
 	if _, _, err := frontend.ParseUnblock(args); err != nil {
 		return err

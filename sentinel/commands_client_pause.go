@@ -10,45 +10,45 @@ import (
 
 // pause delays the commands of clients after CLIENT PAUSE. Safe for concurrent use.
 type pause struct {
-	mu   sync.Mutex     // guards what follows; never held while waiting
-	set  frontend.Pause // WRITE delays nobody: a sentinel has no write commands
-	over chan struct{}  // closed by end; nil: nobody waits
+	mu    sync.Mutex     // guards what follows; never held while waiting
+	state frontend.Pause // WRITE mode has no effect: a sentinel has no write commands
+	ended chan struct{}  // closed by end; nil if there are no waiters
 }
 
 func (p *pause) extend(by frontend.Pause) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.set.Extend(by, time.Now().UnixMilli())
+	p.state.Extend(by, time.Now().UnixMilli())
 }
 
 func (p *pause) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.set = frontend.Pause{}
-	if p.over != nil {
-		close(p.over)
-		p.over = nil
+	p.state = frontend.Pause{}
+	if p.ended != nil {
+		close(p.ended)
+		p.ended = nil
 	}
 }
 
-// left returns how much longer the pause lasts, 0 if there is none, and a channel that is closed if it
-// ends earlier.
-func (p *pause) left() (time.Duration, <-chan struct{}) {
+// remaining returns the time left in the pause (0 if none) and a channel that is closed if the pause
+// ends early.
+func (p *pause) remaining() (time.Duration, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.set.Now(time.Now().UnixMilli()) != frontend.PauseAll {
+	if p.state.Now(time.Now().UnixMilli()) != frontend.PauseAll {
 		return 0, nil
 	}
-	if p.over == nil {
-		p.over = make(chan struct{})
+	if p.ended == nil {
+		p.ended = make(chan struct{})
 	}
-	return time.Until(time.UnixMilli(p.set.Until)), p.over
+	return time.Until(time.UnixMilli(p.state.Until)), p.ended
 }
 
-// waitOut waits while clients are paused; an error ends the session.
-func (c *session) waitOut(ctx context.Context) error {
+// waitWhilePaused blocks while CLIENT PAUSE is in effect. An error closes the session.
+func (c *session) waitWhilePaused(ctx context.Context) error {
 	for {
-		d, over := c.s.clients.pause.left()
+		d, over := c.s.clients.pause.remaining()
 		if d <= 0 {
 			return nil
 		}
@@ -60,13 +60,13 @@ func (c *session) waitOut(ctx context.Context) error {
 		case <-over:
 		case <-ctx.Done():
 			return errSessionDone
-		case <-c.out.gone:
+		case <-c.out.closed:
 			return errSessionDone
 		}
 	}
 }
 
-// CLIENT PAUSE milliseconds [ALL|WRITE]. What sentinels say to each other goes on: see runsInPause.
+// CLIENT PAUSE milliseconds [ALL|WRITE]. Traffic between sentinels is exempt; see runsInPause.
 func clientPause(_ context.Context, c *session, args [][]byte) error {
 	p, err := frontend.ParsePause(args, time.Now().UnixMilli())
 	if err != nil {
@@ -77,7 +77,7 @@ func clientPause(_ context.Context, c *session, args [][]byte) error {
 	return nil
 }
 
-// CLIENT UNPAUSE: unlike Redis's it does not wait for the end of the pause itself.
+// CLIENT UNPAUSE. Unlike in Redis, this command is not itself delayed by the pause.
 func clientUnpause(_ context.Context, c *session, _ [][]byte) error {
 	c.s.clients.pause.end()
 	c.w.Status("OK")

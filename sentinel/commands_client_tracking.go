@@ -6,14 +6,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 )
 
-// A sentinel has no keys, so nothing is ever invalidated; clients that switch tracking on
-// wherever they connect are answered as by Redis's sentinel.
+// A sentinel has no keys, so it never sends invalidations. Like Redis Sentinel, it accepts the tracking
+// commands for clients that enable tracking on every connection.
 
 // CLIENT TRACKING on|off [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]
 func clientTracking(_ context.Context, c *session, args [][]byte) error {
 	next, err := c.tracking.Next(args[2:], func(id int64) bool {
-		_, there := c.s.clients.get(id)
-		return there
+		_, ok := c.s.clients.get(id)
+		return ok
 	})
 	if err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 )
 
 // connectionCommands: https://redis.io/docs/latest/commands/?group=connection
-func connectionCommands() []row {
-	return []row{
+func connectionCommands() []commandEntry {
+	return []commandEntry{
 		{Name: "AUTH", Run: cmdAuth},
 		{Name: "HELLO", Run: cmdHello},
 		{Name: "PING", Run: cmdPing},
@@ -20,7 +20,7 @@ func connectionCommands() []row {
 	}
 }
 
-// PING [message]
+// PING [handleMessage]
 func cmdPing(_ context.Context, c *session, args [][]byte) error {
 	if len(args) > 2 {
 		return resp.BadArity("ping")
@@ -52,9 +52,9 @@ func cmdReset(_ context.Context, c *session, _ [][]byte) error {
 	c.unsubscribeAll()
 	c.setProtocol(2)
 	c.setTracking(tracking.Mode{})
-	c.said.Reset()
-	c.noteSaid()
-	c.startOver()
+	c.attrs.Reset()
+	c.publishAttrs()
+	c.resetUser()
 	c.w.Status("RESET")
 	return nil
 }
@@ -79,7 +79,7 @@ func (c *session) setProtocol(version int) {
 	c.stats.resp = version
 }
 
-// protocol is the version the client speaks; for other goroutines.
+// protocol returns the client's RESP version. It is safe to call from any goroutine.
 func (c *session) protocol() int {
 	c.stats.mu.Lock()
 	defer c.stats.mu.Unlock()
@@ -101,8 +101,8 @@ func cmdHello(ctx context.Context, c *session, args [][]byte) error {
 		return resp.ErrHelloNoAuth
 	}
 	if h.Name != nil {
-		c.said.Name = string(h.Name)
-		c.noteSaid()
+		c.attrs.Name = string(h.Name)
+		c.publishAttrs()
 	}
 	if h.Proto != 0 {
 		c.setProtocol(h.Proto)

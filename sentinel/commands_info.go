@@ -18,7 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// portStats counts what happens on the sentinel port.
+// portStats holds the client traffic counters for INFO stats.
 type portStats struct {
 	commands meter
 	errors   atomic.Int64
@@ -28,13 +28,12 @@ type portStats struct {
 	writes   atomic.Int64
 }
 
-// infoSection is one part of INFO.
 type infoSection struct {
 	name  string
 	write func(*Sentinel, *strings.Builder)
 }
 
-// infoSections in the order INFO shows them.
+// infoSections returns the INFO sections in output order.
 func infoSections() []infoSection {
 	return []infoSection{
 		{"Server", (*Sentinel).infoServer},
@@ -51,7 +50,7 @@ func cmdInfo(_ context.Context, c *session, args [][]byte) error {
 	wanted := map[string]bool{}
 	all := len(args) == 1
 	for _, a := range args[1:] {
-		wanted[lowerWord(a)] = true
+		wanted[lowerOption(a)] = true
 		all = all || resp.Is(a, "all") || resp.Is(a, "default") || resp.Is(a, "everything")
 	}
 	var b strings.Builder
@@ -65,11 +64,11 @@ func cmdInfo(_ context.Context, c *session, args [][]byte) error {
 		b.WriteString("# " + section.name + "\r\n")
 		section.write(c.s, &b)
 	}
-	c.w.BulkString(b.String()) // in RESP3, too, unlike a data server
+	c.w.BulkString(b.String()) // even in RESP3, where a data server sends a verbatim string
 	return nil
 }
 
-// field appends one line.
+// field appends one name:value line.
 func field(b *strings.Builder, name string, value any) {
 	fmt.Fprintf(b, "%s:%v\r\n", name, value)
 }
@@ -178,7 +177,7 @@ func (s *Sentinel) infoStats(b *strings.Builder) {
 	}
 }
 
-// zeros appends fields that mean nothing on a sentinel, for programs that expect them.
+// zeros appends zero-valued fields that do not apply to a sentinel but that tools expect.
 func zeros(b *strings.Builder, names ...string) {
 	for _, name := range names {
 		field(b, name, 0)
@@ -198,7 +197,7 @@ func (s *Sentinel) infoCPU(b *strings.Builder) {
 	field(b, "used_cpu_user_main_thread", seconds(self.Utime))
 }
 
-// osName is "Linux 6.1.0 x86_64" where the system says so.
+// osName returns a string like "Linux 6.1.0 x86_64", or GOOS and GOARCH if uname fails.
 func osName() string {
 	var u unix.Utsname
 	if unix.Uname(&u) != nil {
@@ -208,7 +207,7 @@ func osName() string {
 		unix.ByteSliceToString(u.Machine[:])
 }
 
-// infoSentinel is the state of the masters as redis_exporter reads it.
+// infoSentinel writes the Sentinel section of INFO, in the format that redis_exporter parses.
 func (s *Sentinel) infoSentinel(b *strings.Builder) {
 	type line struct {
 		name, status, addr string
@@ -247,9 +246,9 @@ func (s *Sentinel) infoSentinel(b *strings.Builder) {
 	}
 }
 
-// infoRaft shows the state of the cluster of sentinels. raft_state is ok, forming, or no-quorum if this
-// sentinel is cut off or cannot write its store. raft_leader is "" if no leader is known. Redis has no
-// such section.
+// infoRaft writes the Raft section of INFO, a Vedette extension. raft_state is ok, forming, or
+// no-quorum if this sentinel is partitioned or cannot write its Raft store. raft_leader is empty if no
+// leader is known.
 func (s *Sentinel) infoRaft(b *strings.Builder) {
 	st := s.quorum.Status()
 	voters := 0
@@ -277,7 +276,7 @@ func (s *Sentinel) infoRaft(b *strings.Builder) {
 	if took := s.quorum.SlowWrites(); took > 0 {
 		field(b, "raft_store_slow_write_ms", took.Milliseconds())
 	}
-	if in := s.room.fullIn(); in > 0 {
+	if in := s.diskSpace.fullIn(); in > 0 {
 		field(b, "raft_store_full_in_seconds", max(1, int(in.Seconds())))
 	}
 }

@@ -1,8 +1,8 @@
 package sentinel
 
 // sentinelCommands: https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/#sentinel-api
-func sentinelCommands() []row {
-	return []row{
+func sentinelCommands() []commandEntry {
+	return []commandEntry{
 		{Name: "SENTINEL CKQUORUM", Run: sentinelCkquorum},
 		{Name: "SENTINEL CONFIG", Run: sentinelConfig},
 		{Name: "SENTINEL DEBUG", Run: sentinelDebug},
@@ -41,76 +41,76 @@ func sentinelCommands() []row {
 }
 
 const sentinelHelp = `ACCEPT-DATA <master-name> <ip> <port>
-    Make the data of that server win, even if other servers have newer data.
+    Make that server's dataset authoritative, even if others have newer data.
 CKQUORUM <master-name>
-    Check whether the master would be replaced if it died now: enough Sentinels
-    that can decide, and a replica that can be promoted.
+    Check whether a failover could succeed now: the quorum and a majority of
+    Sentinels are reachable, and a replica is eligible for promotion.
 CONFIG SET param value [param value ...]
-    Change a setting of this Sentinel alone.
+    Set configuration parameters on this Sentinel only.
 CONFIG GET <param> [param param param ...]
-    Show settings of this Sentinel alone.
+    Show this Sentinel's configuration parameters.
 DEBUG [<param> <value> ...]
-    Show the periods by which this Sentinel works, in milliseconds, or change
-    some until it ends. For tests.
+    Show this Sentinel's internal timers in milliseconds, or change them until
+    the next restart. For testing.
 DRILL-REPORT <json>
-    Keep the report of a drill for the dashboard, and return the address of its page.
+    Store a drill report and return the URL of its dashboard page.
 GET-MASTER-ADDR-BY-NAME <master-name>
-    Say where that master is.
+    Return the master's address and port.
 EVENTS [SINCE <id>|$] [COUNT <count>] [BLOCK <milliseconds>]
-    Return the events published after the one with that id, waiting for some.
+    Return the events published after <id>. BLOCK waits if there are none.
 FACTS <master-name>
-    Return the facts behind WHY as JSON, for tools.
+    Return the input to the WHY diagnosis as JSON, for tools.
 FAILOVER <master-name> [TO <ip> <port>] [TIMEOUT <milliseconds>] [COORDINATED]
     [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER]
-    Have a replica take over now, whether the master is down or not. FORCE
-    overrides failover-min-interval, ACCEPT-DATA-LOSS also promotes a replica that
-    was never in sync, TAKEOVER goes on without the other Sentinels if most of them
-    are lost for good. It refuses while this Sentinel may be the one that is cut
-    off; with FORCE it does not ask.
+    Promote a replica now, whether or not the master is down. FORCE overrides
+    failover-min-interval. ACCEPT-DATA-LOSS allows a replica that has never synced.
+    TAKEOVER continues without the other Sentinels after the permanent loss of a
+    majority. Without FORCE, it is refused if this Sentinel may merely be
+    partitioned from them.
 FLUSHCONFIG
-    Write settings and what is known to sentinel.conf now.
+    Write the configuration and current state to sentinel.conf now.
 INFO-CACHE <master-name>
-    Show the last INFO of masters and their replicas.
+    Show the cached INFO output of masters and their replicas.
 IS-MASTER-DOWN-BY-ADDR <ip> <port> <current-epoch> <runid>
-    Say whether the master at that address is down, as this Sentinel sees it.
+    Report whether this Sentinel considers the master at that address down.
 MASTER <master-name>
-    Show what is known of one master.
+    Show the state of one master.
 MASTERS
-    Show what is known of every master.
+    Show the state of all monitored masters.
 MONITOR <name> <ip> <port> <quorum>
-    Watch one more master. It is down when <quorum> Sentinels say so.
+    Start monitoring a master. <quorum> Sentinels must agree that it is down.
 MYID
-    Show the id of this Sentinel.
+    Show this Sentinel's ID.
 HISTORY [<master-name>] [COUNT <count>]
-    Return the records of failovers, the newest first.
+    Return the failover history, newest first.
 PAUSE <master-name> [FOR <seconds>]
-    Start no automatic failover of that master, on any Sentinel.
+    Pause automatic failover of the master on all Sentinels.
 PENDING-SCRIPTS
-    Show the scripts that run or wait.
+    Show running and queued scripts.
 RAFT STATUS
-    Show the state of the cluster of Sentinels, and its members.
+    Show the state and members of the Sentinel cluster.
 RAFT REMOVE <id>
-    Remove a Sentinel that is gone for good from the cluster.
+    Remove a permanently lost Sentinel from the cluster.
 RAFT TAKEOVER
-    Go on without the other Sentinels if most of them are lost for good.
+    Continue without the other Sentinels after the permanent loss of a majority.
 RAFT TRANSFER [<id>]
-    Make another Sentinel lead the cluster.
+    Transfer Raft leadership to another Sentinel.
 REMOVE <master-name> [NOW]
-    Stop watching that master, on all Sentinels. Scripts say this to each Sentinel,
-    so for a minute the others only answer OK. With NOW they remove a master that
-    was added again meanwhile.
+    Stop monitoring the master on all Sentinels. Scripts often send this to every
+    Sentinel, so for one minute the others treat it as a duplicate and reply OK.
+    Use NOW to remove a master that was added again within that minute.
 REPLICAS <master-name>
-    Show what is known of its replicas.
+    Show the state of the master's replicas.
 RESET <pattern>
-    Forget the replicas and Sentinels found for the masters that match, and find
-    them again.
+    Forget and rediscover the replicas and Sentinels of all masters that match
+    the pattern.
 RESUME <master-name>
-    Start automatic failovers of that master again.
+    Resume automatic failover of the master.
 SENTINELS <master-name>
-    Show what is known of the other Sentinels that watch it.
+    Show the state of the other Sentinels that monitor the master.
 SET <master-name> <option> <value> [<option> <value> ...]
-    Change settings of one master, on all Sentinels; scripts on this one alone.
+    Change a master's settings on all Sentinels (script paths: this one only).
 SIMULATE-FAILURE [CRASH-AFTER-ELECTION] [CRASH-AFTER-PROMOTION] [HELP]
-    End this process at that point of its next failover. For tests.
+    Crash this process at the given point of its next failover. For testing.
 WHY <master-name>
-    Say in sentences what is wrong with that master, and what helps.`
+    Diagnose problems with the master and suggest fixes.`

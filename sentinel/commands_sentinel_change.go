@@ -14,33 +14,33 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
 
-var errNotAgreed = resp.NewError(failover.NotAgreed)
+var errNoQuorum = resp.NewError(failover.NotAgreed)
 
-// lookupTimeout is how long the look-up of a host name may take for a client.
+// lookupTimeout bounds a DNS lookup made on behalf of a client.
 const lookupTimeout = 2 * time.Second
 
-// change proposes a command to the cluster and waits until it is committed. It returns an error for
-// the client if the command was rejected, or if that is not known.
-func (c *session) change(ctx context.Context, body failover.Body) error { return c.s.change(ctx, body) }
+// commit proposes a command to Raft and waits for the result. It returns an error reply if the command
+// was rejected or its outcome is unknown.
+func (c *session) commit(ctx context.Context, body failover.Body) error { return c.s.commit(ctx, body) }
 
-func (s *Sentinel) change(ctx context.Context, body failover.Body) error {
+func (s *Sentinel) commit(ctx context.Context, body failover.Body) error {
 	r, err := s.quorum.Propose(ctx, failover.Command{From: s.id, At: time.Now(), Body: body})
 	if err != nil {
-		return notAgreed(err)
+		return proposalError(err)
 	}
-	return refusal(r)
+	return resultError(r)
 }
 
-// notAgreed is what a client reads of a proposal that failed.
-func notAgreed(err error) error {
+// proposalError maps a failed Raft proposal to an error reply.
+func proposalError(err error) error {
 	if errors.Is(err, quorum.ErrNoQuorum) || errors.Is(err, quorum.ErrUnformed) {
-		return errNotAgreed
+		return errNoQuorum
 	}
 	return err
 }
 
-// refusal is the error that a client gets for the result of a change, nil if it was made.
-func refusal(r failover.Result) error {
+// resultError maps the result of a committed command to an error reply, or nil if it was applied.
+func resultError(r failover.Result) error {
 	switch r.Reason {
 	case "":
 		return nil
@@ -66,7 +66,7 @@ func sentinelMonitor(ctx context.Context, c *session, args [][]byte) error {
 		return resp.NewError("ERR Quorum must be 1 or greater.")
 	}
 	host := string(args[3])
-	if !c.s.knowsHost(ctx, host) {
+	if !c.s.isResolvable(ctx, host) {
 		return resp.NewError("ERR Invalid IP address or hostname specified")
 	}
 	if !parse.IsWord(string(args[2])) {
@@ -77,25 +77,24 @@ func sentinelMonitor(ctx context.Context, c *session, args [][]byte) error {
 	}
 	settings, timers := failover.DefaultSettings(int(quorum)), c.s.timers()
 	settings.DownAfter, settings.FailoverTimeout = timers.DefaultDownAfter, timers.DefaultFailoverTimeout
-	err := c.change(ctx, failover.Monitor{
+	err := c.commit(ctx, failover.Monitor{
 		Name: string(args[2]), Addr: failover.Addr{Host: host, Port: int(port)}, Settings: settings,
 	})
 	return c.ok(err)
 }
 
-// knowsHost says whether host is an IP address or, with resolve-hostnames, the name of
-// one.
-func (s *Sentinel) knowsHost(ctx context.Context, host string) bool {
+// isResolvable reports whether host is an IP address or, with resolve-hostnames, a name that resolves.
+func (s *Sentinel) isResolvable(ctx context.Context, host string) bool {
 	if !s.usable(host) || !parse.IsWord(host) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	ip, _ := s.names.Resolve(ctx, host)
+	ip, _ := s.resolver.Resolve(ctx, host)
 	return ip != ""
 }
 
-// ok answers OK unless there is an error.
+// ok replies OK if err is nil, and returns err.
 func (c *session) ok(err error) error {
 	if err == nil {
 		c.w.Status("OK")
@@ -108,30 +107,31 @@ func sentinelRemove(ctx context.Context, c *session, args [][]byte) error {
 	if len(args) > 4 || len(args) == 4 && !resp.Is(args[3], "now") {
 		return resp.BadArity("sentinel|remove")
 	}
-	if done, err := c.giveBack(ctx, string(args[2]), len(args) == 4); done || err != nil {
+	if done, err := c.releaseCluster(ctx, string(args[2]), len(args) == 4); done || err != nil {
 		return c.ok(err)
 	}
-	return c.ok(c.change(ctx, failover.Remove{Name: string(args[2]), Now: len(args) == 4,
+	return c.ok(c.commit(ctx, failover.Remove{Name: string(args[2]), Now: len(args) == 4,
 		Why: c.s.quorum.Reason("SENTINEL REMOVE from " + address(c.conn.RemoteAddr()))}))
 }
 
-var errTakingOver = resp.NewError("INPROG The cluster is being taken over, try again in some seconds")
+var errTakingOver = resp.NewError("INPROG The cluster is being taken over by the sentinels, try again in a few seconds")
 
-// giveBack has votes decide again in a Redis Cluster that the sentinels lead. Nodes that are away are told
-// when they are back; now forgets them. It answers false if there is a master of that name to be removed.
-func (c *session) giveBack(ctx context.Context, name string, now bool) (done bool, err error) {
+// releaseCluster ends supervision of a Redis Cluster, returning it to native elections. Unreachable
+// nodes are released when they return; repeating the call with now set abandons them. done is false if
+// the caller should remove an ordinary master of that name instead.
+func (c *session) releaseCluster(ctx context.Context, name string, now bool) (done bool, err error) {
 	var cluster *failover.Cluster
-	monitored, keeps := false, ""
+	monitored, noLossShard := false, ""
 	if err := c.s.do(ctx, func(lp *loop) {
 		agreed := lp.m.Agreed()
 		if known := agreed.Redis(name); known != nil {
-			its := *known
-			cluster = &its
+			clone := *known
+			cluster = &clone
 		}
 		monitored = agreed.Master(name) != nil
 		for i := range agreed.Masters {
 			if m := &agreed.Masters[i]; m.Shard != nil && m.Shard.Cluster == name && m.Settings.NoLoss {
-				keeps = m.Name
+				noLossShard = m.Name
 			}
 		}
 	}); err != nil {
@@ -142,17 +142,17 @@ func (c *session) giveBack(ctx context.Context, name string, now bool) (done boo
 		return false, nil
 	case monitored:
 		return false, errTakingOver
-	case !cluster.Ending() && keeps != "":
-		return false, resp.Errorf("ERR %s is in no-loss operation, which votes do not know. First: SENTINEL SET %s no-loss no", keeps, cluster.Name)
+	case !cluster.Ending() && noLossShard != "":
+		return false, resp.Errorf("ERR %s is in no-loss mode, which requires sentinel supervision. First run: SENTINEL SET %s no-loss no", noLossShard, cluster.Name)
 	case !cluster.Ending():
-		return true, c.change(ctx, failover.ClusterEnd{Name: name, Change: cluster.Change})
+		return true, c.commit(ctx, failover.ClusterEnd{Name: name, Change: cluster.Change})
 	case now:
-		return true, c.change(ctx, failover.ClusterFreed{Name: name, Change: cluster.Change, Nodes: cluster.Nodes})
+		return true, c.commit(ctx, failover.ClusterFreed{Name: name, Change: cluster.Change, Nodes: cluster.Nodes})
 	}
 	return true, nil
 }
 
-// SENTINEL RESET pattern: sentinels that do not answer are forgotten, too.
+// SENTINEL RESET pattern. It also removes unresponsive sentinels from the Raft cluster.
 func sentinelReset(ctx context.Context, c *session, args [][]byte) error {
 	var names []string
 	if err := c.s.do(ctx, func(lp *loop) { names = lp.m.Names() }); err != nil {
@@ -166,36 +166,36 @@ func sentinelReset(ctx context.Context, c *session, args [][]byte) error {
 	}
 	results, err := c.s.quorum.ProposeAll(ctx, resets)
 	if err != nil {
-		return notAgreed(err)
+		return proposalError(err)
 	}
 	reset := 0
 	for _, r := range results {
-		switch err := refusal(r); err {
+		switch err := resultError(r); err {
 		case nil:
 			reset++
-		case errNoSuchMaster: // removed meanwhile
+		case errNoSuchMaster: // removed concurrently
 		default:
 			return err
 		}
 	}
 	if reset > 0 {
 		if err := c.s.quorum.RemoveAbsent(ctx); err != nil {
-			c.s.log.Warn().Err(err).Msg("sentinels that do not answer stay members: RESET could not take them out")
+			c.s.log.Warn().Err(err).Msg("SENTINEL RESET could not remove unresponsive sentinels from the Raft cluster")
 		}
 	}
 	c.w.Int(int64(reset))
 	return nil
 }
 
-// SENTINEL SET name option value [option value ...]: the options before a bad one
-// stay set, as in Redis. The name of a Redis Cluster that the sentinels lead stands for all its shards.
+// SENTINEL SET name option value [option value ...]. As in Redis, options that precede an invalid one
+// are applied. Naming a supervised Redis Cluster applies the options to all its shards.
 func sentinelSet(ctx context.Context, c *session, args [][]byte) error {
-	return c.ok(c.eachOf(ctx, args[2], func(name string) error { return c.set(ctx, []byte(name), args[3:]) }))
+	return c.ok(c.forEachMaster(ctx, args[2], func(name string) error { return c.set(ctx, []byte(name), args[3:]) }))
 }
 
-// eachOf calls f with the name of a master, or with those of all shards if it is that of a cluster, until there
-// is an error.
-func (c *session) eachOf(ctx context.Context, name []byte, f func(name string) error) error {
+// forEachMaster calls f with name or, if name is a Redis Cluster, with each of its shards. It stops at
+// the first error.
+func (c *session) forEachMaster(ctx context.Context, name []byte, f func(name string) error) error {
 	shards, err := c.shardsOf(ctx, string(name))
 	if err != nil {
 		return err
@@ -211,7 +211,8 @@ func (c *session) eachOf(ctx context.Context, name []byte, f func(name string) e
 	return nil
 }
 
-// shardsOf are the masters of a cluster that the sentinels lead; none if a master has that name, or nobody.
+// shardsOf returns the shard names of a supervised Redis Cluster, or nil if the name is unknown or
+// belongs to an ordinary master.
 func (c *session) shardsOf(ctx context.Context, cluster string) (names []string, err error) {
 	err = c.s.do(ctx, func(lp *loop) {
 		agreed := lp.m.Agreed()
@@ -230,18 +231,18 @@ func (c *session) shardsOf(ctx context.Context, cluster string) (names []string,
 // set changes the settings of one master.
 func (c *session) set(ctx context.Context, name []byte, options [][]byte) error {
 	var settings failover.Settings
-	if err := c.look(ctx, name, func(_ *loop, m *failover.Master) { settings = m.Settings.Clone() }); err != nil {
+	if err := c.withMaster(ctx, name, func(_ *loop, m *failover.Master) { settings = m.Settings.Clone() }); err != nil {
 		return err
 	}
 	edits, bad := c.parseEdits(settings, options)
-	begins := bad == nil && beginsNoLoss(edits)
-	if err := c.allowsNoLoss(ctx, name, edits, begins); err != nil {
+	enables := bad == nil && enablesNoLoss(edits)
+	if err := c.validateNoLoss(ctx, name, edits, enables); err != nil {
 		return err
 	}
-	var shared, own []failover.Edit
+	var shared, local []failover.Edit
 	for _, e := range edits {
 		if failover.IsScript(strings.ToLower(e.Option)) {
-			own = append(own, e)
+			local = append(local, e)
 		} else {
 			shared = append(shared, e)
 		}
@@ -251,27 +252,27 @@ func (c *session) set(ctx context.Context, name []byte, options [][]byte) error 
 		if err != nil {
 			return err
 		}
-		if err := c.change(ctx, failover.Set{Name: string(name), Edits: shared, NoLoss: from}); err != nil {
+		if err := c.commit(ctx, failover.Set{Name: string(name), Edits: shared, NoLoss: from}); err != nil {
 			return err
 		}
 	}
-	if len(own) > 0 {
-		if err := c.setScripts(ctx, string(name), own); err != nil {
+	if len(local) > 0 {
+		if err := c.setScripts(ctx, string(name), local); err != nil {
 			return err
 		}
 	}
-	if begins {
+	if enables {
 		return c.awaitNoLoss(ctx, name)
 	}
 	return bad
 }
 
-// setScripts changes scripts of this sentinel alone. They are stored only in its sentinel.conf, so it
-// is an error if that cannot be written.
+// setScripts changes script paths on this sentinel only. They are persisted only in sentinel.conf, so a
+// failed rewrite is an error.
 func (c *session) setScripts(ctx context.Context, master string, edits []failover.Edit) error {
 	for _, e := range edits {
-		if why := scripts.Trouble(e.Values[0]); why != "" {
-			c.s.explainScript(e.Values[0], why)
+		if reason := scripts.Trouble(e.Values[0]); reason != "" {
+			c.s.logScriptError(e.Values[0], reason)
 		}
 	}
 	if err := c.s.do(ctx, func(lp *loop) {
@@ -282,22 +283,22 @@ func (c *session) setScripts(ctx context.Context, master string, edits []failove
 		return err
 	}
 	if _, err := c.s.flushConfig(ctx); err != nil {
-		c.s.log.Warn().Err(err).Str("master", master).Msg("sentinel.conf cannot be written: the script is forgotten at the next start")
+		c.s.log.Warn().Err(err).Str("master", master).Msg("cannot write sentinel.conf: the script setting will be lost on restart")
 		return resp.NewError("ERR Failed to save config file. Check server logs.")
 	}
 	return nil
 }
 
-// parseEdits reads options up to the first bad one; bad says what is wrong with it.
-func (c *session) parseEdits(s failover.Settings, words [][]byte) (edits []failover.Edit, bad error) {
-	for len(words) > 0 {
-		option := string(words[0])
+// parseEdits parses options up to the first invalid one, whose error it returns as bad.
+func (c *session) parseEdits(s failover.Settings, args [][]byte) (edits []failover.Edit, bad error) {
+	for len(args) > 0 {
+		option := string(args[0])
 		n := failover.OptionValues(option)
-		if n == 0 || len(words) < 1+n {
+		if n == 0 || len(args) < 1+n {
 			return edits, errUnknownOption(option)
 		}
 		e := failover.Edit{Option: strings.ToLower(option)}
-		for _, v := range words[1 : 1+n] {
+		for _, v := range args[1 : 1+n] {
 			e.Values = append(e.Values, string(v))
 		}
 		if err := c.checkScript(e); err != nil {
@@ -310,9 +311,9 @@ func (c *session) parseEdits(s failover.Settings, words [][]byte) (edits []failo
 			}
 			return edits, errUnknownOption(option)
 		}
-		e.Option = option // as it was typed: so +set shows it
+		e.Option = option // the +set event preserves the client's spelling
 		edits = append(edits, e)
-		words = words[1+n:]
+		args = args[1+n:]
 	}
 	return edits, nil
 }
@@ -323,12 +324,12 @@ func errUnknownOption(option string) error {
 
 func errInvalidValue(bad *failover.InvalidValueError, option string) error {
 	if bad.Takes != "" {
-		return resp.Errorf("ERR Invalid argument '%s' for SENTINEL SET '%s': it takes %s", bad.Value, option, bad.Takes)
+		return resp.Errorf("ERR Invalid argument '%s' for SENTINEL SET '%s': expected %s", bad.Value, option, bad.Takes)
 	}
 	return resp.Errorf("ERR Invalid argument '%s' for SENTINEL SET '%s'", bad.Value, option)
 }
 
-// checkScript refuses scripts that must not be set from afar, or cannot be run.
+// checkScript rejects a script option if deny-scripts-reconfig is on or the file is not executable.
 func (c *session) checkScript(e failover.Edit) error {
 	if !strings.HasSuffix(e.Option, "-script") {
 		return nil

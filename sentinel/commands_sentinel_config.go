@@ -22,11 +22,11 @@ import (
 // setting is a parameter of SENTINEL CONFIG.
 type setting struct {
 	name string
-	get  func(c *Config) string             // nil: it is never shown
-	set  func(c *Config, value string) bool // false: the value is not valid
+	get  func(c *Config) string             // nil for write-only parameters
+	set  func(c *Config, value string) bool // returns false if the value is invalid
 }
 
-// settings lists them in the order SENTINEL CONFIG GET shows them.
+// settings returns the parameters in SENTINEL CONFIG GET order.
 func settings() []setting {
 	onOff := func(field func(c *Config) *bool) setting {
 		return setting{
@@ -119,17 +119,17 @@ func (c *session) configGet(patterns [][]byte) {
 	f.write(&c.w)
 }
 
-// configSet changes all of the parameters or, if one of them is wrong, none.
-func (c *session) configSet(ctx context.Context, words [][]byte) error {
-	if err := checkConfigSet(words); err != nil {
+// configSet sets all the parameters, or none if any is invalid.
+func (c *session) configSet(ctx context.Context, args [][]byte) error {
+	if err := checkConfigSet(args); err != nil {
 		return err
 	}
-	if err := c.s.settings().Elsewhere.Refusal(words); err != nil {
+	if err := c.s.settings().Elsewhere.Refusal(args); err != nil {
 		return err
 	}
 	before, after := c.s.configure(func(config *Config) {
-		for i := 0; i < len(words); i += 2 {
-			findSetting(words[i]).set(config, string(words[i+1]))
+		for i := 0; i < len(args); i += 2 {
+			findSetting(args[i]).set(config, string(args[i+1]))
 		}
 	})
 	if before.HTTPPort != after.HTTPPort {
@@ -163,25 +163,25 @@ func (c *session) configSet(ctx context.Context, words [][]byte) error {
 	return sentinelFlushConfig(ctx, c, nil)
 }
 
-func checkConfigSet(words [][]byte) error {
+func checkConfigSet(args [][]byte) error {
 	seen := map[string]bool{}
-	for i := 0; i < len(words); i += 2 {
-		s := findSetting(words[i])
+	for i := 0; i < len(args); i += 2 {
+		s := findSetting(args[i])
 		if s == nil {
-			return resp.Errorf("ERR Invalid argument '%s' to SENTINEL CONFIG SET", words[i])
+			return resp.Errorf("ERR Invalid argument '%s' to SENTINEL CONFIG SET", args[i])
 		}
 		if seen[s.name] {
-			return resp.Errorf("ERR Duplicate argument '%s' to SENTINEL CONFIG SET", words[i])
+			return resp.Errorf("ERR Duplicate argument '%s' to SENTINEL CONFIG SET", args[i])
 		}
 		seen[s.name] = true
-		if i+1 == len(words) {
-			return resp.Errorf("ERR Missing argument '%s' value", words[i])
+		if i+1 == len(args) {
+			return resp.Errorf("ERR Missing argument '%s' value", args[i])
 		}
-		if !s.set(&Config{}, string(words[i+1])) {
+		if !s.set(&Config{}, string(args[i+1])) {
 			if s.get == nil {
 				return resp.Errorf("ERR %v", quorum.ErrShortSecret)
 			}
-			return resp.Errorf("ERR Invalid value '%s' to SENTINEL CONFIG SET '%s'", words[i+1], words[i])
+			return resp.Errorf("ERR Invalid value '%s' to SENTINEL CONFIG SET '%s'", args[i+1], args[i])
 		}
 	}
 	return nil
@@ -196,7 +196,7 @@ func findSetting(name []byte) *setting {
 	return nil
 }
 
-// configure changes the configuration in force, and returns it as it was before and is now.
+// configure applies change to the live configuration and returns the old and new values.
 func (s *Sentinel) configure(change func(*Config)) (before, after Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,7 +205,7 @@ func (s *Sentinel) configure(change func(*Config)) (before, after Config) {
 	return before, s.config
 }
 
-// reopenPeers opens the links to other sentinels again, to log in with the new password.
+// reopenPeers reconnects to all peers so that the links authenticate with the new credentials.
 func (lp *loop) reopenPeers() {
 	for node, n := range lp.links {
 		if node.IsSentinel() {

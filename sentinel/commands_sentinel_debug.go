@@ -14,11 +14,11 @@ import (
 
 // debugTimer is a parameter of SENTINEL DEBUG, in milliseconds.
 type debugTimer struct {
-	name string
-	of   func(t *failover.Timers) *time.Duration
+	name  string
+	field func(t *failover.Timers) *time.Duration
 }
 
-// debugTimers lists them in the order SENTINEL DEBUG shows them.
+// debugTimers returns the timers in SENTINEL DEBUG order.
 func debugTimers() []debugTimer {
 	return []debugTimer{
 		{"info-period", func(t *failover.Timers) *time.Duration { return &t.InfoPeriod }},
@@ -37,17 +37,17 @@ func debugTimers() []debugTimer {
 	}
 }
 
-// longestTimer bounds a timer so that no sum of a few overflows: a year.
-const longestTimer = 365 * 24 * int64(time.Hour/time.Millisecond)
+// maxTimerMillis limits timers to one year so that sums of timers cannot overflow.
+const maxTimerMillis = 365 * 24 * int64(time.Hour/time.Millisecond)
 
-// SENTINEL DEBUG [parameter milliseconds ...]: what stands before a bad parameter is
-// set, as in Redis.
+// SENTINEL DEBUG [parameter milliseconds ...]. As in Redis, parameters that precede an invalid one are
+// applied.
 func sentinelDebug(ctx context.Context, c *session, args [][]byte) error {
 	timers := c.s.timers()
 	if len(args) == 2 {
 		var f fields
 		for _, t := range debugTimers() {
-			f.ms(strings.ToUpper(t.name), *t.of(&timers))
+			f.ms(strings.ToUpper(t.name), *t.field(&timers))
 		}
 		f.write(&c.w)
 		return nil
@@ -59,18 +59,18 @@ func sentinelDebug(ctx context.Context, c *session, args [][]byte) error {
 	return c.ok(bad)
 }
 
-func setTimers(timers *failover.Timers, words [][]byte) error {
-	for len(words) > 0 {
-		t := findTimer(words[0])
-		if t == nil || len(words) == 1 {
-			return resp.Errorf("ERR Unknown option or number of arguments for SENTINEL DEBUG '%s'", words[0])
+func setTimers(timers *failover.Timers, args [][]byte) error {
+	for len(args) > 0 {
+		t := findTimer(args[0])
+		if t == nil || len(args) == 1 {
+			return resp.Errorf("ERR Unknown option or number of arguments for SENTINEL DEBUG '%s'", args[0])
 		}
-		n, ok := resp.ParseInt(words[1])
-		if !ok || n <= 0 || n > longestTimer {
-			return resp.Errorf("ERR Invalid argument '%s' for SENTINEL DEBUG '%s'", words[1], words[0])
+		n, ok := resp.ParseInt(args[1])
+		if !ok || n <= 0 || n > maxTimerMillis {
+			return resp.Errorf("ERR Invalid argument '%s' for SENTINEL DEBUG '%s'", args[1], args[0])
 		}
-		*t.of(timers) = time.Duration(n) * time.Millisecond
-		words = words[2:]
+		*t.field(timers) = time.Duration(n) * time.Millisecond
+		args = args[2:]
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func findTimer(name []byte) *debugTimer {
 	return nil
 }
 
-// timers are the periods in force. Safe for any goroutine.
+// timers returns the current timer values. It is safe to call from any goroutine.
 func (s *Sentinel) timers() failover.Timers { return *s.periods.Load() }
 
 func (lp *loop) setTimers(t failover.Timers) {
@@ -93,7 +93,7 @@ func (lp *loop) setTimers(t failover.Timers) {
 	lp.s.scripts.Wake()
 }
 
-// Simulated failures, as INFO shows them.
+// Bits of the INFO field sentinel_simulate_failure_flags.
 const (
 	crashAfterElection  = 1 << 0
 	crashAfterPromotion = 1 << 1
@@ -106,7 +106,7 @@ const crashStatus = 99
 func sentinelSimulateFailure(_ context.Context, c *session, args [][]byte) error {
 	c.s.failures.Store(0)
 	for _, a := range args[2:] {
-		switch lowerWord(a) {
+		switch lowerOption(a) {
 		case "crash-after-election":
 			c.s.failures.Or(crashAfterElection)
 			c.s.log.Warn().Msg("Failure simulation: this Sentinel will crash after being successfully elected as failover leader")
@@ -126,8 +126,8 @@ func sentinelSimulateFailure(_ context.Context, c *session, args [][]byte) error
 	return nil
 }
 
-// simulate ends the process after an event of our own failover, if it was told to.
-func (s *Sentinel) simulate(event string) {
+// maybeSimulateCrash exits the process if SENTINEL SIMULATE-FAILURE requested a crash after this event.
+func (s *Sentinel) maybeSimulateCrash(event string) {
 	flags := s.failures.Load()
 	if event == "+elected-leader" && flags&crashAfterElection != 0 ||
 		event == "+promoted-slave" && flags&crashAfterPromotion != 0 {
@@ -136,7 +136,7 @@ func (s *Sentinel) simulate(event string) {
 	}
 }
 
-// exit is [Options.Exit] unless that is set.
+// exit is the default for [Options.Exit].
 func exit(status int) { os.Exit(status) }
 
 // SENTINEL PENDING-SCRIPTS

@@ -12,25 +12,26 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 )
 
-// drillShelf is where this sentinel keeps reports of drills; nil: its store is in memory.
-func (s *Sentinel) drillShelf() *store.Shelf {
+// drillStore returns the on-disk store for drill reports, or nil if the sentinel uses in-memory
+// storage.
+func (s *Sentinel) drillStore() *store.Shelf {
 	if s.opts.Disk != nil {
 		return nil
 	}
 	return &store.Shelf{Dir: filepath.Join(s.opts.Config.Dir, fmt.Sprintf("vedette-drills-%d", s.opts.Config.StorePort()))}
 }
 
-// SENTINEL DRILL-REPORT json: keeps the report of a drill, and answers with the address of its page
-// on the dashboard, or nil if the dashboard is off.
+// SENTINEL DRILL-REPORT json. It stores a drill report and replies with its dashboard URL, or nil if
+// the dashboard is disabled.
 func sentinelDrillReport(_ context.Context, c *session, args [][]byte) error {
 	if c.s.drills == nil {
-		return resp.Errorf("ERR this sentinel keeps nothing on a disk")
+		return resp.Errorf("ERR this sentinel has no persistent storage")
 	}
 	id, err := c.s.drills.Put(args[2])
 	if err != nil {
 		return resp.Errorf("ERR %v", err)
 	}
-	page := c.s.pageOf("/drills/" + id)
+	page := c.s.dashboardURL("/drills/" + id)
 	if page == "" {
 		c.w.Null()
 		return nil
@@ -39,9 +40,9 @@ func sentinelDrillReport(_ context.Context, c *session, args [][]byte) error {
 	return nil
 }
 
-// pageOf returns the URL of a page of the dashboard for other machines, "" if there is no dashboard or
-// our address is unknown.
-func (s *Sentinel) pageOf(path string) string {
+// dashboardURL returns the external URL of a dashboard page, or "" if the dashboard is disabled or this
+// sentinel's address is unknown.
+func (s *Sentinel) dashboardURL(path string) string {
 	config := s.settings()
 	host, _, err := net.SplitHostPort(s.announcedAddr())
 	if config.HTTPPort == 0 || err != nil {

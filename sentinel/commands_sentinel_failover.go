@@ -10,75 +10,75 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// failoverTimeout is how long the answer to SENTINEL FAILOVER may take: the wait for its turn, and the
+// failoverTimeout bounds the time to reply to SENTINEL FAILOVER, covering queueing and the Raft
 // proposal. The failover itself may take longer.
 const failoverTimeout = failover.TurnLimit + 2*time.Second
 
 // How long SENTINEL FAILOVER waits for the other sentinels before it is refused.
 const (
-	electionPatience = 2 * time.Second
-	// formingPatience is for a sentinel that has just started, or belongs to no cluster. One that is alone
-	// looks for others for ten seconds, and only then founds its own.
-	formingPatience = 15 * time.Second
-	youngProcess    = 30 * time.Second
+	electionWait = 2 * time.Second
+	// bootstrapWait applies to a sentinel that has just started or has no cluster. A lone sentinel
+	// spends ten seconds on peer discovery before it bootstraps a cluster.
+	bootstrapWait = 15 * time.Second
+	startupWindow = 30 * time.Second
 )
 
-// errMajorityLost is the answer when nothing can be decided.
+// errMajorityLost is the reply when the Raft cluster has no quorum.
 var errMajorityLost = resp.NewError("NOQUORUM No majority of sentinels can be reached. Start the others; " +
-	"if most of them are lost for good, add TAKEOVER and this sentinel goes on without them")
+	"if a majority is permanently lost, add TAKEOVER to continue with this sentinel alone")
 
-// parseFailover reads what may follow the name of the master. With takeover the sentinel
-// goes on alone if there is no majority.
-func parseFailover(words [][]byte) (r failover.FailoverRequest, takeover bool, err error) {
-	for len(words) > 0 {
+// parseFailover parses the options of SENTINEL FAILOVER. takeover means that the sentinel should
+// continue alone if no majority is reachable.
+func parseFailover(args [][]byte) (r failover.FailoverRequest, takeover bool, err error) {
+	for len(args) > 0 {
 		used := 1
 		switch {
-		case resp.Is(words[0], "takeover"):
+		case resp.Is(args[0], "takeover"):
 			takeover = true
-		case resp.Is(words[0], "coordinated"):
+		case resp.Is(args[0], "coordinated"):
 			r.Coordinated = true
-		case resp.Is(words[0], "force"):
+		case resp.Is(args[0], "force"):
 			r.Force = true
-		case resp.Is(words[0], "accept-data-loss"):
+		case resp.Is(args[0], "accept-data-loss"):
 			r.AcceptLoss = true
-		case resp.Is(words[0], "to") && len(words) > 2:
-			port, err := parse.Port(string(words[2]))
-			if err != nil || !parse.IsWord(string(words[1])) {
+		case resp.Is(args[0], "to") && len(args) > 2:
+			port, err := parse.Port(string(args[2]))
+			if err != nil || !parse.IsWord(string(args[1])) {
 				return r, false, resp.NewError("ERR Invalid address after TO")
 			}
-			r.To, used = failover.Addr{Host: string(words[1]), Port: port}, 3
-		case resp.Is(words[0], "timeout") && len(words) > 1:
-			ms, ok := resp.ParseInt(words[1])
+			r.To, used = failover.Addr{Host: string(args[1]), Port: port}, 3
+		case resp.Is(args[0], "timeout") && len(args) > 1:
+			ms, ok := resp.ParseInt(args[1])
 			if !ok || ms < 1 || ms > int64(time.Hour/time.Millisecond) {
-				return r, false, resp.NewError("ERR Invalid timeout, it takes 1 to 3600000 milliseconds")
+				return r, false, resp.NewError("ERR Invalid timeout, expected 1 to 3600000 milliseconds")
 			}
 			r.Timeout, used = time.Duration(ms)*time.Millisecond, 2
 		default:
 			return r, false, resp.NewError("ERR Unknown failover option specified")
 		}
-		words = words[used:]
+		args = args[used:]
 	}
 	return r, takeover, nil
 }
 
-// awaitQuorum returns nil when the sentinels can decide. It waits for an election, and for sentinels
-// that are about to find each other.
+// awaitQuorum waits for a Raft quorum, allowing time for an election or for bootstrap. It returns
+// errMajorityLost on timeout.
 func (s *Sentinel) awaitQuorum(ctx context.Context) error {
-	if !s.formedWithin(ctx, s.quorumPatience(false)) {
+	if !s.formedWithin(ctx, s.quorumWait(false)) {
 		return errMajorityLost
 	}
 	return nil
 }
 
-func (s *Sentinel) quorumPatience(takeover bool) time.Duration {
-	if st := s.quorum.Status(); !st.Formed && !st.Behind || !takeover && time.Since(s.started) < youngProcess {
-		return formingPatience
+func (s *Sentinel) quorumWait(takeover bool) time.Duration {
+	if st := s.quorum.Status(); !st.Formed && !st.Behind || !takeover && time.Since(s.started) < startupWindow {
+		return bootstrapWait
 	}
-	return electionPatience
+	return electionWait
 }
 
-// formedWithin waits until the sentinels can decide and the loop knows it. It returns false if that
-// takes longer than limit.
+// formedWithin waits up to limit for a Raft quorum and passes the new status to the state machine. It
+// returns false on timeout.
 func (s *Sentinel) formedWithin(ctx context.Context, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -113,7 +113,7 @@ func sentinelFailover(ctx context.Context, c *session, args [][]byte) error {
 
 // failOver starts a manual failover, and returns when it has begun or was refused.
 func (s *Sentinel) failOver(ctx context.Context, name string, request failover.FailoverRequest) error {
-	if err := s.look(ctx, name, func(*loop, *failover.Master) {}); err != nil {
+	if err := s.withMaster(ctx, name, func(*loop, *failover.Master) {}); err != nil {
 		return err
 	}
 	if err := s.awaitQuorum(ctx); err != nil {
@@ -123,10 +123,10 @@ func (s *Sentinel) failOver(ctx context.Context, name string, request failover.F
 	ctx, cancel := context.WithTimeoutCause(ctx, failoverTimeout+2*s.quorum.Slack(), quorum.ErrNoQuorum)
 	defer cancel()
 	answer, token := make(chan string, 1), uint64(0)
-	if err := s.look(ctx, name, func(lp *loop, m *failover.Master) {
+	if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) {
 		lp.token++
 		token = lp.token
-		lp.answer[token] = func(text string) { answer <- text }
+		lp.onAnswer[token] = func(text string) { answer <- text }
 		request.At, request.Master, request.Token = time.Now(), m.Name, token
 		lp.step(request)
 	}); err != nil {
@@ -139,12 +139,13 @@ func (s *Sentinel) failOver(ctx context.Context, name string, request failover.F
 		}
 		return nil
 	case <-ctx.Done():
-		_ = s.do(caller, func(lp *loop) { delete(lp.answer, token) })
-		return errNotAgreed
+		_ = s.do(caller, func(lp *loop) { delete(lp.onAnswer, token) })
+		return errNoQuorum
 	}
 }
 
-// SENTINEL ACCEPT-DATA name ip port: the data of that server win, even if others have newer ones.
+// SENTINEL ACCEPT-DATA name ip port. It makes that server's dataset authoritative, even if other
+// servers have newer data.
 func sentinelAcceptData(ctx context.Context, c *session, args [][]byte) error {
 	port, err := parse.Port(string(args[4]))
 	if err != nil || !parse.IsWord(string(args[3])) {
@@ -156,8 +157,8 @@ func sentinelAcceptData(ctx context.Context, c *session, args [][]byte) error {
 	}
 	var confirm failover.Body
 	var refused error
-	for deadline := time.Now().Add(acceptPatience); ; time.Sleep(acceptPatience / 20) {
-		if err := c.s.look(ctx, name, func(lp *loop, m *failover.Master) { confirm, refused = lp.m.AcceptData(m.Name, addr) }); err != nil {
+	for deadline := time.Now().Add(acceptDataTimeout); ; time.Sleep(acceptDataTimeout / 20) {
+		if err := c.s.withMaster(ctx, name, func(lp *loop, m *failover.Master) { confirm, refused = lp.m.AcceptData(m.Name, addr) }); err != nil {
 			return err
 		}
 		if refused == nil || time.Now().After(deadline) {
@@ -168,39 +169,39 @@ func sentinelAcceptData(ctx context.Context, c *session, args [][]byte) error {
 	case refused != nil:
 		return resp.Errorf("ERR The data of %s cannot be accepted: %s", addr, refused)
 	case confirm != nil:
-		return c.ok(c.change(ctx, confirm))
+		return c.ok(c.commit(ctx, confirm))
 	}
 	wanted := failover.Wanted{To: addr, AcceptLoss: true, Restore: true}
 	return c.ok(c.s.failOver(ctx, name, failover.FailoverRequest{Force: true, Wanted: wanted}))
 }
 
-// acceptPatience is how long ACCEPT-DATA waits for a master that has only just started.
-const acceptPatience = time.Second
+// acceptDataTimeout is how long ACCEPT-DATA waits for a master that has only just started.
+const acceptDataTimeout = time.Second
 
-// longestPause is ten years in seconds. More is an error.
-const longestPause = 10 * 365 * 86400
+// maxPauseSeconds (ten years) is the longest duration that SENTINEL PAUSE accepts.
+const maxPauseSeconds = 10 * 365 * 86400
 
-// SENTINEL PAUSE name [FOR seconds]; name may be that of a cluster
+// SENTINEL PAUSE name [FOR seconds]. name may be a supervised Redis Cluster.
 func sentinelPause(ctx context.Context, c *session, args [][]byte) error {
 	pause := failover.Pause{}
 	switch {
 	case len(args) == 3:
 	case len(args) == 5 && resp.Is(args[3], "for"):
 		seconds, ok := resp.ParseInt(args[4])
-		if !ok || seconds < 1 || seconds > longestPause {
+		if !ok || seconds < 1 || seconds > maxPauseSeconds {
 			return resp.NewError("ERR Invalid number of seconds")
 		}
 		pause.For = time.Duration(seconds) * time.Second
 	default:
 		return resp.ErrSyntax
 	}
-	return c.ok(c.eachOf(ctx, args[2], func(name string) error {
+	return c.ok(c.forEachMaster(ctx, args[2], func(name string) error {
 		pause.Name = name
-		return c.change(ctx, pause)
+		return c.commit(ctx, pause)
 	}))
 }
 
 // SENTINEL RESUME name
 func sentinelResume(ctx context.Context, c *session, args [][]byte) error {
-	return c.ok(c.eachOf(ctx, args[2], func(name string) error { return c.change(ctx, failover.Resume{Name: name}) }))
+	return c.ok(c.forEachMaster(ctx, args[2], func(name string) error { return c.commit(ctx, failover.Resume{Name: name}) }))
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// historyShown is how many records SENTINEL HISTORY shows unless it is told.
-const historyShown = 10
+const defaultHistoryCount = 10
 
-// SENTINEL HISTORY [name] [COUNT n]: the records of failovers, each as a map. Running ones come first,
-// then the newest.
+// SENTINEL HISTORY [name] [COUNT n]. It replies with one map per failover: those in progress, then
+// finished ones, newest first.
 func sentinelHistory(ctx context.Context, c *session, args [][]byte) error {
-	name, count := "", int64(historyShown)
+	name, count := "", int64(defaultHistoryCount)
 	words := args[2:]
 	if len(words)%2 == 1 {
 		name, words = string(words[0]), words[1:]
@@ -33,8 +32,8 @@ func sentinelHistory(ctx context.Context, c *session, args [][]byte) error {
 		if err := c.s.do(ctx, collect); err != nil {
 			return err
 		}
-	} else if err := c.look(ctx, []byte(name), func(lp *loop, _ *failover.Master) { collect(lp) }); err == errNoSuchMaster {
-		if err := c.s.do(ctx, collect); err != nil { // it may have been removed
+	} else if err := c.withMaster(ctx, []byte(name), func(lp *loop, _ *failover.Master) { collect(lp) }); err == errNoSuchMaster {
+		if err := c.s.do(ctx, collect); err != nil { // a removed master may still have history
 			return err
 		}
 		if len(records) == 0 {
@@ -50,8 +49,8 @@ func sentinelHistory(ctx context.Context, c *session, args [][]byte) error {
 	return nil
 }
 
-// history returns up to count records, newest first. Records do not change; running
-// failovers are copied.
+// history returns up to count failover records, newest first. They are safe to use outside the event
+// loop: finished records are immutable, and running ones are copied.
 func (lp *loop) history(name string, count int) (records []failover.Record) {
 	agreed := lp.m.Agreed()
 	for i := range agreed.Masters {
@@ -113,7 +112,8 @@ func writeRecord(w *resp.Writer, r *failover.Record) {
 	}
 }
 
-// writeEvidence writes six pairs: what the sentinels and replicas saw.
+// writeEvidence writes six map entries with what the sentinels and replicas observed about the old
+// master.
 func writeEvidence(w *resp.Writer, e *failover.Evidence) {
 	w.BulkString("down-since")
 	w.Int(unixMS(e.DownSince))
@@ -165,53 +165,52 @@ func unixMS(t time.Time) int64 {
 }
 
 const (
-	eventsShown = 100
-	eventsMost  = 10000 // in one reply
-	// eventsWait bounds BLOCK, since a client that goes away is noticed only then.
-	eventsWait = time.Minute
+	defaultEventCount = 100
+	maxEventCount     = 10000 // per reply
+	// maxEventsBlock caps BLOCK, because a client disconnect is not detected while the command blocks.
+	maxEventsBlock = time.Minute
 )
 
-// eventsQuery is what SENTINEL EVENTS asks for.
+// eventsQuery holds the parsed arguments of SENTINEL EVENTS.
 type eventsQuery struct {
-	since  int64 // id; 0: from the oldest that is kept
+	since  int64 // event ID; 0 starts at the oldest retained event, -1 means "$"
 	count  int
 	blocks bool
 	block  time.Duration
 }
 
-func parseEvents(words [][]byte) (q eventsQuery, err error) {
-	q.count = eventsShown
-	for ; len(words) > 1; words = words[2:] {
-		n, ok := resp.ParseInt(words[1])
+func parseEvents(args [][]byte) (q eventsQuery, err error) {
+	q.count = defaultEventCount
+	for ; len(args) > 1; args = args[2:] {
+		n, ok := resp.ParseInt(args[1])
 		switch {
-		case resp.Is(words[0], "since") && resp.Is(words[1], "$"):
+		case resp.Is(args[0], "since") && resp.Is(args[1], "$"):
 			q.since = -1
 		case !ok || n < 0:
 			return q, resp.ErrNotInteger
-		case resp.Is(words[0], "since"):
+		case resp.Is(args[0], "since"):
 			q.since = n
-		case resp.Is(words[0], "count"):
-			q.count = int(max(1, min(n, eventsMost)))
-		case resp.Is(words[0], "block"):
-			q.blocks, q.block = true, min(time.Duration(min(n, 1<<20))*time.Millisecond, eventsWait)
+		case resp.Is(args[0], "count"):
+			q.count = int(max(1, min(n, maxEventCount)))
+		case resp.Is(args[0], "block"):
+			q.blocks, q.block = true, min(time.Duration(min(n, 1<<20))*time.Millisecond, maxEventsBlock)
 			if n == 0 {
-				q.block = eventsWait
+				q.block = maxEventsBlock
 			}
 		default:
 			return q, resp.ErrSyntax
 		}
 	}
-	if len(words) > 0 {
+	if len(args) > 0 {
 		return q, resp.ErrSyntax
 	}
 	return q, nil
 }
 
-// SENTINEL EVENTS [SINCE id|$] [COUNT n] [BLOCK ms]: the events that this sentinel has published after
-// the one with that id, oldest first. With BLOCK it waits for one if there is none, at most a minute.
-// The reply is a map: "next" is what to give to SINCE next time, "lost" is 1 if events
-// after id are not kept any more, "events" holds id, Unix time in milliseconds, name
-// and payload of each.
+// SENTINEL EVENTS [SINCE id|$] [COUNT n] [BLOCK ms]. It returns the events this sentinel published
+// after id, oldest first. If there are none, BLOCK waits for at most a minute. The reply is a map:
+// "next" is the cursor for the next SINCE, "lost" is 1 if events after id were already discarded, and
+// "events" holds each event's ID, Unix time in milliseconds, name and payload.
 func sentinelEvents(ctx context.Context, c *session, args [][]byte) error {
 	q, err := parseEvents(args[2:])
 	if err != nil {
@@ -229,7 +228,7 @@ func sentinelEvents(ctx context.Context, c *session, args [][]byte) error {
 		case <-more:
 			events, lost, more = j.Since(q.since, q.count)
 		case <-ctx.Done():
-		case <-c.out.gone:
+		case <-c.out.closed:
 			return errSessionDone
 		}
 	}

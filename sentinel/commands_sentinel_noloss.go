@@ -10,38 +10,38 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// SENTINEL SET name no-loss yes is answered with OK when the promise is in force.
+// SENTINEL SET name no-loss yes replies OK only once synchronous replication is in effect.
 
 const (
-	// noLossPatience is how long a client waits at most.
-	noLossPatience = 3 * time.Second
-	noLossPoll     = 10 * time.Millisecond
+	// noLossTimeout is how long SENTINEL SET waits for no-loss mode to take effect.
+	noLossTimeout = 3 * time.Second
+	noLossPoll    = 10 * time.Millisecond
 )
 
-var errNotInForce = resp.NewError("NOTYET No-loss operation is switched on, but not in force yet: too few copies of the data " +
-	"have everything. SENTINEL WHY name says what is missing; SENTINEL SET name no-loss no switches it off")
+var errNoLossPending = resp.NewError("NOTYET No-loss mode is enabled but not yet in effect: too few replicas " +
+	"are in sync. Run SENTINEL WHY name for details, or SENTINEL SET name no-loss no to disable it")
 
-// beginsNoLoss reports whether edits switch no-loss operation on.
-func beginsNoLoss(edits []failover.Edit) bool {
+// enablesNoLoss reports whether edits enable no-loss mode.
+func enablesNoLoss(edits []failover.Edit) bool {
 	return slices.ContainsFunc(edits, func(e failover.Edit) bool {
 		return strings.EqualFold(e.Option, "no-loss") && strings.EqualFold(e.Values[0], "yes")
 	})
 }
 
-// allowsNoLoss returns an error if no-loss operation could not keep its promise with these edits, or
-// all writes would stop.
-func (c *session) allowsNoLoss(ctx context.Context, name []byte, edits []failover.Edit, begins bool) error {
+// validateNoLoss returns an error if, with these edits, the no-loss guarantee could not be met or all
+// writes would block.
+func (c *session) validateNoLoss(ctx context.Context, name []byte, edits []failover.Edit, enables bool) error {
 	if !slices.ContainsFunc(edits, func(e failover.Edit) bool { return failover.ConcernsNoLoss(e.Option) }) {
 		return nil
 	}
-	why, stops := "", ""
-	err := c.look(ctx, name, func(lp *loop, m *failover.Master) {
+	reason, stops := "", ""
+	err := c.withMaster(ctx, name, func(lp *loop, m *failover.Master) {
 		s := m.Settings.Clone()
 		for _, e := range edits {
-			_ = s.Set(e) // parseEdits has checked it
+			_ = s.Set(e) // already validated by parseEdits
 		}
-		if begins {
-			why = lp.m.NoLossObjection(m.Name, &s)
+		if enables {
+			reason = lp.m.NoLossObjection(m.Name, &s)
 		} else if s.NoLoss {
 			stops = lp.m.StopsWrites(m.Name, &s)
 		}
@@ -49,31 +49,31 @@ func (c *session) allowsNoLoss(ctx context.Context, name []byte, edits []failove
 	switch {
 	case err != nil:
 		return err
-	case why != "":
-		return resp.Errorf("ERR No-loss operation is not possible: %s", why)
+	case reason != "":
+		return resp.Errorf("ERR Cannot enable no-loss mode: %s", reason)
 	case stops != "":
 		return resp.Errorf("ERR All writes would stop: %s", stops)
 	}
 	return nil
 }
 
-// noLossBeginning returns the value for [failover.Set.NoLoss], nil if none of the edits switches no-loss
-// operation on or off.
+// noLossBeginning returns the value for [failover.Set.NoLoss], or nil if no edit enables or disables
+// no-loss mode.
 func (c *session) noLossBeginning(ctx context.Context, name []byte, edits []failover.Edit) (from *failover.Beginning, err error) {
 	if slices.ContainsFunc(edits, func(e failover.Edit) bool { return strings.EqualFold(e.Option, "no-loss") }) {
-		err = c.look(ctx, name, func(lp *loop, m *failover.Master) { from = lp.m.NoLossBeginning(m.Name) })
+		err = c.withMaster(ctx, name, func(lp *loop, m *failover.Master) { from = lp.m.NoLossBeginning(m.Name) })
 	}
 	return from, err
 }
 
-// awaitNoLoss waits until the promise is in force.
+// awaitNoLoss waits up to noLossTimeout for no-loss mode to take effect.
 func (c *session) awaitNoLoss(ctx context.Context, name []byte) error {
-	for began := time.Now(); time.Since(began) < noLossPatience; {
-		kept := false
-		if err := c.look(ctx, name, func(_ *loop, m *failover.Master) { kept = m.Safety != nil && m.Safety.Kept }); err != nil {
+	for began := time.Now(); time.Since(began) < noLossTimeout; {
+		active := false
+		if err := c.withMaster(ctx, name, func(_ *loop, m *failover.Master) { active = m.Safety != nil && m.Safety.Kept }); err != nil {
 			return err
 		}
-		if kept {
+		if active {
 			return nil
 		}
 		select {
@@ -82,5 +82,5 @@ func (c *session) awaitNoLoss(ctx context.Context, name []byte) error {
 			return context.Cause(ctx)
 		}
 	}
-	return errNotInForce
+	return errNoLossPending
 }

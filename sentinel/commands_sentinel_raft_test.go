@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// SENTINEL RAFT's subcommands for operators.
+// Tests SENTINEL RAFT STATUS, REMOVE and TRANSFER.
 func TestRaftForOperators(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withEnv(t, func(w *testEnv) {
 		leader := func() int {
-			return slices.IndexFunc(w.sens, func(x *worldSentinel) bool { return x.s != nil && x.s.quorum.Status().Leading })
+			return slices.IndexFunc(w.sentinels, func(x *testSentinel) bool { return x.s != nil && x.s.quorum.Status().Leading })
 		}
 		w.await(5*time.Second, "a leader", func() bool { return leader() >= 0 })
 		first := leader()
-		follower, third := w.sens[(first+1)%3], w.sens[(first+2)%3]
+		follower, third := w.sentinels[(first+1)%3], w.sentinels[(first+2)%3]
 		got, err := follower.do("SENTINEL RAFT STATUS")
-		if err != nil || !strings.Contains(got, `$"formed" $"yes"`) || !strings.Contains(got, `$"leader" $"`+w.sens[first].s.id+`"`) ||
+		if err != nil || !strings.Contains(got, `$"formed" $"yes"`) || !strings.Contains(got, `$"leader" $"`+w.sentinels[first].s.id+`"`) ||
 			strings.Count(got, `$"voter" $"yes"`) != 3 || strings.Count(got, `$"leader" $"yes"`) != 1 {
 			t.Errorf("status %s, %v", got, err)
 		}
 		for cmd, want := range map[string]string{
 			"REMOVE " + strings.Repeat("0", 40):   "ERR No such sentinel in this cluster",
-			"REMOVE " + w.sens[first].s.id:        "ERR That sentinel leads the cluster: SENTINEL RAFT TRANSFER first",
+			"REMOVE " + w.sentinels[first].s.id:   "ERR That sentinel leads the cluster: SENTINEL RAFT TRANSFER first",
 			"REMOVE " + third.s.id:                "ERR That sentinel is alive and would come back: stop it first",
 			"TRANSFER " + strings.Repeat("0", 40): "ERR No such sentinel in this cluster",
 			"NONSENSE":                            "ERR unknown subcommand or wrong number of arguments for 'sentinel|raft' command",
 		} {
-			for _, x := range w.sens {
+			for _, x := range w.sentinels {
 				if _, err := x.do("SENTINEL RAFT " + cmd); err == nil || err.Error() != want {
 					t.Errorf("%s on s%d: %v, want %s", cmd, x.n, err, want)
 				}
@@ -42,24 +42,24 @@ func TestRaftForOperators(t *testing.T) {
 			t.Fatal(got, err)
 		}
 		w.await(5*time.Second, "a leader", func() bool { return leader() >= 0 && leader() != follower.n })
-		gone := w.sens[3-leader()-follower.n]
+		gone := w.sentinels[3-leader()-follower.n]
 		id := gone.s.id
 		gone.kill()
 		time.Sleep(20 * time.Second)
 		if got, err := follower.do("SENTINEL RAFT REMOVE " + id); got != `+"OK"` {
 			t.Fatal(got, err)
 		}
-		for _, x := range w.sens {
+		for _, x := range w.sentinels {
 			if x.s != nil {
-				w.await(5*time.Second, "it to be forgotten", func() bool {
+				w.await(5*time.Second, "removal of the member", func() bool {
 					return len(x.s.quorum.Status().Members) == 2 && x.master()["num-other-sentinels"] == "1"
 				})
 			}
 		}
 		gone.start()
-		w.await(20*time.Second, "its return", func() bool {
-			return gone.s.quorum.Status().Formed && len(w.sens[leader()].s.quorum.Status().Members) == 3 &&
-				w.sens[leader()].master()["num-other-sentinels"] == "2"
+		w.await(20*time.Second, "the removed member to rejoin", func() bool {
+			return gone.s.quorum.Status().Formed && len(w.sentinels[leader()].s.quorum.Status().Members) == 3 &&
+				w.sentinels[leader()].master()["num-other-sentinels"] == "2"
 		})
 	})
 }

@@ -17,20 +17,20 @@ import (
 
 var errNoSuchMaster = resp.NewError("ERR No such master with that name")
 
-// look runs f on the loop if the master exists.
-func (c *session) look(ctx context.Context, name []byte, f func(lp *loop, m *failover.Master)) error {
-	return c.s.look(ctx, string(name), f)
+// withMaster runs f on the event loop with the named master, or returns errNoSuchMaster.
+func (c *session) withMaster(ctx context.Context, name []byte, f func(lp *loop, m *failover.Master)) error {
+	return c.s.withMaster(ctx, string(name), f)
 }
 
-func (s *Sentinel) look(ctx context.Context, name string, f func(lp *loop, m *failover.Master)) error {
-	found := false
+func (s *Sentinel) withMaster(ctx context.Context, name string, f func(lp *loop, m *failover.Master)) error {
+	exists := false
 	err := s.do(ctx, func(lp *loop) {
 		if m := lp.m.Agreed().Master(name); m != nil {
-			found = true
+			exists = true
 			f(lp, m)
 		}
 	})
-	if err == nil && !found {
+	if err == nil && !exists {
 		err = errNoSuchMaster
 	}
 	return err
@@ -73,7 +73,7 @@ func sentinelMasters(ctx context.Context, c *session, _ [][]byte) error {
 // SENTINEL MASTER name
 func sentinelMaster(ctx context.Context, c *session, args [][]byte) error {
 	var f fields
-	err := c.look(ctx, args[2], func(lp *loop, m *failover.Master) { f = lp.masterFields(m.Name) })
+	err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) { f = lp.masterFields(m.Name) })
 	if err == nil {
 		f.write(&c.w)
 	}
@@ -94,10 +94,10 @@ func (lp *loop) pending(node failover.Node) int {
 	return 0
 }
 
-// SENTINEL REPLICAS name: those with replica-announced yes.
+// SENTINEL REPLICAS name. Replicas with replica-announced no are omitted.
 func sentinelReplicas(ctx context.Context, c *session, args [][]byte) error {
 	var maps []fields
-	err := c.look(ctx, args[2], func(lp *loop, m *failover.Master) {
+	err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) {
 		for _, v := range lp.m.Replicas(time.Now(), m.Name) {
 			if v.ReplicaAnnounced {
 				v.Pending = lp.pending(v.Node)
@@ -114,7 +114,7 @@ func sentinelReplicas(ctx context.Context, c *session, args [][]byte) error {
 // SENTINEL SENTINELS name
 func sentinelSentinels(ctx context.Context, c *session, args [][]byte) error {
 	var maps []fields
-	err := c.look(ctx, args[2], func(lp *loop, m *failover.Master) {
+	err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) {
 		for _, v := range lp.m.Sentinels(time.Now(), m.Name) {
 			v.Pending = lp.pending(v.Node)
 			maps = append(maps, sentinelFields(v))
@@ -133,8 +133,9 @@ func (c *session) writeMaps(maps []fields) {
 	}
 }
 
-// errStale is the answer to GET-MASTER-ADDR-BY-NAME with strict-discovery while the quorum is away.
-var errStale = resp.NewError("NOQUORUM This sentinel is cut off from the quorum, the master it knows may be an old one (strict-discovery yes)")
+// errStale is the reply to GET-MASTER-ADDR-BY-NAME when strict-discovery is on and there is no Raft
+// quorum.
+var errStale = resp.NewError("NOQUORUM This sentinel cannot reach a majority of sentinels, so its master address may be stale (strict-discovery yes)")
 
 // SENTINEL GET-MASTER-ADDR-BY-NAME name
 func sentinelGetMasterAddr(ctx context.Context, c *session, args [][]byte) error {
@@ -142,7 +143,7 @@ func sentinelGetMasterAddr(ctx context.Context, c *session, args [][]byte) error
 		return errStale
 	}
 	var addr failover.Addr
-	err := c.look(ctx, args[2], func(lp *loop, m *failover.Master) { addr = lp.m.Shown(m.Addr) })
+	err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) { addr = lp.m.Shown(m.Addr) })
 	if err == errNoSuchMaster {
 		c.w.NullArray()
 		return nil
@@ -156,8 +157,8 @@ func sentinelGetMasterAddr(ctx context.Context, c *session, args [][]byte) error
 	return nil
 }
 
-// SENTINEL IS-MASTER-DOWN-BY-ADDR ip port current-epoch runid: a sentinel that asks for a
-// vote gets the state and no vote, because leaders are made by the log.
+// SENTINEL IS-MASTER-DOWN-BY-ADDR ip port current-epoch runid. It reports the down state but never
+// grants a vote, because failover leaders are chosen through the Raft log.
 func sentinelIsMasterDown(ctx context.Context, c *session, args [][]byte) error {
 	port, ok := resp.ParseInt(args[3])
 	_, ok2 := resp.ParseInt(args[4])
@@ -177,22 +178,22 @@ func sentinelIsMasterDown(ctx context.Context, c *session, args [][]byte) error 
 	return nil
 }
 
-// SENTINEL CKQUORUM name: whether the master would be replaced if it died now.
+// SENTINEL CKQUORUM name. It checks whether a failover could succeed if the master failed now.
 func sentinelCkquorum(ctx context.Context, c *session, args [][]byte) error {
 	var usable, known, quorum int
-	var found []diagnosis.Finding
+	var findings []diagnosis.Finding
 	own := c.s.ownFacts()
-	if err := c.look(ctx, args[2], func(lp *loop, m *failover.Master) {
+	if err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) {
 		usable, known = lp.m.Usable(m.Name)
 		quorum = m.Settings.Quorum
-		found = diagnosis.Diagnose(lp.facts(own, m.Name))
+		findings = diagnosis.Diagnose(lp.facts(own, m.Name))
 	}); err != nil {
 		return err
 	}
-	text, ok := quorumText(usable, known, quorum, found)
-	for i := range found {
-		if found[i].Kind == "secret" {
-			text = strings.TrimSuffix(text, ".") + ". " + found[i].Line()
+	text, ok := quorumText(usable, known, quorum, findings)
+	for i := range findings {
+		if findings[i].Kind == "secret" {
+			text = strings.TrimSuffix(text, ".") + ". " + findings[i].Line()
 		}
 	}
 	if !ok {
@@ -202,9 +203,9 @@ func sentinelCkquorum(ctx context.Context, c *session, args [][]byte) error {
 	return nil
 }
 
-// quorumText is the answer of CKQUORUM: a quorum agrees that a master is down, a
-// majority of all known sentinels authorizes the failover, and nothing else is in its way.
-func quorumText(usable, known, quorum int, found []diagnosis.Finding) (text string, ok bool) {
+// quorumText builds the CKQUORUM reply. ok means that the usable sentinels reach both the quorum and a
+// majority, and no finding blocks a failover.
+func quorumText(usable, known, quorum int, findings []diagnosis.Finding) (text string, ok bool) {
 	n := strconv.Itoa(usable) + " usable Sentinels. "
 	var missing []string
 	if usable < quorum {
@@ -213,14 +214,14 @@ func quorumText(usable, known, quorum int, found []diagnosis.Finding) (text stri
 	if usable < known/2+1 {
 		missing = append(missing, "Not enough available Sentinels to reach the majority and authorize a failover")
 	}
-	if len(missing) > 0 && !slices.ContainsFunc(found, func(f diagnosis.Finding) bool { return f.Kind == diagnosis.Standby }) {
+	if len(missing) > 0 && !slices.ContainsFunc(findings, func(f diagnosis.Finding) bool { return f.Kind == diagnosis.Standby }) {
 		return "NOQUORUM " + n + strings.Join(missing, ". "), false
 	}
 	code := ""
-	for i := range found {
-		if found[i].Code != "" {
-			code = cmp.Or(code, found[i].Code)
-			missing = append(missing, found[i].Line())
+	for i := range findings {
+		if findings[i].Code != "" {
+			code = cmp.Or(code, findings[i].Code)
+			missing = append(missing, findings[i].Line())
 		}
 	}
 	if code == "" {
@@ -229,8 +230,8 @@ func quorumText(usable, known, quorum int, found []diagnosis.Finding) (text stri
 	return code + " " + n + strings.Join(missing, " "), false
 }
 
-// SENTINEL INFO-CACHE name [name ...]: for each master its name and, for it and its
-// replicas, the age of the last INFO in milliseconds and its text.
+// SENTINEL INFO-CACHE name [name ...]. For each master, the reply has its name and a list of (age in
+// milliseconds, cached INFO) pairs for the master and its replicas.
 func sentinelInfoCache(ctx context.Context, c *session, args [][]byte) error {
 	type cached struct {
 		age  int64
@@ -260,7 +261,7 @@ func sentinelInfoCache(ctx context.Context, c *session, args [][]byte) error {
 	}); err != nil {
 		return err
 	}
-	c.w.Array(2 * len(groups)) // in RESP3, too
+	c.w.Array(2 * len(groups)) // an array even in RESP3
 	for _, g := range groups {
 		c.w.BulkString(g.name)
 		c.w.Array(len(g.nodes))

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// SENTINEL WHY name: what is wrong with a master and its set, or with a cluster, and what helps.
+// SENTINEL WHY name. It diagnoses a replica set or Redis Cluster and suggests fixes.
 func sentinelWhy(ctx context.Context, c *session, args [][]byte) error {
 	var lines []string
 	f, err := c.facts(ctx, args[2])
@@ -30,7 +30,7 @@ func sentinelWhy(ctx context.Context, c *session, args [][]byte) error {
 	return nil
 }
 
-// whyCluster answers for all shards of a cluster.
+// whyCluster returns the diagnosis for all shards of a Redis Cluster.
 func (c *session) whyCluster(ctx context.Context, name string) ([]string, error) {
 	names, err := c.shardsOf(ctx, name)
 	if err != nil {
@@ -39,21 +39,22 @@ func (c *session) whyCluster(ctx context.Context, name string) ([]string, error)
 	if len(names) == 0 {
 		return nil, errNoSuchMaster
 	}
-	if err := c.s.news(ctx, names...); err != nil {
+	if err := c.s.refreshInfo(ctx, names...); err != nil {
 		return nil, err
 	}
 	w := c.s.ownFacts()
 	var shards []*diagnosis.Facts
-	for _, shard := range names { // a turn of the loop for each
-		err := c.look(ctx, []byte(shard), func(lp *loop, m *failover.Master) { shards = append(shards, lp.facts(w, m.Name)) })
-		if err != nil && err != errNoSuchMaster { // it may be gone by now
+	for _, shard := range names { // one event-loop iteration per shard
+		err := c.withMaster(ctx, []byte(shard), func(lp *loop, m *failover.Master) { shards = append(shards, lp.facts(w, m.Name)) })
+		if err != nil && err != errNoSuchMaster { // the shard may have been removed
 			return nil, err
 		}
 	}
 	return diagnosis.ClusterLines(name, shards), nil
 }
 
-// SENTINEL FACTS name: the [diagnosis.Facts] behind SENTINEL WHY as JSON, for programs that add their own.
+// SENTINEL FACTS name. It returns the [diagnosis.Facts] behind SENTINEL WHY as JSON, for tools that add
+// their own observations.
 func sentinelFacts(ctx context.Context, c *session, args [][]byte) error {
 	f, err := c.facts(ctx, args[2])
 	if err != nil {
@@ -68,29 +69,28 @@ func sentinelFacts(ctx context.Context, c *session, args [][]byte) error {
 }
 
 const (
-	newsWait = 200 * time.Millisecond // how long a client waits for new INFOs
-	newsPoll = 10 * time.Millisecond
-	newsMost = 20 // masters: the servers of more are not asked, since all would have to answer at once
+	refreshTimeout    = 200 * time.Millisecond // how long a client waits for fresh INFO replies
+	refreshPoll       = 10 * time.Millisecond
+	maxRefreshMasters = 20 // above this, skip the refresh to avoid a burst of INFO replies
 )
 
-// facts asks the servers of a master for INFO, waits a moment for the answers, and returns everything
-// that this sentinel knows.
+// facts refreshes the INFO of a replica set and returns the input for its diagnosis.
 func (c *session) facts(ctx context.Context, name []byte) (f *diagnosis.Facts, err error) {
 	w, set := c.s.ownFacts(), ""
-	if err := c.look(ctx, name, func(_ *loop, m *failover.Master) { set = m.Name }); err != nil {
+	if err := c.withMaster(ctx, name, func(_ *loop, m *failover.Master) { set = m.Name }); err != nil {
 		return nil, err
 	}
-	if err := c.s.news(ctx, set); err != nil {
+	if err := c.s.refreshInfo(ctx, set); err != nil {
 		return nil, err
 	}
-	err = c.look(ctx, name, func(lp *loop, m *failover.Master) { f = lp.facts(w, m.Name) })
+	err = c.withMaster(ctx, name, func(lp *loop, m *failover.Master) { f = lp.facts(w, m.Name) })
 	return f, err
 }
 
-// news asks the servers of some masters for INFO and waits a moment for the answers, so that every
-// sentinel shows the present state.
-func (s *Sentinel) news(ctx context.Context, names ...string) error {
-	if len(names) > newsMost {
+// refreshInfo requests INFO from all servers of the named replica sets and waits up to refreshTimeout
+// for the replies, so that callers report current state.
+func (s *Sentinel) refreshInfo(ctx context.Context, names ...string) error {
+	if len(names) > maxRefreshMasters {
 		return nil
 	}
 	began := time.Now()
@@ -105,18 +105,19 @@ func (s *Sentinel) news(ctx context.Context, names ...string) error {
 		fresh := true
 		err := s.do(ctx, func(lp *loop) {
 			for _, name := range names {
-				fresh = fresh && lp.newsOf(name, began.Add(-failover.LookAge))
+				fresh = fresh && lp.hasInfoSince(name, began.Add(-failover.LookAge))
 			}
 		})
-		if err != nil || fresh || time.Since(began) >= newsWait {
+		if err != nil || fresh || time.Since(began) >= refreshTimeout {
 			return err
 		}
-		time.Sleep(newsPoll)
+		time.Sleep(refreshPoll)
 	}
 }
 
-// newsOf reports whether all connected servers of a master have answered INFO since a time.
-func (lp *loop) newsOf(name string, since time.Time) bool {
+// hasInfoSince reports whether every connected server in the replica set has replied to INFO since the
+// given time.
+func (lp *loop) hasInfoSince(name string, since time.Time) bool {
 	m := lp.m.Agreed().Master(name)
 	if m == nil {
 		return true

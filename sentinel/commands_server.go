@@ -8,28 +8,28 @@ import (
 )
 
 // serverCommands: https://redis.io/docs/latest/commands/?group=server
-func serverCommands() []row {
-	return []row{
+func serverCommands() []commandEntry {
+	return []commandEntry{
 		{Name: "INFO", Run: cmdInfo},
 		{Name: "ROLE", Run: cmdRole},
 		{Name: "SHUTDOWN", Run: cmdShutdown},
 	}
 }
 
-// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]: a sentinel has nothing to save
-// that is not saved, so only ABORT differs.
+// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]. A sentinel has no unsaved state, so only ABORT
+// changes the behavior.
 func cmdShutdown(_ context.Context, c *session, args [][]byte) error {
-	said := make(map[string]bool)
+	options := make(map[string]bool)
 	for _, a := range args[1:] {
-		said[lowerWord(a)] = true
+		options[lowerOption(a)] = true
 	}
-	abort := said["abort"]
-	for word := range said {
+	abort := options["abort"]
+	for word := range options {
 		if !slices.Contains([]string{"nosave", "save", "now", "force", "abort"}, word) || abort && word != "abort" {
 			return resp.ErrSyntax
 		}
 	}
-	if said["nosave"] && said["save"] {
+	if options["nosave"] && options["save"] {
 		return resp.ErrSyntax
 	}
 	if abort {

@@ -30,7 +30,7 @@ import (
 
 const idA, idB = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
-// writeConf puts text into a file of its own.
+// writeConf writes text to a temporary sentinel.conf and returns its path.
 func writeConf(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -40,8 +40,8 @@ func writeConf(t *testing.T, text string) string {
 	return path
 }
 
-// A script that is missing ends the start if somebody wrote it into the file, but not if
-// the file had it before: another sentinel may have it.
+// A missing script fails startup if its directive is new, but not if the directive was already in the
+// file, where it may have come from a peer.
 func TestMissingScript(t *testing.T) {
 	id := strings.Repeat("a", 40)
 	c, err := ReadConf(writeConf(t, "sentinel myid "+id+"\nsentinel monitor m 127.0.0.1 6379 2\n"+
@@ -53,7 +53,7 @@ func TestMissingScript(t *testing.T) {
 	_, err = New(Options{Config: c.Config, Log: zerolog.Nop(), Disk: disk})
 	var line *conf.Error
 	if !errors.As(err, &line) || line.Pos.Line != 3 || !strings.Contains(err.Error(), "non existing or non executable: /nowhere/x") {
-		t.Errorf("written by hand: %v", err)
+		t.Errorf("new directive: %v", err)
 	}
 	st := disk.Open()
 	q, err := quorum.New(quorum.Config{MyID: id, Store: st, Initial: c.Config.Initial, Log: zerolog.Nop()})
@@ -65,7 +65,7 @@ func TestMissingScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err = New(Options{Config: c.Config, Log: zerolog.Nop(), Disk: disk}); err != nil {
-		t.Errorf("known already: %v", err)
+		t.Errorf("previously seen directive: %v", err)
 	}
 }
 
@@ -87,14 +87,14 @@ func TestRedisReadsRewrittenFile(t *testing.T) {
 	if err := c.Rewrite(st); err != nil {
 		t.Fatal(err)
 	}
-	out, err := redisSentinelSays(t, redis, path)
+	out, err := redisSentinelOutput(t, redis, path)
 	if err != nil || !strings.Contains(out, "Sentinel ID is "+idA) {
 		t.Errorf("%v: %s", err, out)
 	}
 }
 
-// redisSentinelSays runs it until it has said its id, or has ended.
-func redisSentinelSays(t *testing.T, redis, path string) (string, error) {
+// redisSentinelOutput runs Redis Sentinel until it logs its ID or exits, and returns its output.
+func redisSentinelOutput(t *testing.T, redis, path string) (string, error) {
 	cmd := exec.Command(redis, path, "--sentinel")
 	cmd.Dir = filepath.Dir(path)
 	stdout, err := cmd.StdoutPipe()
@@ -122,12 +122,12 @@ func redisSentinelSays(t *testing.T, redis, path string) (string, error) {
 	return out.String(), cmd.Process.Kill()
 }
 
-// An edit of sentinel.conf that cannot be agreed on yet stays in the file when that is
-// rewritten, also if the sentinel ends before there is a majority.
-func TestEditWithoutMajorityStays(t *testing.T) {
-	inWorld(t, func(w *world) {
-		s := w.sens[0]
-		file := 0 // parallel-syncs in it
+// A manual sentinel.conf edit that cannot be committed for lack of a majority survives rewrites and
+// restarts.
+func TestUncommittedEditSurvivesRewrite(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		s := w.sentinels[0]
+		file := 0 // value of parallel-syncs in the simulated file
 		s.rewrite = func(st State) error {
 			file = st.Agreed.Master("m").Settings.ParallelSyncs
 			return nil
@@ -136,7 +136,7 @@ func TestEditWithoutMajorityStays(t *testing.T) {
 		s.kill()
 		s.start()
 		w.await(10*time.Second, "a rewrite", func() bool { return file == 1 })
-		for _, other := range w.sens {
+		for _, other := range w.sentinels {
 			other.kill()
 		}
 		file = 5
@@ -148,18 +148,18 @@ func TestEditWithoutMajorityStays(t *testing.T) {
 			}
 			s.kill()
 		}
-		for _, each := range w.sens {
+		for _, each := range w.sentinels {
 			each.start()
 		}
-		w.await(20*time.Second, "all to follow the edit", func() bool {
-			return w.sens[2].master()["parallel-syncs"] == "5" && s.master()["parallel-syncs"] == "5" && file == 5
+		w.await(20*time.Second, "replication of the edit", func() bool {
+			return w.sentinels[2].master()["parallel-syncs"] == "5" && s.master()["parallel-syncs"] == "5" && file == 5
 		})
 	})
 }
 
-// Without a cluster the file has the replicas that were found, and keeps the line of a
-// sentinel that was not met since the start until RESET.
-func TestFileOfASentinelWithoutCluster(t *testing.T) {
+// Before a cluster has formed, a rewrite includes the discovered replicas, and keeps the known-sentinel
+// line of a peer not seen since startup until SENTINEL RESET.
+func TestRewriteBeforeBootstrap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		nodes := newFakeSet(n, "10.0.1", 2).nodes // 10.0.1.1 and its replica
@@ -191,7 +191,7 @@ func TestFileOfASentinelWithoutCluster(t *testing.T) {
 	})
 }
 
-// runOn runs a sentinel on a host in memory until stop, with a disk of its own.
+// runOn runs a sentinel on a simulated host with a fresh in-memory disk until stop is called.
 func runOn(t *testing.T, host *memnet.Host, o Options) (s *Sentinel, stop func()) {
 	t.Helper()
 	o.Disk, o.Dial = NewMemoryDisk(), host.Dial
@@ -208,7 +208,7 @@ func runOn(t *testing.T, host *memnet.Host, o Options) (s *Sentinel, stop func()
 	return s, func() { cancel(); wg.Wait() }
 }
 
-// rename-command is about the sentinel's own port.
+// The top-level rename-command directive renames the sentinel's own commands.
 func TestRenamedCommands(t *testing.T) {
 	table := portCommands()
 	for _, c := range []struct{ old, name, want string }{
@@ -219,15 +219,15 @@ func TestRenamedCommands(t *testing.T) {
 			t.Errorf("rename-command %s %s: %v", c.old, c.name, err)
 		}
 	}
-	for words, known := range map[string]bool{"ROLE": false, "ROLLE": true, "SHUTDOWN": false} {
-		if _, err := table.Find([][]byte{[]byte(words)}); (err == nil) != known {
-			t.Errorf("%s: %v", words, err)
+	for args, known := range map[string]bool{"ROLE": false, "ROLLE": true, "SHUTDOWN": false} {
+		if _, err := table.Find([][]byte{[]byte(args)}); (err == nil) != known {
+			t.Errorf("%s: %v", args, err)
 		}
 	}
 }
 
-// A file that cannot be written is complained of once, and again after it could be.
-func TestComplaintAboutTheFile(t *testing.T) {
+// Consecutive rewrite failures are logged once. A failure after a success is logged again.
+func TestRewriteFailureIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		var log bytes.Buffer

@@ -12,31 +12,31 @@ import (
 type handler = func(ctx context.Context, c *session, args [][]byte) error
 
 type (
-	row     = frontend.Row[handler]
-	command = frontend.Command[handler]
-	table   = frontend.Table[handler]
+	commandEntry = frontend.Row[handler]
+	command      = frontend.Command[handler]
+	table        = frontend.Table[handler]
 )
 
-// portCommands are all commands of the sentinel port.
+// portCommands builds the sentinel's command table.
 func portCommands() *table {
 	var t *table
-	answers := frontend.Answers(func() *table { return t })
+	cmds := frontend.Answers(func() *table { return t })
 	t = frontend.NewTable(frontend.OfSentinel, connectionCommands(), clientCommands(), pubsubCommands(), serverCommands(),
-		sentinelCommands(), aclCommands(), plain(answers))
+		sentinelCommands(), aclCommands(), statelessCommands(cmds))
 	return t
 }
 
-// plain returns rows for commands that need no session.
-func plain(answers []frontend.Answer) (rows []row) {
-	for _, a := range answers {
-		rows = append(rows, row{Name: a.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
+// statelessCommands returns table entries for commands that need no session state.
+func statelessCommands(cmds []frontend.Answer) (rows []commandEntry) {
+	for _, a := range cmds {
+		rows = append(rows, commandEntry{Name: a.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
 			return a.Run(&c.w, args)
 		}})
 	}
 	return rows
 }
 
-// help answers HELP of a container.
+// help returns the handler for a container command's HELP subcommand.
 func help(container, text string) handler {
 	return func(_ context.Context, c *session, _ [][]byte) error {
 		frontend.Help(&c.w, container, strings.Split(text, "\n")...)
@@ -44,20 +44,19 @@ func help(container, text string) handler {
 	}
 }
 
-// runsInPause reports whether a command runs while clients are paused: those that sentinels send each
-// other, since a client must not keep them from deciding, and CLIENT UNPAUSE.
+// runsInPause reports whether cmd is exempt from CLIENT PAUSE. The exemptions are CLIENT UNPAUSE and
+// peer traffic, since a client must not be able to block consensus.
 func runsInPause(cmd *command) bool {
 	return slices.Contains([]string{"PUBLISH", "SENTINEL IS-MASTER-DOWN-BY-ADDR", "SENTINEL IS-PRIMARY-DOWN-BY-ADDR",
 		"SENTINEL RAFT", "CLIENT UNPAUSE"}, cmd.Name)
 }
 
-// lowerWord returns an option in small letters, "" if it is longer than any that exists.
-func lowerWord(b []byte) string {
-	if len(b) > longestName {
+// lowerOption returns b in lower case, or "" if it is too long to be a valid option.
+func lowerOption(b []byte) string {
+	if len(b) > maxOptionLen {
 		return ""
 	}
 	return strings.ToLower(string(b))
 }
 
-// longestName bounds what is lower-cased to look a word up.
-const longestName = 64
+const maxOptionLen = 64

@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// Every command says in one sentence what it does, and what is said of sentinels alone is there.
+// Every command has a summary, and every documented sentinel command exists.
 func TestCommandsAreDescribed(t *testing.T) {
 	table := portCommands()
 	table.Each(func(cmd *command) {
@@ -17,7 +17,7 @@ func TestCommandsAreDescribed(t *testing.T) {
 	})
 	for _, d := range frontend.OfSentinel.Docs() {
 		if table.Named([]byte(strings.Replace(d.Name, " ", "|", 1))) == nil {
-			t.Errorf("%s is described, and no command", d.Name)
+			t.Errorf("%s is documented but not in the command table", d.Name)
 		}
 	}
 }

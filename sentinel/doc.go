@@ -1,39 +1,38 @@
-// Package sentinel carries out what package failover decides, and serves the clients of a sentinel.
+// Package sentinel runs a sentinel: it performs the I/O for the state machine in package failover and
+// serves clients.
 //
-// It has three kinds of goroutines. The loop (loop.go) owns a [failover.Machine]: it gives the machine
-// one event after the other, and carries out the actions that come back. Each link (package link) talks to a
-// data node or another sentinel. Each session (session.go) serves a client of the sentinel port. Links
-// and sessions never touch the machine: they send events to the loop's queue, or functions for the loop
-// to run. Package quorum puts commands into the log that all sentinels share. A committed command comes
-// back to the loop as an event.
+// There are three kinds of goroutines. The event loop (loop.go) owns a [failover.Machine], feeds it one
+// event at a time and executes the actions it returns. Each link (package link) maintains a connection
+// to a data node or peer sentinel. Each session (session.go) serves one client. Links and sessions
+// never access the state machine directly: they queue events or closures for the event loop. Package
+// quorum appends commands to the Raft log, and committed commands reach the event loop as events.
 //
-// The loop calls nothing that blocks: files, host names, scripts and proposals have goroutines of their
-// own. [Sentinel.Run] owns them all and returns when they have ended.
+// The event loop makes no blocking calls. File I/O, DNS lookups, scripts and Raft proposals run in
+// separate goroutines, all owned and awaited by [Sentinel.Run].
 //
-// Reading order: sentinel.go (the types), run.go (start and end), loop.go, act.go (from an action to the
-// network) and reports.go (from the network to an event); node_links.go; session.go, dispatch.go and
-// outbox.go, then a file of commands for each family. Package config reads and writes sentinel.conf.
+// Reading order: sentinel.go (types), run.go (startup and shutdown), loop.go, act.go (actions to
+// network I/O), reports.go (network input to events), node_links.go, session.go, dispatch.go,
+// outbox.go, and then commands_*.go. Package config reads and writes sentinel.conf.
 //
-// The package does not depend on the data server, nor on the Raft library.
+// The package does not import the data server or the Raft library.
 //
-// # What an idle sentinel costs
+// # Idle CPU usage
 //
-// The cost is the number of its wake-ups. So routine work is rare and done together:
+// Wake-ups dominate the cost of an idle sentinel, so periodic work is infrequent and batched:
+//   - A master is pinged once a second, or ten times per down-after-milliseconds if that is under ten
+//     seconds. Replicas are pinged along with their master. Peers are pinged once a second, along with
+//     the next master due.
+//   - Hello messages published on a master propagate to its replicas. A synced replica is sent one
+//     directly only every fifth period, provided the sentinel cluster is formed, the master is healthy
+//     and no Redis Sentinel is present.
+//   - Replicas can only be discovered from a live master. The Raft leader polls each master every 900
+//     ms (INFO replication); followers learn of replicas from the Raft log.
+//   - The leader sends heartbeats every 100 to 200 ms and has a 400 ms leader lease. Followers start an
+//     election 500 to 750 ms after the last heartbeat.
 //
-//   - A master is pinged once a second, and ten times within down-after-milliseconds if that is
-//     shorter than ten seconds. Replicas are pinged with their master, and other sentinels once a
-//     second with the next master that is due.
-//   - A hello that is published on a master also arrives at its replicas. A replica in sync gets one
-//     of its own only in every fifth period, as long as the cluster is formed, the master is well and
-//     there is no sentinel of Redis.
-//   - Only a master can name its replicas, and not any more when it is dead. The Raft leader asks
-//     each master every 900 ms (INFO replication). The others learn the replicas from the log.
-//   - The leader sends heartbeats every 100 to 200 ms, and leads for 400 ms without an answer. The
-//     others become candidates 500 to 750 ms after the last one.
-//
-// A sentinel that starts opens 64 links at a time. A link makes room for the next one at the node's first
-// reply, or after 200 ms, so that nodes that cannot be reached do not delay the others. The Pub/Sub link
-// of a node is opened when its command link is up.
+// At startup, at most 64 links connect concurrently. A link releases its slot on the node's first reply
+// or after 200 ms, so unreachable nodes do not delay the rest. A node's Pub/Sub link is opened once its
+// command link is up.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/
 package sentinel

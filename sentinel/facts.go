@@ -9,34 +9,33 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// ownFacts are the facts about this sentinel itself, and the addresses of the others. They are gathered
-// outside the loop, since that may block.
+// ownFacts holds diagnostic data about this sentinel, plus its peers' addresses. Collecting it may
+// block, so that is done outside the event loop.
 type ownFacts struct {
-	name func(id string) string // host:port of a sentinel
+	name func(id string) string // maps a sentinel ID to host:port
 	self diagnosis.Sentinel
-	// twins are the addresses of sentinels that have the myid of another one, by that.
-	twins map[string]string
+	// duplicateIDs maps a myid to the address of a second sentinel that uses it.
+	duplicateIDs map[string]string
 }
 
 func (s *Sentinel) ownFacts() ownFacts {
-	w := ownFacts{name: s.peerNames(), twins: s.quorum.Twins()}
+	w := ownFacts{name: s.peerNames(), duplicateIDs: s.quorum.Twins()}
 	st := s.quorum.Status()
-	w.self = diagnosis.Sentinel{Addr: s.announcedAddr(), Self: true, Up: true, Store: st.Store.Kind, StoreText: st.Store.Text, Twin: w.twins[s.id]}
-	w.self.FullIn, w.self.SlowWrites = s.room.fullIn(), s.quorum.SlowWrites()
+	w.self = diagnosis.Sentinel{Addr: s.announcedAddr(), Self: true, Up: true, Store: st.Store.Kind, StoreText: st.Store.Text, Twin: w.duplicateIDs[s.id]}
+	w.self.FullIn, w.self.SlowWrites = s.diskSpace.fullIn(), s.quorum.SlowWrites()
 	if expires := s.opts.CertificateExpires; expires != nil {
 		w.self.Expires = expires()
 	}
 	return w
 }
 
-// facts returns everything that this sentinel knows of a master and its set; nil if there is no master of
-// that name.
+// facts returns the diagnostic data for a replica set, or nil if the name is unknown.
 func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 	f := lp.m.Facts(time.Now(), name)
 	if f == nil {
 		return nil
 	}
-	f.Via, f.NotLed = w.self.Addr, lp.notLed[name]
+	f.Via, f.NotLed = w.self.Addr, lp.clusterErrors[name]
 	for i := range f.Sentinels {
 		s := &f.Sentinels[i]
 		if s.Self {
@@ -45,39 +44,39 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 			s.SaysDown, s.ClockOff, s.Ignored = seen.SaysDown, seen.ClockOff, seen.Ignored
 			continue
 		}
-		s.Twin = w.twins[s.ID]
+		s.Twin = w.duplicateIDs[s.ID]
 		if n := lp.links[failover.Node{Sentinel: s.ID}]; n != nil && !s.Up {
 			s.Language = n.tlsMismatch
 		}
 	}
-	nodes := lp.nodesOf(lp.m.Agreed().Master(name)) // in the same order
-	lp.said(&f.Master, nodes[0])
+	nodes := lp.nodesOf(lp.m.Agreed().Master(name)) // the master, then the replicas in f.Replicas order
+	lp.addLinkFacts(&f.Master, nodes[0])
 	for i := range f.Replicas {
-		lp.said(&f.Replicas[i], nodes[i+1])
+		lp.addLinkFacts(&f.Replicas[i], nodes[i+1])
 	}
 	return f
 }
 
-// said adds a server's own words: its last error and its INFO.
-func (lp *loop) said(s *diagnosis.Server, node failover.Node) {
+// addLinkFacts adds the node's last error reply and cached INFO to s.
+func (lp *loop) addLinkFacts(s *diagnosis.Server, node failover.Node) {
 	n := lp.links[node]
 	if n == nil {
 		return
 	}
-	if s.Text = cmp.Or(s.Text, n.reason); s.Trouble == string(failover.TroubleDenied) {
-		s.Text = cmp.Or(s.Text, n.noInfo)
+	if s.Text = cmp.Or(s.Text, n.lastError); s.Trouble == string(failover.TroubleDenied) {
+		s.Text = cmp.Or(s.Text, n.infoError)
 	}
-	if strings.HasPrefix(s.Text, "NOAUTH") && lp.s.loginOf(node, n.set.get().Greeting).pass != "" {
-		s.Text = "WRONGPASS" // AUTH was refused before: PING answers NOAUTH in that case, too
+	if strings.HasPrefix(s.Text, "NOAUTH") && lp.s.credentialsFor(node, n.settings.get().Greeting).pass != "" {
+		s.Text = "WRONGPASS" // NOAUTH despite a configured password means that AUTH failed
 	}
-	s.LockedOut = lp.lockedOut(node)
+	s.LockedOut = lp.authError(node)
 	if !n.infoAt.IsZero() {
-		s.Info, s.Trend = n.said, n.past.Trend(n.infoAt, &n.said)
+		s.Info, s.Trend = n.parsedInfo, n.history.Trend(n.infoAt, &n.parsedInfo)
 	}
 }
 
-// peerNames returns a function that returns host:port of a sentinel, or the start of its id if that is
-// unknown.
+// peerNames returns a function that maps a sentinel ID to host:port, or to an ID prefix if the address
+// is unknown.
 func (s *Sentinel) peerNames() func(id string) string {
 	addrs := map[string]string{s.id: s.announcedAddr()}
 	for _, p := range s.quorum.Peers() {

@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// The tests of clusters find what sentinels must not do when they take one over.
+// The Redis Cluster supervision tests must detect each seeded bug.
 func TestFailpointsAreFound(t *testing.T) {
 	for _, m := range []failpoint.Bug{failpoint.MostMasters, failpoint.SameNumbers} {
 		m.MustBeFound(t, "^Test(AllMastersPromise|MastersPromiseLate)$")

@@ -17,42 +17,41 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
-// fakeSet is a replication set of scripted data nodes: each knows its role and
-// whom it follows, and their offsets follow their masters' at once.
+// fakeSet is a replica set of fake data nodes with instantaneous replication.
 type fakeSet struct {
 	net    *memnet.Network
-	shards *fakeCluster // that the set is a shard of; nil: it is none
-	slots  string       // that it serves there
+	shards *fakeCluster // the Redis Cluster this shard belongs to, if any
+	slots  string       // the shard's slot range
 
 	mu    sync.Mutex // guards what follows and the nodes
 	nodes []*fakeNode
 }
 
-// fakeNode answers what a sentinel asks of Redis.
+// fakeNode implements the Redis commands that a sentinel uses.
 type fakeNode struct {
 	set  *fakeSet
 	host *memnet.Host
 	ip   string
 
-	pass   string // what AUTH must say; empty: nobody needs to log in
-	alive  bool
-	runs   int    // times started; the run id names it
-	master string // ip it follows; empty: it is a master
-	offset int64
-	link   map[*fakeClient]bool
-	said   []string // SLAVEOF commands taken
-	obeys  fakeOrders
-	// readyAt is when it begins to promise that it obeys.
+	pass           string // requirepass; empty disables authentication
+	alive          bool
+	runs           int    // number of starts; part of the run ID
+	master         string // IP of this node's master; empty on a master
+	offset         int64
+	clients        map[*fakeClient]bool
+	replicaOfCalls []string // arguments of each SLAVEOF received
+	supervision    fakeSupervision
+	// Until readyAt, the node replies LOADING to CLUSTER OBEY.
 	readyAt time.Time
 }
 
 // fakeClient is one connection to a fakeNode.
 type fakeClient struct {
-	node *fakeNode
-	conn net.Conn
-	out  chan []byte // never closed; bounded like a socket buffer, more is lost
-	sub  bool
-	in   bool // logged in
+	node          *fakeNode
+	conn          net.Conn
+	out           chan []byte // never closed; output is dropped when it is full
+	sub           bool
+	authenticated bool
 
 	multi  bool
 	queued [][]string
@@ -63,7 +62,7 @@ func newFakeSet(n *memnet.Network, prefix string, count int) *fakeSet {
 	s := &fakeSet{net: n}
 	for i := range count {
 		ip := fmt.Sprintf("%s.%d", prefix, i+1)
-		node := &fakeNode{set: s, host: n.Host(ip), ip: ip, offset: 1000, link: map[*fakeClient]bool{}}
+		node := &fakeNode{set: s, host: n.Host(ip), ip: ip, offset: 1000, clients: map[*fakeClient]bool{}}
 		if i > 0 {
 			node.master = s.nodes[0].ip
 		}
@@ -72,7 +71,7 @@ func newFakeSet(n *memnet.Network, prefix string, count int) *fakeSet {
 	return s
 }
 
-// start lets the node serve; a node that was killed comes back in the role it had.
+// start starts the node. A killed node restarts in its previous role.
 func (n *fakeNode) start(t *testing.T) {
 	t.Helper()
 	ln, err := n.host.Listen(":6379")
@@ -91,29 +90,28 @@ func (n *fakeNode) start(t *testing.T) {
 			}
 			c := &fakeClient{node: n, conn: conn, out: make(chan []byte, 1000)}
 			n.set.mu.Lock()
-			n.link[c] = true
+			n.clients[c] = true
 			n.set.mu.Unlock()
 			go c.serve()
 		}
 	}()
 }
 
-// kill is kill -9.
+// kill simulates kill -9.
 func (n *fakeNode) kill() {
 	n.host.Kill()
 	n.set.mu.Lock()
 	defer n.set.mu.Unlock()
 	n.alive = false
-	clear(n.link)
+	clear(n.clients)
 }
 
-// setPassword changes the password, as CONFIG SET requirepass does, and then ends all
-// connections, as a network may.
+// setPassword changes the password like CONFIG SET requirepass, then drops all connections.
 func (n *fakeNode) setPassword(pass string) {
 	n.set.mu.Lock()
 	defer n.set.mu.Unlock()
 	n.pass = pass
-	for c := range n.link {
+	for c := range n.clients {
 		c.conn.Close()
 	}
 }
@@ -125,7 +123,7 @@ func (c *fakeClient) serve() {
 		close(done)
 		c.conn.Close()
 		c.node.set.mu.Lock()
-		delete(c.node.link, c)
+		delete(c.node.clients, c)
 		c.node.set.mu.Unlock()
 	}()
 	var p resp.Parser
@@ -178,62 +176,62 @@ func (c *fakeClient) writeAll(done chan struct{}) {
 	}
 }
 
-// execute answers one command, MULTI and EXEC included.
-func (c *fakeClient) execute(words []string) []byte {
+// execute runs one command, handling MULTI and EXEC, and returns the reply.
+func (c *fakeClient) execute(args []string) []byte {
 	var w resp.Writer
-	words[0] = strings.ToUpper(words[0])
+	args[0] = strings.ToUpper(args[0])
 	switch {
-	case words[0] == "MULTI":
+	case args[0] == "MULTI":
 		c.multi = true
 		w.Status("OK")
-	case words[0] == "EXEC":
+	case args[0] == "EXEC":
 		w.Array(len(c.queued))
 		for _, q := range c.queued {
 			w.Raw(c.run(q))
 		}
 		c.multi, c.queued = false, nil
 	case c.multi:
-		c.queued = append(c.queued, words)
+		c.queued = append(c.queued, args)
 		w.Status("QUEUED")
 	default:
-		return c.run(words)
+		return c.run(args)
 	}
 	return w.Buf
 }
 
-func (c *fakeClient) run(words []string) []byte {
+func (c *fakeClient) run(args []string) []byte {
 	n, w := c.node, resp.Writer{}
 	n.set.mu.Lock()
 	defer n.set.mu.Unlock()
-	if words[0] == "AUTH" && n.pass != "" {
-		if words[len(words)-1] != n.pass {
+	if args[0] == "AUTH" && n.pass != "" {
+		if args[len(args)-1] != n.pass {
 			w.Error("WRONGPASS invalid username-password pair or user is disabled.")
 			return w.Buf
 		}
-		c.in = true
+		c.authenticated = true
 		w.Status("OK")
 		return w.Buf
 	}
-	if n.pass != "" && !c.in {
+	if n.pass != "" && !c.authenticated {
 		w.Error("NOAUTH Authentication required.")
 		return w.Buf
 	}
-	switch words[0] {
+	switch args[0] {
 	case "PING":
 		w.Status("PONG")
 	case "INFO":
 		w.BulkString(n.info())
 	case "PUBLISH":
-		w.Int(n.publish(words[2]))
+		w.Int(n.publish(args[2]))
 	case "SUBSCRIBE":
 		c.sub = true
 		w.Array(3)
 		w.BulkString("subscribe")
-		w.BulkString(words[1])
+		w.BulkString(args[1])
 		w.Int(1)
 	case "SLAVEOF", "REPLICAOF":
-		n.said = append(n.said, strings.Join(words[1:], " "))
-		if n.master = words[1]; strings.EqualFold(words[1], "no") {
+		n.replicaOfCalls = append(n.replicaOfCalls, strings.Join(args[1:], " "))
+		if n.master = args[1]; strings.EqualFold(args[1], "no") {
 			n.master = ""
 		}
 		w.Status("OK")
@@ -242,9 +240,9 @@ func (c *fakeClient) run(words []string) []byte {
 	case "CONFIG":
 		w.Error("ERR The server is running without a config file")
 	case "CLUSTER":
-		n.order(&w, words[1:])
+		n.clusterCommand(&w, args[1:])
 	default:
-		w.Error("ERR unknown command '" + words[0] + "'")
+		w.Error("ERR unknown command '" + args[0] + "'")
 	}
 	return w.Buf
 }
@@ -261,7 +259,7 @@ func (n *fakeNode) publish(payload string) (count int64) {
 		if other != n && other.master != n.ip {
 			continue
 		}
-		for c := range other.link {
+		for c := range other.clients {
 			if c.sub {
 				count++
 				c.write(w.Buf)
@@ -273,7 +271,7 @@ func (n *fakeNode) publish(payload string) (count int64) {
 
 func (n *fakeNode) info() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Server\r\nredis_version:7.0.15\r\nrun_id:%s\r\n\r\n# Replication\r\n%s", n.id(n.runs), n.standing())
+	fmt.Fprintf(&b, "# Server\r\nredis_version:7.0.15\r\nrun_id:%s\r\n\r\n# Replication\r\n%s", n.id(n.runs), n.clusterInfo())
 	if n.master == "" {
 		b.WriteString("role:master\r\n")
 		i := 0
@@ -296,20 +294,20 @@ func (n *fakeNode) info() string {
 	return b.String()
 }
 
-// id is made of the address and a number.
+// id derives a 40-character ID from the node's IP address and number.
 func (n *fakeNode) id(number int) string {
 	ip := netip.MustParseAddr(n.ip).As4()
 	return fmt.Sprintf("%08x%032x", ip, number)
 }
 
-// linked says whether the node's master is there and a master.
+// linked reports whether the node's master is running and has the master role.
 func (n *fakeNode) linked() bool {
 	return slices.ContainsFunc(n.set.nodes, func(m *fakeNode) bool {
 		return m.ip == n.master && m.alive && m.master == ""
 	})
 }
 
-// masters lists the nodes that are up and say they are master.
+// masters returns the IPs of the running nodes that have the master role.
 func (s *fakeSet) masters() (ips []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -321,8 +319,8 @@ func (s *fakeSet) masters() (ips []string) {
 	return ips
 }
 
-// follows answers whom a node follows.
-func (s *fakeSet) follows(i int) string {
+// masterOf returns the IP that node i replicates from, or "" if it is a master.
+func (s *fakeSet) masterOf(i int) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.nodes[i].master

@@ -15,75 +15,75 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// fakeCluster is a Redis Cluster of scripted nodes that obey sentinels. What one of them is told, all
-// know at once.
+// fakeCluster is a Redis Cluster of fake nodes that accept sentinel supervision. Gossip is not
+// simulated.
 type fakeCluster struct {
 	sets  []*fakeSet
-	nodes string // the answer to CLUSTER NODES before the sentinels have changed anything
+	nodes string // the CLUSTER NODES reply, fixed at the initial topology
 }
 
-// fakeOrders is what a node was told by sentinels.
-type fakeOrders struct {
+// fakeSupervision is the supervision state that a node last received from the sentinels.
+type fakeSupervision struct {
 	log           string
 	change, epoch uint64
 }
 
-// nodeID names a node in the cluster.
+// nodeID returns the node's Redis Cluster ID.
 func (n *fakeNode) nodeID() string { return n.id(0) }
 
-// loadFor has the node put off its promise for that long from now.
+// loadFor makes the node reply LOADING to CLUSTER OBEY for the next d.
 func (n *fakeNode) loadFor(d time.Duration) {
 	n.set.mu.Lock()
 	defer n.set.mu.Unlock()
 	n.readyAt = time.Now().Add(d)
 }
 
-// standing is what INFO says of the cluster.
-func (n *fakeNode) standing() string {
+// clusterInfo returns the cluster fields of INFO.
+func (n *fakeNode) clusterInfo() string {
 	if n.set.shards == nil {
 		return ""
 	}
-	text := fmt.Sprintf("cluster_enabled:1\r\ncluster_node:%s\r\ncluster_change:%d\r\n", n.nodeID(), n.obeys.change)
-	if n.obeys.log != "" {
-		text += fmt.Sprintf("cluster_sentinels:%s\r\ncluster_epoch:%d\r\ncluster_question:%d\r\n", n.obeys.log, n.obeys.epoch, time.Now().UnixMilli())
+	text := fmt.Sprintf("cluster_enabled:1\r\ncluster_node:%s\r\ncluster_change:%d\r\n", n.nodeID(), n.supervision.change)
+	if n.supervision.log != "" {
+		text += fmt.Sprintf("cluster_sentinels:%s\r\ncluster_epoch:%d\r\ncluster_question:%d\r\n", n.supervision.log, n.supervision.epoch, time.Now().UnixMilli())
 	}
 	return text
 }
 
-// order answers a subcommand of CLUSTER. The caller holds the lock of the node's set.
-func (n *fakeNode) order(w *resp.Writer, words []string) {
-	number := func(i int) uint64 { v, _ := strconv.ParseUint(words[i], 10, 64); return v }
+// clusterCommand executes a CLUSTER subcommand. n.set.mu must be held.
+func (n *fakeNode) clusterCommand(w *resp.Writer, args []string) {
+	number := func(i int) uint64 { v, _ := strconv.ParseUint(args[i], 10, 64); return v }
 	switch {
 	case n.set.shards == nil:
 		w.Error("ERR This instance has cluster support disabled")
 		return
-	case words[0] == "NODES":
+	case args[0] == "NODES":
 		w.BulkString(n.set.shards.nodes)
 		return
-	case words[0] == "INFO":
+	case args[0] == "INFO":
 		w.BulkString("cluster_current_epoch:1\r\n")
 		return
-	case words[0] == "OBEY" || words[0] == "FREE":
-		if number(2) < n.obeys.change || number(2) == n.obeys.change && n.obeys.log != words[1] {
+	case args[0] == "OBEY" || args[0] == "FREE":
+		if number(2) < n.supervision.change || number(2) == n.supervision.change && n.supervision.log != args[1] {
 			w.Error("ERR This order is outdated")
 			return
 		}
-		if words[0] == "OBEY" && time.Now().Before(n.readyAt) {
+		if args[0] == "OBEY" && time.Now().Before(n.readyAt) {
 			w.Error("LOADING Redis is loading the dataset in memory")
 			return
 		}
-		if n.obeys = (fakeOrders{change: number(2)}); words[0] == "OBEY" {
-			n.obeys.log = words[1]
+		if n.supervision = (fakeSupervision{change: number(2)}); args[0] == "OBEY" {
+			n.supervision.log = args[1]
 		}
-	case number(3) < n.obeys.epoch:
+	case number(3) < n.supervision.epoch:
 		w.Error("ERR This order is outdated")
 		return
-	case words[0] == "LEAD":
-		n.obeys.epoch, n.master = number(3), ""
-	case words[0] == "FOLLOW":
-		n.obeys = fakeOrders{words[1], number(2), number(3)}
+	case args[0] == "LEAD":
+		n.supervision.epoch, n.master = number(3), ""
+	case args[0] == "FOLLOW":
+		n.supervision = fakeSupervision{args[1], number(2), number(3)}
 		for _, m := range n.set.nodes {
-			if m.nodeID() == words[4] {
+			if m.nodeID() == args[4] {
 				n.master = m.ip
 			}
 		}
@@ -91,9 +91,9 @@ func (n *fakeNode) order(w *resp.Writer, words []string) {
 	w.Status("OK")
 }
 
-// inShards runs f when three sentinels lead a cluster of this number of masters with a replica each. Between
-// sentinels packets take half a millisecond, and what goes to their disks takes two.
-func inShards(t *testing.T, count int, f func(w *world, c *fakeCluster)) {
+// withShards runs f once three sentinels supervise a Redis Cluster of count shards with one replica
+// each. Latency is 0.5 ms between sentinels and 2 ms per disk write.
+func withShards(t *testing.T, count int, f func(w *testEnv, c *fakeCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
@@ -118,9 +118,9 @@ func inShards(t *testing.T, count int, f func(w *world, c *fakeCluster)) {
 			}
 		}
 		c.nodes = nodes.String()
-		w := &world{t: t, net: n, set: c.sets[0]}
+		w := &testEnv{t: t, net: n, set: c.sets[0]}
 		defer func() {
-			for _, s := range w.sens {
+			for _, s := range w.sentinels {
 				s.kill()
 			}
 			for _, set := range c.sets {
@@ -131,48 +131,48 @@ func inShards(t *testing.T, count int, f func(w *world, c *fakeCluster)) {
 		}()
 		first := addrOf(c.sets[0].nodes[0].ip)
 		for i := range 3 {
-			x := &worldSentinel{w: w, n: i, host: n.Host(fmt.Sprintf("10.0.2.%d", i+1)), disk: NewMemoryDisk()}
+			x := &testSentinel{w: w, n: i, host: n.Host(fmt.Sprintf("10.0.2.%d", i+1)), disk: NewMemoryDisk()}
 			x.disk.SetDelay(2 * time.Millisecond)
 			x.tune = func(conf *Config) {
 				m := &conf.Initial.Masters[0]
 				m.Name, m.Addr, m.First = "orders", first, first
 			}
-			for _, y := range w.sens {
+			for _, y := range w.sentinels {
 				n.Delay(x.host.IP(), y.host.IP(), 500*time.Microsecond, 0)
 				n.Delay(y.host.IP(), x.host.IP(), 500*time.Microsecond, 0)
 			}
-			w.sens = append(w.sens, x)
+			w.sentinels = append(w.sentinels, x)
 			x.start()
 		}
-		c.awaitLed(w)
+		c.awaitSupervised(w)
 		f(w, c)
 	})
 }
 
-// awaitLed waits until the sentinels lead the cluster.
-func (c *fakeCluster) awaitLed(w *world) {
+// awaitSupervised waits until the sentinels supervise the cluster.
+func (c *fakeCluster) awaitSupervised(w *testEnv) {
 	w.t.Helper()
-	for start := time.Now(); !c.led(w); time.Sleep(200 * time.Millisecond) {
+	for start := time.Now(); !c.supervised(w); time.Sleep(200 * time.Millisecond) {
 		if time.Since(start) > time.Minute {
-			disobey := 0
-			c.all(func(n *fakeNode) bool { disobey += bit.Of(n.obeys.log == ""); return true })
+			unsupervised := 0
+			c.all(func(n *fakeNode) bool { unsupervised += bit.Of(n.supervision.log == ""); return true })
 			known := ""
-			for _, x := range w.sens {
+			for _, x := range w.sentinels {
 				masters, replicas := 0, 0
 				x.eachShard(func(m *failover.Master) { masters++; replicas += len(m.Replicas) })
 				known += fmt.Sprintf(" %d+%d", masters, replicas)
 			}
-			w.t.Fatalf("the sentinels do not lead the cluster: %d nodes do not obey; masters and replicas known:%s\n%s", disobey, known, w.state())
+			w.t.Fatalf("%d cluster nodes are still unsupervised; known masters+replicas per sentinel:%s\n%s", unsupervised, known, w.state())
 		}
 	}
 }
 
-// led reports whether each sentinel knows all shards with their replicas, and each node obeys.
-func (c *fakeCluster) led(w *world) bool {
-	if !c.all(func(n *fakeNode) bool { return n.obeys.log != "" }) {
+// supervised reports whether every node is supervised and every sentinel knows all shards and replicas.
+func (c *fakeCluster) supervised(w *testEnv) bool {
+	if !c.all(func(n *fakeNode) bool { return n.supervision.log != "" }) {
 		return false
 	}
-	for _, x := range w.sens {
+	for _, x := range w.sentinels {
 		known := 0
 		x.eachShard(func(m *failover.Master) { known += len(m.Replicas) })
 		if known < len(c.sets) {
@@ -183,7 +183,7 @@ func (c *fakeCluster) led(w *world) bool {
 }
 
 // eachShard calls f with all masters that a sentinel knows.
-func (x *worldSentinel) eachShard(f func(m *failover.Master)) {
+func (x *testSentinel) eachShard(f func(m *failover.Master)) {
 	_ = x.s.do(context.Background(), func(lp *loop) {
 		for i := range lp.m.Agreed().Masters {
 			f(&lp.m.Agreed().Masters[i])
@@ -191,13 +191,13 @@ func (x *worldSentinel) eachShard(f func(m *failover.Master)) {
 	})
 }
 
-// all reports whether something is so for each node that runs.
-func (c *fakeCluster) all(so func(*fakeNode) bool) bool {
+// all reports whether pred holds for every running node.
+func (c *fakeCluster) all(pred func(*fakeNode) bool) bool {
 	for _, set := range c.sets {
 		set.mu.Lock()
 		ok := true
 		for _, n := range set.nodes {
-			ok = ok && (!n.alive || so(n))
+			ok = ok && (!n.alive || pred(n))
 		}
 		set.mu.Unlock()
 		if !ok {

@@ -19,17 +19,17 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// httpPort is the port of sentinel http-port, closed at first.
+// httpPort creates the dashboard's HTTP server, which does not listen until openHTTP is called.
 func (s *Sentinel) httpPort() *web.Port {
-	return &web.Port{Handler: func() http.Handler { return dashboard.New(&observer{s}) }, Admit: s.admitHTTP, Log: s.log,
+	return &web.Port{Handler: func() http.Handler { return dashboard.New(&dashboardSource{s}) }, Admit: s.admitHTTP, Log: s.log,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
-			place := s.place()
-			place.Kind = "http"
-			return s.listeners.On(ctx, place, port)
+			listen := s.listenConfig()
+			listen.Kind = "http"
+			return s.listeners.On(ctx, listen, port)
 		}}
 }
 
-// openHTTP opens the port as the configuration has it now.
+// openHTTP applies the current http-port setting.
 func (s *Sentinel) openHTTP(ctx context.Context) error {
 	c := s.settings()
 	if c.TLSPort == 0 {
@@ -38,23 +38,23 @@ func (s *Sentinel) openHTTP(ctx context.Context) error {
 	return s.http.Open(ctx, c.HTTPPort, s.listeners.Secure)
 }
 
-// admitHTTP refuses clients of other machines while protected-mode is in force.
+// admitHTTP rejects remote clients while protected mode is in effect.
 func (s *Sentinel) admitHTTP(context.Context) error {
 	if s.protected() {
-		return errors.New("protected-mode is on and there is no password: only this machine may ask")
+		return errors.New("protected-mode is on and no password is set: only local clients are accepted")
 	}
 	return nil
 }
 
-// observer gives the dashboard access to the sentinel.
-type observer struct{ s *Sentinel }
+// dashboardSource implements [dashboard.Source] for a sentinel.
+type dashboardSource struct{ s *Sentinel }
 
-// mastersAtOnce is how many masters are described in one turn of the loop, so that a page does not make
-// the loop miss a deadline.
-const mastersAtOnce = 50
+// masterBatchSize limits the masters processed per event-loop iteration, so that rendering a page does
+// not delay timers.
+const masterBatchSize = 50
 
 // State implements [dashboard.Source].
-func (o *observer) State(ctx context.Context) (*overview.State, error) {
+func (o *dashboardSource) State(ctx context.Context) (*overview.State, error) {
 	s := o.s
 	now := time.Now()
 	st := &overview.State{
@@ -75,10 +75,10 @@ func (o *observer) State(ctx context.Context) (*overview.State, error) {
 		return nil, err
 	}
 	w := s.ownFacts()
-	for some := range slices.Chunk(names, mastersAtOnce) {
+	for batch := range slices.Chunk(names, masterBatchSize) {
 		if err := s.do(ctx, func(lp *loop) {
 			v := lp.view(w)
-			for _, n := range some {
+			for _, n := range batch {
 				if m, ok := v.Master(n); ok {
 					st.Masters = append(st.Masters, m)
 				}
@@ -90,20 +90,20 @@ func (o *observer) State(ctx context.Context) (*overview.State, error) {
 	return st, nil
 }
 
-// view is for the loop alone.
+// view returns a view of the current state. It may be used only on the event loop.
 func (lp *loop) view(w ownFacts) overview.View {
 	return overview.View{
 		Now: time.Now(), Wall: lp.s.opts.Wall, Machine: lp.m, Name: w.name,
 		Facts: func(name string) *diagnosis.Facts { return lp.facts(w, name) },
 		Server: func(n failover.Node) (failover.Info, time.Time) {
 			if l := lp.links[n]; l != nil {
-				return l.said, l.infoAt
+				return l.parsedInfo, l.infoAt
 			}
 			return failover.Info{}, time.Time{}
 		},
 		Beyond: func(n failover.Node, offset int64) (time.Time, bool) {
 			if l := lp.links[n]; l != nil {
-				return l.stream.Beyond(offset)
+				return l.offsets.Beyond(offset)
 			}
 			return time.Time{}, false
 		},
@@ -111,18 +111,18 @@ func (lp *loop) view(w ownFacts) overview.View {
 }
 
 // News implements [dashboard.Source].
-func (o *observer) News(ctx context.Context, name string) error {
+func (o *dashboardSource) News(ctx context.Context, name string) error {
 	names := []string{name}
 	if name == "" {
 		if err := o.s.do(ctx, func(lp *loop) { names = lp.m.Names() }); err != nil {
 			return err
 		}
 	}
-	return o.s.news(ctx, names...)
+	return o.s.refreshInfo(ctx, names...)
 }
 
 // Master implements [dashboard.Source].
-func (o *observer) Master(ctx context.Context, name string) (m overview.Master, err error) {
+func (o *dashboardSource) Master(ctx context.Context, name string) (m overview.Master, err error) {
 	known, w := false, o.s.ownFacts()
 	err = o.s.do(ctx, func(lp *loop) {
 		lp.step(failover.Look{At: time.Now(), Master: name})
@@ -137,30 +137,30 @@ func (o *observer) Master(ctx context.Context, name string) (m overview.Master, 
 }
 
 // Failovers implements [dashboard.Source].
-func (o *observer) Failovers(ctx context.Context, name string, count int) (fs []overview.Failover, err error) {
+func (o *dashboardSource) Failovers(ctx context.Context, name string, count int) (fs []overview.Failover, err error) {
 	w := o.s.ownFacts()
 	err = o.s.do(ctx, func(lp *loop) { fs = lp.view(w).Failovers(name, count) })
 	return fs, err
 }
 
 // Finished implements [dashboard.Source].
-func (o *observer) Finished(ctx context.Context) (fs []overview.Finished, err error) {
+func (o *dashboardSource) Finished(ctx context.Context) (fs []overview.Finished, err error) {
 	err = o.s.do(ctx, func(lp *loop) { fs = lp.view(ownFacts{}).Finished(o.s.opts.Wall(o.s.started)) })
 	return fs, err
 }
 
 // Events implements [dashboard.Source].
-func (o *observer) Events(name string, after int64, count int) ([]overview.Event, <-chan struct{}) {
-	noted, more := o.s.journal.About(name, after, count)
-	events := make([]overview.Event, 0, len(noted))
-	for _, e := range noted {
+func (o *dashboardSource) Events(name string, after int64, count int) ([]overview.Event, <-chan struct{}) {
+	entries, more := o.s.journal.About(name, after, count)
+	events := make([]overview.Event, 0, len(entries))
+	for _, e := range entries {
 		events = append(events, overview.Event{ID: e.ID, At: e.At.Round(0), Name: e.Name, Master: e.Master, Text: e.Payload})
 	}
 	return events, more
 }
 
 // Drills implements [dashboard.Source].
-func (o *observer) Drills(name string) ([]store.Entry, error) {
+func (o *dashboardSource) Drills(name string) ([]store.Entry, error) {
 	if o.s.drills == nil {
 		return nil, nil
 	}
@@ -168,7 +168,7 @@ func (o *observer) Drills(name string) ([]store.Entry, error) {
 }
 
 // Drill implements [dashboard.Source].
-func (o *observer) Drill(id string) (*drill.Report, error) {
+func (o *dashboardSource) Drill(id string) (*drill.Report, error) {
 	if o.s.drills == nil {
 		return nil, nil
 	}
@@ -176,7 +176,7 @@ func (o *observer) Drill(id string) (*drill.Report, error) {
 }
 
 // Here implements [dashboard.Source].
-func (o *observer) Here(ctx context.Context, host string) bool {
+func (o *dashboardSource) Here(ctx context.Context, host string) bool {
 	ips := []string{host}
 	if net.ParseIP(host) == nil {
 		ips, _ = o.s.opts.Lookup(ctx, host)
@@ -188,24 +188,24 @@ func (o *observer) Here(ctx context.Context, host string) bool {
 }
 
 // Strict implements [dashboard.Source].
-func (o *observer) Strict() bool { return o.s.settings().StrictDiscovery }
+func (o *dashboardSource) Strict() bool { return o.s.settings().StrictDiscovery }
 
-// Credentials implements [dashboard.Source]. It reads the file each time, so a new password counts at
-// once.
-func (o *observer) Credentials() (user, password string, ok bool, err error) {
+// Credentials implements [dashboard.Source]. It rereads the password file on every call, so changes
+// take effect immediately.
+func (o *dashboardSource) Credentials() (user, password string, ok bool, err error) {
 	c := o.s.settings()
 	if c.HTTPUser == "" || c.HTTPPasswordFile == "" {
 		return "", "", false, nil
 	}
 	if password, err = (passwords.Place{File: c.HTTPPasswordFile}).Read(); err != nil {
-		o.s.log.Error().Err(err).Msg("the password of the dashboard cannot be used: it refuses all actions")
+		o.s.log.Error().Err(err).Msg("cannot load the dashboard password: all dashboard actions are refused")
 		return "", "", false, err
 	}
 	return c.HTTPUser, password, true, nil
 }
 
 // FailOver implements [dashboard.Source].
-func (o *observer) FailOver(ctx context.Context, name, to string) error {
+func (o *dashboardSource) FailOver(ctx context.Context, name, to string) error {
 	var request failover.FailoverRequest
 	if to != "" {
 		addr, err := failover.ParseAddr(to)
@@ -214,21 +214,21 @@ func (o *observer) FailOver(ctx context.Context, name, to string) error {
 		}
 		request.To = addr
 	}
-	return o.done("failover", name, o.s.failOver(ctx, name, request))
+	return o.logAction("failover", name, o.s.failOver(ctx, name, request))
 }
 
 // Pause implements [dashboard.Source].
-func (o *observer) Pause(ctx context.Context, name string, d time.Duration) error {
-	return o.done("pause", name, o.s.change(ctx, failover.Pause{Name: name, For: d}))
+func (o *dashboardSource) Pause(ctx context.Context, name string, d time.Duration) error {
+	return o.logAction("pause", name, o.s.commit(ctx, failover.Pause{Name: name, For: d}))
 }
 
 // Resume implements [dashboard.Source].
-func (o *observer) Resume(ctx context.Context, name string) error {
-	return o.done("resume", name, o.s.change(ctx, failover.Resume{Name: name}))
+func (o *dashboardSource) Resume(ctx context.Context, name string) error {
+	return o.logAction("resume", name, o.s.commit(ctx, failover.Resume{Name: name}))
 }
 
-// done logs what somebody did through the dashboard.
-func (o *observer) done(verb, name string, err error) error {
+// logAction logs a dashboard action and converts its error for the dashboard.
+func (o *dashboardSource) logAction(verb, name string, err error) error {
 	o.s.log.Info().Err(err).Str("master", name).Str("user", o.s.settings().HTTPUser).Msgf("%s requested over HTTP", verb)
 	if err == errNoSuchMaster {
 		return dashboard.ErrNoMaster{Name: name}

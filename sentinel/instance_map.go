@@ -11,14 +11,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// fields holds the names and values of an instance map, in turn. Some clients read them by position, so
-// they are in Redis's order; all values are strings.
+// fields holds the alternating names and values of a reply such as SENTINEL MASTER. The order matches
+// Redis because some clients read fields by position.
 type fields []string
 
 func (f *fields) text(name, value string)  { *f = append(*f, name, value) }
 func (f *fields) num(name string, v int64) { f.text(name, strconv.FormatInt(v, 10)) }
 
-// ms is an age or duration in milliseconds.
+// ms appends a duration in milliseconds.
 func (f *fields) ms(name string, d time.Duration) { f.num(name, d.Milliseconds()) }
 
 func (f fields) write(w *resp.Writer) {
@@ -28,7 +28,7 @@ func (f fields) write(w *resp.Writer) {
 	}
 }
 
-// instance appends the fields with which all kinds of maps begin.
+// instance appends the leading fields common to masters, replicas and sentinels.
 func (f *fields) instance(v failover.InstanceView) {
 	f.text("name", v.Name)
 	f.text("ip", v.Addr.Host)
@@ -82,7 +82,7 @@ func masterFields(v failover.MasterView) (f fields) {
 	}
 	if v.NoLoss != "" {
 		f.text("no-loss-state", v.NoLoss)
-		f.text("no-loss-copies", joinCopies(v.Copies))
+		f.text("no-loss-copies", formatInSyncSet(v.Copies))
 	}
 	if v.NotInForce != "" {
 		f.text("not-in-force", v.NotInForce)
@@ -94,16 +94,17 @@ func masterFields(v failover.MasterView) (f fields) {
 	return f
 }
 
-// joinCopies lists copies as data servers do: ip:port=id,…
-func joinCopies(set []failover.Copy) string {
-	words := make([]string, len(set))
+// formatInSyncSet formats the in-sync set as data servers do: ip:port=id,…
+func formatInSyncSet(set []failover.Copy) string {
+	parts := make([]string, len(set))
 	for i, c := range set {
-		words[i] = c.String()
+		parts[i] = c.String()
 	}
-	return strings.Join(words, ",")
+	return strings.Join(parts, ",")
 }
 
-// trouble appends the kind of trouble, if there is any. Redis has no such field.
+// trouble appends the "trouble" field (the kind of fault), if there is a fault. The field is a Vedette
+// extension.
 func (f *fields) trouble(v failover.InstanceView) {
 	if v.Trouble != failover.TroubleNone {
 		f.text("trouble", string(v.Trouble))

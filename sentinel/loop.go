@@ -14,55 +14,56 @@ import (
 )
 
 const (
-	// eventQueue is how many reports of links may wait for the loop: those of a thousand masters
-	// in half a second. When it is full the links wait.
-	eventQueue = 8192
-	// askQueue is how many sessions may queue for the loop; others wait until there is room.
-	askQueue = 128
-	// statusPeriod is about how often the loop reads the state of the cluster, even if nothing
-	// says that it has changed. It does so with a tick if it can.
+	// reportQueueSize holds half a second of link reports for a thousand masters. Links block when the
+	// queue is full.
+	reportQueueSize = 8192
+	// callQueueSize is the number of closures that can be queued for the event loop before callers
+	// block.
+	callQueueSize = 128
+	// statusPeriod is the approximate interval at which the event loop polls the Raft status, even
+	// without a change notification. Polls share a wake-up with a tick when possible.
 	statusPeriod = time.Second
-	// lookAgain is the pause before an empty socket is checked again.
-	lookAgain = 20 * time.Millisecond
-	// settleRounds is how often settle waits for bytes in sockets, a millisecond each time.
-	settleRounds = 10
+	// socketRecheckInterval is the pause before an empty socket is checked again.
+	socketRecheckInterval = 20 * time.Millisecond
+	// maxDrainRounds limits the 1 ms waits in drainSockets.
+	maxDrainRounds = 10
 )
 
-// loop owns the failover machine: it passes one event after the other to it, and carries out the actions
-// that it returns. It calls nothing that blocks.
+// loop is the event loop. It owns the failover state machine, feeds it events one at a time and
+// executes the resulting actions. It must not block.
 type loop struct {
-	s         *Sentinel
-	m         *failover.Machine
-	ctx       context.Context // of the loop, for what it starts
-	links     map[failover.Node]*nodeLinks
-	sentinels map[string]*nodeLinks // those of links that go to sentinels, by id
-	waiting   map[*link.Link]*owed  // pings without an answer
+	s            *Sentinel
+	m            *failover.Machine
+	ctx          context.Context // parent context of links and background jobs
+	links        map[failover.Node]*nodeLinks
+	sentinels    map[string]*nodeLinks       // the subset of links that go to peers, by ID
+	pendingPings map[*link.Link]*pendingPing // PINGs awaiting a reply
 
-	store     string                   // what is wrong with the store, as last published
-	expiry    int                      // how soon our certificate expires, as last published
-	quorum    failover.Quorum          // as last passed to the machine
-	peers     map[string]failover.Peer // as last passed to the machine
-	answer    map[uint64]func(string)  // by token: called with the Answer
-	renew     map[uint64]func(bool)    // by token: called with the AnswerRenew
-	renewals  renewals
-	proofs    proofs
-	token     uint64
-	answering int // number of data nodes with nodeLinks.answers
+	storeFault      string                   // last published Raft store fault
+	expiryUrgency   int                      // last published urgency of the TLS certificate's expiry
+	quorum          failover.Quorum          // last value passed to the state machine
+	peers           map[string]failover.Peer // last values passed to the state machine
+	onAnswer        map[uint64]func(string)  // callbacks for failover.Answer, by request token
+	onRenew         map[uint64]func(bool)    // callbacks for failover.AnswerRenew, by request token
+	renewals        renewals
+	verifyQueue     verifyQueue
+	token           uint64
+	responsiveNodes int // number of data nodes that reply to PING
 
-	tending map[string]bool   // clusters about which somebody is asking nodes
-	notLed  map[string]string // by the same names: why they could not be taken over at the last try
+	clusterJobs   map[string]bool   // Redis Clusters with a clusterJob in progress
+	clusterErrors map[string]string // last clusterJob error, by cluster name
 
-	unmet []KnownSentinel // of sentinel.conf, while the machine does not know them
+	unseenPeers []KnownSentinel // listed in sentinel.conf but not yet known to the state machine
 
-	todo     []failover.Event // events that came up during a step
-	stepping bool
+	queuedEvents []failover.Event // events raised during a step
+	stepping     bool
 }
 
-// run is the loop. It returns when ctx ends.
+// run runs the event loop until ctx is canceled.
 func (lp *loop) run(ctx context.Context) error {
 	tick := time.NewTimer(0)
 	defer tick.Stop()
-	lp.step(failover.Tick{At: time.Now()}) // starts the machine with the configured masters
+	lp.step(failover.Tick{At: time.Now()}) // the first tick starts monitoring the configured masters
 	var polled time.Time
 	for {
 		lp.s.opts.Turn()
@@ -75,55 +76,55 @@ func (lp *loop) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case ev := <-lp.s.reports:
-			lp.report(ev)
+			lp.handleReport(ev)
 		case c := <-lp.s.quorum.Commits():
 			lp.commit(c)
-		case ask := <-lp.s.asks:
-			lp.takeCommits() // a client that was told of its change must see it in the next answer
-			ask(lp)
+		case call := <-lp.s.calls:
+			lp.applyCommits() // read-your-writes: apply acknowledged commits first
+			call(lp)
 		case <-lp.s.quorum.Changed():
 			lp.pollQuorum(time.Now())
 		case <-tick.C:
-			lp.s.opts.Turn() // the process may have been stopped while it waited
-			lp.takeWaiting()
+			lp.s.opts.Turn() // the process may have been suspended while waiting
+			lp.runQueued()
 			if now := time.Now(); !now.Before(polled.Add(statusPeriod * 3 / 4)) {
 				polled = now
 				lp.pollQuorum(now)
 			}
 			if !time.Now().Before(lp.m.NextDeadline()) {
-				lp.settle()
+				lp.drainSockets()
 				lp.step(failover.Tick{At: time.Now()})
 			}
 		}
 	}
 }
 
-// takeWaiting handles the commits and the functions that wait now. Under load a tick is always due, and
-// select would choose them only by chance.
-func (lp *loop) takeWaiting() {
-	asks := len(lp.s.asks)
-	lp.takeCommits()
-	for range asks {
-		(<-lp.s.asks)(lp)
+// runQueued handles the currently queued commits and closures. Under load a tick is always due, so
+// select's random choice alone would delay them.
+func (lp *loop) runQueued() {
+	calls := len(lp.s.calls)
+	lp.applyCommits()
+	for range calls {
+		(<-lp.s.calls)(lp)
 	}
 }
 
-func (lp *loop) takeCommits() {
+func (lp *loop) applyCommits() {
 	for range len(lp.s.quorum.Commits()) {
 		lp.commit(<-lp.s.quorum.Commits())
 	}
 }
 
-// step passes one event to the machine and carries out the actions that it returns. Events that come up
-// meanwhile follow afterwards.
+// step feeds an event to the state machine and executes the resulting actions. Reentrant calls queue
+// their event until the current step has finished.
 func (lp *loop) step(ev failover.Event) {
-	lp.todo = append(lp.todo, ev)
+	lp.queuedEvents = append(lp.queuedEvents, ev)
 	if lp.stepping {
 		return
 	}
 	lp.stepping = true
-	for len(lp.todo) > 0 {
-		ev, lp.todo = lp.todo[0], lp.todo[1:]
+	for len(lp.queuedEvents) > 0 {
+		ev, lp.queuedEvents = lp.queuedEvents[0], lp.queuedEvents[1:]
 		for _, a := range lp.m.Step(ev) {
 			lp.act(a)
 		}
@@ -131,56 +132,56 @@ func (lp *loop) step(ev failover.Event) {
 	lp.stepping = false
 }
 
-// settle passes on the replies that have arrived and were not read yet, before the machine judges who is
-// silent. After a pause of this process they are still in the sockets, and other goroutines have to run
-// to bring them here.
-func (lp *loop) settle() {
-	lp.drain()
-	for range settleRounds {
+// drainSockets processes replies that have arrived but are still unread, before the state machine
+// checks for timeouts. After a process stall they sit in socket buffers, and the link goroutines need
+// time to deliver them.
+func (lp *loop) drainSockets() {
+	lp.drainReports()
+	for range maxDrainRounds {
 		if !lp.anyUnread() {
 			return
 		}
 		time.Sleep(time.Millisecond)
-		lp.drain()
+		lp.drainReports()
 	}
 }
 
-// drain handles the reports that are there now, with those that wait for room in the queue. It does not
-// wait for an empty queue: under load that might never come.
-func (lp *loop) drain() {
+// drainReports handles the reports that are currently queued or blocked on the queue. It does not loop
+// until the queue is empty, which might never happen under load.
+func (lp *loop) drainReports() {
 	for range len(lp.s.reports) + int(lp.s.reporting.Load()) {
 		select {
 		case ev := <-lp.s.reports:
-			lp.report(ev)
+			lp.handleReport(ev)
 		default:
 			return
 		}
 	}
 }
 
-// owed is a ping without an answer.
-type owed struct {
-	overdue time.Time // when its absence begins to have consequences
-	looked  time.Time // when the socket was last found empty
+// pendingPing is a PING awaiting its reply.
+type pendingPing struct {
+	overdue   time.Time // when the reply starts to count as late
+	checkedAt time.Time // when the socket was last found empty
 }
 
-// anyUnread reports whether a late reply may wait in a socket. A socket that was empty is not checked
-// again for a moment: many nodes may be silent at once.
+// anyUnread reports whether a socket with an overdue PING has unread data. Checks of empty sockets are
+// rate-limited, because many nodes may be unresponsive simultaneously.
 func (lp *loop) anyUnread() bool {
 	now := time.Now()
-	for l, o := range lp.waiting {
-		if now.Before(o.overdue) || now.Sub(o.looked) < lookAgain {
+	for l, o := range lp.pendingPings {
+		if now.Before(o.overdue) || now.Sub(o.checkedAt) < socketRecheckInterval {
 			continue
 		}
 		if l.Unread() {
 			return true
 		}
-		o.looked = now
+		o.checkedAt = now
 	}
 	return false
 }
 
-// commit passes a change of the agreed state on.
+// commit passes a committed command or restored snapshot to the state machine.
 func (lp *loop) commit(c quorum.Commit) {
 	now := time.Now()
 	switch {
@@ -194,15 +195,15 @@ func (lp *loop) commit(c quorum.Commit) {
 	default:
 		lp.step(failover.Committed{At: now, Index: c.Index, Command: c.Command})
 	}
-	lp.forgetUnmet(c.Command)
-	lp.s.committed(c)
+	lp.forgetUnseenPeers(c.Command)
+	lp.s.onCommit(c)
 }
 
-// pollQuorum passes changes of the cluster and its members to the machine.
+// pollQuorum passes changes in Raft status and membership to the state machine.
 func (lp *loop) pollQuorum(now time.Time) {
 	st := lp.s.quorum.Status()
-	lp.noteStore(st.Store)
-	lp.noteExpiry(now)
+	lp.publishStoreFault(st.Store)
+	lp.publishCertExpiry(now)
 	q := failover.Quorum{At: now, Formed: st.Formed, Behind: st.Behind, Leader: st.Leader, Mixed: st.Mixed, PreLineage: st.PreLineage, PreInherit: st.PreInherit, Outdated: st.Outdated, Waits: st.Waits, Contested: st.Contested,
 		Slack: lp.s.quorum.Slack(), Lacking: st.Lacking, Strangers: st.Strangers, Ahead: st.ClockAhead, Clocks: map[string]time.Duration{}}
 	for _, c := range st.Clocks {
@@ -242,7 +243,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 		}
 		if n := lp.sentinels[p.ID]; n != nil && n.proof != p.Proof {
 			if n.proof != "" {
-				n.command.Reset() // a new connection uses the proof that is valid now
+				n.command.Reset() // reconnect to redo cluster-secret authentication
 			}
 			n.proof = p.Proof
 		}
@@ -251,48 +252,49 @@ func (lp *loop) pollQuorum(now time.Time) {
 		q.PreLineage != lp.quorum.PreLineage || q.PreInherit != lp.quorum.PreInherit || !slices.Equal(q.Voters, lp.quorum.Voters) || !slices.Equal(q.Full, lp.quorum.Full) || !slices.Equal(q.Contested, lp.quorum.Contested) ||
 		q.Ahead.Round(time.Second) != lp.quorum.Ahead.Round(time.Second) || !maps.Equal(q.Clocks, lp.quorum.Clocks) ||
 		q.Slack != lp.quorum.Slack || !slices.Equal(q.Joining, lp.quorum.Joining) || !slices.Equal(q.Lacking, lp.quorum.Lacking) || !slices.Equal(q.Strangers, lp.quorum.Strangers) {
-		lp.noteClocks(q.Clocks)
+		lp.logClockSkew(q.Clocks)
 		lp.quorum = q
 		lp.step(q)
 	}
 }
 
-// noteClocks logs whose clocks are wrong, once for each.
-func (lp *loop) noteClocks(now map[string]time.Duration) {
-	for id, ahead := range now {
+// logClockSkew logs each peer whose clock has newly been found to be skewed.
+func (lp *loop) logClockSkew(skews map[string]time.Duration) {
+	for id, ahead := range skews {
 		if _, known := lp.quorum.Clocks[id]; !known {
-			lp.s.log.Warn().Str("sentinel", id).Stringer("ahead", ahead).Msg("the clock of another sentinel differs from this one's")
+			lp.s.log.Warn().Str("sentinel", id).Stringer("ahead", ahead).Msg("clock skew detected between this sentinel and a peer")
 		}
 	}
 }
 
-// noteStore publishes that our store cannot be written, or can again.
-func (lp *loop) noteStore(t quorum.StoreTrouble) {
-	if t.Kind == lp.store {
+// publishStoreFault publishes +store-trouble or -store-trouble when the Raft store fails or recovers.
+func (lp *loop) publishStoreFault(t quorum.StoreTrouble) {
+	if t.Kind == lp.storeFault {
 		return
 	}
-	if lp.store != "" {
-		lp.s.publish(failover.Publish{Level: failover.Warning, Event: "-store-trouble", Payload: "#" + lp.store})
+	if lp.storeFault != "" {
+		lp.s.publish(failover.Publish{Level: failover.Warning, Event: "-store-trouble", Payload: "#" + lp.storeFault})
 	}
 	if t.Kind != "" {
 		text := strings.TrimSpace("#" + t.Kind + " " + strings.ReplaceAll(t.Text, "\n", "; "))
 		lp.s.publish(failover.Publish{Level: failover.Warning, Event: "+store-trouble", Payload: text})
 	}
-	lp.store = t.Kind
+	lp.storeFault = t.Kind
 }
 
-// noteExpiry publishes that our TLS certificate expires: 30, 7 and 1 days before, and then every day.
-func (lp *loop) noteExpiry(now time.Time) {
+// publishCertExpiry publishes +certificate-expires 30, 7 and 1 days before the TLS certificate expires,
+// and daily after that.
+func (lp *loop) publishCertExpiry(now time.Time) {
 	if lp.s.opts.CertificateExpires == nil {
 		return
 	}
-	expires, was := lp.s.opts.CertificateExpires(), lp.expiry
-	if lp.expiry = tlsconfig.Urgency(expires.Sub(now)); lp.expiry > was {
+	expires, was := lp.s.opts.CertificateExpires(), lp.expiryUrgency
+	if lp.expiryUrgency = tlsconfig.Urgency(expires.Sub(now)); lp.expiryUrgency > was {
 		lp.s.publish(failover.Publish{Level: failover.Warning, Event: "+certificate-expires", Payload: expires.UTC().Format(time.RFC3339)})
 	}
 }
 
-// forgetRemoved tells the machine who was removed from the cluster.
+// forgetRemoved notifies the state machine of peers that were removed from the cluster.
 func (lp *loop) forgetRemoved(peers []quorum.PeerInfo, now time.Time) {
 	for _, id := range slices.Sorted(maps.Keys(lp.peers)) {
 		if !slices.ContainsFunc(peers, func(p quorum.PeerInfo) bool { return p.ID == id }) {
@@ -302,17 +304,17 @@ func (lp *loop) forgetRemoved(peers []quorum.PeerInfo, now time.Time) {
 	}
 }
 
-// pruneUnmet returns the sentinels in sentinel.conf that the machine does not know yet, so that their
-// lines stay in the file, and forgets the others.
-func (lp *loop) pruneUnmet() []KnownSentinel {
-	lp.unmet = slices.DeleteFunc(lp.unmet, func(k KnownSentinel) bool {
+// pruneUnseenPeers drops obsolete entries from unseenPeers and returns the rest, whose known-sentinel
+// lines a config rewrite must preserve.
+func (lp *loop) pruneUnseenPeers() []KnownSentinel {
+	lp.unseenPeers = slices.DeleteFunc(lp.unseenPeers, func(k KnownSentinel) bool {
 		return lp.m.KnowsSentinel(k.ID) || len(k.Masters) == 0
 	})
-	return lp.unmet
+	return lp.unseenPeers
 }
 
-// forgetUnmet forgets the unmet sentinels of a master after SENTINEL RESET or REMOVE.
-func (lp *loop) forgetUnmet(c failover.Command) {
+// forgetUnseenPeers removes a master from all unseenPeers entries after SENTINEL RESET or REMOVE.
+func (lp *loop) forgetUnseenPeers(c failover.Command) {
 	name := ""
 	switch b := c.Body.(type) {
 	case failover.Reset:
@@ -320,8 +322,8 @@ func (lp *loop) forgetUnmet(c failover.Command) {
 	case failover.Remove:
 		name = b.Name
 	}
-	for i := range lp.unmet {
-		k := &lp.unmet[i]
+	for i := range lp.unseenPeers {
+		k := &lp.unseenPeers[i]
 		k.Masters = slices.DeleteFunc(slices.Clone(k.Masters), func(m string) bool { return m == name })
 	}
 }

@@ -14,36 +14,38 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// nodeLinks are the links to one node, and what was learned over them. Only the loop uses it.
+// nodeLinks holds the connections to one node and the state observed over them. It is owned by the
+// event loop.
 type nodeLinks struct {
-	command  *link.Link
-	pubsub   *link.Link // nil for a sentinel
-	set      *linkSettings
-	stop     context.CancelFunc
-	released bool // it was told that it is not monitored any more
-	answers  bool // the last PING had a valid reply and the link has been up since
+	command    *link.Link
+	pubsub     *link.Link // nil for a sentinel
+	settings   *linkSettings
+	stop       context.CancelFunc
+	released   bool // the node was notified that it is no longer monitored
+	responsive bool // the last PING had a valid reply and the link has been up since
 
-	proof       string // of a sentinel, see [quorum.PeerInfo]
-	certificate string // the last problem with a TLS certificate that was logged
+	proof     string // a peer's cluster-secret authentication state; see [quorum.PeerInfo]
+	certError string // last logged TLS certificate error
 
-	info   string    // the last INFO, for INFO-CACHE
-	infoAt time.Time // when it came
-	said   info.Server
-	reason string // the error that the node answered last, or ended the connection with; empty: none
-	noInfo string // the error of the last INFO; empty: none
-	// tlsMismatch is the error of a connection on which only one side spoke TLS; empty: none.
+	info       string    // the last INFO, for INFO-CACHE
+	infoAt     time.Time // when info was received
+	parsedInfo info.Server
+	lastError  string // last error reply or disconnect reason, if any
+	infoError  string // error reply to the last INFO, if any
+	// tlsMismatch is the connection error if only one side used TLS.
 	tlsMismatch string
-	lockedOut   string // the error that a new connection got, see [Sentinel.checkLogins]; empty: none
-	past        diagnosis.TrendTracker
-	// stream is how the replication stream of a master has grown, for the dashboard and metrics.
-	stream overview.Offsets
+	authError   string // result of the last [Sentinel.probeAuth]; empty on success
+	history     diagnosis.TrendTracker
+	// offsets samples a master's replication offset over time, for the dashboard and metrics.
+	offsets overview.Offsets
 }
 
-// linkSettings are the settings of a node's links, as the machine gave them. Safe for concurrent use.
+// linkSettings holds a node's connection settings from the state machine. It is safe for concurrent
+// use.
 type linkSettings struct {
 	mu sync.Mutex // guards what follows
 	failover.Connect
-	taken login // the last login that the node accepted
+	accepted credentials // the credentials the node last accepted
 }
 
 func (s *linkSettings) get() failover.Connect {
@@ -52,7 +54,7 @@ func (s *linkSettings) get() failover.Connect {
 	return s.Connect
 }
 
-// replace sets c and returns the settings before.
+// replace stores c and returns the previous settings.
 func (s *linkSettings) replace(c failover.Connect) failover.Connect {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,14 +63,14 @@ func (s *linkSettings) replace(c failover.Connect) failover.Connect {
 	return old
 }
 
-// connect opens the links of a node, or changes those it has.
+// connect opens the links to a node, or reconfigures the existing ones.
 func (lp *loop) connect(a failover.Connect) {
 	if n := lp.links[a.Node]; n != nil {
-		old := n.set.replace(a)
+		old := n.settings.replace(a)
 		for _, l := range n.all() {
 			l.MoveTo(a.Addr.String())
 			if old.Greeting != a.Greeting {
-				n.lockedOut = ""
+				n.authError = ""
 				l.Reset()
 			}
 		}
@@ -76,16 +78,16 @@ func (lp *loop) connect(a failover.Connect) {
 	}
 	set := &linkSettings{Connect: a}
 	ctx, stop := context.WithCancel(lp.ctx)
-	n := &nodeLinks{set: set, stop: stop}
+	n := &nodeLinks{settings: set, stop: stop}
 	env := link.Env{
 		Dial:   lp.s.dialNode,
-		Greet:  func(l *link.Link) []link.Opening { return lp.s.greeting(l, set) },
+		Greet:  func(l *link.Link) []link.Opening { return lp.s.handshake(l, set) },
 		Listen: func() string { return set.get().Subscribe },
 		Quiet:  func() time.Duration { return link.QuietPeriods * max(link.HelloPeriod, lp.s.timers().PublishPeriod) },
 		Retry:  func(*link.Link) time.Duration { return set.get().Every },
 		Turns:  lp.s.opening,
-		Echo:   lp.s.echoes.Is,
-		Report: lp.s.reported,
+		Echo:   lp.s.helloDedup.Is,
+		Report: lp.s.enqueueReport,
 	}
 	if a.Node.IsSentinel() {
 		env.Dial = lp.s.quorum.Dialer(env.Dial)
@@ -111,10 +113,10 @@ func (n *nodeLinks) all() []*link.Link {
 	return []*link.Link{n.command, n.pubsub}
 }
 
-// releaseLinger is how long the links of a removed node stay open for its last order to be written.
+// releaseLinger is how long a removed node's links stay open so that the final command can be written.
 const releaseLinger = 100 * time.Millisecond
 
-// disconnect closes the links of a node; later reports of theirs are ignored.
+// disconnect closes a node's links. Any later reports from them are ignored.
 func (lp *loop) disconnect(node failover.Node) {
 	n := lp.links[node]
 	if n == nil {
@@ -125,10 +127,10 @@ func (lp *loop) disconnect(node failover.Node) {
 	} else {
 		n.stop()
 	}
-	lp.noteAnswers(node, false)
+	lp.setResponsive(node, false)
 	delete(lp.links, node)
 	delete(lp.sentinels, node.Sentinel)
-	delete(lp.waiting, n.command)
+	delete(lp.pendingPings, n.command)
 }
 
 func (lp *loop) reconnect(node failover.Node) {
@@ -137,43 +139,43 @@ func (lp *loop) reconnect(node failover.Node) {
 	}
 }
 
-// current reports whether a link is still in use.
-func (lp *loop) current(l *link.Link) bool {
+// isCurrent reports whether a link is still in use.
+func (lp *loop) isCurrent(l *link.Link) bool {
 	n := lp.links[l.Node]
 	return n != nil && (n.command == l || n.pubsub == l)
 }
 
-// keepInfo stores the INFO of a node: the text, and what diagnosis and the dashboard need of it.
-func (lp *loop) keepInfo(node failover.Node, at time.Time, text string, said info.Server) {
+// cacheInfo stores a node's raw and parsed INFO, and samples it for diagnosis and the dashboard.
+func (lp *loop) cacheInfo(node failover.Node, at time.Time, text string, parsed info.Server) {
 	n := lp.links[node]
 	n.info, n.infoAt = text, at
-	n.said = said
-	n.past.Add(at, &n.said)
-	if said.Role == failover.RoleMaster && lp.s.settings().HTTPPort != 0 {
-		n.stream.Add(at, said.MasterOffset)
+	n.parsedInfo = parsed
+	n.history.Add(at, &n.parsedInfo)
+	if parsed.Role == failover.RoleMaster && lp.s.settings().HTTPPort != 0 {
+		n.offsets.Add(at, parsed.MasterOffset)
 	}
 }
 
-// greeting returns the first commands of a new connection: the login, and the name of this client.
-func (s *Sentinel) greeting(l *link.Link, set *linkSettings) []link.Opening {
+// handshake returns the first commands for a new connection: AUTH and CLIENT SETNAME.
+func (s *Sentinel) handshake(l *link.Link, set *linkSettings) []link.Opening {
 	g := set.get().Greeting
 	if l.Node.IsSentinel() {
 		g.Auth, g.Client = "AUTH", "CLIENT"
 	}
 	name := frontend.SentinelName + s.id[:8] + "-" + string(l.Channel)
-	return append(set.logins(s.loginOf(l.Node, g), g.Auth), link.Opening{Args: []any{g.Client, "SETNAME", name}})
+	return append(set.authCommands(s.credentialsFor(l.Node, g), g.Auth), link.Opening{Args: []any{g.Client, "SETNAME", name}})
 }
 
 // resolved reports the new address of a host name.
 type resolved struct{ host, ip string }
 
-// usable reports whether a host that others have sent may be used: an IP address or, with
-// resolve-hostnames, a name.
+// usable reports whether a host received from the network is acceptable. Host names require
+// resolve-hostnames.
 func (s *Sentinel) usable(host string) bool {
 	return net.ParseIP(host) != nil || s.settings().ResolveHostnames
 }
 
 // dialNode connects to a data node or a sentinel.
 func (s *Sentinel) dialNode(ctx context.Context, network, addr string) (net.Conn, error) {
-	return s.names.Dial(ctx, s.opts.Dial, network, addr)
+	return s.resolver.Dial(ctx, s.opts.Dial, network, addr)
 }

@@ -17,20 +17,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// The same commands go to Redis's Sentinel and to ours, both alone with one master
-// and its replica; the raw answers must be equal.
-func TestRepliesAreThoseOfRedis(t *testing.T) {
-	var masters [2]failover.Addr // one each, or they would find each other
+// Differential test: a lone Redis Sentinel and a lone Vedette sentinel, each monitoring a master with
+// one replica, must give identical replies.
+func TestRepliesMatchRedis(t *testing.T) {
+	var masters [2]failover.Addr // separate masters, so the sentinels do not discover each other
 	for i := range masters {
 		masters[i] = startPair(t)
 	}
 	file := writeConf(t, fmt.Sprintf("sentinel monitor m %s %d 1\n", masters[0].Host, masters[0].Port))
 	theirs := dialSentinel(t, redistest.StartSentinel(t, file))
-	ours := dialSentinel(t, startOurs(t, masters[1]))
-	waitFor(t, "replica at Redis's", func() bool { return len(ask(t, theirs, "SENTINEL REPLICAS m").Array) == 1 })
-	// Our CKQUORUM also asks for a replica that has the data.
-	waitFor(t, "replica that could take over", func() bool { return ask(t, ours, "SENTINEL CKQUORUM m").Err() == nil })
-	for _, cmd := range equalReplies() {
+	ours := dialSentinel(t, startVedette(t, masters[1]))
+	waitFor(t, "replica discovered by Redis Sentinel", func() bool { return len(ask(t, theirs, "SENTINEL REPLICAS m").Array) == 1 })
+	// Vedette's CKQUORUM also requires a synced replica.
+	waitFor(t, "promotable replica", func() bool { return ask(t, ours, "SENTINEL CKQUORUM m").Err() == nil })
+	for _, cmd := range deterministicCommands() {
 		want, got := ask(t, theirs, cmd), ask(t, ours, cmd)
 		if show(want) != show(got) {
 			t.Errorf("%s\nRedis: %s\nours:  %s", cmd, show(want), show(got))
@@ -49,9 +49,9 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-// equalReplies are commands whose answer does not depend on time or chance. Those
-// that change something come last.
-func equalReplies() []string {
+// deterministicCommands returns commands whose replies do not depend on timing or randomness. Mutating
+// commands come last.
+func deterministicCommands() []string {
 	return []string{
 		"PING", "PING hello", "PING a b", "ping", "ROLE", "ROLE x",
 		"GET a", "CONFIG GET x", "nosuch " + strings.Repeat("a", 200), "MULTI", "ECHO x",
@@ -88,7 +88,7 @@ func equalReplies() []string {
 	}
 }
 
-// startPair runs a master of Redis with a replica until the test ends.
+// startPair runs a Redis master and replica until the test ends.
 func startPair(t *testing.T) failover.Addr {
 	t.Helper()
 	master, err := failover.ParseAddr(redistest.Start(t, "--repl-diskless-sync-delay", "0"))
@@ -99,8 +99,8 @@ func startPair(t *testing.T) failover.Addr {
 	return master
 }
 
-// startOurs runs a sentinel of ours in this process.
-func startOurs(t *testing.T, master failover.Addr) (addr string) {
+// startVedette runs an in-process Vedette sentinel.
+func startVedette(t *testing.T, master failover.Addr) (addr string) {
 	t.Helper()
 	port := redistest.FreePort(t)
 	s, err := New(Options{
@@ -151,7 +151,7 @@ func ask(t *testing.T, c *client.Conn, cmd string) resp.Value {
 	return v
 }
 
-// show renders a reply, type and text.
+// show formats a reply, including its RESP type.
 func show(v resp.Value) string {
 	if v.Null {
 		return string(v.Kind) + "null"
@@ -169,7 +169,7 @@ func show(v resp.Value) string {
 	return string(v.Kind) + strconv.Quote(v.Text())
 }
 
-// fieldNames are the names in one instance map or a list of them.
+// fieldNames returns the keys of a map reply, or of the first map in an array.
 func fieldNames(v resp.Value) (names []string) {
 	if len(v.Array) > 0 && v.Array[0].Kind == resp.KindArray {
 		return fieldNames(v.Array[0])
@@ -188,7 +188,7 @@ func infoNames(v resp.Value) (names []string) {
 	return names
 }
 
-// waitFor polls a condition until it holds; real processes have no other clock.
+// waitFor polls ok for up to a minute of real time, since external processes cannot use virtual time.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {

@@ -6,35 +6,35 @@ import (
 	"sync"
 )
 
-// Bounds of what waits to be written to one client of the sentinel port.
+// Per-client output buffer limits.
 const (
-	// outboxReplies is how many bytes of replies may wait. Beyond it the session executes no
-	// command until its client has read some. As much may be on its way to the socket, and clients
-	// that do not read are many: the system's buffers keep the others busy.
-	outboxReplies = 64 << 10
-	// outboxEvents is how many bytes of events may wait for a subscriber. Beyond it the client is
-	// disconnected, since the publisher never waits. It is Redis's hard limit for the class pubsub.
-	outboxEvents = 32 << 20
+	// maxPendingReplyBytes is the backpressure threshold: above it, the session runs no commands until
+	// the client reads. The same amount again may be in a socket write. The limit is small because many
+	// clients may stall; kernel buffers sustain throughput for the rest.
+	maxPendingReplyBytes = 64 << 10
+	// maxPendingEventBytes limits a subscriber's buffered events. Publishers never block, so a client
+	// that exceeds it is disconnected. It equals Redis's hard limit for the pubsub class.
+	maxPendingEventBytes = 32 << 20
 )
 
 // errSlowClient ends a session whose client does not read its events.
 var errSlowClient = errors.New("output buffer limit reached")
 
-// outbox holds the output for one client. The session's goroutine and publishers append, and one goroutine
-// ([outbox.run]) writes. Safe for concurrent use.
+// outbox is a client's output buffer. The session and publishers append to it, and one goroutine
+// ([outbox.run]) writes it to the socket. It is safe for concurrent use.
 type outbox struct {
-	mu      sync.Mutex // guards what follows; never held while writing to the socket
-	pending []byte     // not yet handed to the socket
-	err     error      // why nothing can be written any more
-	last    bool       // close once pending is written
+	mu        sync.Mutex // guards what follows; never held while writing to the socket
+	pending   []byte     // not yet handed to the socket
+	err       error      // non-nil once the outbox is closed
+	finishing bool       // close once pending is written
 
-	wake chan struct{} // holds a token when run has something to do
-	room chan struct{} // holds a token when pending was taken, or at the end
-	gone chan struct{} // closed by close
+	wake    chan struct{} // signaled when run has work
+	drained chan struct{} // signaled after a batch is written, and on close
+	closed  chan struct{} // closed by close
 }
 
 func newOutbox() *outbox {
-	return &outbox{wake: make(chan struct{}, 1), room: make(chan struct{}, 1), gone: make(chan struct{})}
+	return &outbox{wake: make(chan struct{}, 1), drained: make(chan struct{}, 1), closed: make(chan struct{})}
 }
 
 // run writes the output to w until the outbox is closed, w fails, or everything before finish is written.
@@ -52,31 +52,31 @@ func (o *outbox) run(w io.Writer) {
 			o.close(io.EOF)
 			return
 		}
-		signal(o.room)
-		if spare = batch; cap(spare) > outboxReplies {
-			spare = nil // one big reply must not be kept for an idle client
+		signal(o.drained)
+		if spare = batch; cap(spare) > maxPendingReplyBytes {
+			spare = nil // do not retain a large buffer for an idle client
 		}
 	}
 }
 
-// take swaps the pending bytes for an empty buffer. done says nothing follows.
+// take swaps the pending bytes for an empty buffer. done reports that this is the last batch.
 func (o *outbox) take(spare []byte) (batch []byte, done bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	batch, o.pending = o.pending, spare[:0]
-	return batch, o.last || o.err != nil
+	return batch, o.finishing || o.err != nil
 }
 
-// reply appends b. It blocks while more than outboxReplies wait, and returns the error that ended the
-// connection, if any.
+// reply appends b, blocking while maxPendingReplyBytes or more are buffered. It returns the error that
+// closed the outbox, if any.
 func (o *outbox) reply(b []byte) error {
 	for {
 		o.mu.Lock()
-		if o.err != nil || len(o.pending) < outboxReplies {
+		if o.err != nil || len(o.pending) < maxPendingReplyBytes {
 			break
 		}
 		o.mu.Unlock()
-		<-o.room
+		<-o.drained
 	}
 	defer o.mu.Unlock()
 	if o.err != nil {
@@ -87,15 +87,15 @@ func (o *outbox) reply(b []byte) error {
 	return nil
 }
 
-// push appends an event without blocking. It returns errSlowClient if too much waits already: then the
-// caller must drop the client.
+// push appends an event without blocking. If the buffer is full it returns errSlowClient, and the
+// caller must disconnect the client.
 func (o *outbox) push(b []byte) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.err != nil {
 		return o.err
 	}
-	if len(o.pending)+len(b) > outboxEvents {
+	if len(o.pending)+len(b) > maxPendingEventBytes {
 		return errSlowClient
 	}
 	o.pending = append(o.pending, b...)
@@ -107,31 +107,31 @@ func (o *outbox) push(b []byte) error {
 func (o *outbox) finish() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.last = true
+	o.finishing = true
 	signal(o.wake)
 }
 
-// close drops the output that waits; from now on reply and push return err.
+// close discards buffered output. Later calls to reply and push return err.
 func (o *outbox) close(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.err == nil {
 		o.err = err
-		close(o.gone)
+		close(o.closed)
 	}
 	o.pending = nil
 	signal(o.wake)
-	signal(o.room)
+	signal(o.drained)
 }
 
-// size is the number of bytes that wait to be written.
+// size returns the number of buffered bytes.
 func (o *outbox) size() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.pending)
 }
 
-// signal leaves a token in c unless one is there.
+// signal does a non-blocking send on c, so repeated signals coalesce.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

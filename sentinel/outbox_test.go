@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 )
 
-// What was appended before finish is written in its order, then run returns.
+// run writes everything appended before finish, in order, and then returns.
 func TestOutboxWritesEverythingInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, r, w := newOutbox(), new(bytes.Buffer), make(chan struct{})
@@ -28,14 +28,14 @@ func TestOutboxWritesEverythingInOrder(t *testing.T) {
 			t.Errorf("%d bytes written, want %d in order", r.Len(), len(want))
 		}
 		if err := o.reply([]byte("x")); err == nil {
-			t.Error("reply after the end: no error")
+			t.Error("reply after finish returned no error")
 		}
 	})
 }
 
-// A client that does not read stops its own commands, and is told apart from a
-// publisher, who is never held up: the client is dropped instead.
-func TestOutboxOfAClientThatDoesNotRead(t *testing.T) {
+// When a client stops reading, reply blocks (backpressure), whereas push never blocks and returns
+// errSlowClient.
+func TestOutboxWithStalledClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, stalled := newOutbox(), make(chan struct{})
 		go o.run(writerFunc(func([]byte) (int, error) { <-stalled; return 0, io.ErrClosedPipe }))
@@ -43,13 +43,13 @@ func TestOutboxOfAClientThatDoesNotRead(t *testing.T) {
 		go func() {
 			var err error
 			for err == nil {
-				err = o.reply(make([]byte, outboxReplies/2))
+				err = o.reply(make([]byte, maxPendingReplyBytes/2))
 			}
 			replied <- err
 		}()
-		synctest.Wait() // the replies wait for room
+		synctest.Wait() // reply is now blocked on the full buffer
 		var err error
-		for range outboxEvents/readChunk + 1 {
+		for range maxPendingEventBytes/readChunk + 1 {
 			err = errors.Join(err, o.push(make([]byte, readChunk)))
 		}
 		if !errors.Is(err, errSlowClient) {
@@ -63,8 +63,8 @@ func TestOutboxOfAClientThatDoesNotRead(t *testing.T) {
 	})
 }
 
-// Sixty clients that do not read must not fill the memory of a sentinel: each holds some replies.
-func TestUnreadRepliesAreFew(t *testing.T) {
+// The replies buffered per client are bounded, so that many stalled clients cannot exhaust memory.
+func TestPendingRepliesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, stalled, held := newOutbox(), make(chan struct{}), 0
 		go o.run(writerFunc(func([]byte) (int, error) { <-stalled; return 0, io.ErrClosedPipe }))
@@ -75,7 +75,7 @@ func TestUnreadRepliesAreFew(t *testing.T) {
 		}()
 		synctest.Wait()
 		if held > 256<<10 {
-			t.Errorf("%d bytes wait for one client", held)
+			t.Errorf("%d bytes buffered for one client", held)
 		}
 		o.close(net.ErrClosed)
 		close(stalled)

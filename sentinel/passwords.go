@@ -13,10 +13,9 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
-// passwordPeriod is how often the files are read.
-const passwordPeriod = time.Second
+const passwordReloadInterval = time.Second
 
-// watchPasswords reads the files again each second, until ctx ends.
+// watchPasswords reloads the password files every second until ctx is canceled.
 func (s *Sentinel) watchPasswords(ctx context.Context) {
 	var w passwords.Watch
 	c := s.settings()
@@ -32,12 +31,12 @@ func (s *Sentinel) watchPasswords(ctx context.Context) {
 		}
 		w.Add(name, at, pass)
 	}
-	for tick := time.Tick(passwordPeriod); w.Any() || s.users.PasswordsElsewhere(); {
+	for tick := time.Tick(passwordReloadInterval); w.Any() || s.users.PasswordsElsewhere(); {
 		select {
 		case <-tick:
 			s.users.Refresh(&s.log)
 			if changed := w.Look(&s.log); changed != nil {
-				s.renewPasswords(ctx, changed)
+				s.applyPasswords(ctx, changed)
 			}
 		case <-ctx.Done():
 			return
@@ -45,8 +44,8 @@ func (s *Sentinel) watchPasswords(ctx context.Context) {
 	}
 }
 
-// renewPasswords puts changed passwords into force, and opens the links again that log in with them.
-func (s *Sentinel) renewPasswords(ctx context.Context, changed map[string]string) {
+// applyPasswords applies changed passwords and reconnects the links that use them.
+func (s *Sentinel) applyPasswords(ctx context.Context, changed map[string]string) {
 	before, after := s.configure(func(c *Config) {
 		c.NodePasswords = maps.Clone(c.NodePasswords)
 		for name, pass := range changed {
@@ -67,7 +66,7 @@ func (s *Sentinel) renewPasswords(ctx context.Context, changed map[string]string
 	}
 	if before.ClusterSecret != after.ClusterSecret {
 		if err := s.quorum.SetSecret(after.ClusterSecret); err != nil {
-			s.log.Warn().Err(err).Msg("use a new cluster-secret")
+			s.log.Warn().Err(err).Msg("cannot apply the new cluster-secret")
 		}
 	}
 	_ = s.do(ctx, func(lp *loop) {
@@ -81,46 +80,45 @@ func (s *Sentinel) renewPasswords(ctx context.Context, changed map[string]string
 	})
 }
 
-// login is the user and password of a link.
-type login struct{ user, pass string }
+type credentials struct{ user, pass string }
 
-// logins returns the AUTH commands of a new connection. While a password is being changed everywhere, the
-// node may still have the old one. So the last login that it accepted is sent first, then the new one: a
-// refused AUTH does not undo an earlier one.
-func (s *linkSettings) logins(now login, auth string) (cmds []link.Opening) {
+// authCommands returns the AUTH commands for a new connection. During a password rotation the node may
+// still have the old password, so the last accepted credentials are sent first, then the current ones.
+// A failed AUTH does not undo a successful one.
+func (s *linkSettings) authCommands(current credentials, auth string) (cmds []link.Opening) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.taken != now && s.taken.pass != "" {
-		cmds = append(cmds, link.Opening{Args: s.taken.auth(auth)})
+	if s.accepted != current && s.accepted.pass != "" {
+		cmds = append(cmds, link.Opening{Args: s.accepted.auth(auth)})
 	}
-	if now.pass != "" {
-		cmds = append(cmds, link.Opening{Args: now.auth(auth), Answered: func(r client.Reply) {
+	if current.pass != "" {
+		cmds = append(cmds, link.Opening{Args: current.auth(auth), Answered: func(r client.Reply) {
 			if r.Err == nil && r.Value.Err() == nil {
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				s.taken = now
+				s.accepted = current
 			}
 		}})
 	}
 	return cmds
 }
 
-func (l login) auth(command string) []any {
+func (l credentials) auth(command string) []any {
 	if l.user != "" {
 		return []any{command, l.user, l.pass}
 	}
 	return []any{command, l.pass}
 }
 
-// loginOf returns the user and password for the links of a node.
-func (s *Sentinel) loginOf(node failover.Node, g failover.Greeting) login {
+// credentialsFor returns the user and password for the links of a node.
+func (s *Sentinel) credentialsFor(node failover.Node, g failover.Greeting) credentials {
 	if node.IsSentinel() {
 		user, pass := s.peerAuth()
-		return login{user, pass}
+		return credentials{user, pass}
 	}
-	set, _, _ := strings.Cut(node.Master, "/") // a shard has the password of its cluster
+	set, _, _ := strings.Cut(node.Master, "/") // a shard inherits its cluster's password
 	if pass := cmp.Or(s.settings().NodePasswords[node.Master], s.settings().NodePasswords[set]); pass != "" {
-		return login{g.User, pass}
+		return credentials{g.User, pass}
 	}
-	return login{g.User, g.Pass}
+	return credentials{g.User, g.Pass}
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// passwordFile gives a sentinel a line "sentinel DIRECTIVE FILE", restarts it and returns the
-// file.
-func (x *worldSentinel) passwordFile(directive, pass string) (file string) {
+// passwordFile writes pass to a file, restarts the sentinel with "sentinel DIRECTIVE FILE", and returns
+// the file's path.
+func (x *testSentinel) passwordFile(directive, pass string) (file string) {
 	t := x.w.t
 	file = filepath.Join(t.TempDir(), "pass")
 	writePassword(t, file, pass)
@@ -44,38 +44,37 @@ func writePassword(t *testing.T, file, pass string) {
 	}
 }
 
-// A password changes first in the files of the sentinels, one after the other, and then on
-// the data nodes, whose connections break off meanwhile: nobody is out of sight for a moment.
-// The other way round the sentinels are locked out until their files follow, and nobody is
-// failed over.
+// Rotating a password first in the sentinels' files and then on the data nodes causes no SDOWN, even if
+// connections drop. In the reverse order, the sentinels are locked out until their files are updated,
+// but start no failover.
 func TestPasswordRotation(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withEnv(t, func(w *testEnv) {
 		var files []string
-		for _, x := range w.sens {
+		for _, x := range w.sentinels {
 			files = append(files, x.passwordFile("auth-pass-file m", "one"))
 		}
 		for _, n := range w.set.nodes {
 			n.setPassword("one")
 		}
-		well := func() bool {
-			return !slices.ContainsFunc(w.sens, func(x *worldSentinel) bool {
+		healthy := func() bool {
+			return !slices.ContainsFunc(w.sentinels, func(x *testSentinel) bool {
 				m := x.master()
 				return m["flags"] != "master" || m["num-slaves"] != "2" || m["trouble"] != ""
 			})
 		}
-		w.await(10*time.Second, "login with the passwords of the files", well)
+		w.await(10*time.Second, "authentication with the password files", healthy)
 		before := len(w.events())
 		for _, file := range files {
 			writePassword(t, file, "two")
 			time.Sleep(3 * time.Second)
 		}
 		for _, n := range w.set.nodes {
-			n.setPassword("one") // a new connection still finds the old one
+			n.setPassword("one") // force a reconnect while the node has the old password
 			time.Sleep(3 * time.Second)
 			n.setPassword("two")
 			time.Sleep(3 * time.Second)
 		}
-		if !well() {
+		if !healthy() {
 			t.Errorf("after the change:\n%s", w.state())
 		}
 		for _, e := range w.events()[before:] {
@@ -93,21 +92,21 @@ func TestPasswordRotation(t *testing.T) {
 		for _, file := range files {
 			writePassword(t, file, "three")
 		}
-		w.await(5*time.Second, "login with the third password", well)
+		w.await(5*time.Second, "login with the third password", healthy)
 	})
 }
 
-// A running set gets a cluster-secret, and another one, by files that are changed one after the
-// other. Nobody is out of sight, apart from who restarts.
+// A running sentinel cluster can enable and then rotate cluster-secret one member at a time. The
+// rotation causes no peer SDOWN or loss of quorum.
 func TestSecretRotation(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withEnv(t, func(w *testEnv) {
 		required := func() bool {
-			return !slices.ContainsFunc(w.sens, func(x *worldSentinel) bool {
+			return !slices.ContainsFunc(w.sentinels, func(x *testSentinel) bool {
 				return x.s.quorum.Status().Secret != quorum.SecretRequired || x.master()["num-other-sentinels"] != "2"
 			})
 		}
 		var files []string
-		for _, x := range w.sens {
+		for _, x := range w.sentinels {
 			files = append(files, x.passwordFile("cluster-secret-file", "sixteen characters"))
 			time.Sleep(5 * time.Second)
 		}
@@ -116,7 +115,7 @@ func TestSecretRotation(t *testing.T) {
 		for i, file := range files {
 			writePassword(t, file, "sixteen other characters")
 			time.Sleep(5 * time.Second)
-			if s := w.sens[0].s.quorum.Status(); !s.Formed || i < 2 && s.Secret != quorum.SecretChanging {
+			if s := w.sentinels[0].s.quorum.Status(); !s.Formed || i < 2 && s.Secret != quorum.SecretChanging {
 				t.Errorf("after %d of 3: %+v", i+1, s)
 			}
 		}
@@ -131,8 +130,9 @@ func TestSecretRotation(t *testing.T) {
 	})
 }
 
-// A link begins with what the node calls AUTH and CLIENT; other sentinels rename nothing.
-func TestGreeting(t *testing.T) {
+// The handshake uses the renamed AUTH and CLIENT commands for data nodes, and the standard names for
+// peers.
+func TestHandshake(t *testing.T) {
 	s := &Sentinel{id: strings.Repeat("0123456789", 4), config: Config{RequirePass: "ours"}}
 	node := failover.Greeting{User: "u", Pass: "p", Auth: "LOGIN", Client: "GUEST", Subscribe: "LISTEN"}
 	for _, c := range []struct {
@@ -144,11 +144,11 @@ func TestGreeting(t *testing.T) {
 	} {
 		l := link.New(c.node, link.Command, "", link.Env{})
 		set := &linkSettings{Connect: failover.Connect{Greeting: node}}
-		var words [][]any
-		for _, first := range s.greeting(l, set) {
-			words = append(words, first.Args)
+		var args [][]any
+		for _, first := range s.handshake(l, set) {
+			args = append(args, first.Args)
 		}
-		if got := fmt.Sprint(words); got != c.want {
+		if got := fmt.Sprint(args); got != c.want {
 			t.Errorf("%+v: %s, want %s", c.node, got, c.want)
 		}
 	}

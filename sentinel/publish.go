@@ -8,7 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// publish logs an event under its own name and hands it to the subscribers.
+// publish logs an event and, unless it is at debug level, adds it to the journal and sends it to
+// subscribers.
 func (s *Sentinel) publish(a failover.Publish) {
 	s.log.WithLevel(logLevel(a.Level)).Str("payload", a.Payload).Msg(a.Event)
 	if a.Level != failover.Debug {

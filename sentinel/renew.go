@@ -8,128 +8,132 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// A claimant renews its claims with the leader, outside the log. It sends one request at a time, for all of
-// its claims: a hundred failovers at once cost as much as one.
+// A sentinel that runs a failover renews its failover claim, like a lease, by an RPC to the Raft leader
+// that bypasses the Raft log. Renewals are batched with one request in flight, so a hundred concurrent
+// failovers cost the same as one.
 
 const (
-	renewTimeout = 400 * time.Millisecond // for an answer; the next request waits for it
-	renewKind    = "renew"                // the kind of the request, see answerPeer
-	renewalsMax  = 4096                   // claims in one request
+	renewTimeout = 400 * time.Millisecond // per request
+	renewKind    = "renew"                // RPC type; see handlePeerRequest
+	maxRenewals  = 4096                   // failover claims per request
 )
 
-// renewals holds the claims of the next request.
+// renewals batches failover claim renewals.
 type renewals struct {
-	asking bool             // a request has no answer yet
-	next   []failover.Renew // for the next one
+	inFlight bool             // a request is awaiting its reply
+	next     []failover.Renew // batch for the next request
 }
 
-// renewal is one claim of a request. The answer has a byte for each, '1' for yes.
+// renewal is the wire format of one failover claim in a request. The reply has one byte per claim, '1'
+// if renewed.
 type renewal struct {
 	From   string `json:"from"`
 	Master string `json:"master"`
 	Epoch  uint64 `json:"epoch"`
 }
 
-func (lp *loop) askRenewal(a failover.Renew) {
-	if len(lp.renewals.next) < renewalsMax {
+func (lp *loop) queueRenewal(a failover.Renew) {
+	if len(lp.renewals.next) < maxRenewals {
 		lp.renewals.next = append(lp.renewals.next, a)
 	}
 	lp.sendRenewals()
 }
 
-// sendRenewals sends the next request to the leader, unless one has no answer yet.
+// sendRenewals sends the next batch to the Raft leader, unless a request is in flight.
 func (lp *loop) sendRenewals() {
 	r := &lp.renewals
-	if r.asking || len(r.next) == 0 {
+	if r.inFlight || len(r.next) == 0 {
 		return
 	}
 	batch, sent := r.next, time.Now()
 	r.next = nil
-	r.asking = lp.s.background(lp.ctx, func(ctx context.Context) {
-		answer, err := lp.s.renew(ctx, batch)
+	r.inFlight = lp.s.background(lp.ctx, func(ctx context.Context) {
+		reply, err := lp.s.renew(ctx, batch)
 		_ = lp.s.do(ctx, func(lp *loop) {
-			lp.renewals.asking = false
-			if err == nil { // no answer is no renewal
-				lp.renewed(batch, sent, answer)
+			lp.renewals.inFlight = false
+			if err == nil { // without a reply, nothing is renewed
+				lp.renewed(batch, sent, reply)
 			}
 			lp.sendRenewals()
 		})
 	})
 }
 
-func (lp *loop) renewed(batch []failover.Renew, sent time.Time, answer []byte) {
+func (lp *loop) renewed(batch []failover.Renew, sent time.Time, reply []byte) {
 	for i, a := range batch {
 		lp.step(failover.Renewed{
-			At: time.Now(), Sent: sent, Master: a.Master, Epoch: a.Epoch, OK: i < len(answer) && answer[i] == '1',
+			At: time.Now(), Sent: sent, Master: a.Master, Epoch: a.Epoch, OK: i < len(reply) && reply[i] == '1',
 		})
 	}
 }
 
-// renew asks the leader, which may be this sentinel.
+// renew asks the Raft leader, which may be this sentinel, to renew a batch of failover claims.
 func (s *Sentinel) renew(ctx context.Context, batch []failover.Renew) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
-	questions := make([]renewal, len(batch))
-	answer := make([]byte, len(batch))
+	requests := make([]renewal, len(batch))
+	reply := make([]byte, len(batch))
 	for i, a := range batch {
-		questions[i] = renewal{s.id, a.Master, a.Epoch}
-		answer[i] = '1'
+		requests[i] = renewal{s.id, a.Master, a.Epoch}
+		reply[i] = '1'
 	}
 	if batch[len(batch)-1].To == s.id {
-		return answer, s.quorum.Verify(ctx)
+		return reply, s.quorum.Verify(ctx)
 	}
-	body, err := json.Marshal(questions)
+	body, err := json.Marshal(requests)
 	if err != nil {
 		return nil, err
 	}
 	return s.quorum.Ask(ctx, renewKind, body)
 }
 
-// answerPeer answers the requests of other sentinels to the leader.
-func (s *Sentinel) answerPeer(kind string, body []byte) ([]byte, error) {
+// handlePeerRequest serves RPCs that followers send to the Raft leader.
+func (s *Sentinel) handlePeerRequest(kind string, body []byte) ([]byte, error) {
 	if kind != renewKind {
-		return nil, errUnknownQuestion
+		return nil, errUnknownRequest
 	}
-	return s.answerRenewals(body)
+	return s.handleRenewals(body)
 }
 
-// answerRenewals renews the claims that the machine accepts, if this sentinel can prove that it leads.
-func (s *Sentinel) answerRenewals(body []byte) ([]byte, error) {
-	var questions []renewal
-	if err := json.Unmarshal(body, &questions); err != nil {
+// handleRenewals renews the failover claims that the state machine accepts. It fails unless this
+// sentinel can verify its Raft leadership.
+func (s *Sentinel) handleRenewals(body []byte) ([]byte, error) {
+	var requests []renewal
+	if err := json.Unmarshal(body, &requests); err != nil {
 		return nil, err
 	}
-	if len(questions) > renewalsMax {
-		return nil, errUnknownQuestion
+	if len(requests) > maxRenewals {
+		return nil, errUnknownRequest
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), renewTimeout)
 	defer cancel()
-	var answer []byte
-	if err := s.do(ctx, func(lp *loop) { answer = lp.grant(questions) }); err != nil {
+	var reply []byte
+	if err := s.do(ctx, func(lp *loop) { reply = lp.grant(requests) }); err != nil {
 		return nil, err
 	}
-	return answer, s.quorum.Verify(ctx)
+	return reply, s.quorum.Verify(ctx)
 }
 
-// grant asks the machine about each claim. It answers in the same step, so answer is complete at the end.
-func (lp *loop) grant(questions []renewal) []byte {
-	answer := make([]byte, len(questions))
-	for i, q := range questions {
-		answer[i] = '0'
+// grant submits each renewal to the state machine. The callbacks run synchronously, so the reply is
+// complete on return.
+func (lp *loop) grant(requests []renewal) []byte {
+	reply := make([]byte, len(requests))
+	for i, q := range requests {
+		reply[i] = '0'
 		lp.token++
-		lp.renew[lp.token] = func(ok bool) {
+		lp.onRenew[lp.token] = func(ok bool) {
 			if ok {
-				answer[i] = '1'
+				reply[i] = '1'
 			}
 		}
 		lp.step(failover.RenewRequest{At: time.Now(), From: q.From, Master: q.Master, Epoch: q.Epoch, Token: lp.token})
 	}
-	return answer
+	return reply
 }
 
 func (lp *loop) answerRenew(a failover.AnswerRenew) {
-	if f := lp.renew[a.Token]; f != nil {
-		delete(lp.renew, a.Token)
+	if f := lp.onRenew[a.Token]; f != nil {
+		delete(lp.onRenew, a.Token)
 		f(a.OK)
 	}
 }

@@ -17,27 +17,27 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
-// helloHeard is a hello that another sentinel has published to this one.
-type helloHeard struct{ hello parse.Hello }
+// directHello is a hello message that a peer published directly to this sentinel.
+type directHello struct{ hello parse.Hello }
 
-// report turns a report of a link or a peer into events for the machine. Reports of a link that was closed
-// meanwhile are ignored.
-func (lp *loop) report(ev any) {
+// handleReport converts a report from a link or peer into state machine events. Reports from closed
+// links are ignored.
+func (lp *loop) handleReport(ev any) {
 	now := time.Now()
 	switch ev := ev.(type) {
 	case resolved:
 		lp.step(failover.Resolved{At: now, Host: ev.host, IP: ev.ip})
 	case link.Up:
-		if lp.current(ev.Link) {
+		if lp.isCurrent(ev.Link) {
 			lp.linkUp(ev.Link, now)
 		}
 	case link.Down:
-		if lp.current(ev.Link) {
+		if lp.isCurrent(ev.Link) {
 			lp.linkDown(ev, now)
 		}
 	case link.Reply:
-		if lp.current(ev.Link) {
-			lp.reply(ev, now)
+		if lp.isCurrent(ev.Link) {
+			lp.handleReply(ev, now)
 		}
 	case failover.PeerReport:
 		ev.At = now
@@ -45,17 +45,18 @@ func (lp *loop) report(ev any) {
 	case failover.PeerSight:
 		ev.At = now
 		lp.step(ev)
-	case helloHeard:
-		lp.heard(failover.Node{}, ev.hello, now)
+	case directHello:
+		lp.handleHello(failover.Node{}, ev.hello, now)
 	case link.Message:
-		if lp.current(ev.Link) {
-			lp.message(ev.Link.Node, ev.Payload, now)
+		if lp.isCurrent(ev.Link) {
+			lp.handleMessage(ev.Link.Node, ev.Payload, now)
 		}
 	}
 }
 
-// message handles what a data server or a sentinel has published on a node's hello channel.
-func (lp *loop) message(node failover.Node, payload []byte, now time.Time) {
+// handleMessage handles a message on a node's __sentinel__:hello channel, from a sentinel or from the
+// data server itself.
+func (lp *loop) handleMessage(node failover.Node, payload []byte, now time.Time) {
 	switch runID, stopped := bytes.CutPrefix(payload, []byte(lineage.NoteStopped)); {
 	case stopped:
 		lp.step(failover.Stopped{At: now, Node: node, RunID: string(runID)})
@@ -65,7 +66,7 @@ func (lp *loop) message(node failover.Node, payload []byte, now time.Time) {
 		lp.step(failover.Wished{At: now, Node: node})
 	default:
 		if h, err := parse.ReadHello(payload); err == nil {
-			lp.heard(node, h, now)
+			lp.handleHello(node, h, now)
 		}
 	}
 }
@@ -77,77 +78,78 @@ func (lp *loop) linkUp(l *link.Link, now time.Time) {
 		return
 	}
 	if ip := l.LocalIP(); ip != "" {
-		lp.s.sawOwnIP(ip)
+		lp.s.setOwnIP(ip)
 	}
-	if ip := lp.s.names.Last(node.Addr.Host); ip != "" {
+	if ip := lp.s.resolver.Last(node.Addr.Host); ip != "" {
 		lp.step(failover.Resolved{At: now, Host: node.Addr.Host, IP: ip})
 	}
 	lp.step(failover.LinkUp{At: now, Node: node})
 }
 
 func (lp *loop) linkDown(ev link.Down, now time.Time) {
-	delete(lp.waiting, ev.Link)
+	delete(lp.pendingPings, ev.Link)
 	if ev.Link.Channel == link.PubSub {
 		lp.step(failover.PubSubDown{At: now, Node: ev.Link.Node})
 		return
 	}
-	lp.noteAnswers(ev.Link.Node, false)
-	lp.noteCertificate(ev)
-	lp.noteReason(ev)
+	lp.setResponsive(ev.Link.Node, false)
+	lp.logCertError(ev)
+	lp.recordDisconnectReason(ev)
 	lp.step(failover.LinkDown{
 		At: now, Node: ev.Link.Node, Fault: ev.Fault(), Unresolved: ev.Unresolved(),
 		Certificate: tlsconfig.DescribeCertError(ev.Cause),
 	})
 }
 
-// noteReason stores why a connection ended, if that is known. Otherwise the last reason stays.
-func (lp *loop) noteReason(ev link.Down) {
-	told, wasTold := ev.Told()
-	var language tlsconfig.TLSMismatchError
+// recordDisconnectReason records why a connection closed. If the cause is unknown, the previous reason
+// is kept.
+func (lp *loop) recordDisconnectReason(ev link.Down) {
+	serverErr, hasServerErr := ev.Told()
+	var mismatch tlsconfig.TLSMismatchError
 	switch n := lp.links[ev.Link.Node]; {
-	case wasTold:
-		n.reason = told
-	case errors.As(ev.Cause, &language):
-		n.reason, n.tlsMismatch = language.Error(), language.Error()
+	case hasServerErr:
+		n.lastError = serverErr
+	case errors.As(ev.Cause, &mismatch):
+		n.lastError, n.tlsMismatch = mismatch.Error(), mismatch.Error()
 	case errors.Is(ev.Cause, resp.ErrBadReply):
-		n.reason = diagnosis.OtherProtocol
+		n.lastError = diagnosis.OtherProtocol
 	case link.IsRefused(ev.Cause):
-		n.reason = ""
+		n.lastError = ""
 	}
 }
 
-// noteCertificate logs that a link failed because of a TLS certificate, once for each reason.
-func (lp *loop) noteCertificate(ev link.Down) {
-	n, why := lp.links[ev.Link.Node], tlsconfig.DescribeCertError(ev.Cause)
-	if why != "" && why != n.certificate {
-		lp.s.log.Warn().Stringer("node", ev.Link.Node).Str("why", why).Msg("a TLS certificate is not accepted")
-		n.certificate = why
+// logCertError logs a link's TLS certificate error, unless it repeats the previous one.
+func (lp *loop) logCertError(ev link.Down) {
+	n, reason := lp.links[ev.Link.Node], tlsconfig.DescribeCertError(ev.Cause)
+	if reason != "" && reason != n.certError {
+		lp.s.log.Warn().Stringer("node", ev.Link.Node).Str("why", reason).Msg("TLS certificate rejected")
+		n.certError = reason
 	}
 }
 
-// reply turns the replies to a command into an event, by the tag of the command.
-func (lp *loop) reply(ev link.Reply, now time.Time) {
+// handleReply converts the replies to a request into an event, according to the request's tag.
+func (lp *loop) handleReply(ev link.Reply, now time.Time) {
 	node, last := ev.Link.Node, ev.Values[len(ev.Values)-1]
 	switch tag := ev.Tag.(type) {
 	case pingTag:
-		lp.pong(ev.Link, last, now)
+		lp.handlePingReply(ev.Link, last, now)
 	case infoTag:
 		err := last.Err()
-		if lp.links[node].noInfo = ""; err != nil {
-			lp.links[node].noInfo = err.Error()
+		if lp.links[node].infoError = ""; err != nil {
+			lp.links[node].infoError = err.Error()
 			lp.step(failover.InfoFailed{At: now, Node: node, Reply: classify(last)})
 			return
 		}
-		said := lp.usableInfo(last.Text(), now)
-		if !said.CertificateExpires.IsZero() {
-			said.Expiring = tlsconfig.Urgency(said.CertificateExpires.Sub(now))
+		parsed := lp.usableInfo(last.Text(), now)
+		if !parsed.CertificateExpires.IsZero() {
+			parsed.Expiring = tlsconfig.Urgency(parsed.CertificateExpires.Sub(now))
 		}
-		lp.keepInfo(node, now, last.Text(), said)
-		lp.step(failover.InfoReply{At: now, Node: node, Info: said})
-	case rollTag:
+		lp.cacheInfo(node, now, last.Text(), parsed)
+		lp.step(failover.InfoReply{At: now, Node: node, Info: parsed})
+	case replicationInfoTag:
 		if last.Err() == nil {
-			said := lp.usableInfo(last.Text(), now)
-			lp.step(failover.RollCall{At: now, Node: node, Replicas: said.Replicas, NoLoss: said.NoLoss, Shard: said.Shard, Info: said})
+			parsed := lp.usableInfo(last.Text(), now)
+			lp.step(failover.RollCall{At: now, Node: node, Replicas: parsed.Replicas, NoLoss: parsed.NoLoss, Shard: parsed.Shard, Info: parsed})
 		}
 	case sendTag:
 		lp.step(failover.SendReply{At: now, Node: node, Seq: tag.seq, Err: firstError(tag.commands, ev.Values)})
@@ -160,21 +162,22 @@ func (lp *loop) reply(ev link.Reply, now time.Time) {
 	}
 }
 
-// usableInfo returns the INFO of a node, without the replicas whose addresses may not be used.
+// usableInfo parses a node's INFO, dropping replicas listed by host name unless resolve-hostnames is
+// on.
 func (lp *loop) usableInfo(text string, now time.Time) info.Server {
-	said := info.ParseServer(text, lp.s.opts.Wall(now))
-	said.Replicas = slices.DeleteFunc(said.Replicas, func(a failover.Addr) bool { return !lp.s.usable(a.Host) })
-	return said
+	parsed := info.ParseServer(text, lp.s.opts.Wall(now))
+	parsed.Replicas = slices.DeleteFunc(parsed.Replicas, func(a failover.Addr) bool { return !lp.s.usable(a.Host) })
+	return parsed
 }
 
-func (lp *loop) pong(l *link.Link, v resp.Value, now time.Time) {
-	delete(lp.waiting, l)
+func (lp *loop) handlePingReply(l *link.Link, v resp.Value, now time.Time) {
+	delete(lp.pendingPings, l)
 	class := classify(v)
-	if lp.links[l.Node].reason = ""; v.Err() != nil && class != failover.ReplyLoading && class != failover.ReplyMasterDown {
-		lp.links[l.Node].reason = v.Err().Error()
+	if lp.links[l.Node].lastError = ""; v.Err() != nil && class != failover.ReplyLoading && class != failover.ReplyMasterDown {
+		lp.links[l.Node].lastError = v.Err().Error()
 	}
 	if class == failover.ReplyPong || class == failover.ReplyLoading || class == failover.ReplyMasterDown {
-		lp.noteAnswers(l.Node, true)
+		lp.setResponsive(l.Node, true)
 	}
 	lp.step(failover.PingReply{At: now, Node: l.Node, Reply: class})
 }
@@ -212,9 +215,9 @@ func classify(v resp.Value) failover.Reply {
 	return failover.ReplyOther
 }
 
-// firstError returns the first error that counts among the replies to a transaction, empty if there is
-// none: an error before or of EXEC, or of the first command inside it. The others may fail: CONFIG REWRITE
-// does on a server without a file.
+// firstError returns the first significant error in the replies to a transaction, or "". Errors up to
+// and including EXEC count, as does the result of the first queued command. Later commands may fail, as
+// CONFIG REWRITE does on a server without a config file.
 func firstError(commands [][]string, values []resp.Value) string {
 	for i, v := range values {
 		exec := i < len(commands) && commands[i][0] == "EXEC"
@@ -231,11 +234,11 @@ func firstError(commands [][]string, values []resp.Value) string {
 	return ""
 }
 
-// heard handles a hello message, from the data node via or, if that is zero, published to this sentinel.
-func (lp *loop) heard(via failover.Node, h parse.Hello, now time.Time) {
+// handleHello handles a hello message received through the data node via, or directly if via is zero.
+func (lp *loop) handleHello(via failover.Node, h parse.Hello, now time.Time) {
 	addr := failover.Addr{Host: h.IP, Port: h.Port}
 	if h.ID == lp.s.id {
-		lp.s.sawOurself(addr)
+		lp.s.checkDuplicateID(addr)
 		return
 	}
 	if lp.m.FromOtherCluster(via, h.ID, h.Master) {
@@ -249,7 +252,7 @@ func (lp *loop) heard(via failover.Node, h parse.Hello, now time.Time) {
 		return
 	}
 	if !lp.s.usable(h.MasterIP) {
-		h.ConfigEpoch = 0 // so that the machine does not follow the address
+		h.ConfigEpoch = 0 // keep the state machine from adopting the address
 	}
 	at, all := lp.s.quorum.Heard(h.ID, addr.String(), h.Text(), h.Code)
 	if addr, _ = failover.ParseAddr(at); addr.IsZero() {
@@ -264,22 +267,22 @@ func (lp *loop) heard(via failover.Node, h parse.Hello, now time.Time) {
 	})
 }
 
-// noteAnswers notes whether a node answers. It tells the quorum when the first data node answers, and when
-// none does any more.
-func (lp *loop) noteAnswers(node failover.Node, answers bool) {
+// setResponsive records whether a node replies to PING. It notifies package quorum when the number of
+// responsive data nodes changes to or from zero.
+func (lp *loop) setResponsive(node failover.Node, responsive bool) {
 	n := lp.links[node]
-	if n.answers == answers {
+	if n.responsive == responsive {
 		return
 	}
-	n.answers = answers
+	n.responsive = responsive
 	if node.IsSentinel() {
 		return
 	}
-	before := lp.answering
-	if lp.answering--; answers {
-		lp.answering += 2
+	before := lp.responsiveNodes
+	if lp.responsiveNodes--; responsive {
+		lp.responsiveNodes += 2
 	}
-	if (before > 0) != (lp.answering > 0) {
-		lp.s.quorum.SawDataNode(lp.answering > 0)
+	if (before > 0) != (lp.responsiveNodes > 0) {
+		lp.s.quorum.SawDataNode(lp.responsiveNodes > 0)
 	}
 }

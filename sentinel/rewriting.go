@@ -9,15 +9,15 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// rewriteRest is the pause after a rewrite of sentinel.conf, for each master in it. A file with a thousand
-// masters must not keep the loop and the disk busy. One with a few is written almost at once, since
-// operators read it after a switch.
-const rewriteRest = time.Millisecond
+// rewriteDelayPerMaster throttles sentinel.conf rewrites in proportion to the file's size. A file with
+// a thousand masters must not saturate the event loop and disk, while a small one should be current
+// when operators read it after a failover.
+const rewriteDelayPerMaster = time.Millisecond
 
-const notRewritten = "sentinel.conf cannot be rewritten: it is out of date. The store in dir has the current state"
+const rewriteFailedMsg = "sentinel.conf cannot be rewritten and is out of date; the Raft store has the current state"
 
-// rewriteLoop writes sentinel.conf when something in it has changed. Changes during a rewrite, or the pause
-// after it, lead to one more rewrite together. If the file cannot be written, that is logged once.
+// rewriteLoop rewrites sentinel.conf after each change. Changes made during a rewrite or the following
+// delay are coalesced. Only the first of consecutive failures is logged.
 func (s *Sentinel) rewriteLoop(ctx context.Context) {
 	failing := false
 	for {
@@ -31,17 +31,17 @@ func (s *Sentinel) rewriteLoop(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			if err != nil {
-				signal(s.rewrite) // for lastRewrite
+				signal(s.rewrite) // let lastRewrite retry
 			}
 			return
 		case err != nil && !failing:
-			s.log.Warn().Err(err).Msg(notRewritten)
+			s.log.Warn().Err(err).Msg(rewriteFailedMsg)
 		case err == nil && failing:
 			s.log.Info().Msg("sentinel.conf can be rewritten again")
 		}
 		failing = err != nil
 		select {
-		case <-time.After(time.Duration(masters) * rewriteRest):
+		case <-time.After(time.Duration(masters) * rewriteDelayPerMaster):
 		case <-ctx.Done():
 			return
 		}
@@ -60,28 +60,28 @@ func (s *Sentinel) flushConfig(ctx context.Context) (masters int, err error) {
 	return len(st.Agreed.Masters), s.writeConfig(st)
 }
 
-// lastRewriteMost is how long a sentinel that ends waits for its store, for the last rewrite.
-const lastRewriteMost = 2 * time.Second
+// lastRewriteTimeout is how long shutdown keeps the Raft store open for the final rewrite.
+const lastRewriteTimeout = 2 * time.Second
 
-// lastRewrite writes what has changed since the last one, when the loop has ended: whoever reads the file
-// next, perhaps a Redis Sentinel, must find the master that this one has named.
+// lastRewrite flushes pending changes after the event loop has stopped. The file's next reader,
+// possibly a Redis Sentinel, must find the master this sentinel last advertised.
 func (lp *loop) lastRewrite() {
 	if s := lp.s; len(s.rewrite) > 0 && s.opts.Rewrite != nil {
 		if err := s.writeConfig(lp.state()); err != nil {
-			s.log.Warn().Err(err).Msg(notRewritten)
+			s.log.Warn().Err(err).Msg(rewriteFailedMsg)
 		}
 	}
 }
 
 func (s *Sentinel) writeConfig(st State) error {
-	s.rewriting.Lock()
-	defer s.rewriting.Unlock()
+	s.rewriteMu.Lock()
+	defer s.rewriteMu.Unlock()
 	edits, agreed := s.quorum.Edits(), quorum.DirectivesOf(st.Agreed)
 	for _, edit := range edits {
-		st.Agreed.Apply(0, edit) // it is only in the file yet: without this the rewrite would lose it
+		st.Agreed.Apply(0, edit) // uncommitted edits exist only in the file, so preserve them
 	}
 	if !quorum.Removals(edits) {
-		return s.opts.Rewrite(st) // the store still treats the edits as new after a restart
+		return s.opts.Rewrite(st) // the edits will be detected again after a restart
 	}
 	if err := s.quorum.SaveDirectives(agreed); err != nil {
 		return err
@@ -109,7 +109,7 @@ func (lp *loop) state() State {
 			known[name] = append(known[name], KnownSentinel{ID: id, Addr: addr})
 		})
 	}
-	for _, k := range lp.pruneUnmet() {
+	for _, k := range lp.pruneUnseenPeers() {
 		for _, name := range k.Masters {
 			known[name] = append(known[name], k)
 		}
@@ -117,8 +117,8 @@ func (lp *loop) state() State {
 	return State{MyID: lp.s.id, Config: lp.s.settings(), Agreed: a, Known: known, Users: lp.s.userLines()}
 }
 
-// addReplicas adds the replicas that only this sentinel knows of, since no cluster is
-// formed.
+// addReplicas adds replicas that were discovered locally but not replicated, because no sentinel
+// cluster has formed.
 func (lp *loop) addReplicas(m *failover.Master) {
 	for _, v := range lp.m.Replicas(time.Now(), m.Name) {
 		if v.Node.Addr != m.Addr && !slices.ContainsFunc(m.Replicas, func(r failover.Replica) bool { return r.Addr == v.Node.Addr }) {

@@ -11,11 +11,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
-// What has changed just before the end is written then. Without a change the file stays as it is: an
-// operator may have edited it for the next start.
+// Shutdown rewrites sentinel.conf only if a change is pending, since an operator may have edited the
+// file for the next start.
 func TestLastRewrite(t *testing.T) {
 	for changed, want := range map[bool]int32{true: 2, false: 1} {
-		for range 10 { // the order of goroutines differs
+		for range 10 { // repeat to vary goroutine scheduling
 			synctest.Test(t, func(t *testing.T) {
 				var written atomic.Int32
 				s, stop := runOn(t, memnet.New(1).Host("10.0.0.1"), Options{Log: zerolog.Nop(),

@@ -20,7 +20,7 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// openQuorum opens the store, and sets the id of this sentinel.
+// openQuorum opens the Raft store and sets this sentinel's ID.
 func (s *Sentinel) openQuorum() error {
 	c := s.opts.Config
 	st, err := s.openStore()
@@ -31,7 +31,7 @@ func (s *Sentinel) openQuorum() error {
 		MyID: c.MyID, Store: st, Initial: c.Initial, Announce: s.announcedAddr, Options: s.peerOptions,
 		Secret: c.ClusterSecret, Certificates: c.Certificates, Acquainted: c.MyID != "" || len(c.Known) > 0,
 		KnownAddrs: knownAddrs(c.Known), IsMaster: s.isMaster,
-		Answer: s.answerPeer, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.room.saw, Expect: c.BootstrapExpect,
+		Answer: s.handlePeerRequest, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.diskSpace.record, Expect: c.BootstrapExpect,
 		CleanupAfter: c.PeerCleanupAfter, ElectionTimeout: c.RaftElectionTimeout, HelloPeriod: link.HelloPeriod,
 		Random: s.opts.Random, Wall: s.opts.Wall, Log: s.log,
 	})
@@ -39,7 +39,7 @@ func (s *Sentinel) openQuorum() error {
 		return err
 	}
 	s.id = s.quorum.MyID()
-	if err := s.checkMissing(c.MissingScripts, s.quorum.ReadBefore()); err != nil {
+	if err := s.checkMissingScripts(c.MissingScripts, s.quorum.ReadBefore()); err != nil {
 		return errors.Join(err, st.Close())
 	}
 	return nil
@@ -57,31 +57,31 @@ func (s *Sentinel) openStore() (*quorum.Store, error) {
 	return st, nil
 }
 
-// Run watches the masters and serves clients until ctx ends or a client sends SHUTDOWN; neither is an
-// error. It returns when everything that it started has ended, or after five seconds if the disk hangs.
+// Run monitors the masters and serves clients until ctx is canceled or a client sends SHUTDOWN; both
+// return nil. It waits for its goroutines to exit, giving up after five seconds if the disk hangs.
 func (s *Sentinel) Run(ctx context.Context) error {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
 	var wg sync.WaitGroup
 	s.listeners.Arrive = func(conn net.Conn) { wg.Go(func() { s.serve(ctx, conn) }) }
-	if err := s.listeners.Open(ctx, s.place()); err != nil {
+	if err := s.listeners.Open(ctx, s.listenConfig()); err != nil {
 		return err
 	}
 	if err := s.openHTTP(ctx); err != nil {
-		s.log.Error().Err(err).Msg("the HTTP port cannot be opened") // a failover matters more
+		s.log.Error().Err(err).Msg("the HTTP port cannot be opened") // not fatal: failover must keep working
 	}
 	if s.opts.Ready != nil {
 		s.opts.Ready()
 	}
-	s.checkOwnScripts(ownScripts(s.opts.Config.Initial))
-	storing, closeStore := context.WithCancel(context.WithoutCancel(ctx)) // the last rewrite needs the store
+	s.checkLocalScripts(localScripts(s.opts.Config.Initial))
+	storeCtx, closeStore := context.WithCancel(context.WithoutCancel(ctx)) // the last rewrite needs the store
 	defer closeStore()
-	wg.Go(func() { s.fail(s.quorum.Run(storing)) })
+	wg.Go(func() { s.fail(s.quorum.Run(storeCtx)) })
 	var rewrites sync.WaitGroup
 	rewrites.Go(func() { s.rewriteLoop(ctx) })
 	wg.Go(func() { s.scripts.Run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
-	wg.Go(func() { s.checkLogins(ctx) })
+	wg.Go(func() { s.authCheckLoop(ctx) })
 	for _, k := range s.opts.Config.Known {
 		s.quorum.SawSentinel(k.ID, k.Addr.String())
 	}
@@ -92,28 +92,28 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	}
 	s.stop(err)
 	err = context.Cause(ctx)
-	wanted := errors.Is(err, errShutdown) || errors.Is(err, context.Canceled)
-	if wanted {
+	graceful := errors.Is(err, errShutdown) || errors.Is(err, context.Canceled)
+	if graceful {
 		s.logShutdown(err)
 	}
 	rewritten := inBackground(func() { rewrites.Wait(); lp.lastRewrite() })
-	closesWithin(rewritten, lastRewriteMost)
+	closesWithin(rewritten, lastRewriteTimeout)
 	closeStore()
 	s.listeners.Close()
 	s.http.Close()
-	if !closesWithin(inBackground(func() { <-rewritten; s.wg.Wait(); wg.Wait() }), shutdownLimit) {
+	if !closesWithin(inBackground(func() { <-rewritten; s.wg.Wait(); wg.Wait() }), shutdownTimeout) {
 		s.log.Error().Msg("the disk or Raft does not respond: exiting without waiting for it")
 	}
-	if !wanted {
+	if !graceful {
 		return err
 	}
 	s.log.Warn().Msg("Sentinel is now ready to exit, bye bye...")
 	return nil
 }
 
-// shutdownLimit bounds the wait for goroutines after the last rewrite. Abandoning a write is as safe as
-// a crash, and the store stays locked until it returns.
-const shutdownLimit = 3 * time.Second
+// shutdownTimeout bounds the wait for goroutines after the final rewrite. Abandoning a write is as safe
+// as a crash, and the Raft store stays locked until the write returns.
+const shutdownTimeout = 3 * time.Second
 
 // inBackground runs f and closes the channel when it has returned.
 func inBackground(f func()) <-chan struct{} {
@@ -131,7 +131,7 @@ func closesWithin(c <-chan struct{}, limit time.Duration) bool {
 	}
 }
 
-// logShutdown says why the sentinel ends, with the words scripts wait for.
+// logShutdown logs the shutdown cause in Redis's wording, which scripts match.
 func (s *Sentinel) logShutdown(cause error) {
 	var sig interface{ Received() syscall.Signal }
 	if errors.As(cause, &sig) {
@@ -140,7 +140,7 @@ func (s *Sentinel) logShutdown(cause error) {
 	s.log.Warn().Msg("User requested shutdown...")
 }
 
-// fail ends Run with err, unless that is nil.
+// fail stops Run with err, if err is non-nil.
 func (s *Sentinel) fail(err error) {
 	if err != nil {
 		s.stop(err)
@@ -150,17 +150,17 @@ func (s *Sentinel) fail(err error) {
 func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 	return &loop{
 		s: s, ctx: ctx,
-		m: failover.New(failover.Config{ID: s.id, Boot: boot, Now: time.Now(), Local: s.quorum.Local(), Scripts: ownScripts(s.opts.Config.Initial),
-			Logged: s.quorum.LoggedSwitches(), Filed: s.filedAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
-		unmet: slices.Clone(s.opts.Config.Known),
-		links: map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
-		waiting: map[*link.Link]*owed{}, peers: map[string]failover.Peer{},
-		answer: map[uint64]func(string){}, renew: map[uint64]func(bool){}, tending: map[string]bool{}, notLed: map[string]string{},
+		m: failover.New(failover.Config{ID: s.id, Boot: boot, Now: time.Now(), Local: s.quorum.Local(), Scripts: localScripts(s.opts.Config.Initial),
+			Logged: s.quorum.LoggedSwitches(), Filed: s.configuredAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
+		unseenPeers: slices.Clone(s.opts.Config.Known),
+		links:       map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
+		pendingPings: map[*link.Link]*pendingPing{}, peers: map[string]failover.Peer{},
+		onAnswer: map[uint64]func(string){}, onRenew: map[uint64]func(bool){}, clusterJobs: map[string]bool{}, clusterErrors: map[string]string{},
 	}
 }
 
-// filedAddrs are the addresses of the masters in sentinel.conf.
-func (s *Sentinel) filedAddrs() map[string]failover.Addr {
+// configuredAddrs are the addresses of the masters in sentinel.conf.
+func (s *Sentinel) configuredAddrs() map[string]failover.Addr {
 	addrs := map[string]failover.Addr{}
 	for _, m := range s.opts.Config.Initial.Masters {
 		addrs[m.Name] = m.Addr
@@ -168,18 +168,18 @@ func (s *Sentinel) filedAddrs() map[string]failover.Addr {
 	return addrs
 }
 
-// place returns the addresses and ports for clients.
-func (s *Sentinel) place() frontend.Place {
+// listenConfig returns the addresses and ports for clients.
+func (s *Sentinel) listenConfig() frontend.Place {
 	c := &s.opts.Config
-	return frontend.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: acceptQueue,
+	return frontend.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: listenBacklog,
 		UnixSocket: c.UnixSocket, UnixSocketPerm: c.UnixSocketPerm}
 }
 
-// acceptQueue is how many connections may wait to be accepted, as tcp-backlog has it.
-const acceptQueue = 511
+// listenBacklog matches the default of tcp-backlog.
+const listenBacklog = 511
 
-// background runs job in a goroutine. If mostJobs run already it drops the job and returns false: the
-// machine tries again if it still needs it.
+// background runs job in a goroutine. If maxJobs are already running, it drops the job and returns
+// false; the state machine retries if necessary.
 func (s *Sentinel) background(ctx context.Context, job func(context.Context)) bool {
 	select {
 	case s.jobs <- struct{}{}:
@@ -194,12 +194,13 @@ func (s *Sentinel) background(ctx context.Context, job func(context.Context)) bo
 	return true
 }
 
-// do runs f on the loop, where it may use the machine, and returns when f has returned. It returns an error
-// if ctx ends first; then f may still run later. The loop itself must not call it: it would wait for ever.
+// do runs f on the event loop, where it may access the state machine, and waits for it. If ctx is
+// canceled first, do returns an error and f may still run later. Calling do from the event loop
+// deadlocks.
 func (s *Sentinel) do(ctx context.Context, f func(*loop)) error {
 	done := make(chan struct{})
 	select {
-	case s.asks <- func(lp *loop) { f(lp); close(done) }:
+	case s.calls <- func(lp *loop) { f(lp); close(done) }:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -211,8 +212,8 @@ func (s *Sentinel) do(ctx context.Context, f func(*loop)) error {
 	}
 }
 
-// reported puts a report into the loop's queue. It blocks while the queue is full.
-func (s *Sentinel) reported(ctx context.Context, ev any) {
+// enqueueReport queues a report for the event loop, blocking while the queue is full.
+func (s *Sentinel) enqueueReport(ctx context.Context, ev any) {
 	s.reporting.Add(1)
 	defer s.reporting.Add(-1)
 	select {
@@ -221,13 +222,14 @@ func (s *Sentinel) reported(ctx context.Context, ev any) {
 	}
 }
 
-// peerOptions returns how the quorum connects to other sentinels.
+// peerOptions returns the client options for connections to peers.
 func (s *Sentinel) peerOptions() client.Options {
 	user, pass := s.peerAuth()
 	return client.Options{Dial: s.dialNode, Username: user, Password: pass, AuthOptional: true}
 }
 
-// peerAuth returns the login for other sentinels: sentinel-user and sentinel-pass, else our own requirepass.
+// peerAuth returns the credentials for peers: sentinel-user and sentinel-pass, falling back to
+// requirepass.
 func (s *Sentinel) peerAuth() (user, pass string) {
 	c := s.settings()
 	if c.SentinelPass != "" {
@@ -244,12 +246,12 @@ func (s *Sentinel) settings() Config {
 
 func (s *Sentinel) port() int { return s.settings().Port }
 
-// protected reports whether protected mode keeps other hosts out.
+// protected reports whether protected mode currently rejects remote clients.
 func (s *Sentinel) protected() bool {
 	return s.settings().ProtectedMode && !s.users.Default().NeedsPassword()
 }
 
-// announced returns the address that others are told. local is our own address on a link to them.
+// announced returns the address to advertise to peers. local is the IP to use if announce-ip is unset.
 func (s *Sentinel) announced(local string) (ip string, port int) {
 	c := s.settings()
 	if ip, port = c.AnnounceIP, c.AnnouncePort; ip == "" {
@@ -264,7 +266,7 @@ func (s *Sentinel) announced(local string) (ip string, port int) {
 	return ip, port
 }
 
-// announcedAddr returns host:port at which other sentinels reach us, empty while that is unknown.
+// announcedAddr returns the advertised host:port, or "" if it is not known yet.
 func (s *Sentinel) announcedAddr() string {
 	local, _ := s.ownIP.Load().(string)
 	ip, port := s.announced(local)
@@ -274,12 +276,12 @@ func (s *Sentinel) announcedAddr() string {
 	return net.JoinHostPort(ip, strconv.Itoa(port))
 }
 
-// sawOwnIP remembers the address we have on a link.
-func (s *Sentinel) sawOwnIP(ip string) { s.ownIP.Store(ip) }
+// setOwnIP records the local IP address of a link.
+func (s *Sentinel) setOwnIP(ip string) { s.ownIP.Store(ip) }
 
-// sawOurself handles a hello with our own id. If its address is not ours, another sentinel was given a copy
-// of our sentinel.conf.
-func (s *Sentinel) sawOurself(addr failover.Addr) {
+// checkDuplicateID handles a hello message that carries this sentinel's ID. A foreign address means
+// that another sentinel was started from a copy of this sentinel.conf.
+func (s *Sentinel) checkDuplicateID(addr failover.Addr) {
 	if own := s.announcedAddr(); own == "" || own == addr.String() {
 		return
 	}
@@ -288,13 +290,13 @@ func (s *Sentinel) sawOurself(addr failover.Addr) {
 		return
 	}
 	s.quorum.SawTwin(s.id, addr.String())
-	s.twins.Do(func() {
+	s.duplicateIDOnce.Do(func() {
 		s.log.Error().Str("myid", s.id).Stringer("addr", addr).
-			Msg("another sentinel has our myid: give it one of its own")
+			Msg("another sentinel has our myid: give each sentinel a unique myid")
 	})
 }
 
-// isOwnIP says whether ip is an address of this host.
+// isOwnIP reports whether ip is an address of this host.
 func (s *Sentinel) isOwnIP(ip net.IP) bool {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
@@ -308,14 +310,14 @@ func (s *Sentinel) isOwnIP(ip net.IP) bool {
 	return false
 }
 
-// committed starts a rewrite of sentinel.conf after a change of the agreed state.
-func (s *Sentinel) committed(c quorum.Commit) {
+// onCommit schedules a sentinel.conf rewrite after a change to the replicated state.
+func (s *Sentinel) onCommit(c quorum.Commit) {
 	if _, routine := c.Command.Body.(failover.Progress); !routine {
 		signal(s.rewrite)
 	}
 }
 
-var errUnknownQuestion = resp.Errorf("ERR unknown question")
+var errUnknownRequest = resp.Errorf("ERR unknown request")
 
 func knownAddrs(known []KnownSentinel) (addrs []string) {
 	for _, k := range known {

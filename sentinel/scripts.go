@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
 
-// ownScripts are those that sentinel.conf names, by master.
-func ownScripts(file *failover.Agreed) map[string]failover.Scripts {
+// localScripts returns the scripts configured in sentinel.conf, by master name.
+func localScripts(file *failover.Agreed) map[string]failover.Scripts {
 	own := map[string]failover.Scripts{}
 	for i := range file.Masters {
 		own[file.Masters[i].Name] = file.Masters[i].Settings.Scripts()
@@ -19,32 +19,32 @@ func ownScripts(file *failover.Agreed) map[string]failover.Scripts {
 	return own
 }
 
-// checkMissing returns an error if an operator has written a script into the file that cannot be run. If the
-// line is known, from when the file was last read or written, it is only logged: the script was deleted since,
-// or came from another sentinel in a version that shared scripts. This sentinel is needed all the same.
-func (s *Sentinel) checkMissing(missing []MissingScript, known [][]string) error {
+// checkMissingScripts fails startup if a newly added directive names a script that cannot be run. A
+// directive that was already present at the last read or rewrite only causes a warning, to keep the
+// sentinel available: the script was deleted since, or an older version replicated the path from a
+// peer.
+func (s *Sentinel) checkMissingScripts(missing []MissingScript, known [][]string) error {
 	for _, m := range missing {
 		if !slices.ContainsFunc(known, func(d []string) bool { return slices.Equal(d, m.Directive) }) {
 			return m.Err
 		}
-		s.log.Warn().Err(m.Err).Msg("a script cannot be run on this machine")
+		s.log.Warn().Err(m.Err).Msg("a script cannot be run on this host")
 	}
 	return nil
 }
 
-// explainScript logs why a script cannot be run.
-func (s *Sentinel) explainScript(path, why string) {
-	s.log.Error().Str("script", path).Str("why", why).Msg("a script cannot be run")
+func (s *Sentinel) logScriptError(path, reason string) {
+	s.log.Error().Str("script", path).Str("why", reason).Msg("a script cannot be run")
 }
 
-// checkOwnScripts looks at the scripts of this sentinel when it starts, so that a broken one
-// is known before it is needed.
-func (s *Sentinel) checkOwnScripts(own map[string]failover.Scripts) {
+// checkLocalScripts validates the scripts at startup, so that a broken one is reported before it is
+// needed.
+func (s *Sentinel) checkLocalScripts(own map[string]failover.Scripts) {
 	seen := map[string]bool{"": true}
 	for _, x := range own {
 		for _, path := range []string{x.Notification, x.ClientReconfig, x.PreFailover} {
-			if why := scripts.Trouble(path); !seen[path] && why != "" {
-				s.explainScript(path, why)
+			if reason := scripts.Trouble(path); !seen[path] && reason != "" {
+				s.logScriptError(path, reason)
 			}
 			seen[path] = true
 		}
@@ -58,7 +58,7 @@ func (lp *loop) runCheck(a failover.RunCheck) {
 		err := scripts.Ask(ctx, a.Path, a.Args, func(allowed bool, text string) { done.Allowed, done.Text = allowed, text })
 		if err != nil {
 			lp.s.log.Error().Str("script", a.Path).Str("why", cmp.Or(scripts.Trouble(a.Path), err.Error())).
-				Str("master", a.Master).Msg("pre-failover-script cannot be run, the failover goes on")
+				Str("master", a.Master).Msg("pre-failover-script cannot be run; continuing with the failover")
 		}
 		_ = lp.s.do(ctx, func(lp *loop) {
 			done.At = time.Now()

@@ -7,66 +7,67 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// Commands for data nodes. Some may only be sent by the leader: they wait for a proof that this sentinel
-// leads. All that come up during one proof share the next, so a thousand orders cost as much as one, and
-// none is left out.
+// This file sends commands to data nodes. Commands reserved for the Raft leader wait until leadership
+// has been verified with a quorum. All commands queued during one verification share the next, so a
+// thousand cost the same as one and none is dropped.
 
 const (
-	proofTimeout = 500 * time.Millisecond // from the decision to send an order until it is proven
-	unprovenMax  = 4096                   // orders that wait; further ones fail, and the machine repeats them
+	verifyTimeout = 500 * time.Millisecond // maximum time from queueing a command to verified leadership
+	maxUnverified = 4096                   // queue limit; further commands fail and the state machine retries
 )
 
-// proofs holds the orders that wait for the next proof.
-type proofs struct {
-	proving bool // one is being made
-	next    []order
+// verifyQueue holds the commands that await the next leadership verification.
+type verifyQueue struct {
+	inFlight bool // a verification is in progress
+	next     []pendingSend
 }
 
-type order struct {
+type pendingSend struct {
 	failover.Send
-	decided time.Time
+	queuedAt time.Time
 }
 
 // send passes commands to a data node.
 func (lp *loop) send(a failover.Send) {
-	note := lp.s.log.Info()
+	entry := lp.s.log.Info()
 	if a.Purpose == failover.PurposeShard || a.Purpose == failover.PurposeGuard { // these are routine
-		note = lp.s.log.Debug()
+		entry = lp.s.log.Debug()
 	}
-	note.Stringer("node", a.Node).Str("purpose", string(a.Purpose)).Msg("a command is sent to a data server")
+	entry.Stringer("node", a.Node).Str("purpose", string(a.Purpose)).Msg("sending command to data server")
 	switch {
 	case !a.Verify:
 		lp.sendNow(a)
-	case len(lp.proofs.next) == unprovenMax:
-		lp.notSent(a, failover.ErrNotLeader)
+	case len(lp.verifyQueue.next) == maxUnverified:
+		lp.failSend(a, failover.ErrNotLeader)
 	default:
-		lp.proofs.next = append(lp.proofs.next, order{a, time.Now()})
-		lp.prove()
+		lp.verifyQueue.next = append(lp.verifyQueue.next, pendingSend{a, time.Now()})
+		lp.verifyAndSend()
 	}
 }
 
-// prove makes the next proof, unless one is being made or nothing waits for it.
-func (lp *loop) prove() {
-	p := &lp.proofs
-	if p.proving || len(p.next) == 0 {
+// verifyAndSend verifies Raft leadership in the background and then sends the queued commands. It does
+// nothing if a verification is in flight or the queue is empty.
+func (lp *loop) verifyAndSend() {
+	p := &lp.verifyQueue
+	if p.inFlight || len(p.next) == 0 {
 		return
 	}
-	orders := p.next
-	p.next, p.proving = nil, true
+	batch := p.next
+	p.next, p.inFlight = nil, true
 	lp.s.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(lp.ctx, proofTimeout)
+		ctx, cancel := context.WithTimeout(lp.ctx, verifyTimeout)
 		defer cancel()
 		err := lp.s.quorum.Verify(ctx)
 		_ = lp.s.do(lp.ctx, func(lp *loop) {
-			for _, o := range orders {
-				if err != nil || time.Since(o.decided) > proofTimeout {
-					lp.notSent(o.Send, failover.ErrNotLeader)
+			for _, o := range batch {
+				if err != nil || time.Since(o.queuedAt) > verifyTimeout {
+					lp.failSend(o.Send, failover.ErrNotLeader)
 					continue
 				}
 				lp.sendNow(o.Send)
 			}
-			lp.proofs.proving = false
-			lp.prove()
+			lp.verifyQueue.inFlight = false
+			lp.verifyAndSend()
 		})
 	})
 }
@@ -76,16 +77,16 @@ func (lp *loop) sendNow(a failover.Send) {
 		n.released = true
 	}
 	cmds := make([][]any, len(a.Commands))
-	for i, words := range a.Commands {
-		for _, w := range words {
+	for i, args := range a.Commands {
+		for _, w := range args {
 			cmds[i] = append(cmds[i], w)
 		}
 	}
 	if !lp.sendTo(a.Node, sendTag{a.Seq, a.Commands}, cmds...) {
-		lp.notSent(a, failover.ErrLinkDown)
+		lp.failSend(a, failover.ErrLinkDown)
 	}
 }
 
-func (lp *loop) notSent(a failover.Send, why string) {
-	lp.step(failover.SendReply{At: time.Now(), Node: a.Node, Seq: a.Seq, Err: why})
+func (lp *loop) failSend(a failover.Send, reason string) {
+	lp.step(failover.SendReply{At: time.Now(), Node: a.Node, Seq: a.Seq, Err: reason})
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
-// Orders that only the leader may send are all sent, however many come up at once.
-func TestManyOrdersAtOnce(t *testing.T) {
-	const each = link.MostPending - 10 // to a node, and all together are more than mostJobs
-	inWorld(t, func(w *world) {
-		var leader *worldSentinel
+// No command is dropped from a burst of commands that require leadership verification.
+func TestBurstOfVerifiedCommands(t *testing.T) {
+	const perNode = link.MostPending - 10 // the total exceeds maxJobs
+	withEnv(t, func(w *testEnv) {
+		var leader *testSentinel
 		w.await(10*time.Second, "leader", func() bool {
-			for _, x := range w.sens {
+			for _, x := range w.sentinels {
 				if x.s.quorum.Status().Leader == x.s.id {
 					leader = x
 				}
@@ -25,20 +25,20 @@ func TestManyOrdersAtOnce(t *testing.T) {
 			return leader != nil
 		})
 		_ = leader.s.do(context.Background(), func(lp *loop) {
-			for range each {
+			for range perNode {
 				for i, n := range w.set.nodes {
-					order := []string{"SLAVEOF", w.set.nodes[0].ip, "6379"}
+					cmd := []string{"SLAVEOF", w.set.nodes[0].ip, "6379"}
 					if i == 0 {
-						order = []string{"SLAVEOF", "NO", "ONE"}
+						cmd = []string{"SLAVEOF", "NO", "ONE"}
 					}
-					lp.send(failover.Send{Node: failover.Node{Master: "m", Addr: addrOf(n.ip)}, Verify: true, Commands: [][]string{order}})
+					lp.send(failover.Send{Node: failover.Node{Master: "m", Addr: addrOf(n.ip)}, Verify: true, Commands: [][]string{cmd}})
 				}
 			}
 		})
-		w.await(time.Second, "node that was told everything", func() bool {
+		w.await(time.Second, "delivery of all commands", func() bool {
 			w.set.mu.Lock()
 			defer w.set.mu.Unlock()
-			return !slices.ContainsFunc(w.set.nodes, func(n *fakeNode) bool { return len(n.said) != each })
+			return !slices.ContainsFunc(w.set.nodes, func(n *fakeNode) bool { return len(n.replicaOfCalls) != perNode })
 		})
 	})
 }

@@ -26,122 +26,123 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
 
-// MemoryDisk stands in for a sentinel's store in simulations.
+// MemoryDisk is an in-memory replacement for the Raft store, for simulations.
 type MemoryDisk = quorum.MemoryDisk
 
-// NewMemoryDisk is an empty disk.
+// NewMemoryDisk returns an empty MemoryDisk.
 func NewMemoryDisk() *MemoryDisk { return quorum.NewMemoryDisk() }
 
-// Recovery repairs the store of a sentinel whose cluster has lost the majority of its members for good.
+// Recovery repairs a sentinel's Raft store after its cluster has permanently lost a majority.
 type Recovery = quorum.Recovery
 
-// OpenRecovery reads the store a sentinel has in dir for its port. The caller must Close
+// OpenRecovery opens the Raft store in dir of the sentinel with the given port. The caller must Close
 // it.
 func OpenRecovery(dir string, port int) (*Recovery, error) { return quorum.OpenRecovery(dir, port) }
 
-// Options are what a Sentinel is made of besides its configuration. Functions may
-// be called by any goroutine.
+// Options holds a Sentinel's configuration and dependencies. The functions may be called from any
+// goroutine.
 type Options struct {
 	Config  Config
-	Version string // vedette_version of INFO
+	Version string // reported as vedette_version in INFO
 	Log     zerolog.Logger
 
-	// Ready is called when the port is open; nil: nobody waits for it.
+	// Ready, if set, is called once the sentinel is listening.
 	Ready func()
-	// Listen opens the sentinel port on an address, "" for any IPv4 one; nil: TCP.
+	// Listen opens a listener; an empty host means all IPv4 addresses. The default uses TCP.
 	Listen func(ctx context.Context, host string, port int) (net.Listener, error)
-	// Greet does the TLS handshake of a connection to Config.TLSPort; nil: there is no TLS.
+	// Greet performs the TLS handshake for connections to Config.TLSPort. It is nil without TLS.
 	Greet func(ctx context.Context, conn net.Conn) (net.Conn, error)
-	// CertificateExpires returns when the first of our TLS certificates expires; nil: there is none.
+	// CertificateExpires returns the earliest expiry of the sentinel's TLS certificates. It is nil
+	// without TLS.
 	CertificateExpires func() time.Time
-	// Dial connects to data nodes and sentinels; nil: plain TCP. With Config.TLSLinks it must return
-	// a TLS connection after its handshake.
+	// Dial connects to data nodes and peers. The default uses plain TCP. With Config.TLSLinks, it must
+	// return a TLS connection whose handshake is complete.
 	Dial client.DialFunc
-	// Lookup answers the IP addresses of a host name; nil: the system's resolver.
+	// Lookup resolves a host name to IP addresses. The default is the system resolver.
 	Lookup func(ctx context.Context, host string) ([]string, error)
-	// Disk holds the store in memory, for tests; nil: the store is in Config.Dir.
+	// Disk, if set, keeps the Raft store in memory instead of in Config.Dir. It is for tests.
 	Disk *MemoryDisk
-	// StoreDelay makes each write to the store in Config.Dir take that much longer, for
-	// measurements.
+	// StoreDelay adds latency to each write to the on-disk Raft store, for benchmarks.
 	StoreDelay time.Duration
-	// Rewrite writes a State to sentinel.conf; nil: there is no file. It may block, and is called by
-	// one goroutine at a time.
+	// Rewrite writes a State to sentinel.conf, and is nil if there is no file. It may block. Calls are
+	// serialized.
 	Rewrite func(State) error
-	Random  io.Reader // nil: crypto/rand
-	// SetLogLevel changes the level of Log to one of redis.conf's; nil: it stays.
+	Random  io.Reader // defaults to crypto/rand
+	// SetLogLevel, if set, changes Log's level to a redis.conf loglevel value.
 	SetLogLevel func(level string)
-	// Turn is called before each turn of the loop, and when a timer has woken it; nil: nothing is. A
-	// watchdog sees by it that the sentinel works, and a simulation can hold the loop up in it.
+	// Turn, if set, is called before each event-loop iteration and after each timer wake-up. Watchdogs
+	// use it as a liveness signal, and simulations use it to stall the loop.
 	Turn func()
-	// Wall returns what the wall clock shows at a time of time.Now; nil: that time. It is for
-	// simulations in which a clock is wrong. Only times in the shared log are read from it.
+	// Wall maps a time.Now value to wall-clock time, to simulate clock skew. The default is the
+	// identity. It affects only timestamps in the Raft log.
 	Wall func(time.Time) time.Time
-	// Exit ends the process for SENTINEL SIMULATE-FAILURE; nil: os.Exit.
+	// Exit terminates the process for SENTINEL SIMULATE-FAILURE. The default is os.Exit.
 	Exit func(status int)
 }
 
-// Sentinel watches data servers together with its peers, and serves clients on the sentinel port.
+// Sentinel monitors data servers together with its peers, and serves clients on the sentinel port.
 type Sentinel struct {
-	opts        Options
-	log         zerolog.Logger
-	id          string // myid
-	runID       string // of this process
-	started     time.Time
-	table       *table
-	users       *acl.Users
-	guesses     acl.Guesses
-	clients     *clients
-	subscribers subscribers
-	journal     journal.Journal
-	quorum      *quorum.Quorum
-	scripts     *scripts.Queue
-	names       link.Names
-	echoes      link.Echoes
-	stats       portStats
-	http        *web.Port
-	listeners   *frontend.Listeners
-	room        diskRoom
-	drills      *store.Shelf // reports of drills; nil: there is no disk
+	opts         Options
+	log          zerolog.Logger
+	id           string // myid
+	runID        string // changes on every restart
+	started      time.Time
+	table        *table
+	users        *acl.Users
+	authThrottle acl.Guesses
+	clients      *clients
+	subscribers  subscribers
+	journal      journal.Journal
+	quorum       *quorum.Quorum
+	scripts      *scripts.Queue
+	resolver     link.Names
+	helloDedup   link.Echoes
+	stats        portStats
+	http         *web.Port
+	listeners    *frontend.Listeners
+	diskSpace    diskForecast
+	drills       *store.Shelf // drill reports; nil with in-memory storage
 
-	reports chan any         // from links to the loop; not closed
-	asks    chan func(*loop) // from others to the loop; not closed
-	rewrite chan struct{}    // holds a token when sentinel.conf must be rewritten
-	jobs    chan struct{}    // a token for each job outside the loop
-	opening chan struct{}    // a token for each link that is being opened for the first time
+	reports chan any         // link reports for the event loop; never closed
+	calls   chan func(*loop) // closures to run on the event loop; never closed
+	rewrite chan struct{}    // signaled when sentinel.conf must be rewritten
+	jobs    chan struct{}    // semaphore for background jobs
+	opening chan struct{}    // semaphore for links making their first connection
 	wg      sync.WaitGroup   // links and jobs
 	stop    context.CancelCauseFunc
 
-	rewriting sync.Mutex // one rewrite of sentinel.conf at a time
-	twins     sync.Once  // logs once that another sentinel has our myid
+	rewriteMu       sync.Mutex // serializes sentinel.conf rewrites
+	duplicateIDOnce sync.Once  // logs once that another sentinel has our myid
 
 	ownIP      atomic.Value              // string: our address on the last link that came up
-	httpWarned atomic.Pointer[time.Time] // when the log last said that a client speaks HTTP
+	httpWarned atomic.Pointer[time.Time] // time of the last warning about HTTP on the RESP port
 	periods    atomic.Pointer[failover.Timers]
-	failures   atomic.Int32 // what SENTINEL SIMULATE-FAILURE asked for
+	failures   atomic.Int32 // SENTINEL SIMULATE-FAILURE flags
 
-	reporting atomic.Int64 // number of reports being put into the queue
+	reporting atomic.Int64 // number of goroutines in enqueueReport
 
 	mu     sync.Mutex // guards what follows
-	config Config     // as SENTINEL CONFIG SET changes it
+	config Config     // live configuration, updated by SENTINEL CONFIG SET
 }
 
 // errShutdown ends Run after SHUTDOWN.
 var errShutdown = errors.New("SHUTDOWN requested by a client")
 
-// mostJobs is how many jobs may run outside the loop at once: proposals, renewals.
-const mostJobs = 256
+// maxJobs limits concurrent background jobs, such as proposals and claim renewals.
+const maxJobs = 256
 
-// New opens the store. Nothing runs before [Sentinel.Run], which closes it.
+// New creates a sentinel and opens its Raft store. [Sentinel.Run] starts the sentinel and closes the
+// store on exit.
 func New(o Options) (*Sentinel, error) {
 	o = withDefaults(o)
 	s := &Sentinel{
 		opts: o, log: o.Log, config: o.Config, started: time.Now(),
 		table:     portCommands(),
 		listeners: frontend.NewListeners(&o.Log),
-		reports:   make(chan any, eventQueue),
-		asks:      make(chan func(*loop), askQueue),
+		reports:   make(chan any, reportQueueSize),
+		calls:     make(chan func(*loop), callQueueSize),
 		rewrite:   make(chan struct{}, 1),
-		jobs:      make(chan struct{}, mostJobs),
+		jobs:      make(chan struct{}, maxJobs),
 		opening:   make(chan struct{}, link.OpeningMax),
 	}
 	s.listeners.Greet = o.Greet
@@ -164,19 +165,19 @@ func New(o Options) (*Sentinel, error) {
 		return nil, err
 	}
 	s.clients = newClients(frontend.LimitClients(o.Config.MaxClients, &o.Log), s.users)
-	s.names = link.Names{Lookup: o.Lookup, News: func(ctx context.Context, host, ip string) {
-		s.reported(ctx, resolved{host, ip})
+	s.resolver = link.Names{Lookup: o.Lookup, News: func(ctx context.Context, host, ip string) {
+		s.enqueueReport(ctx, resolved{host, ip})
 	}}
 	timers := failover.DefaultTimers()
 	s.periods.Store(&timers)
 	s.scripts = scripts.NewQueue(func() (time.Duration, time.Duration) {
 		t := s.timers()
 		return t.ScriptMaxRuntime, t.ScriptRetryDelay
-	}, s.publish, s.explainScript)
+	}, s.publish, s.logScriptError)
 	if err := s.openQuorum(); err != nil {
 		return nil, err
 	}
-	s.http, s.drills = s.httpPort(), s.drillShelf()
+	s.http, s.drills = s.httpPort(), s.drillStore()
 	return s, nil
 }
 
@@ -224,7 +225,7 @@ func withDefaults(o Options) Options {
 func randomHex(r io.Reader, n int) (string, error) {
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r, b); err != nil {
-		return "", fmt.Errorf("draw an id: %w", err)
+		return "", fmt.Errorf("generate ID: %w", err)
 	}
 	return hex.EncodeToString(b), nil
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// session is one client of the sentinel port. Its goroutine reads, executes one command after the other and
-// appends the replies to the outbox. Only that goroutine may use the fields, unless a comment says more.
+// session is one client connection. Its goroutine reads and executes commands sequentially and appends
+// the replies to the outbox. Fields are owned by that goroutine unless noted otherwise.
 type session struct {
 	s      *Sentinel
 	id     int64
@@ -30,30 +30,30 @@ type session struct {
 	w      resp.Writer // the reply under construction
 	opened time.Time
 
-	user          *acl.User
-	authenticated bool      // logged in; the default user may do without
-	became        time.Time // when it became this user's
-	said          frontend.Said
-	leaving       bool                   // ends after the current reply
-	expires       bool                   // reads have a deadline
-	subs          frontend.Subscriptions // guarded by Sentinel.subscribers, for others
-	tracking      tracking.Mode
+	user            *acl.User
+	authenticated   bool      // not required if the default user has no password
+	userSetAt       time.Time // start of the authentication timeout
+	attrs           frontend.Said
+	closeAfterReply bool
+	hasDeadline     bool                   // a read deadline is set
+	subs            frontend.Subscriptions // other goroutines must hold Sentinel.subscribers.mu
+	tracking        tracking.Mode
 
-	// handOver is set by a command that takes the connection away from the session. It may return a
-	// connection, which then gets a new session.
-	handOver func(conn net.Conn, first []byte) net.Conn
-	unread   []byte // bytes read and not executed, for handOver
+	// hijack is set by a command that takes over the connection. If it returns a connection, a new
+	// session serves that.
+	hijack func(conn net.Conn, first []byte) net.Conn
+	unread []byte // unprocessed input, passed to hijack
 
-	stranger frontend.Stranger // guarded by clients.mu, as is loggedIn: authenticated, for others
-	loggedIn bool
-	stats    sessionStats
+	unauthEntry frontend.Stranger // guarded by clients.mu, as is loggedIn, a copy of authenticated
+	loggedIn    bool
+	stats       sessionStats
 }
 
-// sessionStats is what CLIENT LIST of other sessions shows of this one.
+// sessionStats holds the session state that other goroutines read, mainly for CLIENT LIST.
 type sessionStats struct {
 	mu       sync.Mutex // guards what follows
 	user     *acl.User
-	said     frontend.Said
+	attrs    frontend.Said
 	last     string // full name of the last command
 	active   time.Time
 	queued   int // bytes read and not yet executed
@@ -62,34 +62,34 @@ type sessionStats struct {
 }
 
 const (
-	readChunk       = 16 << 10        // how much one read asks for
-	longestArgument = 1 << 20         // no command of a sentinel needs a longer one; Redis allows 512 MB
-	partingTimeout  = 5 * time.Second // for the last replies of a session
+	readChunk         = 16 << 10        // bytes per read
+	maxArgLen         = 1 << 20         // enough for any sentinel command; Redis allows 512 MB
+	finalFlushTimeout = 5 * time.Second // write deadline for a closing session's replies
 )
 
-// errSessionDone ends a session once its replies are written: QUIT, a protocol
-// error, a connection handed over.
+// errSessionDone ends a session after its replies are flushed, as for QUIT, a protocol error or a
+// hijacked connection.
 var errSessionDone = errors.New("session done")
 
-// errStranger ends the session of a client that has not logged in and sends too much, or does not read.
-var errStranger = errors.New("it has not logged in")
+// errUnauthenticatedLimit closes an unauthenticated session whose input or output buffer grows too
+// large.
+var errUnauthenticatedLimit = errors.New("unauthenticated client exceeded its buffer limit")
 
-// serve serves a connection. It returns when the client is gone or was killed, ctx has ended, or the
-// connection was handed over.
+// serve serves a connection until it is closed or hijacked, or ctx is canceled.
 func (s *Sentinel) serve(ctx context.Context, conn net.Conn) {
 	for conn != nil {
 		conn = s.serveSession(ctx, conn)
 	}
 }
 
-// serveSession serves one client until it is gone. It returns a connection if that needs a new session: the
-// one of a sentinel that has proved the cluster-secret.
+// serveSession runs one session. After a peer passes cluster-secret authentication, it returns the
+// authenticated connection, which needs a new session.
 func (s *Sentinel) serveSession(ctx context.Context, conn net.Conn) (next net.Conn) {
 	ctx, drop := context.WithCancelCause(ctx)
 	defer drop(nil)
 	c := &session{s: s, conn: conn, out: newOutbox(), drop: drop, opened: time.Now()}
 	c.stats.active, c.stats.resp = c.opened, 2
-	c.startOver()
+	c.resetUser()
 	if err := s.admit(c); err != nil {
 		frontend.Refuse(conn, err)
 		return nil
@@ -102,21 +102,21 @@ func (s *Sentinel) serveSession(ctx context.Context, conn net.Conn) (next net.Co
 	err := c.readLoop(ctx)
 	c.unsubscribeAll()
 	if errors.Is(context.Cause(ctx), errSlowClient) {
-		s.log.Warn().Str("client", c.remote()).Msg("subscriber is too slow, dropped")
+		s.log.Warn().Str("client", c.remote()).Msg("disconnected a slow subscriber")
 	}
-	if c.handOver == nil && !errors.Is(err, errSessionDone) {
+	if c.hijack == nil && !errors.Is(err, errSessionDone) {
 		c.out.close(net.ErrClosed)
 	}
-	// The last replies are still written, unless the client does not read them in time.
-	_ = conn.SetWriteDeadline(time.Now().Add(partingTimeout))
+	// Flush the remaining replies, with a deadline in case the client is not reading.
+	_ = conn.SetWriteDeadline(time.Now().Add(finalFlushTimeout))
 	c.out.finish()
 	wg.Wait()
-	if c.handOver == nil {
+	if c.hijack == nil {
 		conn.Close()
 		return nil
 	}
 	_ = conn.SetDeadline(time.Time{})
-	return c.handOver(conn, c.unread)
+	return c.hijack(conn, c.unread)
 }
 
 // countWriter counts what it writes, in bytes and in calls.
@@ -149,12 +149,12 @@ func (c *session) kill() {
 	c.conn.Close()
 }
 
-// readLoop reads and executes commands until the session ends, and returns why it did.
+// readLoop reads and executes commands, and returns the error that ended the session.
 func (c *session) readLoop(ctx context.Context) error {
 	var buf []byte
 	for {
-		buf = room(buf, c.parser.Need())
-		c.expire()
+		buf = growReadBuffer(buf, c.parser.Need())
+		c.setReadDeadline()
 		n, err := c.conn.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
 		c.s.stats.bytesIn.add(int64(n))
@@ -169,15 +169,15 @@ func (c *session) readLoop(ctx context.Context) error {
 		}
 		buf = append(buf[:0], buf[used:]...)
 		if c.needsAuth() && max(len(buf), c.out.size()) > frontend.StrangerMost {
-			return errStranger
+			return errUnauthenticatedLimit
 		}
-		c.noteActivity(len(buf))
+		c.recordQueued(len(buf))
 	}
 }
 
-// room returns buf with space for the next read. An idle connection keeps one chunk. For a big argument buf
-// grows as its bytes arrive: a length that is only announced costs no memory.
-func room(buf []byte, need int) []byte {
+// growReadBuffer returns buf with capacity for the next read. An idle connection shrinks to one chunk.
+// For a large argument, buf grows only as data arrives, so a declared length alone allocates nothing.
+func growReadBuffer(buf []byte, need int) []byte {
 	if cap(buf) > readChunk*2 && len(buf) < readChunk && need == 0 {
 		buf = append(make([]byte, 0, readChunk), buf...)
 	}
@@ -187,12 +187,12 @@ func room(buf []byte, need int) []byte {
 	return slices.Grow(buf, max(readChunk, min(need-len(buf), len(buf))))
 }
 
-// executeAll runs the complete commands at the start of buf, and returns how many bytes they took. Their
-// replies are sent together.
+// executeAll runs the complete commands in buf and returns the number of bytes consumed. Their replies
+// are batched.
 func (c *session) executeAll(ctx context.Context, buf []byte) (used int, err error) {
 	for err == nil {
 		limits := resp.DefaultLimits()
-		limits.BulkMax = longestArgument
+		limits.BulkMax = maxArgLen
 		limits.Unauthenticated = c.needsAuth()
 		args, n, perr := c.parser.Next(buf[used:], &limits)
 		used += n
@@ -217,13 +217,13 @@ func (c *session) flush() error {
 	if len(c.w.Buf) == 0 {
 		return nil
 	}
-	defer c.flushed()
+	defer c.resetReplyBuffer()
 	return c.out.reply(c.w.Buf)
 }
 
-// flushed makes room for the next replies.
-func (c *session) flushed() {
-	if c.w.Buf = c.w.Buf[:0]; cap(c.w.Buf) > outboxReplies {
+// resetReplyBuffer empties the reply buffer, releasing it if it has grown large.
+func (c *session) resetReplyBuffer() {
+	if c.w.Buf = c.w.Buf[:0]; cap(c.w.Buf) > maxPendingReplyBytes {
 		c.w.Buf = nil
 	}
 }
@@ -232,18 +232,18 @@ func (c *session) flushed() {
 func (c *session) execute(ctx context.Context, args [][]byte) error {
 	before := len(c.w.Buf)
 	err := c.dispatch(ctx, args)
-	if c.said.Reply.Silent() {
+	if c.attrs.Reply.Silent() {
 		c.w.Buf = c.w.Buf[:before]
 	}
-	c.said.Reply = c.said.Reply.Next()
-	if err == nil && c.leaving {
+	c.attrs.Reply = c.attrs.Reply.Next()
+	if err == nil && c.closeAfterReply {
 		err = errSessionDone
 	}
 	return err
 }
 
-// dispatch finds and runs the command. An error it returns ends the session; errors
-// for the client are written.
+// dispatch looks up and runs a command. Command errors are written as replies; a returned error closes
+// the session.
 func (c *session) dispatch(ctx context.Context, args [][]byte) error {
 	c.s.stats.commands.add(1)
 	cmd, err := c.s.table.Find(args)
@@ -255,10 +255,10 @@ func (c *session) dispatch(ctx context.Context, args [][]byte) error {
 		err = c.allowed(cmd, args)
 	}
 	if err == nil && !runsInPause(cmd) {
-		err = c.waitOut(ctx)
+		err = c.waitWhilePaused(ctx)
 	}
 	if err == nil {
-		c.noteCommand(cmd.Full)
+		c.recordCommand(cmd.Full)
 		c.tracking.Caching = c.tracking.Caching && strings.HasPrefix(cmd.Full, "client|")
 		err = cmd.Run(ctx, c, args)
 	}
@@ -266,7 +266,7 @@ func (c *session) dispatch(ctx context.Context, args [][]byte) error {
 		return err
 	}
 	if ctx.Err() != nil {
-		return context.Cause(ctx) // the sentinel ends, or the client was killed: nothing has failed
+		return context.Cause(ctx) // shutdown or a killed client is not a command error
 	}
 	c.s.stats.errors.Add(1)
 	var forClient *resp.Error
@@ -279,7 +279,7 @@ func (c *session) dispatch(ctx context.Context, args [][]byte) error {
 	return nil
 }
 
-// warnOfHTTP logs that a client speaks HTTP: see [resp.IsHTTP].
+// warnOfHTTP logs a rate-limited warning that a client sent an HTTP request; see [resp.IsHTTP].
 func (c *session) warnOfHTTP() {
 	last, now := c.s.httpWarned.Load(), time.Now()
 	if last != nil && now.Sub(*last) < resp.HTTPWarningPeriod || !c.s.httpWarned.CompareAndSwap(last, &now) {
@@ -296,7 +296,7 @@ func (c *session) allowed(cmd *command, args [][]byte) error {
 	if !cmd.Has(frontend.NoAuth) && c.needsAuth() {
 		return resp.ErrNoAuth
 	}
-	if err := c.permitted(cmd, args); err != nil {
+	if err := c.checkACL(cmd, args); err != nil {
 		return err
 	}
 	if !c.w.RESP3 && c.subs.Count() > 0 && !cmd.RunsSubscribed() {
@@ -306,13 +306,13 @@ func (c *session) allowed(cmd *command, args [][]byte) error {
 	return nil
 }
 
-func (c *session) noteCommand(full string) {
+func (c *session) recordCommand(full string) {
 	c.stats.mu.Lock()
 	defer c.stats.mu.Unlock()
 	c.stats.last, c.stats.active = full, time.Now()
 }
 
-func (c *session) noteActivity(queued int) {
+func (c *session) recordQueued(queued int) {
 	c.stats.mu.Lock()
 	defer c.stats.mu.Unlock()
 	c.stats.queued = queued

@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// subscribers are the sessions with subscriptions. A publisher never waits: it appends the message to the
-// outbox of each, and a client that does not read is disconnected.
+// subscribers is the Pub/Sub registry. Publishing never blocks: it appends to each subscriber's outbox
+// and disconnects those whose outbox is full.
 type subscribers struct {
 	mu sync.Mutex // guards the rest and session.subs; held while appending to outboxes
 	frontend.Subscribers[*session]
@@ -37,30 +37,30 @@ func (s *subscribers) counts() (channels, patterns int) {
 	return s.Len(frontend.Channels), s.Len(frontend.Patterns)
 }
 
-// of returns how many channels and patterns a session has subscribed to.
-func (s *subscribers) of(c *session) (channels, patterns int) {
+// countsFor returns the number of channels and patterns that c is subscribed to.
+func (s *subscribers) countsFor(c *session) (channels, patterns int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return c.subs.Of(frontend.Channels), c.subs.Of(frontend.Patterns)
 }
 
-// mostSubscriptions is how many subscriptions one client may have.
-const mostSubscriptions = 1 << 12
+// maxSubscriptions is how many subscriptions one client may have.
+const maxSubscriptions = 1 << 12
 
 // changeSubscriptions runs change, which writes confirmations into c.w, and sends these before any event
 // that follows the change.
 func (c *session) changeSubscriptions(change func(*frontend.Subscribers[*session])) error {
-	if !c.said.Reply.Silent() && c.flush() != nil {
+	if !c.attrs.Reply.Silent() && c.flush() != nil {
 		return errSessionDone
 	}
 	all := &c.s.subscribers
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	change(&all.Subscribers)
-	if c.said.Reply.Silent() {
-		return nil // execute takes them back
+	if c.attrs.Reply.Silent() {
+		return nil // execute discards the confirmations
 	}
-	defer c.flushed()
+	defer c.resetReplyBuffer()
 	if err := c.out.push(c.w.Buf); err != nil {
 		c.drop(err)
 		return errSessionDone
@@ -68,25 +68,26 @@ func (c *session) changeSubscriptions(change func(*frontend.Subscribers[*session
 	return nil
 }
 
-// subscribes returns the handler of SUBSCRIBE channel [channel ...], or of PSUBSCRIBE.
-func subscribes(t frontend.Topic) handler {
+// subscribeHandler returns the handler of SUBSCRIBE channel [channel ...], or of PSUBSCRIBE.
+func subscribeHandler(t frontend.Topic) handler {
 	return func(_ context.Context, c *session, args [][]byte) error {
-		if c.subs.Count()+len(args)-1 > mostSubscriptions {
+		if c.subs.Count()+len(args)-1 > maxSubscriptions {
 			return resp.Errorf("ERR too many subscriptions")
 		}
 		return c.changeSubscriptions(func(all *frontend.Subscribers[*session]) { all.Subscribe(&c.w, c, &c.subs, t, args[1:]) })
 	}
 }
 
-// unsubscribes returns the handler of UNSUBSCRIBE [channel ...], or of PUNSUBSCRIBE.
-func unsubscribes(t frontend.Topic) handler {
+// unsubscribeHandler returns the handler of UNSUBSCRIBE [channel ...], or of PUNSUBSCRIBE.
+func unsubscribeHandler(t frontend.Topic) handler {
 	return func(_ context.Context, c *session, args [][]byte) error {
 		return c.changeSubscriptions(func(all *frontend.Subscribers[*session]) { all.Unsubscribe(&c.w, c, &c.subs, t, args[1:]) })
 	}
 }
 
-// listensTooFar reports whether the session has a subscription that its user may no longer have.
-func (c *session) listensTooFar(u *acl.User) bool {
+// hasForbiddenSubscription reports whether the session has a subscription that u's ACL rules do not
+// allow.
+func (c *session) hasForbiddenSubscription(u *acl.User) bool {
 	c.s.subscribers.mu.Lock()
 	defer c.s.subscribers.mu.Unlock()
 	return c.subs.Exceed(u)

@@ -8,35 +8,35 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// A takeover cannot be undone. So everything that could refuse the command is checked before it, and
-// nothing after it is reported as an error.
+// A takeover, in which this sentinel continues without its lost peers, is irreversible. All checks
+// therefore run first, and no later failure is reported as an error reply.
 
 const (
-	takeoverPatience = 8 * time.Second // for the failover to begin, after a takeover
-	takeoverPoll     = 20 * time.Millisecond
+	takeoverTimeout = 8 * time.Second // how long to wait for the failover to start after a takeover
+	takeoverPoll    = 20 * time.Millisecond
 )
 
-// tookOver begins the reply to a takeover that was not followed by a failover.
-const tookOver = "OK This sentinel has taken over, but no failover has begun: "
+// noFailoverReplyPrefix begins the reply to a takeover that was not followed by a failover.
+const noFailoverReplyPrefix = "OK This sentinel has taken over, but no failover has begun: "
 
 // SENTINEL RAFT TAKEOVER
 func (s *Sentinel) takeOver(ctx context.Context) error {
-	if s.formedWithin(ctx, s.quorumPatience(true)) {
+	if s.formedWithin(ctx, s.quorumWait(true)) {
 		return nil
 	}
 	if err := s.quorum.TakeOver(ctx); err != nil {
 		return err
 	}
-	s.formedWithin(ctx, formingPatience)
+	s.formedWithin(ctx, bootstrapWait)
 	return nil
 }
 
 // takeOverAndFailOver is SENTINEL FAILOVER with TAKEOVER. It returns the status to reply with.
 func (s *Sentinel) takeOverAndFailOver(ctx context.Context, name string, request failover.FailoverRequest) (string, error) {
-	if err := s.look(ctx, name, func(lp *loop, m *failover.Master) { lp.step(failover.Look{At: time.Now(), Master: m.Name}) }); err != nil {
+	if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) { lp.step(failover.Look{At: time.Now(), Master: m.Name}) }); err != nil {
 		return "", err
 	}
-	if s.formedWithin(ctx, s.quorumPatience(true)) {
+	if s.formedWithin(ctx, s.quorumWait(true)) {
 		return "OK", s.failOver(ctx, name, request)
 	}
 	if member := s.quorum.Status().LeaderElsewhere; member != "" && !request.Force {
@@ -44,7 +44,7 @@ func (s *Sentinel) takeOverAndFailOver(ctx context.Context, name string, request
 	}
 	var old failover.Addr
 	var refusal string
-	if err := s.look(ctx, name, func(lp *loop, m *failover.Master) { old, refusal = m.Addr, lp.m.TakeoverRefusal(m.Name, request) }); err != nil {
+	if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) { old, refusal = m.Addr, lp.m.TakeoverRefusal(m.Name, request) }); err != nil {
 		return "", err
 	}
 	if refusal != "" {
@@ -54,19 +54,19 @@ func (s *Sentinel) takeOverAndFailOver(ctx context.Context, name string, request
 		return "", err
 	}
 	if err := s.replaceMaster(ctx, name, old, request); err != nil {
-		return tookOver + err.Error(), nil
+		return noFailoverReplyPrefix + err.Error(), nil
 	}
 	return "OK", nil
 }
 
 // replaceMaster returns nil once a failover away from old has begun, whether on request or automatically.
 func (s *Sentinel) replaceMaster(ctx context.Context, name string, old failover.Addr, request failover.FailoverRequest) error {
-	if !s.formedWithin(ctx, formingPatience) {
-		return errNotAgreed
+	if !s.formedWithin(ctx, bootstrapWait) {
+		return errNoQuorum
 	}
-	for deadline := time.Now().Add(takeoverPatience); ; time.Sleep(takeoverPoll) {
+	for deadline := time.Now().Add(takeoverTimeout); ; time.Sleep(takeoverPoll) {
 		var begun, possible bool
-		if err := s.look(ctx, name, func(lp *loop, m *failover.Master) { begun, possible = lp.m.Replacing(m.Name, old, request) }); err != nil || begun {
+		if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) { begun, possible = lp.m.Replacing(m.Name, old, request) }); err != nil || begun {
 			return err
 		}
 		if late := time.Now().After(deadline); possible || late {

@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// A sentinel that is cut off cannot know whether the others are lost. It does not go on alone, and
-// says what that would cost, unless somebody who knows insists. Processes that have ended are known
-// to be gone.
-func TestTakeoverByWhoeverIsCutOff(t *testing.T) {
-	inWorld(t, func(w *world) {
-		x := w.sens[0]
-		for _, y := range w.sens[1:] {
+// A partitioned sentinel cannot tell whether its peers are dead, so without FORCE it refuses TAKEOVER
+// and explains the risk. FORCE is not needed if the peer processes are known to have exited.
+func TestTakeoverWhilePartitioned(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		x := w.sentinels[0]
+		for _, y := range w.sentinels[1:] {
 			w.net.Cut(x.host.IP(), y.host.IP())
 		}
 		time.Sleep(5 * time.Second)
@@ -28,33 +27,34 @@ func TestTakeoverByWhoeverIsCutOff(t *testing.T) {
 			t.Errorf("forced: %s %v", text, err)
 		}
 	})
-	inWorld(t, func(w *world) {
-		w.sens[1].kill()
-		w.sens[2].kill()
+	withEnv(t, func(w *testEnv) {
+		w.sentinels[1].kill()
+		w.sentinels[2].kill()
 		time.Sleep(5 * time.Second)
-		if text, err := w.sens[0].do("SENTINEL FAILOVER m TAKEOVER"); err != nil {
-			t.Errorf("the others have ended: %s %v", text, err)
+		if text, err := w.sentinels[0].do("SENTINEL FAILOVER m TAKEOVER"); err != nil {
+			t.Errorf("TAKEOVER after the peers exited: %s %v", text, err)
 		}
 	})
 }
 
-// One of two voters is cut off while a third sentinel joins. The other two may be a majority by now.
+// One of two voters is partitioned while a third sentinel joins. TAKEOVER must be refused, because the
+// other two may now form a majority.
 func TestTakeoverWhileAThirdJoins(t *testing.T) {
-	inWorld(t, func(w *world) {
-		for _, y := range w.sens {
+	withEnv(t, func(w *testEnv) {
+		for _, y := range w.sentinels {
 			y.kill()
 			y.disk = NewMemoryDisk()
 		}
-		x, second, third := w.sens[0], w.sens[1], w.sens[2]
+		x, second, third := w.sentinels[0], w.sentinels[1], w.sentinels[2]
 		x.start()
 		second.start()
 		w.await(time.Minute, "cluster of two", func() bool { return x.voters() == 2 && second.voters() == 2 })
-		for _, y := range w.sens[:2] {
+		for _, y := range w.sentinels[:2] {
 			w.net.Delay(third.host.IP(), y.host.IP(), 50*time.Millisecond, 0) // so that catching up takes a while
 		}
 		third.start()
-		w.await(time.Minute, "member without a vote", func() bool { return len(x.s.quorum.Status().Members) == 3 && x.voters() == 2 })
-		for _, y := range w.sens[1:] {
+		w.await(time.Minute, "non-voting member", func() bool { return len(x.s.quorum.Status().Members) == 3 && x.voters() == 2 })
+		for _, y := range w.sentinels[1:] {
 			w.net.Cut(x.host.IP(), y.host.IP())
 		}
 		time.Sleep(5 * time.Second)
@@ -64,14 +64,14 @@ func TestTakeoverWhileAThirdJoins(t *testing.T) {
 	})
 }
 
-// A sentinel that is alone looks for others before it decides anything. A failover that is requested
-// meanwhile waits for the end of that, however early it comes.
+// SENTINEL FAILOVER sent right after a lone sentinel starts waits for peer discovery and bootstrap
+// instead of failing.
 func TestFailoverRightAfterALoneStart(t *testing.T) {
-	inWorld(t, func(w *world) {
-		for _, x := range w.sens {
+	withEnv(t, func(w *testEnv) {
+		for _, x := range w.sentinels {
 			x.kill()
 		}
-		x := w.sens[0]
+		x := w.sentinels[0]
 		x.disk = NewMemoryDisk()
 		x.tune = func(c *Config) { c.Initial.Masters[0].FirstQuorum, c.Initial.Masters[0].Settings.Quorum = 1, 1 }
 		x.start()
@@ -92,12 +92,12 @@ func TestTakeoverIsAllOrNothing(t *testing.T) {
 		{options: "FORCE TO 10.9.9.9 6379"},
 		{leaderOnly: true}, // the other follower still has a leader
 	} {
-		inWorld(t, func(w *world) {
-			x := w.sens[0]
+		withEnv(t, func(w *testEnv) {
+			x := w.sentinels[0]
 			if x.s.quorum.Status().Leading {
-				x = w.sens[1]
+				x = w.sentinels[1]
 			}
-			for _, y := range w.sens {
+			for _, y := range w.sentinels {
 				if y != x && (!tt.leaderOnly || y.s.quorum.Status().Leading) {
 					w.net.Cut(x.host.IP(), y.host.IP())
 				}

@@ -21,59 +21,59 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
-// world is three sentinels and three data nodes on a network of their own, in
-// virtual time: everything of a sentinel runs but the sockets and the disk.
-type world struct {
-	t    *testing.T
-	net  *memnet.Network
-	set  *fakeSet
-	sens []*worldSentinel
-	dns  hosts
+// testEnv runs three sentinels and three fake data nodes in virtual time. The sentinels are real except
+// for their network and disk.
+type testEnv struct {
+	t         *testing.T
+	net       *memnet.Network
+	set       *fakeSet
+	sentinels []*testSentinel
+	dns       fakeDNS
 
 	mu  sync.Mutex // guards log
-	log []string   // "s0 +sdown master m …", in the order of publishing
+	log []string   // events such as "s0 +sdown master m …", in publication order
 }
 
-type worldSentinel struct {
-	w     *world
-	n     int
-	host  *memnet.Host
-	disk  *MemoryDisk
-	s     *Sentinel
-	stop  func()
-	clock time.Duration // by how much it is ahead
-	tune  func(*Config) // changes the configuration of the next start; nil: nothing
-	// rewrite takes what sentinel.conf would become; nil: there is no file.
+type testSentinel struct {
+	w         *testEnv
+	n         int
+	host      *memnet.Host
+	disk      *MemoryDisk
+	s         *Sentinel
+	stop      func()
+	clockSkew time.Duration // added to the wall clock
+	tune      func(*Config) // if set, adjusts the configuration at each start
+	// rewrite, if set, receives each sentinel.conf rewrite.
 	rewrite func(State) error
 }
 
 const testDownAfter = time.Second
 
-// inWorld runs f with a formed cluster that knows everything.
-func inWorld(t *testing.T, f func(w *world)) {
+// withEnv runs f once the sentinel cluster has formed and discovered all replicas.
+func withEnv(t *testing.T, f func(w *testEnv)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
-		w := &world{t: t, net: n, set: newFakeSet(n, "10.0.1", 3)}
+		w := &testEnv{t: t, net: n, set: newFakeSet(n, "10.0.1", 3)}
 		for _, node := range w.set.nodes {
 			node.start(t)
 		}
 		for i := range 3 {
-			w.sens = append(w.sens, &worldSentinel{
+			w.sentinels = append(w.sentinels, &testSentinel{
 				w: w, n: i, host: n.Host(fmt.Sprintf("10.0.2.%d", i+1)), disk: NewMemoryDisk(),
 			})
-			w.sens[i].start()
+			w.sentinels[i].start()
 		}
 		defer func() {
-			for _, s := range w.sens {
+			for _, s := range w.sentinels {
 				s.kill()
 			}
 			for _, node := range w.set.nodes {
 				node.kill()
 			}
 		}()
-		w.await(10*time.Second, "a cluster that knows everything", func() bool {
-			return !slices.ContainsFunc(w.sens, func(s *worldSentinel) bool {
+		w.await(10*time.Second, "bootstrap and discovery", func() bool {
+			return !slices.ContainsFunc(w.sentinels, func(s *testSentinel) bool {
 				m := s.master()
 				return m["num-slaves"] != "2" || m["num-other-sentinels"] != "2" || !s.s.quorum.Status().Formed || s.voters() != 3
 			})
@@ -82,8 +82,8 @@ func inWorld(t *testing.T, f func(w *world)) {
 	})
 }
 
-// voters is how many members have a vote, as far as this sentinel knows.
-func (x *worldSentinel) voters() (n int) {
+// voters returns the number of Raft voters known to this sentinel.
+func (x *testSentinel) voters() (n int) {
 	for _, m := range x.s.quorum.Status().Members {
 		if m.Voter {
 			n++
@@ -92,14 +92,14 @@ func (x *worldSentinel) voters() (n int) {
 	return n
 }
 
-// start runs the sentinel with what its disk holds.
-func (x *worldSentinel) start() {
+// start starts the sentinel from its persisted state.
+func (x *testSentinel) start() {
 	settings := failover.DefaultSettings(2)
 	settings.DownAfter, settings.FailoverTimeout = testDownAfter, 10*time.Second
 	life := memnet.NewLife(x.host)
 	o := Options{
 		Version: "0", Log: zerolog.Nop(), Disk: x.disk, Dial: life.Dial, Lookup: x.w.dns.lookup, Rewrite: x.rewrite,
-		Wall: func(t time.Time) time.Time { return t.Add(x.clock) },
+		Wall: func(t time.Time) time.Time { return t.Add(x.clockSkew) },
 		Listen: func(_ context.Context, host string, port int) (net.Listener, error) {
 			return x.host.Listen(net.JoinHostPort(host, strconv.Itoa(port)))
 		},
@@ -118,7 +118,7 @@ func (x *worldSentinel) start() {
 	listener := &session{s: s, out: newOutbox(), drop: func(error) {}}
 	s.subscribers.Subscribe(&listener.w, listener, &listener.subs, frontend.Patterns, [][]byte{[]byte("*")})
 	var wg sync.WaitGroup
-	wg.Go(func() { listener.out.run(writerFunc(x.heard)) })
+	wg.Go(func() { listener.out.run(writerFunc(x.recordEvents)) })
 	wg.Go(func() {
 		if err := s.Run(ctx); err != nil && !life.Ended() {
 			x.w.t.Errorf("s%d: Run = %v", x.n, err)
@@ -133,27 +133,26 @@ func (x *worldSentinel) start() {
 	}
 }
 
-// heard notes the events that b tells a subscriber.
-func (x *worldSentinel) heard(b []byte) (int, error) {
+// recordEvents appends the Pub/Sub messages in b to the event log.
+func (x *testSentinel) recordEvents(b []byte) (int, error) {
 	x.w.mu.Lock()
 	defer x.w.mu.Unlock()
 	var p resp.Parser
 	limits := resp.DefaultLimits()
 	for rest := b; len(rest) > 0; {
-		words, n, err := p.Next(rest, &limits) // pmessage * channel text
-		if err != nil || len(words) != 4 {
+		args, n, err := p.Next(rest, &limits) // pmessage * channel text
+		if err != nil || len(args) != 4 {
 			x.w.t.Errorf("s%d: %q, %v", x.n, rest, err)
 			break
 		}
-		x.w.log = append(x.w.log, fmt.Sprintf("s%d %s %s", x.n, words[2], words[3]))
+		x.w.log = append(x.w.log, fmt.Sprintf("s%d %s %s", x.n, args[2], args[3]))
 		rest = rest[n:]
 	}
 	return len(b), nil
 }
 
-// kill ends the sentinel as a crash would: its connections are reset and its disk
-// takes nothing any more.
-func (x *worldSentinel) kill() {
+// kill simulates a crash: the sentinel's connections are reset and its disk accepts no further writes.
+func (x *testSentinel) kill() {
 	if x.s == nil {
 		return
 	}
@@ -162,7 +161,7 @@ func (x *worldSentinel) kill() {
 }
 
 // do runs one command on the sentinel port, from another host.
-func (x *worldSentinel) do(cmd string) (string, error) {
+func (x *testSentinel) do(cmd string) (string, error) {
 	conn, err := client.Dial(context.Background(), "tcp", x.host.IP()+":26379", client.Options{Dial: x.w.net.Host("10.0.3.1").Dial})
 	if err != nil {
 		return "", err
@@ -179,11 +178,11 @@ func (x *worldSentinel) do(cmd string) (string, error) {
 	return show(v), nil
 }
 
-// master is SENTINEL MASTER m as a map.
-func (x *worldSentinel) master() map[string]string { return x.named("m") }
+// master returns the fields of SENTINEL MASTER m.
+func (x *testSentinel) master() map[string]string { return x.masterNamed("m") }
 
-// named is SENTINEL MASTER of a name.
-func (x *worldSentinel) named(name string) map[string]string {
+// masterNamed returns the fields of SENTINEL MASTER name.
+func (x *testSentinel) masterNamed(name string) map[string]string {
 	m := map[string]string{}
 	_ = x.s.do(context.Background(), func(lp *loop) {
 		f := lp.masterFields(name)
@@ -194,23 +193,24 @@ func (x *worldSentinel) named(name string) map[string]string {
 	return m
 }
 
-// await lets time pass until ok holds, and answers how much did.
-func (w *world) await(limit time.Duration, what string, ok func() bool) time.Duration {
+// await advances virtual time until ok holds and returns the elapsed time. It fails the test after
+// limit.
+func (w *testEnv) await(limit time.Duration, what string, ok func() bool) time.Duration {
 	w.t.Helper()
 	for start := time.Now(); ; time.Sleep(5 * time.Millisecond) {
 		if synctest.Wait(); ok() {
 			return time.Since(start)
 		}
 		if time.Since(start) > limit {
-			w.t.Fatalf("no %s after %v\n%s\n%s", what, limit, strings.Join(w.events(), "\n"), w.state())
+			w.t.Fatalf("timed out waiting for %s after %v\n%s\n%s", what, limit, strings.Join(w.events(), "\n"), w.state())
 		}
 	}
 }
 
-// agree says whether all sentinels that run answer one address other than old.
-func (w *world) agree(old string) bool {
+// agree reports whether all running sentinels report the same master, other than old.
+func (w *testEnv) agree(old string) bool {
 	seen := map[string]bool{}
-	for _, x := range w.sens {
+	for _, x := range w.sentinels {
 		if x.s != nil {
 			seen[x.master()["ip"]] = true
 		}
@@ -218,19 +218,19 @@ func (w *world) agree(old string) bool {
 	return len(seen) == 1 && !seen[old]
 }
 
-func (w *world) events() []string {
+func (w *testEnv) events() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.log)
 }
 
-// state describes everybody, for a test that fails.
-func (w *world) state() string {
+// state describes all nodes and sentinels, for failure messages.
+func (w *testEnv) state() string {
 	var b strings.Builder
 	for i, n := range w.set.nodes {
-		fmt.Fprintf(&b, "%s follows %q, told %q\n", n.ip, w.set.follows(i), n.said)
+		fmt.Fprintf(&b, "%s replicates from %q, received SLAVEOF %q\n", n.ip, w.set.masterOf(i), n.replicaOfCalls)
 	}
-	for _, x := range w.sens {
+	for _, x := range w.sentinels {
 		if x.s == nil {
 			fmt.Fprintf(&b, "s%d is dead\n", x.n)
 			continue
@@ -242,8 +242,8 @@ func (w *world) state() string {
 	return b.String()
 }
 
-// count is how many events contain text.
-func (w *world) count(text string) (n int) {
+// count returns the number of events that contain text.
+func (w *testEnv) count(text string) (n int) {
 	for _, e := range w.events() {
 		if strings.Contains(e, text) {
 			n++
@@ -252,8 +252,8 @@ func (w *world) count(text string) (n int) {
 	return n
 }
 
-// snapshot is what the sentinel takes for agreed.
-func (x *worldSentinel) snapshot() (text string) {
+// snapshot returns the sentinel's replicated state, serialized.
+func (x *testSentinel) snapshot() (text string) {
 	_ = x.s.do(context.Background(), func(lp *loop) {
 		b, err := lp.m.Agreed().Snapshot()
 		if err != nil {

@@ -10,20 +10,20 @@ import (
 func TestStoreDiskFills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const mb = 1 << 20
-		var r diskRoom
+		var r diskForecast
 		for range 600 {
-			r.saw(600 * mb)
+			r.record(600 * mb)
 			time.Sleep(time.Second)
 		}
 		if in := r.fullIn(); in != 0 {
 			t.Fatalf("full in %s though nothing is written", in)
 		}
 		for left := 600; left > 200; left -= 10 {
-			r.saw(int64(left) * mb)
+			r.record(int64(left) * mb)
 			time.Sleep(time.Second)
 		}
 		if in := r.fullIn(); in < 10*time.Second || in > time.Minute {
-			t.Errorf("full in %s, and not in 20 s", in)
+			t.Errorf("fullIn = %s, want about 20s", in)
 		}
 	})
 }
