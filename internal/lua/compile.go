@@ -419,14 +419,15 @@ func (c *compiler) prepareCall(e *expr) int {
 	object := c.operandIn(e.left, base)
 	c.reserve(1)
 	c.line = e.line
-	c.describe(0, e.left)
 	k := c.string(e.str)
 	if smallConstant(k) {
+		c.describe(0, e.left)
 		c.emit3(opMethod, 0, base, object, k)
 	} else {
 		name := c.push(&expr{kind: eString, str: e.str})
+		c.emit3(opMove, 0, base+1, object, 0) // first, because object may be base
+		c.describe(0, e.left)
 		c.emit3(opGetIndex, 0, base, object, name)
-		c.emit3(opMove, 0, base+1, object, 0)
 	}
 	c.free = base + 2
 	if n := c.list(e.list); n != multRet {
