@@ -75,8 +75,8 @@ func TestLowMemoryLimit(t *testing.T) {
 	if i % 2 == 0 then coroutine.resume(all[i]) end
 end ` + randomScript(seed)
 		want := eval(t, script)
-		if s == nil || seed%50 == 0 {
-			s = newSandbox(Limits{Memory: 100<<10 + int(seed%50)<<12})
+		if seed%50 == 0 {
+			s = newSandbox(Limits{Memory: 100<<10 + int(seed/50%50)<<12})
 		}
 		if got := evalIn(t, s, script); got != want && !strings.Contains(got, "not enough memory") && !strings.Contains(want, "0x") {
 			t.Errorf("%s\n got %.2000s\nwant %.2000s", script, got, want)
