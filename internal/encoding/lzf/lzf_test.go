@@ -46,13 +46,16 @@ func TestRoundTrip(t *testing.T) {
 // A Compressor's output does not depend on earlier inputs.
 func TestCompressorReuse(t *testing.T) {
 	var used Compressor
-	used.base = 1<<32 - 100_000 // close to overflow, where the table is cleared
 	for i, s := range samples() {
 		var fresh Compressor
 		want, _ := fresh.Append(nil, s, 2*len(s)+16)
 		got, _ := used.Append(nil, s, 2*len(s)+16)
 		if !bytes.Equal(got, want) {
 			t.Errorf("sample %d: a used compressor gives %d bytes, a fresh one %d", i, len(got), len(want))
+		}
+		used.base = 1<<32 - 1 // positions would overflow, so the table must be cleared
+		if got, _ = used.Append(nil, s, 2*len(s)+16); !bytes.Equal(got, want) {
+			t.Errorf("sample %d: %d bytes after an overflow, want %d", i, len(got), len(want))
 		}
 	}
 }
