@@ -126,8 +126,9 @@ type Entry struct {
 
 // Largest tracks the N keys with the largest encoded size.
 type Largest struct {
-	N    int
-	keys []Entry // unsorted, up to 2N
+	N      int
+	keys   []Entry // up to 2N
+	sorted bool    // keys is in descending order of size
 }
 
 // Add considers k for the top N.
@@ -135,9 +136,10 @@ func (l *Largest) Add(k Key) {
 	if len(l.keys) >= 2*l.N {
 		l.trim()
 	}
-	if len(l.keys) >= l.N && k.Bytes <= l.keys[l.N-1].Bytes && len(l.keys) == l.N {
+	if l.sorted && len(l.keys) == l.N && k.Bytes <= l.keys[l.N-1].Bytes {
 		return
 	}
+	l.sorted = false
 	l.keys = append(l.keys, Entry{k.DB, string(k.Key), k.Value.Kind, k.Bytes, k.Elements, k.ExpireAt, k.Value.TypeName()})
 }
 
@@ -145,7 +147,7 @@ func (l *Largest) trim() {
 	slices.SortFunc(l.keys, func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.DB, b.DB), strings.Compare(a.Key, b.Key))
 	})
-	l.keys = l.keys[:min(len(l.keys), l.N)]
+	l.keys, l.sorted = l.keys[:min(len(l.keys), l.N)], true
 }
 
 // Keys returns the tracked keys, largest first.
