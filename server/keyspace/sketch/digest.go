@@ -165,7 +165,7 @@ func (d *Digest) At(index float64) float64 {
 		return d.min
 	case first.weight > 1 && index < first.weight/2:
 		return d.min + (index-1)/(first.weight/2-1)*(first.mean-d.min)
-	case index > total-1:
+	case index > total-1, index == total-1 && last.weight == 2: // the next case would divide 0 by 0
 		return d.max
 	case last.weight > 1 && total-index <= last.weight/2:
 		return d.max - (total-index-1)/(last.weight/2-1)*(d.max-last.mean)

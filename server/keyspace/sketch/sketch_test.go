@@ -214,3 +214,15 @@ func TestTopIndex(t *testing.T) {
 		t.Errorf("the index has %d items", len(top.index.at))
 	}
 }
+
+// The last rank is the maximum, whatever the weight of the last centroid.
+func TestDigestLastRank(t *testing.T) {
+	for _, weight := range []float64{1, 2, 3} {
+		d := NewDigest(100)
+		d.Add(1, 1)
+		d.Add(5, weight)
+		if got := d.At(d.Weight() - 1); got != 5 {
+			t.Errorf("weight %v: At = %v, want 5", weight, got)
+		}
+	}
+}
