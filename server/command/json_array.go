@@ -203,10 +203,10 @@ func cmdJSONArrIndex(c *Ctx) error {
 // the end.
 func elementIndex(array, wanted json.Value, from, to int) int {
 	n := array.Len()
-	from, to = max(fromEnd(from, n), 0), fromEnd(to, n)
 	if to == 0 || to > n {
 		to = n
 	}
+	from, to = max(fromEnd(from, n), 0), fromEnd(to, n)
 	found := -1
 	array.Each(func(i int, _ []byte, v json.Value) bool {
 		if i >= from && i < to && json.Equal(v, wanted) {
