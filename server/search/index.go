@@ -255,7 +255,7 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 	}
 	ix.docs.lengths.store(n, length)
 	ix.docs.length += length
-	if doc.Score != 1 {
+	if doc.Score != ix.Score {
 		if ix.scores == nil {
 			ix.scores = ix.newNumbers()
 		}
