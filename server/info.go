@@ -193,7 +193,7 @@ func (s *Server) infoStats(b []byte) []byte {
 		"sync_partial_err", r.PartialFailed,
 		"expired_subkeys", s.space.Stats().ExpiredParts-t.expiredPartsBefore,
 		"expired_keys", t.expired,
-		"expired_stale_perc", fmt.Sprintf("%.2f", t.expiredStalePerc*100),
+		"expired_stale_perc", fmt.Sprintf("%.2f", t.expiredStalePerc),
 		"expired_time_cap_reached_count", t.expireCapReached,
 		"expire_cycle_cpu_milliseconds", t.expireCycleUsec/1000,
 		"evicted_keys", t.evicted,
