@@ -12,17 +12,17 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// nowhere is a stub connection that discards all output.
-type nowhere struct{ netpoll.Conn }
+// discardConn is a stub connection that discards all output.
+type discardConn struct{ netpoll.Conn }
 
-func (nowhere) Write(p []byte) (int, error) { return len(p), nil }
-func (nowhere) Send(p []byte) (int, error)  { return len(p), nil }
-func (nowhere) RemoteAddr() string          { return "10.0.0.2:1" }
-func (nowhere) Unix() bool                  { return false }
-func (nowhere) LocalAddr() string           { return "10.0.0.1:6379" }
-func (nowhere) FD() int                     { return 0 }
-func (nowhere) PauseRead(bool)              {}
-func (nowhere) Close()                      {}
+func (discardConn) Write(p []byte) (int, error) { return len(p), nil }
+func (discardConn) Send(p []byte) (int, error)  { return len(p), nil }
+func (discardConn) RemoteAddr() string          { return "10.0.0.2:1" }
+func (discardConn) Unix() bool                  { return false }
+func (discardConn) LocalAddr() string           { return "10.0.0.1:6379" }
+func (discardConn) FD() int                     { return 0 }
+func (discardConn) PauseRead(bool)              {}
+func (discardConn) Close()                      {}
 
 // newDirectSession returns a session on a server with no running event loop. The test feeds it input
 // directly.
@@ -34,13 +34,13 @@ func newDirectSession(tb testing.TB) *session {
 		tb.Fatal(err)
 	}
 	c := s.newSession()
-	c.conn = nowhere{}
+	c.conn = discardConn{}
 	s.addSession(c)
 	return c
 }
 
-// turn simulates one event-loop iteration: it executes packet and flushes the replies.
-func (c *session) turn(packet []byte) {
+// runIteration simulates one event-loop iteration: it executes packet and flushes the replies.
+func (c *session) runIteration(packet []byte) {
 	c.srv.startIteration()
 	c.consume(packet)
 	c.srv.flushOutputs()
@@ -72,30 +72,30 @@ func TestNoAllocations(t *testing.T) {
 		{"HDEL", "hash", "none"}, {"HEXISTS", "timed", "a"},
 	} {
 		c := newDirectSession(t)
-		c.turn(request("SET", "key", "some value"))
-		c.turn(request("HSET", "small", "f", "v", "n", "1"))
-		c.turn(request("HSET", "hash", "f", longElement, "n", "1"))
-		c.turn(request("HSETEX", "timed", "EX", "100", "FIELDS", "1", "a", "1"))
-		c.turn(request("SADD", "ints", "5", "6"))
-		c.turn(request("SADD", "words", "a", "b"))
-		c.turn(request("SADD", "long", longElement))
+		c.runIteration(request("SET", "key", "some value"))
+		c.runIteration(request("HSET", "small", "f", "v", "n", "1"))
+		c.runIteration(request("HSET", "hash", "f", longElement, "n", "1"))
+		c.runIteration(request("HSETEX", "timed", "EX", "100", "FIELDS", "1", "a", "1"))
+		c.runIteration(request("SADD", "ints", "5", "6"))
+		c.runIteration(request("SADD", "words", "a", "b"))
+		c.runIteration(request("SADD", "long", longElement))
 		for i := range 300 {
-			c.turn(request("SADD", "hundreds", fmt.Sprint("word", i)))
-			c.turn(request("SADD", "manyints", fmt.Sprint(i*1000)))
+			c.runIteration(request("SADD", "hundreds", fmt.Sprint("word", i)))
+			c.runIteration(request("SADD", "manyints", fmt.Sprint(i*1000)))
 		}
-		c.turn(request("CONFIG", "SET", "set-max-listpack-entries", "500"))
+		c.runIteration(request("CONFIG", "SET", "set-max-listpack-entries", "500"))
 		for i := range 300 {
-			c.turn(request("SADD", "manywords", fmt.Sprint("word", i)))
+			c.runIteration(request("SADD", "manywords", fmt.Sprint("word", i)))
 		}
-		c.turn(request("RPUSH", "list", "a", "b", "c"))
+		c.runIteration(request("RPUSH", "list", "a", "b", "c"))
 		for range 500 {
-			c.turn(request("RPUSH", "longlist", longElement))
+			c.runIteration(request("RPUSH", "longlist", longElement))
 		}
 		packet := request(args...)
 		for range 5 {
-			c.turn(packet)
+			c.runIteration(packet)
 		}
-		if n := testing.AllocsPerRun(200, func() { c.turn(packet) }); n > 0 {
+		if n := testing.AllocsPerRun(200, func() { c.runIteration(packet) }); n > 0 {
 			t.Errorf("%v: %v allocations", args, n)
 		}
 	}
@@ -109,7 +109,7 @@ func request(args ...string) []byte {
 	return resp.AppendCommand(nil, argv...)
 }
 
-func BenchmarkTurn(b *testing.B) {
+func BenchmarkIteration(b *testing.B) {
 	for _, args := range [][]string{{"PING"}, {"GET", "key:000000000042"}, {"SET", "key:000000000042", "xxx"}} {
 		for _, pipeline := range []int{1, 16} {
 			b.Run(fmt.Sprintf("%s/%d", args[0], pipeline), func(b *testing.B) {
@@ -120,7 +120,7 @@ func BenchmarkTurn(b *testing.B) {
 				}
 				b.ReportAllocs()
 				for b.Loop() {
-					c.turn(packet)
+					c.runIteration(packet)
 				}
 			})
 		}

@@ -23,7 +23,7 @@ type busy struct {
 	events []netpoll.Event
 	rbuf   []byte // saved shared read buffer; may hold the script's arguments
 	cmd    time.Duration
-	turn   time.Duration
+	mono   time.Duration
 	wall   int64
 }
 
@@ -105,7 +105,7 @@ func (s *Server) beginBusy(took time.Duration) {
 		took.Milliseconds(), kill, run.name)
 	b.on, b.rbuf = true, s.rbuf
 	s.rbuf = make([]byte, readSize)
-	b.cmd, b.turn, b.wall = s.cmdMono, s.loop.TurnMono, s.loop.TurnWall
+	b.cmd, b.mono, b.wall = s.cmdMono, s.loop.TurnMono, s.loop.TurnWall
 	s.keyWaits.serving = true
 	if s.master != nil && s.master != run.client && !s.master.isBlocked() {
 		s.master.block(&blocked{kind: blockedBusy})
@@ -119,7 +119,7 @@ func (s *Server) endBusy() {
 		return
 	}
 	b.on, s.rbuf, b.rbuf = false, b.rbuf, nil
-	s.cmdMono, s.loop.TurnMono, s.loop.TurnWall = b.cmd, b.turn, b.wall
+	s.cmdMono, s.loop.TurnMono, s.loop.TurnWall = b.cmd, b.mono, b.wall
 	s.keyWaits.serving = false
 	if m := s.master; m != nil && m.isBlocked() && m.blocked.kind == blockedBusy {
 		m.unblock()
@@ -128,7 +128,7 @@ func (s *Server) endBusy() {
 
 // serveBusy polls and serves other clients while a script is busy.
 func (s *Server) serveBusy() {
-	s.turn()
+	s.onIteration()
 	b, caller := &s.scripts.busy, s.scripts.run.client
 	s.loop.StartTurn()
 	running := s.running

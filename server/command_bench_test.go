@@ -16,18 +16,18 @@ import (
 func BenchmarkCommands(b *testing.B) {
 	c := newDirectSession(b)
 	for i := range 20000 {
-		c.turn(request("RPUSH", "biglist", fmt.Sprint("element:", i)))
+		c.runIteration(request("RPUSH", "biglist", fmt.Sprint("element:", i)))
 	}
-	c.turn(request("RPUSH", "list", "a", "b", "c", "d", "e"))
-	c.turn(request("SADD", "set", "element:000000000000"))
-	c.turn(request("ZADD", "zset", "0", "element:000000000000"))
-	c.turn(request("HSET", "hash", "element:000000000000", "xxx"))
+	c.runIteration(request("RPUSH", "list", "a", "b", "c", "d", "e"))
+	c.runIteration(request("SADD", "set", "element:000000000000"))
+	c.runIteration(request("ZADD", "zset", "0", "element:000000000000"))
+	c.runIteration(request("HSET", "hash", "element:000000000000", "xxx"))
 	for i := range 100 {
 		n := strconv.Itoa(i)
-		c.turn(request("ZADD", "zset100", n, "member:"+n))
+		c.runIteration(request("ZADD", "zset100", n, "member:"+n))
 		if i < 50 {
-			c.turn(request("HSET", "hash50", "field:"+n, "value:"+n))
-			c.turn(request("SADD", "set50", "member:"+n))
+			c.runIteration(request("HSET", "hash50", "field:"+n, "value:"+n))
+			c.runIteration(request("SADD", "set50", "member:"+n))
 		}
 	}
 	for _, bc := range []struct {
@@ -60,7 +60,7 @@ func BenchmarkCommands(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				if i%pipeline == 0 {
-					c.turn(packet)
+					c.runIteration(packet)
 				}
 			}
 		})
@@ -88,7 +88,7 @@ return cjson.encode({all[1], all[2], #all})`, "1 key:%012d 10 60000"},
 		b.Run(bc.name, func(b *testing.B) {
 			const keys, pipeline = 100_000, 16
 			c := newDirectSession(b)
-			c.turn(request("SCRIPT", "LOAD", bc.script))
+			c.runIteration(request("SCRIPT", "LOAD", bc.script))
 			packets := make([][]byte, keys/pipeline)
 			for i := range packets {
 				for n := range pipeline {
@@ -99,7 +99,7 @@ return cjson.encode({all[1], all[2], #all})`, "1 key:%012d 10 60000"},
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				if i%pipeline == 0 {
-					c.turn(packets[i/pipeline%len(packets)])
+					c.runIteration(packets[i/pipeline%len(packets)])
 				}
 			}
 		})
@@ -136,14 +136,14 @@ func BenchmarkLargeCollections(b *testing.B) {
 			}
 			for i := range members {
 				n := fmt.Sprintf("%012d", i)
-				c.turn(request("SADD", "set", "member:"+n))
-				c.turn(request("HSET", "hash", "field:"+n, "value"))
-				c.turn(request("ZADD", "zset", n, "member:"+n))
+				c.runIteration(request("SADD", "set", "member:"+n))
+				c.runIteration(request("HSET", "hash", "field:"+n, "value"))
+				c.runIteration(request("ZADD", "zset", n, "member:"+n))
 			}
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				if i%pipeline == 0 {
-					c.turn(packets[i/pipeline%len(packets)])
+					c.runIteration(packets[i/pipeline%len(packets)])
 				}
 			}
 		})

@@ -40,7 +40,7 @@ func (h looplessServer) addClients(n int, argv ...string) []*session {
 	all := make([]*session, n)
 	for i := range all {
 		c := h.newSession()
-		c.conn = nowhere{}
+		c.conn = discardConn{}
 		h.addSession(c)
 		all[i] = c
 		if len(argv) > 0 {

@@ -15,12 +15,12 @@ import (
 // iteration, so that a busy client cannot starve the others.
 const readSize = 64 << 10
 
-// runTurns runs the event loop until the server shuts down. Canceling ctx starts a shutdown.
-func (s *Server) runTurns(ctx context.Context) error {
+// runEventLoop runs the event loop until the server shuts down. Canceling ctx starts a shutdown.
+func (s *Server) runEventLoop(ctx context.Context) error {
 	evs := make([]netpoll.Event, 0, 512)
 	var end time.Duration // end of the previous iteration
 	for !s.loop.Stopped {
-		s.turn()
+		s.onIteration()
 		idle := s.pollTimeout()
 		if len(evs) > 0 && idle != 0 && s.sleeper.Pays() {
 			s.loop.Poller.Rest(s.sleeper.For())

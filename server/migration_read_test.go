@@ -11,7 +11,7 @@ import (
 
 // endlessConn simulates a migration source that always has more data.
 type endlessConn struct {
-	nowhere
+	discardConn
 	reads int
 }
 

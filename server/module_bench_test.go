@@ -30,7 +30,7 @@ func BenchmarkModules(b *testing.B) {
 				for n := range pipeline {
 					packets[i] = append(packets[i], request(strings.Fields(fmt.Sprintf(bc.line, i*pipeline+n))...)...)
 				}
-				c.turn(packets[i])
+				c.runIteration(packets[i])
 			}
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
@@ -38,7 +38,7 @@ func BenchmarkModules(b *testing.B) {
 			before := growth.ThreadTime()
 			for i := 0; b.Loop(); i++ {
 				if i%pipeline == 0 {
-					c.turn(packets[i/pipeline%len(packets)])
+					c.runIteration(packets[i/pipeline%len(packets)])
 				}
 			}
 			b.ReportMetric(float64(growth.ThreadTime()-before)/float64(b.N), "cpu-ns/op")

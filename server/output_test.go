@@ -9,7 +9,7 @@ import (
 
 // throttledConn is a connection that accepts only budget bytes before it would block.
 type throttledConn struct {
-	nowhere
+	discardConn
 	budget int
 	got    []byte
 }
@@ -30,13 +30,13 @@ func (s *throttledConn) WantWrite(bool) {}
 func TestLargeRepliesAreChunked(t *testing.T) {
 	c := newDirectSession(t)
 	value := bytes.Repeat([]byte("0123456789abcdef"), 10_000)
-	c.turn(request("SET", "large", string(value)))
-	c.turn(request("SET", "small", "x"))
+	c.runIteration(request("SET", "large", string(value)))
+	c.runIteration(request("SET", "small", "x"))
 	conn := &throttledConn{}
 	c.conn = conn
 	var want []byte
 	for range 5 {
-		c.turn(append(request("GET", "large"), request("GET", "small")...))
+		c.runIteration(append(request("GET", "large"), request("GET", "small")...))
 		want = append(want, "$160000\r\n"...)
 		want = append(append(want, value...), "\r\n$1\r\nx\r\n"...)
 	}

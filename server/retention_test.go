@@ -16,11 +16,11 @@ func TestHugeArgumentsAreNotRetained(t *testing.T) {
 	s := admin.srv
 	s.cfg.SlowlogLogSlowerThan = 0
 	s.cfg.LatencyMonitorThreshold = 1
-	admin.turn(request("ACL", "SETUSER", "limited", "on", "nopass", "+@all", "~a*", "&a*"))
+	admin.runIteration(request("ACL", "SETUSER", "limited", "on", "nopass", "+@all", "~a*", "&a*"))
 	c := s.newSession()
-	c.conn = nowhere{}
+	c.conn = discardConn{}
 	s.addSession(c)
-	c.turn(request("AUTH", "limited", ""))
+	c.runIteration(request("AUTH", "limited", ""))
 	heap := func() int {
 		runtime.GC()
 		var m runtime.MemStats
@@ -44,7 +44,7 @@ func TestHugeArgumentsAreNotRetained(t *testing.T) {
 			for n, w := range argv {
 				sent[n] = strings.Replace(w, "*", fmt.Sprintf("b%d", i)+strings.Repeat("x", size), 1)
 			}
-			c.turn(request(sent...))
+			c.runIteration(request(sent...))
 		}
 		if c.ctx.Args != nil {
 			t.Errorf("%q: the last command is kept", argv)

@@ -137,7 +137,7 @@ func TestScriptsAreDeterministic(t *testing.T) {
 
 // cannedConn is a stub connection with fixed input that records its output.
 type cannedConn struct {
-	nowhere
+	discardConn
 	in, out []byte
 }
 

@@ -80,7 +80,7 @@ type Server struct {
 	build        string
 	ready        func()
 	onRoleChange func(replica bool)
-	turn         func()
+	onIteration  func()
 	runID        string
 	os           string // uname, for INFO
 	exe          string // executable path, for INFO
@@ -221,7 +221,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		source: source, dialFromSource: dialsMaster,
 		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, onRoleChange: o.RoleChanged,
-		turn:            o.Turn,
+		onIteration:     o.Turn,
 		customListeners: o.Listeners, customBus: o.Bus,
 		disk:     diskSpace{free: -1},
 		accepted: make(chan net.Conn, loop.InboxSize),
@@ -349,7 +349,7 @@ func (s *Server) Run(ctx context.Context) error {
 		s.serve()
 		s.code.LoadModules()
 	})
-	return s.runTurns(ctx)
+	return s.runEventLoop(ctx)
 }
 
 // serve starts the cluster node and replication once the dataset is loaded.

@@ -54,7 +54,7 @@ func BenchmarkLongestStall(b *testing.B) {
 				for i := range s.n {
 					packet := request(s.args(i)...)
 					start := growth.ThreadTime()
-					c.turn(packet)
+					c.runIteration(packet)
 					took := growth.ThreadTime() - start
 					longest = max(longest, took)
 					if took > time.Millisecond {

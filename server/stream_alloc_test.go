@@ -14,17 +14,17 @@ func TestNoAllocationsOfStreams(t *testing.T) {
 		{"XAUTOCLAIM", "s", "g", "c", "0", "0", "COUNT", "5"},
 	} {
 		c := newDirectSession(t)
-		c.turn(request("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM"))
-		c.turn(request("XGROUP", "CREATE", "none", "g", "0", "MKSTREAM"))
+		c.runIteration(request("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM"))
+		c.runIteration(request("XGROUP", "CREATE", "none", "g", "0", "MKSTREAM"))
 		for range 300 {
-			c.turn(request("XADD", "s", "*", "f", "some value"))
+			c.runIteration(request("XADD", "s", "*", "f", "some value"))
 		}
-		c.turn(request("XREADGROUP", "GROUP", "g", "c", "COUNT", "50", "STREAMS", "s", ">"))
+		c.runIteration(request("XREADGROUP", "GROUP", "g", "c", "COUNT", "50", "STREAMS", "s", ">"))
 		packet := request(args...)
 		for range 5 {
-			c.turn(packet)
+			c.runIteration(packet)
 		}
-		if n := testing.AllocsPerRun(200, func() { c.turn(packet) }); n > 0 {
+		if n := testing.AllocsPerRun(200, func() { c.runIteration(packet) }); n > 0 {
 			t.Errorf("%v: %v allocations", args, n)
 		}
 	}

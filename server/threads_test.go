@@ -25,7 +25,7 @@ func configureTestIOThreads(tb testing.TB, s *Server) {
 	case "random":
 		s.cfg.IOThreads = 1 // disable automatic scaling
 		var next time.Duration
-		s.turn = func() {
+		s.onIteration = func() {
 			if now := s.loop.Mono(); now >= next {
 				next = now + time.Duration(rand.IntN(10))*time.Millisecond
 				if err := s.loop.Poller.Spread(rand.IntN(4)); err != nil {

@@ -204,7 +204,7 @@ func TestAuthThrottlingInTransaction(t *testing.T) {
 
 // FuzzUnauthenticated sends arbitrary bytes before AUTH. They must not read or modify data, or stall
 // other clients.
-func FuzzStranger(f *testing.F) {
+func FuzzUnauthenticated(f *testing.F) {
 	for _, seed := range []string{
 		"GET k\r\n", "AUTH x\r\nGET k\r\n", "HELLO 3 AUTH default x SETNAME y\r\n", "HELLO\r\n", "RESET\r\nQUIT\r\n", "MULTI\r\nDEL k\r\nEXEC\r\n",
 		"*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n", "*11\r\n", "*1\r\n$16385\r\n", "EVAL \"return redis.call('del','k')\" 0\r\n", "PSYNC ? -1\r\n", "MONITOR\r\n", "SUBSCRIBE a\r\n",
