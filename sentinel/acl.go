@@ -11,8 +11,8 @@ import (
 
 // newUsers builds the ACL user table from the configuration.
 func newUsers(c *Config) (*acl.Users, error) {
-	return acl.NewFrom(frontend.OfSentinel.ACL(), acl.Setup{
-		AllChannels: c.ACLAllChannels, LogMost: c.ACLLogMost, Password: c.RequirePass, File: c.ACLFile, Lines: c.Users,
+	return acl.NewFrom(frontend.RoleSentinel.ACL(), acl.Setup{
+		AllChannels: c.ACLAllChannels, MaxLogLen: c.ACLLogMost, Password: c.RequirePass, File: c.ACLFile, Lines: c.Users,
 	})
 }
 
@@ -23,7 +23,7 @@ func (s *Sentinel) userLines() map[string]string {
 	if c.ACLFile != "" {
 		return nil
 	}
-	plain := acl.New(frontend.OfSentinel.ACL())
+	plain := acl.New(frontend.RoleSentinel.ACL())
 	plain.SetPassword(c.RequirePass)
 	lines := map[string]string{}
 	for _, name := range s.users.Names() {
@@ -65,7 +65,7 @@ func (c *session) authenticate(ctx context.Context, command, name, pass []byte) 
 	if u == nil {
 		c.logDenial(acl.Denial{Reason: acl.DeniedAuth, Object: string(command)}, string(name))
 		if from := c.remoteIP(); from.IsValid() {
-			c.s.authThrottle.Wrong(from, string(name), pass, time.Now())
+			c.s.authThrottle.RecordFailure(from, string(name), pass, time.Now())
 		}
 		return resp.ErrWrongPass
 	}
@@ -122,7 +122,7 @@ func aclCommands() (rows []commandEntry) {
 func (c *session) aclEnv() *acl.Env {
 	return &acl.Env{
 		Users: c.s.users, User: c.user, File: c.s.settings().ACLFile, Log: &c.s.log, Out: &c.w, Now: time.Now(), Random: c.s.opts.Random,
-		Request: c.s.table.ACLRequestOf, Ended: c.disconnectUsers, Changed: c.s.disconnectRevokedSubscribers,
+		Request: c.s.table.ACLRequestOf, Disconnect: c.disconnectUsers, Changed: c.s.disconnectRevokedSubscribers,
 	}
 }
 

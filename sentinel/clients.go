@@ -20,14 +20,14 @@ type clients struct {
 	mu              sync.Mutex // guards what follows; never held while calling out
 	next            int64
 	byID            map[int64]*session
-	unauthenticated frontend.Strangers[*session]
+	unauthenticated frontend.UnauthQueue[*session]
 	total           int64 // sessions accepted since startup
 	rejected        int64
 }
 
 func newClients(limit int, users *acl.Users) *clients {
 	mayAct := func(c *session) bool { return c.loggedIn || users.Default().OpenToAll() }
-	return &clients{max: limit, byID: map[int64]*session{}, unauthenticated: frontend.Strangers[*session]{MayAct: mayAct}}
+	return &clients{max: limit, byID: map[int64]*session{}, unauthenticated: frontend.UnauthQueue[*session]{IsAuthorized: mayAct}}
 }
 
 // add registers c and assigns its ID, or returns frontend.ErrTooMany. at is the process uptime.
@@ -43,14 +43,14 @@ func (cs *clients) add(c *session, at time.Duration) error {
 	cs.next++
 	c.id = cs.next
 	cs.byID[c.id] = c
-	cs.unauthenticated.Enter(c, &c.unauthEntry, at)
+	cs.unauthenticated.Add(c, &c.unauthEntry, at)
 	return nil
 }
 
 // evict closes an unauthenticated session to free a maxclients slot. cs.mu must be held.
 func (cs *clients) evict(c *session) {
 	delete(cs.byID, c.id)
-	cs.unauthenticated.Leave(&c.unauthEntry)
+	cs.unauthenticated.Remove(&c.unauthEntry)
 	c.drop(nil)
 }
 
@@ -59,9 +59,9 @@ func (cs *clients) setAuthenticated(c *session, loggedIn bool, at time.Duration)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if c.loggedIn = loggedIn; loggedIn {
-		cs.unauthenticated.Leave(&c.unauthEntry)
+		cs.unauthenticated.Remove(&c.unauthEntry)
 	} else if cs.byID[c.id] == c {
-		cs.unauthenticated.Enter(c, &c.unauthEntry, at)
+		cs.unauthenticated.Add(c, &c.unauthEntry, at)
 	}
 }
 
@@ -76,7 +76,7 @@ func (cs *clients) remove(c *session) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	delete(cs.byID, c.id)
-	cs.unauthenticated.Leave(&c.unauthEntry)
+	cs.unauthenticated.Remove(&c.unauthEntry)
 }
 
 func (cs *clients) get(id int64) (c *session, ok bool) {

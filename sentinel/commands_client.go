@@ -13,7 +13,7 @@ func clientCommands() []commandEntry {
 		{Name: "CLIENT CACHING", Run: clientCaching},
 		{Name: "CLIENT GETREDIR", Run: clientGetRedir},
 		{Name: "CLIENT HELP", Run: func(_ context.Context, c *session, _ [][]byte) error {
-			frontend.OfSentinel.ClientHelp(&c.w)
+			frontend.RoleSentinel.ClientHelp(&c.w)
 			return nil
 		}},
 		{Name: "CLIENT ID", Run: clientID},
@@ -30,7 +30,7 @@ func clientCommands() []commandEntry {
 		{Name: "CLIENT UNBLOCK", Run: clientUnblock},
 		{Name: "CLIENT UNPAUSE", Run: clientUnpause},
 	}
-	for _, cmd := range frontend.SaidCommands() {
+	for _, cmd := range frontend.ClientAttrCommands() {
 		rows = append(rows, commandEntry{Name: cmd.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
 			defer c.publishAttrs()
 			return cmd.Run(&c.attrs, &c.w, args)

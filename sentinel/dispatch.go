@@ -20,14 +20,14 @@ type (
 // portCommands builds the sentinel's command table.
 func portCommands() *table {
 	var t *table
-	cmds := frontend.Answers(func() *table { return t })
-	t = frontend.NewTable(frontend.OfSentinel, connectionCommands(), clientCommands(), pubsubCommands(), serverCommands(),
+	cmds := frontend.IntrospectionCommands(func() *table { return t })
+	t = frontend.NewTable(frontend.RoleSentinel, connectionCommands(), clientCommands(), pubsubCommands(), serverCommands(),
 		sentinelCommands(), aclCommands(), statelessCommands(cmds))
 	return t
 }
 
 // statelessCommands returns table entries for commands that need no session state.
-func statelessCommands(cmds []frontend.Answer) (rows []commandEntry) {
+func statelessCommands(cmds []frontend.IntrospectionCommand) (rows []commandEntry) {
 	for _, a := range cmds {
 		rows = append(rows, commandEntry{Name: a.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
 			return a.Run(&c.w, args)

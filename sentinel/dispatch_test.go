@@ -15,7 +15,7 @@ func TestCommandsAreDescribed(t *testing.T) {
 			t.Errorf("%s has no summary", cmd.Name)
 		}
 	})
-	for _, d := range frontend.OfSentinel.Docs() {
+	for _, d := range frontend.RoleSentinel.Docs() {
 		if table.Named([]byte(strings.Replace(d.Name, " ", "|", 1))) == nil {
 			t.Errorf("%s is documented but not in the command table", d.Name)
 		}

@@ -25,7 +25,7 @@ func (s *Sentinel) httpPort() *web.Port {
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
 			listen := s.listenConfig()
 			listen.Kind = "http"
-			return s.listeners.On(ctx, listen, port)
+			return s.listeners.ListenOn(ctx, listen, port)
 		}}
 }
 
@@ -197,7 +197,7 @@ func (o *dashboardSource) Credentials() (user, password string, ok bool, err err
 	if c.HTTPUser == "" || c.HTTPPasswordFile == "" {
 		return "", "", false, nil
 	}
-	if password, err = (passwords.Place{File: c.HTTPPasswordFile}).Read(); err != nil {
+	if password, err = (passwords.Source{File: c.HTTPPasswordFile}).Read(); err != nil {
 		o.s.log.Error().Err(err).Msg("cannot load the dashboard password: all dashboard actions are refused")
 		return "", "", false, err
 	}

@@ -17,7 +17,7 @@ const passwordReloadInterval = time.Second
 
 // watchPasswords reloads the password files every second until ctx is canceled.
 func (s *Sentinel) watchPasswords(ctx context.Context) {
-	var w passwords.Watch
+	var w passwords.Watcher
 	c := s.settings()
 	for name, at := range c.Elsewhere {
 		pass := c.NodePasswords[strings.TrimPrefix(name, "auth-pass ")]

@@ -63,7 +63,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
 	var wg sync.WaitGroup
-	s.listeners.Arrive = func(conn net.Conn) { wg.Go(func() { s.serve(ctx, conn) }) }
+	s.listeners.OnAccept = func(conn net.Conn) { wg.Go(func() { s.serve(ctx, conn) }) }
 	if err := s.listeners.Open(ctx, s.listenConfig()); err != nil {
 		return err
 	}
@@ -169,9 +169,9 @@ func (s *Sentinel) configuredAddrs() map[string]failover.Addr {
 }
 
 // listenConfig returns the addresses and ports for clients.
-func (s *Sentinel) listenConfig() frontend.Place {
+func (s *Sentinel) listenConfig() frontend.ListenConfig {
 	c := &s.opts.Config
-	return frontend.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: listenBacklog,
+	return frontend.ListenConfig{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: listenBacklog,
 		UnixSocket: c.UnixSocket, UnixSocketPerm: c.UnixSocketPerm}
 }
 

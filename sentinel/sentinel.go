@@ -89,7 +89,7 @@ type Sentinel struct {
 	started      time.Time
 	table        *table
 	users        *acl.Users
-	authThrottle acl.Guesses
+	authThrottle acl.AuthThrottle
 	clients      *clients
 	subscribers  subscribers
 	journal      journal.Journal
@@ -145,7 +145,7 @@ func New(o Options) (*Sentinel, error) {
 		jobs:      make(chan struct{}, maxJobs),
 		opening:   make(chan struct{}, link.OpeningMax),
 	}
-	s.listeners.Greet = o.Greet
+	s.listeners.TLSHandshake = o.Greet
 	if o.Listen != nil {
 		s.listeners.Listen = func(ctx context.Context, host string, port, _ int) (net.Listener, error) {
 			return o.Listen(ctx, host, port)

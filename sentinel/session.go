@@ -33,7 +33,7 @@ type session struct {
 	user            *acl.User
 	authenticated   bool      // not required if the default user has no password
 	userSetAt       time.Time // start of the authentication timeout
-	attrs           frontend.Said
+	attrs           frontend.ClientAttrs
 	closeAfterReply bool
 	hasDeadline     bool                   // a read deadline is set
 	subs            frontend.Subscriptions // other goroutines must hold Sentinel.subscribers.mu
@@ -44,7 +44,7 @@ type session struct {
 	hijack func(conn net.Conn, first []byte) net.Conn
 	unread []byte // unprocessed input, passed to hijack
 
-	unauthEntry frontend.Stranger // guarded by clients.mu, as is loggedIn, a copy of authenticated
+	unauthEntry frontend.UnauthHandle // guarded by clients.mu, as is loggedIn, a copy of authenticated
 	loggedIn    bool
 	stats       sessionStats
 }
@@ -53,7 +53,7 @@ type session struct {
 type sessionStats struct {
 	mu       sync.Mutex // guards what follows
 	user     *acl.User
-	attrs    frontend.Said
+	attrs    frontend.ClientAttrs
 	last     string // full name of the last command
 	active   time.Time
 	queued   int // bytes read and not yet executed
@@ -168,7 +168,7 @@ func (c *session) readLoop(ctx context.Context) error {
 			return err
 		}
 		buf = append(buf[:0], buf[used:]...)
-		if c.needsAuth() && max(len(buf), c.out.size()) > frontend.StrangerMost {
+		if c.needsAuth() && max(len(buf), c.out.size()) > frontend.MaxUnauthBuffer {
 			return errUnauthenticatedLimit
 		}
 		c.recordQueued(len(buf))

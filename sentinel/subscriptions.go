@@ -90,12 +90,12 @@ func unsubscribeHandler(t frontend.Topic) handler {
 func (c *session) hasForbiddenSubscription(u *acl.User) bool {
 	c.s.subscribers.mu.Lock()
 	defer c.s.subscribers.mu.Unlock()
-	return c.subs.Exceed(u)
+	return c.subs.AnyDenied(u)
 }
 
 // unsubscribeAll ends all subscriptions without confirmations.
 func (c *session) unsubscribeAll() {
 	c.s.subscribers.mu.Lock()
 	defer c.s.subscribers.mu.Unlock()
-	c.s.subscribers.Leave(c, &c.subs)
+	c.s.subscribers.UnsubscribeAll(c, &c.subs)
 }

@@ -58,11 +58,11 @@ func (s *Server) clientCommands() []command.Row {
 			return nil
 		}},
 		{Name: "CLIENT HELP", Run: func(ctx *command.Ctx) error {
-			frontend.OfServer.ClientHelp(ctx.Out)
+			frontend.RoleServer.ClientHelp(ctx.Out)
 			return nil
 		}},
 	}
-	for _, sub := range frontend.SaidCommands() {
+	for _, sub := range frontend.ClientAttrCommands() {
 		rows = append(rows, command.Row{Name: sub.Name, Run: func(ctx *command.Ctx) error {
 			return sub.Run(&sessionOf(ctx).attrs, ctx.Out, ctx.Args)
 		}})

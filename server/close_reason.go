@@ -80,7 +80,7 @@ func (c *session) close(reason closeReason) {
 		e.Msg(closeReasonInfo[reason].text)
 	}
 	c.closed = true
-	s.unauthenticated.Leave(&c.unauthEntry)
+	s.unauthenticated.Remove(&c.unauthEntry)
 	c.cancelBlock()
 	s.unwatchAll(c)
 	s.unsubscribeAll(c)

@@ -94,7 +94,7 @@ func (h nodeHost) Left(elsewhere func(name string) bool) {
 		if !elsewhere(name) {
 			continue
 		}
-		for _, c := range s.pubsub.Audience(frontend.Shards, name) {
+		for _, c := range s.pubsub.Sessions(frontend.Shards, name) {
 			o := s.pushTo(c)
 			s.pubsub.Unsubscribe(o, c, &c.subs, frontend.Shards, [][]byte{[]byte(name)})
 			s.pushed(c, o)

@@ -116,7 +116,7 @@ func (g *generator) mutate(argv []string) []string {
 // typeCommands are the commands of all data types that neither block nor set expiry times, by group.
 func typeCommands() map[string][]frontend.Doc {
 	groups := make(map[string][]frontend.Doc)
-	for _, d := range frontend.OfServer.Docs() {
+	for _, d := range frontend.RoleServer.Docs() {
 		onKeys := slices.Contains(d.Flags, "WRITE") || slices.Contains(d.Flags, "READONLY")
 		waits := slices.Contains(d.Flags, "BLOCKING") || strings.Contains(string(d.Arguments), `"BLOCK"`)
 		random := strings.Contains(d.Name, "RAND") // a negative count asks for any number of elements

@@ -22,7 +22,7 @@ func (s *Server) httpPort() *web.Port {
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
 			listenCfg := s.listenConfig()
 			listenCfg.Kind = "http"
-			return s.listeners.On(ctx, listenCfg, port)
+			return s.listeners.ListenOn(ctx, listenCfg, port)
 		}}
 }
 

@@ -10,9 +10,9 @@ import (
 
 // This file configures the client listeners, which package frontend implements.
 
-func (s *Server) listenConfig() frontend.Place {
+func (s *Server) listenConfig() frontend.ListenConfig {
 	c := s.cfg
-	return frontend.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: c.TCPBacklog,
+	return frontend.ListenConfig{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: c.TCPBacklog,
 		UnixSocket: c.UnixSocket, UnixSocketPerm: os.FileMode(c.UnixSocketPerm)}
 }
 
@@ -34,7 +34,7 @@ func (s *Server) listen() error {
 // configuration is rolled back and the hook runs again.
 func (s *Server) relisten(errText string, rebind bool) func() error {
 	return func() error {
-		if s.customListeners == nil && s.listeners.Move(s.loop.Context(), s.listenConfig(), rebind) != nil {
+		if s.customListeners == nil && s.listeners.Reconfigure(s.loop.Context(), s.listenConfig(), rebind) != nil {
 			return errors.New(errText)
 		}
 		return s.openHTTP()

@@ -57,7 +57,7 @@ func commandList(t *testing.T) string {
 	defer s.cleanup()
 	done, missing := make(map[string][]string), make(map[string][]string)
 	var groups []string
-	for _, d := range frontend.OfServer.Docs() {
+	for _, d := range frontend.RoleServer.Docs() {
 		if !slices.Contains(groups, d.Group) {
 			groups = append(groups, d.Group)
 		}

@@ -61,7 +61,7 @@ func (s *Server) unsubscribeHandler(t frontend.Topic) func(*command.Ctx) error {
 
 // unsubscribeAll ends all of a session's subscriptions without sending it anything.
 func (s *Server) unsubscribeAll(c *session) {
-	s.pubsub.Leave(c, &c.subs)
+	s.pubsub.UnsubscribeAll(c, &c.subs)
 	c.updateClass()
 }
 

@@ -133,9 +133,9 @@ type Server struct {
 	monitors        []*session
 	pubsub          frontend.Subscribers[*session]
 	users           *acl.Users
-	authThrottle    acl.Guesses
-	passwords       passwords.Watch
-	unauthenticated frontend.Strangers[*session]
+	authThrottle    acl.AuthThrottle
+	passwords       passwords.Watcher
+	unauthenticated frontend.UnauthQueue[*session]
 	caches          trackingState
 	paused          pauses
 	demotion        demotion
@@ -234,7 +234,7 @@ func New(o Options) (*Server, error) {
 	s.exe, _ = os.Executable()
 	s.loop.Init(o.Wall)
 	s.listeners = frontend.NewListeners(&s.log)
-	s.listeners.Greet, s.listeners.Arrive = s.tlsHandshake, s.enqueueAccepted
+	s.listeners.TLSHandshake, s.listeners.OnAccept = s.tlsHandshake, s.enqueueAccepted
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
 	s.watched = make([]watchers, s.cfg.Databases)

@@ -72,11 +72,11 @@ type session struct {
 	heldAt               time.Duration // start of the hold, as server uptime
 
 	// Identity and authentication.
-	attrs         frontend.Said
+	attrs         frontend.ClientAttrs
 	user          *acl.User
 	authenticated bool
-	authDelayed   bool              // the AUTH delay has elapsed; see throttleAuth
-	unauthEntry   frontend.Stranger // entry in Server.unauthenticated
+	authDelayed   bool                  // the AUTH delay has elapsed; see throttleAuth
+	unauthEntry   frontend.UnauthHandle // entry in Server.unauthenticated
 	class         class
 	monitor       bool
 	sentinel      bool // the client published a sentinel hello message

@@ -98,7 +98,7 @@ func (s *Server) registerHooks() {
 	s.cfg.OnChange(s.relisten("Unable to listen on this port. Check server logs.", false), "port")
 	s.cfg.OnChange(s.relisten("Failed to bind to specified addresses.", true), "bind")
 	s.cfg.OnChange(func() error {
-		if n := frontend.ClientsPossible(); s.cfg.MaxClients > n {
+		if n := frontend.MaxClientsForFileLimit(); s.cfg.MaxClients > n {
 			return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", n)
 		}
 		return nil

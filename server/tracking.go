@@ -65,7 +65,7 @@ func (s *Server) trackReadKeys(c *session, cmd *command.Command, args [][]byte) 
 	if c == s.scripts.caller {
 		c = s.scripts.run.client
 	}
-	if !c.tracks.Remembers() || cmd.Script {
+	if !c.tracks.TracksReads() || cmd.Script {
 		return
 	}
 	if cmd.MovableKeys() {

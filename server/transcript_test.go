@@ -215,7 +215,7 @@ func (c *recordedCommand) tokens() (all []string) {
 func TestReportedVersionIsComplete(t *testing.T) {
 	n := startServer(t, nil)
 	described := make(map[string]recordedCommand)
-	for _, d := range frontend.OfServer.Docs() {
+	for _, d := range frontend.RoleServer.Docs() {
 		var c recordedCommand
 		_ = json.Unmarshal(d.Arguments, &c.Arguments) // some commands have no arguments
 		described[strings.ToLower(strings.Replace(d.Name, " ", "|", 1))] = c

@@ -11,8 +11,8 @@ import (
 
 // newUnauthenticated returns the tracker for unauthenticated sessions. It stays empty if the default
 // user needs no password.
-func newUnauthenticated() frontend.Strangers[*session] {
-	return frontend.Strangers[*session]{MayAct: (*session).authSatisfied}
+func newUnauthenticated() frontend.UnauthQueue[*session] {
+	return frontend.UnauthQueue[*session]{IsAuthorized: (*session).authSatisfied}
 }
 
 // retainPeriod is how often trackUnauthenticated checks whether an I/O thread has returned a socket to
@@ -25,7 +25,7 @@ func (s *Server) trackUnauthenticated(c *session) {
 	switch {
 	case c.closed || c.class != classNormal || c.conn == nil || c.authSatisfied():
 	case s.loop.Poller.Retain(c.conn, true):
-		s.unauthenticated.Enter(c, &c.unauthEntry, s.loop.TurnMono)
+		s.unauthenticated.Add(c, &c.unauthEntry, s.loop.TurnMono)
 	default: // the client sent RESET, and an I/O thread still owns the socket
 		s.loop.After(retainPeriod, func() { s.trackUnauthenticated(c) })
 	}
@@ -33,7 +33,7 @@ func (s *Server) trackUnauthenticated(c *session) {
 
 // untrackUnauthenticated lifts the restrictions on a session after it authenticates.
 func (c *session) untrackUnauthenticated() {
-	c.srv.unauthenticated.Leave(&c.unauthEntry)
+	c.srv.unauthenticated.Remove(&c.unauthEntry)
 	if c.conn != nil {
 		c.srv.loop.Poller.Retain(c.conn, false)
 	}
@@ -42,7 +42,7 @@ func (c *session) untrackUnauthenticated() {
 // exceedsUnauthLimit reports whether c is unauthenticated and n buffered bytes exceed the limit for
 // such clients.
 func (c *session) exceedsUnauthLimit(n int) bool {
-	return c.unauthEntry.Is() && n > frontend.StrangerMost && !c.authSatisfied()
+	return c.unauthEntry.Queued() && n > frontend.MaxUnauthBuffer && !c.authSatisfied()
 }
 
 // canAcceptClient reports whether maxclients allows another client. It may close unauthenticated
@@ -52,7 +52,7 @@ func (s *Server) canAcceptClient() bool {
 		if !c.isBlocked() {
 			s.readFrom(c) // under load, the client's AUTH may have arrived but not been read
 		}
-		if c.unauthEntry.Is() {
+		if c.unauthEntry.Queued() {
 			c.close(closeNoAuth)
 		}
 	})
@@ -61,7 +61,7 @@ func (s *Server) canAcceptClient() bool {
 // enforceAuthTimeout closes sessions that have exceeded authentication-timeout.
 func (s *Server) enforceAuthTimeout() {
 	if limit := time.Duration(s.cfg.AuthTimeout) * time.Second; limit > 0 {
-		s.unauthenticated.Late(limit, s.loop.TurnMono, func(c *session) { c.close(closeNoAuth) })
+		s.unauthenticated.EvictExpired(limit, s.loop.TurnMono, func(c *session) { c.close(closeNoAuth) })
 	}
 }
 

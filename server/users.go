@@ -17,8 +17,8 @@ import (
 // initUsers creates the configured ACL users.
 func (s *Server) initUsers() error {
 	c := s.cfg
-	users, err := acl.NewFrom(frontend.OfServer.ACL(), acl.Setup{
-		AllChannels: c.ACLPubsubDefault == "allchannels", LogMost: int(c.ACLLogMaxLen),
+	users, err := acl.NewFrom(frontend.RoleServer.ACL(), acl.Setup{
+		AllChannels: c.ACLPubsubDefault == "allchannels", MaxLogLen: int(c.ACLLogMaxLen),
 		Password: c.RequirePass, PasswordAt: c.PasswordAt("requirepass"), File: c.ACLFile, Lines: c.Users,
 	})
 	if err != nil {
@@ -65,7 +65,7 @@ func (c *session) authenticate(cmdName, name, password []byte) error {
 		c.deny(acl.Denial{Reason: acl.DeniedAuth, Object: string(cmdName)}, string(name), "toplevel")
 		if from := c.source(); from.IsValid() {
 			s.stats.refusedFrom = from
-			s.authThrottle.Wrong(from, string(name), password, s.loop.Now())
+			s.authThrottle.RecordFailure(from, string(name), password, s.loop.Now())
 		}
 		return resp.ErrWrongPass
 	}
@@ -187,7 +187,7 @@ func (s *Server) aclEnv(ctx *command.Ctx) *acl.Env {
 			}
 			return r, err
 		},
-		Ended: func(users map[*acl.User]bool) { s.endSessions(c, func(o *session) bool { return users[o.user] }) },
+		Disconnect: func(users map[*acl.User]bool) { s.endSessions(c, func(o *session) bool { return users[o.user] }) },
 		Changed: func(u *acl.User) {
 			s.endSessions(c, func(o *session) bool { return o.user == u && o.hasDeniedSubscription() })
 		},
@@ -210,5 +210,5 @@ func (s *Server) endSessions(caller *session, affected func(*session) bool) {
 
 // hasDeniedSubscription reports whether the session has a subscription that its user's ACL forbids.
 func (c *session) hasDeniedSubscription() bool {
-	return c.limited() && c.subs.Exceed(c.user)
+	return c.limited() && c.subs.AnyDenied(c.user)
 }

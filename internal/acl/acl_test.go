@@ -14,7 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// testTable is a few commands of a data server.
+// testTable returns a table with a few data server commands.
 func testTable() *Commands {
 	return NewCommands([]Command{
 		{Name: "get", Categories: []string{"read", "string", "fast"}},
@@ -29,10 +29,10 @@ func testTable() *Commands {
 	})
 }
 
-const pwHash = "30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4" // of "pw"
+const pwHash = "30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4" // SHA-256 of "pw"
 
-// Rules, in the order they are given, and what ACL LIST makes of them.
-func TestRulesAreShown(t *testing.T) {
+// Rules apply in order, and ACL LIST shows them in normalized form.
+func TestListOutput(t *testing.T) {
 	for rules, want := range map[string]string{
 		"":                                "off sanitize-payload resetchannels -@all",
 		"on >pw ~foo:* &ch* +get":         "on sanitize-payload #" + pwHash + " ~foo:* resetchannels &ch* -@all +get",
@@ -65,8 +65,8 @@ func TestRulesAreShown(t *testing.T) {
 	}
 }
 
-// A wrong rule is named, and nothing of the call is done.
-func TestWrongRules(t *testing.T) {
+// The error names the invalid rule, and none of the rules is applied.
+func TestInvalidRules(t *testing.T) {
 	for rules, want := range map[string]string{
 		"+foo":                 "'+foo': " + string(errUnknown),
 		"-config|foo":          "'-config|foo': " + string(errUnknown),
@@ -101,7 +101,7 @@ func TestWrongRules(t *testing.T) {
 	}
 }
 
-// What a user with these rules may do.
+// Check enforces command, key and channel rules across selectors.
 func TestCheck(t *testing.T) {
 	table := testTable()
 	const allowed = ""
@@ -133,7 +133,7 @@ func TestCheck(t *testing.T) {
 		{"(+get ~a) (+set ~b)", "get r:a", allowed},
 		{"(+get ~a) (+set ~b)", "set w:b", allowed},
 		{"(+get ~a) (+set ~b)", "set w:a", "key a"},
-		{"+get ~a (+get ~b)", "get r:b r:c", "key c"}, // the one that came farthest
+		{"+get ~a (+get ~b)", "get r:b r:c", "key c"}, // the closest match is reported
 		{"+@all ~* &*", "publish c:x", allowed},
 	} {
 		us := New(table)
@@ -172,7 +172,7 @@ func request(table *Commands, text string) *Request {
 	return r
 }
 
-// Permissions of a connected user change under it.
+// Permission changes take effect on existing *User values.
 func TestUsersChange(t *testing.T) {
 	us := New(testTable())
 	if d := us.Default(); !d.Unlimited() || !d.OpenToAll() || us.Authenticate("default", []byte("x")) != d {
@@ -180,7 +180,7 @@ func TestUsersChange(t *testing.T) {
 	}
 	us.SetPassword("pw")
 	if us.Default().OpenToAll() || us.Authenticate("default", []byte("x")) != nil || us.Authenticate("default", []byte("pw")) == nil {
-		t.Error("requirepass is not asked for")
+		t.Error("requirepass is not enforced")
 	}
 	us.SetPassword("")
 	u, err := us.Set("u", []string{"on", ">pw", "+@all", "~*", "&*"})
@@ -194,10 +194,10 @@ func TestUsersChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	if us.Authenticate("u", []byte("pw")) != nil {
-		t.Error("a user that is off logs in")
+		t.Error("a disabled user authenticated")
 	}
 	if u.Check(request(us.table, "get")).Reason != DeniedCommand || u.Check(request(us.table, "set")).Reason != Allowed {
-		t.Error("the change does not count")
+		t.Error("the rule change had no effect")
 	}
 	if !u.MaySubscribe(Channel{Name: []byte("a")}) || u.MaySubscribe(Channel{Name: []byte("b")}) {
 		t.Error("channels")
@@ -207,7 +207,7 @@ func TestUsersChange(t *testing.T) {
 	}
 }
 
-// An aclfile replaces all users or none.
+// Loading an aclfile is all-or-nothing.
 func TestLoad(t *testing.T) {
 	us := New(testTable())
 	a, _ := us.Set("a", []string{"on", "nopass", "+get"})
@@ -231,13 +231,13 @@ func TestLoad(t *testing.T) {
 	if us.Get("c") != c || !b.Deleted() || a.Deleted() || !us.Default().OpenToAll() {
 		t.Error("wrong users after the file was read")
 	}
-	again := New(testTable())
-	if _, err := again.Load("f", us.Text()); err != nil || again.Text() != us.Text() {
-		t.Errorf("%v: %s\nis not %s", err, again.Text(), us.Text())
+	reloaded := New(testTable())
+	if _, err := reloaded.Load("f", us.Text()); err != nil || reloaded.Text() != us.Text() {
+		t.Errorf("%v: %s\nis not %s", err, reloaded.Text(), us.Text())
 	}
 }
 
-// Denials that are alike are one entry for a minute, the latest first.
+// Identical denials within a minute share one entry, and the newest entry comes first.
 func TestLog(t *testing.T) {
 	us := New(testTable())
 	now := time.Unix(1000, 0)
@@ -267,8 +267,8 @@ func TestLog(t *testing.T) {
 	}
 }
 
-// rule draws one, right or wrong.
-func rule(t *rapid.T) string {
+// drawRule generates a random rule, which may be invalid.
+func drawRule(t *rapid.T) string {
 	words := []string{
 		"on", "off", "nopass", "resetpass", ">p", ">q", "<p", "#" + pwHash, "!" + pwHash, "allkeys", "resetkeys",
 		"~a", "~b*", "%R~a", "%W~a", "%RW~c", "%R", "allchannels", "resetchannels", "&a", "&b*", "+@all", "-@all",
@@ -279,8 +279,8 @@ func rule(t *rapid.T) string {
 	return rapid.SampledFrom(words).Draw(t, "rule")
 }
 
-// A user made from what ACL LIST says of another is the same and may do the same.
-func TestListMakesTheSameUser(t *testing.T) {
+// Saving and reloading a user preserves its rules and permissions.
+func TestListRoundTrip(t *testing.T) {
 	table := testTable()
 	requests := []string{
 		"get", "set", "getset", "select 0", "select 2", "config", "config|get", "config|set", "publish c:a", "publish p:b*",
@@ -291,7 +291,7 @@ func TestListMakesTheSameUser(t *testing.T) {
 		var u *User
 		for range rapid.IntRange(1, 12).Draw(t, "rules") {
 			before := us.Text()
-			v, err := us.Set("u", []string{rule(t)})
+			v, err := us.Set("u", []string{drawRule(t)})
 			if err == nil {
 				u = v
 			} else if us.Text() != before {
@@ -301,15 +301,15 @@ func TestListMakesTheSameUser(t *testing.T) {
 		if u == nil {
 			return
 		}
-		again := New(table)
-		if _, err := again.Load("f", us.Text()); err != nil {
+		reloaded := New(table)
+		if _, err := reloaded.Load("f", us.Text()); err != nil {
 			t.Fatalf("%s: %v", us.Text(), err)
 		}
-		if got := again.Text(); got != us.Text() {
+		if got := reloaded.Text(); got != us.Text() {
 			t.Fatalf("%s became %s", us.Text(), got)
 		}
 		for _, r := range requests {
-			one, two := u.Check(request(table, r)), again.Get("u").Check(request(table, r))
+			one, two := u.Check(request(table, r)), reloaded.Get("u").Check(request(table, r))
 			if one != two {
 				t.Fatalf("%s\n%s: %+v and %+v", us.Text(), r, one, two)
 			}
@@ -317,8 +317,7 @@ func TestListMakesTheSameUser(t *testing.T) {
 	})
 }
 
-// Whatever is given to SETUSER and LOAD is either refused and changes nothing, or can
-// be written and read again.
+// Any input to SETUSER or LOAD is either rejected without effect or survives a save and reload.
 func FuzzUsers(f *testing.F) {
 	f.Add("on >pw ~a %R~b &c +get -set +config|get (+get ~x) reset")
 	f.Add("(+get\x00 ~x) \"a b\" '~x' %RW~\"")
@@ -335,17 +334,17 @@ func FuzzUsers(f *testing.F) {
 		if u := us.Get("u"); u != nil {
 			u.Check(request(us.table, "get r:a c:b"))
 		}
-		again := New(testTable())
-		if _, err := again.Load("f", text); err == nil {
+		reloaded := New(testTable())
+		if _, err := reloaded.Load("f", text); err == nil {
 			third := New(testTable())
-			if _, err := third.Load("f", again.Text()); !strings.ContainsAny(again.Text(), `"'`) && (err != nil || third.Text() != again.Text()) {
-				t.Fatalf("%v: %q became %q", err, again.Text(), third.Text())
+			if _, err := third.Load("f", reloaded.Text()); !strings.ContainsAny(reloaded.Text(), `"'`) && (err != nil || third.Text() != reloaded.Text()) {
+				t.Fatalf("%v: %q became %q", err, reloaded.Text(), third.Text())
 			}
 		}
 	})
 }
 
-// The subcommands answer as Redis does.
+// The ACL subcommands return the same replies as Redis.
 func TestSubcommands(t *testing.T) {
 	us := New(testTable())
 	var ended, changed []string
@@ -357,14 +356,14 @@ func TestSubcommands(t *testing.T) {
 			}
 			return *request(us.table, string(bytes.Join(args, []byte(" ")))), nil
 		},
-		Ended: func(users map[*User]bool) {
+		Disconnect: func(users map[*User]bool) {
 			for u := range users {
 				ended = append(ended, u.Name())
 			}
 		},
 		Changed: func(u *User) { changed = append(changed, u.Name()) },
 	}
-	ask := func(words ...string) string {
+	run := func(words ...string) string {
 		e.Out.Buf = nil
 		args := [][]byte{[]byte("ACL")}
 		for _, w := range words {
@@ -410,18 +409,18 @@ func TestSubcommands(t *testing.T) {
 		{"DELUSER a default", "-ERR The 'default' user cannot be removed"},
 		{"DELUSER a b", ":1 "},
 	} {
-		if got := ask(strings.Split(c.words, " ")...); got != c.want {
+		if got := run(strings.Split(c.words, " ")...); got != c.want {
 			t.Errorf("%s\ngot  %s\nwant %s", c.words, got, c.want)
 		}
 	}
-	if got := ask("SETUSER", "a b"); got != "-ERR Usernames can't contain spaces or null characters" {
+	if got := run("SETUSER", "a b"); got != "-ERR Usernames can't contain spaces or null characters" {
 		t.Error(got)
 	}
-	if got := ask("GENPASS", "5"); len(got) != len("$2 ab ") {
+	if got := run("GENPASS", "5"); len(got) != len("$2 ab ") {
 		t.Error(got)
 	}
 	us.Deny(Entry{Reason: DeniedAuth, Context: "toplevel", Object: "AUTH", User: "x", Client: "id=1"}, e.Now.Add(-1500*time.Millisecond))
-	if got, want := ask("LOG"), "*1 *20 $5 count :1 $6 reason $4 auth $7 context $8 toplevel $6 object $4 AUTH $8 username $1 x "+
+	if got, want := run("LOG"), "*1 *20 $5 count :1 $6 reason $4 auth $7 context $8 toplevel $6 object $4 AUTH $8 username $1 x "+
 		"$11 age-seconds $3 1.5 $11 client-info $4 id=1 $8 entry-id :0 $17 timestamp-created :1998500 "+
 		"$22 timestamp-last-updated :1998500 "; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
@@ -431,8 +430,8 @@ func TestSubcommands(t *testing.T) {
 	}
 }
 
-// A file has the users as they are, whatever names, patterns and arguments hold.
-func TestTextIsReadBack(t *testing.T) {
+// Users survive a save and reload even with special characters in names, patterns and arguments.
+func TestTextRoundTrip(t *testing.T) {
 	us := New(testTable())
 	for name, rules := range map[string][]string{
 		`"`: {"on", ">x", `~a"b`, `&'`}, `it's`: {`~\`, "~#x", "+get|a b"}, "#x": {`(~"a\"b" +get)`, "(~a) +get)"},
@@ -442,11 +441,11 @@ func TestTextIsReadBack(t *testing.T) {
 			t.Fatalf("%q %q: %v", name, rules, err)
 		}
 	}
-	again := New(testTable())
-	if _, err := again.Load("users.acl", us.Text()); err != nil {
+	reloaded := New(testTable())
+	if _, err := reloaded.Load("users.acl", us.Text()); err != nil {
 		t.Fatalf("%v in\n%s", err, us.Text())
 	}
-	if got, want := strings.Join(again.List(), "\n"), strings.Join(us.List(), "\n"); got != want {
+	if got, want := strings.Join(reloaded.List(), "\n"), strings.Join(us.List(), "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	if want := "user plain on nopass sanitize-payload ~k* resetchannels -@all +@read (%R~x resetchannels &c -@all +get)"; us.Line("plain") != want {

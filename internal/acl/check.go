@@ -7,27 +7,27 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/glob"
 )
 
-// Request is a command somebody wants to run.
+// Request describes a command call for a permission check.
 type Request struct {
-	ID       int      // of the command, see [Commands.ID]
-	Added    *Command // instead of ID: the command was added
-	Args     [][]byte // all words of it
+	ID       int      // see [Commands.ID]
+	Added    *Command // set instead of ID for a module command
+	Args     [][]byte // including the command name
 	Keys     []Key
 	Channels []Channel
 
-	// Databases has the NumDatabases that the command accesses.
+	// Databases[:NumDatabases] are the databases that the command accesses.
 	Databases    [2]Database
 	NumDatabases int
 }
 
-// Key is a key a command names, and what it does with it.
+// Key is a key argument and the access that it requires.
 type Key struct {
 	Name        []byte
 	Read, Write bool
 }
 
-// Channel is a channel a command publishes or subscribes to; Pattern: PSUBSCRIBE.
-// Channels one unsubscribes from are never looked at: leave them out.
+// Channel is a channel that a command publishes or subscribes to. Pattern is set for PSUBSCRIBE.
+// Unsubscribing needs no permission, so omit those channels.
 type Channel struct {
 	Name    []byte
 	Pattern bool
@@ -36,7 +36,7 @@ type Channel struct {
 // Reason says what was denied.
 type Reason int
 
-// The reasons, the more telling ones last.
+// Denial reasons. If selectors fail for different reasons, the highest is reported.
 const (
 	Allowed Reason = iota
 	DeniedCommand
@@ -46,7 +46,7 @@ const (
 	DeniedDatabase
 )
 
-// String returns the word of ACL LOG.
+// String returns the reason as shown by ACL LOG.
 func (r Reason) String() string {
 	switch r {
 	case DeniedCommand:
@@ -63,13 +63,13 @@ func (r Reason) String() string {
 	return "unknown"
 }
 
-// Denial is the outcome of a check. The zero value is none: allowed.
+// Denial is the result of a permission check. The zero value means allowed.
 type Denial struct {
 	Reason Reason
 	Object string // the command's name, the key or the channel
 }
 
-// Error returns what the client is told, with its prefix; empty if it is allowed.
+// Error returns the NOPERM error reply, or "" if the request is allowed.
 func (d Denial) Error(u *User) string {
 	switch d.Reason {
 	case DeniedCommand:
@@ -84,7 +84,7 @@ func (d Denial) Error(u *User) string {
 	return ""
 }
 
-// explain is what ACL DRYRUN says.
+// explain returns the detailed message used by ACL DRYRUN.
 func (d Denial) explain(u *User) string {
 	switch d.Reason {
 	case DeniedCommand:
@@ -97,8 +97,8 @@ func (d Denial) explain(u *User) string {
 	return "User " + u.name + " has no permissions to access the '" + d.Object + "' channel"
 }
 
-// Check reports whether u may run a command: whether one of its selectors allows all
-// of it. Otherwise it names what the selector that came farthest stumbled over.
+// Check allows r if one of u's selectors permits the entire request. Otherwise it returns the denial
+// from the selector that came closest to matching.
 func (u *User) Check(r *Request) Denial {
 	p := u.p.Load()
 	if p.unlimited {
@@ -110,19 +110,19 @@ func (u *User) Check(r *Request) Denial {
 		if i >= 0 {
 			s = p.others[i]
 		}
-		d, place := s.check(u.table, r)
+		d, pos := s.check(u.table, r)
 		if d.Reason == Allowed {
 			return Denial{}
 		}
-		if d.Reason > denied.Reason || d.Reason == denied.Reason && place > at {
-			denied, at = d, place
+		if d.Reason > denied.Reason || d.Reason == denied.Reason && pos > at {
+			denied, at = d, pos
 		}
 	}
 	return denied
 }
 
-// check is Check of one selector; place tells how far it came.
-func (s *selector) check(c *Commands, r *Request) (d Denial, place int) {
+// check tests r against one selector. pos is the 1-based index of the denied key or channel.
+func (s *selector) check(c *Commands, r *Request) (d Denial, pos int) {
 	if !s.allCommands && !s.allowsCommand(c, r) {
 		return Denial{DeniedCommand, c.nameOf(r)}, 0
 	}
@@ -157,7 +157,7 @@ func (c *Commands) nameOf(r *Request) string {
 
 func (s *selector) allowsCommand(c *Commands, r *Request) bool {
 	if r.Added != nil {
-		return s.allowsAdded(r)
+		return s.allowsModuleCommand(r)
 	}
 	return c.list[r.ID].Open || s.has(r.ID) || s.allowsFirstArg(c, r)
 }
@@ -206,8 +206,8 @@ func (s *selector) readsAll(c *Commands, id, db int) bool {
 	return s.allKeys || s.keys.Get("*").read
 }
 
-// HasPrefix reports whether u may run a command and read every key that begins with prefix, or
-// with writes change it.
+// HasPrefix reports whether u may run command id in db and read (or, if writes is set, write) every key
+// that starts with prefix.
 func (u *User) HasPrefix(id, db int, prefix string, writes bool) bool {
 	reads := func(s *selector) bool {
 		if !s.databases.allows(db) || !s.allCommands && !u.table.list[id].Open && !s.has(id) {
@@ -228,8 +228,8 @@ func (u *User) HasPrefix(id, db int, prefix string, writes bool) bool {
 	return reads(p.root) || slices.ContainsFunc(p.others, reads)
 }
 
-// MaySubscribe reports whether u may listen to a channel: after its permissions have
-// changed, subscriptions it has may not be allowed any more.
+// MaySubscribe reports whether u may subscribe to ch. It is used to recheck existing subscriptions
+// after a permission change.
 func (u *User) MaySubscribe(ch Channel) bool {
 	p := u.p.Load()
 	if p.root.allChannels || p.root.allowsChannel(ch) {
@@ -243,7 +243,7 @@ func (u *User) MaySubscribe(ch Channel) bool {
 	return false
 }
 
-// Lacks reports whether a rule takes a command away from u by its name.
+// Lacks reports whether one of u's selectors has an explicit -command rule.
 func (u *User) Lacks(command string) bool {
 	p := u.p.Load()
 	return slices.ContainsFunc(append([]*selector{p.root}, p.others...), func(s *selector) bool {

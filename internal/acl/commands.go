@@ -6,24 +6,24 @@ import (
 	"sync/atomic"
 )
 
-// Command is what has to be known of a command.
+// Command is the command metadata needed for permission checks.
 type Command struct {
-	Name       string   // "get"; "config|get" for a subcommand, after its container
+	Name       string   // "get", or "config|get" for a subcommand
 	Categories []string // without @
-	// Open is answered to everyone: AUTH, HELLO, QUIT, RESET.
+	// Open marks commands that every user may run: AUTH, HELLO, QUIT and RESET.
 	Open bool
 }
 
-// Commands is the command table as permissions see it. Only added changes.
+// Commands is the command table for permission checks. It is immutable except for moduleCommands.
 type Commands struct {
 	list   []Command
-	masks  []uint32 // categories of each, as bits of Categories
-	parent []int    // -1: none
+	masks  []uint32 // category bitmask per command; see categoryBit
+	parent []int    // ID of the container command, or -1
 	subs   [][]int
 	byName map[string]int
 
-	added atomic.Pointer[[]*Command] // see added.go
-	early bool                       // rules may name what is yet to be added
+	moduleCommands atomic.Pointer[[]*Command] // see module_commands.go
+	allowUnloaded  bool                       // accept rules for module commands that are not loaded yet
 }
 
 // Categories returns the names of the categories in the order ACL CAT lists them.
@@ -59,7 +59,7 @@ func NewCommands(list []Command) *Commands {
 	return c
 }
 
-// ID returns the number of a command, by its name in lower case; -1 if there is none.
+// ID returns the index of the command with the given lowercase name, or -1.
 func (c *Commands) ID(name string) int {
 	if id, ok := c.byName[name]; ok {
 		return id
@@ -67,13 +67,13 @@ func (c *Commands) ID(name string) int {
 	return -1
 }
 
-// lookup finds a command as rules spell it.
+// lookup finds a command by case-insensitive name.
 func (c *Commands) lookup(name string) (id int, ok bool) {
 	id, ok = c.byName[strings.ToLower(name)]
 	return id, ok
 }
 
-// In returns the names of the commands of a category; false if there is no such.
+// In returns the names of the commands in a category. ok is false if the category is unknown.
 func (c *Commands) In(category string) (names []string, ok bool) {
 	bit := categoryBit(category)
 	if bit < 0 {
@@ -84,7 +84,7 @@ func (c *Commands) In(category string) (names []string, ok bool) {
 			names = append(names, c.list[i].Name)
 		}
 	}
-	if added := c.added.Load(); added != nil {
+	if added := c.moduleCommands.Load(); added != nil {
 		for _, a := range *added {
 			if slices.Contains(a.Categories, Categories()[bit]) {
 				names = append(names, a.Name)
@@ -94,7 +94,7 @@ func (c *Commands) In(category string) (names []string, ok bool) {
 	return names, true
 }
 
-// categoryBit is the category's place in Categories, -1 if there is none of that name.
+// categoryBit returns the index of name in Categories, or -1.
 func categoryBit(name string) int {
 	return slices.IndexFunc(Categories(), func(c string) bool { return strings.EqualFold(c, name) })
 }

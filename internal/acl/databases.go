@@ -13,13 +13,13 @@ import (
 type databases struct {
 	restricted bool
 	allowed    []int // sorted; never modified in place
-	stated     bool  // a rule has set them, if only to alldbs
+	stated     bool  // set explicitly by a rule, including alldbs
 }
 
 // Database is a database that a command accesses.
 type Database struct {
 	Index int    // or [AllDatabases]
-	Shown []byte // the argument that a denial names
+	Shown []byte // the argument reported in a denial
 }
 
 // AllDatabases is the index of a command that accesses every database.

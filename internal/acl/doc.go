@@ -1,14 +1,12 @@
-// Package acl says who may do what: users, their passwords, and the commands, keys and
-// channels they may use.
+// Package acl implements Redis access control lists: users, passwords, and permissions for commands,
+// keys and channels.
 //
-// It knows no connection and no file. A server describes its commands once
-// ([NewCommands]), keeps the [Users], gives each connection the [User] it logged in as
-// and asks [User.Check] before it runs a command. What ACL's subcommands answer is
-// here, too ([Env.Run]), since both servers answer the same.
+// A server describes its commands once ([NewCommands]), keeps a [Users], associates each connection
+// with its authenticated [User], and calls [User.Check] before each command. Data servers and sentinels
+// share the ACL subcommands ([Subcommands]).
 //
-// A User may be asked by any goroutine while it is changed: what it may do is an
-// immutable value behind one pointer, so a check takes no lock, and one for a user
-// without limits is a load and a comparison ([User.Unlimited]).
+// Permissions are copy-on-write behind an atomic pointer, so checks are lock-free and safe during
+// updates. For an unrestricted user, a check is one load and one comparison ([User.Unlimited]).
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/management/security/acl/
 package acl

@@ -7,15 +7,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// sameWithin is the time within which equal denials become one entry of the log.
-const sameWithin = time.Minute
+// groupingWindow is the period within which identical denials share one ACL LOG entry.
+const groupingWindow = time.Minute
 
 // Entry is an entry of ACL LOG.
 type Entry struct {
 	Reason  Reason
 	Context string // toplevel, multi or lua
 	Object  string // what was denied; for DeniedAuth the command
-	User    string // who asked, or wanted to be
+	User    string // the client's user, or the name it tried to authenticate as
 	Client  string // the connection, as in CLIENT LIST
 
 	Count            int64
@@ -23,65 +23,65 @@ type Entry struct {
 	Created, Updated time.Time
 }
 
-// accessLog has the denials, the latest first.
+// accessLog holds the ACL LOG entries, newest first.
 type accessLog struct {
 	entries []*Entry
-	most    int
-	next    int64
+	maxLen  int
+	nextID  int64
 }
 
-// wordMost is how many bytes of a key or a name an entry keeps: they may be huge, and even a client
-// without any rights can fill the log with them.
-const wordMost = 1024
+// maxFieldBytes truncates logged keys and names. They can be huge, and even an unprivileged client can
+// fill the log.
+const maxFieldBytes = 1024
 
-// Deny notes that something was denied. Count, ID and times of e are set here.
+// Deny records a denial in the ACL log. It fills in the count, ID and timestamps.
 func (us *Users) Deny(e Entry, now time.Time) {
-	e.Object, e.User = resp.Shorten(e.Object, wordMost), resp.Shorten(e.User, wordMost)
+	e.Object, e.User = resp.Shorten(e.Object, maxFieldBytes), resp.Shorten(e.User, maxFieldBytes)
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	us.denied[e.Reason]++
 	us.log.add(e, now)
 }
 
-// Denials returns how often something was denied for a reason.
+// Denials returns the number of denials with reason r.
 func (us *Users) Denials(r Reason) int64 {
 	us.mu.RLock()
 	defer us.mu.RUnlock()
 	return us.denied[r]
 }
 
-// similarScan is how many entries are compared with a new one, to find an equal one.
-const similarScan = 10
+// groupingScanLimit is how many recent entries are searched for an identical denial.
+const groupingScanLimit = 10
 
 func (l *accessLog) add(e Entry, now time.Time) {
-	if l.most == 0 {
+	if l.maxLen == 0 {
 		return
 	}
-	for i, old := range l.entries[:min(similarScan, len(l.entries))] {
+	for i, old := range l.entries[:min(groupingScanLimit, len(l.entries))] {
 		if !old.same(&e, now) {
 			continue
 		}
-		again := *old
-		again.Count++
-		again.Updated, again.Client = now, e.Client
-		l.entries = slices.Insert(slices.Delete(l.entries, i, i+1), 0, &again)
+		updated := *old
+		updated.Count++
+		updated.Updated, updated.Client = now, e.Client
+		l.entries = slices.Insert(slices.Delete(l.entries, i, i+1), 0, &updated)
 		return
 	}
-	e.Count, e.ID, e.Created, e.Updated = 1, l.next, now, now
-	l.next++
+	e.Count, e.ID, e.Created, e.Updated = 1, l.nextID, now, now
+	l.nextID++
 	l.entries = slices.Insert(l.entries, 0, &e)
-	l.limit(l.most)
+	l.limit(l.maxLen)
 }
 
 func (e *Entry) same(o *Entry, now time.Time) bool {
 	return e.Reason == o.Reason && e.Context == o.Context && e.Object == o.Object && e.User == o.User &&
-		now.Sub(e.Updated) <= sameWithin
+		now.Sub(e.Updated) <= groupingWindow
 }
 
-func (l *accessLog) limit(most int) {
-	l.most = most
-	if len(l.entries) > most {
-		l.entries = slices.Clip(l.entries[:most:most])
+func (l *accessLog) limit(maxLen int) {
+	l.maxLen = maxLen
+	if len(l.entries) > maxLen {
+		l.entries = slices.Clip(l.entries[:maxLen:maxLen])
 	}
 }
 
@@ -97,7 +97,7 @@ func (us *Users) Log(n int) []Entry {
 	return list
 }
 
-// ClearLog forgets all entries.
+// ClearLog removes all entries.
 func (us *Users) ClearLog() {
 	us.mu.Lock()
 	defer us.mu.Unlock()

@@ -13,36 +13,36 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Env is the server and the connection an ACL command runs for.
+// Env is the server and connection context of an ACL subcommand.
 type Env struct {
 	Users  *Users
-	User   *User // of the connection
+	User   *User // the calling connection's user
 	Out    *resp.Writer
 	Now    time.Time
 	Random io.Reader
-	// Request describes a command for DRYRUN; Args are its words. The error is what
-	// the client is told: no such command, wrong number of arguments.
+	// Request builds the request that DRYRUN checks. Its error (unknown command, wrong arity) is sent
+	// to the client.
 	Request func(args [][]byte) (Request, error)
-	// Ended is called for users whose connections must end, all at once: there may be as
-	// many connections as users.
-	Ended func(users map[*User]bool)
-	// Changed is called for a user whose permissions were changed: subscriptions that
-	// are not allowed any more must end with their connections.
+	// Disconnect closes the connections of the given users. They are batched to avoid one scan of all
+	// connections per user.
+	Disconnect func(users map[*User]bool)
+	// Changed is called after a user's permissions change. It must close connections whose
+	// subscriptions are no longer allowed.
 	Changed func(u *User)
-	File    string // the aclfile; "": there is none
+	File    string // path of the aclfile, if any
 	Log     *zerolog.Logger
 }
 
-// fileMode is that of an aclfile we write: it holds hashes of passwords.
+// fileMode keeps a saved aclfile private, since it contains password hashes.
 const fileMode = 0o600
 
-// Subcommand is one of ACL's.
+// Subcommand is an ACL subcommand.
 type Subcommand struct {
 	Name string // upper case
 	run  func(e *Env, args [][]byte) error
 }
 
-// Subcommands lists them. Their arity is not checked here.
+// Subcommands returns all ACL subcommands. The caller must check arity.
 func Subcommands() []Subcommand {
 	return []Subcommand{
 		{"CAT", (*Env).cat}, {"DELUSER", (*Env).delUser}, {"DRYRUN", (*Env).dryRun},
@@ -52,11 +52,11 @@ func Subcommands() []Subcommand {
 	}
 }
 
-// Run executes the subcommand; args are all words, "ACL" first. It writes the reply or
-// returns an error for the client, never both.
+// Run executes the subcommand; args starts with "ACL". It either writes a reply or returns an error for
+// the client.
 func (s Subcommand) Run(e *Env, args [][]byte) error { return s.run(e, args) }
 
-func wrongNumber(args [][]byte) error {
+func arityError(args [][]byte) error {
 	return resp.Errorf("ERR unknown subcommand or wrong number of arguments for '%.128s'. Try ACL HELP.", args[1])
 }
 
@@ -81,7 +81,7 @@ func (e *Env) cat(args [][]byte) error {
 		e.strings(names)
 		return nil
 	}
-	return wrongNumber(args)
+	return arityError(args)
 }
 
 // ACL DELUSER name [name ...]
@@ -98,7 +98,7 @@ func (e *Env) delUser(args [][]byte) error {
 		}
 	}
 	if len(deleted) > 0 {
-		e.Ended(deleted)
+		e.Disconnect(deleted)
 	}
 	e.Out.Int(int64(len(deleted)))
 	return nil
@@ -122,21 +122,21 @@ func (e *Env) dryRun(args [][]byte) error {
 	return nil
 }
 
-// mostPassBits bounds what GENPASS makes.
-const mostPassBits = 4096
+// maxPassBits is the largest size that ACL GENPASS accepts.
+const maxPassBits = 4096
 
 // ACL GENPASS [bits]
 func (e *Env) genPass(args [][]byte) error {
 	bits := int64(256)
 	if len(args) > 3 {
-		return wrongNumber(args)
+		return arityError(args)
 	}
 	if len(args) == 3 {
 		var ok bool
 		if bits, ok = resp.ParseInt(args[2]); !ok {
 			return resp.ErrNotInteger
 		}
-		if bits <= 0 || bits > mostPassBits {
+		if bits <= 0 || bits > maxPassBits {
 			return resp.NewError("ERR ACL GENPASS argument must be the number of bits for the output password, " +
 				"a positive number up to 4096")
 		}
@@ -181,7 +181,7 @@ func (e *Env) getUser(args [][]byte) error {
 	return nil
 }
 
-// selector writes three pairs, or four with the databases.
+// selector writes the commands, keys and channels fields of ACL GETUSER, and optionally databases.
 func (e *Env) selector(s *selector, databases bool) {
 	for _, word := range []string{
 		"commands", s.commandText(),
@@ -229,7 +229,7 @@ func (e *Env) load(_ [][]byte) error {
 		return resp.Errorf("ERR %v", err)
 	}
 	if len(ended) > 0 {
-		e.Ended(ended)
+		e.Disconnect(ended)
 	}
 	e.Changed(e.Users.Default())
 	e.Out.Status("OK")
@@ -258,8 +258,8 @@ func (e *Env) setUser(args [][]byte) error {
 	}
 	rules := make([]string, 0, len(args)-3)
 	for _, a := range args[3:] {
-		if namesPlace(string(a)) {
-			return resp.NewError("ERR Error in ACL SETUSER modifier " + (&RuleError{string(a), errPlace.Error()}).Error())
+		if isExternalPasswordRule(string(a)) {
+			return resp.NewError("ERR Error in ACL SETUSER modifier " + (&RuleError{string(a), errExternalPassword.Error()}).Error())
 		}
 		rules = append(rules, string(a))
 	}
@@ -267,26 +267,26 @@ func (e *Env) setUser(args [][]byte) error {
 	u, err := e.Users.Set(name, rules)
 	var bad *RuleError
 	switch {
-	case errors.As(err, &bad) && bad.Why == "":
+	case errors.As(err, &bad) && bad.Reason == "":
 		return resp.NewError("ERR " + bad.Error())
 	case err != nil:
 		return resp.NewError("ERR Error in ACL SETUSER modifier " + err.Error())
 	}
-	if known { // nobody can be logged in as a new user
+	if known { // a new user has no connections
 		e.Changed(u)
 	}
 	e.Out.Status("OK")
 	return nil
 }
 
-// defaultLog is how many entries ACL LOG shows.
-const defaultLog = 10
+// defaultLogCount is the number of entries that ACL LOG returns by default.
+const defaultLogCount = 10
 
 // ACL LOG [count | RESET]
 func (e *Env) log(args [][]byte) error {
-	count := int64(defaultLog)
+	count := int64(defaultLogCount)
 	if len(args) > 3 {
-		return wrongNumber(args)
+		return arityError(args)
 	}
 	if len(args) == 3 {
 		if strings.EqualFold(string(args[2]), "reset") {
@@ -338,28 +338,28 @@ func (e *Env) help(_ [][]byte) error {
 
 const helpText = `ACL <subcommand> [<arg> [value] [opt] ...]. Subcommands are:
 CAT [<category>]
-    Name the categories, or the commands of one.
+    List the categories, or the commands in a category.
 DELUSER <username> [<username> ...]
-    Delete users, and close their connections.
+    Delete users and close their connections.
 DRYRUN <username> <command> [<arg> ...]
-    Say whether a user may run a command, without running it.
+    Check whether a user may run a command, without running it.
 GETUSER <username>
-    Show what a user may do.
+    Show a user's permissions.
 GENPASS [<bits>]
-    Make up a password of 256 random bits, or of another length.
+    Generate a random password (default: 256 bits).
 LIST
-    Show all users as lines of a configuration.
+    Show all users in configuration file format.
 LOAD
-    Read the users from the aclfile again.
+    Reload the users from the aclfile.
 LOG [<count> | RESET]
-    Show what was refused lately, or forget it.
+    Show or clear the log of recent denials.
 SAVE
     Write the users to the aclfile.
 SETUSER <username> <attribute> [<attribute> ...]
-    Make a user, or change one, by rules such as on, >password, +get, ~key:*.
+    Create or modify a user with rules such as on, >password, +get, ~key:*.
 USERS
-    Name all users.
+    List all usernames.
 WHOAMI
-    Say whom this connection is logged in as.
+    Show the username of this connection.
 HELP
     Show this text.`

@@ -8,24 +8,24 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// selector is a set of permissions: commands, the keys they may be used with, and
-// channels. One that is in use does not change.
+// selector is an ACL selector: a set of permitted commands, keys and channels. It is immutable once in
+// use.
 type selector struct {
 	allKeys, allChannels bool
-	allCommands          bool // and nothing was taken away
-	future               bool // commands that do not exist yet, too
+	allCommands          bool // +@all with no later exclusion
+	futureCommands       bool // commands registered later are allowed by default
 	allowed              []uint64
-	firstArgs            map[int]words // allowed with these first arguments only, in lower case
+	firstArgs            map[int]stringSet // allowed first arguments (lowercase), by command ID
 	keys                 ordered.Map[string, keyPattern]
-	channels             words
+	channels             stringSet
 	databases            databases
-	rules                ordered.Map[string, bool] // about commands: "get" and "@write", and whether they are allowed
+	rules                ordered.Map[string, bool] // command rules in order, such as "get" or "@write"; true means allow
 }
 
-// words are different ones in the order they were given. There may be thousands.
-type words = ordered.Map[string, struct{}]
+// stringSet is an insertion-ordered set. It may hold thousands of entries.
+type stringSet = ordered.Map[string, struct{}]
 
-// keyPattern is a pattern of keys and what may be done with them.
+// keyPattern is a key glob pattern with its read and write permissions.
 type keyPattern struct {
 	pattern     string
 	read, write bool
@@ -46,7 +46,7 @@ func (s *selector) clone() *selector {
 	c.allowed = slices.Clone(s.allowed)
 	c.keys, c.channels, c.rules = s.keys.Clone(), s.channels.Clone(), s.rules.Clone()
 	if s.firstArgs != nil {
-		c.firstArgs = make(map[int]words, len(s.firstArgs))
+		c.firstArgs = make(map[int]stringSet, len(s.firstArgs))
 		for id, args := range s.firstArgs {
 			c.firstArgs[id] = args.Clone()
 		}
@@ -58,7 +58,7 @@ func (s *selector) has(id int) bool {
 	return id>>6 < len(s.allowed) && s.allowed[id>>6]&(1<<(id&63)) != 0
 }
 
-// Why a rule is refused, in Redis's words.
+// Rule errors. The texts match Redis.
 const (
 	errUnknown  ruleError = "Unknown command or category name in ACL"
 	errSyntax   ruleError = "Syntax error"
@@ -73,7 +73,7 @@ type ruleError string
 
 func (e ruleError) Error() string { return string(e) }
 
-// apply changes s by one rule.
+// apply applies one ACL rule to s.
 func (s *selector) apply(c *Commands, rule string) error {
 	if handled, err := s.databases.apply(strings.ToLower(rule)); handled {
 		return err
@@ -86,10 +86,10 @@ func (s *selector) apply(c *Commands, rule string) error {
 		s.allKeys, s.keys = false, ordered.Map[string, keyPattern]{}
 		return nil
 	case "allchannels", "&*":
-		s.allChannels, s.channels = true, words{}
+		s.allChannels, s.channels = true, stringSet{}
 		return nil
 	case "resetchannels":
-		s.allChannels, s.channels = false, words{}
+		s.allChannels, s.channels = false, stringSet{}
 		return nil
 	case "allcommands", "+@all":
 		s.setAll(c, true)
@@ -101,8 +101,8 @@ func (s *selector) apply(c *Commands, rule string) error {
 	switch {
 	case rule == "":
 		return errSyntax
-	case (rule[0] == '+' || rule[0] == '-') && c.expects(rule):
-		s.setAdded(rule)
+	case (rule[0] == '+' || rule[0] == '-') && c.isModuleRule(rule):
+		s.applyModuleRule(rule)
 		return nil
 	case rule[0] == '~' || rule[0] == '%':
 		return s.addKeys(rule)
@@ -111,16 +111,16 @@ func (s *selector) apply(c *Commands, rule string) error {
 	case strings.HasPrefix(rule, "+@") || strings.HasPrefix(rule, "-@"):
 		return s.setCategory(c, rule)
 	case rule[0] == '+' && strings.Contains(rule, "|"):
-		return s.allowPart(c, rule)
+		return s.allowSubcommand(c, rule)
 	case rule[0] == '+' || rule[0] == '-':
 		return s.setCommand(c, rule)
 	}
 	return errSyntax
 }
 
-// setAll is +@all and -@all.
+// setAll applies +@all or -@all.
 func (s *selector) setAll(c *Commands, on bool) {
-	s.allCommands, s.future, s.firstArgs, s.rules = on, on, nil, ordered.Map[string, bool]{}
+	s.allCommands, s.futureCommands, s.firstArgs, s.rules = on, on, nil, ordered.Map[string, bool]{}
 	s.allowed = make([]uint64, (len(c.list)+63)/64)
 	if on {
 		for i := range s.allowed {
@@ -129,7 +129,7 @@ func (s *selector) setAll(c *Commands, on bool) {
 	}
 }
 
-// addKeys is ~pattern, %R~pattern, %W~pattern and %RW~pattern.
+// addKeys applies ~pattern, %R~pattern, %W~pattern or %RW~pattern.
 func (s *selector) addKeys(rule string) error {
 	if s.allKeys {
 		return errAllKeys
@@ -179,7 +179,7 @@ func (s *selector) addChannel(pattern string) error {
 	return nil
 }
 
-// hasSpaces says whether a name could not be told apart in a list of rules.
+// hasSpaces reports whether s contains whitespace or NUL, which would make a rule list ambiguous.
 func hasSpaces(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; c == ' ' || c >= '\t' && c <= '\r' || c == 0 {
@@ -189,7 +189,7 @@ func hasSpaces(s string) bool {
 	return false
 }
 
-// setCategory is +@category and -@category.
+// setCategory applies +@category or -@category.
 func (s *selector) setCategory(c *Commands, rule string) error {
 	bit := categoryBit(rule[2:])
 	if bit < 0 {
@@ -200,25 +200,25 @@ func (s *selector) setCategory(c *Commands, rule string) error {
 			s.set(c, id, rule[0] == '+')
 		}
 	}
-	s.allCommands = s.allCommands && rule[0] == '+' // commands may be added to the category
-	s.note(rule)
+	s.allCommands = s.allCommands && rule[0] == '+' // modules may add commands to the category later
+	s.recordRule(rule)
 	return nil
 }
 
-// setCommand is +command and -command, the latter for subcommands as well.
+// setCommand applies +command, -command or -command|subcommand.
 func (s *selector) setCommand(c *Commands, rule string) error {
 	id, ok := c.lookup(rule[1:])
 	if !ok {
 		return errUnknown
 	}
 	s.set(c, id, rule[0] == '+')
-	s.note(rule[:1] + c.list[id].Name)
+	s.recordRule(rule[:1] + c.list[id].Name)
 	return nil
 }
 
-// allowPart is +command|subcommand or, for a command without subcommands,
+// allowSubcommand applies +command|subcommand or, for a command without subcommands,
 // +command|first-argument.
-func (s *selector) allowPart(c *Commands, rule string) error {
+func (s *selector) allowSubcommand(c *Commands, rule string) error {
 	at := strings.LastIndexByte(rule, '|')
 	name, part := rule[1:at], rule[at+1:]
 	container, ok := c.lookup(name)
@@ -232,7 +232,7 @@ func (s *selector) allowPart(c *Commands, rule string) error {
 	}
 	if len(c.subs[container]) == 0 {
 		s.allowFirstArg(container, part)
-		s.note(rule)
+		s.recordRule(rule)
 		return nil
 	}
 	id, ok := c.lookup(rule[1:])
@@ -240,13 +240,13 @@ func (s *selector) allowPart(c *Commands, rule string) error {
 		return errUnknown
 	}
 	s.set(c, id, true)
-	s.note(rule)
+	s.recordRule(rule)
 	return nil
 }
 
 func (s *selector) allowFirstArg(id int, arg string) {
 	if s.firstArgs == nil {
-		s.firstArgs = map[int]words{}
+		s.firstArgs = map[int]stringSet{}
 	}
 	args := s.firstArgs[id]
 	args.Set(strings.ToLower(arg), struct{}{})
@@ -270,19 +270,19 @@ func (s *selector) set(c *Commands, id int, on bool) {
 	}
 }
 
-// note keeps a rule about commands for display. It takes the place of earlier ones
-// about the same, or about a part of it.
-func (s *selector) note(rule string) {
-	about := strings.ToLower(rule[1:])
-	s.rules.Delete(about)
-	if !strings.Contains(about, "|") { // a part has no parts
+// recordRule appends a command rule to s.rules, replacing earlier rules for the same target and its
+// subcommands.
+func (s *selector) recordRule(rule string) {
+	target := strings.ToLower(rule[1:])
+	s.rules.Delete(target)
+	if !strings.Contains(target, "|") { // only top-level commands have subcommands
 		for old := range s.rules.All() {
-			if strings.HasPrefix(old, about+"|") {
+			if strings.HasPrefix(old, target+"|") {
 				s.rules.Delete(old)
 			}
 		}
 	}
-	s.rules.Set(about, rule[0] == '+')
+	s.rules.Set(target, rule[0] == '+')
 }
 
 // parseSelector reads "(rule rule …)".

@@ -9,36 +9,36 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Setup is what a configuration says of users.
+// Setup holds the ACL-related configuration directives.
 type Setup struct {
 	AllChannels bool   // acl-pubsub-default
-	LogMost     int    // acllog-max-len
+	MaxLogLen   int    // acllog-max-len
 	Password    string // requirepass
-	PasswordAt  passwords.Place
+	PasswordAt  passwords.Source
 	File        string // aclfile; "" for none
 	Lines       []Line
 }
 
-// Line is a line "user name rules…" of a configuration.
+// Line is a "user name rules…" directive.
 type Line struct {
 	Name  string
 	Rules []string
 }
 
-// errTwoPlaces is Redis's text.
-var errTwoPlaces = errors.New("Configuring Redis with users defined in redis.conf and at the same setting " +
+// The text matches Redis.
+var errUsersAndACLFile = errors.New("Configuring Redis with users defined in redis.conf and at the same setting " +
 	"an ACL file path is invalid. This setup is very likely to lead to configuration errors and " +
 	"security holes, please define either an ACL file or declare users directly in your redis.conf, " +
 	"but not both.")
 
-// NewFrom makes the users that a configuration says.
+// NewFrom creates the users that s defines.
 func NewFrom(table *Commands, s Setup) (*Users, error) {
 	us := New(table)
-	us.Configure(s.AllChannels, max(s.LogMost, 0))
+	us.Configure(s.AllChannels, max(s.MaxLogLen, 0))
 	us.SetPasswordAt(s.PasswordAt, s.Password)
 	if s.File != "" {
 		if len(s.Lines) > 0 {
-			return nil, errTwoPlaces
+			return nil, errUsersAndACLFile
 		}
 		text, err := readFile(s.File)
 		if err == nil {
@@ -54,16 +54,16 @@ func NewFrom(table *Commands, s Setup) (*Users, error) {
 	return us, nil
 }
 
-// SetLine makes a user what its line says, whatever it was before.
+// SetLine creates or resets a user and applies the rules in l.
 func (us *Users) SetLine(l Line) error {
 	if !ValidName(l.Name) {
 		return errors.New("Spaces not allowed in ACL usernames")
 	}
-	_, err := us.set(us.table.inFiles(), l.Name, append([]string{"reset"}, l.Rules...))
+	_, err := us.set(us.table.forConfigFile(), l.Name, append([]string{"reset"}, l.Rules...))
 	return err
 }
 
-// readFile returns the text of an aclfile. Its error is Redis's.
+// readFile returns the contents of an aclfile. The error text matches Redis.
 func readFile(path string) (string, error) {
 	text, err := conf.ReadText(path)
 	if err != nil {

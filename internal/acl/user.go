@@ -11,20 +11,19 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// User is someone a connection can log in as. Its permissions may change while it is
-// used; it is safe for concurrent use.
+// User is an ACL user. It is safe for concurrent use, even while its permissions change.
 type User struct {
-	name  string
-	p     atomic.Pointer[permissions]
-	gone  atomic.Bool
-	table *Commands
+	name    string
+	p       atomic.Pointer[permissions]
+	deleted atomic.Bool
+	table   *Commands
 }
 
-// permissions is what a user may do. One that is in use does not change.
+// permissions holds a user's flags, passwords and selectors. It is immutable once in use.
 type permissions struct {
 	enabled, noPass, skipSanitize bool
-	passwords                     words // SHA-256, 64 hexadecimal digits each
-	placed                        []*placed
+	passwords                     stringSet // SHA-256, 64 hexadecimal digits each
+	external                      []*externalPassword
 	root                          *selector
 	others                        []*selector
 	unlimited                     bool // root allows everything
@@ -37,23 +36,22 @@ func (u *User) Name() string { return u.name }
 func (u *User) Unlimited() bool { return u.p.Load().unlimited }
 
 // Deleted reports whether u was deleted since it was looked up.
-func (u *User) Deleted() bool { return u.gone.Load() }
+func (u *User) Deleted() bool { return u.deleted.Load() }
 
-// OpenToAll reports whether connections that did not log in are this user, as they are
-// the default user: it is on and needs no password.
+// OpenToAll reports whether u is enabled and has nopass. For the default user, this means that clients
+// need not authenticate.
 func (u *User) OpenToAll() bool {
 	p := u.p.Load()
 	return p.enabled && p.noPass
 }
 
-// NeedsPassword reports whether u has no nopass.
+// NeedsPassword reports whether u lacks the nopass flag.
 func (u *User) NeedsPassword() bool { return !u.p.Load().noPass }
 
-// SkipsSanitizing reports whether what u gives to RESTORE is taken as it is.
+// SkipsSanitizing reports whether u has skip-sanitize-payload, which applies to RESTORE payloads.
 func (u *User) SkipsSanitizing() bool { return u.p.Load().skipSanitize }
 
-// accepts reports whether one may log in as u with a password of that hash. How long it takes
-// says nothing of the passwords.
+// accepts reports whether a password with this hash authenticates u. It compares in constant time.
 func (u *User) accepts(hash string) bool {
 	p := u.p.Load()
 	found := 0
@@ -63,10 +61,10 @@ func (u *User) accepts(hash string) bool {
 	return p.enabled && (p.noPass || found == 1)
 }
 
-// allPasswords are the hashes of all passwords, wherever these stand.
+// allPasswords returns all password hashes, including those of external passwords.
 func (p *permissions) allPasswords() []string {
 	all := p.passwords.Keys()
-	for _, at := range p.placed {
+	for _, at := range p.external {
 		all = append(all, *at.hash.Load())
 	}
 	return all
@@ -77,26 +75,26 @@ func hashPassword(password []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// newPermissions are those of a user that was just created: off, and nothing allowed.
+// newPermissions returns the permissions of a new user: disabled, with no commands or keys allowed.
 func newPermissions(allChannels bool) *permissions {
 	return &permissions{root: &selector{allChannels: allChannels}}
 }
 
 func (p *permissions) clone() *permissions {
 	c := *p
-	c.passwords, c.placed = p.passwords.Clone(), slices.Clone(p.placed)
+	c.passwords, c.external = p.passwords.Clone(), slices.Clone(p.external)
 	c.root = p.root.clone()
-	c.others = slices.Clone(p.others) // they never change
+	c.others = slices.Clone(p.others) // immutable, so a shallow copy suffices
 	return &c
 }
 
-// settle notes what follows from the rules.
-func (p *permissions) settle() *permissions {
+// finalize computes p.unlimited and returns p.
+func (p *permissions) finalize() *permissions {
 	p.unlimited = p.root.allKeys && p.root.allCommands && p.root.allChannels && !p.root.databases.restricted
 	return p
 }
 
-// apply changes p by one rule.
+// apply applies one ACL rule to p.
 func (p *permissions) apply(c *Commands, rule string, allChannels bool) error {
 	switch strings.ToLower(rule) {
 	case "":
@@ -108,10 +106,10 @@ func (p *permissions) apply(c *Commands, rule string, allChannels bool) error {
 		p.enabled = false
 		return nil
 	case "nopass":
-		p.noPass, p.passwords, p.placed = true, words{}, nil
+		p.noPass, p.passwords, p.external = true, stringSet{}, nil
 		return nil
 	case "resetpass":
-		p.noPass, p.passwords, p.placed = false, words{}, nil
+		p.noPass, p.passwords, p.external = false, stringSet{}, nil
 		return nil
 	case "skip-sanitize-payload":
 		p.skipSanitize = true
@@ -127,8 +125,8 @@ func (p *permissions) apply(c *Commands, rule string, allChannels bool) error {
 		return nil
 	}
 	switch {
-	case namesPlace(rule):
-		return p.addPlace(rule)
+	case isExternalPasswordRule(rule):
+		return p.addExternalPassword(rule)
 	case rule[0] == '>':
 		p.addPassword(hashPassword([]byte(rule[1:])))
 		return nil
@@ -146,7 +144,7 @@ func (p *permissions) apply(c *Commands, rule string, allChannels bool) error {
 	return p.root.apply(c, rule)
 }
 
-// applyHash is #hash, which adds a password, and !hash, which removes it.
+// applyHash applies #hash, which adds a password, or !hash, which removes one.
 func (p *permissions) applyHash(rule string) error {
 	hash := rule[1:]
 	if len(hash) != 2*sha256.Size || strings.Trim(hash, "0123456789abcdef") != "" {
@@ -171,7 +169,7 @@ func (p *permissions) removePassword(hash string) error {
 	return nil
 }
 
-// flags are the words of ACL GETUSER's field flags.
+// flags returns the flags field of ACL GETUSER.
 func (p *permissions) flags() []string {
 	words := []string{"off"}
 	if p.enabled {
@@ -195,14 +193,14 @@ func (p *permissions) describe(alldbs bool) string {
 	return strings.Join(words, " ")
 }
 
-// fileText is describe with quotes where a file needs them.
+// fileText is like describe, but quotes rules as needed for a configuration file.
 func (p *permissions) fileText() string {
 	text := quoteAll(p.words(false))
 	for _, s := range p.others {
 		plain := strings.Join(s.words(false), " ")
 		inner := quoteAll(s.words(false))
 		if inner != plain || strings.ContainsAny(plain, "()") {
-			text += " " + conf.Quote("("+inner+")") // what is in parentheses is split once more
+			text += " " + conf.Quote("("+inner+")") // selector contents are split again, so quote twice
 			continue
 		}
 		text += " (" + inner + ")"
@@ -210,8 +208,8 @@ func (p *permissions) fileText() string {
 	return text
 }
 
-// quoteAll joins words so that [conf.SplitArgs] returns them. A '#' begins a password
-// here, not a comment.
+// quoteAll is the inverse of [conf.SplitArgs]. It leaves #hash rules unquoted, since '#' does not start
+// a comment here.
 func quoteAll(words []string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {
@@ -223,13 +221,13 @@ func quoteAll(words []string) string {
 	return strings.Join(quoted, " ")
 }
 
-// words are the user's rules without its other selectors.
+// words returns the user's rules, excluding the additional selectors.
 func (p *permissions) words(alldbs bool) []string {
 	words := p.flags()
 	for hash := range p.passwords.All() {
 		words = append(words, "#"+hash)
 	}
-	for _, at := range p.placed {
+	for _, at := range p.external {
 		words = append(words, at.rule)
 	}
 	return append(words, p.root.words(alldbs)...)
@@ -271,26 +269,26 @@ func (s *selector) channelWords() []string {
 	return words
 }
 
-// commandText is all rules about commands.
+// commandText returns the commands field of ACL GETUSER.
 func (s *selector) commandText() string {
 	return strings.Join(append([]string{s.base()}, s.ruleWords()...), " ")
 }
 
 func (s *selector) ruleWords() []string {
 	words := make([]string, 0, s.rules.Len())
-	for about, allowed := range s.rules.All() {
+	for target, allowed := range s.rules.All() {
 		sign := "-"
 		if allowed {
 			sign = "+"
 		}
-		words = append(words, sign+about)
+		words = append(words, sign+target)
 	}
 	return words
 }
 
-// base says what holds for commands that no rule names.
+// base returns the default rule for commands that no other rule matches.
 func (s *selector) base() string {
-	if s.future {
+	if s.futureCommands {
 		return "+@all"
 	}
 	return "-@all"

@@ -11,21 +11,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// DefaultUser is the name of the user that connections are before they log in.
+// DefaultUser is the name of the user that new connections start with.
 const DefaultUser = "default"
 
-// mostUsers bounds the users, far above real use.
-const mostUsers = 1 << 20
+// maxUsers is a safety limit, far above any realistic number of users.
+const maxUsers = 1 << 20
 
-// Users is all users of a server and the log of what was denied. Safe for concurrent
-// use.
+// Users holds a server's ACL users and its ACL log. It is safe for concurrent use.
 type Users struct {
-	table     *Commands
-	elsewhere atomic.Bool // a user has a password that stands elsewhere
+	table       *Commands
+	hasExternal atomic.Bool // set once any user has an external password
 
 	mu          sync.RWMutex // guards what follows
 	byName      map[string]*User
-	allChannels bool // acl-pubsub-default: what a new user may listen to
+	allChannels bool // acl-pubsub-default: new users may access all channels
 	log         accessLog
 	denied      [DeniedDatabase + 1]int64 // by reason, for INFO
 }
@@ -33,19 +32,19 @@ type Users struct {
 // New returns users with only the default user, who may do everything without a
 // password.
 func New(table *Commands) *Users {
-	us := &Users{table: table.own(), byName: map[string]*User{}}
-	us.log.most = 128
+	us := &Users{table: table.cloneBuiltins(), byName: map[string]*User{}}
+	us.log.maxLen = 128
 	us.byName[DefaultUser] = us.newUser(DefaultUser, us.openPermissions())
 	return us
 }
 
 func (us *Users) newUser(name string, p *permissions) *User {
 	u := &User{name: name, table: us.table}
-	u.p.Store(p.settle())
+	u.p.Store(p.finalize())
 	return u
 }
 
-// openPermissions are those of the default user of a server nobody configured.
+// openPermissions returns the unrestricted permissions of an unconfigured default user.
 func (us *Users) openPermissions() *permissions {
 	p := newPermissions(true)
 	for _, rule := range []string{"on", "nopass", "+@all", "~*"} {
@@ -56,12 +55,12 @@ func (us *Users) openPermissions() *permissions {
 	return p
 }
 
-// Configure takes over directives: acl-pubsub-default and acllog-max-len.
-func (us *Users) Configure(allChannels bool, logMost int) {
+// Configure applies acl-pubsub-default and acllog-max-len.
+func (us *Users) Configure(allChannels bool, maxLogLen int) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	us.allChannels = allChannels
-	us.log.limit(logMost)
+	us.log.limit(maxLogLen)
 }
 
 // Default returns the default user. It is never deleted.
@@ -85,42 +84,43 @@ func (us *Users) Authenticate(name string, password []byte) *User {
 	return u
 }
 
-// SetPassword is requirepass: the default user's only password; empty: it needs none.
-func (us *Users) SetPassword(password string) { us.SetPasswordAt(passwords.Place{}, password) }
+// SetPassword implements requirepass. It replaces the default user's passwords; an empty password means
+// nopass.
+func (us *Users) SetPassword(password string) { us.SetPasswordAt(passwords.Source{}, password) }
 
-// SetPasswordAt is SetPassword for one that was read at a place, which is how a file is to
-// name it.
-func (us *Users) SetPasswordAt(at passwords.Place, password string) {
+// SetPasswordAt is like SetPassword, but records the password's source, so that rewritten files refer
+// to the source instead of containing a hash.
+func (us *Users) SetPasswordAt(at passwords.Source, password string) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	u := us.byName[DefaultUser]
 	p := u.p.Load().clone()
-	p.noPass, p.passwords, p.placed = password == "", words{}, nil
+	p.noPass, p.passwords, p.external = password == "", stringSet{}, nil
 	switch {
 	case !at.IsZero():
-		p.placed = []*placed{newPlaced(at, password)}
-		us.notePlaces(p)
+		p.external = []*externalPassword{newExternalPassword(at, password)}
+		us.noteExternalPasswords(p)
 	case password != "":
 		p.addPassword(hashPassword([]byte(password)))
 	}
-	u.p.Store(p.settle())
+	u.p.Store(p.finalize())
 }
 
-// RuleError says which rule of a user is wrong and why.
+// RuleError describes an invalid ACL rule.
 type RuleError struct {
-	Rule string
-	Why  string // a sentence without a full stop; empty: a parenthesis is not closed
+	Rule   string
+	Reason string // no trailing period; empty for an unmatched parenthesis
 }
 
 func (e *RuleError) Error() string {
-	if e.Why == "" {
+	if e.Reason == "" {
 		return "Unmatched parenthesis in acl selector starting at '" + e.Rule + "'."
 	}
-	return "'" + e.Rule + "': " + e.Why
+	return "'" + e.Rule + "': " + e.Reason
 }
 
-// Set changes a user by rules, or creates it. If one of the rules is wrong, nothing is
-// changed and the error is a *RuleError.
+// Set applies rules to a user, creating it if needed. If any rule is invalid, it changes nothing and
+// returns a *RuleError.
 func (us *Users) Set(name string, rules []string) (*User, error) {
 	return us.set(us.table, name, rules)
 }
@@ -142,12 +142,12 @@ func (us *Users) set(table *Commands, name string, rules []string) (*User, error
 			return nil, &RuleError{rule, err.Error()}
 		}
 	}
-	us.notePlaces(p)
+	us.noteExternalPasswords(p)
 	if u != nil {
-		u.p.Store(p.settle())
+		u.p.Store(p.finalize())
 		return u, nil
 	}
-	if len(us.byName) >= mostUsers {
+	if len(us.byName) >= maxUsers {
 		return nil, &RuleError{name, "Too many users"}
 	}
 	u = us.newUser(name, p)
@@ -155,13 +155,13 @@ func (us *Users) set(table *Commands, name string, rules []string) (*User, error
 	return u, nil
 }
 
-func (us *Users) notePlaces(p *permissions) {
-	if p.placed != nil {
-		us.elsewhere.Store(true)
+func (us *Users) noteExternalPasswords(p *permissions) {
+	if p.external != nil {
+		us.hasExternal.Store(true)
 	}
 }
 
-// joinSelectors makes one rule of the words from '(' to ')'.
+// joinSelectors merges the arguments of each parenthesized selector into one rule.
 func joinSelectors(words []string) ([]string, error) {
 	var rules []string
 	open := -1
@@ -193,7 +193,7 @@ func (us *Users) Delete(name string) *User {
 		return nil
 	}
 	delete(us.byName, name)
-	u.gone.Store(true)
+	u.deleted.Store(true)
 	return u
 }
 
@@ -221,41 +221,41 @@ func (us *Users) List() []string {
 	return lines
 }
 
-// Load replaces all users by those of an aclfile's text; path is for messages. If
-// anything in it is wrong nothing is changed. Those of the users there were that are
-// gone now, or may do less, are returned: their connections must end.
+// Load replaces all users with those in text, the contents of an aclfile. path is used in errors. On
+// error nothing changes. Load returns the deleted and modified users, other than the default user; the
+// caller must close their connections.
 func (us *Users) Load(path, text string) (ended map[*User]bool, err error) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	ended = map[*User]bool{}
-	read := map[string]*permissions{}
-	var wrong []string
+	parsed := map[string]*permissions{}
+	var problems []string
 	for n, line := range strings.Split(text, "\n") {
-		if why := us.readLine(read, path, n+1, line); why != "" {
-			wrong = append(wrong, why+". ")
+		if reason := us.readLine(parsed, path, n+1, line); reason != "" {
+			problems = append(problems, reason+". ")
 		}
 	}
-	if wrong != nil {
+	if problems != nil {
 		return nil, fmt.Errorf("%sWARNING: ACL errors detected, no change to the previously active ACL rules was performed",
-			strings.Join(wrong, ""))
+			strings.Join(problems, ""))
 	}
-	if read[DefaultUser] == nil {
-		read[DefaultUser] = us.openPermissions()
+	if parsed[DefaultUser] == nil {
+		parsed[DefaultUser] = us.openPermissions()
 	}
 	for name, u := range us.byName {
-		switch now := read[name]; {
-		case now == nil:
+		switch updated := parsed[name]; {
+		case updated == nil:
 			delete(us.byName, name)
-			u.gone.Store(true)
+			u.deleted.Store(true)
 			ended[u] = true
-		case now.describe(false) != u.p.Load().describe(false):
-			u.p.Store(now.settle())
+		case updated.describe(false) != u.p.Load().describe(false):
+			u.p.Store(updated.finalize())
 			if name != DefaultUser {
 				ended[u] = true
 			}
 		}
 	}
-	for name, p := range read {
+	for name, p := range parsed {
 		if us.byName[name] == nil {
 			us.byName[name] = us.newUser(name, p)
 		}
@@ -263,8 +263,8 @@ func (us *Users) Load(path, text string) (ended map[*User]bool, err error) {
 	return ended, nil
 }
 
-// readLine reads line n of an aclfile and answers what is wrong with it, in Redis's words.
-func (us *Users) readLine(read map[string]*permissions, path string, n int, line string) (wrong string) {
+// readLine parses line n of an aclfile into parsed. It returns Redis's error text, or "" on success.
+func (us *Users) readLine(parsed map[string]*permissions, path string, n int, line string) (problem string) {
 	line = strings.Trim(line, " \t\r\n")
 	if line == "" {
 		return ""
@@ -278,7 +278,7 @@ func (us *Users) readLine(read map[string]*permissions, path string, n int, line
 		return at + " should start with user keyword followed by the username"
 	case hasSpaces(words[1]):
 		return at + ": username '" + words[1] + "' contains invalid characters"
-	case read[words[1]] != nil:
+	case parsed[words[1]] != nil:
 		return fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d", words[1], n)
 	}
 	rules, err := joinSelectors(words[2:])
@@ -287,17 +287,17 @@ func (us *Users) readLine(read map[string]*permissions, path string, n int, line
 	}
 	p := newPermissions(us.allChannels)
 	for _, rule := range rules {
-		if err := p.apply(us.table.inFiles(), rule, us.allChannels); err != nil {
+		if err := p.apply(us.table.forConfigFile(), rule, us.allChannels); err != nil {
 			return at + ": Error in applying operation '" + rule + "': " + err.Error()
 		}
 	}
-	us.notePlaces(p)
-	read[words[1]] = p
+	us.noteExternalPasswords(p)
+	parsed[words[1]] = p
 	return ""
 }
 
-// Line returns the line for a user in a file: that of List, with quotes where they are needed. It
-// is empty if there is no user of that name.
+// Line returns the user's entry from List, quoted for a configuration file, or "" if there is no such
+// user.
 func (us *Users) Line(name string) string {
 	u := us.Get(name)
 	if u == nil {
@@ -315,5 +315,5 @@ func (us *Users) Text() string {
 	return b.String()
 }
 
-// ValidName reports whether a user may be called so.
+// ValidName reports whether name is a valid username.
 func ValidName(name string) bool { return !hasSpaces(name) }

@@ -107,7 +107,7 @@ func credentials(c *cli.Context) (o client.Options, err error) {
 func password(file string, variables ...string) (string, error) {
 	if file == "" {
 		for _, name := range variables {
-			if v := passwords.Of(os.Getenv(name)); v != "" {
+			if v := passwords.Normalize(os.Getenv(name)); v != "" {
 				return v, nil
 			}
 		}

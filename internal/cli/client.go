@@ -176,7 +176,7 @@ func connectTo(c *cli.Context) (t target, err error) {
 	}
 	t.options, err = credentials(c)
 	// Where the tools have a password for sentinels, this variable may be that of the data servers.
-	if own := passwords.Of(os.Getenv("REDISCLI_AUTH")); own != "" && c.String("pass") == "" && c.String("password-file") == "" {
+	if own := passwords.Normalize(os.Getenv("REDISCLI_AUTH")); own != "" && c.String("pass") == "" && c.String("password-file") == "" {
 		t.options.Password = own
 	}
 	if t.options.TLS != nil && t.network == "unix" && t.options.TLS.ServerName == "" {
@@ -249,7 +249,7 @@ func askPassword(std Streams) (string, error) {
 		if err == io.EOF {
 			err = nil
 		}
-		return passwords.Of(line), err
+		return passwords.Normalize(line), err
 	}
 	fmt.Fprint(std.Err, "Password: ")
 	pass, err := term.ReadPassword(int(in.Fd()))

@@ -5,17 +5,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// ACLRequest describes one call to package acl, with the keys appended to room.
-func (s *Spec) ACLRequest(args [][]byte, room []acl.Key) acl.Request {
-	r := acl.Request{ID: s.ID, Added: s.Added, Args: args, Keys: room}
+// ACLRequest builds the ACL request for a command call, appending its keys to keyBuf.
+func (s *Spec) ACLRequest(args [][]byte, keyBuf []acl.Key) acl.Request {
+	r := acl.Request{ID: s.ID, Added: s.Added, Args: args, Keys: keyBuf}
 	if s.HasKeys() {
-		refs, _ := s.Keys(args) // arguments that do not fit have no keys: the command says so itself
+		refs, _ := s.Keys(args) // malformed arguments yield no keys; the handler reports the error
 		for _, ref := range refs {
 			r.Keys = append(r.Keys, keyAccess(args[ref.Pos], ref.Flags))
 		}
 	}
 	if len(args) == 1 {
-		return r // redis.acl_check_cmd asks about a name alone, too
+		return r // redis.acl_check_cmd may pass only the command name
 	}
 	switch s.Name {
 	case "PUBLISH", "SPUBLISH":
@@ -28,14 +28,14 @@ func (s *Spec) ACLRequest(args [][]byte, room []acl.Key) acl.Request {
 	return r
 }
 
-// AddDatabases completes a request of a session that has selected database db. An argument that is
-// not a database index is left out: the command rejects it.
+// AddDatabases adds the databases that the command accesses to r; db is the selected one. An invalid
+// database index is skipped, because the command will reject it.
 func (s *Spec) AddDatabases(r *acl.Request, db int) {
 	add := func(index int, shown []byte) {
 		r.Databases[r.NumDatabases] = acl.Database{Index: index, Shown: shown}
 		r.NumDatabases++
 	}
-	named := func(at, shown int) {
+	addArg := func(at, shown int) {
 		if at >= len(r.Args) {
 			return
 		}
@@ -45,21 +45,21 @@ func (s *Spec) AddDatabases(r *acl.Request, db int) {
 	}
 	switch s.Full {
 	case "select":
-		named(1, 1)
+		addArg(1, 1)
 		return
 	case "swapdb":
-		named(1, 1)
-		named(2, 2)
+		addArg(1, 1)
+		addArg(2, 2)
 		return
 	case "flushall":
 		add(acl.AllDatabases, r.Args[0])
 		return
 	case "move":
-		named(2, 2)
+		addArg(2, 2)
 	case "copy":
 		for i := len(r.Args) - 2; i >= 3 && r.NumDatabases == 0; i-- { // the last DB option counts
 			if resp.Is(r.Args[i], "DB") {
-				named(i+1, 0)
+				addArg(i+1, 0)
 			}
 		}
 	}
@@ -69,8 +69,7 @@ func (s *Spec) AddDatabases(r *acl.Request, db int) {
 	}
 }
 
-// keyAccess says what a command does with the data of a key, by the flags of its
-// specification.
+// keyAccess derives the required read and write permissions from key specification flags.
 func keyAccess(name []byte, flags []string) acl.Key {
 	k := acl.Key{Name: name}
 	for _, f := range flags {

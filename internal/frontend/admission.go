@@ -10,7 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Why a connection is not served.
+// Errors sent to rejected connections.
 var (
 	ErrTooMany   = resp.NewError("ERR max number of clients reached")
 	ErrProtected = resp.NewError("DENIED Redis is running in protected mode because protected mode is enabled " +
@@ -27,31 +27,31 @@ var (
 		"from the outside.")
 )
 
-// refusalTime is how long writing the reason may take. The reason fits the socket's buffer, so it is
-// not the client that uses this time up, but a machine that is too busy to begin the write.
-const refusalTime = 5 * time.Second
+// refusalTimeout bounds the write of a rejection. The error fits in the socket buffer, but the timeout
+// is generous because an overloaded host may start the write late.
+const refusalTimeout = 5 * time.Second
 
-// Refuse tells a connection why it is not served, and closes it. It does not wait.
-func Refuse(nc net.Conn, why error) {
+// Refuse sends reason as an error reply and closes nc, in the background.
+func Refuse(nc net.Conn, reason error) {
 	go func() {
-		_ = nc.SetWriteDeadline(time.Now().Add(refusalTime))
-		_, _ = nc.Write([]byte("-" + why.Error() + "\r\n"))
+		_ = nc.SetWriteDeadline(time.Now().Add(refusalTimeout))
+		_, _ = nc.Write([]byte("-" + reason.Error() + "\r\n"))
 		nc.Close()
 	}()
 }
 
-// IsLocal reports whether a connection comes from this machine: protected-mode lets others in
-// only if they need a password.
+// IsLocal reports whether nc is a loopback or non-TCP connection. In protected mode, other clients are
+// accepted only if a password is set.
 func IsLocal(nc net.Conn) bool {
 	tcp, ok := nc.RemoteAddr().(*net.TCPAddr)
 	return !ok || tcp.IP.IsLoopback()
 }
 
-// reservedFiles is what a process opens besides clients: listeners, files, links.
+// reservedFiles is the number of file descriptors reserved for listeners, files and links.
 const reservedFiles = 32
 
-// ClientsPossible returns how many clients the process can serve with its limit of open files.
-func ClientsPossible() int {
+// MaxClientsForFileLimit returns how many clients fit within RLIMIT_NOFILE.
+func MaxClientsForFileLimit() int {
 	var lim syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &lim); err != nil || lim.Cur > 1<<30 {
 		return 1 << 30
@@ -62,7 +62,7 @@ func ClientsPossible() int {
 // LimitClients returns maxclients, or less if the limit of open files allows less. (The Go
 // runtime has raised the soft limit to the hard one.)
 func LimitClients(maxclients int, log *zerolog.Logger) int {
-	n := ClientsPossible()
+	n := MaxClientsForFileLimit()
 	if maxclients <= n {
 		return maxclients
 	}

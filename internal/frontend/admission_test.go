@@ -8,32 +8,32 @@ import (
 	"time"
 )
 
-// starved is a connection of a process that gets the processor late.
-type starved struct{ net.Conn }
+// slowWriteConn delays writes to simulate a CPU-starved process.
+type slowWriteConn struct{ net.Conn }
 
-func (c starved) Write(b []byte) (int, error) {
+func (c slowWriteConn) Write(b []byte) (int, error) {
 	time.Sleep(2 * time.Second)
 	return c.Conn.Write(b)
 }
 
-// A server that refuses clients is often a busy one. They hear the reason all the same.
-func TestRefusalOnABusyMachine(t *testing.T) {
+// A rejected client still receives the error when the server is overloaded.
+func TestRefuseOnOverloadedHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
-		Refuse(starved{ours}, ErrTooMany)
-		if heard, err := io.ReadAll(theirs); string(heard) != "-ERR max number of clients reached\r\n" {
-			t.Errorf("the client hears %q, %v", heard, err)
+		Refuse(slowWriteConn{ours}, ErrTooMany)
+		if got, err := io.ReadAll(theirs); string(got) != "-ERR max number of clients reached\r\n" {
+			t.Errorf("client received %q, %v", got, err)
 		}
 	})
 }
 
-func TestRefusalThatIsNotRead(t *testing.T) {
+func TestRefuseTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		Refuse(ours, ErrTooMany)
 		time.Sleep(time.Minute)
-		if heard, err := io.ReadAll(theirs); len(heard) > 0 || err != nil {
-			t.Errorf("the connection is still open after a minute: %q, %v", heard, err)
+		if got, err := io.ReadAll(theirs); len(got) > 0 || err != nil {
+			t.Errorf("the connection is still open after a minute: %q, %v", got, err)
 		}
 	})
 }

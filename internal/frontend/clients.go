@@ -5,23 +5,22 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Clients are the sessions of a process, as CLIENT LIST and CLIENT KILL see them. C is the
-// role's own type of a session.
+// Clients gives CLIENT LIST and CLIENT KILL access to a process's sessions. C is the session type.
 type Clients[C comparable] struct {
-	Each  func(fn func(C)) // the oldest first; fn may end it
+	Each  func(fn func(C)) // oldest first; fn may close the session
 	Get   func(id int64) (C, bool)
 	Users *acl.Users
 
 	ID              func(C) int64
 	Type            func(C) string // normal, replica, pubsub or master
 	Addr, LocalAddr func(C) string
-	User            func(C) *acl.User          // nil: it may do everything
+	User            func(C) *acl.User          // nil means unrestricted
 	Age             func(C) int64              // in seconds
-	Line            func(b []byte, c C) []byte // appends what CLIENT LIST says, without a newline
-	End             func(c C, own bool)        // own: it has to hear of it first
+	Line            func(b []byte, c C) []byte // appends the CLIENT LIST line, without a newline
+	End             func(c C, own bool)        // closes c; if own, c sent the command and gets its reply first
 }
 
-// List answers CLIENT LIST [filter ...], which me has sent.
+// List implements CLIENT LIST [filter ...] for the session me.
 func (cs *Clients[C]) List(o *resp.Writer, me C, args [][]byte) error {
 	s, err := cs.parseFilters(args[2:], false)
 	if err != nil {
@@ -37,7 +36,7 @@ func (cs *Clients[C]) List(o *resp.Writer, me C, args [][]byte) error {
 		cs.Each(add)
 	}
 	for _, id := range s.ids {
-		if c, there := cs.Get(id); there {
+		if c, ok := cs.Get(id); ok {
 			add(c)
 		}
 	}
@@ -45,7 +44,7 @@ func (cs *Clients[C]) List(o *resp.Writer, me C, args [][]byte) error {
 	return nil
 }
 
-// Kill answers CLIENT KILL addr | filter [filter ...], which me has sent.
+// Kill implements CLIENT KILL addr | filter [filter ...] for the session me.
 func (cs *Clients[C]) Kill(o *resp.Writer, me C, args [][]byte) error {
 	words, oldForm := args[2:], len(args) == 3
 	if oldForm {

@@ -16,7 +16,7 @@ type filter[C any] func(C) bool
 // selection holds the filters of a command. A session must meet all of them.
 type selection[C any] struct {
 	filters []filter[C]
-	ids     []int64 // of the filter ID, in the given order
+	ids     []int64 // values of the ID filter, in argument order
 	skipMe  bool
 }
 
@@ -71,12 +71,12 @@ func (cs *Clients[C]) parseFilters(args [][]byte, kill bool) (s selection[C], er
 // maxFilters bounds the work for each session.
 const maxFilters = 64
 
-// parseClientIDs reads the ids that args begins with: at least one.
+// parseClientIDs parses one or more client IDs from the start of args.
 func parseClientIDs(args [][]byte, kill bool) (ids []int64, err error) {
 	for i, arg := range args {
 		id, ok := resp.ParseInt(arg)
 		switch {
-		case !ok && i > 0 && (kill || i+1 < len(args)): // the next filter
+		case !ok && i > 0 && (kill || i+1 < len(args)): // start of the next filter
 			return ids, nil
 		case kill && (!ok || id < 1):
 			return nil, resp.Errorf("ERR client-id should be greater than 0")
@@ -88,7 +88,7 @@ func parseClientIDs(args [][]byte, kill bool) (ids []int64, err error) {
 	return ids, nil
 }
 
-// filter returns a filter with one value.
+// filter builds the predicate for a single-value filter.
 func (cs *Clients[C]) filter(name, value string) (filter[C], error) {
 	n, isNumber := resp.ParseInt([]byte(value))
 	switch name {
@@ -112,7 +112,7 @@ func (cs *Clients[C]) filter(name, value string) (filter[C], error) {
 		return func(c C) bool { return cs.User(c) == user }, nil
 	case "NAME", "LIB-NAME", "LIB-VER":
 		return func(c C) bool { return cs.field(c, name) == value }, nil
-	case "FLAGS", "CAPA": // all of the letters
+	case "FLAGS", "CAPA": // the client must have every listed letter
 		if value == "" {
 			return nil, resp.ErrSyntax
 		}
@@ -145,7 +145,7 @@ func (cs *Clients[C]) field(c C, name string) string {
 	return string(value)
 }
 
-// clientType accepts the names of the wire.
+// clientType normalizes the argument of the TYPE filter.
 func clientType(arg string) (string, error) {
 	switch name := strings.ToLower(arg); name {
 	case "slave":

@@ -6,17 +6,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// ClientHelp answers CLIENT HELP for a role.
+// ClientHelp writes the CLIENT HELP reply for role r.
 func (r Role) ClientHelp(o *resp.Writer) {
 	text := clientHelp
-	if r == OfSentinel { // which has no keys
+	if r == RoleSentinel { // sentinels have no keyspace
 		text = strings.NewReplacer(noTouchHelp, "", capaHelp, "").Replace(text)
 	}
 	Help(o, "CLIENT", strings.Split(text, "\n")...)
 }
 
 const noTouchHelp = `NO-TOUCH (ON|OFF)
-    Whether what this connection reads leaves the age and the use of keys as they are.
+    Stop this connection's reads from updating the LRU/LFU data of keys.
 `
 
 const capaHelp = `CAPA <capability> [<capability> ...]
@@ -24,57 +24,57 @@ const capaHelp = `CAPA <capability> [<capability> ...]
 `
 
 const clientHelp = `CACHING (YES|NO)
-    Say whether the client caches what the next command reads (modes OPTIN and OPTOUT).
+    Set whether the next command's keys are tracked (OPTIN and OPTOUT modes).
 ` + capaHelp + `GETREDIR
-    Show the id of the client that hears of changed keys for this one.
+    Show the ID of the client that receives this one's invalidation messages.
 GETNAME
-    Show the name that SETNAME gave this connection.
+    Show the connection name set by SETNAME.
 ID
-    Show the number of this connection.
+    Show the ID of this connection.
 INFO
-    Show the line of LIST about this connection.
+    Show the LIST entry for this connection.
 KILL <ip:port>
-    Close the connection that comes from this address.
+    Close the connection from this address.
 KILL <option> <value> [<option> <value> [...]]
-    Close the connections that fit all options:
+    Close the connections that match all filters:
     * ADDR (<ip:port>|<unixsocket>:0)
-      those that come from this address
+      remote address
     * LADDR (<ip:port>|<unixsocket>:0)
-      those that came in at this address of the server
+      local address
     * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)
-      those of this kind
+      client type
     * USER <username>
-      those that logged in as this user
+      authenticated user
     * MAXAGE <seconds>
-      those that are as old, or older
+      connected for at least this long
     * SKIPME (YES|NO)
-      whether this connection is spared; it is unless told
+      whether to exclude this connection (default: YES)
     * ID <client-id>
-      the one with this number
+      client ID
 LIST [options ...]
-    Show a line for each connection, or for some:
+    List connections, optionally filtered by:
     * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)
-      those of this kind
+      client type
     * ID <client-id> [<client-id> ...]
-      those with these numbers
+      client IDs
 NO-EVICT (ON|OFF)
-    Whether this connection is spared when clients take too much memory.
+    Exempt this connection from client eviction.
 ` + noTouchHelp + `PAUSE <timeout> [WRITE|ALL]
-    Hold the commands of clients back for <timeout> milliseconds: all, or those that write.
+    Suspend all commands, or only writes, for <timeout> milliseconds.
 REPLY (ON|OFF|SKIP)
-    Whether this connection gets replies; SKIP: not to the next command.
+    Enable or disable replies. SKIP suppresses only the next reply.
 SETINFO <option> <value>
-    Tell which library the client uses:
-    * LIB-NAME: its name
-    * LIB-VER: its version
+    Identify the client library:
+    * LIB-NAME: library name
+    * LIB-VER: library version
 SETNAME <name>
-    Give this connection a name, for LIST and the log.
+    Set the connection name shown by LIST and in logs.
 TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]
          [OPTIN] [OPTOUT] [NOLOOP]
-    Tell this client, or the one with <id>, when keys change that it has read.
+    Send invalidation messages for client-side caching to this client, or to <id>.
 TRACKINGINFO
-    Show how TRACKING is set for this connection.
+    Show the tracking settings of this connection.
 UNBLOCK <clientid> [TIMEOUT|ERROR]
-    End the wait of a client that waits, with no result or with an error.
+    Unblock a blocked client, as if it had timed out or with an error.
 UNPAUSE
-    End a PAUSE before its time.`
+    End a PAUSE early.`

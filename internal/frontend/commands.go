@@ -10,27 +10,29 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/glob"
 )
 
-// Answer is a command that a table answers by itself. Run writes the reply or returns an error.
-type Answer struct {
+// IntrospectionCommand is a command that needs only the command table. Run writes the reply or returns
+// an error.
+type IntrospectionCommand struct {
 	Name string
 	Run  func(o *resp.Writer, args [][]byte) error
 }
 
-// Answers is COMMAND and its subcommands, about the table that get returns once they are run.
+// IntrospectionCommands returns COMMAND and its subcommands. They call get at execution time to obtain
+// the table.
 //
 // Source: https://redis.io/docs/latest/commands/command/
-func Answers[Run any](get func() *Table[Run]) []Answer {
-	bind := func(answer func(*Table[Run], *resp.Writer, [][]byte) error) func(*resp.Writer, [][]byte) error {
-		return func(o *resp.Writer, args [][]byte) error { return answer(get(), o, args) }
+func IntrospectionCommands[Run any](get func() *Table[Run]) []IntrospectionCommand {
+	bind := func(handler func(*Table[Run], *resp.Writer, [][]byte) error) func(*resp.Writer, [][]byte) error {
+		return func(o *resp.Writer, args [][]byte) error { return handler(get(), o, args) }
 	}
-	return []Answer{
-		{"COMMAND", bind((*Table[Run]).answerInfo)},
-		{"COMMAND COUNT", bind((*Table[Run]).answerCount)},
-		{"COMMAND INFO", bind((*Table[Run]).answerInfo)},
-		{"COMMAND LIST", bind((*Table[Run]).answerList)},
-		{"COMMAND DOCS", bind((*Table[Run]).answerDocs)},
-		{"COMMAND GETKEYS", bind((*Table[Run]).answerKeys)},
-		{"COMMAND GETKEYSANDFLAGS", bind((*Table[Run]).answerKeys)},
+	return []IntrospectionCommand{
+		{"COMMAND", bind((*Table[Run]).commandInfo)},
+		{"COMMAND COUNT", bind((*Table[Run]).commandCount)},
+		{"COMMAND INFO", bind((*Table[Run]).commandInfo)},
+		{"COMMAND LIST", bind((*Table[Run]).commandList)},
+		{"COMMAND DOCS", bind((*Table[Run]).commandDocs)},
+		{"COMMAND GETKEYS", bind((*Table[Run]).commandGetKeys)},
+		{"COMMAND GETKEYSANDFLAGS", bind((*Table[Run]).commandGetKeys)},
 		{"COMMAND HELP", func(o *resp.Writer, _ [][]byte) error {
 			Help(o, "COMMAND", strings.Split(commandHelp, "\n")...)
 			return nil
@@ -39,7 +41,7 @@ func Answers[Run any](get func() *Table[Run]) []Answer {
 }
 
 // COMMAND, and COMMAND INFO [command-name [command-name ...]]
-func (t *Table[Run]) answerInfo(o *resp.Writer, args [][]byte) error {
+func (t *Table[Run]) commandInfo(o *resp.Writer, args [][]byte) error {
 	if len(args) <= 2 {
 		o.Array(len(t.list))
 		for _, c := range t.list {
@@ -58,7 +60,7 @@ func (t *Table[Run]) answerInfo(o *resp.Writer, args [][]byte) error {
 	return nil
 }
 
-func (t *Table[Run]) answerCount(o *resp.Writer, _ [][]byte) error {
+func (t *Table[Run]) commandCount(o *resp.Writer, _ [][]byte) error {
 	o.Int(int64(len(t.list)))
 	return nil
 }
@@ -67,12 +69,12 @@ func writeInfo[Run any](o *resp.Writer, cmd *Command[Run]) {
 	o.Array(10)
 	o.BulkString(cmd.Full)
 	o.Int(int64(cmd.Arity))
-	WriteWords(o, cmd.FlagWords())
+	WriteStatusSet(o, cmd.FlagWords())
 	first, last, step := cmd.LegacyRange()
 	o.Int(int64(first))
 	o.Int(int64(last))
 	o.Int(int64(step))
-	WriteWords(o, cmd.Categories())
+	WriteStatusSet(o, cmd.Categories())
 	o.Set(len(cmd.Doc.Tips))
 	for _, t := range cmd.Doc.Tips {
 		o.BulkString(strings.ToLower(t))
@@ -91,8 +93,8 @@ func writeInfo[Run any](o *resp.Writer, cmd *Command[Run]) {
 	}
 }
 
-// WriteWords writes a set of simple strings.
-func WriteWords(o *resp.Writer, words []string) {
+// WriteStatusSet writes a set of simple strings.
+func WriteStatusSet(o *resp.Writer, words []string) {
 	o.Set(len(words))
 	for _, w := range words {
 		o.Status(w)
@@ -108,7 +110,7 @@ func writeKeySpec(o *resp.Writer, k *KeySpec) {
 		o.BulkString(k.Notes)
 	}
 	o.BulkString("flags")
-	WriteWords(o, keyFlagWords(k.Flags))
+	WriteStatusSet(o, keyFlagNames(k.Flags))
 	o.BulkString("begin_search")
 	switch b := k.Begin; {
 	case b.Index != nil:
@@ -143,14 +145,13 @@ func writeSpec(o *resp.Writer, typ string, pairs ...any) {
 		case int:
 			o.Int(int64(v))
 		default:
-			panic(fmt.Sprintf("port: spec field %d is %T", i, p))
+			panic(fmt.Sprintf("frontend: spec field %d is %T", i, p))
 		}
 	}
 }
 
-// keyFlagWords writes the first kind of flag in capitals, the others small, and all in
-// the order of COMMAND INFO.
-func keyFlagWords(flags []string) []string {
+// keyFlagNames returns key flags in the order and letter case that COMMAND INFO uses.
+func keyFlagNames(flags []string) []string {
 	words := make([]string, 0, len(flags))
 	for _, f := range []string{"RO", "RW", "OW", "RM", "access", "update", "insert", "delete",
 		"not_key", "incomplete", "variable_flags"} {
@@ -162,7 +163,7 @@ func keyFlagWords(flags []string) []string {
 }
 
 // COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]
-func (t *Table[Run]) answerList(o *resp.Writer, args [][]byte) error {
+func (t *Table[Run]) commandList(o *resp.Writer, args [][]byte) error {
 	keep := func(*Command[Run]) bool { return true }
 	switch args := args[2:]; {
 	case len(args) == 0:
@@ -199,8 +200,8 @@ func (t *Table[Run]) Each(fn func(*Command[Run])) {
 	}
 }
 
-// COMMAND GETKEYS command [arg ...], and GETKEYSANDFLAGS alike
-func (t *Table[Run]) answerKeys(o *resp.Writer, args [][]byte) error {
+// COMMAND GETKEYS | GETKEYSANDFLAGS command [arg ...]
+func (t *Table[Run]) commandGetKeys(o *resp.Writer, args [][]byte) error {
 	withFlags := resp.Is(args[1], "GETKEYSANDFLAGS")
 	args = args[2:]
 	c := t.Lookup(args[0])
@@ -228,13 +229,13 @@ func (t *Table[Run]) answerKeys(o *resp.Writer, args [][]byte) error {
 		}
 		o.Array(2)
 		o.Bulk(args[r.Pos])
-		WriteWords(o, keyFlagWords(r.Flags))
+		WriteStatusSet(o, keyFlagNames(r.Flags))
 	}
 	return nil
 }
 
 // COMMAND DOCS [command-name [command-name ...]]: unknown names are left out
-func (t *Table[Run]) answerDocs(o *resp.Writer, args [][]byte) error {
+func (t *Table[Run]) commandDocs(o *resp.Writer, args [][]byte) error {
 	cmds := t.list
 	if len(args) > 2 {
 		cmds = nil
@@ -261,7 +262,7 @@ func docsOf[Run any](cmds []*Command[Run]) []commanddocs.Doc {
 	return docs
 }
 
-// Help answers a container's HELP as Redis frames it.
+// Help writes a container command's HELP reply, with the header and footer lines that Redis has.
 func Help(o *resp.Writer, container string, lines ...string) {
 	o.Array(len(lines) + 3)
 	o.Status(container + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
@@ -275,14 +276,14 @@ func Help(o *resp.Writer, container string, lines ...string) {
 const commandHelp = `(no subcommand)
     Describe all commands.
 COUNT
-    Count the commands.
+    Return the number of commands.
 LIST
-    Name all commands, or those that fit a filter.
+    List command names, optionally filtered.
 INFO [<command-name> ...]
-    Describe these commands, or all: arity, flags, keys, categories.
+    Show the arity, flags, keys and categories of commands (default: all).
 DOCS [<command-name> ...]
-    Explain these commands, or all: what they do, and their arguments.
+    Show the summary and arguments of commands (default: all).
 GETKEYS <full-command>
-    Pick the keys out of a whole command.
+    Extract the keys from a full command.
 GETKEYSANDFLAGS <full-command>
-    The same, and what the command does with each.`
+    Extract the keys and their access flags from a full command.`

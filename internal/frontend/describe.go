@@ -17,8 +17,8 @@ func (s *Spec) MovableKeys() bool {
 	return false
 }
 
-// LegacyRange is the first key, the last key (negative: from the end) and the step
-// of COMMAND INFO, which say less than the key specifications.
+// LegacyRange returns the first key, last key and step fields of COMMAND INFO, which approximate the
+// key specifications. A negative last counts from the end.
 func (s *Spec) LegacyRange() (first, last, step int) {
 	specs := s.Doc.KeySpecs
 	if len(specs) == 1 && specs[0].simple() {
@@ -34,7 +34,7 @@ func (s *Spec) LegacyRange() (first, last, step int) {
 			first, step = k.Begin.Index.Pos, 1
 		}
 		first = min(first, k.Begin.Index.Pos)
-		last = int(int32(max(uint32(int32(last)), uint32(int32(k.lastAbsolute()))))) // negative is beyond all
+		last = int(int32(max(uint32(int32(last)), uint32(int32(k.lastAbsolute()))))) // unsigned, so negative sorts last
 		prev = last
 	}
 	return first, last, step
@@ -49,8 +49,7 @@ func (k *KeySpec) lastAbsolute() int {
 	return k.Begin.Index.Pos + k.Find.Range.LastKey
 }
 
-// Categories lists the command's ACL categories: those it is said to be in, and
-// those its flags imply.
+// Categories returns the command's ACL categories, both declared and implied by its flags.
 func (s *Spec) Categories() []string {
 	in := slices.Clone(s.Doc.ACL)
 	imply := func(f Flags, words ...string) {

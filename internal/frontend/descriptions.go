@@ -12,20 +12,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 )
 
-// Role is what a process is. The commands of the two differ, but for those about connections.
+// Role selects the command set of a data server or a sentinel.
 type Role int
 
 // The roles.
 const (
-	OfServer Role = iota
-	OfSentinel
+	RoleServer Role = iota
+	RoleSentinel
 )
 
-// Doc is a command's line in commands.jsonl.
+// Doc is a command's metadata from commands.jsonl.
 type Doc struct {
-	Summary         string          `json:"-"` // of summaries.txt; "" for commands we do not have
-	History         [][2]string     `json:"-"` // of history.txt: versions, and what each brought
-	Module          string          `json:"-"` // that brought the command; "": none
+	Summary         string          `json:"-"` // from summaries.txt; empty if unimplemented
+	History         [][2]string     `json:"-"` // version and change, from history.txt
+	Module          string          `json:"-"` // providing module, if any
 	Name            string          `json:"name"`
 	Group           string          `json:"group"`
 	Since           string          `json:"since"`
@@ -35,7 +35,7 @@ type Doc struct {
 	Tips            []string        `json:"tips"`
 	Complexity      string          `json:"complexity"`
 	KeySpecs        []KeySpec       `json:"key_specs"`
-	Arguments       json.RawMessage `json:"arguments"` // decoded when COMMAND DOCS asks
+	Arguments       json.RawMessage `json:"arguments"` // decoded lazily by COMMAND DOCS
 	DeprecatedSince string          `json:"deprecated_since"`
 	ReplacedBy      string          `json:"replaced_by"`
 }
@@ -48,18 +48,18 @@ var descriptions []byte
 //go:embed summaries.txt
 var summaries string
 
-// history has a line for each addition to a command: its name, the version, what came.
+// history has one tab-separated line per change: command, version and description.
 //
 //go:embed history.txt
 var history string
 
-// readDocs returns the lines of commands.jsonl, which nobody may change.
+// readDocs parses the embedded command metadata once. The result must not be modified.
 var readDocs = sync.OnceValue(func() []Doc {
 	var docs []Doc
 	for line := range bytes.Lines(descriptions) {
 		var d Doc
 		if err := json.Unmarshal(line, &d); err != nil {
-			panic(fmt.Sprintf("port: commands.jsonl: %v", err))
+			panic(fmt.Sprintf("frontend: commands.jsonl: %v", err))
 		}
 		docs = append(docs, d)
 	}
@@ -80,9 +80,10 @@ var readDocs = sync.OnceValue(func() []Doc {
 	return docs
 })
 
-// Docs describes all commands that a role has in Redis or here. Nobody may change them.
+// Docs returns the metadata of the role's commands, including unimplemented Redis commands. The result
+// must not be modified.
 func (r Role) Docs() []Doc {
-	if r == OfSentinel {
+	if r == RoleSentinel {
 		return sentinelDocs()
 	}
 	return serverDocs()
@@ -93,7 +94,7 @@ var (
 	sentinelDocs = sync.OnceValue(func() []Doc { return docsWith("SENTINEL", true) })
 )
 
-// docsWith returns the descriptions that have a flag, or that do not have it.
+// docsWith returns the commands with flag if has is true, and those without it otherwise.
 func docsWith(flag string, has bool) (docs []Doc) {
 	for _, d := range readDocs() {
 		if slices.Contains(d.Flags, flag) == has {
@@ -103,13 +104,13 @@ func docsWith(flag string, has bool) (docs []Doc) {
 	return docs
 }
 
-// fullName is a command's name as replies and ACL rules have it: "config|get".
+// fullName returns the name used in replies and ACL rules, such as "config|get".
 func (d *Doc) fullName() string { return strings.ToLower(strings.Replace(d.Name, " ", "|", 1)) }
 
-// ACL describes the commands of a role to package acl, those that have no row too: files
-// written for Redis name them. [Spec.ID] is a command's number there.
+// ACL returns the role's ACL command table, indexed by [Spec.ID]. It includes unimplemented commands,
+// because ACL files written for Redis refer to them.
 func (r Role) ACL() *acl.Commands {
-	if r == OfSentinel {
+	if r == RoleSentinel {
 		return sentinelACL()
 	}
 	return serverACL()

@@ -1,16 +1,16 @@
-// Package frontend is where clients reach a process, whether it is a data server or a sentinel.
+// Package frontend is the client-facing code shared by data servers and sentinels.
 //
-// [Listeners] open port, tls-port and the Unix socket, do the handshakes, and pass on the
-// connections that may be served.
+// [Listeners] opens port, tls-port and the Unix socket, performs TLS handshakes, and hands accepted
+// connections to the server.
 //
-// A [Table] has the commands of a process. What a command is (arity, flags, key positions, ACL
-// categories, arguments) is data: commands.jsonl, one line a command, for both roles. What it
-// does is a [Row]: a name and a function of the role's own type. A row without a line, or a
-// second row of one name, is a bug that stops the start.
+// [Table] is the command table. Metadata for both roles (arity, flags, key positions, ACL categories,
+// arguments) comes from commands.jsonl, one line per command. A [Row] binds a command name to its
+// handler. A handler without metadata, or a duplicate handler, panics at startup.
 //
-// [Clients] and [Said] are for the CLIENT commands, [Subscribers] knows who listens to which channel,
-// [Pause] which commands wait, and [Strangers] which clients have not logged in. Each role has its
-// own type of session: a data server's belong to one loop, a sentinel's have goroutines.
+// [Clients] and [ClientAttrs] implement the CLIENT commands, [Subscribers] implements Pub/Sub, [Pause]
+// implements CLIENT PAUSE, and [UnauthQueue] limits unauthenticated clients. The session type is a type
+// parameter, because data server sessions run on one event loop while sentinel sessions have their own
+// goroutines.
 //
-// The package knows nothing of keys, and nothing of failovers.
+// The package does not depend on the keyspace or on failover logic.
 package frontend

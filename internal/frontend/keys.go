@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// KeySpec says where a command's keys are among its words.
+// KeySpec is a Redis key specification, which locates keys among a command's arguments.
 type KeySpec struct {
 	Notes string      `json:"notes"` // "" for none
 	Flags []string    `json:"flags"`
@@ -26,7 +26,7 @@ type BeginSearch struct {
 	Unknown *json.RawMessage `json:"unknown"`
 }
 
-// FindKeys is how to go on from there: exactly one field is set.
+// FindKeys describes how to find keys from the start position. Exactly one field is set.
 type FindKeys struct {
 	Range *struct {
 		LastKey int
@@ -41,8 +41,8 @@ type FindKeys struct {
 	Unknown *json.RawMessage `json:"unknown"`
 }
 
-// KeysAt is the specification of keys at fixed places: lastKey counts from the first, or, negative,
-// from the end.
+// KeysAt returns a specification for keys at fixed positions. lastKey is relative to first or, if
+// negative, to the end.
 func KeysAt(first, lastKey, step int, flags ...string) (k KeySpec) {
 	k.Flags = flags
 	k.Begin.Index = &struct{ Pos int }{first}
@@ -50,7 +50,7 @@ func KeysAt(first, lastKey, step int, flags ...string) (k KeySpec) {
 	return k
 }
 
-// KeyRef is one key among a command's words.
+// KeyRef is the argument position and access flags of one key.
 type KeyRef struct {
 	Pos   int
 	Flags []string
@@ -68,7 +68,7 @@ func (s *Spec) Keys(args [][]byte) (refs []KeyRef, ok bool) {
 			continue
 		}
 		first, found := spec.begin(args)
-		if !found || first == len(args) && len(refs) > 0 { // STORE is the last word: the other keys count
+		if !found || first == len(args) && len(refs) > 0 { // a trailing STORE has no key; keep the others
 			continue
 		}
 		var fit bool
@@ -89,8 +89,8 @@ func (s *Spec) Keys(args [][]byte) (refs []KeyRef, ok bool) {
 	return refs, true
 }
 
-// migrateKeys finds the keys of MIGRATE: those behind KEYS, beside which the place of
-// the one key is empty.
+// migrateKeys returns the keys of MIGRATE: the single key argument or, if that is empty, the list after
+// KEYS.
 func migrateKeys(args [][]byte, flags []string) (refs []KeyRef, ok bool) {
 	first, end := 3, 4
 	for i := 6; i < len(args); i++ {
@@ -113,7 +113,7 @@ func migrateKeys(args [][]byte, flags []string) (refs []KeyRef, ok bool) {
 	return refs, true
 }
 
-// bitfieldFlags are those of BITFIELD's key: to read it only if all it does is GET.
+// bitfieldFlags returns the flags of BITFIELD's key, which is read-only if every operation is GET.
 func bitfieldFlags(args [][]byte) []string {
 	for i := 2; i < len(args); i++ {
 		switch rest := len(args) - i - 1; {
@@ -128,7 +128,7 @@ func bitfieldFlags(args [][]byte) []string {
 	return []string{"RO", "ACCESS"}
 }
 
-// appendSortStore adds the destination of SORT: the one that the last STORE names.
+// appendSortStore appends SORT's destination key, if any. The last STORE option wins.
 func appendSortStore(refs []KeyRef, args [][]byte) []KeyRef {
 	at := 0
 	for i := 2; i < len(args); i++ {
@@ -147,7 +147,7 @@ func appendSortStore(refs []KeyRef, args [][]byte) []KeyRef {
 	return append(refs, KeyRef{Pos: at, Flags: []string{"OW", "UPDATE"}})
 }
 
-// setFlags are those of SET's key, which it reads if asked for the old value, or to compare it.
+// setFlags returns the flags of SET's key. GET and the IF conditions also read it.
 func setFlags(args [][]byte) []string {
 	for _, a := range args[min(3, len(args)):] {
 		if resp.Is(a, "GET") || resp.Is(a, "IFEQ") || resp.Is(a, "IFNE") || resp.Is(a, "IFDEQ") || resp.Is(a, "IFDNE") {
@@ -157,7 +157,7 @@ func setFlags(args [][]byte) []string {
 	return []string{"OW", "UPDATE"}
 }
 
-// delexFlags are those of DELEX's key, which it reads only for a condition.
+// delexFlags returns the flags of DELEX's key, which is read only when a condition is given.
 func delexFlags(args [][]byte) []string {
 	if len(args) > 2 {
 		return []string{"RW", "DELETE"}
@@ -184,7 +184,7 @@ func isNotKey(flags []string) bool {
 	return false
 }
 
-// begin is the position the keys are counted from.
+// begin evaluates begin_search and returns the position where the key search starts.
 func (k *KeySpec) begin(args [][]byte) (first int, found bool) {
 	switch b := k.Begin; {
 	case b.Index != nil:
@@ -239,8 +239,8 @@ func (k *KeySpec) find(refs []KeyRef, args [][]byte, first int) ([]KeyRef, bool)
 	return refs, true
 }
 
-// lastOfRange is the position of a range's last key: relative to the first, or,
-// negative, to the last word; limit n takes the first 1/n of the rest.
+// lastOfRange returns the position of a range's last key. lastKey is relative to first or, if negative,
+// to the end. A limit of n uses only the first 1/n of the remaining arguments.
 func lastOfRange(first, argc, lastKey, limit int) int {
 	switch {
 	case lastKey >= 0:

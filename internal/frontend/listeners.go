@@ -18,18 +18,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
-// Place is where clients are accepted, as the configuration says it.
-type Place struct {
-	Port, TLSPort  int      // 0: none. If they are the same, a client may speak either way there
-	Bind           []string // addresses; one with a leading '-' may be missing on this machine
+// ListenConfig specifies the sockets on which clients are accepted.
+type ListenConfig struct {
+	Port, TLSPort  int      // 0 disables; if equal, the port accepts both protocols
+	Bind           []string // a leading '-' marks an address as optional
 	Backlog        int
-	UnixSocket     string // a path; "": none
+	UnixSocket     string // path; empty disables
 	UnixSocketPerm os.FileMode
-	Kind           string // of port, for the log; "": tcp or tls
+	Kind           string // label for log messages; defaults to tcp or tls
 }
 
-// kindOf is what the log calls a port of this place.
-func (p Place) kindOf(port int) string {
+// kindOf returns the label for port in log messages.
+func (p ListenConfig) kindOf(port int) string {
 	switch {
 	case p.Kind != "":
 		return p.Kind
@@ -39,49 +39,51 @@ func (p Place) kindOf(port int) string {
 	return "tcp"
 }
 
-// Listeners accept the clients of a process. Its methods are for one goroutine, but for
-// [Listeners.On], [Listeners.Secure] and [Listeners.Refused].
+// Listeners accepts client connections. Only [Listeners.ListenOn], [Listeners.Secure] and
+// [Listeners.Refused] are safe for concurrent use.
 type Listeners struct {
-	// Greet does the handshake of a client over TLS, and closes the connection if that comes to
-	// nothing; nil: there is no TLS.
-	Greet func(ctx context.Context, nc net.Conn) (net.Conn, error)
-	// Arrive takes over a connection that was accepted. Several goroutines may call it.
-	Arrive func(nc net.Conn)
-	// Listen opens a port on an address, "" for any of IPv4; nil: TCP. With one of somebody
-	// else's, an optional address may fail for any reason: it may be the same to him.
+	// TLSHandshake performs the server-side handshake and closes nc on failure. It is nil if TLS is not
+	// configured.
+	TLSHandshake func(ctx context.Context, nc net.Conn) (net.Conn, error)
+	// OnAccept takes ownership of an accepted connection. It may be called concurrently.
+	OnAccept func(nc net.Conn)
+	// Listen, if set, replaces the TCP listener; an empty host means all IPv4 addresses. Any error for
+	// an optional address is then ignored, because a custom transport may treat several addresses as
+	// one.
 	Listen func(ctx context.Context, host string, port, backlog int) (net.Listener, error)
 
-	log       *zerolog.Logger
-	greetings *tlsconfig.HandshakeTracker
-	accepting sync.WaitGroup // and the handshakes
+	log        *zerolog.Logger
+	handshakes *tlsconfig.HandshakeTracker
+	accepting  sync.WaitGroup // accept loops and handshakes in progress
 
-	place Place
-	open  map[int][]net.Listener // by port
-	unix  net.Listener
-	given []net.Listener // instead of the configuration's
+	cfg      ListenConfig
+	open     map[int][]net.Listener // by port
+	unix     net.Listener
+	external []net.Listener // supplied by Use instead of opened from cfg
 
-	port, tlsPort atomic.Int64 // those of place, for who accepts
+	port, tlsPort atomic.Int64 // copied from cfg for the accept goroutines
 }
 
-// NewListeners returns some that are closed.
+// NewListeners returns a Listeners with no open sockets.
 func NewListeners(log *zerolog.Logger) *Listeners {
-	return &Listeners{log: log, greetings: tlsconfig.NewHandshakeTracker(log), open: map[int][]net.Listener{}}
+	return &Listeners{log: log, handshakes: tlsconfig.NewHandshakeTracker(log), open: map[int][]net.Listener{}}
 }
 
-// opened is a listener that nobody accepts from yet, and the port that it was opened for, or 0.
-type opened struct {
+// portListener is a newly opened listener and its configured port, or 0 if it has none.
+type portListener struct {
 	net.Listener
 	port int
 }
 
-// Open listens and accepts until Close. The end of ctx ends the handshakes.
-func (l *Listeners) Open(ctx context.Context, place Place) error {
-	fresh, err := l.listen(ctx, place)
-	if err == nil && place.UnixSocket != "" { // last: its file may be that of a process that has our port
-		if l.unix, err = netpoll.ListenUnix(place.UnixSocket, place.UnixSocketPerm); err != nil {
+// Open starts accepting connections, until Close. Canceling ctx aborts TLS handshakes.
+func (l *Listeners) Open(ctx context.Context, cfg ListenConfig) error {
+	fresh, err := l.listen(ctx, cfg)
+	// Open the Unix socket last: if the port is in use, the socket file may belong to that process.
+	if err == nil && cfg.UnixSocket != "" {
+		if l.unix, err = netpoll.ListenUnix(cfg.UnixSocket, cfg.UnixSocketPerm); err != nil {
 			err = fmt.Errorf("Failed opening Unix socket: bind: %w", errno.Error(err))
 		}
-		fresh = append(fresh, opened{l.unix, 0})
+		fresh = append(fresh, portListener{l.unix, 0})
 	}
 	if err == nil && len(fresh) == 0 {
 		err = errors.New("Configured to not listen anywhere, exiting.")
@@ -94,82 +96,82 @@ func (l *Listeners) Open(ctx context.Context, place Place) error {
 	return nil
 }
 
-// Use accepts from listeners that somebody else has opened, instead of Open and Move.
+// Use accepts on listeners opened by the caller. It is an alternative to Open and Reconfigure.
 func (l *Listeners) Use(ctx context.Context, given []net.Listener) {
-	l.given = given
+	l.external = given
 	for _, ln := range given {
-		l.accept(ctx, []opened{{ln, 0}})
+		l.accept(ctx, []portListener{{ln, 0}})
 	}
 }
 
-// Move follows a change of the configuration, but for the Unix socket. A port that stays open
-// is not closed in between, even if it is to speak TLS from now on, or not any more: no client
-// is refused. With rebind the addresses are others: the old sockets are closed first, which may
-// stand in the new ones' way. After an error the caller moves back. Open connections stay.
-func (l *Listeners) Move(ctx context.Context, place Place, rebind bool) error {
+// Reconfigure applies a new configuration, except for the Unix socket. A port that remains in use stays
+// open even if it switches to or from TLS, so no client is refused. Set rebind if the addresses
+// changed; the old sockets are then closed first to avoid conflicts. On error, the caller must reapply
+// the old configuration. Established connections are unaffected.
+func (l *Listeners) Reconfigure(ctx context.Context, cfg ListenConfig, rebind bool) error {
 	for port, lns := range l.open {
-		if rebind || port != place.Port && port != place.TLSPort {
+		if rebind || port != cfg.Port && port != cfg.TLSPort {
 			closeAll(lns)
 			delete(l.open, port)
 		}
 	}
-	fresh, err := l.listen(ctx, place)
+	fresh, err := l.listen(ctx, cfg)
 	l.accept(ctx, fresh)
 	return err
 }
 
-// listen opens the ports of place that are not open.
-func (l *Listeners) listen(ctx context.Context, place Place) (fresh []opened, err error) {
-	if place.TLSPort > 0 && l.Greet == nil {
+// listen opens the ports in cfg that are not open yet.
+func (l *Listeners) listen(ctx context.Context, cfg ListenConfig) (fresh []portListener, err error) {
+	if cfg.TLSPort > 0 && l.TLSHandshake == nil {
 		return nil, errors.New("tls-port needs certificates")
 	}
-	l.place = place
-	l.port.Store(int64(place.Port))
-	l.tlsPort.Store(int64(place.TLSPort))
-	for _, port := range []int{place.Port, place.TLSPort} {
+	l.cfg = cfg
+	l.port.Store(int64(cfg.Port))
+	l.tlsPort.Store(int64(cfg.TLSPort))
+	for _, port := range []int{cfg.Port, cfg.TLSPort} {
 		if port == 0 || l.open[port] != nil {
 			continue
 		}
-		lns, err := l.On(ctx, place, port)
+		lns, err := l.ListenOn(ctx, cfg, port)
 		if err != nil {
 			return fresh, fmt.Errorf("%w, aborting.", err)
 		}
 		l.open[port] = lns
 		for _, ln := range lns {
-			fresh = append(fresh, opened{ln, port})
+			fresh = append(fresh, portListener{ln, port})
 		}
 	}
 	return fresh, nil
 }
 
-// On listens on any port at the addresses of a place. The caller accepts and closes.
-func (l *Listeners) On(ctx context.Context, place Place, port int) (lns []net.Listener, err error) {
+// ListenOn opens port on each bind address of cfg. The caller owns the listeners.
+func (l *Listeners) ListenOn(ctx context.Context, cfg ListenConfig, port int) (lns []net.Listener, err error) {
 	listen := l.Listen
 	if listen == nil {
 		listen = netpoll.ListenTCP
 	}
-	for _, addr := range place.Bind {
+	for _, addr := range cfg.Bind {
 		addr, optional := strings.CutPrefix(addr, "-")
-		ln, err := listen(ctx, strings.TrimSuffix(addr, "*"), port, place.Backlog) // "*" is any of IPv4, "::*" any of IPv6
+		ln, err := listen(ctx, strings.TrimSuffix(addr, "*"), port, cfg.Backlog) // "*" and "::*" are the wildcard addresses
 		if err == nil {
 			lns = append(lns, ln)
 			continue
 		}
 		l.log.Warn().Msgf("Warning: Could not create server TCP listening socket %s:%d: bind: %v", addr, port, errno.Error(err))
-		if !mayBeMissing(err, optional) && !(optional && l.Listen != nil) {
+		if !isIgnorableBindError(err, optional) && !(optional && l.Listen != nil) {
 			closeAll(lns)
-			return nil, fmt.Errorf("Failed listening on port %d (%s)", port, place.kindOf(port))
+			return nil, fmt.Errorf("Failed listening on port %d (%s)", port, cfg.kindOf(port))
 		}
 	}
 	return lns, nil
 }
 
-// mayBeMissing reports whether a process goes on without the address that failed so: one with
-// a leading '-' that this machine does not have, or any of a protocol that it does not have.
-func mayBeMissing(err error, optional bool) bool {
+// isIgnorableBindError reports whether an address can be skipped: it is optional and not available on
+// this host, or its protocol is unsupported.
+func isIgnorableBindError(err error, optional bool) bool {
 	var no syscall.Errno
 	if !errors.As(err, &no) {
-		return optional // a name that does not resolve, an address without its protocol
+		return optional // for example, a DNS failure
 	}
 	switch no {
 	case syscall.EADDRNOTAVAIL:
@@ -180,67 +182,67 @@ func mayBeMissing(err error, optional bool) bool {
 	return false
 }
 
-// accept hands on who connects, until the listeners close.
-func (l *Listeners) accept(ctx context.Context, fresh []opened) {
+// accept starts an accept loop for each listener.
+func (l *Listeners) accept(ctx context.Context, fresh []portListener) {
 	for _, ln := range fresh {
 		l.accepting.Go(func() {
-			netpoll.Serve(ln.Listener, func(nc net.Conn) { l.take(ctx, ln.port, nc) }, func(err error) {
+			netpoll.Serve(ln.Listener, func(nc net.Conn) { l.handleConn(ctx, ln.port, nc) }, func(err error) {
 				l.log.Warn().Msgf("Accepting client connection: %s", err)
 			})
 		})
 	}
 }
 
-// take hands on a connection to a port, which may have become another kind of port since it was
-// opened. A handshake takes its client's time, not that of others.
-func (l *Listeners) take(ctx context.Context, port int, nc net.Conn) {
+// handleConn dispatches a new connection according to the port's current TLS setting. Handshakes run in
+// their own goroutines, so a slow client does not block others.
+func (l *Listeners) handleConn(ctx context.Context, port int, nc net.Conn) {
 	switch {
 	case port == 0 || l.tlsPort.Load() != int64(port):
-		l.Arrive(nc)
+		l.OnAccept(nc)
 	case l.port.Load() != int64(port):
-		l.accepting.Go(func() { l.takeTLS(ctx, nc) })
+		l.accepting.Go(func() { l.handleTLS(ctx, nc) })
 	default:
-		l.accepting.Go(func() { l.takeEither(ctx, nc) })
+		l.accepting.Go(func() { l.handleMixed(ctx, nc) })
 	}
 }
 
-func (l *Listeners) takeTLS(ctx context.Context, nc net.Conn) {
+func (l *Listeners) handleTLS(ctx context.Context, nc net.Conn) {
 	if secured, err := l.Secure(ctx, nc); err == nil {
-		l.Arrive(secured)
+		l.OnAccept(secured)
 	}
 }
 
-// takeEither takes a connection to a port that is port and tls-port at once: the client's first
-// byte tells which of the two he wants.
-func (l *Listeners) takeEither(ctx context.Context, nc net.Conn) {
+// handleMixed handles a connection when port equals tls-port. The client's first byte selects TLS or
+// plaintext.
+func (l *Listeners) handleMixed(ctx context.Context, nc net.Conn) {
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
-	isTLS := l.greetings.SniffTLS(nc)
+	isTLS := l.handshakes.SniffTLS(nc)
 	if !stop() {
-		return // closed
+		return // ctx was canceled and nc is closed
 	}
 	if isTLS {
-		l.takeTLS(ctx, nc)
+		l.handleTLS(ctx, nc)
 	} else {
-		l.Arrive(nc)
+		l.OnAccept(nc)
 	}
 }
 
-// Secure does the handshake of a client over TLS. The port for HTTP needs it, too.
+// Secure performs and tracks a server-side TLS handshake. The HTTP port also uses it.
 func (l *Listeners) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
-	return l.greetings.Handshake(nc, func(nc net.Conn) (net.Conn, error) { return l.Greet(ctx, nc) })
+	return l.handshakes.Handshake(nc, func(nc net.Conn) (net.Conn, error) { return l.TLSHandshake(ctx, nc) })
 }
 
-// Refused is how many handshakes came to nothing.
-func (l *Listeners) Refused() int64 { return l.greetings.Refused() }
+// Refused returns the number of failed TLS handshakes.
+func (l *Listeners) Refused() int64 { return l.handshakes.Refused() }
 
-// Close closes all, and returns when nobody accepts any more. The context of Open must have
-// ended, or handshakes hold it up.
+// Close closes all listeners and waits for the accept loops. Cancel the context passed to Open first,
+// or Close also waits for pending handshakes.
 func (l *Listeners) Close() {
 	for port, lns := range l.open {
 		closeAll(lns)
 		delete(l.open, port)
 	}
-	closeAll(l.given)
+	closeAll(l.external)
 	if l.unix != nil {
 		l.unix.Close()
 	}
@@ -253,12 +255,12 @@ func closeAll(lns []net.Listener) {
 	}
 }
 
-// Kinds names the kinds of sockets there are, as the log does.
+// Kinds returns the types of the open listeners (tcp, tls, unix), for logging.
 func (l *Listeners) Kinds() (names []string) {
-	if len(l.given)+len(l.open[l.place.Port]) > 0 {
+	if len(l.external)+len(l.open[l.cfg.Port]) > 0 {
 		names = append(names, "tcp")
 	}
-	if len(l.open[l.place.TLSPort]) > 0 {
+	if len(l.open[l.cfg.TLSPort]) > 0 {
 		names = append(names, "tls")
 	}
 	if l.unix != nil {
@@ -267,17 +269,17 @@ func (l *Listeners) Kinds() (names []string) {
 	return names
 }
 
-// Info is what INFO says of them, as names and values: a line for TCP and one for TLS, of all
-// addresses as they were asked for, and one for the Unix socket.
+// Info returns the listener fields of INFO as name-value pairs: one each for TCP, TLS and the Unix
+// socket. Bind addresses appear as configured.
 func (l *Listeners) Info() (fields [][2]string) {
 	add := func(number int, format string, args ...any) {
 		fields = append(fields, [2]string{fmt.Sprintf("listener%d", number), fmt.Sprintf(format, args...)})
 	}
-	bind := strings.Join(l.place.Bind, ",bind=")
-	if len(l.open[l.place.Port]) > 0 {
-		add(0, "name=tcp,bind=%s,port=%d", bind, l.place.Port)
+	bind := strings.Join(l.cfg.Bind, ",bind=")
+	if len(l.open[l.cfg.Port]) > 0 {
+		add(0, "name=tcp,bind=%s,port=%d", bind, l.cfg.Port)
 	}
-	for i, ln := range l.given {
+	for i, ln := range l.external {
 		host, port, err := net.SplitHostPort(ln.Addr().String())
 		if err != nil {
 			host, port = ln.Addr().String(), "0"
@@ -285,10 +287,10 @@ func (l *Listeners) Info() (fields [][2]string) {
 		add(i, "name=tcp,bind=%s,port=%s", host, port)
 	}
 	if l.unix != nil {
-		add(1, "name=unix,bind=%s", l.place.UnixSocket)
+		add(1, "name=unix,bind=%s", l.cfg.UnixSocket)
 	}
-	if len(l.open[l.place.TLSPort]) > 0 {
-		add(2, "name=tls,bind=%s,port=%d", bind, l.place.TLSPort)
+	if len(l.open[l.cfg.TLSPort]) > 0 {
+		add(2, "name=tls,bind=%s,port=%d", bind, l.cfg.TLSPort)
 	}
 	return fields
 }

@@ -21,12 +21,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
-// newListeners greets everybody who arrives with the name of the socket that he came by.
+// newListeners returns listeners that send "plain" or "tls" to each client and disconnect.
 func newListeners(t *testing.T) *Listeners {
 	t.Helper()
 	log := zerolog.Nop()
 	l := NewListeners(&log)
-	l.Arrive = func(nc net.Conn) {
+	l.OnAccept = func(nc net.Conn) {
 		how := "plain"
 		if _, ok := nc.(*tls.Conn); ok {
 			how = "tls"
@@ -37,16 +37,16 @@ func newListeners(t *testing.T) *Listeners {
 	return l
 }
 
-// opens listens until the test ends.
-func (l *Listeners) opens(t *testing.T, place Place) error {
+// openForTest opens l and closes it when the test ends.
+func (l *Listeners) openForTest(t *testing.T, cfg ListenConfig) error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(func() { cancel(); l.Close() })
-	return l.Open(ctx, place)
+	return l.Open(ctx, cfg)
 }
 
-// hears connects and returns what it is told.
-func hears(t *testing.T, dial tlsconfig.Dial, port int) string {
+// dialAndRead returns the first line that port sends, or "refused" if the dial fails.
+func dialAndRead(t *testing.T, dial tlsconfig.Dial, port int) string {
 	t.Helper()
 	nc, err := dial(t.Context(), "tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
@@ -55,7 +55,7 @@ func hears(t *testing.T, dial tlsconfig.Dial, port int) string {
 	defer nc.Close()
 	_ = nc.SetDeadline(time.Now().Add(10 * time.Second))
 	if _, ok := nc.(*tls.Conn); !ok {
-		fmt.Fprint(nc, "PING\r\n") // who speaks plainly has to begin, where both are spoken
+		fmt.Fprint(nc, "PING\r\n") // a mixed port waits for the first byte
 	}
 	line, err := bufio.NewReader(nc).ReadString('\n')
 	if err != nil {
@@ -64,8 +64,8 @@ func hears(t *testing.T, dial tlsconfig.Dial, port int) string {
 	return strings.TrimSpace(line)
 }
 
-// A port changes from plain connections to TLS, or speaks both, while clients come.
-func TestPortsMove(t *testing.T) {
+// A port can switch between plaintext, TLS and both at run time.
+func TestReconfigurePorts(t *testing.T) {
 	ca := testca.New(t)
 	cert, key := ca.Issue("a", time.Hour)
 	id, err := tlsconfig.Open(tlsconfig.Files{Cert: cert, Key: key, CACert: ca.File})
@@ -73,16 +73,16 @@ func TestPortsMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := newListeners(t)
-	l.Greet = id.Greet
+	l.TLSHandshake = id.Greet
 	first, second := redistest.FreePort(t), redistest.FreePort(t)
-	place := Place{Port: first, Bind: []string{"127.0.0.1"}, Backlog: 16}
-	if err := l.opens(t, place); err != nil {
+	cfg := ListenConfig{Port: first, Bind: []string{"127.0.0.1"}, Backlog: 16}
+	if err := l.openForTest(t, cfg); err != nil {
 		t.Fatal(err)
 	}
-	plainly := new(net.Dialer).DialContext
+	dialPlain := new(net.Dialer).DialContext
 	for _, c := range []struct {
 		port, tlsPort int
-		plain, tls    [2]string // on the first and the second port
+		plain, tls    [2]string // expected results on the first and second port
 	}{
 		{first, 0, [2]string{"plain", "refused"}, [2]string{"refused", "refused"}},
 		{first, second, [2]string{"plain", ""}, [2]string{"refused", "tls"}},
@@ -90,39 +90,39 @@ func TestPortsMove(t *testing.T) {
 		{0, first, [2]string{"", "refused"}, [2]string{"tls", "refused"}},
 		{second, first, [2]string{"", "plain"}, [2]string{"tls", "refused"}},
 	} {
-		place.Port, place.TLSPort = c.port, c.tlsPort
-		if err := l.Move(t.Context(), place, false); err != nil {
+		cfg.Port, cfg.TLSPort = c.port, c.tlsPort
+		if err := l.Reconfigure(t.Context(), cfg, false); err != nil {
 			t.Fatal(err)
 		}
 		for i, port := range []int{first, second} {
-			if want := c.plain[i]; want != "" && hears(t, plainly, port) != want {
-				t.Errorf("port %d, tls-port %d: a plain client of port %d is not answered %q", c.port, c.tlsPort, port, want)
+			if want := c.plain[i]; want != "" && dialAndRead(t, dialPlain, port) != want {
+				t.Errorf("port %d, tls-port %d: plaintext client on port %d did not get %q", c.port, c.tlsPort, port, want)
 			}
-			if got := hears(t, id.Dialer(plainly), port); got != c.tls[i] {
+			if got := dialAndRead(t, id.Dialer(dialPlain), port); got != c.tls[i] {
 				t.Errorf("port %d, tls-port %d: a client of port %d over TLS: %s, want %s", c.port, c.tlsPort, port, got, c.tls[i])
 			}
 		}
 	}
 }
 
-// A client that says nothing to a port which speaks both does not hold up the end. It would take three
-// seconds each time, and a busy machine takes as long only now and then.
-func TestSilentClientAtTheEnd(t *testing.T) {
+// An idle client on a mixed TLS/plaintext port does not delay Close. The bug would cost three seconds
+// every time, so retries distinguish it from a slow host.
+func TestIdleClientDoesNotDelayClose(t *testing.T) {
 	for range 20 {
-		if endWithSilentClient(t) < 2*time.Second {
+		if timeCloseWithIdleClient(t) < 2*time.Second {
 			return
 		}
 	}
-	t.Error("the end waits for the client")
+	t.Error("Close waits for the idle client")
 }
 
-func endWithSilentClient(t *testing.T) time.Duration {
+func timeCloseWithIdleClient(t *testing.T) time.Duration {
 	l := newListeners(t)
-	l.Greet = func(context.Context, net.Conn) (net.Conn, error) { return nil, net.ErrClosed }
+	l.TLSHandshake = func(context.Context, net.Conn) (net.Conn, error) { return nil, net.ErrClosed }
 	port := redistest.FreePort(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	if err := l.Open(ctx, Place{Port: port, TLSPort: port, Bind: []string{"127.0.0.1"}}); err != nil {
+	if err := l.Open(ctx, ListenConfig{Port: port, TLSPort: port, Bind: []string{"127.0.0.1"}}); err != nil {
 		t.Fatal(err)
 	}
 	nc, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
@@ -136,7 +136,7 @@ func endWithSilentClient(t *testing.T) time.Duration {
 	return time.Since(start)
 }
 
-// A leading '-' makes an address of bind optional; without any there is no port.
+// A leading '-' makes a bind address optional, but Open fails if no address can be bound.
 func TestOptionalAddress(t *testing.T) {
 	for _, c := range []struct {
 		bind []string
@@ -151,16 +151,15 @@ func TestOptionalAddress(t *testing.T) {
 			}
 			return memnet.New(1).Host("10.0.0.1").Listen(net.JoinHostPort(host, fmt.Sprint(port)))
 		}
-		err := l.opens(t, Place{Port: 26379, Bind: c.bind})
+		err := l.openForTest(t, ListenConfig{Port: 26379, Bind: c.bind})
 		if len(l.open[26379]) != c.open || (err == nil) != (c.open > 0) {
 			t.Errorf("bind %q: %d listeners, %v", c.bind, len(l.open[26379]), err)
 		}
 	}
 }
 
-// An address that somebody else has is never optional, and a protocol that the machine does not
-// have always is.
-func TestWhatMayBeMissing(t *testing.T) {
+// An address in use is always fatal, and an unsupported protocol never is.
+func TestIgnorableBindErrors(t *testing.T) {
 	for _, c := range []struct {
 		err            error
 		optional, want bool
@@ -170,30 +169,31 @@ func TestWhatMayBeMissing(t *testing.T) {
 		{syscall.EADDRINUSE, true, false}, {syscall.EADDRINUSE, false, false},
 		{&net.DNSError{}, true, true}, {&net.DNSError{}, false, false},
 	} {
-		if mayBeMissing(c.err, c.optional) != c.want {
-			t.Errorf("%v, optional %v: not %v", c.err, c.optional, c.want)
+		if isIgnorableBindError(c.err, c.optional) != c.want {
+			t.Errorf("%v, optional %v: want %v", c.err, c.optional, c.want)
 		}
 	}
 }
 
-// A Unix socket is one more way in. That of a process that has our port stays.
+// Clients can connect over the Unix socket. A second server that fails to bind the same port leaves the
+// socket file intact.
 func TestUnixSocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "sock")
-	place := Place{Port: redistest.FreePort(t), Bind: []string{"127.0.0.1"}, UnixSocket: path, UnixSocketPerm: 0o640}
+	cfg := ListenConfig{Port: redistest.FreePort(t), Bind: []string{"127.0.0.1"}, UnixSocket: path, UnixSocketPerm: 0o640}
 	l := newListeners(t)
-	if err := l.opens(t, place); err != nil {
+	if err := l.openForTest(t, cfg); err != nil {
 		t.Fatal(err)
 	}
 	if fi, err := os.Stat(path); err != nil || fi.Mode() != os.ModeSocket|0o640 {
 		t.Errorf("the socket is %v, %v", fi, err)
 	}
-	if err := newListeners(t).opens(t, place); err == nil {
-		t.Error("two have one port")
+	if err := newListeners(t).openForTest(t, cfg); err == nil {
+		t.Error("second Open on the same port succeeded")
 	}
-	through := func(ctx context.Context, _, _ string) (net.Conn, error) {
+	dialUnix := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}
-	if got := hears(t, through, 0); got != "plain" {
+	if got := dialAndRead(t, dialUnix, 0); got != "plain" {
 		t.Error(got)
 	}
 }

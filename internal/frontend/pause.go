@@ -6,24 +6,24 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// PauseKind is what a pause holds back; a larger one includes the smaller.
+// PauseKind selects the commands that a pause suspends. Each kind includes the smaller ones.
 type PauseKind int
 
 const (
 	PauseNone PauseKind = iota
 	PauseWrite
 	PauseAll
-	PauseSilent // a data server does not answer sentinels, either
+	PauseSilent // also suspends commands from sentinels
 )
 
-// Pause holds clients back until a time. The zero value holds nobody.
+// Pause suspends client commands until a deadline. The zero value is no pause.
 type Pause struct {
 	Kind  PauseKind
 	Until int64 // Unix ms
 }
 
-// Extend holds back what either pause does, until both are over. One that is over at now counts
-// for nothing.
+// Extend merges by into p, keeping the stricter kind and the later deadline. If p has expired, by
+// replaces it.
 func (p *Pause) Extend(by Pause, now int64) {
 	if p.Now(now) == PauseNone {
 		*p = by
@@ -32,7 +32,7 @@ func (p *Pause) Extend(by Pause, now int64) {
 	p.Kind, p.Until = max(p.Kind, by.Kind), max(p.Until, by.Until)
 }
 
-// Now is what the pause holds back at a time.
+// Now returns the kind of pause in effect at now (Unix ms).
 func (p Pause) Now(now int64) PauseKind {
 	if p.Until <= now {
 		return PauseNone

@@ -2,7 +2,7 @@ package frontend
 
 import "testing"
 
-// A pause that lasts is made longer and stricter; one that is over is not.
+// Extend merges with an active pause but replaces an expired one.
 func TestPauseExtends(t *testing.T) {
 	for _, c := range []struct {
 		now  int64
@@ -13,7 +13,7 @@ func TestPauseExtends(t *testing.T) {
 	} {
 		p := Pause{PauseAll, 20}
 		if p.Extend(Pause{PauseWrite, 1000}, c.now); p != c.want {
-			t.Errorf("at %d: %v, not %v", c.now, p, c.want)
+			t.Errorf("at %d: got %v, want %v", c.now, p, c.want)
 		}
 	}
 }

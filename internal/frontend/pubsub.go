@@ -7,18 +7,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/glob"
 )
 
-// Topic is one of the three kinds of names that a client may listen to.
+// Topic is a kind of subscription: channel, pattern or shard channel.
 type Topic int
 
 const (
 	Channels Topic = iota // SUBSCRIBE
-	Patterns              // PSUBSCRIBE, of channels
+	Patterns              // PSUBSCRIBE
 	Shards                // SSUBSCRIBE
-	topics
+	numTopics
 )
 
-// words are the first ones of what a client hears.
-func (t Topic) words() (subscribe, unsubscribe, message string) {
+// pushTypes returns the first element of each Pub/Sub push message for t.
+func (t Topic) pushTypes() (subscribe, unsubscribe, message string) {
 	switch t {
 	case Patterns:
 		return "psubscribe", "punsubscribe", "pmessage"
@@ -28,26 +28,26 @@ func (t Topic) words() (subscribe, unsubscribe, message string) {
 	return "subscribe", "unsubscribe", "message"
 }
 
-// Subscribers are the sessions that listen to something. S is the role's own type of one. The zero
-// value is empty; not safe for concurrent use. The cost of a message or a change does not depend on
-// the subscribers of other names.
+// Subscribers maps channels and patterns to their subscribed sessions, of type S. An operation's cost
+// is independent of the subscribers of other channels. The zero value is ready to use. It is not safe
+// for concurrent use.
 type Subscribers[S comparable] struct {
-	heard [topics]ordered.Map[string, *audience[S]]
+	byName [numTopics]ordered.Map[string, *subscriberSet[S]]
 }
 
-type audience[S comparable] = ordered.Map[S, struct{}]
+type subscriberSet[S comparable] = ordered.Map[S, struct{}]
 
-// Subscriptions are what one session listens to. The zero value is nothing.
+// Subscriptions holds one session's subscriptions. The zero value is empty.
 type Subscriptions struct{ all *subscriptions }
 
 type subscriptions struct {
-	names [topics]ordered.Map[string, struct{}]
+	names [numTopics]ordered.Map[string, struct{}]
 	count int
-	bytes int // of the names
+	bytes int // total length of the names
 }
 
-// Count returns how many names there are. With at least one, a client of RESP2 is a subscriber, and may
-// only use few commands.
+// Count returns the number of subscriptions. A RESP2 client with at least one is in subscriber mode and
+// restricted to a few commands.
 func (u *Subscriptions) Count() int {
 	if u.all == nil {
 		return 0
@@ -63,7 +63,7 @@ func (u *Subscriptions) Bytes() int {
 	return u.all.bytes
 }
 
-// Of is how many names there are of one kind.
+// Of returns the number of subscriptions of kind t.
 func (u *Subscriptions) Of(t Topic) int {
 	if u.all == nil {
 		return 0
@@ -71,7 +71,7 @@ func (u *Subscriptions) Of(t Topic) int {
 	return u.all.names[t].Len()
 }
 
-// names are those of one kind, in the order of subscribing.
+// names returns the channels or patterns of kind t, in subscription order.
 func (u *Subscriptions) names(t Topic) []string {
 	if u.all == nil {
 		return nil
@@ -79,7 +79,7 @@ func (u *Subscriptions) names(t Topic) []string {
 	return u.all.names[t].Keys()
 }
 
-// total is the number in the replies to SUBSCRIBE and its relatives.
+// total returns the subscription count reported in (un)subscribe confirmations.
 func (u *Subscriptions) total(t Topic) int64 {
 	if t == Shards {
 		return int64(u.Of(Shards))
@@ -87,9 +87,9 @@ func (u *Subscriptions) total(t Topic) int64 {
 	return int64(u.Of(Channels) + u.Of(Patterns))
 }
 
-// Exceed reports whether there is one among them that a user may not have.
-func (u *Subscriptions) Exceed(user *acl.User) bool {
-	for t := range topics {
+// AnyDenied reports whether the user's ACL forbids any of the subscriptions.
+func (u *Subscriptions) AnyDenied(user *acl.User) bool {
+	for t := range numTopics {
 		for _, name := range u.names(t) {
 			if !user.MaySubscribe(acl.Channel{Name: []byte(name), Pattern: t == Patterns}) {
 				return true
@@ -99,31 +99,31 @@ func (u *Subscriptions) Exceed(user *acl.User) bool {
 	return false
 }
 
-// Names are what somebody listens to.
-func (p *Subscribers[S]) Names(t Topic) []string { return p.heard[t].Keys() }
+// Names returns the channels or patterns of kind t that have subscribers.
+func (p *Subscribers[S]) Names(t Topic) []string { return p.byName[t].Keys() }
 
-// Len is how many names these are.
-func (p *Subscribers[S]) Len(t Topic) int { return p.heard[t].Len() }
+// Len returns the number of channels or patterns of kind t that have subscribers.
+func (p *Subscribers[S]) Len(t Topic) int { return p.byName[t].Len() }
 
-// Audience has the sessions that listen to a name.
-func (p *Subscribers[S]) Audience(t Topic, name string) []S {
-	if to := p.heard[t].Get(name); to != nil {
+// Sessions returns the subscribers of a channel or pattern.
+func (p *Subscribers[S]) Sessions(t Topic, name string) []S {
+	if to := p.byName[t].Get(name); to != nil {
 		return to.Keys()
 	}
 	return nil
 }
 
-// Count returns how many sessions listen to a name.
+// Count returns the number of subscribers of a channel or pattern.
 func (p *Subscribers[S]) Count(t Topic, name string) int {
-	if to := p.heard[t].Get(name); to != nil {
+	if to := p.byName[t].Get(name); to != nil {
 		return to.Len()
 	}
 	return 0
 }
 
-// Subscribe answers SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE of a session that has the subscriptions u.
+// Subscribe implements SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE for session s, whose subscriptions are u.
 func (p *Subscribers[S]) Subscribe(o *resp.Writer, s S, u *Subscriptions, t Topic, names [][]byte) {
-	word, _, _ := t.words()
+	word, _, _ := t.pushTypes()
 	for _, name := range names {
 		p.add(s, u, t, string(name))
 		confirm(o, word, name, u.total(t))
@@ -141,18 +141,18 @@ func (p *Subscribers[S]) add(s S, u *Subscriptions, t Topic, name string) {
 	own.Set(name, struct{}{})
 	u.all.count++
 	u.all.bytes += len(name)
-	to := p.heard[t].Get(name)
+	to := p.byName[t].Get(name)
 	if to == nil {
-		to = new(audience[S])
-		p.heard[t].Set(name, to)
+		to = new(subscriberSet[S])
+		p.byName[t].Set(name, to)
 	}
 	to.Set(s, struct{}{})
 }
 
-// Unsubscribe answers UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE. Without names it ends all of that
-// kind, and confirms once even if there is none.
+// Unsubscribe implements UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE. Without names it removes all
+// subscriptions of kind t, and sends one confirmation even if there were none.
 func (p *Subscribers[S]) Unsubscribe(o *resp.Writer, s S, u *Subscriptions, t Topic, names [][]byte) {
-	_, word, _ := t.words()
+	_, word, _ := t.pushTypes()
 	if len(names) == 0 {
 		for _, name := range u.names(t) {
 			names = append(names, []byte(name))
@@ -175,22 +175,22 @@ func (p *Subscribers[S]) remove(s S, u *Subscriptions, t Topic, name string) {
 	if u.all.count--; u.all.count == 0 {
 		u.all = nil
 	}
-	to := p.heard[t].Get(name)
+	to := p.byName[t].Get(name)
 	if to.Delete(s); to.Len() == 0 {
-		p.heard[t].Delete(name)
+		p.byName[t].Delete(name)
 	}
 }
 
-// Leave ends all subscriptions of a session without sending it anything.
-func (p *Subscribers[S]) Leave(s S, u *Subscriptions) {
-	for t := range topics {
+// UnsubscribeAll removes all of a session's subscriptions without sending confirmations.
+func (p *Subscribers[S]) UnsubscribeAll(s S, u *Subscriptions) {
+	for t := range numTopics {
 		for _, name := range u.names(t) {
 			p.remove(s, u, t, name)
 		}
 	}
 }
 
-// confirm writes what a client hears of one subscription; a nil name is null.
+// confirm writes an (un)subscribe confirmation. A nil name is encoded as null.
 func confirm(o *resp.Writer, word string, name []byte, total int64) {
 	o.Push(3)
 	o.BulkString(word)
@@ -202,16 +202,16 @@ func confirm(o *resp.Writer, word string, name []byte, total int64) {
 	o.Int(total)
 }
 
-// Message is one on its way to one listener.
+// Message is a Pub/Sub message to be delivered to one subscriber.
 type Message struct {
 	topic         Topic
-	pattern       string // that matched
+	pattern       string // the matching pattern, for pmessage
 	Channel, Text []byte
 }
 
-// Write writes what the listener hears.
+// Write encodes m as a push message.
 func (m *Message) Write(o *resp.Writer) {
-	_, _, word := m.topic.words()
+	_, _, word := m.topic.pushTypes()
 	if m.topic == Patterns {
 		o.Push(4)
 		o.BulkString(word)
@@ -224,27 +224,27 @@ func (m *Message) Write(o *resp.Writer) {
 	o.Bulk(m.Text)
 }
 
-// Publish sends a message to those who listen to a channel, and to a session once more for each of
-// its patterns that matches. It returns the number of deliveries.
+// Publish delivers a message to the channel's subscribers, and once per matching pattern subscription.
+// It returns the number of deliveries.
 func (p *Subscribers[S]) Publish(channel, text []byte, send func(S, Message)) int {
 	m := Message{topic: Channels, Channel: channel, Text: text}
-	n := tell(p.heard[Channels].Get(string(channel)), m, send)
+	n := deliver(p.byName[Channels].Get(string(channel)), m, send)
 	m.topic = Patterns
-	for pattern, to := range p.heard[Patterns].All() {
+	for pattern, to := range p.byName[Patterns].All() {
 		if glob.Match(pattern, channel) {
 			m.pattern = pattern
-			n += tell(to, m, send)
+			n += deliver(to, m, send)
 		}
 	}
 	return n
 }
 
-// PublishShard sends a message to those who listen to a channel of a shard, and returns their number.
+// PublishShard delivers a message to a shard channel's subscribers and returns their number.
 func (p *Subscribers[S]) PublishShard(channel, text []byte, send func(S, Message)) int {
-	return tell(p.heard[Shards].Get(string(channel)), Message{topic: Shards, Channel: channel, Text: text}, send)
+	return deliver(p.byName[Shards].Get(string(channel)), Message{topic: Shards, Channel: channel, Text: text}, send)
 }
 
-func tell[S comparable](to *audience[S], m Message, send func(S, Message)) int {
+func deliver[S comparable](to *subscriberSet[S], m Message, send func(S, Message)) int {
 	if to == nil {
 		return 0
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
-// listener is a session that notes what it hears, line breaks as spaces.
-type listener struct {
+// fakeSubscriber is a session that records its output.
+type fakeSubscriber struct {
 	subs Subscriptions
 	out  resp.Writer
 }
 
-func (l *listener) hears(_ *listener, m Message) { m.Write(&l.out) }
+func (l *fakeSubscriber) receive(_ *fakeSubscriber, m Message) { m.Write(&l.out) }
 
-func (l *listener) heard() string {
+func (l *fakeSubscriber) takeOutput() string {
 	defer func() { l.out.Buf = nil }()
 	return strings.Join(strings.Fields(string(l.out.Buf)), " ")
 }
@@ -30,21 +30,21 @@ func split(s string) (words [][]byte) {
 	return words
 }
 
-// A subscriber gets the message for its channel, then one for each pattern. Shards have channels of
-// their own.
+// A subscriber gets one message for the channel, then one per matching pattern. Shard channels are a
+// separate namespace.
 func TestPubSub(t *testing.T) {
-	var p Subscribers[*listener]
-	l := new(listener)
+	var p Subscribers[*fakeSubscriber]
+	l := new(fakeSubscriber)
 	subscribe := func(topic Topic, names string) func() {
 		return func() { p.Subscribe(&l.out, l, &l.subs, topic, split(names)) }
 	}
 	unsubscribe := func(topic Topic, names string) func() {
 		return func() { p.Unsubscribe(&l.out, l, &l.subs, topic, split(names)) }
 	}
-	publish := func(publish func([]byte, []byte, func(*listener, Message)) int, want int) func() {
+	publish := func(publish func([]byte, []byte, func(*fakeSubscriber, Message)) int, want int) func() {
 		return func() {
-			if n := publish([]byte("a"), []byte("x"), l.hears); n != want {
-				t.Errorf("%d deliveries in place of %d", n, want)
+			if n := publish([]byte("a"), []byte("x"), l.receive); n != want {
+				t.Errorf("%d deliveries, want %d", n, want)
 			}
 		}
 	}
@@ -61,70 +61,70 @@ func TestPubSub(t *testing.T) {
 		{unsubscribe(Patterns, ""), "*3 $12 punsubscribe $1 * :2 *3 $12 punsubscribe $2 b* :1"},
 		{unsubscribe(Patterns, ""), "*3 $12 punsubscribe $-1 :1"},
 		{publish(p.Publish, 1), "*3 $7 message $1 a $1 x"},
-		{func() { p.Leave(l, &l.subs) }, ""},
+		{func() { p.UnsubscribeAll(l, &l.subs) }, ""},
 		{publish(p.Publish, 0), ""},
 		{publish(p.PublishShard, 0), ""},
 	} {
-		if step.do(); l.heard() != step.want {
-			t.Errorf("it does not hear %q", step.want)
+		if step.do(); l.takeOutput() != step.want {
+			t.Errorf("subscriber did not receive %q", step.want)
 		}
 	}
 	if n := p.Len(Channels) + p.Len(Patterns) + p.Len(Shards) + l.subs.Count() + l.subs.Bytes(); n != 0 {
-		t.Errorf("%d are left", n)
+		t.Errorf("leftover subscription state: %d", n)
 	}
 }
 
-// What a user may not hear any more is found among what its sessions listen to.
-func TestSubscriptionsExceedRights(t *testing.T) {
-	users := acl.New(OfSentinel.ACL())
+// Subscriptions that the user's channel permissions forbid are detected.
+func TestSubscriptionsDeniedByACL(t *testing.T) {
+	users := acl.New(RoleSentinel.ACL())
 	u, err := users.Set("u", []string{"on", "resetchannels", "&a*"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var p Subscribers[*listener]
+	var p Subscribers[*fakeSubscriber]
 	for names, want := range map[string]bool{"a ab": false, "a b": true, "": false} {
-		l := new(listener)
+		l := new(fakeSubscriber)
 		p.Subscribe(&l.out, l, &l.subs, Channels, split(names))
-		if l.subs.Exceed(u) != want {
+		if l.subs.AnyDenied(u) != want {
 			t.Errorf("%q: %v", names, !want)
 		}
 	}
 }
 
-// What a message or a change costs does not depend on those who listen to something else.
+// The cost of publishing and (un)subscribing does not depend on the subscribers of other channels.
 func TestCostGrowsWithTheWork(t *testing.T) {
 	var o resp.Writer
 	name := func(i int) [][]byte { return [][]byte{fmt.Append(nil, i)} }
-	for what, work := range map[string]func(p *Subscribers[*listener], n int){
-		"subscribe, publish and leave": func(p *Subscribers[*listener], n int) {
-			all := make([]listener, n)
+	for what, work := range map[string]func(p *Subscribers[*fakeSubscriber], n int){
+		"subscribe, publish and leave": func(p *Subscribers[*fakeSubscriber], n int) {
+			all := make([]fakeSubscriber, n)
 			for i := range all {
 				p.Subscribe(&o, &all[i], &all[i].subs, Channels, name(i))
 			}
 			for i := range all {
-				if p.Publish(name(i)[0], nil, func(*listener, Message) {}) != 1 {
+				if p.Publish(name(i)[0], nil, func(*fakeSubscriber, Message) {}) != 1 {
 					t.Error("a message is lost")
 				}
 			}
 			for i := range all {
-				p.Leave(&all[i], &all[i].subs)
+				p.UnsubscribeAll(&all[i], &all[i].subs)
 			}
 		},
-		"one with many": func(p *Subscribers[*listener], n int) {
-			l := new(listener)
+		"one session with many subscriptions": func(p *Subscribers[*fakeSubscriber], n int) {
+			l := new(fakeSubscriber)
 			for i := range n {
 				p.Subscribe(&o, l, &l.subs, Channels, name(i))
 				p.Subscribe(&o, l, &l.subs, Patterns, name(i))
 			}
 			p.Unsubscribe(&o, l, &l.subs, Channels, nil)
-			p.Leave(l, &l.subs)
+			p.UnsubscribeAll(l, &l.subs)
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			growth.Linear(t, 100, func(n int) func() {
 				return func() {
 					o.Buf = o.Buf[:0]
-					work(new(Subscribers[*listener]), n)
+					work(new(Subscribers[*fakeSubscriber]), n)
 				}
 			})
 		})

@@ -1,9 +1,9 @@
 package frontend
 
-// By these a data server knows sentinels among its clients.
+// Names by which a data server recognizes sentinel connections.
 const (
-	// HelloChannel is where sentinels tell data servers and each other about themselves.
+	// HelloChannel is the Pub/Sub channel on which sentinels announce themselves.
 	HelloChannel = "__sentinel__:hello"
-	// SentinelName begins the name of each connection of a sentinel.
+	// SentinelName is the prefix of the client name on every sentinel connection.
 	SentinelName = "sentinel-"
 )

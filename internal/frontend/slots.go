@@ -1,31 +1,31 @@
 package frontend
 
-// SlotWords says where the words of a command are that lie in slots of a cluster: its keys, and
-// the channels of SSUBSCRIBE and its like.
-type SlotWords struct {
-	First, Last, Step int  // a negative Last counts from the end; First 0: none at fixed places
-	Search            bool // [Spec.Keys] finds them; those of EXEC are in what was queued
+// SlotArgs locates the arguments that map to cluster hash slots: keys and shard channels.
+type SlotArgs struct {
+	First, Last, Step int  // a negative Last counts from the end; First is 0 without fixed positions
+	Search            bool // positions vary: use [Spec.Keys] or, for EXEC, the queued commands
 }
 
-// slotWords is what a description says of them.
-func (s *Spec) slotWords() SlotWords {
+// slotArgs derives the SlotArgs from the key specifications.
+func (s *Spec) slotArgs() SlotArgs {
 	next := 0
 	for i := range s.Doc.KeySpecs {
 		k := &s.Doc.KeySpecs[i]
 		if !k.simple() || k.Find.Range.Limit > 1 || next > 0 && k.Begin.Index.Pos != next {
-			return SlotWords{Search: true}
+			return SlotArgs{Search: true}
 		}
 		next = k.lastAbsolute() + 1
 	}
 	if len(s.Doc.KeySpecs) == 0 {
-		return SlotWords{Search: s.Name == "EXEC"}
+		return SlotArgs{Search: s.Name == "EXEC"}
 	}
-	var w SlotWords
+	var w SlotArgs
 	w.First, w.Last, w.Step = s.LegacyRange()
 	return w
 }
 
-// Divide returns the keys of a call, which are at fixed places, and its other words without the name.
+// Divide splits args into keys and other arguments, omitting the command name. The keys must be at
+// fixed positions.
 func (s *Spec) Divide(args [][]byte) (keys, others [][]byte) {
 	w := &s.Slots
 	last := w.LastIn(args)
@@ -43,27 +43,28 @@ func (s *Spec) Divide(args [][]byte) (keys, others [][]byte) {
 	return keys, others
 }
 
-// InSlots appends the words of a call that lie in slots.
-func (s *Spec) InSlots(words [][]byte, args [][]byte) [][]byte {
+// InSlots appends the arguments that map to hash slots to dst.
+func (s *Spec) InSlots(dst [][]byte, args [][]byte) [][]byte {
 	w := &s.Slots
 	if w.Search {
-		refs, _ := s.Keys(args) // arguments that do not fit have no keys: the command says so itself
+		refs, _ := s.Keys(args) // malformed arguments yield no keys; the handler reports the error
 		for _, ref := range refs {
-			words = append(words, args[ref.Pos])
+			dst = append(dst, args[ref.Pos])
 		}
-		return words
+		return dst
 	}
 	if w.First == 0 {
-		return words
+		return dst
 	}
 	for i, last := w.First, w.LastIn(args); i <= last; i += w.Step {
-		words = append(words, args[i])
+		dst = append(dst, args[i])
 	}
-	return words
+	return dst
 }
 
-// LastIn is the position of the last of them in a call; it is below First if there is none.
-func (w *SlotWords) LastIn(args [][]byte) int {
+// LastIn returns the position of the last key or channel in args. It is less than First if there is
+// none.
+func (w *SlotArgs) LastIn(args [][]byte) int {
 	if w.Last < 0 {
 		return len(args) + w.Last
 	}

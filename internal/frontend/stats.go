@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// Stats is what INFO commandstats, INFO latencystats and LATENCY HISTOGRAM show of
-// a command. Times are execution times on the loop.
+// Stats holds per-command statistics for INFO commandstats, INFO latencystats and LATENCY HISTOGRAM.
+// Times measure execution on the event loop.
 type Stats struct {
 	Calls    uint64
-	Usec     uint64 // total
+	Usec     uint64 // total execution time in µs
 	Rejected uint64 // refused before running: arity, permissions, memory, …
 	Failed   uint64 // replied with an error while running
-	nsec     uint64 // what Usec rounds
+	nsec     uint64 // total execution time in ns
 	hist     *[histBuckets]uint32
 }
 
-// A latency lands in one of 16 linear parts of its power of two: the error is at
-// most 6 %. The first 16 buckets are single microsecond-256ths below 4 µs.
+// The latency histogram is log-linear: each power of two has 16 buckets, for an error of about 6% at
+// most. The first 16 buckets are 1 ns wide.
 const (
 	histShift   = 4
 	histBuckets = (64 - histShift) << histShift
 )
 
-// Record counts one run that took d.
+// Record counts one call that took d, and adds it to the histogram if track is set.
 func (s *Stats) Record(d time.Duration, track bool) {
 	s.Calls++
 	s.nsec += uint64(d)
@@ -37,7 +37,7 @@ func (s *Stats) Record(d time.Duration, track bool) {
 	s.hist[bucketOf(uint64(d))]++
 }
 
-// Reset forgets everything (CONFIG RESETSTAT).
+// Reset clears the statistics (CONFIG RESETSTAT).
 func (s *Stats) Reset() { *s = Stats{} }
 
 // bucketOf is the number of the bucket that ns belongs to.
@@ -61,7 +61,7 @@ func upperBound(i int) uint64 {
 // Tracked reports whether there are latencies to show.
 func (s *Stats) Tracked() bool { return s.hist != nil }
 
-// Percentile is the latency that p per cent of the runs did not exceed.
+// Percentile returns the p-th percentile latency, with p from 0 to 100.
 func (s *Stats) Percentile(p float64) time.Duration {
 	if s.hist == nil {
 		return 0
@@ -80,8 +80,8 @@ func (s *Stats) Percentile(p float64) time.Duration {
 	return 0
 }
 
-// Cumulative calls fn with (upper bound in µs, runs at or below it) for each power
-// of two of µs up to the first that holds all runs, leaving out those that add none.
+// Cumulative calls fn with the upper bound in µs and the cumulative call count of each non-empty
+// power-of-two bucket. It returns the number of such buckets.
 func (s *Stats) Cumulative(fn func(usec, count uint64)) (buckets int) {
 	if s.hist == nil {
 		return 0

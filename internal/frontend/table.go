@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Flags says what dispatch must know of a command before it runs.
+// Flags is a set of command flags, which the dispatcher checks before execution.
 type Flags uint32
 
 // The flags of commands.jsonl, in the order COMMAND INFO lists them.
@@ -24,7 +24,7 @@ const (
 	PubSub
 	NoScript
 	Blocking
-	Loading // may run while a data set is loaded
+	Loading // may run while the dataset is loading
 	Stale   // may run on a replica that lost its master
 	SkipMonitor
 	SkipSlowlog
@@ -44,8 +44,8 @@ const (
 
 type flagName struct{ data, wire string }
 
-// flagNames pairs the word in commands.jsonl with the word on the wire ("" for a
-// flag COMMAND INFO does not show).
+// flagNames maps each flag's name in commands.jsonl to its name in COMMAND INFO, which is empty for
+// hidden flags.
 var flagNames = [...]flagName{
 	{"WRITE", "write"}, {"READONLY", "readonly"}, {"DENYOOM", "denyoom"}, {"MODULE", "module"},
 	{"ADMIN", "admin"}, {"PUBSUB", "pubsub"}, {"NOSCRIPT", "noscript"}, {"BLOCKING", "blocking"},
@@ -56,18 +56,18 @@ var flagNames = [...]flagName{
 	{"NO_MULTI", "no_multi"}, {"ALLOW_BUSY", "allow_busy"}, {"TOUCHES_ARBITRARY_KEYS", ""},
 }
 
-// Spec describes a command, for both roles. All but Stats and Gone is constant.
+// Spec is a command's metadata. All fields except Stats and Gone are immutable.
 type Spec struct {
-	ID     int    // see [Role.ACL]; -1: Added
+	ID     int    // index in [Role.ACL]; -1 for a module command
 	Name   string // as in commands.jsonl: "CONFIG GET"
-	Full   string // as replies and statistics write it: "config|get"
-	Arity  int    // -n is at least n; a subcommand counts its container
+	Full   string // as in replies and statistics: "config|get"
+	Arity  int    // -n means at least n; includes command and subcommand names
 	Flags  Flags
 	Doc    *Doc
-	Script bool         // runs a script or function, which may say itself what it needs
-	Slots  SlotWords    // for cluster mode
-	Added  *acl.Command // of a command that was added: see [Table.Offer]
-	Gone   bool         // and taken away
+	Script bool         // runs a script or function, which may declare its own flags
+	Slots  SlotArgs     // for cluster mode
+	Added  *acl.Command // set for a module command; see [Table.Offer]
+	Gone   bool         // the module command has been unregistered
 	Stats  Stats
 }
 
@@ -76,7 +76,7 @@ func specOf(id int, d *Doc) Spec {
 	for _, word := range d.Flags {
 		s.Flags |= flagByName(word)
 	}
-	s.Slots = s.slotWords()
+	s.Slots = s.slotArgs()
 	s.Script = strings.HasPrefix(d.Name, "EVAL") || strings.HasPrefix(d.Name, "FCALL")
 	return s
 }
@@ -84,7 +84,7 @@ func specOf(id int, d *Doc) Spec {
 // Has reports whether any of the flags is set.
 func (s *Spec) Has(f Flags) bool { return s.Flags&f != 0 }
 
-// ArityOK reports whether a command of n words, its name included, may run.
+// ArityOK reports whether n arguments, including the command name, satisfy the arity.
 func (s *Spec) ArityOK(n int) bool {
 	if s.Arity >= 0 {
 		return n == s.Arity
@@ -92,11 +92,10 @@ func (s *Spec) ArityOK(n int) bool {
 	return n >= -s.Arity
 }
 
-// Group is the family, as in COMMAND DOCS.
+// Group returns the command's group, as in COMMAND DOCS.
 func (s *Spec) Group() string { return s.Doc.Group }
 
-// RunsSubscribed reports whether a client of RESP2 that listens to something may send the
-// command.
+// RunsSubscribed reports whether the command is allowed in RESP2 subscriber mode.
 func (s *Spec) RunsSubscribed() bool {
 	switch s.Name {
 	case "PING", "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE", "QUIT", "RESET":
@@ -105,54 +104,53 @@ func (s *Spec) RunsSubscribed() bool {
 	return false
 }
 
-// Row joins a command's name ("GET", or "CONFIG GET" for a subcommand) with what runs it: a
-// function of the role's own type.
+// Row is a command table entry. It binds a name ("GET", or "CONFIG GET" for a subcommand) to a handler,
+// whose type depends on the role.
 type Row[Run any] struct {
 	Name string
 	Run  Run
 }
 
-// Command is a row with its description.
+// Command is a handler together with its metadata.
 type Command[Run any] struct {
 	Spec
-	Run    Run // nil for a container, whose subcommands run
+	Run    Run // nil for a container that only has subcommands
 	Parent *Command[Run]
 	Subs   []*Command[Run] // in table order
 
-	owner string // who added it; "": the program
+	owner string // who registered it with Offer; empty if built in
 
-	runs bool                     // Run is not nil
-	subs map[string]*Command[Run] // by upper-case name
+	hasHandler bool                     // Run is not nil
+	subs       map[string]*Command[Run] // by upper-case name
 }
 
-// Table is every command that a process runs, found by name. Safe for concurrent reading,
-// Stats apart.
+// Table is the command table. It is safe for concurrent reads, except for Stats.
 type Table[Run any] struct {
-	byName map[string]*Command[Run]
-	first  map[string]*Command[Run] // by the names they had before [Table.Rename]; nil: byName
-	list   []*Command[Run]          // top level, sorted by name as commands.jsonl is
-	absent map[string]bool          // the commands of the role that have no row
+	byName         map[string]*Command[Run]
+	byOriginalName map[string]*Command[Run] // byName before [Table.Rename]; nil if nothing was renamed
+	list           []*Command[Run]          // top level, sorted by name as commands.jsonl is
+	unimplemented  map[string]bool          // commands with metadata but no handler
 }
 
-// NewTable joins families of rows with their descriptions. It panics on a row
-// that has none, and on a name that comes twice: both are our own mistakes.
+// NewTable joins handlers with the role's command metadata. It panics if a handler has no metadata or
+// is registered twice.
 func NewTable[Run any](role Role, families ...[]Row[Run]) *Table[Run] {
 	rows := make(map[string]Row[Run])
 	for _, family := range families {
 		for _, r := range family {
 			if _, dup := rows[r.Name]; dup {
-				panic("port: two rows for " + r.Name)
+				panic("frontend: duplicate handler for " + r.Name)
 			}
 			rows[r.Name] = r
 		}
 	}
-	t := &Table[Run]{byName: make(map[string]*Command[Run]), absent: make(map[string]bool)}
+	t := &Table[Run]{byName: make(map[string]*Command[Run]), unimplemented: make(map[string]bool)}
 	docs := role.Docs()
 	for i := range docs {
 		d := &docs[i]
 		r, runs := rows[d.Name]
 		delete(rows, d.Name)
-		c := &Command[Run]{Spec: specOf(i, d), Run: r.Run, runs: runs}
+		c := &Command[Run]{Spec: specOf(i, d), Run: r.Run, hasHandler: runs}
 		if parent, word, isSub := strings.Cut(d.Name, " "); !isSub {
 			t.byName[d.Name] = c
 			t.list = append(t.list, c)
@@ -162,7 +160,7 @@ func NewTable[Run any](role Role, families ...[]Row[Run]) *Table[Run] {
 	}
 	t.dropEmptyContainers()
 	for name := range rows {
-		panic("port: no description for " + name)
+		panic("frontend: no description for " + name)
 	}
 	return t
 }
@@ -176,12 +174,12 @@ func (c *Command[Run]) addSub(word string, sub *Command[Run]) {
 	c.Subs = append(c.Subs, sub)
 }
 
-// dropEmptyContainers forgets the commands that nothing runs.
+// dropEmptyContainers removes commands that have neither a handler nor subcommands.
 func (t *Table[Run]) dropEmptyContainers() {
 	for name, c := range t.byName {
-		if !c.runs && len(c.Subs) == 0 {
+		if !c.hasHandler && len(c.Subs) == 0 {
 			delete(t.byName, name)
-			t.absent[name] = true
+			t.unimplemented[name] = true
 		}
 	}
 	t.list = slices.DeleteFunc(t.list, func(c *Command[Run]) bool { return t.byName[c.Name] == nil })
@@ -193,7 +191,7 @@ func flagByName(word string) Flags {
 			return 1 << i
 		}
 	}
-	panic("port: unknown flag " + word)
+	panic("frontend: unknown flag " + word)
 }
 
 // FlagWords lists the flags as COMMAND INFO shows them.
@@ -210,11 +208,11 @@ func (s *Spec) FlagWords() []string {
 	return words
 }
 
-// maxName is longer than any command's name.
+// maxName is the maximum length of a command name.
 const maxName = 32
 
-// Lookup finds a command by its first word, in any case; nil if there is none. A
-// container is returned as such: see [Command.Sub].
+// Lookup returns the top-level command with the given name (case-insensitive), or nil. Use
+// [Command.Sub] to resolve subcommands.
 func (t *Table[Run]) Lookup(name []byte) *Command[Run] {
 	var buf [maxName]byte
 	if len(name) > maxName {
@@ -232,23 +230,23 @@ func tableKey(dst, name []byte) []byte {
 	return key
 }
 
-// Original is Lookup by the name a command had before it was renamed or taken away: what
-// an append-only file says.
+// Original is like Lookup, but also finds renamed and disabled commands by their original names, which
+// the AOF uses.
 func (t *Table[Run]) Original(name []byte) *Command[Run] {
-	if t.first == nil {
+	if t.byOriginalName == nil {
 		return t.Lookup(name)
 	}
 	var buf [maxName]byte
 	if len(name) > maxName {
 		return nil
 	}
-	if c := t.first[string(tableKey(buf[:0], name))]; c != nil {
+	if c := t.byOriginalName[string(tableKey(buf[:0], name))]; c != nil {
 		return c
 	}
 	return t.Lookup(name)
 }
 
-// Sub finds a container's subcommand, in any case; nil if there is none.
+// Sub returns the subcommand with the given name (case-insensitive), or nil.
 func (c *Command[Run]) Sub(name []byte) *Command[Run] {
 	var buf [maxName]byte
 	if len(name) > maxName {
@@ -257,8 +255,8 @@ func (c *Command[Run]) Sub(name []byte) *Command[Run] {
 	return c.subs[string(upper(buf[:0], name))]
 }
 
-// Find is the command that a request runs. With the error of Redis, it is the one that refuses,
-// or nil.
+// Find resolves args to a command or subcommand and checks its arity. Errors match Redis. On an arity
+// error it also returns the command.
 func (t *Table[Run]) Find(args [][]byte) (*Command[Run], error) {
 	c := t.Lookup(args[0])
 	if c == nil {
@@ -267,8 +265,7 @@ func (t *Table[Run]) Find(args [][]byte) (*Command[Run], error) {
 	return c.For(args)
 }
 
-// For is the command that a request with these words runs, given the one
-// that the first of them names: that one, or its subcommand. Errors are as those of Find.
+// For is like Find, for a caller that has already resolved args[0] to c.
 func (c *Command[Run]) For(args [][]byte) (*Command[Run], error) {
 	if len(c.Subs) > 0 && len(args) > 1 {
 		sub := c.Sub(args[1])
@@ -277,13 +274,14 @@ func (c *Command[Run]) For(args [][]byte) (*Command[Run], error) {
 		}
 		c = sub
 	}
-	if !c.runs || !c.ArityOK(len(args)) {
+	if !c.hasHandler || !c.ArityOK(len(args)) {
 		return c, resp.BadArity(c.Full)
 	}
 	return c, nil
 }
 
-// Named finds "get" and "config|get", in any case; nil if there is none.
+// Named looks up a case-insensitive full name such as "get" or "config|get". It returns nil if there is
+// no such command.
 func (t *Table[Run]) Named(name []byte) *Command[Run] {
 	top, sub, isSub := bytes.Cut(name, []byte("|"))
 	c := t.Lookup(top)
@@ -293,23 +291,23 @@ func (t *Table[Run]) Named(name []byte) *Command[Run] {
 	return c.Sub(sub)
 }
 
-// IsContainer reports whether the command only gathers subcommands.
+// IsContainer reports whether the command has subcommands.
 func (c *Command[Run]) IsContainer() bool { return len(c.Subs) > 0 }
 
-// Rename gives a command another name, or, with an empty one, takes it away. It is
-// for the time before the table is used. A command of Redis that we do not have is
-// away already: files that hide EVAL or BGREWRITEAOF are common.
+// Rename implements rename-command; an empty name disables the command. It must be called before the
+// table is in use. Renaming an unimplemented Redis command is a no-op, so existing configuration files
+// still load.
 func (t *Table[Run]) Rename(old, name string) error {
 	key := strings.ToUpper(old)
 	c := t.byName[key]
-	if c == nil && t.absent[key] {
+	if c == nil && t.unimplemented[key] {
 		return nil
 	}
 	if c == nil {
 		return errors.New("No such command in rename-command")
 	}
-	if t.first == nil {
-		t.first = maps.Clone(t.byName)
+	if t.byOriginalName == nil {
+		t.byOriginalName = maps.Clone(t.byName)
 	}
 	delete(t.byName, key)
 	if name == "" {

@@ -16,7 +16,7 @@ import (
 
 // Elsewhere names the places of such passwords: by "requirepass", "sentinel-pass", "cluster-secret", or
 // "auth-pass" and the name of a master.
-type Elsewhere map[string]passwords.Place
+type Elsewhere map[string]passwords.Source
 
 // NodePasswords are the passwords of data nodes from such places, by master. They take precedence over the
 // auth-pass that the sentinels have agreed on.
@@ -26,11 +26,11 @@ type NodePasswords map[string]string
 var errNoPlace = errors.New("it takes a file, or the name of a variable")
 
 // placeOf reads "-file" or "-env" of a directive's name.
-func placeOf(directive, value string) passwords.Place {
+func placeOf(directive, value string) passwords.Source {
 	if strings.HasSuffix(directive, "-env") {
-		return passwords.Place{Env: value}
+		return passwords.Source{Env: value}
 	}
-	return passwords.Place{File: value}
+	return passwords.Source{File: value}
 }
 
 // readElsewhere notes the place of a password, and reads it there.

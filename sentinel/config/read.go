@@ -223,7 +223,7 @@ func (c *Conf) readUsers() error {
 			return d.Errorf("Error in user declaration '%s': Duplicate user found. A user can only be defined once in config files", u.Name)
 		}
 		if us == nil {
-			us = acl.New(frontend.OfSentinel.ACL())
+			us = acl.New(frontend.RoleSentinel.ACL())
 			us.Configure(c.Config.ACLAllChannels, 0)
 		}
 		if err := us.SetLine(u); err != nil {

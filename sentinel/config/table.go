@@ -169,7 +169,7 @@ func confRow(d conf.Directive) (sentinelDirective, error) {
 		switch {
 		case n == row.args || n == row.short && n > 0:
 		case slices.Contains([]string{"auth-pass", "sentinel-pass", "cluster-secret"}, row.name):
-			return row, d.Errorf("%s; it is: sentinel %s %s", passwords.NotOne(n-row.args+1), row.name, row.syntax)
+			return row, d.Errorf("%s; it is: sentinel %s %s", passwords.ArityMessage(n-row.args+1), row.name, row.syntax)
 		default:
 			return row, d.Errorf("wrong number of arguments; it is: sentinel %s %s", row.name, row.syntax)
 		}

@@ -32,13 +32,13 @@ const (
 // ACLCommands returns the commands that ACL rules may name, including unimplemented ones.
 //
 // Deprecated: Send ACL CAT to a server.
-func ACLCommands() *acl.Commands { return frontend.OfServer.ACL() }
+func ACLCommands() *acl.Commands { return frontend.RoleServer.ACL() }
 
 // Names returns the names of those commands as ACL rules spell them, such as "config|get".
 //
 // Deprecated: Send COMMAND LIST to a server.
 func Names() (names []string) {
-	for _, d := range frontend.OfServer.Docs() {
+	for _, d := range frontend.RoleServer.Docs() {
 		names = append(names, strings.ToLower(strings.Replace(d.Name, " ", "|", 1)))
 	}
 	return names

@@ -9,11 +9,11 @@ type (
 	Table   = frontend.Table[func(*Ctx) error]
 	Flags   = frontend.Flags
 	Stats   = frontend.Stats
-	Added   = frontend.Added[func(*Ctx) error]
+	Added   = frontend.ModuleCommand[func(*Ctx) error]
 )
 
 // NewTable builds the command table by pairing each handler with its metadata; see [frontend.NewTable].
-func NewTable(families ...[]Row) *Table { return frontend.NewTable(frontend.OfServer, families...) }
+func NewTable(families ...[]Row) *Table { return frontend.NewTable(frontend.RoleServer, families...) }
 
 // Command flags that the server checks, re-exported from package frontend.
 const (

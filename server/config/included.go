@@ -43,7 +43,7 @@ func (c *Config) included() *included {
 
 // readUsers computes the canonical lines for in.users.
 func (in *included) readUsers() {
-	users := acl.New(frontend.OfServer.ACL())
+	users := acl.New(frontend.RoleServer.ACL())
 	users.Configure(in.onDisk.ACLPubsubDefault == "allchannels", 0)
 	users.SetPasswordAt(in.onDisk.PasswordAt("requirepass"), in.onDisk.RequirePass)
 	for _, line := range in.onDisk.Users {

@@ -14,7 +14,7 @@ import (
 // usersOf returns the ACL users that a server would create from c.
 func usersOf(t *testing.T, c *Config) *acl.Users {
 	t.Helper()
-	users, err := acl.NewFrom(frontend.OfServer.ACL(), acl.Setup{AllChannels: c.ACLPubsubDefault == "allchannels", Password: c.RequirePass, Lines: c.Users})
+	users, err := acl.NewFrom(frontend.RoleServer.ACL(), acl.Setup{AllChannels: c.ACLPubsubDefault == "allchannels", Password: c.RequirePass, Lines: c.Users})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -123,7 +123,7 @@ func unknownDirective(d conf.Directive, known []string) error {
 func (d *directive) lineArgs(args []string) ([]string, error) {
 	switch {
 	case len(args) != 1 && d.flags&sensitive != 0:
-		return nil, valueError(passwords.NotOne(len(args)))
+		return nil, valueError(passwords.ArityMessage(len(args)))
 	case len(args) != 1 && d.flags&multiArg == 0:
 		return nil, errArgCount
 	case len(args) == 1 && d.flags&multiArg != 0 && args[0] != "":

@@ -13,7 +13,7 @@ type secret struct {
 	name     string // name of the inline directive
 	pass     *string
 	previous *string // if not nil, receives the old password on a change
-	source   passwords.Place
+	source   passwords.Source
 }
 
 // password returns the entries for a password directive and its -file and -env variants. The variants
@@ -49,7 +49,7 @@ type passwordValue struct{ *secret }
 
 func (v passwordValue) set(args []string) error {
 	v.change(args[0])
-	v.source = passwords.Place{}
+	v.source = passwords.Source{}
 	return nil
 }
 
@@ -74,13 +74,13 @@ func (v passwordSourceValue) set(args []string) error {
 	if args[0] == "" {
 		return nil
 	}
-	source := passwords.Place{Env: args[0]}
+	source := passwords.Source{Env: args[0]}
 	if v.p == &v.source.File {
 		path, err := filepath.Abs(args[0]) // the server may chdir later
 		if err != nil {
 			return err
 		}
-		source = passwords.Place{File: path}
+		source = passwords.Source{File: path}
 	}
 	pass, err := source.Read()
 	if err != nil {
@@ -115,17 +115,17 @@ func (c *Config) externalPasswordHint(d *directive) string {
 
 // PasswordAt returns the file or environment variable that supplies the named password, or the zero
 // value if the password is inline.
-func (c *Config) PasswordAt(name string) passwords.Place {
+func (c *Config) PasswordAt(name string) passwords.Source {
 	for _, s := range c.secrets {
 		if s.name == name {
 			return s.source
 		}
 	}
-	return passwords.Place{}
+	return passwords.Source{}
 }
 
 // WatchPasswords registers the password files with w, keyed by directive name.
-func (c *Config) WatchPasswords(w *passwords.Watch) {
+func (c *Config) WatchPasswords(w *passwords.Watcher) {
 	for _, s := range c.secrets {
 		w.Add(s.name, s.source, *s.pass)
 	}

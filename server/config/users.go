@@ -10,7 +10,7 @@ import (
 // checkUser rejects ACL rules that Redis would reject at startup.
 func (c *Config) checkUser(u User) error {
 	if c.users == nil {
-		c.users = acl.New(frontend.OfServer.ACL())
+		c.users = acl.New(frontend.RoleServer.ACL())
 	}
 	return c.users.SetLine(u)
 }

@@ -148,7 +148,7 @@ func writeLibrary(o *resp.Writer, lib *script.Library, code bool) {
 			o.Null()
 		}
 		o.BulkString("flags")
-		frontend.WriteWords(o, f.Flags.Words())
+		frontend.WriteStatusSet(o, f.Flags.Words())
 	}
 	if code {
 		o.BulkString("library_code")

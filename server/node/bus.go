@@ -17,7 +17,7 @@ import (
 // bus holds the listeners, pending dials and buffers of the cluster bus.
 type bus struct {
 	listeners *frontend.Listeners                  // nil if the bus is not listening
-	addrs     frontend.Place                       // addresses that the listeners are bound to
+	addrs     frontend.ListenConfig                // addresses that the listeners are bound to
 	external  bool                                 // the listeners were passed to Listen instead of opened from the configuration
 	serving   bool                                 // the dataset is loaded
 	dials     map[*cluster.Link]context.CancelFunc // dials in progress
@@ -41,8 +41,8 @@ type bus struct {
 func (n *Node) Listen(listeners []net.Listener) error {
 	n.bus.external = listeners != nil
 	l := frontend.NewListeners(n.log)
-	l.Greet = n.host.Greet
-	l.Arrive = func(nc net.Conn) {
+	l.TLSHandshake = n.host.Greet
+	l.OnAccept = func(nc net.Conn) {
 		if !n.loop.Post(func() { n.accept(nc) }) {
 			nc.Close()
 		}
@@ -59,8 +59,8 @@ func (n *Node) Listen(listeners []net.Listener) error {
 }
 
 // busAddrs returns the configured listen addresses of the cluster bus.
-func (n *Node) busAddrs() frontend.Place {
-	addrs := frontend.Place{Bind: n.cfg.Bind, Backlog: n.cfg.TCPBacklog, Kind: "cluster"}
+func (n *Node) busAddrs() frontend.ListenConfig {
+	addrs := frontend.ListenConfig{Bind: n.cfg.Bind, Backlog: n.cfg.TCPBacklog, Kind: "cluster"}
 	if n.cfg.TLS.Cluster {
 		addrs.TLSPort = n.busPort()
 	} else {
@@ -77,7 +77,7 @@ func (n *Node) rebindBus() {
 	}
 	rebind := !slices.Equal(addrs.Bind, n.bus.addrs.Bind)
 	n.bus.addrs = addrs
-	if err := n.bus.listeners.Move(n.loop.Context(), addrs, rebind); err != nil {
+	if err := n.bus.listeners.Reconfigure(n.loop.Context(), addrs, rebind); err != nil {
 		n.log.Warn().Err(err).Msg("Cannot rebind the cluster bus. Other nodes cannot connect to this node")
 	}
 }

@@ -26,17 +26,17 @@ func TestRead(t *testing.T) {
 	for text, want := range map[string]string{
 		"secret": "secret", "secret\n": "secret", " two words \n\n": "two words", "\x00\xff\r\n": "\x00\xff",
 		"\xef\xbb\xbfsecret\r\n": "secret", "\xff\xfes\x00\xfc\x00\r\x00\n\x00": "sü", "two\nlines\t\n": "two\nlines",
-		strings.Repeat("x", mostBytes) + "\n": strings.Repeat("x", mostBytes),
+		strings.Repeat("x", maxBytes) + "\n": strings.Repeat("x", maxBytes),
 	} {
 		write(t, path, text)
-		if got, err := (Place{File: path}).Read(); got != want || err != nil {
+		if got, err := (Source{File: path}).Read(); got != want || err != nil {
 			t.Errorf("%.20q: %.20q, %v", text, got, err)
 		}
 	}
-	for _, text := range []string{"", "\n", " \r\n", "\xef\xbb\xbf", strings.Repeat("x", mostBytes+1)} {
+	for _, text := range []string{"", "\n", " \r\n", "\xef\xbb\xbf", strings.Repeat("x", maxBytes+1)} {
 		write(t, path, text)
-		if got, err := (Place{File: path}).Read(); err == nil {
-			t.Errorf("%.20q is taken as %.20q", text, got)
+		if got, err := (Source{File: path}).Read(); err == nil {
+			t.Errorf("%.20q was accepted as %.20q", text, got)
 		}
 	}
 	write(t, path, "secret")
@@ -44,7 +44,7 @@ func TestRead(t *testing.T) {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := (Place{File: path}).Read(); (err != nil && strings.Contains(err.Error(), "can read it")) != open {
+		if _, err := (Source{File: path}).Read(); (err != nil && strings.Contains(err.Error(), "can read it")) != open {
 			t.Errorf("mode %o: %v", mode, err)
 		}
 	}
@@ -53,23 +53,23 @@ func TestRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{dir, pipe, "/dev/zero", filepath.Join(dir, "none")} {
-		if _, err := (Place{File: path}).Read(); err == nil || !strings.Contains(err.Error(), path) {
+		if _, err := (Source{File: path}).Read(); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 	t.Setenv("VEDETTE_TEST_PASS", "from outside\n")
-	if got, err := (Place{Env: "VEDETTE_TEST_PASS"}).Read(); got != "from outside" || err != nil {
+	if got, err := (Source{Env: "VEDETTE_TEST_PASS"}).Read(); got != "from outside" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
-	if _, err := (Place{Env: "VEDETTE_TEST_NONE"}).Read(); err == nil {
-		t.Error("a variable that is not there is a password")
+	if _, err := (Source{Env: "VEDETTE_TEST_NONE"}).Read(); err == nil {
+		t.Error("an unset variable was accepted")
 	}
 }
 
-// A secret that is mounted read-only, as containers have it, may be readable for everybody.
+// A world-readable password file is accepted on a read-only mount, as in containers.
 func TestReadOnlyMount(t *testing.T) {
-	if path := os.Getenv("VEDETTE_TEST_MOUNTED"); path != "" { // within the namespace
-		if got, err := (Place{File: path}).Read(); got != "secret" || err != nil {
+	if path := os.Getenv("VEDETTE_TEST_MOUNTED"); path != "" { // child process in the mount namespace
+		if got, err := (Source{File: path}).Read(); got != "secret" || err != nil {
 			t.Errorf("%q, %v", got, err)
 		}
 		return
@@ -87,41 +87,41 @@ func TestReadOnlyMount(t *testing.T) {
 	if errors.As(err, &ended) && ended.ExitCode() == 1 && bytes.Contains(out, []byte("FAIL")) {
 		t.Errorf("%s", out)
 	} else if err != nil {
-		t.Skipf("nothing can be mounted here: %v", err)
+		t.Skipf("cannot create a bind mount: %v", err)
 	}
 }
 
-// A new password is told once, and a file that is away or empty for a moment changes
-// nothing. The log never has a password.
+// A changed password is reported once, and a temporarily missing or empty file is ignored. Passwords
+// never appear in the log.
 func TestWatch(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pass")
 	var out bytes.Buffer
 	log := zerolog.New(&out)
-	var w Watch
-	w.Add("requirepass", Place{File: path}, "marker-one")
-	w.Add("masterauth", Place{Env: "X"}, "x")
-	look := func(want string) {
+	var w Watcher
+	w.Add("requirepass", Source{File: path}, "marker-one")
+	w.Add("masterauth", Source{Env: "X"}, "x")
+	poll := func(want string) {
 		t.Helper()
 		if got := w.Look(&log); len(got) > 1 || got["requirepass"] != want {
 			t.Errorf("%v, want %q", got, want)
 		}
 	}
-	look("")
-	look("")
+	poll("")
+	poll("")
 	if n := strings.Count(out.String(), "cannot be used"); n != 1 {
-		t.Errorf("the missing file is told %d times", n)
+		t.Errorf("missing file logged %d times, want 1", n)
 	}
 	write(t, path, "marker-one\n")
-	look("")
+	poll("")
 	write(t, path, "")
-	look("")
+	poll("")
 	write(t, path, "marker-two\n")
-	look("marker-two")
-	look("")
+	poll("marker-two")
+	poll("")
 	if strings.Contains(out.String(), "marker") {
 		t.Errorf("the log has a password: %s", &out)
 	}
-	w.Add("requirepass", Place{}, "")
+	w.Add("requirepass", Source{}, "")
 	write(t, path, "marker-three")
-	look("")
+	poll("")
 }

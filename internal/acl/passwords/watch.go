@@ -7,62 +7,62 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Watch notices that passwords in files have changed. Safe for concurrent use.
-type Watch struct {
-	mu     sync.Mutex // guards what follows, never held while a file is read
-	places map[string]*watched
+// Watcher detects changes to password files. It is safe for concurrent use.
+type Watcher struct {
+	mu    sync.Mutex // guards what follows, never held while a file is read
+	files map[string]*watchedFile
 }
 
-type watched struct {
-	place  Place
-	pass   string
-	failed string // why it could not be read, as it was said last
+type watchedFile struct {
+	source    Source
+	pass      string
+	lastError string // last read error logged
 }
 
-// Add has a file watched under a name, such as that of a directive; pass is what was read of
-// it. The environment of a process does not change, and a zero Place is not watched.
-func (w *Watch) Add(name string, p Place, pass string) {
+// Add watches p under name, typically a directive; pass is its current password. If p is not a file,
+// Add only removes the previous watch.
+func (w *Watcher) Add(name string, p Source, pass string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.places == nil {
-		w.places = map[string]*watched{}
+	if w.files == nil {
+		w.files = map[string]*watchedFile{}
 	}
-	delete(w.places, name)
+	delete(w.files, name)
 	if p.File != "" {
-		w.places[name] = &watched{place: p, pass: pass}
+		w.files[name] = &watchedFile{source: p, pass: pass}
 	}
 }
 
-// Any reports whether there is a file to look at.
-func (w *Watch) Any() bool {
+// Any reports whether any file is being watched.
+func (w *Watcher) Any() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.places) > 0
+	return len(w.files) > 0
 }
 
-// Look reads all files, and returns by name the passwords that are new. One that cannot be
-// read stays what it was, and log is told once. To be called by one goroutine at a time.
-func (w *Watch) Look(log *zerolog.Logger) (changed map[string]string) {
+// Poll rereads all files and returns the changed passwords by name. If a file is unreadable, the old
+// password is kept and the error is logged once. Calls must not overlap.
+func (w *Watcher) Look(log *zerolog.Logger) (changed map[string]string) {
 	w.mu.Lock()
-	places := maps.Clone(w.places)
+	files := maps.Clone(w.files)
 	w.mu.Unlock()
-	for name, at := range places {
-		pass, err := at.place.Read()
+	for name, at := range files {
+		pass, err := at.source.Read()
 		if err != nil {
-			if at.failed != err.Error() {
-				at.failed = err.Error()
-				log.Warn().Err(err).Str("directive", name).Msg("the file of a password cannot be used: the old password stays")
+			if at.lastError != err.Error() {
+				at.lastError = err.Error()
+				log.Warn().Err(err).Str("directive", name).Msg("password file cannot be used; keeping the old password")
 			}
 			continue
 		}
-		at.failed = ""
+		at.lastError = ""
 		if pass != at.pass {
 			at.pass = pass
 			if changed == nil {
 				changed = map[string]string{}
 			}
 			changed[name] = pass
-			log.Info().Str("directive", name).Str("path", at.place.File).Msg("a password changed in its file")
+			log.Info().Str("directive", name).Str("path", at.source.File).Msg("password file changed")
 		}
 	}
 	return changed

@@ -1,6 +1,5 @@
-// Package tracking has the options of CLIENT TRACKING and CLIENT CACHING, and the answers to
-// both, for data servers and sentinels. It knows no keys: the server tells clients what
-// has changed.
+// Package tracking parses and validates the options of CLIENT TRACKING and CLIENT CACHING, for data
+// servers and sentinels. The server itself tracks keys and sends invalidations.
 //
 // Source: https://redis.io/docs/latest/develop/reference/client-side-caching/
 package tracking
@@ -12,28 +11,28 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Mode is how a client tracks. The zero value is off. A Mode does not change, but for its
-// last two fields: CLIENT TRACKING makes another one.
+// Mode holds a client's tracking options. The zero value is off. Only Caching and Broken are mutable;
+// CLIENT TRACKING creates a new Mode.
 type Mode struct {
 	On       bool
-	BCast    bool     // the client hears of all keys with one of its Prefixes
-	OptIn    bool     // it caches only what CLIENT CACHING YES announces
-	OptOut   bool     // it caches all but what CLIENT CACHING NO announces
-	NoLoop   bool     // it is not told what it changes itself
-	Redirect int64    // the id of the client that is told instead; 0: none
-	Prefixes []string // sorted; with BCast only, then at least one, which may be ""
+	BCast    bool     // send invalidations for all keys that match Prefixes
+	OptIn    bool     // track only after CLIENT CACHING YES
+	OptOut   bool     // track except after CLIENT CACHING NO
+	NoLoop   bool     // no invalidations for the client's own writes
+	Redirect int64    // ID of the client that receives the invalidations, or 0
+	Prefixes []string // sorted; non-empty exactly if BCast is set; "" matches all keys
 
-	Caching bool // CLIENT CACHING was said of the next command
-	Broken  bool // the client of Redirect is gone
+	Caching bool // CLIENT CACHING applies to the next command
+	Broken  bool // the Redirect client has disconnected
 }
 
-// Bounds of the prefixes of one client, which each new one is compared with.
+// Per-client prefix limits. They bound the cost of the pairwise overlap check.
 const (
-	prefixesMax    = 1024
-	prefixBytesMax = 64 << 10
+	maxPrefixes    = 1024
+	maxPrefixBytes = 64 << 10
 )
 
-// Redir is the client redirected to as replies show it: -1 if tracking is off.
+// Redir returns the redirect client ID as shown in replies, or -1 if tracking is off.
 func (m *Mode) Redir() int64 {
 	if !m.On {
 		return -1
@@ -41,8 +40,8 @@ func (m *Mode) Redir() int64 {
 	return m.Redirect
 }
 
-// Next is the mode that CLIENT TRACKING asks for with these arguments: on or off, and the
-// options. exists says whether there is a client of an id.
+// Next returns the mode that results from CLIENT TRACKING with args: ON or OFF, followed by options.
+// exists reports whether a client ID exists.
 func (m *Mode) Next(args [][]byte, exists func(id int64) bool) (Mode, error) {
 	next, err := parse(args[1:], exists)
 	switch {
@@ -53,7 +52,7 @@ func (m *Mode) Next(args [][]byte, exists func(id int64) bool) (Mode, error) {
 	case !resp.Is(args[0], "on"):
 		return Mode{}, resp.ErrSyntax
 	}
-	if err := next.follows(m); err != nil {
+	if err := next.validate(m); err != nil {
 		return Mode{}, err
 	}
 	if next.BCast && len(next.Prefixes) == 0 {
@@ -106,8 +105,8 @@ func redirectTo(already int64, arg []byte, exists func(id int64) bool) (int64, e
 	return id, nil
 }
 
-// follows checks that the options fit together, and the mode that is on.
-func (m *Mode) follows(old *Mode) error {
+// validate checks that m's options are compatible with each other and with the current mode, old.
+func (m *Mode) validate(old *Mode) error {
 	switch {
 	case len(m.Prefixes) > 0 && !m.BCast:
 		return resp.Errorf("ERR PREFIX option requires BCAST mode to be enabled")
@@ -122,13 +121,13 @@ func (m *Mode) follows(old *Mode) error {
 		return resp.Errorf("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, " +
 			"and then re-enabling it with a different mode.")
 	}
-	return m.collides(old)
+	return m.checkPrefixes(old)
 }
 
-// collides refuses prefixes of which one begins with another, and too many.
-func (m *Mode) collides(old *Mode) error {
-	if all := slices.Concat(m.Prefixes, old.Prefixes); len(all) > prefixesMax || len(strings.Join(all, "")) > prefixBytesMax {
-		return resp.Errorf("ERR too many prefixes: a client may have %d, of %d bytes together", prefixesMax, prefixBytesMax)
+// checkPrefixes rejects prefixes that overlap or exceed the limits.
+func (m *Mode) checkPrefixes(old *Mode) error {
+	if all := slices.Concat(m.Prefixes, old.Prefixes); len(all) > maxPrefixes || len(strings.Join(all, "")) > maxPrefixBytes {
+		return resp.Errorf("ERR too many prefixes: the limit per client is %d, totaling %d bytes", maxPrefixes, maxPrefixBytes)
 	}
 	for i, p := range m.Prefixes {
 		for _, q := range old.Prefixes {
@@ -149,7 +148,7 @@ func (m *Mode) collides(old *Mode) error {
 
 func overlap(p, q string) bool { return strings.HasPrefix(p, q) || strings.HasPrefix(q, p) }
 
-// SetCaching is CLIENT CACHING yes|no.
+// SetCaching implements CLIENT CACHING YES|NO.
 func (m *Mode) SetCaching(arg []byte) error {
 	if !m.OptIn && !m.OptOut {
 		return resp.Errorf("ERR CLIENT CACHING can be called only when the client is in tracking mode " +
@@ -171,12 +170,12 @@ func (m *Mode) SetCaching(arg []byte) error {
 	return nil
 }
 
-// Remembers reports whether the client may cache what the command that runs reads.
-func (m *Mode) Remembers() bool {
+// TracksReads reports whether the keys read by the current command must be tracked.
+func (m *Mode) TracksReads() bool {
 	return m.On && !m.BCast && !(m.OptIn && !m.Caching) && !(m.OptOut && m.Caching)
 }
 
-// WriteInfo answers CLIENT TRACKINGINFO.
+// WriteInfo writes the CLIENT TRACKINGINFO reply.
 func (m *Mode) WriteInfo(w *resp.Writer) {
 	w.Map(3)
 	w.BulkString("flags")

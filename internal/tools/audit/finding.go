@@ -207,12 +207,12 @@ func (f file) secret(name string) string {
 // resolvePassword returns the password for a directive with the given suffix: "", "-file" or "-env".
 // Read errors are ignored, because the loader reports them.
 func resolvePassword(suffix, value string) string {
-	source := passwords.Place{File: value}
+	source := passwords.Source{File: value}
 	switch suffix {
 	case "":
 		return value
 	case "-env":
-		source = passwords.Place{Env: value}
+		source = passwords.Source{Env: value}
 	}
 	pass, _ := source.Read()
 	return pass

@@ -23,7 +23,7 @@ func checkMasteruserACL(f file) []Finding {
 			s.Lines = append(s.Lines, acl.Line{Name: l.Args[0], Rules: l.Args[1:]})
 		}
 	}
-	table := frontend.OfServer.ACL()
+	table := frontend.RoleServer.ACL()
 	users, err := acl.NewFrom(table, s)
 	if err != nil || s.File == "" && len(s.Lines) == 0 { // reported by the loader, or users are defined elsewhere
 		return nil

@@ -83,7 +83,7 @@ func Check(ctx context.Context, e Endpoint, o CheckOptions) (*Report, error) {
 	steps := []step{{"commands", c.checkCommands}, {"modules", c.checkModules}, {"directives", c.checkDirectives},
 		{"users", c.checkUsers}, {"functions", c.checkFunctions}, {"indexes", c.checkIndexes}, {"keys", c.checkKeys}}
 	if s.mode() == "sentinel" {
-		c.role, steps = frontend.OfSentinel, []step{{"users", c.checkUsers}, {"sentinel", c.checkSentinel}}
+		c.role, steps = frontend.RoleSentinel, []step{{"users", c.checkUsers}, {"sentinel", c.checkSentinel}}
 	}
 	for _, d := range c.role.Docs() {
 		c.commands[commandName(d)] = d

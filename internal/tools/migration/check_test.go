@@ -182,7 +182,7 @@ func TestTargetsAgreeWithServers(t *testing.T) {
 			target, _ := ParseTarget(product)
 			unlisted := []string{"dir", "port", "bind", "dynamic-hz", "io-threads-do-reads"} // not recorded, or deprecated there
 			modules := since{"8.0", ""}
-			for _, d := range frontend.OfServer.Docs() {
+			for _, d := range frontend.RoleServer.Docs() {
 				if s := commandSince(d); !strings.Contains(d.Name, ".") && target.has(s) != slices.Contains(commands, commandName(d)) {
 					t.Errorf("%s: %s", d.Name, s)
 				}

@@ -4,29 +4,29 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Said is what a client has told about itself, and how it wants to be treated.
-type Said struct {
+// ClientAttrs holds the connection attributes that a client sets with CLIENT subcommands.
+type ClientAttrs struct {
 	Name, LibName, LibVer string
 	NoEvict               bool
 	Redirect              bool // CLIENT CAPA redirect
 	Reply                 Reply
 }
 
-// Reply is what CLIENT REPLY asked for.
+// Reply is the CLIENT REPLY mode.
 type Reply int
 
-// The answers of a client are wanted, or not, or the next one is not.
+// CLIENT REPLY modes.
 const (
 	ReplyOn       Reply = iota
-	ReplyOff            // for good
-	ReplySkipNext       // not to the next command
-	ReplySkip           // not to this command
+	ReplyOff            // suppress all replies
+	ReplySkipNext       // suppress the next command's reply
+	ReplySkip           // suppress the current command's reply
 )
 
-// Silent reports whether the command that runs gets no reply.
+// Silent reports whether the current command's reply is suppressed.
 func (r Reply) Silent() bool { return r == ReplyOff || r == ReplySkip }
 
-// Next returns the value that holds for the next command.
+// Next returns the mode for the next command.
 func (r Reply) Next() Reply {
 	switch r {
 	case ReplySkipNext:
@@ -37,36 +37,36 @@ func (r Reply) Next() Reply {
 	return r
 }
 
-// Reset is RESET. The library of a client is the same afterwards, and CLIENT REPLY SKIP holds for
-// RESET, too.
-func (s *Said) Reset() {
+// Reset applies RESET. It keeps the library name and version, and a preceding CLIENT REPLY SKIP still
+// suppresses RESET's reply.
+func (s *ClientAttrs) Reset() {
 	s.Name, s.NoEvict = "", false
 	if s.Reply != ReplySkip {
 		s.Reply = ReplyOn
 	}
 }
 
-// SaidCommand is a subcommand of CLIENT about the client that sends it.
-type SaidCommand struct {
+// ClientAttrCommand is a CLIENT subcommand that uses only the caller's ClientAttrs.
+type ClientAttrCommand struct {
 	Name string
-	Run  func(s *Said, o *resp.Writer, args [][]byte) error
+	Run  func(s *ClientAttrs, o *resp.Writer, args [][]byte) error
 }
 
-// SaidCommands are those that either role has.
+// ClientAttrCommands returns the subcommands common to data servers and sentinels.
 //
 // Source: https://redis.io/docs/latest/commands/?group=connection
-func SaidCommands() []SaidCommand {
-	return []SaidCommand{
-		{"CLIENT GETNAME", (*Said).getName},
-		{"CLIENT SETNAME", (*Said).setName},
-		{"CLIENT SETINFO", (*Said).setInfo},
-		{"CLIENT REPLY", (*Said).setReply},
-		{"CLIENT NO-EVICT", func(s *Said, o *resp.Writer, args [][]byte) error { return OnOff(&s.NoEvict, o, args[2]) }},
+func ClientAttrCommands() []ClientAttrCommand {
+	return []ClientAttrCommand{
+		{"CLIENT GETNAME", (*ClientAttrs).getName},
+		{"CLIENT SETNAME", (*ClientAttrs).setName},
+		{"CLIENT SETINFO", (*ClientAttrs).setInfo},
+		{"CLIENT REPLY", (*ClientAttrs).setReply},
+		{"CLIENT NO-EVICT", func(s *ClientAttrs, o *resp.Writer, args [][]byte) error { return OnOff(&s.NoEvict, o, args[2]) }},
 	}
 }
 
 // CLIENT GETNAME
-func (s *Said) getName(o *resp.Writer, _ [][]byte) error {
+func (s *ClientAttrs) getName(o *resp.Writer, _ [][]byte) error {
 	if s.Name == "" {
 		o.Null()
 		return nil
@@ -76,7 +76,7 @@ func (s *Said) getName(o *resp.Writer, _ [][]byte) error {
 }
 
 // CLIENT SETNAME name
-func (s *Said) setName(o *resp.Writer, args [][]byte) error {
+func (s *ClientAttrs) setName(o *resp.Writer, args [][]byte) error {
 	if err := resp.CheckClientName("Client names", args[2]); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (s *Said) setName(o *resp.Writer, args [][]byte) error {
 }
 
 // CLIENT SETINFO LIB-NAME name | LIB-VER version
-func (s *Said) setInfo(o *resp.Writer, args [][]byte) error {
+func (s *ClientAttrs) setInfo(o *resp.Writer, args [][]byte) error {
 	field, word := &s.LibName, "lib-name"
 	switch {
 	case resp.Is(args[2], "LIB-NAME"):
@@ -104,7 +104,7 @@ func (s *Said) setInfo(o *resp.Writer, args [][]byte) error {
 }
 
 // Capa is CLIENT CAPA capability [capability ...]. Unknown capabilities are ignored.
-func (s *Said) Capa(o *resp.Writer, args [][]byte) {
+func (s *ClientAttrs) Capa(o *resp.Writer, args [][]byte) {
 	for _, word := range args[2:] {
 		s.Redirect = s.Redirect || resp.Is(word, "REDIRECT")
 	}
@@ -112,7 +112,7 @@ func (s *Said) Capa(o *resp.Writer, args [][]byte) {
 }
 
 // CLIENT REPLY ON | OFF | SKIP
-func (s *Said) setReply(o *resp.Writer, args [][]byte) error {
+func (s *ClientAttrs) setReply(o *resp.Writer, args [][]byte) error {
 	switch {
 	case resp.Is(args[2], "ON"):
 		s.Reply = ReplyOn
@@ -129,7 +129,7 @@ func (s *Said) setReply(o *resp.Writer, args [][]byte) error {
 	return nil
 }
 
-// OnOff sets field as the argument says, ON or OFF, and answers OK.
+// OnOff parses ON or OFF into field and replies OK.
 func OnOff(field *bool, o *resp.Writer, arg []byte) error {
 	if !resp.Is(arg, "ON") && !resp.Is(arg, "OFF") {
 		return resp.ErrSyntax
@@ -139,9 +139,9 @@ func OnOff(field *bool, o *resp.Writer, arg []byte) error {
 	return nil
 }
 
-// Hello is what HELLO asks for.
+// Hello holds the parsed arguments of HELLO.
 type Hello struct {
-	Proto      int    // 2 or 3; 0: as it is
+	Proto      int    // 2 or 3; 0 keeps the current version
 	User, Pass []byte // nil: no AUTH
 	Name       []byte // nil: no SETNAME
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Added is a command that comes while the table is used: code that clients brought runs it.
-type Added[Run any] struct {
+// ModuleCommand is a command registered at run time and implemented by user-supplied code.
+type ModuleCommand[Run any] struct {
 	Doc *Doc
 	Run Run
 }
 
-// Offer makes these the commands of an owner, in the place of those it had; none takes them away.
-// Statistics stay with the name. After an error, which is meant for a client, nothing has changed.
-func (t *Table[Run]) Offer(owner string, all []Added[Run]) error {
+// Offer replaces the commands registered by owner; an empty list unregisters them. A replaced command
+// keeps its statistics. On failure the table is unchanged, and the error is suitable as a reply.
+func (t *Table[Run]) Offer(owner string, all []ModuleCommand[Run]) error {
 	fresh := make(map[string]*Command[Run], len(all))
 	for _, a := range all {
 		if err := a.Doc.Check(); err != nil {
@@ -28,7 +28,7 @@ func (t *Table[Run]) Offer(owner string, all []Added[Run]) error {
 		if fresh[key] != nil || t.taken(key, owner) {
 			return resp.Errorf("ERR Command '%s' already exists", a.Doc.Name)
 		}
-		fresh[key] = &Command[Run]{Spec: specOfAdded(a.Doc), Run: a.Run, runs: true, owner: owner}
+		fresh[key] = &Command[Run]{Spec: moduleSpec(a.Doc), Run: a.Run, hasHandler: true, owner: owner}
 	}
 	t.list = slices.DeleteFunc(slices.Clone(t.list), func(c *Command[Run]) bool { return c.owner != "" && c.owner == owner })
 	for key, c := range t.byName {
@@ -36,8 +36,8 @@ func (t *Table[Run]) Offer(owner string, all []Added[Run]) error {
 			continue
 		}
 		c.Gone = true
-		if now := fresh[key]; now != nil {
-			now.Stats = c.Stats
+		if replacement := fresh[key]; replacement != nil {
+			replacement.Stats = c.Stats
 		}
 		delete(t.byName, key)
 	}
@@ -47,15 +47,15 @@ func (t *Table[Run]) Offer(owner string, all []Added[Run]) error {
 	return nil
 }
 
-// Taken reports whether an owner may not offer a command of that name, in any case.
+// Taken reports whether name (case-insensitive) belongs to a built-in command or to a different owner.
 func (t *Table[Run]) Taken(name, owner string) bool { return t.taken(strings.ToUpper(name), owner) }
 
 func (t *Table[Run]) taken(key, owner string) bool {
 	c := t.byName[key]
-	return c != nil && c.owner != owner || t.first[key] != nil || t.absent[key]
+	return c != nil && c.owner != owner || t.byOriginalName[key] != nil || t.unimplemented[key]
 }
 
-// AddedACL describes the commands that were added to package acl.
+// AddedACL returns the ACL metadata of all module commands.
 func (t *Table[Run]) AddedACL() (list []*acl.Command) {
 	for _, c := range t.list {
 		if c.Added != nil {
@@ -65,10 +65,10 @@ func (t *Table[Run]) AddedACL() (list []*acl.Command) {
 	return list
 }
 
-func specOfAdded(d *Doc) Spec {
+func moduleSpec(d *Doc) Spec {
 	s := specOf(-1, d)
 	s.Flags |= Module
-	s.Script = false // whatever its name begins with
+	s.Script = false // even if the name starts with EVAL or FCALL
 	s.Added = &acl.Command{Name: s.Full}
 	for _, word := range s.Categories() {
 		s.Added.Categories = append(s.Added.Categories, strings.TrimPrefix(word, "@"))
@@ -76,8 +76,8 @@ func specOfAdded(d *Doc) Spec {
 	return s
 }
 
-// ReadDoc reads the description of a command that is to be added: a line in the form of
-// commands.jsonl, where a summary may stand, too.
+// ReadDoc parses and validates the metadata of a module command: one line in the format of
+// commands.jsonl, with an optional "summary" field.
 func ReadDoc(line []byte) (*Doc, error) {
 	d := struct {
 		Doc
@@ -90,45 +90,46 @@ func ReadDoc(line []byte) (*Doc, error) {
 	return &d.Doc, d.Check()
 }
 
-// addable are the flags that a command may have that is added.
-const addable = Write | ReadOnly | DenyOOM | Admin | NoScript | Blocking | Stale | SkipMonitor | SkipSlowlog | Fast |
+// allowedModuleFlags are the flags that a module command may declare.
+const allowedModuleFlags = Write | ReadOnly | DenyOOM | Admin | NoScript | Blocking | Stale | SkipMonitor | SkipSlowlog | Fast |
 	NoMandatoryKeys | TouchesArbitraryKeys
 
-// mostWords is more than a command has words.
-const mostWords = 1 << 20
+// maxArgs bounds the argument positions in a key specification.
+const maxArgs = 1 << 20
 
-// Check finds what would make the description of an added command harmful: the server trusts its own.
+// Check validates the metadata of a module command. Built-in metadata is trusted and not checked.
 func (d *Doc) Check() error {
-	wrong := func(what string) error { return resp.Errorf("ERR Command '%.128s': %s", d.Name, what) }
+	invalid := func(what string) error { return resp.Errorf("ERR Command '%.128s': %s", d.Name, what) }
 	if family, rest, ok := strings.Cut(d.Name, "."); !ok || family == "" || rest == "" || len(d.Name) > maxName ||
 		strings.Trim(strings.ToLower(d.Name), "abcdefghijklmnopqrstuvwxyz0123456789_-.") != "" {
-		return wrong("its name must be like family.command, of at most 32 letters, digits, '_', '-' and '.'")
+		return invalid("its name must be like family.command, of at most 32 letters, digits, '_', '-' and '.'")
 	}
 	if d.Arity == 0 {
-		return wrong("its arity is missing")
+		return invalid("its arity is missing")
 	}
 	for _, word := range d.Flags {
-		if i := slices.IndexFunc(flagNames[:], func(n flagName) bool { return n.data == word }); i < 0 || addable&(1<<i) == 0 {
-			return wrong("unknown flag " + word)
+		if i := slices.IndexFunc(flagNames[:], func(n flagName) bool { return n.data == word }); i < 0 || allowedModuleFlags&(1<<i) == 0 {
+			return invalid("unknown flag " + word)
 		}
 	}
 	for _, word := range d.ACL {
 		if !slices.Contains(acl.Categories(), strings.ToLower(word)) {
-			return wrong("unknown category " + word)
+			return invalid("unknown category " + word)
 		}
 	}
 	for i := range d.KeySpecs {
-		if !d.KeySpecs[i].sound() {
-			return wrong("a specification of keys is not valid")
+		if !d.KeySpecs[i].valid() {
+			return invalid("invalid key specification")
 		}
 	}
 	return nil
 }
 
-// sound reports whether a specification says one thing only, about words that there may be.
-func (k *KeySpec) sound() bool {
+// valid reports whether k has exactly one begin_search and one find_keys method, with positions in
+// range.
+func (k *KeySpec) valid() bool {
 	within := func(from int, all ...int) bool {
-		return !slices.ContainsFunc(all, func(n int) bool { return n < from || n > mostWords })
+		return !slices.ContainsFunc(all, func(n int) bool { return n < from || n > maxArgs })
 	}
 	begin, find := k.Begin, k.Find
 	switch {
@@ -145,7 +146,7 @@ func (k *KeySpec) sound() bool {
 	}
 	switch {
 	case find.Range != nil && find.KeyNum == nil && find.Unknown == nil:
-		return within(1, find.Range.Step) && within(0, find.Range.Limit) && within(-mostWords, find.Range.LastKey)
+		return within(1, find.Range.Step) && within(0, find.Range.Limit) && within(-maxArgs, find.Range.LastKey)
 	case find.Range == nil && find.KeyNum != nil && find.Unknown == nil:
 		return within(1, find.KeyNum.Step) && within(0, find.KeyNum.KeyNumIdx, find.KeyNum.FirstKey)
 	}

@@ -2,9 +2,9 @@ package acl
 
 import "testing"
 
-// Rules decide about commands that come after them; files may name such a command, and SETUSER only
-// one that is there.
-func TestAddedCommands(t *testing.T) {
+// Rules apply to module commands registered later. A configuration file may refer to an unloaded
+// command, but ACL SETUSER may not.
+func TestModuleCommands(t *testing.T) {
 	table := NewCommands([]Command{{Name: "get", Categories: []string{"read"}}})
 	us := New(table)
 	hit := &Command{Name: "limiter.hit", Categories: []string{"write", "slow"}}
@@ -16,13 +16,13 @@ func TestAddedCommands(t *testing.T) {
 		return us.Get(name).Check(&r).Reason == Allowed
 	}
 	if _, err := us.Set("u", []string{"on", "+limiter.hit"}); err == nil {
-		t.Error("a command that is not there is accepted")
+		t.Error("SETUSER accepted an unloaded command")
 	}
 	if err := us.SetLine(Line{"early", []string{"on", "-@all", "+limiter.hit"}}); err != nil {
 		t.Error(err)
 	}
 	if err := us.SetLine(Line{"typo", []string{"on", "-@all", "+gte"}}); err == nil {
-		t.Error("a command without a '.' cannot come")
+		t.Error("an unknown command without a '.' was accepted")
 	}
 	for name, rules := range map[string][]string{
 		"all": {"+@all"}, "writer": {"+@write"}, "without": {"+@all", "-@write"}, "again": {"+@all", "-@write", "+limiter.hit"},
@@ -39,15 +39,15 @@ func TestAddedCommands(t *testing.T) {
 		}
 	}
 	if !may("part", "LOGIN") {
-		t.Error("the first argument that is allowed is denied")
+		t.Error("an allowed first argument was denied")
 	}
 	if names, _ := table.In("write"); len(names) > 0 {
-		t.Error("another server has the command, too")
+		t.Error("the module command leaked into the shared table")
 	}
 	if names, _ := us.table.In("write"); len(names) != 1 {
 		t.Errorf("@write has %v", names)
 	}
 	if _, err := us.Set("u", []string{"on", "+limiter.hit", "-limiter.hit|a"}); err == nil {
-		t.Error("a part can be taken away")
+		t.Error("a negative first-argument rule was accepted")
 	}
 }

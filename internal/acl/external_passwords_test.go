@@ -12,9 +12,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// A user's password may stand in a file, which is read again. What is written of the user
-// names the file and has no hash. A client cannot have a file read.
-func TestPasswordInAFile(t *testing.T) {
+// A password file is reread on Refresh, and is saved as a path rather than a hash. ACL SETUSER rejects
+// passfile and passenv.
+func TestPasswordFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "my pass")
 	write := func(pass string) {
 		t.Helper()
@@ -53,7 +53,7 @@ func TestPasswordInAFile(t *testing.T) {
 	e := &Env{Users: us, User: us.Default(), Out: &resp.Writer{}, Now: time.Now()}
 	for _, rule := range []string{"passfile=" + path, "passenv=HOME"} {
 		err := e.setUser([][]byte{[]byte("ACL"), []byte("SETUSER"), []byte("a"), []byte(rule)})
-		if err == nil || !strings.Contains(err.Error(), errPlace.Error()) {
+		if err == nil || !strings.Contains(err.Error(), errExternalPassword.Error()) {
 			t.Errorf("SETUSER %s: %v", rule, err)
 		}
 	}
