@@ -1,5 +1,4 @@
-// Package commanddocs writes the reply to COMMAND DOCS: what is known of commands and
-// their arguments. It knows no command.
+// Package commanddocs encodes the COMMAND DOCS reply from metadata supplied by the caller.
 //
 // Source: https://redis.io/docs/latest/commands/command-docs/
 package commanddocs
@@ -11,18 +10,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Doc describes one command. What is empty is left out of the reply.
+// Doc describes one command. Empty fields are omitted from the reply.
 type Doc struct {
-	Name            string          // as replies write it: "config|get"
+	Name            string          // full name, such as "config|get"
 	Summary         string          // one sentence
-	Since           string          // the version that brought it
+	Since           string          // version that introduced the command
 	Group           string          // words joined by _ or -
 	Complexity      string          // in big O notation
-	Module          string          // that brought it
-	DeprecatedSince string          // the version that replaced it
+	Module          string          // providing module, if any
+	DeprecatedSince string          // version that deprecated the command
 	ReplacedBy      string          // Markdown
-	History         [][2]string     // versions, and what each brought
-	Arguments       json.RawMessage // a list of arguments in the form of Redis's source
+	History         [][2]string     // pairs of version and change
+	Arguments       json.RawMessage // in the format of Redis's command JSON files
 	Subs            []Doc
 }
 
@@ -120,7 +119,7 @@ func (a *argument) flags() []string {
 	return words
 }
 
-// pendingMap writes a map whose length is known only at its end.
+// pendingMap collects the entries of a RESP map, whose length must be written first.
 type pendingMap []func(*resp.Writer)
 
 func (m *pendingMap) add(name string, write func(*resp.Writer)) {
