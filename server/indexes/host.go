@@ -63,6 +63,15 @@ func (standaloneHost) Room() int64                                   { return ma
 func (standaloneHost) IdleOnShards(string, func(time.Duration)) bool { return false }
 func (standaloneHost) Finally(_ *command.Ctx, do func())             { do() }
 
+// InSlices runs the command without yielding, so that Finally never has to wait.
+func (h standaloneHost) InSlices(ctx *command.Ctx, step func(more func() bool) bool, reply func() error) {
+	for !step(func() bool { return true }) {
+	}
+	if err := reply(); err != nil {
+		ctx.Out.Error(err.Error())
+	}
+}
+
 func completeHost(h Host) fullHost {
 	if full, ok := h.(fullHost); ok {
 		return full
