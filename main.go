@@ -1,4 +1,4 @@
-// Vedette is a Redis-compatible data server and a Sentinel with a quorum.
+// Vedette is a Redis-compatible data server and a Raft-based Sentinel.
 package main
 
 import (
@@ -12,21 +12,20 @@ import (
 )
 
 func main() {
-	title := proctitle.Take() // before anything keeps an argument
+	title := proctitle.Take() // must run before any code retains a string from os.Args
 	ctx, stop := signalContext()
 	status := cli.Run(ctx, os.Args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Title: title.Set})
 	stop()
 	os.Exit(status)
 }
 
-// signalContext ends with the first SIGTERM or SIGINT, whose [cli.Signal] is its
-// cause. A SIGINT after that does not wait for the orderly end; any other, or one that
-// comes when the end was called off, asks for it again. Signals that mean something to
-// other programs, or that a broken pipe raises, are ignored.
+// signalContext returns a context that the first SIGTERM or SIGINT cancels, with a [cli.Signal] as its
+// cause. A SIGINT during the graceful shutdown exits immediately. Another SIGTERM, or either signal
+// after an aborted shutdown, requests the shutdown again. SIGHUP, SIGPIPE and SIGUSR1 are ignored.
 func signalContext() (context.Context, func()) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR1)
 	ctx, cancel := context.WithCancelCause(context.Background())
-	got := make(chan os.Signal, 2) // one to end, one to insist
+	got := make(chan os.Signal, 2) // the shutdown request and a forced exit
 	signal.Notify(got, syscall.SIGTERM, syscall.SIGINT)
 	later := cli.NewLater()
 	go func() {
