@@ -6,28 +6,28 @@ import (
 	"time"
 )
 
-// All data servers of a set without persistence crash together, and come back as containers do:
-// each follows the master that the sentinels name, the master included. It is a master again, and
-// the others follow it.
-func TestAllComeBackEmpty(t *testing.T) {
+// All data servers of a replica set without persistence crash together. As in a container deployment,
+// each restarts as a replica of the master that the sentinels report, including that master itself. The
+// sentinels must restore a master with the others replicating from it.
+func TestAllServersRestartEmpty(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette, vedette)
 	s.addSentinels(vedette, 3)
-	s.store(s.data[0], "before")
+	s.writeKeys(s.data[0], "before")
 	for _, p := range s.data {
 		p.Kill()
 	}
 	for _, p := range s.data {
-		p.Args = append(p.Args, "--replicaof", "127.0.0.1", strconv.Itoa(s.first))
+		p.Args = append(p.Args, "--replicaof", "127.0.0.1", strconv.Itoa(s.firstPort))
 		p.start()
 	}
 	began := time.Now()
 	eventually(t, func() error {
-		master, err := s.agreed()
+		master, err := s.agreedMaster()
 		if err != nil {
 			return err
 		}
-		return s.followed(master)
+		return s.checkTopology(master)
 	})
-	t.Logf("one set again after %v", time.Since(began).Round(time.Millisecond))
+	t.Logf("replica set recovered after %v", time.Since(began).Round(time.Millisecond))
 }

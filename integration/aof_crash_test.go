@@ -13,18 +13,18 @@ import (
 	"time"
 )
 
-var crashes = flag.Int("crashes", 12, "how often TestKilledAtAnyInstant kills the server")
+var crashes = flag.Int("crashes", 12, "number of times TestKilledAtAnyInstant kills the server")
 
-// crashWriter sets two keys to the same number in a transaction, to the next one when that
-// has been acknowledged.
+// crashWriter writes a counter to two keys in one transaction, and increments the counter after each
+// acknowledgment.
 type crashWriter struct {
-	name    string
-	found   int         // by the start of this life
-	acked   int         // acknowledged
-	ackedAt []time.Time // of found+1, found+2 …
+	name      string
+	recovered int         // value loaded at the last restart
+	acked     int         // last acknowledged value
+	ackedAt   []time.Time // acknowledgment times of recovered+1, recovered+2, ...
 }
 
-// write goes on until the server is gone.
+// write sends transactions until the connection fails.
 func (w *crashWriter) write(addr string) {
 	w.ackedAt = w.ackedAt[:0]
 	c, err := net.Dial("tcp", addr)
@@ -51,28 +51,28 @@ func (w *crashWriter) write(addr string) {
 	}
 }
 
-// sure is what must be there after a kill at killed: all that was acknowledged, but with
-// another policy than always what came in the last second.
-func (w *crashWriter) sure(always bool, killed time.Time) int {
+// minDurable returns the lowest counter value allowed after a crash at time killed. With appendfsync
+// always, no acknowledged write may be lost. Other policies may lose the last second.
+func (w *crashWriter) minDurable(always bool, killed time.Time) int {
 	n := w.acked
-	for !always && n > w.found && killed.Sub(w.ackedAt[n-w.found-1]) <= time.Second {
+	for !always && n > w.recovered && killed.Sub(w.ackedAt[n-w.recovered-1]) <= time.Second {
 		n--
 	}
 	return n
 }
 
-// A server is killed at random instants, while clients write and files are rewritten and
-// saved. Each start finds what the policy promises, and transactions whole.
+// The server is killed at random times during writes, AOF rewrites and RDB saves. After each restart,
+// the data must meet the appendfsync guarantee and contain no partial transaction.
 func TestKilledAtAnyInstant(t *testing.T) {
 	t.Parallel()
-	r := rand.New(rand.NewPCG(drawSeed(t), 5))
+	r := rand.New(rand.NewPCG(testSeed(t), 5))
 	s := startVedette(t, "--appendonly", "yes", "--auto-aof-rewrite-min-size", "100kb")
 	writers := make([]*crashWriter, 5)
 	for i := range writers {
 		writers[i] = &crashWriter{name: strconv.Itoa(i)}
 	}
 	lost := make(map[string]int)
-	for life := range *crashes {
+	for round := range *crashes {
 		policy := []string{"always", "everysec", "no"}[r.IntN(3)]
 		p := dial(t, s)
 		p.do("CONFIG", "SET", "appendfsync", policy)
@@ -98,17 +98,17 @@ func TestKilledAtAnyInstant(t *testing.T) {
 		for _, w := range writers {
 			a, b := p.do("GET", "a:"+w.name).text, p.do("GET", "b:"+w.name).text
 			n, _ := strconv.Atoi(a)
-			n = max(n, 0) // -1: there is no such key, since nothing was written before the kill
-			if sure := w.sure(policy == "always", killed); a != b || n < sure || n > w.acked+1 {
-				t.Fatalf("life %d, appendfsync %s, %s: writer %s has %q and %q, %d were acknowledged, %d must be there\n%s",
-					life, policy, during, w.name, a, b, w.acked, sure, s.out)
+			n = max(n, 0) // a null reply parses as -1: nothing was written before the kill
+			if durable := w.minDurable(policy == "always", killed); a != b || n < durable || n > w.acked+1 {
+				t.Fatalf("round %d, appendfsync %s, %s: writer %s has %q and %q; %d acknowledged, want at least %d\n%s",
+					round, policy, during, w.name, a, b, w.acked, durable, s.out)
 			}
 			lost[policy] += max(w.acked-n, 0)
-			w.found, w.acked = n, n
+			w.recovered, w.acked = n, n
 		}
 		if log := s.out.String(); strings.Contains(log, "# ") && strings.Contains(log, "panic") {
 			t.Fatal(log)
 		}
 	}
-	t.Logf("%d kills; acknowledged and lost, by policy: %v", *crashes, lost)
+	t.Logf("%d kills; acknowledged writes lost, by policy: %v", *crashes, lost)
 }

@@ -13,35 +13,35 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// A folder with an append-only file goes from Redis to us and back, again and again, with
-// values of every kind and both forms of the base: digests stay what they were.
+// Redis and Vedette take turns loading and extending the same AOF directory, with every data type and
+// both base file formats. The dataset digest must survive each switch.
 func TestAppendOnlyFilesAreInterchangeable(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	for _, preamble := range []string{"yes", "no"} {
 		t.Run("aof-use-rdb-preamble "+preamble, func(t *testing.T) {
 			g := &generator{r: rand.New(rand.NewPCG(seed, 4))}
 			dir, want := t.TempDir(), ""
-			for i, make := range []string{"vedette", "redis", "vedette", "redis", "vedette"} {
-				s := everyStart()[make](t, "--dir", dir, "--appendonly", "yes", "--aof-use-rdb-preamble", preamble)
+			for i, impl := range []string{"vedette", "redis", "vedette", "redis", "vedette"} {
+				s := serverStarters()[impl](t, "--dir", dir, "--appendonly", "yes", "--aof-use-rdb-preamble", preamble)
 				p := dial(t, s)
 				if got := p.do("DEBUG", "DIGEST").text; want != "" && got != want {
-					t.Fatalf("%s number %d finds %s, want %s", make, i, got, want)
+					t.Fatalf("%s, start %d: digest %s, want %s", impl, i, got, want)
 				}
 				if i == 0 {
-					fillEveryKind(p)
+					fillAllTypes(p)
 				}
 				g.send(p, 300)
 				p.do("BGREWRITEAOF")
-				changeEveryKind(p)
+				modifyAllTypes(p)
 				g.send(p, 300)
-				rewritten(t, p)
+				awaitAOFRewrite(t, p)
 				want = p.do("DEBUG", "DIGEST").text
 				if got := p.do("DEBUG", "LOADAOF").text; got != "OK" {
 					t.Fatalf("DEBUG LOADAOF: %s", got)
 				}
 				if got := p.do("DEBUG", "DIGEST").text; got != want {
-					t.Fatalf("%s number %d: %s after DEBUG LOADAOF, want %s", make, i, got, want)
+					t.Fatalf("%s number %d: %s after DEBUG LOADAOF, want %s", impl, i, got, want)
 				}
 				p.send("SHUTDOWN")
 				<-s.Done()
@@ -50,8 +50,8 @@ func TestAppendOnlyFilesAreInterchangeable(t *testing.T) {
 	}
 }
 
-// rewritten waits for the end of a rewrite.
-func rewritten(t *testing.T, p *peer) {
+// awaitAOFRewrite waits for the AOF rewrite to finish and checks that it succeeded.
+func awaitAOFRewrite(t *testing.T, p *peer) {
 	t.Helper()
 	eventually(t, func() error {
 		if p.info("persistence", "aof_rewrite_in_progress")+p.info("persistence", "aof_rewrite_scheduled") != "00" {
@@ -64,18 +64,18 @@ func rewritten(t *testing.T, p *peer) {
 	}
 }
 
-// What lies in a folder when `appendonly yes` finds it is not passed over: a single file of
-// Redis 6, or an RDB file.
-func TestAppendOnlyTakesWhatIsThere(t *testing.T) {
+// A server started with `appendonly yes` loads an existing RDB file or Redis 6 single-file AOF instead
+// of ignoring it.
+func TestAppendOnlyLoadsExistingFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	p := dial(t, startVedette(t, "--dir", dir))
-	fillEveryKind(p)
+	fillAllTypes(p)
 	want := p.do("DEBUG", "DIGEST").text
 	p.send("SHUTDOWN", "SAVE")
-	finds := func(dir string) {
+	checkLoads := func(dir string) {
 		t.Helper()
-		for range 2 { // and finds it again after a crash
+		for range 2 { // the second start follows a crash
 			s := startVedette(t, "--dir", dir, "--appendonly", "yes")
 			if got := dial(t, s).do("DEBUG", "DIGEST").text; got != want {
 				t.Errorf("%s, want %s", got, want)
@@ -83,7 +83,7 @@ func TestAppendOnlyTakesWhatIsThere(t *testing.T) {
 			s.Kill()
 		}
 	}
-	finds(dir)
+	checkLoads(dir)
 	base, err := os.ReadFile(filepath.Join(dir, "appendonlydir", "appendonly.aof.1.base.rdb"))
 	if err != nil {
 		t.Fatal(err)
@@ -93,14 +93,14 @@ func TestAppendOnlyTakesWhatIsThere(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(old, "appendonly.aof"), append(base, tail...), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	finds(old)
+	checkLoads(old)
 	if got := dial(t, startRedis(t, "--dir", old, "--appendonly", "yes")).do("DEBUG", "DIGEST").text; got != want {
-		t.Errorf("Redis finds %s, want %s", got, want)
+		t.Errorf("digest in Redis = %s, want %s", got, want)
 	}
 }
 
-// The file can be switched on and off while clients write: nothing is missing from the
-// moment CONFIG SET has made a whole file of.
+// The AOF can be enabled and disabled while clients write. Once the rewrite triggered by CONFIG SET
+// completes, the AOF contains every write.
 func TestAppendOnlyAtRunTime(t *testing.T) {
 	t.Parallel()
 	s := startVedette(t)
@@ -122,33 +122,33 @@ func TestAppendOnlyAtRunTime(t *testing.T) {
 	}()
 	for range 3 {
 		p.do("CONFIG", "SET", "appendonly", "yes")
-		rewritten(t, p)
+		awaitAOFRewrite(t, p)
 		p.do("CONFIG", "SET", "appendonly", "no")
 	}
 	p.do("CONFIG", "SET", "appendonly", "yes")
-	rewritten(t, p)
+	awaitAOFRewrite(t, p)
 	close(stop)
 	n := <-done
 	p.do("CONFIG", "SET", "appendfsync", "always")
 	p.do("SET", "last", "1")
 	s.Kill()
-	for make, start := range everyStart() {
+	for impl, start := range serverStarters() {
 		q := dial(t, start(t, "--dir", s.Dir, "--appendonly", "yes"))
 		got := q.do("LRANGE", "numbers", "0", "-1").strings()
 		for i, v := range got {
 			if v != strconv.Itoa(i) {
-				t.Fatalf("%s: number %d is %s", make, i, v)
+				t.Fatalf("%s: number %d is %s", impl, i, v)
 			}
 		}
 		if size := q.do("DBSIZE").raw; len(got) != n || size != ":20002\r\n" {
-			t.Errorf("%s finds %d numbers of %d, and %q keys", make, len(got), n, size)
+			t.Errorf("%s loaded %d of %d elements and %q keys", impl, len(got), n, size)
 		}
 		q.send("SHUTDOWN")
 	}
 }
 
-// startsNot starts a server that must refuse its files, and returns its log.
-func startsNot(t *testing.T, dir string, args ...string) string {
+// expectStartupFailure starts a server that must reject its files and exit. It returns the log output.
+func expectStartupFailure(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	p := &process{t: t, name: "vedette", Process: child.Process{Port: freePort(t), Dir: dir, Program: vedette}}
 	p.Args = append([]string{"--port", strconv.Itoa(p.Port), "--dir", dir, "--save", "", "--appendonly", "yes"}, args...)
@@ -156,8 +156,8 @@ func startsNot(t *testing.T, dir string, args ...string) string {
 	t.Cleanup(p.Kill)
 	select {
 	case <-p.Done():
-	case <-time.After(patience):
-		t.Fatalf("it started:\n%s", p.out)
+	case <-time.After(waitTimeout):
+		t.Fatalf("the server did not exit:\n%s", p.out)
 	}
 	if p.State().ExitCode() != 1 {
 		t.Errorf("exit status %d", p.State().ExitCode())
@@ -165,8 +165,8 @@ func startsNot(t *testing.T, dir string, args ...string) string {
 	return p.out.String()
 }
 
-// Files that cannot be used end the start with the file, the place and the reason, and
-// stay as they are.
+// A corrupt or missing AOF file aborts startup with an error that gives the file, offset and reason.
+// The files are left unmodified.
 func TestBadAppendOnlyFiles(t *testing.T) {
 	t.Parallel()
 	good := t.TempDir()
@@ -174,12 +174,12 @@ func TestBadAppendOnlyFiles(t *testing.T) {
 	p := dial(t, s)
 	p.do("SET", "a", "1")
 	p.do("BGREWRITEAOF")
-	rewritten(t, p)
+	awaitAOFRewrite(t, p)
 	p.do("SET", "b", "2")
 	p.send("SHUTDOWN")
 	<-s.Done()
-	const folder = "appendonlydir/"
-	const incr, base, manifest = folder + "appendonly.aof.2.incr.aof", folder + "appendonly.aof.2.base.rdb", folder + "appendonly.aof.manifest"
+	const aofDir = "appendonlydir/"
+	const incr, base, manifest = aofDir + "appendonly.aof.2.incr.aof", aofDir + "appendonly.aof.2.base.rdb", aofDir + "appendonly.aof.manifest"
 	for _, c := range []struct {
 		name  string
 		file  string
@@ -191,13 +191,13 @@ func TestBadAppendOnlyFiles(t *testing.T) {
 			says: []string{incr, "at offset 0", "Bad file format"}},
 		{name: "unknown command", file: incr, spoil: func(b []byte) []byte { return append(b, "*1\r\n$4\r\nPONG\r\n"...) },
 			says: []string{incr, "at offset 50", "Unknown command", "PONG"}},
-		{name: "cut off, not allowed", file: incr, spoil: func(b []byte) []byte { return b[:len(b)-1] },
+		{name: "truncated, aof-load-truncated no", file: incr, spoil: func(b []byte) []byte { return b[:len(b)-1] },
 			says: []string{incr, "at offset 23", "aof-load-truncated"}, args: []string{"--aof-load-truncated", "no"}},
-		{name: "base cut off", file: base, spoil: func(b []byte) []byte { return b[:len(b)-9] }, says: []string{base, "offset"}},
+		{name: "truncated base", file: base, spoil: func(b []byte) []byte { return b[:len(b)-9] }, says: []string{base, "offset"}},
 		{name: "base of a newer version", file: base, spoil: func(b []byte) []byte { return append([]byte("REDIS0099"), b[9:]...) },
 			says: []string{base, "0099"}},
 		{name: "no base", file: base, spoil: func([]byte) []byte { return nil }, says: []string{base, "no such file"}},
-		{name: "no increment", file: incr, spoil: func([]byte) []byte { return nil }, says: []string{incr, "no such file"}},
+		{name: "no incremental file", file: incr, spoil: func([]byte) []byte { return nil }, says: []string{incr, "no such file"}},
 		{name: "no manifest", file: manifest, spoil: func([]byte) []byte { return nil }, says: []string{"appendonlydir", "manifest"}},
 		{name: "bad manifest", file: manifest, spoil: func(b []byte) []byte { return append(b, "foo bar\n"...) }, says: []string{manifest, "line 3", "foo bar"}},
 	} {
@@ -219,22 +219,22 @@ func TestBadAppendOnlyFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			before := snapshotOf(t, dir)
-			log := startsNot(t, dir, c.args...)
+			before := dirContents(t, dir)
+			log := expectStartupFailure(t, dir, c.args...)
 			for _, want := range c.says {
 				if !strings.Contains(log, want) {
 					t.Errorf("the log lacks %q:\n%s", want, log)
 				}
 			}
-			if after := snapshotOf(t, dir); after != before {
+			if after := dirContents(t, dir); after != before {
 				t.Errorf("the files have changed:\n%s\nwere\n%s", after, before)
 			}
 		})
 	}
 }
 
-// snapshotOf is the names and contents of all files of a folder.
-func snapshotOf(t *testing.T, dir string) string {
+// dirContents returns the names and contents of all files under dir.
+func dirContents(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
 	err := filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
@@ -251,9 +251,9 @@ func snapshotOf(t *testing.T, dir string) string {
 	return b.String()
 }
 
-// Writes that come with a script that does not end are answered nevertheless, and none is lost
-// when the server is killed then. Those that come after it hear that the server is busy.
-func TestAnsweredBehindABusyScript(t *testing.T) {
+// Writes that execute just before an endless script, in the same batch, are still acknowledged and
+// survive a crash. Writes after the script get a BUSY error.
+func TestWritesAcknowledgedDuringBusyScript(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"always", "no", "no, after a pause"} {
 		t.Run(name, func(t *testing.T) {
@@ -264,31 +264,31 @@ func TestAnsweredBehindABusyScript(t *testing.T) {
 			for range 12 {
 				writers = append(writers, dial(t, s))
 			}
-			runs := dial(t, s)
+			scriptConn := dial(t, s)
 			if paused {
-				runs.do("CLIENT", "PAUSE", "300", "WRITE")
+				scriptConn.do("CLIENT", "PAUSE", "300", "WRITE")
 			}
-			s.signal(syscall.SIGSTOP) // so that they come together
+			s.signal(syscall.SIGSTOP) // so the server reads all requests in one batch
 			for i, w := range writers {
 				if i == len(writers)*3/4 {
-					runs.send("EVAL", "while true do end", "0")
+					scriptConn.send("EVAL", "while true do end", "0")
 				}
 				w.send("SET", "key"+strconv.Itoa(i), "1")
 			}
 			s.signal(syscall.SIGCONT)
-			answers := make([]reply, len(writers))
+			replies := make([]reply, len(writers))
 			for i, w := range writers {
 				var err error
-				if answers[i], err = w.read(); err != nil || answers[i].text != "OK" && answers[i].text != busyScript {
-					t.Errorf("writer %d hears %q, %v", i, answers[i].raw, err)
+				if replies[i], err = w.read(); err != nil || replies[i].text != "OK" && replies[i].text != busyScript {
+					t.Errorf("writer %d got %q, %v", i, replies[i].raw, err)
 				}
 			}
 			s.Kill()
 			s.restart()
-			reads := dial(t, s)
-			for i, a := range answers {
-				if is := reads.do("GET", "key"+strconv.Itoa(i)); (is.text == "1") != (a.text == "OK") {
-					t.Errorf("writer %d was told %q, and after the restart there is %q", i, a.raw, is.raw)
+			reader := dial(t, s)
+			for i, a := range replies {
+				if got := reader.do("GET", "key"+strconv.Itoa(i)); (got.text == "1") != (a.text == "OK") {
+					t.Errorf("writer %d got %q, but after the restart GET returns %q", i, a.raw, got.raw)
 				}
 			}
 		})

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// tool runs a program on a copy of a folder and returns what it says and its exit status.
-func tool(t *testing.T, dir, stdin, bin string, args ...string) (out string, status int) {
+// runIn runs bin in dir and returns its combined output and exit status.
+func runIn(t *testing.T, dir, stdin, bin string, args ...string) (out string, status int) {
 	t.Helper()
 	cmd := exec.Command(bin, args...)
 	cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
@@ -22,8 +22,8 @@ func tool(t *testing.T, dir, stdin, bin string, args ...string) (out string, sta
 	return string(b), cmd.ProcessState.ExitCode()
 }
 
-// copyOf is a folder with the same files.
-func copyOf(t *testing.T, dir string) string {
+// copyDir returns a temporary copy of dir.
+func copyDir(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
 	if err := os.CopyFS(to, os.DirFS(dir)); err != nil {
@@ -32,8 +32,8 @@ func copyOf(t *testing.T, dir string) string {
 	return to
 }
 
-// Called as redis-check-aof and redis-check-rdb we come to the same result as those, whatever
-// is wrong with a file, and leave the same after --fix.
+// When invoked as redis-check-aof or redis-check-rdb, Vedette reports the same result as the Redis tool
+// for each kind of corruption, and --fix produces the same file.
 func TestChecksAgreeWithRedis(t *testing.T) {
 	t.Parallel()
 	theirs := map[string]string{"redis-check-aof": need(t, "redis-check-aof"), "redis-check-rdb": need(t, "redis-check-rdb")}
@@ -45,9 +45,9 @@ func TestChecksAgreeWithRedis(t *testing.T) {
 	}
 	s := startVedette(t, "--appendonly", "yes", "--aof-timestamp-enabled", "yes")
 	p := dial(t, s)
-	fillEveryKind(p)
+	fillAllTypes(p)
 	p.do("BGREWRITEAOF")
-	rewritten(t, p)
+	awaitAOFRewrite(t, p)
 	for _, line := range []string{"SET a 1", "MULTI", "INCR a", "INCR a", "EXEC", "SELECT 3", "RPUSH l a b c"} {
 		p.do(strings.Fields(line)...)
 	}
@@ -60,10 +60,10 @@ func TestChecksAgreeWithRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	analyzed := regexp.MustCompile(`(?m)^(AOF analyzed: .* diff=\d+|.*AOF.* is (not )?valid.*|.* is empty|.*[Cc]hecksum.*|Cannot open.*|\[info\].*)$`)
-	line := regexp.MustCompile(`ok_up_to_line=\d+, `) // theirs is where they stopped reading
+	line := regexp.MustCompile(`ok_up_to_line=\d+, `) // Redis reports the line where it stopped reading
 	check := func(what, file string, change func([]byte) []byte, name string, args ...string) {
 		t.Helper()
-		a, b := copyOf(t, good), copyOf(t, good)
+		a, b := copyDir(t, good), copyDir(t, good)
 		old, err := os.ReadFile(filepath.Join(good, file))
 		if err != nil {
 			t.Fatal(err)
@@ -73,8 +73,8 @@ func TestChecksAgreeWithRedis(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		ours, status := tool(t, a, "y\n", filepath.Join(links, name), args...)
-		want, wantStatus := tool(t, b, "y\n", theirs[name], args...)
+		ours, status := runIn(t, a, "y\n", filepath.Join(links, name), args...)
+		want, wantStatus := runIn(t, b, "y\n", theirs[name], args...)
 		ours, want = line.ReplaceAllString(ours, ""), line.ReplaceAllString(want, "")
 		got, wanted := analyzed.FindAllString(ours, -1), analyzed.FindAllString(want, -1)
 		if status != wantStatus || strings.Join(got, "\n") != strings.Join(wanted, "\n") {
@@ -90,9 +90,9 @@ func TestChecksAgreeWithRedis(t *testing.T) {
 	check("sound", base, same, "redis-check-rdb", base)
 	for cut := 1; cut < len(text); cut += 11 {
 		if left := string(text[:len(text)-cut]); strings.HasPrefix(left[strings.LastIndex(left, "\n")+1:], "#") {
-			continue // Redis takes half a remark for a whole one, and writes on behind it
+			continue // Redis accepts a truncated annotation as complete and appends after it
 		}
-		check(fmt.Sprint("without the last ", cut), incr, func(b []byte) []byte { return b[:len(b)-cut] }, "redis-check-aof", "--fix", manifest)
+		check(fmt.Sprint("truncated by ", cut), incr, func(b []byte) []byte { return b[:len(b)-cut] }, "redis-check-aof", "--fix", manifest)
 	}
 	check("garbage", incr, func(b []byte) []byte { return append(b, "garbage"...) }, "redis-check-aof", manifest)
 	check("garbage", incr, func(b []byte) []byte { return append(b, "garbage"...) }, "redis-check-aof", incr)
@@ -101,23 +101,24 @@ func TestChecksAgreeWithRedis(t *testing.T) {
 	check("no argument", incr, same, "redis-check-aof")
 	check("empty", incr, func([]byte) []byte { return nil }, "redis-check-aof", manifest)
 	check("without a checksum", base, func(b []byte) []byte { return append(b[:len(b)-8], make([]byte, 8)...) }, "redis-check-rdb", base)
-	check("not there", incr, same, "redis-check-aof", "nowhere")
-	if _, status := tool(t, good, "", filepath.Join(links, "redis-check-rdb"), "nowhere"); status != 1 {
-		t.Errorf("a file that is not there: status %d", status)
+	check("missing file", incr, same, "redis-check-aof", "nowhere")
+	if _, status := runIn(t, good, "", filepath.Join(links, "redis-check-rdb"), "nowhere"); status != 1 {
+		t.Errorf("missing file: status %d", status)
 	}
 }
 
-// vedette rdb tells what a file holds, and check-aof --fix keeps what it cuts off.
+// vedette rdb reports the contents of an RDB file, and check-aof --fix makes a backup before
+// truncating.
 func TestFileTools(t *testing.T) {
 	t.Parallel()
 	s := startVedette(t)
 	p := dial(t, s)
-	fillEveryKind(p)
+	fillAllTypes(p)
 	p.do("SET", "user:1", strings.Repeat("x", 5000), "PXAT", "99999999999999")
 	p.do("SAVE")
-	says := func(wants []string, args ...string) {
+	checkOutput := func(wants []string, args ...string) {
 		t.Helper()
-		out, status := tool(t, s.Dir, "", vedette, args...)
+		out, status := runIn(t, s.Dir, "", vedette, args...)
 		if status != 0 {
 			t.Errorf("%q: status %d\n%s", args, status, out)
 		}
@@ -127,12 +128,12 @@ func TestFileTools(t *testing.T) {
 			}
 		}
 	}
-	says([]string{`"user:1"`, "string", "5000"}, "rdb", "keys", "--top", "100", "dump.rdb")
-	says([]string{"hash", "stream", `"user:"`, "all"}, "rdb", "stats", "--top", "100", "dump.rdb")
-	says([]string{`"key":"user:1","type":"string","expire_at_ms":99999999999999`, `"type":"stream"`}, "rdb", "json", "dump.rdb")
-	says([]string{"RDB looks OK"}, "check-rdb", "dump.rdb")
+	checkOutput([]string{`"user:1"`, "string", "5000"}, "rdb", "keys", "--top", "100", "dump.rdb")
+	checkOutput([]string{"hash", "stream", `"user:"`, "all"}, "rdb", "stats", "--top", "100", "dump.rdb")
+	checkOutput([]string{`"key":"user:1","type":"string","expire_at_ms":99999999999999`, `"type":"stream"`}, "rdb", "json", "dump.rdb")
+	checkOutput([]string{"RDB looks OK"}, "check-rdb", "dump.rdb")
 
-	r, w, err := os.Pipe() // as with `| head -1`, which ends first
+	r, w, err := os.Pipe() // simulates `| head -1`, where the reader exits first
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +142,7 @@ func TestFileTools(t *testing.T) {
 	cmd := exec.Command(vedette, "rdb", "json", "dump.rdb")
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Dir, w, &said
 	if err := cmd.Run(); err != nil || said.String() != "" {
-		t.Errorf("when nobody reads: %v\n%s", err, &said)
+		t.Errorf("with a closed stdout pipe: %v\n%s", err, &said)
 	}
 	w.Close()
 
@@ -151,16 +152,16 @@ func TestFileTools(t *testing.T) {
 	if err := os.WriteFile(file, []byte(whole+"*3\r\n$3\r\nSE"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, status := tool(t, dir, "n\n", vedette, "check-aof", "--fix", file); status != 1 || !strings.Contains(out, "Continue?") {
+	if out, status := runIn(t, dir, "n\n", vedette, "check-aof", "--fix", file); status != 1 || !strings.Contains(out, "Continue?") {
 		t.Errorf("declined: status %d\n%s", status, out)
 	}
-	if out, status := tool(t, dir, "yes\n", vedette, "check-aof", file, "--fix"); status != 0 {
+	if out, status := runIn(t, dir, "yes\n", vedette, "check-aof", file, "--fix"); status != 0 {
 		t.Errorf("status %d\n%s", status, out)
 	}
 	if got, _ := os.ReadFile(file); string(got) != whole {
-		t.Errorf("left: %q", got)
+		t.Errorf("file after --fix: %q", got)
 	}
 	if got, _ := os.ReadFile(file + ".before-fix-1"); string(got) != whole+"*3\r\n$3\r\nSE" {
-		t.Errorf("the copy: %q", got)
+		t.Errorf("backup file: %q", got)
 	}
 }

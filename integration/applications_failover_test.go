@@ -15,33 +15,33 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// scriptedApplications do their work again and again and print how often it was done. Their
-// libraries bring Lua scripts, which a new master does not know.
+// scriptedApplications returns applications that run jobs in a loop and print the count of completed
+// jobs. Their libraries use Lua scripts, which are missing from a new master's script cache.
 func scriptedApplications() []scriptedClient {
 	const python, dir = "/usr/bin/python3", "testdata/applications/"
 	return []scriptedClient{
-		{name: "lock of redis-py", pkg: "python3-redis", works: true,
+		{name: "redis-py lock", pkg: "python3-redis", countsJobs: true,
 			probe: []string{python, "-c", "import redis.sentinel"}, run: []string{python, dir + "lock_failover.py"}},
-		{name: "Celery", pkg: "python3-celery", works: true,
+		{name: "Celery", pkg: "python3-celery", countsJobs: true,
 			probe: []string{python, "-c", "import celery, redis"}, run: []string{python, dir + "celery_failover.py"}},
-		{name: "RQ", pkg: "python3-rq", works: true,
+		{name: "RQ", pkg: "python3-rq", countsJobs: true,
 			probe: []string{python, "-c", "import rq"}, run: []string{python, dir + "rq_failover.py"}},
-		{name: "Flask-Limiter", pkg: "python3-flask-limiter", works: true,
+		{name: "Flask-Limiter", pkg: "python3-flask-limiter", countsJobs: true,
 			probe: []string{python, "-c", "import flask_limiter, redis"}, run: []string{python, dir + "limiter_failover.py"}},
-		{name: "sessions of phpredis", pkg: "php-redis", works: true,
+		{name: "phpredis sessions", pkg: "php-redis", countsJobs: true,
 			probe: []string{"php", "-r", "new ReflectionClass('RedisSentinel');"}, run: []string{"php", dir + "session_failover.php"}},
-		{name: "Sidekiq", pkg: "ruby-sidekiq", works: true,
+		{name: "Sidekiq", pkg: "ruby-sidekiq", countsJobs: true,
 			probe: []string{"ruby", "-e", "require 'sidekiq'"}, run: []string{"ruby", dir + "sidekiq_failover.rb"}},
 	}
 }
 
-// runRueidisCache has another client change a key, and reads it from the cache until the
-// change shows there: for ever if an invalidation is lost.
+// runRueidisCache updates a key with one client and polls another's client-side cache until the new
+// value appears. A lost invalidation message stalls it.
 func runRueidisCache(ctx context.Context, c *client, sentinels []string) {
 	option := rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: setName}}
 	reader, err := rueidis.NewClient(option)
 	if err != nil {
-		return // the test sees that it counts nothing
+		return // the test detects the lack of progress
 	}
 	defer reader.Close()
 	writer, err := rueidis.NewClient(option)
@@ -98,8 +98,8 @@ func runAsynq(ctx context.Context, c *client, sentinels []string) {
 	})
 }
 
-// A lock of redsync over three servers (Redlock) excludes others, with one server dead, too;
-// with two there is no lock.
+// A redsync lock (Redlock) over three servers provides mutual exclusion even with one server down. With
+// two down, it cannot be acquired.
 func TestRedlock(t *testing.T) {
 	t.Parallel()
 	var servers []*process
@@ -111,7 +111,7 @@ func TestRedlock(t *testing.T) {
 		servers, pools = append(servers, p), append(pools, redsyncpool.NewPool(c))
 	}
 	locks := redsync.New(pools...)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	quick := redsync.WithRetryDelay(time.Millisecond)
 	count := func() {
@@ -132,7 +132,7 @@ func TestRedlock(t *testing.T) {
 						n++
 						<-inside
 					default:
-						t.Error("two hold the lock")
+						t.Error("two workers hold the lock")
 					}
 					if ok, err := m.UnlockContext(ctx); !ok {
 						t.Errorf("not released: %v", err)

@@ -12,23 +12,23 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// Unmodified applications whose libraries bring Lua scripts do their work. The programs are
-// in testdata/applications; each fails with a word if something is not as it should be.
+// Applications built on unmodified libraries that use Lua scripts work correctly. Each program in
+// testdata/applications exits with an error message if one of its checks fails.
 func TestLongApplicationsWithScripts(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	const python = "/usr/bin/python3"
 	for _, app := range []struct {
 		name  string
-		probe []string // succeeds where the library is
+		probe []string // command that succeeds if the library is installed
 		run   []string
 	}{
-		{"lock of redis-py", []string{python, "-c", "import redis"}, []string{python, "lock.py"}},
+		{"redis-py lock", []string{python, "-c", "import redis"}, []string{python, "lock.py"}},
 		{"Celery", []string{python, "-c", "import celery, redis"}, []string{python, "celery_app.py"}},
 		{"RQ", []string{python, "-c", "import rq"}, []string{python, "rq_jobs.py"}},
 		{"Flask-Limiter", []string{python, "-c", "import flask_limiter, redis"}, []string{python, "limiter.py"}},
 		{"Sidekiq", []string{"ruby", "-e", "require 'sidekiq'"}, []string{"ruby", "sidekiq.rb"}},
-		{"sessions of phpredis", []string{"php", "-r", "new Redis();"}, []string{"php", "session.php"}},
+		{"phpredis sessions", []string{"php", "-r", "new Redis();"}, []string{"php", "session.php"}},
 		{"Predis", []string{"php", "-r", "require 'Predis/autoload.php';"}, []string{"php", "predis.php"}},
 	} {
 		t.Run(app.name, func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestLongApplicationsWithScripts(t *testing.T) {
 				t.Skip("the library is not installed")
 			}
 			p := startVedette(t)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, app.run[0], append(app.run[1:], strconv.Itoa(p.Port))...)
 			cmd.Dir = "testdata/applications"
@@ -51,11 +51,11 @@ func TestLongApplicationsWithScripts(t *testing.T) {
 
 const releaseScript = `if redis.call("GET", KEYS[1]) == ARGV[1] then return redis.call("DEL", KEYS[1]) end return 0`
 
-// go-redis and rueidis call a script by its SHA-1, and send it where it is not known.
+// go-redis and rueidis call scripts with EVALSHA and send the script body after NOSCRIPT.
 func TestScriptsOfGoClients(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 
 	c := goredis.NewClient(&goredis.Options{Addr: p.Addr()})
@@ -84,6 +84,6 @@ func TestScriptsOfGoClients(t *testing.T) {
 	equal(t, len(reply), 3)
 	_, err = rueidis.NewLuaScript("return nil").Exec(ctx, r, nil, nil).ToString()
 	if !errors.Is(err, rueidis.Nil) {
-		t.Errorf("nil of a script: %v", err)
+		t.Errorf("script returning nil: %v", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// What docs/backup.md says works as it stands there, while clients write.
+// The backup and restore commands in docs/backup.md work as written.
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
 	need(t, "redis-cli")
@@ -19,18 +19,18 @@ func TestBackupPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startVedette(t, "--dir", data, "--appendonly", "yes")
-	here := strings.NewReplacer("-p 6379", fmt.Sprint("-p ", s.Port), "/var/lib/vedette-backup", root+"/backup",
+	localize := strings.NewReplacer("-p 6379", fmt.Sprint("-p ", s.Port), "/var/lib/vedette-backup", root+"/backup",
 		"/var/lib/vedette", data, "vedette check", vedette+" check")
 	settings := codeOf(t, "backup.md", "", "")
 	run := func(blocks []string) {
 		t.Helper()
-		script := here.Replace("set -e\n" + settings[0] + blocks[0])
+		script := localize.Replace("set -e\n" + settings[0] + blocks[0])
 		if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s\n%s", err, script, out)
 		}
 	}
 	p := dial(t, s)
-	fillEveryKind(p)
+	fillAllTypes(p)
 	want := p.do("DEBUG", "DIGEST").text
 	run(codeOf(t, "backup.md", "With an append-only file", ""))
 	run(codeOf(t, "backup.md", "With RDB files", ""))

@@ -11,16 +11,16 @@ import (
 	"testing"
 )
 
-// scriptedClient is a program in testdata/clients that writes with a client library. It
-// takes its name, the master's and the sentinels, and prints the number of each
+// scriptedClient is a program in testdata/clients that writes through a client library. Its arguments
+// are its own name, the master name and the sentinel addresses. It prints the sequence number of each
 // acknowledged write.
 type scriptedClient struct {
-	name  string
-	pkg   string   // Debian's package with the library
-	probe []string // succeeds where the library is
-	run   []string
-	env   []string
-	works bool // it counts work that was done, not keys that it wrote
+	name       string
+	pkg        string   // Debian package that provides the library
+	probe      []string // command that succeeds if the library is installed
+	run        []string
+	env        []string
+	countsJobs bool // prints completed jobs instead of written keys
 }
 
 func scriptedClients() []scriptedClient {
@@ -50,8 +50,8 @@ func scriptedClients() []scriptedClient {
 	}
 }
 
-// argv is the program to run and its first arguments; nil, and a subtest that was
-// skipped, if the library is not there.
+// argv returns the client's command and leading arguments, compiling it first if needed. If the library
+// is not installed, argv records a skipped subtest and returns nil.
 func (c scriptedClient) argv(t *testing.T) []string {
 	t.Helper()
 	probe := exec.Command(c.probe[0], c.probe[1:]...)
@@ -70,8 +70,8 @@ func (c scriptedClient) argv(t *testing.T) []string {
 	return []string{bin}
 }
 
-// followScript runs a script that prints the number of each acknowledged write.
-func followScript(cmd *exec.Cmd, c *client) error {
+// runClientScript runs cmd and records each sequence number it prints as an acknowledged write.
+func runClientScript(cmd *exec.Cmd, c *client) error {
 	var errs lockedBuffer
 	cmd.Stderr = &errs
 	out, err := cmd.StdoutPipe()
@@ -83,7 +83,7 @@ func followScript(cmd *exec.Cmd, c *client) error {
 	}
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if n, err := strconv.Atoi(lines.Text()); err == nil {
-			c.wrote(n)
+			c.recordAck(n)
 		}
 	}
 	if err := cmd.Wait(); err != nil {

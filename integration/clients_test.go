@@ -18,25 +18,25 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// client is an unmodified client library that writes all the time.
+// client tracks a continuous writer that uses an unmodified client library.
 type client struct {
-	name  string
-	works bool         // it counts work that was done, not keys that it wrote
-	acked atomic.Int64 // number of the last write that was acknowledged
+	name       string
+	countsJobs bool         // acked counts completed jobs instead of written keys
+	acked      atomic.Int64 // sequence number of the last acknowledged write
 }
 
-// wrote notes that write n was acknowledged.
-func (c *client) wrote(n int) { c.acked.Store(int64(n)) }
+func (c *client) recordAck(n int) { c.acked.Store(int64(n)) }
 
-// key is where write n goes: each to a key of its own.
+// key returns the unique key for write n.
 func (c *client) key(n int) string { return c.name + ":" + strconv.Itoa(n) }
 
-// clientPause keeps the clients from crowding each other out on a small machine.
+// clientPause is the delay between writes. It keeps clients from starving each other of CPU on a small
+// host.
 const clientPause = 5 * time.Millisecond
 
-// Clients people use find the new master through our sentinels, all of them while one
-// set fails over: when its master is killed, and again on request, when no write that
-// was acknowledged may be lost. With them are applications that do their work meanwhile.
+// Popular client libraries and applications, running concurrently, discover the new master through
+// Vedette sentinels. The first failover follows a master crash. The second is a planned failover, which
+// must not lose any acknowledged write.
 func TestLongClients(t *testing.T) {
 	needLong(t)
 	t.Parallel()
@@ -51,15 +51,15 @@ func TestLongClients(t *testing.T) {
 	awaitWrites(t, clients)
 
 	old.restart()
-	eventually(t, func() error { return s.followed(master) })
+	eventually(t, func() error { return s.checkTopology(master) })
 	s.awaitSettled()
-	from := numbers(clients)
+	from := lastAcked(clients)
 	next := s.failOver(s.sentinels[0])
 	awaitWrites(t, clients)
-	to := numbers(clients)
+	to := lastAcked(clients)
 	p := dial(t, next)
 	for i, c := range clients {
-		for n := from[i]; n <= to[i] && !c.works; n++ {
+		for n := from[i]; n <= to[i] && !c.countsJobs; n++ {
 			if r := p.do("GET", c.key(int(n))); r.text != strconv.FormatInt(n, 10) {
 				t.Errorf("%s lost write %d of %d to %d: %q", c.name, n, from[i], to[i], r.raw)
 			}
@@ -67,8 +67,8 @@ func TestLongClients(t *testing.T) {
 	}
 }
 
-// numbers are the numbers of the last acknowledged writes.
-func numbers(clients []*client) []int64 {
+// lastAcked returns the sequence number of each client's last acknowledged write.
+func lastAcked(clients []*client) []int64 {
 	ns := make([]int64, len(clients))
 	for i, c := range clients {
 		ns[i] = c.acked.Load()
@@ -76,28 +76,28 @@ func numbers(clients []*client) []int64 {
 	return ns
 }
 
-// awaitWrites waits until every client has writes acknowledged that it began after now.
+// awaitWrites waits until every client has completed a write that it started after this call.
 func awaitWrites(t *testing.T, clients []*client) {
 	t.Helper()
-	from := numbers(clients)
+	from := lastAcked(clients)
 	eventually(t, func() error {
 		for i, c := range clients {
 			if n := c.acked.Load(); n < from[i]+3 {
-				return fmt.Errorf("%s does not write: %d, then %d", c.name, from[i], n)
+				return fmt.Errorf("%s makes no progress: %d writes, then %d", c.name, from[i], n)
 			}
 		}
 		return nil
 	})
 }
 
-// startClients starts the clients there are on this machine; they end with the test.
-func startClients(t *testing.T, s *set) []*client {
+// startClients runs every installed client until the test ends.
+func startClients(t *testing.T, s *replicaSet) []*client {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
 	var clients []*client
 	var ended []chan struct{}
-	start := func(name string, works bool, run func(ctx context.Context, c *client)) {
-		c, done := &client{name: name, works: works}, make(chan struct{})
+	start := func(name string, countsJobs bool, run func(ctx context.Context, c *client)) {
+		c, done := &client{name: name, countsJobs: countsJobs}, make(chan struct{})
 		clients, ended = append(clients, c), append(ended, done)
 		go func() {
 			defer close(done)
@@ -111,17 +111,17 @@ func startClients(t *testing.T, s *set) []*client {
 	start("go-redis", false, func(ctx context.Context, c *client) { runGoRedis(ctx, c, addrs) })
 	start("rueidis", false, func(ctx context.Context, c *client) { runRueidis(ctx, c, addrs) })
 	start("redigo", false, func(ctx context.Context, c *client) { runRedigo(ctx, c, addrs) })
-	start("cache of rueidis", true, func(ctx context.Context, c *client) { runRueidisCache(ctx, c, addrs) })
+	start("rueidis cache", true, func(ctx context.Context, c *client) { runRueidisCache(ctx, c, addrs) })
 	start("asynq", true, func(ctx context.Context, c *client) { runAsynq(ctx, c, addrs) })
 	for _, script := range append(scriptedClients(), scriptedApplications()...) {
 		argv := script.argv(t)
 		if argv == nil {
 			continue
 		}
-		start(script.name, script.works, func(ctx context.Context, c *client) {
+		start(script.name, script.countsJobs, func(ctx context.Context, c *client) {
 			cmd := exec.CommandContext(ctx, argv[0], append(append(argv[1:], c.name, setName), addrs...)...)
 			cmd.Env = append(os.Environ(), script.env...)
-			if err := followScript(cmd, c); err != nil && ctx.Err() == nil {
+			if err := runClientScript(cmd, c); err != nil && ctx.Err() == nil {
 				t.Errorf("%s: %v", c.name, err)
 			}
 		})
@@ -135,13 +135,12 @@ func startClients(t *testing.T, s *set) []*client {
 	return clients
 }
 
-// write writes number after number with set until ctx ends. A write that failed is
-// tried again, as an application would.
+// write calls set with consecutive sequence numbers until ctx is done, retrying failed writes.
 func write(ctx context.Context, c *client, set func(ctx context.Context, key, value string) error) {
 	for n := 1; ctx.Err() == nil; {
 		once, cancel := context.WithTimeout(ctx, 5*time.Second)
 		if err := set(once, c.key(n), strconv.Itoa(n)); err == nil {
-			c.wrote(n)
+			c.recordAck(n)
 			n++
 		}
 		cancel()
@@ -180,7 +179,8 @@ func runRueidis(ctx context.Context, c *client, sentinels []string) {
 	})
 }
 
-// runRedigo has no Sentinel of its own: the dialler asks, as its documentation says.
+// runRedigo queries the sentinels in the pool's dial function, as redigo's documentation suggests,
+// because redigo has no built-in Sentinel support.
 func runRedigo(ctx context.Context, c *client, sentinels []string) {
 	pool := &redis.Pool{
 		MaxIdle: 1,
@@ -214,7 +214,7 @@ func runRedigo(ctx context.Context, c *client, sentinels []string) {
 	})
 }
 
-// redigoMaster is what the first sentinel says that answers.
+// redigoMaster returns the master address from the first sentinel that responds.
 func redigoMaster(ctx context.Context, sentinels []string) (string, error) {
 	err := errors.New("no sentinel")
 	for _, s := range sentinels {
@@ -229,5 +229,5 @@ func redigoMaster(ctx context.Context, sentinels []string) (string, error) {
 			return net.JoinHostPort(addr[0], addr[1]), nil
 		}
 	}
-	return "", fmt.Errorf("no master of %s: %w", strings.Join(sentinels, ", "), err)
+	return "", fmt.Errorf("no master address from %s: %w", strings.Join(sentinels, ", "), err)
 }

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// A cluster in which every second node is redis-server: redis-cli creates it, and when a master of
-// either kind dies, its replica of the other kind takes over. Both come back as replicas, and
-// may be asked to lead again.
+// redis-cli creates a cluster of alternating Vedette and Redis nodes. When a master of either
+// implementation is killed, its replica of the other implementation is promoted. Each old master
+// rejoins as a replica and is promoted again with CLUSTER FAILOVER.
 func TestClusterWithRedis(t *testing.T) {
 	t.Parallel()
 	redisCLI := need(t, "redis-cli")
@@ -29,11 +29,11 @@ func TestClusterWithRedis(t *testing.T) {
 	}
 	create = append(create, "--cluster-replicas", "1", "--cluster-yes")
 	if out, err := output(t, exec.Command(redisCLI, create...), time.Minute); err != nil || !strings.Contains(out, "All 16384 slots covered") {
-		t.Fatalf("redis-cli creates no cluster: %v\n%s", err, out)
+		t.Fatalf("redis-cli --cluster create failed: %v\n%s", err, out)
 	}
 	put := func(at *process, value string) {
 		t.Helper()
-		for i := range 20 { // in all three shards
+		for i := range 20 { // enough keys to cover all three shards
 			eventually(t, func() error {
 				set := exec.Command(redisCLI, "-p", strconv.Itoa(at.Port), "-c", "SET", fmt.Sprint("key", i), value)
 				out, err := output(t, set, 10*time.Second)
@@ -46,14 +46,14 @@ func TestClusterWithRedis(t *testing.T) {
 	}
 	put(nodes[2], "before")
 	for _, p := range nodes {
-		eventually(t, func() error { return inSync(p) })
+		eventually(t, func() error { return checkLinkUp(p) })
 	}
 	for _, master := range nodes[:2] {
 		master.Kill()
 		put(nodes[2], "without "+master.name)
 		master.restart()
-		eventually(t, func() error { return isReplica(master) })
-		eventually(t, func() error { // Redis gives a try five seconds
+		eventually(t, func() error { return checkIsReplica(master) })
+		eventually(t, func() error { // a manual failover times out after 5 s in Redis
 			cli(t, master, "", "CLUSTER", "FAILOVER")
 			var role string
 			for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -61,7 +61,7 @@ func TestClusterWithRedis(t *testing.T) {
 					return nil
 				}
 			}
-			return fmt.Errorf("%s does not take over: %q", master.name, role)
+			return fmt.Errorf("%s was not promoted: %q", master.name, role)
 		})
 	}
 	for i := range 20 {
@@ -72,17 +72,18 @@ func TestClusterWithRedis(t *testing.T) {
 	}
 }
 
-// isReplica is nil if a node follows another one.
-func isReplica(p *process) error {
-	r, err := ask(p, "INFO", "replication")
+// checkIsReplica returns nil if p is a replica with its master link up.
+func checkIsReplica(p *process) error {
+	r, err := query(p, "INFO", "replication")
 	if err == nil && !strings.Contains(r.text, "master_link_status:up") {
-		err = fmt.Errorf("%s follows nobody: %s", p.name, r.text)
+		err = fmt.Errorf("%s has no master link: %s", p.name, r.text)
 	}
 	return err
 }
 
-// Keys of slots that another master takes with a newer claim are gone at once for everybody. They are
-// deleted little by little, also by a replica that is promoted in the middle of it.
+// When another master claims a slot with a higher config epoch, the slot's keys become invisible
+// immediately on the old owner and its replica. They are deleted incrementally, and a replica that is
+// promoted midway finishes the deletion.
 func TestClusterLosesSlots(t *testing.T) {
 	t.Parallel()
 	start := func() *process {
@@ -91,18 +92,18 @@ func TestClusterLosesSlots(t *testing.T) {
 	keys := func(p *process, want string) {
 		t.Helper()
 		eventually(t, func() error {
-			if r, err := ask(p, "DBSIZE"); err != nil || r.raw != want {
+			if r, err := query(p, "DBSIZE"); err != nil || r.raw != want {
 				return fmt.Errorf("%s has %q keys, want %q: %v", p.name, r.raw, want, err)
 			}
 			return nil
 		})
 	}
-	old, taker, replica := start(), start(), start()
+	old, newOwner, replica := start(), start(), start()
 	cli(t, old, "", "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-	for i, p := range []*process{old, replica, taker} {
+	for i, p := range []*process{old, replica, newOwner} {
 		cli(t, p, "", "CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i+1))
 	}
-	for _, p := range []*process{taker, replica} {
+	for _, p := range []*process{newOwner, replica} {
 		cli(t, old, "", "CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(p.Port), busPortOf(t, p))
 	}
 	id := strings.TrimSpace(cli(t, old, "", "CLUSTER", "MYID"))
@@ -117,7 +118,7 @@ func TestClusterLosesSlots(t *testing.T) {
 	keys(replica, ":200002\r\n")
 	slot := strings.TrimSpace(cli(t, old, "", "CLUSTER", "KEYSLOT", "{a}"))
 	eventually(t, func() error {
-		c := dial(t, taker) // in one step: the owner's next packet would claim the slot again
+		c := dial(t, newOwner) // use MULTI, or the owner's next bus packet would reclaim the slot
 		c.do("MULTI")
 		c.do("CLUSTER", "DELSLOTS", slot)
 		c.do("CLUSTER", "ADDSLOTS", slot)
@@ -127,12 +128,12 @@ func TestClusterLosesSlots(t *testing.T) {
 		return nil
 	})
 	keys(replica, ":1\r\n")
-	cli(t, old, "", "CLIENT", "PAUSE", "1000000", "WRITE") // most of them are still there
+	cli(t, old, "", "CLIENT", "PAUSE", "1000000", "WRITE") // most keys are not deleted yet
 	keys(old, ":1\r\n")
-	gone := func(p *process) { // nothing is imported before the old keys are gone
+	awaitKeysDeleted := func(p *process) { // IMPORTING is rejected until the stale keys are deleted
 		t.Helper()
 		eventually(t, func() error {
-			if out := cli(t, p, "", "CLUSTER", "SETSLOT", slot, "IMPORTING", strings.TrimSpace(cli(t, taker, "", "CLUSTER", "MYID"))); strings.TrimSpace(out) != "OK" {
+			if out := cli(t, p, "", "CLUSTER", "SETSLOT", slot, "IMPORTING", strings.TrimSpace(cli(t, newOwner, "", "CLUSTER", "MYID"))); strings.TrimSpace(out) != "OK" {
 				return errors.New(out)
 			}
 			return nil
@@ -145,32 +146,32 @@ func TestClusterLosesSlots(t *testing.T) {
 	old.Kill()
 	eventually(t, func() error {
 		cli(t, replica, "", "CLUSTER", "FAILOVER", "TAKEOVER")
-		if r, err := ask(replica, "ROLE"); err != nil || !strings.Contains(r.raw, "master") {
-			return fmt.Errorf("the replica does not take over: %q %v", r.raw, err)
+		if r, err := query(replica, "ROLE"); err != nil || !strings.Contains(r.raw, "master") {
+			return fmt.Errorf("the replica was not promoted: %q %v", r.raw, err)
 		}
 		return nil
 	})
-	gone(replica)
+	awaitKeysDeleted(replica)
 }
 
-// busPortOf is where other nodes reach p.
+// busPortOf returns p's cluster bus port.
 func busPortOf(t *testing.T, p *process) string {
 	t.Helper()
 	return strings.Fields(cli(t, p, "", "CONFIG", "GET", "cluster-port"))[1]
 }
 
-// inSync is nil if a replica follows its master; masters always do.
-func inSync(p *process) error {
-	r, err := ask(p, "INFO", "replication")
+// checkLinkUp returns an error if p is a replica with its master link down.
+func checkLinkUp(p *process) error {
+	r, err := query(p, "INFO", "replication")
 	if err == nil && strings.Contains(r.text, "role:slave") && !strings.Contains(r.text, "master_link_status:up") {
-		err = fmt.Errorf("%s does not follow its master", p.name)
+		err = fmt.Errorf("%s: master link is down", p.name)
 	}
 	return err
 }
 
-// What a stopped node does not read shows as memory of the sender, until cluster-link-sendbuf-limit
-// closes the link.
-func TestClusterLinkThatIsNotRead(t *testing.T) {
+// Bus messages queued for a frozen node count toward the sender's mem_cluster_links, until they exceed
+// cluster-link-sendbuf-limit and the link is closed.
+func TestClusterLinkSendBufferLimit(t *testing.T) {
 	t.Parallel()
 	start := func() *process {
 		return startVedette(t, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePort(t)), "--cluster-node-timeout", "600000")
@@ -181,23 +182,23 @@ func TestClusterLinkThatIsNotRead(t *testing.T) {
 	id := dial(t, stopped).do("CLUSTER", "MYID").text
 	eventually(t, func() error {
 		if links := c.do("CLUSTER", "LINKS").raw; strings.Count(links, id) != 2 {
-			return fmt.Errorf("no link in each direction: %q", links)
+			return fmt.Errorf("want one link in each direction, got %q", links)
 		}
 		return nil
 	})
 	stopped.signal(syscall.SIGSTOP)
 	const mb = 1 << 20
 	message := strings.Repeat("x", mb)
-	waiting := func() int {
+	bufferedBytes := func() int {
 		n, err := strconv.Atoi(c.info("memory", "mem_cluster_links"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return n
 	}
-	for sent := 0; waiting() < 8*mb; sent++ { // the kernel takes the first ones
+	for sent := 0; bufferedBytes() < 8*mb; sent++ { // socket buffers absorb the first messages
 		if sent == 200 {
-			t.Fatalf("after %d MB, mem_cluster_links is %d", sent, waiting())
+			t.Fatalf("after %d MB, mem_cluster_links is %d", sent, bufferedBytes())
 		}
 		c.do("PUBLISH", "news", message)
 	}
@@ -206,7 +207,7 @@ func TestClusterLinkThatIsNotRead(t *testing.T) {
 	if info := c.do("CLUSTER", "INFO").text; !strings.Contains(info, "total_cluster_links_buffer_limit_exceeded:1\r") {
 		t.Errorf("the link was not closed:\n%s", info)
 	}
-	if n := waiting(); n < 0 || n >= mb {
+	if n := bufferedBytes(); n < 0 || n >= mb {
 		t.Errorf("mem_cluster_links is %d after the link was closed", n)
 	}
 }

@@ -24,43 +24,44 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
-// clientPatience is how long clients wait for an answer: a busy machine is no error.
-const clientPatience = time.Minute
+// clientTimeout is the client libraries' I/O timeout. It is long so that a busy host causes no errors.
+const clientTimeout = time.Minute
 
-// clusterClient is an unmodified library that writes to a cluster all the time, keys name:1, name:2
-// and so on.
+// clusterClient continuously writes the keys name:1, name:2, ... to a cluster through an unmodified
+// client library.
 type clusterClient struct {
 	name string
-	// scripted clients: see scriptedClient
+	// These four fields are the same as in scriptedClient.
 	pkg   string
 	probe []string
 	run   []string
 	env   []string
-	// waits: it writes no more until a dead master is back, also if all nodes are redis-server
-	waits bool
-	// crashes: now and then a failover ends its process, whoever the nodes are, and as under php-fpm
-	// another one begins
-	crashes bool
+	// stallsOnDeadMaster means the library stops writing until a failed master restarts. It does the
+	// same with redis-server.
+	stallsOnDeadMaster bool
+	// maySegfault means the library occasionally crashes during a failover, with Redis nodes too. The
+	// test restarts it, as php-fpm would.
+	maySegfault bool
 
-	mu     sync.Mutex // guards the rest
-	acked  int        // the number of the last write that was acknowledged
-	errors []string   // that reached the application
+	mu     sync.Mutex // guards the fields below
+	acked  int        // sequence number of the last acknowledged write
+	errors []string   // errors returned to the application
 }
 
-func (c *clusterClient) wrote(n int) {
+func (c *clusterClient) recordAck(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.acked = max(c.acked, n)
 }
 
-func (c *clusterClient) failed(text string) {
+func (c *clusterClient) recordError(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.errors = append(c.errors, text)
 }
 
-// seen is what has happened so far.
-func (c *clusterClient) seen() (acked int, errs []string) {
+// progress returns the last acknowledged write and the errors so far.
+func (c *clusterClient) progress() (acked int, errs []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.acked, slices.Clone(c.errors)
@@ -71,14 +72,14 @@ func scriptedClusterClients() []*clusterClient {
 	node := []string{"NODE_PATH=/usr/share/nodejs"}
 	return []*clusterClient{
 		{name: "redis-py", pkg: "python3-redis", probe: []string{python, "-c", "import redis.cluster"}, run: []string{python, dir + "cluster.py"}},
-		{name: "node-redis", pkg: "node-redis", probe: []string{"node", "-e", "require('redis').createCluster.name"}, run: []string{"node", dir + "cluster.js"}, env: node, waits: true},
-		{name: "phpredis", pkg: "php-redis", probe: []string{"php", "-r", "new ReflectionClass('RedisCluster');"}, run: []string{"php", dir + "cluster.php"}, crashes: true},
+		{name: "node-redis", pkg: "node-redis", probe: []string{"node", "-e", "require('redis').createCluster.name"}, run: []string{"node", dir + "cluster.js"}, env: node, stallsOnDeadMaster: true},
+		{name: "phpredis", pkg: "php-redis", probe: []string{"php", "-r", "new ReflectionClass('RedisCluster');"}, run: []string{"php", dir + "cluster.php"}, maySegfault: true},
 		{name: "predis", pkg: "php-predis", probe: []string{"php", "-r", "require 'Predis/autoload.php';"}, run: []string{"php", dir + "cluster_predis.php"}},
 		{name: "redis-rb", pkg: "ruby-redis", probe: []string{"ruby", "-e", "require 'redis'"}, run: []string{"ruby", dir + "cluster.rb"}},
 	}
 }
 
-// startClusterClients starts all there are; they end with the test.
+// startClusterClients runs every installed cluster client until the test ends.
 func startClusterClients(t *testing.T, nodes []string) (clients []*clusterClient) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -86,17 +87,17 @@ func startClusterClients(t *testing.T, nodes []string) (clients []*clusterClient
 	t.Cleanup(func() { stop(); running.Wait() })
 	goRedis := &clusterClient{name: "go-redis"}
 	running.Go(func() {
-		// By default it asks only once a minute who leads in the place of a dead master.
+		// By default, go-redis reloads the slot map only once a minute when a master is down.
 		db := goredis.NewClusterClient(&goredis.ClusterOptions{Addrs: nodes, ClusterStateReloadInterval: time.Second,
-			DialTimeout: clientPatience, ReadTimeout: clientPatience, WriteTimeout: clientPatience, PoolTimeout: clientPatience})
+			DialTimeout: clientTimeout, ReadTimeout: clientTimeout, WriteTimeout: clientTimeout, PoolTimeout: clientTimeout})
 		defer db.Close()
 		goRedis.write(ctx, func(key string, n int) error { return db.Set(ctx, key, n, 0).Err() })
 	})
 	rueidisWriter := &clusterClient{name: "rueidis"}
 	running.Go(func() {
-		db, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: nodes, ConnWriteTimeout: clientPatience, Dialer: net.Dialer{Timeout: clientPatience}})
+		db, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: nodes, ConnWriteTimeout: clientTimeout, Dialer: net.Dialer{Timeout: clientTimeout}})
 		if err != nil {
-			rueidisWriter.failed(err.Error())
+			rueidisWriter.recordError(err.Error())
 			return
 		}
 		defer db.Close()
@@ -115,7 +116,7 @@ func startClusterClients(t *testing.T, nodes []string) (clients []*clusterClient
 			for again := true; again; {
 				cmd := exec.CommandContext(ctx, c.run[0], slices.Concat(c.run[1:], []string{c.name}, nodes)...)
 				cmd.Env = probe.Env
-				again = c.follow(ctx, cmd)
+				again = c.runScript(ctx, cmd)
 			}
 		})
 		clients = append(clients, c)
@@ -123,21 +124,22 @@ func startClusterClients(t *testing.T, nodes []string) (clients []*clusterClient
 	return clients
 }
 
-// write is an application in Go.
+// write is the write loop for Go client libraries.
 func (c *clusterClient) write(ctx context.Context, set func(key string, n int) error) {
 	for n := 1; ctx.Err() == nil; {
 		if err := set(fmt.Sprintf("%s:%d", c.name, n), n); err == nil {
-			c.wrote(n)
+			c.recordAck(n)
 			n++
 		} else if ctx.Err() == nil {
-			c.failed(err.Error())
+			c.recordError(err.Error())
 		}
 		time.Sleep(clientPause)
 	}
 }
 
-// follow reads what a script prints, and reports whether it has crashed as it may.
-func (c *clusterClient) follow(ctx context.Context, cmd *exec.Cmd) (crashed bool) {
+// runScript runs cmd and records the writes and errors it prints. It reports whether cmd exited with a
+// tolerated segfault.
+func (c *clusterClient) runScript(ctx context.Context, cmd *exec.Cmd) (crashed bool) {
 	var errs lockedBuffer
 	cmd.Stderr = &errs
 	out, err := cmd.StdoutPipe()
@@ -145,34 +147,34 @@ func (c *clusterClient) follow(ctx context.Context, cmd *exec.Cmd) (crashed bool
 		err = cmd.Start()
 	}
 	if err != nil {
-		c.failed(err.Error())
+		c.recordError(err.Error())
 		return false
 	}
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if n, err := strconv.Atoi(lines.Text()); err == nil {
-			c.wrote(n)
+			c.recordAck(n)
 		} else {
-			c.failed(lines.Text())
+			c.recordError(lines.Text())
 		}
 	}
 	if err := cmd.Wait(); ctx.Err() == nil {
-		if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); c.crashes && ok && status.Signal() == syscall.SIGSEGV {
+		if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); c.maySegfault && ok && status.Signal() == syscall.SIGSEGV {
 			return true
 		}
 		text := errs.String()
-		c.failed(fmt.Sprintf("it has ended: %v %s", err, text[max(0, len(text)-500):]))
+		c.recordError(fmt.Sprintf("client exited: %v %s", err, text[max(0, len(text)-500):]))
 	}
 	return false
 }
 
-// awaitClusterWrites waits until each client has written more.
+// awaitClusterWrites waits until each client has completed 20 more writes.
 func awaitClusterWrites(t *testing.T, clients []*clusterClient) {
 	t.Helper()
 	const more = 20
 	for _, c := range clients {
-		from, _ := c.seen()
+		from, _ := c.progress()
 		eventually(t, func() error {
-			if now, errs := c.seen(); now < from+more {
+			if now, errs := c.progress(); now < from+more {
 				return fmt.Errorf("%s has written %d, then %d; errors: %q", c.name, from, now, errs)
 			}
 			return nil
@@ -180,14 +182,14 @@ func awaitClusterWrites(t *testing.T, clients []*clusterClient) {
 	}
 }
 
-// lostWrites looks every acknowledged write up, and returns the numbers of those that are gone.
+// lostWrites reads back every acknowledged write and returns the missing sequence numbers by client.
 func lostWrites(t *testing.T, nodes []string, clients []*clusterClient) map[string][]int {
 	t.Helper()
 	db := goredis.NewClusterClient(&goredis.ClusterOptions{Addrs: nodes})
 	defer db.Close()
 	lost := map[string][]int{}
 	for _, c := range clients {
-		last, _ := c.seen()
+		last, _ := c.progress()
 		for from := 1; from <= last; from += 1000 {
 			var cmds []goredis.Cmder
 			eventually(t, func() (err error) {
@@ -212,8 +214,8 @@ func lostWrites(t *testing.T, nodes []string, clients []*clusterClient) map[stri
 	return lost
 }
 
-// nodesOf is each node of a cluster with a connection.
-func nodesOf(t *testing.T, c *loopback.Cluster) (nodes []shards.Node) {
+// dialNodes connects to every node of the cluster.
+func dialNodes(t *testing.T, c *loopback.Cluster) (nodes []shards.Node) {
 	t.Helper()
 	for i, p := range c.Nodes {
 		id, err := c.ID(t.Context(), i)
@@ -230,8 +232,8 @@ func nodesOf(t *testing.T, c *loopback.Cluster) (nodes []shards.Node) {
 	return nodes
 }
 
-// moveSome moves 300 slots that one master had at the start to another one.
-func moveSome(t *testing.T, c *loopback.Cluster, nodes []shards.Node, from, to int) {
+// migrateSomeSlots migrates the first 300 slots of one master's initial range to another master.
+func migrateSomeSlots(t *testing.T, c *loopback.Cluster, nodes []shards.Node, from, to int) {
 	t.Helper()
 	first, _ := c.Slots(from)
 	var slots []int
@@ -245,39 +247,40 @@ func moveSome(t *testing.T, c *loopback.Cluster, nodes []shards.Node, from, to i
 	}
 }
 
-// takeOver makes a replica the master of its shard, on request.
-func takeOver(t *testing.T, n shards.Node) {
+// promoteReplica promotes n with CLUSTER FAILOVER.
+func promoteReplica(t *testing.T, n shards.Node) {
 	t.Helper()
-	eventually(t, func() error { // Redis gives a try five seconds
-		role, err := askAt(n.Addr, "ROLE")
+	eventually(t, func() error { // a manual failover times out after 5 s in Redis
+		role, err := queryAddr(n.Addr, "ROLE")
 		if err != nil || role.elems[0].text == "master" {
 			return err
 		}
-		_, err = askAt(n.Addr, "CLUSTER", "FAILOVER")
+		_, err = queryAddr(n.Addr, "CLUSTER", "FAILOVER")
 		time.Sleep(100 * time.Millisecond)
-		return fmt.Errorf("%s is no master yet: %v", n.Addr, err)
+		return fmt.Errorf("%s is not a master yet: %v", n.Addr, err)
 	})
 }
 
-// Slots move between nodes of Redis and ours, and replicas of the other kind take over on request,
-// while applications write. None gets an error, and no write is lost.
+// Clients see no errors and lose no writes during slot migrations and manual failovers between Redis
+// and Vedette nodes.
 func TestClusterClients(t *testing.T) {
 	t.Parallel()
-	// Nobody is taken for dead on a slow machine; masters refuse a second vote for twice as long.
+	// The node timeout must be long enough to avoid false failure detection on a slow host, but masters
+	// refuse to vote again for twice that time.
 	c := startCluster(t, 3, need(t, "redis-server"), "--cluster-node-timeout", "20000")
-	nodes := nodesOf(t, c)
+	nodes := dialNodes(t, c)
 	addrs := []string{nodes[0].Addr, nodes[1].Addr, nodes[2].Addr}
 	clients := startClusterClients(t, addrs)
 	awaitClusterWrites(t, clients)
-	moveSome(t, c, nodes, 0, 1)
-	moveSome(t, c, nodes, 1, 2)
+	migrateSomeSlots(t, c, nodes, 0, 1)
+	migrateSomeSlots(t, c, nodes, 1, 2)
 	awaitClusterWrites(t, clients)
 	for _, replica := range nodes[3:5] {
-		takeOver(t, replica)
+		promoteReplica(t, replica)
 		awaitClusterWrites(t, clients)
 	}
 	for _, c := range clients {
-		acked, errs := c.seen()
+		acked, errs := c.progress()
 		if len(errs) > 0 {
 			t.Errorf("%s: %d writes, and errors: %s", c.name, acked, strings.Join(errs, "\n"))
 		}

@@ -14,47 +14,47 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
-// brokenMove is a move of a slot from the first master to the second one that broke off.
-type brokenMove struct {
-	tag   string // of its keys
+// interruptedMigration is an incomplete slot migration from the first master to the second.
+type interruptedMigration struct {
+	tag   string // hash tag of the keys
 	slot  int
-	keys  int // how many it had
-	steps int // how many were done: see breakOff
+	keys  int // number of keys in the slot
+	steps int // number of steps completed; see runSteps
 }
 
-// breakOff begins a move as redis-cli does.
-func (m brokenMove) breakOff(t *testing.T, c *loopback.Cluster, ids []string) {
+// runSteps creates the keys and runs the first m.steps steps of redis-cli's migration procedure.
+func (m interruptedMigration) runSteps(t *testing.T, c *loopback.Cluster, ids []string) {
 	t.Helper()
 	source, target, third := c.Nodes[0].Addr(), c.Nodes[1].Addr(), c.Nodes[2].Addr()
 	number := strconv.Itoa(m.slot)
 	var keys []string
 	for i := range m.keys {
 		keys = append(keys, fmt.Sprintf("{%s}%d", m.tag, i))
-		mustAsk(t, source, "SET", keys[i], "v")
+		mustOK(t, source, "SET", keys[i], "v")
 	}
 	migrate := func(keys []string) {
 		if len(keys) > 0 {
-			mustAsk(t, source, slices.Concat([]string{"MIGRATE", "127.0.0.1", strconv.Itoa(c.Nodes[1].Port), "", "0", "60000", "KEYS"}, keys)...)
+			mustOK(t, source, slices.Concat([]string{"MIGRATE", "127.0.0.1", strconv.Itoa(c.Nodes[1].Port), "", "0", "60000", "KEYS"}, keys)...)
 		}
 	}
 	for _, step := range []func(){
-		func() { mustAsk(t, target, "CLUSTER", "SETSLOT", number, "IMPORTING", ids[0]) },
-		func() { mustAsk(t, source, "CLUSTER", "SETSLOT", number, "MIGRATING", ids[1]) },
+		func() { mustOK(t, target, "CLUSTER", "SETSLOT", number, "IMPORTING", ids[0]) },
+		func() { mustOK(t, source, "CLUSTER", "SETSLOT", number, "MIGRATING", ids[1]) },
 		func() { migrate(keys[:len(keys)/2]) },
 		func() { migrate(keys[len(keys)/2:]) },
-		func() { mustAsk(t, target, "CLUSTER", "SETSLOT", number, "NODE", ids[1]) },
-		func() { mustAsk(t, source, "CLUSTER", "SETSLOT", number, "NODE", ids[1]) },
-		func() { mustAsk(t, third, "CLUSTER", "SETSLOT", number, "NODE", ids[1]) },
+		func() { mustOK(t, target, "CLUSTER", "SETSLOT", number, "NODE", ids[1]) },
+		func() { mustOK(t, source, "CLUSTER", "SETSLOT", number, "NODE", ids[1]) },
+		func() { mustOK(t, third, "CLUSTER", "SETSLOT", number, "NODE", ids[1]) },
 	}[:m.steps] {
 		step()
 	}
 }
 
-// mustAsk asks again if a busy machine makes the cluster look down.
-func mustAsk(t *testing.T, addr string, args ...string) {
+// mustOK retries a command until it returns OK. A busy host can make the cluster appear down briefly.
+func mustOK(t *testing.T, addr string, args ...string) {
 	t.Helper()
 	eventually(t, func() error {
-		r, err := askAt(addr, args...)
+		r, err := queryAddr(addr, args...)
 		if err == nil && r.text != "OK" {
 			err = fmt.Errorf("%q: %q", args, r.raw)
 		}
@@ -62,28 +62,28 @@ func mustAsk(t *testing.T, addr string, args ...string) {
 	})
 }
 
-// fixed is what became of a brokenMove.
-type fixed struct {
-	brokenMove
+// fixOutcome is the state of an interrupted migration's slot after redis-cli --cluster fix.
+type fixOutcome struct {
+	interruptedMigration
 	servers []int    // the nodes that serve the slot
-	counts  []string // how many of its keys each node has
-	// drawn: redis-cli has chosen its node at random. Nodes of Redis tell each other late of a new
-	// epoch, so now and then a fix leaves an empty slot to nobody, and the next one covers it.
-	drawn bool
+	counts  []string // number of the slot's keys on each node
+	// randomOwner means redis-cli assigned the slot to a random node. Redis nodes are slow to propagate
+	// a new epoch, so one fix occasionally leaves an empty slot unassigned and the next fix assigns it.
+	randomOwner bool
 }
 
-func (f fixed) like(g fixed) bool {
-	return slices.Equal(f.counts, g.counts) && len(f.servers) == len(g.servers) && (f.drawn || g.drawn || slices.Equal(f.servers, g.servers))
+func (f fixOutcome) matches(g fixOutcome) bool {
+	return slices.Equal(f.counts, g.counts) && len(f.servers) == len(g.servers) && (f.randomOwner || g.randomOwner || slices.Equal(f.servers, g.servers))
 }
 
-var drawnSlots = regexp.MustCompile(`uncovered slots have no keys across the cluster:\s+\[(.*)\]`)
+var uncoveredSlots = regexp.MustCompile(`uncovered slots have no keys across the cluster:\s+\[(.*)\]`)
 
-func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) fixed {
+func (m interruptedMigration) outcome(t *testing.T, c *loopback.Cluster) fixOutcome {
 	t.Helper()
-	f := fixed{brokenMove: m}
+	f := fixOutcome{interruptedMigration: m}
 	for i, n := range c.Nodes {
 		eventually(t, func() error {
-			r, err := askAt(n.Addr(), "EXISTS", "{"+m.tag+"}0")
+			r, err := queryAddr(n.Addr(), "EXISTS", "{"+m.tag+"}0")
 			if strings.HasPrefix(r.text, "MOVED") {
 				return nil
 			}
@@ -92,7 +92,7 @@ func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) fixed {
 			}
 			return err
 		})
-		count, err := askAt(n.Addr(), "CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(m.slot))
+		count, err := queryAddr(n.Addr(), "CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(m.slot))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,9 +101,10 @@ func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) fixed {
 	return f
 }
 
-// fixMoves has moves break off after each step, and returns what redis-cli --cluster fix makes of them. Here
-// restarted, a node that is killed in between, may be -1: only redis-cli is gone.
-func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []fixed) {
+// fixMigrations interrupts one migration after each possible step, runs redis-cli --cluster fix, and
+// returns the outcomes. restarted is the index of a node to kill and restart before the fix, or -1 for
+// none.
+func fixMigrations(t *testing.T, restarted int, programs ...string) (outcomes []fixOutcome) {
 	t.Helper()
 	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 3,
 		Timeout: 3 * time.Second, Nodes: programs, More: []string{"--appendonly", "yes", "--appendfsync", "always"}})
@@ -119,12 +120,13 @@ func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []fixed
 		}
 		ids = append(ids, id)
 	}
-	var moves []brokenMove // three keys, of which one moves first: for redis-cli the slot belongs to who has most of them
+	// Use an odd number of keys, because redis-cli assigns the slot to the node that has most of them.
+	var moves []interruptedMigration
 	for i := 0; len(moves) < 2*8; i++ {
 		tag := fmt.Sprint("tag", i)
-		if s := slot.Of([]byte(tag)); s < 5000 { // the first master's
-			moves = append(moves, brokenMove{tag: tag, slot: s, keys: len(moves) % 2 * 3, steps: len(moves) / 2})
-			moves[len(moves)-1].breakOff(t, c, ids)
+		if s := slot.Of([]byte(tag)); s < 5000 { // owned by the first master
+			moves = append(moves, interruptedMigration{tag: tag, slot: s, keys: len(moves) % 2 * 3, steps: len(moves) / 2})
+			moves[len(moves)-1].runSteps(t, c, ids)
 		}
 	}
 	if restarted >= 0 {
@@ -135,56 +137,57 @@ func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []fixed
 	}
 	eventually(t, func() error {
 		for _, n := range c.Nodes {
-			if r, err := askAt(n.Addr(), "CLUSTER", "INFO"); err != nil || !strings.Contains(r.text, "cluster_state:ok") {
+			if r, err := queryAddr(n.Addr(), "CLUSTER", "INFO"); err != nil || !strings.Contains(r.text, "cluster_state:ok") {
 				return fmt.Errorf("%s: %q %v", n.Addr(), r.text, err)
 			}
 		}
 		return nil
 	})
-	drawn := fixUntilWhole(t, c.Nodes[2].Addr(), slices.ContainsFunc(programs, func(p string) bool { return p != vedette }))
+	randomlyAssigned := fixUntilCheckPasses(t, c.Nodes[2].Addr(), slices.ContainsFunc(programs, func(p string) bool { return p != vedette }))
 	for _, m := range moves {
 		f := m.outcome(t, c)
-		f.drawn = slices.Contains(drawn, strconv.Itoa(m.slot))
+		f.randomOwner = slices.Contains(randomlyAssigned, strconv.Itoa(m.slot))
 		outcomes = append(outcomes, f)
 	}
 	return outcomes
 }
 
-// fixUntilWhole runs redis-cli --cluster fix until the check is content. With cover it may cover slots that
-// nobody has; those that it gave to a random node are returned.
-func fixUntilWhole(t *testing.T, addr string, cover bool) (drawn []string) {
+// fixUntilCheckPasses runs redis-cli --cluster fix until --cluster check passes. If cover is set,
+// redis-cli may assign uncovered slots; those it assigned randomly are returned.
+func fixUntilCheckPasses(t *testing.T, addr string, cover bool) (randomlyAssigned []string) {
 	t.Helper()
 	redisCLI := need(t, "redis-cli")
 	eventually(t, func() error {
 		cmd := exec.Command(redisCLI, "--cluster", "fix", addr, "--cluster-yes")
 		if cover {
-			cmd.Stdin = strings.NewReader("yes\n") // it asks in spite of --cluster-yes
+			cmd.Stdin = strings.NewReader("yes\n") // redis-cli prompts despite --cluster-yes
 		}
-		fix, err := output(t, cmd, 3*patience)
-		if m := drawnSlots.FindStringSubmatch(fix); m != nil {
-			drawn = append(drawn, strings.Split(m[1], "],[")...)
+		fix, err := output(t, cmd, 3*waitTimeout)
+		if m := uncoveredSlots.FindStringSubmatch(fix); m != nil {
+			randomlyAssigned = append(randomlyAssigned, strings.Split(m[1], "],[")...)
 		}
-		check, err2 := output(t, exec.Command(redisCLI, "--cluster", "check", addr), patience)
+		check, err2 := output(t, exec.Command(redisCLI, "--cluster", "check", addr), waitTimeout)
 		if err != nil || err2 != nil || strings.Contains(check, "[ERR]") || strings.Contains(check, "[WARNING]") {
 			return fmt.Errorf("fix: %v\n%s\ncheck: %v\n%s", err, fix, err2, check)
 		}
 		return nil
 	})
-	return drawn
+	return randomlyAssigned
 }
 
-// A move of a slot breaks off after any step, since redis-cli, the source or the target dies. One command
-// mends it, with the same outcome as between nodes of Redis: no key is lost, none is there twice.
+// A slot migration is interrupted at each step by a crash of redis-cli, the source or the target.
+// redis-cli --cluster fix repairs it with the same outcome as on Redis nodes: no key is lost or
+// duplicated.
 func TestClusterFix(t *testing.T) {
 	t.Parallel()
 	redis := need(t, "redis-server")
-	want := fixMoves(t, -1, redis, redis, redis)
+	want := fixMigrations(t, -1, redis, redis, redis)
 	for name, programs := range map[string][]string{
 		"ours": {vedette, vedette, vedette}, "to Redis": {vedette, redis, vedette}, "from Redis": {redis, vedette, redis},
 	} {
-		for restarted, gone := range []string{"redis-cli", "source", "target"} {
-			t.Run(name+", without "+gone, func(t *testing.T) {
-				if got := fixMoves(t, restarted-1, programs...); !slices.EqualFunc(got, want, fixed.like) {
+		for restarted, killed := range []string{"redis-cli", "source", "target"} {
+			t.Run(name+", killing "+killed, func(t *testing.T) {
+				if got := fixMigrations(t, restarted-1, programs...); !slices.EqualFunc(got, want, fixOutcome.matches) {
 					t.Errorf("got\n%+v\nwant\n%+v", got, want)
 				}
 			})
@@ -203,28 +206,28 @@ func TestClusterFixAfterFailover(t *testing.T) {
 	t.Cleanup(c.End)
 	source, target, successor := c.Nodes[0].Addr(), c.Nodes[1].Addr(), c.Nodes[2].Addr()
 	text := func(addr string, args ...string) string {
-		r, _ := askAt(addr, args...)
+		r, _ := queryAddr(addr, args...)
 		return r.text
 	}
 	number := strconv.Itoa(slot.Of([]byte("b")))
 	migrate := []string{"MIGRATE", "127.0.0.1", strconv.Itoa(c.Nodes[1].Port), "", "0", "60000", "KEYS"}
 	for i := range 100 {
 		key := fmt.Sprint("{b}", i)
-		if mustAsk(t, source, "SET", key, "v"); i < 60 {
+		if mustOK(t, source, "SET", key, "v"); i < 60 {
 			migrate = append(migrate, key)
 		}
 	}
-	mustAsk(t, target, "CLUSTER", "SETSLOT", number, "IMPORTING", text(source, "CLUSTER", "MYID"))
-	mustAsk(t, source, "CLUSTER", "SETSLOT", number, "MIGRATING", text(target, "CLUSTER", "MYID"))
-	mustAsk(t, source, migrate...)
-	mustAsk(t, successor, "CLUSTER", "FAILOVER")
+	mustOK(t, target, "CLUSTER", "SETSLOT", number, "IMPORTING", text(source, "CLUSTER", "MYID"))
+	mustOK(t, source, "CLUSTER", "SETSLOT", number, "MIGRATING", text(target, "CLUSTER", "MYID"))
+	mustOK(t, source, migrate...)
+	mustOK(t, successor, "CLUSTER", "FAILOVER")
 	eventually(t, func() error {
 		if view := text(source, "CLUSTER", "NODES"); !strings.Contains(view, "myself,slave") {
 			return fmt.Errorf("no failover yet:\n%s", view)
 		}
 		return nil
 	})
-	fixUntilWhole(t, target, false)
+	fixUntilCheckPasses(t, target, false)
 	if got := text(target, "CLUSTER", "COUNTKEYSINSLOT", number); got != "100" {
 		t.Errorf("the target has %s of 100 keys", got)
 	}

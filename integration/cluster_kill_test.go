@@ -15,54 +15,55 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
-var kills = flag.Int("kills", 20, "how often TestLongMovesAreKilled kills somebody")
+var kills = flag.Int("kills", 20, "number of processes that TestLongCrashesDuringMigration kills")
 
-// killer moves the same slots to and fro between two masters while clients write, and kills somebody at a
-// step of each move.
-type killer struct {
+// migrationCrashTest migrates the same slots back and forth between two masters under write load, and
+// kills one process during each migration.
+type migrationCrashTest struct {
 	t         *testing.T
 	c         *loopback.Cluster
-	sentinels []*process // empty: votes decide
+	sentinels []*process // empty if the cluster is not supervised
 	tags      []string
 	nodes     []string
-	w         moveWriter
+	w         migrationWriter
 }
 
-// killSlots is how many slots move, and killKeys how many keys each client writes to them.
+// killSlots is the number of slots migrated. killKeys is the number of keys each client writes to them.
 const (
 	killSlots = 1000
 	killKeys  = 10_000
 )
 
-type moveVictim string
+type crashVictim string
 
 const (
-	killsSource moveVictim = "source"
-	killsTarget moveVictim = "target"
-	killsLeader moveVictim = "leader" // of the sentinels
-	killsTool   moveVictim = "tool"
+	victimSource crashVictim = "source"
+	victimTarget crashVictim = "target"
+	victimLeader crashVictim = "leader" // the sentinels' Raft leader
+	victimTool   crashVictim = "tool"
 )
 
-// killSteps are the states of a move in which somebody is killed, if it does not pass too quickly.
+// killSteps are the migration states in which the test tries to kill a process.
 var killSteps = []string{"handover", "snapshot", "success"}
 
-func newKiller(t *testing.T, led bool) *killer {
-	k := &killer{t: t, c: movingMasters(t), tags: tagsIn(0, killSlots, 500), w: moveWriter{most: killKeys}}
+func newMigrationCrashTest(t *testing.T, supervised bool) *migrationCrashTest {
+	k := &migrationCrashTest{t: t, c: startDurableMasters(t), tags: tagsIn(0, killSlots, 500), w: migrationWriter{maxKeys: killKeys}}
 	for _, p := range k.c.Nodes {
 		k.nodes = append(k.nodes, p.Addr())
 	}
-	if led {
-		k.sentinels = sentinelsOver(t, k.c.Nodes[0].Port)
+	if supervised {
+		k.sentinels = startSentinelsFor(t, k.c.Nodes[0].Port)
 		awaitShards(t, k.sentinels[0], k.nodes...)
-		for i := range k.nodes { // a busy machine may keep a node from answering for long
-			setAt(t, k.sentinels[0], fmt.Sprintf("%s/%d", setName, i+1), "down-after-milliseconds", "60000")
+		for i := range k.nodes { // a node can be unresponsive for a long time on a busy host
+			sentinelSet(t, k.sentinels[0], fmt.Sprintf("%s/%d", setName, i+1), "down-after-milliseconds", "60000")
 		}
 	}
 	return k
 }
 
-// run kills each moveVictim in turn. Afterwards every key is in one place, and no answered write is missing.
-func (k *killer) run(victims ...moveVictim) {
+// run kills each victim in turn, then verifies that no key is duplicated and no acknowledged write is
+// lost.
+func (k *migrationCrashTest) run(victims ...crashVictim) {
 	k.t.Helper()
 	ctx, stop := context.WithCancel(k.t.Context())
 	var writers sync.WaitGroup
@@ -71,18 +72,18 @@ func (k *killer) run(victims ...moveVictim) {
 	}
 	defer writers.Wait()
 	defer stop()
-	k.written()
+	k.awaitWrites()
 	for i, v := range victims {
 		k.kill(v, killSteps[i%len(killSteps)])
-		k.written()
+		k.awaitWrites()
 	}
 	stop()
 	writers.Wait()
-	k.count()
+	k.verifyKeys()
 }
 
-// written waits until clients have written for a while.
-func (k *killer) written() {
+// awaitWrites waits for 200 more acknowledged writes.
+func (k *migrationCrashTest) awaitWrites() {
 	k.t.Helper()
 	from := k.w.count()
 	eventually(k.t, func() error {
@@ -93,129 +94,129 @@ func (k *killer) written() {
 	})
 }
 
-// kill begins a move, and kills v when the move has come to a step.
-func (k *killer) kill(v moveVictim, step string) {
+// kill starts a migration and kills v when the migration reaches step.
+func (k *migrationCrashTest) kill(v crashVictim, step string) {
 	k.t.Helper()
 	at := ownerOf(k.t, k.c, k.tags[0])
 	move := []string{"cluster", "move", "--to", k.nodes[1-at], fmt.Sprintf("0-%d", killSlots-1)}
 	tool := exec.Command(vedette, move...)
-	if v == killsTool {
+	if v == victimTool {
 		if err := tool.Start(); err != nil {
 			k.t.Fatal(err)
 		}
 	} else {
-		eventually(k.t, func() error { // old keys may have to go first, or the move before this one goes on
+		eventually(k.t, func() error { // rejected while stale keys or the previous migration remain
 			at = ownerOf(k.t, k.c, k.tags[0])
-			return sendSlots(k.c, at, 1-at, killSlots)
+			return migrateSlots(k.c, at, 1-at, killSlots)
 		})
 	}
 	source, target := k.c.Nodes[at], k.c.Nodes[1-at]
-	for end := time.Now().Add(time.Second); time.Now().Before(end); { // the step may be over before anybody sees it
-		all, err := askAt(source.Addr(), "CLUSTER", "GETSLOTMIGRATIONS")
+	for end := time.Now().Add(time.Second); time.Now().Before(end); { // polling may miss the step
+		all, err := queryAddr(source.Addr(), "CLUSTER", "GETSLOTMIGRATIONS")
 		if err != nil || len(all.elems) > 0 && (pairs(all.elems[0])["state"] == step || pairs(all.elems[0])["state"] == "success") {
 			break
 		}
 	}
 	switch v {
-	case killsSource, killsTarget:
+	case victimSource, victimTarget:
 		p := source
-		if v == killsTarget {
+		if v == victimTarget {
 			p = target
 		}
 		p.Kill()
 		if err := p.Start(); err != nil {
 			k.t.Fatal(err)
 		}
-	case killsTool:
+	case victimTool:
 		_ = tool.Process.Kill()
 		_ = tool.Wait()
-		eventually(k.t, func() error { // it moves many keys in several parts: called again, it goes on
+		eventually(k.t, func() error { // the tool migrates in batches and resumes when rerun
 			if out, err := exec.Command(vedette, move...).CombinedOutput(); err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
 			return nil
 		})
-	case killsLeader:
+	case victimLeader:
 		p := raftLeader(k.t, k.sentinels)
 		p.Kill()
 		p.start()
 	}
 }
 
-// raftLeader is the sentinel that leads the others.
+// raftLeader waits for a Raft leader among the sentinels and returns it.
 func raftLeader(t *testing.T, sentinels []*process) (leader *process) {
 	t.Helper()
 	eventually(t, func() error {
 		for _, p := range sentinels {
-			if info, err := ask(p, "INFO", "raft"); err == nil && strings.Contains(info.text, "raft_leading:1") {
+			if info, err := query(p, "INFO", "raft"); err == nil && strings.Contains(info.text, "raft_leading:1") {
 				leader = p
 				return nil
 			}
 		}
-		return fmt.Errorf("no sentinel leads")
+		return fmt.Errorf("no Raft leader")
 	})
 	return leader
 }
 
-// count finds keys that are lost, or in two places.
-func (k *killer) count() {
+// verifyKeys fails the test if a key is lost or exists on two nodes.
+func (k *migrationCrashTest) verifyKeys() {
 	k.t.Helper()
 	for _, p := range k.c.Nodes {
-		if err := p.Ready(k.t.Context(), patience); err != nil { // the last one that was killed may have yet to start
+		if err := p.Ready(k.t.Context(), waitTimeout); err != nil { // the last victim may still be starting
 			k.t.Fatal(err)
 		}
 	}
-	where := map[string]int{}
-	eventually(k.t, func() error { // a node may have to hear who has the slots, and the last move may go on
-		clear(where)
+	copies := map[string]int{}
+	eventually(k.t, func() error { // ownership may still be propagating, or a migration running
+		clear(copies)
 		for _, addr := range k.nodes {
 			for _, key := range keysOf(k.t, addr) {
-				where[key]++
+				copies[key]++
 			}
 		}
-		for key, n := range where {
+		for key, n := range copies {
 			if n > 1 {
-				return fmt.Errorf("%s is in %d places", key, n)
+				return fmt.Errorf("%s exists on %d nodes", key, n)
 			}
 		}
 		for _, key := range k.w.acked {
-			if where[key] == 0 {
-				return fmt.Errorf("%s was answered, and is lost; %d keys of %d are there", key, len(where), len(k.w.acked))
+			if copies[key] == 0 {
+				return fmt.Errorf("acknowledged write of %s is lost; found %d of %d keys", key, len(copies), len(k.w.acked))
 			}
 		}
 		return nil
 	})
 }
 
-func TestMoveIsKilled(t *testing.T) {
+func TestCrashDuringMigration(t *testing.T) {
 	t.Parallel()
-	newKiller(t, false).run(killsSource, killsTarget, killsTool, killsTarget)
+	newMigrationCrashTest(t, false).run(victimSource, victimTarget, victimTool, victimTarget)
 }
 
-func TestMoveIsKilledWhileSentinelsLead(t *testing.T) {
+func TestCrashDuringSupervisedMigration(t *testing.T) {
 	t.Parallel()
-	newKiller(t, true).run(killsSource, killsTarget, killsLeader, killsTool, killsTarget, killsSource)
+	newMigrationCrashTest(t, true).run(victimSource, victimTarget, victimLeader, victimTool, victimTarget, victimSource)
 }
 
 func TestLongMovesAreKilled(t *testing.T) {
 	needLong(t)
 	t.Parallel()
-	for _, led := range []bool{false, true} {
-		victims := []moveVictim{killsSource, killsTarget, killsTool, killsLeader}
-		if !led {
+	for _, supervised := range []bool{false, true} {
+		victims := []crashVictim{victimSource, victimTarget, victimTool, victimLeader}
+		if !supervised {
 			victims = victims[:3]
 		}
-		var all []moveVictim
+		var all []crashVictim
 		for i := range *kills / 2 {
 			all = append(all, victims[i%len(victims)])
 		}
-		t.Run(fmt.Sprintf("led=%v", led), func(t *testing.T) { newKiller(t, led).run(all...) })
+		t.Run(fmt.Sprintf("led=%v", supervised), func(t *testing.T) { newMigrationCrashTest(t, supervised).run(all...) })
 	}
 }
 
-// The target of a move dies when it takes the slots. Its replica leads them then: nobody else has heard who
-// has them, and the source may have deleted the keys.
-func TestTargetDiesAsItTakesSlots(t *testing.T) {
+// The migration target crashes while taking ownership of the slots. Its promoted replica must serve
+// them, because no other node knows the new owner and the source may have deleted the keys.
+func TestTargetCrashesDuringHandover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "")
 	from, err := c.ID(t.Context(), 0)
@@ -223,7 +224,7 @@ func TestTargetDiesAsItTakesSlots(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitReplica(t, c.Nodes[1].Addr())
-	source, err := link.Dial(t.Context(), "tcp", c.Nodes[1].Addr(), link.Options{}) // in its place
+	source, err := link.Dial(t.Context(), "tcp", c.Nodes[1].Addr(), link.Options{}) // the test acts as the source
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,14 +232,14 @@ func TestTargetDiesAsItTakesSlots(t *testing.T) {
 	key, epoch := tagsIn(0, 1, 1)[0], int64(0)
 	for _, line := range []string{"CLUSTER RECEIVESLOTS BEGIN move " + from + " 0", "SET " + key + " v", "CLUSTER RECEIVESLOTS STATE",
 		"CLUSTER RECEIVESLOTS PROMISE", "WAIT 1 60000"} {
-		var words []any
+		var args []any
 		for _, w := range strings.Fields(line) {
-			words = append(words, w)
+			args = append(args, w)
 		}
 		if strings.HasSuffix(line, "PROMISE") {
-			words = append(words, epoch+1)
+			args = append(args, epoch+1)
 		}
-		v, err := source.Do(t.Context(), words...)
+		v, err := source.Do(t.Context(), args...)
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
@@ -248,8 +249,8 @@ func TestTargetDiesAsItTakesSlots(t *testing.T) {
 	}
 	c.Nodes[1].Kill()
 	eventually(t, func() error {
-		if r, err := askAt(c.Nodes[4].Addr(), "GET", key); err != nil || r.text != "v" {
-			return fmt.Errorf("the replica answers %q, %v", r.text, err)
+		if r, err := queryAddr(c.Nodes[4].Addr(), "GET", key); err != nil || r.text != "v" {
+			return fmt.Errorf("GET on the replica = %q, %v", r.text, err)
 		}
 		return nil
 	})

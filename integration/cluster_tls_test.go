@@ -11,8 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// Nodes of both kinds whose bus speaks TLS make a cluster. Clients are sent to the port of the kind that
-// they use, by either node in the same words.
+// Redis and Vedette nodes form a cluster over a TLS bus. Both give identical redirects: to the TLS port
+// for TLS clients, and to the plain port for other clients.
 func TestClusterOverTLS(t *testing.T) {
 	t.Parallel()
 	redisCLI := need(t, "redis-cli")
@@ -28,11 +28,11 @@ func TestClusterOverTLS(t *testing.T) {
 		nodes, ports[p], create = append(nodes, p), port, append(create, "127.0.0.1:"+port)
 	}
 	if out, err := output(t, exec.Command(redisCLI, append(create, "--cluster-yes")...), time.Minute); err != nil || !strings.Contains(out, "All 16384 slots covered") {
-		t.Fatalf("redis-cli creates no cluster: %v\n%s", err, out)
+		t.Fatalf("redis-cli --cluster create failed: %v\n%s", err, out)
 	}
 	for _, p := range nodes {
 		eventually(t, func() error {
-			if r, err := ask(p, "CLUSTER", "INFO"); err != nil || !strings.Contains(r.text, "cluster_state:ok") {
+			if r, err := query(p, "CLUSTER", "INFO"); err != nil || !strings.Contains(r.text, "cluster_state:ok") {
 				return fmt.Errorf("%s: %q, %v", p.name, r.text, err)
 			}
 			return nil
@@ -42,52 +42,53 @@ func TestClusterOverTLS(t *testing.T) {
 		func(p *process) string { return strconv.Itoa(p.Port) },
 		func(p *process) string { return ports[p] },
 	} {
-		said := map[string]string{} // by the question: what the first node answers
+		firstReply := map[string]string{} // keyed by command
 		for _, p := range nodes {
-			for _, question := range []string{"GET foo", "GET 3", "GET a", "CLUSTER SLOTS"} {
-				args := append([]string{"-p", port(p)}, strings.Fields(question)...)
+			for _, command := range []string{"GET foo", "GET 3", "GET a", "CLUSTER SLOTS"} {
+				args := append([]string{"-p", port(p)}, strings.Fields(command)...)
 				if port(p) == ports[p] {
 					args = append(tls, args...)
 				}
 				out, err := output(t, exec.Command(redisCLI, args...), time.Minute)
 				if err != nil {
-					t.Errorf("%s: %v", question, err)
+					t.Errorf("%s: %v", command, err)
 				}
 				if out = strings.TrimSpace(out); out == "" {
-					continue // it is the owner
+					continue // this node owns the slot
 				}
-				if said[question] == "" {
-					said[question] = out
+				if firstReply[command] == "" {
+					firstReply[command] = out
 				}
-				if out != said[question] {
-					t.Errorf("%s: %s says %q, another node %q", question, p.name, out, said[question])
+				if out != firstReply[command] {
+					t.Errorf("%s: %s says %q, another node %q", command, p.name, out, firstReply[command])
 				}
 			}
 		}
 		for _, p := range nodes {
-			if !strings.Contains(said["CLUSTER SLOTS"], port(p)) {
-				t.Errorf("CLUSTER SLOTS does not name port %s: %s", port(p), said["CLUSTER SLOTS"])
+			if !strings.Contains(firstReply["CLUSTER SLOTS"], port(p)) {
+				t.Errorf("CLUSTER SLOTS does not name port %s: %s", port(p), firstReply["CLUSTER SLOTS"])
 			}
 		}
 	}
 }
 
-// Who watches a key does not hear of changes on another node: EXEC fails once the slot has left.
+// WATCH cannot see writes on another node, so EXEC fails if the node gave up the key's slot in the
+// meantime.
 func TestClusterWatch(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePort(t)))
 	c, operator := dial(t, p), dial(t, p)
 	operator.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-	for _, leaves := range []bool{false, true} {
+	for _, slotRemoved := range []bool{false, true} {
 		c.do("WATCH", "foo")
-		if leaves {
+		if slotRemoved {
 			operator.do("CLUSTER", "DELSLOTS", "12182")
 			operator.do("CLUSTER", "ADDSLOTS", "12182")
 		}
 		c.do("MULTI")
 		c.do("GET", "foo")
-		if got := c.do("EXEC").raw; (got == "*-1\r\n") != leaves {
-			t.Errorf("the slot leaves: %v. EXEC answers %q", leaves, got)
+		if got := c.do("EXEC").raw; (got == "*-1\r\n") != slotRemoved {
+			t.Errorf("slot removed: %v, EXEC = %q", slotRemoved, got)
 		}
 	}
 }

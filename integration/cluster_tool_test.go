@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The command line of vedette cluster. The simulator tests the operations themselves.
+// This test covers the vedette cluster command line. The simulator tests the operations themselves.
 func TestClusterToolChecksBeforeMigrating(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000")
@@ -22,16 +22,16 @@ func TestClusterToolChecksBeforeMigrating(t *testing.T) {
 	}
 	run := func(succeeds bool, want string, args ...string) {
 		t.Helper()
-		out, err := output(t, exec.Command(vedette, append([]string{"cluster"}, args...)...), patience)
+		out, err := output(t, exec.Command(vedette, append([]string{"cluster"}, args...)...), waitTimeout)
 		if (err == nil) != succeeds || !strings.Contains(out, want) {
 			t.Fatalf("%v: %v, want %q in\n%s", args, err, want, out)
 		}
 	}
-	mustAsk(t, addr(0), "SET", "{b}large", strings.Repeat("x", 2<<20)) // slot 3300
-	mustAsk(t, addr(0), "SET", "{b}moved", "v")
+	mustOK(t, addr(0), "SET", "{b}large", strings.Repeat("x", 2<<20)) // slot 3300
+	mustOK(t, addr(0), "SET", "{b}moved", "v")
 	limitTargets := func(maxmemory string) {
 		for _, i := range []int{1, 2} {
-			mustAsk(t, addr(i), "CONFIG", "SET", "maxmemory", maxmemory, "maxmemory-policy", "allkeys-lru")
+			mustOK(t, addr(i), "CONFIG", "SET", "maxmemory", maxmemory, "maxmemory-policy", "allkeys-lru")
 		}
 	}
 	limitTargets("1mb")
@@ -40,9 +40,9 @@ func TestClusterToolChecksBeforeMigrating(t *testing.T) {
 	limitTargets("0")
 
 	// An interrupted migration has left a key on a third master.
-	mustAsk(t, addr(1), "CLUSTER", "SETSLOT", "3300", "IMPORTING", id(0))
-	mustAsk(t, addr(0), "CLUSTER", "SETSLOT", "3300", "MIGRATING", id(1))
-	mustAsk(t, addr(0), "MIGRATE", "127.0.0.1", fmt.Sprint(c.Nodes[1].Port), "{b}moved", "0", "60000")
+	mustOK(t, addr(1), "CLUSTER", "SETSLOT", "3300", "IMPORTING", id(0))
+	mustOK(t, addr(0), "CLUSTER", "SETSLOT", "3300", "MIGRATING", id(1))
+	mustOK(t, addr(0), "MIGRATE", "127.0.0.1", fmt.Sprint(c.Nodes[1].Port), "{b}moved", "0", "60000")
 	run(true, "1 slot with 2 keys", "move", "--to", name(2), "3300")
 	run(true, "Nothing to fix", "fix", name(1))
 }

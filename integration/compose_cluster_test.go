@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// The commands of deploy/compose/cluster.yml make a cluster of six, without Docker too: here all nodes are
-// on the loopback interface, with ports and folders of their own.
+// The commands in deploy/compose/cluster.yml create a six-node cluster. The test runs them without
+// Docker, giving each node its own loopback ports and directory.
 func TestComposeCluster(t *testing.T) {
 	t.Parallel()
 	file, err := os.ReadFile("../deploy/compose/cluster.yml")
@@ -21,7 +21,7 @@ func TestComposeCluster(t *testing.T) {
 	}
 	const conf = "/etc/vedette/node.conf"
 	if !strings.Contains(string(file), `"./node.conf:`+conf+`:ro"`) {
-		t.Fatalf("node.conf is not %s in the containers", conf)
+		t.Fatalf("node.conf is not mounted at %s", conf)
 	}
 	common, err := os.ReadFile("../deploy/compose/node.conf")
 	if err != nil {
@@ -29,67 +29,67 @@ func TestComposeCluster(t *testing.T) {
 	}
 	command := regexp.MustCompile(`(?m)^    command: (.+)$`)
 	var create []string
-	addrs := map[string]string{} // here, by the name and port there
+	addrs := map[string]string{} // container address -> loopback address
 	for _, m := range command.FindAllStringSubmatch(string(file), -1) {
-		words := strings.Fields(m[1])
-		if words[0] != "server" {
-			create = words
+		args := strings.Fields(m[1])
+		if args[0] != "server" {
+			create = args
 			continue
 		}
 		port, dir := freePort(t), t.TempDir()
-		there := argOf(t, words, "--cluster-announce-hostname") + ":" + argOf(t, words, "--port")
-		addrs[there] = "127.0.0.1:" + strconv.Itoa(port)
-		for i := range words {
-			switch words[max(i, 1)-1] {
+		containerAddr := argOf(t, args, "--cluster-announce-hostname") + ":" + argOf(t, args, "--port")
+		addrs[containerAddr] = "127.0.0.1:" + strconv.Itoa(port)
+		for i := range args {
+			switch args[max(i, 1)-1] {
 			case "--port":
-				words[i] = strconv.Itoa(port)
+				args[i] = strconv.Itoa(port)
 			case "--http-port":
-				words[i] = strconv.Itoa(freePort(t))
+				args[i] = strconv.Itoa(freePort(t))
 			}
-			if words[i] == conf {
-				words[i] = filepath.Join(dir, "node.conf")
+			if args[i] == conf {
+				args[i] = filepath.Join(dir, "node.conf")
 			}
 		}
 		text := strings.Replace(string(common), "dir /data\n", "dir "+dir+"\n", 1)
 		if err := os.WriteFile(filepath.Join(dir, "node.conf"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		launch(t, vedette, port, dir, append(words, "--bind", "127.0.0.1", "--cluster-port", strconv.Itoa(freePort(t)))...).waitReady()
+		launch(t, vedette, port, dir, append(args, "--bind", "127.0.0.1", "--cluster-port", strconv.Itoa(freePort(t)))...).waitReady()
 	}
 	first := ""
-	for i, word := range create {
-		if addr := addrs[word]; addr != "" {
+	for i, arg := range create {
+		if addr := addrs[arg]; addr != "" {
 			create[i] = addr
 			first = addr
 		}
 	}
-	for range 2 { // if the cluster is there, it changes nothing
-		if out, err := output(t, exec.Command(vedette, create...), patience); err != nil {
+	for range 2 { // create is idempotent
+		if out, err := output(t, exec.Command(vedette, create...), waitTimeout); err != nil {
 			t.Fatalf("%q: %v\n%s", create, err, out)
 		}
 	}
 	eventually(t, func() error {
-		r, err := askAt(first, "CLUSTER", "SLOTS")
+		r, err := queryAddr(first, "CLUSTER", "SLOTS")
 		if err != nil || len(r.elems) != 3 {
 			return fmt.Errorf("%d masters: %v", len(r.elems), err)
 		}
 		for _, shard := range r.elems {
 			if len(shard.elems) != 4 || !strings.HasPrefix(shard.elems[2].elems[0].text, "node") {
-				return fmt.Errorf("a master has not one replica, or no name: %q", shard.raw)
+				return fmt.Errorf("want a master with a hostname and one replica, got %q", shard.raw)
 			}
 		}
 		return nil
 	})
 }
 
-// argOf is what follows a flag.
-func argOf(t *testing.T, words []string, flag string) string {
+// argOf returns the value of flag in args.
+func argOf(t *testing.T, args []string, flag string) string {
 	t.Helper()
-	for i, word := range words[:len(words)-1] {
-		if word == flag {
-			return words[i+1]
+	for i, arg := range args[:len(args)-1] {
+		if arg == flag {
+			return args[i+1]
 		}
 	}
-	t.Fatalf("%q has no %s", words, flag)
+	t.Fatalf("%q has no %s", args, flag)
 	return ""
 }

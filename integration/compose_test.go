@@ -17,18 +17,18 @@ import (
 	"time"
 )
 
-// imageMax is how many bytes the image may have: see decision 6.
-const imageMax = 42_000_000
+// maxImageSize is the size limit of the container image, in bytes. See decision 6.
+const maxImageSize = 42_000_000
 
-// The Compose file brings up a set that is healthy, fails over when the container of
-// its master is killed, and takes it back when it is made again with another address.
+// The Compose file starts a healthy replica set, which fails over when the master's container is
+// killed. The old master rejoins when its container is recreated with a new IP address.
 func TestLongCompose(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	d := newDeployment(t)
 	size, err := strconv.Atoi(d.docker("image", "inspect", "-f", "{{.Size}}", d.image))
-	if err != nil || size > imageMax {
-		t.Errorf("the image has %d bytes, at most %d are allowed (%v)", size, imageMax, err)
+	if err != nil || size > maxImageSize {
+		t.Errorf("the image has %d bytes, at most %d are allowed (%v)", size, maxImageSize, err)
 	}
 	for _, more := range []string{"redis.yml", "monitoring.yml"} {
 		d.compose("-f", "docker-compose.yml", "-f", more, "config", "-q")
@@ -39,45 +39,45 @@ func TestLongCompose(t *testing.T) {
 	d.awaitMaster(func(now string) bool { return now == master })
 	d.write(master)
 
-	was := d.address(master)
+	oldAddr := d.address(master)
 	victim := d.container(master)
 	killed := time.Now()
 	d.docker("kill", victim)
 	next := d.awaitMaster(func(now string) bool { return now == "data2" || now == "data3" })
 	t.Logf("%s is the master after %v", next, time.Since(killed))
-	if r, err := askAt(d.at(next), "GET", "before"); err != nil || r.text != "kept" {
+	if r, err := queryAddr(d.hostPort(next), "GET", "before"); err != nil || r.text != "kept" {
 		t.Errorf("%s lost a write: %q, %v", next, r.raw, err)
 	}
 
 	d.compose("rm", "-f", master)
-	d.occupy(was)
+	d.occupy(oldAddr)
 	d.compose("up", "-d", "--no-deps", master)
 	began := time.Now()
-	if is := d.address(master); is == was {
-		t.Errorf("%s has its old address again: %s", master, is)
+	if newAddr := d.address(master); newAddr == oldAddr {
+		t.Errorf("%s has its old address again: %s", master, newAddr)
 	}
-	addrs := map[string]string{master: d.at(master), next: d.at(next)}
-	eventually(t, func() error { return follows(addrs, master, next) })
+	addrs := map[string]string{master: d.hostPort(master), next: d.hostPort(next)}
+	eventually(t, func() error { return checkReplicaOf(addrs, master, next) })
 	t.Logf("%s is a replica after %v", master, time.Since(began))
 	d.awaitMaster(func(now string) bool { return now == next })
 	d.drill("partition-master")
 }
 
-// drill runs deploy/compose/drill.sh, which needs the rights to join a network.
+// drill runs deploy/compose/drill.sh, which needs root to join the containers' network.
 func (d *deployment) drill(scenario string) {
 	d.t.Helper()
 	if os.Getuid() != 0 {
-		d.t.Log("no drill: that takes root")
+		d.t.Log("skipping the drill: needs root")
 		return
 	}
-	cmd := exec.Command("../deploy/compose/drill.sh", scenario, "--yes", "--max-outage", patience.String())
+	cmd := exec.Command("../deploy/compose/drill.sh", scenario, "--yes", "--max-outage", waitTimeout.String())
 	cmd.Env = append(os.Environ(), "COMPOSE_PROJECT_NAME="+d.project, "VEDETTE="+vedette)
-	if out, err := output(d.t, cmd, 2*patience); err != nil || !strings.Contains(out, "PASSED") {
+	if out, err := output(d.t, cmd, 2*waitTimeout); err != nil || !strings.Contains(out, "PASSED") {
 		d.t.Errorf("%v: %s", err, out)
 	}
 }
 
-// deployment is a copy of deploy/compose with an image and a project of its own.
+// deployment is a copy of deploy/compose with its own image and Compose project.
 type deployment struct {
 	t       *testing.T
 	image   string
@@ -86,12 +86,12 @@ type deployment struct {
 	program []string // docker-compose, or docker compose
 }
 
-// newDeployment builds the image. All that is made is taken down with the test.
+// newDeployment builds the image. Everything it creates is removed when the test ends.
 func newDeployment(t *testing.T) *deployment {
 	t.Helper()
 	need(t, "docker")
 	if exec.Command("docker", "version", "-f", "{{.Server.Version}}").Run() != nil {
-		t.Skip("no Docker engine runs here")
+		t.Skip("Docker is not running")
 	}
 	name := fmt.Sprintf("vedettetest%d", rand.Uint64())
 	d := &deployment{t: t, image: name + ":latest", project: name, dir: t.TempDir(), program: composeProgram(t)}
@@ -124,7 +124,7 @@ func composeProgram(t *testing.T) []string {
 	return []string{"docker", "compose"}
 }
 
-// run runs a program in the folder of the deployment and returns what it printed.
+// run runs a command in the deployment's directory and returns its stdout.
 func (d *deployment) run(args ...string) (string, error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir = d.dir
@@ -155,7 +155,7 @@ func (d *deployment) compose(args ...string) string {
 	return out
 }
 
-// bringUp starts everything and waits until all is healthy.
+// bringUp starts all containers and waits until they are healthy.
 func (d *deployment) bringUp() {
 	d.t.Helper()
 	d.t.Cleanup(d.takeDown)
@@ -184,7 +184,7 @@ func (d *deployment) bringUp() {
 func (d *deployment) takeDown() {
 	if d.t.Failed() {
 		logs, _ := d.run(slices.Concat(d.program, []string{"-p", d.project, "logs", "--no-color", "--tail", "60"})...)
-		d.t.Logf("the containers said:\n%s", logs)
+		d.t.Logf("container logs:\n%s", logs)
 	}
 	_, _ = d.run("docker", "rm", "-f", "-v", d.project+"_occupant")
 	if _, err := d.run(slices.Concat(d.program, []string{"-p", d.project, "down", "-v", "--remove-orphans", "-t", "1"})...); err != nil {
@@ -192,52 +192,52 @@ func (d *deployment) takeDown() {
 	}
 }
 
-// container is the id of a service's container.
+// container returns the ID of a service's container.
 func (d *deployment) container(service string) string {
 	d.t.Helper()
 	return d.docker("ps", "-a", "-q", "--filter", "label=com.docker.compose.project="+d.project,
 		"--filter", "label=com.docker.compose.service="+service)
 }
 
-// address is where a service's container is now.
+// address returns the current IP address of a service's container.
 func (d *deployment) address(service string) string {
 	d.t.Helper()
 	return d.docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", d.container(service))
 }
 
-// at is a service's address with its port.
-func (d *deployment) at(service string) string {
+// hostPort returns a service's address as ip:port.
+func (d *deployment) hostPort(service string) string {
 	return net.JoinHostPort(d.address(service), portOf(service))
 }
 
-// portOf is where the process of a service listens: data1 at 6379, data2 at 6380.
+// portOf returns the port a service listens on: 6379 for data1, 6380 for data2, and so on.
 func portOf(service string) string {
 	name, number := service[:len(service)-1], int(service[len(service)-1]-'0')
 	return strconv.Itoa(map[string]int{"data": 6378, "sentinel": 26378}[name] + number)
 }
 
-// occupy takes an address that has become free, so that nobody gets it again.
+// occupy starts a placeholder container to take a freed IP address, so that Docker does not reuse it.
 func (d *deployment) occupy(addr string) {
 	d.t.Helper()
 	d.docker("run", "-d", "--name", d.project+"_occupant", "--network", d.project+"_vedette", d.image,
 		"server", "--protected-mode", "no", "--port", "7000")
 	if got := d.docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", d.project+"_occupant"); got != addr {
-		d.t.Logf("the occupant has %s, not %s", got, addr)
+		d.t.Logf("the placeholder container has %s, not %s", got, addr)
 	}
 }
 
-// awaitMaster waits until all sentinels name one master that is as wanted, and its
-// replicas follow it.
+// awaitMaster waits until all sentinels agree on a healthy master that has two replicas and satisfies
+// wanted.
 func (d *deployment) awaitMaster(wanted func(name string) bool) (master string) {
 	d.t.Helper()
 	var sentinels []string
 	for i := range 3 {
-		sentinels = append(sentinels, d.at(fmt.Sprintf("sentinel%d", i+1)))
+		sentinels = append(sentinels, d.hostPort(fmt.Sprintf("sentinel%d", i+1)))
 	}
 	eventually(d.t, func() error {
 		master = ""
 		for _, addr := range sentinels {
-			r, err := askAt(addr, "SENTINEL", "MASTER", setName)
+			r, err := queryAddr(addr, "SENTINEL", "MASTER", setName)
 			if err != nil {
 				return err
 			}
@@ -248,11 +248,11 @@ func (d *deployment) awaitMaster(wanted func(name string) bool) (master string) 
 			if m["ip"] != master || !wanted(master) || m["num-slaves"] != "2" || m["num-other-sentinels"] != "2" || m["flags"] != "master" {
 				return fmt.Errorf("%s says %v", addr, m)
 			}
-			if r, err = askAt(addr, "INFO", "raft"); err != nil || !strings.Contains(r.text, "raft_voters:3\r\n") {
-				return fmt.Errorf("%s is not formed: %q, %v", addr, r.text, err)
+			if r, err = queryAddr(addr, "INFO", "raft"); err != nil || !strings.Contains(r.text, "raft_voters:3\r\n") {
+				return fmt.Errorf("%s does not report three Raft voters: %q, %v", addr, r.text, err)
 			}
 		}
-		r, err := askAt(d.at(master), "ROLE")
+		r, err := queryAddr(d.hostPort(master), "ROLE")
 		if err == nil && r.elems[0].text != "master" {
 			err = fmt.Errorf("%s has the role %q", master, r.strings())
 		}
@@ -261,11 +261,11 @@ func (d *deployment) awaitMaster(wanted func(name string) bool) (master string) 
 	return master
 }
 
-// write stores a key that both replicas confirm to have.
+// write sets a key and waits until both replicas acknowledge it.
 func (d *deployment) write(master string) {
 	d.t.Helper()
 	eventually(d.t, func() error {
-		c, err := net.DialTimeout("tcp", d.at(master), 2*time.Second)
+		c, err := net.DialTimeout("tcp", d.hostPort(master), 2*time.Second)
 		if err != nil {
 			return err
 		}
@@ -279,16 +279,16 @@ func (d *deployment) write(master string) {
 	})
 }
 
-// follows is nil if a data server is a replica of another, and up to date.
-func follows(addrs map[string]string, replica, master string) error {
-	r, err := askAt(addrs[replica], "ROLE")
+// checkReplicaOf returns nil if replica is connected to master and has the test key.
+func checkReplicaOf(addrs map[string]string, replica, master string) error {
+	r, err := queryAddr(addrs[replica], "ROLE")
 	if err != nil {
 		return err
 	}
 	if got := strings.Join(r.strings(), " "); !strings.HasPrefix(got, "slave "+master+" "+portOf(master)+" connected ") {
 		return fmt.Errorf("%s has the role %q", replica, got)
 	}
-	r, err = askAt(addrs[replica], "GET", "before")
+	r, err = queryAddr(addrs[replica], "GET", "before")
 	if err == nil && r.text != "kept" {
 		err = fmt.Errorf("%s does not have the data: %q", replica, r.raw)
 	}

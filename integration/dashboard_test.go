@@ -16,8 +16,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// In a browser, an action is refused without the password and done with it, and a failover
-// shows on an open page, whether somebody asked for it or the master died.
+// In a real browser, dashboard actions require the correct password, and an open page shows both
+// planned and automatic failovers without reloading.
 func TestDashboardInABrowser(t *testing.T) {
 	t.Parallel()
 	b := startBrowser(t)
@@ -29,42 +29,42 @@ func TestDashboardInABrowser(t *testing.T) {
 	}
 	page := m.url(sentinel, "/masters/"+setName)
 	b.open(page)
-	b.until(`document.querySelector('.badge').textContent === 'Healthy'`)
-	if !b.is(`document.querySelector('.actions') === null`) {
-		t.Error("without a user there are actions")
+	b.waitFor(`document.querySelector('.badge').textContent === 'Healthy'`)
+	if !b.eval(`document.querySelector('.actions') === null`) {
+		t.Error("actions are shown although http-user is not set")
 	}
-	if _, err := ask(sentinel, "SENTINEL", "CONFIG", "SET", "http-user", "admin", "http-password-file", file); err != nil {
+	if _, err := query(sentinel, "SENTINEL", "CONFIG", "SET", "http-user", "admin", "http-password-file", file); err != nil {
 		t.Fatal(err)
 	}
-	b.until(`document.querySelector('.actions') !== null`) // the page is live
+	b.waitFor(`document.querySelector('.actions') !== null`) // the page updates without a reload
 
 	b.open(page + "/failover")
 	b.submit("admin", "wrong")
-	b.until(`document.getElementById('error')?.textContent.includes('Wrong user or password')`)
-	if got, _ := m.agreed(); got != master {
+	b.waitFor(`document.getElementById('error')?.textContent.includes('Wrong user or password')`)
+	if got, _ := m.agreedMaster(); got != master {
 		t.Fatalf("the master is %v", got)
 	}
 	b.submit("admin", "secret")
-	b.until(`location.pathname === '/masters/` + setName + `'`)
-	b.until(isMaster(replica))
+	b.waitFor(`location.pathname === '/masters/` + setName + `'`)
+	b.waitFor(isMaster(replica))
 	m.awaitMaster(master)
 	m.awaitSettled()
 
 	b.open(m.url(sentinel, "/"))
-	b.until(isMaster(replica))
+	b.waitFor(isMaster(replica))
 	b.do(chromedp.Evaluate[chromedp.Void](`window.sameDocument = true`))
-	replica.Kill() // it is the master now
-	b.until(isMaster(master))
-	b.until(`document.querySelector('details.failover .how').textContent.includes('automatic')`)
-	if !b.is(`window.sameDocument === true`) {
+	replica.Kill() // the current master
+	b.waitFor(isMaster(master))
+	b.waitFor(`document.querySelector('details.failover .how').textContent.includes('automatic')`)
+	if !b.eval(`window.sameDocument === true`) {
 		t.Error("the page was loaded again")
 	}
-	if complaints := b.complaints(); complaints != "" {
-		t.Errorf("the browser says: %s", complaints)
+	if errs := b.consoleErrors(); errs != "" {
+		t.Errorf("browser errors: %s", errs)
 	}
 }
 
-// isMaster is whether a page shows a server as the master.
+// isMaster returns a JavaScript expression that is true if the page shows p as the master.
 func isMaster(p *process) string {
 	return fmt.Sprintf(`document.getElementById('node-%s')?.classList.contains('master')`, p.Addr())
 }
@@ -74,8 +74,8 @@ type browser struct {
 	t   *testing.T
 	ctx context.Context
 
-	mu   sync.Mutex // guards said
-	said []string   // errors of scripts, and what the Content-Security-Policy refused
+	mu     sync.Mutex // guards errors
+	errors []string   // script errors and Content-Security-Policy violations
 }
 
 func startBrowser(t *testing.T) *browser {
@@ -84,7 +84,7 @@ func startBrowser(t *testing.T) *browser {
 	if err != nil {
 		t.Skip("chromium is not installed")
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.StartTimeout(patience), chromedp.UserDataDir(t.TempDir()))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.StartTimeout(waitTimeout), chromedp.UserDataDir(t.TempDir()))
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), options...)
 	ctx, closePage := chromedp.NewContext(ctx)
 	t.Cleanup(func() { closePage(); stop() })
@@ -94,10 +94,10 @@ func startBrowser(t *testing.T) *browser {
 		defer b.mu.Unlock()
 		switch ev := ev.(type) {
 		case *runtime.EventExceptionThrown:
-			b.said = append(b.said, (&chromedp.ExceptionError{ExceptionDetails: ev.ExceptionDetails}).Error())
+			b.errors = append(b.errors, (&chromedp.ExceptionError{ExceptionDetails: ev.ExceptionDetails}).Error())
 		case *log.EventEntryAdded:
 			if ev.Entry.Source == log.EntrySourceSecurity || ev.Entry.Source == log.EntrySourceJavascript {
-				b.said = append(b.said, ev.Entry.Text)
+				b.errors = append(b.errors, ev.Entry.Text)
 			}
 		}
 	}); err != nil {
@@ -125,21 +125,21 @@ func (b *browser) open(url string) {
 	b.do(chromedp.Navigate(url))
 }
 
-// submit fills in the form of an action and sends it. It returns when the answer has loaded.
+// submit fills in and submits an action form, then waits for the response to load.
 func (b *browser) submit(user, password string) {
 	b.t.Helper()
 	b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(
 		`document.getElementById('user').value = %q; document.getElementById('password').value = %q`, user, password)),
 		b.click("input[name=confirm]"))
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
 	defer cancel()
 	if _, err := chromedp.RunResponse(ctx, b.click("button")); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-// click is a click of the mouse where an element is now. [chromedp.Click] would go by the number of a
-// node, which may still be that of the page before.
+// click returns a mouse click at the element's current position. [chromedp.Click] uses a DOM node ID,
+// which may be stale after navigation.
 func (b *browser) click(selector string) chromedp.Action[chromedp.Void] {
 	b.t.Helper()
 	at, err := chromedp.Run(b.ctx, chromedp.Evaluate[[2]float64](fmt.Sprintf(`{
@@ -154,8 +154,8 @@ func (b *browser) click(selector string) chromedp.Action[chromedp.Void] {
 	return chromedp.MouseClickXY(at[0], at[1])
 }
 
-// is evaluates a condition in the page.
-func (b *browser) is(condition string) bool {
+// eval evaluates a JavaScript condition in the page.
+func (b *browser) eval(condition string) bool {
 	b.t.Helper()
 	ok, err := chromedp.Run(b.ctx, chromedp.Evaluate[bool](`Boolean(`+condition+`)`))
 	if err != nil {
@@ -164,19 +164,19 @@ func (b *browser) is(condition string) bool {
 	return ok
 }
 
-func (b *browser) until(condition string) {
+func (b *browser) waitFor(condition string) {
 	b.t.Helper()
 	eventually(b.t, func() error {
-		if !b.is(condition) {
+		if !b.eval(condition) {
 			text, _ := chromedp.Run(b.ctx, chromedp.Evaluate[string](`document.body.innerText`))
-			return fmt.Errorf("%s is not true of\n%s", condition, text)
+			return fmt.Errorf("%s is false on page\n%s", condition, text)
 		}
 		return nil
 	})
 }
 
-func (b *browser) complaints() string {
+func (b *browser) consoleErrors() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return strings.Join(b.said, "\n")
+	return strings.Join(b.errors, "\n")
 }

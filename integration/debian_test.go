@@ -18,20 +18,20 @@ import (
 // debianFiles is where Debian's packages put their configuration.
 const debianFiles = "/etc/redis"
 
-// The files Debian ships start us as they start Redis, under Redis's names and in the
-// background, and SIGTERM ends us cleanly. Only paths and ports differ.
+// Vedette starts as a daemon under Redis's binary names with Debian's stock configuration files, and
+// shuts down cleanly on SIGTERM. The test changes only paths and ports.
 func TestDebianFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	server, sentinel := freePort(t), freePort(t)
 	redis := debianFile(t, dir, "redis.conf", 6379, server)
-	watch := debianFile(t, dir, "sentinel.conf", 26379, sentinel)
-	replaceIn(t, watch, `(?m)^(sentinel monitor mymaster 127.0.0.1) 6379`, fmt.Sprintf("$1 %d", server))
+	sentinelConf := debianFile(t, dir, "sentinel.conf", 26379, sentinel)
+	replaceIn(t, sentinelConf, `(?m)^(sentinel monitor mymaster 127.0.0.1) 6379`, fmt.Sprintf("$1 %d", server))
 
 	s := startDaemon(t, dir, "redis-server", redis, server)
-	d := startDaemon(t, dir, "redis-sentinel", watch, sentinel)
+	d := startDaemon(t, dir, "redis-sentinel", sentinelConf, sentinel)
 	eventually(t, func() error {
-		r, err := ask(&d.process, "SENTINEL", "MASTER", "mymaster")
+		r, err := query(&d.process, "SENTINEL", "MASTER", "mymaster")
 		if m := pairs(r); err == nil && m["flags"] != "master" {
 			err = fmt.Errorf("flags %q", m["flags"])
 		}
@@ -41,8 +41,8 @@ func TestDebianFiles(t *testing.T) {
 	checkDaemon(t, d, "redis-sentinel", "+monitor master mymaster 127.0.0.1")
 }
 
-// debianFile copies one of Debian's files, with everything it names below dir and
-// another port.
+// debianFile copies one of Debian's configuration files, moving its paths under dir and changing its
+// port.
 func debianFile(t *testing.T, dir, name string, shipped, port int) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(debianFiles, name))
@@ -64,7 +64,7 @@ func debianFile(t *testing.T, dir, name string, shipped, port int) string {
 	return file
 }
 
-// replaceIn changes what must be there once.
+// replaceIn replaces pattern in file. The pattern must match exactly once.
 func replaceIn(t *testing.T, file, pattern, by string) {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -80,15 +80,15 @@ func replaceIn(t *testing.T, file, pattern, by string) {
 	}
 }
 
-// daemon is a process that left its parent. Only its files and its port show it.
+// daemon is a detached process, observable only through its files and its port.
 type daemon struct {
 	process
 	home string
 	pid  int
 }
 
-// startDaemon runs us under another name, waits for that to end well, and for the
-// process it left behind.
+// startDaemon runs Vedette through a symlink called name, waits for the parent process to exit
+// successfully, and then waits for the daemon to respond.
 func startDaemon(t *testing.T, dir, name, file string, port int) *daemon {
 	t.Helper()
 	bin := filepath.Join(dir, "bin", name)
@@ -116,15 +116,15 @@ func startDaemon(t *testing.T, dir, name, file string, port int) *daemon {
 			return err
 		}
 		if !d.alive() {
-			return fmt.Errorf("%s %d is not alive; it said:\n%s", name, d.pid, d.log())
+			return fmt.Errorf("%s %d is not running; log:\n%s", name, d.pid, d.log())
 		}
-		_, err = ask(&d.process, "PING")
+		_, err = query(&d.process, "PING")
 		return err
 	})
 	return d
 }
 
-// alive reports whether the pid is still ours.
+// alive reports whether the PID still belongs to a Vedette process.
 func (d *daemon) alive() bool {
 	exe, err1 := os.Stat(fmt.Sprintf("/proc/%d/exe", d.pid))
 	ours, err2 := os.Stat(vedette)
@@ -136,11 +136,11 @@ func (d *daemon) log() string {
 	return string(text)
 }
 
-// checkDaemon looks at what a daemon of ours did, and ends it.
-func checkDaemon(t *testing.T, d *daemon, name, said string) {
+// checkDaemon checks that the daemon logged wantLog and detached, then stops it with SIGTERM.
+func checkDaemon(t *testing.T, d *daemon, name, wantLog string) {
 	t.Helper()
-	if !strings.Contains(d.log(), said) {
-		t.Errorf("%s did not log %q:\n%s", name, said, d.log())
+	if !strings.Contains(d.log(), wantLog) {
+		t.Errorf("%s did not log %q:\n%s", name, wantLog, d.log())
 	}
 	if parent, err := parentOf(d.pid); err != nil || parent == os.Getpid() {
 		t.Errorf("%s is not detached: parent %d, %v", name, parent, err)
@@ -150,7 +150,7 @@ func checkDaemon(t *testing.T, d *daemon, name, said string) {
 	}
 	eventually(t, func() error {
 		if d.alive() {
-			return fmt.Errorf("%s does not end on SIGTERM:\n%s", name, d.log())
+			return fmt.Errorf("%s did not exit on SIGTERM:\n%s", name, d.log())
 		}
 		return nil
 	})
@@ -159,7 +159,7 @@ func checkDaemon(t *testing.T, d *daemon, name, said string) {
 	}
 }
 
-// parentOf is the parent's process id.
+// parentOf returns the parent PID of pid.
 func parentOf(pid int) (int, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// demoOutcome is the part of `vedette demo --json` that is held here.
+// demoOutcome holds the fields of `vedette demo --json` that the tests check.
 type demoOutcome struct {
 	Passed     bool
 	Problems   []string
@@ -38,8 +38,7 @@ type demoRound struct {
 	Timeline []struct{ Who, What string }
 }
 
-// The demo is the shortest true account of what the project does: it must succeed, and
-// leave nothing behind.
+// vedette demo must succeed and leave no files or processes behind.
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
@@ -66,7 +65,8 @@ func TestDemo(t *testing.T) {
 	}
 }
 
-// A client that is cut off with the master loses what it was answered, but for no-loss operation.
+// A client that is partitioned together with the master loses acknowledged writes, except in no-loss
+// mode.
 func TestDemoNoLoss(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command(vedette, "demo", "--no-loss", "--json", "--down-after", "3s").Output()
@@ -74,11 +74,11 @@ func TestDemoNoLoss(t *testing.T) {
 	if err != nil || json.Unmarshal(out, &got) != nil || !got.Passed || len(got.Partitions) != 2 {
 		t.Fatalf("vedette demo --no-loss: %v\n%s", err, out)
 	}
-	if usual := got.Partitions[0]; usual.Answered == 0 || usual.Lost < usual.Answered/2 { // the last one before the cut may count, too
-		t.Errorf("as usual: %+v", usual)
+	if usual := got.Partitions[0]; usual.Answered == 0 || usual.Lost < usual.Answered/2 { // may include the last write before the partition
+		t.Errorf("default mode: %+v", usual)
 	}
 	if p := got.Partitions[1]; p.Lost > 0 {
-		t.Errorf("with no-loss operation: %+v", p)
+		t.Errorf("no-loss mode: %+v", p)
 	}
 }
 
@@ -94,7 +94,7 @@ func checkDemoRounds(t *testing.T, rounds []demoRound) {
 		f := r.Figures
 		for name, figure := range map[string]*float64{"agreed": f.Agreed, "switched": f.Switched, "named": f.Named, "whole": f.Whole, "outage": f.Outage} {
 			if figure == nil {
-				t.Errorf("%s: no figure for %s", r.Scenario, name)
+				t.Errorf("%s: no measurement for %s", r.Scenario, name)
 			}
 		}
 		if (f.Detected == nil) != (r.Scenario == "switchover") {
@@ -115,8 +115,8 @@ func checkDemoRounds(t *testing.T, rounds []demoRound) {
 	}
 }
 
-// processesMentioning lists the command lines and the directories of processes of
-// which one contains text.
+// processesMentioning returns the working directory and command line of every process where either
+// contains text.
 func processesMentioning(text string) (lines []string) {
 	procs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, proc := range procs {
@@ -129,7 +129,8 @@ func processesMentioning(text string) (lines []string) {
 	return lines
 }
 
-// A cluster moves slots and replaces a master while clients write, and says what each of them saw.
+// The cluster demo migrates slots and fails over a master under write load, and reports what each
+// client observed.
 func TestDemoCluster(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command(vedette, "demo", "--cluster", "--json", "--down-after", "3s").Output()
@@ -150,7 +151,7 @@ func TestDemoCluster(t *testing.T) {
 		t.Errorf("no client noticed that slots moved: %s", out)
 	}
 	if kill := got.Acts[1]; len(kill.Timeline) < 4 || got.Clients[1].Tried == 0 {
-		t.Errorf("nobody waited for a dead master: %s", out)
+		t.Errorf("no client retried while the master was down: %s", out)
 	}
 	for _, c := range got.Clients {
 		if c.Writes == 0 || c.Errors > 0 || c.Lost > 1 {

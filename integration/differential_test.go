@@ -16,26 +16,27 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// TestDifferentialScripts sends the scripts of testdata/differential to us and to
-// redis-server, in RESP2 and RESP3, and compares the replies byte for byte.
+// TestDifferentialScripts runs the scripts in testdata/differential against Vedette and redis-server,
+// in RESP2 and RESP3, and compares the replies byte for byte.
 //
-// A line is a command in redis-cli's quoting, for connection 1. Before it may come:
+// Each line is a command in redis-cli quoting, sent on connection 1. A prefix selects another
+// connection or action:
 //
-//	2>      the command is for connection 2, which is opened when first named
-//	2>>     the same, and no reply is waited for
-//	2<      no command: one more reply, push or the end ("EOF") is read
-//	2=      no command: all that has come for connection 2 is read
-//	2x      no command: our side of connection 2 is closed
+//	2>      send on connection 2, which is opened on first use
+//	2>>     the same, without waiting for a reply
+//	2<      no command: read one reply, push message or "EOF"
+//	2=      no command: read everything pending on connection 2
+//	2x      no command: close connection 2
 //
-// and then one of:
+// A comparison mode may follow:
 //
-//	~       the order of elements is nobody's promise
-//	?       only the type of the reply is compared
-//	!       nothing is compared
-//	[name]  the replies must differ, for the reason that docs/differences-from-7.0.md
-//	        has under this name
+//	~       ignore the order of elements
+//	?       compare only the reply type
+//	!       do not compare
+//	[name]  the replies must differ, as documented under this name in
+//	        docs/differences-from-7.0.md
 //
-// An empty line starts afresh: FLUSHALL, and all connections but the first close.
+// An empty line resets the state: it runs FLUSHALL and closes all connections but the first.
 func TestDifferentialScripts(t *testing.T) {
 	t.Parallel()
 	scripts, err := filepath.Glob("testdata/differential/*.txt")
@@ -47,14 +48,14 @@ func TestDifferentialScripts(t *testing.T) {
 	for _, script := range scripts {
 		for _, proto := range []string{"2", "3"} {
 			t.Run(fmt.Sprintf("%s/resp%s", strings.TrimSuffix(filepath.Base(script), ".txt"), proto), func(t *testing.T) {
-				r := scriptRun{newTwins(t, ours, theirs, proto), known}
+				r := scriptRun{newServerPair(t, ours, theirs, proto), known}
 				r.run(script)
 			})
 		}
 	}
 }
 
-// Over TLS the answers are the same: some of the scripts once more.
+// A subset of the differential scripts also matches Redis over TLS.
 func TestDifferentialScriptsOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := testca.New(t)
@@ -63,25 +64,25 @@ func TestDifferentialScriptsOverTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	speak := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}
+	tlsConfig := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}
 	start := func(start func(*testing.T, ...string) *process) *process {
 		port := freePort(t)
 		p := *start(t, "--tls-port", strconv.Itoa(port), "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", ca.File)
-		p.Port, p.tls = port, speak
+		p.Port, p.tls = port, tlsConfig
 		return &p
 	}
 	ours, theirs := start(startInOrder), start(startRedis)
 	known := knownDifferences(t)
 	for _, script := range []string{"acl", "connection", "pubsub", "string"} {
 		t.Run(script, func(t *testing.T) {
-			r := scriptRun{newTwins(t, ours, theirs, "3"), known}
+			r := scriptRun{newServerPair(t, ours, theirs, "3"), known}
 			r.run("testdata/differential/" + script + ".txt")
 		})
 	}
 }
 
 type scriptRun struct {
-	*twins
+	*serverPair
 	known map[string]bool
 }
 
@@ -91,7 +92,7 @@ func (r scriptRun) run(script string) {
 		r.t.Fatal(err)
 	}
 	defer f.Close()
-	r.fresh()
+	r.reset()
 	sc := bufio.NewScanner(f)
 	sc.Buffer(nil, 1<<20)
 	for n := 1; sc.Scan(); n++ {
@@ -102,9 +103,9 @@ func (r scriptRun) run(script string) {
 	}
 }
 
-func (r scriptRun) fresh() {
+func (r scriptRun) reset() {
 	r.closeOthers()
-	r.emptied = time.Now()
+	r.flushedAt = time.Now()
 	r.do(r.conn("1"), "FLUSHALL")
 }
 
@@ -117,7 +118,7 @@ func (r scriptRun) line(where, line string) {
 		return
 	}
 	if line == "" {
-		r.fresh()
+		r.reset()
 		return
 	}
 	name, verb, rest := "1", ">", line
@@ -132,7 +133,7 @@ func (r scriptRun) line(where, line string) {
 		return
 	case ">>":
 		r.send(p, args)
-		r.heard(p)
+		r.awaitServerRead(p)
 		return
 	case "=":
 		a, b := r.drain(p)
@@ -142,21 +143,21 @@ func (r scriptRun) line(where, line string) {
 		r.send(p, args)
 	}
 	a, b := r.read(p)
-	if len(args) > 0 && args[0] == "TTL" && alikeTTLs(a, b, time.Since(r.emptied)) {
+	if len(args) > 0 && args[0] == "TTL" && ttlsWithinTolerance(a, b, time.Since(r.flushedAt)) {
 		return
 	}
 	r.compare(where, line, mode, a, b)
 }
 
-// alikeTTLs reports whether two replies to TTL differ by no more than the key has aged, at most. Below
-// half a second that is nothing; on a busy machine one server may have waited for longer.
-func alikeTTLs(a, b reply, age time.Duration) bool {
+// ttlsWithinTolerance reports whether two TTL replies differ by at most the key's age, rounded to
+// seconds. That is normally zero, but one server can be delayed on a busy host.
+func ttlsWithinTolerance(a, b reply, age time.Duration) bool {
 	x, errA := strconv.ParseUint(a.text, 10, 64)
 	y, errB := strconv.ParseUint(b.text, 10, 64)
 	return a.kind == b.kind && errA == nil && errB == nil && max(x, y)-min(x, y) <= uint64(age.Round(time.Second).Seconds())
 }
 
-// parse splits what follows the connection of a line.
+// parse splits a line, without its connection prefix, into comparison mode and arguments.
 func (r scriptRun) parse(where, line string) (mode string, args []string) {
 	r.t.Helper()
 	if len(line) > 0 && strings.ContainsRune("~?!", rune(line[0])) {
@@ -193,6 +194,6 @@ func (r scriptRun) compare(where, line, mode string, a, b reply) {
 		r.t.Errorf("%s: %s\n  vedette %.2000q\n  redis   %.2000q", where, line, a.raw, b.raw)
 	}
 	if strings.HasPrefix(a.raw, "nothing: ") || strings.HasPrefix(b.raw, "nothing: ") {
-		r.t.Fatalf("%s: the rest would wait in vain", where)
+		r.t.Fatalf("%s: no reply; aborting the script", where)
 	}
 }

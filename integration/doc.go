@@ -1,8 +1,7 @@
-// Package integration tests the built binary as its users meet it: over RESP and
-// through signals, next to Redis's own programs and unmodified client libraries.
+// Package integration contains black-box tests of the built binary. They drive it over RESP and with
+// signals, alongside Redis's own binaries and unmodified client libraries.
 //
-// It holds tests only. What it shares: harness_test.go starts and stops processes
-// on free loopback ports, peer_test.go speaks raw RESP to them. Every test starts
-// what it needs itself; what needs a program that is not installed is skipped, and
-// the last test line names what was left out.
+// The shared helpers are in harness_test.go, which starts and stops processes on free loopback ports,
+// and peer_test.go, a raw RESP client. Each test starts its own processes. A test is skipped if a
+// binary it needs is not installed; missing.sh lists those binaries.
 package integration

@@ -15,37 +15,38 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
-// drill is `vedette drill run` on a set.
+// drill is a `vedette drill run` process.
 type drill struct {
 	*process
-	file string // of the report
+	file string // path of the JSON report
 }
 
-// drillLine is a line of the timeline, which begins with its time.
+// drillLine matches a timeline entry, which starts with a time offset.
 var drillLine = regexp.MustCompile(`(?m)^ +[-+]?[\d.]+ m?s  `)
 
-func (d *drill) begun() bool { return drillLine.MatchString(d.out.String()) }
+func (d *drill) started() bool { return drillLine.MatchString(d.out.String()) }
 
-// refused reports that the drill has ended, and says that it has touched nothing.
-func (d *drill) refused() bool { return d.ended() && d.State().ExitCode() == 2 }
+// refused reports whether the drill exited with status 2, meaning it refused to start and changed
+// nothing.
+func (d *drill) refused() bool { return d.exited() && d.State().ExitCode() == 2 }
 
-// drill starts one. It asks one sentinel: that is enough, also if it is the one that ends.
-func (s *set) drill(scenario string, args ...string) *drill {
+// drill starts a drill. One sentinel address is enough, even if the drill kills that sentinel.
+func (s *replicaSet) drill(scenario string, args ...string) *drill {
 	s.t.Helper()
 	dir := s.t.TempDir()
 	d := &drill{file: filepath.Join(dir, "report.json")}
 	d.process = launch(s.t, vedette, 0, dir, append([]string{"drill", "run", scenario, "--yes", "--sentinel", s.sentinels[0].Addr(),
-		"--output", d.file, "--max-outage", patience.String()}, args...)...)
+		"--output", d.file, "--max-outage", waitTimeout.String()}, args...)...)
 	d.name = "the drill " + scenario
 	return d
 }
 
-// begin returns when the drill has begun. It refuses to while a server does not answer in time or
-// a sentinel is in TILT, as happens on a busy machine: then it is started again.
-func (d *drill) begin() *drill {
+// awaitStart waits until the drill starts, rerunning it if it refuses. It refuses while a server is
+// slow to respond or a sentinel is in TILT mode, which happens on a busy host.
+func (d *drill) awaitStart() *drill {
 	d.t.Helper()
 	eventually(d.t, func() error {
-		if d.begun() {
+		if d.started() {
 			return nil
 		}
 		said := d.out.String()
@@ -57,17 +58,17 @@ func (d *drill) begin() *drill {
 	return d
 }
 
-// awaitEndOf waits until the drill has ended a server, which closes gone.
-func (d *drill) awaitEndOf(gone <-chan struct{}) {
+// awaitServerExit waits until the drill has killed the server whose Done channel is exited.
+func (d *drill) awaitServerExit(exited <-chan struct{}) {
 	d.t.Helper()
 	select {
-	case <-gone:
+	case <-exited:
 	case <-d.Done():
-		d.t.Fatal("the drill has ended, and the server has not")
+		d.t.Fatal("the drill exited without killing the server")
 	}
 }
 
-// drillReport is what the tests read of a report.
+// drillReport holds the report fields that the tests check.
 type drillReport struct {
 	Passed      bool     `json:"passed"`
 	Problems    []string `json:"problems"`
@@ -82,8 +83,8 @@ type drillReport struct {
 	} `json:"rounds"`
 }
 
-// end waits for the end of a drill, and reads its report.
-func (d *drill) end(status int) (r drillReport) {
+// wait waits for the drill to exit with status and returns its report.
+func (d *drill) wait(status int) (r drillReport) {
 	d.t.Helper()
 	<-d.Done()
 	if got := d.State().ExitCode(); got != status {
@@ -99,28 +100,28 @@ func (d *drill) end(status int) (r drillReport) {
 	return r
 }
 
-// keysLeft are the keys that a drill has not removed.
-func (s *set) keysLeft(master *process) string {
+// keysLeft returns the keys that a drill failed to clean up.
+func (s *replicaSet) keysLeft(master *process) string {
 	return strings.TrimSpace(dial(s.t, master).do("KEYS", "vedette:drill:*").raw)
 }
 
-// A drill does not begin while failovers are paused. One that is interrupted puts things back at once;
-// one that may go on takes the set through the death of its master and its return.
+// A drill refuses to start while failovers are paused. An interrupted drill undoes its fault
+// immediately. A complete drill kills the master and waits for it to rejoin.
 func TestDrill(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette, vedette)
 	s.addSentinels(vedette, 3)
 	old := s.data[0]
 
-	// The interruption comes before the sentinels notice, also on a busy machine.
-	s.tell(0, "SET", setName, "down-after-milliseconds", "60000")
-	s.tell(0, "PAUSE", setName)
+	// Ensure that the drill is interrupted before the sentinels detect the fault, even on a busy host.
+	s.sentinelCommand(0, "SET", setName, "down-after-milliseconds", "60000")
+	s.sentinelCommand(0, "PAUSE", setName)
 	d := s.drill("freeze-master", "--exec-fault", fmt.Sprint("kill -STOP ", old.PID()), "--exec-heal", fmt.Sprint("kill -CONT ", old.PID()))
-	if <-d.Done(); !d.refused() || d.begun() {
+	if <-d.Done(); !d.refused() || d.started() {
 		t.Fatal("the drill did not refuse, though failovers are paused")
 	}
-	s.tell(0, "RESUME", setName)
-	d.begin()
+	s.sentinelCommand(0, "RESUME", setName)
+	d.awaitStart()
 	eventually(t, func() error {
 		if !strings.Contains(d.out.String(), "is hit by --exec-fault\n") {
 			return fmt.Errorf("no fault yet: %s", d.out)
@@ -128,7 +129,7 @@ func TestDrill(t *testing.T) {
 		return nil
 	})
 	d.signal(syscall.SIGINT)
-	if r := d.end(130); r.Passed || r.Interrupted == "" || len(r.Problems) != 1 {
+	if r := d.wait(130); r.Passed || r.Interrupted == "" || len(r.Problems) != 1 {
 		t.Errorf("interrupted: %+v", r)
 	}
 	kept := 0
@@ -137,21 +138,21 @@ func TestDrill(t *testing.T) {
 		kept += len(reports)
 	}
 	if kept == 0 {
-		t.Error("no sentinel keeps the report")
+		t.Error("no sentinel stored the report")
 	}
 	s.awaitSettled()
-	s.tell(0, "SET", setName, "down-after-milliseconds", fmt.Sprint(downAfter.Milliseconds()))
+	s.sentinelCommand(0, "SET", setName, "down-after-milliseconds", fmt.Sprint(downAfter.Milliseconds()))
 
-	old, err := s.agreed()
+	old, err := s.agreedMaster()
 	if err != nil {
 		t.Fatal(err)
 	}
-	d = s.drill("kill-master", "--restarts").begin()
-	d.awaitEndOf(old.Done())
+	d = s.drill("kill-master", "--restarts").awaitStart()
+	d.awaitServerExit(old.Done())
 	s.awaitMaster(old)
 	old.restart() // as a service manager would
-	r := d.end(0)
-	now, err := s.agreed()
+	r := d.wait(0)
+	now, err := s.agreedMaster()
 	if err != nil || !r.Passed || r.Rounds[0].Old != old.Addr() || r.Rounds[0].New != now.Addr() {
 		t.Fatalf("%v, %+v", err, r)
 	}
@@ -160,33 +161,32 @@ func TestDrill(t *testing.T) {
 	}
 }
 
-// Redis's sentinels lose writes in a failover on request. In a drill they do not.
+// A manual failover by Redis Sentinel can lose writes, but the switchover drill must not.
 func TestDrillOnRedis(t *testing.T) {
 	redis := need(t, "redis-server")
 	t.Parallel()
 	s := newSet(t, redis, redis)
 	s.addSentinels(redis, 3)
-	d := s.drill("switchover").begin()
-	r := d.end(0)
+	d := s.drill("switchover").awaitStart()
+	r := d.wait(0)
 	if !r.Passed || r.Rounds[0].Old != s.data[0].Addr() || r.Rounds[0].New != s.data[1].Addr() || strings.Contains(d.out.String(), "dashboard") {
 		t.Errorf("%+v", r)
 	}
 }
 
-// In a cluster that sentinels lead, slots of a shard move away and back under the writes of a drill, and masters
-// are killed or frozen, and replaced.
+// The move-slots, kill-master and freeze-master drills pass on the shards of a supervised cluster.
 func TestLongDrillOfShard(t *testing.T) {
 	needLong(t)
 	t.Parallel()
-	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000") // votes have no part in it
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000") // rules out Redis Cluster elections
 	addr := func(i int) string { return c.Nodes[i].Addr() }
-	s := &set{t: t, sentinels: sentinelsOver(t, c.Nodes[0].Port)}
+	s := &replicaSet{t: t, sentinels: startSentinelsFor(t, c.Nodes[0].Port)}
 	awaitShards(t, s.sentinels[0], addr(0), addr(1), addr(2))
 	for i := range 3 {
 		awaitReplica(t, addr(i))
 		for _, p := range s.sentinels {
 			eventually(t, func() error {
-				_, err := ask(p, "SENTINEL", "CKQUORUM", fmt.Sprintf("%s/%d", setName, i+1))
+				_, err := query(p, "SENTINEL", "CKQUORUM", fmt.Sprintf("%s/%d", setName, i+1))
 				return err
 			})
 		}
@@ -203,25 +203,25 @@ func TestLongDrillOfShard(t *testing.T) {
 		return all
 	}
 	before := slots()
-	d := s.drill("move-slots", "--master", setName+"/2").begin()
-	r := d.end(0)
+	d := s.drill("move-slots", "--master", setName+"/2").awaitStart()
+	r := d.wait(0)
 	if after := slots(); !r.Passed || r.Rounds[0].New != addr(1) || !slices.Equal(before, after) || !strings.Contains(d.out.String(), "writes again") {
 		t.Errorf("%v became %v: %+v", before, after, r)
 	}
-	d = s.drill("kill-master", "--restarts", "--master", setName+"/1").begin()
-	d.awaitEndOf(c.Nodes[0].Done())
+	d = s.drill("kill-master", "--restarts", "--master", setName+"/1").awaitStart()
+	d.awaitServerExit(c.Nodes[0].Done())
 	awaitShards(t, s.sentinels[0], addr(3), addr(1), addr(2))
 	if err := c.Nodes[0].Start(); err != nil { // as a service manager would
 		t.Fatal(err)
 	}
-	if r := d.end(0); !r.Passed || r.Rounds[0].Old != addr(0) || r.Rounds[0].New != addr(3) {
+	if r := d.wait(0); !r.Passed || r.Rounds[0].Old != addr(0) || r.Rounds[0].New != addr(3) {
 		t.Errorf("%+v", r)
 	}
-	if r := s.drill("freeze-master", "--master", setName+"/2").begin().end(0); !r.Passed || r.Rounds[0].New != addr(4) {
+	if r := s.drill("freeze-master", "--master", setName+"/2").awaitStart().wait(0); !r.Passed || r.Rounds[0].New != addr(4) {
 		t.Errorf("%+v", r)
 	}
 	for i := 2; i <= 4; i++ {
-		if left, err := askAt(addr(i), "KEYS", "vedette:drill:*"); err != nil || len(left.elems) > 0 {
+		if left, err := queryAddr(addr(i), "KEYS", "vedette:drill:*"); err != nil || len(left.elems) > 0 {
 			t.Errorf("%s still has %v, %v", addr(i), left.elems, err)
 		}
 	}

@@ -12,77 +12,78 @@ import (
 	"time"
 )
 
-// Debian's prometheus-redis-exporter scrapes a master, a replica and a sentinel of ours
-// without errors, gets the metrics, with the labels, it gets from Redis's, and complains
-// in its log of no more than it does there.
+// Debian's prometheus-redis-exporter scrapes a Vedette master, replica and sentinel without errors. It
+// exports the same metrics and labels, and logs the same messages, as with Redis.
 func TestPrometheusExporter(t *testing.T) {
 	t.Parallel()
 	redis := need(t, "redis-server")
-	sides := [2]scraped{scrapedSet(t, vedette), scrapedSet(t, redis)}
-	eventually(t, func() error { // some metrics are of what a set comes to only in time
+	sides := [2]scrapeTarget{scrapedSet(t, vedette), scrapedSet(t, redis)}
+	eventually(t, func() error { // some metrics appear only once the replica set has settled
 		ours, theirs := sides[0].metrics(), sides[1].metrics()
 		for role := range ours {
 			if n := len(theirs[role]); n < 40 {
-				return fmt.Errorf("%s: Redis's has %d metrics only: %q", role, n, theirs[role])
+				return fmt.Errorf("%s: Redis has only %d metrics: %q", role, n, theirs[role])
 			}
-			lacks, has := without(theirs[role], ours[role]), without(ours[role], theirs[role])
-			has = without(has, []string{"redis_db_keys_cached{db}"}) // how it reads what 7.4 added to the line of a database
-			if len(lacks)+len(has) > 0 {
-				return fmt.Errorf("%s: ours lacks %q, Redis's lacks %q", role, lacks, has)
+			missing, has := without(theirs[role], ours[role]), without(ours[role], theirs[role])
+			has = without(has, []string{"redis_db_keys_cached{db}"}) // the exporter's name for a keyspace field added in Redis 7.4
+			if len(missing)+len(has) > 0 {
+				return fmt.Errorf("%s: Vedette lacks %q, Redis lacks %q", role, missing, has)
 			}
 		}
 		return nil
 	})
 	for i, side := range sides {
 		master := side.set.data[0]
-		rules := strings.Fields(userOfManual(t, "exporter", "an exporter"))[1:]
-		if _, err := ask(master, append([]string{"ACL", "SETUSER"}, rules...)...); err != nil {
+		rules := strings.Fields(documentedUser(t, "exporter", "an exporter"))[1:]
+		if _, err := query(master, append([]string{"ACL", "SETUSER"}, rules...)...); err != nil {
 			t.Fatal(err)
 		}
 		if all, limited := side.e.scrape(master), side.e.scrapeAs("exporter:pw@", master); !slices.Equal(all, limited) {
-			t.Errorf("side %d: the exporter's user of the manual misses %q", i, without(all, limited))
+			t.Errorf("side %d: the documented exporter user does not get %q", i, without(all, limited))
 		}
-		if r, err := ask(master, "ACL", "LOG"); err != nil || len(r.elems) != 0 {
-			t.Errorf("side %d: the exporter was refused something: %q, %v", i, r.raw, err)
+		if r, err := query(master, "ACL", "LOG"); err != nil || len(r.elems) != 0 {
+			t.Errorf("side %d: ACL denials for the exporter user: %q, %v", i, r.raw, err)
 		}
 		p := side.set.sentinels[0]
 		if all, limited := side.e.scrape(p), side.e.scrapeAs("monitor:pw@", p); !slices.Equal(all, limited) {
-			t.Errorf("side %d: the monitor of the manual misses %q", i, without(all, limited))
+			t.Errorf("side %d: the documented monitor user does not get %q", i, without(all, limited))
 		}
-		if r, err := ask(p, "ACL", "LOG"); err != nil || len(r.elems) != 0 {
-			t.Errorf("side %d: the monitor was refused something: %q, %v", i, r.raw, err)
+		if r, err := query(p, "ACL", "LOG"); err != nil || len(r.elems) != 0 {
+			t.Errorf("side %d: ACL denials for the monitor user: %q, %v", i, r.raw, err)
 		}
 	}
-	if ours, theirs := sides[0].complaints(), sides[1].complaints(); ours != theirs {
-		t.Errorf("with ours the exporter logs %q, with Redis's %q", ours, theirs)
+	if ours, theirs := sides[0].loggedErrors(), sides[1].loggedErrors(); ours != theirs {
+		t.Errorf("the exporter logs %q with Vedette, %q with Redis", ours, theirs)
 	}
 }
 
-// scraped is a set with a sentinel and keys, and its exporter.
-type scraped struct {
-	set *set
+// scrapeTarget is a populated replica set with one sentinel, and its exporter.
+type scrapeTarget struct {
+	set *replicaSet
 	e   exporter
 }
 
-func scrapedSet(t *testing.T, bin string) scraped {
+func scrapedSet(t *testing.T, bin string) scrapeTarget {
 	t.Helper()
 	s := newSet(t, bin, bin)
 	s.quorum = 1
-	s.directives = sentinelUserOfManual(t, "monitor")
+	s.directives = documentedSentinelUser(t, "monitor")
 	s.addSentinels(bin, 1)
 	c := dial(t, s.data[0])
 	c.do("CONFIG", "SET", "slowlog-log-slower-than", "0")
 	c.do("SET", "word", "v")
 	c.do("XADD", "stream", "*", "f", "v")
 	c.do("XGROUP", "CREATE", "stream", "group", "0")
-	for _, p := range s.data { // or only a replica that a sentinel has met while it loaded has errors to count
+	// Cause an error on every server. Otherwise error metrics would depend on whether a sentinel
+	// happened to get a LOADING reply.
+	for _, p := range s.data {
 		dial(t, p).do("nonsense")
 	}
-	return scraped{s, startExporter(t)}
+	return scrapeTarget{s, startExporter(t)}
 }
 
-// metrics are the names and labels of what is found at each role.
-func (s scraped) metrics() map[string][]string {
+// metrics returns the scraped metric names and labels, by role.
+func (s scrapeTarget) metrics() map[string][]string {
 	return map[string][]string{
 		"master":   s.e.scrape(s.set.data[0], "check-keys=*", "check-streams=stream", "count-keys=db0=*"),
 		"replica":  s.e.scrape(s.set.data[1]),
@@ -90,11 +91,11 @@ func (s scraped) metrics() map[string][]string {
 	}
 }
 
-func (s scraped) complaints() string {
+func (s scrapeTarget) loggedErrors() string {
 	return strings.Join(errorLine.FindAllString(s.e.out.String(), -1), "\n")
 }
 
-// without is what a has and b has not.
+// without returns the elements of a that are not in b.
 func without(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
 }
@@ -124,7 +125,7 @@ var (
 	metricLabel = regexp.MustCompile(`="(?:[^"\\]|\\.)*"`)
 )
 
-// scrape is the names and labels of what the exporter finds at a server.
+// scrape returns the metric names and labels that the exporter reports for a server.
 func (e exporter) scrape(of *process, options ...string) []string {
 	e.t.Helper()
 	return e.scrapeAs("", of, options...)

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// Three sentinels of ours take any set through the death of its master, its return, a
-// failover on request, and their own death.
+// Three Vedette sentinels handle a master crash, the old master's return, a planned failover and their
+// own crashes, with any mix of Redis and Vedette data servers.
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	for _, mix := range []struct {
@@ -37,62 +37,62 @@ func TestFailover(t *testing.T) {
 			}
 			s := newSet(t, programs...)
 			s.addSentinels(vedette, 3)
-			killAndReturn(t, s)
-			failOverOnRequest(t, s)
+			killAndRestartMaster(t, s)
+			checkPlannedFailover(t, s)
 			killSentinels(t, s)
 		})
 	}
 }
 
-// killAndReturn kills the master, checks what becomes of the set and what the
-// sentinels publish, and starts it again.
-func killAndReturn(t *testing.T, s *set) {
+// killAndRestartMaster kills the master, checks the failover and its events, and restarts the old
+// master.
+func killAndRestartMaster(t *testing.T, s *replicaSet) {
 	t.Helper()
 	old := s.data[0]
-	var watchers []*watcher
+	var recorders []*eventRecorder
 	for _, p := range s.sentinels {
-		watchers = append(watchers, watch(t, p))
+		recorders = append(recorders, recordEvents(t, p))
 	}
-	s.store(old, "before")
+	s.writeKeys(old, "before")
 	old.Kill()
 	master := s.awaitMaster(old)
-	s.holds(master, "before")
-	checkFailoverEvents(t, s, watchers, old, master)
+	s.checkKeys(master, "before")
+	checkFailoverEvents(t, s, recorders, old, master)
 
 	old.restart()
-	eventually(t, func() error { return s.followed(master) })
-	s.holds(old, "before")
+	eventually(t, func() error { return s.checkTopology(master) })
+	s.checkKeys(old, "before")
 	s.awaitSettled()
 	replica := fmt.Sprintf(" slave 127.0.0.1:%d 127.0.0.1 %d @ %s 127.0.0.1 %d", old.Port, old.Port, setName, master.Port)
 	converted := 0
-	for _, w := range watchers {
+	for _, w := range recorders {
 		w.await(t, []string{"-sdown" + replica})
 		converted += w.count("+convert-to-slave")
 		if n := w.count("+switch-master"); n != 1 {
-			t.Errorf("%d switches for one death:\n%s", n, strings.Join(w.seen(), "\n"))
+			t.Errorf("%d +switch-master events for one crash:\n%s", n, strings.Join(w.seen(), "\n"))
 		}
 	}
 	if converted == 0 {
-		t.Error("nobody published +convert-to-slave")
+		t.Error("no sentinel published +convert-to-slave")
 	}
 }
 
-// checkFailoverEvents holds what each sentinel published against the table of events.
-func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master *process) {
+// checkFailoverEvents compares each sentinel's events with the expected failover sequence.
+func checkFailoverEvents(t *testing.T, s *replicaSet, recorders []*eventRecorder, old, master *process) {
 	t.Helper()
-	claimant := -1
+	leader := -1
 	eventually(t, func() error {
-		claimant = slices.IndexFunc(watchers, func(w *watcher) bool { return w.count("+failover-end") > 0 })
-		if claimant < 0 {
+		leader = slices.IndexFunc(recorders, func(w *eventRecorder) bool { return w.count("+failover-end") > 0 })
+		if leader < 0 {
 			return fmt.Errorf("no +failover-end")
 		}
 		return nil
 	})
-	id, err := ask(s.sentinels[claimant], "SENTINEL", "MYID")
+	id, err := query(s.sentinels[leader], "SENTINEL", "MYID")
 	if err != nil {
 		t.Fatal(err)
 	}
-	was := fmt.Sprintf(" master %s 127.0.0.1 %d", setName, old.Port)
+	oldMaster := fmt.Sprintf(" master %s 127.0.0.1 %d", setName, old.Port)
 	chosen := fmt.Sprintf(" slave 127.0.0.1:%d 127.0.0.1 %d @ %s 127.0.0.1 %d", master.Port, master.Port, setName, old.Port)
 	other := s.third(old, master)
 	follower := fmt.Sprintf(" slave 127.0.0.1:%d 127.0.0.1 %d @ %s 127.0.0.1 %d", other.Port, other.Port, setName, old.Port)
@@ -101,18 +101,18 @@ func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master 
 	now := func(p *process) string {
 		return fmt.Sprintf(" slave 127.0.0.1:%d 127.0.0.1 %d @ %s 127.0.0.1 %d", p.Port, p.Port, setName, master.Port)
 	}
-	for _, w := range watchers {
+	for _, w := range recorders {
 		w.await(t, []string{"+new-epoch 1", vote})
 		w.await(t, []string{switched, "+slave" + now(old)})
 		w.await(t, []string{switched, "+slave" + now(other)})
 		w.await(t, []string{switched, "+sdown" + now(old)})
 	}
-	// A claimant that is held up for a second loses its failover to another sentinel, at any step.
-	if watchers[claimant].count("+vote-for-leader") > 1 {
-		t.Log("the failover was taken over: it is not checked who published which step")
-		watchers[claimant].await(t, []string{vote, "+elected-leader" + was, "+failover-end" + was})
+	// If the failover leader stalls for a second, another sentinel can take over at any step.
+	if recorders[leader].count("+vote-for-leader") > 1 {
+		t.Log("the failover leader changed; not checking which sentinel published each step")
+		recorders[leader].await(t, []string{vote, "+elected-leader" + oldMaster, "+failover-end" + oldMaster})
 		down, agreed, claims := 0, 0, 0
-		for _, w := range watchers {
+		for _, w := range recorders {
 			down, agreed, claims = down+w.count("+sdown master"), agreed+w.count("+odown"), claims+w.count("+try-failover")
 		}
 		if down < 2 || agreed == 0 || claims != 1 {
@@ -121,46 +121,47 @@ func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master 
 		return
 	}
 
-	watchers[claimant].await(t, []string{
-		"+sdown" + was, "+new-epoch 1", "+try-failover" + was, vote, "+elected-leader" + was,
-		"+failover-state-select-slave" + was, "+selected-slave" + chosen,
+	recorders[leader].await(t, []string{
+		"+sdown" + oldMaster, "+new-epoch 1", "+try-failover" + oldMaster, vote, "+elected-leader" + oldMaster,
+		"+failover-state-select-slave" + oldMaster, "+selected-slave" + chosen,
 		"+failover-state-send-slaveof-noone" + chosen, "+failover-state-wait-promotion" + chosen,
-		"+promoted-slave" + chosen, "+failover-state-reconf-slaves" + was, switched,
-		"+slave-reconf-sent" + follower, "+slave-reconf-done" + follower, "+failover-end" + was,
+		"+promoted-slave" + chosen, "+failover-state-reconf-slaves" + oldMaster, switched,
+		"+slave-reconf-sent" + follower, "+slave-reconf-done" + follower, "+failover-end" + oldMaster,
 	})
-	sentinel := fmt.Sprintf(" sentinel %s 127.0.0.1 %d @ %s 127.0.0.1 %d", id.text, s.sentinels[claimant].Port, setName, old.Port)
-	odown := regexp.MustCompile(`(?m)^\+odown` + regexp.QuoteMeta(was) + ` #quorum [23]/2$`)
-	agreed := 0 // with the claimant. A sentinel that was held up judges later, and may hear of the switch first
-	for i, w := range watchers {
-		if i != claimant {
+	sentinel := fmt.Sprintf(" sentinel %s 127.0.0.1 %d @ %s 127.0.0.1 %d", id.text, s.sentinels[leader].Port, setName, old.Port)
+	odown := regexp.MustCompile(`(?m)^\+odown` + regexp.QuoteMeta(oldMaster) + ` #quorum [23]/2$`)
+	// Count the other sentinels that reported +sdown. A stalled one may learn of the switch before it
+	// detects the failure.
+	agreed := 0
+	for i, w := range recorders {
+		if i != leader {
 			w.await(t, []string{"+new-epoch 1", vote, "+config-update-from" + sentinel, switched})
 			if w.count("+sdown master") > 0 {
-				w.await(t, []string{"+sdown" + was, switched})
+				w.await(t, []string{"+sdown" + oldMaster, switched})
 				agreed++
 			}
 			if n := w.count("+try-failover") + w.count("+elected-leader"); n > 0 {
-				t.Errorf("sentinel %d claimed too", i)
+				t.Errorf("sentinel %d also started a failover", i)
 			}
 		} else if !odown.MatchString(strings.Join(w.seen(), "\n")) {
 			t.Errorf("no +odown among\n%s", strings.Join(w.seen(), "\n"))
 		}
 	}
 	if agreed == 0 {
-		t.Error("only the claimant called the master down")
+		t.Error("only the failover leader reported the master down")
 	}
 }
 
-// third is the data server that is neither of two.
-func (s *set) third(a, b *process) *process {
+// third returns the data server that is neither a nor b.
+func (s *replicaSet) third(a, b *process) *process {
 	i := slices.IndexFunc(s.data, func(p *process) bool { return p != a && p != b })
 	return s.data[i]
 }
 
-// failOverOnRequest moves the master while clients write, and looks up every write
-// that was acknowledged.
-func failOverOnRequest(t *testing.T, s *set) {
+// checkPlannedFailover runs a planned failover under write load and verifies every acknowledged write.
+func checkPlannedFailover(t *testing.T, s *replicaSet) {
 	t.Helper()
-	var writers []*ledger
+	var writers []*keyWriter
 	for i := range 3 {
 		writers = append(writers, s.startWriter(fmt.Sprintf("w%d", i)))
 	}
@@ -180,21 +181,21 @@ func failOverOnRequest(t *testing.T, s *set) {
 	s.awaitSettled()
 }
 
-// failOver asks a sentinel of ours for a failover and returns the new master. While the sentinels have
-// no leader, on a machine that has stalled, they refuse. refusals are the codes of others that pass.
-func (s *set) failOver(p *process, refusals ...string) *process {
+// failOver sends SENTINEL FAILOVER to Vedette sentinel p and returns the new master. It retries on
+// NOQUORUM (a stalled host can leave Raft without a leader), INPROG and the error codes in retryCodes.
+func (s *replicaSet) failOver(p *process, retryCodes ...string) *process {
 	s.t.Helper()
-	old, err := s.agreed()
+	old, err := s.agreedMaster()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	passing := regexp.MustCompile(": (" + strings.Join(append(refusals, "NOQUORUM", "INPROG"), "|") + ") ")
+	retryable := regexp.MustCompile(": (" + strings.Join(append(retryCodes, "NOQUORUM", "INPROG"), "|") + ") ")
 	eventually(s.t, func() error {
-		if now, err := s.agreed(); err == nil && now != old {
-			return nil // it was done, though refused
+		if now, err := s.agreedMaster(); err == nil && now != old {
+			return nil // an earlier attempt succeeded despite its error
 		}
-		_, err := ask(p, "SENTINEL", "FAILOVER", setName)
-		if err != nil && !passing.MatchString(err.Error()) {
+		_, err := query(p, "SENTINEL", "FAILOVER", setName)
+		if err != nil && !retryable.MatchString(err.Error()) {
 			s.t.Fatal(err)
 		}
 		return err
@@ -202,28 +203,28 @@ func (s *set) failOver(p *process, refusals ...string) *process {
 	return s.awaitMaster(old)
 }
 
-// ledger is a client that asks the sentinels for the master and writes to it, each
-// write to a key of its own.
-type ledger struct {
-	set  *set
-	name string
-	stop chan struct{} // closed by end
-	keys chan string   // of acknowledged writes; closed when the writer has ended
-	have []string
+// keyWriter discovers the master through the sentinels, writes unique keys to it, and records the
+// acknowledged ones.
+type keyWriter struct {
+	set   *replicaSet
+	name  string
+	stop  chan struct{} // closed by end
+	keys  chan string   // acknowledged keys; closed when the writer exits
+	acked []string
 
-	// write is the command that writes a key, and how its answer begins.
-	write func(key string) (words []string, answer string)
+	// write returns the command that writes key, and the expected reply prefix.
+	write func(key string) (args []string, wantPrefix string)
 }
 
-// ledgerLimit is how many writes a ledger can note. Then the writer waits for its end.
-const ledgerLimit = 1 << 20
+// maxPendingKeys is the capacity of keyWriter.keys. The writer blocks when the channel is full.
+const maxPendingKeys = 1 << 20
 
-func (s *set) startWriter(name string) *ledger {
+func (s *replicaSet) startWriter(name string) *keyWriter {
 	return s.startWriting(name, func(key string) ([]string, string) { return []string{"SET", key, "v"}, "+OK" })
 }
 
-func (s *set) startWriting(name string, write func(key string) ([]string, string)) *ledger {
-	l := &ledger{set: s, name: name, stop: make(chan struct{}), keys: make(chan string, ledgerLimit), write: write}
+func (s *replicaSet) startWriting(name string, write func(key string) ([]string, string)) *keyWriter {
+	l := &keyWriter{set: s, name: name, stop: make(chan struct{}), keys: make(chan string, maxPendingKeys), write: write}
 	go l.run()
 	s.t.Cleanup(func() {
 		l.end()
@@ -231,7 +232,7 @@ func (s *set) startWriting(name string, write func(key string) ([]string, string
 	return l
 }
 
-func (l *ledger) run() {
+func (l *keyWriter) run() {
 	defer close(l.keys)
 	var conn *peer
 	defer func() {
@@ -247,7 +248,7 @@ func (l *ledger) run() {
 		}
 		if conn == nil {
 			time.Sleep(2 * time.Millisecond)
-			master := l.ask(n)
+			master := l.lookupMaster(n)
 			if master == nil {
 				continue
 			}
@@ -270,9 +271,9 @@ func (l *ledger) run() {
 	}
 }
 
-// ask asks one of the sentinels for the master.
-func (l *ledger) ask(n int) *process {
-	r, err := ask(l.set.sentinels[n%len(l.set.sentinels)], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
+// lookupMaster asks one of the sentinels for the master. It returns nil on failure.
+func (l *keyWriter) lookupMaster(n int) *process {
+	r, err := query(l.set.sentinels[n%len(l.set.sentinels)], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
 	if err != nil {
 		return nil
 	}
@@ -288,54 +289,54 @@ func tryDial(t *testing.T, p *process) *peer {
 	return &peer{t, c, bufio.NewReader(c)}
 }
 
-// try sends one command, and returns an error unless the reply begins with answer.
-func (p *peer) try(words []string, answer string) error {
+// try sends one command and returns an error unless the reply starts with wantPrefix.
+func (p *peer) try(args []string, wantPrefix string) error {
 	_ = p.c.SetDeadline(time.Now().Add(2 * time.Second))
-	if _, err := p.c.Write(encode(words)); err != nil {
+	if _, err := p.c.Write(encode(args)); err != nil {
 		return err
 	}
 	r, err := readReply(p.br)
-	if err == nil && !strings.HasPrefix(r.raw, answer) {
-		err = fmt.Errorf("%s: %s", words[0], r.text)
+	if err == nil && !strings.HasPrefix(r.raw, wantPrefix) {
+		err = fmt.Errorf("%s: %s", args[0], r.text)
 	}
 	return err
 }
 
-// awaitMore waits for acknowledged writes from now on.
-func (l *ledger) awaitMore(t *testing.T, n int) {
+// awaitMore waits for n more acknowledged writes.
+func (l *keyWriter) awaitMore(t *testing.T, n int) {
 	t.Helper()
 	for len(l.keys) > 0 {
-		l.have = append(l.have, <-l.keys)
+		l.acked = append(l.acked, <-l.keys)
 	}
-	late := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for range n {
 		select {
 		case key := <-l.keys:
-			l.have = append(l.have, key)
-		case <-late:
+			l.acked = append(l.acked, key)
+		case <-timeout:
 			t.Fatalf("%s cannot write", l.name)
 		}
 	}
 }
 
 // end stops the writer and returns the keys of all acknowledged writes.
-func (l *ledger) end() []string {
+func (l *keyWriter) end() []string {
 	select {
 	case <-l.stop:
 	default:
 		close(l.stop)
 	}
 	for key := range l.keys {
-		l.have = append(l.have, key)
+		l.acked = append(l.acked, key)
 	}
-	return l.have
+	return l.acked
 }
 
-// killSentinels kills all sentinels at once: they come back with the same master, and
-// their files were good for Redis Sentinel in between.
-func killSentinels(t *testing.T, s *set) {
+// killSentinels kills all sentinels together and checks that they report the same master after a
+// restart. It also checks that Redis Sentinel can load their rewritten sentinel.conf.
+func killSentinels(t *testing.T, s *replicaSet) {
 	t.Helper()
-	master, err := s.agreed()
+	master, err := s.agreedMaster()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -351,32 +352,32 @@ func killSentinels(t *testing.T, s *set) {
 		}
 	}
 	if redis, err := exec.LookPath("redis-server"); err == nil {
-		readByRedis(t, redis, s.sentinels[0], master)
+		checkRedisLoadsConf(t, redis, s.sentinels[0], master)
 	} else {
-		t.Log("redis-server is not installed: nobody else has read sentinel.conf")
+		t.Log("redis-server is not installed; skipping the sentinel.conf compatibility check")
 	}
-	var watchers []*watcher
+	var recorders []*eventRecorder
 	for _, p := range s.sentinels {
 		p.restart()
-		r, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
+		r, err := query(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
 		if err != nil || s.nodeAt(r.strings()) != master {
-			t.Errorf("after its restart, %s names %q, %v", p.name, r.strings(), err)
+			t.Errorf("after its restart, %s reports master %q, %v", p.name, r.strings(), err)
 		}
-		watchers = append(watchers, watch(t, p))
+		recorders = append(recorders, recordEvents(t, p))
 	}
 	s.awaitSettled()
-	if now, err := s.agreed(); now != master {
+	if now, err := s.agreedMaster(); now != master {
 		t.Errorf("the master was %s, and is %v (%v)", master.name, now, err)
 	}
-	for _, w := range watchers {
+	for _, w := range recorders {
 		if n := w.count("+switch-master"); n > 0 {
-			t.Errorf("a restart is no news: %q", w.seen())
+			t.Errorf("unexpected +switch-master after a restart: %q", w.seen())
 		}
 	}
 }
 
-// checkRewrittenConf looks at the sentinel.conf of a sentinel after two failovers.
-func checkRewrittenConf(s *set, p, master *process) error {
+// checkRewrittenConf checks that p's sentinel.conf reflects the state after two failovers.
+func checkRewrittenConf(s *replicaSet, p, master *process) error {
 	b, err := os.ReadFile(filepath.Join(p.Dir, "sentinel.conf"))
 	if err != nil {
 		return err
@@ -396,14 +397,15 @@ func checkRewrittenConf(s *set, p, master *process) error {
 	}
 	for _, line := range want {
 		if strings.Count(text, "\n"+line) != 1 {
-			return fmt.Errorf("%s has not one line %q:\n%s", p.name, line, text)
+			return fmt.Errorf("%s: want exactly one line %q in\n%s", p.name, line, text)
 		}
 	}
 	return nil
 }
 
-// readByRedis starts Redis Sentinel on a copy of what a sentinel of ours left.
-func readByRedis(t *testing.T, program string, p, master *process) {
+// checkRedisLoadsConf starts Redis Sentinel with a copy of p's sentinel.conf and checks the loaded
+// state.
+func checkRedisLoadsConf(t *testing.T, program string, p, master *process) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(p.Dir, "sentinel.conf"))
 	if err != nil {
@@ -418,7 +420,7 @@ func readByRedis(t *testing.T, program string, p, master *process) {
 	}
 	redis := launch(t, program, port, dir, file, "--sentinel")
 	redis.waitReady()
-	m, err := askMap(redis, "SENTINEL", "MASTER", setName)
+	m, err := queryMap(redis, "SENTINEL", "MASTER", setName)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// The disk of the leading sentinel fills up: it says so and answers on, the others decide
-// a failover, and with room again it knows what they decided.
+// When the Raft leader's disk fills up, it reports the error and keeps serving queries. The other
+// sentinels complete a failover, and the old leader catches up once space is freed.
 func TestFullDiskOfLeader(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette)
@@ -21,7 +21,7 @@ func TestFullDiskOfLeader(t *testing.T) {
 		s.addSentinelOnSmallDisk()
 	}
 	s.awaitSettled()
-	leader := s.leading()
+	leader := s.raftLeader()
 	others := make([]*process, 0, 2)
 	for _, p := range s.sentinels {
 		if p != leader {
@@ -30,45 +30,45 @@ func TestFullDiskOfLeader(t *testing.T) {
 	}
 	free := fillDisk(t, leader)
 	eventually(t, func() error {
-		n := time.Now().UnixNano() % 1000 // each change is an entry more for the full disk
-		if _, err := ask(others[0], "SENTINEL", "SET", setName, "failover-timeout", fmt.Sprint(10000+n)); err != nil {
+		n := time.Now().UnixNano() % 1000 // each new value appends a Raft log entry
+		if _, err := query(others[0], "SENTINEL", "SET", setName, "failover-timeout", fmt.Sprint(10000+n)); err != nil {
 			return err
 		}
-		return says(leader, "raft_store:failing\r\n", "no space left on device", "raft_state:no-quorum\r\n")
+		return checkRaftInfo(leader, "raft_store:failing\r\n", "no space left on device", "raft_state:no-quorum\r\n")
 	})
-	checks := func(want string) func() error {
+	checkQuorum := func(want string) func() error {
 		return func() error {
-			r, err := ask(others[0], "SENTINEL", "CKQUORUM", setName)
+			r, err := query(others[0], "SENTINEL", "CKQUORUM", setName)
 			if err != nil && r.kind != '-' || !strings.HasPrefix(r.text, want) {
 				return fmt.Errorf("CKQUORUM: %s, %v", r.text, err)
 			}
 			return nil
 		}
 	}
-	eventually(t, checks("OK 2 usable Sentinels."))
-	freeOther := fillDisk(t, others[1]) // nothing is written: it is known all the same
-	eventually(t, checks("NOQUORUM 1 usable Sentinels."))
+	eventually(t, checkQuorum("OK 2 usable Sentinels."))
+	freeOther := fillDisk(t, others[1]) // must be detected even without a Raft write
+	eventually(t, checkQuorum("NOQUORUM 1 usable Sentinels."))
 	freeOther()
-	eventually(t, checks("OK 2 usable Sentinels."))
+	eventually(t, checkQuorum("OK 2 usable Sentinels."))
 	s.data[0].Kill()
 	want := strconv.Itoa(s.data[1].Port)
 	for _, p := range others {
-		eventually(t, func() error { return names(p, want) })
+		eventually(t, func() error { return checkMasterPort(p, want) })
 	}
-	if err := names(leader, strconv.Itoa(s.data[0].Port)); err != nil {
-		t.Errorf("the full one, which cannot know: %v", err)
+	if err := checkMasterPort(leader, strconv.Itoa(s.data[0].Port)); err != nil {
+		t.Errorf("the sentinel with the full disk should still report the old master: %v", err)
 	}
 	free()
-	eventually(t, func() error { return names(leader, want) })
-	eventually(t, func() error { return says(leader, "raft_store:ok\r\n", "raft_state:ok\r\n") })
-	if leader.ended() {
-		t.Error("the sentinel with the full disk ended")
+	eventually(t, func() error { return checkMasterPort(leader, want) })
+	eventually(t, func() error { return checkRaftInfo(leader, "raft_store:ok\r\n", "raft_state:ok\r\n") })
+	if leader.exited() {
+		t.Error("the sentinel with the full disk exited")
 	}
 }
 
-// addSentinelOnSmallDisk starts a sentinel whose store is on a file system of its own, of
-// two megabytes, which no other process sees.
-func (s *set) addSentinelOnSmallDisk() {
+// addSentinelOnSmallDisk starts a sentinel with its Raft store on a 2 MB tmpfs in a private mount
+// namespace.
+func (s *replicaSet) addSentinelOnSmallDisk() {
 	s.t.Helper()
 	unshare := need(s.t, "unshare")
 	if err := exec.Command(unshare, "-m", "mount", "-t", "tmpfs", "none", s.t.TempDir()).Run(); err != nil {
@@ -77,7 +77,7 @@ func (s *set) addSentinelOnSmallDisk() {
 	dir, port := s.t.TempDir(), freePort(s.t)
 	file, store := filepath.Join(dir, "sentinel.conf"), filepath.Join(dir, "store")
 	text := fmt.Sprintf("port %d\nbind 127.0.0.1\ndir %s\nsentinel monitor %s 127.0.0.1 %d %d\nsentinel down-after-milliseconds %s %d\n",
-		port, store, setName, s.first, s.quorum, setName, downAfter.Milliseconds())
+		port, store, setName, s.firstPort, s.quorum, setName, downAfter.Milliseconds())
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
@@ -88,22 +88,22 @@ func (s *set) addSentinelOnSmallDisk() {
 		"-m", "sh", "-c", `mount -t tmpfs -o size=2m none "$0" && exec "$@"`, store, vedette, file, "--sentinel"))
 }
 
-// leading is the sentinel that leads the others.
-func (s *set) leading() (leader *process) {
+// raftLeader waits for a Raft leader among the sentinels and returns it.
+func (s *replicaSet) raftLeader() (leader *process) {
 	s.t.Helper()
 	eventually(s.t, func() error {
 		for _, p := range s.sentinels {
-			if says(p, "raft_leading:1\r\n") == nil {
+			if checkRaftInfo(p, "raft_leading:1\r\n") == nil {
 				leader = p
 				return nil
 			}
 		}
-		return fmt.Errorf("none leads")
+		return fmt.Errorf("no Raft leader")
 	})
 	return leader
 }
 
-// fillDisk fills the store's file system of a sentinel until free is called.
+// fillDisk fills the file system of p's Raft store. Calling free releases the space.
 func fillDisk(t *testing.T, p *process) (free func()) {
 	t.Helper()
 	path := filepath.Join(fmt.Sprintf("/proc/%d/root", p.PID()), p.Dir, "store", "filler")
@@ -127,9 +127,9 @@ func fillDisk(t *testing.T, p *process) (free func()) {
 	}
 }
 
-// says is nil if INFO raft of a sentinel contains these.
-func says(p *process, want ...string) error {
-	r, err := ask(p, "INFO", "raft")
+// checkRaftInfo returns nil if p's INFO raft contains every string in want.
+func checkRaftInfo(p *process, want ...string) error {
+	r, err := query(p, "INFO", "raft")
 	if err != nil {
 		return err
 	}
@@ -141,14 +141,14 @@ func says(p *process, want ...string) error {
 	return nil
 }
 
-// names is nil if a sentinel says that the master is on a port.
-func names(p *process, port string) error {
-	r, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
+// checkMasterPort returns nil if sentinel p reports the master on port.
+func checkMasterPort(p *process, port string) error {
+	r, err := query(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
 	if err != nil {
 		return err
 	}
 	if got := strings.Join(r.strings(), ":"); got != "127.0.0.1:"+port {
-		return fmt.Errorf("%s names %s, not port %s", p.name, got, port)
+		return fmt.Errorf("%s reports master %s, want port %s", p.name, got, port)
 	}
 	return nil
 }

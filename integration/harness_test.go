@@ -20,23 +20,23 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// vedette is the path of the binary under test: that of -binary, or TestMain builds one.
+// vedette is the path of the binary under test. TestMain builds it unless -binary is set.
 var vedette string
 
-var program = flag.String("binary", "", "the path of the program to test; without it, one is built")
+var binaryFlag = flag.String("binary", "", "path of the binary to test (default: build one)")
 
-// together is how many tests run side by side where -parallel does not say it. Most of what a test
-// does here is to wait until a set of processes notices something.
-const together = "6"
+// defaultParallelism is the default for -parallel. It can exceed the CPU count because these tests
+// mostly wait for other processes.
+const defaultParallelism = "6"
 
 func TestMain(m *testing.M) {
 	given := slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.parallel") })
 	flag.Parse()
 	if !given {
-		_ = flag.Set("test.parallel", together)
+		_ = flag.Set("test.parallel", defaultParallelism)
 	}
-	if *program != "" {
-		vedette = *program
+	if *binaryFlag != "" {
+		vedette = *binaryFlag
 		os.Exit(m.Run())
 	}
 	dir, err := os.MkdirTemp("", "vedette-integration")
@@ -66,10 +66,10 @@ func need(t *testing.T, program string) string {
 	return path
 }
 
-// ports are for all tests.
+// ports is the port allocator shared by all tests.
 var ports = child.NewPorts()
 
-// freePort returns a port nobody listens on, and another one each time.
+// freePort returns an unused port, a different one on each call.
 func freePort(t *testing.T) int {
 	t.Helper()
 	port, err := ports.Free()
@@ -79,16 +79,16 @@ func freePort(t *testing.T) int {
 	return port
 }
 
-// process is a program a test started. It is ended with the test.
+// process is a child process that is killed when its test ends.
 type process struct {
 	child.Process
 	t    *testing.T
 	name string
-	tls  *tls.Config // how to speak at Port; nil: plainly
+	tls  *tls.Config // client configuration for Port; nil means plaintext
 	out  *lockedBuffer
 }
 
-// lockedBuffer collects a process's output while tests look at it.
+// lockedBuffer collects a process's output. It is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -106,14 +106,14 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// startVedette starts our data server in Redis's command line form.
+// startVedette starts a Vedette data server with redis-server style arguments.
 func startVedette(t *testing.T, args ...string) *process {
 	t.Helper()
 	return startServer(t, vedette, args...)
 }
 
-// startInOrder is startVedette with at most one thread for sockets, for tests that count on the order in
-// which several connections have sent something. Two threads may bring it in either order.
+// startInOrder is like startVedette but uses at most one I/O thread. It is for tests that depend on
+// request order across connections, which multiple I/O threads do not preserve.
 func startInOrder(t *testing.T, args ...string) *process {
 	t.Helper()
 	if ioThreads() != nil {
@@ -128,8 +128,8 @@ func startRedis(t *testing.T, args ...string) *process {
 	return startServer(t, need(t, "redis-server"), args...)
 }
 
-// startServer starts a data server on a free port, in a folder of its own, without
-// persistence unless args say otherwise, and waits until it answers.
+// startServer starts a data server on a free port in a temporary directory and waits until it is ready.
+// Persistence is off unless args enable it.
 func startServer(t *testing.T, bin string, args ...string) *process {
 	t.Helper()
 	dir := t.TempDir()
@@ -146,7 +146,8 @@ func startServer(t *testing.T, bin string, args ...string) *process {
 	return p
 }
 
-// ioThreads are options from VEDETTE_TEST_IO_THREADS: a value for io-threads, or "random".
+// ioThreads returns the --io-threads option selected by VEDETTE_TEST_IO_THREADS, which is a directive
+// value or "random".
 func ioThreads() []string {
 	n := os.Getenv("VEDETTE_TEST_IO_THREADS")
 	switch n {
@@ -158,7 +159,7 @@ func ioThreads() []string {
 	return []string{"--io-threads", n}
 }
 
-// start starts the process, also again after it has ended.
+// start starts or restarts the process.
 func (p *process) start() {
 	p.t.Helper()
 	p.out = &lockedBuffer{}
@@ -168,10 +169,10 @@ func (p *process) start() {
 	}
 }
 
-// waitReady waits until the process answers PING.
+// waitReady waits until the process responds to PING.
 func (p *process) waitReady() {
 	p.t.Helper()
-	if err := p.Ready(p.t.Context(), patience); err != nil {
+	if err := p.Ready(p.t.Context(), waitTimeout); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -184,26 +185,25 @@ func (p *process) signal(sig syscall.Signal) {
 	}
 }
 
-// stop ends the process with SIGTERM and returns its exit status.
+// stop sends SIGTERM, waits for the process to exit, and returns its exit status.
 func (p *process) stop() int {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
 	select {
 	case <-p.Done():
 	case <-time.After(time.Minute):
-		p.t.Fatalf("%s does not end on SIGTERM:\n%s", p.name, p.out)
+		p.t.Fatalf("%s did not exit on SIGTERM:\n%s", p.name, p.out)
 	}
 	return p.State().ExitCode()
 }
 
-// eventually calls check until it returns nil. It fails the test only after patience: on a busy machine
-// what takes a moment may take long.
+// eventually polls check until it returns nil, and fails the test after waitTimeout.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	within(t, patience, check)
+	within(t, waitTimeout, check)
 }
 
-// within is eventually for what takes longer.
+// within is like eventually but takes a timeout.
 func within(t *testing.T, limit time.Duration, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(limit)
@@ -213,7 +213,7 @@ func within(t *testing.T, limit time.Duration, check func() error) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("not after %v: %v", limit, err)
+			t.Fatalf("timed out after %v: %v", limit, err)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// Each folder of deploy/kubernetes gives a whole set, and changes what it says.
-func TestKubernetesFolders(t *testing.T) {
+// The Kustomize base and each overlay in deploy/kubernetes render a complete replica set with the
+// intended changes.
+func TestKubernetesOverlays(t *testing.T) {
 	t.Parallel()
 	kubectl := need(t, "kubectl")
 	for folder, differs := range map[string]struct{ with, without string }{
@@ -22,7 +23,7 @@ func TestKubernetesFolders(t *testing.T) {
 		case err != nil:
 			t.Errorf("%s: %v: %s", folder, err, text)
 		case strings.Count(text, "\nkind: StatefulSet\n") != 2 || strings.Count(text, "\nkind: PodDisruptionBudget\n") != 2:
-			t.Errorf("%s lacks a part of the set:\n%s", folder, text)
+			t.Errorf("%s: want two StatefulSets and two PodDisruptionBudgets:\n%s", folder, text)
 		case strings.Count(text, "publishNotReadyAddresses: true") != 2 || strings.Count(text, "podManagementPolicy: Parallel") != 2:
 			t.Errorf("%s can deadlock: pods must start and resolve each other before they are ready:\n%s", folder, text)
 		case !strings.Contains(text, differs.with) || strings.Contains(text, differs.without):
@@ -31,7 +32,8 @@ func TestKubernetesFolders(t *testing.T) {
 	}
 }
 
-// The folder of the cluster has as many nodes as its Job makes a cluster of.
+// In deploy/kubernetes/cluster, the StatefulSet's replica count matches the nodes listed in the Job
+// that creates the cluster.
 func TestKubernetesCluster(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command(need(t, "kubectl"), "kustomize", "../deploy/kubernetes/cluster").CombinedOutput()

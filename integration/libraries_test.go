@@ -18,15 +18,15 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// Unmodified client libraries connect, read and write, pipeline, run transactions,
-// scan and listen. Each starts on an empty database.
+// These tests exercise unmodified client libraries: reads, writes, pipelines, transactions, SCAN and
+// Pub/Sub. Each starts with an empty database.
 
 func TestGoRedis(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t, "--requirepass", "secret")
 	for _, proto := range []int{2, 3} {
 		t.Run("resp"+strconv.Itoa(proto), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			c := goredis.NewClient(&goredis.Options{Addr: p.Addr(), Password: "secret", Protocol: proto, ClientName: "test", DB: 1})
 			defer c.Close()
@@ -93,7 +93,7 @@ func scanAll(ctx context.Context, t *testing.T, c *goredis.Client) []string {
 func TestRueidis(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{p.Addr()}})
 	must(t, err)
@@ -114,12 +114,12 @@ func TestRueidis(t *testing.T) {
 	scan, err := c.Do(ctx, c.B().Scan().Cursor(0).Count(100).Build()).AsScanEntry()
 	must(t, err)
 	equal(t, len(scan.Elements), 2)
-	cachesReads(ctx, t, c, p)
-	heard := make(chan string, 1)
+	checkClientSideCache(ctx, t, c, p)
+	received := make(chan string, 1)
 	listening, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
-		_ = c.Receive(listening, c.B().Subscribe().Channel("news").Build(), func(m rueidis.PubSubMessage) { heard <- m.Message })
+		_ = c.Receive(listening, c.B().Subscribe().Channel("news").Build(), func(m rueidis.PubSubMessage) { received <- m.Message })
 	}()
 	eventually(t, func() error {
 		if n, err := c.Do(ctx, c.B().Publish().Channel("news").Message("hello").Build()).AsInt64(); err != nil || n != 1 {
@@ -127,12 +127,12 @@ func TestRueidis(t *testing.T) {
 		}
 		return nil
 	})
-	equal(t, <-heard, "hello")
+	equal(t, <-received, "hello")
 }
 
-// cachesReads checks that rueidis answers from its cache what nobody has changed, and
-// asks again after a change.
-func cachesReads(ctx context.Context, t *testing.T, c rueidis.Client, p *process) {
+// checkClientSideCache checks that rueidis serves an unchanged key from its cache and refetches it
+// after invalidation.
+func checkClientSideCache(ctx context.Context, t *testing.T, c rueidis.Client, p *process) {
 	t.Helper()
 	get := func() (value string, cached bool) {
 		r := c.DoCache(ctx, c.B().Get().Key("cached").Cache(), time.Minute)
@@ -188,7 +188,7 @@ func TestRedigo(t *testing.T) {
 	}
 	dial(t, p).do("PUBLISH", "news", "hello")
 	if m, ok := sub.Receive().(redis.Message); !ok || string(m.Data) != "hello" || m.Pattern != "n*" {
-		t.Errorf("heard %v", m)
+		t.Errorf("received %v", m)
 	}
 }
 
@@ -262,10 +262,8 @@ func TestNodeRedis(t *testing.T) {
 	runClient(t, startVedette(t), "node", []string{"-e", "require('redis')"}, []string{"-e", nodeClient})
 }
 
-// runClient runs a script that gets the port and prints "all well"; without the
-// program, or the library that probe loads, the test is skipped.
-// The calls of two libraries for search, and of one for the other modules, work as they are.
-func TestModulesOfLibraries(t *testing.T) {
+// The search APIs of redis-py and node-redis, and redis-py's other module APIs, work unmodified.
+func TestClientLibraryModuleAPIs(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ program, probe, flag, script string }{
 		{"/usr/bin/python3", "import redis.commands.search", "-c", "search.py"},
@@ -280,6 +278,8 @@ func TestModulesOfLibraries(t *testing.T) {
 	}
 }
 
+// runClient runs a script that takes the server's port and prints "all well" on success. It skips the
+// test if the interpreter, or the library that probe loads, is missing.
 func runClient(t *testing.T, p *process, program string, probe, script []string) {
 	t.Helper()
 	path := need(t, program)
@@ -292,7 +292,7 @@ func runClient(t *testing.T, p *process, program string, probe, script []string)
 	_, port, _ := net.SplitHostPort(p.Addr())
 	cmd := exec.Command(path, append(script, port)...)
 	cmd.Env = env
-	if out, err := output(t, cmd, 3*patience); err != nil || !strings.Contains(out, "all well") {
+	if out, err := output(t, cmd, 3*waitTimeout); err != nil || !strings.Contains(out, "all well") {
 		t.Errorf("%v: %s", err, out)
 	}
 }

@@ -7,47 +7,47 @@ import (
 	"testing"
 )
 
-// awaitGuards waits until the sentinels have turned on the guard of every Vedette server.
-func (s *set) awaitGuards() {
+// awaitGuards waits until the sentinels have enabled the replica guard on every Vedette server.
+func (s *replicaSet) awaitGuards() {
 	s.t.Helper()
 	for _, p := range s.data {
 		eventually(s.t, func() error {
-			r, err := ask(p, "INFO", "replication")
+			r, err := query(p, "INFO", "replication")
 			if err == nil && p.Program == vedette && !strings.Contains(r.text, "vedette_guard:on") {
-				err = fmt.Errorf("%s has no guard: %s", p.name, r.text)
+				err = fmt.Errorf("%s: the replica guard is off: %s", p.name, r.text)
 			}
 			return err
 		})
 	}
 }
 
-// A master that is killed and comes back with an old snapshot is replaced, even if it is a Redis.
+// A master that crashes and restarts from a stale snapshot is failed over, even if it runs Redis.
 func TestMasterReturnsWithAnOldSnapshot(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, need(t, "redis-server"), vedette, vedette)
 	s.addSentinels(vedette, 3)
 	s.awaitGuards()
 	old := s.data[0]
-	s.store(old, "saved")
+	s.writeKeys(old, "saved")
 	dial(t, old).do("SAVE")
-	s.store(old, "later")
+	s.writeKeys(old, "later")
 	old.Kill()
 	old.restart()
 	master := s.awaitMaster(old)
-	eventually(t, func() error { return s.followed(master) })
+	eventually(t, func() error { return s.checkTopology(master) })
 	for _, p := range s.data {
-		s.holds(p, "later")
+		s.checkKeys(p, "later")
 	}
 }
 
-// A Redis replica that has skipped a write counts neither for WAIT nor for a planned failover. If it has to
-// be promoted all the same, the other replicas copy its data.
+// A Redis replica that failed to apply a write does not count toward WAIT and cannot be the target of a
+// planned failover. If it must be promoted anyway, the other replicas do a full sync from it.
 func TestDivergedRedisReplica(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, need(t, "redis-server"), vedette)
 	s.addSentinels(vedette, 3)
 	old, redis, other := s.data[0], s.data[1], s.data[2]
-	s.store(old, "before")
+	s.writeKeys(old, "before")
 	c := dial(t, old)
 	c.do("JSON.SET", "doc", "$", "1")
 	c.do("WAIT", "1", "0")
@@ -61,19 +61,19 @@ func TestDivergedRedisReplica(t *testing.T) {
 	if r := c.do("WAIT", "2", "300"); r.raw != ":1\r\n" {
 		t.Errorf("WAIT: %q", r.raw)
 	}
-	_, err := ask(s.sentinels[0], "SENTINEL", "FAILOVER", setName, "TO", "127.0.0.1", strconv.Itoa(redis.Port))
+	_, err := query(s.sentinels[0], "SENTINEL", "FAILOVER", setName, "TO", "127.0.0.1", strconv.Itoa(redis.Port))
 	if err == nil || !strings.Contains(err.Error(), "diverged") {
-		t.Fatalf("a planned failover to it: %v", err)
+		t.Fatalf("planned failover to the diverged replica: %v", err)
 	}
 
 	dial(t, other).do("CONFIG", "SET", "replica-priority", "0")
 	old.Kill()
 	s.awaitMaster(old)
 	eventually(t, func() error {
-		if r, err := ask(other, "EXISTS", "doc"); err != nil || r.raw != ":0\r\n" {
+		if r, err := query(other, "EXISTS", "doc"); err != nil || r.raw != ":0\r\n" {
 			return fmt.Errorf("the replica differs from its new master: %q, %v", r.raw, err)
 		}
 		return nil
 	})
-	s.holds(other, "before")
+	s.checkKeys(other, "before")
 }

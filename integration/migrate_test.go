@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// fillEveryKind gives a server values of every kind and encoding.
-func fillEveryKind(p *peer) {
+// fillAllTypes writes values of every core data type and encoding.
+func fillAllTypes(p *peer) {
 	long := strings.Repeat("a longer value ", 30)
 	p.do("SET", "string:int", "12")
 	p.do("SET", "string:raw", long)
@@ -34,7 +34,7 @@ func fillEveryKind(p *peer) {
 	p.do("XACK", "stream", "readers", "1000-2")
 }
 
-// digests are the digests of all keys of the selected database.
+// digests returns the digest of each key in the selected database, sorted by key.
 func digests(p *peer) (all []string) {
 	keys := p.do("KEYS", "*").strings()
 	slices.Sort(keys)
@@ -44,15 +44,15 @@ func digests(p *peer) (all []string) {
 	return all
 }
 
-// MIGRATE moves values of every kind between us and Redis, both ways.
-func TestMigrateEveryKind(t *testing.T) {
+// MIGRATE transfers every data type from Vedette to Redis and back.
+func TestMigrateAllTypes(t *testing.T) {
 	t.Parallel()
 	ours, theirs := startVedette(t), startRedis(t)
 	a, b := dial(t, ours), dial(t, theirs)
-	fillEveryKind(a)
+	fillAllTypes(a)
 	want := digests(a)
-	move := func(from, to *peer, there *process) {
-		args := []string{"MIGRATE", "127.0.0.1", strconv.Itoa(there.Port), "", "0", "5000", "KEYS"}
+	move := func(from, to *peer, target *process) {
+		args := []string{"MIGRATE", "127.0.0.1", strconv.Itoa(target.Port), "", "0", "5000", "KEYS"}
 		if r := from.do(append(args, from.do("KEYS", "*").strings()...)...); r.text != "OK" {
 			t.Fatalf("MIGRATE: %q", r.raw)
 		}
@@ -67,11 +67,11 @@ func TestMigrateEveryKind(t *testing.T) {
 	move(b, a, ours)
 }
 
-// Both answer MIGRATE alike, and leave the same behind.
-func TestMigrateAnswers(t *testing.T) {
+// MIGRATE produces the same replies and the same data on the target as in Redis.
+func TestMigrateReplies(t *testing.T) {
 	t.Parallel()
 	ours, theirs := startVedette(t), startRedis(t)
-	w := newTwins(t, ours, theirs, "2")
+	w := newServerPair(t, ours, theirs, "2")
 	targets := [2]*process{startRedis(t, "--requirepass", "pw"), startRedis(t, "--requirepass", "pw")}
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -121,14 +121,14 @@ MIGRATE a b c`, "\n") {
 		p := w.conn("1")
 		for i, peer := range p.peers {
 			out := make([]string, len(args))
-			for j, word := range args {
-				switch word {
+			for j, arg := range args {
+				switch arg {
 				case "TARGET":
-					word = strconv.Itoa(targets[i].Port)
+					arg = strconv.Itoa(targets[i].Port)
 				case `""`:
-					word = ""
+					arg = ""
 				}
-				out[j] = word
+				out[j] = arg
 			}
 			peer.send(out...)
 		}
@@ -143,14 +143,14 @@ MIGRATE a b c`, "\n") {
 		x.do("SELECT", strconv.Itoa(db))
 		y.do("SELECT", strconv.Itoa(db))
 		if a, b := digests(x), digests(y); !slices.Equal(a, b) {
-			t.Errorf("database %d: we sent\n  %q\n  redis %q", db, a, b)
+			t.Errorf("database %d:\n  vedette %q\n  redis   %q", db, a, b)
 		}
 	}
 }
 
-// While MIGRATE waits for a slow server, reads are answered and writes wait; what was
-// sent is what is deleted.
-func TestMigrateHoldsOnlyWrites(t *testing.T) {
+// While MIGRATE waits for a slow target, reads are served but writes block, so the value it deletes is
+// the value it sent.
+func TestMigrateBlocksOnlyWrites(t *testing.T) {
 	t.Parallel()
 	ours := startVedette(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -161,14 +161,14 @@ func TestMigrateHoldsOnlyWrites(t *testing.T) {
 	_, port, _ := net.SplitHostPort(ln.Addr().String())
 	a, b, c := dial(t, ours), dial(t, ours), dial(t, ours)
 	a.do("SET", "k", "v")
-	a.send("MIGRATE", "127.0.0.1", port, "k", "0", fmt.Sprint(patience.Milliseconds()))
+	a.send("MIGRATE", "127.0.0.1", port, "k", "0", fmt.Sprint(waitTimeout.Milliseconds()))
 	slow, err := ln.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer slow.Close()
 	if r := b.do("GET", "k"); r.text != "v" {
-		t.Errorf("GET meanwhile: %q", r.raw)
+		t.Errorf("GET during MIGRATE: %q", r.raw)
 	}
 	if r := b.do("CLIENT", "UNBLOCK", "1"); r.kind != ':' {
 		t.Errorf("CLIENT UNBLOCK: %q", r.raw)
@@ -176,7 +176,7 @@ func TestMigrateHoldsOnlyWrites(t *testing.T) {
 	c.send("SET", "k", "w")
 	eventually(t, func() error {
 		if list := b.do("CLIENT", "LIST").text; !strings.Contains(list, "flags=b") {
-			return fmt.Errorf("nobody is blocked: %s", list)
+			return fmt.Errorf("no blocked client: %s", list)
 		}
 		return nil
 	})
@@ -188,9 +188,9 @@ func TestMigrateHoldsOnlyWrites(t *testing.T) {
 		t.Errorf("MIGRATE: %q", r.raw)
 	}
 	if r, _ := c.read(); r.text != "OK" {
-		t.Errorf("SET after it: %q", r.raw)
+		t.Errorf("SET after MIGRATE: %q", r.raw)
 	}
 	if r := b.do("GET", "k"); r.text != "w" {
-		t.Errorf("GET after all: %q", r.raw)
+		t.Errorf("final GET: %q", r.raw)
 	}
 }

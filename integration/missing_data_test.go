@@ -7,25 +7,26 @@ import (
 	"testing"
 )
 
-// A master that starts without the data its folder held says so, and names the file.
+// A master that starts without loading its previously persisted data logs a warning that names the
+// file.
 func TestStartWithoutTheData(t *testing.T) {
 	t.Parallel()
 	const field = "vedette_started_without"
 	dir := t.TempDir()
-	run := func(log string, without string, args ...string) {
+	run := func(wantLog string, wantMissing string, args ...string) {
 		t.Helper()
 		s := startVedette(t, append([]string{"--dir", dir}, args...)...)
 		p := dial(t, s)
-		if got := p.info("persistence", field); got != without {
-			t.Errorf("%s:%s, want %q", field, got, without)
+		if got := p.info("persistence", field); got != wantMissing {
+			t.Errorf("%s:%s, want %q", field, got, wantMissing)
 		}
-		if without == "" {
+		if wantMissing == "" {
 			p.do("SET", "a", "1")
 			p.do("SAVE")
 		}
 		s.stop()
-		if loud := strings.Contains(s.out.String(), "STARTING WITHOUT DATA"); loud != (log != "") || !strings.Contains(s.out.String(), log) {
-			t.Errorf("the log lacks %q:\n%s", log, s.out)
+		if warned := strings.Contains(s.out.String(), "STARTING WITHOUT DATA"); warned != (wantLog != "") || !strings.Contains(s.out.String(), wantLog) {
+			t.Errorf("the log lacks %q:\n%s", wantLog, s.out)
 		}
 	}
 	run("", "")

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A file of Redis Stack 7 or Redis 8 opens, with values in all layouts of their modules.
+// Vedette loads an RDB file that contains every module value encoding of Redis Stack 7 and Redis 8.
 func TestModuleFilesOfRedis(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -36,7 +36,7 @@ func TestModuleFilesOfRedis(t *testing.T) {
 	} {
 		got, err := c.Do(t.Context(), asArgs(command)...).Result()
 		if err != nil || fmt.Sprint(got) != want {
-			t.Errorf("%s answers %v, %v, not %s", command, got, err, want)
+			t.Errorf("%s = %v, %v, want %s", command, got, err, want)
 		}
 	}
 	var all [][2]float64

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A module that is written in Go, as docs/modules.md says.
+// A WebAssembly module written in Go builds, loads and runs as docs/modules.md describes.
 func TestLongModuleInGo(t *testing.T) {
 	needLong(t)
 	t.Parallel()
@@ -21,7 +21,7 @@ func TestLongModuleInGo(t *testing.T) {
 	}
 	c := dial(t, startVedette(t, "--enable-module-command", "yes"))
 	c.send("MODULE", "LOAD", file)
-	_ = c.c.SetReadDeadline(time.Now().Add(5 * patience)) // it compiles for seconds of processor time
+	_ = c.c.SetReadDeadline(time.Now().Add(5 * waitTimeout)) // compiling takes seconds of CPU time
 	if loaded, err := readReply(c.br); err != nil || loaded.text != "OK" {
 		t.Fatalf("MODULE LOAD: %q, %v", loaded.raw, err)
 	}

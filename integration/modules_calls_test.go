@@ -8,8 +8,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// said is what a call of go-redis returns, as text: the value, or the error.
-func said(call any) string {
+// formatResult formats the value or error of a go-redis command.
+func formatResult(call any) string {
 	out := reflect.ValueOf(call).MethodByName("Result").Call(nil)
 	if err := out[1].Interface(); err != nil {
 		return fmt.Sprint(err)
@@ -27,8 +27,8 @@ func said(call any) string {
 	return fmt.Sprint(value.Interface())
 }
 
-// The calls of go-redis that TestModuleTypesFailOver leaves out, and what they return in both
-// protocols.
+// The go-redis module methods not covered by TestModuleTypesFailOver return the expected values in
+// RESP2 and RESP3.
 func TestGoRedisModules(t *testing.T) {
 	t.Parallel()
 	for protocol := 2; protocol <= 3; protocol++ {
@@ -39,7 +39,7 @@ func TestGoRedisModules(t *testing.T) {
 			want string
 		}{jsonCalls(t, c), seriesCalls(t, c), sketchCalls(t, c)} {
 			for i, x := range calls {
-				if got := said(x.call); got != x.want {
+				if got := formatResult(x.call); got != x.want {
 					t.Errorf("RESP%d, call %d, %.200v\n returns %s\n not     %s", protocol, i, x.call, got, x.want)
 				}
 			}

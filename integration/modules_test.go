@@ -11,14 +11,14 @@ import (
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
-// fail is the error of a call, which has a reply of any type.
-type fail interface{ Err() error }
+// cmdResult is a go-redis command with any reply type.
+type cmdResult interface{ Err() error }
 
-// moduleCalls are go-redis' own calls for JSON, sketches and time series, on keys of their own
-// for each i.
-func moduleCalls(ctx context.Context, c *redis.Client, i int) map[string]fail {
+// moduleCalls runs go-redis's JSON, probabilistic and time series methods on keys derived from i, and
+// returns the results by method name.
+func moduleCalls(ctx context.Context, c *redis.Client, i int) map[string]cmdResult {
 	k := func(name string) string { return fmt.Sprint(name, ":", i%7) }
-	return map[string]fail{
+	return map[string]cmdResult{
 		"JSONSet":        c.JSONSet(ctx, k("doc"), "$", map[string]any{"n": i, "list": []int{1, 2}, "s": "a", "on": true}),
 		"JSONMerge":      c.JSONMerge(ctx, k("doc"), "$", `{"more":{"x":1}}`),
 		"JSONNumIncrBy":  c.JSONNumIncrBy(ctx, k("doc"), "$.n", 1.5),
@@ -39,20 +39,20 @@ func moduleCalls(ctx context.Context, c *redis.Client, i int) map[string]fail {
 		"CFAdd":          c.CFAdd(ctx, k("cuckoo"), i),
 		"CFDel":          c.CFDel(ctx, k("cuckoo"), i-7),
 		"CFInfo":         c.CFInfo(ctx, k("cuckoo")),
-		"CMSInitByDim":   ignore(c.CMSInitByDim(ctx, k("cms"), 100, 5)),
+		"CMSInitByDim":   ignoreServerError(c.CMSInitByDim(ctx, k("cms"), 100, 5)),
 		"CMSIncrBy":      c.CMSIncrBy(ctx, k("cms"), "a", i, "b", 1),
 		"CMSInfo":        c.CMSInfo(ctx, k("cms")),
-		"TopKReserve":    ignore(c.TopKReserveWithOptions(ctx, k("top"), 3, 10, 3, 0.9)),
+		"TopKReserve":    ignoreServerError(c.TopKReserveWithOptions(ctx, k("top"), 3, 10, 3, 0.9)),
 		"TopKAdd":        c.TopKAdd(ctx, k("top"), i, i%10, i%100),
 		"TopKList":       c.TopKListWithCount(ctx, k("top")),
 		"TopKInfo":       c.TopKInfo(ctx, k("top")),
-		"TDigestCreate":  ignore(c.TDigestCreateWithCompression(ctx, k("digest"), 20)),
+		"TDigestCreate":  ignoreServerError(c.TDigestCreateWithCompression(ctx, k("digest"), 20)),
 		"TDigestAdd":     c.TDigestAdd(ctx, k("digest"), float64(i), float64(i*i%97)),
 		"TDigestInfo":    c.TDigestInfo(ctx, k("digest")),
 		"TDigestCDF":     c.TDigestCDF(ctx, k("digest"), 5, 50),
-		"TSCreate":       ignore(c.TSCreateWithArgs(ctx, k("series"), &redis.TSOptions{DuplicatePolicy: "LAST", Labels: map[string]string{"kind": "test"}})),
-		"TSCreateTarget": ignore(c.TSCreate(ctx, k("minutes"))),
-		"TSCreateRule":   ignore(c.TSCreateRule(ctx, k("series"), k("minutes"), redis.Avg, 10)),
+		"TSCreate":       ignoreServerError(c.TSCreateWithArgs(ctx, k("series"), &redis.TSOptions{DuplicatePolicy: "LAST", Labels: map[string]string{"kind": "test"}})),
+		"TSCreateTarget": ignoreServerError(c.TSCreate(ctx, k("minutes"))),
+		"TSCreateRule":   ignoreServerError(c.TSCreateRule(ctx, k("series"), k("minutes"), redis.Avg, 10)),
 		"TSAdd":          c.TSAdd(ctx, k("series"), i, float64(i%13)),
 		"TSIncrBy":       c.TSIncrBy(ctx, k("counter"), 1),
 		"TSRange":        c.TSRangeWithArgs(ctx, k("series"), 0, i+1, &redis.TSRangeOptions{Aggregators: []redis.Aggregator{redis.Max}, BucketDuration: 5}),
@@ -62,16 +62,17 @@ func moduleCalls(ctx context.Context, c *redis.Client, i int) map[string]fail {
 	}
 }
 
-// ignore is for a call that makes a key which may be there.
-func ignore(c fail) fail {
+// ignoreServerError discards an error reply. It wraps commands that create a key that may already
+// exist.
+func ignoreServerError(c cmdResult) cmdResult {
 	if err := c.Err(); err != nil && redis.HasErrorPrefix(err, "") {
 		return redis.NewStatusResult("", nil)
 	}
 	return c
 }
 
-// A client of Redis Stack works unchanged, in both protocols, through a failover; afterwards all
-// servers have the same values.
+// An unmodified Redis Stack client keeps working through a failover, in RESP2 and RESP3. Afterward, all
+// servers hold the same data.
 func TestModuleTypesFailOver(t *testing.T) {
 	t.Parallel()
 	set := vedettetest.StartSet(t, vedettetest.SetOptions{DownAfter: downAfter, Server: []string{"enable-debug-command yes"}})
@@ -92,17 +93,17 @@ func TestModuleTypesFailOver(t *testing.T) {
 			}
 		}
 	}
-	sameDigest(t, set)
+	awaitEqualDigests(t, set)
 }
 
 func TestNodeRedisModules(t *testing.T) {
 	runClient(t, startVedette(t), "node", []string{"-e", "require('redis')"}, []string{"testdata/clients/modules.js"})
 }
 
-func sameDigest(t *testing.T, set *vedettetest.Set) {
+func awaitEqualDigests(t *testing.T, set *vedettetest.Set) {
 	t.Helper()
 	digests := make([]string, len(set.Servers))
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		same := true
 		for i, s := range set.Servers {
 			c := redis.NewClient(&redis.Options{Addr: s.Addr()})

@@ -18,13 +18,13 @@ import (
 	"time"
 )
 
-// monitored is a set whose processes serve HTTP, with the port of each.
+// monitored is a replica set whose processes serve HTTP on the given ports.
 type monitored struct {
-	*set
+	*replicaSet
 	ports map[*process]int
 }
 
-// newMonitored starts a master, a replica and a sentinel, and opens their ports while they run.
+// newMonitored starts a master, a replica and a sentinel, and enables their HTTP ports at runtime.
 func newMonitored(t *testing.T) monitored {
 	t.Helper()
 	m := monitored{newSet(t, vedette, vedette), map[*process]int{}}
@@ -32,23 +32,23 @@ func newMonitored(t *testing.T) monitored {
 	m.addSentinels(vedette, 1)
 	for _, p := range slices.Concat(m.data, m.sentinels) {
 		m.ports[p] = freePort(t)
-		words := []string{"CONFIG", "SET", "http-port", strconv.Itoa(m.ports[p])}
+		args := []string{"CONFIG", "SET", "http-port", strconv.Itoa(m.ports[p])}
 		if p == m.sentinels[0] {
-			words = append([]string{"SENTINEL"}, words...)
+			args = append([]string{"SENTINEL"}, args...)
 		}
-		if _, err := ask(p, words...); err != nil {
+		if _, err := query(p, args...); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return m
 }
 
-// url is where a process serves a path.
+// url returns the URL of path on p's HTTP port.
 func (m monitored) url(p *process, path string) string {
 	return fmt.Sprintf("http://127.0.0.1:%d%s", m.ports[p], path)
 }
 
-// fetch returns the status and the text of a page.
+// fetch returns the status code and body of an HTTP GET.
 func fetch(url string) (int, string, error) {
 	client := http.Client{Timeout: time.Minute}
 	res, err := client.Get(url)
@@ -60,8 +60,8 @@ func fetch(url string) (int, string, error) {
 	return res.StatusCode, string(b), err
 }
 
-// The metrics are as Prometheus wants them, the alerts and dashboards use no others, and a
-// real failure raises the alert that is meant for it.
+// The metrics pass promtool's checks, alerts and dashboards reference only existing metrics, and real
+// failures fire the expected alerts.
 func TestMonitoring(t *testing.T) {
 	t.Parallel()
 	m := newMonitored(t)
@@ -89,13 +89,13 @@ func TestMonitoring(t *testing.T) {
 			t.Errorf("there is no %s", want)
 		}
 	}
-	checkNames(t, texts)
+	checkMetricNames(t, texts)
 	if status, _, _ := fetch(m.url(sentinel, "/primary/"+setName)); status != http.StatusOK {
 		t.Errorf("/primary: %d", status)
 	}
 
 	firing := startPrometheus(t, m)
-	eventually(t, func() error { return firing() }) // it has looked, and all is well
+	eventually(t, func() error { return firing() }) // scraped, and no alert is firing
 	replica.Kill()
 	eventually(t, func() error { return firing("VedetteMasterNotReplaceable") })
 	master.Kill()
@@ -105,15 +105,15 @@ func TestMonitoring(t *testing.T) {
 	}
 }
 
-// checkMetrics has promtool look at a page.
+// checkMetrics lints a /metrics response with promtool.
 func checkMetrics(t *testing.T, name, text string) {
 	t.Helper()
 	path, err := exec.LookPath("promtool")
 	if err != nil {
-		return // startPrometheus says so
+		return // startPrometheus reports the skip
 	}
 	cmd := exec.Command(path, "check", "metrics")
-	// The library's own metrics are not ours to name.
+	// Exclude the Prometheus client library's metrics, whose names we do not control.
 	cmd.Stdin = strings.NewReader(regexp.MustCompile(`(?m)^(# (HELP|TYPE) )?(go|process)_.*\n`).ReplaceAllString(text, ""))
 	if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%s: promtool: %v\n%s", name, err, out)
@@ -122,12 +122,13 @@ func checkMetrics(t *testing.T, name, text string) {
 
 var (
 	metricName = regexp.MustCompile(`\bvedette_[a-z0-9_]+`)
-	// conditional are metrics that a set without TLS, which is no Redis Cluster, has nothing to say of.
-	conditional = []string{"vedette_server_tls_certificate_expiry_timestamp_seconds", "vedette_server_cluster_up", "vedette_server_cluster_slots_open"}
+	// conditionalMetrics are exported only with TLS or in cluster mode.
+	conditionalMetrics = []string{"vedette_server_tls_certificate_expiry_timestamp_seconds", "vedette_server_cluster_up", "vedette_server_cluster_slots_open"}
 )
 
-// checkNames looks up every metric that alerts and dashboards use.
-func checkNames(t *testing.T, texts string) {
+// checkMetricNames checks that every metric referenced by the alerts, dashboards and docs appears in
+// texts.
+func checkMetricNames(t *testing.T, texts string) {
 	t.Helper()
 	for _, pattern := range []string{"../deploy/prometheus/*.yml", "../deploy/grafana/*.json", "../docs/monitoring.md"} {
 		files, err := filepath.Glob(pattern)
@@ -140,19 +141,18 @@ func checkNames(t *testing.T, texts string) {
 				t.Fatal(err)
 			}
 			if filepath.Ext(f) == ".json" && !json.Valid(text) {
-				t.Errorf("%s is no JSON", f)
+				t.Errorf("%s is not valid JSON", f)
 			}
 			for _, name := range metricName.FindAllString(string(text), -1) {
-				if !strings.Contains(texts, name) && !slices.Contains(conditional, name) {
-					t.Errorf("%s uses %s, which nobody has", f, name)
+				if !strings.Contains(texts, name) && !slices.Contains(conditionalMetrics, name) {
+					t.Errorf("%s uses %s, which no process exports", f, name)
 				}
 			}
 		}
 	}
 }
 
-// Every alert has a page that says what to do, no page is without its alert, and the rules
-// pass their tests.
+// Alerts and runbooks correspond one to one, and the alerting rules pass their promtool tests.
 func TestRunbooks(t *testing.T) {
 	t.Parallel()
 	rules, err := os.ReadFile("../deploy/prometheus/vedette.rules.yml")
@@ -168,7 +168,7 @@ func TestRunbooks(t *testing.T) {
 		name := string(m[1])
 		alerts = append(alerts, name)
 		if !bytes.Contains(rules, []byte("docs/runbooks/"+name+".md\n")) || !bytes.Contains(index, []byte("("+name+".md)")) {
-			t.Errorf("%s has no link to its page", name)
+			t.Errorf("%s has no link to its runbook", name)
 		}
 		page, err := os.ReadFile("../docs/runbooks/" + name + ".md")
 		if err != nil {
@@ -191,8 +191,8 @@ func TestRunbooks(t *testing.T) {
 	}
 }
 
-// startPrometheus runs Debian's Prometheus with our rules on a set. What it returns is nil
-// when the alerts of those names are up, and no other.
+// startPrometheus runs Prometheus with our alerting rules against m. The returned function returns nil
+// if exactly the named alerts are firing.
 func startPrometheus(t *testing.T, m monitored) (firing func(names ...string) error) {
 	t.Helper()
 	bin, dir, port := need(t, "prometheus"), t.TempDir(), freePort(t)
@@ -200,7 +200,7 @@ func startPrometheus(t *testing.T, m monitored) (firing func(names ...string) er
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What lasts for minutes there shows at once here.
+	// Remove the "for" clauses so that alerts fire immediately.
 	rules = regexp.MustCompile(`(?m)^ +for: .*\n`).ReplaceAll(rules, nil)
 	config := fmt.Sprintf(`
 global: {scrape_interval: 2s, scrape_timeout: 2s, evaluation_interval: 1s}
@@ -217,7 +217,7 @@ scrape_configs:
 	p := launch(t, bin, port, dir, "--config.file="+filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address=127.0.0.1:"+strconv.Itoa(port))
 	return func(names ...string) error {
-		var answer struct {
+		var response struct {
 			Data struct {
 				Alerts []struct{ Labels map[string]string }
 				Result []any
@@ -228,42 +228,42 @@ scrape_configs:
 			if err != nil {
 				return err
 			}
-			return json.Unmarshal([]byte(text), &answer)
+			return json.Unmarshal([]byte(text), &response)
 		}
-		if err := get("/api/v1/query?query=vedette_sentinel_master_up"); err != nil || len(answer.Data.Result) == 0 {
+		if err := get("/api/v1/query?query=vedette_sentinel_master_up"); err != nil || len(response.Data.Result) == 0 {
 			return fmt.Errorf("nothing was scraped: %v", err)
 		}
 		if err := get("/api/v1/alerts"); err != nil {
 			return err
 		}
-		var up []string
-		for _, a := range answer.Data.Alerts {
-			up = append(up, a.Labels["alertname"])
+		var active []string
+		for _, a := range response.Data.Alerts {
+			active = append(active, a.Labels["alertname"])
 		}
-		if !slices.Equal(up, names) {
-			return fmt.Errorf("%q are up, not %q", up, names)
+		if !slices.Equal(active, names) {
+			return fmt.Errorf("firing alerts: %q, want %q", active, names)
 		}
 		return nil
 	}
 }
 
-// The set of docs/monitoring.md comes up when its commands are pasted, and obeys.
+// The commands in docs/monitoring.md start a replica set, and the documented HTTP actions succeed.
 func TestMonitoringPage(t *testing.T) {
 	need(t, "redis-cli")
 	need(t, "curl")
 	t.Parallel()
-	pasted := "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT\n"
-	pasted += strings.Join(codeOf(t, "monitoring.md", "Try it", ""), "") + strings.Join(codeOf(t, "monitoring.md", "Dashboard", ""), "")
+	script := "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT\n"
+	script += strings.Join(codeOf(t, "monitoring.md", "Try it", ""), "") + strings.Join(codeOf(t, "monitoring.md", "Dashboard", ""), "")
 	ports := map[string]string{}
-	pasted = regexp.MustCompile(`\b(6379|6380|26379|8379|9379|9380)\b`).ReplaceAllStringFunc(pasted, func(p string) string {
+	script = regexp.MustCompile(`\b(6379|6380|26379|8379|9379|9380)\b`).ReplaceAllStringFunc(script, func(p string) string {
 		if ports[p] == "" {
 			ports[p] = strconv.Itoa(freePort(t))
 		}
 		return ports[p]
 	})
-	pasted = strings.ReplaceAll(strings.ReplaceAll(pasted, "/tmp", t.TempDir()), "./vedette", vedette)
+	script = strings.ReplaceAll(strings.ReplaceAll(script, "/tmp", t.TempDir()), "./vedette", vedette)
 	bash := exec.Command("timeout", "--foreground", "60", "bash", "-m")
-	bash.Stdin = strings.NewReader(pasted)
+	bash.Stdin = strings.NewReader(script)
 	bash.WaitDelay = time.Minute
 	out := &lockedBuffer{}
 	bash.Stdout, bash.Stderr = out, out
@@ -272,11 +272,11 @@ func TestMonitoringPage(t *testing.T) {
 	}
 }
 
-// Metrics say how long the loop has worked, and each thread.
-func TestMetricsOfThreads(t *testing.T) {
+// The metrics report busy time for the event loop and for each I/O thread.
+func TestIOThreadMetrics(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("threads for sockets need Linux")
+		t.Skip("I/O threads need Linux")
 	}
 	port := strconv.Itoa(freePort(t))
 	dial(t, startVedette(t, "--io-threads", "3", "--http-port", port)).do("PING")

@@ -24,67 +24,67 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-var partitions = flag.Int("partitions", 5, "how often TestLongNoLossInPartitions cuts the master off")
+var partitions = flag.Int("partitions", 5, "number of times TestLongNoLossInPartitions partitions the master")
 
-// The master is cut off together with a client that goes on writing, and every third time it is
-// stopped as well. With no-loss operation on, whatever any client was told to be written is
-// there in the end. How soon writes are answered again is for the simulator: here a disk decides that.
+// The master is repeatedly partitioned together with a client that keeps writing, and is also frozen
+// every third time. In no-loss mode, no acknowledged write may be lost. Recovery time depends on disk
+// speed here, so only the simulator checks it.
 func TestLongNoLossInPartitions(t *testing.T) {
 	needLong(t)
 	t.Parallel()
-	x := newIsles(t, 5)
+	x := newTestNetwork(t, 5)
 	x.deploy()
 	ctx, stop := context.WithCancel(t.Context())
-	near := &keeper{x: x, host: 5, patience: 300 * time.Millisecond} // it is to find the new master soon
-	far := &keeper{x: x, host: 4, patience: 3 * time.Second}         // it hears whatever the old one still says
+	majority := &ackTracker{x: x, host: 5, timeout: 300 * time.Millisecond} // short timeout, to find the new master quickly
+	minority := &ackTracker{x: x, host: 4, timeout: 3 * time.Second}        // long timeout, to get late replies from the old master
 	var wg sync.WaitGroup
-	wg.Go(func() { near.run(ctx) })
-	wg.Go(func() { far.run(ctx) })
+	wg.Go(func() { majority.run(ctx) })
+	wg.Go(func() { minority.run(ctx) })
 	for i := range *partitions {
 		master := x.master(5)
-		near.longest()
+		majority.takeMaxGap()
 		if i%3 == 2 {
 			x.data[master-1].signal(syscall.SIGSTOP)
 		}
-		x.cut(master, 4)
-		x.awaitMasterBut(master)
-		time.Sleep(time.Duration(i%5) * 200 * time.Millisecond) // the old one is cut off for long, or briefly
+		x.partition(master, 4)
+		x.awaitNewMaster(master)
+		time.Sleep(time.Duration(i%5) * 200 * time.Millisecond) // vary the partition's duration
 		x.heal()
 		x.data[master-1].signal(syscall.SIGCONT)
-		x.settled()
-		near.awaitAnswer()
-		t.Logf("partition %d: answered again after %v", i+1, near.longest())
+		x.awaitSettled()
+		majority.awaitAck()
+		t.Logf("partition %d: writes resumed after %v", i+1, majority.takeMaxGap())
 	}
 	stop()
 	wg.Wait()
-	keys := append(near.acked, far.acked...)
+	keys := append(majority.acked, minority.acked...)
 	lost := x.missing(keys)
-	t.Logf("%d answered writes, %d of them by the client that was cut off with the master", len(keys), len(far.acked))
+	t.Logf("%d acknowledged writes, %d of them by the client partitioned with the master", len(keys), len(minority.acked))
 	if len(lost) > 0 {
-		t.Errorf("%d answered writes are lost: %s …", len(lost), lost[0])
+		t.Errorf("%d acknowledged writes are lost: %s …", len(lost), lost[0])
 	}
 }
 
-// All data servers are stopped in good order and started again: each write is there, and new ones
-// are answered, without an operator.
+// After a graceful restart of all data servers, every write is preserved and new writes are
+// acknowledged without operator intervention.
 func TestNoLossPlannedRestart(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette, vedette)
-	s.data[2].Args = append(s.data[2].Args, "--appendonly", "yes") // the other kind of file
+	s.data[2].Args = append(s.data[2].Args, "--appendonly", "yes") // cover AOF as well as RDB
 	s.data[2].Kill()
 	s.data[2].restart()
 	s.addSentinels(vedette, 3)
-	setAt(t, s.sentinels[0], setName, "no-loss", "yes")
+	sentinelSet(t, s.sentinels[0], setName, "no-loss", "yes")
 	s.awaitSafe()
-	s.store(s.data[0], "before")
+	s.writeKeys(s.data[0], "before")
 	for _, p := range s.data {
-		go func() { _, _ = ask(p, "SHUTDOWN", "SAVE") }() // its connection ends
+		go func() { _, _ = query(p, "SHUTDOWN", "SAVE") }() // the connection closes without a reply
 	}
 	for _, p := range s.data {
 		select {
 		case <-p.Done():
-		case <-time.After(patience):
-			t.Fatalf("%s does not end", p.name)
+		case <-time.After(waitTimeout):
+			t.Fatalf("%s did not exit", p.name)
 		}
 	}
 	for _, p := range s.data {
@@ -92,24 +92,24 @@ func TestNoLossPlannedRestart(t *testing.T) {
 	}
 	var master *process
 	eventually(t, func() (err error) {
-		if master, err = s.agreed(); err != nil {
+		if master, err = s.agreedMaster(); err != nil {
 			return err
 		}
-		if r := dial(t, master).do("GET", "before:0"); strings.HasPrefix(r.raw, "-") { // it has yet to hear that it leads
+		if r := dial(t, master).do("GET", "before:0"); strings.HasPrefix(r.raw, "-") { // not confirmed as master yet
 			return errors.New(r.raw)
 		}
 		return nil
 	})
 	s.awaitSafe()
-	s.holds(master, "before")
-	s.store(master, "after")
+	s.checkKeys(master, "before")
+	s.writeKeys(master, "after")
 }
 
-// awaitSafe waits until no-loss operation can do without one server.
-func (s *set) awaitSafe() {
+// awaitSafe waits until no-loss-state is "safe", meaning the replica set tolerates one server failure.
+func (s *replicaSet) awaitSafe() {
 	s.t.Helper()
 	eventually(s.t, func() error {
-		m, err := askMap(s.sentinels[0], "SENTINEL", "MASTER", setName)
+		m, err := queryMap(s.sentinels[0], "SENTINEL", "MASTER", setName)
 		if err == nil && m["no-loss-state"] != "safe" {
 			err = fmt.Errorf("%s, copies %s", m["no-loss-state"], m["no-loss-copies"])
 		}
@@ -117,25 +117,25 @@ func (s *set) awaitSafe() {
 	})
 }
 
-// isles are machines on one network, in network namespaces of their own. Some of them can be
-// cut off together.
-type isles struct {
-	t      *testing.T
-	name   string
-	hosts  int
-	afar   []int
-	bridge string // the namespace of the network itself
+// testNetwork simulates hosts with one network namespace each. The hosts attach to one of two linked
+// bridges, "near" and "far", so that a group of them can be partitioned from the rest.
+type testNetwork struct {
+	t        *testing.T
+	name     string
+	hosts    int
+	isolated []int
+	bridge   string // namespace that contains the bridges
 
 	data, sentinels []*process // on the first three hosts
 }
 
-// isleDownAfter is the down-after-milliseconds of the sentinels there.
-const isleDownAfter = time.Second
+// networkDownAfter is the down-after-milliseconds of sentinels in a testNetwork.
+const networkDownAfter = time.Second
 
-func newIsles(t *testing.T, hosts int) *isles {
+func newTestNetwork(t *testing.T, hosts int) *testNetwork {
 	t.Helper()
 	need(t, "ip")
-	x := &isles{t: t, name: fmt.Sprintf("vedette-%d-%d-", os.Getpid(), freePort(t)), hosts: hosts}
+	x := &testNetwork{t: t, name: fmt.Sprintf("vedette-%d-%d-", os.Getpid(), freePort(t)), hosts: hosts}
 	x.bridge = x.name + "net"
 	if out, err := exec.Command("ip", "netns", "add", x.bridge).CombinedOutput(); err != nil {
 		t.Skipf("not allowed to make a network namespace: %s", out)
@@ -161,39 +161,39 @@ func newIsles(t *testing.T, hosts int) *isles {
 	return x
 }
 
-func (x *isles) host(i int) string     { return fmt.Sprint(x.name, i) }
-func (x *isles) addr(i int) string     { return fmt.Sprint("10.77.0.", i) }
-func (x *isles) sentinel(i int) string { return x.addr(i) + ":26379" }
+func (x *testNetwork) host(i int) string     { return fmt.Sprint(x.name, i) }
+func (x *testNetwork) addr(i int) string     { return fmt.Sprint("10.77.0.", i) }
+func (x *testNetwork) sentinel(i int) string { return x.addr(i) + ":26379" }
 
-func (x *isles) ip(line string) {
+func (x *testNetwork) ip(line string) {
 	x.t.Helper()
 	if out, err := exec.Command("ip", strings.Fields(line)...).CombinedOutput(); err != nil {
 		x.t.Fatalf("ip %s: %v %s", line, err, out)
 	}
 }
 
-func (x *isles) net(line string) { x.t.Helper(); x.ip("-n " + x.bridge + " " + line) }
+func (x *testNetwork) net(line string) { x.t.Helper(); x.ip("-n " + x.bridge + " " + line) }
 
-// cut takes hosts to the other side and closes the way there.
-func (x *isles) cut(hosts ...int) {
+// partition moves hosts to the far bridge and takes down the link between the bridges.
+func (x *testNetwork) partition(hosts ...int) {
 	x.t.Helper()
 	x.net("link set strait down")
 	for _, i := range hosts {
 		x.net(fmt.Sprintf("link set p%d master far", i))
 	}
-	x.afar = hosts
+	x.isolated = hosts
 }
 
-func (x *isles) heal() {
+func (x *testNetwork) heal() {
 	x.t.Helper()
 	x.net("link set strait up")
-	for _, i := range x.afar {
+	for _, i := range x.isolated {
 		x.net(fmt.Sprintf("link set p%d master near", i))
 	}
 }
 
-// start runs a program on a host.
-func (x *isles) start(i int, args ...string) *process {
+// start runs vedette on host i.
+func (x *testNetwork) start(i int, args ...string) *process {
 	x.t.Helper()
 	p := &process{t: x.t, name: x.host(i), Process: child.Process{Program: "ip", Dir: x.t.TempDir(),
 		Args: append([]string{"netns", "exec", x.host(i), vedette}, args...)}}
@@ -201,9 +201,9 @@ func (x *isles) start(i int, args ...string) *process {
 	return p
 }
 
-// deploy starts a data server and a sentinel on the first three hosts. The files of the sentinels
-// ask for no-loss operation.
-func (x *isles) deploy() {
+// deploy starts a data server and a sentinel on each of the first three hosts, with no-loss mode
+// enabled in sentinel.conf.
+func (x *testNetwork) deploy() {
 	x.t.Helper()
 	for i := 1; i <= 3; i++ {
 		args := []string{"server", "--port", "6379", "--protected-mode", "no", "--dir", x.t.TempDir(), "--save", "", "--repl-diskless-sync-delay", "0", "--repl-timeout", "5"}
@@ -215,26 +215,26 @@ func (x *isles) deploy() {
 		dir := x.t.TempDir()
 		file := filepath.Join(dir, "sentinel.conf")
 		text := fmt.Sprintf("port 26379\nprotected-mode no\ndir %s\nsentinel monitor %s %s 6379 2\nsentinel down-after-milliseconds %s %d\nsentinel no-loss %s yes\n",
-			dir, setName, x.addr(1), setName, isleDownAfter.Milliseconds(), setName)
+			dir, setName, x.addr(1), setName, networkDownAfter.Milliseconds(), setName)
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			x.t.Fatal(err)
 		}
 		x.sentinels = append(x.sentinels, x.start(i, "sentinel", file))
 	}
-	x.settled()
+	x.awaitSettled()
 }
 
-// settled waits until everything is as it should be, no-loss operation included: in
-// the view of every sentinel, since one that was cut off may believe it for a moment longer.
-func (x *isles) settled() {
+// awaitSettled waits until every sentinel reports the same healthy master and no-loss-state "safe". One
+// sentinel is not enough, because a recently partitioned one may have a stale view.
+func (x *testNetwork) awaitSettled() {
 	x.t.Helper()
 	eventually(x.t, func() error {
 		masters := map[string]bool{}
 		for i := 1; i <= 3; i++ {
-			if v, err := x.ask(5, x.sentinel(i), "SENTINEL", "CKQUORUM", setName); err != nil {
+			if v, err := x.query(5, x.sentinel(i), "SENTINEL", "CKQUORUM", setName); err != nil {
 				return fmt.Errorf("%v %w", v, err)
 			}
-			v, err := x.ask(5, x.sentinel(i), "SENTINEL", "MASTER", setName)
+			v, err := x.query(5, x.sentinel(i), "SENTINEL", "MASTER", setName)
 			if err != nil {
 				return err
 			}
@@ -247,19 +247,20 @@ func (x *isles) settled() {
 			masters[addr] = true
 		}
 		if len(masters) != 1 {
-			return fmt.Errorf("the sentinels name %v", masters)
+			return fmt.Errorf("the sentinels disagree on the master: %v", masters)
 		}
 		return nil
 	})
 }
 
-// master is the host that a sentinel on the near side names; 0 if none does.
-func (x *isles) master(from int) int {
+// master returns the master's host number according to a sentinel on the majority side, or 0 if none
+// responds.
+func (x *testNetwork) master(from int) int {
 	for i := 1; i <= 3; i++ {
-		if slices.Contains(x.afar, i) && len(x.afar) > 0 && x.parted() {
+		if slices.Contains(x.isolated, i) && len(x.isolated) > 0 && x.isPartitioned() {
 			continue
 		}
-		if v, err := x.ask(from, x.sentinel(i), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName); err == nil {
+		if v, err := x.query(from, x.sentinel(i), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName); err == nil {
 			host := 0
 			fmt.Sscanf(v, "10.77.0.%d ", &host)
 			return host
@@ -268,8 +269,8 @@ func (x *isles) master(from int) int {
 	return 0
 }
 
-// awaitMasterBut waits until there is another master than old.
-func (x *isles) awaitMasterBut(old int) {
+// awaitNewMaster waits until the master is a host other than old.
+func (x *testNetwork) awaitNewMaster(old int) {
 	x.t.Helper()
 	eventually(x.t, func() error {
 		if m := x.master(5); m == old || m == 0 {
@@ -279,41 +280,42 @@ func (x *isles) awaitMasterBut(old int) {
 	})
 }
 
-func (x *isles) parted() bool {
+func (x *testNetwork) isPartitioned() bool {
 	out, _ := exec.Command("ip", "-n", x.bridge, "-o", "link", "show", "strait").Output()
 	return !strings.Contains(string(out), "LOWER_UP")
 }
 
-// dial connects from a host: a socket stays in the namespace it was made in.
-func (x *isles) dial(from int) func(context.Context, string, string) (net.Conn, error) {
+// dial returns a dialer that connects from the given host. It relies on a socket staying in the network
+// namespace where it was created.
+func (x *testNetwork) dial(from int) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		runtime.LockOSThread() // the thread must live on: processes it has started die with it
-		home, err := os.Open("/proc/thread-self/ns/net")
+		runtime.LockOSThread() // the thread must not exit, or Pdeathsig kills its child processes
+		origNS, err := os.Open("/proc/thread-self/ns/net")
 		if err != nil {
 			runtime.UnlockOSThread()
 			return nil, err
 		}
-		defer home.Close()
-		there, err := os.Open("/var/run/netns/" + x.host(from))
+		defer origNS.Close()
+		hostNS, err := os.Open("/var/run/netns/" + x.host(from))
 		if err != nil {
 			runtime.UnlockOSThread()
 			return nil, err
 		}
-		defer there.Close()
-		if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+		defer hostNS.Close()
+		if err := unix.Setns(int(hostNS.Fd()), unix.CLONE_NEWNET); err != nil {
 			runtime.UnlockOSThread()
 			return nil, err
 		}
 		c, err := new(net.Dialer).DialContext(ctx, network, addr)
-		if unix.Setns(int(home.Fd()), unix.CLONE_NEWNET) == nil {
-			runtime.UnlockOSThread() // else nobody else may use it
+		if unix.Setns(int(origNS.Fd()), unix.CLONE_NEWNET) == nil {
+			runtime.UnlockOSThread() // only reusable in the original namespace
 		}
 		return c, err
 	}
 }
 
-// ask sends one command from a host, on a connection of its own; the answer is in one line.
-func (x *isles) ask(from int, addr string, args ...any) (string, error) {
+// query sends one command from a host on a new connection and returns the reply flattened to a string.
+func (x *testNetwork) query(from int, addr string, args ...any) (string, error) {
 	ctx, cancel := context.WithTimeout(x.t.Context(), 5*time.Second)
 	defer cancel()
 	c, err := wire.Dial(ctx, "tcp", addr, wire.Options{Dial: x.dial(from)})
@@ -329,11 +331,12 @@ func (x *isles) ask(from int, addr string, args ...any) (string, error) {
 	return text, err
 }
 
-// must is ask for what has to work, and can be repeated: sentinels refuse during an election.
-func (x *isles) must(from int, addr string, args ...any) {
+// mustQuery retries an idempotent command until it succeeds. Sentinels reject changes during a Raft
+// election.
+func (x *testNetwork) mustQuery(from int, addr string, args ...any) {
 	x.t.Helper()
 	eventually(x.t, func() error {
-		if _, err := x.ask(from, addr, args...); err != nil {
+		if _, err := x.query(from, addr, args...); err != nil {
 			return fmt.Errorf("%v: %w", args, err)
 		}
 		return nil
@@ -341,18 +344,18 @@ func (x *isles) must(from int, addr string, args ...any) {
 }
 
 // missing returns the keys that the master does not have.
-func (x *isles) missing(keys []string) (lost []string) {
+func (x *testNetwork) missing(keys []string) (lost []string) {
 	x.t.Helper()
-	ctx, cancel := context.WithTimeout(x.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(x.t.Context(), waitTimeout)
 	defer cancel()
 	c, err := wire.Dial(ctx, "tcp", fmt.Sprintf("%s:6379", x.addr(x.master(5))), wire.Options{Dial: x.dial(5)})
 	if err != nil {
 		x.t.Fatal(err)
 	}
 	defer c.Close()
-	for some := range slices.Chunk(keys, 1000) {
+	for batch := range slices.Chunk(keys, 1000) {
 		args := []any{"MGET"}
-		for _, k := range some {
+		for _, k := range batch {
 			args = append(args, k)
 		}
 		v, err := c.Do(ctx, args...)
@@ -361,26 +364,26 @@ func (x *isles) missing(keys []string) (lost []string) {
 		}
 		for i, e := range v.Array {
 			if e.Null {
-				lost = append(lost, some[i])
+				lost = append(lost, batch[i])
 			}
 		}
 	}
 	return lost
 }
 
-// keeper is a client that writes keys, and keeps those that it was told are written.
-type keeper struct {
-	x        *isles
-	host     int
-	patience time.Duration // with an answer
-	acked    []string
+// ackTracker is a client that writes unique keys and records the acknowledged ones.
+type ackTracker struct {
+	x       *testNetwork
+	host    int
+	timeout time.Duration // per write
+	acked   []string
 
-	mu   sync.Mutex // guards what follows
-	last time.Time  // when a write was answered
+	mu   sync.Mutex // guards the fields below
+	last time.Time  // time of the last acknowledgment
 	gap  time.Duration
 }
 
-func (k *keeper) run(ctx context.Context) {
+func (k *ackTracker) run(ctx context.Context) {
 	var c *wire.Conn
 	for i := 0; ctx.Err() == nil; i++ {
 		if c == nil {
@@ -390,12 +393,12 @@ func (k *keeper) run(ctx context.Context) {
 			}
 		}
 		key := fmt.Sprintf("k%d:%d", k.host, i)
-		doCtx, cancel := context.WithTimeout(ctx, k.patience)
+		doCtx, cancel := context.WithTimeout(ctx, k.timeout)
 		v, err := c.Do(doCtx, "SET", key, i)
 		cancel()
 		if err == nil && v.Text() == "OK" {
 			k.acked = append(k.acked, key)
-			k.note()
+			k.recordAck()
 			continue
 		}
 		c.Close()
@@ -406,8 +409,8 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-// connect asks one of the sentinels for the master.
-func (k *keeper) connect(ctx context.Context, i int) *wire.Conn {
+// connect looks up the master through a sentinel and connects to it. It returns nil on failure.
+func (k *ackTracker) connect(ctx context.Context, i int) *wire.Conn {
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
 	opt := wire.Options{Dial: k.x.dial(k.host)}
@@ -427,7 +430,7 @@ func (k *keeper) connect(ctx context.Context, i int) *wire.Conn {
 	return c
 }
 
-func (k *keeper) note() {
+func (k *ackTracker) recordAck() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now()
@@ -437,22 +440,22 @@ func (k *keeper) note() {
 	k.last = now
 }
 
-// awaitAnswer waits until one more write is answered.
-func (k *keeper) awaitAnswer() {
+// awaitAck waits until another write is acknowledged.
+func (k *ackTracker) awaitAck() {
 	k.x.t.Helper()
 	since := time.Now()
 	eventually(k.x.t, func() error {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if !k.last.After(since) {
-			return errors.New("no write is answered")
+			return errors.New("no write was acknowledged")
 		}
 		return nil
 	})
 }
 
-// longest is how long no write was answered at most, since it was asked last.
-func (k *keeper) longest() time.Duration {
+// takeMaxGap returns the longest interval between acknowledgments since the previous call.
+func (k *ackTracker) takeMaxGap() time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	gap := k.gap

@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// ziplist packs short strings and small numbers (below 13) as Redis did before 7.0.
+// ziplist encodes short strings and integers below 13 in the ziplist format used before Redis 7.0.
 func ziplist(entries ...any) []byte {
 	p, tail, before := make([]byte, 10), 10, 0
 	for _, e := range entries {
@@ -33,8 +33,8 @@ func ziplist(entries ...any) []byte {
 	return p
 }
 
-// oldStream is the layout of a stream of Redis 5: two entries, one deleted, a group
-// with a consumer who has one of them.
+// oldStream returns a stream in the Redis 5 RDB encoding. It has two live entries, one deleted entry,
+// and a group whose consumer has one pending entry.
 func oldStream() []byte {
 	id := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, 100), 1)
 	lp := listpack.New()
@@ -53,8 +53,7 @@ func oldStream() []byte {
 	}, nil)
 }
 
-// A file of layouts that only older versions of Redis wrote is read as Redis 7.0
-// reads it.
+// An RDB file with legacy encodings loads with the same result as in Redis 7.0.
 func TestOldFileIsRead(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
@@ -92,7 +91,7 @@ func TestOldFileIsRead(t *testing.T) {
 	if err := w.End(); err != nil {
 		t.Fatal(err)
 	}
-	starts := everyStart()
+	starts := serverStarters()
 	var all [2][]string
 	for i, name := range []string{"vedette", "redis"} {
 		dir := t.TempDir()
@@ -102,7 +101,7 @@ func TestOldFileIsRead(t *testing.T) {
 		p := dial(t, starts[name](t, "--dir", dir))
 		all[i] = digests(p)
 		for _, key := range p.do("KEYS", "*").strings() {
-			if enc := p.do("OBJECT", "ENCODING", key).text; enc != "quicklist" { // listpack, in 7.2
+			if enc := p.do("OBJECT", "ENCODING", key).text; enc != "quicklist" { // Redis 7.2 uses listpack for small lists
 				all[i] = append(all[i], key+" "+enc)
 			}
 		}

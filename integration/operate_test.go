@@ -15,38 +15,38 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// The tools of docs/tools.md work with our sentinels and with Redis's: they show a set that is
-// well, move its master, and say what is wrong after a replica has died.
+// The commands in docs/tools.md work with both Vedette and Redis sentinels. They report a healthy
+// replica set, fail it over, and diagnose a dead replica.
 func TestToolsPage(t *testing.T) {
 	t.Parallel()
 	for name, bin := range map[string]string{"ours": vedette, "Redis's": "redis-server"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ours := bin == vedette
-			own := duplicate(t, vedette) // --here asks all servers of the machine that run the same file
-			s := newSet(t, own, own)
-			s.program = own
+			binCopy := copyBinary(t, vedette) // --here queries every local server running the same executable
+			s := newSet(t, binCopy, binCopy)
+			s.program = binCopy
 			s.addSentinels(need(t, bin), 3)
 			replica := s.data[1]
 
-			s.healthy()
+			s.awaitHealthy()
 			args := []string{setName, "--yes"}
 			if ours {
 				args = append(args, "--to", replica.Addr(), "--here")
-				s.elsewhere(args...)
+				s.checkFailoverHereIsNoOp(args...)
 			}
 			if out, status := s.tool("failover", args...); status != 0 || !strings.Contains(out, replica.Addr()+" is the master now") {
 				t.Fatalf("failover = %d\n%s", status, out)
 			}
 			if ours {
-				s.healthy()
-				s.paste(codeOf(t, "tools.md", "In short", "")[0])
-				s.paste(codeOf(t, "tools.md", "status", "")[0])
+				s.awaitHealthy()
+				s.runDocBlock(codeOf(t, "tools.md", "In short", "")[0])
+				s.runDocBlock(codeOf(t, "tools.md", "status", "")[0])
 			} else if out, status := s.tool("history"); status != 1 || !strings.Contains(out, "Redis's sentinels") {
 				t.Errorf("history = %d\n%s", status, out)
 			}
 			var p admin.Snapshot
-			s.look(&p)
+			s.statusJSON(&p)
 			for _, n := range s.data {
 				if n.Addr() != p.Masters[0].Addr {
 					replica = n
@@ -54,11 +54,11 @@ func TestToolsPage(t *testing.T) {
 			}
 			replica.Kill()
 			eventually(t, func() error {
-				out, status := s.look(&p)
-				told := slices.ContainsFunc(p.Warnings, func(w admin.Warning) bool {
+				out, status := s.statusJSON(&p)
+				reported := slices.ContainsFunc(p.Warnings, func(w admin.Warning) bool {
 					return w.About == replica.Addr() && strings.HasPrefix(w.Text, "The replica "+replica.Addr()+" does not run")
 				})
-				if status != 1 || !told {
+				if status != 1 || !reported {
 					return errors.New(out)
 				}
 				return nil
@@ -70,17 +70,17 @@ func TestToolsPage(t *testing.T) {
 	}
 }
 
-// tool runs a subcommand that asks the first sentinel.
-func (s *set) tool(command string, args ...string) (out string, status int) {
-	cmd := exec.Command(cmp.Or(s.program, vedette), append([]string{command, "--sentinel", s.sentinels[0].Addr(), "--timeout", patience.String()}, args...)...)
+// tool runs a vedette subcommand against the first sentinel.
+func (s *replicaSet) tool(command string, args ...string) (out string, status int) {
+	cmd := exec.Command(cmp.Or(s.program, vedette), append([]string{command, "--sentinel", s.sentinels[0].Addr(), "--timeout", waitTimeout.String()}, args...)...)
 	cmd.Env = append(os.Environ(), s.env...)
 	text, _ := cmd.CombinedOutput()
 	return string(text), cmd.ProcessState.ExitCode()
 }
 
-// healthy waits until status finds nothing. On a busy machine it rightly finds, now and then, a
-// server that has been silent for a second.
-func (s *set) healthy() {
+// awaitHealthy waits until vedette status has no findings. On a busy host, it occasionally reports a
+// server that really was unresponsive for a second.
+func (s *replicaSet) awaitHealthy() {
 	s.t.Helper()
 	eventually(s.t, func() error {
 		if out, status := s.tool("status"); status != 0 || !strings.HasPrefix(out, "HEALTHY") {
@@ -90,7 +90,7 @@ func (s *set) healthy() {
 	})
 }
 
-func duplicate(t *testing.T, program string) string {
+func copyBinary(t *testing.T, program string) string {
 	t.Helper()
 	other := filepath.Join(t.TempDir(), filepath.Base(program))
 	if out, err := exec.Command("cp", program, other).CombinedOutput(); err != nil {
@@ -99,16 +99,17 @@ func duplicate(t *testing.T, program string) string {
 	return other
 }
 
-// elsewhere runs failover --here as a program of which no server runs here: nothing happens.
-func (s *set) elsewhere(args ...string) {
+// checkFailoverHereIsNoOp checks that failover --here does nothing when no local server runs the same
+// executable.
+func (s *replicaSet) checkFailoverHereIsNoOp(args ...string) {
 	s.t.Helper()
-	cmd := exec.Command(duplicate(s.t, vedette), append([]string{"failover", "--sentinel", s.sentinels[0].Addr(), "--timeout", patience.String()}, args...)...)
+	cmd := exec.Command(copyBinary(s.t, vedette), append([]string{"failover", "--sentinel", s.sentinels[0].Addr(), "--timeout", waitTimeout.String()}, args...)...)
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "nothing to do") {
 		s.t.Errorf("failover --here, elsewhere: %v: %s", err, out)
 	}
 }
 
-func (s *set) look(p *admin.Snapshot) (out string, status int) {
+func (s *replicaSet) statusJSON(p *admin.Snapshot) (out string, status int) {
 	s.t.Helper()
 	out, status = s.tool("status", "--json")
 	*p = admin.Snapshot{}
@@ -118,21 +119,22 @@ func (s *set) look(p *admin.Snapshot) (out string, status int) {
 	return out, status
 }
 
-// paste runs the lines of a page, each of which has to succeed: status is waited for, as in
-// [set.healthy]; the others have one try.
-func (s *set) paste(block string) {
+// runDocBlock runs a code block from the docs and requires every command to succeed. Only vedette
+// status is retried, as in [replicaSet.awaitHealthy].
+func (s *replicaSet) runDocBlock(block string) {
 	s.t.Helper()
 	block = fmt.Sprintf(`vedette() { until command vedette "$@"; do [[ $1 = status && $SECONDS -lt %.0f ]] || return; sleep 0.2; done; }`,
-		patience.Seconds()) + "\n" + block
+		waitTimeout.Seconds()) + "\n" + block
 	cmd := exec.Command("bash", "-e")
 	cmd.Stdin = strings.NewReader(strings.ReplaceAll(block, "127.0.0.1:26379", s.sentinels[0].Addr()))
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"), "VEDETTE_SENTINELS="+s.sentinels[0].Addr(), "VEDETTE_TIMEOUT="+patience.String())
-	if out, err := output(s.t, cmd, 3*patience); err != nil {
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"), "VEDETTE_SENTINELS="+s.sentinels[0].Addr(), "VEDETTE_TIMEOUT="+waitTimeout.String())
+	if out, err := output(s.t, cmd, 3*waitTimeout); err != nil {
 		s.t.Errorf("%v: %s\n%s", err, block, out)
 	}
 }
 
-// vedette check finds what is wrong in a file, and, live, in what it names.
+// vedette check reports every error in a configuration file and, with --live, problems with the servers
+// it references.
 func TestCheckFindsEverything(t *testing.T) {
 	t.Parallel()
 	master := startVedette(t, "--requirepass", "secret")
@@ -147,9 +149,9 @@ func TestCheckFindsEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	pasted := exec.Command("bash", "-c", codeOf(t, "tools.md", "check", "")[0])
-	pasted.Dir, pasted.Env = dir, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"), "VEDETTE_TIMEOUT="+patience.String())
-	if out, _ := output(t, pasted, patience); !strings.Contains(out, "fault  redis.conf:2  maxmemory") || !strings.Contains(out, "fault  redis.conf:3  http-port") || pasted.ProcessState.ExitCode() != 2 {
-		t.Errorf("as the page has it: %s", out)
+	pasted.Dir, pasted.Env = dir, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"), "VEDETTE_TIMEOUT="+waitTimeout.String())
+	if out, _ := output(t, pasted, waitTimeout); !strings.Contains(out, "fault  redis.conf:2  maxmemory") || !strings.Contains(out, "fault  redis.conf:3  http-port") || pasted.ProcessState.ExitCode() != 2 {
+		t.Errorf("output of the documented commands: %s", out)
 	}
 
 	out, err := checkLive(file).Output()

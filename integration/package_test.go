@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// The Debian package is installed, upgraded while its server runs, removed and purged. That
-// happens in a copy of this machine's files that is only in memory, with processes and a
-// network of its own.
+// The Debian package is installed, upgraded while its server runs, removed and purged. The test uses an
+// in-memory overlay of the host's file system, with separate PID and network namespaces.
 func TestDebianPackage(t *testing.T) {
 	t.Parallel()
 	need(t, "dpkg-deb")
@@ -29,7 +28,7 @@ func TestDebianPackage(t *testing.T) {
 		packages = append(packages, strings.TrimSpace(string(out)))
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("the package is built, but not installed: only root can make a copy of the machine")
+		t.Skip("the package builds; installing it in a sandbox needs root")
 	}
 	round, err := filepath.Abs("testdata/package.sh")
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// peer is a raw RESP connection: requests in, the exact bytes of replies out.
+// peer is a raw RESP client connection that preserves the exact bytes of each reply.
 type peer struct {
 	t  *testing.T
 	c  net.Conn
@@ -59,11 +59,11 @@ func (p *peer) do(args ...string) reply {
 	return r
 }
 
-// reply is one reply: raw for comparison, and its parts.
+// reply is a parsed RESP reply together with its raw bytes.
 type reply struct {
 	raw   string
 	kind  byte
-	text  string // of scalars
+	text  string // value of a scalar reply
 	null  bool
 	elems []reply
 }
@@ -118,8 +118,8 @@ func readReply(br *bufio.Reader) (reply, error) {
 	return r, nil
 }
 
-// sorted is the reply with the elements of its innermost lists in order, for
-// replies whose order is nobody's promise.
+// sorted returns the raw reply with its elements sorted recursively, for comparing replies whose order
+// is unspecified.
 func (r reply) sorted() string {
 	if len(r.elems) == 0 {
 		return r.raw
@@ -147,7 +147,7 @@ func (r reply) strings() []string {
 	return out
 }
 
-// info is one field of INFO.
+// info returns one field of an INFO section, or "" if it is absent.
 func (p *peer) info(section, field string) string {
 	p.t.Helper()
 	for line := range strings.Lines(p.do("INFO", section).text) {

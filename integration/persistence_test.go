@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// fillStrings gives a server strings of all kinds, in two databases, with and without
-// a time to live.
+// fillStrings writes strings of every encoding, with and without a TTL, to two databases.
 func fillStrings(p *peer) {
 	p.do("MSET", "int", "12345", "small", "hello", "empty", "", "binary", "\x00\xff\r\n",
 		"long", strings.Repeat("compressible ", 4000), "negative", "-99")
@@ -30,8 +29,8 @@ func fillStrings(p *peer) {
 	p.do("SELECT", "0")
 }
 
-// sameStrings compares what two servers hold.
-func sameStrings(t *testing.T, a, b *peer) {
+// compareStrings checks that two servers have the same string values, TTLs and encodings.
+func compareStrings(t *testing.T, a, b *peer) {
 	t.Helper()
 	for _, db := range []string{"0", "7"} {
 		a.do("SELECT", db)
@@ -52,40 +51,40 @@ func sameStrings(t *testing.T, a, b *peer) {
 	}
 }
 
-// Files go both ways between us and Redis, by whichever command they were written.
+// Vedette and Redis load each other's RDB files, whether written by SAVE, BGSAVE or SHUTDOWN.
 func TestSnapshotFilesAreInterchangeable(t *testing.T) {
 	t.Parallel()
 	starts := map[string]func(*testing.T, ...string) *process{"vedette": startVedette, "redis": startRedis}
-	for _, way := range [][2]string{{"vedette", "redis"}, {"redis", "vedette"}} {
-		for _, how := range []string{"SAVE", "BGSAVE", "SHUTDOWN"} {
-			t.Run(fmt.Sprintf("%s to %s by %s", way[0], way[1], how), func(t *testing.T) {
-				from := starts[way[0]](t)
+	for _, direction := range [][2]string{{"vedette", "redis"}, {"redis", "vedette"}} {
+		for _, command := range []string{"SAVE", "BGSAVE", "SHUTDOWN"} {
+			t.Run(fmt.Sprintf("%s to %s by %s", direction[0], direction[1], command), func(t *testing.T) {
+				from := starts[direction[0]](t)
 				p := dial(t, from)
 				fillStrings(p)
 				file := filepath.Join(from.Dir, "dump.rdb")
-				switch how {
+				switch command {
 				case "SHUTDOWN":
 					p.send("SHUTDOWN", "SAVE")
 					<-from.Done()
 				default:
-					p.do(how)
-					saved(t, p)
+					p.do(command)
+					awaitBGSave(t, p)
 				}
 				checkRDB(t, file)
-				to := starts[way[1]](t, "--dir", filepath.Dir(file))
-				reference := starts[way[0]](t, "--dir", filepath.Dir(file))
-				sameStrings(t, dial(t, reference), dial(t, to))
+				to := starts[direction[1]](t, "--dir", filepath.Dir(file))
+				reference := starts[direction[0]](t, "--dir", filepath.Dir(file))
+				compareStrings(t, dial(t, reference), dial(t, to))
 			})
 		}
 	}
 }
 
-// saved waits for the end of a background save.
-func saved(t *testing.T, p *peer) {
+// awaitBGSave waits for a background save to finish and checks that it succeeded.
+func awaitBGSave(t *testing.T, p *peer) {
 	t.Helper()
 	eventually(t, func() error {
 		if p.info("persistence", "rdb_bgsave_in_progress") != "0" {
-			return fmt.Errorf("the save is not over")
+			return fmt.Errorf("the save is still running")
 		}
 		return nil
 	})
@@ -94,7 +93,7 @@ func saved(t *testing.T, p *peer) {
 	}
 }
 
-// checkRDB lets Redis's own tool judge a file, where it is installed.
+// checkRDB validates a file with redis-check-rdb, if that is installed.
 func checkRDB(t *testing.T, path string) {
 	t.Helper()
 	tool, err := exec.LookPath("redis-check-rdb")
@@ -106,7 +105,7 @@ func checkRDB(t *testing.T, path string) {
 	}
 }
 
-// A kill in the middle of a save leaves the file of the save before, whole.
+// A crash during a save leaves the previous RDB file intact.
 func TestKillDuringSaveKeepsOldFile(t *testing.T) {
 	t.Parallel()
 	s := startVedette(t)
@@ -135,12 +134,12 @@ func TestKillDuringSaveKeepsOldFile(t *testing.T) {
 	s.waitReady()
 	q := dial(t, s)
 	if q.do("GET", "key:499").text != "value:499" || !q.do("GET", "after").null {
-		t.Error("not the data of the finished save")
+		t.Error("the data does not match the last completed save")
 	}
 }
 
-// A damaged file ends the start with a status and words that say where it is damaged.
-func TestDamagedFileEndsTheStart(t *testing.T) {
+// A corrupt RDB file aborts startup with exit status 1 and a log message that gives the offset.
+func TestCorruptRDBAbortsStartup(t *testing.T) {
 	t.Parallel()
 	s := startVedette(t)
 	p := dial(t, s)
@@ -170,7 +169,8 @@ func TestDamagedFileEndsTheStart(t *testing.T) {
 	}
 }
 
-// SIGTERM saves where save points are set; the log says what scripts wait for.
+// SIGTERM triggers a save if save points are configured, and logs the Redis messages that scripts
+// depend on.
 func TestSignalSaves(t *testing.T) {
 	t.Parallel()
 	s := startVedette(t, "--save", "3600 1")
@@ -192,7 +192,7 @@ func TestSignalSaves(t *testing.T) {
 	}
 }
 
-// A signal whose save fails leaves the server up.
+// The server keeps running if the save triggered by SIGTERM fails.
 func TestSignalWithFailingSave(t *testing.T) {
 	t.Parallel()
 	s := startVedette(t, "--save", "3600 1")
@@ -247,7 +247,7 @@ func TestInfoPersistenceFields(t *testing.T) {
 			defer conn.Close()
 			c := &peer{t, conn, bufio.NewReader(conn)}
 			if c.info("persistence", "loading") != "1" {
-				return fmt.Errorf("it is not loading")
+				return fmt.Errorf("the server is not loading")
 			}
 			names = infoNames(c, "persistence")
 			return nil
@@ -259,9 +259,8 @@ func TestInfoPersistenceFields(t *testing.T) {
 	}
 }
 
-// Replies while saving fails are Redis's: to writes, to PING, in transactions, to SAVE
-// and SHUTDOWN.
-func TestFailingSaveIsAnsweredAsRedisDoes(t *testing.T) {
+// While saves are failing, the replies to writes, PING, transactions, SAVE and SHUTDOWN match Redis.
+func TestRepliesAfterFailedSaveMatchRedis(t *testing.T) {
 	t.Parallel()
 	var transcripts []string
 	for _, start := range []func(*testing.T, ...string) *process{startVedette, startRedis} {

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// procFile reads a file of /proc about the process, without what surrounds its text.
+// procFile returns the contents of /proc/PID/name, with NULs and newlines trimmed.
 func procFile(t *testing.T, p *process, name string) string {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.PID(), name))
@@ -22,20 +22,20 @@ func procFile(t *testing.T, p *process, name string) string {
 	return strings.Trim(string(b), "\x00\n")
 }
 
-// What ps shows is what Redis has there: by default, with a template of one's own, and
-// with a title that is longer than the command line.
+// The process title matches Redis by default, with a custom template, and when it is longer than the
+// original command line.
 func TestProcessTitle(t *testing.T) {
 	t.Parallel()
 	ours := startVedette(t, "--unixsocket", "sock")
 	theirs := startRedis(t, "--unixsocket", "sock")
 	title := func(p *process) string {
-		s, _, _ := strings.Cut(procFile(t, p, "cmdline"), "\x00") // Redis leaves a dot far behind
+		s, _, _ := strings.Cut(procFile(t, p, "cmdline"), "\x00") // Redis leaves a dot after the NUL padding
 		return strings.ReplaceAll(strings.ReplaceAll(s, p.Program, "PROGRAM"), strconv.Itoa(p.Port), "PORT")
 	}
 	if got, want := title(ours), title(theirs); got != want || want != "PROGRAM 127.0.0.1:PORT" {
 		t.Errorf("title %q, Redis %q", got, want)
 	}
-	w := newTwins(t, ours, theirs, "2")
+	w := newServerPair(t, ours, theirs, "2")
 	for _, template := range []string{
 		"T {title} {listen-addr} {port} {tls-port} {unixsocket} {config-file} {server-mode}",
 		"{nosuch}",
@@ -55,13 +55,13 @@ func TestProcessTitle(t *testing.T) {
 	}
 }
 
-// The environment of what the program starts is the one it got, title or not.
+// Setting a long process title does not corrupt the arguments and environment passed to exec.
 func TestTitleKeepsEnvironment(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t, "--logfile", filepath.Join(t.TempDir(), "log"))
 	c := dial(t, p)
 	c.do("CONFIG", "SET", "proc-title-template", strings.Repeat("=", 4000))
-	c.send("DEBUG", "RESTART") // starts itself, with the arguments and the environment it had
+	c.send("DEBUG", "RESTART") // re-executes with the original arguments and environment
 	readOrEOF(c)
 	eventually(t, func() error {
 		out, err := exec.Command("redis-cli", "-p", strconv.Itoa(p.Port), "CONFIG", "GET", "port").CombinedOutput()
@@ -72,11 +72,11 @@ func TestTitleKeepsEnvironment(t *testing.T) {
 	})
 }
 
-// oom-score-adj does what it does in Redis, and is put back where the kernel refuses.
+// oom-score-adj behaves as in Redis, including the rollback when the kernel rejects a value.
 func TestOOMScore(t *testing.T) {
 	t.Parallel()
 	ours, theirs := startVedette(t), startRedis(t)
-	w := newTwins(t, ours, theirs, "2")
+	w := newServerPair(t, ours, theirs, "2")
 	for _, args := range [][]string{
 		{"CONFIG", "SET", "oom-score-adj", "yes"},
 		{"CONFIG", "SET", "oom-score-adj-values", "10 20 30"},

@@ -10,33 +10,32 @@ import (
 	"testing"
 )
 
-// One sentinel with quorum 1 needs nobody: it forms alone and fails over.
+// A single sentinel with quorum 1 bootstraps a Raft cluster and performs a failover.
 func TestSentinelAlone(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette)
 	s.quorum = 1
 	s.addSentinels(vedette, 1)
 	old := s.data[0]
-	s.store(old, "before")
+	s.writeKeys(old, "before")
 	old.Kill()
-	s.holds(s.awaitMaster(old), "before")
+	s.checkKeys(s.awaitMaster(old), "before")
 }
 
-// Sentinels come and go while the cluster lives on: what one is told all know, one
-// that lost its store votes again, the death of the one that conducts a failover does
-// not end it, and a newcomer takes the place of the dead.
-func TestSentinelsComeAndGo(t *testing.T) {
+// The sentinel cluster replicates configuration changes, readmits a sentinel that lost its Raft store,
+// completes a failover whose leader crashes, and replaces a dead member with a new one.
+func TestSentinelMembershipChanges(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette, vedette)
 	s.addSentinels(vedette, 3)
-	settingsApplyEverywhere(t, s)
-	comesBackEmpty(t, s)
-	claimantDies(t, s)
-	newcomerVotes(t, s)
+	checkSettingsReplicate(t, s)
+	checkRejoinAfterStoreLoss(t, s)
+	checkFailoverLeaderCrash(t, s)
+	checkNewSentinelVotes(t, s)
 }
 
-// settingsApplyEverywhere tells one sentinel, then asks all.
-func settingsApplyEverywhere(t *testing.T, s *set) {
+// checkSettingsReplicate sends each configuration change to one sentinel and checks that all apply it.
+func checkSettingsReplicate(t *testing.T, s *replicaSet) {
 	t.Helper()
 	other := launchData(t)
 	all := func(check func(p *process) error) {
@@ -45,43 +44,43 @@ func settingsApplyEverywhere(t *testing.T, s *set) {
 			eventually(t, func() error { return check(p) })
 		}
 	}
-	s.tell(0, "MONITOR", "other", "127.0.0.1", strconv.Itoa(other.Port), "2")
+	s.sentinelCommand(0, "MONITOR", "other", "127.0.0.1", strconv.Itoa(other.Port), "2")
 	all(func(p *process) error {
-		_, err := ask(p, "SENTINEL", "MASTER", "other")
+		_, err := query(p, "SENTINEL", "MASTER", "other")
 		return err
 	})
-	s.tell(1, "SET", "other", "down-after-milliseconds", "4321", "parallel-syncs", "3")
+	s.sentinelCommand(1, "SET", "other", "down-after-milliseconds", "4321", "parallel-syncs", "3")
 	all(func(p *process) error {
-		m, err := askMap(p, "SENTINEL", "MASTER", "other")
+		m, err := queryMap(p, "SENTINEL", "MASTER", "other")
 		if err != nil {
 			return err
 		}
 		if m["port"] != strconv.Itoa(other.Port) || m["down-after-milliseconds"] != "4321" || m["parallel-syncs"] != "3" || m["quorum"] != "2" {
 			return fmt.Errorf("%s says %v", p.name, m)
 		}
-		return inFile(p, "sentinel monitor other 127.0.0.1 "+strconv.Itoa(other.Port)+" 2", true)
+		return checkConfContains(p, "sentinel monitor other 127.0.0.1 "+strconv.Itoa(other.Port)+" 2", true)
 	})
-	s.tell(2, "REMOVE", "other")
+	s.sentinelCommand(2, "REMOVE", "other")
 	all(func(p *process) error {
-		r, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "other")
+		r, err := query(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "other")
 		if err != nil {
 			return err
 		}
 		if !r.null {
 			return fmt.Errorf("%s still knows %q", p.name, r.strings())
 		}
-		return inFile(p, " other ", false)
+		return checkConfContains(p, " other ", false)
 	})
 }
 
-// launchData starts a data server that belongs to no set.
+// launchData starts a standalone data server.
 func launchData(t *testing.T) *process {
 	t.Helper()
 	return newSet(t, vedette).data[0]
 }
 
-// inFile is nil if a sentinel's file has some text, or has not.
-func inFile(p *process, text string, want bool) error {
+// checkConfContains returns nil if the presence of text in p's sentinel.conf equals want.
+func checkConfContains(p *process, text string, want bool) error {
 	b, err := os.ReadFile(filepath.Join(p.Dir, "sentinel.conf"))
 	if err == nil && strings.Contains(string(b), text) != want {
 		err = fmt.Errorf("%s: %q in sentinel.conf: %v", p.name, text, !want)
@@ -89,12 +88,12 @@ func inFile(p *process, text string, want bool) error {
 	return err
 }
 
-// comesBackEmpty kills a sentinel and takes its store away. With its file it is the
-// same sentinel to Redis's eyes, and another voter to ours.
-func comesBackEmpty(t *testing.T, s *set) {
+// checkRejoinAfterStoreLoss restarts a sentinel without its Raft store. It keeps its Sentinel ID, which
+// is in sentinel.conf, but rejoins Raft as a new voter.
+func checkRejoinAfterStoreLoss(t *testing.T, s *replicaSet) {
 	t.Helper()
 	p := s.sentinels[1]
-	before, err := ask(p, "SENTINEL", "MYID")
+	before, err := query(p, "SENTINEL", "MYID")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,69 +107,69 @@ func comesBackEmpty(t *testing.T, s *set) {
 	}
 	p.restart()
 	s.awaitSettled()
-	if after, err := ask(p, "SENTINEL", "MYID"); err != nil || after.text != before.text {
+	if after, err := query(p, "SENTINEL", "MYID"); err != nil || after.text != before.text {
 		t.Errorf("MYID was %s, and is %s (%v)", before.text, after.text, err)
 	}
-	told := false
+	logged := false
 	for _, o := range s.sentinels {
-		told = told || strings.Contains(o.out.String(), "came back without its store")
+		logged = logged || strings.Contains(o.out.String(), "came back without its store")
 	}
-	if !told {
-		t.Error("nobody noticed that a sentinel lost its store")
+	if !logged {
+		t.Error("no sentinel logged the loss of the Raft store")
 	}
 }
 
-// claimantDies kills the master, and the sentinel that claims the failover right after
-// it was elected. The other two, one of which came back without its store, end it.
-func claimantDies(t *testing.T, s *set) {
+// checkFailoverLeaderCrash kills the master, then kills the failover leader right after its election.
+// The other two sentinels must complete the failover, even if one of them rejoined with an empty store.
+func checkFailoverLeaderCrash(t *testing.T, s *replicaSet) {
 	t.Helper()
 	old := s.data[0]
-	s.store(old, "before")
-	var watchers []*watcher
+	s.writeKeys(old, "before")
+	var recorders []*eventRecorder
 	for _, p := range s.sentinels {
-		watchers = append(watchers, watch(t, p))
+		recorders = append(recorders, recordEvents(t, p))
 	}
 	old.Kill()
-	var claimant *process
+	var leader *process
 	eventually(t, func() error {
-		for i, w := range watchers {
+		for i, w := range recorders {
 			if w.count("+elected-leader") > 0 {
-				claimant = s.sentinels[i]
+				leader = s.sentinels[i]
 				return nil
 			}
 		}
-		return fmt.Errorf("nobody was elected")
+		return fmt.Errorf("no failover leader was elected")
 	})
-	claimant.Kill()
+	leader.Kill()
 	master := s.awaitMaster(old)
-	s.holds(master, "before")
+	s.checkKeys(master, "before")
 	switched := fmt.Sprintf("+switch-master %s 127.0.0.1 %d 127.0.0.1 %d", setName, old.Port, master.Port)
-	for i, w := range watchers {
-		if s.sentinels[i] != claimant {
+	for i, w := range recorders {
+		if s.sentinels[i] != leader {
 			w.await(t, []string{switched})
 		}
 	}
-	s.sentinels = slices.DeleteFunc(s.sentinels, func(p *process) bool { return p == claimant })
+	s.sentinels = slices.DeleteFunc(s.sentinels, func(p *process) bool { return p == leader })
 	old.restart()
-	eventually(t, func() error { return s.followed(master) })
+	eventually(t, func() error { return s.checkTopology(master) })
 }
 
-// newcomerVotes adds a sentinel with a fresh file, after one has died for good. The dead one loses its
-// vote. Then another one dies, so nothing is decided without the newcomer.
-func newcomerVotes(t *testing.T, s *set) {
+// checkNewSentinelVotes adds a sentinel to replace a permanently dead one, which is removed from the
+// voters. It then kills another sentinel, so that a failover needs the new member's vote.
+func checkNewSentinelVotes(t *testing.T, s *replicaSet) {
 	t.Helper()
 	p := s.addSentinel(vedette)
 	eventually(t, func() error {
 		for _, each := range s.sentinels {
-			raft, err := ask(each, "INFO", "raft")
+			raft, err := query(each, "INFO", "raft")
 			if !strings.Contains(raft.text, "raft_voters:3\r\nraft_members:3\r\n") || !strings.Contains(raft.text, "raft_formed:1\r\n") {
 				return fmt.Errorf("%s says %q: %v", each.name, raft.text, err)
 			}
 		}
-		_, err := s.agreed()
+		_, err := s.agreedMaster()
 		return err
 	})
 	s.sentinels[0].Kill()
-	eventually(t, func() error { return allWell(p, "REPLICAS") })
-	s.holds(s.failOver(p), "before")
+	eventually(t, func() error { return checkInstancesHealthy(p, "REPLICAS") })
+	s.checkKeys(s.failOver(p), "before")
 }

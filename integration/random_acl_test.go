@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// newerNames are what NOPERM and ACL DRYRUN call a user: 7.0 does not name him.
-var newerNames = regexp.MustCompile(`^(User \S+|This user) has`)
+// userPrefix matches the start of NOPERM and ACL DRYRUN messages. Redis 7.0 omits the user name there.
+var userPrefix = regexp.MustCompile(`^(User \S+|This user) has`)
 
-// TestRandomUsers makes users by random rules, here and in Redis, and asks of random commands
-// whether they may run them.
+// TestRandomUsers applies random ACL rules in Vedette and Redis and compares ACL DRYRUN for random
+// commands.
 func TestRandomUsers(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
-	w := newTwins(t, startVedette(t), startRedis(t), "2")
+	w := newServerPair(t, startVedette(t), startRedis(t), "2")
 	setup := w.conn("1")
 	_, categories := w.do(setup, "ACL", "CAT")
 	u := userRules{generator: g, categories: append(categories.strings(), "all", "nosuch")}
@@ -25,8 +25,8 @@ func TestRandomUsers(t *testing.T) {
 		_, commands := w.do(setup, "ACL", "CAT", c)
 		u.commands = append(u.commands, commands.strings()...)
 	}
-	slices.Sort(u.commands)                                          // Redis lists them in another order at each start, and the seed would repeat nothing
-	u.commands = slices.DeleteFunc(u.commands, func(c string) bool { // newer forms, and one whose destination Redis overlooks
+	slices.Sort(u.commands)                                          // Redis's order varies between runs, which would defeat the seed
+	u.commands = slices.DeleteFunc(u.commands, func(c string) bool { // changed since 7.0; Redis also overlooks PFMERGE's destination
 		return slices.Contains([]string{"zrank", "zrevrank", "command|getkeys", "command|getkeysandflags", "pfmerge"}, c)
 	})
 	var last []string
@@ -45,8 +45,8 @@ func TestRandomUsers(t *testing.T) {
 			args = append(args, u.command()...)
 		}
 		a, b := w.do(setup, args...)
-		same := a.kind == b.kind && newerNames.ReplaceAllString(a.text, "") == newerNames.ReplaceAllString(b.text, "")
-		for _, field := range []string{"passwords", "keys", "channels"} { // the others have a newer form
+		same := a.kind == b.kind && userPrefix.ReplaceAllString(a.text, "") == userPrefix.ReplaceAllString(b.text, "")
+		for _, field := range []string{"passwords", "keys", "channels"} { // the other fields changed format after 7.0
 			same = same && pairs(a)[field] == pairs(b)[field]
 		}
 		if !same {
@@ -58,7 +58,7 @@ func TestRandomUsers(t *testing.T) {
 	}
 }
 
-// userRules draws rules of users, and commands for them.
+// userRules generates random ACL rules and commands to check against them.
 type userRules struct {
 	*generator
 	categories, commands []string
@@ -77,7 +77,7 @@ func (u userRules) rule(selectors bool) string {
 		return u.pick(">a", "<a", ">b", "<b", "#abc", "!"+strings.Repeat("a", 64), "#"+strings.Repeat("a", 64), "foo", "", "+", "+@")
 	case 6:
 		if selectors {
-			return "(" + u.rule(false) + u.pick("", " ~a*", " +@all %R~*") + ")" // Redis drops one that stays open before another
+			return "(" + u.rule(false) + u.pick("", " ~a*", " +@all %R~*") + ")" // always closed: Redis drops an unclosed selector followed by another
 		}
 	}
 	return u.pick("on", "OFF", "nopass", "resetpass", "allkeys", "resetkeys", "allchannels", "resetchannels",

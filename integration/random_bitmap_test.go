@@ -2,7 +2,7 @@ package integration
 
 import "strconv"
 
-// bitmaps draws a command on bits.
+// bitmaps returns a random bitmap command.
 func (g *generator) bitmaps() []string {
 	switch g.r.IntN(8) {
 	case 0, 1:
@@ -38,8 +38,8 @@ func (g *generator) bitOffset() string {
 	return strconv.Itoa(g.r.IntN(700))
 }
 
-// bitRange is a valid one: before 7.2 what is wrong with it is not said of keys that
-// are missing.
+// bitRange returns only valid ranges, because Redis before 7.2 does not validate the range if the key
+// is missing.
 func (g *generator) bitRange() []string {
 	if g.oneIn(3) {
 		return nil

@@ -2,8 +2,8 @@ package integration
 
 import "strconv"
 
-// geo draws a command of the geo family. It has keys of its own: sums of hashes are
-// numbers that 7.0 and 7.2 print differently.
+// geo returns a random geo command. It uses separate keys, because sorted set commands could sum
+// geohashes into scores that Redis 7.0 and 7.2 format differently.
 func (g *generator) geo() []string {
 	switch g.r.IntN(10) {
 	case 0, 1, 2:
@@ -40,11 +40,11 @@ func (g *generator) geoKey() string { return "g" + strconv.Itoa(g.r.IntN(4)) }
 func (g *generator) longitude() string { return g.degrees(180) }
 func (g *generator) latitude() string  { return g.degrees(85) }
 
-func (g *generator) degrees(most float64) string {
+func (g *generator) degrees(limit float64) string {
 	if g.oneIn(60) {
 		return g.pick("180", "-180", "85.05112878", "-85.05112878", "x", "200")
 	}
-	return strconv.FormatFloat((g.r.Float64()*2-1)*most, 'f', g.r.IntN(12), 64)
+	return strconv.FormatFloat((g.r.Float64()*2-1)*limit, 'f', g.r.IntN(12), 64)
 }
 
 func (g *generator) length() string {
@@ -86,14 +86,14 @@ func (g *generator) geoOptions(args []string, store ...string) []string {
 	return args
 }
 
-// alikeDistances compares replies with distances: the last digit is that of the sine
-// and the arc sine, which are not the same in C and in Go.
-func alikeDistances(a, b reply) bool {
+// distancesMatch compares replies, allowing distances to differ in the last digit because sin and asin
+// round differently in C and Go.
+func distancesMatch(a, b reply) bool {
 	if a.kind != b.kind || len(a.elems) != len(b.elems) || a.null != b.null {
 		return false
 	}
 	for i := range a.elems {
-		if !alikeDistances(a.elems[i], b.elems[i]) {
+		if !distancesMatch(a.elems[i], b.elems[i]) {
 			return false
 		}
 	}

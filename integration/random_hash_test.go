@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// hashes draws a command of the hash family.
+// hashes returns a random hash command.
 func (g *generator) hashes() []string {
 	switch g.r.IntN(14) {
 	case 0, 1, 2:
@@ -45,7 +45,7 @@ func (g *generator) hashes() []string {
 	return []string{g.pick("HGET", "HEXISTS", "HSTRLEN"), g.key(), g.field()}
 }
 
-// field is one of few, most of the time.
+// field returns a field name, usually from a small pool.
 func (g *generator) field() string {
 	if g.oneIn(10) {
 		return g.value()
@@ -60,9 +60,8 @@ func (g *generator) withFields(args ...string) []string {
 	return args
 }
 
-// alikeHashes compares replies about hashes: the order of fields is nobody's promise,
-// and which ones are drawn is chance.
-func alikeHashes(args []string, a, b reply) bool {
+// hashRepliesMatch compares hash replies, ignoring field order and which fields HRANDFIELD picks.
+func hashRepliesMatch(args []string, a, b reply) bool {
 	switch strings.ToUpper(args[0]) {
 	case "HGETALL", "HKEYS", "HVALS", "HSCAN":
 		return a.sorted() == b.sorted()

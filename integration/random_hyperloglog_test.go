@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// hyperLogLogs draws a command on HyperLogLogs. Those it makes have keys of their
-// own: Redis reads beyond the end of one that APPEND has spoiled.
+// hyperLogLogs returns a random HyperLogLog command. It writes to separate keys, because Redis reads
+// out of bounds in a HyperLogLog corrupted by APPEND.
 func (g *generator) hyperLogLogs() []string {
 	key := "h" + strconv.Itoa(g.r.IntN(4))
 	switch g.r.IntN(8) {
@@ -39,14 +39,13 @@ func (g *generator) pfadd(key string, n int) []string {
 	return args
 }
 
-// HyperLogLogs are strings that clients may read and copy: after the same commands
-// each byte must be Redis's, while sketches are sparse, as they become dense, and
-// after merges.
+// Clients can read and copy HyperLogLogs as strings, so the encoding must match Redis byte for byte:
+// while sparse, on conversion to dense, and after merges.
 func TestHyperLogLogsHaveRedisBytes(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
-	w := newTwins(t, startVedette(t), startRedis(t), "2")
+	w := newServerPair(t, startVedette(t), startRedis(t), "2")
 	same := func(args ...string) {
 		t.Helper()
 		if a, b := w.do(w.conn("1"), args...); a.raw != b.raw {

@@ -2,8 +2,8 @@ package integration
 
 import "strconv"
 
-// lists draws a command of the list family. A node has few elements, so that short
-// lists have several: see listFill.
+// lists returns a random list command. listFill keeps quicklist nodes small, so even short lists span
+// several.
 func (g *generator) lists() []string {
 	switch g.r.IntN(23) {
 	case 0, 1, 2, 3:
@@ -46,12 +46,12 @@ func (g *generator) lists() []string {
 	return []string{"COPY", g.key(), g.key(), "REPLACE"}
 }
 
-// listFill is a list-max-listpack-size for a whole run: 7.0's lists keep the one they
-// were made with.
+// listFill returns a list-max-listpack-size for the whole run. It must not change, because a Redis 7.0
+// list keeps the value it was created with.
 func (g *generator) listFill() string { return g.pick("2", "3", "5", "-1", "-2") }
 
-// waiting draws a blocking command whose time is up at once.
-func (g *generator) waiting() []string {
+// blocking returns a random blocking list command with a 1 ms timeout.
+func (g *generator) blocking() []string {
 	const timeout = "0.001"
 	switch g.r.IntN(4) {
 	case 0:

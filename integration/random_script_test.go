@@ -11,13 +11,14 @@ import (
 // randomScripts is how many scripts TestRandomScripts compares.
 const randomScripts = 3000
 
-// Scripts drawn at random do to the data, and answer, what they do in redis-server.
+// Random Lua scripts produce the same replies and data as in redis-server.
 func TestRandomScripts(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	g := &scriptGenerator{generator{r: rand.New(rand.NewPCG(seed, 0))}}
-	w := newTwins(t, startVedette(t), startRedis(t), "3")
-	// Addresses of tables and functions, fractions, and how long strings are that have them.
+	w := newServerPair(t, startVedette(t), startRedis(t), "3")
+	// Mask table and function addresses, long fractions, and the lengths of bulk strings that contain
+	// them.
 	varies := regexp.MustCompile(`0x[0-9a-f]{6,}|\d\.\d{5,}(e[+-]?\d+)?`)
 	length := regexp.MustCompile(`\$\d+`)
 	plain := func(r reply) string {
@@ -37,13 +38,13 @@ func TestRandomScripts(t *testing.T) {
 		}
 		if i%50 == 49 {
 			if a, b := w.do(w.conn("1"), "DEBUG", "DIGEST"); a.raw != b.raw {
-				t.Fatalf("after script %d the data differ", i)
+				t.Fatalf("the data differs after script %d", i)
 			}
 		}
 	}
 }
 
-// scriptGenerator writes Lua: mostly sense, often with the wrong types.
+// scriptGenerator generates random Lua scripts that are mostly well formed but often have type errors.
 type scriptGenerator struct{ generator }
 
 func (g *scriptGenerator) script() string {

@@ -7,12 +7,12 @@ import (
 )
 
 var (
-	randomSeed     = flag.Uint64("random.seed", 1, "seed of the random commands; 0 draws one")
-	randomCommands = flag.Int("random.commands", 20_000, "how many random commands to compare; 0 goes on until something differs or -timeout ends it")
+	randomSeed     = flag.Uint64("random.seed", 1, "seed for random commands; 0 picks a random seed")
+	randomCommands = flag.Int("random.commands", 20_000, "number of random commands to compare; 0 runs until a mismatch or -timeout")
 )
 
-// drawSeed is the seed of a test's random commands.
-func drawSeed(t *testing.T) uint64 {
+// testSeed returns and logs the seed for a test's random commands.
+func testSeed(t *testing.T) uint64 {
 	t.Helper()
 	seed := *randomSeed
 	if seed == 0 {

@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// sets draws a command of the set family. What SPOP takes is chance, hence it takes
-// all or nothing here.
+// sets returns a random set command. SPOP pops all members or none, to keep the result deterministic.
 func (g *generator) sets() []string {
 	switch g.r.IntN(14) {
 	case 0, 1, 2:
@@ -47,7 +46,7 @@ func (g *generator) sets() []string {
 	return g.withKeys(g.pick("SINTERSTORE", "SUNIONSTORE", "SDIFFSTORE"), g.key())
 }
 
-// member is one of few, so that sets have some in common.
+// member returns a member, usually from a small pool so that sets overlap.
 func (g *generator) member() string {
 	switch g.r.IntN(8) {
 	case 0:
@@ -72,9 +71,9 @@ func (g *generator) withKeys(args ...string) []string {
 	return args
 }
 
-// alikeSets compares replies about sets, whose order is nobody's promise. Redis 7.0
-// has no listpacks for them.
-func alikeSets(args []string, a, b reply) bool {
+// setRepliesMatch compares set replies, ignoring order. The order is unspecified, and Redis 7.0 does
+// not encode sets as listpacks.
+func setRepliesMatch(args []string, a, b reply) bool {
 	switch strings.ToUpper(args[0]) {
 	case "SMEMBERS", "SINTER", "SUNION", "SDIFF", "SPOP", "SSCAN":
 		return a.sorted() == b.sorted()

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// sorts draws a SORT of whatever a key holds, by letters. By numbers TestRandomSorts
-// does it: Redis takes an error of strtod for one of SORT, even if another command met
-// it. Ties among members of sets are left out: their order is nobody's promise.
+// sorts returns a random SORT ... ALPHA command. Numeric sorts are left to TestRandomSorts, because
+// Redis fails them on a stale strtod error left by another command. Ties between set members are
+// avoided, since their order is unspecified.
 func (g *generator) sorts() []string {
 	args := []string{g.pick("SORT", "SORT", "SORT_RO"), g.key(), "ALPHA"}
 	for g.oneIn(2) {
@@ -24,9 +24,9 @@ func (g *generator) sorts() []string {
 	return args
 }
 
-// sortedByZero reports whether the replies are of a SORT whose key holds elements that are equal up
-// to a zero byte, and not after it. Redis gives these in any order (difference sort-zero-byte).
-func (w *randomRun) sortedByZero(conn *pair, args []string, a, b reply) bool {
+// sortHasNULTies reports whether args is a SORT of elements that differ only after a NUL byte. Redis
+// returns those in arbitrary order (known difference sort-zero-byte).
+func (w *randomRun) sortHasNULTies(conn *connPair, args []string, a, b reply) bool {
 	if !strings.HasPrefix(args[0], "SORT") || a.kind != '*' || b.kind != '*' || len(a.elems) != len(b.elems) {
 		return false
 	}
@@ -52,13 +52,13 @@ func (g *generator) sortOption() []string {
 	return []string{"GET", g.pick("#", "k*", "k*->f1", "*", "w*", "k1", "h*->f", "*->", "w*->f->g")}
 }
 
-// TestRandomSorts compares SORT by numbers, with weights and without, of lists, sets
-// and sorted sets.
+// TestRandomSorts compares numeric SORT of lists, sets and sorted sets with Redis, with and without BY
+// weights.
 func TestRandomSorts(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
-	w := newTwins(t, startVedette(t), startRedis(t), "2")
+	w := newServerPair(t, startVedette(t), startRedis(t), "2")
 	var last []string
 	same := func(args ...string) {
 		t.Helper()
@@ -88,7 +88,7 @@ func TestRandomSorts(t *testing.T) {
 	}
 }
 
-// sortable is a weight, seldom one that is no number.
+// sortable returns a sort weight, occasionally a non-numeric one.
 func (g *generator) sortable() string {
 	switch g.r.IntN(300) {
 	case 0:
@@ -118,7 +118,7 @@ func (g *generator) sortOnce(same func(...string)) {
 			if g.oneIn(2) {
 				same(append(args, g.pick("ASC", "DESC"))...)
 			}
-			return // with LIMIT Redis sorts in an order of its own
+			return // with LIMIT, Redis orders ties differently
 		}
 	}
 	for g.oneIn(2) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// streams draws a command of the stream family without consumer groups: what these
-// answer depends on the clock, see TestRandomStreamGroups.
+// streams returns a random stream command. Consumer group replies depend on the clock, so
+// TestRandomStreamGroups covers them instead.
 func (g *generator) streams() []string { return g.streamCommand(g.key()) }
 
 func (g *generator) streamCommand(key string) []string {
@@ -34,14 +34,14 @@ func (g *generator) streamCommand(key string) []string {
 			args = append(args, "COUNT", g.pick("1", "3", "0"))
 		}
 		id := g.streamID()
-		if id == "+" { // difference xread-plus
+		if id == "+" { // known difference xread-plus
 			id = "$"
 		}
 		return append(args, "STREAMS", key, id)
 	case 5:
 		return []string{"XLEN", key}
 	case 6:
-		args := []string{"XSETID", key, "18446744073709551615-18446744073709551615"} // not lower: difference xsetid-max-deleted
+		args := []string{"XSETID", key, "18446744073709551615-18446744073709551615"} // a lower ID hits known difference xsetid-max-deleted
 		if !g.oneIn(10) {
 			args[2] = "x"
 		}
@@ -86,7 +86,7 @@ func (g *generator) streamTrim() []string {
 	return args
 }
 
-// streamID is the id of an entry, of few, or a broken one.
+// streamID returns an entry ID from a small range, or occasionally an invalid one.
 func (g *generator) streamID() string {
 	switch g.r.IntN(20) {
 	case 0:
@@ -109,31 +109,31 @@ func (g *generator) streamBound() string {
 	return g.streamID()
 }
 
-// TestRandomStreamGroups compares random commands for consumer groups. The consumers
-// are there before they act, since 7.0 creates some later than 7.2, and what depends
-// on the clock is left out.
+// TestRandomStreamGroups compares random consumer group commands with Redis, ignoring time-dependent
+// fields. It creates consumers explicitly, because Redis 7.0 and 7.2 differ in when they create them
+// implicitly.
 func TestRandomStreamGroups(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 1))}
 	w := newRandomRun(t, startVedette(t), startRedis(t))
 	w.do(w.conn("1"), "CONFIG", "SET", "stream-node-max-entries", "5")
-	for i := 0; i < *randomCommands/2; i += 10 { // a round is ten commands, and as many looks at what is pending
+	for i := 0; i < *randomCommands/2; i += 10 { // each round has about ten commands, plus the pending-list checks
 		key, group := g.pick("s", "t", "u"), g.pick("g", "h")
-		w.same(i, "XGROUP", "CREATE", key, group, g.pick("0", "$"), "MKSTREAM")
+		w.compareCommand(i, "XGROUP", "CREATE", key, group, g.pick("0", "$"), "MKSTREAM")
 		for _, c := range []string{"a", "b"} {
-			w.same(i, "XGROUP", "CREATECONSUMER", key, group, c)
+			w.compareCommand(i, "XGROUP", "CREATECONSUMER", key, group, c)
 		}
 		for range 5 {
-			w.same(i, g.streamCommand(key)...)
+			w.compareCommand(i, g.streamCommand(key)...)
 		}
 		for range 3 {
-			w.same(i, g.groupCommand(key, group)...)
+			w.compareCommand(i, g.groupCommand(key, group)...)
 		}
 		if g.oneIn(50) {
-			w.same(i, g.pick("DEL", "DUMP"), g.pick("s", "t", "u"))
+			w.compareCommand(i, g.pick("DEL", "DUMP"), g.pick("s", "t", "u"))
 		}
-		w.samePending(i, key, group)
+		w.comparePending(i, key, group)
 	}
 	w.compareStats(0)
 }
@@ -186,17 +186,17 @@ func (g *generator) groupCommand(key, group string) []string {
 	return append(args, "STREAMS", key, ">")
 }
 
-// same runs a command on both and compares the replies and the events.
-func (w *randomRun) same(i int, args ...string) {
+// compareCommand runs a command on both servers and compares the replies and keyspace events.
+func (w *randomRun) compareCommand(i int, args ...string) {
 	w.t.Helper()
 	a, b := w.do(w.conn("1"), args...)
 	ok := a.raw == b.raw
 	switch {
 	case ok:
-	case args[0] == "DUMP": // times differ, and how much each of the two groups has read
+	case args[0] == "DUMP": // timestamps and the two groups' entries-read counters differ
 		ok = max(len(a.text)-len(b.text), len(b.text)-len(a.text)) <= 2*counterBytes
-	case args[0] == "XINFO": // difference trimmed-lag
-		ok = uncounted(a) == uncounted(b)
+	case args[0] == "XINFO": // known difference trimmed-lag
+		ok = withoutReadCounters(a) == withoutReadCounters(b)
 	}
 	if !ok {
 		w.t.Fatalf("round %d: %.500q\n  vedette %.500q\n  redis   %.500q", i, args, a.raw, b.raw)
@@ -204,12 +204,12 @@ func (w *randomRun) same(i int, args ...string) {
 	w.compareEvents(i, args)
 }
 
-// samePending compares what is pending in a group, but for the times.
-func (w *randomRun) samePending(i int, key, group string) {
+// comparePending compares a group's pending entries list, ignoring idle times.
+func (w *randomRun) comparePending(i int, key, group string) {
 	w.t.Helper()
-	w.same(i, "XPENDING", key, group)
-	w.same(i, "XINFO", "STREAM", key)
-	w.same(i, "DUMP", key)
+	w.compareCommand(i, "XPENDING", key, group)
+	w.compareCommand(i, "XINFO", "STREAM", key)
+	w.compareCommand(i, "DUMP", key)
 	a, b := w.do(w.conn("1"), "XPENDING", key, group, "-", "+", "1000")
 	if x, y := withoutIdle(a), withoutIdle(b); x != y {
 		w.t.Fatalf("round %d: pending\n  vedette %.500q\n  redis   %.500q", i, x, y)
@@ -224,11 +224,12 @@ func withoutIdle(pending reply) string {
 	return text
 }
 
-// counterBytes is by how much the longest number in a DUMP exceeds the shortest.
+// counterBytes is the size difference between the longest and shortest integer encodings in a DUMP
+// payload.
 const counterBytes = 8
 
-// uncounted is a reply of XINFO GROUPS without the fields that say how much a group has read.
-func uncounted(r reply) string {
+// withoutReadCounters returns an XINFO GROUPS reply without the entries-read and lag values.
+func withoutReadCounters(r reply) string {
 	return counters.ReplaceAllString(r.raw, "$1")
 }
 

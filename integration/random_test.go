@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// TestRandomCommands sends random commands over several connections to us and to
-// redis-server and compares every reply, every keyspace event, and from time to time
-// every key, the statistics and the number of changes. The seed is printed:
+// TestRandomCommands sends random commands over several connections to Vedette and redis-server. It
+// compares every reply and keyspace event, and periodically all keys and INFO counters. To reproduce a
+// run, pass the logged seed:
 //
 //	go test ./integration -run TestRandomCommands -random.seed 17
 func TestRandomCommands(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	ours, theirs := startVedette(t), startRedis(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
 	w := newRandomRun(t, ours, theirs)
@@ -27,8 +27,8 @@ func TestRandomCommands(t *testing.T) {
 		name := strconv.Itoa(1 + g.r.IntN(randomConns))
 		args := g.command()
 		a, b := w.do(w.conn(name), args...)
-		if !w.alike(args, a, b) && !w.sortedByZero(w.conn(name), args, a, b) {
-			w.explain(a)
+		if !w.repliesMatch(args, a, b) && !w.sortHasNULTies(w.conn(name), args, a, b) {
+			w.dumpStacksIfHung(a)
 			t.Fatalf("command %d, connection %s: %.500q\n  vedette %.500q\n  redis   %.500q", i, name, args, a.raw, b.raw)
 		}
 		w.compareEvents(i, args)
@@ -39,19 +39,19 @@ func TestRandomCommands(t *testing.T) {
 	}
 }
 
-// randomConns is how many connections send commands; one more listens.
+// randomConns is the number of connections that send commands. Another receives keyspace events.
 const randomConns = 3
 
 type randomRun struct {
-	*twins
+	*serverPair
 }
 
 const listenerConn = "listener"
 
 func newRandomRun(t *testing.T, ours, theirs *process) *randomRun {
-	w := &randomRun{twins: newTwins(t, ours, theirs, "2")}
+	w := &randomRun{serverPair: newServerPair(t, ours, theirs, "2")}
 	for _, args := range [][]string{
-		{"DEBUG", "SET-ACTIVE-EXPIRE", "0"}, // only what commands find expires: both alike
+		{"DEBUG", "SET-ACTIVE-EXPIRE", "0"}, // only lazy expiration is deterministic
 		{"CONFIG", "SET", "notify-keyspace-events", "KEAmn"},
 		{"CONFIG", "SET", "set-max-intset-entries", "6"},
 		{"CONFIG", "RESETSTAT"},
@@ -67,8 +67,8 @@ func newRandomRun(t *testing.T, ours, theirs *process) *randomRun {
 	return w
 }
 
-// explain shows what our server is doing if it did not answer.
-func (w *randomRun) explain(a reply) {
+// dumpStacksIfHung logs Vedette's goroutine stacks if it did not reply.
+func (w *randomRun) dumpStacksIfHung(a reply) {
 	if !strings.HasPrefix(a.raw, "nothing") {
 		return
 	}
@@ -81,8 +81,8 @@ func (w *randomRun) explain(a reply) {
 	w.t.Logf("%.30000s", p.out)
 }
 
-// alike compares replies; those that depend on the clock may differ a little.
-func (w *randomRun) alike(args []string, a, b reply) bool {
+// repliesMatch compares two replies, tolerating differences in timing, order and encoding.
+func (w *randomRun) repliesMatch(args []string, a, b reply) bool {
 	if a.raw == b.raw {
 		return true
 	}
@@ -93,22 +93,22 @@ func (w *randomRun) alike(args []string, a, b reply) bool {
 	case "KEYS", "SCAN":
 		return a.sorted() == b.sorted()
 	case "TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME":
-		return near(a.text, b.text)
+		return timesMatch(a.text, b.text)
 	case "EXEC":
-		return len(a.elems) == len(b.elems) // its commands' replies: see compareData
+		return len(a.elems) == len(b.elems) // compareData checks the effects
 	case "OBJECT":
 		return a.kind == ':' || newerEncoding(a.text, b.text)
 	case "DUMP":
-		return alikeDumps(a, b)
+		return dumpsMatch(a, b)
 	case "GEODIST", "GEOSEARCH", "GEORADIUS", "GEORADIUS_RO", "GEORADIUSBYMEMBER", "GEORADIUSBYMEMBER_RO":
-		return alikeDistances(a, b)
+		return distancesMatch(a, b)
 	}
-	return alikeSets(args, a, b) || alikeZSets(args, a, b) || alikeHashes(args, a, b)
+	return setRepliesMatch(args, a, b) || zsetRepliesMatch(args, a, b) || hashRepliesMatch(args, a, b)
 }
 
-// newerEncoding reports whether Redis 7.2 has encoding a where 7.0 has b: small lists
-// and sets are listpacks; what is made by a command goes by the number of its words,
-// those that come twice included.
+// newerEncoding reports whether Redis 7.2 may use encoding a where 7.0 uses b. In 7.2, small lists and
+// sets are listpacks, and a new value's encoding depends on the command's argument count, including
+// duplicates.
 func newerEncoding(a, b string) bool {
 	switch a {
 	case "listpack":
@@ -119,10 +119,10 @@ func newerEncoding(a, b string) bool {
 	return false
 }
 
-// alikeDumps compares DUMP payloads where Redis's own have no one form: tables are in
-// any order, lists are cut into nodes elsewhere (difference list-nodes), streams hold
-// times, and encodings differ as newerEncoding says.
-func alikeDumps(a, b reply) bool {
+// dumpsMatch compares DUMP payloads that have no canonical form. Hash table order is arbitrary, list
+// node boundaries differ (known difference list-nodes), streams contain timestamps, and encodings
+// differ as described at newerEncoding.
+func dumpsMatch(a, b reply) bool {
 	if a.null || b.null {
 		return false
 	}
@@ -138,8 +138,8 @@ func alikeDumps(a, b reply) bool {
 	return false
 }
 
-// near reports whether two numbers differ by what passes between two servers.
-func near(a, b string) bool {
+// timesMatch reports whether two times differ by no more than a plausible delay between servers.
+func timesMatch(a, b string) bool {
 	x, err1 := strconv.ParseInt(a, 10, 64)
 	y, err2 := strconv.ParseInt(b, 10, 64)
 	return err1 == nil && err2 == nil && (x < 0) == (y < 0) && max(x-y, y-x) <= 3000
@@ -152,7 +152,7 @@ func (w *randomRun) compareEvents(i int, args []string) {
 		return
 	}
 	x, y := strings.Split(a.raw, "pmessage"), strings.Split(b.raw, "pmessage")
-	sort.Strings(x) // commands that find several expired keys have an order of their own
+	sort.Strings(x) // the order is unspecified when a command expires several keys
 	sort.Strings(y)
 	if slices.Equal(x, y) {
 		return
@@ -183,17 +183,17 @@ func (w *randomRun) compareData(i int) {
 	}
 }
 
-func (w *randomRun) compareKey(i int, p *pair, key string) {
+func (w *randomRun) compareKey(i int, p *connPair, key string) {
 	w.t.Helper()
 	for _, args := range [][]string{{"TYPE", key}, {"OBJECT", "ENCODING", key}, {"DUMP", key}, {"DEBUG", "DIGEST-VALUE", key}, {"PEXPIRETIME", key}} {
 		a, b := w.do(p, args...)
-		if a.raw != b.raw && !w.alike(args, a, b) {
+		if a.raw != b.raw && !w.repliesMatch(args, a, b) {
 			w.t.Fatalf("command %d: %q\n  vedette %.300q\n  redis   %.300q", i, args, a.raw, b.raw)
 		}
 	}
 }
 
-// compareStats compares the counters that the commands moved.
+// compareStats compares the INFO counters that the commands affect.
 func (w *randomRun) compareStats(i int) {
 	w.t.Helper()
 	p := w.conn("setup")
@@ -226,7 +226,7 @@ func infoFields(text string) map[string]string {
 	return fields
 }
 
-// withoutTimes cuts the times out of a line of commandstats.
+// withoutTimes removes the usec fields from a commandstats line.
 func withoutTimes(stat string) string {
 	var kept []string
 	for f := range strings.SplitSeq(stat, ",") {
@@ -240,10 +240,10 @@ func withoutTimes(stat string) string {
 // randomDBs is how many databases the generator uses.
 const randomDBs = 2
 
-// generator draws commands of all families. Equal seeds give equal commands.
+// generator generates random commands of all families, deterministically for a given seed.
 type generator struct{ r *rand.Rand }
 
-func (g *generator) pick(words ...string) string { return words[g.r.IntN(len(words))] }
+func (g *generator) pick(choices ...string) string { return choices[g.r.IntN(len(choices))] }
 
 func (g *generator) oneIn(n int) bool { return g.r.IntN(n) == 0 }
 
@@ -297,8 +297,8 @@ func (g *generator) value() string {
 	return g.pick("v", "hello", "world", "foo bar", "x", "ohmytext", "mynewtext")
 }
 
-// later is a time in the far future or the past, in seconds or ms, absolute.
-func (g *generator) later(ms bool) string {
+// absoluteExpiry returns a Unix time in seconds or ms: far in the future, past, or invalid.
+func (g *generator) absoluteExpiry(ms bool) string {
 	if g.oneIn(8) {
 		return g.pick("1", "0", "-1", "abc", "9223372036854775807", "9223372036854775", "100")
 	}
@@ -309,8 +309,8 @@ func (g *generator) later(ms bool) string {
 	return strconv.FormatInt(v, 10)
 }
 
-// soon is a time from now: long enough for both servers to agree on what is over.
-func (g *generator) soon(ms bool) string {
+// relativeExpiry returns a TTL. Positive ones are too long to expire during the test.
+func (g *generator) relativeExpiry(ms bool) string {
 	if g.oneIn(8) {
 		return g.pick("0", "-1", "abc", "9223372036854775807", "9223372036854775", "-9223372036854775808")
 	}
@@ -321,28 +321,28 @@ func (g *generator) soon(ms bool) string {
 	return strconv.FormatInt(v, 10)
 }
 
-// expiry is one of the options of SET and GETEX.
+// expiry returns a random expiration option for SET or GETEX.
 func (g *generator) expiry() []string {
 	switch g.r.IntN(4) {
 	case 0:
-		return []string{g.pick("EX", "ex"), g.soon(false)}
+		return []string{g.pick("EX", "ex"), g.relativeExpiry(false)}
 	case 1:
-		return []string{"PX", g.soon(true)}
+		return []string{"PX", g.relativeExpiry(true)}
 	case 2:
-		return []string{"EXAT", g.later(false)}
+		return []string{"EXAT", g.absoluteExpiry(false)}
 	}
-	return []string{"PXAT", g.later(true)}
+	return []string{"PXAT", g.absoluteExpiry(true)}
 }
 
-// command draws one command, now and then a broken one.
+// command returns a random command, occasionally a malformed one.
 func (g *generator) command() []string {
 	families := g.families()
 	args := families[g.r.IntN(len(families))]()
 	switch {
-	case args[0] == "SPOP": // without a count it is chance
-	case args[0] == "ZRANK", args[0] == "ZREVRANK": // difference zrank-withscore
-	case args[0] == "XREAD": // difference unbalanced-streams
-	case args[0] == "BITCOUNT", args[0] == "BITPOS": // difference bit-range-first
+	case args[0] == "SPOP": // nondeterministic without its count
+	case args[0] == "ZRANK", args[0] == "ZREVRANK": // known difference zrank-withscore
+	case args[0] == "XREAD": // known difference unbalanced-streams
+	case args[0] == "BITCOUNT", args[0] == "BITPOS": // known difference bit-range-first
 	case g.oneIn(60) && len(args) > 1:
 		args = args[:len(args)-1]
 	case g.oneIn(60):
@@ -354,8 +354,8 @@ func (g *generator) command() []string {
 }
 
 func (g *generator) families() []func() []string {
-	return []func() []string{g.set, g.strings, g.numbers, g.expire, g.keys, g.get, g.several, g.transactions, g.other,
-		g.lists, g.waiting, g.bitmaps, g.hyperLogLogs, g.sorts, g.sets, g.zsets, g.geo, g.streams, g.hashes}
+	return []func() []string{g.set, g.strings, g.numbers, g.expire, g.keys, g.get, g.multiKey, g.transactions, g.other,
+		g.lists, g.blocking, g.bitmaps, g.hyperLogLogs, g.sorts, g.sets, g.zsets, g.geo, g.streams, g.hashes}
 }
 
 func (g *generator) set() []string {
@@ -369,9 +369,9 @@ func (g *generator) set() []string {
 	if g.oneIn(5) {
 		switch g.r.IntN(3) {
 		case 0:
-			return []string{"SETEX", g.key(), g.soon(false), g.value()}
+			return []string{"SETEX", g.key(), g.relativeExpiry(false), g.value()}
 		case 1:
-			return []string{"PSETEX", g.key(), g.soon(true), g.value()}
+			return []string{"PSETEX", g.key(), g.relativeExpiry(true), g.value()}
 		}
 		return []string{"SETNX", g.key(), g.value()}
 	}
@@ -419,13 +419,13 @@ func (g *generator) expire() []string {
 	var args []string
 	switch g.r.IntN(6) {
 	case 0:
-		args = []string{"EXPIRE", g.key(), g.soon(false)}
+		args = []string{"EXPIRE", g.key(), g.relativeExpiry(false)}
 	case 1:
-		args = []string{"PEXPIRE", g.key(), g.soon(true)}
+		args = []string{"PEXPIRE", g.key(), g.relativeExpiry(true)}
 	case 2:
-		args = []string{"EXPIREAT", g.key(), g.later(false)}
+		args = []string{"EXPIREAT", g.key(), g.absoluteExpiry(false)}
 	case 3:
-		args = []string{"PEXPIREAT", g.key(), g.later(true)}
+		args = []string{"PEXPIREAT", g.key(), g.absoluteExpiry(true)}
 	case 4:
 		return []string{"PERSIST", g.key()}
 	default:
@@ -487,7 +487,7 @@ func (g *generator) get() []string {
 	return []string{"GET", g.key()}
 }
 
-func (g *generator) several() []string {
+func (g *generator) multiKey() []string {
 	args := []string{g.pick("MSET", "MSETNX", "MGET")}
 	for range 1 + g.r.IntN(4) {
 		args = append(args, g.key())
@@ -523,7 +523,7 @@ func (g *generator) other() []string {
 	case 3:
 		return []string{"DUMP", g.key()}
 	case 4:
-		args := []string{"RESTORE", g.key(), g.soon(true), "\x00\x03abd\n\x005!\xdf\xe7:\x89ox"}
+		args := []string{"RESTORE", g.key(), g.relativeExpiry(true), "\x00\x03abd\n\x005!\xdf\xe7:\x89ox"}
 		for g.oneIn(2) {
 			args = append(args, g.pick("REPLACE", "REPLACE", "ABSTTL"))
 		}

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// zsets draws a command of the sorted set family. What is popped at random, or how
-// fractions without an end are printed, both servers need not agree on.
+// zsets returns a random sorted set command. It avoids random removals and scores without an exact
+// binary representation, on which the servers may differ.
 func (g *generator) zsets() []string {
 	switch g.r.IntN(20) {
 	case 0, 1, 2, 3:
@@ -156,9 +156,8 @@ func (g *generator) zcombine() []string {
 	return args
 }
 
-// alikeZSets compares replies about sorted sets that chance or a table's order has
-// a part in.
-func alikeZSets(args []string, a, b reply) bool {
+// zsetRepliesMatch compares sorted set replies that depend on randomness or hash table order.
+func zsetRepliesMatch(args []string, a, b reply) bool {
 	switch strings.ToUpper(args[0]) {
 	case "ZSCAN":
 		return a.sorted() == b.sorted()

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// The README's set of a master, a replica and three sentinels works when its two blocks are
-// pasted at once: they wait for what has to be there.
+// The README's example with a master, a replica and three sentinels works when both code blocks are
+// pasted together, without manual pauses.
 func TestReadme(t *testing.T) {
 	need(t, "redis-cli")
 	t.Parallel()
@@ -25,24 +25,25 @@ func TestReadme(t *testing.T) {
 	if !found || len(blocks) < 5 {
 		t.Fatal("the README has no such blocks")
 	}
-	pasted := "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT\n" + blocks[1] + blocks[3]
+	script := "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT\n" + blocks[1] + blocks[3]
 	ports := map[string]string{}
-	pasted = regexp.MustCompile(`\b(6379|6380|2637\d|2638\d)\b`).ReplaceAllStringFunc(pasted, func(p string) string {
+	script = regexp.MustCompile(`\b(6379|6380|2637\d|2638\d)\b`).ReplaceAllStringFunc(script, func(p string) string {
 		if ports[p] == "" {
 			ports[p] = strconv.Itoa(freePort(t))
 		}
 		return ports[p]
 	})
-	pasted = strings.ReplaceAll(strings.ReplaceAll(pasted, "/tmp", t.TempDir()), "./vedette", vedette)
-	if !strings.Contains(pasted, "down-after-milliseconds mymaster 1000\\n") || !strings.Contains(pasted, "\nsleep 3\n") {
-		t.Fatal("the README no longer waits three seconds for a master that is down after one: is its sleep long enough?")
+	script = strings.ReplaceAll(strings.ReplaceAll(script, "/tmp", t.TempDir()), "./vedette", vedette)
+	if !strings.Contains(script, "down-after-milliseconds mymaster 1000\\n") || !strings.Contains(script, "\nsleep 3\n") {
+		t.Fatal("the README's down-after (1 s) or sleep (3 s) changed; check that the sleep still covers a failover")
 	}
-	// A busy machine keeps a master silent for longer than the README allows, and is slower to replace it.
-	pasted = strings.NewReplacer("mymaster 1000", fmt.Sprint("mymaster ", downAfter.Milliseconds()), "sleep 3", fmt.Sprintf(
-		"until redis-cli -p %s sentinel get-master-addr-by-name mymaster | grep -qx %s; do sleep 0.2; done", ports["26379"], ports["6380"])).Replace(pasted)
+	// Relax the README's timing. On a busy host, the master can stall for longer and a failover is
+	// slower.
+	script = strings.NewReplacer("mymaster 1000", fmt.Sprint("mymaster ", downAfter.Milliseconds()), "sleep 3", fmt.Sprintf(
+		"until redis-cli -p %s sentinel get-master-addr-by-name mymaster | grep -qx %s; do sleep 0.2; done", ports["26379"], ports["6380"])).Replace(script)
 
-	bash := exec.Command("timeout", "--foreground", fmt.Sprint(patience.Seconds()), "bash", "-m") // job control, as at a prompt
-	bash.Stdin = strings.NewReader(pasted)
+	bash := exec.Command("timeout", "--foreground", fmt.Sprint(waitTimeout.Seconds()), "bash", "-m") // -m enables job control, as in an interactive shell
+	bash.Stdin = strings.NewReader(script)
 	bash.WaitDelay = time.Minute
 	out := &lockedBuffer{}
 	bash.Stdout, bash.Stderr = out, out

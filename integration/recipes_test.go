@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// TestRecipes types what the pages of docs/recipes show into redis-cli and compares
-// what comes back, on this server and on redis-server.
+// TestRecipes feeds the examples in docs/recipes to redis-cli and compares the output with the page, on
+// both Vedette and redis-server.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	cli := need(t, "redis-cli")
@@ -25,7 +25,7 @@ func TestRecipes(t *testing.T) {
 	}
 	for name, server := range map[string]*process{"vedette": startVedette(t), "redis": startRedis(t)} {
 		for _, page := range pages {
-			if name == "redis" && ofModules(t, page) {
+			if name == "redis" && usesModuleCommands(t, page) {
 				continue
 			}
 			t.Run(name+"/"+strings.TrimSuffix(filepath.Base(page), ".md"), func(t *testing.T) {
@@ -35,20 +35,20 @@ func TestRecipes(t *testing.T) {
 	}
 }
 
-// What docs/search.md shows works as it stands there.
+// The examples in docs/search.md work as written.
 func TestSearchPage(t *testing.T) {
 	t.Parallel()
 	runRecipe(t, need(t, "redis-cli"), startVedette(t), "../docs/search.md")
 }
 
-// What docs/modules.md shows works as it stands there.
+// The examples in docs/modules.md work as written.
 func TestModulesPage(t *testing.T) {
 	t.Parallel()
 	runRecipe(t, need(t, "redis-cli"), startVedette(t), "../docs/modules.md")
 }
 
-// ofModules reports whether a page has commands that redis-server lacks without modules.
-func ofModules(t *testing.T, page string) bool {
+// usesModuleCommands reports whether a page uses commands that plain redis-server lacks.
+func usesModuleCommands(t *testing.T, page string) bool {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -56,13 +56,14 @@ func ofModules(t *testing.T, page string) bool {
 	return regexp.MustCompile(`(?m)^(JSON\.|TS\.|BF\.|FT\.|VADD )`).Match(text)
 }
 
-// codeBlock is a fenced block of a page: "redis" is typed, "text" comes back, for the
-// terminal whose name follows; the one named -3 speaks RESP3. "lua" is a library of functions, which is loaded.
+// codeBlock is a fenced code block. A "redis" block is input, a "text" block is expected output, and a
+// "lua" block is a function library to load. A terminal name may follow the language; the terminal
+// named -3 uses RESP3.
 type codeBlock struct {
-	line     int // in the page
-	typed    bool
+	line     int // line number of the opening fence
+	isInput  bool
 	library  bool
-	shown    bool // and neither typed nor read
+	ignored  bool // any other language
 	terminal string
 	lines    []string
 }
@@ -81,9 +82,9 @@ func readCodeBlocks(t *testing.T, page string) (blocks []codeBlock) {
 			if !slices.Contains([]string{"redis", "text", "lua", "sh", "c", "rust", "go", "json"}, kind) {
 				t.Fatalf("%s:%d: a block of kind %q", page, i+1, kind)
 			}
-			b = &codeBlock{line: i + 1, typed: kind == "redis", library: kind == "lua", shown: kind != "redis" && kind != "text" && kind != "lua", terminal: terminal}
+			b = &codeBlock{line: i + 1, isInput: kind == "redis", library: kind == "lua", ignored: kind != "redis" && kind != "text" && kind != "lua", terminal: terminal}
 		case fence:
-			if !b.shown {
+			if !b.ignored {
 				blocks = append(blocks, *b)
 			}
 			b = nil
@@ -111,7 +112,7 @@ func runRecipe(t *testing.T, cli string, server *process, page string) {
 			term = openTerminal(t, cli, server, b.terminal == "-3")
 			terminals[b.terminal] = term
 		}
-		if b.typed {
+		if b.isInput {
 			term.enter(b.lines)
 			if i+1 < len(blocks) && blocks[i+1].terminal != b.terminal {
 				waitBlocked(control)
@@ -121,7 +122,7 @@ func runRecipe(t *testing.T, cli string, server *process, page string) {
 		for i, want := range b.lines {
 			got := term.read()
 			timed := i > 0 && strings.HasSuffix(b.lines[i-1], `"execution_time"`)
-			if !timed && !alikeLines(got, want) {
+			if !timed && !linesMatch(got, want) {
 				t.Fatalf("%s:%d: redis-cli prints\n  %s\nand the page says\n  %s", page, b.line+1+i, got, want)
 			}
 		}
@@ -133,25 +134,24 @@ func runRecipe(t *testing.T, cli string, server *process, page string) {
 	}
 }
 
-// waitBlocked waits until a client waits in a blocking command.
+// waitBlocked waits until the server has a blocked client.
 func waitBlocked(p *peer) {
 	p.t.Helper()
-	for deadline := time.Now().Add(patience); p.info("clients", "blocked_clients") == "0"; {
+	for deadline := time.Now().Add(waitTimeout); p.info("clients", "blocked_clients") == "0"; {
 		if time.Now().After(deadline) {
-			p.t.Fatal("nobody is blocked")
+			p.t.Fatal("no client is blocked")
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 }
 
 var (
-	longNumber  = regexp.MustCompile(`\d{10,}`) // times and ids made of them
+	longNumber  = regexp.MustCompile(`\d{10,}`) // timestamps and stream IDs
 	shortNumber = regexp.MustCompile(`^\(integer\) (\d+)$`)
 )
 
-// alikeLines compares what is printed, but for what depends on the time of day, and a
-// second that has gone by.
-func alikeLines(got, want string) bool {
+// linesMatch compares output lines, ignoring timestamps and a few seconds of TTL drift.
+func linesMatch(got, want string) bool {
 	if longNumber.ReplaceAllString(got, "N") == longNumber.ReplaceAllString(want, "N") {
 		return true
 	}
@@ -161,19 +161,19 @@ func alikeLines(got, want string) bool {
 	}
 	x, _ := strconv.Atoi(a[1])
 	y, _ := strconv.Atoi(b[1])
-	const longest = 10 // seconds: only times to live are as large
-	return y > 2*longest && x <= y && y-x < longest
+	const maxDrift = 10 // seconds; only TTLs exceed twice this
+	return y > 2*maxDrift && x <= y && y-x < maxDrift
 }
 
-// terminal is a redis-cli that somebody types into.
+// terminal is a redis-cli process driven through stdin.
 type terminal struct {
-	t       *testing.T
-	in      io.WriteCloser
-	lines   chan string // closed at the end
-	listens bool        // SUBSCRIBE was the last
+	t          *testing.T
+	in         io.WriteCloser
+	lines      chan string // closed at EOF
+	subscribed bool        // in Pub/Sub mode
 }
 
-// openTerminal starts redis-cli, which speaks RESP3 if resp3 is set, and shows pushes then.
+// openTerminal starts redis-cli. If resp3 is set, it uses RESP3 and prints push messages.
 func openTerminal(t *testing.T, cli string, server *process, resp3 bool) *terminal {
 	cmd := exec.Command(cli, "--no-raw", "-p", strconv.Itoa(server.Port))
 	if resp3 {
@@ -198,7 +198,7 @@ func openTerminal(t *testing.T, cli string, server *process, resp3 bool) *termin
 	go func() {
 		defer close(term.lines)
 		for sc := bufio.NewScanner(out); sc.Scan(); {
-			if !tookTime.MatchString(sc.Text()) && sc.Text() != "" {
+			if !elapsedLine.MatchString(sc.Text()) && sc.Text() != "" {
 				term.lines <- sc.Text()
 			}
 		}
@@ -206,10 +206,10 @@ func openTerminal(t *testing.T, cli string, server *process, resp3 bool) *termin
 	return term
 }
 
-// tookTime is what redis-cli adds after a command that took long.
-var tookTime = regexp.MustCompile(`^\([0-9.]+s\)$`)
+// elapsedLine matches the duration that redis-cli prints after a slow command.
+var elapsedLine = regexp.MustCompile(`^\([0-9.]+s\)$`)
 
-// enter types lines.
+// enter writes lines to redis-cli's stdin.
 func (m *terminal) enter(lines []string) {
 	m.t.Helper()
 	if _, err := io.WriteString(m.in, strings.Join(lines, "\n")+"\n"); err != nil {
@@ -217,12 +217,12 @@ func (m *terminal) enter(lines []string) {
 	}
 }
 
-// read returns the next line that is printed, or "" at the end.
+// read returns the next output line, or "" at EOF.
 func (m *terminal) read() string {
 	m.t.Helper()
 	select {
 	case line := <-m.lines:
-		m.listens = m.listens || strings.HasPrefix(line, "Reading messages")
+		m.subscribed = m.subscribed || strings.HasPrefix(line, "Reading messages")
 		return line
 	case <-time.After(time.Minute):
 		m.t.Fatal("redis-cli prints nothing")
@@ -230,12 +230,12 @@ func (m *terminal) read() string {
 	}
 }
 
-// end closes the terminal and returns what else was printed. One that listens to
-// messages does not end by itself.
+// end closes stdin and returns the first unread output line, if any. It does not wait for a subscribed
+// redis-cli, which never exits on its own.
 func (m *terminal) end() string {
 	m.t.Helper()
 	m.in.Close()
-	if m.listens {
+	if m.subscribed {
 		return ""
 	}
 	return m.read()

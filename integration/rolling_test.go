@@ -7,10 +7,9 @@ import (
 	"time"
 )
 
-// Three Redis Sentinels are replaced by ours, one after the other, with the files they
-// have, and ours by Redis's again. At each stage the master is killed: there is always
-// one master, everybody names it, nothing is lost, and the old one comes back as a
-// replica.
+// Three Redis Sentinels are replaced one by one with Vedette, keeping their configuration files, and
+// then rolled back. The master is killed at each stage. The sentinels must agree on one new master, no
+// replicated data may be lost, and the old master must rejoin as a replica.
 func TestLongRollingReplacement(t *testing.T) {
 	needLong(t)
 	t.Parallel()
@@ -25,59 +24,58 @@ func TestLongRollingReplacement(t *testing.T) {
 		s.replaceSentinel(i, bin)
 		began := time.Now()
 		s.killMaster(fmt.Sprintf("stage%d", stage))
-		t.Logf("stage %d (%s): %v", stage, s.makes(), time.Since(began).Round(time.Millisecond))
+		t.Logf("stage %d (%s): %v", stage, s.sentinelImplementations(), time.Since(began).Round(time.Millisecond))
 	}
 }
 
-// replaceSentinel stops a sentinel and starts another program with its file.
-func (s *set) replaceSentinel(i int, bin string) {
+// replaceSentinel restarts sentinel i with another binary and the same sentinel.conf.
+func (s *replicaSet) replaceSentinel(i int, bin string) {
 	s.t.Helper()
 	p := s.sentinels[i]
 	p.Kill()
 	p.Program = bin
 	p.name = fmt.Sprintf("sentinel %d, now %s", i, bin)
 	p.restart()
-	within(s.t, 2*patience, func() error {
+	within(s.t, 2*waitTimeout, func() error {
 		for _, p := range s.sentinels {
-			m, err := askMap(p, "SENTINEL", "MASTER", setName)
+			m, err := queryMap(p, "SENTINEL", "MASTER", setName)
 			if err != nil {
 				return err
 			}
-			// One of ours among Redis's cannot reach a quorum of ours, and says so.
+			// A lone Vedette sentinel among Redis Sentinels has no Raft quorum and reports no_quorum.
 			flags := strings.TrimSuffix(m["flags"], ",no_quorum")
 			if m["num-other-sentinels"] != "2" || flags != "master" {
 				return fmt.Errorf("%s sees %s others, flags %s", p.name, m["num-other-sentinels"], m["flags"])
 			}
-			if err := allWell(p, "SENTINELS"); err != nil {
+			if err := checkInstancesHealthy(p, "SENTINELS"); err != nil {
 				return err
 			}
 		}
-		_, err := s.agreed()
+		_, err := s.agreedMaster()
 		return err
 	})
 }
 
-// killMaster kills the master, checks the one that takes its place, and takes the old
-// one back.
-func (s *set) killMaster(prefix string) {
+// killMaster kills the master, checks the new master's data, and restarts the old one as a replica.
+func (s *replicaSet) killMaster(prefix string) {
 	s.t.Helper()
-	old, err := s.agreed()
+	old, err := s.agreedMaster()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.store(old, prefix)
+	s.writeKeys(old, prefix)
 	old.Kill()
 	master := s.awaitMaster(old)
-	s.holds(master, prefix)
+	s.checkKeys(master, prefix)
 	old.restart()
-	eventually(s.t, func() error { return s.followed(master) })
+	eventually(s.t, func() error { return s.checkTopology(master) })
 }
 
-// makes names the programs of the sentinels.
-func (s *set) makes() (names string) {
+// sentinelImplementations lists the implementation of each sentinel, for logging.
+func (s *replicaSet) sentinelImplementations() (names string) {
 	for _, p := range s.sentinels {
 		if p.Program == vedette {
-			names += "ours "
+			names += "Vedette "
 		} else {
 			names += "Redis "
 		}

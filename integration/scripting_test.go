@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// library has a function that writes and one that reads.
+// library is a Lua function library with one write function and one read-only function.
 const library = "#!lua name=lib\n" +
 	"redis.register_function('put', function(keys, args) redis.call('set', keys[1], args[1]) return redis.call('incr', 'puts') end)\n" +
 	"redis.register_function{function_name='look', callback=function(keys) return redis.call('get', keys[1]) end, flags={'no-writes'}}\n"
 
-// scriptsThatWrite are told to replicas as what they did.
+// scriptsThatWrite exercise effects replication. Each entry is a script followed by its keys.
 var scriptsThatWrite = [][]string{
 	{`redis.call("set", KEYS[1], "a")`, "k"},
 	{`redis.call("set", KEYS[1], "a") redis.call("incr", KEYS[2])`, "k", "n"},
@@ -36,24 +36,24 @@ var scriptsThatWrite = [][]string{
 	{`for i = 1, 3 do redis.call("rpush", KEYS[1], i) end return redis.call("lpop", KEYS[1], 2)`, "l"},
 }
 
-// What scripts and functions write leaves our server as it leaves redis-server: the same
-// commands, in the same transactions. And the append-only file brings back the same.
+// Scripts and functions propagate the same commands, with the same MULTI/EXEC grouping, as in
+// redis-server. Loading the AOF also yields the same data.
 func TestScriptsArePropagatedAsInRedis(t *testing.T) {
 	t.Parallel()
-	// The replicas do not acknowledge: nobody shall wait for them at the end.
+	// The fake replicas never acknowledge, so shutdown must not wait for them.
 	args := []string{"--appendonly", "yes", "--shutdown-timeout", "0"}
 	ours, theirs := startVedette(t, args...), startRedis(t, args...)
-	if a, b := told(t, ours), told(t, theirs); !slices.Equal(a, b) {
-		t.Errorf("vedette tells its replicas\n%s\nredis\n%s", strings.Join(a, "\n"), strings.Join(b, "\n"))
+	if a, b := propagatedCommands(t, ours), propagatedCommands(t, theirs); !slices.Equal(a, b) {
+		t.Errorf("vedette propagates\n%s\nredis\n%s", strings.Join(a, "\n"), strings.Join(b, "\n"))
 	}
-	if a, b := restored(t, ours), restored(t, theirs); a != b {
+	if a, b := valuesAfterRestart(t, ours), valuesAfterRestart(t, theirs); a != b {
 		t.Errorf("after a restart vedette has\n%s\nredis\n%s", a, b)
 	}
 }
 
-// restored restarts a server and returns what it has in the keys that some scripts told the
-// append-only file of, and others only replicas.
-func restored(t *testing.T, p *process) string {
+// valuesAfterRestart restarts a server and returns the values of the keys that the scripts propagated
+// to the AOF, to replicas, or to both.
+func valuesAfterRestart(t *testing.T, p *process) string {
 	p.stop()
 	p.restart()
 	c := dial(t, p)
@@ -65,8 +65,9 @@ func restored(t *testing.T, p *process) string {
 	return b.String()
 }
 
-// told runs the scripts and returns what a replica hears, each command with its database.
-func told(t *testing.T, p *process) []string {
+// propagatedCommands runs the scripts and returns the replication stream, each command with its
+// database.
+func propagatedCommands(t *testing.T, p *process) []string {
 	c, replica := dial(t, p), dial(t, p)
 	c.do("CONFIG", "SET", "repl-diskless-sync", "no")
 	replica.send("PSYNC", "?", "-1")
@@ -83,30 +84,30 @@ func told(t *testing.T, p *process) []string {
 	c.do("FCALL", "put", "1", "x", "1")
 	c.do("FUNCTION", "DELETE", "lib")
 	c.do("SET", "end", "1")
-	var heard []string
+	var received []string
 	db := "0"
 	for {
 		r, err := replica.read()
 		if err != nil {
 			t.Fatal(err)
 		}
-		words := r.strings()
-		switch words[0] {
+		argv := r.strings()
+		switch argv[0] {
 		case "PING", "REPLCONF":
 		case "SELECT":
-			db = words[1]
+			db = argv[1]
 		case "MULTI", "EXEC":
-			heard = append(heard, words[0])
+			received = append(received, argv[0])
 		default:
-			heard = append(heard, fmt.Sprintf("%s %q", db, words))
+			received = append(received, fmt.Sprintf("%s %q", db, argv))
 		}
-		if len(words) > 1 && words[1] == "end" {
-			return heard
+		if len(argv) > 1 && argv[1] == "end" {
+			return received
 		}
 	}
 }
 
-// skipSnapshot reads what comes before the first command of a master's stream.
+// skipSnapshot discards the PSYNC reply and the RDB payload of a full sync.
 func skipSnapshot(t *testing.T, p *peer) {
 	t.Helper()
 	for {
@@ -124,8 +125,8 @@ func skipSnapshot(t *testing.T, p *peer) {
 	}
 }
 
-// Functions reach a replica with the snapshot and with the stream, from Redis to us and from
-// us to Redis, and outlive a restart.
+// Functions replicate between Redis and Vedette in both directions, by full sync and by the replication
+// stream, and survive a restart.
 func TestFunctionsReachReplicas(t *testing.T) {
 	t.Parallel()
 	for _, pair := range []struct {
@@ -139,18 +140,18 @@ func TestFunctionsReachReplicas(t *testing.T) {
 			m.do("FCALL", "put", "1", "k", "v")
 			replica := pair.follow(t, "--replicaof", "127.0.0.1 "+strconv.Itoa(master.Port))
 			r := dial(t, replica)
-			reads := func(want string, args ...string) {
+			awaitReply := func(want string, args ...string) {
 				t.Helper()
 				eventually(t, func() error {
 					if got := r.do(args...).text; got != want {
-						return fmt.Errorf("%q answers %q, want %q", args, got, want)
+						return fmt.Errorf("%q = %q, want %q", args, got, want)
 					}
 					return nil
 				})
 			}
-			reads("v", "FCALL_RO", "look", "1", "k")
+			awaitReply("v", "FCALL_RO", "look", "1", "k")
 			m.do("FUNCTION", "LOAD", "REPLACE", strings.ReplaceAll(library, "'look'", "'see'"))
-			reads("v", "FCALL_RO", "see", "1", "k")
+			awaitReply("v", "FCALL_RO", "see", "1", "k")
 			if a, b := m.do("FUNCTION", "DUMP").raw, r.do("FUNCTION", "DUMP").raw; a != b {
 				t.Errorf("the dumps differ: %q, %q", a, b)
 			}
@@ -160,22 +161,23 @@ func TestFunctionsReachReplicas(t *testing.T) {
 			replica.start()
 			replica.waitReady()
 			r = dial(t, replica)
-			reads("v", "FCALL_RO", "see", "1", "k")
+			awaitReply("v", "FCALL_RO", "see", "1", "k")
 		})
 	}
 }
 
-// busyScript is what others hear while a script runs for long.
+// busyScript is the error that other clients get once a script exceeds busy-reply-threshold.
 const busyScript = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
 
-// While a script runs for long, others are told so, a replica goes on receiving, and SCRIPT
-// KILL ends it; one that has written ends with the server only, and leaves no trace.
-func TestScriptThatTakesLong(t *testing.T) {
+// During a long-running script, other clients get BUSY, a replica keeps receiving its replication
+// stream, and SCRIPT KILL aborts the script. A script that has written can only be stopped by a
+// shutdown, and its writes are not propagated.
+func TestBusyScript(t *testing.T) {
 	t.Parallel()
 	master := startVedette(t, "--repl-diskless-sync-delay", "0", "--busy-reply-threshold", "20")
 	replica := startVedette(t, "--busy-reply-threshold", "20", "--replicaof", "127.0.0.1 "+strconv.Itoa(master.Port))
 	m, r := dial(t, master), dial(t, replica)
-	has := func(want string) {
+	awaitReplicaValue := func(want string) {
 		t.Helper()
 		eventually(t, func() error {
 			if got := r.do("GET", "k").text; got != want {
@@ -184,69 +186,69 @@ func TestScriptThatTakesLong(t *testing.T) {
 			return nil
 		})
 	}
-	isBusy := func(p *process) *peer {
+	awaitBusy := func(p *process) *peer {
 		t.Helper()
-		c := dial(t, p) // strangers are let in, too
+		c := dial(t, p) // new connections are still accepted
 		eventually(t, func() error {
 			if got := c.do("PING").text; got != busyScript {
-				return fmt.Errorf("PING answers %q", got)
+				return fmt.Errorf("PING = %q", got)
 			}
 			return nil
 		})
 		return c
 	}
-	killed := func(p *peer) {
+	checkKilled := func(p *peer) {
 		t.Helper()
 		if reply, err := p.read(); err != nil || !strings.HasPrefix(reply.text, "ERR Script killed by user with SCRIPT KILL... script: ") {
-			t.Errorf("the script answers %q, %v", reply.raw, err)
+			t.Errorf("EVAL = %q, %v", reply.raw, err)
 		}
 	}
 	m.do("SET", "k", "1")
-	has("1")
+	awaitReplicaValue("1")
 
 	r.send("EVAL", `while true do redis.call("get", "k") end`, "0")
-	c := isBusy(replica)
+	c := awaitBusy(replica)
 	m.do("SET", "k", "2")
 	if got := c.do("SCRIPT", "KILL").text; got != "OK" {
-		t.Fatalf("SCRIPT KILL answers %q", got)
+		t.Fatalf("SCRIPT KILL = %q", got)
 	}
-	killed(r)
-	has("2")
+	checkKilled(r)
+	awaitReplicaValue("2")
 
 	m.send("EVAL", "while true do pcall(function() while true do end end) end", "0")
-	c = isBusy(master)
+	c = awaitBusy(master)
 	for _, line := range [][2]string{{"GET k", busyScript}, {"FUNCTION KILL", busyScript}, {"SHUTDOWN", busyScript},
 		{"EVAL x 0", busyScript}, {"MULTI", "OK"}, {"GET k", busyScript}, {"DISCARD", "OK"}} {
 		if got := c.do(strings.Fields(line[0])...).text; got != line[1] {
-			t.Errorf("%s answers %q, want %q", line[0], got, line[1])
+			t.Errorf("%s = %q, want %q", line[0], got, line[1])
 		}
 	}
 	c.do("SCRIPT", "KILL")
-	killed(m)
+	checkKilled(m)
 
 	port := strconv.Itoa(freePort(t))
 	other := startVedette(t, "--busy-reply-threshold", "20", "--http-port", port)
 	dial(t, other).send("EVAL", "while true do end", "0")
-	isBusy(other)
+	awaitBusy(other)
 	for path, want := range map[string]int{"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
 		if status, text, err := fetch("http://127.0.0.1:" + port + path); status != want {
 			t.Errorf("%s of a busy server: %d %q %v", path, status, text, err)
 		}
 	}
 	if status := other.stop(); status != 0 {
-		t.Errorf("SIGTERM ends a busy server with status %d", status)
+		t.Errorf("a busy server exited on SIGTERM with status %d", status)
 	}
 
 	m.send("EVAL", `redis.call("set", "k", "half") while true do end`, "0")
-	c = isBusy(master)
+	c = awaitBusy(master)
 	if got := c.do("SCRIPT", "KILL").text; !strings.HasPrefix(got, "UNKILLABLE ") {
-		t.Errorf("SCRIPT KILL answers %q after a write", got)
+		t.Errorf("SCRIPT KILL after a write = %q", got)
 	}
 	c.send("SHUTDOWN", "NOSAVE")
 	select {
 	case <-master.Done():
 	case <-time.After(time.Minute):
-		t.Fatal("SHUTDOWN NOSAVE does not end the server")
+		t.Fatal("the server did not exit on SHUTDOWN NOSAVE")
 	}
-	has("2")
+	awaitReplicaValue("2")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// go-redis' own API for search and vector sets works as it is, with both protocols.
-func TestSearchOfGoRedis(t *testing.T) {
+// go-redis's search and vector set APIs work unmodified in RESP2 and RESP3.
+func TestGoRedisSearch(t *testing.T) {
 	t.Parallel()
 	addr := startVedette(t).Addr()
 	for _, protocol := range []int{2, 3} {
@@ -19,10 +19,10 @@ func TestSearchOfGoRedis(t *testing.T) {
 			defer c.Close()
 			must(t, c.FlushAll(t.Context()).Err())
 			makeIndex(t, c)
-			searchByAPI(t, c)
-			aggregateByAPI(t, c)
-			joinByAPI(t, c)
-			vectorsByAPI(t, c)
+			checkSearch(t, c)
+			checkAggregate(t, c)
+			checkHybridSearch(t, c)
+			checkVectorSets(t, c)
 		})
 	}
 }
@@ -55,7 +55,7 @@ func makeIndex(t *testing.T, c *redis.Client) {
 	equal(t, info.IndexErrors.IndexingFailures, 0)
 }
 
-func searchByAPI(t *testing.T, c *redis.Client) {
+func checkSearch(t *testing.T, c *redis.Client) {
 	search := func(query string, o *redis.FTSearchOptions) string {
 		t.Helper()
 		o.DialectVersion = 2
@@ -79,7 +79,7 @@ func searchByAPI(t *testing.T, c *redis.Client) {
 	equal(t, search("*", &redis.FTSearchOptions{CountOnly: true}), "3")
 }
 
-func aggregateByAPI(t *testing.T, c *redis.Client) {
+func checkAggregate(t *testing.T, c *redis.Client) {
 	found, err := c.FTAggregateWithArgs(t.Context(), "i", "*", &redis.FTAggregateOptions{Steps: []redis.FTAggregateStep{
 		{Apply: &redis.FTAggregateApply{Field: "@price*2", As: "twice"}},
 		{GroupBy: &redis.FTAggregateGroupBy{Fields: []any{"@brand"}, Reduce: []redis.FTAggregateReducer{{Reducer: redis.SearchSum, Args: []any{"@twice"}, As: "sum"}}}},
@@ -94,8 +94,8 @@ func aggregateByAPI(t *testing.T, c *redis.Client) {
 	equal(t, fmt.Sprint(tags), "[acme nike]")
 }
 
-// joinByAPI tries FT.HYBRID.
-func joinByAPI(t *testing.T, c *redis.Client) {
+// checkHybridSearch tests FT.HYBRID.
+func checkHybridSearch(t *testing.T, c *redis.Client) {
 	found, err := c.FTHybridWithArgs(t.Context(), "i", &redis.FTHybridOptions{
 		SearchExpressions: []redis.FTHybridSearchExpression{{Query: "shoe", YieldScoreAs: "words"}},
 		VectorExpressions: []redis.FTHybridVectorExpression{{VectorField: "v", VectorData: &redis.VectorFP32{Val: blob(1, 0)}, Method: "KNN", MethodParams: []any{"K", 2}, Filter: "@price:[0 100]"}},
@@ -106,7 +106,7 @@ func joinByAPI(t *testing.T, c *redis.Client) {
 	equal(t, fmt.Sprint(found.Results), "[map[both:0.833333333333 name:red shoe words:1.34864022289]]")
 }
 
-func vectorsByAPI(t *testing.T, c *redis.Client) {
+func checkVectorSets(t *testing.T, c *redis.Client) {
 	ctx := t.Context()
 	must(t, c.VAdd(ctx, "s", "a", &redis.VectorFP32{Val: blob(1, 0)}).Err())
 	must(t, c.VAddWithArgs(ctx, "s", "b", &redis.VectorValues{Val: []float64{0, 1}}, &redis.VAddArgs{Cas: true, EF: 100, SetAttr: `{"y":1}`}).Err())

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Passwords come from files, change there, and are seen nowhere: not in what the server logs
-// at its most talkative, not in what it answers to an administrator who watches, and not in
-// the configuration that it rewrites. Each begins with "marker".
+// Passwords are loaded from files, reloaded when the files change, and never leak into the debug log,
+// admin command replies, MONITOR or the rewritten configuration. Every test password starts with
+// "marker".
 func TestSecretsStayHidden(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -59,7 +59,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	}
 	eventually(t, func() error {
 		if r := do("INFO", "replication"); !strings.Contains(r.text, "master_link_status:up") {
-			return fmt.Errorf("the password of the environment does not do: %s", r.text)
+			return fmt.Errorf("the replica did not connect with masterauth-env: %s", r.text)
 		}
 		return nil
 	})
@@ -77,7 +77,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for place, text := range map[string]string{"log": p.out.String(), "answers": seen.String(), "redis.conf": string(text), "MONITOR": rest(monitor)} {
+	for place, text := range map[string]string{"log": p.out.String(), "answers": seen.String(), "redis.conf": string(text), "MONITOR": drainOutput(monitor)} {
 		for line := range strings.Lines(text) {
 			if strings.Contains(strings.ReplaceAll(line, "masterauth-env MARKER", ""), "marker") {
 				t.Errorf("%s shows %s", place, line)
@@ -91,8 +91,8 @@ func TestSecretsStayHidden(t *testing.T) {
 	}
 }
 
-// rest is what has come on a connection and comes within a moment.
-func rest(p *peer) string {
+// drainOutput returns everything that can be read from p within 100 ms.
+func drainOutput(p *peer) string {
 	_ = p.c.(*net.TCPConn).SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 	var b strings.Builder
 	_, _ = bufio.NewReader(p.br).WriteTo(&b)

@@ -15,14 +15,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// docs/security.md has a table of what an attacker can do. Here he does it, to servers of this test, and
-// tries the rest, too.
+// TestAttackers verifies each row of the threat table in docs/security.md against local test servers:
+// what the attacker can do, and that everything else is rejected.
 func TestAttackers(t *testing.T) {
 	t.Parallel()
 	attacks := map[string]func(v *victim, t *testing.T){
 		"no password":                                  (*victim).withoutPassword,
 		"a wrong certificate":                          (*victim).withWrongCertificate,
-		"a user without rights":                        (*victim).withoutRights,
+		"a user without rights":                        (*victim).withoutPermissions,
 		"the user of a replica":                        (*victim).asReplica,
 		"the right to publish to `__sentinel__:hello`": (*victim).publishingHellos,
 	}
@@ -40,7 +40,7 @@ func TestAttackers(t *testing.T) {
 	for _, row := range rows {
 		attack := attacks[row[1]]
 		if attack == nil {
-			t.Errorf("nobody tries %q", row[1])
+			t.Errorf("no test for row %q", row[1])
 			continue
 		}
 		t.Run(row[1], func(t *testing.T) { attack(v, t) })
@@ -53,7 +53,7 @@ type victim struct {
 	admin    *peer
 	ca       *testca.CA
 	tlsPort  int
-	commands [][]string // each with as many words as it takes
+	commands [][]string // every command, padded to its minimum arity
 }
 
 const adminPassword = "of the administrator"
@@ -70,11 +70,11 @@ func newVictim(t *testing.T) *victim {
 		if err != nil {
 			t.Fatal(err)
 		}
-		words := []string{name}
-		for len(words) < n {
-			words = append(words, "x")
+		args := []string{name}
+		for len(args) < n {
+			args = append(args, "x")
 		}
-		v.commands = append(v.commands, words)
+		v.commands = append(v.commands, args)
 	}
 	for _, c := range [][]string{
 		{"SET", "app:1", "a secret of the application"},
@@ -89,19 +89,19 @@ func newVictim(t *testing.T) *victim {
 	return v
 }
 
-// refuses sends every command but those named, and wants an error of one of these kinds from
-// each. ERR is for words that are no subcommand.
-func (v *victim) refuses(t *testing.T, p *peer, kind string, but ...string) {
+// checkAllRejected sends every command not in except and expects the given error code. It also accepts
+// "ERR unknown subcommand", which the padding arguments can cause.
+func (v *victim) checkAllRejected(t *testing.T, p *peer, code string, except ...string) {
 	t.Helper()
 	tried := 0
 	for _, c := range v.commands {
-		if strings.Contains(" auth hello quit reset "+strings.Join(but, " ")+" ", " "+c[0]+" ") {
+		if strings.Contains(" auth hello quit reset "+strings.Join(except, " ")+" ", " "+c[0]+" ") {
 			continue
 		}
 		tried++
 		r := p.do(c...)
 		text := strings.TrimPrefix(r.text, "EXECABORT Transaction discarded because of: ")
-		if r.kind != '-' || !strings.HasPrefix(text, kind+" ") && !strings.HasPrefix(text, "ERR unknown subcommand") {
+		if r.kind != '-' || !strings.HasPrefix(text, code+" ") && !strings.HasPrefix(text, "ERR unknown subcommand") {
 			t.Errorf("%q: %s", c, r.raw)
 		}
 	}
@@ -112,7 +112,7 @@ func (v *victim) refuses(t *testing.T, p *peer, kind string, but ...string) {
 
 func (v *victim) withoutPassword(t *testing.T) {
 	p := dial(t, v.process)
-	v.refuses(t, p, "NOAUTH")
+	v.checkAllRejected(t, p, "NOAUTH")
 	if r := p.do("AUTH", "a guess"); !strings.HasPrefix(r.text, "WRONGPASS") {
 		t.Error(r.raw)
 	}
@@ -133,28 +133,28 @@ func (v *victim) withWrongCertificate(t *testing.T) {
 			return "", err
 		}
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(waitTimeout))
 		if _, err := conn.Write([]byte("PING\r\n")); err != nil {
 			return "", err
 		}
 		return bufio.NewReader(conn).ReadString('\n')
 	}
-	for who, ca := range map[string]*testca.CA{"nobody's": nil, "another authority's": testca.New(t)} {
-		if answer, err := attempt(ca); err == nil {
-			t.Errorf("with %s certificate he reads %q", who, answer)
+	for who, ca := range map[string]*testca.CA{"nobody's": nil, "another CA's": testca.New(t)} {
+		if response, err := attempt(ca); err == nil {
+			t.Errorf("with %s certificate, the client got %q", who, response)
 		}
 	}
-	if answer, err := attempt(v.ca); err != nil || !strings.HasPrefix(answer, "-NOAUTH") {
-		t.Errorf("with the right one: %q, %v", answer, err)
+	if response, err := attempt(v.ca); err != nil || !strings.HasPrefix(response, "-NOAUTH") {
+		t.Errorf("with a valid certificate: %q, %v", response, err)
 	}
 }
 
-func (v *victim) withoutRights(t *testing.T) {
+func (v *victim) withoutPermissions(t *testing.T) {
 	p := dial(t, v.process)
 	if r := p.do("AUTH", "nobody", "of nobody"); r.text != "OK" {
 		t.Fatal(r.raw)
 	}
-	v.refuses(t, p, "NOPERM")
+	v.checkAllRejected(t, p, "NOPERM")
 }
 
 func (v *victim) asReplica(t *testing.T) {
@@ -162,7 +162,7 @@ func (v *victim) asReplica(t *testing.T) {
 	if r := p.do("AUTH", "replica", "of replicas"); r.text != "OK" {
 		t.Fatal(r.raw)
 	}
-	v.refuses(t, p, "NOPERM", "psync", "replconf", "ping")
+	v.checkAllRejected(t, p, "NOPERM", "psync", "replconf", "ping")
 	for _, c := range [][]string{{"REPLCONF", "listening-port", "6666"}, {"REPLCONF", "capa", "eof", "capa", "psync2"}} {
 		if r := p.do(c...); r.text != "OK" {
 			t.Fatalf("%q: %s", c, r.raw)
@@ -170,20 +170,21 @@ func (v *victim) asReplica(t *testing.T) {
 	}
 	p.send("PSYNC", "?", "-1")
 	data := make([]byte, 0, 4096)
-	_ = p.c.SetReadDeadline(time.Now().Add(patience))
+	_ = p.c.SetReadDeadline(time.Now().Add(waitTimeout))
 	for !strings.Contains(string(data), "a secret of the application") {
 		b, err := p.br.ReadByte()
 		if err != nil {
-			t.Fatalf("he reads %q, then %v", data, err)
+			t.Fatalf("the fake replica read %q, then %v", data, err)
 		}
 		data = append(data, b)
 	}
 	if info := v.admin.do("INFO", "replication").text; !strings.Contains(info, "port=6666") {
-		t.Errorf("sentinels do not see him: %s", info)
+		t.Errorf("the fake replica is missing from INFO replication: %s", info)
 	}
 }
 
-// He says that there is a sentinel at his address, and that it knows a later master.
+// publishingHellos forges hello messages that announce a fake sentinel and a master with a higher
+// config epoch. Only a sentinel with neither cluster-secret nor TLS accepts them.
 func (v *victim) publishingHellos(t *testing.T) {
 	sentinel := func(master int, lines string) *process {
 		dir, port := t.TempDir(), freePort(t)
@@ -198,37 +199,37 @@ func (v *victim) publishingHellos(t *testing.T) {
 		return p
 	}
 	cert, key := v.ca.Issue("sentinel", time.Hour)
-	open, closed := sentinel(v.Port, ""), sentinel(v.Port, "sentinel cluster-secret 0123456789abcdef0123456789abcdef")
-	certified := sentinel(v.tlsPort, fmt.Sprintf("tls-port %d\ntls-cert-file %s\ntls-key-file %s\ntls-ca-cert-file %s\ntls-replication yes\ntls-cluster yes",
+	unprotected, withSecret := sentinel(v.Port, ""), sentinel(v.Port, "sentinel cluster-secret 0123456789abcdef0123456789abcdef")
+	withCert := sentinel(v.tlsPort, fmt.Sprintf("tls-port %d\ntls-cert-file %s\ntls-key-file %s\ntls-ca-cert-file %s\ntls-replication yes\ntls-cluster yes",
 		freePort(t), cert, key, v.ca.File))
-	evil := strconv.Itoa(freePort(t))
+	attackerPort := strconv.Itoa(freePort(t))
 	master := func(p *process) string {
-		r, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m")
+		r, err := query(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m")
 		if err != nil || len(r.elems) != 2 {
 			t.Fatalf("%s, %v", r.raw, err)
 		}
 		return r.elems[1].text
 	}
 	eventually(t, func() error {
-		v.admin.do("PUBLISH", "__sentinel__:hello", "127.0.0.1,"+evil+","+strings.Repeat("e", 40)+",7,m,127.0.0.1,"+evil+",7")
-		why, err := ask(closed, "SENTINEL", "WHY", "m")
-		if err != nil || !strings.Contains(why.raw, "127.0.0.1:"+evil+" does not prove the cluster-secret") {
-			return fmt.Errorf("the one with a secret does not name him: %s, %v", why.raw, err)
+		v.admin.do("PUBLISH", "__sentinel__:hello", "127.0.0.1,"+attackerPort+","+strings.Repeat("e", 40)+",7,m,127.0.0.1,"+attackerPort+",7")
+		why, err := query(withSecret, "SENTINEL", "WHY", "m")
+		if err != nil || !strings.Contains(why.raw, "127.0.0.1:"+attackerPort+" does not prove the cluster-secret") {
+			return fmt.Errorf("the sentinel with cluster-secret does not report the fake sentinel: %s, %v", why.raw, err)
 		}
-		if raft, err := ask(certified, "INFO", "raft"); err != nil || !strings.Contains(raft.text, "raft_waits:for promises of other sentinels") {
-			return fmt.Errorf("the one with a certificate has not heard of him: %s, %v", raft.text, err)
+		if raft, err := query(withCert, "INFO", "raft"); err != nil || !strings.Contains(raft.text, "raft_waits:for promises of other sentinels") {
+			return fmt.Errorf("the sentinel with TLS has not seen the forged hello: %s, %v", raft.text, err)
 		}
-		if master(open) != evil {
-			return fmt.Errorf("the one without a secret does not follow him")
+		if master(unprotected) != attackerPort {
+			return fmt.Errorf("the unprotected sentinel has not accepted the forged hello")
 		}
 		return nil
 	})
-	for p, port := range map[*process]int{closed: v.Port, certified: v.tlsPort} {
+	for p, port := range map[*process]int{withSecret: v.Port, withCert: v.tlsPort} {
 		if now := master(p); now != strconv.Itoa(port) {
-			t.Errorf("he has moved the master to port %s", now)
+			t.Errorf("the forged hello moved the master to port %s", now)
 		}
-		if others, err := ask(p, "SENTINEL", "SENTINELS", "m"); err != nil || len(others.elems) > 0 {
-			t.Errorf("he is one of the sentinels: %s, %v", others.raw, err)
+		if others, err := query(p, "SENTINEL", "SENTINELS", "m"); err != nil || len(others.elems) > 0 {
+			t.Errorf("the fake sentinel was accepted: %s, %v", others.raw, err)
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// One sentinel.conf goes from Redis's Sentinel to ours and back: who it is, where the
-// master is and since which epoch, the replicas, the operator's comment.
-func TestSentinelFileThereAndBack(t *testing.T) {
+// A sentinel.conf survives a round trip from Redis Sentinel to Vedette and back, keeping the sentinel
+// ID, master address, config epoch, replicas and comments.
+func TestSentinelConfRoundTrip(t *testing.T) {
 	t.Parallel()
 	redis := need(t, "redis-server")
 	s := newSet(t, redis, redis)
@@ -24,8 +24,8 @@ func TestSentinelFileThereAndBack(t *testing.T) {
 	}
 	p.stop()
 	const comment = "# the operator's words"
-	// Lines in any order: those of a master before the one that names it.
-	lines := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(text), " 3000\n", " 60000\n")), "\n") // nobody dies here
+	// Reverse the lines, so that per-master options precede "sentinel monitor".
+	lines := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(text), " 3000\n", " 60000\n")), "\n") // no failure detection needed
 	for i, j := 0, len(lines)-1; i < j; i, j = i+1, j-1 {
 		lines[i], lines[j] = lines[j], lines[i]
 	}
@@ -37,7 +37,7 @@ func TestSentinelFileThereAndBack(t *testing.T) {
 	for i, bin := range []string{redis, vedette} {
 		p.Program = bin
 		p.start()
-		eventually(t, func() error { return s.failsOver(p, i) })
+		eventually(t, func() error { return s.advanceFailover(p, i) })
 		p.stop()
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -62,24 +62,25 @@ func TestSentinelFileThereAndBack(t *testing.T) {
 	p.Program = redis
 	p.start()
 	eventually(t, func() error {
-		m, err := askMap(p, "SENTINEL", "MASTER", setName)
+		m, err := queryMap(p, "SENTINEL", "MASTER", setName)
 		if err == nil && (m["config-epoch"] != "2" || m["num-slaves"] != "1") {
 			err = fmt.Errorf("config-epoch %s, %s replicas", m["config-epoch"], m["num-slaves"])
 		}
 		return err
 	})
-	if _, err := s.agreed(); err != nil {
+	if _, err := s.agreedMaster(); err != nil {
 		t.Error(err)
 	}
 }
 
-// failsOver makes a sentinel that remembers n failovers do the next one.
-func (s *set) failsOver(p *process, n int) error {
-	m, err := askMap(p, "SENTINEL", "MASTER", setName)
+// advanceFailover requests a failover if p's config epoch is n, and returns nil once it is n+1. Callers
+// poll it.
+func (s *replicaSet) advanceFailover(p *process, n int) error {
+	m, err := queryMap(p, "SENTINEL", "MASTER", setName)
 	if err != nil {
 		return err
 	}
-	if m["flags"] != "master" { // a failover that goes on might end before the next is asked for
+	if m["flags"] != "master" { // avoid starting a second failover right after a running one
 		return fmt.Errorf("flags %s", m["flags"])
 	}
 	switch m["config-epoch"] {
@@ -89,7 +90,7 @@ func (s *set) failsOver(p *process, n int) error {
 	default:
 		return fmt.Errorf("config-epoch is %s after %d failovers", m["config-epoch"], n)
 	}
-	_, err = ask(p, "SENTINEL", "FAILOVER", setName)
+	_, err = query(p, "SENTINEL", "FAILOVER", setName)
 	if err == nil {
 		err = fmt.Errorf("failing over")
 	}

@@ -14,18 +14,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// sentinelTwins are a sentinel of ours and one of Redis, each over a master and a
-// replica of its own.
-type sentinelTwins struct {
-	*twins
+// sentinelPair is a Vedette sentinel and a Redis Sentinel, each monitoring its own master and replica.
+type sentinelPair struct {
+	*serverPair
 	data  [2][]*process // a master and its replica
 	known map[string]bool
 }
 
-func newSentinelTwins(t *testing.T) *sentinelTwins {
+func newSentinelPair(t *testing.T) *sentinelPair {
 	t.Helper()
 	redis := need(t, "redis-server")
-	s := &sentinelTwins{known: knownDifferences(t)}
+	s := &sentinelPair{known: knownDifferences(t)}
 	var procs [2]*process
 	for i, bin := range []string{vedette, redis} {
 		one := newSet(t, redis, redis)
@@ -33,23 +32,23 @@ func newSentinelTwins(t *testing.T) *sentinelTwins {
 		s.data[i] = one.data
 		procs[i] = one.addSentinel(bin)
 	}
-	s.twins = newTwins(t, procs[0], procs[1], "2")
+	s.serverPair = newServerPair(t, procs[0], procs[1], "2")
 	s.awaitLinks()
-	eventually(t, func() error { return formed(procs[0], 1) })
+	eventually(t, func() error { return checkBootstrapped(procs[0], 1) })
 	return s
 }
 
-// awaitLinks waits until both reach their master and its replica.
-func (s *sentinelTwins) awaitLinks() {
+// awaitLinks waits until both sentinels are connected to their master and replica.
+func (s *sentinelPair) awaitLinks() {
 	s.t.Helper()
 	for _, p := range s.procs {
 		eventually(s.t, func() error {
-			m, err := askMap(p, "SENTINEL", "MASTER", setName)
+			m, err := queryMap(p, "SENTINEL", "MASTER", setName)
 			if err == nil && (m["flags"] != "master" || m["num-slaves"] != "1") {
 				err = fmt.Errorf("%s has flags %q and %s replicas", p.name, m["flags"], m["num-slaves"])
 			}
 			if err == nil {
-				err = allWell(p, "REPLICAS")
+				err = checkInstancesHealthy(p, "REPLICAS")
 			}
 			return err
 		})
@@ -62,20 +61,20 @@ var (
 	anyNumber = regexp.MustCompile(`\b[0-9]+\b`)
 )
 
-// plain is a reply of one of the twins with its own ports under common names.
-func (s *sentinelTwins) plain(i int, text string) string {
+// normalize replaces the ports in sentinel i's reply with fixed placeholders.
+func (s *sentinelPair) normalize(i int, text string) string {
 	text = totalTilt.ReplaceAllString(text, "")
-	for j, name := range []string{"mport", "rport"} { // as long as a port: lengths stay
+	for j, name := range []string{"mport", "rport"} { // five characters, to preserve bulk lengths
 		text = strings.ReplaceAll(text, strconv.Itoa(s.data[i][j].Port), name)
 	}
 	return text
 }
 
-// masked is a reply without ids and numbers, and so without lengths. The kind of a trouble, which
-// stands at the end, is ours.
-func (s *sentinelTwins) masked(i int, r reply) string {
+// masked formats a reply with IDs, numbers and string lengths masked. It drops the trailing "trouble"
+// field, which only Vedette has.
+func (s *sentinelPair) masked(i int, r reply) string {
 	if len(r.elems) == 0 {
-		return string(r.kind) + anyNumber.ReplaceAllString(anyID.ReplaceAllString(s.plain(i, r.text), "ID"), "N") + "\n"
+		return string(r.kind) + anyNumber.ReplaceAllString(anyID.ReplaceAllString(s.normalize(i, r.text), "ID"), "N") + "\n"
 	}
 	if n := len(r.elems); n > 2 && r.elems[n-2].text == "trouble" {
 		r.elems = r.elems[:n-2]
@@ -87,28 +86,27 @@ func (s *sentinelTwins) masked(i int, r reply) string {
 	return text
 }
 
-// Everything a sentinel answers, errors included, in RESP2 and RESP3, is what Redis's
-// answers.
+// Sentinel replies, including errors, match Redis Sentinel in RESP2 and RESP3.
 func TestSentinelProtocol(t *testing.T) {
 	t.Parallel()
-	s := newSentinelTwins(t)
+	s := newSentinelPair(t)
 	for _, proto := range []string{"2", "3"} {
 		s.proto = proto
 		s.close("1", s.conn("1"))
-		s.awaitLinks() // auth-pass opens them again
+		s.awaitLinks() // setting auth-pass causes a reconnect
 		s.script("testdata/sentinel/protocol.txt")
 	}
 	s.proto = "2"
-	s.commands()
-	s.events()
-	s.crash()
+	s.compareCommandTable()
+	s.compareEvents()
+	s.checkSimulatedCrash()
 }
 
-// commands compares what both say of the commands Redis's sentinel has: name, number of
-// words, flags, key positions and categories, and what there is to read in COMMAND DOCS.
-func (s *sentinelTwins) commands() {
+// compareCommandTable compares the name, arity, flags, key positions, ACL categories and COMMAND DOCS
+// fields of every Redis Sentinel command.
+func (s *sentinelPair) compareCommandTable() {
 	s.t.Helper()
-	changed := map[string]bool{ // since 7.0, or by us, who take more words
+	changed := map[string]bool{ // changed since 7.0, or extended by Vedette
 		"command|getkeys": true, "command|getkeysandflags": true, "publish": true, "sentinel|config": true,
 		"sentinel|failover": true, "sentinel|remove": true,
 	}
@@ -139,8 +137,8 @@ func (s *sentinelTwins) commands() {
 	}
 }
 
-// crash ends both at the worst moment of a failover, as they were asked to.
-func (s *sentinelTwins) crash() {
+// checkSimulatedCrash checks that both sentinels honor SIMULATE-FAILURE crash-after-promotion.
+func (s *sentinelPair) checkSimulatedCrash() {
 	s.t.Helper()
 	for i := range s.procs {
 		s.data[i][0].start() // becomes the replica
@@ -150,11 +148,11 @@ func (s *sentinelTwins) crash() {
 	s.both("SENTINEL", "SIMULATE-FAILURE", "crash-after-promotion")
 	for _, p := range s.procs {
 		eventually(s.t, func() error {
-			if p.ended() {
+			if p.exited() {
 				return nil
 			}
-			_, err := ask(p, "SENTINEL", "FAILOVER", setName) // while its replica is young it refuses
-			return fmt.Errorf("it goes on: %v", err)
+			_, err := query(p, "SENTINEL", "FAILOVER", setName) // rejected until the restarted replica is eligible
+			return fmt.Errorf("the sentinel is still running: %v", err)
 		})
 		if status := p.State().ExitCode(); status != 99 {
 			s.t.Errorf("%s ended with status %d", p.name, status)
@@ -162,7 +160,7 @@ func (s *sentinelTwins) crash() {
 	}
 }
 
-func (s *sentinelTwins) script(path string) {
+func (s *sentinelPair) script(path string) {
 	f, err := os.Open(path)
 	if err != nil {
 		s.t.Fatal(err)
@@ -176,7 +174,7 @@ func (s *sentinelTwins) script(path string) {
 	}
 }
 
-func (s *sentinelTwins) line(where, line string) {
+func (s *sentinelPair) line(where, line string) {
 	s.t.Helper()
 	mode := ""
 	if strings.ContainsRune("%~?", rune(line[0])) {
@@ -205,7 +203,7 @@ func (s *sentinelTwins) line(where, line string) {
 		c.send(out...)
 	}
 	a, b := s.read(p)
-	x, y := s.plain(0, a.raw), s.plain(1, b.raw)
+	x, y := s.normalize(0, a.raw), s.normalize(1, b.raw)
 	switch mode {
 	case "%":
 		x, y = s.masked(0, a), s.masked(1, b)
@@ -222,31 +220,31 @@ func (s *sentinelTwins) line(where, line string) {
 	}
 }
 
-// events compares what both publish: first each for itself, then through a failover.
-func (s *sentinelTwins) events() {
+// compareEvents compares the events published for configuration changes, a reset and a failover.
+func (s *sentinelPair) compareEvents() {
 	p := s.conn("events")
 	s.do(p, "PSUBSCRIBE", "*")
 	s.both("SENTINEL", "MONITOR", "other", "127.0.0.1", "1", "1")
 	s.both("SENTINEL", "SET", "other", "Down-After-Milliseconds", "60000", "AUTH-PASS", "secret", "rename-command", "A", "B")
 	s.both("SENTINEL", "REMOVE", "other")
-	s.published("changes", nil, "-monitor")
+	s.comparePublished("changes", nil, "-monitor")
 	s.both("SENTINEL", "RESET", setName)
-	s.published("reset", nil, "+slave")
+	s.comparePublished("reset", nil, "+slave")
 	s.data[0][0].Kill()
 	s.data[1][0].Kill()
-	// In Redis +switch-master comes at the very end of a failover, with ours as soon as
-	// it is decided; what a replica says of its role depends on when it is asked.
-	s.published("failover", func(events []string) []string {
+	// Ignore order: Redis publishes +switch-master at the end of a failover, Vedette as soon as the
+	// switch is committed. Role-change events depend on INFO timing.
+	s.comparePublished("failover", func(events []string) []string {
 		slices.Sort(events)
 		return slices.DeleteFunc(events, func(e string) bool { return strings.Contains(e, "role-change") })
 	}, "+sdown slave", "+failover-end")
 }
 
-func (s *sentinelTwins) both(args ...string) {
+func (s *sentinelPair) both(args ...string) {
 	s.t.Helper()
 	for i, p := range s.procs {
 		eventually(s.t, func() error {
-			_, err := ask(p, args...)
+			_, err := query(p, args...)
 			if err != nil {
 				return fmt.Errorf("%s: %w", s.procs[i].name, err)
 			}
@@ -255,23 +253,23 @@ func (s *sentinelTwins) both(args ...string) {
 	}
 }
 
-// published reads the events of both until each of last has come, which are what events
-// begin with, and compares them, in an order that order makes of them.
-func (s *sentinelTwins) published(what string, order func([]string) []string, last ...string) {
+// comparePublished reads each sentinel's events until every prefix in last has matched, then compares
+// them. If order is non-nil, it normalizes both lists first.
+func (s *sentinelPair) comparePublished(what string, order func([]string) []string, last ...string) {
 	s.t.Helper()
 	var seen [2][]string
 	for i, c := range s.conn("events").peers {
 		missing := slices.Clone(last)
 		for len(missing) > 0 {
 			r := readOrEOF(c)
-			words := r.strings()
-			if len(words) != 4 {
+			fields := r.strings()
+			if len(fields) != 4 {
 				s.t.Fatalf("%s: %s: no event %q after %q: %q", what, s.procs[i].name, missing, seen[i], r.raw)
 			}
-			if strings.HasSuffix(words[2], "trouble") {
-				continue // ours only
+			if strings.HasSuffix(fields[2], "trouble") {
+				continue // Vedette-specific event
 			}
-			e := anyID.ReplaceAllString(s.plain(i, words[2]+" "+words[3]), "ID")
+			e := anyID.ReplaceAllString(s.normalize(i, fields[2]+" "+fields[3]), "ID")
 			seen[i] = append(seen[i], e)
 			missing = slices.DeleteFunc(missing, func(m string) bool { return strings.HasPrefix(e, m) })
 		}

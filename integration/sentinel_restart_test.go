@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// Whatever a sentinel accepts at run time it reads back after a restart: users, masters,
-// settings and its own parameters, with values that a careless writer of the file, or a
-// stricter reader, would stumble over. No cluster is formed: the file is all it has.
-func TestSentinelReadsBackWhatItAccepted(t *testing.T) {
+// Users, masters and settings that a sentinel accepts at runtime survive a restart, including values
+// that need quoting or escaping. No Raft cluster is bootstrapped, so sentinel.conf is the only
+// persistent state.
+func TestSentinelRuntimeConfigSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{1, 2} {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -27,23 +27,23 @@ func TestSentinelReadsBackWhatItAccepted(t *testing.T) {
 			}
 			p := launch(t, vedette, port, dir, file, "--sentinel")
 			p.waitReady()
-			o := operator{rand.New(rand.NewPCG(seed, 1)), freePort(t)}
-			c, taken := dial(t, p), 0
+			o := configFuzzer{rand.New(rand.NewPCG(seed, 1)), freePort(t)}
+			c, accepted := dial(t, p), 0
 			for range 400 {
 				if r := c.do(o.command()...); r.kind != '-' {
-					taken++
+					accepted++
 				}
 			}
-			if taken < 100 {
-				t.Errorf("only %d commands were accepted", taken)
+			if accepted < 100 {
+				t.Errorf("only %d commands were accepted", accepted)
 			}
-			before := kept(t, c, file)
+			before := configSnapshot(t, c, file)
 			p.stop()
 			p.start()
 			p.waitReady()
 			c = dial(t, p)
-			eventually(t, func() error { // a host name is shown until it has been looked up
-				after := kept(t, c, file)
+			eventually(t, func() error { // a hostname is shown until it is resolved
+				after := configSnapshot(t, c, file)
 				if lost, added := without(before, after), without(after, before); len(lost)+len(added) > 0 {
 					return fmt.Errorf("lost: %q\nnew: %q", lost, added)
 				}
@@ -53,8 +53,9 @@ func TestSentinelReadsBackWhatItAccepted(t *testing.T) {
 	}
 }
 
-// kept is what a sentinel says of itself, and what its file says.
-func kept(t *testing.T, c *peer, file string) []string {
+// configSnapshot returns the lines of the rewritten sentinel.conf, plus the users and settings that the
+// sentinel reports.
+func configSnapshot(t *testing.T, c *peer, file string) []string {
 	t.Helper()
 	if r := c.do("SENTINEL", "FLUSHCONFIG"); r.kind == '-' {
 		t.Fatal(r.text)
@@ -79,56 +80,56 @@ func kept(t *testing.T, c *peer, file string) []string {
 	return lines
 }
 
-// operator gives commands that change what a sentinel keeps.
-type operator struct {
+// configFuzzer generates random commands that change a sentinel's configuration.
+type configFuzzer struct {
 	rng  *rand.Rand
-	port int // nobody listens there
+	port int // an unused port
 }
 
-func (o operator) one(of ...string) string { return of[o.rng.IntN(len(of))] }
+func (o configFuzzer) pick(choices ...string) string { return choices[o.rng.IntN(len(choices))] }
 
-// text is anything a client may send.
-func (o operator) text() string {
+// text returns a short random string, biased toward special characters.
+func (o configFuzzer) text() string {
 	var b strings.Builder
 	for range o.rng.IntN(6) {
-		b.WriteString(o.one("a", "B", "7", `"`, "'", `\`, " ", "\t", "\n", "\r", "\x00", "\xff", "é", "\u00a0", "“", "#", "(", ")", "|", "*"))
+		b.WriteString(o.pick("a", "B", "7", `"`, "'", `\`, " ", "\t", "\n", "\r", "\x00", "\xff", "é", "\u00a0", "“", "#", "(", ")", "|", "*"))
 	}
 	return b.String()
 }
 
-func (o operator) user() string   { return cmp.Or(o.text(), "u"+o.one("1", "2", "3")) }
-func (o operator) master() string { return o.one("m", "m", "m2", `q"'`, "#x", "é") }
+func (o configFuzzer) user() string   { return cmp.Or(o.text(), "u"+o.pick("1", "2", "3")) }
+func (o configFuzzer) master() string { return o.pick("m", "m", "m2", `q"'`, "#x", "é") }
 
-func (o operator) command() []string {
+func (o configFuzzer) command() []string {
 	switch o.rng.IntN(10) {
 	case 0:
-		return []string{"SENTINEL", "MONITOR", o.master(), o.one("127.0.0.1", "localhost", "::1"), strconv.Itoa(o.port), o.one("1", "3")}
+		return []string{"SENTINEL", "MONITOR", o.master(), o.pick("127.0.0.1", "localhost", "::1"), strconv.Itoa(o.port), o.pick("1", "3")}
 	case 1:
-		return []string{"SENTINEL", "REMOVE", o.one("m2", "#x"), "NOW"}
+		return []string{"SENTINEL", "REMOVE", o.pick("m2", "#x"), "NOW"}
 	case 2:
-		return []string{"ACL", "DELUSER", "u" + o.one("1", "2", "3")}
+		return []string{"ACL", "DELUSER", "u" + o.pick("1", "2", "3")}
 	case 3:
-		name := o.one("announce-ip", "announce-port", "sentinel-user", "sentinel-pass", "loglevel", "resolve-hostnames", "announce-hostnames")
-		return []string{"SENTINEL", "CONFIG", "SET", name, o.one(o.text(), "26380", "warning", "yes", "no", "127.0.0.1")}
+		name := o.pick("announce-ip", "announce-port", "sentinel-user", "sentinel-pass", "loglevel", "resolve-hostnames", "announce-hostnames")
+		return []string{"SENTINEL", "CONFIG", "SET", name, o.pick(o.text(), "26380", "warning", "yes", "no", "127.0.0.1")}
 	case 4, 5, 6:
-		words := []string{"ACL", "SETUSER", o.user()}
+		args := []string{"ACL", "SETUSER", o.user()}
 		for range o.rng.IntN(4) {
-			words = append(words, o.rule())
+			args = append(args, o.rule())
 		}
-		return words
+		return args
 	}
 	options := []string{"down-after-milliseconds", "failover-timeout", "parallel-syncs", "quorum", "notification-script",
 		"client-reconfig-script", "pre-failover-script", "auth-user", "auth-pass", "master-reboot-down-after-period",
 		"crash-down-after-milliseconds", "failover-min-interval", "empty-master-guard"}
 	if o.rng.IntN(4) == 0 {
-		return []string{"SENTINEL", "SET", o.master(), "rename-command", o.one(o.text(), "PING", "config"), cmp.Or(o.text(), "x")}
+		return []string{"SENTINEL", "SET", o.master(), "rename-command", o.pick(o.text(), "PING", "config"), cmp.Or(o.text(), "x")}
 	}
-	return []string{"SENTINEL", "SET", o.master(), o.one(options...), o.one(o.text(), "1", "5000", "yes", "no", "/bin/true")}
+	return []string{"SENTINEL", "SET", o.master(), o.pick(options...), o.pick(o.text(), "1", "5000", "yes", "no", "/bin/true")}
 }
 
-// rule is one of a user's.
-func (o operator) rule() string {
+// rule returns a random ACL rule.
+func (o configFuzzer) rule() string {
 	plain := []string{"on", "off", "nopass", "resetpass", "reset", "allkeys", "allchannels", "resetchannels", "+@all", "-@all",
 		"+sentinel|masters", "-sentinel|raft", "+ping", "+@pubsub", "-@dangerous", "+sentinel", "(+ping ~a)", "clearselectors", "+ping|x"}
-	return o.one(o.one(plain...), o.one(">", "#", "~", "&", "%R~", "+ping|", "(+ping &", "+", "-")+o.text())
+	return o.pick(o.pick(plain...), o.pick(">", "#", "~", "&", "%R~", "+ping|", "(+ping &", "+", "-")+o.text())
 }

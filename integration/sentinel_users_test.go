@@ -15,8 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// sentinelUserOfManual is the line for a user of a sentinel that docs/operations.md has.
-func sentinelUserOfManual(t *testing.T, name string) string {
+// documentedSentinelUser returns the sentinel.conf line for the named ACL user from docs/operations.md.
+func documentedSentinelUser(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile("../docs/operations.md")
 	if err != nil {
@@ -29,27 +29,27 @@ func sentinelUserOfManual(t *testing.T, name string) string {
 	return strings.Replace(string(line), ">…", ">pw", 1)
 }
 
-// Two sentinels find each other, and programs in three languages ask them for the master and write
-// there, over TLS and with the rights that the manual gives them. Everybody else is shut out, and
-// nothing was refused.
-func TestSentinelUsersOfManual(t *testing.T) {
+// The documented ACL permissions are sufficient, over TLS and with the default user disabled. Two
+// sentinels form a cluster, and clients in three languages discover the master and write to it. ACL LOG
+// must stay empty.
+func TestDocumentedSentinelUsers(t *testing.T) {
 	t.Parallel()
 	ca := testca.New(t)
 	const admin = "user admin on >pw ~* &* +@all\nuser default off\n"
-	server, port := launchSecured(t, ca, vedette, "server", "save \"\"\n"+userOfManual(t, "app", "an application")+
-		userOfManual(t, "sentinel", "a sentinel [(]")+admin)
+	server, port := launchSecured(t, ca, vedette, "server", "save \"\"\n"+documentedUser(t, "app", "an application")+
+		documentedUser(t, "sentinel", "a sentinel [(]")+admin)
 	server.waitReady()
 	text := fmt.Sprintf("sentinel monitor %s 127.0.0.1 %s 1\nsentinel auth-user %s sentinel\nsentinel auth-pass %s pw\n"+
-		"sentinel sentinel-user peer\nsentinel sentinel-pass pw\ntls-cluster yes\ntls-auth-clients no\n", setName, port, setName, setName) + // phpredis has no certificate for it
-		sentinelUserOfManual(t, "app") + sentinelUserOfManual(t, "peer") + admin
-	one, asked := launchSecured(t, ca, vedette, "one", text, "--sentinel")
+		"sentinel sentinel-user peer\nsentinel sentinel-pass pw\ntls-cluster yes\ntls-auth-clients no\n", setName, port, setName, setName) + // phpredis cannot send a client certificate to a sentinel
+		documentedSentinelUser(t, "app") + documentedSentinelUser(t, "peer") + admin
+	one, sentinelPort := launchSecured(t, ca, vedette, "one", text, "--sentinel")
 	two, _ := launchSecured(t, ca, vedette, "two", text, "--sentinel")
 	sentinels := []*process{one, two}
 	one.waitReady()
 	two.waitReady()
 	eventually(t, func() error {
 		for _, p := range sentinels {
-			if r := as(t, p, "admin", "INFO", "raft"); !strings.Contains(r.text, "raft_voters:2\r\n") || !strings.Contains(r.text, "raft_formed:1\r\n") {
+			if r := queryAs(t, p, "admin", "INFO", "raft"); !strings.Contains(r.text, "raft_voters:2\r\n") || !strings.Contains(r.text, "raft_formed:1\r\n") {
 				return fmt.Errorf("%s: %s", p.name, r.raw)
 			}
 		}
@@ -59,7 +59,7 @@ func TestSentinelUsersOfManual(t *testing.T) {
 	t.Run("go-redis", func(t *testing.T) {
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		must(t, err)
-		c := goredis.NewFailoverClient(&goredis.FailoverOptions{MasterName: setName, SentinelAddrs: []string{"127.0.0.1:" + asked},
+		c := goredis.NewFailoverClient(&goredis.FailoverOptions{MasterName: setName, SentinelAddrs: []string{"127.0.0.1:" + sentinelPort},
 			SentinelUsername: "app", SentinelPassword: "pw", Username: "app", Password: "pw",
 			TLSConfig: &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}})
 		defer c.Close()
@@ -72,25 +72,25 @@ func TestSentinelUsersOfManual(t *testing.T) {
 					return
 				}
 			}
-			out, err := exec.Command(command[0], append(command[1:], asked, setName, ca.File, cert, key)...).CombinedOutput()
+			out, err := exec.Command(command[0], append(command[1:], sentinelPort, setName, ca.File, cert, key)...).CombinedOutput()
 			if err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			if r := as(t, server, "admin", "GET", "app:"+name); r.text != "wrote" {
-				t.Errorf("%s, and it said %q", r.raw, out)
+			if r := queryAs(t, server, "admin", "GET", "app:"+name); r.text != "wrote" {
+				t.Errorf("GET = %s; client output: %q", r.raw, out)
 			}
 		})
 	}
-	t.Run("tools", func(t *testing.T) { toolsOverTLS(t, server, one, asked, ca.File, cert, key) })
+	t.Run("tools", func(t *testing.T) { toolsOverTLS(t, server, one, sentinelPort, ca.File, cert, key) })
 	for _, p := range append(sentinels, server) {
-		if r := as(t, p, "admin", "ACL", "LOG"); r.raw != "*0\r\n" {
-			t.Errorf("%s refused: %s", p.name, r.raw)
+		if r := queryAs(t, p, "admin", "ACL", "LOG"); r.raw != "*0\r\n" {
+			t.Errorf("ACL denials on %s: %s", p.name, r.raw)
 		}
 	}
 }
 
-// programsOverTLS ask a sentinel for the master and write there. They take the sentinel's port,
-// the master's name, and the files of the authority, a certificate and its key.
+// programsOverTLS returns client programs that discover the master and write to it. Their arguments are
+// the sentinel port, master name, CA file, certificate file and key file.
 func programsOverTLS(ca string) map[string][]string {
 	return map[string][]string{
 		"redis-py": {"/usr/bin/python3", "-c", `
@@ -109,25 +109,25 @@ $c->set('app:phpredis', 'wrote');`},
 	}
 }
 
-// toolsOverTLS runs those that talk to servers, as a user: check goes by the files of a server and
-// a sentinel, the others by their options.
+// toolsOverTLS runs the CLI tools with TLS and an ACL user. check takes its credentials from
+// configuration files; the others take flags.
 func toolsOverTLS(t *testing.T, server, sentinel *process, port, ca, cert, key string) {
-	access := []string{"--sentinel", "127.0.0.1:" + port, "--user", "admin", "--cacert", ca, "--cert", cert, "--key", key, "--timeout", patience.String()}
+	access := []string{"--sentinel", "127.0.0.1:" + port, "--user", "admin", "--cacert", ca, "--cert", cert, "--key", key, "--timeout", waitTimeout.String()}
 	run := func(want int, text, command string, args ...string) error {
 		cmd := exec.Command(vedette, append([]string{command}, args...)...)
 		cmd.Env = append(os.Environ(), "VEDETTE_PASSWORD=pw")
-		if out, _ := output(t, cmd, patience); cmd.ProcessState.ExitCode() != want || !strings.Contains(out, text) {
+		if out, _ := output(t, cmd, waitTimeout); cmd.ProcessState.ExitCode() != want || !strings.Contains(out, text) {
 			return fmt.Errorf("%s = %d\n%s", command, cmd.ProcessState.ExitCode(), out)
 		}
 		return nil
 	}
-	if err := run(1, "the master has no replica", "check", "--live", "--timeout", patience.String(), server.Args[0], sentinel.Args[0]); err != nil {
+	if err := run(1, "the master has no replica", "check", "--live", "--timeout", waitTimeout.String(), server.Args[0], sentinel.Args[0]); err != nil {
 		t.Error(err)
 	}
 	if err := run(1, "TLS certificate", "status", access...); err != nil {
 		t.Error(err)
 	}
-	eventually(t, func() error { // on a busy machine a second may be too short for a write
+	eventually(t, func() error { // on a busy host, no write may complete within a second
 		return run(0, "", "watch", append([]string{"--for", "1s"}, access...)...)
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// clientField is a field of CLIENT LIST, of the line of a session with that name.
+// clientField returns one CLIENT LIST field of the named client.
 func clientField(p *peer, name, field string) string {
 	for line := range strings.Lines(p.do("CLIENT", "LIST").text) {
 		if !strings.Contains(line, " name="+name+" ") {
@@ -22,8 +22,8 @@ func clientField(p *peer, name, field string) string {
 	return ""
 }
 
-// untilField waits until a field of a session's line has the value.
-func untilField(t *testing.T, p *peer, name, field, want string) {
+// awaitClientField waits until a CLIENT LIST field of the named client equals want.
+func awaitClientField(t *testing.T, p *peer, name, field, want string) {
 	t.Helper()
 	eventually(t, func() error {
 		if got := clientField(p, name, field); got != want {
@@ -37,7 +37,7 @@ func bothServers(t *testing.T, args ...string) map[string]*process {
 	return map[string]*process{"vedette": startVedette(t, args...), "redis": startRedis(t, args...)}
 }
 
-// A client whose command is held back by a pause counts as blocked, here and in Redis.
+// As in Redis, a client delayed by CLIENT PAUSE counts as blocked.
 func TestPausedIsBlocked(t *testing.T) {
 	t.Parallel()
 	for name, proc := range bothServers(t) {
@@ -46,7 +46,7 @@ func TestPausedIsBlocked(t *testing.T) {
 			held.do("CLIENT", "SETNAME", "held")
 			c.do("CLIENT", "PAUSE", "60000", "WRITE")
 			held.send("SET", "k", "v")
-			untilField(t, c, "held", "flags", "b")
+			awaitClientField(t, c, "held", "flags", "b")
 			if got := infoFields(c.do("INFO", "clients").text)["blocked_clients"]; got != "1" {
 				t.Errorf("blocked_clients:%s", got)
 			}
@@ -64,9 +64,8 @@ func TestPausedIsBlocked(t *testing.T) {
 	}
 }
 
-// The buffer for a client's replies shrinks while it needs little, and grows when it
-// needs more, here and in Redis.
-func TestReplyBufferFollowsNeed(t *testing.T) {
+// As in Redis, a client's reply buffer shrinks and grows with demand.
+func TestReplyBufferResizes(t *testing.T) {
 	t.Parallel()
 	for name, proc := range bothServers(t) {
 		t.Run(name, func(t *testing.T) {
@@ -74,7 +73,7 @@ func TestReplyBufferFollowsNeed(t *testing.T) {
 			c.do("DEBUG", "REPLYBUFFER", "PEAK-RESET-TIME", "100")
 			x.do("CLIENT", "SETNAME", "x")
 			x.do("SET", "big", strings.Repeat("x", 32<<10))
-			untilField(t, c, "x", "rbs", "1024")
+			awaitClientField(t, c, "x", "rbs", "1024")
 			c.do("DEBUG", "REPLYBUFFER", "PEAK-RESET-TIME", "NEVER")
 			eventually(t, func() error {
 				x.do("GET", "big")
@@ -91,9 +90,9 @@ func TestReplyBufferFollowsNeed(t *testing.T) {
 	}
 }
 
-// What a client has sent of a command, what it waits with, what it has queued and what
-// it has not read shows in CLIENT LIST.
-func TestClientListShowsWhatIsHeld(t *testing.T) {
+// CLIENT LIST reports the memory used by a client's query buffer, blocked command, queued transaction
+// and unread replies.
+func TestClientListMemoryFields(t *testing.T) {
 	t.Parallel()
 	for name, proc := range bothServers(t) {
 		t.Run(name, func(t *testing.T) {
@@ -105,13 +104,13 @@ func TestClientListShowsWhatIsHeld(t *testing.T) {
 			}
 			me := session("me")
 			if got := clientField(me, "me", "qbuf"); got != "26" {
-				t.Errorf("qbuf=%s of the client that asks, want what it has sent", got)
+				t.Errorf("qbuf=%s for the calling client, want the size of its request", got)
 			}
 			if got := clientField(me, "me", "argv-mem"); got != "10" {
-				t.Errorf("argv-mem=%s of the client that asks", got)
+				t.Errorf("argv-mem=%s for the calling client", got)
 			}
 			session("waits").send("BLPOP", "nokey", "0")
-			untilField(t, c, "waits", "argv-mem", "11")
+			awaitClientField(t, c, "waits", "argv-mem", "11")
 
 			full := session("full")
 			c.do("SET", "big", strings.Repeat("x", 1<<20))
@@ -134,14 +133,14 @@ func TestClientListShowsWhatIsHeld(t *testing.T) {
 	}
 }
 
-// What a replica has yet to read counts for it beyond the size of the backlog, and shows
-// in its line of CLIENT LIST, here and in Redis.
-func TestSlowReplicaShows(t *testing.T) {
+// As in Redis, replication data buffered beyond the backlog size is attributed to the slow replica in
+// INFO memory and CLIENT LIST.
+func TestSlowReplicaMemoryAccounting(t *testing.T) {
 	t.Parallel()
 	for name, proc := range bothServers(t, "--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0") {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, proc)
-			slow := followStream(t, proc) // and reads no more
+			slow := openReplicationStream(t, proc) // stops reading after the full sync
 			for range 20 {
 				c.do("SET", "k", strings.Repeat("v", 1<<20))
 			}
@@ -176,12 +175,12 @@ func TestSlowReplicaShows(t *testing.T) {
 	}
 }
 
-// While the end waits for replicas clients are served, new ones too, and can call it off.
-func TestShutdownThatWaits(t *testing.T) {
+// While SHUTDOWN waits for replicas, the server keeps accepting clients, which can run SHUTDOWN ABORT.
+func TestShutdownWaitsForReplicas(t *testing.T) {
 	t.Parallel()
 	for name, proc := range bothServers(t, "--repl-diskless-sync-delay", "0", "--shutdown-timeout", "3600") {
 		t.Run(name, func(t *testing.T) {
-			followStream(t, proc) // and acknowledges nothing
+			openReplicationStream(t, proc) // a replica that never acknowledges writes
 			c := dial(t, proc)
 			c.do("SET", "k", "v")
 			c.send("SHUTDOWN")
@@ -197,7 +196,7 @@ func TestShutdownThatWaits(t *testing.T) {
 				t.Errorf("SHUTDOWN ABORT: %q", r.raw)
 			}
 			if r := readOrEOF(c); !strings.Contains(r.raw, "Errors trying to SHUTDOWN") {
-				t.Errorf("SHUTDOWN that was called off: %q", r.raw)
+				t.Errorf("aborted SHUTDOWN: %q", r.raw)
 			}
 			if _, there := infoFields(x.do("INFO", "server").text)["shutdown_in_milliseconds"]; there {
 				t.Error("shutdown_in_milliseconds without a shutdown")
@@ -206,7 +205,7 @@ func TestShutdownThatWaits(t *testing.T) {
 	}
 }
 
-// Under CLIENT NO-TOUCH only TOUCH changes when a key was last used.
+// With CLIENT NO-TOUCH on, only TOUCH updates a key's last access time.
 func TestNoTouch(t *testing.T) {
 	t.Parallel()
 	proc := startVedette(t)
@@ -216,7 +215,7 @@ func TestNoTouch(t *testing.T) {
 	idle := func() string {
 		seconds, err := strconv.Atoi(c.do("OBJECT", "IDLETIME", "k").text)
 		must(t, err)
-		if seconds < 500 { // not 0: the next second may have begun
+		if seconds < 500 { // may exceed 0 if the clock has ticked
 			return "used"
 		}
 		return "idle"

@@ -7,19 +7,19 @@ import (
 	"testing"
 )
 
-// What SPOP takes is chance, and its replicas must lose the same: with a replica of the
-// other make on either side, sets of all sizes and forms are the same in the end.
+// SPOP is random, so replicas must remove the same members as the master. This holds in both directions
+// between Redis and Vedette, for all set sizes and encodings.
 func TestPoppedMembersAreGoneFromReplicas(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string][2]func(*testing.T, ...string) *process{
-		"redis behind vedette": {startVedette, startRedis},
-		"vedette behind redis": {startRedis, startVedette},
+		"vedette master, redis replica": {startVedette, startRedis},
+		"redis master, vedette replica": {startRedis, startVedette},
 	} {
 		t.Run(name, func(t *testing.T) {
 			master := start[0](t, "--repl-diskless-sync-delay", "0")
 			replica := start[1](t, "--replicaof", "127.0.0.1 "+strconv.Itoa(master.Port))
 			m, r := dial(t, master), dial(t, replica)
-			m.do("SADD", "before", "a", "b", "1") // comes with the full synchronization
+			m.do("SADD", "before", "a", "b", "1") // transferred by the full sync
 			eventually(t, func() error {
 				if up := r.info("replication", "master_link_status"); up != "up" {
 					return fmt.Errorf("master_link_status:%s", up)
@@ -38,7 +38,7 @@ func TestPoppedMembersAreGoneFromReplicas(t *testing.T) {
 	}
 }
 
-// popAtRandom fills sets and pops from them, few and many at a time.
+// popAtRandom fills sets of varying sizes and runs SPOP with and without a count.
 func popAtRandom(p *peer) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range 200 {

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// CLIENT LIST has Redis's fields in Redis's order, and those of later versions; what does not
-// depend on addresses, buffers and time has the same value.
+// CLIENT LIST has all of Redis 7.0's fields in the same order. Values match unless they depend on
+// addresses, buffers or time.
 func TestClientListFields(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, startVedette(t), startRedis(t), "3")
+	w := newServerPair(t, startVedette(t), startRedis(t), "3")
 	p, began := w.conn("1"), time.Now()
 	for _, args := range [][]string{{"SELECT", "3"}, {"CLIENT", "SETNAME", "me"}, {"WATCH", "k"}, {"SUBSCRIBE", "a"}, {"PSUBSCRIBE", "b*"}, {"SSUBSCRIBE", "c"}, {"CLIENT", "NO-EVICT", "on"}, {"MULTI"}, {"GET", "k"}} {
 		w.do(p, args...)
@@ -47,14 +47,15 @@ func TestClientListFields(t *testing.T) {
 				}
 			}
 		}
-		// Redis counts the turns of a second, so its idle may be 1 at once. Ours is the time that has passed.
-		most := int(time.Since(began).Seconds())
+		// Redis counts second boundaries, so its idle can be 1 immediately. Vedette reports elapsed
+		// time.
+		maxIdle := int(time.Since(began).Seconds())
 		if args[1] == "INFO" {
-			most = 0 // of the client that asks
+			maxIdle = 0 // the calling client is never idle
 		}
 		if i := slices.IndexFunc(ours, func(f [2]string) bool { return f[0] == "idle" }); i >= 0 {
-			if idle, err := strconv.Atoi(ours[i][1]); err != nil || idle < 0 || idle > most {
-				t.Errorf("%q: idle=%s, and at most %d seconds have passed", args, ours[i][1], most)
+			if idle, err := strconv.Atoi(ours[i][1]); err != nil || idle < 0 || idle > maxIdle {
+				t.Errorf("%q: idle=%s, and at most %d seconds have passed", args, ours[i][1], maxIdle)
 			}
 		}
 	}
@@ -68,10 +69,10 @@ func clientFields(line string) (fields [][2]string) {
 	return fields
 }
 
-// The slow log has the same entries as Redis's, with what is long cut off alike.
+// SLOWLOG entries match Redis, including the truncation of long commands.
 func TestSlowlogEntries(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, startVedette(t, "--slowlog-log-slower-than", "0"), startRedis(t, "--slowlog-log-slower-than", "0"), "2")
+	w := newServerPair(t, startVedette(t, "--slowlog-log-slower-than", "0"), startRedis(t, "--slowlog-log-slower-than", "0"), "2")
 	p := w.conn("1")
 	many := append([]string{"DEL"}, slices.Repeat([]string{"k"}, 50)...)
 	for _, args := range [][]string{{"CLIENT", "SETNAME", "me"}, {"SLOWLOG", "RESET"}, {"SET", "k", strings.Repeat("v", 200)}, many, {"nosuch"}, {"GET"},
@@ -93,10 +94,10 @@ func TestSlowlogEntries(t *testing.T) {
 	}
 }
 
-// Counters count and CONFIG RESETSTAT clears them, as in Redis.
+// The statistics counters match Redis before and after CONFIG RESETSTAT.
 func TestResetStat(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, startVedette(t), startRedis(t), "2")
+	w := newServerPair(t, startVedette(t), startRedis(t), "2")
 	p := w.conn("1")
 	for range 3 {
 		for _, args := range [][]string{{"SET", "k", "v"}, {"GET", "k"}, {"GET", "nokey"}, {"INCR", "k"}, {"GET"}, {"CONFIG", "GET", "port"}, {"EVALX"}} {
@@ -107,7 +108,7 @@ func TestResetStat(t *testing.T) {
 		t.Helper()
 		for _, args := range [][]string{{"LATENCY", "HISTOGRAM", "set"}, {"LATENCY", "HISTOGRAM", "nosuch"}} {
 			a, b := w.do(p, args...)
-			if x, y := shape(a), shape(b); x != y {
+			if x, y := histogramCalls(a), histogramCalls(b); x != y {
 				t.Errorf("%s: %q: %s, Redis %s", what, args, x, y)
 			}
 		}
@@ -137,8 +138,8 @@ func TestResetStat(t *testing.T) {
 	compare("cleared")
 }
 
-// shape is a histogram's calls, and that there are buckets.
-func shape(r reply) string {
+// histogramCalls returns the command name and call count from a LATENCY HISTOGRAM reply.
+func histogramCalls(r reply) string {
 	if len(r.elems) < 2 {
 		return r.raw
 	}
@@ -149,13 +150,13 @@ var percentValue = regexp.MustCompile(`=[0-9.]+`)
 
 func percents(s string) string { return percentValue.ReplaceAllString(s, "") }
 
-// Ten thousand clients are served, those that wait included.
+// The server handles 10,000 connections, a mix of subscribers and clients with a partly sent request.
 func TestManyConnections(t *testing.T) {
 	t.Parallel()
 	want := 10_000
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < uint64(want)+500 {
-		t.Skipf("no %d descriptors: %d", want, limit.Cur)
+		t.Skipf("need %d file descriptors, but the limit is %d", want, limit.Cur)
 	}
 	p := startVedette(t, "--maxclients", fmt.Sprint(want+10))
 	conns := make([]net.Conn, 0, want)
@@ -208,11 +209,11 @@ func TestManyConnections(t *testing.T) {
 
 var monitorStamp = regexp.MustCompile(`\+[0-9]+\.[0-9]{6} \[([0-9]+) [^]]*\]`)
 
-// MONITOR shows the same lines as Redis's, in the same order and without passwords;
-// who monitors has no business with keys.
+// MONITOR prints the same lines as Redis, in the same order and with passwords redacted. A monitoring
+// client cannot access the keyspace.
 func TestMonitorLines(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, startVedette(t), startRedis(t), "2")
+	w := newServerPair(t, startVedette(t), startRedis(t), "2")
 	m, p := w.conn("monitor"), w.conn("1")
 	w.do(m, "MONITOR")
 	for _, args := range [][]string{{"SET", "k", "a\x00\"\r\n"}, {"GET"}, {"nosuch"}, {"SELECT", "3"}, {"MULTI"}, {"GET", "k"}, {"INCR", "n"}, {"EXEC"},
@@ -221,7 +222,7 @@ func TestMonitorLines(t *testing.T) {
 		w.do(p, args...)
 	}
 	a, b := w.drain(m)
-	w.read(m) // the line of the drain's own PING
+	w.read(m) // discard the MONITOR line for drain's PING
 	x, y := monitorStamp.ReplaceAllString(a.raw, "[$1]"), monitorStamp.ReplaceAllString(b.raw, "[$1]")
 	if x != y {
 		t.Errorf("\n  vedette %q\n  redis   %q", x, y)

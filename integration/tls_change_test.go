@@ -18,8 +18,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// steadyWriter is a client that finds the master through the sentinels, and opens a new
-// connection every few writes. No write of it may fail.
+// steadyWriter discovers the master through the sentinels and reconnects every few writes. None of its
+// writes may fail.
 type steadyWriter struct {
 	name   string
 	stop   context.CancelFunc
@@ -28,7 +28,7 @@ type steadyWriter struct {
 	failed []string
 }
 
-func (s *set) writeSteadily(name string, secure *tls.Config) *steadyWriter {
+func (s *replicaSet) writeSteadily(name string, secure *tls.Config) *steadyWriter {
 	ctx, stop := context.WithCancel(s.t.Context())
 	w := &steadyWriter{name: name, stop: stop, done: make(chan struct{})}
 	var addrs []string
@@ -52,7 +52,7 @@ func (s *set) writeSteadily(name string, secure *tls.Config) *steadyWriter {
 	return w
 }
 
-// end waits for a hundred writes at least, and checks that all of them went well.
+// end stops the writer after at least 100 writes and checks that all succeeded.
 func (w *steadyWriter) end(t *testing.T) {
 	t.Helper()
 	eventually(t, func() error {
@@ -68,8 +68,8 @@ func (w *steadyWriter) end(t *testing.T) {
 	}
 }
 
-// A running set changes from plain connections to TLS and back, one process after the other.
-// Clients of both kinds write meanwhile, and at any time two sentinels would replace the master.
+// A running replica set migrates to TLS and back, one process at a time. Plaintext and TLS clients keep
+// writing, and the sentinels keep their quorum throughout.
 func TestChangingToTLSAndBack(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette)
@@ -81,38 +81,38 @@ func TestChangingToTLSAndBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	secure := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}
-	configure := func(p *process, client *tls.Config, words ...any) {
+	configure := func(p *process, client *tls.Config, args ...any) {
 		t.Helper()
 		rdb := goredis.NewClient(&goredis.Options{Addr: p.Addr(), TLSConfig: client})
 		defer rdb.Close()
-		if err := rdb.Do(t.Context(), append([]any{"CONFIG", "SET"}, words...)...).Err(); err != nil {
-			t.Fatalf("%s: CONFIG SET %v: %v", p.name, words, err)
+		if err := rdb.Do(t.Context(), append([]any{"CONFIG", "SET"}, args...)...).Err(); err != nil {
+			t.Fatalf("%s: CONFIG SET %v: %v", p.name, args, err)
 		}
 	}
-	calm := func(p *process) (events string) {
+	checkNeverDown := func(p *process) (events string) {
 		t.Helper()
-		r, err := ask(p, "SENTINEL", "EVENTS", "COUNT", "10000")
+		r, err := query(p, "SENTINEL", "EVENTS", "COUNT", "10000")
 		if events = fmt.Sprint(r); err != nil || strings.Contains(events, "+sdown master") || strings.Contains(events, "+odown") {
-			t.Errorf("%s held the master down: %s, %v", p.name, events, err)
+			t.Errorf("%s reported the master down: %s, %v", p.name, events, err)
 		}
 		return events
 	}
-	decides := func(p *process, when string) {
+	awaitQuorum := func(p *process, when string) {
 		t.Helper()
 		eventually(t, func() error {
-			r, err := ask(p, "SENTINEL", "CKQUORUM", setName)
-			if err != nil || !strings.HasPrefix(r.text, "OK") && !strings.Contains(r.text, "(tilt)") { // a busy machine held it up
+			r, err := query(p, "SENTINEL", "CKQUORUM", setName)
+			if err != nil || !strings.HasPrefix(r.text, "OK") && !strings.Contains(r.text, "(tilt)") { // TILT is possible on a busy host
 				return fmt.Errorf("%s, %s: %s, %v", p.name, when, r.raw, err)
 			}
 			return nil
 		})
 	}
-	restart := func(drop string, add ...string) { // the lines of sentinel.conf that begin with drop, and others
+	restart := func(drop string, add ...string) { // replaces sentinel.conf lines starting with drop
 		t.Helper()
 		for i, p := range s.sentinels {
-			calm(p)
+			checkNeverDown(p)
 			p.stop()
-			decides(s.sentinels[(i+1)%len(s.sentinels)], "while "+p.name+" is restarted")
+			awaitQuorum(s.sentinels[(i+1)%len(s.sentinels)], "while "+p.name+" is restarted")
 			file := filepath.Join(p.Dir, "sentinel.conf")
 			text, err := os.ReadFile(file)
 			if err != nil {
@@ -126,7 +126,7 @@ func TestChangingToTLSAndBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.start()
-			decides(p, "back again")
+			awaitQuorum(p, "after its restart")
 		}
 	}
 
@@ -140,13 +140,13 @@ func TestChangingToTLSAndBack(t *testing.T) {
 	plain.end(t)
 	for _, p := range s.data {
 		configure(p, secure, "tls-replication", "yes", "port", 0)
-		if _, err := askAt(p.Addr(), "PING"); err == nil {
-			t.Errorf("%s still speaks without TLS", p.name)
+		if _, err := queryAddr(p.Addr(), "PING"); err == nil {
+			t.Errorf("%s still accepts plaintext connections", p.name)
 		}
 	}
 	s.awaitSettled()
-	if events := calm(s.sentinels[0]); !strings.Contains(events, "+certificate-expires") {
-		t.Errorf("a certificate of one hour is no event: %s", events)
+	if events := checkNeverDown(s.sentinels[0]); !strings.Contains(events, "+certificate-expires") {
+		t.Errorf("no +certificate-expires for a one-hour certificate: %s", events)
 	}
 
 	for _, p := range s.data {
@@ -162,6 +162,6 @@ func TestChangingToTLSAndBack(t *testing.T) {
 	s.awaitSettled()
 	plain.end(t)
 	for _, p := range s.sentinels {
-		calm(p)
+		checkNeverDown(p)
 	}
 }

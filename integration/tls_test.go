@@ -14,9 +14,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// Servers and sentinels that speak TLS on every link, Raft's included, fail over as others do:
-// ours a set of both makes, and a sentinel of Redis a set of ours. Their plain ports are only
-// open for this test's questions.
+// Failover works with TLS on every link, including Raft. Vedette sentinels fail over a mixed replica
+// set, and a Redis Sentinel fails over a Vedette one. Only the test's own queries use the plaintext
+// ports.
 func TestFailoverOverTLS(t *testing.T) {
 	t.Parallel()
 	redis, err := exec.LookPath("redis-server")
@@ -28,7 +28,7 @@ func TestFailoverOverTLS(t *testing.T) {
 	t.Run("Redis's sentinel", func(t *testing.T) { failOverTLS(t, redis, 1, vedette, vedette) })
 }
 
-// launchSecured starts a program that speaks TLS on all links, with text in its file.
+// launchSecured starts a process with TLS on all links and text appended to its configuration.
 func launchSecured(t *testing.T, ca *testca.CA, program, name, text string, args ...string) (p *process, tlsPort string) {
 	t.Helper()
 	cert, key := ca.Issue(name, time.Hour)
@@ -49,8 +49,8 @@ func failOverTLS(t *testing.T, sentinel string, count int, masters, replicas str
 	replica, second := launchSecured(t, ca, replicas, "replica", "save \"\"\nreplicaof 127.0.0.1 "+first+"\n")
 	master.waitReady()
 	replica.waitReady()
-	eventually(t, func() error { // Redis's sentinel asks for replicas at once, and then after ten seconds
-		if r, err := ask(master, "INFO", "replication"); !strings.Contains(r.text, "state=online") {
+	eventually(t, func() error { // Redis Sentinel polls for replicas at startup, then every 10 s
+		if r, err := query(master, "INFO", "replication"); !strings.Contains(r.text, "state=online") {
 			return fmt.Errorf("the master has no replica: %s, %v", r.text, err)
 		}
 		return nil
@@ -65,17 +65,17 @@ func failOverTLS(t *testing.T, sentinel string, count int, masters, replicas str
 	eventually(t, func() error {
 		for i, p := range sentinels {
 			if sentinel == vedette {
-				if err := formed(p, len(sentinels)); err != nil {
+				if err := checkBootstrapped(p, len(sentinels)); err != nil {
 					return fmt.Errorf("%s: %w", p.name, err)
 				}
 			}
-			if m, err := askMap(p, "SENTINEL", "MASTER", setName); err != nil || m["num-slaves"] != "1" {
+			if m, err := queryMap(p, "SENTINEL", "MASTER", setName); err != nil || m["num-slaves"] != "1" {
 				return fmt.Errorf("%s knows %q replicas, %v", p.name, m["num-slaves"], err)
 			}
-			if err := allWell(p, "REPLICAS"); err != nil {
+			if err := checkInstancesHealthy(p, "REPLICAS"); err != nil {
 				return err
 			}
-			others, err := ask(p, "SENTINEL", "SENTINELS", setName)
+			others, err := query(p, "SENTINEL", "SENTINELS", setName)
 			if err != nil || len(others.elems) != count-1 {
 				return fmt.Errorf("%s knows %d others, %v", p.name, len(others.elems), err)
 			}
@@ -83,7 +83,7 @@ func failOverTLS(t *testing.T, sentinel string, count int, masters, replicas str
 				continue
 			}
 			if known := pairs(others.elems[0])["port"]; !slices.Contains(ports, known) || known == ports[i] {
-				return fmt.Errorf("%s knows another one at port %s, of %v", p.name, known, ports)
+				return fmt.Errorf("%s lists a peer on port %s, want another of the TLS ports %v", p.name, known, ports)
 			}
 		}
 		return nil
@@ -91,14 +91,14 @@ func failOverTLS(t *testing.T, sentinel string, count int, masters, replicas str
 	master.Kill()
 	eventually(t, func() error {
 		for _, p := range sentinels {
-			addr, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
+			addr, err := query(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
 			if got := addr.strings(); err != nil || len(got) != 2 || got[1] != second {
-				return fmt.Errorf("%s names %v, %v", p.name, got, err)
+				return fmt.Errorf("%s reports master %v, %v", p.name, got, err)
 			}
 		}
 		return nil
 	})
-	if _, err := ask(replica, "SET", "a", "1"); err != nil {
+	if _, err := query(replica, "SET", "a", "1"); err != nil {
 		t.Error(err)
 	}
 }

@@ -17,14 +17,14 @@ func cli(t *testing.T, p *process, stdin string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(need(t, "redis-cli"), append([]string{"-p", strconv.Itoa(p.Port)}, args...)...)
 	cmd.Stdin = strings.NewReader(stdin)
-	out, err := output(t, cmd, 3*patience)
+	out, err := output(t, cmd, 3*waitTimeout)
 	if err != nil {
 		t.Errorf("redis-cli %q: %v\n%s", args, err, out)
 	}
 	return out
 }
 
-// output runs a program, at most for limit, and returns what it prints.
+// output runs cmd with a timeout and returns its combined output.
 func output(t *testing.T, cmd *exec.Cmd, limit time.Duration) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
@@ -73,7 +73,7 @@ func TestRedisCLI(t *testing.T) {
 			}
 		})
 	}
-	t.Run("stat", func(t *testing.T) { // goes on until it is ended
+	t.Run("stat", func(t *testing.T) { // --stat runs until killed
 		cmd, out := exec.Command(need(t, "stdbuf"), "-oL", "redis-cli", "-p", strconv.Itoa(p.Port), "--stat", "-i", "0.1"), &lockedBuffer{}
 		cmd.Stdout = out
 		if err := cmd.Start(); err != nil {
@@ -97,7 +97,7 @@ func TestRedisCLI(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "copy.rdb")
 		cli(t, p, "", "--rdb", file)
 		if check, err := exec.LookPath("redis-check-rdb"); err == nil {
-			out, err := output(t, exec.Command(check, file), patience)
+			out, err := output(t, exec.Command(check, file), waitTimeout)
 			if err != nil || !strings.Contains(out, "RDB looks OK") {
 				t.Errorf("%v: %s", err, out)
 			}
@@ -105,7 +105,7 @@ func TestRedisCLI(t *testing.T) {
 	})
 }
 
-// MONITOR shows redis-cli what others do.
+// redis-cli MONITOR prints other clients' commands, without passwords.
 func TestRedisCLIMonitor(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t)
@@ -131,7 +131,7 @@ func TestRedisCLIMonitor(t *testing.T) {
 	}
 }
 
-// redis-benchmark's default tests run, those whose commands are there.
+// redis-benchmark's PING and string tests run without errors.
 func TestRedisBenchmark(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t)
@@ -149,8 +149,8 @@ func TestRedisBenchmark(t *testing.T) {
 	}
 }
 
-// vedette cli prints what redis-cli prints, for people, for programs and for lines that are
-// piped in.
+// vedette cli's output matches redis-cli in human-readable and machine-readable formats, and with piped
+// input.
 func TestCLIPrintsWhatRedisCLIPrints(t *testing.T) {
 	t.Parallel()
 	redis := need(t, "redis-cli")
@@ -163,7 +163,7 @@ func TestCLIPrintsWhatRedisCLIPrints(t *testing.T) {
 		for i, program := range [][]string{{redis}, {vedette, "valkey-cli"}} {
 			cmd := exec.Command(program[0], append(program[1:], args...)...)
 			cmd.Stdin = strings.NewReader(stdin)
-			out, err := output(t, cmd, 3*patience)
+			out, err := output(t, cmd, 3*waitTimeout)
 			got[i] = fmt.Sprintf("%s%v", out, err)
 		}
 		if got[0] != got[1] {
@@ -211,14 +211,15 @@ func TestCLIPrintsWhatRedisCLIPrints(t *testing.T) {
 	both("", "-u", fmt.Sprintf("redis://127.0.0.1:%d/3", p.Port), "get", "x")
 }
 
-// A server's data come out as an RDB file, and the walks through its keys end in a summary.
-func TestClientCopiesAndCounts(t *testing.T) {
+// vedette cli --rdb downloads a valid RDB file, and the key scanning and statistics modes print their
+// summaries.
+func TestCLIDumpAndScanModes(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t)
 	port := strconv.Itoa(p.Port)
 	run := func(args ...string) string {
 		t.Helper()
-		out, err := output(t, exec.Command(vedette, append([]string{"redis-cli", "-p", port}, args...)...), 3*patience)
+		out, err := output(t, exec.Command(vedette, append([]string{"redis-cli", "-p", port}, args...)...), 3*waitTimeout)
 		if err != nil {
 			t.Errorf("%q: %v\n%s", args, err, out)
 		}
@@ -228,7 +229,7 @@ func TestClientCopiesAndCounts(t *testing.T) {
 	run("set", "text", "12345678")
 	file := filepath.Join(t.TempDir(), "copy.rdb")
 	run("--rdb", file)
-	if out, err := output(t, exec.Command(vedette, "redis-check-rdb", file), 3*patience); err != nil || !strings.Contains(out, "2 keys read") {
+	if out, err := output(t, exec.Command(vedette, "redis-check-rdb", file), 3*waitTimeout); err != nil || !strings.Contains(out, "2 keys read") {
 		t.Errorf("the copy: %v\n%s", err, out)
 	}
 	for _, tt := range []struct{ option, want string }{
@@ -243,7 +244,7 @@ func TestClientCopiesAndCounts(t *testing.T) {
 	if out := run("--stat", "-r", "1"); !strings.Contains(out, "2          ") {
 		t.Errorf("--stat: %s", out)
 	}
-	if out, err := output(t, exec.Command(vedette, "cli", "--ldb"), 3*patience); err == nil || !strings.Contains(out, "MONITOR") {
+	if out, err := output(t, exec.Command(vedette, "cli", "--ldb"), 3*waitTimeout); err == nil || !strings.Contains(out, "MONITOR") {
 		t.Errorf("--ldb: %v\n%s", err, out)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// systemd finds nothing to say against the units of deploy/systemd.
+// The units in deploy/systemd pass systemd-analyze verify without warnings.
 func TestSystemdUnits(t *testing.T) {
 	t.Parallel()
 	analyze := need(t, "systemd-analyze")

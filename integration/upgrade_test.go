@@ -12,139 +12,140 @@ import (
 	"time"
 )
 
-// firstRelease is the commit of the first release, withoutClusters the last one whose sentinels cannot lead a
-// Redis Cluster, and withModules one that runs modules.
+// Commits of earlier versions: the first release, the last one whose sentinels cannot supervise a Redis
+// Cluster, and one with module support.
 const firstRelease, withoutClusters, withModules = "c5c481f", "c651a33", "4ab1eea"
 
-// A set of the first release is upgraded as docs/upgrade.md says, one process at a time with the
-// files it has, while a client writes, and goes back the same way. Sentinels of both builds decide
-// failovers together. No-loss operation is refused until everybody knows it.
+// A replica set running the first release gets a rolling upgrade and rollback under write load,
+// following docs/upgrade.md. Mixed-version sentinels complete failovers together. No-loss mode is
+// rejected until every process supports it.
 func TestLongUpgradeFromFirstRelease(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	old := buildRelease(t, firstRelease)
 	began := time.Now()
-	u := &upgrade{set: newSet(t, old, old, old)}
+	u := &upgrade{replicaSet: newSet(t, old, old, old)}
 	for _, p := range u.data {
-		if _, err := ask(p, "CONFIG", "SET", "save", "3600 1"); err != nil {
+		if _, err := query(p, "CONFIG", "SET", "save", "3600 1"); err != nil {
 			t.Fatal(err)
 		}
 		p.Args = append(p.Args, "--save", "3600 1")
 	}
 	u.addSentinels(old, 3)
 	u.writer = u.startWriter("during")
-	u.refused(u.sentinels[0], "Unknown option")
+	u.awaitNoLossRejected(u.sentinels[0], "Unknown option")
 
-	u.change(u.sentinels[0], vedette)
-	u.failOver(u.sentinels[1]) // led by an old one
-	u.refused(u.sentinels[0], "is not a Vedette that knows it")
-	u.change(u.sentinels[1], vedette)
-	u.masterDies()
-	u.change(u.sentinels[2], vedette)
-	u.changeData(vedette)
+	u.swapSentinel(u.sentinels[0], vedette)
+	u.failOver(u.sentinels[1]) // an old sentinel is the failover leader
+	u.awaitNoLossRejected(u.sentinels[0], "is not a Vedette that knows it")
+	u.swapSentinel(u.sentinels[1], vedette)
+	u.crashMaster()
+	u.swapSentinel(u.sentinels[2], vedette)
+	u.swapDataServers(vedette)
 	u.setNoLoss("yes")
 	u.awaitSafe()
 	u.writer.awaitMore(t, 20)
 	t.Logf("upgraded after %v", time.Since(began).Round(time.Millisecond))
 
 	u.setNoLoss("no")
-	for _, p := range u.sentinels { // an old one does not start with a line it does not know
-		eventually(t, func() error { return inFile(p, "no-loss", false) })
+	for _, p := range u.sentinels { // old versions refuse to start with an unknown directive
+		eventually(t, func() error { return checkConfContains(p, "no-loss", false) })
 	}
-	u.change(u.sentinels[0], old)
-	eventually(t, func() error { // until the others have heard what it is now, asked in a way that changes nothing
-		_, err := ask(u.sentinels[1], "SENTINEL", "SET", setName, "no-loss", "no")
+	u.swapSentinel(u.sentinels[0], old)
+	eventually(t, func() error { // probe with a no-op until peers detect the downgrade
+		_, err := query(u.sentinels[1], "SENTINEL", "SET", setName, "no-loss", "no")
 		if err == nil || !strings.Contains(err.Error(), "upgrade all") {
-			return fmt.Errorf("the earlier version is not noticed: %v", err)
+			return fmt.Errorf("the downgrade was not detected: %v", err)
 		}
 		return nil
 	})
-	u.refused(u.sentinels[1], "upgrade all sentinels first")
-	u.change(u.sentinels[1], old)
+	u.awaitNoLossRejected(u.sentinels[1], "upgrade all sentinels first")
+	u.swapSentinel(u.sentinels[1], old)
 	last := u.sentinels[2]
 	last.stop()
 	store := filepath.Join(last.Dir, "vedette-sentinel-"+strconv.Itoa(last.Port))
 	if err := os.Rename(store, store+".away"); err != nil {
 		t.Fatal(err)
 	}
-	u.change(last, old)
-	eventually(t, func() error { return formed(last, 3) })
-	u.changeData(old)
-	u.allThere()
-	t.Logf("back after %v", time.Since(began).Round(time.Millisecond))
+	u.swapSentinel(last, old)
+	eventually(t, func() error { return checkBootstrapped(last, 3) })
+	u.swapDataServers(old)
+	u.verifyWrites()
+	t.Logf("rolled back after %v", time.Since(began).Round(time.Millisecond))
 }
 
-// Sentinels that know nothing of clusters are upgraded. As long as one is left, a cluster that is monitored keeps
-// its votes; then they lead it, and go on if one of them goes back. Their old set has lost nothing.
+// Sentinels without Redis Cluster support are upgraded. A monitored cluster keeps its own elections
+// until the last one is upgraded. Supervision then starts, and survives the rollback of one sentinel.
+// The existing replica set loses no writes.
 func TestLongUpgradeThenCluster(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	old := buildRelease(t, withoutClusters)
-	u := &upgrade{set: newSet(t, old, old, old)}
+	u := &upgrade{replicaSet: newSet(t, old, old, old)}
 	u.addSentinels(old, 3)
 	u.writer = u.startWriter("during")
 	c := startCluster(t, 3, "")
-	leads := func(shard string, node int) {
+	awaitShardMaster := func(shard string, node int) {
 		t.Helper()
 		eventually(t, func() error {
-			r, err := ask(u.sentinels[0], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", shard)
+			r, err := query(u.sentinels[0], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", shard)
 			if err == nil && (len(r.elems) != 2 || r.elems[1].text != strconv.Itoa(c.Nodes[node].Port)) {
 				err = fmt.Errorf("%s is at %v, not at port %d", shard, r.elems, c.Nodes[node].Port)
 			}
 			return err
 		})
 	}
-	u.change(u.sentinels[0], vedette)
-	u.tell(0, "MONITOR", "orders", "127.0.0.1", strconv.Itoa(c.Nodes[0].Port), "2")
-	u.change(u.sentinels[1], vedette)
-	u.masterDies()
-	if log := authorityOf(c.Nodes[0].Addr(), "cluster_sentinels"); log != "" {
-		t.Errorf("the cluster obeys %s, though a sentinel does not know clusters", log)
+	u.swapSentinel(u.sentinels[0], vedette)
+	u.sentinelCommand(0, "MONITOR", "orders", "127.0.0.1", strconv.Itoa(c.Nodes[0].Port), "2")
+	u.swapSentinel(u.sentinels[1], vedette)
+	u.crashMaster()
+	if log := replicationField(c.Nodes[0].Addr(), "cluster_sentinels"); log != "" {
+		t.Errorf("the cluster is supervised by %s, although one sentinel lacks cluster support", log)
 	}
-	u.change(u.sentinels[2], vedette)
-	u.changeData(vedette)
-	leads("orders/1", 0)
-	setAt(t, u.sentinels[0], "orders", "down-after-milliseconds", "1000")
+	u.swapSentinel(u.sentinels[2], vedette)
+	u.swapDataServers(vedette)
+	awaitShardMaster("orders/1", 0)
+	sentinelSet(t, u.sentinels[0], "orders", "down-after-milliseconds", "1000")
 	awaitReplica(t, c.Nodes[0].Addr())
 	c.Nodes[0].Kill()
-	leads("orders/1", 3)
+	awaitShardMaster("orders/1", 3)
 
 	u.replace(u.sentinels[2], old)
 	awaitReplica(t, c.Nodes[1].Addr())
 	c.Nodes[1].Kill()
-	leads("orders/2", 4)
-	u.allThere()
+	awaitShardMaster("orders/2", 4)
+	u.verifyWrites()
 }
 
-// Data servers are upgraded, and go back, while a client writes values of a module's own type: nothing that
-// was answered is lost.
-func TestLongUpgradeAmidWritesOfAModule(t *testing.T) {
+// No acknowledged write to a module's custom type is lost during a rolling upgrade and rollback of the
+// data servers.
+func TestLongUpgradeDuringModuleWrites(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	old := buildRelease(t, withModules)
-	u := &upgrade{set: newSetWith(t, "enable-module-command yes\nappendonly yes\n", old, old, old)}
+	u := &upgrade{replicaSet: newSetWith(t, "enable-module-command yes\nappendonly yes\n", old, old, old)}
 	u.addSentinels(vedette, 3)
 	module, err := filepath.Abs("../module/examples/roaring.wasm")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ask(u.data[0], "MODULE", "LOAD", module); err != nil {
+	if _, err := query(u.data[0], "MODULE", "LOAD", module); err != nil {
 		t.Fatal(err)
 	}
 	number := func(key string) string { return strings.TrimPrefix(key, "n:") }
 	u.writer = u.startWriting("n", func(key string) ([]string, string) {
 		return []string{"ROARING.ADD", "numbers", number(key)}, ":"
 	})
-	u.changeData(vedette)
-	u.changeData(old)
-	master, err := u.agreed()
+	u.swapDataServers(vedette)
+	u.swapDataServers(old)
+	master, err := u.agreedMaster()
 	if err != nil {
 		t.Fatal(err)
 	}
 	lost := 0
 	keys := u.writer.end()
 	for _, key := range keys {
-		if r, err := ask(master, "ROARING.HAS", "numbers", number(key)); err != nil || r.text != "1" {
+		if r, err := query(master, "ROARING.HAS", "numbers", number(key)); err != nil || r.text != "1" {
 			lost++
 		}
 	}
@@ -156,33 +157,34 @@ func TestLongUpgradeAmidWritesOfAModule(t *testing.T) {
 // withoutLineage is the last release whose sentinels record no lineage.
 const withoutLineage = "e3a198b"
 
-// That release and this one fail over together, and open each other's append-only files and Raft stores.
-// Once all processes are upgraded, a master that lost its directory overwrites nothing.
+// The withoutLineage release and the current build complete failovers together, and load each other's
+// AOFs and Raft stores. After the upgrade, a master that lost its data directory does not wipe its
+// replicas.
 func TestLongUpgradeToLineage(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	old := buildRelease(t, withoutLineage)
-	u := &upgrade{set: newSet(t, old, old, old)}
-	u.store(u.data[0], "before")
+	u := &upgrade{replicaSet: newSet(t, old, old, old)}
+	u.writeKeys(u.data[0], "before")
 	for _, p := range u.data {
 		dial(t, p).do("CONFIG", "SET", "appendonly", "yes")
 		p.Args = append(p.Args, "--appendonly", "yes")
 	}
 	u.addSentinels(old, 3)
 	u.writer = u.startWriter("during")
-	u.change(u.sentinels[0], vedette)
-	u.changeData(vedette)
-	u.failOver(u.sentinels[1], "NOGOODSLAVE") // led by an old one
-	u.change(u.sentinels[1], vedette)
-	u.change(u.sentinels[2], vedette)
-	u.allThere()
+	u.swapSentinel(u.sentinels[0], vedette)
+	u.swapDataServers(vedette)
+	u.failOver(u.sentinels[1], "NOGOODSLAVE") // an old sentinel is the failover leader
+	u.swapSentinel(u.sentinels[1], vedette)
+	u.swapSentinel(u.sentinels[2], vedette)
+	u.verifyWrites()
 
-	master, err := u.agreed()
+	master, err := u.agreedMaster()
 	if err != nil {
 		t.Fatal(err)
 	}
 	u.awaitGuards()
-	u.store(master, "wiped")
+	u.writeKeys(master, "wiped")
 	master.Kill()
 	for _, name := range []string{"appendonlydir", "dump.rdb", "dump.rdb.monitored"} {
 		if err := os.RemoveAll(filepath.Join(master.Dir, name)); err != nil {
@@ -190,55 +192,56 @@ func TestLongUpgradeToLineage(t *testing.T) {
 		}
 	}
 	master.restart()
-	u.holds(u.awaitMaster(master), "wiped")
+	u.checkKeys(u.awaitMaster(master), "wiped")
 	u.awaitSettled()
 
 	u.writer = u.startWriter("later")
 	for _, p := range u.sentinels {
-		u.change(p, old)
+		u.swapSentinel(p, old)
 	}
-	u.changeData(old)
-	u.allThere()
+	u.swapDataServers(old)
+	u.verifyWrites()
 }
 
-// upgrade is a set whose programs change while a client writes.
+// upgrade is a replica set whose binaries are swapped under write load.
 type upgrade struct {
-	*set
-	writer *ledger
+	*replicaSet
+	writer *keyWriter
 }
 
-// change restarts a sentinel as another program, and waits as docs/upgrade.md says.
-func (u *upgrade) change(p *process, bin string) {
+// swapSentinel restarts a sentinel with bin and waits for SENTINEL CKQUORUM, as docs/upgrade.md
+// advises.
+func (u *upgrade) swapSentinel(p *process, bin string) {
 	u.t.Helper()
 	u.replace(p, bin)
 	eventually(u.t, func() error {
-		_, err := ask(p, "SENTINEL", "CKQUORUM", setName)
+		_, err := query(p, "SENTINEL", "CKQUORUM", setName)
 		return err
 	})
 }
 
-// changeData restarts the replicas and then the master, which becomes a replica first.
-func (u *upgrade) changeData(bin string) {
+// swapDataServers restarts the replicas with bin, fails over, and then restarts the old master.
+func (u *upgrade) swapDataServers(bin string) {
 	u.t.Helper()
-	master, err := u.agreed()
+	master, err := u.agreedMaster()
 	if err != nil {
 		u.t.Fatal(err)
 	}
 	for _, p := range u.data {
 		if p != master {
-			u.changeReplica(p, bin)
+			u.swapReplica(p, bin)
 		}
 	}
-	u.failOver(u.sentinels[0], "NOGOODSLAVE") // until it has heard from the replicas since they started
-	u.changeReplica(master, bin)
+	u.failOver(u.sentinels[0], "NOGOODSLAVE") // until the restarted replicas have been polled
+	u.swapReplica(master, bin)
 	u.writer.awaitMore(u.t, 20)
 }
 
-func (u *upgrade) changeReplica(p *process, bin string) {
+func (u *upgrade) swapReplica(p *process, bin string) {
 	u.t.Helper()
 	u.replace(p, bin)
 	eventually(u.t, func() error {
-		r, err := ask(p, "INFO", "replication")
+		r, err := query(p, "INFO", "replication")
 		if err == nil && !strings.Contains(r.text, "master_link_status:up") {
 			err = errors.New(r.text)
 		}
@@ -246,36 +249,37 @@ func (u *upgrade) changeReplica(p *process, bin string) {
 	})
 }
 
-// replace ends a process as systemctl does, and starts another program with its files.
+// replace stops p with SIGTERM and restarts it with bin, keeping its files.
 func (u *upgrade) replace(p *process, bin string) {
 	u.t.Helper()
-	if !p.ended() {
+	if !p.exited() {
 		p.stop()
 	}
 	p.Program = bin
 	p.restart()
 }
 
-// masterDies kills the master. What its replicas had is there, and everything else goes on.
-func (u *upgrade) masterDies() {
+// crashMaster kills the master, checks that replicated data survives, and restarts the old master and
+// the writer.
+func (u *upgrade) crashMaster() {
 	u.t.Helper()
-	u.allThere()
-	old, err := u.agreed()
+	u.verifyWrites()
+	old, err := u.agreedMaster()
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	u.store(old, "killed")
+	u.writeKeys(old, "killed")
 	old.Kill()
-	u.holds(u.awaitMaster(old), "killed")
+	u.checkKeys(u.awaitMaster(old), "killed")
 	old.restart()
 	u.awaitSettled()
 	u.writer = u.startWriter("later")
 }
 
-// allThere ends the writer and looks up everything that it was told is written.
-func (u *upgrade) allThere() {
+// verifyWrites stops the writer and checks that the master has every acknowledged write.
+func (u *upgrade) verifyWrites() {
 	u.t.Helper()
-	master, err := u.agreed()
+	master, err := u.agreedMaster()
 	if err != nil {
 		u.t.Fatal(err)
 	}
@@ -291,28 +295,28 @@ func (u *upgrade) allThere() {
 	}
 }
 
-// refused waits until a sentinel says why no-loss operation cannot be switched on.
-func (u *upgrade) refused(p *process, why string) {
+// awaitNoLossRejected waits until p rejects enabling no-loss mode with the given reason.
+func (u *upgrade) awaitNoLossRejected(p *process, reason string) {
 	u.t.Helper()
 	eventually(u.t, func() error {
-		r, err := ask(p, "SENTINEL", "SET", setName, "no-loss", "yes")
+		r, err := query(p, "SENTINEL", "SET", setName, "no-loss", "yes")
 		if err == nil {
 			u.t.Fatalf("SENTINEL SET no-loss yes: %q", r.text)
 		}
-		if strings.Contains(err.Error(), why) {
+		if strings.Contains(err.Error(), reason) {
 			return nil
 		}
-		return fmt.Errorf("%w; it is to say %q", err, why) // a failover may be about to end
+		return fmt.Errorf("%w; want %q", err, reason) // a failover may still be finishing
 	})
 }
 
-// buildRelease builds the program of an earlier commit from the history of this repository, with the versions
-// of other modules that are here already.
+// buildRelease builds an earlier commit of this repository. It uses the current go.mod, whose
+// dependencies are already downloaded.
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	git := need(t, "git")
 	if exec.Command(git, "-C", "..", "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		t.Skipf("commit %s is not in the history here: this is no full clone", commit)
+		t.Skipf("commit %s not found; this test needs a full clone", commit)
 	}
 	dir := t.TempDir()
 	archive := exec.Command(git, "archive", commit)
@@ -334,7 +338,7 @@ func buildRelease(t *testing.T, commit string) string {
 			t.Fatal(err)
 		}
 	}
-	// The flags are those of the tests: with others, all libraries would be compiled once more.
+	// Use the tests' build flags, so that dependencies come from the build cache.
 	build := exec.Command("go", "build", "-pgo=off", "-o", "earlier", ".")
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {

@@ -9,22 +9,22 @@ import (
 	"testing"
 )
 
-// everyStart is how a server of each make is started.
-func everyStart() map[string]func(*testing.T, ...string) *process {
+// serverStarters returns the start function of each server implementation.
+func serverStarters() map[string]func(*testing.T, ...string) *process {
 	return map[string]func(*testing.T, ...string) *process{"vedette": startVedette, "redis": startRedis}
 }
 
-// Files with values of every kind go both ways between us and Redis, and survive
-// DEBUG RELOAD.
-func TestFilesHoldEveryKind(t *testing.T) {
+// Every data type survives DEBUG RELOAD, and an RDB file exchange between Vedette and Redis in either
+// direction.
+func TestRDBRoundTripOfAllTypes(t *testing.T) {
 	t.Parallel()
-	for _, way := range [][2]string{{"vedette", "redis"}, {"redis", "vedette"}} {
+	for _, direction := range [][2]string{{"vedette", "redis"}, {"redis", "vedette"}} {
 		for _, compress := range []string{"yes", "no"} {
-			t.Run(way[0]+" to "+way[1]+", rdbcompression "+compress, func(t *testing.T) {
-				from := everyStart()[way[0]](t, "--rdbcompression", compress)
+			t.Run(direction[0]+" to "+direction[1]+", rdbcompression "+compress, func(t *testing.T) {
+				from := serverStarters()[direction[0]](t, "--rdbcompression", compress)
 				p := dial(t, from)
-				fillEveryKind(p)
-				want, whole := digests(p), p.do("DEBUG", "DIGEST").text
+				fillAllTypes(p)
+				want, datasetDigest := digests(p), p.do("DEBUG", "DIGEST").text
 				if r := p.do("DEBUG", "RELOAD"); r.text != "OK" {
 					t.Fatalf("DEBUG RELOAD: %q", r.raw)
 				}
@@ -34,20 +34,20 @@ func TestFilesHoldEveryKind(t *testing.T) {
 				p.do("SAVE")
 				file := filepath.Join(from.Dir, "dump.rdb")
 				checkRDB(t, file)
-				q := dial(t, everyStart()[way[1]](t, "--dir", from.Dir))
+				q := dial(t, serverStarters()[direction[1]](t, "--dir", from.Dir))
 				if got := digests(q); !slices.Equal(got, want) {
-					t.Errorf("after the move\n%q\nwant\n%q", got, want)
+					t.Errorf("after loading in the other server\n%q\nwant\n%q", got, want)
 				}
-				if got := q.do("DEBUG", "DIGEST").text; got != whole {
-					t.Errorf("DEBUG DIGEST is %s, was %s", got, whole)
+				if got := q.do("DEBUG", "DIGEST").text; got != datasetDigest {
+					t.Errorf("DEBUG DIGEST is %s, was %s", got, datasetDigest)
 				}
 			})
 		}
 	}
 }
 
-// caughtUp waits until a replica has all that its master has written.
-func caughtUp(t *testing.T, replica, master *peer) {
+// awaitCaughtUp waits until the replica reaches its master's replication offset.
+func awaitCaughtUp(t *testing.T, replica, master *peer) {
 	t.Helper()
 	eventually(t, func() error {
 		if up := replica.info("replication", "master_link_status"); up != "up" {
@@ -55,42 +55,41 @@ func caughtUp(t *testing.T, replica, master *peer) {
 		}
 		a, b := replica.info("replication", "slave_repl_offset"), master.info("replication", "master_repl_offset")
 		if a != b {
-			return fmt.Errorf("at %s of %s", a, b)
+			return fmt.Errorf("replica offset %s, master offset %s", a, b)
 		}
 		return nil
 	})
 }
 
-// Whatever random commands make of the data during and after a slow full
-// synchronization, a replica ends with the same: a real Redis of ours, and ours of a
-// real Redis.
-func TestReplicasEndEqual(t *testing.T) {
+// A replica converges with its master despite random commands during and after a slow full sync, in
+// both directions between Vedette and Redis.
+func TestReplicasConverge(t *testing.T) {
 	t.Parallel()
-	for _, way := range [][2]string{{"vedette", "redis"}, {"redis", "vedette"}} {
+	for _, direction := range [][2]string{{"vedette", "redis"}, {"redis", "vedette"}} {
 		for _, diskless := range []string{"yes", "no"} {
-			t.Run(way[0]+" to "+way[1]+", diskless "+diskless, func(t *testing.T) {
-				seed := drawSeed(t)
-				master := everyStart()[way[0]](t, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", diskless,
+			t.Run(direction[0]+" to "+direction[1]+", diskless "+diskless, func(t *testing.T) {
+				seed := testSeed(t)
+				master := serverStarters()[direction[0]](t, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", diskless,
 					"--repl-timeout", "60")
-				replica := everyStart()[way[1]](t)
+				replica := serverStarters()[direction[1]](t)
 				g := &generator{r: rand.New(rand.NewPCG(seed, 2))}
 				m, r := dial(t, master), dial(t, replica)
-				fillEveryKind(m)
+				fillAllTypes(m)
 				g.send(m, 2000)
-				m.do("CONFIG", "SET", "rdb-key-save-delay", "20000") // slower than the commands are
+				m.do("CONFIG", "SET", "rdb-key-save-delay", "20000") // makes the snapshot overlap the commands below
 				r.do("REPLICAOF", "127.0.0.1", strconv.Itoa(master.Port))
 				eventually(t, func() error {
-					// On a busy machine it may be over before we look.
+					// On a busy host, the full sync may finish before the first poll.
 					if m.info("persistence", "rdb_bgsave_in_progress") == "0" && r.info("replication", "master_link_status") != "up" {
 						return fmt.Errorf("no full synchronization")
 					}
 					return nil
 				})
-				changeEveryKind(m)
+				modifyAllTypes(m)
 				g.send(m, 2000)
 				m.do("CONFIG", "SET", "rdb-key-save-delay", "0")
 				g.send(m, 2000)
-				caughtUp(t, r, m)
+				awaitCaughtUp(t, r, m)
 				compareServers(t, r, m)
 			})
 		}
@@ -111,8 +110,8 @@ func (g *generator) send(p *peer, n int) {
 	p.do("SELECT", "0")
 }
 
-// changeEveryKind changes the values of fillEveryKind.
-func changeEveryKind(p *peer) {
+// modifyAllTypes modifies the values written by fillAllTypes.
+func modifyAllTypes(p *peer) {
 	p.do("APPEND", "string:raw", "more")
 	p.do("DEL", "string:int")
 	for i := range 300 {
@@ -136,7 +135,7 @@ func changeEveryKind(p *peer) {
 	p.do("MOVE", "list:big", "1")
 }
 
-// compareServers compares all that two servers hold.
+// compareServers checks that two servers have identical datasets.
 func compareServers(t *testing.T, got, want *peer) {
 	t.Helper()
 	defer got.do("SELECT", "0")
@@ -158,29 +157,28 @@ func compareServers(t *testing.T, got, want *peer) {
 	}
 }
 
-// A background save holds what there was when it began, whatever happens to the
-// values meanwhile.
-func TestSaveHoldsTheBegin(t *testing.T) {
+// BGSAVE writes the dataset as it was when the save started, regardless of later writes.
+func TestBackgroundSaveIsPointInTime(t *testing.T) {
 	t.Parallel()
 	s := startVedette(t)
 	p := dial(t, s)
-	g := &generator{r: rand.New(rand.NewPCG(drawSeed(t), 3))}
+	g := &generator{r: rand.New(rand.NewPCG(testSeed(t), 3))}
 	for range 2 {
 		p.do("CONFIG", "SET", "rdb-key-save-delay", "0")
 		p.do("FLUSHALL")
-		fillEveryKind(p)
+		fillAllTypes(p)
 		g.send(p, 2000)
 		want := p.do("DEBUG", "DIGEST").text
 		p.do("CONFIG", "SET", "rdb-key-save-delay", "60000")
 		p.do("BGSAVE")
-		changeEveryKind(p)
+		modifyAllTypes(p)
 		g.send(p, 500)
 		p.do("SWAPDB", "0", "1")
 		p.do("FLUSHDB", "ASYNC")
 		if p.info("persistence", "rdb_bgsave_in_progress") != "1" {
-			t.Log("the save was over before the changes were")
+			t.Log("the save finished before the writes did")
 		}
-		saved(t, p)
+		awaitBGSave(t, p)
 		q := dial(t, startRedis(t, "--dir", s.Dir))
 		if got := q.do("DEBUG", "DIGEST").text; got != want {
 			t.Errorf("the file holds %s, want %s", got, want)

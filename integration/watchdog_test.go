@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// systemd hears that a node is ready, and then that its loop turns.
+// Servers and sentinels send READY=1 to systemd, followed by watchdog keepalives.
 func TestWatchdog(t *testing.T) {
 	t.Parallel()
 	conf := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -25,28 +25,28 @@ func TestWatchdog(t *testing.T) {
 		t.Run(role, func(t *testing.T) {
 			dir := t.TempDir()
 			path := filepath.Join(dir, "notify")
-			told, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
+			notifySocket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer told.Close()
+			defer notifySocket.Close()
 			cmd := exec.Command(vedette, append(args, "--dir", dir, "--supervised", "systemd")...)
 			cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=1000000")
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
 			defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-			_ = told.SetReadDeadline(time.Now().Add(patience))
-			var heard []string
-			for b := make([]byte, 200); !slices.Contains(heard, "WATCHDOG=1"); {
-				n, err := told.Read(b)
+			_ = notifySocket.SetReadDeadline(time.Now().Add(waitTimeout))
+			var received []string
+			for b := make([]byte, 200); !slices.Contains(received, "WATCHDOG=1"); {
+				n, err := notifySocket.Read(b)
 				if err != nil {
-					t.Fatalf("%v after %q", err, heard)
+					t.Fatalf("%v after %q", err, received)
 				}
-				heard = append(heard, string(b[:n]))
+				received = append(received, string(b[:n]))
 			}
-			if want := "READY=1\nSTATUS=Ready to accept connections\n"; !slices.Contains(heard, want) {
-				t.Errorf("heard %q, not %q", heard, want)
+			if want := "READY=1\nSTATUS=Ready to accept connections\n"; !slices.Contains(received, want) {
+				t.Errorf("received %q, want %q", received, want)
 			}
 		})
 	}

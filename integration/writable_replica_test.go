@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// What clients of a writable replica let expire goes there, too, though the master knows
-// nothing of it; what came from the master waits for the master. Here and in Redis.
+// As in Redis, a writable replica expires keys whose TTL its own clients set. Replicated keys are
+// deleted only when the master expires them.
 func TestWritableReplicaExpiresItsOwn(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T, ...string) *process{"vedette": startVedette, "redis": startRedis} {
@@ -27,13 +27,13 @@ func TestWritableReplicaExpiresItsOwn(t *testing.T) {
 			r.do("SET", "set", "v", "PX", "50")
 			r.do("RPUSH", "expired", "a")
 			r.do("PEXPIRE", "expired", "50")
-			r.do("MULTI") // so that the time cannot run out between the two
+			r.do("MULTI") // the key must not expire between SET and PERSIST
 			r.do("SET", "kept", "v", "PX", "50")
 			r.do("PERSIST", "kept")
 			r.do("EXEC")
 			eventually(t, func() error {
 				size, tracked := r.do("DBSIZE").text, infoFields(r.do("INFO", "stats").text)["slave_expires_tracked_keys"]
-				if size != "3" || tracked != "1" { // masters, stays, kept
+				if size != "3" || tracked != "1" { // the keys "masters", "stays" and "kept"
 					return fmt.Errorf("%s keys, %s tracked", size, tracked)
 				}
 				return nil

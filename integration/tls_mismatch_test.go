@@ -10,9 +10,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
-// Where one side speaks TLS and the other does not, whoever connects names the cause, whether the
-// server is ours or Redis's.
-func TestTLSOnOneSide(t *testing.T) {
+// When only one side of a connection uses TLS, the connecting replica or sentinel reports the mismatch,
+// whether the server is Vedette or Redis.
+func TestTLSMismatchIsReported(t *testing.T) {
 	t.Parallel()
 	ca := testca.New(t)
 	cert, key := ca.Issue("node", time.Hour)
@@ -26,9 +26,9 @@ func TestTLSOnOneSide(t *testing.T) {
 				startVedette(t, "--replicaof", "127.0.0.1", strconv.Itoa(tlsPort)):                                                         "speaks TLS",
 				startVedette(t, append(certificate, "--tls-replication", "yes", "--replicaof", "127.0.0.1", strconv.Itoa(master.Port))...): weUseTLS,
 			}
-			watcher := sentinelsOver(t, tlsPort)[0]
+			sentinel := startSentinelsFor(t, tlsPort)[0]
 			eventually(t, func() error {
-				if why, err := ask(watcher, "SENTINEL", "WHY", setName); err != nil || !strings.Contains(why.raw, "it speaks TLS on this port") {
+				if why, err := query(sentinel, "SENTINEL", "WHY", setName); err != nil || !strings.Contains(why.raw, "it speaks TLS on this port") {
 					return fmt.Errorf("a sentinel says %s %v", why.raw, err)
 				}
 				for p, want := range logs {

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// A master that cannot save is in trouble, and not down: it answers. Once it refuses
-// writes for that, and PING with them, it is down as for Redis Sentinel, and the record
-// of the failover tells the reason.
+// A master whose saves fail gets a disk_error fault but is not marked down while it responds. Once it
+// rejects writes and PING with MISCONF, it counts as down, as in Redis Sentinel. The failover history
+// records the cause.
 func TestDiskError(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"vedette", "redis-server"} {
@@ -25,9 +25,9 @@ func TestDiskError(t *testing.T) {
 			s := newSet(t, program, program)
 			s.addSentinels(vedette, 3)
 			master := s.data[0]
-			var watchers []*watcher
+			var recorders []*eventRecorder
 			for _, p := range s.sentinels {
-				watchers = append(watchers, watch(t, p))
+				recorders = append(recorders, recordEvents(t, p))
 			}
 			c := dial(t, master)
 			c.do("SET", "key", "value")
@@ -36,21 +36,21 @@ func TestDiskError(t *testing.T) {
 			}
 			c.do("BGSAVE")
 			event := fmt.Sprintf("+trouble master %s 127.0.0.1 %d #disk_error", setName, master.Port)
-			for i, w := range watchers {
+			for i, w := range recorders {
 				w.await(t, []string{event})
-				m, err := askMap(s.sentinels[i], "SENTINEL", "MASTER", setName)
+				m, err := queryMap(s.sentinels[i], "SENTINEL", "MASTER", setName)
 				if err != nil || m["flags"] != "master" || m["trouble"] != "disk_error" {
 					t.Errorf("flags %q, trouble %q, %v", m["flags"], m["trouble"], err)
 				}
-				why, err := ask(s.sentinels[i], "SENTINEL", "WHY", setName)
+				why, err := query(s.sentinels[i], "SENTINEL", "WHY", setName)
 				if err != nil || !strings.Contains(why.raw, "cannot write its ") {
 					t.Errorf("WHY: %s, %v", why.raw, err)
 				}
 			}
 			time.Sleep(2 * downAfter)
-			for _, w := range watchers {
+			for _, w := range recorders {
 				if n := w.count("+sdown"); n > 0 {
-					t.Errorf("down though it answers:\n%s", strings.Join(w.seen(), "\n"))
+					t.Errorf("a responsive master was marked down:\n%s", strings.Join(w.seen(), "\n"))
 				}
 			}
 			if r := c.do("CONFIG", "SET", "save", "3600 1"); r.text != "OK" {
@@ -59,21 +59,21 @@ func TestDiskError(t *testing.T) {
 			if r := c.do("PING"); !strings.HasPrefix(r.text, "MISCONF") {
 				t.Errorf("PING: %q", r.raw)
 			}
-			// It follows, though it has no disk to receive a data set on.
-			follows := fmt.Sprintf("slave 127.0.0.1 %d ", s.data[1].Port)
+			// The old master becomes a replica, although it has no directory to store a full sync in.
+			wantRole := fmt.Sprintf("slave 127.0.0.1 %d ", s.data[1].Port)
 			eventually(t, func() error {
-				r, err := ask(master, "ROLE")
-				if err != nil || !strings.HasPrefix(strings.Join(r.strings(), " "), follows) {
+				r, err := query(master, "ROLE")
+				if err != nil || !strings.HasPrefix(strings.Join(r.strings(), " "), wantRole) {
 					return fmt.Errorf("the old master says %s, %v", r.raw, err)
 				}
-				return recorded(s.sentinels[0], "done", "disk_error")
+				return checkLastHistoryRecord(s.sentinels[0], "done", "disk_error")
 			})
 		})
 	}
 }
 
-// The pre-failover script stops a failover while it says no, is told what is wrong, and
-// each refusal is on record; once it consents the failover goes on by itself.
+// A failing pre-failover-script vetoes the failover. The script receives the fault as an argument, and
+// the veto appears in the history. The failover proceeds automatically once the script succeeds.
 func TestVeto(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette)
@@ -88,24 +88,24 @@ func TestVeto(t *testing.T) {
 	}
 	s.directives = "sentinel pre-failover-script " + setName + " " + script + "\n"
 	s.addSentinels(vedette, 3)
-	var watchers []*watcher
+	var recorders []*eventRecorder
 	for _, p := range s.sentinels {
-		watchers = append(watchers, watch(t, p))
+		recorders = append(recorders, recordEvents(t, p))
 	}
 	master := s.data[0]
 	master.Kill()
 	refused := fmt.Sprintf("-failover-refused master %s 127.0.0.1 %d #pre-failover-script: exit status 1", setName, master.Port)
-	for i, w := range watchers {
+	for i, w := range recorders {
 		w.await(t, []string{refused})
-		why, err := ask(s.sentinels[i], "SENTINEL", "WHY", setName)
+		why, err := query(s.sentinels[i], "SENTINEL", "WHY", setName)
 		if err != nil || !strings.Contains(why.raw, "says no: exit status 1.") {
 			t.Errorf("WHY: %s, %v", why.raw, err)
 		}
-		if err := recorded(s.sentinels[i], "refused: pre-failover-script: exit status 1"); err != nil {
+		if err := checkLastHistoryRecord(s.sentinels[i], "refused: pre-failover-script: exit status 1"); err != nil {
 			t.Error(err)
 		}
 		if n := w.count("+try-failover"); n > 0 {
-			t.Errorf("tried in spite of the veto:\n%s", strings.Join(w.seen(), "\n"))
+			t.Errorf("a failover started despite the veto:\n%s", strings.Join(w.seen(), "\n"))
 		}
 	}
 	want := strings.Join([]string{setName, "127.0.0.1", strconv.Itoa(master.Port), "0", "refused"}, " ")
@@ -116,15 +116,15 @@ func TestVeto(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.awaitMaster(master)
-	eventually(t, func() error { return recorded(s.sentinels[0], "done") })
+	eventually(t, func() error { return checkLastHistoryRecord(s.sentinels[0], "done") })
 }
 
-// recorded is nil if the last record of a sentinel has the words.
-func recorded(p *process, words ...string) error {
-	r, err := ask(p, "SENTINEL", "HISTORY", setName, "COUNT", "1")
-	for _, word := range words {
-		if err == nil && !strings.Contains(r.raw, word) {
-			err = fmt.Errorf("no %q in the last record: %s", word, r.raw)
+// checkLastHistoryRecord returns nil if the latest SENTINEL HISTORY record contains all of wants.
+func checkLastHistoryRecord(p *process, wants ...string) error {
+	r, err := query(p, "SENTINEL", "HISTORY", setName, "COUNT", "1")
+	for _, want := range wants {
+		if err == nil && !strings.Contains(r.raw, want) {
+			err = fmt.Errorf("no %q in the last record: %s", want, r.raw)
 		}
 	}
 	return err

@@ -12,17 +12,17 @@ import (
 	"time"
 )
 
-// TestReplicationStreams sends random commands to us and to redis-server and compares
-// what replicas are told: the commands, their order, where transactions begin and end.
-// Times that were relative may differ by what passes between the two.
+// TestReplicationStreams sends random commands to Vedette and redis-server and compares their
+// replication streams: commands, order and transaction boundaries. Timestamps derived from relative
+// TTLs may differ slightly.
 func TestReplicationStreams(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
-	directives := []string{"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600"} // the replicas here acknowledge nothing
+	seed := testSeed(t)
+	directives := []string{"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600"} // the fake replicas send no periodic ACKs
 	ours, theirs := startVedette(t, directives...), startRedis(t, directives...)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 1))}
 	w := newRandomRun(t, ours, theirs)
-	a, b := followStream(t, ours), followStream(t, theirs)
+	a, b := openReplicationStream(t, ours), openReplicationStream(t, theirs)
 	var sent []string
 	for i := range 4000 {
 		name := strconv.Itoa(1 + g.r.IntN(randomConns))
@@ -34,29 +34,29 @@ func TestReplicationStreams(t *testing.T) {
 		}
 		mark := "PUBLISH mark " + strconv.Itoa(i)
 		w.do(w.conn("setup"), strings.Fields(mark)...)
-		told, want := a.upTo(mark), b.upTo(mark)
-		if !sameStream(told, want) {
-			n := firstDifference(told, want)
-			told, want = told[n:], want[n:]
-			t.Fatalf("command %d: after\n  %.2000q\n  vedette %.1000q\n  redis   %.1000q", i, sent, told, want)
+		got, want := a.upTo(mark), b.upTo(mark)
+		if !sameStream(got, want) {
+			n := firstDifference(got, want)
+			got, want = got[n:], want[n:]
+			t.Fatalf("command %d: after\n  %.2000q\n  vedette %.1000q\n  redis   %.1000q", i, sent, got, want)
 		}
 		sent = nil
 	}
 }
 
-// stream is a replica's view of a server.
-type stream struct {
+// replicationStream reads the commands that a master propagates to a replica.
+type replicationStream struct {
 	t  *testing.T
 	br *bufio.Reader
 	p  *peer
 }
 
-// followStream connects as a replica and skips the data set.
-func followStream(t *testing.T, proc *process) *stream {
+// openReplicationStream connects as a replica and discards the full sync payload.
+func openReplicationStream(t *testing.T, proc *process) *replicationStream {
 	t.Helper()
 	p := dial(t, proc)
 	p.do("REPLCONF", "listening-port", "1", "capa", "eof", "capa", "psync2")
-	s := &stream{t, p.br, p}
+	s := &replicationStream{t, p.br, p}
 	p.send("PSYNC", "?", "-1")
 	_ = p.c.SetReadDeadline(time.Now().Add(time.Minute))
 	if line := s.line(); !strings.HasPrefix(line, "+FULLRESYNC") {
@@ -76,12 +76,12 @@ func followStream(t *testing.T, proc *process) *stream {
 		}
 		return nil
 	})
-	p.send("REPLCONF", "ACK", "0") // Redis begins to send with the first one it hears while online
+	p.send("REPLCONF", "ACK", "0") // Redis starts streaming on the first ACK from an online replica
 	return s
 }
 
-// line is the next line; empty ones only keep the connection alive.
-func (s *stream) line() string {
+// line returns the next line, skipping keepalive newlines.
+func (s *replicationStream) line() string {
 	s.t.Helper()
 	for {
 		line, err := s.br.ReadString('\n')
@@ -94,7 +94,7 @@ func (s *stream) line() string {
 	}
 }
 
-func (s *stream) until(mark string) {
+func (s *replicationStream) until(mark string) {
 	s.t.Helper()
 	for seen := ""; seen != mark; {
 		b, err := s.br.ReadByte()
@@ -107,8 +107,8 @@ func (s *stream) until(mark string) {
 	}
 }
 
-// upTo returns the commands before mark, without the stream's own framing.
-func (s *stream) upTo(mark string) (cmds [][]string) {
+// upTo returns the commands before mark, omitting PING, REPLCONF and SELECT.
+func (s *replicationStream) upTo(mark string) (cmds [][]string) {
 	s.t.Helper()
 	_ = s.p.c.SetReadDeadline(time.Now().Add(time.Minute))
 	for {
@@ -116,15 +116,16 @@ func (s *stream) upTo(mark string) (cmds [][]string) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		words := r.strings()
+		args := r.strings()
 		switch {
-		case strings.Join(words, " ") == mark:
+		case strings.Join(args, " ") == mark:
 			return cmds
-		case len(words) > 0 && (strings.EqualFold(words[0], "PING") || words[0] == "REPLCONF" || words[0] == "SELECT"):
-		case slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, "FAIL") }):
-			// a BITFIELD all of whose writes overflowed, but made the string longer: only we tell
+		case len(args) > 0 && (strings.EqualFold(args[0], "PING") || args[0] == "REPLCONF" || args[0] == "SELECT"):
+		case slices.ContainsFunc(args, func(w string) bool { return strings.EqualFold(w, "FAIL") }):
+			// Only Vedette propagates a BITFIELD that grew the string even though all its writes
+			// overflowed.
 		default:
-			cmds = append(cmds, words)
+			cmds = append(cmds, args)
 		}
 	}
 }
@@ -139,7 +140,7 @@ func sameStream(a, b [][]string) bool {
 			return false
 		}
 		for j := range a[i] {
-			if a[i][j] != b[i][j] && a[i][j] != b[i][j]+"-0" && !near(a[i][j], b[i][j]) && !(j == 0 && strings.EqualFold(a[i][j], b[i][j])) {
+			if a[i][j] != b[i][j] && a[i][j] != b[i][j]+"-0" && !timesMatch(a[i][j], b[i][j]) && !(j == 0 && strings.EqualFold(a[i][j], b[i][j])) {
 				return false
 			}
 		}
@@ -147,7 +148,7 @@ func sameStream(a, b [][]string) bool {
 	return true
 }
 
-// firstDifference is where two streams part.
+// firstDifference returns the index of the first command that differs.
 func firstDifference(a, b [][]string) (i int) {
 	for i < min(len(a), len(b)) && sameStream(a[i:i+1], b[i:i+1]) {
 		i++
@@ -155,7 +156,8 @@ func firstDifference(a, b [][]string) (i int) {
 	return i
 }
 
-// unconditional drops conditions that held: Redis hands them on, we only the outcome.
+// unconditional removes the NX, XX, GT and LT options. Redis propagates them, while Vedette propagates
+// only the effect.
 func unconditional(cmd []string) []string {
 	switch strings.ToUpper(cmd[0]) {
 	case "SET", "PEXPIREAT":

@@ -14,38 +14,37 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// twins are two servers, ours and Redis's, that get the same commands over the same
-// number of connections.
-type twins struct {
+// serverPair sends the same commands to a Vedette and a Redis server, for differential testing.
+type serverPair struct {
 	t     *testing.T
-	procs [2]*process // ours first
-	conns map[string]*pair
-	proto string // what new connections speak: "2" or "3"
+	procs [2]*process // Vedette, then Redis
+	conns map[string]*connPair
+	proto string // RESP version of new connections: "2" or "3"
 
-	emptied time.Time // no key is older
+	flushedAt time.Time // time of the last FLUSHALL, which bounds the age of any key
 
-	own [2]map[string]string // more placeholders
-	// hides is for what must differ in replies, such as ports; nil: nothing. It is one for both, so that
-	// a slot with the number of a port is hidden in both replies.
-	hides *strings.Replacer
+	placeholders [2]map[string]string // extra argument substitutions, per server
+	// mask, if non-nil, hides values that necessarily differ, such as ports. Both servers share it, so
+	// a slot number that equals a port is masked in both replies.
+	mask *strings.Replacer
 }
 
-// pair is one connection to each of the twins.
-type pair struct {
+// connPair holds one connection to each server of a serverPair.
+type connPair struct {
 	peers [2]*peer
 	id    [2]string // CLIENT ID
 }
 
-func newTwins(t *testing.T, ours, theirs *process, proto string) *twins {
-	return &twins{t: t, procs: [2]*process{ours, theirs}, conns: make(map[string]*pair), proto: proto}
+func newServerPair(t *testing.T, ours, theirs *process, proto string) *serverPair {
+	return &serverPair{t: t, procs: [2]*process{ours, theirs}, conns: make(map[string]*connPair), proto: proto}
 }
 
-// conn is the pair of connections of a name; it is opened when first named.
-func (w *twins) conn(name string) *pair {
+// conn returns the named connection pair, opening it on first use.
+func (w *serverPair) conn(name string) *connPair {
 	if p := w.conns[name]; p != nil {
 		return p
 	}
-	p := &pair{}
+	p := &connPair{}
 	for i, proc := range w.procs {
 		c := dial(w.t, proc)
 		if w.proto == "3" {
@@ -58,32 +57,32 @@ func (w *twins) conn(name string) *pair {
 	return p
 }
 
-// send writes a command to both ends of a pair. {idN} and {addrN} in an argument
-// stand for connection N's id and address at each server.
-func (w *twins) send(p *pair, args []string) {
+// send writes a command to both servers. In arguments, {idN} and {addrN} expand to connection N's
+// client ID and address on that server.
+func (w *serverPair) send(p *connPair, args []string) {
 	for i, c := range p.peers {
 		out := make([]string, len(args))
 		for j, a := range args {
-			out[j] = w.fill(a, i)
+			out[j] = w.expand(a, i)
 		}
 		c.send(out...)
 	}
 }
 
-// heard waits until both servers have read what was sent, so that what another
-// connection sends next comes after it. A server need not read from a blocked client:
-// that is not waited for long.
-func (w *twins) heard(p *pair) {
+// awaitServerRead waits until both servers have read the input sent on p, which orders it before later
+// commands on other connections. It gives up after 100 ms, because a server need not read from a
+// blocked client.
+func (w *serverPair) awaitServerRead(p *connPair) {
 	for _, c := range p.peers {
-		for end := time.Now().Add(100 * time.Millisecond); unread(c) && time.Now().Before(end); {
+		for end := time.Now().Add(100 * time.Millisecond); hasUnreadInput(c) && time.Now().Before(end); {
 			time.Sleep(100 * time.Microsecond)
 		}
 	}
 }
 
-// unread reports whether bytes of ours wait in the server's socket, by the kernel's
-// table of them.
-func unread(c *peer) bool {
+// hasUnreadInput reports whether the server's socket for c has data in its receive queue, according to
+// /proc/net/tcp.
+func hasUnreadInput(c *peer) bool {
 	local, ok := c.c.LocalAddr().(*net.TCPAddr)
 	if !ok {
 		return false
@@ -93,7 +92,7 @@ func unread(c *peer) bool {
 	if err != nil {
 		return false
 	}
-	// sl local_address rem_address st tx_queue:rx_queue ...: the server's end of it
+	// Match the server's socket. Columns: sl local_address rem_address st tx_queue:rx_queue ...
 	ends := regexp.MustCompile(fmt.Sprintf(`:%04X [0-9A-F]{8}:%04X [0-9A-F]{2} [0-9A-F]{8}:([0-9A-F]{8})`, remote.Port, local.Port))
 	m := ends.FindSubmatch(table)
 	return m != nil && string(m[1]) != "00000000"
@@ -101,8 +100,8 @@ func unread(c *peer) bool {
 
 var placeholder = regexp.MustCompile(`\{(id|addr|laddr)([0-9]+)\}`)
 
-func (w *twins) fill(arg string, i int) string {
-	if v, ok := w.own[i][arg]; ok {
+func (w *serverPair) expand(arg string, i int) string {
+	if v, ok := w.placeholders[i][arg]; ok {
 		return v
 	}
 	return placeholder.ReplaceAllStringFunc(arg, func(m string) string {
@@ -118,18 +117,18 @@ func (w *twins) fill(arg string, i int) string {
 	})
 }
 
-// read reads one reply at both ends; the end of a connection reads as "EOF".
-func (w *twins) read(p *pair) (a, b reply) {
+// read reads one reply from each server. A closed connection yields "EOF".
+func (w *serverPair) read(p *connPair) (a, b reply) {
 	a, b = readOrEOF(p.peers[0]), readOrEOF(p.peers[1])
 	a.raw = redistest.AsRedis7(a.raw)
-	if w.hides != nil {
-		a.raw, b.raw = w.hides.Replace(a.raw), w.hides.Replace(b.raw)
+	if w.mask != nil {
+		a.raw, b.raw = w.mask.Replace(a.raw), w.mask.Replace(b.raw)
 	}
 	return a, b
 }
 
 func readOrEOF(p *peer) reply {
-	_ = p.c.SetReadDeadline(time.Now().Add(patience))
+	_ = p.c.SetReadDeadline(time.Now().Add(waitTimeout))
 	r, err := readReply(p.br)
 	if errors.Is(err, io.EOF) || err != nil && strings.Contains(err.Error(), "reset by peer") {
 		return reply{raw: "EOF"}
@@ -140,8 +139,8 @@ func readOrEOF(p *peer) reply {
 	return r
 }
 
-// drain reads what has come before the reply to a PING, as one.
-func (w *twins) drain(p *pair) (a, b reply) {
+// drain sends a PING and returns each server's concatenated output up to the PING's reply.
+func (w *serverPair) drain(p *connPair) (a, b reply) {
 	const mark = "so far"
 	w.send(p, []string{"PING", mark})
 	var all [2]reply
@@ -158,13 +157,13 @@ func (w *twins) drain(p *pair) (a, b reply) {
 }
 
 // do sends a command to both and returns both replies.
-func (w *twins) do(p *pair, args ...string) (a, b reply) {
+func (w *serverPair) do(p *connPair, args ...string) (a, b reply) {
 	w.send(p, args)
 	return w.read(p)
 }
 
-// closeOthers ends every connection but the first.
-func (w *twins) closeOthers() {
+// closeOthers closes every connection except "1".
+func (w *serverPair) closeOthers() {
 	for name, p := range w.conns {
 		if name != "1" {
 			w.close(name, p)
@@ -172,15 +171,15 @@ func (w *twins) closeOthers() {
 	}
 }
 
-func (w *twins) close(name string, p *pair) {
+func (w *serverPair) close(name string, p *connPair) {
 	for _, c := range p.peers {
 		c.c.Close()
 	}
 	delete(w.conns, name)
 }
 
-// knownDifferences are the names in the first column of the table in
-// docs/differences-from-7.0.md: what a comparison may show.
+// knownDifferences returns the names of the intentional differences listed in
+// docs/differences-from-7.0.md.
 func knownDifferences(t *testing.T) map[string]bool {
 	text, err := os.ReadFile("../docs/differences-from-7.0.md")
 	if err != nil {

@@ -13,24 +13,24 @@ import (
 	"testing"
 )
 
-// What the pages of the manual show works as it stands there. See also backup_test.go,
-// readme_test.go and recipes_test.go.
+// These tests run the examples in docs/ as written. See also backup_test.go, readme_test.go and
+// recipes_test.go.
 
-// codeOf returns the blocks of code in a language below a heading of a page. Blocks without
-// a language are commands. Above the first heading is "".
+// codeOf returns the fenced code blocks of the given language under a heading of a docs page. An empty
+// language selects shell commands. An empty heading selects the text before the first heading.
 func codeOf(t *testing.T, page, heading, language string) []string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../docs", page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	below, found := string(text), true
+	section, found := string(text), true
 	if heading != "" {
-		_, below, found = strings.Cut(below, "\n## "+heading+"\n")
+		_, section, found = strings.Cut(section, "\n## "+heading+"\n")
 	}
-	below, _, _ = strings.Cut(below, "\n## ")
+	section, _, _ = strings.Cut(section, "\n## ")
 	var blocks []string
-	for _, m := range codeBlocks.FindAllStringSubmatch(below, -1) {
+	for _, m := range codeBlocks.FindAllStringSubmatch(section, -1) {
 		if m[1] == language {
 			blocks = append(blocks, m[2])
 		}
@@ -43,8 +43,8 @@ func codeOf(t *testing.T, page, heading, language string) []string {
 
 var codeBlocks = regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)^```$")
 
-// Every block of commands of the manual is run by a test, which names its page and heading.
-// A block that cannot run names its language, or is marked as "text".
+// Every shell block in docs/ must be run by a test that names its page and heading. To exempt a block,
+// give it a language such as "text".
 func TestEveryBlockIsRun(t *testing.T) {
 	t.Parallel()
 	pages, err := filepath.Glob("../docs/*.md")
@@ -83,7 +83,8 @@ func TestEveryBlockIsRun(t *testing.T) {
 	}
 }
 
-// The programs of docs/clients.md find the master through a sentinel, log in, write and read.
+// The example programs in docs/clients.md discover the master through a sentinel, authenticate, write
+// and read.
 func TestClientsPage(t *testing.T) {
 	t.Parallel()
 	const password = "change-me"
@@ -96,32 +97,32 @@ func TestClientsPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	launch(t, vedette, port, dir, "sentinel", conf).waitReady()
-	here := strings.NewReplacer("10.0.0.1", "127.0.0.1", "10.0.0.2", "127.0.0.1", "10.0.0.3", "127.0.0.1", "26379", strconv.Itoa(port))
+	localize := strings.NewReplacer("10.0.0.1", "127.0.0.1", "10.0.0.2", "127.0.0.1", "10.0.0.3", "127.0.0.1", "26379", strconv.Itoa(port))
 
 	save := func(t *testing.T, file, program string) string {
 		t.Helper()
 		path := filepath.Join(t.TempDir(), file)
-		if err := os.WriteFile(path, []byte(here.Replace(program)), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(localize.Replace(program)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path
 	}
 	run := func(t *testing.T, program string, args ...string) string {
 		t.Helper()
-		out, err := output(t, exec.Command(program, args...), patience)
+		out, err := output(t, exec.Command(program, args...), waitTimeout)
 		if err != nil || !strings.Contains(out, "hello") {
 			t.Errorf("%v: %s", err, out)
 		}
 		return out
 	}
-	plain := here.Replace(codeOf(t, "clients.md", "Without a library for sentinels", "")[0])
+	plain := localize.Replace(codeOf(t, "clients.md", "Without a library for sentinels", "")[0])
 	if out, err := exec.Command("sh", "-c", plain).Output(); err != nil || string(out) != fmt.Sprintf("127.0.0.1\n%d\n", server.Port) {
 		t.Errorf("%v: %s", err, out)
 	}
 	for _, library := range []string{"go-redis", "rueidis"} {
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
-			// The compiler has no limit: with an empty cache it needs minutes of a busy machine.
+			// Build without a timeout: it can take minutes on a busy host with a cold cache.
 			source, client := save(t, "main.go", codeOf(t, "clients.md", "Go: "+library, "go")[0]), filepath.Join(t.TempDir(), "client")
 			if out, err := exec.Command("go", "build", "-o", client, source).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
@@ -151,20 +152,20 @@ func TestClientsPage(t *testing.T) {
 	})
 }
 
-// machine is one of those that the manual speaks of. Its files are in a folder, and its
-// addresses and ports are others.
-type machine struct {
+// fakeHost simulates a host in the documentation's examples. It maps absolute paths into a temporary
+// directory, and addresses and ports to loopback.
+type fakeHost struct {
 	t        *testing.T
 	root     string
-	here     *strings.Replacer
-	port     int    // of the data server
-	password string // of servers and sentinels
-	sentinel string // the address of one
+	localize *strings.Replacer
+	port     int    // data server port
+	password string // shared by servers and sentinels
+	sentinel string // sentinel address
 	units    map[string]*process
 }
 
-// newMachine returns the machine number n of the set whose first master listens on a port.
-func newMachine(t *testing.T, n, master int) *machine {
+// newFakeHost returns host number n of a replica set. master is the initial master's port.
+func newFakeHost(t *testing.T, n, master int) *fakeHost {
 	t.Helper()
 	root, port, sentinel := t.TempDir(), freePort(t), freePort(t)
 	if n == 1 {
@@ -184,36 +185,36 @@ func newMachine(t *testing.T, n, master int) *machine {
 			t.Fatal(err)
 		}
 	}
-	return &machine{t: t, root: root, port: port, sentinel: fmt.Sprint("127.0.0.1:", sentinel), units: map[string]*process{}, here: strings.NewReplacer(
+	return &fakeHost{t: t, root: root, port: port, sentinel: fmt.Sprint("127.0.0.1:", sentinel), units: map[string]*process{}, localize: strings.NewReplacer(
 		"IP=10.0.0.1 ", fmt.Sprintf("IP=127.0.1.%d ", n), "10.0.0.1 6379", fmt.Sprint("127.0.1.1 ", master),
 		"10.0.0.1", "127.0.1.1", "$MASTER 6379", fmt.Sprint("$MASTER ", master),
 		"26379", strconv.Itoa(sentinel), "6379", strconv.Itoa(port), "6380", strconv.Itoa(freePort(t)),
 		"/etc/", root+"/etc/", "/var/", root+"/var/", "/usr/local/", root+"/usr/local/", "sleep 1", "sleep 0.1")}
 }
 
-// run types a block of commands into a shell of the machine, and returns what it prints.
-func (m *machine) run(block string) string {
+// run executes a block of shell commands on the host and returns their output.
+func (m *fakeHost) run(block string) string {
 	m.t.Helper()
 	const shell = `set -e; trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
 systemctl() { echo "$@" >&3; read -r <&4; }
 `
-	asked, ask := m.pipe()
-	answer, answered := m.pipe()
+	requestR, requestW := m.pipe()
+	doneR, doneW := m.pipe()
 	out := &lockedBuffer{}
-	cmd := exec.Command("timeout", "180", "bash", "-c", shell+m.here.Replace(block))
+	cmd := exec.Command("timeout", "180", "bash", "-c", shell+m.localize.Replace(block))
 	cmd.Dir, cmd.Stdout, cmd.Stderr = m.root, out, out
 	cmd.Env = append(os.Environ(), "REDISCLI_AUTH="+m.password, "VEDETTE_SENTINELS="+m.sentinel,
 		"PATH="+strings.Join([]string{m.root + "/usr/local/bin", filepath.Dir(vedette), os.Getenv("PATH")}, ":"))
-	cmd.ExtraFiles = []*os.File{ask, answer}
+	cmd.ExtraFiles = []*os.File{requestW, doneR}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	if err := cmd.Start(); err != nil {
 		m.t.Fatal(err)
 	}
-	ask.Close()
-	answer.Close()
-	for lines := bufio.NewScanner(asked); lines.Scan(); {
+	requestW.Close()
+	doneR.Close()
+	for lines := bufio.NewScanner(requestR); lines.Scan(); {
 		m.systemctl(strings.Fields(lines.Text()))
-		fmt.Fprintln(answered)
+		fmt.Fprintln(doneW)
 	}
 	if err := cmd.Wait(); err != nil {
 		m.t.Fatalf("%v\n%s\n%s", err, block, out)
@@ -221,7 +222,7 @@ systemctl() { echo "$@" >&3; read -r <&4; }
 	return out.String()
 }
 
-func (m *machine) pipe() (r, w *os.File) {
+func (m *fakeHost) pipe() (r, w *os.File) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		m.t.Fatal(err)
@@ -230,8 +231,8 @@ func (m *machine) pipe() (r, w *os.File) {
 	return r, w
 }
 
-// systemctl does what systemd would: it runs the command of a unit's file.
-func (m *machine) systemctl(args []string) {
+// systemctl emulates systemd by running the ExecStart command of each unit file.
+func (m *fakeHost) systemctl(args []string) {
 	m.t.Helper()
 	if args[0] == "kill" { // -s SIGNAL UNIT
 		m.units[args[3]].signal(map[string]syscall.Signal{"STOP": syscall.SIGSTOP, "CONT": syscall.SIGCONT}[args[2]])
@@ -241,7 +242,7 @@ func (m *machine) systemctl(args []string) {
 		if strings.HasPrefix(unit, "-") {
 			continue
 		}
-		if p := m.units[unit]; p != nil && !p.ended() {
+		if p := m.units[unit]; p != nil && !p.exited() {
 			p.stop()
 		}
 		if args[0] == "disable" {
@@ -251,22 +252,22 @@ func (m *machine) systemctl(args []string) {
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		_, command, _ := strings.Cut(m.here.Replace(string(text)), "\nExecStart=")
+		_, command, _ := strings.Cut(m.localize.Replace(string(text)), "\nExecStart=")
 		command, _, _ = strings.Cut(command, "\n")
-		words := strings.Fields(command)
+		argv := strings.Fields(command)
 		port := m.port
 		if strings.Contains(unit, "sentinel") {
-			port, _ = strconv.Atoi(m.here.Replace("26379"))
+			port, _ = strconv.Atoi(m.localize.Replace("26379"))
 		} else {
-			words = append(words, "--repl-diskless-sync-delay", "0")
+			argv = append(argv, "--repl-diskless-sync-delay", "0")
 		}
-		m.units[unit] = launch(m.t, words[0], port, m.root, words[1:]...)
+		m.units[unit] = launch(m.t, argv[0], port, m.root, argv[1:]...)
 		m.units[unit].waitReady()
 	}
 }
 
-// Three machines are installed as docs/operations.md says, become a set, fail over, and are
-// upgraded while they run.
+// Three hosts set up by following docs/operations.md form a replica set, fail over, and complete a
+// rolling upgrade.
 func TestOperationsPages(t *testing.T) {
 	need(t, "redis-cli")
 	t.Parallel()
@@ -274,35 +275,35 @@ func TestOperationsPages(t *testing.T) {
 	if len(install) != 2 {
 		t.Fatalf("%d blocks, want the installation and the wait", len(install))
 	}
-	var set []*machine
+	var set []*fakeHost
 	for n := 1; n <= 3; n++ {
 		master := 0
 		if n > 1 {
 			master = set[0].port
 		}
-		set = append(set, newMachine(t, n, master))
+		set = append(set, newFakeHost(t, n, master))
 		set[n-1].password = "change-me"
 		set[n-1].run(install[0])
 	}
 	if out := set[0].run(install[1]); !strings.Contains(out, "usable Sentinels. Quorum") {
-		t.Errorf("the set is complete: %s", out)
+		t.Errorf("no quorum after installation: %s", out)
 	}
 	master, replicas := set[:1], set[1:]
 	for _, block := range codeOf(t, "troubleshooting.md", "", "") {
-		// Another sentinel may see the end of the election a moment later.
+		// Ignore exit codes, because this sentinel may not know the election result yet.
 		if out := set[1].run("set +e\n" + block); !strings.Contains(out, fmt.Sprint("127.0.1.1:", master[0].port)) {
-			t.Errorf("the commands of the night do not name the master: %s", out)
+			t.Errorf("the troubleshooting commands do not show the master: %s", out)
 		}
 	}
-	eventually(t, func() error { // between two leaders of the sentinels, it says to try again
+	eventually(t, func() error { // retry during a Raft election
 		if out := set[0].run(codeOf(t, "no-loss.md", "", "")[0]); strings.Count(out, "OK") != 2 {
-			return fmt.Errorf("no-loss operation begins and ends: %s", out)
+			return fmt.Errorf("enabling and disabling no-loss mode: %s", out)
 		}
 		return nil
 	})
 	for _, step := range []struct {
 		blocks []string
-		on     []*machine
+		on     []*fakeHost
 	}{
 		{codeOf(t, "upgrade.md", "The binary", ""), set},
 		{codeOf(t, "upgrade.md", "Sentinels", ""), set},
@@ -318,12 +319,12 @@ func TestOperationsPages(t *testing.T) {
 	}
 }
 
-// The drills of docs/drills.md pass, and leave reports.
+// The drills in docs/drills.md pass and produce reports.
 func TestDrillsPage(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette)
 	s.addSentinels(vedette, 3)
-	m := newMachine(t, 1, 0)
+	m := newFakeHost(t, 1, 0)
 	m.sentinel = s.sentinels[0].Addr()
 	for _, blocks := range [][]string{
 		codeOf(t, "drills.md", "The first one", ""),
@@ -331,29 +332,29 @@ func TestDrillsPage(t *testing.T) {
 		codeOf(t, "drills.md", "Regularly", ""),
 	} {
 		for _, block := range blocks {
-			m.run(strings.ReplaceAll(block, "--yes", "--yes --max-outage "+patience.String()))
+			m.run(strings.ReplaceAll(block, "--yes", "--yes --max-outage "+waitTimeout.String()))
 		}
 	}
 }
 
-// A sentinel of Redis is replaced by ours, its master by ours, and ours by Redis's again, with
-// the commands of docs/migrate.md and a file in Debian's form.
+// The commands in docs/migrate.md migrate a sentinel with a Debian-style configuration, and then its
+// master, from Redis to Vedette. Finally, they roll the sentinel back to Redis.
 func TestMigrationPage(t *testing.T) {
 	redis := need(t, "redis-server")
 	blocks := codeOf(t, "migrate.md", "Sentinels", "")
 	if len(blocks) != 3 {
-		t.Fatalf("%d blocks, want there, a check, and back", len(blocks))
+		t.Fatalf("%d blocks, want 3: migration, check and rollback", len(blocks))
 	}
 	t.Parallel()
 	master := startRedis(t, "--bind", "127.0.0.1", "127.0.1.1")
-	m := newMachine(t, 2, master.Port)
+	m := newFakeHost(t, 2, master.Port)
 	for _, dir := range []string{"/etc/redis", "/var/log/redis", "/var/lib/redis"} {
 		if err := os.MkdirAll(m.root+dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for file, text := range map[string]string{
-		"/etc/redis/sentinel.conf": m.here.Replace("port 26379\nbind 127.0.0.1\ndaemonize yes\npidfile /var/lib/redis/sentinel.pid\n" +
+		"/etc/redis/sentinel.conf": m.localize.Replace("port 26379\nbind 127.0.0.1\ndaemonize yes\npidfile /var/lib/redis/sentinel.pid\n" +
 			"logfile /var/log/redis/sentinel.log\ndir /var/lib/redis\nsentinel monitor mymaster 10.0.0.1 6379 1\n"),
 		"/etc/systemd/system/redis-sentinel.service":   "\nExecStart=" + redis + " /etc/redis/sentinel.conf --sentinel --daemonize no\n",
 		"/etc/systemd/system/vedette-sentinel.service": "\nExecStart=" + vedette + " sentinel /var/lib/vedette-sentinel/sentinel.conf\n",
@@ -365,15 +366,15 @@ func TestMigrationPage(t *testing.T) {
 	m.systemctl([]string{"start", "redis-sentinel"})
 	m.run(blocks[0])
 	if out, want := m.run(blocks[1]), "127.0.1.1\n"+strconv.Itoa(master.Port); !strings.Contains(out, want) {
-		t.Errorf("our sentinel names %s, want %s", out, want)
+		t.Errorf("the Vedette sentinel reports %s, want %s", out, want)
 	}
 	m.run(codeOf(t, "migrate.md", "Data servers", "")[0] + "redis-cli -p 6380 role | grep -x master\n" +
-		"redis-cli -p 6380 shutdown\n") // SIGTERM would hand the role back
+		"redis-cli -p 6380 shutdown\n") // SIGTERM would trigger a failover to the old master
 	if log := m.units["vedette-sentinel"].out.String(); strings.Contains(log, `"level":"error"`) {
-		t.Errorf("a sentinel that is alone as it should be complains: %s", log)
+		t.Errorf("a single sentinel with quorum 1 logged an error: %s", log)
 	}
 	m.run(blocks[2])
-	if out, want := m.run(blocks[1]), m.here.Replace("6380"); !strings.Contains(out, want) {
-		t.Errorf("Redis's sentinel names %s, want %s", out, want)
+	if out, want := m.run(blocks[1]), m.localize.Replace("6380"); !strings.Contains(out, want) {
+		t.Errorf("Redis Sentinel reports %s, want %s", out, want)
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
-// movingMasters starts three masters without replicas, which lose nothing when they are killed. With
-// appendfsync everysec they may: while the disk is busy, answered writes are not in the file yet.
-func movingMasters(t *testing.T) *loopback.Cluster {
+// startDurableMasters starts three masters without replicas that lose no writes when killed. It avoids
+// appendfsync everysec, which delays writing acknowledged commands to the AOF while the disk is busy.
+func startDurableMasters(t *testing.T) *loopback.Cluster {
 	t.Helper()
 	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 3, Timeout: 3 * time.Second,
 		Nodes: []string{vedette, vedette, vedette}, More: []string{"--appendonly", "yes", "--appendfsync", "no", "--enable-debug-command", "yes"}})
@@ -31,20 +31,20 @@ func movingMasters(t *testing.T) *loopback.Cluster {
 	return c
 }
 
-// sendSlots asks a master to move the first slots of the cluster at once.
-func sendSlots(c *loopback.Cluster, from, to, slots int) error {
+// migrateSlots starts an atomic migration of slots [0, slots) between two nodes.
+func migrateSlots(c *loopback.Cluster, from, to, slots int) error {
 	id, err := c.ID(context.Background(), to)
 	if err == nil {
-		_, err = askAt(c.Nodes[from].Addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", strconv.Itoa(slots-1), "NODE", id)
+		_, err = queryAddr(c.Nodes[from].Addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", strconv.Itoa(slots-1), "NODE", id)
 	}
 	return err
 }
 
-// lastMove is an error unless the newest move of a node has succeeded.
-func lastMove(addr string) error {
-	all, err := askAt(addr, "CLUSTER", "GETSLOTMIGRATIONS")
+// checkLastMigration returns an error unless the node's most recent slot migration succeeded.
+func checkLastMigration(addr string) error {
+	all, err := queryAddr(addr, "CLUSTER", "GETSLOTMIGRATIONS")
 	if err != nil || len(all.elems) == 0 {
-		return errors.Join(err, fmt.Errorf("%s knows %d moves", addr, len(all.elems)))
+		return errors.Join(err, fmt.Errorf("%s lists %d migrations", addr, len(all.elems)))
 	}
 	if m := pairs(all.elems[0]); m["state"] != "success" {
 		return fmt.Errorf("%s: %s", m["state"], m["message"])
@@ -52,7 +52,7 @@ func lastMove(addr string) error {
 	return nil
 }
 
-// tagsIn are hash tags of slots from a first one on, below another.
+// tagsIn returns n hash tags whose slots are in [first, end).
 func tagsIn(first, end, n int) (tags []string) {
 	for i := 0; len(tags) < n; i++ {
 		if s := slot.Of([]byte(strconv.Itoa(i))); first <= s && s < end {
@@ -62,10 +62,10 @@ func tagsIn(first, end, n int) (tags []string) {
 	return tags
 }
 
-// keysOf are all keys that a node shows.
+// keysOf returns the node's reply to KEYS *.
 func keysOf(t *testing.T, addr string) (keys []string) {
 	t.Helper()
-	r, err := askAt(addr, "KEYS", "*")
+	r, err := queryAddr(addr, "KEYS", "*")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,14 +75,15 @@ func keysOf(t *testing.T, addr string) (keys []string) {
 	return keys
 }
 
-// Values of all kinds arrive as they were, and nothing else does.
-func TestMoveAtOnce(t *testing.T) {
+// An atomic slot migration transfers values of every type unchanged, and leaves keys in other slots
+// alone.
+func TestAtomicSlotMigration(t *testing.T) {
 	t.Parallel()
-	c := movingMasters(t)
+	c := startDurableMasters(t)
 	source, target := c.Nodes[0].Addr(), c.Nodes[1].Addr()
-	do := func(words ...string) {
+	do := func(args ...string) {
 		t.Helper()
-		if _, err := askAt(source, words...); err != nil {
+		if _, err := queryAddr(source, args...); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,13 +93,13 @@ func TestMoveAtOnce(t *testing.T) {
 		do("SET", key("string"), strings.Repeat("x", 1000))
 		do("SET", key("expires"), "v", "PXAT", "4102444800000")
 		for i := range 10 {
-			words := make([]string, 200)
-			for k := range words {
-				words[k] = fmt.Sprint(i, " ", k)
+			args := make([]string, 200)
+			for k := range args {
+				args[k] = fmt.Sprint(i, " ", k)
 			}
-			do(append([]string{"RPUSH", key("list")}, words...)...)
-			do(append([]string{"SADD", key("set")}, words...)...)
-			do(append([]string{"HSET", key("hash")}, words...)...)
+			do(append([]string{"RPUSH", key("list")}, args...)...)
+			do(append([]string{"SADD", key("set")}, args...)...)
+			do(append([]string{"HSET", key("hash")}, args...)...)
 		}
 		do("ZADD", key("zset"), "1", "a", "2.5", "b", "-inf", "c")
 		do("XADD", key("stream"), "5-1", "field", "value")
@@ -106,7 +107,7 @@ func TestMoveAtOnce(t *testing.T) {
 		do("JSON.SET", key("json"), "$", `{"a":[1,2,{"b":null}]}`)
 	}
 	digest := func(addr string) string {
-		r, err := askAt(addr, "DEBUG", "DIGEST")
+		r, err := queryAddr(addr, "DEBUG", "DIGEST")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,23 +115,23 @@ func TestMoveAtOnce(t *testing.T) {
 	}
 	want, keys := digest(source), len(keysOf(t, source))
 	do("SET", tagsIn(slots, 2*slots, 1)[0], "stays")
-	eventually(t, func() error { // a node that is held up may need another try
-		_ = sendSlots(c, 0, 1, slots) // refused while a move goes on, and after the last one
-		return lastMove(source)
+	eventually(t, func() error { // retry in case a node stalls
+		_ = migrateSlots(c, 0, 1, slots) // fails if a migration is running or has succeeded
+		return checkLastMigration(source)
 	})
 	if got := digest(target); got != want {
-		t.Errorf("the target has other data: %d keys of %d", len(keysOf(t, target)), keys)
+		t.Errorf("digest mismatch on the target, which has %d of %d keys", len(keysOf(t, target)), keys)
 	}
 	if left := len(keysOf(t, source)); left != 1 {
 		t.Errorf("the source shows %d keys, want 1", left)
 	}
 }
 
-// What changes in values of own types comes with a move, whatever clients may do with modules. Other
-// commands about modules, and keys of other slots, do not.
-func TestMoveBringsOwnValues(t *testing.T) {
+// The migration connection may send MODULE APPLY to update custom-type values, even when clients may
+// not use MODULE. Other MODULE subcommands, and keys in other slots, are rejected.
+func TestMigrationAppliesCustomTypeChanges(t *testing.T) {
 	t.Parallel()
-	c := movingMasters(t)
+	c := startDurableMasters(t)
 	from, err := c.ID(t.Context(), 0)
 	if err != nil {
 		t.Fatal(err)
@@ -148,11 +149,11 @@ func TestMoveBringsOwnValues(t *testing.T) {
 		{"MODULE APPLY " + keys[1] + " counters1 1 1 f d 0", "A key of slot 1 comes"},
 		{"MODULE UNLOAD x", "MODULE command not allowed"},
 	} {
-		var words []any
+		var args []any
 		for _, w := range strings.Fields(step.line) {
-			words = append(words, w)
+			args = append(args, w)
 		}
-		v, err := source.Do(t.Context(), words...)
+		v, err := source.Do(t.Context(), args...)
 		if err == nil {
 			err = v.Err()
 		}
@@ -162,23 +163,23 @@ func TestMoveBringsOwnValues(t *testing.T) {
 	}
 }
 
-// moveWriter writes new keys of slots that move, and remembers which writes were answered.
-type moveWriter struct {
-	most  int        // keys of each writer, which begins again then; 0: no limit
-	mu    sync.Mutex // guards acked
-	acked []string
+// migrationWriter writes keys to the migrating slots and records the acknowledged ones.
+type migrationWriter struct {
+	maxKeys int        // keys per writer before it wraps around; 0 means no limit
+	mu      sync.Mutex // guards acked
+	acked   []string
 }
 
-func (w *moveWriter) run(ctx context.Context, name string, tags, nodes []string) {
+func (w *migrationWriter) run(ctx context.Context, name string, tags, nodes []string) {
 	c := shards.NewClient(nodes, link.Options{})
 	defer c.Close()
 	for i := 0; ctx.Err() == nil; i++ {
 		n := i
-		if w.most > 0 {
-			n %= w.most
+		if w.maxKeys > 0 {
+			n %= w.maxKeys
 		}
 		key := fmt.Sprintf("{%s}%s:%d", tags[n%len(tags)], name, n)
-		try, cancel := context.WithTimeout(ctx, patience)
+		try, cancel := context.WithTimeout(ctx, waitTimeout)
 		if _, _, err := c.Do(try, key, "SET", key, "v"); err == nil {
 			w.mu.Lock()
 			w.acked = append(w.acked, key)
@@ -188,20 +189,20 @@ func (w *moveWriter) run(ctx context.Context, name string, tags, nodes []string)
 	}
 }
 
-func (w *moveWriter) count() int {
+func (w *migrationWriter) count() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.acked)
 }
 
-// ownerOf waits until all nodes name the same master for a slot, one of the first two.
+// ownerOf waits until all nodes agree on the owner of tag's slot, and returns its index (0 or 1).
 func ownerOf(t *testing.T, c *loopback.Cluster, tag string) (owner int) {
 	t.Helper()
 	number := slot.Of([]byte(tag))
 	eventually(t, func() error {
 		var ids []string
 		for _, p := range c.Nodes {
-			r, err := askAt(p.Addr(), "CLUSTER", "NODES")
+			r, err := queryAddr(p.Addr(), "CLUSTER", "NODES")
 			if err != nil {
 				return err
 			}
@@ -221,7 +222,7 @@ func ownerOf(t *testing.T, c *loopback.Cluster, tag string) (owner int) {
 				return err
 			}
 		}
-		return fmt.Errorf("slot %d is with %s", number, ids[0])
+		return fmt.Errorf("slot %d has unexpected owner %s", number, ids[0])
 	})
 	return owner
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The commands of docs/cluster.md do what they promise, in a network of their own.
+// The commands in docs/cluster.md work as documented. They run in a separate network namespace.
 func TestClusterPage(t *testing.T) {
 	t.Parallel()
 	need(t, "redis-cli")
@@ -16,7 +16,7 @@ func TestClusterPage(t *testing.T) {
 	need(t, "unshare")
 	need(t, "ip")
 	if os.Geteuid() != 0 {
-		t.Skip("the ports of the page are this machine's: only root can make a network of its own")
+		t.Skip("needs root: the documented fixed ports require a network namespace")
 	}
 	alone := codeOf(t, "cluster.md", "One server that is a whole cluster", "")[0]
 	three := codeOf(t, "cluster.md", "Three masters with replicas", "")[0]
@@ -40,7 +40,7 @@ func TestClusterPage(t *testing.T) {
 			all := exec.Command("unshare", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec",
 				"ip link set lo up\n"+strings.ReplaceAll(script, "/tmp/", dir+"/"))
 			all.Dir = dir
-			out, err := output(t, all, pagePatience)
+			out, err := output(t, all, docScriptTimeout)
 			if err != nil || !strings.HasSuffix(out, "hello\n") || name == "grow" && !strings.HasSuffix(out, "\n4\nhello\n") {
 				t.Errorf("%v\n%s", err, out)
 			}
@@ -48,5 +48,5 @@ func TestClusterPage(t *testing.T) {
 	}
 }
 
-// pagePatience is for a machine that is busy: the commands wait for each other as long as it takes.
-const pagePatience = 5 * time.Minute
+// docScriptTimeout allows for a busy host. The documented commands have no timeouts of their own.
+const docScriptTimeout = 5 * time.Minute

@@ -9,25 +9,25 @@ import (
 	"testing"
 )
 
-// The generator of TestRandomCommands knows what redis-server has. Here every command of ours, those
-// of modules included, gets words that mean something to one of them: nothing ends the server, and a
-// replica and a file have the same data afterwards.
-func TestRandomWords(t *testing.T) {
+// TestRandomArguments fuzzes Vedette's commands with plausible arguments, including module commands
+// that TestRandomCommands cannot compare with redis-server. The server must not crash, and both a
+// replica and an RDB reload must end up with the same data.
+func TestRandomArguments(t *testing.T) {
 	t.Parallel()
-	seed := drawSeed(t)
+	seed := testSeed(t)
 	master := startVedette(t)
 	replica := startVedette(t, "--replicaof", "127.0.0.1 "+strconv.Itoa(master.Port))
-	eventually(t, func() error { return isReplica(replica) })
+	eventually(t, func() error { return checkIsReplica(replica) })
 	p := dial(t, master)
-	w := words{&generator{r: rand.New(rand.NewPCG(seed, 5))}, commandsOfWords(p)}
+	w := argFuzzer{&generator{r: rand.New(rand.NewPCG(seed, 5))}, fuzzableCommands(p)}
 	for range *randomCommands {
 		p.do(w.command()...)
 	}
 	if faults := p.info("stats", "contained_faults"); faults != "0" {
-		t.Errorf("%s calls ended by a fault", faults)
+		t.Errorf("contained_faults = %s, want 0", faults)
 	}
-	digest := func(p *process) string { // again each time: keys expire meanwhile
-		r, err := ask(p, "DEBUG", "DIGEST")
+	digest := func(p *process) string { // not cached, because keys keep expiring
+		r, err := query(p, "DEBUG", "DIGEST")
 		return fmt.Sprint(r.text, err)
 	}
 	eventually(t, func() error {
@@ -45,47 +45,47 @@ func TestRandomWords(t *testing.T) {
 	})
 }
 
-// wordCommand is a row of COMMAND.
-type wordCommand struct {
+// commandSpec is an entry in the COMMAND reply.
+type commandSpec struct {
 	name, family string
 	arity, key   int
 }
 
-// commandsOfWords are all that leave the connection and the server as they are.
-func commandsOfWords(p *peer) (all []wordCommand) {
-	left := strings.Fields("acl auth bgrewriteaof bgsave client cluster config debug discard eval exec failover flushall flushdb function " +
+// fuzzableCommands returns the commands that do not block or change connection or server state.
+func fuzzableCommands(p *peer) (all []commandSpec) {
+	excluded := strings.Fields("acl auth bgrewriteaof bgsave client cluster config debug discard eval exec failover flushall flushdb function " +
 		"hello latency migrate module monitor multi psync quit replconf replicaof reset save script select shutdown slaveof swapdb sync wait waitaof")
-	for _, row := range p.do("COMMAND").elems {
-		flags := row.elems[2].strings()
-		if name := row.elems[0].text; !slices.Contains(left, name) && !slices.Contains(flags, "blocking") && !slices.Contains(flags, "pubsub") {
-			family, _, ofModule := strings.Cut(name, ".")
-			if !ofModule {
+	for _, entry := range p.do("COMMAND").elems {
+		flags := entry.elems[2].strings()
+		if name := entry.elems[0].text; !slices.Contains(excluded, name) && !slices.Contains(flags, "blocking") && !slices.Contains(flags, "pubsub") {
+			family, _, isModule := strings.Cut(name, ".")
+			if !isModule {
 				family = "core"
 			}
-			arity, _ := strconv.Atoi(row.elems[1].text)
-			key, _ := strconv.Atoi(row.elems[3].text)
-			all = append(all, wordCommand{name, family, arity, key})
+			arity, _ := strconv.Atoi(entry.elems[1].text)
+			key, _ := strconv.Atoi(entry.elems[3].text)
+			all = append(all, commandSpec{name, family, arity, key})
 		}
 	}
 	return all
 }
 
-// words draws commands that some of their readers understand.
-type words struct {
+// argFuzzer generates commands with random arguments that are sometimes valid.
+type argFuzzer struct {
 	*generator
-	all []wordCommand
+	all []commandSpec
 }
 
-// begun are commands that make something for others to work on.
-var begun = [][]string{
+// seedCommands create keys and indexes for the fuzzed commands to operate on.
+var seedCommands = [][]string{
 	{"FT.CREATE", "i", "PREFIX", "1", "ft", "SCHEMA", "t", "TEXT", "n", "NUMERIC", "g", "TAG"}, {"HSET", "ft0", "t", "hello world", "n", "5", "g", "a"},
 	{"JSON.SET", "json0", "$", `{"a":[1,2,{"b":"c"}],"n":5}`}, {"VADD", "core0", "VALUES", "2", "1", "2", "e"}, {"TOPK.RESERVE", "topk0", "5"},
 	{"CMS.INITBYDIM", "cms0", "10", "3"}, {"TDIGEST.CREATE", "tdigest0"}, {"TS.ADD", "ts0", "*", "1", "LABELS", "l", "v"}, {"TS.CREATE", "ts1"},
 	{"TS.CREATERULE", "ts0", "ts1", "AGGREGATION", "avg", "10"},
 }
 
-// meaningful are words by family.
-var meaningful = map[string][]string{
+// keywords lists plausible arguments for each command family.
+var keywords = map[string][]string{
 	"core": strings.Fields("EX NX XX COUNT WITHSCORES LIMIT MATCH GET BY ASC STORE + - * $ FIELDS VALUES ELE e FILTER .a>1 SETATTR REDUCE NOQUANT EF M"),
 	"json": strings.Fields(`$ $..a . $.a $..* {"a":1} [1,2,{"a":"b"}] "x" null 1.5 $[0] $[?(@.a>0)] true INDENT FORMAT $.a.b`),
 	"ts":   strings.Fields("- + * AGGREGATION avg twa LABELS l v FILTER l=v EMPTY COUNT GROUPBY REDUCE max RETENTION WITHLABELS ALIGN LATEST DUPLICATE_POLICY LAST"),
@@ -94,9 +94,9 @@ var meaningful = map[string][]string{
 	"topk": {"0.9", "WITHCOUNT"}, "tdigest": {"COMPRESSION", "OVERRIDE", "0.5"},
 }
 
-func (w words) command() []string {
+func (w argFuzzer) command() []string {
 	if w.oneIn(8) {
-		return begun[w.r.IntN(len(begun))]
+		return seedCommands[w.r.IntN(len(seedCommands))]
 	}
 	c := w.all[w.r.IntN(len(w.all))]
 	n := max(c.arity, -c.arity)
@@ -109,7 +109,7 @@ func (w words) command() []string {
 		case i == c.key || w.oneIn(8):
 			args = append(args, c.family+strconv.Itoa(w.r.IntN(4)))
 		case w.oneIn(2):
-			args = append(args, w.pick(meaningful[c.family]...))
+			args = append(args, w.pick(keywords[c.family]...))
 		case w.oneIn(2):
 			args = append(args, strconv.Itoa(w.r.IntN(12)))
 		default:

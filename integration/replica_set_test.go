@@ -17,48 +17,48 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
-// setName is the name under which sentinels know the master.
+// setName is the master name in the sentinels' configuration.
 const setName = "mymaster"
 
-// downAfter is how long the master is silent before a sentinel calls it down. Shorter
-// would mean that a busy machine looks like a dead master.
+// downAfter is the sentinels' down-after-milliseconds. A shorter value would cause false failure
+// detection on a busy host.
 const downAfter = 3 * time.Second
 
-// patience bounds what happens within a second or two on an idle machine. A busy one has needed
-// most of a minute.
-const patience = 90 * time.Second
+// waitTimeout bounds operations that take a second or two on an idle host. On a busy host they can take
+// nearly a minute.
+const waitTimeout = 90 * time.Second
 
-// set is a master with its replicas, and the sentinels over them.
-type set struct {
+// replicaSet is a master, its replicas, and the sentinels that monitor them.
+type replicaSet struct {
 	t          *testing.T
 	quorum     int
-	directives string     // more lines for sentinel.conf
-	program    string     // runs the tools, if not vedette
-	env        []string   // more variables for them
-	first      int        // port of the first master, which all sentinel.conf name
+	directives string     // extra sentinel.conf lines
+	program    string     // binary for CLI commands; defaults to vedette
+	env        []string   // extra environment for CLI commands
+	firstPort  int        // port of the initial master, used in every sentinel.conf
 	data       []*process // data[0] starts as the master
 	sentinels  []*process
 }
 
-// newSet starts one data server of each program, the first as master of the others.
-func newSet(t *testing.T, programs ...string) *set {
+// newSet starts one data server per binary. The first is the master and the rest are its replicas.
+func newSet(t *testing.T, programs ...string) *replicaSet {
 	t.Helper()
 	return newSetWith(t, "", programs...)
 }
 
-// newSetWith is newSet with lines of redis.conf.
-func newSetWith(t *testing.T, lines string, programs ...string) *set {
+// newSetWith is like newSet but adds lines to each redis.conf.
+func newSetWith(t *testing.T, lines string, programs ...string) *replicaSet {
 	t.Helper()
-	s := &set{t: t, quorum: 2}
+	s := &replicaSet{t: t, quorum: 2}
 	for i, bin := range programs {
 		dir, port := t.TempDir(), freePort(t)
 		file := filepath.Join(dir, "redis.conf")
 		if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s.data = append(s.data, launch(t, bin, port, dir, append([]string{file}, loopback.DataArgs(port, dir, s.first)...)...))
+		s.data = append(s.data, launch(t, bin, port, dir, append([]string{file}, loopback.DataArgs(port, dir, s.firstPort)...)...))
 		if i == 0 {
-			s.first = port
+			s.firstPort = port
 		}
 	}
 	for _, p := range s.data {
@@ -67,7 +67,7 @@ func newSetWith(t *testing.T, lines string, programs ...string) *set {
 	return s
 }
 
-// launch starts a program that listens on a port; it is ended with the test.
+// launch starts a binary that listens on port, and kills it when the test ends.
 func launch(t *testing.T, bin string, port int, dir string, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, name: fmt.Sprintf("%s %d", filepath.Base(bin), port),
@@ -76,24 +76,24 @@ func launch(t *testing.T, bin string, port int, dir string, args ...string) *pro
 	return p
 }
 
-// launch starts the process, which is ended with the test.
+// launch starts the process and kills it when the test ends.
 func (p *process) launch() {
 	p.t.Helper()
 	p.start()
 	p.t.Cleanup(func() {
 		p.Kill()
 		if p.t.Failed() {
-			p.t.Logf("%s said:\n%s", p.name, p.out)
+			p.t.Logf("output of %s:\n%s", p.name, p.out)
 		}
 	})
 }
 
 // addSentinel starts one more sentinel with a plain sentinel.conf, as vedette FILE
 // --sentinel or redis-server FILE --sentinel.
-func (s *set) addSentinel(bin string) *process {
+func (s *replicaSet) addSentinel(bin string) *process {
 	s.t.Helper()
 	dir, port := s.t.TempDir(), freePort(s.t)
-	watch := loopback.Watch{Name: setName, Port: s.first, Quorum: s.quorum, DownAfter: downAfter, More: s.directives}
+	watch := loopback.Watch{Name: setName, Port: s.firstPort, Quorum: s.quorum, DownAfter: downAfter, More: s.directives}
 	args, err := watch.Args(port, dir)
 	if err != nil {
 		s.t.Fatal(err)
@@ -103,9 +103,9 @@ func (s *set) addSentinel(bin string) *process {
 	return p
 }
 
-// addSentinels starts n sentinels and waits until they know each other and the set,
-// and ours until they are formed.
-func (s *set) addSentinels(bin string, n int) {
+// addSentinels starts n sentinels and waits until they have discovered each other and the replicas.
+// Vedette sentinels must also have bootstrapped their Raft cluster.
+func (s *replicaSet) addSentinels(bin string, n int) {
 	s.t.Helper()
 	for range n {
 		s.addSentinel(bin)
@@ -113,23 +113,23 @@ func (s *set) addSentinels(bin string, n int) {
 	s.awaitSettled()
 }
 
-// awaitSettled waits until all sentinels say that all is well, and agree.
-func (s *set) awaitSettled() {
+// awaitSettled waits until all sentinels report every instance healthy and agree on the master.
+func (s *replicaSet) awaitSettled() {
 	s.t.Helper()
 	eventually(s.t, func() error {
 		for _, p := range s.sentinels {
-			if err := s.settled(p); err != nil {
+			if err := s.checkSettled(p); err != nil {
 				return fmt.Errorf("%s: %w", p.name, err)
 			}
 		}
-		_, err := s.agreed()
+		_, err := s.agreedMaster()
 		return err
 	})
 }
 
-// settled is nil if a sentinel sees everybody, and everybody well.
-func (s *set) settled(p *process) error {
-	m, err := askMap(p, "SENTINEL", "MASTER", setName)
+// checkSettled returns nil if sentinel p has discovered all instances and reports them healthy.
+func (s *replicaSet) checkSettled(p *process) error {
+	m, err := queryMap(p, "SENTINEL", "MASTER", setName)
 	if err != nil {
 		return err
 	}
@@ -141,21 +141,21 @@ func (s *set) settled(p *process) error {
 		}
 	}
 	if slices.Contains(append(p.Args, p.Program), vedette) {
-		if err := formed(p, len(s.sentinels)); err != nil {
+		if err := checkBootstrapped(p, len(s.sentinels)); err != nil {
 			return err
 		}
 	}
 	for _, of := range []string{"REPLICAS", "SENTINELS"} {
-		if err := allWell(p, of); err != nil {
+		if err := checkInstancesHealthy(p, of); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// formed is nil if a sentinel of ours belongs to a cluster of that many voters.
-func formed(p *process, voters int) error {
-	r, err := ask(p, "INFO", "raft")
+// checkBootstrapped returns nil if p belongs to a Raft cluster with the given number of voters.
+func checkBootstrapped(p *process, voters int) error {
+	r, err := query(p, "INFO", "raft")
 	if err != nil {
 		return err
 	}
@@ -165,10 +165,10 @@ func formed(p *process, voters int) error {
 	return nil
 }
 
-// allWell is nil if the flags of the instances a sentinel lists name nothing but the
-// role, and replicas have their master.
-func allWell(p *process, list string) error {
-	r, err := ask(p, "SENTINEL", list, setName)
+// checkInstancesHealthy returns nil if the instances in SENTINEL REPLICAS or SENTINEL SENTINELS have no
+// flag besides their role, and every replica's master link is up.
+func checkInstancesHealthy(p *process, list string) error {
+	r, err := query(p, "SENTINEL", list, setName)
 	if err != nil {
 		return err
 	}
@@ -184,28 +184,28 @@ func allWell(p *process, list string) error {
 	return nil
 }
 
-// agreed is the data server that all living sentinels name.
-func (s *set) agreed() (*process, error) {
+// agreedMaster returns the master that all running sentinels report, or an error if they disagree.
+func (s *replicaSet) agreedMaster() (*process, error) {
 	var master *process
 	for _, p := range s.sentinels {
-		if p.ended() {
+		if p.exited() {
 			continue
 		}
-		r, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
+		r, err := query(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
 		if err != nil {
 			return nil, err
 		}
 		named := s.nodeAt(r.strings())
 		if named == nil || master != nil && named != master {
-			return nil, fmt.Errorf("%s names %q", p.name, r.strings())
+			return nil, fmt.Errorf("%s reports master %q", p.name, r.strings())
 		}
 		master = named
 	}
 	return master, nil
 }
 
-// nodeAt is the data server with an address of host and port, or nil.
-func (s *set) nodeAt(addr []string) *process {
+// nodeAt returns the data server at addr, a host and port pair, or nil.
+func (s *replicaSet) nodeAt(addr []string) *process {
 	for _, p := range s.data {
 		if len(addr) == 2 && addr[0] == "127.0.0.1" && addr[1] == strconv.Itoa(p.Port) {
 			return p
@@ -214,30 +214,30 @@ func (s *set) nodeAt(addr []string) *process {
 	return nil
 }
 
-// awaitMaster waits until all living sentinels name another master than old, which
-// the living others follow, and returns it.
-func (s *set) awaitMaster(old *process) (master *process) {
+// awaitMaster waits until all running sentinels report a master other than old and the running replicas
+// are connected to it. It returns the new master.
+func (s *replicaSet) awaitMaster(old *process) (master *process) {
 	s.t.Helper()
 	eventually(s.t, func() (err error) {
-		if master, err = s.agreed(); err != nil {
+		if master, err = s.agreedMaster(); err != nil {
 			return err
 		}
 		if master == old {
 			return fmt.Errorf("the master is still %s", old.name)
 		}
-		return s.followed(master)
+		return s.checkTopology(master)
 	})
 	return master
 }
 
-// followed is nil if master is one and all other living data servers are its
-// replicas, with a link that is up.
-func (s *set) followed(master *process) error {
+// checkTopology returns nil if master has the master role and all other running data servers are its
+// connected replicas.
+func (s *replicaSet) checkTopology(master *process) error {
 	for _, p := range s.data {
-		if p.ended() {
+		if p.exited() {
 			continue
 		}
-		r, err := ask(p, "ROLE")
+		r, err := query(p, "ROLE")
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
@@ -252,8 +252,8 @@ func (s *set) followed(master *process) error {
 	return nil
 }
 
-// store writes keys to the master that all replicas confirm to have.
-func (s *set) store(master *process, prefix string) {
+// writeKeys writes 100 keys to master and waits until all replicas acknowledge them.
+func (s *replicaSet) writeKeys(master *process, prefix string) {
 	s.t.Helper()
 	c := dial(s.t, master)
 	for i := range 100 {
@@ -264,8 +264,8 @@ func (s *set) store(master *process, prefix string) {
 	}
 }
 
-// holds checks what store wrote.
-func (s *set) holds(p *process, prefix string) {
+// checkKeys checks that p has the keys written by writeKeys.
+func (s *replicaSet) checkKeys(p *process, prefix string) {
 	s.t.Helper()
 	c := dial(s.t, p)
 	for i := range 100 {
@@ -275,15 +275,14 @@ func (s *set) holds(p *process, prefix string) {
 	}
 }
 
-// restart starts a process that has ended once more.
+// restart starts an exited process again and waits until it is ready.
 func (p *process) restart() {
 	p.t.Helper()
 	p.start()
 	p.waitReady()
 }
 
-// ended reports that the process does not run.
-func (p *process) ended() bool {
+func (p *process) exited() bool {
 	select {
 	case <-p.Done():
 		return true
@@ -292,11 +291,11 @@ func (p *process) ended() bool {
 	}
 }
 
-// ask sends one command over a connection of its own. An error reply is an error.
-func ask(p *process, args ...string) (reply, error) { return askAt(p.Addr(), args...) }
+// query sends one command on a new connection. It returns an error reply as an error.
+func query(p *process, args ...string) (reply, error) { return queryAddr(p.Addr(), args...) }
 
-// askAt is ask by address.
-func askAt(addr string, args ...string) (reply, error) {
+// queryAddr is like query but takes an address.
+func queryAddr(addr string, args ...string) (reply, error) {
 	c, err := net.DialTimeout("tcp", addr, 2*time.Second)
 	if err != nil {
 		return reply{}, err
@@ -313,13 +312,13 @@ func askAt(addr string, args ...string) (reply, error) {
 	return r, err
 }
 
-// askMap is ask for a reply of fields and values.
-func askMap(p *process, args ...string) (map[string]string, error) {
-	r, err := ask(p, args...)
+// queryMap is like query but converts a reply of field-value pairs to a map.
+func queryMap(p *process, args ...string) (map[string]string, error) {
+	r, err := query(p, args...)
 	return pairs(r), err
 }
 
-// pairs is a flat array of fields and values as a map.
+// pairs converts a flat array of fields and values to a map.
 func pairs(r reply) map[string]string {
 	m := make(map[string]string)
 	for i := 0; i+1 < len(r.elems); i += 2 {
@@ -328,7 +327,7 @@ func pairs(r reply) map[string]string {
 	return m
 }
 
-// encode is a command on the wire.
+// encode returns the RESP encoding of a command.
 func encode(args []string) []byte {
 	var b []byte
 	b = fmt.Appendf(b, "*%d\r\n", len(args))
@@ -338,20 +337,20 @@ func encode(args []string) []byte {
 	return b
 }
 
-// watcher collects the events that one sentinel publishes.
-type watcher struct {
+// eventRecorder collects the events that one sentinel publishes.
+type eventRecorder struct {
 	mu     sync.Mutex // guards events
-	events []string   // channel and message
+	events []string   // each is "channel message"
 }
 
-// watch subscribes to all events of a sentinel.
-func watch(t *testing.T, p *process) *watcher {
+// recordEvents subscribes to all events of sentinel p.
+func recordEvents(t *testing.T, p *process) *eventRecorder {
 	t.Helper()
 	c := dial(t, p)
 	if r := c.do("PSUBSCRIBE", "*"); len(r.elems) != 3 {
 		t.Fatalf("PSUBSCRIBE: %q", r.raw)
 	}
-	w := &watcher{}
+	w := &eventRecorder{}
 	_ = c.c.SetReadDeadline(time.Time{})
 	go func() {
 		for {
@@ -369,15 +368,15 @@ func watch(t *testing.T, p *process) *watcher {
 	return w
 }
 
-// seen is what came so far.
-func (w *watcher) seen() []string {
+// seen returns the events received so far.
+func (w *eventRecorder) seen() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return append([]string(nil), w.events...)
 }
 
-// count is how many events of a channel came.
-func (w *watcher) count(channel string) (n int) {
+// count returns the number of events received on channel.
+func (w *eventRecorder) count(channel string) (n int) {
 	for _, e := range w.seen() {
 		if strings.HasPrefix(e, channel+" ") {
 			n++
@@ -386,9 +385,8 @@ func (w *watcher) count(channel string) (n int) {
 	return n
 }
 
-// missing is the first of the wanted events that did not come after those before it,
-// "" if all came in order.
-func (w *watcher) missing(want []string) string {
+// missing returns the first event in want that was not received in order, or "" if there is none.
+func (w *eventRecorder) missing(want []string) string {
 	for _, e := range w.seen() {
 		if len(want) > 0 && e == want[0] {
 			want = want[1:]
@@ -400,12 +398,12 @@ func (w *watcher) missing(want []string) string {
 	return ""
 }
 
-// await waits for events that must come in that order, among others.
-func (w *watcher) await(t *testing.T, want []string) {
+// await waits until want is a subsequence of the received events.
+func (w *eventRecorder) await(t *testing.T, want []string) {
 	t.Helper()
 	eventually(t, func() error {
 		if m := w.missing(want); m != "" {
-			return fmt.Errorf("no event %q, or not in its place, among\n%s", m, strings.Join(w.seen(), "\n"))
+			return fmt.Errorf("event %q is missing or out of order in\n%s", m, strings.Join(w.seen(), "\n"))
 		}
 		return nil
 	})

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// Every field of Redis's INFO is in ours, in every section, and in the same section.
+// Each INFO section contains every field that Redis has in that section.
 func TestInfoFields(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, startVedette(t), startRedis(t), "2")
+	w := newServerPair(t, startVedette(t), startRedis(t), "2")
 	p := w.conn("1")
 	for _, args := range [][]string{{"SET", "a", "1", "EX", "100"}, {"GET", "a"}, {"nosuch"}, {"SELECT", "2"}, {"SET", "b", "1"}} {
 		w.do(p, args...)
@@ -30,17 +30,17 @@ func TestInfoFields(t *testing.T) {
 				t.Errorf("INFO %s lacks %s:%s", section, name, y[name])
 			}
 		}
-		if got, want := titles(a.text), titles(b.text); !slices.Equal(got, want) {
+		if got, want := sectionTitles(a.text), sectionTitles(b.text); !slices.Equal(got, want) {
 			t.Errorf("INFO %s: sections %q, Redis has %q", section, got, want)
 		}
 	}
 	a, b := w.do(p, "INFO", "keyspace", "cpu")
-	if got, want := titles(a.text), titles(b.text); !slices.Equal(got, want) {
+	if got, want := sectionTitles(a.text), sectionTitles(b.text); !slices.Equal(got, want) {
 		t.Errorf("INFO keyspace cpu: sections %q, Redis has %q", got, want)
 	}
 }
 
-func titles(info string) (all []string) {
+func sectionTitles(info string) (all []string) {
 	for line := range strings.Lines(info) {
 		if strings.HasPrefix(line, "# ") {
 			all = append(all, strings.TrimSpace(line))
@@ -49,11 +49,11 @@ func titles(info string) (all []string) {
 	return all
 }
 
-// CONFIG GET answers the same as Redis for every directive that both know and the
-// tests do not set: names, defaults, the way values are written.
+// CONFIG GET matches Redis in names, defaults and value formatting, for every shared directive that the
+// test harness does not set.
 func TestConfigDefaults(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, startVedette(t), startRedis(t), "2")
+	w := newServerPair(t, startVedette(t), startRedis(t), "2")
 	a, b := w.do(w.conn("1"), "CONFIG", "GET", "*")
 	x, y, known := pairsOf(a), pairsOf(b), knownDifferences(t)
 	for name, want := range y {
@@ -76,11 +76,10 @@ func pairsOf(r reply) map[string]string {
 	return pairs
 }
 
-// Every command of ours that Redis 7.0 has too is described alike by COMMAND INFO, and
-// both find the same keys in it.
+// COMMAND INFO and COMMAND GETKEYS match Redis 7.0 for every command that both servers have.
 func TestCommandDescriptions(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, startVedette(t), startRedis(t), "3")
+	w := newServerPair(t, startVedette(t), startRedis(t), "3")
 	p := w.conn("1")
 	known := knownDifferences(t)
 	list, _ := w.do(p, "COMMAND", "LIST")
@@ -91,7 +90,7 @@ func TestCommandDescriptions(t *testing.T) {
 		}
 		for _, args := range [][]string{{"COMMAND", "INFO", name}, {"COMMAND", "GETKEYS", name, "a", "b", "c", "d"}, {"COMMAND", "GETKEYSANDFLAGS", name, "a", "b", "c"}} {
 			a, b := w.do(p, args...)
-			x, y := described(a), described(b)
+			x, y := normalizeCommandInfo(a), normalizeCommandInfo(b)
 			if x != y && !known["command-"+strings.ReplaceAll(name, "|", "-")] {
 				t.Errorf("%q\n  vedette %.900q\n  redis   %.900q", args, x, y)
 			}
@@ -99,7 +98,7 @@ func TestCommandDescriptions(t *testing.T) {
 	}
 }
 
-// keySpecs are the key specifications in any order, without their notes.
+// keySpecs returns the key specifications in sorted order, without their notes.
 func keySpecs(r reply) string {
 	notes := regexp.MustCompile(`\$5\r\nnotes\r\n\$\d+\r\n[^\r]*\r\n`)
 	var specs []string
@@ -114,10 +113,10 @@ func keySpecs(r reply) string {
 	return strings.Join(specs, " ")
 }
 
-// described is a reply of COMMAND INFO without what 7.2 says and 7.0 does not: tips, and
-// the flag may_replicate; without the notes of key specifications, which we have not; and
-// without subcommands, which are compared one by one.
-func described(r reply) string {
+// normalizeCommandInfo prepares a COMMAND INFO reply for comparison. It drops tips and may_replicate
+// (which differ between 7.0 and 7.2), key specification notes (which Vedette lacks), and subcommands
+// (which are compared separately).
+func normalizeCommandInfo(r reply) string {
 	if r.kind != '*' || len(r.elems) != 1 || len(r.elems[0].elems) != 10 {
 		return r.sorted()
 	}

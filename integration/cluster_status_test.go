@@ -13,8 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
-// startCluster starts masters and as many replicas; every second node is redis-server if other says
-// so. The cluster ends with the test.
+// startCluster starts masters with one replica each and stops them when the test ends. If other is set,
+// every second node runs that binary.
 func startCluster(t *testing.T, masters int, other string, more ...string) *loopback.Cluster {
 	t.Helper()
 	c := loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: masters, Timeout: 3 * time.Second, More: more}
@@ -33,8 +33,8 @@ func startCluster(t *testing.T, masters int, other string, more ...string) *loop
 	return cluster
 }
 
-// seenCluster is the part of `vedette status --cluster --json` that is held here.
-type seenCluster struct {
+// clusterStatus holds the fields of `vedette status --cluster --json` that the tests check.
+type clusterStatus struct {
 	Health string
 	Served int `json:"slots_served"`
 	Shards []struct {
@@ -44,8 +44,8 @@ type seenCluster struct {
 	Warnings []struct{ Kind, About string }
 }
 
-// statusOf is what the tool says, and its exit status.
-func statusOf(t *testing.T, addr string) (c seenCluster, exit int) {
+// statusOf runs vedette status --cluster and returns its parsed output and exit status.
+func statusOf(t *testing.T, addr string) (c clusterStatus, exit int) {
 	t.Helper()
 	cmd := exec.Command(vedette, "status", "--json", "--timeout", "20s", "--cluster", addr)
 	out, _ := cmd.Output()
@@ -55,12 +55,12 @@ func statusOf(t *testing.T, addr string) (c seenCluster, exit int) {
 	return c, cmd.ProcessState.ExitCode()
 }
 
-// A cluster is seen on a terminal, in a browser and in metrics, and so is what is wrong with it.
-func TestClusterIsSeen(t *testing.T) {
+// vedette status, the dashboard and the metrics all report a cluster's state and its failed nodes.
+func TestClusterObservability(t *testing.T) {
 	t.Parallel()
 	page := freePort(t)
 	c := startCluster(t, 3, "")
-	if _, err := askAt(c.Nodes[0].Addr(), "CONFIG", "SET", "http-port", strconv.Itoa(page)); err != nil {
+	if _, err := queryAddr(c.Nodes[0].Addr(), "CONFIG", "SET", "http-port", strconv.Itoa(page)); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, func() error {
@@ -76,9 +76,9 @@ func TestClusterIsSeen(t *testing.T) {
 		if exit != 2 || len(s.Warnings) == 0 || s.Warnings[0].Kind != "cluster-master-down" {
 			return fmt.Errorf("status %d: %+v", exit, s)
 		}
-		// The masters agree on each of the two by itself.
-		if nodes, err := askAt(c.Nodes[0].Addr(), "CLUSTER", "NODES"); strings.Count(nodes.text, ",fail ") != 2 {
-			return fmt.Errorf("not two have failed: %v\n%s", err, nodes.text)
+		// The masters mark the two nodes as failed independently, so wait for both.
+		if nodes, err := queryAddr(c.Nodes[0].Addr(), "CLUSTER", "NODES"); strings.Count(nodes.text, ",fail ") != 2 {
+			return fmt.Errorf("want two failed nodes: %v\n%s", err, nodes.text)
 		}
 		return nil
 	})

@@ -1,0 +1,142 @@
+package integration
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
+)
+
+// fakeSupervisor sends supervision commands to a cluster in place of sentinels. Its fields stand in for
+// their replicated state.
+type fakeSupervisor struct {
+	t            *testing.T
+	c            *loopback.Cluster
+	change       int
+	epochsIssued int
+	epochs       []int // per node, the config epoch in which it is master
+}
+
+// send sends one command on a connection that has a sentinel's client name.
+func (h *fakeSupervisor) send(node int, args ...string) error {
+	conn, err := net.DialTimeout("tcp", h.c.Nodes[node].Addr(), 2*time.Second)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	if _, err := conn.Write(append(encode([]string{"CLIENT", "SETNAME", "sentinel-test-cmd"}), encode(args)...)); err != nil {
+		return err
+	}
+	r := bufio.NewReader(conn)
+	for range 2 {
+		if got, err := readReply(r); err != nil || got.text != "OK" {
+			return fmt.Errorf("node %d: %s: %q %v", node, strings.Join(args, " "), got.text, err)
+		}
+	}
+	return nil
+}
+
+// retry sends a command until it is accepted. The node may not have learned of its peers through gossip
+// yet.
+func (h *fakeSupervisor) retry(node int, args func() []string) {
+	h.t.Helper()
+	eventually(h.t, func() error { return h.send(node, args()...) })
+}
+
+func (h *fakeSupervisor) obey(node int) {
+	h.t.Helper()
+	h.retry(node, func() []string { return []string{"CLUSTER", "OBEY", "c0ffee", strconv.Itoa(h.change)} })
+}
+
+// lead makes node the master of the slots initially assigned to master.
+func (h *fakeSupervisor) lead(node, master int) {
+	h.t.Helper()
+	h.epochsIssued++
+	h.epochs[node] = h.change<<40 + h.epochsIssued<<16
+	first, last := h.c.Slots(master)
+	h.retry(node, func() []string {
+		return []string{"CLUSTER", "LEAD", "c0ffee", strconv.Itoa(h.change), strconv.Itoa(h.epochs[node]), h.challenge(node),
+			fmt.Sprintf("%d-%d", first, last)}
+	})
+}
+
+func (h *fakeSupervisor) challenge(node int) string {
+	info, err := queryAddr(h.c.Nodes[node].Addr(), "INFO", "replication")
+	_, challenge, there := strings.Cut(info.text, "cluster_question:")
+	if err != nil || !there {
+		return "0"
+	}
+	return strings.Fields(challenge)[0]
+}
+
+func (h *fakeSupervisor) follow(node, leader int) {
+	h.t.Helper()
+	id, err := h.c.ID(h.t.Context(), leader)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.retry(node, func() []string {
+		return []string{"CLUSTER", "FOLLOW", "c0ffee", strconv.Itoa(h.change), strconv.Itoa(h.epochs[leader]), id}
+	})
+}
+
+// write sets a key in each shard, following MOVED redirects.
+func (h *fakeSupervisor) write(value string) {
+	h.t.Helper()
+	for _, key := range []string{"b", "c", "a"} { // slots 3300, 7365, 15495
+		eventually(h.t, func() error {
+			at := h.c.Nodes[2].Addr()
+			r, err := queryAddr(at, "SET", key, value)
+			if moved := strings.Fields(r.text); len(moved) == 3 && moved[0] == "MOVED" {
+				_, err = queryAddr(moved[2], "SET", key, value)
+			}
+			return err
+		})
+	}
+}
+
+// Real cluster nodes apply supervision commands. Two of three masters are replaced, which Redis Cluster
+// elections cannot do, and rejoin as replicas. After CLUSTER FREE, elections work again.
+func TestClusterAppliesSupervisorCommands(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000") // rules out Redis Cluster elections
+	h := &fakeSupervisor{t: t, c: c, change: 1, epochs: make([]int, 6)}
+	for master := range 3 {
+		h.obey(master)
+		h.write("while supervision starts")
+	}
+	for master := range 3 {
+		h.lead(master, master)
+		h.follow(master+3, master)
+		awaitReplica(t, c.Nodes[master].Addr())
+	}
+	h.write("before")
+	c.Nodes[0].Kill()
+	c.Nodes[1].Kill()
+	h.lead(3, 0)
+	h.lead(4, 1)
+	h.write("with two masters down")
+	for master := range 2 {
+		if err := c.Nodes[master].Start(); err != nil {
+			t.Fatal(err)
+		}
+		h.follow(master, master+3)
+		awaitReplica(t, c.Nodes[master+3].Addr())
+	}
+	h.write("with all nodes up")
+	h.change++
+	for node := range c.Nodes {
+		h.retry(node, func() []string { return []string{"CLUSTER", "FREE", "c0ffee", strconv.Itoa(h.change), "0"} })
+		if _, err := queryAddr(c.Nodes[node].Addr(), "CONFIG", "SET", "cluster-node-timeout", "2000"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Nodes[3].Kill()
+	h.write("after an election")
+}
