@@ -27,14 +27,14 @@ func signalContext() (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	got := make(chan os.Signal, 2) // the shutdown request and a forced exit
 	signal.Notify(got, syscall.SIGTERM, syscall.SIGINT)
-	later := cli.NewLater()
+	later := cli.NewSignalRelay()
 	go func() {
 		for sig := range got {
 			if ctx.Err() == nil {
-				cancel(cli.Signal{Signal: sig.(syscall.Signal), Later: later})
+				cancel(cli.Signal{Signal: sig.(syscall.Signal), Relay: later})
 				continue
 			}
-			if later.Take(sig.(syscall.Signal)) {
+			if later.Deliver(sig.(syscall.Signal)) {
 				os.Exit(1)
 			}
 		}

@@ -16,49 +16,50 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// How the tools reach a deployment: options that all of them take.
+// This file holds the connection and authentication flags shared by the operator tools.
 
-// deploymentFlags say which deployment is meant, and how to talk to it.
+// deploymentFlags returns the flags that select a deployment and authenticate with it.
 func deploymentFlags() []cli.Flag {
-	flags := append(setFlags([]string{"VEDETTE_SENTINELS"}, []string{"VEDETTE_MASTER"}), credentialFlags()...)
-	return append(flags, &cli.DurationFlag{Name: "timeout", Value: time.Second, EnvVars: []string{"VEDETTE_TIMEOUT"}, Usage: "`TIME` that one server may take to answer"})
+	flags := append(sentinelFlags([]string{"VEDETTE_SENTINELS"}, []string{"VEDETTE_MASTER"}), credentialFlags()...)
+	return append(flags, &cli.DurationFlag{Name: "timeout", Value: time.Second, EnvVars: []string{"VEDETTE_TIMEOUT"}, Usage: "`TIME` to wait for each server's reply"})
 }
 
-// setFlags name the sentinels and the master; what is not given may be in variables.
-func setFlags(sentinels, master []string) []cli.Flag {
+// sentinelFlags returns the flags that select the sentinels and the master. The arguments name the
+// environment variables that supply their defaults.
+func sentinelFlags(sentinels, master []string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "sentinel", EnvVars: sentinels,
-			Usage: "`HOST:PORT,...` of sentinels; one is enough to find the others (default: " + defaultSentinel + ")"},
-		&cli.StringFlag{Name: "master", EnvVars: master, Usage: "`NAME` of the master; not needed if there is only one"},
-		&cli.StringFlag{Name: "data-user", Usage: "`USER` for data servers, if it is another one"},
-		&cli.StringFlag{Name: "data-password-file", Usage: "`FILE` with the password for data servers, if it is another one; or $VEDETTE_DATA_PASSWORD"},
+			Usage: "sentinel addresses, as `HOST:PORT,...`; one is enough to discover the rest (default: " + defaultSentinel + ")"},
+		&cli.StringFlag{Name: "master", EnvVars: master, Usage: "master `NAME`; optional if only one is monitored"},
+		&cli.StringFlag{Name: "data-user", Usage: "ACL `USER` for data servers, if different from --user"},
+		&cli.StringFlag{Name: "data-password-file", Usage: "`FILE` containing the data servers' password, if different (or set $VEDETTE_DATA_PASSWORD)"},
 	}
 }
 
-// promptPatience is the timeout of commands without such an option: a person is waiting for the result.
-const promptPatience = 5 * time.Second
+// interactiveTimeout applies to commands that have no --timeout flag.
+const interactiveTimeout = 5 * time.Second
 
 const defaultSentinel = "127.0.0.1:26379"
 
-// credentialFlags are the options for the user, the password and the certificates.
+// credentialFlags returns the authentication and TLS flags.
 func credentialFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "user", Usage: "`USER` to log in as"},
-		&cli.StringFlag{Name: "password-file", Usage: "`FILE` with the password; or $VEDETTE_PASSWORD, or $REDISCLI_AUTH"},
-		&cli.BoolFlag{Name: "tls", DisableDefaultText: true, Usage: "connect over TLS; the options below imply it"},
-		&cli.StringFlag{Name: "cacert", Usage: "`FILE` with the authority that signed the servers' certificates"},
-		&cli.StringFlag{Name: "cacertdir", Usage: "`FOLDER` of authorities, with the links of openssl rehash"},
-		&cli.StringFlag{Name: "cert", Usage: "`FILE` with our certificate, if servers ask for one"},
-		&cli.StringFlag{Name: "key", Usage: "`FILE` with its key"},
-		&cli.StringFlag{Name: "sni", Usage: "`NAME` that must be in the servers' certificate"},
-		&cli.BoolFlag{Name: "insecure", DisableDefaultText: true, Usage: "with TLS, accept any certificate"},
+		&cli.StringFlag{Name: "user", Usage: "ACL `USER` to authenticate as"},
+		&cli.StringFlag{Name: "password-file", Usage: "`FILE` containing the password (or set $VEDETTE_PASSWORD or $REDISCLI_AUTH)"},
+		&cli.BoolFlag{Name: "tls", DisableDefaultText: true, Usage: "connect with TLS; implied by --cacert, --cacertdir, --cert and --sni"},
+		&cli.StringFlag{Name: "cacert", Usage: "CA certificate `FILE` for verifying servers"},
+		&cli.StringFlag{Name: "cacertdir", Usage: "`DIRECTORY` of CA certificates, prepared with openssl rehash"},
+		&cli.StringFlag{Name: "cert", Usage: "client certificate `FILE`, for mutual TLS"},
+		&cli.StringFlag{Name: "key", Usage: "private key `FILE` for --cert"},
+		&cli.StringFlag{Name: "sni", Usage: "server `NAME` for SNI and certificate verification"},
+		&cli.BoolFlag{Name: "insecure", DisableDefaultText: true, Usage: "skip TLS certificate verification"},
 	}
 }
 
-// access reads deploymentFlags.
-func access(c *cli.Context) (a admin.Access, err error) {
+// parseAccess reads deploymentFlags.
+func parseAccess(c *cli.Context) (a admin.Access, err error) {
 	a.Sentinels, a.Master = c.StringSlice("sentinel"), c.String("master")
-	if text := os.Getenv("VEDETTE_SENTINELS"); len(a.Sentinels) == 0 && text != "" { // cli and ping look at it only here
+	if text := os.Getenv("VEDETTE_SENTINELS"); len(a.Sentinels) == 0 && text != "" { // cli and ping do not bind it to the flag
 		a.Sentinels = strings.Split(text, ",")
 	}
 	if len(a.Sentinels) == 0 {
@@ -67,7 +68,7 @@ func access(c *cli.Context) (a admin.Access, err error) {
 	for i, addr := range a.Sentinels {
 		addr = strings.TrimSpace(addr)
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return a, usagef("--sentinel takes host:port, such as %s; %q is none (see vedette %s --help)", defaultSentinel, addr, c.Command.Name)
+			return a, usagef("--sentinel requires host:port, such as %s; got %q (see vedette %s --help)", defaultSentinel, addr, c.Command.Name)
 		}
 		a.Sentinels[i] = addr
 	}
@@ -79,16 +80,16 @@ func access(c *cli.Context) (a admin.Access, err error) {
 		a.Node.Username = c.String("data-user")
 	}
 	if a.Timeout = c.Duration("timeout"); a.Timeout == 0 {
-		a.Timeout = promptPatience
+		a.Timeout = interactiveTimeout
 	}
-	own, err := password(c.String("data-password-file"), "VEDETTE_DATA_PASSWORD")
-	if own != "" {
-		a.Node.Password = own
+	dataPassword, err := password(c.String("data-password-file"), "VEDETTE_DATA_PASSWORD")
+	if dataPassword != "" {
+		a.Node.Password = dataPassword
 	}
 	return a, err
 }
 
-// credentials reads credentialFlags. What --pass says, where there is one, comes first.
+// credentials reads credentialFlags. --pass takes precedence in commands that have it.
 func credentials(c *cli.Context) (o client.Options, err error) {
 	o = client.Options{Username: c.String("user"), Password: c.String("pass"), AuthOptional: true}
 	if o.Password == "" {
@@ -97,13 +98,14 @@ func credentials(c *cli.Context) (o client.Options, err error) {
 		}
 	}
 	if o.Username != "" && o.Password == "" && !c.Bool("askpass") {
-		return o, usagef("--user needs a password: --password-file FILE, or the variable VEDETTE_PASSWORD")
+		return o, usagef("--user requires a password: use --password-file FILE or set VEDETTE_PASSWORD")
 	}
 	o.TLS, err = tlsConfig(c)
 	return o, err
 }
 
-// password reads a file, which may be a pipe, or else the first variable that is set. Arguments would show it to ps.
+// password reads a password from file, which may be a pipe, or else from the first environment variable
+// that is set. Unlike an argument, neither is visible in ps.
 func password(file string, variables ...string) (string, error) {
 	if file == "" {
 		for _, name := range variables {
@@ -120,10 +122,10 @@ func password(file string, variables ...string) (string, error) {
 	return pass, nil
 }
 
-// tlsConfig is nil unless TLS is asked for.
+// tlsConfig returns the client TLS configuration, or nil if no flag enables TLS.
 func tlsConfig(c *cli.Context) (*tls.Config, error) {
-	asked := c.Bool("tls") || c.String("cacert")+c.String("cacertdir") != "" || c.String("cert") != "" || c.String("sni") != ""
-	if !asked {
+	enabled := c.Bool("tls") || c.String("cacert")+c.String("cacertdir") != "" || c.String("cert") != "" || c.String("sni") != ""
+	if !enabled {
 		return nil, nil
 	}
 	return tlsconfig.ClientConfig(tlsconfig.ClientOptions{

@@ -13,20 +13,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/sh"
 )
 
-// Streams are what a process reads and writes when it starts.
+// Streams holds the standard streams of the process.
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
-	Title    func(string) // changes what ps shows; may be nil
+	Title    func(string) // sets the process title; may be nil
 }
 
-// Run does what args, the program's name included, ask for, and returns the exit
-// status. It blocks until that is done; a server or a sentinel ends when ctx does.
+// Run executes the command line in args, which includes the program name, and returns the exit status.
+// A server or sentinel runs until ctx is done.
 func Run(ctx context.Context, args []string, std Streams) int {
 	if len(args) == 0 {
 		args = []string{"vedette"}
 	}
-	args = programFirst(args)
+	args = shiftProgramName(args)
 	if isShell(args[0]) {
 		shell := sh.Shell{In: std.In, Out: std.Out, Err: std.Err}
 		if std.Out == io.Writer(os.Stdout) {
@@ -41,17 +41,17 @@ func Run(ctx context.Context, args []string, std Streams) int {
 	case "redis-cli":
 		args = append([]string{"vedette", "cli"}, args[1:]...)
 	case "redis-benchmark":
-		fmt.Fprintln(std.Err, "redis-benchmark is not part of Vedette. That of Redis or Valkey works with it: in Debian it is in the package redis-tools.")
+		fmt.Fprintln(std.Err, "redis-benchmark is not part of Vedette. Use the one from Redis or Valkey (Debian package: redis-tools).")
 		return 1
 	}
 	app := newApp(args, std)
 	if len(args) > 2 && args[1] == "cli" {
-		if args = managed(app, args); len(args) == 3 && args[2] == "-h" { // with a value it is the host
+		if args = translateClusterArgs(app, args); len(args) == 3 && args[2] == "-h" { // followed by a value, -h means --host
 			args[2] = "--help"
 		}
 	}
-	if inv, ok := redisForm(args, commandNames(app)); ok {
-		return runRedisForm(ctx, inv, args, std)
+	if inv, ok := parseRedisStyle(args, commandNames(app)); ok {
+		return runRedisStyle(ctx, inv, args, std)
 	}
 	if len(args) == 2 && isVersion(args[1]) {
 		args = []string{args[0], "version"}
@@ -64,21 +64,21 @@ func Run(ctx context.Context, args []string, std Streams) int {
 	case errors.As(err, &status):
 		return int(status)
 	}
-	complain(std, err)
+	printError(std, err)
 	return 1
 }
 
-// complain prints an error. Its text is made printable, since it may quote a server or a file.
-func complain(std Streams, err error) {
+// printError prints err with control characters escaped, since it may quote a server or a file.
+func printError(std Streams, err error) {
 	fmt.Fprintln(std.Err, "vedette: "+resp.PrintableLines(err.Error()))
 }
 
-// exitStatus ends a subcommand that has said all there is to say.
+// exitStatus is an error that sets the exit status without printing a message.
 type exitStatus int
 
 func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
 
-// statusError is nil for 0.
+// statusError returns status as an exitStatus, or nil for 0.
 func statusError(status int) error {
 	if status == 0 {
 		return nil
@@ -90,7 +90,7 @@ func statusError(status int) error {
 func newApp(args []string, std Streams) *cli.App {
 	return &cli.App{
 		Name:        "vedette",
-		Usage:       "a Redis-compatible data server, and a Sentinel with a quorum",
+		Usage:       "a Redis-compatible data server and Raft-based Sentinel",
 		UsageText:   "vedette COMMAND [argument ...]\nvedette FILE [--directive value ...]",
 		Description: appDescription,
 		Version:     buildVersion(),
@@ -105,7 +105,7 @@ func newApp(args []string, std Streams) *cli.App {
 			drillCommand(std), clientCommand(std), pingCommand(std), watchCommand(std), recoverCommand(std),
 			checkCommand(std), checkRDBCommand(std), checkAOFCommand(std), rdbCommand(std), migrateCommand(std), moduleCommand(std), completionCommand(std), manCommand(std), licencesCommand(std), versionCommand(std),
 		},
-		ExitErrHandler: func(*cli.Context, error) {}, // Run decides about the exit status
+		ExitErrHandler: func(*cli.Context, error) {}, // Run sets the exit status
 		OnUsageError:   badUsage,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -118,52 +118,52 @@ func newApp(args []string, std Streams) *cli.App {
 
 const appDescription = `A Redis-compatible data server and a Sentinel in one binary.
 
-Start a data server, and use it with this client or any other client of Redis:
+Start a data server, and connect with the built-in client or any Redis client:
 
     vedette server --port 6379
     vedette cli ping
 
-Start a replica of it:
+Start a replica:
 
     vedette server --port 6380 --replicaof 127.0.0.1 6379
 
-Watch both with three sentinels. Each has its own port and its own file, such as
+Monitor both with three sentinels. Each needs its own port and sentinel.conf:
 
     port 26379
     sentinel monitor mymaster 127.0.0.1 6379 2
 
-Start a sentinel, and ask it where the master is:
+Start each sentinel, then query the master's address:
 
     vedette sentinel sentinel.conf
     vedette cli -p 26379 sentinel get-master-addr-by-name mymaster
 
-See it all fail over, on this machine, in under a minute:
+Run a local failover demo, which takes less than a minute:
 
     vedette demo
 
-Files and command lines written for Redis work unchanged: "vedette redis.conf
---port 7000", "vedette sentinel.conf --sentinel", and a link called redis-server
-or redis-sentinel that points to this binary.`
+Redis configuration files and command lines work unchanged: use "vedette redis.conf
+--port 7000", "vedette sentinel.conf --sentinel", or a symlink to this binary named
+redis-server or redis-sentinel.`
 
-// badUsage is for flags that cannot be parsed.
+// badUsage adds a pointer to --help to a flag parsing error.
 func badUsage(c *cli.Context, err error, _ bool) error {
 	command := "vedette"
-	if c.Command.Name != command { // the app itself has its name
+	if c.Command.Name != command { // a subcommand, not the root
 		command = c.Command.HelpName
 	}
 	return usagef("%v (see %s --help)", err, command)
 }
 
-// optionsOnly refuses arguments that are not options, since ignoring them would hide a mistake.
+// optionsOnly rejects positional arguments, since ignoring them would hide a typo.
 func optionsOnly(c *cli.Context) error {
 	if !c.Args().Present() {
 		return nil
 	}
-	return usagef("%s takes no arguments, only options; %q is neither (see vedette %[1]s --help)",
+	return usagef("%s takes no positional arguments; got %q (see vedette %[1]s --help)",
 		c.Command.Name, c.Args().First())
 }
 
-// commandNames are all words that are subcommands and not files.
+// commandNames returns the names and aliases of all subcommands.
 func commandNames(app *cli.App) []string {
 	names := []string{"help", "h"}
 	for _, c := range app.Commands {
@@ -174,7 +174,7 @@ func commandNames(app *cli.App) []string {
 
 func unknownCommand(c *cli.Context) error {
 	typed := c.Args().First()
-	text := fmt.Sprintf("%q is no command and no file", typed)
+	text := fmt.Sprintf("%q is not a command or a file", typed)
 	if near := nearestCommand(typed, c.App); near != "" {
 		text += fmt.Sprintf("; did you mean %q?", near)
 	}

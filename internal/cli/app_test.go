@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestHelpTeaches(t *testing.T) {
+func TestHelp(t *testing.T) {
 	for _, args := range [][]string{
 		{"vedette"}, {"vedette", "--help"}, {"vedette", "help"},
 		{"vedette", "server", "--help"}, {"vedette", "sentinel", "-h"}, {"vedette", "ping", "--help"},
@@ -32,17 +32,17 @@ func TestVersionFlags(t *testing.T) {
 	}
 }
 
-func TestMistakesAreExplained(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
-		{"vedette serve", `vedette: "serve" is no command and no file; did you mean "server"? (see vedette --help)`},
-		{"vedette frobnicate", `vedette: "frobnicate" is no command and no file (see vedette --help)`},
+		{"vedette serve", `vedette: "serve" is not a command or a file; did you mean "server"? (see vedette --help)`},
+		{"vedette frobnicate", `vedette: "frobnicate" is not a command or a file (see vedette --help)`},
 		{"vedette ping --hots x", "vedette: flag provided but not defined: -hots (see vedette ping --help)"},
-		{"vedette ping 10.0.0.1", `vedette: ping takes no arguments, only options; "10.0.0.1" is neither (see vedette ping --help)`},
+		{"vedette ping 10.0.0.1", `vedette: ping takes no positional arguments; got "10.0.0.1" (see vedette ping --help)`},
 		{"vedette version -v", "vedette: flag provided but not defined: -v (see vedette version --help)"},
 		{"vedette -x", "vedette: flag provided but not defined: -x (see vedette --help)"},
-		{"vedette watch --sentinel s1", `vedette: --sentinel takes host:port, such as 127.0.0.1:26379; "s1" is none (see vedette watch --help)`},
-		{"vedette watch --every 0s", "vedette: --every takes a time above 0, such as 500ms (see vedette watch --help)"},
-		{"vedette completion tcsh", "vedette: completion is for bash, zsh or fish (see vedette completion --help)"},
+		{"vedette watch --sentinel s1", `vedette: --sentinel requires host:port, such as 127.0.0.1:26379; got "s1" (see vedette watch --help)`},
+		{"vedette watch --every 0s", "vedette: --every must be positive, such as 500ms (see vedette watch --help)"},
+		{"vedette completion tcsh", "vedette: expected a shell: bash, zsh or fish (see vedette completion --help)"},
 	} {
 		status, out, errs := run(t, strings.Fields(tt.args)...)
 		if status != 1 || out != "" || strings.TrimSpace(errs) != tt.want {
@@ -67,8 +67,8 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// scripted is a server that answers each line-terminated command in turn.
-func scripted(t *testing.T, replies ...string) (port string) {
+// scriptedServer starts a fake server that sends the given replies in order, one per command.
+func scriptedServer(t *testing.T, replies ...string) (port string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -86,7 +86,7 @@ func scripted(t *testing.T, replies ...string) (port string) {
 			readCommand(in)
 			fmt.Fprint(conn, r)
 		}
-		_, _ = in.ReadByte() // until the client goes
+		_, _ = in.ReadByte() // wait for the client to disconnect
 	}()
 	_, port, _ = net.SplitHostPort(ln.Addr().String())
 	return port
@@ -114,13 +114,13 @@ func TestPing(t *testing.T) {
 		{"loading is alive", []string{"-LOADING x\r\n"}, nil, 0, "LOADING x\n"},
 		{"loading is not ready", []string{"-LOADING x\r\n"}, []string{"--ready"}, 1, "LOADING x\n"},
 		{"masterdown is alive", []string{"-MASTERDOWN x\r\n"}, nil, 0, "MASTERDOWN x\n"},
-		{"not let in", []string{"-NOAUTH x\r\n"}, nil, 1, "NOAUTH x\n"},
+		{"authentication required", []string{"-NOAUTH x\r\n"}, nil, 1, "NOAUTH x\n"},
 		{"password", []string{"+OK\r\n", "+PONG\r\n"}, []string{"-a", "p"}, 0, "PONG\n"},
 		{"wrong password", []string{"-WRONGPASS x\r\n"}, []string{"-a", "p"}, 1, "WRONGPASS x\n"},
 		{"silence", nil, []string{"--timeout", "20ms"}, 1, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			args := append([]string{"vedette", "ping", "--timeout", "1m", "-p", scripted(t, tt.replies...)}, tt.flags...)
+			args := append([]string{"vedette", "ping", "--timeout", "1m", "-p", scriptedServer(t, tt.replies...)}, tt.flags...)
 			status, out, errs := run(t, args...)
 			if status != tt.status || out != tt.out {
 				t.Errorf("%d, %q, %q; want %d, %q", status, out, errs, tt.status, tt.out)
@@ -131,7 +131,7 @@ func TestPing(t *testing.T) {
 
 func TestPingReady(t *testing.T) {
 	for field, want := range map[string]int{"vedette_guard:on": 0, "vedette_not_ready:never synchronized": 1} {
-		port := scripted(t, "+PONG\r\n", "$0\r\n\r\n", "+"+field+"\r\n")
+		port := scriptedServer(t, "+PONG\r\n", "$0\r\n\r\n", "+"+field+"\r\n")
 		status, _, errs := run(t, "vedette", "ping", "--ready", "--timeout", "1m", "-p", port)
 		if status != want || strings.Contains(errs, "not ready: never synchronized") != (want == 1) {
 			t.Errorf("%s: %d, %q", field, status, errs)
@@ -139,15 +139,15 @@ func TestPingReady(t *testing.T) {
 	}
 }
 
-// The client answers to the name of Redis's.
+// Invoked as redis-cli, the binary runs the client.
 func TestCalledAsRedisCLI(t *testing.T) {
-	status, out, errs := run(t, "/usr/bin/redis-cli", "-p", scripted(t, ":7\r\n"), "--no-raw", "dbsize")
+	status, out, errs := run(t, "/usr/bin/redis-cli", "-p", scriptedServer(t, ":7\r\n"), "--no-raw", "dbsize")
 	if status != 0 || out != "(integer) 7\n" {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
 }
 
-// In the container image it is the shell, too, for health checks that need one.
+// Invoked as sh or bash, the binary acts as a shell, for container health checks.
 func TestCalledAsShell(t *testing.T) {
 	for _, args := range [][]string{{"/bin/sh"}, {"/vedette", "sh"}, {"/vedette", "/bin/bash"}} {
 		if status, out, errs := run(t, append(args, "-c", "echo $0 $1; exit 3", "a", "b")...); status != 3 || out != "a b\n" {
@@ -156,8 +156,8 @@ func TestCalledAsShell(t *testing.T) {
 	}
 }
 
-// /proc/net/tcp has addresses in words of the machine's order.
-func TestListener(t *testing.T) {
+// Addresses in /proc/net/tcp are 32-bit words in host byte order.
+func TestParseListener(t *testing.T) {
 	for line, want := range map[string]string{
 		"  0: 0100007F:18EB 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1":          "127.0.0.1:6379",
 		"  1: 00000000:670B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1":          "127.0.0.1:26379",
@@ -166,7 +166,7 @@ func TestListener(t *testing.T) {
 		"  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode":          "",
 		"": "",
 	} {
-		addr, inode := listener(line)
+		addr, inode := parseListener(line)
 		if addr != want || want != "" && inode != "4711" {
 			t.Errorf("%q: %q, inode %q, want %q", line, addr, inode, want)
 		}
@@ -176,7 +176,7 @@ func TestListener(t *testing.T) {
 	}
 }
 
-// The shells that are installed accept their scripts.
+// The completion scripts pass the syntax check of each installed shell.
 func TestCompletion(t *testing.T) {
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		status, out, errs := run(t, "vedette", "completion", shell)
@@ -186,7 +186,7 @@ func TestCompletion(t *testing.T) {
 		}
 		bin, err := exec.LookPath(shell)
 		if err != nil {
-			continue // looked at above
+			continue // not installed; the content was checked above
 		}
 		cmd := exec.Command(bin, "-n")
 		cmd.Stdin = strings.NewReader(out)
@@ -196,7 +196,7 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// A version says when and from what the binary was built, as far as the build knows.
+// The version includes the commit date and revision when the build info has them.
 func TestVersionOfBuild(t *testing.T) {
 	vcs := []debug.BuildSetting{{Key: "vcs.revision", Value: "b9d31cd3d938f837"}, {Key: "vcs.time", Value: "2026-12-18T04:21:06Z"}}
 	for _, c := range []struct {

@@ -16,14 +16,16 @@ import (
 func checkRDBCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "check-rdb",
-		Usage:     "read an RDB file from end to end, and say what is wrong with it",
+		Usage:     "verify the integrity of an RDB file",
 		UsageText: "vedette check-rdb FILE",
-		Description: `The exit status is 0 if the file is sound, 1 if not. Nothing is changed, and no
-server is needed. Called as redis-check-rdb it is the same.`,
+		Description: `Reads the whole file without modifying it. No server is needed. This command also runs
+when the binary is invoked as redis-check-rdb.
+
+The exit status is 0 if the file is valid, and 1 otherwise.`,
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usagef("name one RDB file (see vedette check-rdb --help)")
+				return usagef("expected one RDB file (see vedette check-rdb --help)")
 			}
 			return statusError(checkRDB(std, c.Args().First()))
 		},
@@ -31,28 +33,28 @@ server is needed. Called as redis-check-rdb it is the same.`,
 }
 
 func checkRDB(std Streams, path string) int {
-	b := &bar{std: std}
+	b := &fileProgress{std: std}
 	err := inspect.CheckRDB(b, path, b.progress())
 	b.clear()
-	return checked(std, err)
+	return checkStatus(std, err)
 }
 
 func checkAOF(std Streams, path string, o inspect.AOFOptions) int {
-	b := &bar{std: std}
+	b := &fileProgress{std: std}
 	o.Progress = b.progress()
 	err := inspect.CheckAOF(b, path, o)
 	b.clear()
-	return checked(std, err)
+	return checkStatus(std, err)
 }
 
-// checked is the exit status for what a check has found.
-func checked(std Streams, err error) int {
+// checkStatus prints the error of a file check, if necessary, and returns the exit status.
+func checkStatus(std Streams, err error) int {
 	switch {
 	case err == nil:
 		return 0
 	case errors.Is(err, inspect.ErrDeclined):
 		fmt.Fprintln(std.Out, err)
-	case !errors.Is(err, inspect.ErrBad): // which has been told
+	case !errors.Is(err, inspect.ErrBad): // ErrBad has already been reported
 		fmt.Fprintln(std.Err, err)
 	}
 	return 1
@@ -61,30 +63,33 @@ func checked(std Streams, err error) int {
 func checkAOFCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "check-aof",
-		Usage:     "check an append-only file, and save what can be saved",
-		UsageText: "vedette check-aof [--fix | --truncate-to-timestamp SECONDS] FOLDER | MANIFEST | FILE",
-		Description: `The exit status is 0 if all files are sound, 1 if not. Nothing is changed unless
-you ask for it:
+		Usage:     "verify or repair an append-only file (AOF)",
+		UsageText: "vedette check-aof [--fix | --truncate-to-timestamp SECONDS] DIRECTORY | MANIFEST | FILE",
+		Description: `Report any corruption, without modifying the files:
 
-    vedette check-aof appendonlydir                    what is wrong, and where
-    vedette check-aof --fix appendonlydir              cut off everything behind the last
-                                                       sound command of the last file
+    vedette check-aof appendonlydir
+
+Truncate the last file after its last valid command:
+
+    vedette check-aof --fix appendonlydir
+
+Recover to a point in time, if the AOF was written with aof-timestamp-enabled yes:
+
     vedette check-aof --truncate-to-timestamp 1797565631 appendonlydir
-                                                       go back to that second (Unix time); the
-                                                       server must have written the file with
-                                                       aof-timestamp-enabled yes
 
-Before it shortens a file, it makes a copy. It never changes a folder that a server uses.
-Called as redis-check-aof it is the same.`,
+A file is backed up before it is truncated. A directory that a server is using is never
+modified. This command also runs when the binary is invoked as redis-check-aof.
+
+The exit status is 0 if all files are valid, and 1 otherwise.`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "fix", Usage: "shorten the last file to what is sound"},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "with --fix, do not ask"},
-			&cli.Int64Flag{Name: "truncate-to-timestamp", Usage: "drop what was written after this Unix time, in `seconds`"},
+			&cli.BoolFlag{Name: "fix", Usage: "truncate the last file after its last valid command"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "with --fix, skip the confirmation prompt"},
+			&cli.Int64Flag{Name: "truncate-to-timestamp", Usage: "discard writes after this Unix time, in `SECONDS`"},
 		},
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usagef("name a folder, a manifest or a file (see vedette check-aof --help)")
+				return usagef("expected one AOF directory, manifest or file (see vedette check-aof --help)")
 			}
 			o := inspect.AOFOptions{Fix: c.Bool("fix"), Until: c.Int64("truncate-to-timestamp"), Confirm: confirm(std)}
 			if c.Bool("yes") {
@@ -95,7 +100,7 @@ Called as redis-check-aof it is the same.`,
 	}
 }
 
-// confirm asks on the terminal. An answer that begins with y is a yes.
+// confirm returns a function that prompts the user and reports whether the input starts with "y".
 func confirm(std Streams) func(string) bool {
 	return func(question string) bool {
 		fmt.Fprint(std.Out, screen.Clean(question))
@@ -104,7 +109,7 @@ func confirm(std Streams) func(string) bool {
 	}
 }
 
-// redisCheck runs redis-check-rdb or redis-check-aof, if that is what the program is called.
+// redisCheck runs redis-check-rdb or redis-check-aof if the binary was invoked under that name.
 func redisCheck(args []string, std Streams) (status int, ok bool) {
 	switch redisProgram(args[0]) {
 	case "redis-check-rdb":
@@ -128,7 +133,7 @@ func redisCheckRDB(args []string, std Streams) int {
 }
 
 func redisCheckAOF(args []string, std Streams) int {
-	std.Err = std.Out // where scripts look for everything it says
+	std.Err = std.Out // scripts expect all output on stdout
 	o := inspect.AOFOptions{Confirm: confirm(std)}
 	switch {
 	case len(args) == 2 && isVersion(args[1]):

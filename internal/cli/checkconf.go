@@ -25,31 +25,31 @@ import (
 func checkCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "check",
-		Usage:     "read a redis.conf, sentinel.conf or nodes.conf, and say what is wrong or risky in it",
+		Usage:     "check a redis.conf, sentinel.conf or nodes.conf for errors and risky settings",
 		UsageText: "vedette check FILE... [--live]",
-		Description: `Each finding has its line, the reason and what helps. The files stay as they are. Name
-all files of a set to have them compared with each other.
+		Description: `Reports each problem with its line number and a remedy. The files are not modified. Pass
+all files of a replica set to check them against each other.
 
-With --live it begins with what is wrong with the running server or sentinel and its set. It
-also tries what the file implies, from this machine: the port, host names, connections to
-masters, replicas and sentinels, passwords, and the rights of the user.
+With --live, the command first reports the problems of the running server or sentinel. It
+then tests the configuration from this host: the listening port, host names, connections to
+masters, replicas and sentinels, credentials, and ACL permissions.
 
-The exit status is 0 if there are only hints, 1 for a warning, and 2 if something does not
-work: the file cannot be used, or a server cannot be reached.
+The exit status is 0 for no findings or only hints, 1 for warnings, and 2 for faults, such
+as an invalid file or an unreachable server.
 
     vedette check /etc/vedette/sentinel.conf
     vedette check --live /etc/vedette/redis.conf /etc/vedette/sentinel.conf
     vedette check --json redis.conf`,
 		OnUsageError: badUsage,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "live", DisableDefaultText: true, Usage: "also test connections, passwords, rights and names"},
-			&cli.BoolFlag{Name: "sentinel", DisableDefaultText: true, Usage: "the files are for sentinels, although no line says so"},
-			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"},
-			&cli.DurationFlag{Name: "timeout", Value: time.Second, EnvVars: []string{"VEDETTE_TIMEOUT"}, Usage: "with --live: `TIME` that one server may take to answer"},
+			&cli.BoolFlag{Name: "live", DisableDefaultText: true, Usage: "also test DNS, connectivity, credentials and ACL permissions"},
+			&cli.BoolFlag{Name: "sentinel", DisableDefaultText: true, Usage: "treat all files as sentinel configurations"},
+			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
+			&cli.DurationFlag{Name: "timeout", Value: time.Second, EnvVars: []string{"VEDETTE_TIMEOUT"}, Usage: "with --live, `TIME` to wait for each server's reply"},
 		},
 		Action: func(c *cli.Context) error {
 			if !c.Args().Present() {
-				return usagef("name a redis.conf or a sentinel.conf (see vedette check --help)")
+				return usagef("expected at least one configuration file (see vedette check --help)")
 			}
 			findings, files := []audit.Finding{}, []audit.File(nil)
 			for _, path := range c.Args().Slice() {
@@ -65,7 +65,7 @@ work: the file cannot be used, or a server cannot be reached.
 				if err := writeJSON(std.Out, findings); err != nil {
 					return err
 				}
-			} else if err := print(std.Out, console.Findings(findings, screenStyle(std.Out))); err != nil {
+			} else if err := printLines(std.Out, console.Findings(findings, screenStyle(std.Out))); err != nil {
 				return err
 			}
 			return statusError(int(audit.Worst(findings)))
@@ -84,9 +84,9 @@ func checkConf(c *cli.Context, path string) ([]audit.Finding, audit.File, error)
 	isSentinel := c.Bool("sentinel") || strings.Contains(filepath.Base(path), "sentinel") ||
 		slices.ContainsFunc(ds, func(d conf.Directive) bool { return d.Name == "sentinel" })
 	var settings confSettings
-	load := settings.server
+	load := settings.loadServer
 	if isSentinel {
-		load = settings.sentinel
+		load = settings.loadSentinel
 	}
 	rules := audit.Server
 	if isSentinel {
@@ -115,11 +115,11 @@ func checkConf(c *cli.Context, path string) ([]audit.Finding, audit.File, error)
 	return findings, audit.File{Sentinel: isSentinel, Lines: ds}, nil
 }
 
-// nodesRemedy is how a node of a cluster gets its nodes.conf back.
-const nodesRemedy = "If other nodes live, CLUSTER NODES of one of them is the text of this file: write it there, " +
-	"with myself, before the flags of this node instead of the other's, and `vars currentEpoch N lastVoteEpoch N` as the last line, " +
-	"N from its CLUSTER INFO. If this node is alone, move the file away and start it: it takes the slots of its keys again, " +
-	"and `redis-cli --cluster fix HOST:PORT` gives it the others."
+// nodesRemedy explains how to rebuild a corrupt nodes.conf.
+const nodesRemedy = "If another node is running, save its CLUSTER NODES output as this file, " +
+	"move the myself flag to this node's line, and append `vars currentEpoch N lastVoteEpoch N`, " +
+	"with N from its CLUSTER INFO. If this is the only node, move the file aside and start the node: it reclaims the slots that hold keys, " +
+	"and `redis-cli --cluster fix HOST:PORT` assigns the rest."
 
 func checkNodes(path string, text []byte) []audit.Finding {
 	line, err := clusternode.CheckFile(text)
@@ -130,27 +130,27 @@ func checkNodes(path string, text []byte) []audit.Finding {
 	return []audit.Finding{{File: path, Line: line, Grade: audit.Fault, Text: reason, Remedy: nodesRemedy}}
 }
 
-// confSettings is what a configuration file means to this program.
+// confSettings holds the results of loading a file with the server's or sentinel's own loader.
 type confSettings struct {
-	idle    func(names ...string) []string // see [server.Config.Idle]; nil if the file cannot be used
+	ignored func(names ...string) []string // see [server.Config.Idle]; nil if loading failed
 	dormant []server.Dormant
-	inUse   []string // the directives that count; nil: all
+	inUse   []string // the directives that apply to this role; nil means all
 	scripts []sentinel.MissingScript
-	tls     error           // why certificates cannot be used
-	dial    client.DialFunc // of links, if they use TLS
+	tlsErr  error           // error from loading the certificates
+	dial    client.DialFunc // TLS dialer for other nodes; nil without tls-replication
 }
 
-func (s *confSettings) server(path string, ds []conf.Directive) error {
+func (s *confSettings) loadServer(path string, ds []conf.Directive) error {
 	cfg, err := server.LoadConfig(path, ds)
 	if err != nil {
 		return err
 	}
-	s.idle, s.dormant = cfg.Idle, cfg.Dormant(s.inUse...)
+	s.ignored, s.dormant = cfg.Idle, cfg.Dormant(s.inUse...)
 	if cfg.TLSPort == 0 && !cfg.TLS.Replication {
 		return nil
 	}
 	id, err := cfg.Identity()
-	if s.tls = err; err == nil && cfg.TLS.Replication {
+	if s.tlsErr = err; err == nil && cfg.TLS.Replication {
 		s.dial = id.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, addr)
 		})
@@ -158,35 +158,36 @@ func (s *confSettings) server(path string, ds []conf.Directive) error {
 	return nil
 }
 
-func (s *confSettings) sentinel(path string, ds []conf.Directive) error {
+func (s *confSettings) loadSentinel(path string, ds []conf.Directive) error {
 	c, err := sentinel.NewConf(path, ds)
 	if err != nil {
 		return err
 	}
 	s.scripts = c.Config.MissingScripts
 	s.inUse = sentinel.PlainDirectives()
-	return s.server(path, slices.DeleteFunc(slices.Clone(c.Plain), func(d conf.Directive) bool { return d.Name == "user" }))
+	return s.loadServer(path, slices.DeleteFunc(slices.Clone(c.Plain), func(d conf.Directive) bool { return d.Name == "user" }))
 }
 
-// findings are those that only the program knows.
+// findings returns the problems that only the loader can detect: ineffective directives, missing
+// scripts and TLS errors.
 func (s *confSettings) findings(path string, ds []conf.Directive) (list []audit.Finding) {
 	for _, d := range ds {
-		if s.idle == nil {
+		if s.ignored == nil {
 			break
 		}
-		for _, name := range s.idle(d.Name) {
-			list = append(list, audit.Finding{File: d.Pos.File, Line: d.Pos.Line, Text: name + " has no effect in Vedette", Remedy: "The line may stay."})
+		for _, name := range s.ignored(d.Name) {
+			list = append(list, audit.Finding{File: d.Pos.File, Line: d.Pos.Line, Text: name + " has no effect in Vedette", Remedy: "No action is needed."})
 		}
 	}
 	for _, set := range s.dormant {
-		f := audit.Finding{File: path, Text: "no effect: " + set.String(), Remedy: "Set what it depends on, or remove it."}
+		f := audit.Finding{File: path, Text: "no effect: " + set.String(), Remedy: "Enable the setting that it depends on, or remove it."}
 		if i := slices.IndexFunc(ds, func(d conf.Directive) bool { return slices.Contains(set.Names, strings.ToLower(d.Name)) }); i >= 0 {
 			f.File, f.Line = ds[i].Pos.File, ds[i].Pos.Line
 		}
 		list = append(list, f)
 	}
 	for _, m := range s.scripts {
-		f := audit.Finding{File: path, Grade: audit.Fault, Text: m.Err.Error(), Remedy: "chmod +x, or the right path."}
+		f := audit.Finding{File: path, Grade: audit.Fault, Text: m.Err.Error(), Remedy: "Correct the path, or make the script executable with chmod +x."}
 		if bad, ok := m.Err.(*conf.Error); ok {
 			f.File, f.Line, f.Text = bad.Pos.File, bad.Pos.Line, bad.Err.Error()
 			if i := slices.IndexFunc(ds, func(d conf.Directive) bool { return d.Pos == bad.Pos }); i >= 0 {
@@ -195,8 +196,8 @@ func (s *confSettings) findings(path string, ds []conf.Directive) (list []audit.
 		}
 		list = append(list, f)
 	}
-	if s.tls != nil {
-		f := audit.Finding{File: path, Grade: audit.Fault, Text: s.tls.Error(), Remedy: "docs/tls.md shows the lines that TLS needs."}
+	if s.tlsErr != nil {
+		f := audit.Finding{File: path, Grade: audit.Fault, Text: s.tlsErr.Error(), Remedy: "See docs/tls.md for the required directives."}
 		for _, d := range ds {
 			if strings.HasPrefix(d.Name, "tls-") {
 				f.Line = d.Pos.Line

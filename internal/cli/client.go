@@ -25,7 +25,7 @@ import (
 func clientCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "cli",
-		Usage:        "send commands to a server or a sentinel, as redis-cli does",
+		Usage:        "send commands to a server or sentinel (compatible with redis-cli)",
 		UsageText:    "vedette cli [option ...] [command [argument ...]]",
 		Description:  clientDescription,
 		OnUsageError: badClientUsage,
@@ -49,7 +49,7 @@ func clientCommand(std Streams) *cli.Command {
 	}
 }
 
-// clientFlags are the options of redis-cli, except those that name the server.
+// clientFlags returns the redis-cli options that connectFlags does not cover.
 func clientFlags() []cli.Flag {
 	text := func(usage, name string, more ...string) cli.Flag {
 		return &cli.StringFlag{Name: name, Aliases: more, Usage: usage}
@@ -57,56 +57,56 @@ func clientFlags() []cli.Flag {
 	flag := func(usage, name string) cli.Flag {
 		return &cli.BoolFlag{Name: name, DisableDefaultText: true, Usage: usage}
 	}
-	silent := func(name string) cli.Flag { return &cli.BoolFlag{Name: name, Hidden: true} }
+	hiddenFlag := func(name string) cli.Flag { return &cli.BoolFlag{Name: name, Hidden: true} }
 	return []cli.Flag{
-		text("redis://user:password@host:port/database instead of the options", "url", "u"),
+		text("server `URL`: redis://user:password@host:port/database, or rediss:// for TLS", "url", "u"),
 		&cli.IntFlag{Name: "database", Aliases: []string{"n"}, Usage: "database"},
-		flag("ask for the password", "askpass"),
+		flag("prompt for the password", "askpass"),
 		flag("read the last argument from standard input", "x"),
-		text("read the argument that is this `WORD` from standard input", "X"),
-		&cli.IntFlag{Name: "repeat", Aliases: []string{"r"}, Value: 1, Usage: "how many times to send the command, -1: until you stop it"},
-		&cli.Float64Flag{Name: "interval", Aliases: []string{"i"}, Usage: "seconds between two commands, lines of --stat, or steps of --scan"},
-		flag("exit status 1 if the reply is an error", "e"),
-		flag("go where the nodes of a cluster send you", "c"),
-		&cli.Float64Flag{Name: "t", Usage: "seconds that connecting may take, 0: as long as it likes"},
+		text("replace the argument `TAG` with the contents of standard input", "X"),
+		&cli.IntFlag{Name: "repeat", Aliases: []string{"r"}, Value: 1, Usage: "run the command `N` times; -1 repeats until interrupted"},
+		&cli.Float64Flag{Name: "interval", Aliases: []string{"i"}, Usage: "`SECONDS` between repeated commands, --stat lines or --scan batches"},
+		flag("exit with status 1 on an error reply", "e"),
+		flag("cluster mode: follow MOVED and ASK redirections", "c"),
+		&cli.Float64Flag{Name: "t", Usage: "connection timeout in `SECONDS`; 0 for no limit"},
 		flag("connect over IPv4 only", "4"),
 		flag("connect over IPv6 only", "6"),
-		flag("speak RESP3", "3"),
-		flag("speak RESP2, the default", "2"),
-		flag("only values: the default unless the output is a terminal", "raw"),
-		flag("values with types and numbers: the default on a terminal", "no-raw"),
-		flag("replies as lines of values with commas", "csv"),
-		flag("replies as JSON", "json"),
-		flag("the same, in ASCII", "quoted-json"),
-		&cli.StringFlag{Name: "d", Value: "\n", DefaultText: "a new line", Usage: "what stands between the values of a reply, with --raw"},
-		&cli.StringFlag{Name: "D", Value: "\n", DefaultText: "a new line", Usage: "what ends a reply, with --raw"},
-		flag("arguments are quoted strings where they begin with a quote, such as '\"\\x00\"'", "quoted-input"),
-		flag("list all keys", "scan"),
-		text("only keys that match, with --scan, --bigkeys, --memkeys and --hotkeys", "pattern"),
-		text("the same as a quoted string", "quoted-pattern"),
-		text("only keys of this type, with --scan", "type"),
-		&cli.IntFlag{Name: "count", Usage: "how many keys one step of --scan looks at"},
-		flag("send commands from standard input as they are, and count the replies", "pipe"),
-		&cli.IntFlag{Name: "pipe-timeout", Value: 30, Usage: "seconds that --pipe waits for a reply, 0: for ever"},
-		text("run the Lua script in `FILE`; keys follow, then a comma, then arguments", "eval"),
+		flag("use RESP3", "3"),
+		flag("use RESP2 (the default, except with JSON output)", "2"),
+		flag("print raw replies (the default if the output is not a terminal)", "raw"),
+		flag("print formatted replies (the default on a terminal)", "no-raw"),
+		flag("print replies as CSV", "csv"),
+		flag("print replies as JSON", "json"),
+		flag("like --json, but with ASCII-safe quoted strings", "quoted-json"),
+		&cli.StringFlag{Name: "d", Value: "\n", DefaultText: "newline", Usage: "with --raw, the `DELIMITER` between the elements of a reply"},
+		&cli.StringFlag{Name: "D", Value: "\n", DefaultText: "newline", Usage: "with --raw, the `DELIMITER` between replies"},
+		flag("parse arguments that begin with a quote as quoted strings, such as '\"\\x00\"'", "quoted-input"),
+		flag("list all keys using SCAN", "scan"),
+		text("key `PATTERN` for --scan, --bigkeys, --memkeys and --hotkeys", "pattern"),
+		text("like --pattern, but `PATTERN` is a quoted string", "quoted-pattern"),
+		text("with --scan, list only keys of this `TYPE`", "type"),
+		&cli.IntFlag{Name: "count", Usage: "with --scan, examine `N` keys per batch"},
+		flag("pipe raw commands from standard input to the server, and count the replies", "pipe"),
+		&cli.IntFlag{Name: "pipe-timeout", Value: 30, Usage: "with --pipe, `SECONDS` to wait for a reply; 0 for no limit"},
+		text("run the Lua script in `FILE`, followed by: KEY ... , ARG ...", "eval"),
 		flag("find the keys with the most elements", "bigkeys"),
-		flag("find the keys that take the most memory", "memkeys"),
-		&cli.IntFlag{Name: "memkeys-samples", Value: -1, DefaultText: "as the server likes", Usage: "--memkeys, the `NUMBER` of elements of a key that are looked at"},
-		flag("find the keys that are used most; needs an LFU maxmemory-policy", "hotkeys"),
-		flag("a line of figures a second", "stat"),
-		flag("how long the server takes to answer", "latency"),
-		flag("the same, anew every 15 seconds", "latency-history"),
-		text("copy the server's data into an RDB `FILE`; - is standard output", "rdb"),
-		text("copy its functions alone", "functions-rdb"),
-		flag("no warning about a password among the arguments", "no-auth-warning"),
+		flag("find the keys that use the most memory", "memkeys"),
+		&cli.IntFlag{Name: "memkeys-samples", Value: -1, DefaultText: "the server's default", Usage: "like --memkeys, sampling `N` elements per key"},
+		flag("find the most frequently accessed keys; requires an LFU maxmemory-policy", "hotkeys"),
+		flag("print server statistics every second", "stat"),
+		flag("measure the server's round-trip latency", "latency"),
+		flag("like --latency, with a new measurement every 15 seconds", "latency-history"),
+		text("download an RDB snapshot to `FILE`; - for standard output", "rdb"),
+		text("like --rdb, but save only the function libraries to `FILE`", "functions-rdb"),
+		flag("do not warn about a password on the command line", "no-auth-warning"),
 		flag("print the version", "version"),
 		flag("show help", "help"),
-		silent("verbose"), silent("v"),
+		hiddenFlag("verbose"), hiddenFlag("v"),
 		&cli.StringFlag{Name: "show-pushes", Hidden: true},
 	}
 }
 
-// badClientUsage names the alternative to an option of redis-cli that does not exist here.
+// badClientUsage suggests an alternative to an unsupported redis-cli option.
 func badClientUsage(c *cli.Context, err error, sub bool) error {
 	_, name, ok := strings.Cut(err.Error(), "not defined: ")
 	if !ok {
@@ -116,13 +116,13 @@ func badClientUsage(c *cli.Context, err error, sub bool) error {
 		return badUsage(c, err, sub)
 	}
 	instead := map[string]string{
-		"cluster":      "of its commands there are create, check, info and rebalance; for the rest use that of Redis, which works with our nodes",
-		"cluster-yes":  "it belongs to --cluster",
-		"latency-dist": "use --latency-history", "intrinsic-latency": "use --latency, which includes it; cyclictest measures the machine alone",
+		"cluster":      "only create, check, info and rebalance are available; use vedette cluster or Redis's own redis-cli for the rest",
+		"cluster-yes":  "it requires --cluster",
+		"latency-dist": "use --latency-history", "intrinsic-latency": "use --latency, or cyclictest to measure only the host",
 		"lru-test": "use redis-benchmark -t get, and INFO stats for hits and misses", "ldb": "there is no debugger: use redis.log, or MONITOR",
 		"ldb-sync-mode": "there is no debugger: use redis.log, or MONITOR", "replica": "use MONITOR to see commands, or --rdb to copy the data",
 		"slave":       "use MONITOR to see commands, or --rdb to copy the data",
-		"tls-ciphers": "the server chooses among those that are safe", "tls-ciphersuites": "the server chooses among those that are safe",
+		"tls-ciphers": "a secure cipher suite is negotiated automatically", "tls-ciphersuites": "a secure cipher suite is negotiated automatically",
 	}[strings.TrimLeft(name, "-")]
 	dashes := "--"
 	if len(name) == len("-x") {
@@ -132,13 +132,15 @@ func badClientUsage(c *cli.Context, err error, sub bool) error {
 	if instead == "" {
 		return usagef("Unrecognized option or bad number of args for: '%s' (see vedette cli --help)", name)
 	}
-	return usagef("%s is not here: %s (see vedette cli --help)", name, instead)
+	return usagef("%s is not supported: %s (see vedette cli --help)", name, instead)
 }
 
-const clientDescription = `Without a command it shows a prompt. If standard input is not a terminal, it reads
-commands from there, one in a line. Ctrl-C ends a command that waits, such as
-SUBSCRIBE. Called as redis-cli it does the same. With --sentinel or --master it talks
-to the master that the sentinels name, and follows it when it changes.
+const clientDescription = `Without a command, starts an interactive prompt. If standard input is not a terminal,
+commands are read from it, one per line. Ctrl-C interrupts a blocking command such as
+SUBSCRIBE. This command also runs when the binary is invoked as redis-cli.
+
+With --sentinel or --master, the client gets the master's address from the sentinels,
+and follows failovers.
 
     vedette cli set greeting hello
     vedette cli -p 26379 sentinel why mymaster
@@ -146,38 +148,40 @@ to the master that the sentinels name, and follows it when it changes.
     vedette cli --sentinel 10.0.0.1:26379,10.0.0.2:26379 --master mymaster info replication
     docker exec -it CONTAINER /vedette cli -p 26379`
 
-// connectFlags are the options that name the server, as redis-cli has them, or the sentinels to ask.
+// connectFlags returns the flags that select a server, either directly as in redis-cli or through
+// sentinels.
 func connectFlags() []cli.Flag {
 	flags := []cli.Flag{
-		&cli.StringFlag{Name: "host", Aliases: []string{"h"}, Value: "127.0.0.1", Usage: "host name or address"},
+		&cli.StringFlag{Name: "host", Aliases: []string{"h"}, Value: "127.0.0.1", Usage: "server `HOST` name or IP address"},
 		&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Value: 6379, Usage: "port"},
-		&cli.StringFlag{Name: "socket", Aliases: []string{"s"}, Usage: "Unix socket, instead of host and port"},
-		&cli.StringFlag{Name: "pass", Aliases: []string{"a"}, Usage: "password; ps shows it, so better use --password-file"},
+		&cli.StringFlag{Name: "socket", Aliases: []string{"s"}, Usage: "Unix socket `PATH`; overrides --host and --port"},
+		&cli.StringFlag{Name: "pass", Aliases: []string{"a"}, Usage: "`PASSWORD` (visible in ps; prefer --password-file)"},
 	}
-	return append(append(flags, credentialFlags()...), setFlags(nil, nil)...)
+	return append(append(flags, credentialFlags()...), sentinelFlags(nil, nil)...)
 }
 
 // target is a server to connect to.
 type target struct {
 	network, addr string
 	options       client.Options
-	// locate finds the address again where the sentinels know it; nil if it was given.
+	// locate resolves the current master through the sentinels. It is nil for a fixed address.
 	locate func(context.Context) (string, error)
 }
 
 // connectTo reads connectFlags.
 func connectTo(c *cli.Context) (t target, err error) {
 	if c.IsSet("sentinel") || c.IsSet("master") {
-		return masterOf(c)
+		return resolveMaster(c)
 	}
 	t.network, t.addr = "tcp", net.JoinHostPort(c.String("host"), strconv.Itoa(c.Int("port")))
 	if path := c.String("socket"); path != "" {
 		t.network, t.addr = "unix", path
 	}
 	t.options, err = credentials(c)
-	// Where the tools have a password for sentinels, this variable may be that of the data servers.
-	if own := passwords.Normalize(os.Getenv("REDISCLI_AUTH")); own != "" && c.String("pass") == "" && c.String("password-file") == "" {
-		t.options.Password = own
+	// Prefer REDISCLI_AUTH for a direct connection, since VEDETTE_PASSWORD may hold the sentinels'
+	// password.
+	if envPassword := passwords.Normalize(os.Getenv("REDISCLI_AUTH")); envPassword != "" && c.String("pass") == "" && c.String("password-file") == "" {
+		t.options.Password = envPassword
 	}
 	if t.options.TLS != nil && t.network == "unix" && t.options.TLS.ServerName == "" {
 		t.options.TLS.ServerName = c.String("host")
@@ -185,14 +189,14 @@ func connectTo(c *cli.Context) (t target, err error) {
 	return t, err
 }
 
-// masterOf asks the sentinels where the master is.
-func masterOf(c *cli.Context) (t target, err error) {
+// resolveMaster gets the master's address from the sentinels.
+func resolveMaster(c *cli.Context) (t target, err error) {
 	for _, name := range []string{"host", "port", "socket"} {
 		if c.IsSet(name) {
-			return t, usagef("--%s names a server, --sentinel and --master find one: give one of them (see vedette %s --help)", name, c.Command.Name)
+			return t, usagef("--%s cannot be combined with --sentinel or --master (see vedette %s --help)", name, c.Command.Name)
 		}
 	}
-	a, err := access(c)
+	a, err := parseAccess(c)
 	if err != nil {
 		return t, err
 	}
@@ -224,7 +228,7 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 	s.Format = formatOf(c, isTerminal(std.Out))
 	json := s.Format.Style == shell.JSON || s.Format.Style == shell.QuotedJSON
 	s.Options.RESP3 = (c.Bool("3") || json) && !c.Bool("2")
-	s.Options.AuthOptional = false // who gives a password wants to know that none is needed
+	s.Options.AuthOptional = false // tell the user if the server needs no password
 	if text := c.String("url"); text != "" {
 		if err := useURL(s, text, c.Bool("insecure")); err != nil {
 			return nil, err
@@ -241,7 +245,7 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 	return s, nil
 }
 
-// askPassword reads a line without showing it. A program that writes it is not asked.
+// askPassword reads a password without echoing it. It prompts only if the input is a terminal.
 func askPassword(std Streams) (string, error) {
 	in, ok := std.In.(*os.File)
 	if !ok || !isTerminal(in) {
@@ -272,11 +276,11 @@ func formatOf(c *cli.Context, terminal bool) shell.Format {
 	return f
 }
 
-// useURL reads redis://user:password@host:port/database, or rediss:// for TLS.
+// useURL configures s from redis://user:password@host:port/database, or rediss:// for TLS.
 func useURL(s *shell.Session, text string, insecure bool) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" && u.Scheme != "valkey" && u.Scheme != "valkeys" || u.Hostname() == "" {
-		return usagef("--url takes redis://user:password@host:port/database (see vedette cli --help)")
+		return usagef("--url must have the form redis://user:password@host:port/database (see vedette cli --help)")
 	}
 	port := u.Port()
 	if port == "" {
@@ -286,7 +290,7 @@ func useURL(s *shell.Session, text string, insecure bool) error {
 	if u.User != nil {
 		s.Options.Username = u.User.Username()
 		var full bool
-		if s.Options.Password, full = u.User.Password(); !full { // redis://password@host, as redis-cli has it
+		if s.Options.Password, full = u.User.Password(); !full { // redis://password@host, as in redis-cli
 			s.Options.Username, s.Options.Password = "", u.User.Username()
 		}
 	}
@@ -295,7 +299,7 @@ func useURL(s *shell.Session, text string, insecure bool) error {
 	}
 	if db := strings.Trim(u.Path, "/"); db != "" {
 		if s.DB, err = strconv.Atoi(db); err != nil {
-			return usagef("--url names the database %q, which is no number (see vedette cli --help)", db)
+			return usagef("invalid database number %q in --url (see vedette cli --help)", db)
 		}
 	}
 	return nil

@@ -16,25 +16,26 @@ import (
 func clusterCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "cluster",
-		Usage:     "make a Redis Cluster of servers that run, change its nodes, move its slots, and repair it",
+		Usage:     "create, inspect, reshard and repair a Redis Cluster",
 		UsageText: "vedette cluster create|status|add|remove|replace|move|rebalance|fix|free [option ...] ...",
-		Description: `The servers need cluster-enabled yes. The first ones become masters and share the
-16384 slots, the others their replicas:
+		Description: `Creates and manages a cluster of running servers, which must have cluster-enabled yes.
+With create, the first nodes become masters and share the 16384 hash slots, and the rest
+become their replicas:
 
     vedette cluster create --replicas 1 n1:6379 n2:6379 n3:6379 n4:6379 n5:6379 n6:6379
 
-It waits up to --timeout for servers that are starting, and returns when all slots are
-served. Called again it changes nothing, so it may stand in a Compose file or a Job of
-Kubernetes. What redis-cli --cluster does works, too. All subcommands accept host names.`,
+create waits up to --timeout for the servers to start, and returns once all slots are
+served. It is idempotent, so it can run from a Compose file or a Kubernetes Job.
+All subcommands accept host names. redis-cli --cluster also works with Vedette nodes.`,
 		OnUsageError: badUsage,
 		Subcommands: []*cli.Command{{
 			Name:         "create",
-			Usage:        "make a cluster, or wait until it is there",
+			Usage:        "create a cluster and wait until it is ready",
 			UsageText:    "vedette cluster create [option ...] HOST:PORT ...",
 			OnUsageError: badUsage,
 			Flags: append(credentialFlags(), passFlag(),
-				&cli.IntFlag{Name: "replicas", Value: 0, Usage: "the `NUMBER` of replicas that each master gets"},
-				&cli.DurationFlag{Name: "timeout", Value: 2 * time.Minute, Usage: "`TIME` that all of it may take"}),
+				&cli.IntFlag{Name: "replicas", Value: 0, Usage: "`NUMBER` of replicas per master"},
+				&cli.DurationFlag{Name: "timeout", Value: 2 * time.Minute, Usage: "`TIME` limit for the whole operation"}),
 			Action: func(c *cli.Context) error { return createCluster(c, std) },
 		}, clusterStatusCommand(std), addCommand(std), removeCommand(std), replaceCommand(std), moveCommand(std), rebalanceCommand(std),
 			fixCommand(std), freeCommand(std)},
@@ -44,11 +45,11 @@ Kubernetes. What redis-cli --cluster does works, too. All subcommands accept hos
 func createCluster(c *cli.Context, std Streams) error {
 	p := shards.Plan{Nodes: c.Args().Slice(), Replicas: c.Int("replicas")}
 	if len(p.Nodes) == 0 || p.Replicas < 0 || len(p.Nodes)%(1+p.Replicas) != 0 {
-		return usagef("name the nodes as host:port, %d for each master with its replicas (see vedette cluster --help)", 1+max(0, p.Replicas))
+		return usagef("expected host:port addresses, %d per shard including replicas (see vedette cluster --help)", 1+max(0, p.Replicas))
 	}
 	for _, addr := range p.Nodes {
 		if !isHostPort(addr) {
-			return usagef("a node is host:port, such as 127.0.0.1:7001; %q is none (see vedette cluster --help)", addr)
+			return usagef("node addresses must be host:port, such as 127.0.0.1:7001; got %q (see vedette cluster --help)", addr)
 		}
 	}
 	o, err := credentials(c)
@@ -56,20 +57,20 @@ func createCluster(c *cli.Context, std Streams) error {
 		return err
 	}
 	p.Options, p.Progress = shards.WithTimeout(o, shards.DefaultTimeout), progressTo(std)
-	ctx, cancel := context.WithTimeoutCause(c.Context, c.Duration("timeout"), fmt.Errorf("not within %v", c.Duration("timeout")))
+	ctx, cancel := context.WithTimeoutCause(c.Context, c.Duration("timeout"), fmt.Errorf("timed out after %v", c.Duration("timeout")))
 	defer cancel()
 	if err := shards.Create(ctx, p); err != nil {
 		return err
 	}
-	say(std.Out, "The cluster serves all slots. It has %s, with %s each.", plural.Count(p.Masters(), "master"), plural.Count(p.Replicas, "replica"))
+	printLinef(std.Out, "The cluster serves all slots. It has %s, with %s each.", plural.Count(p.Masters(), "master"), plural.Count(p.Replicas, "replica"))
 	return nil
 }
 
-// adminFlags are the options of the subcommands that change a cluster.
+// adminFlags returns the flags shared by the subcommands that modify a cluster.
 func adminFlags() []cli.Flag {
 	return append(credentialFlags(), passFlag(),
-		&cli.DurationFlag{Name: "timeout", Value: shards.DefaultTimeout, Usage: "`TIME` that a node may take to accept a connection, or to reply"},
-		switchFlag("dry-run", "only check, and say what would change"), switchFlag("json", "for programs"))
+		&cli.DurationFlag{Name: "timeout", Value: shards.DefaultTimeout, Usage: "`TIME` to wait for a connection or a reply"},
+		switchFlag("dry-run", "show what would change, without changing it"), switchFlag("json", "print the result as JSON"))
 }
 
 func switchFlag(name, usage string) cli.Flag {
@@ -79,7 +80,7 @@ func switchFlag(name, usage string) cli.Flag {
 // clusterAdmin reads adminFlags, and syncTimeoutFlag if the command has it.
 func clusterAdmin(c *cli.Context, std Streams) (*shards.Admin, error) {
 	if c.Duration("timeout") <= 0 || c.IsSet("sync-timeout") && c.Duration("sync-timeout") <= 0 {
-		return nil, usagef("a timeout must be above 0 (see vedette cluster %s --help)", c.Command.Name)
+		return nil, usagef("timeouts must be positive (see vedette cluster %s --help)", c.Command.Name)
 	}
 	o, err := credentials(c)
 	return &shards.Admin{Options: o, Timeout: c.Duration("timeout"), SyncTimeout: c.Duration("sync-timeout"),
@@ -87,7 +88,7 @@ func clusterAdmin(c *cli.Context, std Streams) (*shards.Admin, error) {
 }
 
 func progressTo(std Streams) func(string) {
-	return func(line string) { say(std.Err, "%s", resp.PrintableLines(line)) }
+	return func(line string) { printLinef(std.Err, "%s", resp.PrintableLines(line)) }
 }
 
 func isHostPort(addr string) bool {

@@ -15,19 +15,19 @@ import (
 func clusterStatusCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "status",
-		Usage:        "show masters with their slots and replicas, and what is wrong",
+		Usage:        "show the health, shards and slots of a cluster",
 		UsageText:    "vedette cluster status [option ...] HOST:PORT ...",
-		Description:  "One node is enough to find all. vedette status --cluster is the same.",
+		Description:  "One node is enough to discover the rest. Equivalent to vedette status --cluster.",
 		OnUsageError: badUsage,
 		Flags: append(deploymentFlags(),
-			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"},
-			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, DisableDefaultText: true, Usage: "go on until Ctrl-C"},
-			&cli.DurationFlag{Name: "every", Value: 2 * time.Second, Usage: "with --watch: the `TIME` between two updates"}),
+			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
+			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, DisableDefaultText: true, Usage: "refresh until interrupted"},
+			&cli.DurationFlag{Name: "every", Value: 2 * time.Second, Usage: "with --watch, `TIME` between updates"}),
 		Action: func(c *cli.Context) error {
 			if c.NArg() == 0 || c.Duration("every") <= 0 {
-				return usagef("name a node of the cluster as host:port; --every takes a time above 0 (see vedette cluster status --help)")
+				return usagef("expected a cluster node as host:port, and a positive --every (see vedette cluster status --help)")
 			}
-			a, err := access(c)
+			a, err := parseAccess(c)
 			if err != nil {
 				return err
 			}
@@ -39,11 +39,11 @@ func clusterStatusCommand(std Streams) *cli.Command {
 }
 
 func syncTimeoutFlag() cli.Flag {
-	return &cli.DurationFlag{Name: "sync-timeout", Value: shards.DefaultSyncTimeout, Usage: "`TIME` that a full synchronization may take"}
+	return &cli.DurationFlag{Name: "sync-timeout", Value: shards.DefaultSyncTimeout, Usage: "`TIME` limit for a full sync"}
 }
 
 func viaFlag() cli.Flag {
-	return &cli.StringFlag{Name: "via", Usage: "`HOST:PORT` of any live node; needed for a dead node, or a node ID"}
+	return &cli.StringFlag{Name: "via", Usage: "`HOST:PORT` of any live node; required if the target is down or given by node ID"}
 }
 
 // isLocatable reports whether node and --via suffice to find a node.
@@ -59,12 +59,14 @@ func addCommand(std Streams) *cli.Command {
 		Name:      "add",
 		Usage:     "add nodes to a cluster",
 		UsageText: "vedette cluster add [option ...] HOST:PORT NEW-HOST:PORT ...",
-		Description: `The first address is that of any node of the cluster, the others are empty servers with
-cluster-enabled yes. They become masters, and get their part of the slots; or, with --replica,
-replicas of --master or of the masters that have fewest. It may be interrupted and called again.`,
+		Description: `The first address is any existing node. The others must be empty servers with
+cluster-enabled yes. They join as masters, and the slots are rebalanced. With --replica,
+they become replicas of --master, or of the masters with the fewest replicas.
+
+The command is safe to interrupt and rerun.`,
 		OnUsageError: badUsage,
-		Flags: append(transferFlags(), syncTimeoutFlag(), switchFlag("replica", "the new nodes become replicas"),
-			&cli.StringFlag{Name: "master", Usage: "with --replica: `HOST:PORT|ID` of their master"}),
+		Flags: append(transferFlags(), syncTimeoutFlag(), switchFlag("replica", "add the nodes as replicas"),
+			&cli.StringFlag{Name: "master", Usage: "with --replica, `HOST:PORT|ID` of the master to replicate"}),
 		Action: func(c *cli.Context) error { return addNodes(c, std) },
 	}
 }
@@ -72,10 +74,10 @@ replicas of --master or of the masters that have fewest. It may be interrupted a
 func addNodes(c *cli.Context, std Streams) error {
 	nodes, role := c.Args().Slice(), shards.Role{Replica: c.Bool("replica"), Master: c.String("master")}
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(addr string) bool { return !isHostPort(addr) }) {
-		return usagef("name a node of the cluster, and the new ones, as host:port (see vedette cluster add --help)")
+		return usagef("expected an existing node followed by the new nodes, as host:port (see vedette cluster add --help)")
 	}
 	if c.IsSet("master") && (!role.Replica || !isNodeName(role.Master)) {
-		return usagef("--master takes host:port or a node ID, and needs --replica (see vedette cluster add --help)")
+		return usagef("--master requires --replica, and must be host:port or a node ID (see vedette cluster add --help)")
 	}
 	a, err := clusterAdmin(c, std)
 	if err != nil {
@@ -85,11 +87,11 @@ func addNodes(c *cli.Context, std Streams) error {
 		return err
 	}
 	if a.DryRun {
-		say(std.Out, "%d nodes would join. Then vedette cluster rebalance says what moves to new masters.", len(nodes)-1)
+		printLinef(std.Out, "%d nodes would join. Slots would then be rebalanced across any new masters.", len(nodes)-1)
 		return nil
 	}
 	if !c.Bool("json") {
-		say(std.Out, "The cluster has %s more.", plural.Count(len(nodes)-1, "node"))
+		printLinef(std.Out, "Added %s to the cluster.", plural.Count(len(nodes)-1, "node"))
 	}
 	if role.Replica {
 		return nil
@@ -102,13 +104,14 @@ func addNodes(c *cli.Context, std Streams) error {
 func removeCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "remove",
-		Usage:     "take a node out of its cluster",
+		Usage:     "remove a node from a cluster",
 		UsageText: "vedette cluster remove [option ...] HOST:PORT\nvedette cluster remove [option ...] --via HOST:PORT HOST:PORT|ID",
-		Description: `A master gives its slots to the others first. In the end the node is empty, and all others have
-forgotten it: stop it then. Its replicas follow other masters. It may be interrupted and called
-again.
+		Description: `A master's slots are first migrated to the other masters, and its replicas are reassigned.
+The node ends up empty and unknown to the cluster, and can then be stopped. The command is
+safe to interrupt and rerun.
 
-For a dead node, name a live one with --via. A dead master that still owns slots is refused.`,
+To remove a failed node, specify a live one with --via. A failed master that still owns
+slots cannot be removed.`,
 		OnUsageError: badUsage,
 		Flags:        append(transferFlags(), syncTimeoutFlag(), viaFlag()),
 		Action:       func(c *cli.Context) error { return removeNode(c, std) },
@@ -118,7 +121,7 @@ For a dead node, name a live one with --via. A dead master that still owns slots
 func removeNode(c *cli.Context, std Streams) error {
 	node := c.Args().First()
 	if c.NArg() != 1 || !isLocatable(c, node) {
-		return usagef("name the node that leaves as host:port or, with --via, by its node ID (see vedette cluster remove --help)")
+		return usagef("expected the node to remove, as host:port or, with --via, as a node ID (see vedette cluster remove --help)")
 	}
 	a, err := clusterAdmin(c, std)
 	if err != nil {
@@ -141,13 +144,13 @@ func removeNode(c *cli.Context, std Streams) error {
 	switch {
 	case err != nil, c.Bool("json") && drained:
 	case c.Bool("json"):
-		err = writeJSON(std.Out, []transferred{})
+		err = writeJSON(std.Out, []transferResult{})
 	case !removed:
-		say(std.Out, "%s is not a member of the cluster: nothing to do.", node)
+		printLinef(std.Out, "%s is not a member of the cluster: nothing to do.", node)
 	case a.DryRun:
-		say(std.Out, "%s would leave the cluster.", node)
+		printLinef(std.Out, "%s would leave the cluster.", node)
 	default:
-		say(std.Out, "%s has left the cluster.", node)
+		printLinef(std.Out, "%s has left the cluster.", node)
 	}
 	return err
 }
@@ -155,23 +158,23 @@ func removeNode(c *cli.Context, std Streams) error {
 func replaceCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "replace",
-		Usage:     "put an empty server in the place of a node",
+		Usage:     "replace a node with an empty server",
 		UsageText: "vedette cluster replace [option ...] OLD-HOST:PORT|ID NEW-HOST:PORT",
-		Description: `The new node replicates the old node's shard. If the old node is the master, a coordinated
-failover follows, which loses no acknowledged write. Then the old node is removed. It may be
-interrupted and called again.
+		Description: `The new node joins the old node's shard as a replica. If the old node is the master, a
+coordinated failover follows, which loses no acknowledged writes. The old node is then
+removed. The command is safe to interrupt and rerun.
 
-For a dead node, name a live one with --via. A dead master is failed over first; the new node
-then replicates --master, or else the master with the fewest replicas.
+To replace a failed node, specify a live one with --via. A failed master is failed over
+first; the new node then replicates --master, or else the master with the fewest replicas.
 
-In a supervised cluster the sentinels do the failover. If they need a password, name them
-with --sentinel.`,
+In a supervised cluster, the sentinels perform the failover. If they require a password,
+specify their addresses with --sentinel.`,
 		OnUsageError: badUsage,
 		Flags: append(transferFlags(), syncTimeoutFlag(), viaFlag(),
-			&cli.StringFlag{Name: "master", Usage: "`HOST:PORT|ID` of the master that has succeeded a dead one"},
-			&cli.StringSliceFlag{Name: "sentinel", Usage: "`HOST:PORT,...` of sentinels (default: those that the nodes have heard)"},
-			&cli.StringFlag{Name: "sentinel-user", Usage: "`USER` for --sentinel, if it is another one"},
-			&cli.StringFlag{Name: "sentinel-password-file", Usage: "`FILE` with the password for --sentinel, if it is another one"}),
+			&cli.StringFlag{Name: "master", Usage: "`HOST:PORT|ID` of the master that took over from the failed node"},
+			&cli.StringSliceFlag{Name: "sentinel", Usage: "sentinel addresses, as `HOST:PORT,...` (default: discovered from the nodes)"},
+			&cli.StringFlag{Name: "sentinel-user", Usage: "ACL `USER` for --sentinel, if different from --user"},
+			&cli.StringFlag{Name: "sentinel-password-file", Usage: "`FILE` containing the password for --sentinel, if different"}),
 		Action: func(c *cli.Context) error { return replaceNode(c, std) },
 	}
 }
@@ -180,7 +183,7 @@ func replaceNode(c *cli.Context, std Streams) error {
 	r := shards.Replacement{Old: c.Args().Get(0), New: c.Args().Get(1), Via: c.String("via"), Master: c.String("master"),
 		Sentinels: c.StringSlice("sentinel"), SkipMemoryCheck: c.Bool("skip-memory-check")}
 	if c.NArg() != 2 || !isLocatable(c, r.Old) || !isHostPort(r.New) || r.Master != "" && !isNodeName(r.Master) {
-		return usagef("name the old and the new node as host:port; a node ID needs --via (see vedette cluster replace --help)")
+		return usagef("expected the old and new nodes as host:port; a node ID requires --via (see vedette cluster replace --help)")
 	}
 	a, err := clusterAdmin(c, std)
 	if err != nil {
@@ -201,11 +204,11 @@ func replaceNode(c *cli.Context, std Streams) error {
 	case c.Bool("json"):
 		err = writeJSON(std.Out, map[string]any{"old": r.Old, "new": r.New, "replaced": changed && !a.DryRun})
 	case !changed:
-		say(std.Out, "%s is a member of the cluster, and %s is not: nothing to do.", r.New, r.Old)
+		printLinef(std.Out, "%s is a member of the cluster, and %s is not: nothing to do.", r.New, r.Old)
 	case a.DryRun:
-		say(std.Out, "%s would replace %s.", r.New, r.Old)
+		printLinef(std.Out, "%s would replace %s.", r.New, r.Old)
 	default:
-		say(std.Out, "%s has replaced %s.", r.New, r.Old)
+		printLinef(std.Out, "%s has replaced %s.", r.New, r.Old)
 	}
 	return err
 }

@@ -19,21 +19,21 @@ import (
 func moveCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "move",
-		Usage:     "move slots to another master",
+		Usage:     "migrate slots to another master",
 		UsageText: "vedette cluster move [option ...] --to HOST:PORT SLOTS",
-		Description: `Moves slots with their keys while clients use them:
+		Description: `Migrates slots and their keys while the cluster keeps serving clients:
 
     vedette cluster move --to n4:6379 0-999,2000
 
-If it is interrupted, slots that have not moved stay where they are: call it again. Nodes of
-Redis give and take slots key by key, which is slower; a slot may then stay open after an
-interruption, and the next call, or vedette cluster fix, closes it.`,
+If the command is interrupted, the remaining slots stay with their owners; rerun it to
+continue. Nodes without atomic slot migration fall back to slower key-by-key migration. An
+interruption can then leave slots open; rerun the command or use vedette cluster fix.`,
 		OnUsageError: badUsage,
-		Flags:        append(transferFlags(), &cli.StringFlag{Name: "to", Usage: "`HOST:PORT` of the master that gets the slots"}),
+		Flags:        append(transferFlags(), &cli.StringFlag{Name: "to", Usage: "`HOST:PORT` of the target master"}),
 		Action: func(c *cli.Context) error {
 			slots, err := parseSlots(c.Args().First())
 			if err != nil || c.NArg() != 1 || !isHostPort(c.String("to")) {
-				return usagef("name the slots, such as 0-999,2000, and the master that gets them with --to (see vedette cluster move --help)")
+				return usagef("expected a slot list such as 0-999,2000, and the target master in --to (see vedette cluster move --help)")
 			}
 			a, err := clusterAdmin(c, std)
 			if err != nil {
@@ -46,7 +46,7 @@ interruption, and the next call, or vedette cluster fix, closes it.`,
 			return transfer(c, std, a, c.String("to"), func(masters []shards.Master) ([]shards.Transfer, error) {
 				to := indexOfMaster(masters, id)
 				if to < 0 {
-					return nil, fmt.Errorf("%s is no master of this cluster. Its masters are %s", c.String("to"), names(masters))
+					return nil, fmt.Errorf("%s is not a master of this cluster. Its masters are %s", c.String("to"), masterAddrs(masters))
 				}
 				return shards.PlanMove(masters, slots, to)
 			})
@@ -57,23 +57,23 @@ interruption, and the next call, or vedette cluster fix, closes it.`,
 func rebalanceCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "rebalance",
-		Usage:     "give all masters the same number of slots, or the same work",
+		Usage:     "distribute slots, keys, memory or load evenly across the masters",
 		UsageText: "vedette cluster rebalance [option ...] HOST:PORT",
-		Description: `Any node of the cluster will do. A master without slots gets its share, so this is also
-how a new one begins to work. It may be interrupted and called again.
+		Description: `Specify any node of the cluster. Masters without slots also receive their share. The
+command is safe to interrupt and rerun.
 
-Without --by each master gets as many slots. --by keys, bytes or load (commands a second)
-gives them about as much of that.`,
+By default, each master gets the same number of slots. --by keys, bytes or load (commands
+per second) approximately equalizes that metric instead.`,
 		OnUsageError: badUsage,
 		Flags: append(transferFlags(), &cli.StringFlag{Name: "by", Value: "slots",
-			Usage: "what the masters have the same `SHARE` of: slots, keys, bytes or load"}),
+			Usage: "`METRIC` to balance: slots, keys, bytes or load"}),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 || !isHostPort(c.Args().First()) {
-				return usagef("name one node of the cluster as host:port (see vedette cluster rebalance --help)")
+				return usagef("expected one cluster node as host:port (see vedette cluster rebalance --help)")
 			}
 			by := shards.Weight(c.String("by"))
 			if !slices.Contains([]shards.Weight{"slots", shards.ByKeys, shards.ByBytes, shards.ByLoad}, by) {
-				return usagef("--by takes slots, keys, bytes or load; %q is none of them (see vedette cluster rebalance --help)", by)
+				return usagef("--by must be slots, keys, bytes or load; got %q (see vedette cluster rebalance --help)", by)
 			}
 			a, err := clusterAdmin(c, std)
 			if err != nil {
@@ -98,20 +98,20 @@ func slotsOf(masters []shards.Master) (slots [][]int) {
 }
 
 func transferFlags() []cli.Flag {
-	return append(adminFlags(), switchFlag("skip-memory-check", "proceed although the data may not fit under a target's maxmemory"))
+	return append(adminFlags(), switchFlag("skip-memory-check", "proceed even if the data may exceed a target's maxmemory"))
 }
 
-// parseSlots reads 5,7-9.
+// parseSlots parses a list such as "5,7-9" into sorted, unique slots.
 func parseSlots(text string) (slots []int, err error) {
-	for run := range strings.SplitSeq(text, ",") {
-		first, last, ranged := strings.Cut(run, "-")
+	for item := range strings.SplitSeq(text, ",") {
+		first, last, ranged := strings.Cut(item, "-")
 		if !ranged {
 			last = first
 		}
 		a, err1 := strconv.Atoi(first)
 		b, err2 := strconv.Atoi(last)
 		if err1 != nil || err2 != nil || a < 0 || a > b || b >= shards.SlotCount {
-			return nil, fmt.Errorf("%q is no slot and no range of slots", run)
+			return nil, fmt.Errorf("%q is not a valid slot or slot range", item)
 		}
 		for ; a <= b; a++ {
 			slots = append(slots, a)
@@ -125,7 +125,7 @@ func indexOfMaster(masters []shards.Master, id string) int {
 	return slices.IndexFunc(masters, func(m shards.Master) bool { return m.ID == id })
 }
 
-func names(masters []shards.Master) string {
+func masterAddrs(masters []shards.Master) string {
 	var all []string
 	for _, m := range masters {
 		all = append(all, m.Addr)
@@ -133,22 +133,22 @@ func names(masters []shards.Master) string {
 	return strings.Join(all, ", ")
 }
 
-// transferred is what --json says of slots that move.
-type transferred struct {
+// transferResult is the --json output for one slot migration.
+type transferResult struct {
 	From    string  `json:"from"`
 	To      string  `json:"to"`
 	Slots   string  `json:"slots"`
 	Keys    int     `json:"keys"`
-	Moved   int     `json:"moved"` // slots
-	AtOnce  bool    `json:"at_once"`
+	Moved   int     `json:"moved"` // number of slots migrated
+	Atomic  bool    `json:"at_once"`
 	Expect  float64 `json:"expected_seconds"`
 	Seconds float64 `json:"seconds"`
 }
 
 type planner func([]shards.Master) ([]shards.Transfer, error)
 
-// planTransfers connects to the masters, which the caller closes, and makes the plan. If an interrupted migration has
-// left slots of the plan open, it finishes that first.
+// planTransfers connects to the masters and computes the plan. If an interrupted migration left planned
+// slots open, it completes that migration first. The caller must close the masters.
 func planTransfers(ctx context.Context, a *shards.Admin, addr string, plan planner) ([]shards.Master, []shards.Transfer, error) {
 	for {
 		masters, err := shards.Masters(ctx, addr, a.ClientOptions())
@@ -169,19 +169,20 @@ func planTransfers(ctx context.Context, a *shards.Admin, addr string, plan plann
 	}
 }
 
-// transfer makes a plan for the cluster of the node at addr, says what it is, checks that the data fit, and carries it out.
+// transfer plans slot migrations in the cluster of the node at addr, prints the plan, checks the
+// targets' memory, and runs the migrations.
 func transfer(c *cli.Context, std Streams, a *shards.Admin, addr string, plan planner) error {
 	masters, transfers, err := planTransfers(c.Context, a, addr, plan)
 	if err != nil {
 		return err
 	}
 	defer shards.CloseMasters(masters)
-	progress := &moveBar{out: std.Out, live: isTerminal(std.Out)}
+	progress := &progressBar{out: std.Out, live: isTerminal(std.Out)}
 	if c.Bool("json") {
-		progress = &moveBar{out: io.Discard}
+		progress = &progressBar{out: io.Discard}
 	}
-	whole := time.Duration(0)
-	done := make([]transferred, len(transfers))
+	estimate := time.Duration(0)
+	done := make([]transferResult, len(transfers))
 	keys, totals := make([][]int, len(transfers)), make([]int, len(transfers))
 	for i, t := range transfers {
 		from, to := masters[t.From], masters[t.To]
@@ -189,27 +190,27 @@ func transfer(c *cli.Context, std Streams, a *shards.Admin, addr string, plan pl
 			return err
 		}
 		totals[i] = sum(keys[i])
-		done[i] = transferred{From: from.Addr, To: to.Addr, Slots: shards.FormatSlots(t.Slots), Keys: totals[i]}
+		done[i] = transferResult{From: from.Addr, To: to.Addr, Slots: shards.FormatSlots(t.Slots), Keys: totals[i]}
 		expected, err := shards.EstimateDuration(c.Context, from.Node, done[i].Keys)
 		if err != nil {
 			return err
 		}
-		whole, done[i].Expect = whole+expected, expected.Seconds()
-		say(progress.out, "%s gives %s %s with %s: %s", from.Addr, to.Addr, plural.Count(len(t.Slots), "slot"), plural.Count(done[i].Keys, "key"), done[i].Slots)
+		estimate, done[i].Expect = estimate+expected, expected.Seconds()
+		printLinef(progress.out, "%s -> %s: %s with %s: %s", from.Addr, to.Addr, plural.Count(len(t.Slots), "slot"), plural.Count(done[i].Keys, "key"), done[i].Slots)
 	}
 	if !c.Bool("skip-memory-check") {
 		err = shards.CheckCapacity(c.Context, masters, transfers, totals)
 	}
 	if len(transfers) == 0 {
-		say(progress.out, "Nothing has to move.")
+		printLinef(progress.out, "No slots need to be migrated.")
 	} else if err == nil {
-		say(progress.out, "This takes about %v.", max(whole, time.Second).Round(time.Second))
+		printLinef(progress.out, "Estimated time: %v.", max(estimate, time.Second).Round(time.Second))
 	}
 	for i, t := range transfers {
 		if c.Bool("dry-run") || err != nil {
 			break
 		}
-		err = carry(c.Context, masters, t, keys[i], &done[i], progress)
+		err = runTransfer(c.Context, masters, t, keys[i], &done[i], progress)
 	}
 	if c.Bool("json") {
 		err = errors.Join(err, writeJSON(std.Out, done))
@@ -225,48 +226,48 @@ func sum(all []int) (n int) {
 }
 
 const (
-	// keysTogether is how many keys move in one part at most: a node sends one thing at a time, and
-	// other replicas must not wait long.
-	keysTogether = 100_000
-	// openTogether is how many slots are open at the same time where keys move one by one.
-	openTogether = 30
+	// maxBatchKeys limits the keys per migration batch. A node sends one snapshot at a time, so a large
+	// batch would delay its replicas.
+	maxBatchKeys = 100_000
+	// maxOpenSlots limits the slots that are open concurrently during key-by-key migration.
+	maxOpenSlots = 30
 )
 
-// carry moves the slots of one transfer, part by part.
-func carry(ctx context.Context, masters []shards.Master, t shards.Transfer, keys []int, done *transferred, progress *moveBar) error {
+// runTransfer migrates the slots of one transfer in batches, atomically if the nodes support it.
+func runTransfer(ctx context.Context, masters []shards.Master, t shards.Transfer, keys []int, done *transferResult, progress *progressBar) error {
 	from, to := masters[t.From].Node, masters[t.To].Node
 	began := time.Now()
 	defer progress.end()
-	done.AtOnce = true
-	for _, part := range shards.SplitBatches(t.Slots, keys, keysTogether) {
-		err := shards.MigrateAtomically(ctx, part, from, to)
+	done.Atomic = true
+	for _, batch := range shards.SplitBatches(t.Slots, keys, maxBatchKeys) {
+		err := shards.MigrateAtomically(ctx, batch, from, to)
 		if errors.Is(err, shards.ErrAtomicUnsupported) {
-			done.AtOnce = false
-			err = keyByKey(ctx, masters, part, from, to)
+			done.Atomic = false
+			err = migrateKeyByKey(ctx, masters, batch, from, to)
 		}
 		if err != nil {
 			return err
 		}
-		done.Moved += len(part)
+		done.Moved += len(batch)
 		spent := time.Since(began)
 		done.Seconds = spent.Seconds()
 		left := spent / time.Duration(done.Moved) * time.Duration(len(t.Slots)-done.Moved)
-		progress.show(done.Moved, len(t.Slots), fmt.Sprintf("slots have moved to %s; %v left", to.Addr, left.Round(time.Second/10)))
+		progress.show(done.Moved, len(t.Slots), fmt.Sprintf("slots migrated to %s; %v left", to.Addr, left.Round(time.Second/10)))
 	}
 	return nil
 }
 
-// moveBar shows how far a move is: on a terminal in one line that changes.
-type moveBar struct {
+// progressBar prints progress. On a terminal it redraws a single line.
+type progressBar struct {
 	out         io.Writer
 	live, shown bool
 }
 
 const barWidth = 30
 
-func (b *moveBar) show(done, all int, what string) {
+func (b *progressBar) show(done, all int, what string) {
 	if !b.live {
-		say(b.out, "%d of %d %s", done, all, what)
+		printLinef(b.out, "%d of %d %s", done, all, what)
 		return
 	}
 	full := done * barWidth / all
@@ -274,22 +275,22 @@ func (b *moveBar) show(done, all int, what string) {
 	b.shown = true
 }
 
-func (b *moveBar) end() {
+func (b *progressBar) end() {
 	if b.shown {
 		fmt.Fprintln(b.out)
 		b.shown = false
 	}
 }
 
-func keyByKey(ctx context.Context, masters []shards.Master, slots []int, from, to shards.Node) error {
+func migrateKeyByKey(ctx context.Context, masters []shards.Master, slots []int, from, to shards.Node) error {
 	var others []shards.Node
 	for _, m := range masters {
 		if m.ID != from.ID && m.ID != to.ID {
 			others = append(others, m.Node)
 		}
 	}
-	for some := range slices.Chunk(slots, openTogether) {
-		if _, err := shards.Move(ctx, some, from, to, others); err != nil {
+	for batch := range slices.Chunk(slots, maxOpenSlots) {
+		if _, err := shards.Move(ctx, batch, from, to, others); err != nil {
 			return err
 		}
 	}

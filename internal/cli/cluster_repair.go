@@ -15,19 +15,19 @@ import (
 func fixCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "fix",
-		Usage:     "repair open and uncovered slots, and shards that lack definitions",
+		Usage:     "repair open or uncovered slots, and inconsistent shards",
 		UsageText: "vedette cluster fix [option ...] HOST:PORT",
-		Description: `Finishes interrupted slot migrations, assigns slots that no master serves, and copies
+		Description: `Completes interrupted slot migrations, assigns slots that no master serves, and copies
 functions, modules, search indexes and ACL users to the nodes that lack them.
 
-A repair that could lose or hide data is not made: fix explains it, and exits with status 1.
---accept-data-loss gives up the keys of dead masters that have no live replica. Where two
-nodes have different values for a key, it keeps the one that clients see.`,
+Repairs that could lose or hide data are reported but skipped, and the exit status is 1.
+With --accept-data-loss, the keys of failed masters without a live replica are abandoned,
+and if two nodes have different values for a key, the one that clients see is kept.`,
 		OnUsageError: badUsage,
-		Flags:        append(adminFlags(), switchFlag("accept-data-loss", "also make the repairs that lose data")),
+		Flags:        append(adminFlags(), switchFlag("accept-data-loss", "also perform repairs that lose data")),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 || !isHostPort(c.Args().First()) {
-				return usagef("name one node of the cluster as host:port (see vedette cluster fix --help)")
+				return usagef("expected one cluster node as host:port (see vedette cluster fix --help)")
 			}
 			a, err := clusterAdmin(c, std)
 			if err != nil {
@@ -39,7 +39,7 @@ nodes have different values for a key, it keeps the one that clients see.`,
 	}
 }
 
-// showRepairs returns an error if a repair is blocked.
+// showRepairs prints the outcome of each repair. It returns an error if any was blocked.
 func showRepairs(c *cli.Context, std Streams, repairs []shards.Repair, complete bool) error {
 	blocked := 0
 	for _, r := range repairs {
@@ -54,7 +54,7 @@ func showRepairs(c *cli.Context, std Streams, repairs []shards.Repair, complete 
 			state = "Failed"
 		}
 		if !c.Bool("json") {
-			say(std.Out, "%s: %s", state, resp.PrintableLines(r.Problem+" "+r.Action))
+			printLinef(std.Out, "%s: %s", state, resp.PrintableLines(r.Problem+" "+r.Action))
 		}
 	}
 	switch {
@@ -63,7 +63,7 @@ func showRepairs(c *cli.Context, std Streams, repairs []shards.Repair, complete 
 			return err
 		}
 	case len(repairs) == 0 && complete:
-		say(std.Out, "Nothing to fix.")
+		printLinef(std.Out, "Nothing to fix.")
 	}
 	if blocked > 0 {
 		return fmt.Errorf("%s cannot be fixed automatically", plural.Count(blocked, "problem"))
@@ -76,17 +76,17 @@ func freeCommand(std Streams) *cli.Command {
 		Name:      "free",
 		Usage:     "recover a supervised cluster whose sentinels are permanently lost",
 		UsageText: "vedette cluster free [option ...] HOST:PORT",
-		Description: `Ends the supervision and no-loss mode on all nodes, and waits until all slots are served.
-The masters then elect replicas again. New sentinels that monitor a master take the cluster
-over by themselves.
+		Description: `Disables sentinel supervision and no-loss mode on all nodes, and waits until all slots are
+served. The cluster then handles its own failovers again. New sentinels that monitor one
+of its masters resume supervision automatically.
 
-It refuses while the supervising sentinels are alive: use SENTINEL REMOVE then. Run it again
-when a node returns that was down.`,
+The command refuses to run while the supervising sentinels are alive; use SENTINEL REMOVE
+instead. If a node was down, rerun the command when it returns.`,
 		OnUsageError: badUsage,
-		Flags:        append(adminFlags(), switchFlag("force", "proceed although sentinels are alive, or nodes that matter are unreachable")),
+		Flags:        append(adminFlags(), switchFlag("force", "proceed even if sentinels are alive or required nodes are unreachable")),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 || !isHostPort(c.Args().First()) {
-				return usagef("name one node of the cluster as host:port (see vedette cluster free --help)")
+				return usagef("expected one cluster node as host:port (see vedette cluster free --help)")
 			}
 			a, err := clusterAdmin(c, std)
 			if err != nil {
@@ -97,11 +97,11 @@ when a node returns that was down.`,
 			case c.Bool("json"):
 				err = errors.Join(err, writeJSON(std.Out, map[string][]string{"released": append([]string{}, freed...)}))
 			case len(freed) == 0 && err == nil:
-				say(std.Out, "No live node is under sentinels: nothing to do.")
+				printLinef(std.Out, "No live node is supervised by sentinels: nothing to do.")
 			case len(freed) > 0 && a.DryRun:
-				say(std.Out, "Would release %s.", strings.Join(freed, ", "))
+				printLinef(std.Out, "Would release %s.", strings.Join(freed, ", "))
 			case len(freed) > 0:
-				say(std.Out, "Released %s.", strings.Join(freed, ", "))
+				printLinef(std.Out, "Released %s.", strings.Join(freed, ", "))
 			}
 			return err
 		},

@@ -15,13 +15,13 @@ func completionCommand(std Streams) *cli.Command {
 	shells := map[string]string{"bash": bashCompletion, "zsh": zshCompletion, "fish": fishCompletion}
 	return &cli.Command{
 		Name:        "completion",
-		Usage:       "print a script that teaches a shell to complete vedette's arguments",
+		Usage:       "print a shell completion script",
 		UsageText:   "vedette completion bash|zsh|fish",
 		Description: completionDescription,
 		Action: func(c *cli.Context) error {
 			script, ok := shells[c.Args().First()]
 			if !ok || c.Args().Len() != 1 {
-				return usagef("completion is for bash, zsh or fish (see vedette completion --help)")
+				return usagef("expected a shell: bash, zsh or fish (see vedette completion --help)")
 			}
 			fmt.Fprint(std.Out, strings.NewReplacer(
 				"COMMANDS", strings.Join(completedCommands(c.App), " "),
@@ -47,7 +47,7 @@ func completedCommands(app *cli.App) []string {
 	return names
 }
 
-// directiveWords are the directives of a data server, with their dashes.
+// directiveWords returns the data server's directives in --name form.
 func directiveWords() []string {
 	var words []string
 	for _, p := range server.NewConfig().Get("*") {
@@ -56,8 +56,7 @@ func directiveWords() []string {
 	return words
 }
 
-// optionCompletions is the part of a script that knows the options of each command, and its
-// subcommands with theirs.
+// optionCompletions generates the script lines that complete each command's flags and subcommands.
 func optionCompletions(app *cli.App, shell string) string {
 	format := map[string]string{
 		"bash": `    *:%s) COMPREPLY=($(compgen -W "%s" -- "$cur") $(compgen -f -- "$cur")) ;;`,
@@ -75,7 +74,7 @@ func optionCompletions(app *cli.App, shell string) string {
 
 func optionWords(c *cli.Command) (words []string) {
 	for _, s := range c.Subcommands {
-		if s.Name != "help" { // the library adds that one itself
+		if s.Name != "help" { // added implicitly by urfave/cli
 			words = append(append(words, s.Name), optionWords(s)...)
 		}
 	}
@@ -88,7 +87,7 @@ func optionWords(c *cli.Command) (words []string) {
 	return slices.Compact(words)
 }
 
-// nearestCommand returns the subcommand that a mistyped word probably means.
+// nearestCommand returns the subcommand closest to a mistyped name, or "".
 func nearestCommand(typed string, app *cli.App) string {
 	return conf.Nearest(typed, commandNames(app))
 }

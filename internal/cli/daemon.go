@@ -13,15 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// daemonEnv tells a process that it is the one in the background, and which
-// descriptor its parent waits on.
+// daemonEnv marks the daemonized child process. Its value is the file descriptor on which the parent
+// waits for readiness.
 const daemonEnv = "VEDETTE_DAEMON_FD"
 
-const readyWord = "ready"
+const readyMessage = "ready"
 
-// detach starts this command line again in a session of its own and waits until
-// that process accepts clients or has ended; the exit status is 0 or 1. A
-// process cannot fork once it has threads, so it is started again.
+// detach daemonizes by re-executing the command line in a new session, because a multithreaded process
+// cannot fork safely. It returns 0 once the child accepts clients, or 1 if the child exits first.
 func (p *process) detach(ctx context.Context) int {
 	exe, err := os.Executable()
 	if err != nil {
@@ -41,7 +40,7 @@ func (p *process) detach(ctx context.Context) int {
 		cmd.Stdin = strings.NewReader(p.stdin)
 	}
 	if f, ok := p.std.Err.(*os.File); ok {
-		cmd.Stderr = f // until it is ready: why it is not
+		cmd.Stderr = f // so that startup errors reach the user
 	}
 	err = cmd.Start()
 	w.Close()
@@ -50,15 +49,15 @@ func (p *process) detach(ctx context.Context) int {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
 	defer stop()
-	word, _ := io.ReadAll(io.LimitReader(r, int64(len(readyWord))))
-	if string(word) == readyWord {
+	msg, _ := io.ReadAll(io.LimitReader(r, int64(len(readyMessage))))
+	if string(msg) == readyMessage {
 		return 0
 	}
-	_ = cmd.Wait() // it has said why
+	_ = cmd.Wait() // the child has already printed its error
 	return 1
 }
 
-// daemon is the background end of a detach.
+// daemon is the child's side of detach.
 type daemon struct{ parent *os.File }
 
 // daemonFromEnv returns nil in a process that was not started by detach.
@@ -67,13 +66,13 @@ func daemonFromEnv() *daemon {
 	if err != nil || fd < 3 {
 		return nil
 	}
-	_ = os.Unsetenv(daemonEnv) // not for those this process starts
+	_ = os.Unsetenv(daemonEnv) // must not be inherited by subprocesses
 	unix.CloseOnExec(fd)
 	return &daemon{os.NewFile(uintptr(fd), "parent")}
 }
 
-// ready releases the parent and lets go of the terminal: what the runtime may
-// still write (a crash) goes to logFile, if there is one.
+// ready signals the parent to exit and detaches from the terminal. Standard error, which receives crash
+// output, is redirected to logFile if there is one.
 func (d *daemon) ready(logFile string) {
 	if d == nil {
 		return
@@ -83,13 +82,13 @@ func (d *daemon) ready(logFile string) {
 		logFile = os.DevNull
 	}
 	redirect(logFile, 2)
-	_, _ = d.parent.WriteString(readyWord) // a parent that is gone needs no word
+	_, _ = d.parent.WriteString(readyMessage) // fails only if the parent has already exited
 	_ = d.parent.Close()
 	d.parent = nil
 }
 
-// waitedFor reports whether a parent still waits for this process.
-func (d *daemon) waitedFor() bool { return d != nil && d.parent != nil }
+// parentWaiting reports whether the parent is still waiting for the readiness signal.
+func (d *daemon) parentWaiting() bool { return d != nil && d.parent != nil }
 
 func redirect(path string, fd int) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)

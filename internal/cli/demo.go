@@ -16,20 +16,20 @@ import (
 func demoCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:            "demo",
-		Usage:           "start a small cluster on this machine, break it, and show how it fails over",
+		Usage:           "start a local deployment, inject faults, and watch it fail over",
 		UsageText:       "vedette demo [option ...]",
 		Description:     demoDescription,
 		HideHelpCommand: true,
 		OnUsageError:    badUsage,
 		Flags: []cli.Flag{
 			&cli.DurationFlag{Name: "down-after", Value: time.Second,
-				Usage: "`TIME` after which a silent master is down"},
-			&cli.StringFlag{Name: "binary-data", Usage: "run `PROGRAM` as data servers, not vedette"},
-			&cli.BoolFlag{Name: "cluster", DisableDefaultText: true, Usage: "a Redis Cluster: slots move, and a shard fails over"},
-			&cli.BoolFlag{Name: "no-loss", DisableDefaultText: true, Usage: "cut the master off, with and without no-loss operation"},
-			&cli.BoolFlag{Name: "keep", DisableDefaultText: true, Usage: "keep the folder with logs and files"},
+				Usage: "`TIME` until a master is marked down"},
+			&cli.StringFlag{Name: "binary-data", Usage: "use `PROGRAM` for the data servers"},
+			&cli.BoolFlag{Name: "cluster", DisableDefaultText: true, Usage: "show Redis Cluster resharding and failover"},
+			&cli.BoolFlag{Name: "no-loss", DisableDefaultText: true, Usage: "compare a partition with and without no-loss mode"},
+			&cli.BoolFlag{Name: "keep", DisableDefaultText: true, Usage: "keep the temporary directory and log files"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print only the report, as JSON"},
-			&cli.BoolFlag{Name: "no-color", DisableDefaultText: true, Usage: "plain text, as with NO_COLOR set"},
+			&cli.BoolFlag{Name: "no-color", DisableDefaultText: true, Usage: "disable color (or set NO_COLOR)"},
 		},
 		Action: func(c *cli.Context) error {
 			o, err := demoOptionsOf(c, std)
@@ -45,59 +45,57 @@ func demoCommand(std Streams) *cli.Command {
 	}
 }
 
-const demoDescription = `The demo starts a master, two replicas and three sentinels on free ports of
-127.0.0.1. Three clients find the master through the sentinels and write all
-the time. Then the demo runs three drills on the set (see vedette drill):
+const demoDescription = `Starts a master, two replicas and three sentinels on free ports of 127.0.0.1.
+Three clients discover the master through the sentinels and write
+continuously. The demo then runs three drills (see vedette drill):
 
-    kill-master    kill -9 of the master. It is started again later, empty,
-                   and must become a replica.
-    freeze-master  SIGSTOP of the new master: it keeps its connections and
-                   answers nothing. After SIGCONT it must become a replica.
-    switchover     SENTINEL FAILOVER: a change of the master on request.
+    kill-master    Kills the master with kill -9. It later restarts empty,
+                   and must rejoin as a replica.
+    freeze-master  Suspends the new master with SIGSTOP, leaving connections
+                   open. After SIGCONT, it must rejoin as a replica.
+    switchover     Runs a planned failover with SENTINEL FAILOVER.
 
-It shows what happens, in milliseconds from each fault:
+Events are shown with their time in milliseconds since the fault:
 
-    +sdown            a sentinel gets no answer from the master
+    +sdown            the master stops responding to a sentinel
     +odown            the quorum agrees that the master is down
-    +vote-for-leader  the sentinels agree who conducts the failover
-    +elected-leader   this sentinel conducts it
-    +promoted-slave   the chosen replica is a master
-    +switch-master    a sentinel tells clients the new address
-    writes again      the first write of a client that is acknowledged
+    +vote-for-leader  the sentinels choose a failover leader
+    +elected-leader   this sentinel runs the failover
+    +promoted-slave   the selected replica has been promoted
+    +switch-master    a sentinel announces the new master to clients
+    writes again      a client's first acknowledged write on the new master
 
-Afterwards it looks up every acknowledged write on the new master.
-Replication is asynchronous: of a master that is killed, the last write of
-each client may have reached no replica. All others must be there, and a
-failover on request must not lose any.
+Afterward, every acknowledged write is verified on the new master.
+Replication is asynchronous, so killing the master may lose each client's
+last write. All others must survive, and a planned failover must lose none.
 
-With --no-loss it does something else: it cuts the master off from everybody
-but one client, waits for the failover, and connects it again. Then it counts
-the answered writes that are lost. It does so twice: as usual, and with
-no-loss operation switched on, which must not lose any.
+With --no-loss, the demo instead partitions the master and one client from
+everything else, waits for the failover, heals the partition, and counts the
+lost acknowledged writes. It does so twice: with asynchronous replication,
+and in no-loss mode (synchronous replication), which must lose none.
 
-With --cluster it starts a Redis Cluster instead: three masters, each with a
-third of the keys and a replica, and no sentinels. While a client writes to
-each shard, 1000 slots move to another master, a master is killed and comes
-back, and takes over again on request. In the end it counts what each client
-waited for, saw and lost.
+With --cluster, it starts a Redis Cluster of three masters with one replica
+each, and no sentinels. While a client writes to each shard, 1000 slots are
+migrated, and a master is killed, restarted and promoted again. The demo then
+reports each client's downtime, errors and lost writes.
 
-The exit status is 0 if each fault led to one failover, everybody was back in
-place after it, and no write is missing that must be there.
+The exit status is 0 if each fault caused exactly one failover, all nodes
+recovered, and no writes were lost unexpectedly.
 
-The demo works in a temporary folder. It removes the folder and ends all its
-processes. After a failure the folder with the logs stays.
+On exit, the demo stops its processes and removes its temporary directory.
+After a failure, the directory and its log files are kept.
 
     vedette demo
     vedette demo --cluster
     vedette demo --no-loss
     vedette demo --down-after 300ms
-    vedette demo --binary-data redis-server    our sentinels, Redis's servers
-    vedette demo --json > demo.json            a report of a drill, as for
+    vedette demo --binary-data redis-server    # use Redis data servers
+    vedette demo --json > demo.json            # save a drill report
     vedette drill report demo.json --output demo.html`
 
-// downAfterMin is the shortest silence the demo offers: below it, an ordinary machine
-// that is busy for a moment looks like a dead master.
-const downAfterMin = 100 * time.Millisecond
+// minDownAfter is the lowest --down-after allowed. Below it, ordinary scheduling delays look like a
+// master failure.
+const minDownAfter = 100 * time.Millisecond
 
 func demoOptionsOf(c *cli.Context, std Streams) (demo.Options, error) {
 	o := demo.Options{
@@ -109,19 +107,19 @@ func demoOptionsOf(c *cli.Context, std Streams) (demo.Options, error) {
 		return o, err
 	}
 	if o.NoLoss && c.Bool("cluster") {
-		return o, usagef("--cluster and --no-loss are two demos: choose one")
+		return o, usagef("--cluster and --no-loss cannot be combined")
 	}
-	if o.DownAfter < downAfterMin {
-		return o, usagef("--down-after must be at least %v", downAfterMin)
+	if o.DownAfter < minDownAfter {
+		return o, usagef("--down-after must be at least %v", minDownAfter)
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return o, fmt.Errorf("find this program: %w", err)
+		return o, fmt.Errorf("locate the vedette binary: %w", err)
 	}
 	o.Self = self
 	if name := c.String("binary-data"); name != "" {
 		if o.NoLoss {
-			return o, usagef("--no-loss needs the data servers of vedette: leave --binary-data out")
+			return o, usagef("--no-loss requires Vedette data servers and cannot be combined with --binary-data")
 		}
 		if o.Data, err = exec.LookPath(name); err != nil {
 			return o, usagef("--binary-data: %v", err)
@@ -131,7 +129,7 @@ func demoOptionsOf(c *cli.Context, std Streams) (demo.Options, error) {
 	return o, nil
 }
 
-// demoStatus is as the shell has it if a signal ended the demo.
+// demoStatus returns the demo's exit status, using the shell's 128+n convention after a signal.
 func demoStatus(ok bool, err error) int {
 	var sig Signal
 	switch {

@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// helpWidth is what a terminal has at least.
+// helpWidth is the terminal width that the help text must fit.
 const helpWidth = 80
 
 func TestDemoOptions(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
-		{"vedette demo now", "vedette: demo takes no arguments, only options; \"now\" is neither (see vedette demo --help)"},
+		{"vedette demo now", "vedette: demo takes no positional arguments; got \"now\" (see vedette demo --help)"},
 		{"vedette demo --down-after 5ms", "vedette: --down-after must be at least 100ms"},
 		{"vedette demo --down-after soon", `vedette: invalid value "soon" for flag -down-after: parse error (see vedette demo --help)`},
-		{"vedette demo --no-loss --binary-data redis-server", "vedette: --no-loss needs the data servers of vedette: leave --binary-data out"},
+		{"vedette demo --no-loss --binary-data redis-server", "vedette: --no-loss requires Vedette data servers and cannot be combined with --binary-data"},
 		{"vedette demo --binary-data no-such-program",
 			`vedette: --binary-data: exec: "no-such-program": executable file not found in $PATH`},
 	} {
@@ -28,7 +28,7 @@ func TestDemoOptions(t *testing.T) {
 	status, out, _ := run(t, "vedette", "demo", "--help")
 	for _, want := range []string{"kill -9", "SIGSTOP", "SENTINEL FAILOVER", "+switch-master", "--json", "exit status"} {
 		if status != 0 || !strings.Contains(out, want) {
-			t.Errorf("vedette demo --help does not speak of %q", want)
+			t.Errorf("vedette demo --help does not mention %q", want)
 		}
 	}
 	for line := range strings.Lines(out) {

@@ -22,7 +22,7 @@ import (
 func drillCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:            "drill",
-		Usage:           "practise a failover on a running deployment, and report how it went",
+		Usage:           "rehearse a failover on a running deployment and report the results",
 		UsageText:       "vedette drill list\nvedette drill run SCENARIO [option ...]\nvedette drill report FILE [option ...]\nvedette drill compare FILE FILE",
 		Description:     drillDescription,
 		HideHelpCommand: true,
@@ -30,42 +30,41 @@ func drillCommand(std Streams) *cli.Command {
 		Subcommands:     []*cli.Command{drillListCommand(std), drillRunCommand(std), drillReportCommand(std), drillCompareCommand(std)},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("drill has list, run, report and compare; %q is none (see vedette drill --help)", c.Args().First())
+				return usagef("unknown drill command %q; expected list, run, report or compare (see vedette drill --help)", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
 	}
 }
 
-const drillDescription = `A drill first checks the deployment, says what it will do and what clients will notice,
-and asks. While it runs, its own clients write through the sentinels. Afterwards it looks
-up every acknowledged write. In the end it repairs everything, also after Ctrl-C, and
-reports whether the objectives were met. The dashboard of the sentinels shows the report,
-too.
+const drillDescription = `A drill checks the deployment, shows its plan and the expected impact on clients, and asks
+for confirmation. Test clients write throughout the drill, and every acknowledged write is
+verified afterward. The drill then restores the deployment, even after Ctrl-C, and reports
+whether the objectives were met. The report also appears on the sentinels' dashboard.
 
     vedette drill run switchover --dry-run
     vedette drill run switchover --output drill.html
     vedette drill run kill-master --yes --max-outage 5s --output drill.json`
 
-const drillRunDescription = `The drill asks the sentinel at 127.0.0.1:26379, or those of --sentinel. vedette drill
-list explains the scenarios.
+const drillRunDescription = `Connects to the sentinels in --sentinel, by default 127.0.0.1:26379. Run vedette drill list
+to see the scenarios.
 
-A scenario uses the commands of Redis: SENTINEL FAILOVER, SHUTDOWN, CLIENT PAUSE. With
---exec-fault your own command breaks the node, and with --exec-heal another one repairs
-it. sh runs both. Their environment has DRILL_NODE (host:port), DRILL_HOST, DRILL_PORT,
-DRILL_ROLE (master, replica or sentinel), DRILL_MASTER (its name) and DRILL_SCENARIO:
+Faults are injected with Redis commands: SENTINEL FAILOVER, SHUTDOWN and CLIENT PAUSE. Use
+--exec-fault and --exec-heal to inject and undo a fault with your own commands instead. Both
+run in sh, with DRILL_NODE (host:port), DRILL_HOST, DRILL_PORT, DRILL_ROLE (master, replica
+or sentinel), DRILL_MASTER (the master name) and DRILL_SCENARIO in the environment:
 
     vedette drill run kill-master \
         --exec-fault 'ssh $DRILL_HOST sudo systemctl kill -s KILL redis-server' \
         --exec-heal 'ssh $DRILL_HOST sudo systemctl start redis-server'
 
-The exit status is 0 if all objectives were met, 1 if not, 2 if the drill did not begin,
-3 if something could not be repaired, and 130 after Ctrl-C.`
+The exit status is 0 if all objectives were met, 1 if not, 2 if the drill did not start,
+3 if the deployment could not be fully restored, and 130 after Ctrl-C.`
 
-// Exit statuses of vedette drill run, besides 0 for a drill that passed and those of signals.
+// Exit statuses of vedette drill run. Success is 0, and a signal gives 128+n.
 const (
 	drillFailed     = 1
-	drillNotBegun   = 2
+	drillNotStarted = 2
 	drillUnrestored = 3
 )
 
@@ -76,59 +75,59 @@ func drillRunCommand(std Streams) *cli.Command {
 		UsageText:   "vedette drill run SCENARIO [option ...]",
 		Description: drillRunDescription,
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return notBegun(usagef("%v (see vedette drill run --help)", err), std)
+			return notStarted(usagef("%v (see vedette drill run --help)", err), std)
 		},
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only check, and say what would happen"},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "do not ask"},
-			&cli.DurationFlag{Name: "max-outage", DefaultText: "what the sentinels need", Usage: "objective: the longest `TIME` without a write"},
-			&cli.IntFlag{Name: "max-lost", Usage: "objective: the `NUMBER` of acknowledged writes that may be lost"},
+			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "run the checks and show the plan, without injecting faults"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
+			&cli.DurationFlag{Name: "max-outage", DefaultText: "derived from the sentinels' settings", Usage: "objective: maximum `TIME` without a successful write"},
+			&cli.IntFlag{Name: "max-lost", Usage: "objective: maximum `NUMBER` of lost acknowledged writes"},
 			&cli.StringSliceFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the report to `FILE`.html, .json or .txt; may be repeated"},
-			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print only the report, as JSON; needs --yes"},
-			&cli.StringFlag{Name: "exec-fault", Usage: "`COMMAND` that breaks a node"},
-			&cli.StringFlag{Name: "exec-heal", Usage: "`COMMAND` that repairs it, or starts it again"},
-			&cli.BoolFlag{Name: "restarts", DisableDefaultText: true, Usage: "a service manager restarts processes that end"},
-			&cli.DurationFlag{Name: "return", Value: 2 * time.Minute, Usage: "`TIME` to wait for a node to return"},
-			&cli.IntFlag{Name: "writers", Value: 3, Usage: "`NUMBER` of clients that write"},
-			&cli.DurationFlag{Name: "every", Value: 10 * time.Millisecond, Usage: "`TIME` that each client rests between two writes"},
-			&cli.BoolFlag{Name: "no-color", DisableDefaultText: true, Usage: "plain text, as with NO_COLOR set"},
+			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print only the report, as JSON; requires --yes or --dry-run"},
+			&cli.StringFlag{Name: "exec-fault", Usage: "shell `COMMAND` that injects the fault"},
+			&cli.StringFlag{Name: "exec-heal", Usage: "shell `COMMAND` that undoes the fault or restarts the node"},
+			&cli.BoolFlag{Name: "restarts", DisableDefaultText: true, Usage: "rely on a service manager to restart stopped processes"},
+			&cli.DurationFlag{Name: "return", Value: 2 * time.Minute, Usage: "`TIME` to wait for a node to recover"},
+			&cli.IntFlag{Name: "writers", Value: 3, Usage: "`NUMBER` of test clients"},
+			&cli.DurationFlag{Name: "every", Value: 10 * time.Millisecond, Usage: "`TIME` between each client's writes"},
+			&cli.BoolFlag{Name: "no-color", DisableDefaultText: true, Usage: "disable color (or set NO_COLOR)"},
 		}, deploymentFlags()...),
 		Action: func(c *cli.Context) error {
 			o, err := drillOptions(c)
 			if err != nil {
-				return notBegun(err, std)
+				return notStarted(err, std)
 			}
-			return notBegun(runDrill(c, o, std), std)
+			return notStarted(runDrill(c, o, std), std)
 		},
 	}
 }
 
-// notBegun reports an error that came before the drill, with an exit status that tells it from a drill
-// that failed.
-func notBegun(err error, std Streams) error {
+// notStarted prints an error that prevented the drill from starting, and returns an exit status
+// distinct from that of a failed drill.
+func notStarted(err error, std Streams) error {
 	if err == nil || errors.As(err, new(exitStatus)) {
 		return err
 	}
-	complain(std, err)
-	return exitStatus(drillNotBegun)
+	printError(std, err)
+	return exitStatus(drillNotStarted)
 }
 
-// writersMost keeps a mistyped option from becoming a load test.
-const writersMost = 100
+// maxWriters keeps a mistyped --writers from turning a drill into a load test.
+const maxWriters = 100
 
 func drillOptions(c *cli.Context) (o runner.Options, err error) {
 	if c.NArg() != 1 {
-		return o, usagef("drill run takes one scenario: %s (see vedette drill list)", strings.Join(scenarioNames(), ", "))
+		return o, usagef("expected one scenario: %s (see vedette drill list)", strings.Join(scenarioNames(), ", "))
 	}
 	o = runner.Options{Scenario: c.Args().First(), MaxOutage: c.Duration("max-outage"), MaxLost: c.Int("max-lost"),
-		Break: runner.Shell("is hit by --exec-fault", "--exec-fault", c.String("exec-fault")),
-		Mend:  runner.Shell("is mended by --exec-heal", "--exec-heal", c.String("exec-heal")), Restarts: c.Bool("restarts"), Return: c.Duration("return"),
-		Writers: c.Int("writers"), Every: c.Duration("every"), By: whoRuns(), Version: buildVersion()}
+		Break: runner.Shell("is disrupted by --exec-fault", "--exec-fault", c.String("exec-fault")),
+		Mend:  runner.Shell("is restored by --exec-heal", "--exec-heal", c.String("exec-heal")), Restarts: c.Bool("restarts"), Return: c.Duration("return"),
+		Writers: c.Int("writers"), Every: c.Duration("every"), By: userAtHost(), Version: buildVersion()}
 	if _, err := drill.Chosen(o.Scenario, drill.Means{}); err != nil {
-		return o, usagef("%v; there are %s (see vedette drill list)", err, strings.Join(scenarioNames(), ", "))
+		return o, usagef("%v; available scenarios: %s (see vedette drill list)", err, strings.Join(scenarioNames(), ", "))
 	}
-	if o.Writers < 1 || o.Writers > writersMost || o.Every < time.Millisecond || o.MaxOutage < 0 || o.MaxLost < 0 || o.Return <= 0 {
-		return o, usagef("--writers takes 1 to %d, --every 1ms or more, --max-outage, --max-lost and --return nothing negative (see vedette drill run --help)", writersMost)
+	if o.Writers < 1 || o.Writers > maxWriters || o.Every < time.Millisecond || o.MaxOutage < 0 || o.MaxLost < 0 || o.Return <= 0 {
+		return o, usagef("--writers must be 1 to %d, --every at least 1ms, --return positive, and --max-outage and --max-lost non-negative (see vedette drill run --help)", maxWriters)
 	}
 	for _, name := range c.StringSlice("output") {
 		if err := report.KnownFile(name); err != nil {
@@ -136,9 +135,9 @@ func drillOptions(c *cli.Context) (o runner.Options, err error) {
 		}
 	}
 	if c.Bool("json") && !c.Bool("yes") && !c.Bool("dry-run") {
-		return o, usagef("--json cannot ask: give --yes as well")
+		return o, usagef("--json requires --yes or --dry-run")
 	}
-	o.Access, err = access(c)
+	o.Access, err = parseAccess(c)
 	return o, err
 }
 
@@ -149,8 +148,8 @@ func scenarioNames() (names []string) {
 	return append(names, drill.Full)
 }
 
-// whoRuns returns user@host, as far as the system knows them.
-func whoRuns() string {
+// userAtHost identifies the operator as user@host, on a best-effort basis.
+func userAtHost() string {
 	name := "?"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
@@ -166,13 +165,13 @@ func runDrill(c *cli.Context, o runner.Options, std Streams) error {
 	ctx, cancel := context.WithCancelCause(c.Context)
 	defer cancel(nil)
 	out := std.Out
-	if c.Bool("json") { // which has standard output for itself
+	if c.Bool("json") { // keep stdout for the JSON report
 		out = std.Err
 	}
 	scr := screen.New(out, isTerminal(out), !c.Bool("no-color") && os.Getenv("NO_COLOR") == "", cancel)
 	s, err := runner.Prepare(ctx, o, scr)
 	if err != nil {
-		return explain(err)
+		return withAuthHint(err)
 	}
 	defer s.Close()
 	name, addr := s.Master()
@@ -191,17 +190,17 @@ func runDrill(c *cli.Context, o runner.Options, std Streams) error {
 	}
 	switch {
 	case !plan.Ready():
-		return exitStatus(drillNotBegun)
+		return exitStatus(drillNotStarted)
 	case c.Bool("dry-run"):
 		return nil
 	}
 	if in, ok := std.In.(*os.File); ok && !c.Bool("yes") && !isTerminal(in) {
-		return usagef("there is no terminal to ask on; --yes begins without a question")
+		return usagef("cannot ask for confirmation without a terminal; use --yes")
 	}
 	question := fmt.Sprintf("  Begin %s on %s, master %s? [y/N] ", o.Scenario, admin.Printable(name), addr)
-	if !c.Bool("yes") && !agreed(ctx, std, question) {
+	if !c.Bool("yes") && !confirmStart(ctx, std, question) {
 		scr.Print("  Nothing was changed.")
-		return statusError(cmp.Or(signalStatus(context.Cause(ctx)), drillNotBegun))
+		return statusError(cmp.Or(signalStatus(context.Cause(ctx)), drillNotStarted))
 	}
 	r := s.Run(ctx)
 	scr.Close()
@@ -209,22 +208,22 @@ func runDrill(c *cli.Context, o runner.Options, std Streams) error {
 	status := drillStatus(r, context.Cause(ctx))
 	page, err := s.Publish(ctx)
 	if err != nil {
-		complain(std, err) // the drill is what counts, and --output has its report
+		printError(std, err) // not fatal: the drill ran, and --output still works
 	}
 	if page != "" {
 		scr.Print("  The dashboard shows the report: " + admin.Printable(page))
 	}
-	if err := fileDrill(c, r, std, scr); err != nil {
-		complain(std, err)
+	if err := writeDrillReport(c, r, std, scr); err != nil {
+		printError(std, err)
 		status = max(status, drillFailed)
 	}
 	return statusError(status)
 }
 
-// agreed asks whether to begin. Ctrl-C is a no.
-func agreed(ctx context.Context, std Streams, question string) bool {
+// confirmStart prompts for confirmation. Ctrl-C counts as no.
+func confirmStart(ctx context.Context, std Streams, question string) bool {
 	answer := make(chan bool, 1)
-	go func() { answer <- confirm(std)(question) }() // the end of the process ends it
+	go func() { answer <- confirm(std)(question) }() // may block on stdin until the process exits
 	select {
 	case yes := <-answer:
 		return yes
@@ -233,8 +232,8 @@ func agreed(ctx context.Context, std Streams, question string) bool {
 	}
 }
 
-// fileDrill writes the report to the places that the options name.
-func fileDrill(c *cli.Context, r *drill.Report, std Streams, scr *screen.Screen) error {
+// writeDrillReport writes the report as --json and --output request.
+func writeDrillReport(c *cli.Context, r *drill.Report, std Streams, scr *screen.Screen) error {
 	if c.Bool("json") {
 		if err := report.WriteJSON(std.Out, r); err != nil {
 			return err
@@ -244,12 +243,12 @@ func fileDrill(c *cli.Context, r *drill.Report, std Streams, scr *screen.Screen)
 		if err := report.Save(name, r); err != nil {
 			return err
 		}
-		scr.Print("  The report is in " + name + ".")
+		scr.Print("  Report saved to " + name + ".")
 	}
 	return nil
 }
 
-// drillStatus is the exit status.
+// drillStatus returns the exit status for a finished drill.
 func drillStatus(r *drill.Report, cause error) int {
 	if len(r.Unrestored) > 0 {
 		return drillUnrestored
@@ -260,7 +259,7 @@ func drillStatus(r *drill.Report, cause error) int {
 	return drillFailed
 }
 
-// signalStatus is as the shell has it if a signal is the cause, else 0.
+// signalStatus returns 128 plus the signal number if cause is a [Signal], and 0 otherwise.
 func signalStatus(cause error) int {
 	var sig Signal
 	if !errors.As(cause, &sig) {
@@ -272,7 +271,7 @@ func signalStatus(cause error) int {
 
 func drillListCommand(std Streams) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "explain the scenarios", UsageText: "vedette drill list", OnUsageError: badUsage,
+		Name: "list", Usage: "list the scenarios", UsageText: "vedette drill list", OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
 			if err := optionsOnly(c); err != nil {
 				return err
@@ -284,13 +283,13 @@ func drillListCommand(std Streams) *cli.Command {
 				}
 				fmt.Fprintln(std.Out)
 			}
-			fmt.Fprintf(std.Out, "%s\n%s\n", drill.Full, wrapped("All of these, one after another: those that end a process with --exec-heal or --restarts alone, move-slots in a cluster alone, partition-master never."))
+			fmt.Fprintf(std.Out, "%s\n%s\n", drill.Full, wrapped("Runs the scenarios above in order, except partition-master. Those that stop a process run only with --exec-heal or --restarts, and move-slots only in a Redis Cluster."))
 			return nil
 		},
 	}
 }
 
-// wrapped breaks a text into indented lines.
+// wrapped word-wraps and indents text.
 func wrapped(text string) string {
 	const width = 76
 	var b strings.Builder
@@ -307,12 +306,12 @@ func wrapped(text string) string {
 
 func drillReportCommand(std Streams) *cli.Command {
 	return &cli.Command{
-		Name: "report", Usage: "print a report that was saved as JSON, or write it in another form",
+		Name: "report", Usage: "print a saved JSON report, or convert it to another format",
 		UsageText: "vedette drill report FILE.json [--output FILE]", OnUsageError: badUsage,
 		Flags: []cli.Flag{&cli.StringSliceFlag{Name: "output", Aliases: []string{"o"}, Usage: "write `FILE`.html, .txt or .json instead; may be repeated"}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usagef("drill report takes one file (see vedette drill report --help)")
+				return usagef("expected one report file (see vedette drill report --help)")
 			}
 			r, err := report.Load(c.Args().First())
 			if err != nil {
@@ -333,10 +332,10 @@ func drillReportCommand(std Streams) *cli.Command {
 
 func drillCompareCommand(std Streams) *cli.Command {
 	return &cli.Command{
-		Name: "compare", Usage: "put two reports next to each other", UsageText: "vedette drill compare OLD.json NEW.json", OnUsageError: badUsage,
+		Name: "compare", Usage: "compare two reports side by side", UsageText: "vedette drill compare OLD.json NEW.json", OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 2 {
-				return usagef("drill compare takes two files (see vedette drill compare --help)")
+				return usagef("expected two report files (see vedette drill compare --help)")
 			}
 			a, err := report.Load(c.Args().Get(0))
 			if err != nil {

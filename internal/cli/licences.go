@@ -13,7 +13,7 @@ func licencesCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "licences",
 		Aliases:      []string{"licenses"},
-		Usage:        "print the licences of the libraries in this binary",
+		Usage:        "print the licenses of the bundled libraries",
 		UsageText:    "vedette licences",
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
@@ -22,7 +22,7 @@ func licencesCommand(std Streams) *cli.Command {
 			}
 			build, ok := debug.ReadBuildInfo()
 			if !ok {
-				return errors.New("this binary does not say what it was built from")
+				return errors.New("this binary contains no build information")
 			}
 			return licences.Write(std.Out, build)
 		},

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// listening returns the TCP addresses on which other processes of this program listen, as
-// /proc shows them: in a container that is the server, whatever its port is.
-func listening() []string {
+// localListeners returns the TCP addresses on which other processes of this binary listen, according to
+// /proc. In a container, this finds the server regardless of its port.
+func localListeners() []string {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		return nil
@@ -39,7 +39,7 @@ func listening() []string {
 			continue
 		}
 		for lines := bufio.NewScanner(f); lines.Scan(); {
-			if addr, inode := listener(lines.Text()); addr != "" && sockets[inode] {
+			if addr, inode := parseListener(lines.Text()); addr != "" && sockets[inode] {
 				addrs = append(addrs, addr)
 			}
 		}
@@ -48,9 +48,8 @@ func listening() []string {
 	return onePerPort(addrs)
 }
 
-// listener reads a line of /proc/net/tcp; addr is empty unless it is of a socket that
-// listens.
-func listener(line string) (addr, inode string) {
+// parseListener parses a line of /proc/net/tcp. addr is empty unless the socket is in the LISTEN state.
+func parseListener(line string) (addr, inode string) {
 	const local, state, ino, listens = 1, 3, 9, "0A"
 	f := strings.Fields(line)
 	if len(f) <= ino || f[state] != listens {
@@ -62,7 +61,7 @@ func listener(line string) (addr, inode string) {
 	if err != nil || err2 != nil {
 		return "", ""
 	}
-	for i := 0; i+4 <= len(ip); i += 4 { // words in the order of this machine, which is little-endian
+	for i := 0; i+4 <= len(ip); i += 4 { // 32-bit words in host byte order, assumed little-endian
 		slices.Reverse(ip[i : i+4])
 	}
 	where := net.IP(ip)
@@ -75,20 +74,20 @@ func listener(line string) (addr, inode string) {
 	return net.JoinHostPort(where.String(), strconv.FormatUint(n, 10)), f[ino]
 }
 
-// onePerPort keeps one address of each port, one of loopback if there is any: others may be
-// closed to a client without a password.
+// onePerPort keeps one address per port. It prefers loopback, since protected mode may reject
+// connections to the others.
 func onePerPort(addrs []string) []string {
-	slices.SortStableFunc(addrs, func(a, b string) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(addrs, func(a, b string) int { return loopbackRank(a) - loopbackRank(b) })
 	seen := map[string]bool{}
 	return slices.DeleteFunc(addrs, func(a string) bool {
 		_, port, _ := net.SplitHostPort(a)
-		was := seen[port]
+		dup := seen[port]
 		seen[port] = true
-		return was
+		return dup
 	})
 }
 
-func rank(addr string) int {
+func loopbackRank(addr string) int {
 	host, _, _ := net.SplitHostPort(addr)
 	if net.ParseIP(host).IsLoopback() {
 		return 0

@@ -14,7 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
-// logSettings are the directives about logging, of either role.
+// logSettings holds the logging directives of a server or sentinel.
 type logSettings struct {
 	level    string // loglevel
 	file     string // logfile, absolute; "" is standard output
@@ -23,19 +23,19 @@ type logSettings struct {
 	facility string
 }
 
-// logging is the logger of a process and what may change while it runs.
+// logging is the process's logger, with handles to the parts that change at run time.
 type logging struct {
 	zerolog.Logger
 	level *levelFilter
-	lines *redisLines // nil unless in Redis's shape
+	lines *redisLines // nil unless the Redis log format is used
 }
 
-// newLogging makes the logger: lines as Redis writes them when standing in for
-// it, otherwise coloured text on a terminal and JSON elsewhere.
+// newLogging creates the logger. It uses the Redis log format if asRedis is set, colored text on a
+// terminal, and JSON otherwise.
 func newLogging(s logSettings, asRedis bool, stdout io.Writer) (*logging, error) {
 	out := stdout
 	if s.file != "" {
-		f := appendedFile{s.file}
+		f := reopeningFile{s.file}
 		if err := f.check(); err != nil {
 			return nil, err
 		}
@@ -60,10 +60,10 @@ func newLogging(s logSettings, asRedis bool, stdout io.Writer) (*logging, error)
 	default:
 		w = out
 	}
-	var noSyslog error
+	var syslogErr error
 	if s.syslog {
 		var sw io.Writer
-		if sw, noSyslog = newSyslog(s); noSyslog == nil {
+		if sw, syslogErr = newSyslog(s); syslogErr == nil {
 			w = zerolog.MultiLevelWriter(w, sw)
 		}
 	}
@@ -71,8 +71,8 @@ func newLogging(s logSettings, asRedis bool, stdout io.Writer) (*logging, error)
 	if !asRedis {
 		log = log.Hook(timestamp{})
 	}
-	if noSyslog != nil {
-		log.Warn().Err(noSyslog).Msg("The system's log cannot be written")
+	if syslogErr != nil {
+		log.Warn().Err(syslogErr).Msg("Cannot write to syslog")
 	}
 	l.Logger = log
 	return l, nil
@@ -86,15 +86,14 @@ func (timestamp) Run(e *zerolog.Event, _ zerolog.Level, _ string) {
 	e.Str(zerolog.TimestampFieldName, time.Now().Format("2006-01-02T15:04:05.000Z07:00"))
 }
 
-// levelFilter lets events of a level and above through. It may be changed while
-// others log.
+// levelFilter drops events below a minimum level. It is safe for concurrent use.
 type levelFilter struct{ min atomic.Int32 }
 
 // Sample implements [zerolog.Sampler].
 func (f *levelFilter) Sample(level zerolog.Level) bool { return int32(level) >= f.min.Load() }
 
-// set takes a value of loglevel. Redis's four levels are zerolog's trace, debug,
-// info and warn.
+// set applies a loglevel value. Redis's debug, verbose, notice and warning map to zerolog's trace,
+// debug, info and warn.
 func (f *levelFilter) set(name string) {
 	level := zerolog.InfoLevel
 	switch name {
@@ -110,25 +109,25 @@ func (f *levelFilter) set(name string) {
 	f.min.Store(int32(level))
 }
 
-// appendedFile is a log file opened again for each line, as Redis does, so that
-// it may be moved away at any time. A line that cannot be written is lost.
-type appendedFile struct{ path string }
+// reopeningFile reopens the log file for each line, as Redis does, so that it can be rotated at any
+// time. Lines that cannot be written are dropped.
+type reopeningFile struct{ path string }
 
-func (f appendedFile) open() (*os.File, error) {
+func (f reopeningFile) open() (*os.File, error) {
 	return os.OpenFile(f.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 }
 
-// check reports whether the file can be written to.
-func (f appendedFile) check() error {
+// check returns an error if the file is not writable.
+func (f reopeningFile) check() error {
 	file, err := f.open()
 	if err != nil {
-		return redisError("Can't open the log file: " + reason(err))
+		return redisError("Can't open the log file: " + strerror(err))
 	}
 	return file.Close()
 }
 
 // Write appends one line.
-func (f appendedFile) Write(line []byte) (int, error) {
+func (f reopeningFile) Write(line []byte) (int, error) {
 	file, err := f.open()
 	if err != nil {
 		return 0, err
@@ -146,7 +145,7 @@ func isTerminal(stream any) bool {
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
 }
 
-// syslogWriter sends events to the system's log as plain text.
+// syslogWriter sends events to syslog as plain text.
 type syslogWriter struct{ w *syslog.Writer }
 
 func newSyslog(s logSettings) (io.Writer, error) {
@@ -173,7 +172,7 @@ func (s syslogWriter) Write(event []byte) (int, error) {
 	return s.WriteLevel(zerolog.NoLevel, event)
 }
 
-// WriteLevel logs an event at the priority that fits its level.
+// WriteLevel logs an event at the syslog priority that corresponds to level.
 func (s syslogWriter) WriteLevel(level zerolog.Level, event []byte) (int, error) {
 	text := string(appendPlain(nil, event))
 	var err error

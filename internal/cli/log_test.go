@@ -40,7 +40,7 @@ func TestRedisLines(t *testing.T) {
 	}
 }
 
-// A system without a log of its own, as in most containers, keeps nobody from starting.
+// A missing syslog daemon, as in most containers, does not prevent startup.
 func TestSyslogMayBeMissing(t *testing.T) {
 	var out bytes.Buffer
 	l, err := newLogging(logSettings{level: "notice", syslog: true, ident: "vedette-test", facility: "local7"}, false, &out)
@@ -53,7 +53,7 @@ func TestSyslogMayBeMissing(t *testing.T) {
 	}
 }
 
-// Whatever a message or a field holds, one event is one line.
+// Each event produces exactly one line, regardless of its content.
 func FuzzRedisLines(f *testing.F) {
 	f.Add("message", "value")
 	f.Add("two\r\nlines", "\x00\xff{\"")
@@ -78,7 +78,7 @@ func TestLevelFilter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.level.set(name) // while it is in use
+		l.level.set(name) // change the level at run time
 		l.Trace().Msg("")
 		l.Debug().Msg("")
 		l.Info().Msg("")
@@ -95,7 +95,7 @@ func TestLevelFilter(t *testing.T) {
 	}
 }
 
-// A log file that was moved away is made again with the next line.
+// After rotation, the next line recreates the log file.
 func TestLogFileMayBeRotated(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	l, err := newLogging(logSettings{level: "notice", file: path}, true, nil)

@@ -11,7 +11,7 @@ import (
 func manCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "man",
-		Usage:        "print the manual page, which is made of these descriptions",
+		Usage:        "print the manual page",
 		UsageText:    "vedette man | man -l -",
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
@@ -24,43 +24,43 @@ func manCommand(std Streams) *cli.Command {
 	}
 }
 
-// manualPage is vedette(1), in the language of man.
+// manualPage generates vedette(1) in roff format from the help texts.
 func manualPage(app *cli.App) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH VEDETTE 1 \"\" \"vedette %s\" \"User Commands\"\n", release)
 	fmt.Fprintf(&b, ".SH NAME\nvedette \\- %s\n.SH SYNOPSIS\n%s.SH DESCRIPTION\n%s.SH COMMANDS\n",
-		roff(app.Usage), roffAsIs(app.UsageText), roffText(app.Description))
+		roff(app.Usage), roffVerbatim(app.UsageText), roffText(app.Description))
 	for _, c := range app.Commands {
-		manualOf(&b, "vedette", c)
+		writeManSection(&b, "vedette", c)
 	}
 	return b.String()
 }
 
-// manualOf describes a command below another one, and then its subcommands.
-func manualOf(b *strings.Builder, above string, c *cli.Command) {
+// writeManSection writes the section for a command, followed by those of its subcommands.
+func writeManSection(b *strings.Builder, parent string, c *cli.Command) {
 	if c.Hidden || c.Name == "help" {
 		return
 	}
-	name := above + " " + c.Name
-	fmt.Fprintf(b, ".SS %s\n%s\n%s%s", roff(name), roff(c.Usage), roffAsIs(c.UsageText), roffText(c.Description))
+	name := parent + " " + c.Name
+	fmt.Fprintf(b, ".SS %s\n%s\n%s%s", roff(name), roff(c.Usage), roffVerbatim(c.UsageText), roffText(c.Description))
 	for _, f := range c.Flags {
 		if names, usage, _ := strings.Cut(f.String(), "\t"); f.Names()[0] != "help" {
 			fmt.Fprintf(b, ".TP\n.B %s\n%s\n", roff(names), roff(usage))
 		}
 	}
 	for _, sub := range c.Subcommands {
-		manualOf(b, name, sub)
+		writeManSection(b, name, sub)
 	}
 }
 
-// roffText fills paragraphs, and leaves lists and examples as they are.
+// roffText formats prose as filled paragraphs, and lists and examples verbatim.
 func roffText(text string) string {
 	var b strings.Builder
 	for paragraph := range strings.SplitSeq(strings.Trim(text, "\n"), "\n\n") {
 		switch {
 		case paragraph == "":
 		case strings.Contains(paragraph, "  "):
-			b.WriteString(roffAsIs(paragraph))
+			b.WriteString(roffVerbatim(paragraph))
 		default:
 			b.WriteString(".PP\n" + roff(paragraph) + "\n")
 		}
@@ -68,15 +68,15 @@ func roffText(text string) string {
 	return b.String()
 }
 
-func roffAsIs(text string) string {
+func roffVerbatim(text string) string {
 	if text == "" {
 		return ""
 	}
 	return ".PP\n.EX\n" + roff(text) + "\n.EE\n"
 }
 
-// roff keeps every character what it is: a quote may otherwise become a curved one, and a
-// line that begins with a dot a request.
+// roff escapes text, so that quotes and hyphens stay ASCII and a leading dot is not read as a roff
+// request.
 func roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`).Replace(text)
 	return strings.TrimPrefix(strings.ReplaceAll("\n"+text, "\n.", "\n\\&."), "\n")

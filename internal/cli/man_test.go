@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The manual page has every command and option, and man has nothing to say against it.
+// The manual page covers commands and flags, and groff formats it without warnings.
 func TestManualPage(t *testing.T) {
 	status, page, errs := run(t, "vedette", "man")
 	if status != 0 || errs != "" {
@@ -19,7 +19,7 @@ func TestManualPage(t *testing.T) {
 	}
 	groff, err := exec.LookPath("groff")
 	if err != nil {
-		return // looked at above
+		return // not installed; the content was checked above
 	}
 	cmd := exec.Command(groff, "-man", "-Tutf8", "-ww", "-z")
 	cmd.Stdin = strings.NewReader(page)
@@ -28,7 +28,7 @@ func TestManualPage(t *testing.T) {
 	}
 }
 
-func TestRoffKeepsText(t *testing.T) {
+func TestRoffEscaping(t *testing.T) {
 	if got, want := roff(".a 'b'\n.c\\d -e"), `\&.a \(aqb\(aq`+"\n"+`\&.c\ed \-e`; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

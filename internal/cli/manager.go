@@ -6,12 +6,12 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// redis-cli has a manager of clusters behind --cluster, which Compose files call to make one.
+// This file emulates redis-cli --cluster, which Compose files commonly use to create a cluster.
 
-// managed makes the command of ours that does the same of the arguments of `vedette cli`. They stay as
-// they are if --cluster is not among them, or asks for something that there is not.
-func managed(app *cli.App, args []string) []string {
-	var what string
+// translateClusterArgs rewrites `vedette cli --cluster …` as the equivalent vedette subcommand. It
+// returns args unchanged if --cluster is absent or its subcommand is unsupported.
+func translateClusterArgs(app *cli.App, args []string) []string {
+	var subcommand string
 	var options, nodes []string
 	for i := 2; i < len(args); i++ {
 		value := ""
@@ -20,16 +20,16 @@ func managed(app *cli.App, args []string) []string {
 		}
 		switch arg := args[i]; {
 		case !strings.HasPrefix(arg, "-"):
-			return args // a command, whose words follow
+			return args // the rest is a Redis command
 		case arg == "--cluster":
-			what = value
+			subcommand = value
 			for i++; i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"); i++ {
 				nodes = append(nodes, args[i+1])
 			}
 		case arg == "--cluster-replicas":
 			options = append(options, "--replicas", value)
 			i++
-		case arg == "--cluster-yes", arg == "--cluster-use-empty-masters", arg == "--no-auth-warning": // it does not ask
+		case arg == "--cluster-yes", arg == "--cluster-use-empty-masters", arg == "--no-auth-warning": // already the default
 		case arg == "-a":
 			options = append(options, "--pass", value)
 			i++
@@ -44,14 +44,14 @@ func managed(app *cli.App, args []string) []string {
 	if len(nodes) == 2 && !strings.Contains(nodes[1], ":") {
 		nodes = []string{nodes[0] + ":" + nodes[1]}
 	}
-	switch what {
+	switch subcommand {
 	case "create", "rebalance":
-		return append(append([]string{args[0], "cluster", what}, options...), nodes...)
+		return append(append([]string{args[0], "cluster", subcommand}, options...), nodes...)
 	case "check", "info":
 		return append([]string{args[0], "status", "--cluster", strings.Join(nodes, ",")}, options...)
 	}
 	return args
 }
 
-// passFlag is the password as redis-cli takes it.
+// passFlag returns the hidden --pass flag, which receives redis-cli's -a.
 func passFlag() cli.Flag { return &cli.StringFlag{Name: "pass", Hidden: true} }

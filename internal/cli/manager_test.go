@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// What Compose files ask of redis-cli --cluster is done by commands of ours.
-func TestClusterManagerOfRedis(t *testing.T) {
+// Common redis-cli --cluster command lines are translated to vedette subcommands.
+func TestTranslateClusterArgs(t *testing.T) {
 	app := newApp([]string{"vedette"}, Streams{})
 	for given, want := range map[string]string{
 		"--cluster create a:1 b:1 c:1 d:1 --cluster-replicas 1 --cluster-yes":  "cluster create --replicas 1 a:1 b:1 c:1 d:1",
@@ -19,7 +19,7 @@ func TestClusterManagerOfRedis(t *testing.T) {
 		"-p 1 ping":              "cli -p 1 ping",
 	} {
 		args := append([]string{"vedette", "cli"}, strings.Fields(given)...)
-		if got := strings.Join(managed(app, args)[1:], " "); got != want {
+		if got := strings.Join(translateClusterArgs(app, args)[1:], " "); got != want {
 			t.Errorf("%s: %s, want %s", given, got, want)
 		}
 	}

@@ -25,18 +25,18 @@ func migrateCommand(std Streams) *cli.Command {
 		if err == nil || errors.As(err, new(exitStatus)) {
 			return err
 		}
-		complain(std, err)
+		printError(std, err)
 		return exitStatus(migrateFailed)
 	}
 	command := &cli.Command{
 		Name:        "migrate",
-		Usage:       "check a move from or to Redis and Valkey, and compare the data afterwards",
+		Usage:       "check and verify a migration from or to Redis or Valkey",
 		UsageText:   "vedette migrate check HOST:PORT [--to TARGET]\nvedette migrate verify A B",
-		Description: "Both commands only read. Replication moves the data.",
+		Description: "Both subcommands are read-only. Use replication to transfer the data.",
 		Subcommands: []*cli.Command{migrateCheckCommand(std), migrateVerifyCommand(std)},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("%q is neither check nor verify (see vedette migrate --help)", c.Args().First())
+				return usagef("unknown migrate command %q; expected check or verify (see vedette migrate --help)", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
@@ -49,8 +49,8 @@ func migrateCommand(std Streams) *cli.Command {
 	return command
 }
 
-func migrateFlags(own ...cli.Flag) []cli.Flag {
-	return append(append(own,
+func migrateFlags(extra ...cli.Flag) []cli.Flag {
+	return append(append(extra,
 		&cli.UintFlag{Name: "rate", Value: 20000, Usage: "read at most `N` keys per second; 0 for no limit"},
 		switchFlag("json", "print the result as JSON"),
 		switchFlag("quiet", "do not print progress to standard error"),
@@ -58,7 +58,7 @@ func migrateFlags(own ...cli.Flag) []cli.Flag {
 	), credentialFlags()...)
 }
 
-// migrateEndpoints reads the addresses, of which there must be n.
+// migrateEndpoints parses exactly n address arguments.
 func migrateEndpoints(c *cli.Context, n int) (all []migration.Endpoint, err error) {
 	options, err := credentials(c)
 	for _, addr := range c.Args().Slice() {
@@ -78,7 +78,7 @@ func migrateEndpoints(c *cli.Context, n int) (all []migration.Endpoint, err erro
 
 // migrateProgress prints a line per second, or redraws one on a terminal. Call end before other output.
 func migrateProgress(c *cli.Context, std Streams) (show migration.Progress, end func()) {
-	bar, last := &moveBar{out: std.Err, live: isTerminal(std.Err)}, time.Now()
+	bar, last := &progressBar{out: std.Err, live: isTerminal(std.Err)}, time.Now()
 	return func(done, total int64) {
 		if !c.Bool("quiet") && time.Since(last) >= time.Second {
 			last = time.Now()
@@ -90,7 +90,7 @@ func migrateProgress(c *cli.Context, std Streams) (show migration.Progress, end 
 func migrateCheckCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "check",
-		Usage:     "list what would not carry over from a running server or sentinel",
+		Usage:     "list incompatibilities between a running server or sentinel and the target",
 		UsageText: "vedette migrate check [option ...] HOST:PORT",
 		Description: `Reads the command statistics, modules, directives, ACL rules, function libraries and the
 type of each key. Changes nothing.
@@ -154,14 +154,14 @@ func migrateResult(c *cli.Context, std Streams, result any, lines []string, foun
 func migrateVerifyCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "verify",
-		Usage:     "compare the data of two servers or clusters while clients write",
+		Usage:     "compare the data of two live servers or clusters",
 		UsageText: "vedette migrate verify [option ...] A B",
-		Description: `A and B are HOST:PORT of Vedette, Redis or Valkey. Compares the keys of all databases with
-their types, values and TTLs, and the function libraries. Changes nothing. A cluster node
-stands for its cluster; a master and its replica in one cluster are compared as two servers.
+		Description: `A and B are the HOST:PORT of Vedette, Redis or Valkey servers. Compares the type, value and
+TTL of every key in all databases, and the function libraries. Changes nothing. A cluster node
+selects its whole cluster, except that a master and its own replica are compared as two servers.
 
-A key that differs is read again, and is reported only if the difference persists. Big keys
-are read in pages; each page counts as a key for --rate.
+Clients may keep writing: a key that differs is reread, and is reported only if the difference
+persists. Large keys are read in pages; each page counts as one key for --rate.
 
 Exit status: 0 equal, 1 different, 2 the comparison failed, 3 no differences but some keys
 could not be verified.`,
@@ -169,8 +169,8 @@ could not be verified.`,
 			&cli.DurationFlag{Name: "settle", Value: time.Second, Usage: "`TIME` for which a difference must persist"},
 			&cli.DurationFlag{Name: "ttl-tolerance", Value: time.Second, Usage: "`TIME` by which the expiry of a key may differ"},
 			&cli.UintFlag{Name: "max-listed", Value: 100, Usage: "list at most `N` keys; all are counted"},
-			&cli.StringFlag{Name: "b-user", Usage: "`USER` for B, if it is another one"},
-			&cli.StringFlag{Name: "b-password-file", Usage: "`FILE` with the password for B, if it is another one; or $VEDETTE_B_PASSWORD"},
+			&cli.StringFlag{Name: "b-user", Usage: "ACL `USER` for B, if different from --user"},
+			&cli.StringFlag{Name: "b-password-file", Usage: "`FILE` containing the password for B, if different (or set $VEDETTE_B_PASSWORD)"},
 		),
 		Action: func(c *cli.Context) error { return migrateVerify(c, std) },
 	}

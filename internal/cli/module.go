@@ -14,33 +14,33 @@ import (
 func moduleCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "module",
-		Usage:     "describes the commands of a WebAssembly module, for MODULE LOAD",
+		Usage:     "package a WebAssembly module for MODULE LOAD",
 		UsageText: "vedette module pack FILE.wasm FILE.jsonl",
-		Description: `A module's file says which commands and types it has. Modules in C and Rust can
-say so in their source; for others a file has these lines:
+		Description: `A module must embed a manifest of its commands and data types. C and Rust modules can
+declare it in their source. For other languages, write it as JSON Lines and run pack:
 
     {"module":"limiter","version":1}
     {"type":"vdlimiter","version":0}
     {"name":"LIMITER.HIT","arity":4,"flags":["WRITE"],"key_specs":[...]}`,
 		Subcommands: []*cli.Command{{
-			Name: "pack", Usage: "puts a description into a module", UsageText: "vedette module pack FILE.wasm FILE.jsonl",
+			Name: "pack", Usage: "embed a manifest in a module, modifying the file in place", UsageText: "vedette module pack FILE.wasm FILE.jsonl",
 			OnUsageError: badUsage,
 			Action:       func(c *cli.Context) error { return packModule(c, std) },
 		}},
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("%q is not pack (see vedette module --help)", c.Args().First())
+				return usagef("unknown module command %q; expected pack (see vedette module --help)", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
 	}
 }
 
-// packModule writes the module's file again, in one step.
+// packModule embeds the manifest and atomically replaces the module file.
 func packModule(c *cli.Context, std Streams) error {
 	if c.NArg() != 2 {
-		return usagef("name a module and its description (see vedette module pack --help)")
+		return usagef("expected a module file and a manifest file (see vedette module pack --help)")
 	}
 	path := c.Args().Get(0)
 	file, err := os.ReadFile(path)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A description may come from an editor on Windows.
+// A manifest may have a UTF-8 BOM and CRLF line endings, as written by Windows editors.
 func TestPackModule(t *testing.T) {
 	dir := t.TempDir()
 	module, description := filepath.Join(dir, "m.wasm"), filepath.Join(dir, "m.jsonl")

@@ -17,18 +17,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
-// What the commands about one master have in common: why, history, failover, pause, resume.
+// This file holds why, history, and the helpers that they share with failover, pause and resume.
 
-// masterCommand completes a command that takes the name of a master. The name may be left out
-// if there is only one.
+// masterCommand adds the deployment flags and an optional master name argument to c. It opens the
+// deployment and passes it to act.
 func masterCommand(c cli.Command, flags []cli.Flag, act func(*cli.Context, *admin.Deployment) error) *cli.Command {
 	c.OnUsageError = badUsage
 	c.Flags = append(flags, deploymentFlags()...)
 	c.Action = func(c *cli.Context) error {
 		if c.NArg() > 1 {
-			return usagef("%s takes the name of one master; %q is more (see vedette %[1]s --help)", c.Command.Name, c.Args().Get(1))
+			return usagef("%s takes one master name; unexpected argument %q (see vedette %[1]s --help)", c.Command.Name, c.Args().Get(1))
 		}
-		a, err := access(c)
+		a, err := parseAccess(c)
 		if err != nil {
 			return err
 		}
@@ -42,14 +42,14 @@ func masterCommand(c cli.Command, flags []cli.Flag, act func(*cli.Context, *admi
 	return &c
 }
 
-// lookAt asks all sentinels and servers, and returns the master that the command is about.
-func lookAt(c *cli.Context, d *admin.Deployment) (*admin.Snapshot, *admin.Master, error) {
+// inspectMaster inspects the deployment and returns the single selected master.
+func inspectMaster(c *cli.Context, d *admin.Deployment) (*admin.Snapshot, *admin.Master, error) {
 	p := d.Inspect(c.Context)
 	switch len(p.Masters) {
 	case 1:
 		return p, &p.Masters[0], nil
 	case 0:
-		return nil, nil, nobodyKnows(p, d.Access())
+		return nil, nil, noMasterError(p, d.Access())
 	}
 	return nil, nil, ambiguous(p)
 }
@@ -62,13 +62,13 @@ func ambiguous(p *admin.Snapshot) error {
 	return admin.AmbiguousError{Names: names}
 }
 
-// lookAtAll is lookAt for commands that take the name of a cluster, too: then it returns all of its masters, first
-// those with the worst trouble.
-func lookAtAll(c *cli.Context, d *admin.Deployment) ([]admin.Master, error) {
+// inspectMasters is like inspectMaster, but also accepts the name of a Redis Cluster. It then returns
+// all of its masters, least healthy first.
+func inspectMasters(c *cli.Context, d *admin.Deployment) ([]admin.Master, error) {
 	p := d.Inspect(c.Context)
 	switch {
 	case len(p.Masters) == 0:
-		return nil, nobodyKnows(p, d.Access())
+		return nil, noMasterError(p, d.Access())
 	case len(p.Masters) > 1 && d.Access().Master == "":
 		return nil, ambiguous(p)
 	}
@@ -76,50 +76,52 @@ func lookAtAll(c *cli.Context, d *admin.Deployment) ([]admin.Master, error) {
 	return p.Masters, nil
 }
 
-// nobodyKnows says why there is no master in a picture.
-func nobodyKnows(p *admin.Snapshot, a admin.Access) error {
-	var refusals []string
-	text, help := "no sentinel answers", "name others with --sentinel"
+// noMasterError explains why a snapshot contains no master.
+func noMasterError(p *admin.Snapshot, a admin.Access) error {
+	var failures []string
+	text, help := "no sentinel is responding", "specify others with --sentinel"
 	for i := range p.Sentinels {
 		s := &p.Sentinels[i]
 		if s.Answered && a.Master != "" {
-			return fmt.Errorf("the sentinels know no master %q; vedette status shows those they know", a.Master)
+			return fmt.Errorf("the sentinels do not monitor a master named %q; run vedette status to list the masters", a.Master)
 		}
-		if s.Up { // it wants to know who we are
-			text, help = "no sentinel lets this tool in", "--user and --password-file say who you are"
+		if s.Up { // reachable, so authentication failed
+			text, help = "no sentinel grants access to this tool", "pass credentials with --user and --password-file"
 		}
 		if !s.Answered {
-			refusals = append(refusals, s.Addr+": "+s.Refusal)
+			failures = append(failures, s.Addr+": "+s.Refusal)
 		}
 	}
-	if len(refusals) == 0 {
-		return errors.New("the sentinels watch no master")
+	if len(failures) == 0 {
+		return errors.New("the sentinels monitor no master")
 	}
-	return fmt.Errorf("%s (%s); %s", text, strings.Join(refusals, "; "), help)
+	return fmt.Errorf("%s (%s); %s", text, strings.Join(failures, "; "), help)
 }
 
-// print shows lines, which may have texts of others in them.
-func print(out io.Writer, lines []string) error {
+// printLines prints lines with unsafe control characters escaped, since they may contain untrusted
+// text.
+func printLines(out io.Writer, lines []string) error {
 	_, err := fmt.Fprintln(out, screen.Clean(strings.Join(lines, "\n")))
 	return err
 }
 
-// say shows a line, as print does.
-func say(out io.Writer, format string, args ...any) {
-	_ = print(out, []string{fmt.Sprintf(format, args...)}) // an error only means that nobody reads the output any more
+// printLinef formats one line and prints it with printLines.
+func printLinef(out io.Writer, format string, args ...any) {
+	_ = printLines(out, []string{fmt.Sprintf(format, args...)}) // fails only if the output is closed
 }
 
 func whyCommand(std Streams) *cli.Command {
 	return masterCommand(cli.Command{
 		Name:      "why",
-		Usage:     "explain the state of a master, and why there is a failover or not",
+		Usage:     "explain a master's state, and what is causing or preventing a failover",
 		UsageText: "vedette why [NAME] [option ...]",
-		Description: `It asks the best informed sentinel, and names the command that helps.
+		Description: `Prints the findings of the most up-to-date sentinel (SENTINEL WHY), with suggested commands.
+If NAME is a supervised Redis Cluster, all of its shards are shown.
 
     vedette why
     vedette why mymaster --sentinel 10.0.0.1:26379`,
 	}, nil, func(c *cli.Context, d *admin.Deployment) error {
-		masters, err := lookAtAll(c, d)
+		masters, err := inspectMasters(c, d)
 		if err != nil {
 			return err
 		}
@@ -127,50 +129,51 @@ func whyCommand(std Streams) *cli.Command {
 		for i := range masters {
 			lines = append(lines, console.Sentences(time.Now(), masters[i].Why, screenStyle(std.Out))...)
 		}
-		return print(std.Out, lines)
+		return printLines(std.Out, lines)
 	})
 }
 
 func historyCommand(std Streams) *cli.Command {
 	return masterCommand(cli.Command{
 		Name:      "history",
-		Usage:     "list the last failovers and how they ended",
+		Usage:     "list recent failovers and their outcomes",
 		UsageText: "vedette history [NAME] [option ...]",
-		Description: `All sentinels keep the same list of the last thousand. Redis's sentinels keep none.
+		Description: `The last 1000 records are replicated to all sentinels. They include restarts and restores
+that may have lost writes. Redis Sentinel keeps no history.
 
     vedette history
     vedette history mymaster --details --count 1
     vedette history --json | jq '.[0]'`,
 	}, []cli.Flag{
-		&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Value: 10, Usage: "`number` of failovers"},
-		&cli.BoolFlag{Name: "details", DisableDefaultText: true, Usage: "show each step, and the replicas"},
-		&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"},
+		&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Value: 10, Usage: "`NUMBER` of records to show"},
+		&cli.BoolFlag{Name: "details", DisableDefaultText: true, Usage: "show the steps and candidate replicas of each failover"},
+		&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
 	}, func(c *cli.Context, d *admin.Deployment) error {
 		if c.Int("count") < 1 {
-			return usagef("--count takes a number above 0 (see vedette history --help)")
+			return usagef("--count must be positive (see vedette history --help)")
 		}
 		records, err := d.History(c.Context, d.Access().Master, c.Int("count"))
 		switch {
 		case admin.IsUnknownCommand(err):
-			return errors.New("these are Redis's sentinels, which keep no history")
+			return errors.New("failover history is not supported by Redis Sentinel")
 		case err != nil:
-			return explain(err)
+			return withAuthHint(err)
 		case c.Bool("json"):
 			return writeJSON(std.Out, records)
 		}
-		return print(std.Out, console.History(time.Now(), records, c.Bool("details"), screenStyle(std.Out)))
+		return printLines(std.Out, console.History(time.Now(), records, c.Bool("details"), screenStyle(std.Out)))
 	})
 }
 
-// explain adds what helps when a sentinel does not let us in.
-func explain(err error) error {
+// withAuthHint appends a hint about the credential flags to authentication errors.
+func withAuthHint(err error) error {
 	var refused *resp.Error
 	if !errors.As(err, &refused) {
-		return describe(err)
+		return simplifyTimeout(err)
 	}
 	switch refused.Prefix() {
 	case "NOAUTH", "WRONGPASS":
-		return fmt.Errorf("%w (--user and --password-file say who you are)", err)
+		return fmt.Errorf("%w (pass credentials with --user and --password-file)", err)
 	}
 	return err
 }

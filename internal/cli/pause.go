@@ -13,17 +13,17 @@ import (
 func pauseCommand(std Streams) *cli.Command {
 	return masterCommand(cli.Command{
 		Name:      "pause",
-		Usage:     "stop automatic failovers of a master, for planned work",
+		Usage:     "pause automatic failovers for maintenance",
 		UsageText: "vedette pause [NAME] [--for 30m] [option ...]",
-		Description: `No sentinel fails the master over by itself until the time is over, or until vedette
-resume. vedette failover still works.
+		Description: `Suppresses automatic failovers on all sentinels until --for elapses or you run vedette resume.
+Manual failovers still work. If NAME is a supervised Redis Cluster, all its shards are paused.
 
     vedette pause mymaster --for 30m
     vedette resume mymaster`,
 	}, []cli.Flag{
-		&cli.DurationFlag{Name: "for", DefaultText: "no end", Usage: "`TIME` that the pause lasts, such as 30m"},
+		&cli.DurationFlag{Name: "for", DefaultText: "until resumed", Usage: "`TIME` to pause for, such as 30m"},
 	}, func(c *cli.Context, d *admin.Deployment) error {
-		masters, err := lookAtAll(c, d)
+		masters, err := inspectMasters(c, d)
 		if err != nil {
 			return err
 		}
@@ -31,17 +31,17 @@ resume. vedette failover still works.
 		until := ""
 		if span := c.Duration("for"); c.IsSet("for") {
 			if span < time.Second {
-				return usagef("--for takes a second or more, such as 30m (see vedette pause --help)")
+				return usagef("--for must be at least 1s, such as 30m (see vedette pause --help)")
 			}
 			args = []any{"FOR", int64(span / time.Second)}
 			until = " until " + time.Now().Add(span).Format("15:04:05")
 		}
 		for i := range masters {
 			m := &masters[i]
-			if err := tell(c, d, m, append([]any{"SENTINEL", "PAUSE", m.Name}, args...)); err != nil {
+			if err := propose(c, d, m, append([]any{"SENTINEL", "PAUSE", m.Name}, args...)); err != nil {
 				return err
 			}
-			say(std.Out, "Automatic failovers of %s are paused%s. vedette resume %s ends that.",
+			printLinef(std.Out, "Automatic failovers of %s are paused%s. To resume: vedette resume %s",
 				admin.Printable(m.Name), until, admin.ShellQuote(m.Name))
 		}
 		return nil
@@ -51,32 +51,32 @@ resume. vedette failover still works.
 func resumeCommand(std Streams) *cli.Command {
 	return masterCommand(cli.Command{
 		Name:        "resume",
-		Usage:       "allow automatic failovers again after vedette pause",
+		Usage:       "resume automatic failovers",
 		UsageText:   "vedette resume [NAME] [option ...]",
-		Description: "    vedette resume mymaster",
+		Description: "Ends a pause started with vedette pause.\n\n    vedette resume mymaster",
 	}, nil, func(c *cli.Context, d *admin.Deployment) error {
-		masters, err := lookAtAll(c, d)
+		masters, err := inspectMasters(c, d)
 		if err != nil {
 			return err
 		}
 		for i := range masters {
 			m := &masters[i]
-			if err := tell(c, d, m, []any{"SENTINEL", "RESUME", m.Name}); err != nil {
+			if err := propose(c, d, m, []any{"SENTINEL", "RESUME", m.Name}); err != nil {
 				return err
 			}
-			say(std.Out, "Automatic failovers of %s are on again.", admin.Printable(m.Name))
+			printLinef(std.Out, "Automatic failovers of %s are resumed.", admin.Printable(m.Name))
 		}
 		return nil
 	})
 }
 
-// tell has a sentinel change something that all agree on.
-func tell(c *cli.Context, d *admin.Deployment, m *admin.Master, args []any) error {
+// propose sends SENTINEL PAUSE or RESUME to one sentinel, which replicates the change to its peers.
+func propose(c *cli.Context, d *admin.Deployment, m *admin.Master, args []any) error {
 	err := d.Propose(c.Context, m.Source, args...)
 	if admin.IsUnknownCommand(err) {
-		return errors.New("these are Redis's sentinels, which cannot pause")
+		return errors.New("pausing failovers is not supported by Redis Sentinel")
 	}
-	return explain(err)
+	return withAuthHint(err)
 }
 
 func listOr(list []string, none string) string {

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// pidFile is a file that holds the process id while the process lives. One
-// without a path does nothing.
+// pidFile manages the PID file. With an empty path, its methods do nothing.
 type pidFile struct {
 	path    string
 	written bool
@@ -21,7 +20,7 @@ func (f *pidFile) write() error {
 	return os.WriteFile(f.path, []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644)
 }
 
-// remove deletes the file unless another process has taken it over.
+// remove deletes the file unless another process has overwritten it.
 func (f *pidFile) remove() {
 	if !f.written {
 		return
@@ -30,5 +29,5 @@ func (f *pidFile) remove() {
 	if err != nil || strings.TrimSpace(string(b)) != strconv.Itoa(os.Getpid()) {
 		return
 	}
-	_ = os.Remove(f.path) // a stale one is harmless
+	_ = os.Remove(f.path) // a stale PID file is harmless
 }

@@ -19,15 +19,15 @@ import (
 func pingCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "ping",
-		Usage:        "ask a server or a sentinel whether it is alive; for health checks",
+		Usage:        "check the liveness or readiness of a server or sentinel",
 		UsageText:    "vedette ping [option ...]",
 		Description:  pingDescription,
 		OnUsageError: badUsage,
 		HideHelp:     true, // -h is the host, as in redis-cli
 		Flags: append(connectFlags(),
-			&cli.BoolFlag{Name: "here", DisableDefaultText: true, Usage: "ask every vedette in this container, on any port"},
-			&cli.DurationFlag{Name: "timeout", Aliases: []string{"t"}, Value: time.Second, Usage: "`TIME` that the whole check may take"},
-			&cli.BoolFlag{Name: "ready", DisableDefaultText: true, Usage: "also fail if it is alive but cannot serve: see above"},
+			&cli.BoolFlag{Name: "here", DisableDefaultText: true, Usage: "check all local vedette processes, on any port"},
+			&cli.DurationFlag{Name: "timeout", Aliases: []string{"t"}, Value: time.Second, Usage: "`TIME` limit for the whole check"},
+			&cli.BoolFlag{Name: "ready", DisableDefaultText: true, Usage: "check readiness, not just liveness"},
 			&cli.BoolFlag{Name: "help", DisableDefaultText: true, Usage: "show help"},
 		),
 		Action: func(c *cli.Context) error {
@@ -42,17 +42,16 @@ func pingCommand(std Streams) *cli.Command {
 	}
 }
 
-const pingDescription = `It prints the answer, or what went wrong. The exit status is 0 if there was an answer,
-and 1 if there was none in time, or a refusal.
+const pingDescription = `Sends PING and prints the reply or the error. The exit status is 0 on success, and 1 on
+a timeout, connection error or error reply.
 
-A server that loads its data (-LOADING) or has lost its master (-MASTERDOWN) is
-alive, and a restart would not help it. With --ready these count as failures, and
-so do a sentinel without a quorum and any server whose /readyz fails: a master that
-waits for a sentinel's confirmation, or a replica that has not synchronized since it
-started, refuses to, or has diverged.
+-LOADING and -MASTERDOWN replies count as alive, because a restart would not help. With
+--ready they count as failures, as do a sentinel without a quorum and any server whose
+/readyz fails: a master awaiting a sentinel's confirmation, or a replica that has not
+synchronized since it started, refuses to, or has diverged.
 
-With --here it finds the port by itself, and also accepts an answer that asks for a
-password. This is the health check of the container image.
+With --here, the ports are detected automatically, and any error reply, such as -NOAUTH,
+counts as alive. The container image uses this as its health check.
 
     vedette ping
     vedette ping -p 26379 --timeout 500ms
@@ -72,40 +71,40 @@ func ping(c *cli.Context, std Streams) error {
 	return statusError(pingHere(ctx, c, std, t.options))
 }
 
-// pingHere returns the exit status.
+// pingHere pings every port of the local vedette processes and returns the exit status.
 func pingHere(ctx context.Context, c *cli.Context, std Streams, o client.Options) int {
-	addrs := listening()
+	addrs := localListeners()
 	if len(addrs) == 0 {
-		fmt.Fprintln(std.Err, "vedette ping: no other vedette listens on a TCP port here")
+		fmt.Fprintln(std.Err, "vedette ping: no local vedette process is listening on a TCP port")
 		return 1
 	}
-	answered := false
+	replied := false
 	for _, addr := range addrs {
 		switch status := pingOne(ctx, c, std, "tcp", addr, o); status {
 		case 0:
-			answered = true
-		case mute:
+			replied = true
+		case statusNoReply:
 		default:
 			return status
 		}
 	}
-	if !answered {
-		fmt.Fprintln(std.Err, "vedette ping: no port answers")
+	if !replied {
+		fmt.Fprintln(std.Err, "vedette ping: no port is responding")
 		return 1
 	}
 	return 0
 }
 
-// mute is the status of a port that closes the connection without an answer. The bus of a cluster does
-// that, so the result depends on the other ports.
-const mute = -1
+// statusNoReply means that a port closed the connection without replying. The cluster bus port does
+// that, so the other ports determine the result.
+const statusNoReply = -1
 
 func pingOne(ctx context.Context, c *cli.Context, std Streams, network, addr string, o client.Options) int {
-	answer, err := askPing(ctx, c.Bool("ready"), network, addr, o)
+	reply, err := sendPing(ctx, c.Bool("ready"), network, addr, o)
 	var refused *resp.Error
 	switch {
 	case err == nil:
-		fmt.Fprintln(std.Out, resp.Printable(answer))
+		fmt.Fprintln(std.Out, resp.Printable(reply))
 		return 0
 	case errors.As(err, &refused):
 		fmt.Fprintln(std.Out, resp.Printable(refused.Error()))
@@ -114,57 +113,56 @@ func pingOne(ctx context.Context, c *cli.Context, std Streams, network, addr str
 		}
 		return 1
 	case c.Bool("here") && errors.Is(err, resp.ErrBadReply):
-		return 0 // an http-port: the other ports tell how it is
+		return 0 // an HTTP port; the other ports determine the result
 	case c.Bool("here") && errors.Is(err, io.EOF):
-		return mute
+		return statusNoReply
 	}
 	fmt.Fprintf(std.Err, "vedette ping: %s\n", resp.Printable(err.Error()))
 	return 1
 }
 
-// isAlive tells error replies of a process that works from those of one that
-// does not let us in.
+// isAlive reports whether an error prefix denotes a temporary state of a working process.
 func isAlive(prefix string) bool { return prefix == "LOADING" || prefix == "MASTERDOWN" }
 
-func askPing(ctx context.Context, ready bool, network, addr string, o client.Options) (string, error) {
+func sendPing(ctx context.Context, ready bool, network, addr string, o client.Options) (string, error) {
 	conn, err := client.Dial(ctx, network, addr, o)
 	if err != nil {
-		return "", describe(err)
+		return "", simplifyTimeout(err)
 	}
 	defer conn.Close()
 	v, err := conn.Do(ctx, "PING")
 	if err != nil {
-		return "", describe(err)
+		return "", simplifyTimeout(err)
 	}
 	if ready {
-		if err := askQuorum(ctx, conn); err != nil {
+		if err := checkQuorum(ctx, conn); err != nil {
 			return "", err
 		}
-		if err := askServerReady(ctx, conn); err != nil {
+		if err := checkServerReady(ctx, conn); err != nil {
 			return "", err
 		}
 	}
 	return string(v.Str), nil
 }
 
-// askQuorum returns an error if conn leads to a sentinel that is cut off from the others.
-func askQuorum(ctx context.Context, conn *client.Conn) error {
+// checkQuorum returns an error if conn is connected to a sentinel that has no quorum.
+func checkQuorum(ctx context.Context, conn *client.Conn) error {
 	v, err := conn.Do(ctx, "INFO", "raft")
 	if err != nil {
-		return describe(err)
+		return simplifyTimeout(err)
 	}
 	if strings.Contains(v.Text(), "raft_state:no-quorum") {
-		return errors.New("the sentinel is cut off from the quorum")
+		return errors.New("the sentinel has no quorum")
 	}
 	return nil
 }
 
-// askServerReady returns an error if conn leads to a server whose /readyz fails. It sends its own INFO
-// because Redis before 7.0 accepts only one section per command.
-func askServerReady(ctx context.Context, conn *client.Conn) error {
+// checkServerReady returns an error if conn is connected to a server whose /readyz fails. It sends a
+// separate INFO because Redis before 7.0 accepts only one section per command.
+func checkServerReady(ctx context.Context, conn *client.Conn) error {
 	v, err := conn.Do(ctx, "INFO", "replication")
 	if err != nil {
-		return describe(err)
+		return simplifyTimeout(err)
 	}
 	if reason, ok := info.Map(v.Text())["vedette_not_ready"]; ok {
 		return errors.New("not ready: " + reason)
@@ -172,10 +170,10 @@ func askServerReady(ctx context.Context, conn *client.Conn) error {
 	return nil
 }
 
-// describe says timeout where the network says deadline.
-func describe(err error) error {
+// simplifyTimeout replaces Go's deadline errors with a plain message.
+func simplifyTimeout(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return errors.New("no answer in time")
+		return errors.New("timed out")
 	}
 	return err
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/vedette-ha/vedette/server"
 )
 
-// settings are the directives that concern the process, of either role.
+// settings holds the process-level directives of a server or sentinel.
 type settings struct {
 	log        logSettings
-	dir        string // the working directory; "" stays
+	dir        string // working directory; "" leaves it unchanged
 	daemonize  bool
 	supervised string // no, auto, systemd, upstart
-	pidFile    string // relative to dir; "" none
+	pidFile    string // relative to dir; "" for none
 }
 
 // node is a data server or a sentinel.
@@ -28,26 +28,26 @@ type node interface {
 	Run(ctx context.Context) error
 }
 
-// process is this process before and while it runs a node.
+// process holds the state of the OS process that runs a node.
 type process struct {
 	settings
-	inv   invocation
-	args  []string // the command line, for starting it again in the background
-	stdin string   // what was read from standard input
-	std   Streams
-	log   *logging
-	pulse pulse // of the node's loop
+	inv       invocation
+	args      []string // full command line, re-executed when daemonizing
+	stdin     string   // configuration read from standard input
+	std       Streams
+	log       *logging
+	heartbeat heartbeat // event loop liveness, for the systemd watchdog
 }
 
-// runRedisForm is all of redis-server and redis-sentinel.
-func runRedisForm(ctx context.Context, inv invocation, args []string, std Streams) int {
+// runRedisStyle is the entry point for redis-server and redis-sentinel command lines.
+func runRedisStyle(ctx context.Context, inv invocation, args []string, std Streams) int {
 	if len(args) > 1 && (isVersion(args[1]) || isHelp(args[1])) {
 		return redisInfo(args, std)
 	}
 	return runInvocation(ctx, inv, args, std)
 }
 
-// runInvocation becomes the node that inv asks for and returns the exit status.
+// runInvocation runs the server or sentinel that inv describes and returns the exit status.
 func runInvocation(ctx context.Context, inv invocation, args []string, std Streams) int {
 	p := &process{inv: inv, args: args, std: std}
 	if inv.stdin {
@@ -63,13 +63,13 @@ func runInvocation(ctx context.Context, inv invocation, args []string, std Strea
 	return p.server(ctx)
 }
 
-// become turns the process into what its settings ask for, makes the node and
-// runs it. The result is the exit status.
-func (p *process) become(ctx context.Context, s settings, start func(ready func()) (node, error)) int {
+// run applies the process settings (daemonizing, directory, logging, PID file), creates the node with
+// start, and runs it. It returns the exit status.
+func (p *process) run(ctx context.Context, s settings, start func(ready func()) (node, error)) int {
 	p.settings = s
 	sup := supervisorOf(s.supervised, os.Getenv)
 	daemon := daemonFromEnv()
-	if s.daemonize && !sup.watches() && daemon == nil {
+	if s.daemonize && !sup.enabled() && daemon == nil {
 		return p.detach(ctx)
 	}
 	if err := p.enterDir(); err != nil {
@@ -80,39 +80,40 @@ func (p *process) become(ctx context.Context, s settings, start func(ready func(
 		return p.fail(err)
 	}
 	p.log = log
-	p.announceStart()
-	if advice := strangersFolder(); advice != "" {
+	p.logStartup()
+	if advice := workDirOwnerWarning(); advice != "" {
 		log.Warn().Msg(advice)
 	}
 	pid := pidFile{path: p.pidFile}
 	defer pid.remove()
 	n, err := start(func() {
-		// Only now: the file may still belong to a process that holds the port.
+		// Write the PID file only after binding. Until then, it may belong to a process that holds the
+		// port.
 		if err := pid.write(); err != nil {
-			log.Warn().Msgf("Failed to write PID file: %s", reason(err))
+			log.Warn().Msgf("Failed to write PID file: %s", strerror(err))
 		}
 		daemon.ready(p.settings.log.file)
-		p.pulse.ready.Store(true)
-		sup.tell("READY=1\nSTATUS=Ready to accept connections\n")
+		p.heartbeat.ready.Store(true)
+		sup.notify("READY=1\nSTATUS=Ready to accept connections\n")
 	})
 	if err != nil {
 		return p.abort(err, daemon)
 	}
-	if sup.watches() {
-		defer attend(&p.pulse, watchdogPeriod(os.Getenv), sup.tell)()
+	if sup.enabled() {
+		defer startWatchdog(&p.heartbeat, watchdogPeriod(os.Getenv), sup.notify)()
 	}
-	defer sup.stopping(ctx)()
+	defer sup.notifyOnStop(ctx)()
 	if err := n.Run(ctx); err != nil {
 		return p.abort(err, daemon)
 	}
 	return 0
 }
 
-// enterDir makes dir the working directory and logfile independent of it.
+// enterDir changes to dir and makes the log file path absolute.
 func (p *process) enterDir() error {
 	if p.dir != "" {
 		if err := os.Chdir(p.dir); err != nil {
-			return redisError(fmt.Sprintf("Can't chdir to '%s': %s", p.dir, reason(err)))
+			return redisError(fmt.Sprintf("Can't chdir to '%s': %s", p.dir, strerror(err)))
 		}
 	}
 	if p.settings.log.file == "" {
@@ -123,8 +124,8 @@ func (p *process) enterDir() error {
 	return err
 }
 
-// announceStart logs the first lines; in Redis's shape they are Redis's.
-func (p *process) announceStart() {
+// logStartup logs Redis's startup messages, if the Redis log format is in use.
+func (p *process) logStartup() {
 	if !p.inv.asRedis {
 		return
 	}
@@ -139,39 +140,39 @@ func (p *process) announceStart() {
 		"In order to specify a config file use %s /path/to/redis.conf", p.args[0])
 }
 
-// abort logs why a node that was made, or nearly so, cannot go on. In the
-// background, before it is ready, the terminal hears of it, too. A line of the
-// configuration that only then proved wrong is shown as one that could not be read.
+// abort logs a fatal error from creating or running the node, and returns the exit status. The error is
+// also printed to standard error if a daemon's parent is still waiting, or if it refers to a
+// configuration line.
 func (p *process) abort(err error, d *daemon) int {
 	p.log.Error().Msg(err.Error())
 	var line *conf.Error
 	if errors.As(err, &line) {
 		return p.fail(err)
 	}
-	if d.waitedFor() {
+	if d.parentWaiting() {
 		fmt.Fprintln(p.std.Err, err)
 	}
 	return 1
 }
 
-// fail says on standard error why nothing was started, in Redis's form for a
-// line of the configuration.
+// fail prints a startup error to standard error and returns the exit status. Configuration errors use
+// Redis's format.
 func (p *process) fail(err error) int {
 	var line *conf.Error
 	var open *os.PathError
-	tell := func(format string, args ...any) {
+	printf := func(format string, args ...any) {
 		fmt.Fprint(p.std.Err, resp.PrintableLines(fmt.Sprintf(format, args...)))
 	}
 	switch {
 	case errors.As(err, &line):
-		tell("\n*** FATAL CONFIG FILE ERROR (Vedette %s, Redis %s) ***\n"+
+		printf("\n*** FATAL CONFIG FILE ERROR (Vedette %s, Redis %s) ***\n"+
 			"Reading the configuration file, at line %d of %s\n>>> '%s'\n%v\n",
-			buildVersion(), server.Version, line.Pos.Line, line.Pos.File, withoutSecrets(line.Text), line.Err)
+			buildVersion(), server.Version, line.Pos.Line, line.Pos.File, redactSecrets(line.Text), line.Err)
 	case errors.As(err, &open) && open.Path == p.inv.file:
-		tell("Fatal error, can't open config file '%s': %s\n",
-			absolute(p.inv.file), reason(open.Err))
+		printf("Fatal error, can't open config file '%s': %s\n",
+			absolute(p.inv.file), strerror(open.Err))
 	default:
-		tell("*** FATAL: %v\n", err)
+		printf("*** FATAL: %v\n", err)
 	}
 	return 1
 }
@@ -183,14 +184,13 @@ func absolute(path string) string {
 	return path
 }
 
-// redisError is an error in the words of Redis, capital letter and all.
+// redisError is an error whose text matches Redis's, including its capitalization.
 type redisError string
 
 func (e redisError) Error() string { return string(e) }
 
-// reason is the innermost text of an error of the system, with a capital letter,
-// as the C library has it.
-func reason(err error) string {
+// strerror returns the innermost error's text, capitalized as by strerror(3).
+func strerror(err error) string {
 	for {
 		inner := errors.Unwrap(err)
 		if inner == nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/server"
 )
 
-// asMain makes the test binary the program itself.
+// asMain is the environment variable that makes the test binary run as vedette.
 const asMain = "VEDETTE_TEST_AS_MAIN"
 
 func TestMain(m *testing.M) {
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	os.Exit(Run(ctx, os.Args, Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
 }
 
-// program is a command that runs this test binary as the program called name.
+// program returns a command that runs this test binary as vedette, with name as argv[0].
 func program(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()
 	exe, err := os.Executable()
@@ -44,19 +44,19 @@ func program(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// eventually waits for what another process does.
+// eventually polls ok until it returns true, and fails the test after a minute.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !ok(); {
 		if time.Now().After(deadline) {
-			t.Fatalf("not in time: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}
 }
 
-// A daemonized server answers as soon as the command that started it returns,
-// has a pid file while it lives, logs, and ends on SIGTERM.
+// A daemonized server is ready when its parent exits. It writes a PID file and a log file, and removes
+// the PID file on SIGTERM.
 func TestDaemonize(t *testing.T) {
 	cmd := program(t, "redis-server", "-", "--port", "0", "--daemonize", "yes",
 		"--pidfile", "pid", "--logfile", "log", "--save", "")
@@ -87,16 +87,16 @@ func TestDaemonize(t *testing.T) {
 		return os.IsNotExist(err)
 	})
 	log, _ := os.ReadFile(file("log"))
-	if !strings.Contains(string(log), b2s(b)+":M ") ||
+	if !strings.Contains(string(log), trimmedString(b)+":M ") ||
 		!strings.Contains(string(log), " * Ready to accept connections") {
 		t.Errorf("log:\n%s", log)
 	}
 }
 
-func b2s(b []byte) string { return strings.TrimSpace(string(b)) }
+func trimmedString(b []byte) string { return strings.TrimSpace(string(b)) }
 
-// A start in the background that fails says so, with status 1, and leaves the pid
-// file of the one it collides with alone.
+// If the daemon cannot bind its port, the error is printed, the exit status is 1, and the existing PID
+// file is untouched.
 func TestDaemonizeFails(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -119,8 +119,7 @@ func TestDaemonizeFails(t *testing.T) {
 	}
 }
 
-// A sentinel answers on its port, keeps its state in the configured dir, and
-// ends with status 0 on SIGTERM.
+// A sentinel responds on its port, creates its Raft store in dir, and exits with status 0 on SIGTERM.
 func TestSentinel(t *testing.T) {
 	port := strconv.Itoa(redistest.FreePort(t))
 	cmd := program(t, "redis-sentinel", "s.conf", "--bind", "127.0.0.1", "--port", port)
@@ -133,7 +132,7 @@ func TestSentinel(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the sentinel answers", func() bool {
+	eventually(t, "the sentinel responds", func() bool {
 		status, _, _ := run(t, "vedette", "ping", "-p", port)
 		return status == 0
 	})
@@ -153,7 +152,7 @@ func TestSentinel(t *testing.T) {
 	}
 }
 
-// A line of sentinel.conf that is neither Sentinel's nor Redis's stops the start.
+// An invalid directive in sentinel.conf aborts startup.
 func TestSentinelConfIsChecked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.conf")
 	for text, want := range map[string]string{
@@ -172,7 +171,7 @@ func TestSentinelConfIsChecked(t *testing.T) {
 	}
 }
 
-// run is Run with nothing on standard input.
+// run calls Run with empty standard input and captures its output.
 func run(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
@@ -180,7 +179,7 @@ func run(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	return status, out.String(), errs.String()
 }
 
-func TestConfigErrorsStopTheStart(t *testing.T) {
+func TestConfigErrorsAbortStartup(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "redis.conf")
 	if err := os.WriteFile(path, []byte("# mine\nmaxmemry 5\n"), 0o600); err != nil {
@@ -209,7 +208,7 @@ func TestConfigErrorsStopTheStart(t *testing.T) {
 	}
 }
 
-func TestSupervisorTellsSystemd(t *testing.T) {
+func TestSystemdNotify(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -219,37 +218,37 @@ func TestSupervisorTellsSystemd(t *testing.T) {
 	env := map[string]string{"NOTIFY_SOCKET": path}
 	getenv := func(k string) string { return env[k] }
 	s := supervisorOf("auto", getenv)
-	if !s.watches() {
+	if !s.enabled() {
 		t.Fatal("auto does not see NOTIFY_SOCKET")
 	}
-	s.tell("READY=1")
+	s.notify("READY=1")
 	ctx, cancel := context.WithCancel(t.Context())
-	defer s.stopping(ctx)()
+	defer s.notifyOnStop(ctx)()
 	cancel()
 	_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
 	b := make([]byte, 100)
 	for _, want := range []string{"READY=1", "STOPPING=1\nSTATUS=Shutting down\n"} {
 		n, err := conn.Read(b)
 		if err != nil || string(b[:n]) != want {
-			t.Errorf("told %q, %v, want %q", b[:n], err, want)
+			t.Errorf("received %q, %v, want %q", b[:n], err, want)
 		}
 	}
 	for _, none := range []supervisor{supervisorOf("no", getenv), supervisorOf("upstart", getenv),
 		supervisorOf("systemd", func(string) string { return "" })} {
-		if none.watches() {
-			t.Errorf("%+v is watched", none)
+		if none.enabled() {
+			t.Errorf("%+v is enabled, want disabled", none)
 		}
-		none.tell("READY=1") // does nothing
+		none.notify("READY=1") // does nothing
 	}
 }
 
-func TestPIDFileOfAnotherProcessStays(t *testing.T) {
+func TestForeignPIDFileIsKept(t *testing.T) {
 	f := pidFile{path: filepath.Join(t.TempDir(), "pid")}
 	if err := f.write(); err != nil {
 		t.Fatal(err)
 	}
 	if b, _ := os.ReadFile(f.path); string(b) != strconv.Itoa(os.Getpid())+"\n" {
-		t.Errorf("holds %q", b)
+		t.Errorf("the PID file contains %q", b)
 	}
 	if err := os.WriteFile(f.path, []byte("1\n"), 0o600); err != nil {
 		t.Fatal(err)

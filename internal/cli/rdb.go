@@ -18,10 +18,10 @@ import (
 func rdbCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "rdb",
-		Usage:     "what an RDB file holds: the biggest keys, counts, everything as JSON; conversion for another server",
+		Usage:     "analyze, export or convert an RDB file",
 		UsageText: "vedette rdb keys|stats|json FILE\nvedette rdb convert --to TARGET FILE NEW-FILE",
-		Description: `No server is needed, and FILE is not changed. The base of an append-only file
-(appendonlydir/*.base.rdb) is an RDB file, too. Sizes are those in the file.
+		Description: `No server is needed, and FILE is not modified. AOF base files (appendonlydir/*.base.rdb)
+are also accepted. Sizes are serialized sizes, not memory usage.
 
     vedette rdb keys --top 50 dump.rdb
     vedette rdb stats --separator : dump.rdb
@@ -29,27 +29,27 @@ func rdbCommand(std Streams) *cli.Command {
     vedette rdb convert --to valkey-9 dump.rdb valkey.rdb`,
 		Subcommands: []*cli.Command{
 			{
-				Name: "keys", Usage: "the biggest keys", UsageText: "vedette rdb keys [--top N] FILE",
-				Flags:        []cli.Flag{&cli.IntFlag{Name: "top", Value: 20, Usage: "`number` of keys"}},
+				Name: "keys", Usage: "list the largest keys", UsageText: "vedette rdb keys [--top N] FILE",
+				Flags:        []cli.Flag{&cli.IntFlag{Name: "top", Value: 20, Usage: "show the `N` largest keys"}},
 				OnUsageError: badUsage,
 				Action:       func(c *cli.Context) error { return rdbKeys(c, std) },
 			},
 			{
-				Name: "stats", Usage: "keys and bytes by type and by prefix", UsageText: "vedette rdb stats [--separator S] [--top N] FILE",
+				Name: "stats", Usage: "show key counts and sizes by type and prefix", UsageText: "vedette rdb stats [--separator S] [--top N] FILE",
 				Flags: []cli.Flag{
-					&cli.StringFlag{Name: "separator", Value: ":", Usage: "what ends a prefix"},
-					&cli.IntFlag{Name: "top", Value: 20, Usage: "`number` of prefixes"},
+					&cli.StringFlag{Name: "separator", Value: ":", Usage: "string `S` that ends a key prefix"},
+					&cli.IntFlag{Name: "top", Value: 20, Usage: "show at most `N` prefixes"},
 				},
 				OnUsageError: badUsage,
 				Action:       func(c *cli.Context) error { return rdbStats(c, std) },
 			},
 			{
-				Name: "json", Usage: "every key with its value, a line each", UsageText: "vedette rdb json FILE",
+				Name: "json", Usage: "export all keys and values as JSON Lines", UsageText: "vedette rdb json FILE",
 				OnUsageError: badUsage,
 				Action:       func(c *cli.Context) error { return rdbJSON(c, std) },
 			},
 			{
-				Name: "convert", Usage: "write a copy that another server loads", UsageText: "vedette rdb convert --to TARGET FILE NEW-FILE",
+				Name: "convert", Usage: "convert the file for another Redis or Valkey version", UsageText: "vedette rdb convert --to TARGET FILE NEW-FILE",
 				Flags:        []cli.Flag{&cli.StringFlag{Name: "to", Usage: "the `server`: " + convertTargets}},
 				OnUsageError: badUsage,
 				Action:       func(c *cli.Context) error { return rdbConvert(c, std) },
@@ -58,59 +58,60 @@ func rdbCommand(std Streams) *cli.Command {
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("%q is none of keys, stats, json and convert (see vedette rdb --help)", c.Args().First())
+				return usagef("unknown rdb command %q; expected keys, stats, json or convert (see vedette rdb --help)", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
 	}
 }
 
-// scanRDB reads the file that the command line names, with a progress bar on a terminal.
+// scanRDB calls each for every key in the file given as the argument. It shows a progress bar on a
+// terminal.
 func scanRDB(c *cli.Context, std Streams, each func(inspect.Key) error) error {
 	if c.NArg() != 1 {
-		return usagef("name one RDB file (see vedette rdb %s --help)", c.Command.Name)
+		return usagef("expected one RDB file (see vedette rdb %s --help)", c.Command.Name)
 	}
-	b := &bar{std: std}
+	b := &fileProgress{std: std}
 	defer b.clear()
 	return inspect.Scan(c.Args().First(), b.progress(), each)
 }
 
-// bar shows on a terminal how far a file has been read. What is written to it goes to the
-// standard output, without the bar.
-type bar struct {
+// fileProgress draws a progress bar on standard error. As an io.Writer, it erases the bar and then
+// writes to standard output.
+type fileProgress struct {
 	std   Streams
 	drawn bool
 }
 
-// progress draws the bar; nil: there is no terminal.
-func (b *bar) progress() inspect.Progress {
+// progress returns the callback that draws the bar, or nil if standard error is not a terminal.
+func (b *fileProgress) progress() inspect.Progress {
 	if !isTerminal(b.std.Err) {
 		return nil
 	}
 	return b.show
 }
 
-// show draws how much is done, over what it drew before.
-func (b *bar) show(done, size int64) {
+// show redraws the bar.
+func (b *fileProgress) show(done, size int64) {
 	const width = 40
 	n := int(done * width / max(size, 1))
 	b.drawn = true
 	fmt.Fprintf(b.std.Err, "\r[%-*s] %3d%% of %s", width, strings.Repeat("=", n), done*100/max(size, 1), byteSize(size))
 }
 
-func (b *bar) clear() {
+func (b *fileProgress) clear() {
 	if b.drawn {
 		b.drawn = false
 		fmt.Fprint(b.std.Err, "\r\x1b[K")
 	}
 }
 
-func (b *bar) Write(p []byte) (int, error) {
+func (b *fileProgress) Write(p []byte) (int, error) {
 	b.clear()
 	return b.std.Out.Write(p)
 }
 
-// byteSize is a number of bytes for people.
+// byteSize formats a byte count with binary units.
 func byteSize(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	f, i := float64(n), 0
@@ -125,7 +126,7 @@ func byteSize(n int64) string {
 
 func rdbKeys(c *cli.Context, std Streams) error {
 	if c.Int("top") < 1 {
-		return usagef("--top must be above 0")
+		return usagef("--top must be positive")
 	}
 	l := inspect.Largest{N: c.Int("top")}
 	if err := scanRDB(c, std, func(k inspect.Key) error { l.Add(k); return nil }); err != nil {
@@ -145,7 +146,7 @@ func rdbKeys(c *cli.Context, std Streams) error {
 
 func rdbStats(c *cli.Context, std Streams) error {
 	if c.String("separator") == "" || c.Int("top") < 1 {
-		return usagef("--separator must not be empty, and --top must be above 0")
+		return usagef("--separator must not be empty, and --top must be positive")
 	}
 	s := inspect.Summary{Separator: c.String("separator")}
 	if err := scanRDB(c, std, func(k inspect.Key) error { s.Add(k); return nil }); err != nil {
@@ -178,7 +179,7 @@ func rdbJSON(c *cli.Context, std Streams) error {
 		err = flushErr
 	}
 	if errors.Is(err, syscall.EPIPE) {
-		return nil // head, for one, has seen enough
+		return nil // the reader, such as head, closed the pipe
 	}
 	return err
 }
@@ -191,7 +192,7 @@ func rdbConvert(c *cli.Context, std Streams) error {
 		return usagef("--to must be %s", convertTargets)
 	}
 	if c.NArg() != 2 {
-		return usagef("name an RDB file and the file to create (see vedette rdb convert --help)")
+		return usagef("expected an input and an output RDB file (see vedette rdb convert --help)")
 	}
 	warnings, err := inspect.Convert(c.Args().Get(0), c.Args().Get(1), c.String("to"))
 	if err != nil {

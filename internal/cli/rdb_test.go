@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// What a check finds is not mixed with the bar that shows how far it is.
-func TestBarMakesRoom(t *testing.T) {
+// Regular output must not be interleaved with the progress bar.
+func TestProgressBarClearedBeforeOutput(t *testing.T) {
 	var screen strings.Builder
-	b := &bar{std: Streams{Out: &screen, Err: &screen}}
+	b := &fileProgress{std: Streams{Out: &screen, Err: &screen}}
 	fmt.Fprintln(b, "first")
 	b.show(1<<20, 4<<20)
 	fmt.Fprintln(b, "second")

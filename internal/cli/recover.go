@@ -14,41 +14,39 @@ import (
 func recoverCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "sentinel-recover",
-		Usage:        "bring back a sentinel after most others are lost for good",
+		Usage:        "recover a sentinel after a majority of its cluster is permanently lost",
 		UsageText:    "vedette sentinel-recover [option ...] FILE",
 		Description:  recoverDescription,
 		OnUsageError: badUsage,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "alone", Usage: "it decides alone until others join it"},
-			&cli.BoolFlag{Name: "yes", Usage: "change the files; without this the command only reports"},
+			&cli.BoolFlag{Name: "alone", Usage: "run as a single-member cluster until other sentinels join"},
+			&cli.BoolFlag{Name: "yes", Usage: "apply the changes; without this, only show the stored state"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usagef("sentinel-recover needs the sentinel.conf of one sentinel, behind the options")
+				return usagef("sentinel-recover expects one sentinel.conf, after the options")
 			}
 			return recoverSentinel(c.Args().First(), c.Bool("alone"), c.Bool("yes"), std.Out)
 		},
 	}
 }
 
-const recoverDescription = `Use this when most sentinels are lost for good, with their disks. Those that are
-left answer clients, but decide nothing, and new sentinels cannot join them. If
-most sentinels can be started again with their folders, start them instead:
-nothing else is needed.
+const recoverDescription = `Use this when a majority of the sentinels and their disks are permanently lost. The
+survivors still reply to clients, but cannot fail over or add new members. If a majority
+can be restarted with their directories intact, do that instead: no recovery is needed.
 
-FILE is the sentinel.conf of a sentinel that does not run. The command removes
-the sentinel from its cluster. The sentinel keeps what it knows: the masters, their
-addresses and settings, the replicas and the epochs. Failovers that were running
-are given up.
+FILE is the sentinel.conf of a stopped sentinel. The command clears its Raft membership
+but keeps the replicated state: masters, addresses, settings, replicas and epochs.
+Failovers in progress are aborted.
 
-  1. Make sure that the lost sentinels run nowhere. Most of them together would
-     still decide, without the others.
-  2. Stop the sentinels that are left. Run this command for each, and compare: the
-     one with the highest epoch knows most.
-  3. If you have new sentinels, run it with --yes for each that is left, and start
-     all of them: they form a cluster.
-     If not, run it with --yes --alone for ONE of them, and with --yes for the
-     others. Start that one first, then the others: they join it.
+  1. Make sure that the lost sentinels are not running anywhere. A majority of them
+     would keep acting independently, causing a split brain.
+  2. Stop the surviving sentinels. Run this command on each without --yes: the one
+     with the highest epoch has the most recent state.
+  3. If you have replacement sentinels, run it with --yes on each survivor, then start
+     all sentinels. They form a new cluster.
+     Otherwise, run it with --yes --alone on exactly ONE survivor, and with --yes on
+     the rest. Start that one first; the others then join it.
 
     vedette sentinel-recover /etc/vedette/sentinel.conf
     vedette sentinel-recover --alone --yes /etc/vedette/sentinel.conf`
@@ -79,31 +77,31 @@ func recoverSentinel(file string, alone, yes bool, out io.Writer) error {
 		return err
 	}
 	if err := c.ForgetSentinels(r.Members); err != nil {
-		return fmt.Errorf("the store is changed, but not %s: take its known-sentinel lines out by hand: %w", file, err)
+		return fmt.Errorf("the Raft store was updated, but %s was not; remove its known-sentinel lines manually: %w", file, err)
 	}
-	fmt.Fprintln(out, "\nDone. It belongs to no cluster any more; start it.")
+	fmt.Fprintln(out, "\nDone. The sentinel has left its old cluster and can now be started.")
 	if alone {
-		fmt.Fprintln(out, "It will decide alone. Add sentinels soon: while there is one, its loss is that of all.")
+		fmt.Fprintln(out, "It will run as a single-member cluster, which tolerates no failures. Add more sentinels soon.")
 	}
 	return nil
 }
 
-// describeRecovery says what the store holds.
+// describeRecovery prints the contents of the Raft store.
 func describeRecovery(r *sentinel.Recovery, out io.Writer) {
 	fmt.Fprintf(out, "sentinel  %s\n", r.MyID)
 	if r.Cluster == "" {
-		fmt.Fprintln(out, "cluster   none: there is nothing to recover from")
+		fmt.Fprintln(out, "cluster   none: no recovery is needed")
 		return
 	}
 	fmt.Fprintf(out, "cluster   %s, of %d sentinels:\n          %s\n",
 		r.Cluster, len(r.Members), strings.Join(r.Members, "\n          "))
-	fmt.Fprintf(out, "epoch     %d, the last decision it knows of is number %d\n", r.Agreed.Epoch, r.Agreed.Index)
+	fmt.Fprintf(out, "epoch     %d, last applied Raft index %d\n", r.Agreed.Epoch, r.Agreed.Index)
 	for i := range r.Agreed.Masters {
 		m := &r.Agreed.Masters[i]
 		fmt.Fprintf(out, "master    %s at %s since epoch %d, quorum %d, %d replicas\n",
 			m.Name, m.Addr, m.ConfigEpoch, m.Settings.Quorum, len(m.Replicas))
 	}
 	for _, c := range r.Dropped {
-		fmt.Fprintf(out, "failover  of %s, epoch %d, was running (%s): given up\n", c.Old, c.Epoch, c.Step)
+		fmt.Fprintf(out, "failover  of %s, epoch %d, was in progress (%s): aborted\n", c.Old, c.Epoch, c.Step)
 	}
 }

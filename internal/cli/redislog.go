@@ -15,11 +15,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// redisLines turns log events into lines of Redis's shape:
+// redisLines formats zerolog events as Redis log lines:
 //
 //	4711:M 23 Nov 2026 15:04:05.123 * message field=value
 //
-// Safe for concurrent use.
+// It is safe for concurrent use.
 type redisLines struct {
 	mu   sync.Mutex // guards out; held while one line is written
 	out  io.Writer
@@ -36,12 +36,12 @@ func newRedisLines(out io.Writer, pid int) *redisLines {
 
 func (l *redisLines) setRole(c rune) { l.role.Store(c) }
 
-// Write takes an event without a level, which counts as a warning.
+// Write logs an event without a level as a warning.
 func (l *redisLines) Write(event []byte) (int, error) {
 	return l.WriteLevel(zerolog.NoLevel, event)
 }
 
-// WriteLevel writes one event, as zerolog encodes it, as one line.
+// WriteLevel writes one JSON-encoded zerolog event as one line.
 func (l *redisLines) WriteLevel(level zerolog.Level, event []byte) (int, error) {
 	line := fmt.Appendf(nil, "%d:%c %s %c ", l.pid, l.role.Load(),
 		l.now().Format("02 Jan 2006 15:04:05.000"), levelSign(level))
@@ -54,14 +54,14 @@ func (l *redisLines) WriteLevel(level zerolog.Level, event []byte) (int, error) 
 	return len(event), nil
 }
 
-// raw writes text as it is.
+// raw writes text without formatting.
 func (l *redisLines) raw(text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, _ = io.WriteString(l.out, text) // a log that cannot be written is lost
+	_, _ = io.WriteString(l.out, text) // there is nowhere to report a logging error
 }
 
-// levelSign is Redis's: . debug, - verbose, * notice, # warning.
+// levelSign returns Redis's level marker: . debug, - verbose, * notice, # warning.
 func levelSign(level zerolog.Level) byte {
 	switch level {
 	case zerolog.TraceLevel:
@@ -74,12 +74,12 @@ func levelSign(level zerolog.Level) byte {
 	return '#'
 }
 
-// payloadField holds what follows the name of a Sentinel event. It is shown bare,
-// as Redis has it: "+sdown master mymaster 127.0.0.1 6379".
+// payloadField is the log field for the payload of a Sentinel event. It is printed without its key, as
+// in Redis: "+sdown master mymaster 127.0.0.1 6379".
 const payloadField = "payload"
 
-// appendPlain appends the message of an event and then its fields, in their
-// order, as key=value. What is no event is appended as it is.
+// appendPlain appends an event's message, followed by its fields as key=value. Input that is not a JSON
+// object is appended verbatim.
 func appendPlain(dst, event []byte) []byte {
 	dec := json.NewDecoder(bytes.NewReader(event))
 	dec.UseNumber()
@@ -109,7 +109,7 @@ func appendPlain(dst, event []byte) []byte {
 	return append(append(dst, oneLine(message+payload)...), fields...)
 }
 
-// plainValue is a string without its quotes, and anything else as JSON has it.
+// plainValue unquotes a JSON string, and returns any other JSON value unchanged.
 func plainValue(raw json.RawMessage) string {
 	var s string
 	if json.Unmarshal(raw, &s) == nil {
@@ -118,7 +118,8 @@ func plainValue(raw json.RawMessage) string {
 	return string(raw)
 }
 
-// plainField is plainValue, but quoted if it has blanks or more.
+// plainField is like plainValue, but keeps the quotes if the string is empty or contains whitespace,
+// quotes or backslashes.
 func plainField(raw json.RawMessage) string {
 	s := plainValue(raw)
 	if s == "" || strings.ContainsAny(s, " \"\\\t\r\n") {
@@ -127,7 +128,7 @@ func plainField(raw json.RawMessage) string {
 	return s
 }
 
-// oneLine keeps a message from looking like several.
+// oneLine escapes line breaks, so that a message cannot forge additional log lines.
 func oneLine(s string) string {
 	return strings.NewReplacer("\r", `\r`, "\n", `\n`).Replace(s)
 }

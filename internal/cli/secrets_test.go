@@ -2,7 +2,7 @@ package cli
 
 import "testing"
 
-func TestWithoutSecrets(t *testing.T) {
+func TestRedactSecrets(t *testing.T) {
 	for line, want := range map[string]string{
 		"requirepass a b":                       "requirepass (redacted)",
 		"  Masterauth \"x":                      "  Masterauth (redacted)",
@@ -18,7 +18,7 @@ func TestWithoutSecrets(t *testing.T) {
 		"user a on >\"x":                        "user (redacted)",
 		"sentinel monitor m 127.0.0.1 pass 2 3": "sentinel monitor m 127.0.0.1 pass 2 3",
 	} {
-		if got := withoutSecrets(line); got != want {
+		if got := redactSecrets(line); got != want {
 			t.Errorf("%s\n is %s, want %s", line, got, want)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 func sentinelCommand(args []string, std Streams) *cli.Command {
 	return &cli.Command{
 		Name:            "sentinel",
-		Usage:           "watch data servers and fail over, together with other sentinels",
+		Usage:           "run a sentinel, which monitors data servers and performs failovers",
 		UsageText:       "vedette sentinel FILE [--directive value ...]",
 		Description:     sentinelDescription,
 		HideHelpCommand: true,
@@ -29,15 +29,15 @@ func sentinelCommand(args []string, std Streams) *cli.Command {
 	}
 }
 
-const sentinelDescription = `FILE is a sentinel.conf. The sentinel writes what it learns into it. It must name the
-master to watch and how many sentinels must agree that the master is down:
+const sentinelDescription = `FILE is a sentinel.conf, which the sentinel rewrites as its state changes. It specifies the
+master to monitor and the quorum: how many sentinels must agree that the master is down.
 
     port 26379
     sentinel monitor mymaster 127.0.0.1 6379 2
     sentinel down-after-milliseconds mymaster 5000
 
-Start three, on three machines, with the same lines. They find each other and the
-replicas through the master.
+Run three sentinels with the same configuration on separate hosts. They discover each other
+and the replicas through the master, and form a Raft cluster. Each keeps its state in "dir".
 
     vedette sentinel /etc/redis/sentinel.conf
     vedette sentinel ./sentinel.conf --port 26380 --dir /var/lib/vedette`
@@ -57,7 +57,7 @@ func (p *process) sentinel(ctx context.Context) int {
 	if err != nil {
 		return p.fail(err)
 	}
-	// What is not about masters or users has the names and the values of redis.conf.
+	// All directives except "sentinel" and "user" are parsed as in redis.conf.
 	plain, err := server.LoadConfig(p.inv.file, slices.DeleteFunc(slices.Clone(c.Plain),
 		func(d conf.Directive) bool { return d.Name == "user" }))
 	if err != nil {
@@ -68,13 +68,13 @@ func (p *process) sentinel(ctx context.Context) int {
 	c.Config.IdleTimeout = time.Duration(plain.Timeout) * time.Second
 	c.Config.Renamed = plain.RenamedCommands
 	c.Config.Certificates = plain.TLS.Cluster && plain.TLS.Replication
-	return p.become(ctx, processSettings(plain), func(ready func()) (node, error) {
-		p.announceNode('X', "sentinel", c.Config.Port, plain, sentinel.PlainDirectives()...)
+	return p.run(ctx, processSettings(plain), func(ready func()) (node, error) {
+		p.logBanner('X', "sentinel", c.Config.Port, plain, sentinel.PlainDirectives()...)
 		c.NameIdle(&p.log.Logger)
-		p.showTitle(plain, c.Config.Port, "[sentinel]")
+		p.setTitle(plain, c.Config.Port, "[sentinel]")
 		o := sentinel.Options{Config: c.Config, Version: buildVersion(), Log: p.log.Logger,
 			Ready:       ready,
-			Turn:        p.pulse.turn,
+			Turn:        p.heartbeat.beat,
 			SetLogLevel: p.log.level.set,
 			StoreDelay:  storeDelay(os.Getenv(storeDelayEnv))}
 		if plain.TLSPort > 0 || plain.TLS.Replication {
@@ -84,14 +84,14 @@ func (p *process) sentinel(ctx context.Context) int {
 			}
 			id.Tell(&p.log.Logger, nil)
 			if plain.TLSPort == 0 {
-				p.log.Warn().Msg("tls-replication is on and there is no tls-port: other sentinels that have this line cannot speak to this one")
+				p.log.Warn().Msg("tls-replication is on but tls-port is not set: peers that use tls-replication cannot connect to this sentinel")
 			}
 			o.Greet = id.Greet
 			if plain.TLS.Replication {
 				o.Dial = id.Dialer((&net.Dialer{KeepAlive: 15 * time.Second}).DialContext)
 			}
 			o.CertificateExpires = id.Expires
-			go tendCertificates(ctx, id, &p.log.Logger)
+			go reloadCertificates(ctx, id, &p.log.Logger)
 		}
 		if c.RewriteConfig {
 			o.Rewrite = c.Rewrite
@@ -100,11 +100,11 @@ func (p *process) sentinel(ctx context.Context) int {
 	})
 }
 
-// certificatePeriod is how often files of certificates are looked at.
-const certificatePeriod = time.Second
+// certReloadInterval is how often the certificate files are checked for changes.
+const certReloadInterval = time.Second
 
-func tendCertificates(ctx context.Context, id *tlsconfig.Identity, log *zerolog.Logger) {
-	for tick := time.Tick(certificatePeriod); ctx.Err() == nil; {
+func reloadCertificates(ctx context.Context, id *tlsconfig.Identity, log *zerolog.Logger) {
+	for tick := time.Tick(certReloadInterval); ctx.Err() == nil; {
 		select {
 		case <-tick:
 			id.Renew(log)
@@ -113,11 +113,11 @@ func tendCertificates(ctx context.Context, id *tlsconfig.Identity, log *zerolog.
 	}
 }
 
-// storeDelayEnv names how much longer each write of the Raft store takes, as in
-// 10ms: what a slow disk would do to a failover. It is for measurements.
+// storeDelayEnv is an environment variable that adds a delay, such as 10ms, to each Raft store write.
+// Benchmarks use it to simulate a slow disk.
 const storeDelayEnv = "VEDETTE_TEST_STORE_DELAY"
 
-// storeDelay is 0 for what is no duration.
+// storeDelay parses the value of storeDelayEnv. It returns 0 for an invalid duration.
 func storeDelay(value string) time.Duration {
 	d, _ := time.ParseDuration(value)
 	return max(d, 0)

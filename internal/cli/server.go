@@ -11,8 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server"
 )
 
-// defaultPIDFile is where Redis writes its process id in the background if
-// nothing else is said.
+// defaultPIDFile is used when daemonizing without a pidfile directive, as in Redis.
 const defaultPIDFile = "/var/run/redis.pid"
 
 func serverCommand(args []string, std Streams) *cli.Command {
@@ -27,19 +26,20 @@ func serverCommand(args []string, std Streams) *cli.Command {
 	}
 }
 
-const serverDescription = `FILE is a redis.conf. It may hold every directive of Redis 7.4. The same directives
-work on the command line with two dashes, and override the file. With "-" at the end,
-it reads more directives from standard input.
+const serverDescription = `FILE is a redis.conf. All Redis 7.4 directives are accepted; docs/protocol.md lists the
+additional ones. Directives can also be passed as --name value, which overrides the file.
+A trailing "-" reads more directives from standard input.
 
-    vedette server                                  port 6379, data in the working directory
-    vedette server --port 7000 --save ""            another port, nothing saved
+    vedette server                                  # port 6379, data in the working directory
+    vedette server --port 7000 --save ""            # no snapshots
     vedette server --port 7001 --replicaof 127.0.0.1 7000
+    vedette server --port 7002 --cluster-enabled yes
     vedette server /etc/redis/redis.conf --loglevel verbose
     vedette server --requirepass secret --masterauth secret
     echo "maxmemory 100mb" | vedette server -
 
-It logs to standard output, or to "logfile": text on a terminal, otherwise JSON.
-On SIGTERM and SIGINT it ends. It saves first if save points are set.`
+The server logs to standard output or "logfile", as text on a terminal and as JSON otherwise.
+SIGTERM and SIGINT shut it down gracefully, saving first if save points are configured.`
 
 // runNode is the action of `vedette server` and `vedette sentinel`.
 func runNode(c *cli.Context, r role, all []string, std Streams) error {
@@ -65,7 +65,7 @@ func (p *process) server(ctx context.Context) int {
 	if err != nil {
 		return p.fail(err)
 	}
-	return p.become(ctx, processSettings(cfg), func(ready func()) (node, error) {
+	return p.run(ctx, processSettings(cfg), func(ready func()) (node, error) {
 		role := 'M'
 		if !cfg.ReplicaOf.IsZero() {
 			role = 'S'
@@ -74,20 +74,20 @@ func (p *process) server(ctx context.Context) int {
 		if cfg.ClusterEnabled {
 			mode, shown = "cluster", "[cluster]"
 		}
-		p.announceNode(role, mode, cfg.Port, cfg)
-		p.showTitle(cfg, cfg.Port, shown)
-		cfg.OnChange(func() error { p.showTitle(cfg, cfg.Port, shown); return nil }, "proc-title-template")
+		p.logBanner(role, mode, cfg.Port, cfg)
+		p.setTitle(cfg, cfg.Port, shown)
+		cfg.OnChange(func() error { p.setTitle(cfg, cfg.Port, shown); return nil }, "proc-title-template")
 		cfg.OnChange(func() error { p.log.level.set(cfg.Get("loglevel")[0].Value); return nil },
 			"loglevel")
 		return server.New(server.Options{
-			Config: cfg, Log: p.log.Logger, Build: buildVersion(), Ready: ready, RoleChanged: p.showRole,
-			Turn: p.pulse.turn, StartupGrace: server.DefaultStartupGrace,
+			Config: cfg, Log: p.log.Logger, Build: buildVersion(), Ready: ready, RoleChanged: p.setLogRole,
+			Turn: p.heartbeat.beat, StartupGrace: server.DefaultStartupGrace,
 		})
 	})
 }
 
-// showRole keeps the letter of Redis-shaped log lines right.
-func (p *process) showRole(replica bool) {
+// setLogRole updates the role letter in Redis-format log lines.
+func (p *process) setLogRole(replica bool) {
 	if p.log.lines == nil {
 		return
 	}
@@ -98,8 +98,7 @@ func (p *process) showRole(replica bool) {
 	}
 }
 
-// processSettings are the directives about the process, which mean the same in
-// both roles.
+// processSettings extracts the process-level directives, which servers and sentinels share.
 func processSettings(cfg *server.Config) settings {
 	get := func(name string) string { return cfg.Get(name)[0].Value }
 	s := settings{
@@ -114,14 +113,14 @@ func processSettings(cfg *server.Config) settings {
 	return s
 }
 
-// announceNode logs what the process is about to be; role is Redis's letter for it. It follows the
-// directives in inUse only; none: all of them.
-func (p *process) announceNode(role rune, mode string, port int, cfg *server.Config, inUse ...string) {
+// logBanner logs the startup banner and warns about ineffective directives. role is Redis's role
+// letter. inUse lists the directives that apply to this role; empty means all.
+func (p *process) logBanner(role rune, mode string, port int, cfg *server.Config, inUse ...string) {
 	if idle := cfg.Idle(); len(idle) > 0 {
-		p.log.Warn().Strs("directives", idle).Msg("Accepted, but without effect in Vedette")
+		p.log.Warn().Strs("directives", idle).Msg("These directives have no effect in Vedette")
 	}
 	for _, d := range cfg.Dormant(inUse...) {
-		p.log.Warn().Strs("directives", d.Names).Str("why", d.Why).Msg("Accepted, but without effect because of other directives")
+		p.log.Warn().Strs("directives", d.Names).Str("why", d.Why).Msg("These directives have no effect with the current configuration")
 	}
 	switch {
 	case p.log.lines == nil:
@@ -136,7 +135,7 @@ func (p *process) announceNode(role rune, mode string, port int, cfg *server.Con
 	}
 }
 
-// logo is shown where Redis shows its own; programs look for the line of the PID.
+// logo returns the banner shown in place of Redis's ASCII logo. Some programs parse its PID line.
 func logo(mode string, port int) string {
 	return fmt.Sprintf(`
         |\

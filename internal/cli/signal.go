@@ -7,57 +7,57 @@ import (
 	"syscall"
 )
 
-// Signal is the cause with which a context ends when the process is told to.
-// Receivers that care which signal it was look for its method Received.
+// Signal is the context cancellation cause when the process receives a shutdown signal. Other packages
+// detect it by its Received method.
 type Signal struct {
 	Signal syscall.Signal
-	Later  *Later // nil: no others follow
+	Relay  *SignalRelay // delivers subsequent signals; may be nil
 }
 
-// Later takes the signals after the first one. All its methods may be called from
-// anywhere.
-type Later struct {
+// SignalRelay forwards the signals that arrive after the first one. It is safe for concurrent use.
+type SignalRelay struct {
 	signals chan syscall.Signal
-	wentOn  atomic.Bool
+	aborted atomic.Bool
 }
 
-// NewLater returns a Later that has taken none.
-func NewLater() *Later { return &Later{signals: make(chan syscall.Signal, 1)} }
+// NewSignalRelay returns an empty SignalRelay.
+func NewSignalRelay() *SignalRelay { return &SignalRelay{signals: make(chan syscall.Signal, 1)} }
 
-// Take takes a signal, and reports whether it insists: whether it is a SIGINT while an
-// end that was asked for is under way.
-func (l *Later) Take(sig syscall.Signal) (insists bool) {
-	if wentOn := l.wentOn.Swap(false); !wentOn && sig == syscall.SIGINT {
+// Deliver forwards sig, or returns true if the process must exit immediately. That is the case for a
+// SIGINT during a graceful shutdown.
+func (l *SignalRelay) Deliver(sig syscall.Signal) (force bool) {
+	if aborted := l.aborted.Swap(false); !aborted && sig == syscall.SIGINT {
 		return true
 	}
 	select {
 	case l.signals <- sig:
-	default: // it is asked already
+	default: // a signal is already pending
 	}
 	return false
 }
 
-// Error names the signal as the shell does.
+// Error returns a message such as "received SIGTERM".
 func (s Signal) Error() string { return "received " + s.name() }
 
-// Is makes the cause of an asked-for end pass for a cancelled context.
+// Is makes a Signal match [context.Canceled].
 func (s Signal) Is(target error) bool { return target == context.Canceled }
 
-// Received is the signal.
+// Received returns the signal.
 func (s Signal) Received() syscall.Signal { return s.Signal }
 
-// Again is where signals after this one come from that do not insist.
+// Again returns the channel of subsequent graceful shutdown requests.
 func (s Signal) Again() <-chan syscall.Signal {
-	if s.Later == nil {
+	if s.Relay == nil {
 		return nil
 	}
-	return s.Later.signals
+	return s.Relay.signals
 }
 
-// WentOn tells that the shutdown was cancelled: the next SIGINT asks for an orderly one again.
+// WentOn records that the shutdown was aborted, so that the next SIGINT requests a graceful shutdown
+// again.
 func (s Signal) WentOn() {
-	if s.Later != nil {
-		s.Later.wentOn.Store(true)
+	if s.Relay != nil {
+		s.Relay.aborted.Store(true)
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// Only a SIGINT while an end is under way insists; what asks again is passed on.
-func TestLater(t *testing.T) {
-	later := NewLater()
-	first := Signal{Signal: syscall.SIGTERM, Later: later}
+// Only a SIGINT during a shutdown forces an exit. Other signals are forwarded.
+func TestSignalRelay(t *testing.T) {
+	relay := NewSignalRelay()
+	first := Signal{Signal: syscall.SIGTERM, Relay: relay}
 	next := func() syscall.Signal {
 		select {
 		case sig := <-first.Again():
@@ -17,19 +17,19 @@ func TestLater(t *testing.T) {
 			return 0
 		}
 	}
-	if later.Take(syscall.SIGTERM) || next() != syscall.SIGTERM {
-		t.Error("a second SIGTERM is not passed on")
+	if relay.Deliver(syscall.SIGTERM) || next() != syscall.SIGTERM {
+		t.Error("a second SIGTERM was not forwarded")
 	}
 	first.WentOn()
-	if later.Take(syscall.SIGINT) || next() != syscall.SIGINT {
-		t.Error("a SIGINT after the end was called off is not passed on")
+	if relay.Deliver(syscall.SIGINT) || next() != syscall.SIGINT {
+		t.Error("a SIGINT after an aborted shutdown was not forwarded")
 	}
-	if !later.Take(syscall.SIGINT) || next() != 0 {
-		t.Error("a SIGINT does not insist on the end that another asked for")
+	if !relay.Deliver(syscall.SIGINT) || next() != 0 {
+		t.Error("a SIGINT during shutdown did not force an exit")
 	}
 	first.WentOn()
 	for range 3 {
-		if later.Take(syscall.SIGTERM) {
+		if relay.Deliver(syscall.SIGTERM) {
 			t.Error("a SIGTERM insists")
 		}
 	}

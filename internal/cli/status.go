@@ -18,26 +18,26 @@ import (
 func statusCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "status",
-		Usage:        "show masters, replicas and sentinels on one screen, and what is wrong",
+		Usage:        "show the health of a deployment, with problems and remedies",
 		UsageText:    "vedette status [option ...]",
 		Description:  statusDescription,
 		OnUsageError: badUsage,
 		Flags: append(deploymentFlags(), passFlag(),
-			&cli.StringSliceFlag{Name: "cluster", Usage: "`HOST:PORT,...` of nodes of a Redis Cluster, which has no sentinels; one is enough"},
-			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"},
-			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, DisableDefaultText: true, Usage: "go on until Ctrl-C; on a terminal, this is vedette top"},
-			&cli.DurationFlag{Name: "every", Value: 2 * time.Second, Usage: "with --watch: the `TIME` between two updates"},
+			&cli.StringSliceFlag{Name: "cluster", Usage: "query Redis Cluster nodes at `HOST:PORT,...` instead of sentinels; one is enough"},
+			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
+			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, DisableDefaultText: true, Usage: "refresh until interrupted; on a terminal, runs vedette top (except with --cluster or --json)"},
+			&cli.DurationFlag{Name: "every", Value: 2 * time.Second, Usage: "with --watch, `TIME` between updates"},
 		),
 		Action: func(c *cli.Context) error {
 			if err := optionsOnly(c); err != nil {
 				return err
 			}
-			a, err := access(c)
+			a, err := parseAccess(c)
 			if err != nil {
 				return err
 			}
 			if c.Duration("every") <= 0 {
-				return usagef("--every takes a time above 0, such as 2s (see vedette status --help)")
+				return usagef("--every must be positive, such as 2s (see vedette status --help)")
 			}
 			d := admin.Open(a)
 			defer d.Close()
@@ -51,28 +51,36 @@ func statusCommand(std Streams) *cli.Command {
 			switch {
 			case !c.Bool("watch"):
 				p := admin.AfterElection(c.Context, d.Inspect, (*admin.Snapshot).Electing)
-				if len(p.Masters) == 0 { // the address may be that of a cluster's node
+				if len(p.Masters) == 0 { // the address may belong to a cluster node
 					if _, err := d.Cluster(c.Context, a.Sentinels); err == nil {
 						return clusterStatus(c, std, d, a.Sentinels)
 					}
 				}
-				return after(show(std.Out, p, screenStyle(std.Out)), p.Health)
+				return healthExit(show(std.Out, p, screenStyle(std.Out)), p.Health)
 			case !c.Bool("json") && isTerminal(std.In) && isTerminal(std.Out):
 				last, err := top.Run(c.Context, d, topOptions(c, std))
-				return after(err, last)
+				return healthExit(err, last)
 			}
 			return watchStatus(c.Context, d, std, c.Duration("every"), show)
 		},
 	}
 }
 
-const statusDescription = `Name one sentinel: the command finds the others through it. Redis's sentinels work, too.
-A Redis Cluster has no sentinels: name one of its nodes with --cluster.
+const statusDescription = `Shows the masters, replicas and sentinels, with any problems first. Specify one sentinel;
+the rest are discovered. Redis Sentinel is also supported.
 
-The exit status is 0 if all is well, 1 if clients are served but something needs a hand,
-2 if a master is down or no sentinel answers, and 3 if the sentinel that was asked is cut
-off from the others: it cannot know, so ask another one. Writes lost within the last
-hour are shown next to the verdict, and do not change the exit status.
+For a Redis Cluster, specify any node with --cluster to see its shards and slots. If sentinels
+supervise the cluster, --sentinel shows their view of each shard, and --master accepts the
+name of the cluster or of one shard.
+
+Exit status:
+
+    0  healthy
+    1  degraded: something needs attention (also returned for usage errors)
+    2  down: a master is down, slots are not served, or no status could be obtained
+    3  cut off: the queried sentinel is partitioned from its peers; query another one
+
+Writes lost in the last hour are shown next to the health status, but do not affect it.
 
     vedette status
     vedette status --sentinel 10.0.0.1:26379,10.0.0.2:26379 --master mymaster
@@ -80,14 +88,12 @@ hour are shown next to the verdict, and do not change the exit status.
     vedette status --watch
     vedette status --json | jq -r '.warnings[].text'
 
-Passwords come from files or the environment, where ps does not show them:
+Passwords are read from files or the environment, to keep them out of ps:
 
-    vedette status --user monitor --password-file /run/secrets/sentinel --data-password-file /run/secrets/redis
+    vedette status --user monitor --password-file /run/secrets/sentinel --data-password-file /run/secrets/redis`
 
-VEDETTE_SENTINELS and VEDETTE_MASTER stand for --sentinel and --master.`
-
-// after is the exit status of what has been shown.
-func after(err error, h admin.Health) error {
+// healthExit returns err if it is not nil, and otherwise the exit status for h.
+func healthExit(err error, h admin.Health) error {
 	if err != nil {
 		return err
 	}
@@ -95,7 +101,7 @@ func after(err error, h admin.Health) error {
 }
 
 func showStatus(out io.Writer, p *admin.Snapshot, s console.Style) error {
-	return print(out, console.Status(p, s))
+	return printLines(out, console.Status(p, s))
 }
 
 func jsonStatus(out io.Writer, p *admin.Snapshot, _ console.Style) error {
@@ -105,13 +111,13 @@ func jsonStatus(out io.Writer, p *admin.Snapshot, _ console.Style) error {
 func writeJSON(out io.Writer, v any) error {
 	text, err := json.MarshalIndent(v, "", "  ")
 	if err == nil {
-		err = print(out, []string{string(text)}) // escapes that this adds mean the same characters to a parser
+		err = printLines(out, []string{string(text)}) // the escapes that printLines adds are valid JSON
 	}
 	return err
 }
 
-// watchStatus writes one picture after the other, for files, pipes and programs. The exit status is
-// that of the last.
+// watchStatus prints a snapshot at each interval, for non-interactive output. The last snapshot
+// determines the exit status.
 func watchStatus(ctx context.Context, d *admin.Deployment, std Streams, every time.Duration,
 	show func(io.Writer, *admin.Snapshot, console.Style) error) error {
 	tick := time.NewTicker(every)
@@ -119,7 +125,7 @@ func watchStatus(ctx context.Context, d *admin.Deployment, std Streams, every ti
 	last := admin.Healthy
 	for {
 		p := d.Inspect(ctx)
-		if ctx.Err() != nil { // it broke off
+		if ctx.Err() != nil { // interrupted, so p is incomplete
 			return statusError(int(last))
 		}
 		last = p.Health
@@ -134,7 +140,8 @@ func watchStatus(ctx context.Context, d *admin.Deployment, std Streams, every ti
 	}
 }
 
-// screenStyle is what out can show: colours only on a terminal whose user wants them.
+// screenStyle returns the rendering style for out. Color requires a terminal, and honors NO_COLOR and
+// TERM=dumb.
 func screenStyle(out io.Writer) (s console.Style) {
 	f, ok := out.(*os.File)
 	if !ok || !isTerminal(out) {

@@ -15,25 +15,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/console"
 )
 
-// clusterStatus shows a Redis Cluster, once or until somebody ends it.
+// clusterStatus prints the status of a Redis Cluster, once or, with --watch, until interrupted.
 func clusterStatus(c *cli.Context, std Streams, d *admin.Deployment, nodes []string) error {
 	for _, addr := range nodes {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return usagef("--cluster takes host:port, such as 127.0.0.1:7000; %q is none (see vedette status --help)", addr)
+			return usagef("--cluster requires host:port, such as 127.0.0.1:7000; got %q (see vedette status --help)", addr)
 		}
 	}
 	for {
 		found, err := d.Cluster(c.Context, nodes)
 		switch {
 		case errors.Is(err, admin.ErrNoCluster):
-			return fmt.Errorf("%s: %w. Without --cluster, vedette status asks sentinels", strings.Join(nodes, ","), err)
+			return fmt.Errorf("%s: %w. To query sentinels, run vedette status without --cluster", strings.Join(nodes, ","), err)
 		case err != nil && !c.Bool("watch"):
-			fmt.Fprintf(std.Err, "vedette: no node of the cluster answers (%s). Name others with --cluster\n", strings.ReplaceAll(err.Error(), "\n", "; "))
+			fmt.Fprintf(std.Err, "vedette: no cluster node could be queried (%s). Specify others with --cluster\n", strings.ReplaceAll(err.Error(), "\n", "; "))
 			return statusError(int(admin.Down))
 		case err != nil:
 			fmt.Fprintln(std.Err, err)
 		default:
-			nodes = addrsOf(found, nodes)
+			nodes = nextSeeds(found, nodes)
 			if err := showCluster(std, found, c.Bool("json"), c.Bool("watch")); err != nil {
 				return err
 			}
@@ -47,9 +47,9 @@ func clusterStatus(c *cli.Context, std Streams, d *admin.Deployment, nodes []str
 	}
 }
 
-// addrsOf are the nodes to ask next time: the first ones may be gone by then.
-func addrsOf(c *admin.Cluster, first []string) []string {
-	list := slices.Clone(first)
+// nextSeeds adds the current masters to the seed nodes, in case the original ones fail.
+func nextSeeds(c *admin.Cluster, seeds []string) []string {
+	list := slices.Clone(seeds)
 	for i := range c.Shards {
 		if addr := c.Shards[i].Master.Addr; !slices.Contains(list, addr) {
 			list = append(list, addr)
@@ -67,15 +67,15 @@ func wait(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// clearScreen goes to the first line of a terminal and clears everything.
+// clearScreen is the ANSI sequence that homes the cursor and clears the terminal.
 const clearScreen = "\x1b[H\x1b[2J"
 
-func showCluster(std Streams, c *admin.Cluster, asJSON, again bool) error {
+func showCluster(std Streams, c *admin.Cluster, asJSON, watch bool) error {
 	if asJSON {
 		return writeJSON(std.Out, c)
 	}
-	if again && isTerminal(std.Out) {
+	if watch && isTerminal(std.Out) {
 		fmt.Fprint(std.Out, clearScreen)
 	}
-	return print(std.Out, console.Cluster(c, screenStyle(std.Out)))
+	return printLines(std.Out, console.Cluster(c, screenStyle(std.Out)))
 }

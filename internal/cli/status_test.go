@@ -12,40 +12,41 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// status waits for sentinels that choose a leader, and says at once that too few are left for that.
+// status waits for a leader election to finish, but reports a lost majority immediately.
 func TestStatusWaitsForAnElection(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		othersRun bool
-		looks     int32
+		polls     int32
 	}{{"an election", true, 2}, {"no majority", false, 1}} {
 		t.Run(c.name, func(t *testing.T) {
-			var looks atomic.Int32
-			addr := sentinelWith(t, func() diagnosis.Facts {
+			var polls atomic.Int32
+			addr := fakeSentinel(t, func() diagnosis.Facts {
 				f := diagnosis.Facts{Name: "m", Quorum: 2, Sentinels: []diagnosis.Sentinel{{Self: true, Up: true},
 					{Addr: "b:26379", Up: c.othersRun, Refused: !c.othersRun}, {Addr: "c:26379", Up: c.othersRun, Refused: !c.othersRun}}}
-				if looks.Add(1) == 1 {
+				if polls.Add(1) == 1 {
 					f.Undecided.Code = diagnosis.NoMajority
 				}
 				return f
 			})
 			_, out, errs := run(t, "vedette", "status", "--json", "--timeout", "1m", "--sentinel", addr)
-			if looks.Load() != c.looks || strings.Contains(out, diagnosis.NoMajority) == c.othersRun {
-				t.Errorf("after %d looks: %s%s", looks.Load(), out, errs)
+			if polls.Load() != c.polls || strings.Contains(out, diagnosis.NoMajority) == c.othersRun {
+				t.Errorf("after %d polls: %s%s", polls.Load(), out, errs)
 			}
 		})
 	}
 }
 
-// sentinelWith is one of our sentinels that knows nothing but the facts of the master m, which does not run.
-func sentinelWith(t *testing.T, facts func() diagnosis.Facts) (addr string) {
+// fakeSentinel starts a fake Vedette sentinel that serves the given facts for an unreachable master
+// named m.
+func fakeSentinel(t *testing.T, facts func() diagnosis.Facts) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	host, port, _ := net.SplitHostPort(nobody(t))
+	host, port, _ := net.SplitHostPort(closedAddr(t))
 	masters := "*1\r\n" + string(resp.AppendCommandString(nil, "name", "m", "ip", host, "port", port))
 	go redistest.Serve(ln, func(args []string) string {
 		switch strings.Join(args, " ") {

@@ -5,11 +5,11 @@ import (
 	"net"
 )
 
-// supervisor tells systemd how far the process is. The zero value tells nobody.
+// supervisor sends status notifications to systemd. The zero value sends nothing.
 type supervisor struct{ socket string }
 
-// supervisorOf reads the value of supervised and the environment. With auto, and
-// with systemd, it needs NOTIFY_SOCKET; upstart has no way to be told here.
+// supervisorOf returns the supervisor for a value of the supervised directive. "auto" and "systemd"
+// require NOTIFY_SOCKET; upstart is not supported.
 func supervisorOf(supervised string, getenv func(string) string) supervisor {
 	if supervised == "auto" || supervised == "systemd" {
 		return supervisor{socket: getenv("NOTIFY_SOCKET")}
@@ -17,17 +17,15 @@ func supervisorOf(supervised string, getenv func(string) string) supervisor {
 	return supervisor{}
 }
 
-// watches reports whether systemd is told. If so, the process must not leave the
-// foreground.
-func (s supervisor) watches() bool { return s.socket != "" }
+// enabled reports whether systemd expects notifications. If so, the process must not daemonize.
+func (s supervisor) enabled() bool { return s.socket != "" }
 
-// tell sends a state, as described in sd_notify(3). A failure changes nothing for
-// the process and is not reported.
-func (s supervisor) tell(state string) {
+// notify sends a state string as described in sd_notify(3). Errors are ignored.
+func (s supervisor) notify(state string) {
 	if s.socket == "" {
 		return
 	}
-	conn, err := net.Dial("unixgram", s.socket) // a leading @ is an abstract name
+	conn, err := net.Dial("unixgram", s.socket) // a leading @ denotes an abstract socket
 	if err != nil {
 		return
 	}
@@ -35,8 +33,7 @@ func (s supervisor) tell(state string) {
 	_, _ = conn.Write([]byte(state))
 }
 
-// stopping reports the end as soon as ctx ends; the function it returns takes
-// the request back.
-func (s supervisor) stopping(ctx context.Context) (cancel func() bool) {
-	return context.AfterFunc(ctx, func() { s.tell("STOPPING=1\nSTATUS=Shutting down\n") })
+// notifyOnStop arranges to send STOPPING=1 when ctx is done. The returned function cancels that.
+func (s supervisor) notifyOnStop(ctx context.Context) (cancel func() bool) {
+	return context.AfterFunc(ctx, func() { s.notify("STOPPING=1\nSTATUS=Shutting down\n") })
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/vedette-ha/vedette/server"
 )
 
-// showTitle has ps show the process as set-proc-title and proc-title-template ask for;
-// mode is Redis's word for what is no ordinary data server.
-func (p *process) showTitle(cfg *server.Config, port int, mode string) {
+// setTitle sets the process title according to set-proc-title and proc-title-template. mode is
+// "[cluster]", "[sentinel]" or empty.
+func (p *process) setTitle(cfg *server.Config, port int, mode string) {
 	if p.std.Title == nil || !cfg.SetProcTitle {
 		return
 	}

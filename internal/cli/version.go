@@ -11,18 +11,18 @@ import (
 	"github.com/vedette-ha/vedette/server"
 )
 
-// release is the version of this source; builds between releases add a revision.
+// release is the release number. buildVersion appends the VCS revision.
 const release = "0.1.0"
 
-// buildVersion is the release with the date and the revision it was built from, as INFO, the
-// first line of the log and `vedette version` show them: 0.1.0+20261218.b9d31cd3.
+// buildVersion returns the release with its commit date and revision, such as 0.1.0+20261218.b9d31cd3.
+// It appears in INFO, the startup log and `vedette version`.
 func buildVersion() string {
 	info, _ := debug.ReadBuildInfo()
 	return versionOf(info)
 }
 
-// versionOf is buildVersion of a build. Without version control, or with -buildvcs=false,
-// the build knows neither date nor revision.
+// versionOf derives the version from build info. The date and revision are missing if the binary was
+// built outside a repository or with -buildvcs=false.
 func versionOf(info *debug.BuildInfo) string {
 	rev, date := setting(info, "vcs.revision"), setting(info, "vcs.time")
 	switch {
@@ -38,7 +38,7 @@ func versionOf(info *debug.BuildInfo) string {
 	return release
 }
 
-// shortRevision is the start of the revision the binary was built from.
+// shortRevision returns the first 8 characters of the VCS revision, or zeros if it is unknown.
 func shortRevision() string {
 	info, _ := debug.ReadBuildInfo()
 	if rev := setting(info, "vcs.revision"); len(rev) >= 8 {
@@ -61,7 +61,7 @@ func setting(info *debug.BuildInfo, key string) string {
 func versionCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "version",
-		Usage:        "print the versions of vedette, of the Redis it stands in for, and of Go",
+		Usage:        "print the Vedette version, the compatible Redis version and the Go version",
 		UsageText:    "vedette version",
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
@@ -75,7 +75,7 @@ func versionCommand(std Streams) *cli.Command {
 	}
 }
 
-// redisInfo answers -v and -h of redis-server.
+// redisInfo implements redis-server's -v and -h flags.
 func redisInfo(args []string, std Streams) int {
 	if isVersion(args[1]) {
 		fmt.Fprintf(std.Out, "Redis server v=%s sha=%s:0 malloc=go bits=64 build=vedette-%s\n",

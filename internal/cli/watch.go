@@ -22,29 +22,29 @@ import (
 func watchCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "watch",
-		Usage:        "write and read through the sentinels, and show where the master is",
+		Usage:        "run a test client that reports the current master and write availability",
 		UsageText:    "vedette watch [option ...]",
 		Description:  watchDescription,
 		OnUsageError: badUsage,
 		Flags: append(watchFlags(),
-			&cli.DurationFlag{Name: "every", Value: time.Second, Usage: "`TIME` between two lines"},
-			&cli.DurationFlag{Name: "for", Usage: "end after this time, 0s: never. The exit status is 1 if the last writes failed"},
+			&cli.DurationFlag{Name: "every", Value: time.Second, Usage: "`TIME` between output lines"},
+			&cli.DurationFlag{Name: "for", Usage: "stop after this `TIME`; 0s runs until interrupted"},
 		),
 		Action: func(c *cli.Context) error {
 			if err := optionsOnly(c); err != nil {
 				return err
 			}
 			if c.Duration("every") <= 0 {
-				return usagef("--every takes a time above 0, such as 500ms (see vedette watch --help)")
+				return usagef("--every must be positive, such as 500ms (see vedette watch --help)")
 			}
-			a, err := access(c)
+			a, err := parseAccess(c)
 			if err != nil {
 				return err
 			}
 			if c.IsSet("name") {
 				a.Master = c.String("name")
 			}
-			if c.IsSet("pass") { // --pass has always been the password of the data servers only
+			if c.IsSet("pass") { // for compatibility, --pass applies only to data servers
 				a.Node.Password = c.String("pass")
 				a.Sentinel.Password, err = password(c.String("password-file"), "VEDETTE_PASSWORD")
 			}
@@ -56,56 +56,56 @@ func watchCommand(std Streams) *cli.Command {
 	}
 }
 
-// watchFlags are those of all tools, and older names of two.
+// watchFlags returns deploymentFlags plus two legacy flags.
 func watchFlags() []cli.Flag {
 	return append(deploymentFlags(),
-		&cli.StringFlag{Name: "name", Usage: "the same as --master"},
-		&cli.StringFlag{Name: "pass", Usage: "password of the data servers; ps shows it, so better use --data-password-file"})
+		&cli.StringFlag{Name: "name", Usage: "master `NAME`; alias for --master"},
+		&cli.StringFlag{Name: "pass", Usage: "data servers' `PASSWORD` (visible in ps; prefer --data-password-file)"})
 }
 
-const watchDescription = `It behaves like a client of yours: it asks the sentinels for the master, writes a
-counter and reads it back. It prints a line a second: how many writes and reads
-worked, and the last error, if there was one.
+const watchDescription = `Acts like an application: gets the master's address from the sentinels, then repeatedly
+writes a counter and reads it back. Each second it prints the successful writes and reads,
+the longest gap between writes, and the last error. Its key starts with "vedette:watch:".
 
     vedette watch --sentinel s1:26379,s2:26379,s3:26379 --master mymaster
 
-Its keys begin with "vedette:watch:".`
+The exit status is 1 if writes were failing when the command stopped.`
 
-// watchPause spaces the watcher's writes: enough to see an outage to the 20 ms, and
-// hardly any load.
-const watchPause = 10 * time.Millisecond
+// watchWriteInterval is the delay between writes. It measures outages to within 20 ms with negligible
+// load.
+const watchWriteInterval = 10 * time.Millisecond
 
-// watchTimeout is the usual patience of a watcher.
+// watchTimeout is the default for watcher.timeout.
 const watchTimeout = 500 * time.Millisecond
 
-// watcher is one writing and reading client and what it has seen. It does what a
-// client of Sentinel should do: ask the sentinels in turn, connect to what the first
-// that answers says, verify its role, and begin again when anything goes wrong.
+// watcher is a test client that records availability statistics. It follows the Sentinel client
+// protocol: query the sentinels in order, connect to the reported master, verify its role, and start
+// over after any error.
 type watcher struct {
 	access    admin.Access
-	name      string   // of the master; "" until a sentinel has said which there is
-	sentinels []string // the one that answered last in front
+	name      string   // master name; "" until discovered
+	sentinels []string // the last one that replied comes first
 	key       string
-	patience  time.Duration // for each step: to ask a sentinel, to connect, to write
-	conn      *client.Conn  // to the master; nil while there is none
+	timeout   time.Duration // per probe, including discovery and connecting
+	conn      *client.Conn  // connection to the master, or nil
 
 	master                atomic.Value // string
-	trouble               atomic.Value // string: the last error since the last write, "" if none
+	lastErr               atomic.Value // string: the last error since the last write, "" if none
 	writes, reads, failed atomic.Int64
-	wrote                 atomic.Bool  // once at least
-	lastOK                atomic.Int64 // Unix ms: the last write, before it the start
-	worst                 atomic.Int64 // longest time without a write since the last line, ms
+	wrote                 atomic.Bool  // at least one write succeeded
+	lastOK                atomic.Int64 // Unix ms of the last successful write; initially the start time
+	maxGap                atomic.Int64 // longest gap between writes since the last output line, in ms
 }
 
 func newWatcher(a admin.Access) *watcher {
-	w := &watcher{access: a, name: a.Master, sentinels: slices.Clone(a.Sentinels), patience: watchTimeout,
+	w := &watcher{access: a, name: a.Master, sentinels: slices.Clone(a.Sentinels), timeout: watchTimeout,
 		key: "vedette:watch:" + strconv.FormatInt(time.Now().UnixNano(), 36)}
 	w.master.Store("?")
-	w.trouble.Store("")
+	w.lastErr.Store("")
 	return w
 }
 
-// run prints lines to out until ctx ends, limit (0: none) is over, or nobody reads any more.
+// run prints statistics to out until ctx is done, limit elapses (if positive), or writing to out fails.
 func (w *watcher) run(ctx context.Context, out io.Writer, every, limit time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -117,7 +117,7 @@ func (w *watcher) run(ctx context.Context, out io.Writer, every, limit time.Dura
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.work(ctx)
+		w.writeLoop(ctx)
 	}()
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -125,7 +125,7 @@ func (w *watcher) run(ctx context.Context, out io.Writer, every, limit time.Dura
 		select {
 		case <-ctx.Done():
 			<-done
-			return w.verdict(2*every + time.Second)
+			return w.result(2*every + time.Second)
 		case now := <-tick.C:
 			if _, err := fmt.Fprintln(out, screen.Clean(w.line(now))); err != nil {
 				cancel()
@@ -136,54 +136,54 @@ func (w *watcher) run(ctx context.Context, out io.Writer, every, limit time.Dura
 	}
 }
 
-// verdict is an error if no write succeeded, or none for longer than patience.
-func (w *watcher) verdict(patience time.Duration) error {
+// result returns an error unless a write succeeded within the last timeout.
+func (w *watcher) result(timeout time.Duration) error {
 	switch {
 	case !w.wrote.Load():
-		return fmt.Errorf("no write succeeded: %s", w.trouble.Load())
-	case time.Since(time.UnixMilli(w.lastOK.Load())) > patience:
-		return fmt.Errorf("no write succeeded lately: %s", w.trouble.Load())
+		return fmt.Errorf("no write succeeded: %s", w.lastErr.Load())
+	case time.Since(time.UnixMilli(w.lastOK.Load())) > timeout:
+		return fmt.Errorf("no write succeeded recently: %s", w.lastErr.Load())
 	}
 	return nil
 }
 
-// work writes and reads back, again and again.
-func (w *watcher) work(ctx context.Context) {
-	defer w.hangUp()
+// writeLoop probes the master until ctx is done.
+func (w *watcher) writeLoop(ctx context.Context) {
+	defer w.disconnect()
 	for n := int64(1); ctx.Err() == nil; n++ {
-		w.once(ctx, n)
+		w.probe(ctx, n)
 		select {
 		case <-ctx.Done():
-		case <-time.After(watchPause):
+		case <-time.After(watchWriteInterval):
 		}
 	}
 }
 
-// over reports whether ctx has ended, or is about to: the network looks at its deadline, too,
-// and may be first.
-func over(ctx context.Context) bool {
+// expired reports whether ctx is done or past its deadline. A network call can time out just before
+// ctx.Err is set.
+func expired(ctx context.Context) bool {
 	end, limited := ctx.Deadline()
 	return ctx.Err() != nil || limited && !time.Now().Before(end)
 }
 
-// once writes n and reads it back, on a new connection if necessary.
-func (w *watcher) once(all context.Context, n int64) {
-	ctx, cancel := context.WithTimeout(all, w.patience)
+// probe writes n and reads it back, reconnecting if necessary.
+func (w *watcher) probe(parent context.Context, n int64) {
+	ctx, cancel := context.WithTimeout(parent, w.timeout)
 	defer cancel()
 	if err := w.write(ctx, n); err != nil {
-		if !over(all) { // or else it is the end that broke it off
+		if !expired(parent) { // errors caused by shutting down do not count
 			w.failed.Add(1)
-			w.trouble.Store(describe(err).Error())
+			w.lastErr.Store(simplifyTimeout(err).Error())
 		}
-		w.hangUp()
+		w.disconnect()
 		return
 	}
 	w.writes.Add(1)
 	w.wrote.Store(true)
-	w.trouble.Store("")
+	w.lastErr.Store("")
 	now := time.Now().UnixMilli()
-	if gap := now - w.lastOK.Swap(now); gap > w.worst.Load() {
-		w.worst.Store(gap)
+	if gap := now - w.lastOK.Swap(now); gap > w.maxGap.Load() {
+		w.maxGap.Store(gap)
 	}
 	v, err := w.conn.Do(ctx, "GET", w.key)
 	if got, ok := v.Int64(); err == nil && ok && got == n {
@@ -201,18 +201,18 @@ func (w *watcher) write(ctx context.Context, n int64) error {
 	return err
 }
 
-func (w *watcher) hangUp() {
+func (w *watcher) disconnect() {
 	if w.conn != nil {
 		w.conn.Close()
 		w.conn = nil
 	}
 }
 
-// connect asks the sentinels in turn, and keeps the one that answered in front.
+// connect discovers the master and connects to it. The sentinel that replied is tried first next time.
 func (w *watcher) connect(ctx context.Context) error {
 	var last error
 	for i, addr := range w.sentinels {
-		master, err := w.ask(ctx, addr)
+		master, err := w.queryMasterAddr(ctx, addr)
 		if err == nil {
 			w.sentinels[0], w.sentinels[i] = w.sentinels[i], w.sentinels[0]
 			return w.open(ctx, master)
@@ -222,9 +222,9 @@ func (w *watcher) connect(ctx context.Context) error {
 	return last
 }
 
-// ask asks one sentinel for the address of the master.
-func (w *watcher) ask(ctx context.Context, sentinel string) (addr string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, w.patience/3)
+// queryMasterAddr gets the master's address from one sentinel.
+func (w *watcher) queryMasterAddr(ctx context.Context, sentinel string) (addr string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, w.timeout/3)
 	defer cancel()
 	c, err := client.Dial(ctx, "tcp", sentinel, w.access.Sentinel)
 	if err != nil {
@@ -241,15 +241,16 @@ func (w *watcher) ask(ctx context.Context, sentinel string) (addr string, err er
 		return "", err
 	}
 	if len(v.Array) != 2 {
-		return "", fmt.Errorf("%s knows no master %q", sentinel, w.name)
+		return "", fmt.Errorf("%s does not monitor a master named %q", sentinel, w.name)
 	}
 	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
 }
 
-// usualMaster is the master's name in most examples. It is used if there are several and none is named.
-const usualMaster = "mymaster"
+// defaultMasterName is the conventional master name. It is used if several masters are monitored and
+// none is specified.
+const defaultMasterName = "mymaster"
 
-// onlyMaster asks a sentinel for the name of the master if there is only one.
+// onlyMaster returns the name of the sentinel's only master, falling back to defaultMasterName.
 func onlyMaster(ctx context.Context, c *client.Conn) (string, error) {
 	v, err := c.Do(ctx, "SENTINEL", "MASTERS")
 	if err != nil {
@@ -263,13 +264,13 @@ func onlyMaster(ctx context.Context, c *client.Conn) (string, error) {
 	switch {
 	case len(names) == 1:
 		return names[0], nil
-	case len(names) == 0 || slices.Contains(names, usualMaster):
-		return usualMaster, nil
+	case len(names) == 0 || slices.Contains(names, defaultMasterName):
+		return defaultMasterName, nil
 	}
 	return "", admin.AmbiguousError{Names: names}
 }
 
-// open connects to the master and makes sure that it is one.
+// open connects to addr and verifies with ROLE that it is a master.
 func (w *watcher) open(ctx context.Context, addr string) error {
 	c, err := client.Dial(ctx, "tcp", addr, w.access.Node)
 	if err != nil {
@@ -277,11 +278,11 @@ func (w *watcher) open(ctx context.Context, addr string) error {
 	}
 	v, err := c.Do(ctx, "ROLE")
 	if err == nil && (len(v.Array) == 0 || v.Array[0].Text() != "master") {
-		err = fmt.Errorf("%s is no master", addr)
+		err = fmt.Errorf("%s is not a master", addr)
 	}
 	var refused *resp.Error
 	if errors.As(err, &refused) && refused.Prefix() == "NOPERM" {
-		err = nil // applications need no right to ROLE: a replica refuses their writes
+		err = nil // ROLE is optional: a replica would reject the writes anyway
 	}
 	if err != nil {
 		c.Close()
@@ -292,13 +293,13 @@ func (w *watcher) open(ctx context.Context, addr string) error {
 	return nil
 }
 
-// line is one line of output; the counters start again.
+// line formats one line of statistics and resets the counters.
 func (w *watcher) line(now time.Time) string {
-	gap := max(w.worst.Swap(0), now.UnixMilli()-w.lastOK.Load())
+	gap := max(w.maxGap.Swap(0), now.UnixMilli()-w.lastOK.Load())
 	text := fmt.Sprintf("%s  master %-24s writes %4d  reads %4d  errors %3d  longest gap %5d ms",
 		now.Format("15:04:05"), w.master.Load(), w.writes.Swap(0), w.reads.Swap(0), w.failed.Swap(0), gap)
-	if trouble := w.trouble.Load(); trouble != "" {
-		text += fmt.Sprintf("  (%s)", trouble)
+	if lastErr := w.lastErr.Load(); lastErr != "" {
+		text += fmt.Sprintf("  (%s)", lastErr)
 	}
 	return text
 }

@@ -7,36 +7,37 @@ import (
 	"time"
 )
 
-// systemd's watchdog ends a service that has fallen silent. What we tell it comes from the loop
-// of the node, which does all its work: a process whose loop stands still is of no use, though
-// other parts of it go on.
+// systemd's watchdog kills a service that stops sending keep-alives. They are sent only while the
+// node's event loop makes progress, because a process with a stalled loop is useless even if other
+// goroutines still run.
 
 const (
-	// extendEvery is how often more time is asked for while the node loads its data.
-	extendEvery = 10 * time.Second
-	// extendBy is how much, with room for a loop that is held up.
+	// extendInterval is how often the startup timeout is extended while the node loads its data.
+	extendInterval = 10 * time.Second
+	// extendBy is the length of each extension. It allows for stalls of the event loop.
 	extendBy = time.Minute
-	// watchdogShare of its period may pass between two signs of life.
-	watchdogShare = 4
+	// pingsPerPeriod is the minimum number of keep-alives per watchdog period.
+	pingsPerPeriod = 4
 )
 
-// pulse shows whether a node's loop is running. Its methods are safe for concurrent use.
-type pulse struct {
-	turned atomic.Bool // since it was last looked at
-	ready  atomic.Bool // its data are loaded
+// heartbeat tracks whether a node's event loop is making progress. It is safe for concurrent use.
+type heartbeat struct {
+	beating atomic.Bool // the loop has iterated since the last nextMessage
+	ready   atomic.Bool // the dataset is loaded
 }
 
-// turn is called for each turn of the loop. Mostly it only reads.
-func (p *pulse) turn() {
-	if !p.turned.Load() {
-		p.turned.Store(true)
+// beat is called on every event-loop iteration. The common path avoids an atomic store.
+func (p *heartbeat) beat() {
+	if !p.beating.Load() {
+		p.beating.Store(true)
 	}
 }
 
-// word returns the next message for systemd, empty if the loop has not turned since the last one.
-func (p *pulse) word() string {
+// nextMessage returns the next systemd notification, or "" if the loop has not iterated since the last
+// one.
+func (p *heartbeat) nextMessage() string {
 	switch {
-	case !p.turned.Swap(false):
+	case !p.beating.Swap(false):
 		return ""
 	case p.ready.Load():
 		return "WATCHDOG=1"
@@ -44,8 +45,8 @@ func (p *pulse) word() string {
 	return "EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(extendBy.Microseconds(), 10)
 }
 
-// watchdogPeriod returns how long this process may be silent before systemd ends it; 0 if systemd does
-// not: see sd_watchdog_enabled(3).
+// watchdogPeriod returns systemd's watchdog timeout for this process, or 0 if it is disabled; see
+// sd_watchdog_enabled(3).
 func watchdogPeriod(getenv func(string) string) time.Duration {
 	if pid := getenv("WATCHDOG_PID"); pid != "" && pid != strconv.Itoa(os.Getpid()) {
 		return 0
@@ -57,25 +58,25 @@ func watchdogPeriod(getenv func(string) string) time.Duration {
 	return time.Duration(us) * time.Microsecond
 }
 
-// attend passes the word of p on to tell, until the function it returns is called.
-func attend(p *pulse, watchdog time.Duration, tell func(string)) (end func()) {
-	every := extendEvery
+// startWatchdog periodically passes p's messages to notify, until the returned function is called.
+func startWatchdog(p *heartbeat, watchdog time.Duration, notify func(string)) (stop func()) {
+	interval := extendInterval
 	if watchdog > 0 {
-		every = min(every, watchdog/watchdogShare)
+		interval = min(interval, watchdog/pingsPerPeriod)
 	}
-	over, ended := make(chan struct{}), make(chan struct{})
+	quit, done := make(chan struct{}), make(chan struct{})
 	go func() {
-		defer close(ended)
-		for tick := time.Tick(every); ; {
+		defer close(done)
+		for tick := time.Tick(interval); ; {
 			select {
-			case <-over:
+			case <-quit:
 				return
 			case <-tick:
-				if word := p.word(); word != "" {
-					tell(word)
+				if msg := p.nextMessage(); msg != "" {
+					notify(msg)
 				}
 			}
 		}
 	}()
-	return func() { close(over); <-ended }
+	return func() { close(quit); <-done }
 }

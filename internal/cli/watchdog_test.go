@@ -9,37 +9,37 @@ import (
 	"time"
 )
 
-// systemd hears of a node as long as its loop turns, and of nothing when it stands still, since
-// then it has to be ended.
-func TestWatchdogHearsOfTheLoop(t *testing.T) {
+// Keep-alives are sent while the event loop runs, and stop when it stalls, so that systemd kills the
+// process.
+func TestWatchdogTracksEventLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p pulse
-		words := make(chan string, 100)
-		end := attend(&p, 20*time.Second, func(s string) { words <- s })
+		var p heartbeat
+		messages := make(chan string, 100)
+		end := startWatchdog(&p, 20*time.Second, func(s string) { messages <- s })
 		defer end()
-		live := func(d time.Duration, turns bool) (told []string) {
+		runFor := func(d time.Duration, running bool) (sent []string) {
 			for until := time.Now().Add(d); time.Now().Before(until); time.Sleep(time.Second) {
-				if turns {
-					p.turn()
+				if running {
+					p.beat()
 				}
 			}
 			synctest.Wait()
-			for len(words) > 0 {
-				told = append(told, <-words)
+			for len(messages) > 0 {
+				sent = append(sent, <-messages)
 			}
-			return told
+			return sent
 		}
 		const more = "EXTEND_TIMEOUT_USEC=60000000"
-		if got := live(11*time.Second, true); !slices.Equal(got, []string{more, more}) {
-			t.Errorf("while it loads: %q", got)
+		if got := runFor(11*time.Second, true); !slices.Equal(got, []string{more, more}) {
+			t.Errorf("while loading: %q", got)
 		}
 		p.ready.Store(true)
-		if got := live(10*time.Second, true); !slices.Equal(got, []string{"WATCHDOG=1", "WATCHDOG=1"}) {
-			t.Errorf("while it serves: %q", got)
+		if got := runFor(10*time.Second, true); !slices.Equal(got, []string{"WATCHDOG=1", "WATCHDOG=1"}) {
+			t.Errorf("while serving: %q", got)
 		}
-		live(5*time.Second, false) // the last turn may be told of late
-		if got := live(time.Minute, false); len(got) > 0 {
-			t.Errorf("while its loop stands still: %q", got)
+		runFor(5*time.Second, false) // drain the keep-alive for the last iteration
+		if got := runFor(time.Minute, false); len(got) > 0 {
+			t.Errorf("while the event loop is stalled: %q", got)
 		}
 	})
 }

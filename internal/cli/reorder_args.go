@@ -7,9 +7,9 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// optionsFirst moves options in front of the other arguments, for commands that take both
-// in any order: `vedette failover mymaster --yes`. The parser would stop at the first word.
-// Commands that pass their words on, such as cli and server, are left alone.
+// optionsFirst moves flags before positional arguments, so that `vedette failover mymaster --yes` works
+// although the parser stops at the first non-flag. Commands that pass their arguments through, such as
+// cli and server, are not reordered.
 func optionsFirst(app *cli.App, args []string) []string {
 	anyOrder := []string{"why", "history", "failover", "pause", "resume", "check", "check-aof", "check-rdb", "rdb", "drill", "cluster", "migrate"}
 	if len(args) < 3 || !slices.Contains(anyOrder, args[1]) {
@@ -17,7 +17,7 @@ func optionsFirst(app *cli.App, args []string) []string {
 	}
 	command, at := app.Command(args[1]), 2
 	for command != nil && at < len(args) {
-		sub := find(command.Subcommands, args[at])
+		sub := findCommand(command.Subcommands, args[at])
 		if sub == nil {
 			break
 		}
@@ -26,15 +26,15 @@ func optionsFirst(app *cli.App, args []string) []string {
 	if command == nil {
 		return args
 	}
-	var options, words []string
+	var options, positional []string
 	for i := at; i < len(args); i++ {
 		arg := args[i]
 		if arg == "--" {
-			words = append(words, args[i+1:]...)
+			positional = append(positional, args[i+1:]...)
 			break
 		}
 		if !strings.HasPrefix(arg, "-") || arg == "-" {
-			words = append(words, arg)
+			positional = append(positional, arg)
 			continue
 		}
 		options = append(options, arg)
@@ -43,13 +43,13 @@ func optionsFirst(app *cli.App, args []string) []string {
 			options = append(options, args[i])
 		}
 	}
-	if len(words) > 0 {
-		words = append([]string{"--"}, words...)
+	if len(positional) > 0 {
+		positional = append([]string{"--"}, positional...)
 	}
-	return slices.Concat(args[:at], options, words)
+	return slices.Concat(args[:at], options, positional)
 }
 
-func find(commands []*cli.Command, name string) *cli.Command {
+func findCommand(commands []*cli.Command, name string) *cli.Command {
 	i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(name) })
 	if i < 0 {
 		return nil
@@ -57,7 +57,8 @@ func find(commands []*cli.Command, name string) *cli.Command {
 	return commands[i]
 }
 
-// takesValue reports whether the next argument belongs to an option; not after --name=value.
+// takesValue reports whether the named flag consumes the next argument. It returns false for the
+// name=value form.
 func takesValue(c *cli.Command, name string) bool {
 	for _, f := range c.Flags {
 		if slices.Contains(f.Names(), name) {

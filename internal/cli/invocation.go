@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// role is what a process is.
+// role is the kind of node that a process runs.
 type role int
 
 const (
@@ -19,17 +19,17 @@ const (
 	sentinelNode
 )
 
-// invocation is what a command line asks for, in a form that does not depend on how it was written.
+// invocation is a parsed server or sentinel command line, in either invocation style.
 type invocation struct {
 	role    role
-	asRedis bool   // stand in for Redis: its log lines, its start-up texts
-	file    string // the configuration file; "" none
+	asRedis bool   // use Redis's log format and startup messages
+	file    string // configuration file, or ""
 	stdin   bool   // read more configuration from standard input
-	options string // --directive value … as lines of a file
+	options string // --directive arguments, converted to configuration lines
 }
 
-// redisProgram is which program of Redis a name stands for, "" if none. Links may have more in their
-// names, such as redis-server-7; those of Valkey mean the same.
+// redisProgram returns the Redis binary that a program name refers to, or "". It also accepts variants
+// such as redis-server-7 and valkey-server.
 func redisProgram(name string) string {
 	name = strings.ReplaceAll(filepath.Base(name), "valkey-", "redis-")
 	for _, p := range []string{"redis-server", "redis-sentinel", "redis-cli", "redis-check-rdb", "redis-check-aof", "redis-benchmark"} {
@@ -40,15 +40,15 @@ func redisProgram(name string) string {
 	return ""
 }
 
-// isShell reports whether a program is that of health checks and commands such as `sh -c …`.
+// isShell reports whether path names sh or bash, which the binary emulates for container health checks.
 func isShell(path string) bool {
 	name := filepath.Base(path)
 	return name == "sh" || name == "bash"
 }
 
-// programFirst makes `vedette redis-server …`, as command lines for Redis's container image have
-// it, the same as a link of that name.
-func programFirst(args []string) []string {
+// shiftProgramName turns `vedette redis-server …` into `redis-server …`, so that commands written
+// for the Redis container image work.
+func shiftProgramName(args []string) []string {
 	if len(args) < 2 || redisProgram(args[0]) != "" {
 		return args
 	}
@@ -62,10 +62,10 @@ func programFirst(args []string) []string {
 	return args[1:]
 }
 
-// redisForm recognises a command line written for Redis: one whose program is
-// called redis-server or redis-sentinel, or `vedette FILE …`, `vedette --port …`
-// and `vedette -`. ok is false for subcommands and for what only asks for help.
-func redisForm(args []string, subcommands []string) (inv invocation, ok bool) {
+// parseRedisStyle parses a Redis-style command line: the program is named redis-server or
+// redis-sentinel, or the form is `vedette FILE …`, `vedette --port …` or `vedette -`. ok is false
+// for vedette's subcommands and its help and version flags.
+func parseRedisStyle(args []string, subcommands []string) (inv invocation, ok bool) {
 	name := redisProgram(args[0])
 	if name != "redis-server" && name != "redis-sentinel" {
 		if len(args) < 2 || slices.Contains(subcommands, args[1]) || isHelp(args[1]) ||
@@ -81,8 +81,8 @@ func redisForm(args []string, subcommands []string) (inv invocation, ok bool) {
 	return inv, true
 }
 
-// looksLikeServer tells the first argument of a Redis form from a mistyped
-// subcommand: a directive, standard input, or a file that exists or has a path.
+// looksLikeServer reports whether arg is a directive, "-" or a file path, rather than a mistyped
+// subcommand.
 func looksLikeServer(arg string) bool {
 	if arg == "-" || strings.HasPrefix(arg, "--") || strings.ContainsAny(arg, "./") {
 		return true
@@ -94,9 +94,9 @@ func looksLikeServer(arg string) bool {
 func isHelp(arg string) bool    { return arg == "-h" || arg == "--help" || arg == "help" }
 func isVersion(arg string) bool { return arg == "-v" || arg == "--version" }
 
-// parseInvocation reads [FILE] [--directive value …] [-] as redis-server does.
-// Directives become lines: "--port 7000" is `port "7000"`. Whatever starts with
-// two dashes names a directive, unless the one before still lacks a value.
+// parseInvocation parses [FILE] [--directive value …] [-] as redis-server does. Directives become
+// configuration lines: "--port 7000" becomes `port "7000"`. An argument that starts with two dashes
+// begins a new directive, unless the previous one has no value yet.
 func parseInvocation(args []string) invocation {
 	var inv invocation
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
@@ -118,10 +118,10 @@ func parseInvocation(args []string) invocation {
 	return inv
 }
 
-// optionLines collects the lines that arguments stand for.
+// optionLines converts command-line arguments to configuration lines.
 type optionLines struct {
 	lines    []string
-	wantsArg bool // the last directive has no value yet: take anything as one
+	wantsArg bool // the next argument is a value, even if it starts with dashes
 }
 
 func (o *optionLines) add(arg, next string, last bool) {
@@ -138,7 +138,7 @@ func (o *optionLines) add(arg, next string, last bool) {
 		return
 	}
 	switch strings.ToLower(arg) {
-	case "--save": // alone it is save ""
+	case "--save": // without a value, this means save ""
 		o.value(`""`)
 		o.wantsArg = false
 	case "--sentinel": // never has a value
@@ -156,17 +156,17 @@ func (o *optionLines) value(quoted string) {
 
 func (o *optionLines) text() string { return strings.Join(o.lines, "\n") }
 
-// Names of what is not a file, in positions of errors.
+// Pseudo file names for error positions.
 const (
 	fromStdin   = "standard input"
 	fromOptions = "the command line"
 )
 
-// protectedModeEnv is the protected-mode of a process whose configuration does not mention it.
+// protectedModeEnv is the environment variable that sets the default for protected-mode.
 const protectedModeEnv = "VEDETTE_PROTECTED_MODE"
 
-// directives reads all that the invocation names: the file, standard input, the
-// command line; later ones win.
+// directives reads the configuration from the file, standard input and the command line, in increasing
+// order of precedence.
 func (inv invocation) directives(stdin io.Reader) ([]conf.Directive, error) {
 	var all []conf.Directive
 	if mode := os.Getenv(protectedModeEnv); mode != "" {
@@ -197,7 +197,7 @@ func (inv invocation) directives(stdin io.Reader) ([]conf.Directive, error) {
 	return append(all, ds...), nil
 }
 
-// usageError is a command line that cannot be understood.
+// usageError reports an invalid command line.
 type usageError struct{ text string }
 
 func (e usageError) Error() string { return e.text }

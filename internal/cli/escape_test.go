@@ -15,11 +15,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// orders set the title of a terminal, clear it, hide a text and turn it round.
-const orders = "\x1b]0;X\a\x1b[2J\x1b[8m\u202e\u009b1m"
+// escapeSeqs would set the terminal's title, clear the screen, hide text and reverse its direction.
+const escapeSeqs = "\x1b]0;X\a\x1b[2J\x1b[8m\u202e\u009b1m"
 
-// hostile is a server that answers every command with reply.
-func hostile(t *testing.T, reply string) (port string) {
+// fixedReplyServer starts a fake server that sends the same reply to every command.
+func fixedReplyServer(t *testing.T, reply string) (port string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -49,16 +49,16 @@ func hostile(t *testing.T, reply string) (port string) {
 	return strconv.Itoa(ln.Addr().(*net.TCPAddr).Port)
 }
 
-// What a server says gives the terminal of no tool orders.
-func TestServersGiveTerminalsNoOrders(t *testing.T) {
-	master := []string{"name", "a" + orders, "ip", "127.0.0.1" + orders, "port", "1", "flags", "master" + orders, "num-slaves", "0", "quorum", "1"}
+// No tool passes escape sequences from a server's replies to the terminal.
+func TestServerRepliesAreEscaped(t *testing.T) {
+	master := []string{"name", "a" + escapeSeqs, "ip", "127.0.0.1" + escapeSeqs, "port", "1", "flags", "master" + escapeSeqs, "num-slaves", "0", "quorum", "1"}
 	var list strings.Builder
 	list.WriteString("*1\r\n*" + strconv.Itoa(len(master)) + "\r\n")
 	for _, s := range master {
 		list.WriteString("$" + strconv.Itoa(len(s)) + "\r\n" + s + "\r\n")
 	}
-	for name, reply := range map[string]string{"error": "-ERR " + orders + "\r\n", "status": "+" + orders + "\r\n", "list": list.String()} {
-		port := hostile(t, reply)
+	for name, reply := range map[string]string{"error": "-ERR " + escapeSeqs + "\r\n", "status": "+" + escapeSeqs + "\r\n", "list": list.String()} {
+		port := fixedReplyServer(t, reply)
 		file := filepath.Join(t.TempDir(), "sentinel.conf")
 		if err := os.WriteFile(file, []byte("port 0\nsentinel monitor m 127.0.0.1 "+port+" 2\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -78,20 +78,20 @@ func TestServersGiveTerminalsNoOrders(t *testing.T) {
 	}
 }
 
-// Neither does what stands in a file, nor the name of a type.
-func TestFilesGiveTerminalsNoOrders(t *testing.T) {
+// Escape sequences in file names, file contents and type names do not reach the terminal.
+func TestFileContentsAreEscaped(t *testing.T) {
 	write := func(text string) string {
-		path := filepath.Join(t.TempDir(), "a"+orders)
+		path := filepath.Join(t.TempDir(), "a"+escapeSeqs)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path
 	}
-	aux := "\xfa\x01a" + string(rune(len(orders))) + orders
-	port := scripted(t, ":1\r\n", "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n", "+"+orders+"\r\n", ":5\r\n")
+	aux := "\xfa\x01a" + string(rune(len(escapeSeqs))) + escapeSeqs
+	port := scriptedServer(t, ":1\r\n", "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n", "+"+escapeSeqs+"\r\n", ":5\r\n")
 	for _, args := range [][]string{
-		{"server", write("port 0\nfoo" + orders)},
-		{"check", write("port 0\nfoo" + orders)},
+		{"server", write("port 0\nfoo" + escapeSeqs)},
+		{"check", write("port 0\nfoo" + escapeSeqs)},
 		{"check-rdb", write("REDIS0011" + aux + "\xfe\x00")},
 		{"cli", "-p", port, "--memkeys"},
 	} {

@@ -36,15 +36,15 @@ func TestParseInvocation(t *testing.T) {
 	}
 	for _, tt := range tests {
 		got := parseInvocation(tt.args)
-		got.options, tt.want.options = noEdges(got.options), noEdges(tt.want.options)
+		got.options, tt.want.options = trimLines(got.options), trimLines(tt.want.options)
 		if got != tt.want {
 			t.Errorf("%q\n got %+v\nwant %+v", tt.args, got, tt.want)
 		}
 	}
 }
 
-// noEdges takes blanks off the ends of lines: they mean nothing.
-func noEdges(s string) string {
+// trimLines strips insignificant whitespace from both ends of each line.
+func trimLines(s string) string {
 	lines := strings.Split(s, "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
@@ -52,7 +52,7 @@ func noEdges(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestRedisForm(t *testing.T) {
+func TestParseRedisStyle(t *testing.T) {
 	subcommands := []string{"server", "ping"}
 	tests := []struct {
 		args     string
@@ -69,7 +69,7 @@ func TestRedisForm(t *testing.T) {
 		{"vedette -", true, false},
 		{"vedette nosuch.conf", true, false},
 		{"vedette /etc/redis/sentinel.conf --sentinel", true, true},
-		{"vedette form_test.go", true, false},
+		{"vedette invocation_test.go", true, false},
 		{"redis-server", true, false},
 		{"/usr/bin/redis-server server", true, false},
 		{"redis-server s.conf --sentinel --port 1", true, true},
@@ -80,7 +80,7 @@ func TestRedisForm(t *testing.T) {
 		{"vedette valkey-server --port 1", true, false},
 	}
 	for _, tt := range tests {
-		inv, ok := redisForm(programFirst(strings.Fields(tt.args)), subcommands)
+		inv, ok := parseRedisStyle(shiftProgramName(strings.Fields(tt.args)), subcommands)
 		if ok != tt.ok || ok && ((inv.role == sentinelNode) != tt.sentinel || !inv.asRedis) {
 			t.Errorf("%s: %+v, %v", tt.args, inv, ok)
 		}
@@ -103,7 +103,7 @@ func TestDirectivesOfAnInvocation(t *testing.T) {
 	}
 }
 
-// Whatever is given as the value of a directive arrives unchanged.
+// Any directive value on the command line survives quoting and parsing unchanged.
 func FuzzOptionValue(f *testing.F) {
 	for _, s := range []string{"", "a b", "--x", "-", "\"'\\\n\x00", "ü"} {
 		f.Add(s)
@@ -115,7 +115,7 @@ func FuzzOptionValue(f *testing.F) {
 			ds[1].Name != "port" {
 			t.Fatalf("%q became %+v, %v", val, ds, err)
 		}
-		// Any arguments at all can be read or are an error, never a panic.
+		// Arbitrary arguments must not cause a panic.
 		_, _ = conf.Parse("", parseInvocation([]string{val, "--" + val, val}).options)
 	})
 }
