@@ -1,6 +1,5 @@
-// Command embedded runs a data server and a sentinel that watches it in one process, as
-// other programs may: with the packages outside internal/ alone. Its test keeps what such
-// programs use as it is.
+// Command embedded runs a data server and a sentinel that monitors it in one process, using only the
+// public packages. Its test guards that API against incompatible changes.
 package main
 
 import (
@@ -31,8 +30,8 @@ func main() {
 	}
 }
 
-// run starts both, asks each a question, writes the answers to out and ends both. Their
-// files go to dir.
+// run starts a server and a sentinel with their files in dir, queries both, writes the replies to out,
+// and stops them.
 func run(ctx context.Context, dir string, out io.Writer) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	var running sync.WaitGroup
@@ -50,22 +49,22 @@ func run(ctx context.Context, dir string, out io.Writer) error {
 	if err := start(ctx, stop, &running, s.Run, ready); err != nil {
 		return err
 	}
-	if err := ask(out, data.Addr(), "SET greeting hello", "GET greeting", "CONFIG GET maxmemory-policy"); err != nil {
+	if err := query(out, data.Addr(), "SET greeting hello", "GET greeting", "CONFIG GET maxmemory-policy"); err != nil {
 		return err
 	}
 
-	watch, err := net.Listen("tcp", "127.0.0.1:0")
+	sentinelListener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	w, ready, err := newSentinel(dir, watch, data.Addr())
+	w, ready, err := newSentinel(dir, sentinelListener, data.Addr())
 	if err != nil {
 		return err
 	}
 	if err := start(ctx, stop, &running, w.Run, ready); err != nil {
 		return err
 	}
-	return ask(out, watch.Addr(), "SENTINEL GET-MASTER-ADDR-BY-NAME main")
+	return query(out, sentinelListener.Addr(), "SENTINEL GET-MASTER-ADDR-BY-NAME main")
 }
 
 func newServer(dir string, ln net.Listener) (*server.Server, <-chan struct{}, error) {
@@ -98,7 +97,7 @@ func newSentinel(dir string, ln net.Listener, master net.Addr) (*sentinel.Sentin
 	return s, ready, err
 }
 
-// start lets run go on in the background, and returns when it is ready or has ended.
+// start calls run in a goroutine and returns once ready is closed or ctx is done.
 func start(ctx context.Context, stop context.CancelCauseFunc, running *sync.WaitGroup, run func(context.Context) error, ready <-chan struct{}) error {
 	running.Go(func() { stop(run(ctx)) })
 	select {
@@ -109,29 +108,29 @@ func start(ctx context.Context, stop context.CancelCauseFunc, running *sync.Wait
 	}
 }
 
-// ask writes each question, in the inline form, and the lines of its answer.
-func ask(out io.Writer, addr net.Addr, questions ...string) error {
+// query sends each inline command to addr and writes the command and its reply to out.
+func query(out io.Writer, addr net.Addr, commands ...string) error {
 	conn, err := net.Dial("tcp", addr.String())
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	answers := bufio.NewReader(conn)
-	for _, q := range questions {
-		if _, err := fmt.Fprintf(conn, "%s\r\n", q); err != nil {
+	replies := bufio.NewReader(conn)
+	for _, command := range commands {
+		if _, err := fmt.Fprintf(conn, "%s\r\n", command); err != nil {
 			return err
 		}
-		answer, err := read(answers)
+		reply, err := readReply(replies)
 		if err != nil {
-			return fmt.Errorf("%s: %w", q, err)
+			return fmt.Errorf("%s: %w", command, err)
 		}
-		fmt.Fprintf(out, "%s: %s\n", q, answer)
+		fmt.Fprintf(out, "%s: %s\n", command, reply)
 	}
 	return nil
 }
 
-// read is one reply: a status, a string, or several of these.
-func read(r *bufio.Reader) (string, error) {
+// readReply reads one RESP reply: a simple string, a bulk string or an array of these.
+func readReply(r *bufio.Reader) (string, error) {
 	line, err := r.ReadString('\n')
 	if err != nil {
 		return "", err
@@ -148,7 +147,7 @@ func read(r *bufio.Reader) (string, error) {
 		}
 		all := make([]string, n)
 		for i := range all {
-			if all[i], err = read(r); err != nil {
+			if all[i], err = readReply(r); err != nil {
 				return "", err
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server"
 )
 
-// A program can run a server and a sentinel in itself.
-func TestBothInOneProgram(t *testing.T) {
+// A Go program can embed both a server and a sentinel.
+func TestEmbedServerAndSentinel(t *testing.T) {
 	var out strings.Builder
 	if err := run(t.Context(), t.TempDir(), &out); err != nil {
 		t.Fatal(err)
@@ -20,12 +20,12 @@ GET greeting: hello
 CONFIG GET maxmemory-policy: maxmemory-policy allkeys-lru
 SENTINEL GET-MASTER-ADDR-BY-NAME main: ADDRESS
 `; got != want {
-		t.Errorf("it says\n%s, want\n%s", got, want)
+		t.Errorf("got\n%s, want\n%s", got, want)
 	}
 }
 
-// Names that a program may use to configure a server; that they are there is the test.
-func TestNamesOfTheConfiguration(t *testing.T) {
+// The exported configuration names must remain available. This is mainly a compile-time check.
+func TestExportedConfigNames(t *testing.T) {
 	c := server.Config{
 		Users:                    []server.ConfigUser{{Name: "default"}},
 		SavePoints:               []server.SavePoint{{Seconds: 60, Changes: 1}},
