@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// The program serves, its replica follows, and both save their data when it ends.
+// The example's master replicates a write to its replica, and both save an RDB file on shutdown.
 func TestPair(t *testing.T) {
 	master, replica := listen(t), listen(t)
 	ctx, stop := context.WithCancel(t.Context())
@@ -47,7 +47,7 @@ func listen(t *testing.T) net.Listener {
 	return ln
 }
 
-func TestPageShowsTheProgram(t *testing.T) {
+func TestDocsMatchExample(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/go.md")
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +57,6 @@ func TestPageShowsTheProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(page), "```go\n"+string(program)+"```") {
-		t.Error("docs/go.md does not show main.go as it is")
+		t.Error("the example in docs/go.md differs from main.go")
 	}
 }
