@@ -16,7 +16,7 @@ const (
 )
 
 const (
-	// RecoveryLimit is the time from healing to complete recovery.
+	// RecoveryLimit is the maximum time allowed from healing to complete recovery.
 	RecoveryLimit = 30 * time.Second
 	// TimeFormat is the layout of times in reports.
 	TimeFormat = "15:04:05.000"
@@ -41,7 +41,7 @@ func (r *Round) Check() []Violation {
 	}, func(v Violation) bool { return v.Detail == "" })
 }
 
-// Lost returns the acknowledged writes that the recovered set lacks.
+// Lost returns the acknowledged writes that are missing after recovery.
 func (r *Round) Lost() (lost []Write) {
 	for _, w := range r.Writes {
 		if r.Final != nil && !r.Final.Has(w.Key) {
@@ -51,7 +51,7 @@ func (r *Round) Lost() (lost []Write) {
 	return lost
 }
 
-// LossReported reports whether a record that was made or updated in this round admits a loss.
+// LossReported reports whether a history record created or updated in this round reports data loss.
 func (r *Round) LossReported() bool {
 	return slices.ContainsFunc(r.HistoryAfter, func(rec Record) bool {
 		return rec.Switched != 0 && (rec.LostBytes > 0 || rec.LostBytes == -1) && !slices.Contains(r.HistoryBefore, rec)
@@ -71,11 +71,11 @@ func (r *Round) lostWrite() string {
 }
 
 func (r *Round) avoidableLoss() string {
-	lost := slices.DeleteFunc(r.Lost(), func(w Write) bool { return r.NoLoss || r.protection(w) == "" })
+	lost := slices.DeleteFunc(r.Lost(), func(w Write) bool { return r.NoLoss || r.survivalReason(w) == "" })
 	if len(lost) == 0 {
 		return ""
 	}
-	return describe(lost) + ": " + r.protection(lost[0])
+	return describe(lost) + ": " + r.survivalReason(lost[0])
 }
 
 func (r *Round) unreportedLoss() string {

@@ -33,7 +33,7 @@ func overwritten() *Round {
 
 type change func(*Round)
 
-func away(node string, from, to int) change {
+func outage(node string, from, to int) change {
 	return func(r *Round) { r.Outages = append(r.Outages, Outage{node, at(from), at(to)}) }
 }
 
@@ -76,13 +76,13 @@ func TestCheck(t *testing.T) {
 		{"deposed master", "", []change{suspects("a"), suspects("b")}},
 		{"master suspected by a minority", AvoidableLoss, []change{suspects("a")}},
 		{"unconfirmed master", "", []change{otherRun}},
-		{"master that just returned", "", []change{away("m", 0, 2)}},
-		{"no Raft majority", "", []change{away("a", 0, 9), away("b", 0, 9)}},
+		{"master that just returned", "", []change{outage("m", 0, 2)}},
+		{"no Raft majority", "", []change{outage("a", 0, 9), outage("b", 0, 9)}},
 		{"write of an earlier round", AvoidableLoss, []change{otherRun, inherited}},
-		{"holder returns soon", AvoidableLoss, []change{away("h", 9, 12)}},
-		{"holder returns late", "", []change{away("h", 9, 18)}},
-		{"holder leaves with a recent write", "", []change{away("h", 5, 12)}},
-		{"position possibly not committed", "", []change{away("h", 9, 12), away("a", 5, 9)}},
+		{"holder returns soon", AvoidableLoss, []change{outage("h", 9, 12)}},
+		{"holder returns late", "", []change{outage("h", 9, 18)}},
+		{"holder leaves with a recent write", "", []change{outage("h", 5, 12)}},
+		{"position possibly not committed", "", []change{outage("h", 9, 12), outage("a", 5, 9)}},
 		{"holder seen with it after a restart", AvoidableLoss, []change{restart(10, 0, false)}},
 		{"holder killed before saving", "", []change{restart(15, 0, false)}},
 		{"holder killed after saving", AvoidableLoss, []change{restart(15, 10, false)}},

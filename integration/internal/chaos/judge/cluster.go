@@ -27,7 +27,7 @@ const (
 // A Shard is the state of a shard after recovery.
 type Shard struct {
 	Servers     []string
-	Slots, Keys Set // of its master
+	Slots, Keys Set // as held by the shard's master
 }
 
 // Slot returns the hash slot of a key.

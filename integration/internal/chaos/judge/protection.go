@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// KnownAfter is how long a server must hold a write before the Raft log has to know of it.
+	// KnownAfter is how long a server must hold a write before the Raft log is expected to record that
+	// offset.
 	KnownAfter = 4 * time.Second
 	// reconnectTime extends every outage: the sentinels need time to notice its end.
 	reconnectTime = 2 * time.Second
@@ -16,12 +17,13 @@ const (
 	confirmTime = time.Second
 )
 
-// protection says why asynchronous replication was not allowed to lose w, or returns "".
+// survivalReason explains why w should have survived despite asynchronous replication, or returns "" if
+// its loss is acceptable.
 //
-// The instant at which the sentinels chose a successor is not visible from outside. If w was on
-// the newest lineage when a server was first seen with it, that instant lies between then and the
-// time at which the server discarded w, so the conditions must hold for the whole interval.
-func (r *Round) protection(w Write) string {
+// The instant at which the sentinels chose a new master is not visible from outside. If w was on the
+// newest lineage when a server was first seen with it, that instant lies between then and the time at
+// which the server discarded w, so the conditions must hold for the whole interval.
+func (r *Round) survivalReason(w Write) string {
 	for _, server := range slices.Sorted(maps.Keys(r.Samples)) {
 		from, to, ok := r.discarded(server, w.Key)
 		if !ok || !r.onNewestLineage(w, from) {
@@ -32,7 +34,7 @@ func (r *Round) protection(w Write) string {
 		if back.IsZero() {
 			return held + ", and was reachable throughout"
 		}
-		// No wait for this server can have begun before the first fault.
+		// The sentinels cannot have started waiting for this server before the first fault.
 		if r.knownToLog(w, server, from) && back.Sub(r.FirstFault) <= r.FailoverTimeout*2/3 {
 			return held + ", and had returned with its data at " + back.Format(TimeFormat)
 		}
@@ -71,15 +73,15 @@ func (r *Round) onNewestLineage(w Write, seen time.Time) bool {
 	since := w.Sent.Add(-confirmTime)
 	agree := 0
 	for sentinel, views := range r.Views {
-		if r.reachable(sentinel, since, seen) && namedThroughout(views, w.RunID, since, seen) {
+		if r.reachable(sentinel, since, seen) && reportedThroughout(views, w.RunID, since, seen) {
 			agree++
 		}
 	}
 	return agree > len(r.Views)/2 && r.reachable(w.Server, since, w.Sent)
 }
 
-// namedThroughout reports whether views that enclose the interval all name runID.
-func namedThroughout(views []View, runID string, from, to time.Time) bool {
+// reportedThroughout reports whether all views spanning [from, to] have runID as the master.
+func reportedThroughout(views []View, runID string, from, to time.Time) bool {
 	first := slices.IndexFunc(views, func(v View) bool { return v.At.After(from) })
 	if first > 0 { // otherwise the interval begins before the round, when the set had recovered
 		first--

@@ -4,7 +4,8 @@ package judge
 
 import "time"
 
-// Round is the evidence of one round. Processes are identified by name, not by address.
+// Round holds the observations from one round of faults. Processes are identified by name, not by
+// address.
 type Round struct {
 	NoLoss          bool
 	FailoverTimeout time.Duration
@@ -36,8 +37,8 @@ type Sample struct {
 	Keys      Set
 }
 
-// A View is a sentinel's opinion. RunID is that of its master, or empty if the sentinel did not
-// reply, considers the master down or knows of a failover.
+// A View is one sentinel's view of the master. RunID is the master's run ID, or empty if the sentinel
+// did not reply, considers the master down or knows of a failover.
 type View struct {
 	At    time.Time
 	RunID string
@@ -49,20 +50,20 @@ type Outage struct {
 	From, To time.Time
 }
 
-// A Restart is the end of a server's process.
+// A Restart records that a server process was stopped.
 type Restart struct {
 	Server  string
 	At      time.Time
-	Durable time.Time // what the server held by this time is certainly on its disk
+	Durable time.Time // data held by this time is guaranteed to be on disk
 	// Replaced means that the next process has another disk or address.
 	Replaced bool
 }
 
-// A Probe is one inspection of the healed set. The fields were measured in this order.
+// A Probe is one inspection of the deployment after healing. The fields were measured in this order.
 type Probe struct {
 	At        time.Time
-	Healthy   bool   // vedette status said HEALTHY
-	Writable  bool   // a new client wrote
+	Healthy   bool   // vedette status reported HEALTHY
+	Writable  bool   // a new client could write
 	Converged bool   // all servers have the same digest
 	Pending   string // why recovery is incomplete; empty if it is complete
 }
