@@ -44,7 +44,7 @@ func NewLocalHost() (h *Host, release func(), err error) {
 // AddFsyncDelay changes the duration of each fsync on the host by d, which may be negative.
 func (h *Host) AddFsyncDelay(d time.Duration) { h.fsyncDelay.Add(int64(d)) }
 
-// FsyncError says why AddFsyncDelay has no effect, or is nil if it works.
+// FsyncError returns the reason why AddFsyncDelay has no effect, or nil if it works.
 func (h *Host) FsyncError() error { return h.fsyncErr }
 
 // interceptFsync routes fsync and fdatasync of the calling thread and its future children to the
@@ -84,7 +84,7 @@ func (h *Host) serveFsyncs() {
 			}
 			time.AfterFunc(time.Duration(h.fsyncDelay.Load()), func() {
 				_ = listener.Control(func(fd uintptr) {
-					_ = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response{id: n.id})) // likewise
+					_ = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response{id: n.id})) // the caller may be gone
 				})
 			})
 		}
@@ -92,7 +92,7 @@ func (h *Host) serveFsyncs() {
 	})
 }
 
-// readable is needed because SECCOMP_IOCTL_NOTIF_RECV ignores O_NONBLOCK.
+// readable polls fd for a pending notification, because SECCOMP_IOCTL_NOTIF_RECV ignores O_NONBLOCK.
 func readable(fd uintptr) bool {
 	for {
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
