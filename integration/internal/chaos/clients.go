@@ -66,7 +66,7 @@ func (w *world) discover(ctx context.Context, from *sandbox.Host, first int) (ip
 			return v.Array[0].Text(), nil
 		}
 	}
-	return "", errors.New("no sentinel names a master")
+	return "", errors.New("no sentinel reports a master")
 }
 
 func (w *world) serverAt(ip string) (*node, error) {
@@ -96,7 +96,7 @@ func (w *world) connect(ctx context.Context, c *writer, firstSentinel int) (err 
 	}
 	fields := info.Map(v.Text())
 	if fields["role"] != "master" {
-		return fmt.Errorf("the sentinels name %s, which is a replica", c.ip)
+		return fmt.Errorf("the sentinels report %s as master, but it is a replica", c.ip)
 	}
 	c.runID = fields["run_id"]
 	c.server, err = w.serverAt(c.ip)
@@ -127,7 +127,7 @@ func (w *world) acknowledged(write judge.Write) {
 	})
 }
 
-func (w *replicatedSet) writeLoop(ctx context.Context, from *sandbox.Host) {
+func (w *replicaSet) writeLoop(ctx context.Context, from *sandbox.Host) {
 	c := writer{session: session{from: from}}
 	defer c.close()
 	for sleep(ctx, writeInterval) {

@@ -19,8 +19,8 @@ import (
 
 const nodeTimeout = 2 * time.Second
 
-// A cluster is the topology of three shards, with or without sentinels. Servers i and
-// i+schedule.Shards form shard i: no shard ever gives up its last slot.
+// A cluster is a three-shard Redis Cluster, with or without sentinels. Servers i and i+schedule.Shards
+// always form shard i, because no shard ever gives up its last slot.
 type cluster struct {
 	*world
 	masters [schedule.Shards]*node       // as of the last probe
@@ -58,7 +58,7 @@ func (w *cluster) deploy(ctx context.Context) {
 	}
 }
 
-// retry fails the world unless a step of the deployment succeeds in time.
+// retry repeats a deployment step, and fails the run if it does not succeed within judge.RecoveryLimit.
 func (w *cluster) retry(ctx context.Context, step func() error) {
 	err := step()
 	for began := time.Now(); err != nil && time.Since(began) < judge.RecoveryLimit && sleep(ctx, probeInterval); {
@@ -84,18 +84,18 @@ func (w *cluster) serverDirectives(*node, string) []string {
 func (w *cluster) masterIP(context.Context) string { return w.masters[0].ip() }
 
 func (w *cluster) beginRound(context.Context) []*node {
-	cast := make([]*node, schedule.Nodes+schedule.ClusterServers)
-	copy(cast[schedule.Servers:], w.sentinels())
+	roles := make([]*node, schedule.Nodes+schedule.ClusterServers)
+	copy(roles[schedule.Servers:], w.sentinels())
 	for s := range schedule.Shard(schedule.Shards) {
-		cast[schedule.ShardMaster(s)], cast[schedule.ShardReplica(s)] = w.masters[s], w.partner(w.masters[s])
+		roles[schedule.ShardMaster(s)], roles[schedule.ShardReplica(s)] = w.masters[s], w.partner(w.masters[s])
 	}
-	w.logf("ROUND %d: masters A, B, C = %v, replicas = %v", w.result.rounds, w.masters, cast[schedule.ShardReplica(0):])
-	return cast
+	w.logf("ROUND %d: masters A, B, C = %v, replicas = %v", w.result.rounds, w.masters, roles[schedule.ShardReplica(0):])
+	return roles
 }
 
 func (w *cluster) disconnected(f schedule.Fault) []schedule.Target { return f.Affected() }
 
-// sample only lets observe notice a stalled node.
+// sample records nothing. It sends PING so that observe can detect a stalled node.
 func (w *cluster) sample(ctx context.Context, _ *node, s *session) { _, _ = s.do(ctx, "PING") }
 
 func (w *cluster) violations(context.Context) []judge.Violation {
@@ -127,7 +127,7 @@ func shardName(s schedule.Shard) string { return fmt.Sprint(masterName, "/", int
 type entry struct {
 	id, ip, masterID string
 	flags            []string
-	ranges           []string // of slots: "5" or "5-9"
+	ranges           []string // slot ranges: "5" or "5-9"
 }
 
 func (e entry) has(flag string) bool { return slices.Contains(e.flags, flag) }
@@ -145,7 +145,7 @@ func (e entry) slots() (slots []int) {
 	return slots
 }
 
-// A view is what one server knows of the cluster.
+// A view is one server's CLUSTER NODES output.
 type view []entry
 
 // find returns the zero entry if none matches.

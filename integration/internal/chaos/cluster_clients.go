@@ -20,10 +20,11 @@ import (
 )
 
 const (
-	// initialKeys gives even the smallest migration some keys to carry.
+	// initialKeys is large enough that even the smallest migration transfers some keys.
 	initialKeys  = 3000
 	maxRedirects = 3
-	// minSlots stay with a source: a master without slots would become a replica of the target.
+	// minSlots is the slot count at or below which a shard is not used as a migration source. A master
+	// without slots would become a replica of the target.
 	minSlots = 2000
 )
 
@@ -130,7 +131,7 @@ func (w *cluster) operate(ctx context.Context, round schedule.Round) {
 	group.Wait()
 }
 
-// migrate starts a migration and follows it to its end. Faults may make it fail.
+// migrate starts a slot migration and polls it until it ends. Faults may make it fail.
 func (w *cluster) migrate(ctx context.Context, m schedule.Migration) {
 	source, slots, targetID, err := w.resolve(ctx, m)
 	if err == nil {
@@ -161,8 +162,8 @@ func (w *cluster) migrate(ctx context.Context, m schedule.Migration) {
 	}
 }
 
-// resolve returns a server that claims to be master of the source shard, consecutive slots of it,
-// and the node that it takes for the master of the target shard.
+// resolve returns a server that claims to be master of the source shard, a contiguous range of its
+// slots, and the ID of the target shard's master in that server's view.
 func (w *cluster) resolve(ctx context.Context, m schedule.Migration) (source *node, slots []int, targetID string, err error) {
 	for _, n := range w.members(m.From) {
 		attempt, cancel := context.WithTimeout(ctx, dialTimeout)

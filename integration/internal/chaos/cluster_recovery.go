@@ -50,10 +50,10 @@ func (w *cluster) probe(ctx context.Context, _ bool) (p judge.Probe, keys judge.
 // checkServers requires full redundancy, one slot map on all servers, and no running migration.
 func (w *cluster) checkServers(ctx context.Context) ([]view, error) {
 	for _, n := range w.servers() {
-		exports, _ := n.exports(ctx) // views reports a silent server
+		exports, _ := n.exports(ctx) // w.views below reports an unresponsive server
 		for _, m := range exports {
 			if !finished(m) {
-				return nil, fmt.Errorf("%v still migrates slots %s (%s)", n, field(m, "slot_ranges"), field(m, "state"))
+				return nil, fmt.Errorf("%v is still migrating slots %s (%s)", n, field(m, "slot_ranges"), field(m, "state"))
 			}
 		}
 	}
@@ -84,7 +84,8 @@ func (w *cluster) checkServers(ctx context.Context) ([]view, error) {
 	return views, w.compareViews(views)
 }
 
-// compareViews requires that each server sees all others as they see themselves, and no further node.
+// compareViews checks that each server's entry for a node matches that node's own entry, and that no
+// server lists extra nodes.
 func (w *cluster) compareViews(views []view) error {
 	for _, observer := range w.servers() {
 		for _, n := range w.servers() {
@@ -143,8 +144,8 @@ func (w *cluster) checkSentinels(ctx context.Context, shard schedule.Shard) erro
 		case err != nil:
 			return fmt.Errorf("%v: %s: %w", s, name, err)
 		case field(v, "ip") != master.ip() || field(v, "flags") != "master":
-			return fmt.Errorf("%v names %s (%s) for %s; the master is %s", s, field(v, "ip"), field(v, "flags"), name, master.ip())
-		case w.plan.NoLoss && state != "safe" && state != "degraded": // two servers have no copy to spare
+			return fmt.Errorf("%v reports %s (%s) for %s; the master is %s", s, field(v, "ip"), field(v, "flags"), name, master.ip())
+		case w.plan.NoLoss && state != "safe" && state != "degraded": // a two-server shard has no spare in-sync replica
 			return fmt.Errorf("%v: no-loss-state of %s is %q", s, name, state)
 		}
 		if flags := s.replicaFlags(ctx, name, w.partner(master)); flags != "slave" {
@@ -154,8 +155,8 @@ func (w *cluster) checkSentinels(ctx context.Context, shard schedule.Shard) erro
 	return nil
 }
 
-// readShard requires that the replica has converged and that the master accepts a write command
-// for each of its slots.
+// readShard returns a shard's slots and keys. It fails unless the replica has converged and the master
+// accepts a write command for each of its slots.
 func (w *cluster) readShard(ctx context.Context, master *node, slots []int) (shard judge.Shard, err error) {
 	if err := compareDigests(ctx, []*node{master, w.partner(master)}); err != nil {
 		return shard, err

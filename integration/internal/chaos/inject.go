@@ -17,14 +17,14 @@ import (
 )
 
 // inject waits for the fault's time, applies it, and returns when it has healed.
-func (w *world) inject(ctx context.Context, f schedule.Fault, cast []*node) {
+func (w *world) inject(ctx context.Context, f schedule.Fault, roles []*node) {
 	if !sleep(ctx, f.At) {
 		return
 	}
 	w.logf("%v", f)
 	resolve := func(targets []schedule.Target) (nodes []*node) {
 		for _, t := range targets {
-			nodes = append(nodes, cast[t])
+			nodes = append(nodes, roles[t])
 		}
 		return nodes
 	}
@@ -47,7 +47,7 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, cast []*node) {
 	case schedule.Corrupt:
 		w.restart(ctx, f, nodes, func() { w.corrupt(f, n) })
 	case schedule.WipeMajority, schedule.Takeover:
-		w.restart(ctx, f, nodes, func() { w.loseMajority(ctx, f, nodes, cast[f.Peers[0]]) })
+		w.restart(ctx, f, nodes, func() { w.loseMajority(ctx, f, nodes, roles[f.Peers[0]]) })
 	case schedule.Wipe:
 		n.locked(func() { n.wiped = true })
 		w.restart(ctx, f, nodes, func() { w.replaceDisk(n, w.newDisk(n)) })
@@ -81,7 +81,7 @@ func (w *world) restart(ctx context.Context, f schedule.Fault, nodes []*node, be
 		stops.Go(func() {
 			w.hold(ctx, n, f.Graceful)
 			if f.OriginalConfig && n.process.Program != w.options.old { // an older sentinel would undo SENTINEL SET
-				// The first master's current address, as a host name would resolve.
+				// Use the initial master's current address, as a host name would resolve.
 				n.locked(func() { w.configure(n, w.nodes[0].ip()) })
 			}
 		})
@@ -185,14 +185,14 @@ func (w *world) recordReplacement(n *node) {
 	})
 }
 
-// readdress gives stopped nodes other addresses. Like an orchestrator, it configures a server
-// with the master that the sentinels name.
+// readdress assigns new addresses to stopped nodes. Like an orchestrator, it points each server at the
+// master that the sentinels report.
 func (w *world) readdress(ctx context.Context, nodes []*node, ips ...string) {
 	masterIP := w.topology.masterIP(ctx)
 	for i, n := range nodes {
 		w.setIP(n, ips[i])
 		w.recordReplacement(n)
-		w.beginOutage(n) // the time of its discovery is unknown
+		w.beginOutage(n) // never ended: it is unknown when the new address is discovered
 		if n.isServer() {
 			n.locked(func() {
 				w.configure(n, masterIP)

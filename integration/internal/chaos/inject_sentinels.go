@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
 )
 
-// crashLoop restarts a sentinel without a volume three times.
+// crashLoop restarts a sentinel three times, each time with an empty disk.
 func (w *world) crashLoop(ctx context.Context, f schedule.Fault, n *node) {
 	f.For /= 6
 	for range 3 {
@@ -30,7 +30,8 @@ func (w *world) corrupt(f schedule.Fault, n *node) {
 	}
 }
 
-// loseMajority wipes stopped sentinels. With schedule.Takeover an operator tells the survivor to continue.
+// loseMajority wipes stopped sentinels. For schedule.Takeover it then sends SENTINEL RAFT TAKEOVER to
+// the survivor.
 func (w *world) loseMajority(ctx context.Context, f schedule.Fault, lost []*node, survivor *node) {
 	for _, n := range lost {
 		w.replaceDisk(n, w.newDisk(n))
@@ -44,8 +45,9 @@ func (w *world) loseMajority(ctx context.Context, f schedule.Fault, lost []*node
 	w.logf("  %v: TAKEOVER: %q %v", survivor, out, err) // another fault may have stopped it
 }
 
-// changeSetting sets a value that is in no original file. checkTopology expects it after the round.
-func (w *replicatedSet) changeSetting(ctx context.Context) {
+// changeSetting sets parallel-syncs at run time, so that checkTopology can verify that the value
+// survives the round.
+func (w *replicaSet) changeSetting(ctx context.Context) {
 	w.setting = strconv.Itoa(1 + w.result.rounds)
 	if _, err := w.sentinels()[0].query(ctx, "SENTINEL", "SET", masterName, "parallel-syncs", w.setting); err != nil {
 		w.logf("  SENTINEL SET: %v", err)

@@ -1,8 +1,9 @@
 //go:build linux
 
-// Chaos injects seeded combinations of faults into real servers and sentinels and checks the
-// outcome from outside. Package schedule draws the faults, this package injects them and records
-// the evidence, and package judge checks it. See docs/testing.md.
+// Chaos injects seeded combinations of faults into real servers and sentinels and checks the outcome
+// from outside. Each seed runs in a "world": an isolated deployment with its own network. Package
+// schedule generates the faults, this package injects them and records observations, and package judge
+// checks the invariants. See docs/testing.md.
 package main
 
 import (
@@ -54,18 +55,18 @@ func main() {
 
 func parseFlags() (o options, err error) {
 	mode := flag.String("mode", "both", fmt.Sprint("comma-separated, from ", schedule.Modes(), "; both means default,no-loss"))
-	flag.StringVar(&o.binary, "binary", "./vedette", "the program under test")
-	flag.Func("old", "an older version, for one sentinel in every eighth seed of a replicated set", func(path string) (err error) {
+	flag.StringVar(&o.binary, "binary", "./vedette", "binary under test")
+	flag.Func("old", "older binary to run as one sentinel in every eighth replica-set seed", func(path string) (err error) {
 		o.old, err = filepath.Abs(path)
 		return err
 	})
-	flag.StringVar(&o.dir, "dir", os.TempDir(), "where to create the worlds' directories")
+	flag.StringVar(&o.dir, "dir", os.TempDir(), "parent directory for the files of each world (test deployment)")
 	flag.StringVar(&o.kinds, "kinds", "", fmt.Sprint("comma-separated [-][server:|sentinel:]KIND; a minus excludes. Kinds: ", schedule.Kinds()))
 	flag.StringVar(&o.persistence, "persistence", "", fmt.Sprint("override the seed's choice with one of ", schedule.Persistences()))
 	flag.Uint64Var(&o.seed, "seed", 0, "run only this seed")
 	flag.Uint64Var(&o.from, "from", 1, "the first seed")
 	flag.IntVar(&o.faults, "faults", 200, "faults to schedule in each mode")
-	flag.IntVar(&o.parallel, "parallel", 10, "worlds that run concurrently")
+	flag.IntVar(&o.parallel, "parallel", 10, "number of worlds to run concurrently")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
 	flag.Parse()
 	for name := range strings.SplitSeq(strings.ReplaceAll(*mode, "both", "default,no-loss"), ",") {
@@ -96,7 +97,7 @@ func parseFlags() (o options, err error) {
 	return o, errors.Join(err, os.MkdirAll(o.dir, 0o700))
 }
 
-// preflight checks that this machine can inject the faults, and sets the filter accordingly.
+// preflight checks which faults this host can inject, and sets the filter accordingly.
 func (o *options) preflight() error {
 	network, err := sandbox.New(0)
 	if err != nil {
@@ -139,7 +140,7 @@ func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 		if o.mixed(mode, seed) {
 			filter = filter.Mixed()
 		}
-		plans = append(plans, schedule.Draw(seed, mode, filter))
+		plans = append(plans, schedule.Generate(seed, mode, filter))
 		if faults == 0 && len(plans) > 100 {
 			fmt.Printf("%s: -kinds leaves no fault for this mode\n", mode)
 			return 1
@@ -154,7 +155,7 @@ func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 			plan.Persistence = schedule.Persistence(o.persistence)
 		}
 		slots <- struct{}{}
-		if !sleep(ctx, 300*time.Millisecond) { // spreads the load of starting
+		if !sleep(ctx, 300*time.Millisecond) { // stagger startups to spread the load
 			break
 		}
 		worlds.Go(func() {

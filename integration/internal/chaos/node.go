@@ -26,8 +26,8 @@ const (
 	sentinelPort    = "26379"
 	downAfter       = time.Second
 	failoverTimeout = 15 * time.Second
-	// shutdownLimit leaves room for shutdown-timeout (10 s), a handover and slow fsyncs.
-	shutdownLimit = 40 * time.Second
+	// shutdownTimeout allows for shutdown-timeout (10 s), a handover and slow fsyncs.
+	shutdownTimeout = 40 * time.Second
 )
 
 // A node is a server or a sentinel with its host and directory.
@@ -41,10 +41,10 @@ type node struct {
 	mu           sync.Mutex // serializes overlapping faults
 	process      child.Process
 	running      bool
-	holds        int    // faults that keep the process stopped
-	pauses       int    // faults that keep it paused
-	endOutage    func() // of the current stop
-	undiscovered bool   // it has moved, and the sentinels may not know the new address
+	holds        int    // number of active faults that keep the process stopped
+	pauses       int    // number of active faults that keep the process paused
+	endOutage    func() // ends the outage recorded when the process was stopped
+	undiscovered bool   // the address changed, and the sentinels may not know the new one
 	wiped        bool   // its directory was emptied, so a cluster has to add it as a new node
 }
 
@@ -60,14 +60,14 @@ func (n *node) locked(f func()) {
 	f()
 }
 
-// signal requires n.mu.
+// signal sends sig to the process if it is running. The caller holds n.mu.
 func (n *node) signal(sig syscall.Signal) {
 	if n.running {
 		_ = n.process.Signal(sig) // detectCrash reports a process that has exited
 	}
 }
 
-// newNode returns a node that starts on its first release.
+// newNode returns a stopped node. The first call to release starts it.
 func (w *world) newNode(i int) *node {
 	n := &node{index: i, sentinel: i >= w.numServers, port: serverPort, host: w.network.Hosts[i], holds: 1, endOutage: func() {}}
 	command, number := "server", i
@@ -151,15 +151,15 @@ func (w *world) terminate(ctx context.Context, n *node) {
 		if n.process.State().ExitCode() > 0 {
 			w.fail(crashed, fmt.Sprintf("%v after SIGTERM: %v", n, n.process.State()))
 		}
-	case <-time.After(shutdownLimit):
-		w.fail(hungShutdown, fmt.Sprintf("%v still runs %v after SIGTERM", n, shutdownLimit))
+	case <-time.After(shutdownTimeout):
+		w.fail(hungShutdown, fmt.Sprintf("%v is still running %v after SIGTERM", n, shutdownTimeout))
 		n.signal(syscall.SIGQUIT) // writes the goroutine stacks to its log file
 		sleep(ctx, time.Second)
 	case <-ctx.Done():
 	}
 }
 
-// release starts n unless another fault holds it.
+// release undoes one hold, and starts n if no holds remain.
 func (w *world) release(n *node) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -170,13 +170,14 @@ func (w *world) release(n *node) {
 	}
 }
 
-// detectCrash requires n.mu while faults are active.
+// detectCrash fails the run if n has exited unexpectedly. While faults are active, the caller must hold
+// n.mu.
 func (w *world) detectCrash(n *node) {
 	select {
 	case <-n.process.Done():
 		if n.running {
 			n.running = false
-			w.fail(crashed, fmt.Sprintf("%v exited by itself: %v", n, n.process.State()))
+			w.fail(crashed, fmt.Sprintf("%v exited unexpectedly: %v", n, n.process.State()))
 		}
 	default:
 	}

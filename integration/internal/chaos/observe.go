@@ -58,7 +58,7 @@ func (w *world) observe(ctx context.Context, n *node) {
 	defer s.close()
 	for last := time.Now(); sleep(ctx, sampleInterval); last = time.Now() {
 		w.topology.sample(ctx, n, s)
-		// An overloaded machine causes outages that are not in the schedule.
+		// An overloaded host causes outages that are not in the schedule.
 		if time.Since(last) > downAfter {
 			w.locked(func() {
 				w.round.Outages = append(w.round.Outages, judge.Outage{Node: n.name, From: last, To: time.Now()})
@@ -68,7 +68,7 @@ func (w *world) observe(ctx context.Context, n *node) {
 }
 
 // sample records a server's keys or a sentinel's view.
-func (w *replicatedSet) sample(ctx context.Context, n *node, s *session) {
+func (w *replicaSet) sample(ctx context.Context, n *node, s *session) {
 	if n.isServer() {
 		w.sampleKeys(ctx, n, s)
 	} else {
@@ -106,7 +106,7 @@ func readKeys(ctx context.Context, s *session) (keys judge.Set, err error) {
 	return keys, err
 }
 
-// history returns the records of all sentinels that reply.
+// history returns the SENTINEL HISTORY records of all sentinels that reply.
 func (w *world) history(ctx context.Context) (records []judge.Record) {
 	for _, n := range w.sentinels() {
 		v, _ := n.query(ctx, "SENTINEL", "HISTORY", masterName, "COUNT", 1000)

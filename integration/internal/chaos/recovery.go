@@ -17,8 +17,8 @@ import (
 
 const (
 	probeInterval = 400 * time.Millisecond
-	// statusEvery limits the probes that run vedette status, which costs a process.
-	statusEvery = 3
+	// probesPerStatus limits how often a probe runs vedette status, which spawns a process.
+	probesPerStatus = 3
 	// stableProbes consecutive probes must succeed for a round to end.
 	stableProbes = 2
 	// tiltPeriod is how long a sentinel stays passive after a pause. The default of 30 s would use
@@ -26,16 +26,16 @@ const (
 	tiltPeriod = 3 * time.Second
 )
 
-// awaitRecovery probes the world until it has recovered or the limit has passed.
+// awaitRecovery probes the deployment until it has recovered or judge.RecoveryLimit has passed.
 func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
 	w.locked(func() { w.round.Healed = healed })
 	var previous judge.Probe
 	for i, streak := 0, 0; ctx.Err() == nil; i++ {
 		// A sentinel that is still starting misses the first attempt.
 		for _, n := range w.sentinels() {
-			_, _ = n.query(ctx, "SENTINEL", "DEBUG", "tilt-period", tiltPeriod.Milliseconds()) // probes report a silent sentinel
+			_, _ = n.query(ctx, "SENTINEL", "DEBUG", "tilt-period", tiltPeriod.Milliseconds()) // the probe reports an unresponsive sentinel
 		}
-		p, keys := w.topology.probe(ctx, i%statusEvery == 0)
+		p, keys := w.topology.probe(ctx, i%probesPerStatus == 0)
 		w.locked(func() { w.round.Probes = append(w.round.Probes, p) })
 		if p.Pending != "" {
 			streak = 0
@@ -56,8 +56,8 @@ func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
 	}
 }
 
-// probe inspects the set once. If it has recovered, keys are those of its master.
-func (w *replicatedSet) probe(ctx context.Context, withStatus bool) (p judge.Probe, keys judge.Set) {
+// probe inspects the replica set once. If it has recovered, keys holds the master's keys.
+func (w *replicaSet) probe(ctx context.Context, withStatus bool) (p judge.Probe, keys judge.Set) {
 	if withStatus && strings.Contains(w.status(ctx), "HEALTHY") {
 		p.Healthy = true
 		w.locked(func() { w.result.healthy++ })
@@ -89,14 +89,14 @@ func (w *replicatedSet) probe(ctx context.Context, withStatus bool) (p judge.Pro
 	return p, keys
 }
 
-func (w *replicatedSet) status(ctx context.Context) string {
+func (w *replicaSet) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var addrs []string
 	for _, n := range w.sentinels() {
 		addrs = append(addrs, net.JoinHostPort(n.ip(), n.port))
 	}
-	// The exit status only repeats the verdict.
+	// Ignore the exit status, which only repeats the health status in the output.
 	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--master", masterName, "--sentinel", strings.Join(addrs, ","))
 	return out
 }
@@ -116,8 +116,8 @@ func compareDigests(ctx context.Context, servers []*node) error {
 	return nil
 }
 
-// checkTopology requires full redundancy, which the fault budget of the next round assumes.
-func (w *replicatedSet) checkTopology(ctx context.Context) error {
+// checkTopology checks that full redundancy is restored, which the next round's fault budget assumes.
+func (w *replicaSet) checkTopology(ctx context.Context) error {
 	for _, s := range w.sentinels() {
 		v, err := s.query(ctx, "SENTINEL", "MASTER", masterName)
 		if err == nil {
@@ -127,9 +127,9 @@ func (w *replicatedSet) checkTopology(ctx context.Context) error {
 		case err != nil:
 			return fmt.Errorf("%v: %w", s, err)
 		case field(v, "ip") != w.master.ip() || field(v, "flags") != "master":
-			return fmt.Errorf("%v names %s (%s); the writable master is %s", s, field(v, "ip"), field(v, "flags"), w.master.ip())
+			return fmt.Errorf("%v reports %s (%s); the writable master is %s", s, field(v, "ip"), field(v, "flags"), w.master.ip())
 		case w.setting != "" && field(v, "parallel-syncs") != w.setting:
-			return fmt.Errorf("%v has forgotten parallel-syncs %s", s, w.setting)
+			return fmt.Errorf("%v has lost the setting parallel-syncs %s", s, w.setting)
 		case w.plan.NoLoss && field(v, "no-loss-state") != "safe":
 			return fmt.Errorf("%v: no-loss-state is %q", s, field(v, "no-loss-state"))
 		}

@@ -22,8 +22,8 @@ import (
 type counters struct {
 	rounds, faults, writes, lost int
 	migrations, migrated         int           // slot migrations that a source accepted, and that it reported as successful
-	healthy                      int           // HEALTHY verdicts that were checked
-	slowest                      time.Duration // from healing to recovery
+	healthy                      int           // HEALTHY results of vedette status that were verified
+	slowest                      time.Duration // longest time from healing to recovery
 }
 
 // result is the outcome of one world.
@@ -35,7 +35,7 @@ type result struct {
 
 func (r *result) failed() bool { return len(r.violations) > 0 }
 
-func (r *result) verdict() string {
+func (r *result) summary() string {
 	if !r.failed() {
 		return "ok\n"
 	}
@@ -75,11 +75,11 @@ func (t *totals) add(plan schedule.Plan, r result) {
 		t.violations[v.Name]++
 	}
 	fmt.Printf("[%v, %d/%d worlds, %d faults] %s seed %d (%s): %s%s", time.Since(t.began).Round(time.Second),
-		t.done, t.planned, t.faults, plan.Mode, plan.Seed, plan.Persistence, r.verdict(), r.report)
+		t.done, t.planned, t.faults, plan.Mode, plan.Seed, plan.Persistence, r.summary(), r.report)
 }
 
 func (t *totals) print(mode schedule.Mode) {
-	specific := fmt.Sprintf("%d HEALTHY verdicts checked", t.healthy)
+	specific := fmt.Sprintf("%d HEALTHY results checked", t.healthy)
 	if mode.Sharded() {
 		specific = fmt.Sprintf("%d migrations started, %d succeeded", t.migrations, t.migrated)
 	}
@@ -110,7 +110,7 @@ func (w *world) writeReport(ctx context.Context) {
 			w.result.report += "    " + line + "\n"
 		}
 	}
-	save("report.txt", w.result.verdict()+header+strings.Join(w.timeline, "\n")+"\n")
+	save("report.txt", w.result.summary()+header+strings.Join(w.timeline, "\n")+"\n")
 	save("status.txt", w.topology.status(ctx))
 	save("lost.txt", w.lostWrites())
 	for _, n := range w.nodes {

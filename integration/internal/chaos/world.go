@@ -29,26 +29,27 @@ const (
 	harnessError = "harness-error"
 )
 
-// A topology is the part of a world that differs between a replicated set and a cluster.
+// A topology implements the behavior that differs between a replica set and a Redis Cluster.
 type topology interface {
 	// deploy starts the nodes and connects them.
 	deploy(ctx context.Context)
 	// beginRound returns the nodes by their current roles, indexed by schedule.Target.
-	beginRound(ctx context.Context) (cast []*node)
+	beginRound(ctx context.Context) (roles []*node)
 	// writeLoop is a client that writes unique keys until ctx ends.
 	writeLoop(ctx context.Context, from *sandbox.Host)
-	// operate does what an operator does during the faults of a round.
+	// operate performs the operator actions, such as slot migrations, that overlap a round's faults.
 	operate(ctx context.Context, round schedule.Round)
 	// sample records the state of n, which s is connected to.
 	sample(ctx context.Context, n *node, s *session)
-	// probe inspects the healed world once. If it has recovered, keys are those of its masters.
+	// probe inspects the deployment once after healing. If it has recovered, keys holds the masters'
+	// keys.
 	probe(ctx context.Context, withStatus bool) (p judge.Probe, keys judge.Set)
-	// violations judges the evidence of the round.
+	// violations checks the round's observations against the invariants.
 	violations(ctx context.Context) []judge.Violation
 
 	// serverDirectives returns the lines of a server's configuration that define its role.
 	serverDirectives(n *node, masterIP string) []string
-	// masterIP is the address for a new configuration file.
+	// masterIP returns the master address to put in a new configuration file.
 	masterIP(ctx context.Context) string
 	// disconnected returns the nodes for which a partition is an outage.
 	disconnected(f schedule.Fault) []schedule.Target
@@ -58,7 +59,7 @@ type topology interface {
 	stateCommands(n *node) [][]any
 }
 
-// A world is one deployment that lives through one plan.
+// A world is an isolated deployment that executes one fault plan.
 type world struct {
 	topology   topology
 	options    options
@@ -95,7 +96,7 @@ func (w *world) fail(name, detail string) {
 	w.locked(func() { w.result.violations = append(w.result.violations, judge.Violation{Name: name, Detail: detail}) })
 }
 
-// check fails the world if the harness itself had an error, and reports whether err is nil.
+// check records a non-nil err as a harness error, and reports whether err is nil.
 func (w *world) check(err error) bool {
 	if err != nil {
 		w.fail(harnessError, err.Error())
@@ -106,7 +107,7 @@ func (w *world) check(err error) bool {
 // runWorld runs a plan up to the first round that fails.
 func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 	w := &world{options: o, plan: plan}
-	w.topology, w.numServers, w.warmUp = &replicatedSet{world: w}, schedule.Servers, setWarmUp
+	w.topology, w.numServers, w.warmUp = &replicaSet{world: w}, schedule.Servers, setWarmUp
 	if plan.Mode.Sharded() {
 		w.topology, w.numServers, w.warmUp = &cluster{world: w}, schedule.ClusterServers, clusterWarmUp
 	}
@@ -127,7 +128,7 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 	}
 	w.topology.deploy(ctx)
 	w.awaitRecovery(ctx, time.Now())
-	w.judgeRound(ctx)
+	w.checkRound(ctx)
 	for _, round := range plan.Rounds {
 		if ctx.Err() == nil && !w.result.failed() {
 			w.runRound(ctx, round)
@@ -152,14 +153,14 @@ func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	w.resetEvidence()
 	w.result.rounds++
 	w.result.faults += len(round.Faults)
-	cast := w.topology.beginRound(ctx)
+	roles := w.topology.beginRound(ctx)
 
 	stopObservers := spawn(ctx, w.nodes, w.observe)
 	// A client next to each server shares that server's side of every partition.
 	stopClients := spawn(ctx, append([]*sandbox.Host{w.network.Hub}, w.network.Hosts[:w.numServers]...), w.topology.writeLoop)
 	for i := range w.numServers {
 		if i < len(round.Saves) {
-			n := cast[round.Saves[i]]
+			n := roles[round.Saves[i]]
 			w.logf("  %v: SAVE: %s", n, render(n.query(ctx, "SAVE")))
 		}
 		sleep(ctx, w.warmUp/time.Duration(w.numServers))
@@ -168,7 +169,7 @@ func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	stopOperator := spawn(ctx, []schedule.Round{round}, w.topology.operate)
 	var faults sync.WaitGroup
 	for _, f := range round.Faults {
-		faults.Go(func() { w.inject(ctx, f, cast) })
+		faults.Go(func() { w.inject(ctx, f, roles) })
 	}
 	faults.Wait()
 	w.logf("healed")
@@ -179,7 +180,7 @@ func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	w.awaitRecovery(ctx, healed)
 	stopOperator()
 	stopObservers()
-	w.judgeRound(ctx)
+	w.checkRound(ctx)
 }
 
 // spawn runs f concurrently for each item. stop cancels the calls and waits for them.
@@ -207,13 +208,13 @@ func (w *world) resetEvidence() {
 	}
 }
 
-func (w *world) judgeRound(ctx context.Context) {
+func (w *world) checkRound(ctx context.Context) {
 	violations := w.topology.violations(ctx)
 	for _, n := range w.nodes {
 		w.detectCrash(n)
 	}
 	lost := len(w.round.Lost())
-	w.logf("judged: %d of %d acknowledged writes lost", lost, len(w.round.Writes))
+	w.logf("checked: %d of %d acknowledged writes lost", lost, len(w.round.Writes))
 	w.result.lost += lost
 	w.result.violations = append(w.result.violations, violations...)
 }

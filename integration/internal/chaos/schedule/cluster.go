@@ -13,7 +13,7 @@ const (
 	ClusterServers = 2 * Shards
 )
 
-// A Shard is a number below Shards.
+// A Shard is a shard index in [0, Shards).
 type Shard int
 
 func (s Shard) String() string { return string(rune('A' + s)) }
@@ -29,17 +29,17 @@ func (t Target) shard() Shard { return Shard(t-Nodes) % Shards }
 // partner is the other server of t's shard.
 func (t Target) partner() Target { return Nodes + (t-Nodes+Shards)%ClusterServers }
 
-// A Migration begins At after the first fault of its round.
+// A Migration is a slot migration. At is its start time relative to the round's first fault.
 type Migration struct {
 	At       time.Duration
 	From, To Shard
-	Percent  int // where the slots begin among those of the source
+	Percent  int // start of the range, as a percentage of the source's slots
 	Slots    int
 }
 
 func (m Migration) String() string { return fmt.Sprintf("migration %v to %v", m.From, m.To) }
 
-func drawCluster(seed uint64, mode Mode, filter Filter) Plan {
+func generateCluster(seed uint64, mode Mode, filter Filter) Plan {
 	s := source{Rand: rand.New(rand.NewPCG(seed, 1))}
 	for i := range ClusterServers {
 		s.servers = append(s.servers, ShardMaster(0)+Target(i))
@@ -59,8 +59,8 @@ func drawCluster(seed uint64, mode Mode, filter Filter) Plan {
 	return p
 }
 
-// migrations draws groups of concurrent migrations: one just before each fault, so that the fault
-// hits a handover, and others until the last fault has healed.
+// migrations generates groups of concurrent migrations: one just before each fault, so that the fault
+// hits a handover, and more until the last fault has healed.
 func (s source) migrations(faults []Fault) (all []Migration) {
 	var starts []time.Duration
 	var end time.Duration
@@ -105,7 +105,8 @@ func (p Plan) losesData(f Fault) bool {
 	return p.Persistence == None || p.Persistence == RDB && !f.Graceful
 }
 
-// clusterTolerates reports whether a cluster is expected to survive the combination with all older keys.
+// clusterTolerates reports whether a cluster is expected to survive faults without losing keys from
+// earlier rounds.
 func (p Plan) clusterTolerates(faults []Fault) bool {
 	var damaged, affected, readdressed []Target
 	for _, f := range faults {

@@ -10,7 +10,7 @@ func TestClusterPlans(t *testing.T) {
 		kinds := map[string]bool{}
 		opposite, converging := false, false
 		for seed := range uint64(200) {
-			p := Draw(seed, mode, Filter{})
+			p := Generate(seed, mode, Filter{})
 			for _, r := range p.Rounds {
 				var damaged []Target
 				for _, f := range r.Faults {

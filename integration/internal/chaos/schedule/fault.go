@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The size of a replicated set.
+// The size of a replica set.
 const (
 	Servers   = 3
 	Sentinels = 3
@@ -21,7 +21,7 @@ type Target int
 // Master is the server that is master at the start of the round.
 const Master Target = 0
 
-// IsServer distinguishes data servers from sentinels.
+// IsServer reports whether t is a data server rather than a sentinel.
 func (t Target) IsServer() bool { return t < Servers || t >= Nodes }
 
 func (t Target) class() string {
@@ -65,9 +65,9 @@ const (
 
 	// For sentinels only.
 	CrashLoop    Kind = "crash-loop" // wiped three times
-	Corrupt      Kind = "corrupt"    // raft.db
+	Corrupt      Kind = "corrupt"    // damages raft.db
 	WipeMajority Kind = "wipe-majority"
-	Takeover     Kind = "takeover" // the same, with SENTINEL RAFT TAKEOVER on the survivor
+	Takeover     Kind = "takeover" // WipeMajority, then SENTINEL RAFT TAKEOVER on the survivor
 )
 
 // Kinds lists all kinds.
@@ -79,7 +79,8 @@ func (k Kind) forServers() bool {
 	return !slices.Contains([]Kind{CrashLoop, Corrupt, WipeMajority, Takeover}, k)
 }
 
-// A Fault begins At after the first fault of its round and heals by itself.
+// A Fault is a temporary failure. At is its start time relative to the round's first fault, and For its
+// duration.
 type Fault struct {
 	Kind    Kind
 	At, For time.Duration
@@ -88,7 +89,7 @@ type Fault struct {
 
 	Graceful       bool          // stop with SIGTERM instead of SIGKILL
 	OriginalConfig bool          // discard the rewritten configuration file
-	Stagger        time.Duration // between the starts of two targets
+	Stagger        time.Duration // delay between starting consecutive targets
 	FsyncDelay     time.Duration
 	IntactPercent  int           // Corrupt: how much of the file is left. If it is even, the rest is zeroed
 	CopyAge        time.Duration // Rollback: how long the process runs after the copy
@@ -150,8 +151,9 @@ func (f Filter) allows(k Kind, t Target) bool {
 	return (k.forServers() || !t.IsServer()) && (f.include == nil || slices.ContainsFunc(f.include, matches)) && !slices.ContainsFunc(f.exclude, matches)
 }
 
-// Mixed restricts f for a world in which one sentinel is of an older version. As the leader it would not
-// protect a server that returns with older data, nor carry state over.
+// Mixed restricts f for a deployment in which one sentinel runs an older version. As Raft leader, that
+// sentinel would neither guard against a server that restarts with older data nor carry a survivor's
+// state over.
 func (f Filter) Mixed() Filter {
 	f.exclude = slices.Clone(f.exclude)
 	for _, k := range Kinds() {

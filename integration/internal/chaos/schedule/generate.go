@@ -1,5 +1,5 @@
-// Package schedule draws the faults of a chaos run from a seed. It is pure: it reads no clock and
-// does no I/O, so equal arguments give equal plans.
+// Package schedule generates the faults of a chaos run from a seed. It is deterministic: it reads no
+// clock and does no I/O.
 package schedule
 
 import (
@@ -22,7 +22,7 @@ const (
 // Modes lists all modes.
 func Modes() []Mode { return []Mode{Default, NoLoss, Cluster, Supervised} }
 
-// Sharded distinguishes clusters from replicated sets.
+// Sharded reports whether m runs a Redis Cluster rather than a replica set.
 func (m Mode) Sharded() bool { return m == Cluster || m == Supervised }
 
 // Persistence is how the servers store their data.
@@ -39,7 +39,7 @@ const (
 // Persistences lists all persistence settings.
 func Persistences() []Persistence { return []Persistence{None, RDB, AOFEverysec, AOFAlways} }
 
-// A Plan is the life of one world.
+// A Plan is the configuration and fault schedule of one deployment.
 type Plan struct {
 	Seed         uint64
 	Mode         Mode
@@ -70,7 +70,7 @@ const (
 	maxDraws = 2000
 )
 
-// A source draws faults for the processes of one kind of world.
+// A source generates random faults for the processes of one topology.
 type source struct {
 	*rand.Rand
 	servers, sentinels []Target
@@ -85,10 +85,10 @@ func (s source) millis(low, high int) time.Duration {
 	return time.Duration(low+s.IntN(high-low+1)) * time.Millisecond
 }
 
-// Draw returns the plan of a seed.
-func Draw(seed uint64, mode Mode, filter Filter) Plan {
+// Generate returns the plan for a seed.
+func Generate(seed uint64, mode Mode, filter Filter) Plan {
 	if mode.Sharded() {
-		return drawCluster(seed, mode, filter)
+		return generateCluster(seed, mode, filter)
 	}
 	s := source{
 		Rand: rand.New(rand.NewPCG(seed, 0)), servers: []Target{Master, 1, 2}, sentinels: []Target{3, 4, 5},
@@ -159,14 +159,15 @@ func tolerable(mode Mode, faults []Fault) bool {
 	if mode == NoLoss && count(faults, true, Wipe, Rollback, Move) > 1 {
 		return false
 	}
-	// A survivor's state carries over only where the servers confirm it.
+	// A surviving sentinel's state carries over only if the data servers confirm it.
 	if count(faults, false, WipeMajority, Takeover) > 0 && count(faults, true, Wipe, Rollback, Move, Swap) > 0 {
 		return false
 	}
 	return count(faults, true, Move, Swap) <= 1 && count(faults, false, Wipe, Rollback, Move, Swap, CrashLoop, Corrupt, WipeMajority, Takeover) <= 1
 }
 
-// count returns how many faults of these kinds hit servers, or else sentinels.
+// count returns the number of faults of the given kinds that target servers (if server is true) or
+// sentinels.
 func count(faults []Fault, server bool, kinds ...Kind) (n int) {
 	for _, f := range faults {
 		if f.Targets[0].IsServer() == server && slices.Contains(kinds, f.Kind) {
@@ -235,7 +236,8 @@ func (s source) restartOptions(f *Fault) {
 	}
 }
 
-// sides separates t, sometimes with companions, from the other servers, the other sentinels or both.
+// sides picks the two sides of a partition. It separates t and up to two other processes from the
+// remaining servers, sentinels or both.
 func (s source) sides(t Target) (near, far []Target) {
 	others := slices.DeleteFunc(s.shuffled(s.nodes()), func(o Target) bool { return o == t })
 	if s.oneIn(3) && s.sentinels != nil {

@@ -14,14 +14,14 @@ import (
 // reportLimit is how long after recovery a loss may remain unreported: more than one INFO period.
 const reportLimit = 12 * time.Second
 
-// A replicatedSet is the topology of one master, two replicas and three sentinels.
-type replicatedSet struct {
+// A replicaSet is the topology of one master, two replicas and three sentinels.
+type replicaSet struct {
 	*world
 	master  *node  // as of the last recovery
 	setting string // parallel-syncs, as last acknowledged
 }
 
-func (w *replicatedSet) deploy(ctx context.Context) {
+func (w *replicaSet) deploy(ctx context.Context) {
 	w.master = w.nodes[0]
 	for _, n := range w.nodes {
 		if n == w.sentinels()[0] {
@@ -32,7 +32,7 @@ func (w *replicatedSet) deploy(ctx context.Context) {
 	}
 }
 
-func (w *replicatedSet) serverDirectives(n *node, masterIP string) (lines []string) {
+func (w *replicaSet) serverDirectives(n *node, masterIP string) (lines []string) {
 	if masterIP != n.ip() {
 		lines = append(lines, "replicaof "+masterIP+" "+serverPort)
 	}
@@ -42,25 +42,25 @@ func (w *replicatedSet) serverDirectives(n *node, masterIP string) (lines []stri
 	return lines
 }
 
-func (w *replicatedSet) masterIP(ctx context.Context) string {
+func (w *replicaSet) masterIP(ctx context.Context) string {
 	if ip, err := w.discover(ctx, w.network.Hub, 0); err == nil {
 		return ip
 	}
 	return w.master.ip()
 }
 
-func (w *replicatedSet) beginRound(ctx context.Context) []*node {
-	cast := slices.Clone(w.nodes)
-	cast[schedule.Master], cast[w.master.index] = w.master, cast[schedule.Master]
-	w.logf("ROUND %d: master, replica1, replica2 = %v", w.result.rounds, cast[:schedule.Servers])
+func (w *replicaSet) beginRound(ctx context.Context) []*node {
+	roles := slices.Clone(w.nodes)
+	roles[schedule.Master], roles[w.master.index] = w.master, roles[schedule.Master]
+	w.logf("ROUND %d: master, replica1, replica2 = %v", w.result.rounds, roles[:schedule.Servers])
 	w.changeSetting(ctx)
-	return cast
+	return roles
 }
 
-func (w *replicatedSet) operate(context.Context, schedule.Round) {}
+func (w *replicaSet) operate(context.Context, schedule.Round) {}
 
-// disconnected returns the nodes that have a sentinel on the other side.
-func (w *replicatedSet) disconnected(f schedule.Fault) (nodes []schedule.Target) {
+// disconnected returns the nodes that partition f separates from at least one sentinel.
+func (w *replicaSet) disconnected(f schedule.Fault) (nodes []schedule.Target) {
 	isSentinel := func(t schedule.Target) bool { return !t.IsServer() }
 	if slices.ContainsFunc(f.Peers, isSentinel) {
 		nodes = append(nodes, f.Targets...)
@@ -71,9 +71,9 @@ func (w *replicatedSet) disconnected(f schedule.Fault) (nodes []schedule.Target)
 	return nodes
 }
 
-// reconcile restarts a moved server that the sentinels cannot discover because it does not
-// replicate from their master. It leaves servers that they know to them.
-func (w *replicatedSet) reconcile(ctx context.Context, master *node) {
+// reconcile restarts a readdressed server that the sentinels cannot discover because it does not
+// replicate from their master. Servers that the sentinels already know are left for them to fix.
+func (w *replicaSet) reconcile(ctx context.Context, master *node) {
 	for _, n := range w.servers() {
 		if !n.undiscovered {
 			continue
@@ -89,7 +89,7 @@ func (w *replicatedSet) reconcile(ctx context.Context, master *node) {
 	}
 }
 
-func (w *replicatedSet) violations(ctx context.Context) []judge.Violation {
+func (w *replicaSet) violations(ctx context.Context) []judge.Violation {
 	lost := len(w.round.Lost())
 	for began := time.Now(); ; {
 		w.round.HistoryAfter = w.history(ctx)
@@ -99,7 +99,7 @@ func (w *replicatedSet) violations(ctx context.Context) []judge.Violation {
 	}
 }
 
-func (w *replicatedSet) stateCommands(n *node) [][]any {
+func (w *replicaSet) stateCommands(n *node) [][]any {
 	if n.isServer() {
 		return [][]any{{"INFO", "replication"}, {"INFO", "persistence"}, {"DBSIZE"}}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestSeedDeterminesPlan(t *testing.T) {
-	rounds := func(seed uint64) []Round { return Draw(seed, Default, Filter{}).Rounds }
+	rounds := func(seed uint64) []Round { return Generate(seed, Default, Filter{}).Rounds }
 	if first := rounds(1); !reflect.DeepEqual(first, rounds(1)) || reflect.DeepEqual(first, rounds(4)) {
 		t.Error("want equal plans for equal seeds only")
 	}
@@ -17,7 +17,7 @@ func TestSeedDeterminesPlan(t *testing.T) {
 
 func TestRoundsOverlapWithinBudget(t *testing.T) {
 	for seed := range uint64(300) {
-		for _, r := range Draw(seed, NoLoss, Filter{}).Rounds {
+		for _, r := range Generate(seed, NoLoss, Filter{}).Rounds {
 			var end time.Duration
 			disks := map[string]int{}
 			for _, f := range r.Faults {
@@ -45,7 +45,7 @@ func TestFilter(t *testing.T) {
 		filter, err := ParseFilter(list)
 		drawn := map[string]bool{}
 		for seed := uint64(0); err == nil && seed < 50; seed++ {
-			for _, r := range Draw(seed, Default, filter).Rounds {
+			for _, r := range Generate(seed, Default, filter).Rounds {
 				for _, f := range r.Faults {
 					drawn[f.Targets[0].class()+":"+string(f.Kind)] = true
 				}
@@ -58,10 +58,10 @@ func TestFilter(t *testing.T) {
 }
 
 // Seeds are quoted in bug reports, so a change of the generator must not change their faults.
-func TestSeedsOfReplicatedSetsAreStable(t *testing.T) {
+func TestReplicaSetSeedsAreStable(t *testing.T) {
 	sum := crc32.NewIEEE()
 	for seed := range uint64(300) {
-		for _, r := range append(Draw(seed, Default, Filter{}).Rounds, Draw(seed, NoLoss, Filter{}.Mixed()).Rounds...) {
+		for _, r := range append(Generate(seed, Default, Filter{}).Rounds, Generate(seed, NoLoss, Filter{}.Mixed()).Rounds...) {
 			for _, f := range r.Faults {
 				fmt.Fprintln(sum, r.Saves, f.At, f)
 			}
