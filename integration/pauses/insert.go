@@ -12,7 +12,8 @@ import (
 	"strings"
 )
 
-// pauseFile is added to a package; it takes the package's name and the number of places.
+// pauseFile is the template of the file added to each package. Its arguments are the package name and
+// the number of pause points.
 const pauseFile = `package %s
 
 import (
@@ -51,22 +52,22 @@ func pauseAt(place int) {
 }
 `
 
-// withPauses returns the files of the package in dir that are to be replaced or added, by their paths.
-// All statements keep their lines.
+// withPauses instruments the package in dir and returns the files to replace or add, by path. Line
+// numbers are preserved.
 func withPauses(dir string) (map[string][]byte, error) {
-	texts, err := worthPausing(dir)
+	texts, err := filesToInstrument(dir)
 	if err != nil {
 		return nil, err
 	}
 	files, count := map[string][]byte{}, 0
-	added := map[string]string{} // the file with pauseAt, by the package's name: tests may have another
+	added := map[string]string{} // file that defines pauseAt, by package name; external tests need their own
 	for path, text := range texts {
 		set := token.NewFileSet()
 		file, err := parser.ParseFile(set, path, text, parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
-		for _, pos := range slices.Backward(places(file)) {
+		for _, pos := range slices.Backward(pausePoints(file)) {
 			text = slices.Insert(text, set.Position(pos).Offset, fmt.Appendf(nil, "pauseAt(%d); ", count)...)
 			count++
 		}
@@ -85,8 +86,9 @@ func withPauses(dir string) (map[string][]byte, error) {
 
 func isTest(path string) bool { return strings.HasSuffix(path, "_test.go") }
 
-// worthPausing reads the tests in dir, and the other files too if one of them starts a goroutine.
-func worthPausing(dir string) (map[string][]byte, error) {
+// filesToInstrument reads the test files in dir, and also the other files if any of them starts a
+// goroutine.
+func filesToInstrument(dir string) (map[string][]byte, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return nil, err
@@ -107,8 +109,9 @@ func worthPausing(dir string) (map[string][]byte, error) {
 	return texts, nil
 }
 
-// places are the beginnings of the statements that other goroutines may notice, in their order.
-func places(file *ast.File) (all []token.Pos) {
+// pausePoints returns the sorted positions of the statements whose effects other goroutines may
+// observe.
+func pausePoints(file *ast.File) (all []token.Pos) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		var list []ast.Stmt
 		switch n := n.(type) {
@@ -120,7 +123,7 @@ func places(file *ast.File) (all []token.Pos) {
 			list = n.Body
 		}
 		for _, s := range list {
-			if acts(s) {
+			if mayInteract(s) {
 				all = append(all, s.Pos())
 			}
 		}
@@ -130,8 +133,8 @@ func places(file *ast.File) (all []token.Pos) {
 	return all
 }
 
-// acts reports whether s calls, sends or selects, apart from the blocks within it.
-func acts(s ast.Stmt) (yes bool) {
+// mayInteract reports whether s contains a call, send or select outside its nested blocks.
+func mayInteract(s ast.Stmt) (yes bool) {
 	ast.Inspect(s, func(n ast.Node) bool {
 		switch n.(type) {
 		case *ast.BlockStmt, *ast.CaseClause, *ast.CommClause, *ast.DeferStmt:

@@ -1,10 +1,10 @@
-// Pauses finds tests that fail once in a long while, and the mistakes behind them. It writes copies of
-// packages in which a goroutine may be held up before any statement, as on a busy machine, but much more
-// often, and an overlay that makes the go command take the copies. `make test-paused` uses it.
+// Pauses exposes flaky tests and the races behind them. It writes instrumented copies of packages, in
+// which goroutines randomly sleep before statements as they might on an overloaded host, and an overlay
+// file that makes the go command build those copies. `make test-paused` uses it.
 //
-//	go run ./integration/pauses OUT PACKAGE-FOLDER ...
+//	go run ./integration/pauses OUT PACKAGE-DIR ...
 //
-// Tests are always changed, and the rest of a package if it starts goroutines.
+// Test files are always instrumented; other files only if the package starts goroutines.
 package main
 
 import (
@@ -22,10 +22,10 @@ func main() {
 	}
 }
 
-// run writes overlay.json and the copies that it names into the first folder of args.
+// run writes overlay.json and the instrumented files into the directory args[0].
 func run(args []string) error {
 	if len(args) < 2 {
-		return errors.New("usage: pauses OUT PACKAGE-FOLDER [PACKAGE-FOLDER ...]")
+		return errors.New("usage: pauses OUT PACKAGE-DIR [PACKAGE-DIR ...]")
 	}
 	out, err := filepath.Abs(args[0])
 	if err != nil {
@@ -44,7 +44,7 @@ func run(args []string) error {
 			return err
 		}
 		for path, text := range files {
-			replace[path] = filepath.Join(out, fmt.Sprintf("%d.txt", len(replace))) // no package for ./...
+			replace[path] = filepath.Join(out, fmt.Sprintf("%d.txt", len(replace))) // .txt, so that ./... ignores it
 			if err := os.WriteFile(replace[path], text, 0o644); err != nil {
 				return err
 			}

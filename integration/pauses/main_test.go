@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// The go command takes the copies: they compile, keep their lines, and pass their places.
-func TestCopiesAreTaken(t *testing.T) {
+// The go command builds the instrumented files, which keep their line numbers and have the expected
+// number of pause points.
+func TestOverlayIsUsed(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod": "module example\ngo 1.26\n",
@@ -35,7 +36,7 @@ func main() {
 	}
 	cmd := exec.Command("go", "run", "-overlay", filepath.Join(out, "overlay.json"), ".")
 	cmd.Dir = dir
-	if said, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(said)) != "line 5 of 6 places" {
-		t.Errorf("%s, %v", said, err)
+	if output, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(output)) != "line 5 of 6 places" {
+		t.Errorf("%s, %v", output, err)
 	}
 }
