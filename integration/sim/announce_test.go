@@ -14,11 +14,11 @@ import (
 func TestCkquorumCountsAnAddressOnce(t *testing.T) {
 	for _, wiped := range [][]int{{0, 0, 0}, {0, 1, 2}} {
 		for _, gap := range []int{0, 10} {
-			inUnchecked(t, 1, func(c *cluster) {
+			withUncheckedCluster(t, 1, func(c *cluster) {
 				watch := func(rounds int) {
 					for range rounds {
 						time.Sleep(100 * time.Millisecond)
-						for _, s := range c.sens {
+						for _, s := range c.sentinels {
 							text, code, usable := c.replyText(s.addr(), "SENTINEL CKQUORUM m"), "", 0
 							if fmt.Sscan(text, &code, &usable); usable > 3 {
 								c.t.Fatalf("%s: %s", s.name, text)
@@ -27,7 +27,7 @@ func TestCkquorumCountsAnAddressOnce(t *testing.T) {
 					}
 				}
 				for _, i := range wiped[:2+gap/10] {
-					s := c.sens[i]
+					s := c.sentinels[i]
 					s.kill()
 					s.disk = sentinel.NewMemoryDisk()
 					s.configure()
@@ -41,11 +41,11 @@ func TestCkquorumCountsAnAddressOnce(t *testing.T) {
 }
 
 func TestAnnouncedAddressesRejectControlCharacters(t *testing.T) {
-	inUnchecked(t, 1, func(c *cluster) {
+	withUncheckedCluster(t, 1, func(c *cluster) {
 		for _, r := range "\x00\x01\x1b\x7f\u009b" {
 			host := "a" + string(r) + "b"
-			c.awaitReply(0, c.sens[0].addr(), "SENTINEL CONFIG SET announce-ip "+host, "ERR")
-			c.awaitReply(0, c.sens[0].addr(), "SENTINEL MONITOR x "+host+" 6379 2", "ERR")
+			c.awaitReply(0, c.sentinels[0].addr(), "SENTINEL CONFIG SET announce-ip "+host, "ERR")
+			c.awaitReply(0, c.sentinels[0].addr(), "SENTINEL MONITOR x "+host+" 6379 2", "ERR")
 			for _, command := range []string{"CONFIG SET replica-announce-ip ", "CONFIG SET cluster-announce-ip ", "REPLCONF ip-address "} {
 				c.awaitReply(0, c.nodes[0].addr(), command+host, "ERR")
 			}
@@ -80,22 +80,22 @@ func (c *cluster) mockServer(d time.Duration) string {
 	return received.String()
 }
 
-// The rows of "Where sentinels send passwords" in docs/security.md.
+// Checks each row of "Where sentinels send passwords" in docs/security.md.
 func TestWherePasswordsAreSent(t *testing.T) {
 	for _, state := range []string{"none", "changing", "required"} {
-		inUnchecked(t, 1, func(c *cluster) {
-			master, first := c.nodes[0].addr(), c.sens[0].addr()
+		withUncheckedCluster(t, 1, func(c *cluster) {
+			master, first := c.nodes[0].addr(), c.sentinels[0].addr()
 			c.awaitReply(0, first, "SENTINEL SET m auth-pass for-servers", "OK")
 			c.awaitReply(0, first, "SENTINEL CONFIG SET sentinel-pass for-sentinels", "OK")
 			if state == "changing" {
-				c.sens[2].kill()
+				c.sentinels[2].kill()
 			}
-			for _, s := range c.sens[:map[string]int{"changing": 2, "required": 3}[state]] {
+			for _, s := range c.sentinels[:map[string]int{"changing": 2, "required": 3}[state]] {
 				c.awaitReply(0, s.addr(), "SENTINEL CONFIG SET cluster-secret 0123456789abcdef", "OK")
 			}
 			time.Sleep(8 * time.Second)
 			c.awaitReply(0, first, "SENTINEL RAFT STATUS", "cluster-secret "+state)
-			for _, id := range []string{strings.Repeat("f", 40), c.replyText(c.sens[1].addr(), "SENTINEL MYID")} {
+			for _, id := range []string{strings.Repeat("f", 40), c.replyText(c.sentinels[1].addr(), "SENTINEL MYID")} {
 				for _, to := range []string{master, first} {
 					c.replyText(to, "PUBLISH __sentinel__:hello 10.0.8.1,7000,"+id+",9,m,10.0.8.1,7000,9")
 				}
@@ -110,7 +110,7 @@ func TestWherePasswordsAreSent(t *testing.T) {
 			}
 			c.replyText(master, "PSYNC ? -1")
 			if got := c.mockServer(3 * time.Second); !strings.Contains(got, "for-servers") {
-				c.t.Errorf("secret %s: a replica of the master received no login: %.300q", state, got)
+				c.t.Errorf("secret %s: a replica of the master received no AUTH: %.300q", state, got)
 			}
 		})
 	}

@@ -8,46 +8,47 @@ import (
 	"time"
 )
 
-// restartFrom restarts a sentinel with its store and another configuration file.
-func (s *sentry) restartFrom(text string) {
+// restartFrom restarts a sentinel with its existing Raft store and the given configuration file.
+func (s *sentinelNode) restartFrom(text string) {
 	s.kill()
 	s.c.must(os.WriteFile(s.path, []byte(text), 0o644))
 	s.start()
 }
 
-// The file is from an earlier installation. It names a replica, or an unused address, in a higher epoch.
+// A sentinel.conf left from an earlier installation has a replica or an unused address as master, in a
+// higher epoch. The real master must keep its role.
 func TestOldFileDeposesNoMaster(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
 		for _, ip := range []string{"10.0.1.2", "10.0.1.9"} {
-			quietSet(t, *from, func(c *cluster) {
-				s := c.sens[2]
+			withIdleCluster(t, *firstSeed, func(c *cluster) {
+				s := c.sentinels[2]
 				if wiped {
 					s.wipe()
 				}
-				s.restartFrom(fmt.Sprintf(sentryConf, ip) + "sentinel config-epoch m 5\nsentinel current-epoch 5\n" +
-					"sentinel known-sentinel m 10.0.2.1 26379 " + c.replyText(c.sens[0].addr(), "SENTINEL MYID") + "\n")
+				s.restartFrom(fmt.Sprintf(sentinelConf, ip) + "sentinel config-epoch m 5\nsentinel current-epoch 5\n" +
+					"sentinel known-sentinel m 10.0.2.1 26379 " + c.replyText(c.sentinels[0].addr(), "SENTINEL MYID") + "\n")
 				time.Sleep(10 * time.Second)
-				if losses := c.losses(); len(losses) > 0 || c.newest() != c.nodes[0].addr() {
-					c.t.Errorf("wiped %t, %s: %d switches, and the master is %s", wiped, ip, len(losses), c.newest())
+				if losses := c.losses(); len(losses) > 0 || c.currentMaster() != c.nodes[0].addr() {
+					c.t.Errorf("wiped %t, %s: %d switches, and the master is %s", wiped, ip, len(losses), c.currentMaster())
 				}
-				c.await(0, "settled set", c.settled)
+				c.await(0, "convergence", c.checkConverged)
 			})
 		}
 	}
 }
 
 func TestMissingLinesNeedAMajority(t *testing.T) {
-	quietSet(t, *from, func(c *cluster) {
-		whole := fmt.Sprintf(sentryConf, c.nodes[0].host.IP()) + "sentinel no-loss m yes\n"
-		for _, s := range c.sens {
+	withIdleCluster(t, *firstSeed, func(c *cluster) {
+		whole := fmt.Sprintf(sentinelConf, c.nodes[0].host.IP()) + "sentinel no-loss m yes\n"
+		for _, s := range c.sentinels {
 			s.restartFrom(whole)
 			time.Sleep(5 * time.Second)
 		}
 		truncated, _, _ := strings.Cut(whole, "sentinel failover-timeout")
 		for i, want := range [][2]string{{"10000", "yes"}, {"180000", "no"}} {
-			c.sens[i].restartFrom(truncated)
+			c.sentinels[i].restartFrom(truncated)
 			time.Sleep(10 * time.Second)
-			got := strings.Join(strings.Fields(c.command(c.sens[2].addr(), "SENTINEL", "MASTER", "m")), " ")
+			got := strings.Join(strings.Fields(c.command(c.sentinels[2].addr(), "SENTINEL", "MASTER", "m")), " ")
 			if !strings.Contains(got, "failover-timeout "+want[0]) || strings.Contains(got, "no-loss-state safe") != (want[1] == "yes") {
 				c.t.Errorf("%d truncated files: %s", i+1, got)
 			}
@@ -57,17 +58,17 @@ func TestMissingLinesNeedAMajority(t *testing.T) {
 
 // Two sentinels with an old secret reach the quorum, but they are a minority of those that monitor the master.
 func TestMinorityWithAnotherSecretDecidesNothing(t *testing.T) {
-	quietSet(t, *from, func(c *cluster) {
-		for _, s := range c.sens {
+	withIdleCluster(t, *firstSeed, func(c *cluster) {
+		for _, s := range c.sentinels {
 			c.awaitReply(0, s.addr(), "SENTINEL CONFIG SET cluster-secret "+strings.Repeat("a", 16), "OK")
 		}
-		c.awaitReply(settleTime, c.sens[0].addr(), "SENTINEL RAFT STATUS", "required")
-		extra := c.extraSentinels(4, 2, fmt.Sprintf(sentryConf, c.nodes[0].host.IP())+"sentinel cluster-secret "+strings.Repeat("b", 16)+"\n")
+		c.awaitReply(settleTime, c.sentinels[0].addr(), "SENTINEL RAFT STATUS", "required")
+		extra := c.extraSentinels(4, 2, fmt.Sprintf(sentinelConf, c.nodes[0].host.IP())+"sentinel cluster-secret "+strings.Repeat("b", 16)+"\n")
 		defer killSentinels(extra)
 		time.Sleep(8 * time.Second)
-		c.forbidOrders(extra)
+		c.forbidReconfiguration(extra)
 		c.awaitReply(0, extra[0].addr(), "SENTINEL CKQUORUM m", "NOQUORUM")
-		want := c.count()
+		want := c.incrCounter()
 		c.nodes[0].kill()
 		time.Sleep(5 * time.Second)
 		c.nodes[0].start("")

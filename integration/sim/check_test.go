@@ -8,86 +8,89 @@ import (
 	"time"
 )
 
-// settled says what keeps the deployment from being as it should: one master that
-// all sentinels name and watch undisturbed, and that all others follow.
-func (c *cluster) settled() string {
-	first, why := c.named()
-	if why != "" {
-		return why
+// checkConverged returns "" if all sentinels report the same healthy master and history, and all other
+// servers replicate from that master. Otherwise it describes the first problem.
+func (c *cluster) checkConverged() string {
+	first, reason := c.agreedMaster()
+	if reason != "" {
+		return reason
 	}
 	for _, n := range c.nodes {
 		want := "master"
 		if n.addr() != first {
 			want = "slave of " + first + " connected"
 		}
-		if got := c.role(n); n.life == nil || got != want {
-			return fmt.Sprintf("%s says %q, not %q", n.name, got, want)
+		if got := c.role(n); n.proc == nil || got != want {
+			return fmt.Sprintf("%s has role %q, want %q", n.name, got, want)
 		}
-		if v, err := c.ask.do(context.Background(), n.addr(), "INFO", "replication"); !strings.Contains(v.Text(), "vedette_guard:on") {
-			return fmt.Sprintf("the guard of %s is not on: %v", n.name, err)
+		if v, err := c.client.do(context.Background(), n.addr(), "INFO", "replication"); !strings.Contains(v.Text(), "vedette_guard:on") {
+			return fmt.Sprintf("the replica guard of %s is not on: %v", n.name, err)
 		}
 	}
-	return c.otherHistory()
+	return c.checkHistories()
 }
 
-// otherHistory names a sentinel that tells of other failovers than the first one does. It has applied
-// other entries, though it may name the same master.
-func (c *cluster) otherHistory() string {
+// checkHistories describes a sentinel whose failover history differs from the first sentinel's, or
+// returns "". A difference means that it applied other Raft entries, even if it reports the same
+// master.
+func (c *cluster) checkHistories() string {
 	var first []string
-	for i, s := range c.sens {
+	for i, s := range c.sentinels {
 		records, err := c.records(s)
 		if err != nil {
 			return fmt.Sprintf("%s: HISTORY: %v", s.name, err)
 		}
-		var told []string
+		var summaries []string
 		for _, r := range records {
-			told = append(told, fmt.Sprintf("%s by %.4s in epoch %s", r["outcome"].Text(), r["claimant"].Text(), r["epoch"].Text()))
+			summaries = append(summaries, fmt.Sprintf("%s by %.4s in epoch %s", r["outcome"].Text(), r["claimant"].Text(), r["epoch"].Text()))
 		}
 		if i == 0 {
-			first = told
-		} else if !slices.Equal(told, first) {
-			return fmt.Sprintf("%s has the history %q, %s %q", s.name, told, c.sens[0].name, first)
+			first = summaries
+		} else if !slices.Equal(summaries, first) {
+			return fmt.Sprintf("%s has the history %q, %s %q", s.name, summaries, c.sentinels[0].name, first)
 		}
 	}
 	return ""
 }
 
-// named is the master that all sentinels name, or why there is none.
-func (c *cluster) named() (addr, why string) {
+// agreedMaster returns the master that all sentinels report, or the reason why they do not agree on a
+// healthy one.
+func (c *cluster) agreedMaster() (addr, reason string) {
 	epoch := ""
-	for _, s := range c.sens {
-		if s.life == nil {
+	for _, s := range c.sentinels {
+		if s.proc == nil {
 			return "", s.name + " is dead"
 		}
 		m, err := c.master(s)
 		if err != nil {
 			return "", fmt.Sprintf("%s: %v", s.name, err)
 		}
-		says := m["ip"] + ":" + m["port"]
+		reported := m["ip"] + ":" + m["port"]
 		if addr == "" {
-			addr, epoch = says, m["config-epoch"]
+			addr, epoch = reported, m["config-epoch"]
 		}
 		switch state := m["failover-state"]; {
-		case says != addr || m["config-epoch"] != epoch:
-			return "", fmt.Sprintf("%s says %s in epoch %s, %s %s in %s", s.name, says, m["config-epoch"], c.sens[0].name, addr, epoch)
+		case reported != addr || m["config-epoch"] != epoch:
+			return "", fmt.Sprintf("%s reports %s in epoch %s, but %s reports %s in epoch %s", s.name, reported, m["config-epoch"], c.sentinels[0].name, addr, epoch)
 		case m["flags"] != "master" || state != "" && state != "none":
 			return "", fmt.Sprintf("%s: flags %q, failover-state %q", s.name, m["flags"], state)
 		case m["num-slaves"] != "2" || m["num-other-sentinels"] != "2":
 			return "", fmt.Sprintf("%s knows %s replicas and %s other sentinels", s.name, m["num-slaves"], m["num-other-sentinels"])
 		}
-		if why := c.unformed(s); why != "" {
-			return "", why
+		if reason := c.checkRaftFormed(s); reason != "" {
+			return "", reason
 		}
 	}
 	return addr, ""
 }
 
-// unformed says what a sentinel lacks to be one of three voters that can decide.
-func (c *cluster) unformed(s *sentry) string {
-	if _, err := c.ask.do(context.Background(), s.addr(), "SENTINEL", "CKQUORUM", "m"); err != nil {
+// checkRaftFormed returns "" if s belongs to a three-voter Raft cluster that has quorum, or else the
+// problem.
+func (c *cluster) checkRaftFormed(s *sentinelNode) string {
+	if _, err := c.client.do(context.Background(), s.addr(), "SENTINEL", "CKQUORUM", "m"); err != nil {
 		return fmt.Sprintf("%s: CKQUORUM: %v", s.name, err)
 	}
-	v, err := c.ask.do(context.Background(), s.addr(), "INFO", "raft")
+	v, err := c.client.do(context.Background(), s.addr(), "INFO", "raft")
 	if err != nil {
 		return fmt.Sprintf("%s: INFO: %v", s.name, err)
 	}
@@ -99,73 +102,74 @@ func (c *cluster) unformed(s *sentry) string {
 	return ""
 }
 
-// newest is the master of the highest config-epoch that any sentinel names, "" if
-// none answers.
-func (c *cluster) newest() (addr string) {
-	most := -1
-	for _, s := range c.sens {
+// currentMaster returns the master with the highest config-epoch that any sentinel reports, or "" if no
+// sentinel replies.
+func (c *cluster) currentMaster() (addr string) {
+	maxEpoch := -1
+	for _, s := range c.sentinels {
 		m, err := c.master(s)
 		if err != nil {
 			continue
 		}
 		epoch := 0
 		fmt.Sscan(m["config-epoch"], &epoch)
-		if epoch > most {
-			most, addr = epoch, m["ip"]+":"+m["port"]
+		if epoch > maxEpoch {
+			maxEpoch, addr = epoch, m["ip"]+":"+m["port"]
 		}
 	}
 	return addr
 }
 
-// lingers is how long a peace is watched: what a fault has set off may come later.
-const lingers = 3 * time.Second
+// stabilityWindow is how long to wait before rechecking convergence, because a fault may have delayed
+// effects.
+const stabilityWindow = 3 * time.Second
 
-// check is what must hold once the faults are over.
+// check verifies the invariants that must hold after all faults have ended.
 func (c *cluster) check() {
 	c.t.Helper()
 	healed := time.Now()
-	took := c.await(settleTime, "peace", c.settled)
-	time.Sleep(lingers)
-	c.await(settleTime-time.Since(healed), "lasting peace", c.settled)
-	peace := time.Now()
-	c.await(10*time.Second, "a write on all", func() string {
-		if !c.writer.safeSince(peace) {
-			return fmt.Sprint("none acknowledged since ", peace.Sub(c.start))
+	took := c.await(settleTime, "peace", c.checkConverged)
+	time.Sleep(stabilityWindow)
+	c.await(settleTime-time.Since(healed), "stable convergence", c.checkConverged)
+	convergedAt := time.Now()
+	c.await(10*time.Second, "write acknowledged by all replicas", func() string {
+		if !c.writer.replicatedSince(convergedAt) {
+			return fmt.Sprint("none acknowledged since ", convergedAt.Sub(c.start))
 		}
 		return ""
 	})
 	c.writer.end()
-	time.Sleep(patience) // what it sent last is executed, or never will be
+	time.Sleep(replyTimeout) // let the writer's last command finish or time out
 	c.checkData()
-	if _, why := c.named(); why != "" {
-		c.t.Errorf("the peace did not last: %s", why)
+	if _, reason := c.agreedMaster(); reason != "" {
+		c.t.Errorf("the sentinels diverged again: %s", reason)
 	}
-	for _, w := range c.heard.contradictions() {
+	for _, w := range c.events.contradictions() {
 		c.t.Error(w)
 	}
-	keys, safe := c.writer.written()
+	keys, replicated := c.writer.written()
 	c.t.Logf("%d switches, settled %v after the faults, %d of %d keys on all servers",
-		c.heard.switches(), took, len(safe), len(keys))
+		c.events.switches(), took, len(replicated), len(keys))
 }
 
-// checkData compares what the servers have: all of what they all acknowledged, and
-// the same of the rest.
+// checkData verifies that every server has all fully replicated keys, and that the servers agree on the
+// remaining keys.
 func (c *cluster) checkData() {
 	c.t.Helper()
-	first, _ := c.named()
+	first, _ := c.agreedMaster()
 	if master := c.node(first); master != nil {
-		c.await(10*time.Second, "replicas that have it all", func() string { return c.behind(master) })
+		c.await(10*time.Second, "caught-up replicas", func() string { return c.checkReplication(master) })
 	}
-	keys, safe := c.writer.written()
+	keys, replicated := c.writer.written()
 	var all map[string]bool
 	for _, n := range c.nodes {
-		have, err := c.ask.have(context.Background(), n, keys)
+		have, err := c.client.existingKeys(context.Background(), n, keys)
 		if err != nil {
 			c.t.Errorf("%s: %v", n.name, err)
 			continue
 		}
-		if lost := missing(safe, have); len(lost) > 0 {
-			c.t.Errorf("%s lost %d of %d keys that all servers had: %s to %s", n.name, len(lost), len(safe), lost[0], lost[len(lost)-1])
+		if lost := missing(replicated, have); len(lost) > 0 {
+			c.t.Errorf("%s lost %d of %d keys that all servers had: %s to %s", n.name, len(lost), len(replicated), lost[0], lost[len(lost)-1])
 		}
 		if all == nil {
 			all = have
@@ -186,15 +190,16 @@ func missing(keys []string, have map[string]bool) (lost []string) {
 	return lost
 }
 
-// behind writes a key to the master and says what keeps it from all replicas.
-func (c *cluster) behind(master *node) string {
+// checkReplication writes a key to master and returns "" if all replicas acknowledge it, or else the
+// error.
+func (c *cluster) checkReplication(master *node) string {
 	ctx := context.Background()
-	if _, err := c.ask.do(ctx, master.addr(), "SET", "end", "end"); err != nil {
+	if _, err := c.client.do(ctx, master.addr(), "SET", "end", "end"); err != nil {
 		return err.Error()
 	}
-	v, err := c.ask.do(ctx, master.addr(), "WAIT", len(c.nodes)-1, waitMillis)
+	v, err := c.client.do(ctx, master.addr(), "WAIT", len(c.nodes)-1, waitMillis)
 	if n, _ := v.Int64(); err == nil && int(n) < len(c.nodes)-1 {
-		err = fmt.Errorf("%d replicas have it", n)
+		err = fmt.Errorf("only %d replicas acknowledged the write", n)
 	}
 	if err != nil {
 		return err.Error()

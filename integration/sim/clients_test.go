@@ -10,40 +10,40 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// writer is a client that writes keys, each once, to whatever the sentinels call the
-// master, and asks them again when that fails.
+// writer is a Sentinel-aware client that writes unique keys. It rediscovers the master after each
+// failure.
 type writer struct {
-	c    *cluster
-	ask  *asker
-	addr string       // of the master; "": ask
-	pace atomic.Int64 // nanoseconds between two writes
+	c        *cluster
+	client   *testClient
+	addr     string       // master address; "" triggers discovery
+	interval atomic.Int64 // nanoseconds between two writes
 
 	stop context.CancelFunc // ends run
-	done chan struct{}      // closed when it has ended
+	done chan struct{}      // closed when run returns
 
-	mu    sync.Mutex // guards what follows
-	keys  []string   // all that were tried
-	safe  []string   // what all replicas have acknowledged
-	at    time.Time  // of the newest of safe
-	acked time.Time  // when a master last acknowledged a key
+	mu           sync.Mutex // guards the fields below
+	keys         []string   // all keys attempted
+	replicated   []string   // keys acknowledged by all replicas
+	replicatedAt time.Time  // when replicated last grew
+	acked        time.Time  // when a master last acknowledged a key
 }
 
 const (
-	writeEvery = 20 * time.Millisecond
+	writeInterval = 20 * time.Millisecond
 	// waitMillis is the timeout of WAIT.
 	waitMillis = 200
 )
 
 func newWriter(c *cluster) *writer {
-	w := &writer{c: c, ask: &asker{host: c.net.Host(clientIP)}, done: make(chan struct{})}
+	w := &writer{c: c, client: &testClient{host: c.net.Host(clientIP)}, done: make(chan struct{})}
 	ctx, stop := context.WithCancel(context.Background())
 	w.stop = stop
-	w.pace.Store(int64(writeEvery))
+	w.interval.Store(int64(writeInterval))
 	go w.run(ctx)
 	return w
 }
 
-// end stops writing, for good.
+// end stops the writer permanently and waits for it to exit.
 func (w *writer) end() {
 	w.stop()
 	<-w.done
@@ -56,21 +56,21 @@ func (w *writer) run(ctx context.Context) {
 			w.addr = w.discover(ctx, i)
 		}
 		if w.addr != "" && !w.write(ctx, fmt.Sprint("key:", i)) {
-			w.ask.drop(w.addr)
+			w.client.drop(w.addr)
 			w.addr = ""
 		}
 		select {
-		case <-time.After(time.Duration(w.pace.Load())):
+		case <-time.After(time.Duration(w.interval.Load())):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// discover asks one sentinel after the other, as client libraries do.
+// discover queries the sentinels in turn for the master address, as client libraries do.
 func (w *writer) discover(ctx context.Context, first int) string {
-	for i := range w.c.sens {
-		s := w.c.sens[(first+i)%len(w.c.sens)]
-		v, err := w.ask.do(ctx, s.addr(), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m")
+	for i := range w.c.sentinels {
+		s := w.c.sentinels[(first+i)%len(w.c.sentinels)]
+		v, err := w.client.do(ctx, s.addr(), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m")
 		if err == nil && len(v.Array) == 2 {
 			return v.Array[0].Text() + ":" + v.Array[1].Text()
 		}
@@ -78,58 +78,58 @@ func (w *writer) discover(ctx context.Context, first int) string {
 	return ""
 }
 
-// write writes a key and waits for the replicas; false: try another server.
+// write sends SET and WAIT. It returns false if the writer should rediscover the master.
 func (w *writer) write(ctx context.Context, key string) bool {
-	w.note(func() { w.keys = append(w.keys, key) })
-	if _, err := w.ask.do(ctx, w.addr, "SET", key, key); err != nil {
+	w.locked(func() { w.keys = append(w.keys, key) })
+	if _, err := w.client.do(ctx, w.addr, "SET", key, key); err != nil {
 		return false
 	}
-	w.note(func() { w.acked = time.Now() })
-	v, err := w.ask.do(ctx, w.addr, "WAIT", len(w.c.nodes)-1, waitMillis)
+	w.locked(func() { w.acked = time.Now() })
+	v, err := w.client.do(ctx, w.addr, "WAIT", len(w.c.nodes)-1, waitMillis)
 	if err != nil {
 		return false
 	}
 	if n, _ := v.Int64(); int(n) == len(w.c.nodes)-1 {
-		w.note(func() { w.safe, w.at = append(w.safe, key), time.Now() })
+		w.locked(func() { w.replicated, w.replicatedAt = append(w.replicated, key), time.Now() })
 	}
 	return true
 }
 
-func (w *writer) note(f func()) {
+func (w *writer) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
 }
 
-// written is what was tried and what of it every replica has acknowledged.
-func (w *writer) written() (keys, safe []string) {
+// written returns all attempted keys and those that every replica acknowledged.
+func (w *writer) written() (keys, replicated []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.keys[:len(w.keys):len(w.keys)], w.safe[:len(w.safe):len(w.safe)]
+	return w.keys[:len(w.keys):len(w.keys)], w.replicated[:len(w.replicated):len(w.replicated)]
 }
 
-// safeSince reports whether all replicas have acknowledged a key since.
-func (w *writer) safeSince(t time.Time) bool {
+// replicatedSince reports whether all replicas have acknowledged a write after t.
+func (w *writer) replicatedSince(t time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.at.After(t)
+	return w.replicatedAt.After(t)
 }
 
-// ackedSince reports whether a master has acknowledged a key since.
+// ackedSince reports whether a master has acknowledged a write after t.
 func (w *writer) ackedSince(t time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.acked.After(t)
 }
 
-// have asks a server which of these keys it has; a value is its key.
-func (a *asker) have(ctx context.Context, n *node, keys []string) (map[string]bool, error) {
+// existingKeys returns the subset of keys that exist on n. Each value must equal its key.
+func (a *testClient) existingKeys(ctx context.Context, n *node, keys []string) (map[string]bool, error) {
 	have := map[string]bool{}
 	for len(keys) > 0 {
-		some := keys[:min(1000, len(keys))]
-		keys = keys[len(some):]
+		batch := keys[:min(1000, len(keys))]
+		keys = keys[len(batch):]
 		args := []any{"MGET"}
-		for _, k := range some {
+		for _, k := range batch {
 			args = append(args, k)
 		}
 		v, err := a.do(ctx, n.addr(), args...)
@@ -140,8 +140,8 @@ func (a *asker) have(ctx context.Context, n *node, keys []string) (map[string]bo
 			if got.Null {
 				continue
 			}
-			if have[some[i]] = true; got.Text() != some[i] {
-				return nil, resp.Errorf("%s holds %q", some[i], got.Text())
+			if have[batch[i]] = true; got.Text() != batch[i] {
+				return nil, resp.Errorf("%s holds %q", batch[i], got.Text())
 			}
 		}
 	}

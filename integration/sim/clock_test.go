@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// clock is the wall clock of one machine, which somebody may have set. The monotonic one
-// is the time of the simulation.
+// clock is one host's wall clock, which a fault may step. The monotonic clock is the simulation's
+// virtual time.
 type clock struct {
-	mu sync.Mutex // guards by
-	by time.Duration
+	mu     sync.Mutex // guards offset
+	offset time.Duration
 }
 
-// read is what the clock shows at a time.
+// read returns the wall-clock time at virtual time t.
 func (c *clock) read(t time.Time) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return t.Add(c.by)
+	return t.Add(c.offset)
 }
 
 func (c *clock) step(by time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.by += by
+	c.offset += by
 }

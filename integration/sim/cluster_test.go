@@ -21,51 +21,51 @@ import (
 	"github.com/vedette-ha/vedette/sentinel"
 )
 
-// cluster is a deployment: n1 to n3 are data servers, n1 the master in the beginning,
-// s1 to s3 sentinels, c the host of the clients.
+// cluster is a simulated deployment: data servers n1 to n3 (n1 is the initial master), sentinels s1 to
+// s3, and the client host c.
 type cluster struct {
-	t      *testing.T
-	net    *memnet.Network
-	random io.Reader
-	start  time.Time
-	nodes  []*node
-	sens   []*sentry
-	heard  *testimony
-	writer *writer
-	ask    *asker // of the test
-	done   []string
-	moved  int // how many sentinels got another address
+	t         *testing.T
+	net       *memnet.Network
+	random    io.Reader
+	start     time.Time
+	nodes     []*node
+	sentinels []*sentinelNode
+	events    *eventRecorder
+	writer    *writer
+	client    *testClient // the test's own client
+	faultLog  []string
+	moved     int // number of new addresses assigned so far
 
-	moreConf string // lines of the servers' original configuration, after nodeConf
+	extraConf string // appended to nodeConf in the servers' original configuration
 
-	over    context.Context // ends with the test
-	scripts sync.WaitGroup  // of operators
+	ctx     context.Context // canceled when the test ends
+	scripts sync.WaitGroup  // background operator commands
 }
 
-// settleTime is how long a deployment may take, without faults, to be as it should.
+// settleTime bounds how long a fault-free deployment may take to converge.
 const settleTime = time.Minute
 
-// inCluster runs f with a deployment that has formed and takes writes. At its end
-// everything is stopped; goroutines left behind fail the test.
-func inCluster(t *testing.T, seed uint64, f func(c *cluster)) {
+// withCluster runs f against a converged deployment that accepts writes, then checks the invariants and
+// stops everything. Leaked goroutines fail the test.
+func withCluster(t *testing.T, seed uint64, f func(c *cluster)) {
 	t.Helper()
-	inUnchecked(t, seed, func(c *cluster) {
+	withUncheckedCluster(t, seed, func(c *cluster) {
 		f(c)
 		c.check()
 	})
 }
 
-// inUnchecked is inCluster for those who say themselves what must hold at the end.
-func inUnchecked(t *testing.T, seed uint64, f func(c *cluster)) {
+// withUncheckedCluster is like withCluster but skips the final invariant check.
+func withUncheckedCluster(t *testing.T, seed uint64, f func(c *cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, seed)
 		ctx, stop := context.WithCancel(context.Background())
-		c.over = ctx
+		c.ctx = ctx
 		var wg sync.WaitGroup
-		for _, s := range c.sens {
-			wg.Go(func() { c.heard.poll(ctx, s, &asker{host: c.net.Host(observerIP)}) })
-			wg.Go(func() { c.heard.subscribe(ctx, s, c.net.Host(observerIP)) })
+		for _, s := range c.sentinels {
+			wg.Go(func() { c.events.poll(ctx, s, &testClient{host: c.net.Host(observerIP)}) })
+			wg.Go(func() { c.events.subscribe(ctx, s, c.net.Host(observerIP)) })
 		}
 		defer func() {
 			if t.Failed() {
@@ -77,14 +77,14 @@ func inUnchecked(t *testing.T, seed uint64, f func(c *cluster)) {
 			wg.Wait()
 			c.scripts.Wait()
 		}()
-		c.await(settleTime, "a deployment that knows itself", c.settled)
+		c.await(settleTime, "initial convergence", c.checkConverged)
 		f(c)
 	})
 }
 
 const (
 	clientIP   = "10.0.3.1"
-	observerIP = "10.0.9.1" // of the test itself; nothing is ever cut there
+	observerIP = "10.0.9.1" // host of the test itself; never partitioned
 )
 
 func emptyCluster(t *testing.T, seed uint64) *cluster {
@@ -93,14 +93,14 @@ func emptyCluster(t *testing.T, seed uint64) *cluster {
 	binary.LittleEndian.PutUint64(key[:], seed)
 	return &cluster{
 		t: t, net: n, random: &seeded{src: rand.NewChaCha8(key)}, start: time.Now(),
-		ask: &asker{host: n.Host(observerIP)},
+		client: &testClient{host: n.Host(observerIP)},
 	}
 }
 
 func newCluster(t *testing.T, seed uint64) *cluster {
 	c := emptyCluster(t, seed)
 	n := c.net
-	c.heard = newTestimony(c.start)
+	c.events = newEventRecorder(c.start)
 	dir := t.TempDir()
 	for i := range 3 {
 		x := &node{c: c, name: fmt.Sprint("n", i+1), host: n.Host(fmt.Sprintf("10.0.1.%d", i+1))}
@@ -117,18 +117,18 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 
 func (c *cluster) startSentinels(dir string) {
 	for i := range 3 {
-		s := &sentry{c: c, name: fmt.Sprint("s", i+1), disk: sentinel.NewMemoryDisk()}
-		s.at.Store(c.net.Host(fmt.Sprintf("10.0.2.%d", i+1)))
+		s := &sentinelNode{c: c, name: fmt.Sprint("s", i+1), disk: sentinel.NewMemoryDisk()}
+		s.currentHost.Store(c.net.Host(fmt.Sprintf("10.0.2.%d", i+1)))
 		s.path, s.log.start = filepath.Join(dir, s.name+".conf"), c.start
 		s.configure()
-		c.sens = append(c.sens, s)
+		c.sentinels = append(c.sentinels, s)
 		s.start()
 	}
 }
 
-// stop ends everything that runs.
+// stop kills all processes and client connections.
 func (c *cluster) stop() {
-	for _, s := range c.sens {
+	for _, s := range c.sentinels {
 		s.kill()
 	}
 	for _, n := range c.nodes {
@@ -145,29 +145,30 @@ func (c *cluster) must(err error) {
 	}
 }
 
-// await lets time pass until what is wrong is nothing, and answers how much did.
-func (c *cluster) await(limit time.Duration, what string, wrong func() string) time.Duration {
+// await polls check until it returns "", and returns the elapsed time. After limit it fails the test
+// with check's last result.
+func (c *cluster) await(limit time.Duration, what string, check func() string) time.Duration {
 	c.t.Helper()
 	for start := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		why := wrong()
-		if why == "" {
+		reason := check()
+		if reason == "" {
 			return time.Since(start)
 		}
 		if time.Since(start) > limit {
-			c.t.Fatalf("%.3fs: no %s after %v: %s", time.Since(c.start).Seconds(), what, limit, why)
+			c.t.Fatalf("%.3fs: timed out waiting for %s after %v: %s", time.Since(c.start).Seconds(), what, limit, reason)
 		}
 	}
 }
 
-// seldom makes clients write, and the test ask, only so often: for what takes hours. 0
-// is as usual.
-func (c *cluster) seldom(every time.Duration) {
-	c.heard.pace.Store(int64(max(every, pollEvery)))
-	c.writer.pace.Store(int64(max(every, writeEvery)))
+// throttle sets the minimum interval between client writes and between sentinel polls, to speed up long
+// simulations. Zero restores the defaults.
+func (c *cluster) throttle(interval time.Duration) {
+	c.events.interval.Store(int64(max(interval, pollInterval)))
+	c.writer.interval.Store(int64(max(interval, writeInterval)))
 }
 
-// heed waits for an event that was expected.
-func (c *cluster) heed(what string, limit time.Duration, event <-chan event) (e event) {
+// awaitEvent waits for an event registered with eventRecorder.expect.
+func (c *cluster) awaitEvent(what string, limit time.Duration, event <-chan event) (e event) {
 	c.t.Helper()
 	select {
 	case e = <-event:
@@ -177,7 +178,7 @@ func (c *cluster) heed(what string, limit time.Duration, event <-chan event) (e 
 	return e
 }
 
-// node returns the data server with an address.
+// node returns the data server at addr, or nil.
 func (c *cluster) node(addr string) *node {
 	for _, n := range c.nodes {
 		if n.addr() == addr {
@@ -187,39 +188,39 @@ func (c *cluster) node(addr string) *node {
 	return nil
 }
 
-// report tells what happened, for a run that failed.
+// report returns the fault script, events and logs of a failed run.
 func (c *cluster) report() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "The faults, as a script:\n%s\n\nWhat the sentinels published:\n%s\n", strings.Join(c.done, "\n"), c.heard)
+	fmt.Fprintf(&b, "Fault script:\n%s\n\nSentinel events:\n%s\n", strings.Join(c.faultLog, "\n"), c.events)
 	for _, n := range c.nodes {
-		fmt.Fprintf(&b, "\n%s says %s, logged:\n%s\n", n.name, c.role(n), &n.log)
+		fmt.Fprintf(&b, "\n%s has role %s; log:\n%s\n", n.name, c.role(n), &n.log)
 	}
-	for _, s := range c.sens {
+	for _, s := range c.sentinels {
 		m, err := c.master(s)
-		fmt.Fprintf(&b, "\n%s says %v, %v, logged:\n%s\n", s.name, m, err, &s.log)
+		fmt.Fprintf(&b, "\n%s reports %v, %v; log:\n%s\n", s.name, m, err, &s.log)
 	}
 	return b.String()
 }
 
-// asker is a client with a connection to each server it has talked to. Not safe for
-// concurrent use.
-type asker struct {
+// testClient is a RESP client that caches one connection per address. It is not safe for concurrent
+// use.
+type testClient struct {
 	host  *memnet.Host
 	conns map[string]*client.Conn
 }
 
-// patience is how long a client waits for a reply.
-const patience = 500 * time.Millisecond
+// replyTimeout is how long a client waits for a reply.
+const replyTimeout = 500 * time.Millisecond
 
-// errUnsent is why a command had no effect: there was no connection to send it on.
+// errUnsent means that dialing failed, so the command certainly had no effect.
 var errUnsent = errors.New("not sent")
 
-// do sends one command and returns its reply, an error reply as the error.
-func (a *asker) do(ctx context.Context, addr string, args ...any) (resp.Value, error) {
-	return a.doWithin(ctx, patience, addr, args...)
+// do sends one command and returns its reply. An error reply is also returned as the error.
+func (a *testClient) do(ctx context.Context, addr string, args ...any) (resp.Value, error) {
+	return a.doWithin(ctx, replyTimeout, addr, args...)
 }
 
-func (a *asker) doWithin(ctx context.Context, d time.Duration, addr string, args ...any) (resp.Value, error) {
+func (a *testClient) doWithin(ctx context.Context, d time.Duration, addr string, args ...any) (resp.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	conn := a.conns[addr]
@@ -241,19 +242,19 @@ func (a *asker) doWithin(ctx context.Context, d time.Duration, addr string, args
 }
 
 // drop closes the connection to a server.
-func (a *asker) drop(addr string) {
+func (a *testClient) drop(addr string) {
 	if conn := a.conns[addr]; conn != nil {
 		conn.Close()
 		delete(a.conns, addr)
 	}
 }
 
-// master is what a sentinel says of the master, field by field.
-func (c *cluster) master(s *sentry) (map[string]string, error) {
-	return c.ask.master(context.Background(), s)
+// master returns the fields of s's reply to SENTINEL MASTER.
+func (c *cluster) master(s *sentinelNode) (map[string]string, error) {
+	return c.client.master(context.Background(), s)
 }
 
-func (a *asker) master(ctx context.Context, s *sentry) (map[string]string, error) {
+func (a *testClient) master(ctx context.Context, s *sentinelNode) (map[string]string, error) {
 	v, err := a.do(ctx, s.addr(), "SENTINEL", "MASTER", "m")
 	if err != nil {
 		return nil, err
@@ -265,9 +266,9 @@ func (a *asker) master(ctx context.Context, s *sentry) (map[string]string, error
 	return m, nil
 }
 
-// role is what a data server says it is: "master", or "slave of ip:port connected".
+// role summarizes n's reply to ROLE, such as "master" or "slave of ip:port connected".
 func (c *cluster) role(n *node) string {
-	v, err := c.ask.do(context.Background(), n.addr(), "ROLE")
+	v, err := c.client.do(context.Background(), n.addr(), "ROLE")
 	if err != nil {
 		return err.Error()
 	}

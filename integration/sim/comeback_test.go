@@ -13,14 +13,15 @@ import (
 	"time"
 )
 
-// In these tests the dataset is a counter, so its value says how new a server's data are.
+// In these tests the dataset is a counter, so its value shows how recent a server's data is.
 
-// count increments the counter on the master, gives the sentinels time to record it, and returns it.
-func (c *cluster) count() int {
+// incrCounter increments the counter on the master, gives the sentinels time to record the new offset,
+// and returns the value.
+func (c *cluster) incrCounter() int {
 	c.t.Helper()
 	value := 0
 	c.await(settleTime, "write", func() string {
-		v, err := c.ask.do(context.Background(), c.newest(), "INCR", "counter")
+		v, err := c.client.do(context.Background(), c.currentMaster(), "INCR", "counter")
 		if err != nil {
 			return err.Error()
 		}
@@ -37,14 +38,14 @@ func (c *cluster) counter(n *node) int {
 	return value
 }
 
-// wantCounter waits for a set that accepts writes, and checks every server's data.
+// wantCounter waits until the replica set accepts writes, then checks the counter on every server.
 func (c *cluster) wantCounter(want int) {
 	c.t.Helper()
-	c.await(30*time.Second, "settled set", func() string {
-		if why := c.settled(); why != "" {
-			return why
+	c.await(30*time.Second, "convergence", func() string {
+		if reason := c.checkConverged(); reason != "" {
+			return reason
 		}
-		return c.behind(c.node(c.newest()))
+		return c.checkReplication(c.node(c.currentMaster()))
 	})
 	for _, n := range c.nodes {
 		if got := c.counter(n); got != want {
@@ -53,9 +54,9 @@ func (c *cluster) wantCounter(want int) {
 	}
 }
 
-// losses returns lost-bytes of all records in which a master took up its role, newest first.
+// losses returns lost-bytes of every history record that installed a master, newest first.
 func (c *cluster) losses() (bytes []int64) {
-	v, err := c.ask.do(context.Background(), c.sens[0].addr(), "SENTINEL", "HISTORY", "COUNT", 1000)
+	v, err := c.client.do(context.Background(), c.sentinels[0].addr(), "SENTINEL", "HISTORY", "COUNT", 1000)
 	c.must(err)
 	for _, r := range v.Array {
 		fields := map[string]int64{}
@@ -81,22 +82,22 @@ func (n *node) rescueFiles() []string {
 	return files
 }
 
-// quietSet runs f with a set to which only f writes.
-func quietSet(t *testing.T, seed uint64, f func(c *cluster)) {
+// withIdleCluster runs f against a deployment without the background writer.
+func withIdleCluster(t *testing.T, seed uint64, f func(c *cluster)) {
 	t.Helper()
-	inUnchecked(t, seed, func(c *cluster) {
+	withUncheckedCluster(t, seed, func(c *cluster) {
 		c.writer.end()
-		c.seldom(time.Second)
+		c.throttle(time.Second)
 		time.Sleep(time.Second)
 		f(c)
 	})
 }
 
-// Servers stop one after the other while writes continue. They come back in any order, at each other's
-// addresses, and with any disk. The set ends with the newest data that any of them had.
+// Servers stop one by one while writes continue. They restart in random order, possibly with swapped
+// addresses and wiped or rolled-back disks. The replica set must converge on the newest surviving data.
 func TestComebackSeeds(t *testing.T) {
 	eachSeed(t, *comebackSeeds, func(t *testing.T, seed uint64) {
-		quietSet(t, seed, func(c *cluster) {
+		withIdleCluster(t, seed, func(c *cluster) {
 			r := rand.New(rand.NewPCG(seed, 5))
 			disks, written := c.stopInTurn(r)
 			newest := c.startInTurn(r, disks)
@@ -107,31 +108,31 @@ func TestComebackSeeds(t *testing.T) {
 	})
 }
 
-// disk is the value of the counter in a server's directory, and in the copy of it.
+// disk holds the counter values stored in a server's directory and in its backup.
 type disk struct{ now, backup int }
 
 func (c *cluster) stopInTurn(r *rand.Rand) (disks [3]disk, written int) {
 	aof := r.IntN(2) == 0
 	if aof {
 		c.note("# appendfsync always")
-		c.durable()
+		c.enableAOFAlways()
 	}
 	for _, i := range r.Perm(3) {
-		written = c.count()
+		written = c.incrCounter()
 		c.command(c.nodes[i].addr(), "SAVE")
 		c.nodes[i].backup()
 		disks[i] = disk{written, written}
 	}
 	for k, i := range r.Perm(3)[:oneOf(r, 1, 2, 3, 3, 3)] {
 		if k == 0 || r.IntN(2) == 0 {
-			written = c.count()
+			written = c.incrCounter()
 		}
 		how := oneOf(r, "kill", "crash")
 		if how == "kill" || aof {
 			disks[i].now = c.counter(c.nodes[i])
 		}
 		c.note(fmt.Sprintf("%s %s # %+v", how, c.nodes[i].name, disks[i]))
-		c.do(how + " " + c.nodes[i].name)
+		c.inject(how + " " + c.nodes[i].name)
 	}
 	return disks, written
 }
@@ -140,7 +141,7 @@ func (c *cluster) startInTurn(r *rand.Rand, disks [3]disk) (newest int) {
 	var starts []string
 	var down []*node
 	for i, n := range c.nodes {
-		if n.life != nil {
+		if n.proc != nil {
 			newest = max(newest, c.counter(n))
 			continue
 		}
@@ -153,7 +154,7 @@ func (c *cluster) startInTurn(r *rand.Rand, disks [3]disk) (newest int) {
 		down[0].swap(down[1])
 	}
 	if r.IntN(2) == 0 {
-		for _, s := range c.sens {
+		for _, s := range c.sentinels {
 			s.kill()
 			starts = append(starts, "start "+s.name)
 		}
@@ -162,7 +163,7 @@ func (c *cluster) startInTurn(r *rand.Rand, disks [3]disk) (newest int) {
 	for _, i := range r.Perm(len(starts)) { // all within failover-timeout
 		time.Sleep(oneOf(r, 0, 200*time.Millisecond, 8*time.Second/time.Duration(len(starts))))
 		c.note(starts[i])
-		c.do(starts[i])
+		c.inject(starts[i])
 	}
 	return newest
 }
@@ -177,7 +178,7 @@ func TestPowerCutSeeds(t *testing.T) {
 		then := func(after time.Duration, line string) {
 			script = append(script, fault{script[len(script)-1].at + after, line})
 		}
-		for _, f := range draw(seed)[:4] {
+		for _, f := range generateScript(seed)[:4] {
 			line := strings.NewReplacer("kill n", "crash n", "kill m", "crash m", " anew", "").Replace(f.line)
 			then(oneOf(r, 10*time.Millisecond, time.Second), line)
 		}
@@ -193,70 +194,74 @@ func TestPowerCutSeeds(t *testing.T) {
 			}
 			then(oneOf(r, 0, 3*time.Second), line)
 		}
-		liveWithoutLoss(t, seed, script).judge(t)
+		runNoLoss(t, seed, script).checkLinearizable(t)
 	})
 }
 
-// A replica that missed writes waits for the dead master until failover-timeout. WHY names the master.
+// The sentinels wait up to failover-timeout for a dead master rather than promote a replica that missed
+// writes. SENTINEL WHY tells the operator to start the master.
 func TestStaleReplicaWaits(t *testing.T) {
-	quietSet(t, 1, func(c *cluster) {
+	withIdleCluster(t, 1, func(c *cluster) {
 		c.command(c.nodes[0].addr(), "SET", "expires", "1", "EX", 5)
-		c.count()
-		c.do("cut n1 n2,n3")
-		c.count()
-		c.do("kill n1")
+		c.incrCounter()
+		c.inject("cut n1 n2,n3")
+		c.incrCounter()
+		c.inject("kill n1")
 		time.Sleep(9 * time.Second)
-		why := c.command(c.sens[1].addr(), "SENTINEL", "WHY", "m")
-		if c.newest() != c.nodes[0].addr() || !strings.Contains(why, "Start "+c.nodes[0].addr()) {
-			c.t.Fatalf("the master is %s. WHY: %s", c.newest(), why)
+		reason := c.command(c.sentinels[1].addr(), "SENTINEL", "WHY", "m")
+		if c.currentMaster() != c.nodes[0].addr() || !strings.Contains(reason, "Start "+c.nodes[0].addr()) {
+			c.t.Fatalf("the master is %s. WHY: %s", c.currentMaster(), reason)
 		}
-		c.await(5*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
+		c.await(5*time.Second, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
 		c.wantLossReported()
 		time.Sleep(time.Second)
-		c.calm() // a key has expired, but no client has written, so the newest data can still win
+		c.clearFaults() // a key has expired, but no client has written, so the newest data can still win
 		time.Sleep(time.Second)
 		c.wantCounter(2)
 	})
 }
 
-// What a client wrote to a master of last resort is not rolled back, however little it is.
+// Once a client has written to a stale replica that was promoted as a last resort, the old master's
+// return does not roll that write back.
 func TestNewWritesAreNotRolledBack(t *testing.T) {
-	quietSet(t, 1, func(c *cluster) {
+	withIdleCluster(t, 1, func(c *cluster) {
 		old := c.nodes[0]
 		c.command(old.addr(), "EVAL", "for i = 1, 200 do redis.call('SET', i, i) end", 0)
-		c.count()
-		c.do("cut n1 n2,n3")
-		c.count()
+		c.incrCounter()
+		c.inject("cut n1 n2,n3")
+		c.incrCounter()
 		old.kill()
-		c.await(settleTime, "switch", c.leaves(old.addr(), c.sens...))
-		c.command(c.newest(), "FLUSHALL")
-		c.calm()
+		c.await(settleTime, "switch", c.switchedFrom(old.addr(), c.sentinels...))
+		c.command(c.currentMaster(), "FLUSHALL")
+		c.clearFaults()
 		if c.wantCounter(0); len(old.rescueFiles()) != 1 {
 			c.t.Errorf("rescue files: %v", old.rescueFiles())
 		}
 	})
 }
 
-// A replica that SENTINEL RESET has forgotten still wins with the newest data, be they only a function.
+// A replica dropped by SENTINEL RESET still becomes master if it has the newest data, even if that is
+// only a function library.
 func TestForgottenReplicaReturns(t *testing.T) {
-	quietSet(t, 1, func(c *cluster) {
+	withIdleCluster(t, 1, func(c *cluster) {
 		c.command(c.nodes[0].addr(), "FLUSHALL")
 		c.command(c.nodes[0].addr(), "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
 		time.Sleep(3 * time.Second)
 		for _, line := range []string{"kill n1", "kill n2", "kill n3", "start n1 wiped"} {
-			c.do(line)
+			c.inject(line)
 		}
 		time.Sleep(2 * time.Second)
-		c.command(c.sens[0].addr(), "SENTINEL", "RESET", "m")
+		c.command(c.sentinels[0].addr(), "SENTINEL", "RESET", "m")
 		time.Sleep(2 * time.Second)
-		c.calm()
+		c.clearFaults()
 		c.wantCounter(0)
-		c.command(c.newest(), "FCALL", "f", 0)
+		c.command(c.currentMaster(), "FCALL", "f", 0)
 	})
 }
 
-// A planned failover does not fall back on a rolled-back copy while the master's death is still unnoticed.
-func TestPlannedFailoverAmidAPowerCut(t *testing.T) {
+// A planned failover does not promote a rolled-back replica while the master's crash is still
+// undetected.
+func TestPlannedFailoverDuringPowerCut(t *testing.T) {
 	script, err := readScript(`0s durable
 		1s backup n3
 		2.01s oneway n1 s1,s2,s3
@@ -271,17 +276,17 @@ func TestPlannedFailoverAmidAPowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seed := range uint64(4) { // run IDs decide which replica is tried first
-		liveWithoutLoss(t, seed, script).judge(t)
+		runNoLoss(t, seed, script).checkLinearizable(t)
 	}
 }
 
-// Older data win only by an operator's decision, in either mode.
-func TestGoingBack(t *testing.T) {
+// The replica set reverts to older data only on an operator's decision, with or without no-loss mode.
+func TestRevertToOlderData(t *testing.T) {
 	replaceRDB := func(n *node) {
 		n.c.must(os.Rename(filepath.Join(n.dir+".backup", "dump.rdb"), filepath.Join(n.dir, "dump.rdb")))
 		n.start("")
 	}
-	accept := func(n *node) { n.c.command(n.c.sens[1].addr(), "SENTINEL", "ACCEPT-DATA", "m", n.host.IP(), 6379) }
+	accept := func(n *node) { n.c.command(n.c.sentinels[1].addr(), "SENTINEL", "ACCEPT-DATA", "m", n.host.IP(), 6379) }
 	for name, tt := range map[string]struct {
 		during func(master *node)
 		want   int
@@ -295,17 +300,17 @@ func TestGoingBack(t *testing.T) {
 	} {
 		for _, noLoss := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", no-loss ", noLoss), func(t *testing.T) {
-				quietSet(t, 1, func(c *cluster) {
-					way{noLoss: noLoss}.prepare(c)
+				withIdleCluster(t, 1, func(c *cluster) {
+					failoverVariant{noLoss: noLoss}.prepare(c)
 					master := c.nodes[0]
-					c.count()
+					c.incrCounter()
 					c.command(master.addr(), "SAVE")
 					master.backup()
-					c.count()
-					c.command(c.sens[0].addr(), "SENTINEL", "PAUSE", "m")
+					c.incrCounter()
+					c.command(c.sentinels[0].addr(), "SENTINEL", "PAUSE", "m")
 					time.Sleep(time.Second)
 					tt.during(master)
-					c.command(c.sens[0].addr(), "SENTINEL", "RESUME", "m")
+					c.command(c.sentinels[0].addr(), "SENTINEL", "RESUME", "m")
 					c.wantCounter(tt.want)
 					if files := c.nodes[1].rescueFiles(); len(files) != 2-tt.want {
 						c.t.Errorf("rescue files of a replica: %v", files)
@@ -316,35 +321,37 @@ func TestGoingBack(t *testing.T) {
 	}
 }
 
-// The copy of a gracefully stopped master cannot be used twice, even if the replicas are away at first.
+// A backup of a gracefully stopped master does not count as in sync once that master has run again,
+// even if the replicas are down when the backup is restored.
 func TestNoLossCopyIsNotReused(t *testing.T) {
-	quietSet(t, 1, func(c *cluster) {
-		way{noLoss: true}.prepare(c)
-		c.count()
+	withIdleCluster(t, 1, func(c *cluster) {
+		failoverVariant{noLoss: true}.prepare(c)
+		c.incrCounter()
 		for _, line := range []string{"kill n1", "backup n1", "start n1"} {
-			c.do(line)
+			c.inject(line)
 		}
-		want := c.count()
+		want := c.incrCounter()
 		for _, line := range []string{"kill n1", "kill n2", "kill n3", "start n1 rolled-back"} {
-			c.do(line)
+			c.inject(line)
 		}
 		time.Sleep(30 * time.Second)
-		c.calm()
+		c.clearFaults()
 		c.wantCounter(want)
 	})
 }
 
-// A restart costs little while sentinels run, and no more than startup-gate-timeout while none does.
+// The startup gate delays a restarted master only briefly while sentinels run, and by at most
+// startup-gate-timeout when none do.
 func TestStartupGateIsBounded(t *testing.T) {
-	quietSet(t, 1, func(c *cluster) {
+	withIdleCluster(t, 1, func(c *cluster) {
 		master := c.nodes[0]
 		restart := func() time.Duration {
 			master.kill()
 			time.Sleep(310 * time.Millisecond)
 			master.start("")
-			c.ask.drop(master.addr())
+			c.client.drop(master.addr())
 			return c.await(settleTime, "write", func() string {
-				if _, err := c.ask.do(context.Background(), master.addr(), "SET", "k", "v"); err != nil {
+				if _, err := c.client.do(context.Background(), master.addr(), "SET", "k", "v"); err != nil {
 					return err.Error()
 				}
 				return ""
@@ -353,15 +360,15 @@ func TestStartupGateIsBounded(t *testing.T) {
 		if took := restart(); took == 0 || took > 200*time.Millisecond || len(c.losses()) > 0 {
 			c.t.Errorf("a confirmed restart took %v, losses %v", took, c.losses())
 		}
-		for _, s := range c.sens {
+		for _, s := range c.sentinels {
 			s.kill()
 		}
 		if took := restart(); took < 10*time.Second || took > 11*time.Second {
 			c.t.Errorf("a restart without sentinels took %v", took)
 		}
-		c.calm()
+		c.clearFaults()
 		c.wantCounter(0)
-		c.command(c.sens[0].addr(), "SENTINEL", "REMOVE", "m")
+		c.command(c.sentinels[0].addr(), "SENTINEL", "REMOVE", "m")
 		time.Sleep(time.Second)
 		if took := restart(); took > 200*time.Millisecond {
 			c.t.Errorf("a restart after SENTINEL REMOVE took %v", took)
@@ -369,15 +376,16 @@ func TestStartupGateIsBounded(t *testing.T) {
 	})
 }
 
-// SIGTERM moves the master role before down-after could, and stopping the rest does not hang.
+// On SIGTERM the master hands over before down-after-milliseconds expires, and stopping the other
+// servers does not hang.
 func TestSIGTERMHandsOver(t *testing.T) {
 	for _, noLoss := range []bool{false, true} {
-		quietSet(t, 1, func(c *cluster) {
-			way{noLoss: noLoss}.prepare(c)
+		withIdleCluster(t, 1, func(c *cluster) {
+			failoverVariant{noLoss: noLoss}.prepare(c)
 			c.configureAll("shutdown-on-sigterm", "save")
-			want, began := c.count(), time.Now()
+			want, began := c.incrCounter(), time.Now()
 			c.nodes[0].terminate()
-			c.await(time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
+			c.await(time.Second, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
 			c.within(300*time.Millisecond, "the handover ended", began)
 			if losses := c.losses(); !slices.Equal(losses, []int64{0}) {
 				c.t.Errorf("lost-bytes: %v", losses)
@@ -385,23 +393,23 @@ func TestSIGTERMHandsOver(t *testing.T) {
 			c.nodes[1].terminate()
 			c.nodes[2].terminate()
 			c.within(3*time.Second, "all servers stopped", began)
-			c.calm()
+			c.clearFaults()
 			c.wantCounter(want)
 		})
 	}
 }
 
-// A complete replica takes over from a master that loads for long.
+// An up-to-date replica replaces a master that is slow to load its dataset.
 func TestLoadingMasterIsReplaced(t *testing.T) {
-	quietSet(t, 1, func(c *cluster) {
+	withIdleCluster(t, 1, func(c *cluster) {
 		master := c.nodes[0]
 		c.command(master.addr(), "EVAL", "for i = 1, 200 do redis.call('SET', i, i) end", 0)
 		c.command(master.addr(), "CONFIG", "SET", "key-load-delay", 50_000)
 		c.command(master.addr(), "CONFIG", "REWRITE")
-		want := c.count()
+		want := c.incrCounter()
 		master.kill()
 		master.start("")
-		c.await(2*time.Second, "switch", c.leaves(master.addr(), c.sens...))
+		c.await(2*time.Second, "switch", c.switchedFrom(master.addr(), c.sentinels...))
 		c.wantCounter(want)
 	})
 }

@@ -7,22 +7,23 @@ import (
 	"time"
 )
 
-// redeploy stops a set after a failover, and starts its first master with sentinels that remember nothing. The
-// others, which have newer data, follow after a delay. It returns their counter.
+// redeploy stops the replica set after a failover, then starts the original master with wiped
+// sentinels. The other servers, which have newer data, start after delay. It returns their counter
+// value.
 func (c *cluster) redeploy(delay time.Duration, meanwhile func()) int {
-	c.durable()
-	c.count()
+	c.enableAOFAlways()
+	c.incrCounter()
 	c.nodes[0].crash()
-	c.await(settleTime, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
-	c.count()
-	newest := c.count()
-	for _, s := range c.sens {
+	c.await(settleTime, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
+	c.incrCounter()
+	newest := c.incrCounter()
+	for _, s := range c.sentinels {
 		s.wipe()
 	}
 	c.nodes[1].crash()
 	c.nodes[2].crash()
 	c.nodes[0].start("anew")
-	for _, s := range c.sens {
+	for _, s := range c.sentinels {
 		s.start()
 	}
 	time.Sleep(delay)
@@ -34,7 +35,7 @@ func (c *cluster) redeploy(delay time.Duration, meanwhile func()) int {
 
 func TestNewSentinelsKeepTheNewestData(t *testing.T) {
 	for _, delay := range []time.Duration{0, 4 * time.Second, 30 * time.Second} {
-		quietSet(t, *from, func(c *cluster) {
+		withIdleCluster(t, *firstSeed, func(c *cluster) {
 			newest := c.redeploy(delay, func() {})
 			time.Sleep(5 * time.Second)
 			c.wantCounter(newest)
@@ -42,45 +43,46 @@ func TestNewSentinelsKeepTheNewestData(t *testing.T) {
 	}
 }
 
-// Writes are discarded without a failover that the loss could be attributed to.
+// Discarded writes are reported even when no failover caused the loss.
 func TestDiscardedWritesAreReported(t *testing.T) {
 	for name, diverge := range map[string]func(c *cluster){
 		"replica promoted by hand": func(c *cluster) {
-			c.count()
+			c.incrCounter()
 			c.command(c.nodes[1].addr(), "REPLICAOF", "NO", "ONE")
 			c.command(c.nodes[1].addr(), "SET", "only here", 1)
 		},
 		"promoted and demoted unnoticed": func(c *cluster) {
-			c.count()
+			c.incrCounter()
 			c.command(c.nodes[1].addr(), "REPLICAOF", "NO", "ONE")
 			c.command(c.nodes[1].addr(), "SET", "only here", 1)
 			c.command(c.nodes[1].addr(), "REPLICAOF", c.nodes[0].host.IP(), 6379)
 		},
 		"old master has served under new sentinels": func(c *cluster) {
-			c.redeploy(15*time.Second, func() { c.count() })
+			c.redeploy(15*time.Second, func() { c.incrCounter() })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			quietSet(t, *from, func(c *cluster) {
+			withIdleCluster(t, *firstSeed, func(c *cluster) {
 				diverge(c)
 				time.Sleep(30 * time.Second)
 				if losses := slices.DeleteFunc(c.losses(), func(n int64) bool { return n <= 0 }); len(losses) != 1 {
 					c.t.Errorf("lost-bytes: %v, want one measured loss", losses)
 				}
-				if why := c.command(c.sens[1].addr(), "SENTINEL", "WHY", "m"); !strings.Contains(why, "Writes were lost") {
-					c.t.Errorf("SENTINEL WHY: %s", why)
+				if reason := c.command(c.sentinels[1].addr(), "SENTINEL", "WHY", "m"); !strings.Contains(reason, "Writes were lost") {
+					c.t.Errorf("SENTINEL WHY: %s", reason)
 				}
 			})
 		})
 	}
 }
 
-// After a power cut a replica cannot prove that the tail of its AOF is the master's, and synchronizes in full.
-func TestRebootedReplicaIsNoLoss(t *testing.T) {
-	quietSet(t, *from, func(c *cluster) {
-		c.durable()
-		c.count()
-		want := c.count()
+// After a power cut a replica cannot prove that its AOF tail matches the master, so it does a full
+// sync. That is not reported as data loss.
+func TestRebootedReplicaReportsNoDataLoss(t *testing.T) {
+	withIdleCluster(t, *firstSeed, func(c *cluster) {
+		c.enableAOFAlways()
+		c.incrCounter()
+		want := c.incrCounter()
 		c.nodes[1].crash()
 		c.nodes[1].start("rebooted")
 		c.wantCounter(want)
@@ -91,12 +93,13 @@ func TestRebootedReplicaIsNoLoss(t *testing.T) {
 	})
 }
 
-// Sentinels without state cannot know what a master had before its restart, unless it has stopped gracefully.
+// Sentinels without state cannot know what data a master had before its restart, so they report a
+// possible loss unless it stopped gracefully.
 func TestNewSentinelsReportACrash(t *testing.T) {
 	for stop, want := range map[string][]int64{"crash": {-1}, "graceful": nil} {
-		quietSet(t, *from, func(c *cluster) {
-			c.count()
-			for _, s := range c.sens {
+		withIdleCluster(t, *firstSeed, func(c *cluster) {
+			c.incrCounter()
+			for _, s := range c.sentinels {
 				s.wipe()
 			}
 			for _, n := range c.nodes {
@@ -109,10 +112,10 @@ func TestNewSentinelsReportACrash(t *testing.T) {
 			for _, n := range c.nodes {
 				n.start("")
 			}
-			for _, s := range c.sens {
+			for _, s := range c.sentinels {
 				s.start()
 			}
-			c.count()
+			c.incrCounter()
 			if losses := c.losses(); !slices.Equal(losses, want) {
 				c.t.Errorf("%s: lost-bytes %v, want %v", stop, losses, want)
 			}

@@ -10,30 +10,30 @@ import (
 	"testing/synctest"
 )
 
-// Faults of a data server's directory and address.
+// Faults that affect a data server's directory or address.
 
 // copyDir replaces the directory to by a copy of from.
 func (c *cluster) copyDir(from, to string) {
-	synctest.Wait() // no goroutine is in the middle of a write
+	synctest.Wait() // ensure that no goroutine is in the middle of a write
 	c.must(os.RemoveAll(to))
 	c.must(os.CopyFS(to, os.DirFS(from)))
 }
 
-// backup copies the directory, for start "rolled-back".
+// backup copies the data directory for a later start("rolled-back").
 func (n *node) backup() { n.c.copyDir(n.dir, n.dir+".backup") }
 
-// crash is kill -9: unlike kill, it leaves the directory as it was while the server ran.
+// crash simulates kill -9. Unlike kill, it discards whatever the server saves on shutdown.
 func (n *node) crash() {
-	if n.life == nil {
+	if n.proc == nil {
 		return
 	}
 	n.log.add("-- crash")
-	n.life.kill(func() { n.c.copyDir(n.dir, n.dir+".crashed") })
-	n.life = nil
+	n.proc.kill(func() { n.c.copyDir(n.dir, n.dir+".crashed") })
+	n.proc = nil
 	n.c.copyDir(n.dir+".crashed", n.dir)
 }
 
-// reboot makes the append-only file of a crashed server one from before the machine's last start.
+// reboot edits a crashed server's AOF so that it appears to predate a host reboot.
 func (n *node) reboot() {
 	files, _ := filepath.Glob(filepath.Join(n.dir, "appendonlydir", "*.incr.aof"))
 	for _, file := range files {
@@ -47,17 +47,17 @@ func (n *node) reboot() {
 	}
 }
 
-// shutdown stops the server by command, so that the sentinels hear of it.
+// shutdown stops the server with SHUTDOWN, so that the sentinels are notified.
 func (n *node) shutdown(how string) {
-	_, _ = n.c.ask.doWithin(context.Background(), settleTime, n.addr(), "SHUTDOWN", how) // it has no reply
-	<-n.life.done
+	_, _ = n.c.client.doWithin(context.Background(), settleTime, n.addr(), "SHUTDOWN", how) // SHUTDOWN sends no reply
+	<-n.proc.done
 	n.kill()
 }
 
-// terminate is SIGTERM.
+// terminate simulates SIGTERM and waits for the server to exit.
 func (n *node) terminate() {
-	n.life.end(killed{})
-	<-n.life.done
+	n.proc.cancel(killed{})
+	<-n.proc.done
 	n.kill()
 }
 
@@ -73,15 +73,15 @@ func (n *node) swap(other *node) { n.host, other.host = other.host, n.host }
 
 // configureAll changes a setting of all servers, also in their original configuration.
 func (c *cluster) configureAll(name, value string) {
-	c.moreConf += name + " " + value + "\n"
+	c.extraConf += name + " " + value + "\n"
 	for _, n := range c.nodes {
 		c.command(n.addr(), "CONFIG", "SET", name, value)
 		c.command(n.addr(), "CONFIG", "REWRITE")
 	}
 }
 
-// durable turns appendfsync always on.
-func (c *cluster) durable() {
+// enableAOFAlways enables the AOF with appendfsync always on all servers.
+func (c *cluster) enableAOFAlways() {
 	c.configureAll("appendfsync", "always")
 	c.configureAll("appendonly", "yes")
 }
@@ -89,8 +89,8 @@ func (c *cluster) durable() {
 // command sends a command that has to succeed, on a new connection, and returns its reply.
 func (c *cluster) command(addr string, args ...any) string {
 	c.t.Helper()
-	c.ask.drop(addr)
-	v, err := c.ask.doWithin(context.Background(), settleTime, addr, args...)
+	c.client.drop(addr)
+	v, err := c.client.doWithin(context.Background(), settleTime, addr, args...)
 	if err != nil {
 		c.t.Fatalf("%s: %v: %v", addr, args, err)
 	}

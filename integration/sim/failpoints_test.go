@@ -10,19 +10,19 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// The simulator finds what a data server must not do in no-loss operation. What replication and the
-// log must not do is found in package replication.
+// The simulator detects seeded bugs in the data server's no-loss mode. Package replication covers
+// seeded bugs in replication and the Raft log.
 func TestFailpointsAreFound(t *testing.T) {
 	for _, m := range []failpoint.Bug{failpoint.EarlyReply, failpoint.LocalRead, failpoint.DirtyRead, failpoint.SeenOnly} {
 		t.Run(string(m), func(t *testing.T) {
-			if out := m.Output("^TestCutOffMasterIsSilent$"); !strings.Contains(out, "is answered") {
-				t.Errorf("not found: %s", out)
+			if out := m.Output("^TestCutOffMasterIsSilent$"); !strings.Contains(out, "got a reply") {
+				t.Errorf("seeded bug not detected: %s", out)
 			}
 		})
 	}
 }
 
-// So does it find writes that are lost with slots that move.
+// The simulator detects seeded bugs that lose writes during slot migration.
 func TestFailpointsOfMovesAreFound(t *testing.T) {
 	for m, test := range map[failpoint.Bug]string{
 		failpoint.OpenHold: "ShardSeeds", failpoint.GiveUpHold: "ShardSeeds", failpoint.BareTarget: "MoveWaitsForCopies",
@@ -33,7 +33,7 @@ func TestFailpointsOfMovesAreFound(t *testing.T) {
 					return
 				}
 			}
-			t.Error("not found")
+			t.Error("seeded bug not detected")
 		})
 	}
 }

@@ -11,41 +11,38 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
-// A script is lines of a time since the deployment was settled and a fault:
+// fault is one line of a script: a time since the deployment converged, and an action.
 //
-//	1.5s kill n1             a process dies, its port refuses; s1 likewise
-//	3s start n1              it comes back with its data and its rewritten file
-//	3s start n1 anew         with its data and its first file
-//	3s start n1 empty        without data, when others have them; waits until it has
-//	3s start n1 wiped        with an empty directory and its first file
-//	3s start n1 rolled-back  with its directory as it was at "backup n1"
-//	3s start n1 rebooted     with an append-only file as a power cut leaves it
-//	1.5s crash n1            like kill, but a server saves nothing on its way out
-//	0s durable               all servers get appendfsync always, and no-loss yes in their first file
-//	2s pause s2              as SIGSTOP; resume ends it
-//	2s freeze s2             only its network stands still, its timers go on; thaw ends it
-//	2s slow n1 5ms           each turn of its loop waits up to so long for the processor
-//	2s clock n1 -1h          its wall clock is set back, or forward
-//	2s reset n1              all its connections are reset
-//	2s cut n1 s1,s2          no bytes pass between the first and the second; c is the clients'
-//	2s oneway n1 s2          none from the first to the second
-//	2s part n1 s1 c          these on one side, the rest on the other
-//	2s bridge n1 n2 s1       these on one side, the rest on the other, but for the first,
-//	                         which both sides reach
-//	2s heal                  ends every cut
-//	2s delay n1 n2 20ms      bytes take so long between them, both ways
-//	2s hello s1 lost         hellos do not reach it, or late ("3s"); "hello s1 ok" ends it
-//	2s disk s1 20ms          each write of its store takes so long; or it is "stuck", or
-//	                         "full", until "disk s1 ok"
-//	4s failover s1           SENTINEL FAILOVER is sent to it
+//	1.5s kill n1             kill a server or sentinel; its port refuses connections
+//	3s start n1              restart with its data and rewritten configuration
+//	3s start n1 anew         restart with its data and original configuration
+//	3s start n1 empty        restart without data if others have it; wait for the sync
+//	3s start n1 wiped        restart with an empty directory and original configuration
+//	3s start n1 rolled-back  restart with the directory saved by "backup n1"
+//	3s start n1 rebooted     restart with the AOF as a power cut leaves it
+//	1.5s crash n1            like kill, but the server saves nothing on exit
+//	0s durable               set appendfsync always; add no-loss yes to the original configuration
+//	2s pause s2              SIGSTOP, until resume
+//	2s freeze s2             stall its network but not its timers, until thaw
+//	2s slow n1 5ms           delay each event-loop iteration by up to 5ms
+//	2s clock n1 -1h          step its wall clock
+//	2s reset n1              reset all its connections
+//	2s cut n1 s1,s2          block traffic in both directions; c is the client host
+//	2s oneway n1 s2          block traffic from n1 to s2
+//	2s part n1 s1 c          partition these hosts from the rest
+//	2s bridge n1 n2 s1       like part, but both sides still reach the first host
+//	2s heal                  end all partitions
+//	2s delay n1 n2 20ms      add latency in both directions
+//	2s hello s1 lost         drop hello messages to s1, or delay them ("3s"), until "ok"
+//	2s disk s1 20ms          delay each Raft store write; also "stuck" or "full", until "ok"
+//	4s failover s1           send SENTINEL FAILOVER to s1
 //	4s on +switch-master kill k
-//	                         the fault comes when that is next published, if it is soon;
-//	                         k is the sentinel that did
+//	                         inject a fault at the next such event within triggerTimeout;
+//	                         k is the sentinel that published it
 //
-// What makes no sense at that moment (a dead process is killed) does nothing. In place of
-// a name, m is the master that the sentinels name at that moment, l the sentinel that
-// leads the others (the first ones, if nobody knows); nodes, replicas, sentinels and
-// followers are several.
+// An action that does not apply, such as killing a dead process, is a no-op. The alias m is the current
+// master and l the Raft leader (n1 and s1 if unknown). The aliases nodes, replicas, sentinels and
+// followers are groups.
 type fault struct {
 	at   time.Duration
 	line string
@@ -70,29 +67,29 @@ func readScript(text string) (script []fault, err error) {
 	return script, nil
 }
 
-// run lives through a script and ends all faults at its end.
+// run executes a script and then clears all faults.
 func (c *cluster) run(script []fault) {
 	c.t.Helper()
-	over := make(chan struct{})
-	defer close(over)
-	r := &running{c: c, begin: time.Now(), fired: make(chan string, len(script)), over: over}
+	done := make(chan struct{})
+	defer close(done)
+	r := &scriptRun{c: c, begin: time.Now(), fired: make(chan string, len(script)), done: done}
 	for _, f := range script {
 		r.wait(r.begin.Add(f.at))
-		r.strike(f.line)
+		r.execute(f.line)
 	}
-	c.calm()
+	c.clearFaults()
 }
 
-// running is a script on its way.
-type running struct {
+// scriptRun is the state of a running script.
+type scriptRun struct {
 	c     *cluster
 	begin time.Time
-	fired chan string   // faults that waited for an event
-	over  chan struct{} // closed at the end
+	fired chan string   // faults whose trigger event has occurred
+	done  chan struct{} // closed when the script ends
 }
 
-// wait lets time pass; what waits for an event happens with it.
-func (r *running) wait(until time.Time) {
+// wait sleeps until the given time, injecting event-triggered faults as they fire.
+func (r *scriptRun) wait(until time.Time) {
 	t := time.NewTimer(time.Until(until))
 	defer t.Stop()
 	for {
@@ -100,15 +97,15 @@ func (r *running) wait(until time.Time) {
 		case line := <-r.fired:
 			line = r.c.resolve(line)
 			r.note("# then: " + line)
-			r.c.do(line)
+			r.c.inject(line)
 		case <-t.C:
 			return
 		}
 	}
 }
 
-// strike does a line of the script.
-func (r *running) strike(line string) {
+// execute runs one line of the script.
+func (r *scriptRun) execute(line string) {
 	if rest, ok := strings.CutPrefix(line, "on "); ok {
 		event, then, _ := strings.Cut(rest, " ")
 		r.note(fault{time.Since(r.begin), line}.String())
@@ -117,45 +114,45 @@ func (r *running) strike(line string) {
 	}
 	line = r.c.resolve(line)
 	r.note(fault{time.Since(r.begin), line}.String())
-	r.c.do(line)
+	r.c.inject(line)
 }
 
-func (r *running) note(line string) { r.c.done = append(r.c.done, line) }
+func (r *scriptRun) note(line string) { r.c.faultLog = append(r.c.faultLog, line) }
 
-// armedFor is how long a fault waits for its event.
-const armedFor = 5 * time.Second
+// triggerTimeout is how long an "on" fault waits for its event.
+const triggerTimeout = 5 * time.Second
 
-// arm waits for an event.
-func (r *running) arm(event, then string) {
+// arm waits for event and then queues the fault for injection.
+func (r *scriptRun) arm(event, then string) {
 	select {
-	case e := <-r.c.heard.expect(event):
-		words := strings.Fields(then)
-		for i, w := range words {
+	case e := <-r.c.events.expect(event):
+		args := strings.Fields(then)
+		for i, w := range args {
 			if w == "k" {
-				words[i] = e.from
+				args[i] = e.from
 			}
 		}
-		r.fired <- strings.Join(words, " ")
-	case <-time.After(armedFor):
-	case <-r.over:
+		r.fired <- strings.Join(args, " ")
+	case <-time.After(triggerTimeout):
+	case <-r.done:
 	}
 }
 
-// resolve puts names in the place of m, l and the groups.
+// resolve expands the aliases in a script line to host names.
 func (c *cluster) resolve(line string) string {
-	words := strings.Fields(line)
-	for i, w := range words[1:] {
-		words[i+1] = c.called(w)
+	args := strings.Fields(line)
+	for i, w := range args[1:] {
+		args[i+1] = c.expandAlias(w)
 	}
-	return strings.Join(words, " ")
+	return strings.Join(args, " ")
 }
 
-// called is who is meant by a word of a script, separated by commas.
-func (c *cluster) called(word string) string {
+// expandAlias returns the comma-separated host names for an alias. Other words are returned unchanged.
+func (c *cluster) expandAlias(word string) string {
 	names := hostNames()
 	switch word {
 	case "m":
-		if n := c.node(c.newest()); n != nil {
+		if n := c.node(c.currentMaster()); n != nil {
 			return n.name
 		}
 		return names[0]
@@ -166,9 +163,9 @@ func (c *cluster) called(word string) string {
 	case "sentinels":
 		return strings.Join(names[3:6], ",")
 	case "replicas":
-		return except(names[:3], c.called("m"))
+		return except(names[:3], c.expandAlias("m"))
 	case "followers":
-		return except(names[3:6], c.called("l"))
+		return except(names[3:6], c.expandAlias("l"))
 	}
 	return word
 }
@@ -177,67 +174,67 @@ func except(names []string, one string) string {
 	return strings.Join(slices.DeleteFunc(names, func(n string) bool { return n == one }), ",")
 }
 
-// leader is the sentinel that says it leads, the first one if none does.
-func (c *cluster) leader() *sentry {
-	for _, s := range c.sens {
-		v, err := c.ask.do(context.Background(), s.addr(), "INFO", "raft")
+// leader returns the Raft leader, or the first sentinel if there is none.
+func (c *cluster) leader() *sentinelNode {
+	for _, s := range c.sentinels {
+		v, err := c.client.do(context.Background(), s.addr(), "INFO", "raft")
 		if err == nil && strings.Contains(v.Text(), "raft_leading:1") {
 			return s
 		}
 	}
-	return c.sens[0]
+	return c.sentinels[0]
 }
 
-// do does one fault.
-func (c *cluster) do(line string) {
+// inject applies one fault, given in script syntax.
+func (c *cluster) inject(line string) {
 	c.t.Helper()
 	word := append(strings.Fields(line), "", "", "", "")
-	who := word[1]
+	target := word[1]
 	switch word[0] {
 	case "kill":
-		c.kill(who)
+		c.kill(target)
 	case "crash":
-		c.nodes[slices.Index(hostNames(), who)].crash()
+		c.nodes[slices.Index(hostNames(), target)].crash()
 	case "backup":
-		c.nodes[slices.Index(hostNames(), who)].backup()
+		c.nodes[slices.Index(hostNames(), target)].backup()
 	case "durable":
-		c.durable()
-		c.moreConf += "no-loss yes\n"
+		c.enableAOFAlways()
+		c.extraConf += "no-loss yes\n"
 	case "start":
-		c.begin(who, word[2])
+		c.startProcess(target, word[2])
 	case "pause", "resume", "slow":
-		c.hinder(word[0], who, word[2])
+		c.setScheduling(word[0], target, word[2])
 	case "freeze":
-		c.host(who).Freeze()
+		c.host(target).Freeze()
 	case "thaw":
-		c.host(who).Thaw()
+		c.host(target).Thaw()
 	case "reset":
-		c.host(who).Reset()
+		c.host(target).Reset()
 	case "cut", "oneway":
-		c.cut(word[0], strings.Split(who, ","), strings.Split(word[2], ","))
+		c.cut(word[0], strings.Split(target, ","), strings.Split(word[2], ","))
 	case "part":
-		c.part(strings.Fields(line)[1:])
+		c.partition(strings.Fields(line)[1:])
 	case "bridge":
-		c.part(strings.Fields(line)[2:], who)
+		c.partition(strings.Fields(line)[2:], target)
 	case "heal":
 		c.net.HealAll()
 	case "delay":
-		c.delay(who, word[2], word[3])
+		c.delay(target, word[2], word[3])
 	case "hello":
-		c.hello(c.sentry(who), word[2])
+		c.setHelloFault(c.sentinel(target), word[2])
 	case "disk":
-		c.disk(c.sentry(who), word[2])
+		c.setDisk(c.sentinel(target), word[2])
 	case "clock":
-		c.step(who, word[2])
+		c.stepClock(target, word[2])
 	case "failover":
-		a := &asker{host: c.net.Host(observerIP)}
-		go func() { _, _ = a.do(context.Background(), c.sentry(who).addr(), "SENTINEL", "FAILOVER", "m") }()
+		a := &testClient{host: c.net.Host(observerIP)}
+		go func() { _, _ = a.do(context.Background(), c.sentinel(target).addr(), "SENTINEL", "FAILOVER", "m") }()
 	default:
-		c.t.Fatalf("no fault %q", line)
+		c.t.Fatalf("unknown fault %q", line)
 	}
 }
 
-// hostNames are the names of scripts.
+// hostNames returns the host names used in scripts.
 func hostNames() []string { return []string{"n1", "n2", "n3", "s1", "s2", "s3", "c"} }
 
 func (c *cluster) host(name string) *memnet.Host {
@@ -249,18 +246,18 @@ func (c *cluster) host(name string) *memnet.Host {
 	case i < 3:
 		return c.nodes[i].host
 	case i < 6:
-		return c.sens[i-3].host()
+		return c.sentinels[i-3].host()
 	}
 	return c.net.Host(clientIP)
 }
 
-func (c *cluster) sentry(name string) *sentry {
+func (c *cluster) sentinel(name string) *sentinelNode {
 	c.t.Helper()
-	i := slices.IndexFunc(c.sens, func(s *sentry) bool { return s.name == name })
+	i := slices.IndexFunc(c.sentinels, func(s *sentinelNode) bool { return s.name == name })
 	if i < 0 {
 		c.t.Fatalf("no sentinel %q", name)
 	}
-	return c.sens[i]
+	return c.sentinels[i]
 }
 
 func (c *cluster) kill(name string) {
@@ -268,48 +265,48 @@ func (c *cluster) kill(name string) {
 		c.nodes[i].kill()
 		return
 	}
-	c.sentry(name).kill()
+	c.sentinel(name).kill()
 }
 
-func (c *cluster) begin(name, how string) {
+func (c *cluster) startProcess(name, how string) {
 	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })
 	switch {
 	case i < 0:
-		if s := c.sentry(name); s.life == nil {
+		if s := c.sentinel(name); s.proc == nil {
 			s.start()
 		}
-	case c.nodes[i].life != nil:
+	case c.nodes[i].proc != nil:
 	case how == "empty":
-		c.beginEmpty(c.nodes[i])
+		c.restartEmpty(c.nodes[i])
 	default:
 		c.nodes[i].start(how)
 	}
 }
 
-// beginEmpty starts a server without data, and waits until it has them from the
-// others: should the only ones who hold something die meanwhile, it would be lost by
-// right. So it does not happen to the master, nor together with other faults.
-func (c *cluster) beginEmpty(n *node) {
+// restartEmpty starts a server without data and waits until it has synced. If the other servers failed
+// meanwhile, data loss would be legitimate. So it first clears other faults and waits until n is not
+// the master. If another server is down, n keeps its data.
+func (c *cluster) restartEmpty(n *node) {
 	c.t.Helper()
 	for _, other := range c.nodes {
-		if other != n && other.life == nil {
+		if other != n && other.proc == nil {
 			n.start("")
 			return
 		}
 	}
-	c.mend()
+	c.restoreConnectivity()
 	c.await(settleTime, "agreement before an empty start", func() string {
-		addr, why := c.named()
-		if why == "" && (c.node(addr) == n || c.role(c.node(addr)) != "master") {
-			why = addr + " is not what it is named"
+		addr, reason := c.agreedMaster()
+		if reason == "" && (c.node(addr) == n || c.role(c.node(addr)) != "master") {
+			reason = addr + " is reported as master but is not a live master"
 		}
-		return why
+		return reason
 	})
 	n.start("empty")
-	c.await(settleTime, "data on "+n.name, c.settled)
+	c.await(settleTime, "data on "+n.name, c.checkConverged)
 }
 
-// cut stops the bytes between each of some hosts and each of others.
+// cut blocks traffic between each host in some and each host in others.
 func (c *cluster) cut(how string, some, others []string) {
 	c.t.Helper()
 	for _, a := range some {
@@ -326,8 +323,8 @@ func (c *cluster) cut(how string, some, others []string) {
 	}
 }
 
-// part cuts the named hosts off from the others, but for bridges, which reach both.
-func (c *cluster) part(names []string, bridges ...string) {
+// partition separates the named hosts from the rest. Both sides still reach the bridges.
+func (c *cluster) partition(names []string, bridges ...string) {
 	c.t.Helper()
 	rest := slices.DeleteFunc(hostNames(), func(n string) bool {
 		return slices.Contains(names, n) || slices.Contains(bridges, n)
@@ -344,11 +341,11 @@ func (c *cluster) delay(a, b, d string) {
 	c.net.Delay(c.host(b).IP(), c.host(a).IP(), took, took/2)
 }
 
-// stuck is how long a write takes on a disk that hangs.
-const stuck = 24 * time.Hour
+// hungDiskDelay is the write latency that simulates a hung disk.
+const hungDiskDelay = 24 * time.Hour
 
-// disk sets how a sentinel's store behaves.
-func (c *cluster) disk(s *sentry, how string) {
+// setDisk sets a sentinel's disk to "full", "stuck", "ok" or a write latency.
+func (c *cluster) setDisk(s *sentinelNode, how string) {
 	c.t.Helper()
 	s.disk.SetFull(how == "full")
 	switch how {
@@ -356,7 +353,7 @@ func (c *cluster) disk(s *sentry, how string) {
 	case "ok":
 		s.disk.SetDelay(0)
 	case "stuck":
-		s.disk.SetDelay(stuck)
+		s.disk.SetDelay(hungDiskDelay)
 	default:
 		d, err := time.ParseDuration(how)
 		c.must(err)
@@ -364,8 +361,8 @@ func (c *cluster) disk(s *sentry, how string) {
 	}
 }
 
-// hello sets what befalls the hellos a sentinel reads.
-func (c *cluster) hello(s *sentry, how string) {
+// setHelloFault sets the delivery of hello messages to s to "lost", "ok" or a delay.
+func (c *cluster) setHelloFault(s *sentinelNode, how string) {
 	c.t.Helper()
 	var late time.Duration
 	if how != "ok" && how != "lost" {
@@ -373,11 +370,11 @@ func (c *cluster) hello(s *sentry, how string) {
 		late, err = time.ParseDuration(how)
 		c.must(err)
 	}
-	s.hellos.set(how == "lost", late)
+	s.helloFault.set(how == "lost", late)
 }
 
-// step sets the wall clock of a process.
-func (c *cluster) step(name, by string) {
+// stepClock shifts the wall clock of a process.
+func (c *cluster) stepClock(name, by string) {
 	c.t.Helper()
 	d, err := time.ParseDuration(by)
 	c.must(err)
@@ -387,22 +384,22 @@ func (c *cluster) step(name, by string) {
 			return
 		}
 	}
-	c.sentry(name).clock.step(d)
+	c.sentinel(name).clock.step(d)
 }
 
-// process is the life of a program, nil if it is dead.
+// process returns the named process, or nil if it is not running.
 func (c *cluster) process(name string) *process {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		if n.name == name {
-			return n.life
+			return n.proc
 		}
 	}
-	return c.sentry(name).life
+	return c.sentinel(name).proc
 }
 
-// hinder keeps a process from running, or lets it.
-func (c *cluster) hinder(how, name, d string) {
+// setScheduling pauses, resumes or slows down a process.
+func (c *cluster) setScheduling(how, name, d string) {
 	c.t.Helper()
 	p := c.process(name)
 	if p == nil {
@@ -414,40 +411,41 @@ func (c *cluster) hinder(how, name, d string) {
 	case "resume":
 		p.resume()
 	case "slow":
-		most, err := time.ParseDuration(d)
+		limit, err := time.ParseDuration(d)
 		c.must(err)
-		p.gate.slow(most)
+		p.gate.slow(limit)
 	}
 }
 
-// calm ends every fault; wrong clocks stay wrong.
-func (c *cluster) calm() {
-	c.mend()
+// clearFaults ends all faults except clock skew.
+func (c *cluster) clearFaults() {
+	c.restoreConnectivity()
 	for _, a := range hostNames() {
 		for _, b := range hostNames() {
 			c.delay(a, b, "0s")
 		}
 	}
 	for _, n := range c.nodes {
-		c.begin(n.name, "")
+		c.startProcess(n.name, "")
 	}
 	for _, name := range hostNames()[:6] {
-		c.hinder("slow", name, "0s")
+		c.setScheduling("slow", name, "0s")
 	}
 }
 
-// mend ends what keeps some from working or talking to others, but for dead nodes.
-func (c *cluster) mend() {
+// restoreConnectivity ends partitions, pauses, disk faults and hello faults, and restarts dead
+// sentinels. Dead data servers stay down.
+func (c *cluster) restoreConnectivity() {
 	for _, name := range hostNames() {
 		c.host(name).Thaw()
 	}
 	for _, name := range hostNames()[:6] {
-		c.hinder("resume", name, "")
+		c.setScheduling("resume", name, "")
 	}
-	for _, s := range c.sens {
-		c.disk(s, "ok")
-		c.hello(s, "ok")
-		c.begin(s.name, "")
+	for _, s := range c.sentinels {
+		c.setDisk(s, "ok")
+		c.setHelloFault(s, "ok")
+		c.startProcess(s.name, "")
 	}
 	c.net.HealAll()
 }

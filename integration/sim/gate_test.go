@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// gate is where a program's loop waits for the processor before each turn.
-type gate struct {
-	mu     sync.Mutex    // guards what follows; not held while waiting
-	closed chan struct{} // nil: it is open
-	most   time.Duration // how long a turn may wait though it is open
+// cpuGate simulates CPU starvation. A process's event loop passes through it before each iteration.
+type cpuGate struct {
+	mu       sync.Mutex    // guards the fields below; not held while waiting
+	closed   chan struct{} // nil while the gate is open
+	maxDelay time.Duration // maximum random delay per iteration
 }
 
-func (g *gate) turn() {
+func (g *cpuGate) wait() {
 	g.mu.Lock()
-	closed, most := g.closed, g.most
+	closed, limit := g.closed, g.maxDelay
 	g.mu.Unlock()
-	if most > 0 {
-		time.Sleep(rand.N(most))
+	if limit > 0 {
+		time.Sleep(rand.N(limit))
 	}
 	if closed != nil {
 		<-closed
 	}
 }
 
-func (g *gate) shut() {
+func (g *cpuGate) shut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed == nil {
@@ -33,7 +33,7 @@ func (g *gate) shut() {
 	}
 }
 
-func (g *gate) open() {
+func (g *cpuGate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed != nil {
@@ -42,8 +42,8 @@ func (g *gate) open() {
 	}
 }
 
-func (g *gate) slow(most time.Duration) {
+func (g *cpuGate) slow(limit time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.most = most
+	g.maxDelay = limit
 }

@@ -12,52 +12,53 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// hellos is what befalls the hello messages that a sentinel reads on data nodes.
-type hellos struct {
-	mu   sync.Mutex // guards what follows
-	lost bool
-	late time.Duration
+// helloFault configures the loss or delay of the hello messages that a sentinel receives from data
+// servers.
+type helloFault struct {
+	mu    sync.Mutex // guards the fields below
+	lost  bool
+	delay time.Duration
 }
 
-func (h *hellos) set(lost bool, late time.Duration) {
+func (h *helloFault) set(lost bool, delay time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lost, h.late = lost, late
+	h.lost, h.delay = lost, delay
 }
 
-func (h *hellos) fate() (lost bool, late time.Duration) {
+func (h *helloFault) get() (lost bool, delay time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.lost, h.late
+	return h.lost, h.delay
 }
 
-// helloConn is a sentinel's connection to a data node. Once it has subscribed, its
-// messages meet their fate; whatever else is read stays in its place among them.
+// helloConn wraps a sentinel's connection to a data server. After SUBSCRIBE it drops or delays Pub/Sub
+// messages, preserving their order relative to other replies.
 type helloConn struct {
 	net.Conn
-	fate func() (lost bool, late time.Duration)
+	fault func() (lost bool, delay time.Duration)
 
 	mu         sync.Mutex // guards subscribed
 	subscribed bool
 
 	start   sync.Once
-	reads   chan piece    // closed at the end of the connection
+	reads   chan frame    // closed at the end of the connection
 	closing chan struct{} // closed by Close
 	closed  sync.Once
-	rest    []byte // of the piece that is being read
+	rest    []byte // unread remainder of the current frame
 }
 
-// piece is one reply or message, to be read when it is due.
-type piece struct {
+// frame is one RESP reply or message with its delivery time.
+type frame struct {
 	raw []byte
 	due time.Time
 }
 
-// piecesMax is how many messages may be late at a time; the sender waits beyond that.
-const piecesMax = 1024
+// maxDelayedFrames bounds the queue of delayed frames. A full queue applies backpressure.
+const maxDelayedFrames = 1024
 
-func newHelloConn(conn net.Conn, h *hellos) net.Conn {
-	return &helloConn{Conn: conn, fate: h.fate, reads: make(chan piece, piecesMax), closing: make(chan struct{})}
+func newHelloConn(conn net.Conn, h *helloFault) net.Conn {
+	return &helloConn{Conn: conn, fault: h.get, reads: make(chan frame, maxDelayedFrames), closing: make(chan struct{})}
 }
 
 func (c *helloConn) Write(b []byte) (int, error) {
@@ -69,10 +70,10 @@ func (c *helloConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Unread is what a sentinel asks of the connection.
+// Unread reports whether input is pending. Sentinels use this optional method of their connections.
 func (c *helloConn) Unread() bool { return unread(c.Conn) }
 
-// unread reports whether bytes wait in a connection.
+// unread reports whether conn has pending input.
 func unread(conn net.Conn) bool {
 	u, ok := conn.(interface{ Unread() bool })
 	return ok && u.Unread()
@@ -83,7 +84,7 @@ func (c *helloConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Read keeps no deadlines once the connection has subscribed: links set none.
+// Read ignores deadlines after SUBSCRIBE. Sentinels set none on these connections.
 func (c *helloConn) Read(b []byte) (int, error) {
 	c.mu.Lock()
 	subscribed := c.subscribed
@@ -95,7 +96,7 @@ func (c *helloConn) Read(b []byte) (int, error) {
 	if len(c.rest) == 0 {
 		p, ok := <-c.reads
 		if !ok {
-			return c.Conn.Read(b) // says why it ended
+			return c.Conn.Read(b) // returns the error that ended the connection
 		}
 		select {
 		case <-time.After(time.Until(p.due)):
@@ -109,7 +110,7 @@ func (c *helloConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// receive takes the stream apart until it ends.
+// receive splits the input into frames until the connection ends.
 func (c *helloConn) receive() {
 	defer close(c.reads)
 	var raw bytes.Buffer
@@ -120,14 +121,14 @@ func (c *helloConn) receive() {
 		if err != nil {
 			return
 		}
-		p := piece{bytes.Clone(raw.Bytes()), time.Now()}
+		p := frame{bytes.Clone(raw.Bytes()), time.Now()}
 		raw.Reset()
 		if a := v.Array; len(a) == 3 && a[0].Text() == "message" {
-			lost, late := c.fate()
+			lost, delay := c.fault()
 			if lost {
 				continue
 			}
-			p.due = p.due.Add(late)
+			p.due = p.due.Add(delay)
 		}
 		select {
 		case c.reads <- p:

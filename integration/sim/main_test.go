@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestMain saves what costs time and shows nothing: collections of garbage, of which the programs
-// of a seed make much while they keep little, and waiting for a disk, which in virtual time
-// takes none.
+// TestMain speeds up the simulation. It makes garbage collection less frequent, since seeds allocate
+// much and retain little, and puts files on tmpfs, since real disk latency is invisible in virtual
+// time.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
 	if dir, err := os.MkdirTemp("/dev/shm", "vedette-sim"); err == nil {

@@ -19,87 +19,87 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
-// With no-loss operation on, what clients see is linearizable whatever happens, and once the
-// faults are over writes are answered again, if a copy that has everything is left.
+// In no-loss mode the client history is linearizable under any faults. Afterwards writes resume if a
+// member of the in-sync set survives.
 func TestNoLossSeeds(t *testing.T) {
-	eachSeed(t, *noLossSeeds, func(t *testing.T, n uint64) { liveWithoutLoss(t, n, draw(n)).judge(t) })
+	eachSeed(t, *noLossSeeds, func(t *testing.T, n uint64) { runNoLoss(t, n, generateScript(n)).checkLinearizable(t) })
 }
 
-// A master that is cut off answers neither writes nor reads.
-func TestCutOffMasterIsSilent(t *testing.T) {
-	inUnchecked(t, 1, func(c *cluster) {
-		way{noLoss: true}.prepare(c)
-		_, err := c.ask.do(context.Background(), c.nodes[0].addr(), "CONFIG", "SET", "repl-ping-replica-period", "3600")
-		c.must(err) // else a read may wait for the acknowledgement of a PING
-		c.do("part n1")
+// A partitioned master serves neither writes nor reads.
+func TestPartitionedMasterServesNothing(t *testing.T) {
+	withUncheckedCluster(t, 1, func(c *cluster) {
+		failoverVariant{noLoss: true}.prepare(c)
+		_, err := c.client.do(context.Background(), c.nodes[0].addr(), "CONFIG", "SET", "repl-ping-replica-period", "3600")
+		c.must(err) // otherwise a read may block just because a replication PING is unacknowledged
+		c.inject("part n1")
 		for _, line := range []string{"GET k", "SET k v", "GET k"} {
 			words := strings.Fields(line)
 			args := make([]any, len(words))
 			for i, w := range words {
 				args[i] = w
 			}
-			if v, err := c.ask.do(context.Background(), c.nodes[0].addr(), args...); err == nil {
-				t.Errorf("%s is answered: %q", line, v.Text())
+			if v, err := c.client.do(context.Background(), c.nodes[0].addr(), args...); err == nil {
+				t.Errorf("%s got a reply: %q", line, v.Text())
 			}
 		}
 	})
 }
 
-// A master is cut off together with a sentinel. Another one answers writes within down-after and half
-// a second, also if a Raft leader has to be elected first.
-func TestNoLossOutageOfAPartition(t *testing.T) {
+// The master is partitioned together with one sentinel. A new master acknowledges writes within
+// down-after-milliseconds plus 500 ms, even if a Raft election is needed first.
+func TestNoLossPartitionOutage(t *testing.T) {
 	for _, tt := range []struct {
 		with    string
 		stopped bool
 	}{{"followers", false}, {"l", false}, {"l", true}} {
-		inCluster(t, 1, func(c *cluster) {
-			way{noLoss: true}.prepare(c)
-			time.Sleep(quiet)
-			sentinel, _, _ := strings.Cut(c.called(tt.with), ",")
+		withCluster(t, 1, func(c *cluster) {
+			failoverVariant{noLoss: true}.prepare(c)
+			time.Sleep(quietPeriod)
+			sentinel, _, _ := strings.Cut(c.expandAlias(tt.with), ",")
 			cut := time.Now()
 			if tt.stopped {
-				c.do("pause n1")
+				c.inject("pause n1")
 			}
-			c.do("part n1 " + sentinel)
+			c.inject("part n1 " + sentinel)
 			c.await(10*time.Second, "write", func() string {
 				for _, n := range c.nodes[1:] {
-					if _, err := c.ask.do(context.Background(), n.addr(), "INCR", "probe"); err == nil {
+					if _, err := c.client.do(context.Background(), n.addr(), "INCR", "probe"); err == nil {
 						return ""
 					}
 				}
-				return "none was answered"
+				return "no write was acknowledged"
 			})
-			c.within(1500*time.Millisecond, fmt.Sprintf("%+v: a write was answered", tt), cut)
-			c.calm()
+			c.within(1500*time.Millisecond, fmt.Sprintf("%+v: a write was acknowledged", tt), cut)
+			c.clearFaults()
 		})
 	}
 }
 
-// liveWithoutLoss lives through faults with no-loss operation on and returns what clients saw.
-func liveWithoutLoss(t *testing.T, n uint64, faults []fault) *history {
+// runNoLoss injects faults in no-loss mode and returns the client history.
+func runNoLoss(t *testing.T, n uint64, faults []fault) *history {
 	h := &history{}
-	inUnchecked(t, n, func(c *cluster) {
-		v, err := c.ask.doWithin(context.Background(), 5*time.Second, c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
+	withUncheckedCluster(t, n, func(c *cluster) {
+		v, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
 		if err != nil {
-			t.Fatalf("switch it on: %v %v", v, err)
+			t.Fatalf("enable no-loss mode: %v %v", v, err)
 		}
-		if n%2 == 0 { // the other way to confirm reads
-			_, err := c.ask.doWithin(context.Background(), 5*time.Second, c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss-reads", "lease")
+		if n%2 == 0 { // even seeds use lease reads
+			_, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss-reads", "lease")
 			c.must(err)
 		}
-		c.seldom(time.Second) // nobody judges what the others see
+		c.throttle(time.Second) // the background writer is not checked here
 		ctx, stop := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		h.begun = time.Now()
-		for i, ip := range []string{clientIP, "10.0.3.2", "10.0.3.3"} { // only the first is ever cut off
-			p := &player{c: c, h: h, id: i, host: c.net.Host(ip), r: rand.New(rand.NewPCG(n, uint64(i)))}
+		for i, ip := range []string{clientIP, "10.0.3.2", "10.0.3.3"} { // only the first is ever partitioned
+			p := &historyClient{c: c, h: h, id: i, host: c.net.Host(ip), r: rand.New(rand.NewPCG(n, uint64(i)))}
 			wg.Go(func() { p.run(ctx) })
 		}
-		for i := range faults { // an empty start waits for others, which may wait for ever here
+		for i := range faults { // an empty start waits for convergence, which may never happen here
 			faults[i].line = strings.TrimSuffix(faults[i].line, " empty")
 		}
 		c.run(faults)
-		c.awaitAnswers(h)
+		c.awaitWritesResume(h)
 		h.report = c.report()
 		stop()
 		wg.Wait()
@@ -110,27 +110,26 @@ func liveWithoutLoss(t *testing.T, n uint64, faults []fault) *history {
 	return h
 }
 
-// awaitAnswers waits until a write is answered after the faults, if that can be.
-func (c *cluster) awaitAnswers(h *history) {
+// awaitWritesResume waits for an acknowledged write, unless the faults destroyed the whole in-sync set.
+func (c *cluster) awaitWritesResume(h *history) {
 	c.t.Helper()
 	healed := time.Now()
-	c.await(settleTime, "answered write", func() string {
-		if h.answeredSince(healed, "") || !strings.Contains(c.moreConf, "appendfsync always") && c.nobodyHasAll() {
+	c.await(settleTime, "acknowledged write", func() string {
+		if h.ackedSince(healed, "") || !strings.Contains(c.extraConf, "appendfsync always") && c.inSyncSetLost() {
 			return ""
 		}
-		return "no write is answered, and a copy that has everything lives"
+		return "no write is acknowledged although a member of the in-sync set is alive"
 	})
 }
 
-// nobodyHasAll reports whether no copy of the set lives, as the sentinels and the data servers
-// say.
-func (c *cluster) nobodyHasAll() bool {
-	m, err := c.master(c.sens[0])
+// inSyncSetLost reports whether no data server has a copy ID that is in the sentinels' in-sync set.
+func (c *cluster) inSyncSetLost() bool {
+	m, err := c.master(c.sentinels[0])
 	if err != nil || m["no-loss-state"] == "" || m["no-loss-state"] == "starting" {
 		return false
 	}
 	for _, n := range c.nodes {
-		v, err := c.ask.do(context.Background(), n.addr(), "INFO", "replication")
+		v, err := c.client.do(context.Background(), n.addr(), "INFO", "replication")
 		if err != nil {
 			return false
 		}
@@ -142,22 +141,22 @@ func (c *cluster) nobodyHasAll() bool {
 	return true
 }
 
-// history is what clients asked for and were told.
+// history records client requests and replies for the linearizability check.
 type history struct {
 	begun time.Time
 
-	mu       sync.Mutex // guards what follows
-	ops      []porcupine.Operation
-	answered map[string]time.Time // when a write to a key was last answered
-	unknown  int
-	report   string // of the cluster, for a history that is wrong
+	mu      sync.Mutex // guards the fields below
+	ops     []porcupine.Operation
+	acked   map[string]time.Time // time of the last acknowledged write, by key
+	unknown int
+	report  string // cluster report, logged if the check fails
 }
 
-// answeredSince reports whether a write was answered whose key ends so.
-func (h *history) answeredSince(t time.Time, suffix string) bool {
+// ackedSince reports whether a write to a key with the given suffix was acknowledged after t.
+func (h *history) ackedSince(t time.Time, suffix string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for key, at := range h.answered {
+	for key, at := range h.acked {
 		if strings.HasSuffix(key, suffix) && at.After(t) {
 			return true
 		}
@@ -165,40 +164,40 @@ func (h *history) answeredSince(t time.Time, suffix string) bool {
 	return false
 }
 
-// written are the keys that must be there.
+// written returns the keys with at least one acknowledged write.
 func (h *history) written() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Sorted(maps.Keys(h.answered))
+	return slices.Sorted(maps.Keys(h.acked))
 }
 
-// request is what a client does with one key. Each value is written once.
+// request is a client operation on one key. Written values are unique.
 type request struct {
 	key, verb, value string
-	at               string // the server it was sent to
+	addr             string // the server it was sent to
 }
 
-// words is the command.
-func (r request) words() []any {
-	words := []any{r.verb, r.key}
+// args returns the command and its arguments.
+func (r request) args() []any {
+	args := []any{r.verb, r.key}
 	switch r.verb {
 	case "SET", "RPUSH":
-		words = append(words, r.value)
+		args = append(args, r.value)
 	case "LRANGE":
-		words = append(words, 0, -1)
+		args = append(args, 0, -1)
 	}
-	return words
+	return args
 }
 
 func (r request) writes() bool { return r.verb != "GET" && r.verb != "LRANGE" }
 
-// read is the answer as the model has it.
-func (r request) read(v resp.Value) (answer string) {
+// output converts a reply to the model's output format.
+func (r request) output(v resp.Value) (reply string) {
 	if r.verb == "LRANGE" {
 		for _, x := range v.Array {
-			answer += x.Text() + " "
+			reply += x.Text() + " "
 		}
-		return answer
+		return reply
 	}
 	if n, ok := v.Int64(); ok {
 		return strconv.FormatInt(n, 10)
@@ -206,15 +205,15 @@ func (r request) read(v resp.Value) (answer string) {
 	return v.Text()
 }
 
-// never is the time of an answer that did not come: its request may take effect at any time.
+// never is the return time of a request without a reply, which may take effect at any later time.
 const never = int64(1) << 60
 
-// note adds a request and its answer. One that was refused did nothing, one without an answer
-// may have or not.
-func (h *history) note(client int, r request, began, ended time.Time, answer string, known bool) {
+// record adds an operation. If known is false, no reply arrived and a write may or may not have taken
+// effect. Callers omit rejected requests.
+func (h *history) record(client int, r request, began, ended time.Time, reply string, known bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	op := porcupine.Operation{ClientId: client, Input: r, Call: int64(began.Sub(h.begun)), Output: answer, Return: int64(ended.Sub(h.begun))}
+	op := porcupine.Operation{ClientId: client, Input: r, Call: int64(began.Sub(h.begun)), Output: reply, Return: int64(ended.Sub(h.begun))}
 	switch {
 	case !known && !r.writes():
 		return
@@ -222,37 +221,37 @@ func (h *history) note(client int, r request, began, ended time.Time, answer str
 		h.unknown++
 		op.Output, op.Return = "?", never+int64(len(h.ops))
 	case r.writes():
-		if h.answered == nil {
-			h.answered = map[string]time.Time{}
+		if h.acked == nil {
+			h.acked = map[string]time.Time{}
 		}
-		h.answered[r.key] = ended
+		h.acked[r.key] = ended
 	}
 	h.ops = append(h.ops, op)
 }
 
-// judge asks porcupine whether the history is that of one server that never fails.
-func (h *history) judge(t *testing.T) {
+// checkLinearizable checks the history with Porcupine.
+func (h *history) checkLinearizable(t *testing.T) {
 	t.Helper()
 	switch porcupine.CheckOperationsTimeout(model(), narrow(h.ops), 2*time.Minute) {
 	case porcupine.Illegal:
 		t.Error("not linearizable")
 		for _, ops := range model().Partition(h.ops) {
 			if porcupine.CheckOperationsTimeout(model(), narrow(ops), 10*time.Second) == porcupine.Illegal {
-				t.Logf("this is not:\n%s", describe(ops))
+				t.Logf("offending operations:\n%s", describe(ops))
 			}
 		}
 		t.Log(h.report)
 	case porcupine.Unknown:
-		t.Log("porcupine did not come to an end")
+		t.Log("the linearizability check timed out")
 	}
-	t.Logf("%d requests, %d of them without an answer", len(h.ops), h.unknown)
+	t.Logf("%d requests, %d without a reply", len(h.ops), h.unknown)
 }
 
-// narrow returns a history that is linearizable if and only if ops is, and is judged sooner: each value is
-// written once, so what was read says when a write without an answer took effect, and where in a list.
+// narrow returns a history that is linearizable if and only if ops is, but is faster to check. Values
+// are unique, so reads reveal when an unacknowledged write took effect, and at which list position.
 func narrow(ops []porcupine.Operation) (all []porcupine.Operation) {
-	seen, last := readings(ops)
-	unread := map[string]bool{} // lists with an answered value that nobody has read
+	seen, last := firstReads(ops)
+	unread := map[string]bool{} // lists with an acknowledged value that no client read
 	for _, o := range ops {
 		r := o.Input.(request)
 		if _, read := seen[r.value]; r.verb == "RPUSH" && o.Output != "?" && !read {
@@ -267,11 +266,11 @@ func narrow(ops []porcupine.Operation) (all []porcupine.Operation) {
 		case read:
 			o.Return = max(o.Call, first.ended)
 			if r.verb == "RPUSH" {
-				o.Output = strconv.Itoa(first.place)
+				o.Output = strconv.Itoa(first.position)
 			}
 		case !unread[r.key]:
-			continue // it may as well come last of all
-		default: // a list keeps what it was given
+			continue // the write can be linearized last
+		default: // lists only grow, so the write followed the last read
 			o.Call = max(o.Call, last[r.key])
 		}
 		all = append(all, o)
@@ -279,15 +278,15 @@ func narrow(ops []porcupine.Operation) (all []porcupine.Operation) {
 	return all
 }
 
-// reading is the first one of a value to end.
-type reading struct {
-	ended int64
-	place int // of the value in the list, from 1
+// firstRead describes the earliest completed read that returned a value.
+type firstRead struct {
+	ended    int64
+	position int // 1-based position of the value in the list
 }
 
-// readings returns that of each value, and when the last one of each list began.
-func readings(ops []porcupine.Operation) (seen map[string]reading, last map[string]int64) {
-	seen, last = map[string]reading{}, map[string]int64{}
+// firstReads returns the first read of each value, and the start time of each list's last read.
+func firstReads(ops []porcupine.Operation) (seen map[string]firstRead, last map[string]int64) {
+	seen, last = map[string]firstRead{}, map[string]int64{}
 	for _, o := range ops {
 		r := o.Input.(request)
 		if r.writes() {
@@ -298,17 +297,17 @@ func readings(ops []porcupine.Operation) (seen map[string]reading, last map[stri
 		}
 		for i, value := range strings.Fields(o.Output.(string)) {
 			if first, ok := seen[value]; !ok || o.Return < first.ended {
-				seen[value] = reading{o.Return, i + 1}
+				seen[value] = firstRead{o.Return, i + 1}
 			}
 		}
 	}
 	return seen, last
 }
 
-// A narrowed history is judged like the whole one.
+// Narrowing a history does not change whether it is linearizable.
 func TestNarrow(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
-	verdicts := map[bool]int{}
+	results := map[bool]int{}
 	for range 20000 {
 		var ops []porcupine.Operation
 		written := map[string][]string{"a": {""}, "b": {""}}
@@ -338,12 +337,12 @@ func TestNarrow(t *testing.T) {
 		}
 		whole := porcupine.CheckOperations(model(), ops)
 		if porcupine.CheckOperations(model(), narrow(ops)) != whole {
-			t.Fatalf("the whole is linearizable: %v\n%s", whole, describe(ops))
+			t.Fatalf("narrowing changed the result; original linearizable: %v\n%s", whole, describe(ops))
 		}
-		verdicts[whole]++
+		results[whole]++
 	}
-	if verdicts[true] < 1000 || verdicts[false] < 1000 {
-		t.Errorf("one-sided: %v", verdicts)
+	if results[true] < 1000 || results[false] < 1000 {
+		t.Errorf("too few histories with one of the results: %v", results)
 	}
 }
 
@@ -356,7 +355,7 @@ func describe(ops []porcupine.Operation) string {
 	return b.String()
 }
 
-// model is what the three kinds of keys do: a register, a counter and a list.
+// model returns the sequential specification of the three keys: a register, a counter and a list.
 func model() porcupine.Model {
 	return porcupine.Model{
 		Partition: func(ops []porcupine.Operation) [][]porcupine.Operation {
@@ -377,40 +376,40 @@ func model() porcupine.Model {
 		},
 		Init: func() any { return "" },
 		Step: func(state, input, output any) (bool, any) {
-			is, r := state.(string), input.(request)
-			next, answer := is, is
+			current, r := state.(string), input.(request)
+			next, reply := current, current
 			switch r.verb {
 			case "SET":
-				next, answer = r.value, "OK"
+				next, reply = r.value, "OK"
 			case "INCR":
-				n, _ := strconv.Atoi(is)
+				n, _ := strconv.Atoi(current)
 				next = strconv.Itoa(n + 1)
-				answer = next
+				reply = next
 			case "RPUSH":
-				next = is + r.value + " "
-				answer = strconv.Itoa(strings.Count(next, " "))
+				next = current + r.value + " "
+				reply = strconv.Itoa(strings.Count(next, " "))
 			}
-			return output == "?" || output == answer, next
+			return output == "?" || output == reply, next
 		},
 	}
 }
 
-// player is a client that plays with a few keys.
-type player struct {
+// historyClient sends random requests and records them in a history.
+type historyClient struct {
 	c    *cluster
 	h    *history
 	id   int
 	host *memnet.Host
 	r    *rand.Rand
 	conn *client.Conn
-	at   string // where conn leads
-	made int
+	addr string // remote address of conn
+	seq  int
 }
 
-func (p *player) run(ctx context.Context) {
-	defer p.hangUp()
+func (p *historyClient) run(ctx context.Context) {
+	defer p.disconnect()
 	for ctx.Err() == nil {
-		p.play(ctx)
+		p.step(ctx)
 		select {
 		case <-time.After(time.Duration(p.r.Int64N(int64(60 * time.Millisecond)))):
 		case <-ctx.Done():
@@ -418,65 +417,64 @@ func (p *player) run(ctx context.Context) {
 	}
 }
 
-func (p *player) hangUp() {
+func (p *historyClient) disconnect() {
 	if p.conn != nil {
 		p.conn.Close()
 		p.conn = nil
 	}
 }
 
-// play does one request, with the server that a sentinel calls the master.
-func (p *player) play(ctx context.Context) {
+// step sends one random request to the master reported by a sentinel.
+func (p *historyClient) step(ctx context.Context) {
 	if p.conn == nil && !p.connect(ctx) {
 		return
 	}
-	p.made++
-	r := drawRequest(p.r, fmt.Sprintf("%d.%d", p.id, p.made))
-	r.at = p.at
+	p.seq++
+	r := randomRequest(p.r, fmt.Sprintf("%d.%d", p.id, p.seq))
+	r.addr = p.addr
 	began := time.Now()
-	doCtx, cancel := context.WithTimeout(ctx, patience)
-	v, err := p.conn.Do(doCtx, r.words()...)
+	doCtx, cancel := context.WithTimeout(ctx, replyTimeout)
+	v, err := p.conn.Do(doCtx, r.args()...)
 	cancel()
 	switch {
-	case v.Err() != nil: // refused: nothing was done
+	case v.Err() != nil: // rejected, so it had no effect
 		if !strings.HasPrefix(v.Err().Error(), "NOREPLICAS") {
-			p.hangUp()
+			p.disconnect()
 		}
 	case err != nil:
-		p.h.note(p.id, r, began, time.Now(), "", false)
-		p.hangUp()
+		p.h.record(p.id, r, began, time.Now(), "", false)
+		p.disconnect()
 	default:
-		p.h.note(p.id, r, began, time.Now(), r.read(v), true)
+		p.h.record(p.id, r, began, time.Now(), r.output(v), true)
 	}
 }
 
-// connect asks a sentinel, and then the server whether it is a master, as clients of sentinels
-// must: a sentinel that has just started may name one that is a replica by now, whose reads are
-// old.
-func (p *player) connect(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// connect discovers the master and verifies it with ROLE, as Sentinel clients must. A sentinel that has
+// just started may report a former master, which would serve stale reads.
+func (p *historyClient) connect(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	a := &asker{host: p.host}
-	s := p.c.sens[p.r.IntN(len(p.c.sens))]
+	a := &testClient{host: p.host}
+	s := p.c.sentinels[p.r.IntN(len(p.c.sentinels))]
 	defer a.drop(s.addr())
 	v, err := a.do(ctx, s.addr(), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m")
 	if err != nil || len(v.Array) != 2 {
 		return false
 	}
-	p.at = v.Array[0].Text() + ":" + v.Array[1].Text()
-	p.conn, err = client.Dial(ctx, "tcp", p.at, client.Options{Dial: p.host.Dial, Hurry: true})
+	p.addr = v.Array[0].Text() + ":" + v.Array[1].Text()
+	p.conn, err = client.Dial(ctx, "tcp", p.addr, client.Options{Dial: p.host.Dial, Hurry: true})
 	if err != nil {
 		p.conn = nil
 		return false
 	}
 	if v, err := p.conn.Do(ctx, "ROLE"); err != nil || len(v.Array) == 0 || v.Array[0].Text() != "master" {
-		p.hangUp()
+		p.disconnect()
 		return false
 	}
 	return true
 }
 
-func drawRequest(r *rand.Rand, value string) request {
+func randomRequest(r *rand.Rand, value string) request {
 	switch r.IntN(6) {
 	case 0:
 		return request{key: "register", verb: "SET", value: value}

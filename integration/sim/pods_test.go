@@ -11,23 +11,22 @@ import (
 	"time"
 )
 
-// Pods die and come back in the order that Kubernetes chooses: servers and sentinels are replaced
-// at the same time, a drained node takes two along, all servers crash at once; with and without
-// volumes, at their addresses or at new ones. Whatever the order, there is one master in the end
-// that all sentinels name and all servers follow, and when it dies there is another one.
+// Pods restart as they do in Kubernetes: servers and sentinels roll out concurrently, a node drain
+// evicts two pods, or all servers crash together. Volumes and addresses may or may not persist. In the
+// end all sentinels and servers must agree on one master, and a further failover must succeed.
 func TestPods(t *testing.T) {
 	eachSeed(t, *podSeeds, func(t *testing.T, n uint64) {
-		inUnchecked(t, n, func(c *cluster) { c.livePods(rand.New(rand.NewPCG(n, 3))) })
+		withUncheckedCluster(t, n, func(c *cluster) { c.runPodFaults(rand.New(rand.NewPCG(n, 3))) })
 	})
 }
 
-// podsSettle is how long the set may take once the last pod has come back: sentinels that are gone
-// for good keep their votes for a minute at most.
-const podsSettle = 90 * time.Second
+// podsSettleTime bounds convergence after the last pod restarts. Permanently lost sentinels remain
+// voters for up to a minute.
+const podsSettleTime = 90 * time.Second
 
-func (c *cluster) livePods(r *rand.Rand) {
+func (c *cluster) runPodFaults(r *rand.Rand) {
 	c.t.Helper()
-	k := &kubelet{c: c, r: r, serverVolumes: r.IntN(2) == 0, sentinelVolumes: r.IntN(2) == 0, moves: r.IntN(2) == 0}
+	k := &kubelet{c: c, r: r, serverVolumes: r.IntN(2) == 0, sentinelVolumes: r.IntN(2) == 0, newAddresses: r.IntN(2) == 0}
 	for range 1 + r.IntN(3) {
 		switch r.IntN(4) {
 		case 0, 1:
@@ -39,51 +38,51 @@ func (c *cluster) livePods(r *rand.Rand) {
 		}
 		time.Sleep(time.Duration(r.Int64N(int64(oneOf(r, time.Second, 10*time.Second)))))
 	}
-	c.await(podsSettle, "a set that agrees", c.scattered)
-	old := c.node(c.newest())
+	c.await(podsSettleTime, "agreement", c.checkPodsAgree)
+	old := c.node(c.currentMaster())
 	c.note("kill " + old.name)
 	old.kill()
-	c.await(5*time.Second, "switch", c.leaves(old.addr(), c.sens...))
+	c.await(5*time.Second, "switch", c.switchedFrom(old.addr(), c.sentinels...))
 }
 
 func (c *cluster) note(line string) {
-	c.done = append(c.done, fault{time.Since(c.start), line}.String())
+	c.faultLog = append(c.faultLog, fault{time.Since(c.start), line}.String())
 }
 
-// kubelet ends pods and starts them again.
+// kubelet simulates Kubernetes stopping and restarting pods.
 type kubelet struct {
 	c *cluster
 	r *rand.Rand
-	// What outlives a pod: its disk, and its address unless it moves.
-	serverVolumes, sentinelVolumes, moves bool
+	// Whether disks survive a pod restart, and whether the pod gets a new address.
+	serverVolumes, sentinelVolumes, newAddresses bool
 }
 
-// pod is a server or a sentinel on its way back.
+// pod is a server or sentinel that is being restarted.
 type pod struct {
-	name  string
-	since time.Time // when it died
-	start time.Time // when its container starts
-	runs  bool
-	ready time.Time // since when it is
+	name     string
+	killedAt time.Time // when the pod was killed
+	start    time.Time // when its container starts
+	running  bool
+	ready    time.Time // when the pod became ready
 }
 
-// rollout replaces the pods of both sets one by one, the last first; the next one goes when the
-// last one is ready.
+// rollout replaces the server pods and the sentinel pods one by one, highest ordinal first. Each step
+// waits until the previous pod is available.
 func (k *kubelet) rollout() {
 	k.c.note("# rollout")
 	queues := [][]string{{"n3", "n2", "n1"}, {"s3", "s2", "s1"}}
-	var away [2]*pod
+	var restarting [2]*pod
 	for limit := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		busy := false
 		for i := range queues {
-			if away[i] != nil && k.back(away[i]) && (k.available(away[i]) || time.Now().After(limit)) {
-				away[i] = nil
+			if restarting[i] != nil && k.tryStart(restarting[i]) && (k.available(restarting[i]) || time.Now().After(limit)) {
+				restarting[i] = nil
 			}
-			if away[i] == nil && len(queues[i]) > 0 {
-				away[i] = k.end(queues[i][0])
+			if restarting[i] == nil && len(queues[i]) > 0 {
+				restarting[i] = k.killPod(queues[i][0])
 				queues[i] = queues[i][1:]
 			}
-			busy = busy || away[i] != nil
+			busy = busy || restarting[i] != nil
 		}
 		if !busy {
 			return
@@ -91,49 +90,49 @@ func (k *kubelet) rollout() {
 	}
 }
 
-// drain ends the pods of one node: a server and a sentinel, or two of a kind.
+// drain restarts the two pods of one Kubernetes node.
 func (k *kubelet) drain() {
 	pairs := [][]string{{"n1", "s1"}, {"n2", "s2"}, {"n3", "s1"}, {"n1", "n2"}, {"n2", "n3"}}
-	if k.sentinelVolumes { // otherwise most votes are lost, and an operator has to say so
+	if k.sentinelVolumes { // without volumes this loses the majority, which needs an operator
 		pairs = append(pairs, []string{"s1", "s2"})
 	}
 	k.c.note("# drain")
-	k.endAll(pairs[k.r.IntN(len(pairs))]...)
+	k.restartAll(pairs[k.r.IntN(len(pairs))]...)
 }
 
-// crash ends all servers at once. At least one comes back to its address: of several that are all
-// elsewhere no sentinel could know.
+// crash restarts all servers simultaneously. They keep their addresses, because the sentinels could not
+// find them if all moved.
 func (k *kubelet) crash() {
-	moves := k.moves
-	k.moves = false
-	defer func() { k.moves = moves }()
+	moves := k.newAddresses
+	k.newAddresses = false
+	defer func() { k.newAddresses = moves }()
 	k.c.note("# crash")
-	k.endAll("n1", "n2", "n3")
+	k.restartAll("n1", "n2", "n3")
 }
 
-func (k *kubelet) endAll(names ...string) {
-	var away []*pod
+func (k *kubelet) restartAll(names ...string) {
+	var restarting []*pod
 	for _, name := range names {
-		away = append(away, k.end(name))
+		restarting = append(restarting, k.killPod(name))
 	}
-	for len(away) > 0 {
+	for len(restarting) > 0 {
 		time.Sleep(100 * time.Millisecond)
-		away = slices.DeleteFunc(away, k.back)
+		restarting = slices.DeleteFunc(restarting, k.tryStart)
 	}
 }
 
-// end kills a pod. Before its end a master hands over, if there is time for it.
-func (k *kubelet) end(name string) *pod {
+// killPod kills a pod. Half of the time, a master first hands over as its preStop hook would.
+func (k *kubelet) killPod(name string) *pod {
 	c := k.c
-	if name == c.called("m") && k.r.IntN(2) == 0 {
-		a := &asker{host: c.net.Host(observerIP)} // its connections are new
+	if name == c.expandAlias("m") && k.r.IntN(2) == 0 {
+		a := &testClient{host: c.net.Host(observerIP)} // avoids stale connections
 		_, err := a.doWithin(context.Background(), 3*time.Second, c.leader().addr(), "SENTINEL", "FAILOVER", "m")
 		c.note(fmt.Sprintf("# preStop of %s: %v", name, err))
 		time.Sleep(500 * time.Millisecond)
 	}
 	if strings.HasPrefix(name, "s") && !k.sentinelVolumes {
-		c.await(podsSettle, "sentinels that can spare "+name, func() string {
-			for _, s := range c.sens {
+		c.await(podsSettleTime, "ready sentinels before killing "+name, func() string {
+			for _, s := range c.sentinels {
 				if !k.ready(s.name) {
 					return s.name + " is not ready"
 				}
@@ -145,45 +144,46 @@ func (k *kubelet) end(name string) *pod {
 	c.note("kill " + name)
 	c.kill(name)
 	now := time.Now()
-	return &pod{name: name, since: now, start: now.Add(time.Duration(k.r.Int64N(int64(3 * time.Second))))}
+	return &pod{name: name, killedAt: now, start: now.Add(time.Duration(k.r.Int64N(int64(3 * time.Second))))}
 }
 
-// minReady is minReadySeconds: until then a new replica may be unknown to the sentinels, and a
-// sentinel that lost its disk still have a vote.
+// minReady is minReadySeconds. Until it passes, the sentinels may not know a new replica, and a wiped
+// sentinel's old identity may still be a voter.
 const minReady = 5 * time.Second
 
-// initLimit is how long a server waits for the master that the sentinels name.
-const initLimit = 10 * time.Second
+// initTimeout is how long a starting pod waits for the sentinels to report a live master.
+const initTimeout = 10 * time.Second
 
-// back starts a pod if it is time, and reports whether it runs.
-func (k *kubelet) back(p *pod) bool {
+// tryStart starts a pod once its start time has come, and reports whether it is running.
+func (k *kubelet) tryStart(p *pod) bool {
 	switch {
-	case p.runs || time.Now().Before(p.start):
+	case p.running || time.Now().Before(p.start):
 	case strings.HasPrefix(p.name, "s"):
-		p.runs = k.startSentinel(k.c.sentry(p.name), p)
+		p.running = k.startSentinel(k.c.sentinel(p.name), p)
 	default:
-		p.runs = k.startServer(p)
+		p.running = k.startServer(p)
 	}
-	return p.runs
+	return p.running
 }
 
-// startServer is what deploy/kubernetes does: a server without a role of its own follows the
-// master that the sentinels name. One whose address is new has none, since nobody knows it there.
+// startServer mimics deploy/kubernetes: a server without a persisted role replicates from the master
+// that the sentinels report. A server at a new address discards its role, because no sentinel knows
+// that address.
 func (k *kubelet) startServer(p *pod) bool {
 	c := k.c
 	n := c.nodes[slices.Index(hostNames(), p.name)]
-	named := c.newest()
-	if named == "" && time.Since(p.since) > time.Minute {
-		c.t.Fatalf("%s: no sentinel answers", p.name)
+	masterAddr := c.currentMaster()
+	if masterAddr == "" && time.Since(p.killedAt) > time.Minute {
+		c.t.Fatalf("%s: no sentinel replies", p.name)
 	}
-	if named == "" {
+	if masterAddr == "" {
 		return false
 	}
-	master := c.node(named)
-	if named != n.addr() && (master == nil || master.life == nil) && time.Since(p.since) < initLimit {
+	master := c.node(masterAddr)
+	if masterAddr != n.addr() && (master == nil || master.proc == nil) && time.Since(p.killedAt) < initTimeout {
 		return false
 	}
-	if k.moves && named != n.addr() {
+	if k.newAddresses && masterAddr != n.addr() {
 		c.moved++
 		n.host.PowerOff()
 		n.host = c.net.Host(fmt.Sprintf("10.0.5.%d", c.moved))
@@ -194,10 +194,10 @@ func (k *kubelet) startServer(p *pod) bool {
 		c.must(os.RemoveAll(n.dir))
 		c.must(os.Mkdir(n.dir, 0o755))
 	}
-	if !k.serverVolumes || k.moves {
-		host, port, _ := strings.Cut(named, ":")
+	if !k.serverVolumes || k.newAddresses {
+		host, port, _ := strings.Cut(masterAddr, ":")
 		role := "replicaof " + host + " " + port + "\n"
-		if named == n.addr() && k.r.IntN(2) == 0 { // or it is told to follow itself
+		if masterAddr == n.addr() && k.r.IntN(2) == 0 { // otherwise it is configured as a replica of itself
 			role = ""
 		}
 		c.must(os.WriteFile(n.confPath(), []byte(nodeConf+"dir "+n.dir+"\n"+role), 0o644))
@@ -208,26 +208,26 @@ func (k *kubelet) startServer(p *pod) bool {
 	return true
 }
 
-// startSentinel has a sentinel without a disk watch the master that the others name.
-func (k *kubelet) startSentinel(s *sentry, p *pod) bool {
+// startSentinel starts a sentinel pod. Without a volume, it monitors the master that its peers report.
+func (k *kubelet) startSentinel(s *sentinelNode, p *pod) bool {
 	c := k.c
-	if master := c.node(c.newest()); !k.sentinelVolumes && (master == nil || master.life == nil) && time.Since(p.since) < initLimit {
+	if master := c.node(c.currentMaster()); !k.sentinelVolumes && (master == nil || master.proc == nil) && time.Since(p.killedAt) < initTimeout {
 		return false
 	}
 	how := "with its disk"
 	if !k.sentinelVolumes {
 		how = "without its disk"
-		named := c.newest()
+		masterAddr := c.currentMaster()
 		s.disk.Erase()
 		s.configure()
-		if host, _, ok := strings.Cut(named, ":"); ok {
-			c.must(os.WriteFile(s.path, fmt.Appendf(nil, sentryConf, host), 0o644))
+		if host, _, ok := strings.Cut(masterAddr, ":"); ok {
+			c.must(os.WriteFile(s.path, fmt.Appendf(nil, sentinelConf, host), 0o644))
 		}
 	}
-	if k.moves {
+	if k.newAddresses {
 		c.moved++
 		s.host().PowerOff()
-		s.at.Store(c.net.Host(fmt.Sprintf("10.0.4.%d", c.moved)))
+		s.currentHost.Store(c.net.Host(fmt.Sprintf("10.0.4.%d", c.moved)))
 	}
 	c.note(fmt.Sprintf("start %s at %s %s", s.name, s.addr(), how))
 	s.start()
@@ -245,34 +245,34 @@ func (k *kubelet) available(p *pod) bool {
 	return !p.ready.IsZero() && time.Since(p.ready) >= minReady
 }
 
-// ready is what the readiness probes ask.
+// ready simulates the readiness probe.
 func (k *kubelet) ready(name string) bool {
 	c := k.c
 	if strings.HasPrefix(name, "s") {
-		v, err := c.ask.do(context.Background(), c.sentry(name).addr(), "INFO", "raft")
+		v, err := c.client.do(context.Background(), c.sentinel(name).addr(), "INFO", "raft")
 		return err == nil && strings.Contains(v.Text(), "raft_state:ok")
 	}
 	role := c.role(c.nodes[slices.Index(hostNames(), name)])
 	return role == "master" || strings.HasSuffix(role, " connected")
 }
 
-// scattered says what keeps the pods of the day from being one set. Replicas that are gone for
-// good may still be known.
-func (c *cluster) scattered() string {
+// checkPodsAgree returns "" if the current pods form one replica set, or else the problem. The
+// sentinels may still list replicas that no longer exist.
+func (c *cluster) checkPodsAgree() string {
 	first := ""
-	for _, s := range c.sens {
+	for _, s := range c.sentinels {
 		m, err := c.master(s)
 		if err != nil {
 			return fmt.Sprintf("%s: %v", s.name, err)
 		}
-		says := m["ip"] + ":" + m["port"]
+		reported := m["ip"] + ":" + m["port"]
 		if first == "" {
-			first = says
+			first = reported
 		}
-		if says != first || m["flags"] != "master" {
-			return fmt.Sprintf("%s says %s, %s; %s named %s", s.name, says, m["flags"], c.sens[0].name, first)
+		if reported != first || m["flags"] != "master" {
+			return fmt.Sprintf("%s reports %s, %s; %s reports %s", s.name, reported, m["flags"], c.sentinels[0].name, first)
 		}
-		if _, err := c.ask.do(context.Background(), s.addr(), "SENTINEL", "CKQUORUM", "m"); err != nil {
+		if _, err := c.client.do(context.Background(), s.addr(), "SENTINEL", "CKQUORUM", "m"); err != nil {
 			return fmt.Sprintf("%s: CKQUORUM: %v", s.name, err)
 		}
 	}
@@ -282,7 +282,7 @@ func (c *cluster) scattered() string {
 			want = "slave of " + first + " connected"
 		}
 		if got := c.role(n); got != want {
-			return fmt.Sprintf("%s at %s says %q, not %q", n.name, n.addr(), got, want)
+			return fmt.Sprintf("%s at %s has role %q, want %q", n.name, n.addr(), got, want)
 		}
 	}
 	return ""

@@ -20,21 +20,20 @@ import (
 	"github.com/vedette-ha/vedette/server"
 )
 
-// process is one life of a program, from its start to its death.
+// process is one run of a server or sentinel, from start to exit.
 type process struct {
-	host *memnet.Host
-	dead atomic.Bool // nothing reaches or leaves it any more
-	spy  *spy        // sees what it writes on the connections it opens; may be nil
-	gate gate
-	end  context.CancelCauseFunc
-	done chan struct{} // closed when everything it started has ended
+	host   *memnet.Host
+	dead   atomic.Bool // set by kill; no further network traffic
+	spy    *spy        // intercepts writes on outgoing connections; may be nil
+	gate   cpuGate
+	cancel context.CancelCauseFunc
+	done   chan struct{} // closed when Run has returned
 }
 
-// launch runs a program until the process is killed. An error of Run while it lives is
-// complained of.
+// launch calls run in a goroutine. An error fails the test unless the process was killed.
 func (c *cluster) launch(name string, p *process, run func(context.Context) error) {
 	ctx, end := context.WithCancelCause(context.Background())
-	p.end, p.done = end, make(chan struct{})
+	p.cancel, p.done = end, make(chan struct{})
 	go func() {
 		defer close(p.done)
 		if err := run(ctx); err != nil && !p.dead.Load() {
@@ -43,8 +42,7 @@ func (c *cluster) launch(name string, p *process, run func(context.Context) erro
 	}()
 }
 
-// dial is how the program connects: not at all once it is dead, though it may not
-// know yet.
+// dial is the process's dialer. It fails once the process is killed, even if its goroutines still run.
 func (p *process) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if p.dead.Load() {
 		return nil, syscall.ECONNABORTED
@@ -60,52 +58,51 @@ func (p *process) dial(ctx context.Context, network, addr string) (net.Conn, err
 	return conn, err
 }
 
-// killed is the cause of a process's end.
+// killed is the context cause that stops a process, as SIGTERM would.
 type killed struct{}
 
 func (killed) Error() string            { return "killed" }
 func (killed) Received() syscall.Signal { return syscall.SIGTERM }
 
-// kill takes the network away, so that others see what they see of kill -9, lets
-// crash do what it means for the disk, and ends the program.
+// kill drops the process's connections, so that peers observe a kill -9. It then calls crash to apply
+// the disk effects, and stops the process.
 func (p *process) kill(crash func()) {
 	p.dead.Store(true)
 	p.host.Kill()
 	p.gate.slow(0)
 	p.gate.open()
 	crash()
-	p.end(killed{})
+	p.cancel(killed{})
 	<-p.done
 }
 
-// pause is SIGSTOP: nothing reaches or leaves it, and its loop does not turn. What the
-// Raft library does by its own timers goes on, where nobody hears of it.
+// pause simulates SIGSTOP by freezing the network and the event loop. The Raft library's timers keep
+// running, but peers receive nothing.
 func (p *process) pause() {
 	p.host.Freeze()
 	p.gate.shut()
 }
 
-// resume is SIGCONT.
+// resume simulates SIGCONT.
 func (p *process) resume() {
 	p.gate.open()
 	p.host.Thaw()
 }
 
-// node is a data server, which may die and come back.
+// node is a simulated data server that can be killed and restarted.
 type node struct {
 	c    *cluster
 	name string
 	host *memnet.Host
 	dir  string
-	life *process // nil while it is dead
-	log  journal
+	proc *process // nil while not running
+	log  logBuffer
 	clock
-	nodesConf string // its nodes.conf in the beginning, if it is a node of a cluster
+	nodesConf string // initial nodes.conf; empty outside cluster mode
 }
 
-// nodeConf is what the operator wrote. A killed node leaves everything it has in its
-// RDB file, as one with "appendfsync always" would, so that only the disk's owner
-// decides what is lost.
+// nodeConf is a server's original configuration. A killed node saves all its data to its RDB file,
+// which emulates appendfsync always, so that data is lost only when a test decides so.
 const nodeConf = `port 6379
 protected-mode no
 save ""
@@ -115,10 +112,9 @@ repl-timeout 10
 repl-ping-replica-period 1
 `
 
-// configure writes the node's file as it was in the beginning: the first node is the
-// master.
+// configure writes the node's original configuration, in which n1 is the master.
 func (n *node) configure() {
-	text := nodeConf + n.c.moreConf + "dir " + n.dir + "\n"
+	text := nodeConf + n.c.extraConf + "dir " + n.dir + "\n"
 	switch {
 	case n.nodesConf != "":
 		text += "cluster-enabled yes\ncluster-node-timeout 3000\n"
@@ -131,8 +127,8 @@ func (n *node) configure() {
 
 func (n *node) confPath() string { return filepath.Join(n.dir, "redis.conf") }
 
-// start begins a life with the data the last one left. How "" keeps the file as it
-// was rewritten since, "anew" brings the original back, "empty" drops the data, too.
+// start starts the server. If how is "", it keeps its data and rewritten configuration. See [fault] for
+// the other values.
 func (n *node) start(how string) {
 	switch how {
 	case "empty":
@@ -146,7 +142,7 @@ func (n *node) start(how string) {
 		n.c.copyDir(n.dir+".backup", n.dir)
 	case "anew":
 		n.configure()
-		n.forgetCopy()
+		n.clearNoLossMarker()
 	}
 	ds, err := conf.Load(n.confPath())
 	n.c.must(err)
@@ -157,7 +153,7 @@ func (n *node) start(how string) {
 	p := &process{host: n.host}
 	o := server.Options{
 		Config: cfg, Log: n.log.logger(), Listeners: []net.Listener{ln}, Dial: p.dial, Virtual: true,
-		Turn: p.gate.turn, Wall: n.clock.read, StartupGrace: server.DefaultStartupGrace,
+		Turn: p.gate.wait, Wall: n.clock.read, StartupGrace: server.DefaultStartupGrace,
 	}
 	if n.nodesConf != "" {
 		bus, err := n.host.Listen(":16379")
@@ -167,12 +163,12 @@ func (n *node) start(how string) {
 	s, err := server.New(o)
 	n.c.must(err)
 	n.log.begin(how)
-	n.life = p
+	n.proc = p
 	n.c.launch(n.name, p, s.Run)
 }
 
-// forgetCopy makes the last end one that was not orderly, as far as no-loss operation goes.
-func (n *node) forgetCopy() {
+// clearNoLossMarker makes the last shutdown look ungraceful to no-loss mode.
+func (n *node) clearNoLossMarker() {
 	path := filepath.Join(n.dir, "dump.rdb.no-loss")
 	if _, err := os.Stat(path); err == nil {
 		n.c.must(os.WriteFile(path, nil, 0o644))
@@ -180,54 +176,54 @@ func (n *node) forgetCopy() {
 }
 
 func (n *node) kill() {
-	if n.life == nil {
+	if n.proc == nil {
 		return
 	}
 	n.log.add("-- kill")
-	n.life.kill(func() {})
-	n.life = nil
+	n.proc.kill(func() {})
+	n.proc = nil
 }
 
 func (n *node) addr() string { return n.host.IP() + ":6379" }
 
-// sentry is a sentinel, which may die and come back with what its disk kept.
-type sentry struct {
-	c    *cluster
-	name string
-	at   atomic.Pointer[memnet.Host] // it may move between two lives
-	disk *sentinel.MemoryDisk
-	path string
-	life *process
-	log  journal
-	spy  spy
+// sentinelNode is a simulated sentinel that can be killed and restarted from its disk.
+type sentinelNode struct {
+	c           *cluster
+	name        string
+	currentHost atomic.Pointer[memnet.Host] // may change between restarts
+	disk        *sentinel.MemoryDisk
+	path        string
+	proc        *process
+	log         logBuffer
+	spy         spy
 	clock
-	hellos
+	helloFault
 }
 
-const sentryConf = `port 26379
+const sentinelConf = `port 26379
 sentinel monitor m %s 6379 2
 sentinel down-after-milliseconds m 1000
 sentinel failover-timeout m 10000
 `
 
-// configure writes the sentinel's file as it was in the beginning.
-func (s *sentry) configure() {
-	s.c.must(os.WriteFile(s.path, fmt.Appendf(nil, sentryConf, s.c.nodes[0].host.IP()), 0o644))
+// configure writes the sentinel's original configuration.
+func (s *sentinelNode) configure() {
+	s.c.must(os.WriteFile(s.path, fmt.Appendf(nil, sentinelConf, s.c.nodes[0].host.IP()), 0o644))
 }
 
-func (s *sentry) start() {
+func (s *sentinelNode) start() {
 	cf, err := sentinel.ReadConf(s.path)
 	s.c.must(err)
 	p := &process{host: s.host(), spy: &s.spy}
 	x, err := sentinel.New(sentinel.Options{
 		Config: cf.Config, Version: "0", Log: s.log.logger(), Disk: s.disk, Random: s.c.random,
-		Turn: p.gate.turn, Wall: s.clock.read,
+		Turn: p.gate.wait, Wall: s.clock.read,
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := p.dial(ctx, network, addr)
 			if err != nil {
 				return nil, err
 			}
-			return newHelloConn(conn, &s.hellos), nil
+			return newHelloConn(conn, &s.helloFault), nil
 		},
 		Listen: func(_ context.Context, host string, port int) (net.Listener, error) {
 			return s.host().Listen(fmt.Sprintf("%s:%d", host, port))
@@ -235,75 +231,74 @@ func (s *sentry) start() {
 	})
 	s.c.must(err)
 	s.log.begin("")
-	s.life = p
+	s.proc = p
 	s.c.launch(s.name, p, x.Run)
 }
 
-// kill forgets what was not written durably.
-func (s *sentry) kill() {
-	if s.life == nil {
+// kill stops the sentinel and discards its unsynced disk writes.
+func (s *sentinelNode) kill() {
+	if s.proc == nil {
 		return
 	}
 	s.log.add("-- kill")
-	s.life.kill(s.disk.Crash)
-	s.life = nil
+	s.proc.kill(s.disk.Crash)
+	s.proc = nil
 }
 
-func (s *sentry) host() *memnet.Host { return s.at.Load() }
-func (s *sentry) addr() string       { return s.host().IP() + ":26379" }
+func (s *sentinelNode) host() *memnet.Host { return s.currentHost.Load() }
+func (s *sentinelNode) addr() string       { return s.host().IP() + ":26379" }
 
-// journal keeps the newest lines a program logged, with the time since the start.
-type journal struct {
+// logBuffer keeps a process's most recent log lines, stamped with the simulation time.
+type logBuffer struct {
 	start time.Time
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	lines  []string
-	starts int // of the program
+	starts int // number of process starts
 }
 
-// journalMax is how many lines are kept.
-const journalMax = 400
+const maxLogLines = 400
 
-func (j *journal) logger() zerolog.Logger {
+func (j *logBuffer) logger() zerolog.Logger {
 	return zerolog.New(zerolog.ConsoleWriter{Out: j, NoColor: true, PartsExclude: []string{"time"}}).Level(zerolog.InfoLevel)
 }
 
-// begin marks the start of a program.
-func (j *journal) begin(how string) {
+// begin records a process start.
+func (j *logBuffer) begin(how string) {
 	j.add(strings.TrimSpace("-- start " + how))
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.starts++
 }
 
-// lives is how often the program was started.
-func (j *journal) lives() int {
+// startCount returns how many times the process has started.
+func (j *logBuffer) startCount() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.starts
 }
 
-func (j *journal) Write(b []byte) (int, error) {
+func (j *logBuffer) Write(b []byte) (int, error) {
 	j.add(strings.TrimSpace(string(b)))
 	return len(b), nil
 }
 
-func (j *journal) add(line string) {
+func (j *logBuffer) add(line string) {
 	line = fmt.Sprintf("%8.3fs %s", time.Since(j.start).Seconds(), line)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.lines = append(j.lines, line); len(j.lines) > journalMax {
+	if j.lines = append(j.lines, line); len(j.lines) > maxLogLines {
 		j.lines = j.lines[1:]
 	}
 }
 
-func (j *journal) String() string {
+func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return strings.Join(j.lines, "\n")
 }
 
-// seeded is a source of randomness that is the same for the same seed.
+// seeded is a deterministic random source that is safe for concurrent use.
 type seeded struct {
 	mu  sync.Mutex // guards src
 	src interface{ Read([]byte) (int, error) }

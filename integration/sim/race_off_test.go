@@ -4,9 +4,10 @@ package sim
 
 import "time"
 
-// starvedFor is how long processes starve without -long: an hour takes about half a minute.
+// starvedFor is the virtual duration of TestNoFalseAlarm without -long. A virtual hour takes about 30
+// s.
 const starvedFor = 10 * time.Minute
 
-// seedsByDefault is how many seeds run with all other tests: each takes about 0.2 s of a core.
-// `make test-long` goes on where they end.
+// seedsByDefault is the number of seeds in a regular test run. Each takes about 0.2 s of CPU time.
+// `make test-long` continues with the following seeds.
 const seedsByDefault = 30

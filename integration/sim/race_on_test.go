@@ -4,9 +4,9 @@ package sim
 
 import "time"
 
-// starvedFor is how long processes starve.
+// starvedFor is the virtual duration of TestNoFalseAlarm without -long.
 const starvedFor = 5 * time.Minute
 
-// seedsByDefault is how many seeds fit into half a minute: a seed takes
-// about 1.7 s of them under the race detector.
+// seedsByDefault is the number of seeds that fit in 30 s. Each takes about 1.7 s under the race
+// detector.
 const seedsByDefault = 12

@@ -11,54 +11,53 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// way is one way in which a failover goes.
-type way struct {
-	name    string
-	manual  bool
-	follows bool // the claimant is not the leader
-	pauses  bool // the old master does not hand over, its writes are paused
-	noLoss  bool // no-loss operation is on
+// failoverVariant describes how a failover is triggered and run.
+type failoverVariant struct {
+	name       string
+	manual     bool
+	byFollower bool // the failover leader is a Raft follower
+	pauses     bool // the old master is paused with CLIENT PAUSE instead of handing over with FAILOVER
+	noLoss     bool // no-loss mode is on
 }
 
-func ways() []way {
-	return []way{
+func failoverVariants() []failoverVariant {
+	return []failoverVariant{
 		{name: "automatic"},
-		{name: "automatic by a follower", follows: true},
-		{name: "handed over", manual: true},
-		{name: "handed over by a follower", manual: true, follows: true},
+		{name: "automatic by a follower", byFollower: true},
+		{name: "handover", manual: true},
+		{name: "handover by a follower", manual: true, byFollower: true},
 		{name: "paused", manual: true, pauses: true},
 	}
 }
 
-// mishap is what happens to a failover at a moment.
-type mishap struct {
-	name   string
-	leader bool // it hits the leader, not the claimant
-	again  bool // who died starts again soon
-	every  bool // at every moment, not only at those that decide something
+// interruption is a sentinel crash during a failover.
+type interruption struct {
+	name      string
+	leader    bool // kill the Raft leader instead of the failover leader
+	restart   bool // restart the victim after restartTime
+	allPoints bool // also test fault points that change no state
 }
 
-func (w way) mishaps() []mishap {
-	m := []mishap{{name: "the claimant dies", every: true}, {name: "the claimant restarts", again: true}}
-	if w.follows {
-		m = append(m, mishap{name: "the leader dies", leader: true})
+func (w failoverVariant) interruptions() []interruption {
+	m := []interruption{{name: "the failover leader dies", allPoints: true}, {name: "the failover leader restarts", restart: true}}
+	if w.byFollower {
+		m = append(m, interruption{name: "the Raft leader dies", leader: true})
 	}
 	return m
 }
 
-// A failover is watched once, to know every entry of the log and every command its
-// claimant sends. Then a deployment lives for each of them in which the claimant, or the
-// leader, dies right before or after it. The failover ends soon after there is a leader,
-// with the same target, nothing is lost, and nothing is left behind. Without -long it is one
-// moment of four.
+// A first run records every Raft entry and command that the failover leader sends. Further runs kill
+// the failover leader or the Raft leader just before or after each of them. Once a Raft leader exists,
+// the failover must complete promptly, with the same target, no data loss and no leftover state.
+// Without -long, only every fourth point is tested.
 func TestResume(t *testing.T) {
-	for _, w := range ways() {
+	for _, w := range failoverVariants() {
 		t.Run(w.name, func(t *testing.T) {
-			all, seen := w.watch(t), 0
-			for _, m := range w.mishaps() {
+			all, seen := w.recordFaultPoints(t), 0
+			for _, m := range w.interruptions() {
 				t.Run(m.name, func(t *testing.T) {
 					for _, p := range all {
-						if !p.decides() && (p.after || !m.every) {
+						if !p.changesState() && (p.after || !m.allPoints) {
 							continue
 						}
 						if seen++; !*long && seen%4 != 0 {
@@ -66,7 +65,7 @@ func TestResume(t *testing.T) {
 						}
 						t.Run(p.String(), func(t *testing.T) {
 							t.Parallel()
-							inCluster(t, 1, func(c *cluster) { w.suffer(c, m, p) })
+							withCluster(t, 1, func(c *cluster) { w.runInterrupted(c, m, p) })
 						})
 					}
 				})
@@ -75,15 +74,15 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// With no-loss operation on a failover ends, too, whose claimant dies at any step.
-func TestResumeWithoutLoss(t *testing.T) {
-	for _, w := range []way{{name: "automatic", noLoss: true}, {name: "manual", manual: true, noLoss: true}} {
+// In no-loss mode, too, a failover completes if its leader dies at any step.
+func TestResumeInNoLossMode(t *testing.T) {
+	for _, w := range []failoverVariant{{name: "automatic", noLoss: true}, {name: "manual", manual: true, noLoss: true}} {
 		t.Run(w.name, func(t *testing.T) {
-			for _, p := range w.watch(t) {
-				if p.decides() {
+			for _, p := range w.recordFaultPoints(t) {
+				if p.changesState() {
 					t.Run(p.String(), func(t *testing.T) {
 						t.Parallel()
-						inCluster(t, 1, func(c *cluster) { w.suffer(c, mishap{name: "the claimant dies"}, p) })
+						withCluster(t, 1, func(c *cluster) { w.runInterrupted(c, interruption{name: "the failover leader dies"}, p) })
 					})
 				}
 			}
@@ -91,16 +90,16 @@ func TestResumeWithoutLoss(t *testing.T) {
 	}
 }
 
-// prepare switches no-loss operation on, if it is to be.
-func (w way) prepare(c *cluster) {
+// prepare enables no-loss mode if the variant requires it.
+func (w failoverVariant) prepare(c *cluster) {
 	if !w.noLoss {
 		return
 	}
 	c.t.Helper()
-	_, err := c.ask.doWithin(context.Background(), 5*time.Second, c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
+	_, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
 	c.must(err)
-	c.await(5*time.Second, "third copy", func() string {
-		for _, s := range c.sens {
+	c.await(5*time.Second, "complete in-sync set", func() string {
+		for _, s := range c.sentinels {
 			if m, err := c.master(s); err != nil || m["no-loss-state"] != "safe" {
 				return fmt.Sprint(m["no-loss-state"], err)
 			}
@@ -109,50 +108,48 @@ func (w way) prepare(c *cluster) {
 	})
 }
 
-// watch lives through a failover in which nothing else happens, and returns the moments
-// of its claimant.
-func (w way) watch(t *testing.T) (all []moment) {
-	inCluster(t, 1, func(c *cluster) {
+// recordFaultPoints runs an undisturbed failover and returns its fault points.
+func (w failoverVariant) recordFaultPoints(t *testing.T) (all []faultPoint) {
+	withCluster(t, 1, func(c *cluster) {
 		w.prepare(c)
-		y := c.conspire(moment{}, nil)
-		w.begin(c)
-		c.await(10*time.Second, "end", c.unended(c.sens...))
-		all = y.end()
-		c.calm()
+		injector := c.injectAt(faultPoint{}, nil)
+		w.trigger(c)
+		c.await(10*time.Second, "end", c.failoverDone(c.sentinels...))
+		all = injector.end()
+		c.clearFaults()
 	})
 	return all
 }
 
-// begin sets the failover off.
-func (w way) begin(c *cluster) {
+// trigger starts the failover.
+func (w failoverVariant) trigger(c *cluster) {
 	leader := c.leader()
 	by := leader
-	if w.follows {
-		by = c.sens[(slices.Index(c.sens, leader)+1)%len(c.sens)]
+	if w.byFollower {
+		by = c.sentinels[(slices.Index(c.sentinels, leader)+1)%len(c.sentinels)]
 	}
 	switch {
 	case w.manual:
 		w.request(c, by)
-	case w.follows:
+	case w.byFollower:
 		for _, n := range c.nodes {
-			c.do("cut " + leader.name + " " + n.name)
+			c.inject("cut " + leader.name + " " + n.name)
 		}
-		c.do("kill n1")
+		c.inject("kill n1")
 	default:
-		c.do("kill n1")
+		c.inject("kill n1")
 	}
 }
 
-// request asks for a manual failover, again while the sentinel has not heard yet that
-// the replicas are in sync.
-func (w way) request(c *cluster, s *sentry) {
+// request sends SENTINEL FAILOVER, retrying until the sentinel sees that the replicas are in sync.
+func (w failoverVariant) request(c *cluster, s *sentinelNode) {
 	c.t.Helper()
 	if w.pauses {
-		_, err := c.ask.do(context.Background(), s.addr(), "SENTINEL", "SET", "m", "rename-command", "FAILOVER", "NONE")
+		_, err := c.client.do(context.Background(), s.addr(), "SENTINEL", "SET", "m", "rename-command", "FAILOVER", "NONE")
 		c.must(err)
 	}
 	c.await(5*time.Second, "failover", func() string {
-		_, err := c.ask.doWithin(context.Background(), 3*time.Second, s.addr(), "SENTINEL", "FAILOVER", "m")
+		_, err := c.client.doWithin(context.Background(), 3*time.Second, s.addr(), "SENTINEL", "FAILOVER", "m")
 		if err != nil && strings.HasPrefix(err.Error(), "NOGOODSLAVE") {
 			return err.Error()
 		}
@@ -161,82 +158,82 @@ func (w way) request(c *cluster, s *sentry) {
 }
 
 const (
-	// electionMost is how long an election may take. Each follower notices within three
-	// quarters of a second that the leader is gone, and a vote may be split.
-	electionMost = 2 * time.Second
-	// resumeMost is how long a failover may take once there is a leader.
-	resumeMost = 2 * time.Second
-	// restartTime is how long a sentinel takes that is started again by itself.
+	// maxElectionTime bounds a Raft election. Followers detect a lost leader within 750 ms, and the
+	// vote may split.
+	maxElectionTime = 2 * time.Second
+	// maxResumeTime bounds the rest of a failover once there is a Raft leader.
+	maxResumeTime = 2 * time.Second
+	// restartTime is the downtime of an automatically restarted sentinel.
 	restartTime = 100 * time.Millisecond
 )
 
-// suffer lets a failover suffer a mishap.
-func (w way) suffer(c *cluster, m mishap, p moment) {
+// runInterrupted runs a failover, applies m at p, and checks that the failover completes.
+func (w failoverVariant) runInterrupted(c *cluster, m interruption, p faultPoint) {
 	w.prepare(c)
 	victim := c.leader()
-	y := c.conspire(p, func(claimant *sentry) {
+	injector := c.injectAt(p, func(failoverLeader *sentinelNode) {
 		if !m.leader {
-			victim = claimant
+			victim = failoverLeader
 		}
-		victim.cutDown()
+		victim.crashNow()
 	})
-	w.begin(c)
-	var claimant *sentry
+	w.trigger(c)
+	var failoverLeader *sentinelNode
 	select {
-	case claimant = <-y.struck:
+	case failoverLeader = <-injector.triggered:
 	case <-time.After(5 * time.Second):
 		w.missed(c, p)
 		return
 	}
-	struck := time.Now()
+	faultAt := time.Now()
 	victim.kill()
-	if m.again {
+	if m.restart {
 		time.Sleep(restartTime)
 		victim.start()
 	}
-	c.await(electionMost, "leader", c.leaderless)
-	led := time.Now()
-	if w.manual && !m.leader && p == (moment{"claim", 1, false}) {
-		time.Sleep(resumeMost) // nobody else has heard of it
-		if c.newest() != y.old && !m.again {
-			c.t.Error("a failover that nobody asked for")
+	c.await(maxElectionTime, "leader", c.checkRaftLeader)
+	electedAt := time.Now()
+	if w.manual && !m.leader && p == (faultPoint{"claim", 1, false}) {
+		time.Sleep(maxResumeTime) // the request never reached another sentinel
+		if c.currentMaster() != injector.old && !m.restart {
+			c.t.Error("failover happened although its claim was never sent")
 		}
 	} else {
-		c.await(resumeMost, "end", c.unended(c.alive()...))
-		c.t.Logf("there was a leader %v after the blow, and the end %v later", led.Sub(struck), time.Since(led))
-		w.judge(c, y, p, claimant == victim)
+		c.await(maxResumeTime, "end", c.failoverDone(c.liveSentinels()...))
+		c.t.Logf("Raft leader elected %v after the fault; failover ended %v later", electedAt.Sub(faultAt), time.Since(electedAt))
+		w.checkRecord(c, injector, p, failoverLeader == victim)
 	}
 	ended := time.Now()
 	c.await(time.Second, "write", func() string {
 		if !c.writer.ackedSince(ended) {
-			return "none was acknowledged since the end"
+			return "no write acknowledged since the failover ended"
 		}
 		return ""
 	})
-	y.end()
-	c.calm()
+	injector.end()
+	c.clearFaults()
 }
 
-// missed ends a run in which the moment did not come: what is sent by the way comes sooner
-// or later, and a second copy of an entry may leave together with the next entry.
-func (w way) missed(c *cluster, p moment) {
+// missed ends a run that never reached p. That is acceptable for incidental commands, whose timing
+// varies, and for a repeated entry, which may be batched with the next one.
+func (w failoverVariant) missed(c *cluster, p faultPoint) {
 	c.t.Helper()
-	if p.decides() && p.nth == 1 {
-		c.t.Error("the moment did not come")
+	if p.changesState() && p.nth == 1 {
+		c.t.Error("the fault point was never reached")
 	}
-	c.calm()
+	c.clearFaults()
 }
 
-// judge reads the record of a failover that suffered at p.
-func (w way) judge(c *cluster, y *conspiracy, p moment, claimantDied bool) {
+// checkRecord verifies the history record of a failover that was interrupted at p.
+func (w failoverVariant) checkRecord(c *cluster, injector *faultInjector, p faultPoint, failoverLeaderDied bool) {
 	c.t.Helper()
-	records, err := c.records(c.alive()[0])
+	records, err := c.records(c.liveSentinels()[0])
 	c.must(err)
 	records = slices.DeleteFunc(records, func(r map[string]resp.Value) bool {
 		return r["kind"].Text() == "refused" // the replicas were not in sync yet
 	})
 	if len(records) != 1 {
-		c.t.Fatalf("%d records of one failover", len(records))
+		c.t.Fatalf("got %d history records, want 1", len(records))
 	}
 	r := records[0]
 	text := func(name string) string { return r[name].Text() }
@@ -244,69 +241,69 @@ func (w way) judge(c *cluster, y *conspiracy, p moment, claimantDied bool) {
 	if w.manual {
 		kind = "manual"
 	}
-	if text("kind") != kind || text("old") != y.old || text("new") != c.newest() {
+	if text("kind") != kind || text("old") != injector.old || text("new") != c.currentMaster() {
 		c.t.Errorf("the record is of a %s failover from %s to %s, now the master is %s",
-			text("kind"), text("old"), text("new"), c.newest())
+			text("kind"), text("old"), text("new"), c.currentMaster())
 	}
-	steps, took, resumed := c.stepsOf(r)
+	steps, takeovers, resumed := c.stepsOf(r)
 	if want := []string{"claimed", "selected " + text("new"), "switched " + text("new"), "done"}; !slices.Equal(steps, want) {
 		c.t.Errorf("the record has steps %q, want %q", steps, want)
 	}
-	if fmt.Sprint(took) != text("takeovers") {
-		c.t.Errorf("%s takeovers, %d of them in the steps", text("takeovers"), took)
+	if fmt.Sprint(takeovers) != text("takeovers") {
+		c.t.Errorf("%s takeovers, %d of them in the steps", text("takeovers"), takeovers)
 	}
-	if !claimantDied {
+	if !failoverLeaderDied {
 		return
 	}
-	unheard := p == moment{"select", 1, false} // the choice died with who made it
-	if y.target != "" && y.target != text("new") && !unheard {
-		c.t.Errorf("the claimant that died had selected %s, %s was promoted", y.target, text("new"))
+	selectionLost := p == faultPoint{"select", 1, false} // the selection was never replicated
+	if injector.target != "" && injector.target != text("new") && !selectionLost {
+		c.t.Errorf("the dead failover leader had selected %s, but %s was promoted", injector.target, text("new"))
 	}
-	if p.name != "claim" && p.name != "end" && took+resumed == 0 {
+	if p.name != "claim" && p.name != "end" && takeovers+resumed == 0 {
 		c.t.Error("the record does not say that the failover was resumed")
 	}
 }
 
-// stepsOf returns the steps of a record, without those about a new claimant or
-// one that restarted.
-func (c *cluster) stepsOf(r map[string]resp.Value) (steps []string, took, resumed int) {
+// stepsOf returns the steps of a history record. Takeovers and resumptions are counted instead of
+// listed.
+func (c *cluster) stepsOf(r map[string]resp.Value) (steps []string, takeovers, resumed int) {
 	last := int64(0)
 	for _, step := range r["steps"].Array {
 		f := fieldsOf(step)
 		what := f["what"].Text()
 		if at, _ := f["at"].Int64(); at < last {
-			c.t.Errorf("step %q is before the one before it", what)
+			c.t.Errorf("step %q is out of time order", what)
 		} else {
 			last = at
 		}
 		switch what {
 		case "taken over":
-			took++
+			takeovers++
 		case "resumed":
 			resumed++
-		case "old master back": // it may come before the end, or after it
+		case "old master back": // may occur before or after the failover ends
 		default:
 			steps = append(steps, strings.TrimSpace(what+" "+f["detail"].Text()))
 		}
 	}
-	return steps, took, resumed
+	return steps, takeovers, resumed
 }
 
-// leaderless says that nobody leads who lives.
-func (c *cluster) leaderless() string {
-	for _, s := range c.alive() {
-		v, err := c.ask.do(context.Background(), s.addr(), "INFO", "raft")
+// checkRaftLeader returns "" if a live sentinel is the Raft leader, or else the problem.
+func (c *cluster) checkRaftLeader() string {
+	for _, s := range c.liveSentinels() {
+		v, err := c.client.do(context.Background(), s.addr(), "INFO", "raft")
 		if err == nil && strings.Contains(v.Text(), "raft_leading:1") {
 			return ""
 		}
 	}
-	return "none leads"
+	return "no Raft leader"
 }
 
-// unended says what keeps the last failover from being done in the eyes of all of these.
-func (c *cluster) unended(sens ...*sentry) func() string {
+// failoverDone returns an await condition: all given sentinels record the latest failover as done.
+func (c *cluster) failoverDone(sentinels ...*sentinelNode) func() string {
 	return func() string {
-		for _, s := range sens {
+		for _, s := range sentinels {
 			records, err := c.records(s)
 			if err != nil {
 				return fmt.Sprintf("%s: %v", s.name, err)
@@ -314,24 +311,24 @@ func (c *cluster) unended(sens ...*sentry) func() string {
 			if len(records) == 0 {
 				return s.name + " has no record"
 			}
-			if is := records[0]["outcome"].Text(); is != "done" {
-				return fmt.Sprintf("%s says %q", s.name, is)
+			if got := records[0]["outcome"].Text(); got != "done" {
+				return fmt.Sprintf("%s reports outcome %q", s.name, got)
 			}
 		}
 		return ""
 	}
 }
 
-// records are what a sentinel knows of failovers, the newest first.
-func (c *cluster) records(s *sentry) (records []map[string]resp.Value, err error) {
-	v, err := c.ask.do(context.Background(), s.addr(), "SENTINEL", "HISTORY", "m")
+// records returns s's SENTINEL HISTORY, newest first.
+func (c *cluster) records(s *sentinelNode) (records []map[string]resp.Value, err error) {
+	v, err := c.client.do(context.Background(), s.addr(), "SENTINEL", "HISTORY", "m")
 	for _, r := range v.Array {
 		records = append(records, fieldsOf(r))
 	}
 	return records, err
 }
 
-// fieldsOf reads a map as RESP2 has it.
+// fieldsOf converts a flat RESP2 field-value array to a map.
 func fieldsOf(v resp.Value) map[string]resp.Value {
 	m := map[string]resp.Value{}
 	for i := 0; i+1 < len(v.Array); i += 2 {

@@ -14,53 +14,52 @@ import (
 )
 
 var (
-	seeds         = flag.Uint64("seeds", seedsByDefault, "how many seeds of random faults")
-	noLossSeeds   = flag.Uint64("noloss-seeds", seedsByDefault, "how many seeds of random faults with no-loss operation on")
-	memberSeeds   = flag.Uint64("member-seeds", seedsByDefault, "how many seeds of sentinels that move or are replaced")
-	podSeeds      = flag.Uint64("pod-seeds", seedsByDefault/5, "how many seeds of pods that die and return")
-	comebackSeeds = flag.Uint64("comeback-seeds", seedsByDefault, "how many seeds of servers that return with any disk")
-	long          = flag.Bool("long", false, "interrupt a failover at every moment, and starve processes for an hour")
-	from          = flag.Uint64("from", 1, "the first of -seeds")
-	seed          = flag.Uint64("seed", 0, "the only seed to run, or of the network under -script; 0: -seeds")
-	report        = flag.Duration("report", 0, "how often to say how far it is; 0: never")
-	script        = flag.String("script", "", "a file with faults for TestScript")
+	seeds         = flag.Uint64("seeds", seedsByDefault, "number of seeds with random faults")
+	noLossSeeds   = flag.Uint64("noloss-seeds", seedsByDefault, "number of seeds with random faults in no-loss mode")
+	memberSeeds   = flag.Uint64("member-seeds", seedsByDefault, "number of seeds that readdress or replace sentinels")
+	podSeeds      = flag.Uint64("pod-seeds", seedsByDefault/5, "number of seeds that restart pods")
+	comebackSeeds = flag.Uint64("comeback-seeds", seedsByDefault, "number of seeds that restart servers with intact, wiped or rolled-back disks")
+	long          = flag.Bool("long", false, "interrupt failovers at every fault point, and starve processes for an hour")
+	firstSeed     = flag.Uint64("from", 1, "first seed")
+	seed          = flag.Uint64("seed", 0, "run only this seed; with -script, the network seed (0: use -seeds)")
+	report        = flag.Duration("report", 0, "interval between progress reports (0: none)")
+	script        = flag.String("script", "", "fault script file for TestScript")
 )
 
-// Random faults, several at once, then none: whatever happened, what package sim
-// promises holds.
+// The invariants in the package comment hold after any sequence of random, overlapping faults.
 func TestSeeds(t *testing.T) {
 	eachSeed(t, *seeds, func(t *testing.T, n uint64) {
-		inCluster(t, n, func(c *cluster) { c.run(draw(n)) })
+		withCluster(t, n, func(c *cluster) { c.run(generateScript(n)) })
 	})
 }
 
-// eachSeed calls live with count seeds, or with -seed alone, several at a time.
-func eachSeed(t *testing.T, count uint64, live func(t *testing.T, n uint64)) {
-	first, last := *from, *from+count-1
+// eachSeed calls run in parallel subtests for count seeds, or only for -seed if set.
+func eachSeed(t *testing.T, count uint64, run func(t *testing.T, n uint64)) {
+	first, last := *firstSeed, *firstSeed+count-1
 	if *seed != 0 {
 		first, last = *seed, *seed
 	}
-	p := &progress{of: last - first + 1, begun: time.Now()}
+	p := &progress{total: last - first + 1, begun: time.Now()}
 	if *report > 0 {
-		over := make(chan struct{})
-		t.Cleanup(func() { close(over) })
-		go p.run(*report, over)
+		done := make(chan struct{})
+		t.Cleanup(func() { close(done) })
+		go p.run(*report, done)
 	}
 	for n := first; n <= last; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			defer func() { p.ran(n, t.Failed()) }()
-			live(t, n)
+			run(t, n)
 		})
 	}
 }
 
-// progress says how far a long run is, since the failures come out at its end.
+// progress prints periodic status during a long run, because go test reports failures only at the end.
 type progress struct {
-	of    uint64
+	total uint64
 	begun time.Time
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	done   uint64
 	failed []uint64
 }
@@ -74,22 +73,22 @@ func (p *progress) ran(seed uint64, failed bool) {
 	}
 }
 
-func (p *progress) run(every time.Duration, over <-chan struct{}) {
-	tick := time.NewTicker(every)
+func (p *progress) run(interval time.Duration, done <-chan struct{}) {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-		case <-over:
+		case <-done:
 			return
 		}
 		p.mu.Lock()
-		fmt.Fprintf(os.Stderr, "%s: %d of %d seeds, failed: %v\n", time.Since(p.begun).Round(time.Second), p.done, p.of, p.failed)
+		fmt.Fprintf(os.Stderr, "%s: %d of %d seeds, failed: %v\n", time.Since(p.begun).Round(time.Second), p.done, p.total, p.failed)
 		p.mu.Unlock()
 	}
 }
 
-// TestScript runs the faults of a file.
+// TestScript replays the fault script given by -script.
 func TestScript(t *testing.T) {
 	if *script == "" {
 		t.Skip("no -script given")
@@ -102,12 +101,12 @@ func TestScript(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inCluster(t, max(*seed, 1), func(c *cluster) { c.run(faults) })
+	withCluster(t, max(*seed, 1), func(c *cluster) { c.run(faults) })
 }
 
-// draw makes a script of a seed.
-func draw(seed uint64) (script []fault) {
-	d := &drawer{r: rand.New(rand.NewPCG(seed, 1)), broken: map[string]string{}}
+// generateScript returns the fault script for a seed.
+func generateScript(seed uint64) (script []fault) {
+	d := &faultGenerator{r: rand.New(rand.NewPCG(seed, 1)), broken: map[string]string{}}
 	at := time.Duration(0)
 	for range 6 + d.r.IntN(8) {
 		at += d.pause()
@@ -116,76 +115,76 @@ func draw(seed uint64) (script []fault) {
 	return append(script, fault{at + d.pause(), "heal"})
 }
 
-// drawer draws faults. It remembers what it broke, to mend it later.
-type drawer struct {
+// faultGenerator generates random faults and tracks the active ones, so that it can undo them later.
+type faultGenerator struct {
 	r      *rand.Rand
-	broken map[string]string // the line that mends it, by host
+	broken map[string]string // script line that undoes the fault, by host
 	cuts   bool
 }
 
-// pause is the time to the next fault: often so short that it hits the consequences
-// of the one before, sometimes long enough for a failover to end.
-func (d *drawer) pause() time.Duration {
-	most := []time.Duration{30 * time.Millisecond, 2 * time.Second, 5 * time.Second}[d.r.IntN(3)]
-	return time.Duration(d.r.Int64N(int64(most))).Truncate(time.Millisecond)
+// pause returns the time until the next fault. It is often short enough to overlap recovery from the
+// previous one, and sometimes long enough for a failover to finish.
+func (d *faultGenerator) pause() time.Duration {
+	limit := []time.Duration{30 * time.Millisecond, 2 * time.Second, 5 * time.Second}[d.r.IntN(3)]
+	return time.Duration(d.r.Int64N(int64(limit))).Truncate(time.Millisecond)
 }
 
-// fault draws one line: something is mended about as often as something breaks.
-func (d *drawer) fault() string {
+// fault generates one script line. Repairs are about as frequent as new faults.
+func (d *faultGenerator) fault() string {
 	if d.r.IntN(5) < 2 {
-		if line := d.mend(); line != "" {
+		if line := d.repair(); line != "" {
 			return line
 		}
 	}
 	switch d.r.IntN(10) {
 	case 0, 1, 2:
-		return d.smash("kill", "start")
+		return d.processFault("kill", "start")
 	case 3:
 		if d.r.IntN(2) == 0 {
-			return d.smash("pause", "resume")
+			return d.processFault("pause", "resume")
 		}
-		return d.smash("freeze", "thaw")
+		return d.processFault("freeze", "thaw")
 	case 4, 5:
 		return d.cut()
 	case 6:
-		return d.surprise()
+		return d.eventFault()
 	case 7:
-		return "failover " + d.sentry()
+		return "failover " + d.sentinel()
 	}
-	return d.nuisance()
+	return d.degradation()
 }
 
-// smash kills or stops something that runs.
-func (d *drawer) smash(how, mend string) string {
-	name := one(d, d.node(), d.node(), d.sentry())
+// processFault generates a fault that kills, pauses or freezes a process.
+func (d *faultGenerator) processFault(how, undo string) string {
+	name := pick(d, d.node(), d.node(), d.sentinel())
 	if name != "m" && name != "l" {
 		if d.broken[name] != "" {
-			return d.nuisance()
+			return d.degradation()
 		}
-		d.broken[name] = mend + " " + name
+		d.broken[name] = undo + " " + name
 	} else if how == "kill" {
-		name := hostNames()[d.r.IntN(6)] // perhaps it was this one
-		d.broken[name] = mend + " " + name
+		name := hostNames()[d.r.IntN(6)] // the alias resolves only at run time, so guess which host to restart
+		d.broken[name] = undo + " " + name
 	}
 	return how + " " + name
 }
 
-// cut draws a partition.
-func (d *drawer) cut() string {
+// cut generates a partition.
+func (d *faultGenerator) cut() string {
 	d.cuts = true
 	switch d.r.IntN(6) {
 	case 0:
-		return one(d, "cut ", "oneway ") + d.pair()
+		return pick(d, "cut ", "oneway ") + d.pair()
 	case 1:
-		return "part " + one(d, d.host(), d.node()+" "+d.sentry()+" c")
+		return "part " + pick(d, d.host(), d.node()+" "+d.sentinel()+" c")
 	case 2:
 		return "bridge " + d.host() + d.half()
 	}
-	return one(d, "cut ", "cut ", "oneway ") + d.classes()
+	return pick(d, "cut ", "cut ", "oneway ") + d.classes()
 }
 
-// classes draws two kinds of programs, in either order.
-func (d *drawer) classes() string {
+// classes picks two host groups, in random order.
+func (d *faultGenerator) classes() string {
 	pairs := classPairs()
 	p := pairs[d.r.IntN(len(pairs))]
 	if d.r.IntN(2) == 0 {
@@ -194,8 +193,8 @@ func (d *drawer) classes() string {
 	return p[1] + " " + p[0]
 }
 
-// half is about half of the hosts.
-func (d *drawer) half() string {
+// half picks about half of the hosts.
+func (d *faultGenerator) half() string {
 	some := ""
 	for _, name := range hostNames() {
 		if d.r.IntN(2) == 0 {
@@ -205,22 +204,22 @@ func (d *drawer) half() string {
 	return some
 }
 
-// surprise is a fault in the middle of a failover.
-func (d *drawer) surprise() string {
-	event := one(d, "+sdown", "+odown", "+try-failover", "+elected-leader", "+selected-slave", "+promoted-slave",
+// eventFault generates a fault that is triggered by a failover event.
+func (d *faultGenerator) eventFault() string {
+	event := pick(d, "+sdown", "+odown", "+try-failover", "+elected-leader", "+selected-slave", "+promoted-slave",
 		"+switch-master", "+slave-reconf-sent", "+convert-to-slave")
-	who := one(d, "k", "k", "l", "m", d.node(), d.sentry())
-	how := one(d, "kill", "kill", "pause", "freeze", "part", "cut")
+	who := pick(d, "k", "k", "l", "m", d.node(), d.sentinel())
+	how := pick(d, "kill", "kill", "pause", "freeze", "part", "cut")
 	if how != "cut" {
 		d.cuts = d.cuts || how == "part"
 		return "on " + event + " " + how + " " + who
 	}
 	d.cuts = true
-	return "on " + event + " cut " + who + " " + one(d, "nodes", "sentinels", "m", "replicas")
+	return "on " + event + " cut " + who + " " + pick(d, "nodes", "sentinels", "m", "replicas")
 }
 
-// mend undoes one fault, "" if there is none.
-func (d *drawer) mend() string {
+// repair returns a script line that undoes one active fault, or "" if there is none.
+func (d *faultGenerator) repair() string {
 	names := slices.Sorted(maps.Keys(d.broken))
 	if d.cuts && (len(names) == 0 || d.r.IntN(2) == 0) {
 		d.cuts = false
@@ -233,37 +232,38 @@ func (d *drawer) mend() string {
 	line := d.broken[name]
 	delete(d.broken, name)
 	if name[0] == 'n' && strings.HasPrefix(line, "start") {
-		line += one(d, "", " anew", " empty")
+		line += pick(d, "", " anew", " empty")
 	}
 	return line
 }
 
-// nuisance is what slows things down, or is a lie.
-func (d *drawer) nuisance() string {
+// degradation generates latency, a disk fault, hello loss, clock skew, CPU starvation or a connection
+// reset.
+func (d *faultGenerator) degradation() string {
 	switch d.r.IntN(7) {
 	case 0:
 		return fmt.Sprintf("delay %s %dms", d.pair(), 1+d.r.IntN(50))
 	case 1:
-		return fmt.Sprintf("disk %s %s", d.sentry(), one(d, fmt.Sprintf("%dms", 1+d.r.IntN(100)), "stuck", "full", "ok"))
+		return fmt.Sprintf("disk %s %s", d.sentinel(), pick(d, fmt.Sprintf("%dms", 1+d.r.IntN(100)), "stuck", "full", "ok"))
 	case 2:
-		return fmt.Sprintf("hello %s %s", d.sentry(), one(d, "lost", fmt.Sprintf("%dms", d.r.IntN(5000)), "ok"))
+		return fmt.Sprintf("hello %s %s", d.sentinel(), pick(d, "lost", fmt.Sprintf("%dms", d.r.IntN(5000)), "ok"))
 	case 3:
-		return fmt.Sprintf("clock %s %ds", one(d, d.node(), d.sentry()), d.r.IntN(7200)-3600)
+		return fmt.Sprintf("clock %s %ds", pick(d, d.node(), d.sentinel()), d.r.IntN(7200)-3600)
 	case 4:
-		return fmt.Sprintf("slow %s %dms", one(d, d.node(), d.sentry()), 1+d.r.IntN(10))
+		return fmt.Sprintf("slow %s %dms", pick(d, d.node(), d.sentinel()), 1+d.r.IntN(10))
 	}
 	return "reset " + d.host()
 }
 
-// one draws one of several.
-func one(d *drawer, of ...string) string { return of[d.r.IntN(len(of))] }
+// pick returns a random choice.
+func pick(d *faultGenerator, choices ...string) string { return choices[d.r.IntN(len(choices))] }
 
-func (d *drawer) host() string   { return hostNames()[d.r.IntN(len(hostNames()))] }
-func (d *drawer) node() string   { return one(d, "n1", "n2", "n3", "m") }
-func (d *drawer) sentry() string { return one(d, "s1", "s2", "s3", "l") }
+func (d *faultGenerator) host() string     { return hostNames()[d.r.IntN(len(hostNames()))] }
+func (d *faultGenerator) node() string     { return pick(d, "n1", "n2", "n3", "m") }
+func (d *faultGenerator) sentinel() string { return pick(d, "s1", "s2", "s3", "l") }
 
-// pair is two hosts.
-func (d *drawer) pair() string {
+// pair picks two distinct hosts.
+func (d *faultGenerator) pair() string {
 	names := hostNames()
 	a := d.r.IntN(len(names))
 	b := (a + 1 + d.r.IntN(len(names)-1)) % len(names)

@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// One end of a migration freezes or is partitioned at a random step of the handover, and more migrations begin as it
-// returns. No write is lost that another node has acknowledged meanwhile, and the shards stay whole.
+// One end of a migration is frozen or partitioned at a random step of the handover, and another
+// migration starts as it returns. Writes acknowledged by other nodes meanwhile must survive, and each
+// shard must end with one master.
 func TestHandoverSeeds(t *testing.T) {
 	eachSeed(t, max(*shardSeeds/2, 4), func(t *testing.T, seed uint64) {
-		inSharded(t, seed, unsupervised, 1, func(s *sharded) {
+		withSharded(t, seed, unsupervised, 1, func(s *sharded) {
 			s.interruptHandover(s.nodes[seed%2])
-			s.await(settleTime, "end of the migrations", s.migrating)
-			s.await(settleTime, "three whole shards", s.split)
-			s.await(settleTime, "complete dataset", s.missing)
+			s.await(settleTime, "end of the migrations", s.checkMigrationsDone)
+			s.await(settleTime, "three consistent shards", s.checkShards)
+			s.await(settleTime, "complete dataset", s.checkKeys)
 		})
 	})
 }
@@ -38,19 +39,19 @@ func (s *sharded) interruptHandover(victim *node) {
 	s.awaitHandover(s.nodes[0])
 	time.Sleep(time.Duration(30+s.r.IntN(30)) * time.Millisecond)
 
-	var peers []*node // from which the victim is partitioned
+	var peers []*node // nodes from which the victim is partitioned
 	if s.r.IntN(2) == 0 {
-		victim.life.pause()
+		victim.proc.pause()
 	} else {
 		peers = slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n == victim })
 	}
 	for _, n := range peers {
 		s.net.Cut(victim.host.IP(), n.host.IP())
 	}
-	stop := s.writeAround(victim, tags)
+	stop := s.writeToAllExcept(victim, tags)
 	time.Sleep(time.Duration(2500+s.r.IntN(6000)) * time.Millisecond)
 	s.migrateSlot(2, slices.Index(s.nodes, victim), firstSlot(2))
-	victim.life.resume()
+	victim.proc.resume()
 	for _, i := range s.r.Perm(len(peers)) {
 		s.net.Heal(victim.host.IP(), peers[i].host.IP())
 		time.Sleep(time.Duration(s.r.IntN(300)) * time.Millisecond)
@@ -59,8 +60,8 @@ func (s *sharded) interruptHandover(victim *node) {
 	stop()
 }
 
-// writeAround writes to all nodes but one until stop is called.
-func (s *sharded) writeAround(avoided *node, tags []string) (stop func()) {
+// writeToAllExcept writes to all nodes but one until stop is called.
+func (s *sharded) writeToAllExcept(avoided *node, tags []string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var mu sync.Mutex
 	var writers sync.WaitGroup
@@ -68,7 +69,7 @@ func (s *sharded) writeAround(avoided *node, tags []string) (stop func()) {
 		if n == avoided {
 			continue
 		}
-		ask := &asker{host: s.ask.host}
+		ask := &testClient{host: s.client.host}
 		writers.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				key := fmt.Sprint(tags[i%len(tags)], n.name, "-", i)
@@ -84,8 +85,8 @@ func (s *sharded) writeAround(avoided *node, tags []string) (stop func()) {
 	return func() { cancel(); writers.Wait() }
 }
 
-// migrating names a node whose latest migration has not ended.
-func (s *sharded) migrating() string {
+// checkMigrationsDone describes a node whose latest migration is still running, or returns "".
+func (s *sharded) checkMigrationsDone() string {
 	for _, n := range s.nodes {
 		if state, message := s.lastExport(n); !slices.Contains([]string{"", "success", "failed"}, state) {
 			return fmt.Sprint(n.name, ": ", state, " ", message)
@@ -94,8 +95,9 @@ func (s *sharded) migrating() string {
 	return ""
 }
 
-// split describes a shard that has not exactly one master, or an open slot.
-func (s *sharded) split() string {
+// checkShards describes a shard without exactly one master, an open slot or an unhealthy node, or
+// returns "".
+func (s *sharded) checkShards() string {
 	for i, n := range s.nodes {
 		if other := s.nodes[(i+3)%6]; (s.role(n) == "master") == (s.role(other) == "master") {
 			return fmt.Sprintf("%s is %s, and %s is %s", n.name, s.role(n), other.name, s.role(other))
@@ -104,12 +106,13 @@ func (s *sharded) split() string {
 			return n.name + " has open slots"
 		}
 	}
-	return s.unhealthy()
+	return s.checkHealthy()
 }
 
-// A replica that has missed a migration could be promoted with keys that are stale, and would not know.
+// A migration fails if a replica of the source is unreachable, because that replica could later be
+// promoted with stale keys.
 func TestMigrationNeedsAllReplicasOfTheSource(t *testing.T) {
-	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, replica := s.nodes[0], s.nodes[3]
 		s.fill(tagOf(0), 5)
 		s.net.Cut(source.host.IP(), replica.host.IP())
@@ -121,14 +124,14 @@ func TestMigrationNeedsAllReplicasOfTheSource(t *testing.T) {
 		if view := s.command(replica.addr(), "CLUSTER", "NODES"); strings.Contains(view, "[") {
 			s.t.Errorf("open slots:\n%s", view)
 		}
-		s.await(settleTime, "complete dataset", s.missing)
+		s.await(settleTime, "complete dataset", s.checkKeys)
 	})
 }
 
-// Keys that were saved before a migration are saved after it, and only by their new shard.
+// Keys that were persisted before a migration remain persisted after it, and only on their new shard.
 func TestMigrationIsSaved(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
-		inSharded(t, 1, mode, 1, func(s *sharded) {
+		withSharded(t, 1, mode, 1, func(s *sharded) {
 			s.fill(tagOf(0), 5)
 			for _, n := range s.nodes {
 				s.command(n.addr(), "CONFIG", "SET", "save", "3600 1")
@@ -142,15 +145,15 @@ func TestMigrationIsSaved(t *testing.T) {
 			for _, n := range s.nodes {
 				n.start("")
 			}
-			s.await(settleTime, "complete dataset", s.missing)
-			s.await(settleTime, "three whole shards", s.split)
+			s.await(settleTime, "complete dataset", s.checkKeys)
+			s.await(settleTime, "three consistent shards", s.checkShards)
 		})
 	}
 }
 
 // Without save points, the source may restart with keys that the target has lost.
 func TestToolFixesOpenSlotUnderSupervision(t *testing.T) {
-	inSharded(t, 1, supervised, 0, func(s *sharded) {
+	withSharded(t, 1, supervised, 0, func(s *sharded) {
 		s.fill(tagOf(0), 5)
 		s.command(s.nodes[0].addr(), "SAVE")
 		s.migrateFirstSlot()
@@ -163,16 +166,16 @@ func TestToolFixesOpenSlotUnderSupervision(t *testing.T) {
 		if blocked := s.fix(false); blocked != "" {
 			s.t.Error(blocked)
 		}
-		s.await(settleTime, "complete dataset", s.missing)
+		s.await(settleTime, "complete dataset", s.checkKeys)
 	})
 }
 
 func TestStatusReportsHeldSlots(t *testing.T) {
-	inSharded(t, 1, supervised, 0, func(s *sharded) {
+	withSharded(t, 1, supervised, 0, func(s *sharded) {
 		s.net.Delay(s.nodes[0].host.IP(), s.nodes[1].host.IP(), 20*time.Millisecond, 0)
 		s.migrateSlot(0, 1, 0)
 		s.awaitHandover(s.nodes[0])
-		for _, sentinel := range s.sens {
+		for _, sentinel := range s.sentinels {
 			s.net.Isolate(sentinel.host().IP())
 		}
 		time.Sleep(10 * time.Second)
@@ -182,9 +185,10 @@ func TestStatusReportsHeldSlots(t *testing.T) {
 	})
 }
 
-// The target's shard has taken a slot in isolation, and the source has kept it.
+// The target's shard is partitioned while importing a slot, so the source keeps the slot. When
+// promoted, the target's replica must delete the imported keys.
 func TestPromotedReplicaDeletesOverriddenImport(t *testing.T) {
-	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, target, replica := s.nodes[0], s.nodes[1], s.nodes[4]
 		s.fill(tagOf(0), 5)
 		for _, n := range []*node{source, s.nodes[2], s.nodes[3], s.nodes[5]} {
@@ -206,16 +210,17 @@ func TestPromotedReplicaDeletesOverriddenImport(t *testing.T) {
 		s.net.HealAll()
 		s.until("promotion", func() bool { return s.role(replica) == "master" })
 		time.Sleep(time.Second)
-		s.await(settleTime, "complete dataset", s.missing)
+		s.await(settleTime, "complete dataset", s.checkKeys)
 		if keys := s.command(replica.addr(), "DBSIZE"); keys != "0" {
 			s.t.Errorf("the replica has kept %s keys", keys)
 		}
 	})
 }
 
-// A replica has moved, and its master has not noticed the end of the former connection.
+// A replica has changed address, and its master still holds the half-open old connection. That must not
+// block a migration.
 func TestMigrationIgnoresDeadConnectionOfReplica(t *testing.T) {
-	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		replica := s.nodes[3]
 		s.fill(tagOf(0), 5)
 		s.command(s.nodes[0].addr(), "CONFIG", "SET", "repl-timeout", 600)

@@ -12,14 +12,14 @@ import (
 func TestSIGTERMHandsOverAShard(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
 		t.Run(string(mode), func(t *testing.T) {
-			inSharded(t, *from, mode, 2, func(s *sharded) {
+			withSharded(t, *firstSeed, mode, 2, func(s *sharded) {
 				s.configureAll("shutdown-on-sigterm", "save")
 				s.fill(tagOf(0), 10)
 				began := time.Now()
 				s.nodes[0].terminate()
 				s.until("acknowledged write", func() bool { return s.write(tagOf(0)) })
 				s.within(500*time.Millisecond, "the handover ended", began)
-				s.await(time.Second, "complete dataset", s.missing)
+				s.await(time.Second, "complete dataset", s.checkKeys)
 				for _, n := range s.nodes[1:] {
 					n.terminate()
 				}
@@ -29,9 +29,9 @@ func TestSIGTERMHandsOverAShard(t *testing.T) {
 	}
 }
 
-// Clients that send reads to a loading replica get -LOADING.
+// CLUSTER SLOTS omits a loading replica, because clients that read from it would get -LOADING.
 func TestLoadingReplicaIsNotAdvertised(t *testing.T) {
-	inSharded(t, 1, unsupervised, 2, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 2, func(s *sharded) {
 		s.fill(tagOf(0), 100)
 		s.fill(tagOf(firstSlot(1)), 1)
 		loading := s.nodes[7]
@@ -60,7 +60,8 @@ func TestLoadingReplicaIsNotAdvertised(t *testing.T) {
 	})
 }
 
-// Any set of nodes restarts at new addresses, while one stays to tell the others and the sentinels.
+// Random nodes restart at new addresses. At least one keeps its address, so that the other nodes and
+// the sentinels can learn the new ones from it.
 func TestShardsMoveToNewAddresses(t *testing.T) {
 	for _, mode := range []supervision{supervised, supervisedNoLoss} {
 		t.Run(string(mode), func(t *testing.T) {
@@ -69,8 +70,8 @@ func TestShardsMoveToNewAddresses(t *testing.T) {
 				if mode == supervised {
 					replicas = int(seed % 2)
 				}
-				inSharded(t, seed, mode, replicas, func(s *sharded) {
-					s.durable()
+				withSharded(t, seed, mode, replicas, func(s *sharded) {
+					s.enableAOFAlways()
 					s.fill("key", 20)
 					time.Sleep(2 * time.Second)
 					var moved []*node
@@ -85,12 +86,12 @@ func TestShardsMoveToNewAddresses(t *testing.T) {
 						time.Sleep(time.Duration(s.r.IntN(1500)) * time.Millisecond)
 						moved[i].start("")
 					}
-					s.await(settleTime, "healthy cluster", s.unhealthy)
-					s.await(settleTime, "complete dataset", s.missing)
+					s.await(settleTime, "healthy cluster", s.checkHealthy)
+					s.await(settleTime, "complete dataset", s.checkKeys)
 					s.fill("key", 10)
 					s.await(settleTime, "sentinels without the old addresses", func() string {
 						for shard := range 3 {
-							v, _ := s.ask.do(s.t.Context(), s.sens[0].addr(), "SENTINEL", "REPLICAS", fmt.Sprint("m/", shard+1))
+							v, _ := s.client.do(s.t.Context(), s.sentinels[0].addr(), "SENTINEL", "REPLICAS", fmt.Sprint("m/", shard+1))
 							if len(v.Array) != replicas {
 								return fmt.Sprintf("m/%d has %d replicas", shard+1, len(v.Array))
 							}
@@ -103,11 +104,12 @@ func TestShardsMoveToNewAddresses(t *testing.T) {
 	}
 }
 
-// When all nodes have moved, an operator introduces them, and gives the sentinels one new address.
+// After all nodes change address, an operator reconnects them with CLUSTER MEET and gives the sentinels
+// one new address.
 func TestWholeClusterMoves(t *testing.T) {
 	for _, file := range []string{"original", "rewritten"} {
 		t.Run(file, func(t *testing.T) {
-			inSharded(t, *from, supervised, 1, func(s *sharded) {
+			withSharded(t, *firstSeed, supervised, 1, func(s *sharded) {
 				s.fill("key", 20)
 				old := s.nodes[0].host.IP()
 				for i, n := range s.nodes {
@@ -120,7 +122,7 @@ func TestWholeClusterMoves(t *testing.T) {
 						s.command(n.addr(), "CLUSTER", "MEET", other.host.IP(), 6379)
 					}
 				}
-				for _, x := range s.sens {
+				for _, x := range s.sentinels {
 					if x.kill(); file == "original" {
 						x.configure()
 					}
@@ -129,17 +131,17 @@ func TestWholeClusterMoves(t *testing.T) {
 					s.must(os.WriteFile(x.path, bytes.ReplaceAll(text, []byte(old), []byte(s.nodes[0].host.IP())), 0o644))
 					x.start()
 				}
-				s.await(settleTime, "healthy cluster", s.unhealthy)
-				s.await(settleTime, "complete dataset", s.missing)
+				s.await(settleTime, "healthy cluster", s.checkHealthy)
+				s.await(settleTime, "complete dataset", s.checkKeys)
 			})
 		})
 	}
 }
 
 func TestSentinelsDropAForgottenReplica(t *testing.T) {
-	inSharded(t, *from, supervised, 1, func(s *sharded) {
+	withSharded(t, *firstSeed, supervised, 1, func(s *sharded) {
 		listed := func() bool {
-			v, _ := s.ask.do(s.t.Context(), s.sens[1].addr(), "SENTINEL", "REPLICAS", "m/1")
+			v, _ := s.client.do(s.t.Context(), s.sentinels[1].addr(), "SENTINEL", "REPLICAS", "m/1")
 			return len(v.Array) > 0
 		}
 		s.nodes[3].kill()

@@ -25,11 +25,11 @@ func TestConcurrentMigrations(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
 		t.Run(string(mode), func(t *testing.T) {
 			eachSeed(t, max(*shardSeeds/4, 2), func(t *testing.T, seed uint64) {
-				inSharded(t, seed, mode, 0, func(s *sharded) {
+				withSharded(t, seed, mode, 0, func(s *sharded) {
 					for round := range tags {
 						s.migrateConcurrently(round, tags[round])
 					}
-					s.await(settleTime, "complete dataset", s.missing)
+					s.await(settleTime, "complete dataset", s.checkKeys)
 				})
 			})
 		})
@@ -63,12 +63,12 @@ func (s *sharded) migrateConcurrently(round int, tags [3]string) {
 	}
 }
 
-// The target of a key-by-key migration claims the slot early, as redis-cli --cluster fix makes it. The source's
-// shard keeps the remaining keys, whatever has happened to it.
+// The target of a key-by-key migration claims the slot early, as happens with redis-cli --cluster fix.
+// The source's shard keeps the remaining keys across restarts and failovers.
 func TestHalfMigratedSlotKeepsItsKeys(t *testing.T) {
 	for _, events := range []string{"", "restart", "failover", "resync failover", "failover failover", "failover restart"} {
 		t.Run(events, func(t *testing.T) {
-			inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+			withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 				source, replica, target := s.nodes[0], s.nodes[3], s.nodes[1]
 				s.fill(tagOf(0), 4)
 				s.command(target.addr(), "CLUSTER", "SETSLOT", 0, "IMPORTING", nodeID(0))
@@ -87,7 +87,7 @@ func TestHalfMigratedSlotKeepsItsKeys(t *testing.T) {
 						source, replica = replica, source
 					}
 					time.Sleep(3 * time.Second)
-					s.await(settleTime, "complete dataset", s.missing)
+					s.await(settleTime, "complete dataset", s.checkKeys)
 				}
 				s.command(target.addr(), "CLUSTER", "SETSLOT", 0, "NODE", nodeID(1))
 				time.Sleep(time.Second)
@@ -99,7 +99,7 @@ func TestHalfMigratedSlotKeepsItsKeys(t *testing.T) {
 	}
 }
 
-// migrateFirstSlot migrates slot 0 from n1 to n2, and returns how that ended.
+// migrateFirstSlot migrates slot 0 from n1 to n2 and returns the final state and message.
 func (s *sharded) migrateFirstSlot() (state, message string) {
 	s.command(s.nodes[0].addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", nodeID(1))
 	s.until("end of the migration", func() bool {
@@ -109,16 +109,16 @@ func (s *sharded) migrateFirstSlot() (state, message string) {
 	return state, message
 }
 
-// connect opens a connection of its own, and sends a command without waiting for the reply.
+// connect opens a dedicated connection and sends a command without waiting for the reply.
 func (s *sharded) connect(n *node, args ...any) *client.Conn {
-	conn, err := client.Dial(s.t.Context(), "tcp", n.addr(), client.Options{Dial: s.ask.host.Dial})
+	conn, err := client.Dial(s.t.Context(), "tcp", n.addr(), client.Options{Dial: s.client.host.Dial})
 	s.must(err)
 	s.must(errors.Join(conn.Send(args...), conn.Flush(s.t.Context())))
 	return conn
 }
 
 func TestMigrationEvictsNothing(t *testing.T) {
-	inSharded(t, 1, unsupervised, 0, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 0, func(s *sharded) {
 		target, tag := s.nodes[1], tagOf(0)
 		s.fill("key", 100)
 		for i := range 80 {
@@ -130,7 +130,7 @@ func TestMigrationEvictsNothing(t *testing.T) {
 			s.t.Errorf("migration: %s, %s", state, message)
 		}
 		time.Sleep(time.Second)
-		s.await(0, "complete dataset", s.missing)
+		s.await(0, "complete dataset", s.checkKeys)
 		s.command(target.addr(), "CONFIG", "SET", "maxmemory", 10*limit)
 		if state, message := s.migrateFirstSlot(); state != "success" {
 			s.t.Errorf("with more memory: %s, %s", state, message)
@@ -139,7 +139,7 @@ func TestMigrationEvictsNothing(t *testing.T) {
 }
 
 func TestMigrationPreservesStreams(t *testing.T) {
-	inSharded(t, *from, unsupervised, 1, func(s *sharded) {
+	withSharded(t, *firstSeed, unsupervised, 1, func(s *sharded) {
 		source, tag, want := s.nodes[0].addr(), tagOf(0), map[string]string{}
 		describe := func(key string) string {
 			v, err := s.route("XINFO", "STREAM", key, "FULL")
@@ -183,7 +183,7 @@ func flatten(v resp.Value) string {
 
 func TestMigrationOnlyRedirectsClients(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
-		inSharded(t, 1, mode, 1, func(s *sharded) {
+		withSharded(t, 1, mode, 1, func(s *sharded) {
 			ctx, key := s.t.Context(), tagOf(0)
 			s.command(s.nodes[0].addr(), "XGROUP", "CREATE", key, "g", 0, "MKSTREAM")
 			blocked := s.connect(s.nodes[0], "XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", key, ">")
@@ -209,7 +209,7 @@ func TestMigrationOnlyRedirectsClients(t *testing.T) {
 }
 
 func TestStaleMasterMigratesNothing(t *testing.T) {
-	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, replica := s.nodes[0], s.nodes[3]
 		s.fill(tagOf(0), 5)
 		source.crash()
@@ -218,14 +218,14 @@ func TestStaleMasterMigratesNothing(t *testing.T) {
 		time.Sleep(200 * time.Millisecond)
 		s.migrateFirstSlot()
 		s.net.HealAll()
-		s.await(settleTime, "complete dataset", s.missing)
+		s.await(settleTime, "complete dataset", s.checkKeys)
 	})
 }
 
 // A replica that lacks the migrated keys could be promoted after the source has deleted them.
 func TestMigrationNeedsAllReplicasOfTheTarget(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
-		inSharded(t, 1, mode, 1, func(s *sharded) {
+		withSharded(t, 1, mode, 1, func(s *sharded) {
 			target, replica := s.nodes[1], s.nodes[4]
 			s.fill(tagOf(0), 5)
 			s.net.Isolate(replica.host.IP())
@@ -235,14 +235,15 @@ func TestMigrationNeedsAllReplicasOfTheTarget(t *testing.T) {
 			}
 			target.kill()
 			s.net.HealAll()
-			s.await(settleTime, "complete dataset", s.missing)
+			s.await(settleTime, "complete dataset", s.checkKeys)
 		})
 	}
 }
 
-// The source's replica has deleted the keys, but has not heard from the target when it takes over.
+// The source's replica has deleted the migrated keys, but is promoted before it receives the target's
+// slot claim.
 func TestPromotedReplicaClaimsNoMigratedSlot(t *testing.T) {
-	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, replica := s.nodes[0], s.nodes[3]
 		s.fill(tagOf(0), 5)
 		s.net.Delay(replica.host.IP(), source.host.IP(), 50*time.Millisecond, 0) // delays the source's UPDATE
@@ -260,13 +261,13 @@ func TestPromotedReplicaClaimsNoMigratedSlot(t *testing.T) {
 		s.command(replica.addr(), "CLUSTER", "FAILOVER", "TAKEOVER")
 		s.net.HealAll()
 		time.Sleep(5 * time.Second)
-		s.await(settleTime, "complete dataset", s.missing)
+		s.await(settleTime, "complete dataset", s.checkKeys)
 	})
 }
 
-// The source's replica hears of the new owner, but not of the deletion of the keys.
+// The source's replica learns the slot's new owner, but misses the deletion of the keys.
 func TestPromotedReplicaDeletesMigratedKeys(t *testing.T) {
-	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, target, replica := s.nodes[0], s.nodes[1], s.nodes[3]
 		s.fill(tagOf(0), 5)
 		s.net.Delay(source.host.IP(), target.host.IP(), 20*time.Millisecond, 0)
@@ -277,17 +278,17 @@ func TestPromotedReplicaDeletesMigratedKeys(t *testing.T) {
 		time.Sleep(time.Second)
 		source.kill()
 		s.until("promotion", func() bool { return s.role(replica) == "master" })
-		s.await(settleTime, "complete dataset", s.missing)
+		s.await(settleTime, "complete dataset", s.checkKeys)
 		if nodes := s.command(replica.addr(), "CLUSTER", "NODES"); strings.Contains(nodes, "[") || s.command(replica.addr(), "DBSIZE") != "0" {
 			s.t.Errorf("the replica has kept the keys:\n%s", nodes)
 		}
 	})
 }
 
-// The target falls silent at any step of the handover, and no packet ends the connection.
-func TestSilentTargetReleasesHeldSlots(t *testing.T) {
+// The target becomes unresponsive at each step of the handover, without closing the connection.
+func TestUnresponsiveTargetReleasesHeldSlots(t *testing.T) {
 	for step := range 4 {
-		inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+		withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 			source, target := s.nodes[0], s.nodes[1]
 			s.fill(tagOf(0), 5)
 			s.net.Delay(source.host.IP(), target.host.IP(), 20*time.Millisecond, 0)
@@ -299,12 +300,12 @@ func TestSilentTargetReleasesHeldSlots(t *testing.T) {
 			if state, _ := s.lastExport(source); state != "failed" {
 				s.t.Errorf("step %d: the migration is in the state %s", step, state)
 			}
-			s.await(0, "complete dataset", s.missing)
+			s.await(0, "complete dataset", s.checkKeys)
 		})
 	}
 }
 
-// awaitHandover returns within a millisecond after the source has begun to hold the slots.
+// awaitHandover returns within a millisecond after the source enters the handover state.
 func (s *sharded) awaitHandover(source *node) {
 	for range 1000 {
 		if state, _ := s.lastExport(source); state == "handover" {

@@ -11,14 +11,14 @@ import (
 )
 
 func TestProvisionCopiesDefinitions(t *testing.T) {
-	inSharded(t, 1, unsupervised, 0, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 0, func(s *sharded) {
 		from, to := s.nodes[0], s.nodes[1]
-		s.moreConf = "enable-module-command yes\n"
+		s.extraConf = "enable-module-command yes\n"
 		for _, n := range []*node{from, to} {
 			n.kill()
 			n.start("anew")
 		}
-		s.await(settleTime, "healthy cluster", s.unhealthy)
+		s.await(settleTime, "healthy cluster", s.checkHealthy)
 		module, err := filepath.Abs("../../module/examples/delif.wasm")
 		s.must(err)
 		for _, command := range [][]any{
@@ -34,7 +34,7 @@ func TestProvisionCopiesDefinitions(t *testing.T) {
 			s.command(from.addr(), command...)
 		}
 		for range 2 {
-			_, err := tool.Provision(s.t.Context(), from.addr(), to.addr(), true, client.Options{Dial: s.ask.host.Dial})
+			_, err := tool.Provision(s.t.Context(), from.addr(), to.addr(), true, client.Options{Dial: s.client.host.Dial})
 			s.must(err)
 		}
 		s.command(to.addr(), "CONFIG", "SET", "cluster-fanout", "no")
@@ -49,9 +49,9 @@ func TestProvisionCopiesDefinitions(t *testing.T) {
 	})
 }
 
-// Writes to one shard keep a temporary index, and its documents, on all of them.
+// Writes to one shard keep a temporary index and its documents alive on all shards.
 func TestTemporaryIndexExpiresOnAllShardsTogether(t *testing.T) {
-	inSharded(t, 1, unsupervised, 0, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 0, func(s *sharded) {
 		s.command(s.nodes[0].addr(), "FT.CREATE", "i", "TEMPORARY", 3, "SCHEMA", "n", "NUMERIC")
 		keys := func() (all string) {
 			for _, n := range s.nodes {
@@ -77,7 +77,7 @@ func TestTemporaryIndexExpiresOnAllShardsTogether(t *testing.T) {
 
 // The source of a compaction rule moves first, and gets samples while its destination is still on the other node.
 func TestKeyByKeyMigrationKeepsCompactionRules(t *testing.T) {
-	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, target, raw, sum := s.nodes[0], s.nodes[1], tagOf(0)+"raw", tagOf(0)+"sum"
 		add := func(at int) { _, err := s.route("TS.ADD", raw, at, 1); s.must(err) }
 		s.command(source.addr(), "TS.CREATE", sum)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestFailoverWhileReplicaLoads(t *testing.T) {
-	inSharded(t, 1, unsupervised, 2, func(s *sharded) {
+	withSharded(t, 1, unsupervised, 2, func(s *sharded) {
 		s.fill(tagOf(0), 100)
 		loading := s.nodes[7]
 		s.command(loading.addr(), "CONFIG", "SET", "key-load-delay", 100_000)
@@ -42,12 +42,12 @@ func TestNodesSwapAddresses(t *testing.T) {
 		for _, pair := range [][2]int{{0, 1}, {3, 4}, {0, 4}, {0, 3}} {
 			t.Run(fmt.Sprint(mode, pair), func(t *testing.T) {
 				t.Parallel()
-				inSharded(t, *from, mode, 1, func(s *sharded) {
+				withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 					s.fill("key", 20)
 					s.restartSwapped(pair[0], pair[1])
 					time.Sleep(15 * time.Second) // longer than failover-timeout
-					s.await(settleTime, "complete dataset", s.missing)
-					s.await(settleTime, "healthy cluster", s.unhealthy)
+					s.await(settleTime, "complete dataset", s.checkKeys)
+					s.await(settleTime, "healthy cluster", s.checkHealthy)
 					s.fill("key", 10)
 				})
 			})
@@ -55,20 +55,20 @@ func TestNodesSwapAddresses(t *testing.T) {
 	}
 }
 
-// No replica can replace these masters, so the sentinels have to follow them.
+// These masters have no replicas to promote, so the sentinels must track their address changes.
 func TestMastersWithoutReplicasSwapAddresses(t *testing.T) {
-	inSharded(t, 1, supervised, 0, func(s *sharded) {
+	withSharded(t, 1, supervised, 0, func(s *sharded) {
 		for range 2 {
 			s.fill("key", 20)
 			s.restartSwapped(0, 1)
 			time.Sleep(15 * time.Second)
-			s.await(settleTime, "complete dataset", s.missing)
+			s.await(settleTime, "complete dataset", s.checkKeys)
 		}
 	})
 }
 
 func TestIncompleteNoLossMasterServesNoReads(t *testing.T) {
-	inSharded(t, 1, supervisedNoLoss, 1, func(s *sharded) {
+	withSharded(t, 1, supervisedNoLoss, 1, func(s *sharded) {
 		s.fill(tagOf(0), 5)
 		master, replica := s.nodes[0], s.nodes[3]
 		replica.kill()
@@ -81,13 +81,13 @@ func TestIncompleteNoLossMasterServesNoReads(t *testing.T) {
 			}
 		}
 		replica.start("")
-		s.await(settleTime, "complete dataset", s.missing)
+		s.await(settleTime, "complete dataset", s.checkKeys)
 	})
 }
 
 func TestNodesReturnAtNewAddresses(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
-		inSharded(t, *from, mode, 1, func(s *sharded) {
+		withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 			s.fill("key", 20)
 			for _, i := range []int{0, 3, 4} {
 				n := s.nodes[i]
@@ -95,8 +95,8 @@ func TestNodesReturnAtNewAddresses(t *testing.T) {
 				n.host = s.net.Host(fmt.Sprint("10.0.4.", i+1))
 				n.start("")
 				time.Sleep(3 * time.Second)
-				s.await(settleTime, "healthy cluster", s.unhealthy)
-				s.await(settleTime, "complete dataset", s.missing)
+				s.await(settleTime, "healthy cluster", s.checkHealthy)
+				s.await(settleTime, "complete dataset", s.checkKeys)
 				if view := s.command(n.addr(), "CLUSTER", "NODES"); !strings.Contains(view, n.addr()+"@16379 myself") {
 					s.t.Errorf("%s, %s: %s advertises its old address", mode, n.addr(), n.name)
 				}
@@ -111,13 +111,13 @@ func TestStaleMasterIsReplaced(t *testing.T) {
 		for _, disk := range []string{"empty", "old", "all old", "wiped"} {
 			t.Run(string(mode)+" "+disk, func(t *testing.T) {
 				t.Parallel()
-				inSharded(t, *from, mode, 1+int(*from+1)%2, func(s *sharded) {
+				withSharded(t, *firstSeed, mode, 1+int(*firstSeed+1)%2, func(s *sharded) {
 					s.restartStale(disk)
 					for range 30 {
 						s.write("key")
 						time.Sleep(200 * time.Millisecond)
 					}
-					s.await(time.Second, "complete dataset", s.missing)
+					s.await(time.Second, "complete dataset", s.checkKeys)
 					s.fill("key", 10)
 				})
 			})
@@ -148,19 +148,19 @@ func (s *sharded) restartStale(disk string) {
 
 func TestRestartedMasterKeepsItsRole(t *testing.T) {
 	for name, prepare := range map[string]func(s *sharded){
-		"complete AOF": func(s *sharded) { s.durable() },
+		"complete AOF": func(s *sharded) { s.enableAOFAlways() },
 		"dead replica": func(s *sharded) { s.nodes[3].kill() },
-		"no gate":      func(s *sharded) { s.moreConf = "startup-gate no\n"; s.nodes[0].configure() },
+		"no gate":      func(s *sharded) { s.extraConf = "startup-gate no\n"; s.nodes[0].configure() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+			withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 				prepare(s)
 				time.Sleep(time.Second)
 				s.restartStale("old")
 				s.fill(tagOf(0), 1)
-				s.await(settleTime, "healthy cluster", s.unhealthy)
+				s.await(settleTime, "healthy cluster", s.checkHealthy)
 				if role := s.role(s.nodes[0]); role != "master" {
-					s.t.Errorf("n1 says %s", role)
+					s.t.Errorf("n1 has role %s", role)
 				}
 			})
 		})
@@ -170,7 +170,7 @@ func TestRestartedMasterKeepsItsRole(t *testing.T) {
 // Each replica shares a site with one of the two voters, so simultaneous requests would split the vote.
 func TestElectionAcrossSites(t *testing.T) {
 	eachSeed(t, max(*shardSeeds/4, 2), func(t *testing.T, seed uint64) {
-		inSharded(t, seed, unsupervised, 2, func(s *sharded) {
+		withSharded(t, seed, unsupervised, 2, func(s *sharded) {
 			for _, i := range []int{0, 1, 3, 4, 5} {
 				for _, k := range []int{2, 6, 7, 8} {
 					a, b := s.nodes[i].host.IP(), s.nodes[k].host.IP()
@@ -193,25 +193,26 @@ func TestNewerReplicaTakesTheMastersAddress(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
-			inSharded(t, *from, mode, 1, func(s *sharded) {
+			withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 				s.fill("key", 10)
 				s.command(s.nodes[0].addr(), "SAVE")
 				s.fill("key", 20)
 				s.nodes[0].crash()
 				s.restartSwapped(0, 3)
 				time.Sleep(15 * time.Second)
-				s.await(settleTime, "complete dataset", s.missing)
-				s.await(settleTime, "healthy cluster", s.unhealthy)
+				s.await(settleTime, "complete dataset", s.checkKeys)
+				s.await(settleTime, "healthy cluster", s.checkHealthy)
 				s.fill("key", 10)
 			})
 		})
 	}
 }
 
-// The master has stopped waiting for its replica, but has accepted no write when that returns with newer data.
+// A restarted master has stopped waiting for its replica but has accepted no writes yet. The replica
+// then returns with newer data, which must win.
 func TestNewerReplicaReturnsLate(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
-		inSharded(t, *from, mode, 1, func(s *sharded) {
+		withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 			master, replica := s.nodes[0], s.nodes[3]
 			s.fill(tagOf(0), 5)
 			s.command(master.addr(), "SAVE")
@@ -221,8 +222,8 @@ func TestNewerReplicaReturnsLate(t *testing.T) {
 			master.start("")
 			time.Sleep(20 * time.Second)
 			replica.start("")
-			s.await(settleTime, "complete dataset", s.missing)
-			s.await(settleTime, "three whole shards", s.split)
+			s.await(settleTime, "complete dataset", s.checkKeys)
+			s.await(settleTime, "three consistent shards", s.checkShards)
 		})
 	}
 }

@@ -21,10 +21,10 @@ import (
 type sharded struct {
 	*cluster
 	r    *rand.Rand
-	keys []string // acknowledged; the value of each is its name
+	keys []string // acknowledged keys; each value equals its key
 }
 
-// supervision is who decides the failovers of a sharded cluster.
+// supervision selects whether sentinels or the nodes themselves decide failovers.
 type supervision string
 
 const (
@@ -37,7 +37,7 @@ func nodeID(i int) string { return fmt.Sprintf("%040x", i+1) }
 
 func firstSlot(shard int) int { return shard * slot.Count / 3 }
 
-// tagOf returns a hash tag of a slot.
+// tagOf returns a hash tag that maps to the given slot.
 func tagOf(number int) string {
 	for i := 0; ; i++ {
 		if tag := fmt.Sprint("{", i, "}"); slot.Of([]byte(tag)) == number {
@@ -46,8 +46,8 @@ func tagOf(number int) string {
 	}
 }
 
-// inSharded runs f with a healthy cluster that has that many replicas per shard.
-func inSharded(t *testing.T, seed uint64, mode supervision, replicas int, f func(s *sharded)) {
+// withSharded runs f against a healthy cluster with the given number of replicas per shard.
+func withSharded(t *testing.T, seed uint64, mode supervision, replicas int, f func(s *sharded)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &sharded{cluster: emptyCluster(t, seed), r: rand.New(rand.NewPCG(seed, 2))}
 		dir := t.TempDir()
@@ -58,14 +58,14 @@ func inSharded(t *testing.T, seed uint64, mode supervision, replicas int, f func
 			s.stop()
 		}()
 		s.startNodes(dir, 3*(1+replicas))
-		s.await(settleTime, "healthy cluster", s.unhealthy)
+		s.await(settleTime, "healthy cluster", s.checkHealthy)
 		if mode != unsupervised {
 			s.startSentinels(dir)
 			s.awaitInfo("cluster_sentinels")
 			time.Sleep(3 * time.Second) // the Raft log records the masters
 		}
 		if mode == supervisedNoLoss {
-			s.command(s.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
+			s.command(s.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
 			s.awaitInfo("noloss_term")
 			time.Sleep(3 * time.Second) // the replicas join the in-sync set
 		}
@@ -96,7 +96,7 @@ func (s *sharded) startNodes(dir string, count int) {
 }
 
 func (s *sharded) send(n *node, args ...any) (resp.Value, error) {
-	return s.ask.do(context.Background(), n.addr(), args...)
+	return s.client.do(context.Background(), n.addr(), args...)
 }
 
 func (s *sharded) info(n *node, field string) string {
@@ -122,17 +122,18 @@ func (s *sharded) until(what string, ok func() bool) time.Duration {
 	})
 }
 
-// unhealthy names a running node that reports the cluster as down, or is not in sync.
-func (s *sharded) unhealthy() string {
+// checkHealthy describes a running node that reports the cluster as down or is not in sync, or returns
+// "".
+func (s *sharded) checkHealthy() string {
 	for _, n := range s.nodes {
-		if n.life == nil {
+		if n.proc == nil {
 			continue
 		}
 		if v, _ := s.send(n, "CLUSTER", "INFO"); !strings.Contains(v.Text(), "cluster_state:ok") {
 			return "the cluster is down for " + n.name
 		}
 		if role := s.role(n); role != "master" && !strings.HasSuffix(role, " connected") {
-			return n.name + " says " + role
+			return n.name + " has role " + role
 		}
 	}
 	return ""
@@ -142,13 +143,13 @@ func (s *sharded) unhealthy() string {
 func (s *sharded) route(args ...any) (v resp.Value, err error) {
 	ctx, addr := context.Background(), s.nodes[2].addr()
 	for range 4 {
-		v, err = s.ask.do(ctx, addr, args...)
-		words := strings.Fields(v.Text())
-		if v.Err() == nil || words[0] != "MOVED" && words[0] != "ASK" {
+		v, err = s.client.do(ctx, addr, args...)
+		args := strings.Fields(v.Text())
+		if v.Err() == nil || args[0] != "MOVED" && args[0] != "ASK" {
 			break
 		}
-		if addr = words[2]; words[0] == "ASK" {
-			_, _ = s.ask.do(ctx, addr, "ASKING")
+		if addr = args[2]; args[0] == "ASK" {
+			_, _ = s.client.do(ctx, addr, "ASKING")
 		}
 	}
 	return v, err
@@ -173,8 +174,8 @@ func (s *sharded) fill(prefix string, count int) {
 	time.Sleep(100 * time.Millisecond)
 }
 
-// missing names an acknowledged key that cannot be read.
-func (s *sharded) missing() string {
+// checkKeys describes an acknowledged key that cannot be read, or returns "".
+func (s *sharded) checkKeys() string {
 	for _, key := range s.keys {
 		if v, err := s.route("GET", key); v.Text() != key {
 			return fmt.Sprintf("GET %s: %q, %v", key, v.Text(), err)
@@ -196,10 +197,10 @@ func (s *sharded) lastExport(n *node) (state, message string) {
 
 // explain returns SENTINEL WHY, if there are sentinels.
 func (s *sharded) explain() (text string) {
-	if len(s.sens) == 0 {
+	if len(s.sentinels) == 0 {
 		return ""
 	}
-	v, _ := s.ask.do(context.Background(), s.sens[0].addr(), "SENTINEL", "WHY", "m")
+	v, _ := s.client.do(context.Background(), s.sentinels[0].addr(), "SENTINEL", "WHY", "m")
 	for _, line := range append(v.Array, v) {
 		text += line.Text() + "\n"
 	}

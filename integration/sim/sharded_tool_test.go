@@ -18,19 +18,19 @@ import (
 	"github.com/vedette-ha/vedette/sentinel"
 )
 
-// The tests of vedette cluster.
+// Tests of the `vedette cluster` subcommands.
 
 func inEachMode(t *testing.T, replicas int, f func(s *sharded)) {
 	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
-			inSharded(t, *from, mode, replicas, f)
+			withSharded(t, *firstSeed, mode, replicas, f)
 		})
 	}
 }
 
 func (s *sharded) tool() *tool.Admin {
-	return &tool.Admin{Options: client.Options{Dial: s.ask.host.Dial}, SyncTimeout: settleTime, Progress: func(line string) { s.t.Log(line) }}
+	return &tool.Admin{Options: client.Options{Dial: s.client.host.Dial}, SyncTimeout: settleTime, Progress: func(line string) { s.t.Log(line) }}
 }
 
 // startEmpty starts a node that belongs to no cluster.
@@ -46,15 +46,15 @@ func (s *sharded) startEmpty() *node {
 	return n
 }
 
-// interrupting runs an operation repeatedly, and ends each run after one more command that changes a node, as if the
-// tool were killed there.
+// interrupting reruns an operation until it completes. It cancels each run after the first successful
+// state-changing command, as if the tool were killed there.
 func (s *sharded) interrupting(run func(context.Context, *tool.Admin) error) {
 	s.t.Helper()
 	for range 100 {
 		ctx, cancel := context.WithCancel(s.t.Context())
 		a := s.tool()
 		a.Options.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			nc, err := s.ask.host.Dial(ctx, network, addr)
+			nc, err := s.client.host.Dial(ctx, network, addr)
 			return &interruptingConn{Conn: nc, cancel: cancel}, err
 		}
 		err := run(ctx, a)
@@ -90,7 +90,7 @@ func (c *interruptingConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// remove is vedette cluster remove.
+// remove does what `vedette cluster remove` does.
 func (s *sharded) remove(ctx context.Context, a *tool.Admin, via, name string) error {
 	_, err := a.Remove(ctx, via, name, func(addr, id string) error {
 		masters, err := tool.Masters(ctx, addr, a.ClientOptions())
@@ -117,12 +117,12 @@ func (s *sharded) remove(ctx context.Context, a *tool.Admin, via, name string) e
 func (s *sharded) checkMembers(replicas int, removed ...*node) {
 	s.t.Helper()
 	for _, n := range removed {
-		if n.life != nil && (strings.Count(s.command(n.addr(), "CLUSTER", "NODES"), "\n") != 1 || s.command(n.addr(), "DBSIZE") != "0") {
+		if n.proc != nil && (strings.Count(s.command(n.addr(), "CLUSTER", "NODES"), "\n") != 1 || s.command(n.addr(), "DBSIZE") != "0") {
 			s.t.Errorf("%s was not reset", n.name)
 		}
 		n.kill()
 	}
-	members := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.life == nil })
+	members := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.proc == nil })
 	for _, n := range members {
 		s.await(settleTime, "expected members at "+n.name, func() string {
 			view := s.command(n.addr(), "CLUSTER", "NODES")
@@ -132,8 +132,8 @@ func (s *sharded) checkMembers(replicas int, removed ...*node) {
 			return view
 		})
 	}
-	s.await(settleTime, "healthy cluster", s.unhealthy)
-	s.await(settleTime, "complete dataset", s.missing)
+	s.await(settleTime, "healthy cluster", s.checkHealthy)
+	s.await(settleTime, "complete dataset", s.checkKeys)
 	s.fill("after", 10)
 }
 
@@ -146,7 +146,7 @@ func (s *sharded) wantError(err error, text string) {
 
 // findings returns the kinds of the findings of vedette cluster status.
 func (s *sharded) findings() (kinds []string) {
-	d := admin.Open(admin.Access{Node: client.Options{Dial: s.ask.host.Dial}})
+	d := admin.Open(admin.Access{Node: client.Options{Dial: s.client.host.Dial}})
 	defer d.Close()
 	c, err := d.Cluster(s.t.Context(), []string{s.nodes[2].addr()})
 	s.must(err)
@@ -167,7 +167,7 @@ func TestToolRemoveResumes(t *testing.T) {
 }
 
 func TestToolRemovesDeadNodes(t *testing.T) {
-	inSharded(t, *from, unsupervised, 1, func(s *sharded) {
+	withSharded(t, *firstSeed, unsupervised, 1, func(s *sharded) {
 		ctx, a, via := s.t.Context(), s.tool(), s.nodes[2].addr()
 		s.fill("key", 30)
 		s.nodes[0].kill()
@@ -186,7 +186,7 @@ func TestToolRemovesDeadNodes(t *testing.T) {
 }
 
 func TestToolAddsReplicaOfChosenMaster(t *testing.T) {
-	inSharded(t, *from, unsupervised, 0, func(s *sharded) {
+	withSharded(t, *firstSeed, unsupervised, 0, func(s *sharded) {
 		n := s.startEmpty()
 		add := func(master string) error {
 			return s.tool().Add(s.t.Context(), s.nodes[0].addr(), []string{n.addr()}, tool.Role{Replica: true, Master: master})
@@ -206,7 +206,7 @@ func (s *sharded) whileWriting(f func()) {
 	ctx, stop := context.WithCancel(s.t.Context())
 	acked := make(chan []string, 1)
 	go func() {
-		c := tool.NewClient([]string{s.nodes[2].addr()}, client.Options{Dial: s.ask.host.Dial})
+		c := tool.NewClient([]string{s.nodes[2].addr()}, client.Options{Dial: s.client.host.Dial})
 		defer c.Close()
 		var keys []string
 		for i := 0; ctx.Err() == nil; i++ {
@@ -243,9 +243,9 @@ func TestToolReplace(t *testing.T) {
 			_, err := s.tool().Replace(s.t.Context(), tool.Replacement{Old: s.nodes[3].addr(), New: replica.addr()})
 			s.must(err)
 		})
-		for _, sen := range s.sens { // before the operator stops the old node
+		for _, sen := range s.sentinels { // before the operator stops the old node
 			s.await(2*time.Second, "sentinel that has dropped the old replica", func() string {
-				if v, _ := s.ask.do(s.t.Context(), sen.addr(), "SENTINEL", "REPLICAS", "m/1"); strings.Contains(flatten(v), s.nodes[3].addr()) {
+				if v, _ := s.client.do(s.t.Context(), sen.addr(), "SENTINEL", "REPLICAS", "m/1"); strings.Contains(flatten(v), s.nodes[3].addr()) {
 					return flatten(v)
 				}
 				return ""
@@ -267,7 +267,7 @@ func TestToolReplace(t *testing.T) {
 	})
 }
 
-// fix returns the repairs that are blocked.
+// fix runs `vedette cluster fix` and returns the repairs that were blocked.
 func (s *sharded) fix(acceptLoss bool) (blocked string) {
 	s.t.Helper()
 	repairs, err := s.tool().Fix(s.t.Context(), s.nodes[2].addr(), acceptLoss)
@@ -293,7 +293,7 @@ func (s *sharded) halfMigrate(slot int, options ...any) (moved string) {
 }
 
 func TestToolFixesSlots(t *testing.T) {
-	inSharded(t, *from, unsupervised, 0, func(s *sharded) {
+	withSharded(t, *firstSeed, unsupervised, 0, func(s *sharded) {
 		source, target := s.nodes[0].addr(), s.nodes[1].addr()
 		s.halfMigrate(0)
 		s.halfMigrate(1)
@@ -343,13 +343,13 @@ func TestToolFixesSlots(t *testing.T) {
 }
 
 func TestToolFixesDefinitions(t *testing.T) {
-	inSharded(t, *from, unsupervised, 0, func(s *sharded) {
-		s.moreConf = "enable-module-command yes\n"
+	withSharded(t, *firstSeed, unsupervised, 0, func(s *sharded) {
+		s.extraConf = "enable-module-command yes\n"
 		for _, n := range s.nodes {
 			n.kill()
 			n.start("anew")
 		}
-		s.await(settleTime, "healthy cluster", s.unhealthy)
+		s.await(settleTime, "healthy cluster", s.checkHealthy)
 		module, err := filepath.Abs("../../module/examples/delif.wasm")
 		s.must(err)
 		const library = "#!lua name=%s\nredis.register_function('%[1]s', function() return %d end)"
@@ -385,17 +385,17 @@ func TestToolFree(t *testing.T) {
 	for _, mode := range []supervision{supervised, supervisedNoLoss} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
-			inSharded(t, *from, mode, 1, func(s *sharded) {
+			withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 				s.fill("key", 30)
 				s.wantError(s.free(false), "the sentinels are alive")
-				s.sens[0].kill()
-				s.sens[1].kill()
+				s.sentinels[0].kill()
+				s.sentinels[1].kill()
 				time.Sleep(11 * time.Second)
 				if got := s.findings(); !slices.Equal(got, []string{"sentinels-down", "sentinel-silent", "sentinel-silent"}) {
 					s.t.Errorf("status: %v", got)
 				}
-				s.wantError(s.free(false), s.sens[2].addr()+" is alive")
-				s.sens[2].kill()
+				s.wantError(s.free(false), s.sentinels[2].addr()+" is alive")
+				s.sentinels[2].kill()
 				s.nodes[0].crash()
 				s.nodes[0].start("")
 				s.nodes[4].kill()
@@ -404,10 +404,10 @@ func TestToolFree(t *testing.T) {
 					_, err := a.Free(ctx, s.nodes[2].addr(), false)
 					return err
 				})
-				s.await(settleTime, "complete dataset", s.missing)
+				s.await(settleTime, "complete dataset", s.checkKeys)
 				s.fill("free", 30)
 
-				for _, sen := range s.sens {
+				for _, sen := range s.sentinels {
 					sen.disk = sentinel.NewMemoryDisk()
 					sen.configure()
 					sen.start()
@@ -419,23 +419,23 @@ func TestToolFree(t *testing.T) {
 				s.until("supervision of n5", func() bool {
 					return s.info(s.nodes[4], "cluster_sentinels") == s.info(s.nodes[2], "cluster_sentinels")
 				})
-				s.await(settleTime, "healthy cluster", s.unhealthy)
+				s.await(settleTime, "healthy cluster", s.checkHealthy)
 				s.nodes[1].kill()
 				s.until("failover", func() bool { return s.role(s.nodes[4]) == "master" })
-				s.await(settleTime, "complete dataset", s.missing)
+				s.await(settleTime, "complete dataset", s.checkKeys)
 			})
 		})
 	}
 }
 
 func TestToolFreeAfterSentinelsLostTheirState(t *testing.T) {
-	inSharded(t, *from, supervisedNoLoss, 1, func(s *sharded) {
+	withSharded(t, *firstSeed, supervisedNoLoss, 1, func(s *sharded) {
 		s.fill("key", 30)
 		old := s.info(s.nodes[2], "cluster_sentinels")
-		for _, sen := range s.sens {
+		for _, sen := range s.sentinels {
 			sen.kill()
 		}
-		for _, sen := range s.sens {
+		for _, sen := range s.sentinels {
 			sen.disk = sentinel.NewMemoryDisk()
 			sen.configure()
 			sen.start()
@@ -446,10 +446,11 @@ func TestToolFreeAfterSentinelsLostTheirState(t *testing.T) {
 			s.until("new sentinels at "+n.name, func() bool { return !slices.Contains([]string{"", old}, s.info(n, "cluster_sentinels")) })
 		}
 		time.Sleep(3 * time.Second)
-		s.command(s.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
+		s.command(s.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
 		s.checkMembers(3)
 
-		// Forced, the nodes stay released although these sentinels keep sending orders.
+		// After a forced release, the nodes stay unsupervised although the sentinels keep sending
+		// commands.
 		s.must(s.free(true))
 		time.Sleep(5 * time.Second)
 		for _, n := range s.nodes {

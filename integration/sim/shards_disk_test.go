@@ -7,27 +7,29 @@ import (
 	"time"
 )
 
-// A node of which the disk takes nothing cannot lead a shard, since it would forget that. Another replica does,
-// or it leads as soon as it can. Until then replicas lead in turn and answer nobody; no answered write is lost.
+// A node that cannot write nodes.conf must not serve as master, because it would forget its role on
+// restart. The sentinels try the replicas in turn, and none serves clients until one can persist its
+// role. No acknowledged write is lost.
 func TestShardWithFullDisks(t *testing.T) {
-	liveThrough(t, (*shards).fillDisks)
+	runShardFault(t, (*shards).fillDisks)
 }
 
-// liveThrough has a cluster with clients live through a fault. No answered write is lost.
-func liveThrough(t *testing.T, fault func(s *shards)) {
+// runShardFault injects a fault into a cluster under client load and checks that no acknowledged write
+// is lost.
+func runShardFault(t *testing.T, fault func(s *shards)) {
 	eachSeed(t, max(*shardSeeds/8, 1), func(t *testing.T, n uint64) {
-		inShards(t, n, func(s *shards) {
+		withShards(t, n, func(s *shards) {
 			s.awaitWrites()
 			s.pause()
 			fault(s)
-			s.calm()
+			s.clearFaults()
 			s.check()
-		}).judge(t)
+		}).checkLinearizable(t)
 	})
 }
 
-// fillDisks has the master of the first shard die while no replica can write its nodes.conf, and then makes
-// room on their disks.
+// fillDisks kills the first shard's master while no replica can write nodes.conf, then makes the disks
+// writable again.
 func (s *shards) fillDisks() {
 	away := func(name string) string { return name + ".away" }
 	for _, n := range []*node{s.nodes[2], s.nodes[4]} {
@@ -37,18 +39,18 @@ func (s *shards) fillDisks() {
 	time.Sleep(20 * time.Second)
 	since := time.Now()
 	time.Sleep(5 * time.Second)
-	if s.h.answeredSince(since, s.tags[0]) {
-		s.t.Error("somebody leads who cannot remember it")
+	if s.h.ackedSince(since, s.tags[0]) {
+		s.t.Error("a node accepted writes without persisting its master role")
 	}
-	why := s.why(s.leader(), "m/1")
-	if !strings.Contains(why, "cannot write its nodes.conf") {
-		s.t.Errorf("WHY does not say that nodes.conf cannot be written:\n%s", why)
+	reason := s.why(s.leader(), "m/1")
+	if !strings.Contains(reason, "cannot write its nodes.conf") {
+		s.t.Errorf("WHY does not say that nodes.conf cannot be written:\n%s", reason)
 	}
 	s.must(os.Rename(away(s.nodes[4].dir), s.nodes[4].dir))
 	s.must(os.Rename(away(s.nodes[2].dir), s.nodes[2].dir))
-	s.await(settleTime, "answered write", func() string {
-		if !s.h.answeredSince(since, s.tags[0]) {
-			return "none, and n5 has room on its disk"
+	s.await(settleTime, "acknowledged write", func() string {
+		if !s.h.ackedSince(since, s.tags[0]) {
+			return "no write although n5's disk is writable"
 		}
 		return ""
 	})

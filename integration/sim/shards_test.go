@@ -18,24 +18,24 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// shards is a Redis Cluster that sentinels lead, with no-loss operation on: n1 and n2 are masters in the
-// beginning, n3 and n5 replicas of n1, n4 and n6 of n2. Clients use keys in slots that move to and fro.
+// shards is a supervised two-shard Redis Cluster in no-loss mode. Initially n1 is the master of n3 and
+// n5, and n2 of n4 and n6. Clients use keys in slots that migrate back and forth.
 type shards struct {
 	*cluster
 	h   *history
 	r   *rand.Rand
-	ids []string // of the nodes, in the cluster
+	ids []string // cluster node IDs
 
-	tags []string // of the keys, each in a slot of its own
+	tags []string // hash tags of the keys, each in a different slot
 
-	readOnly atomic.Bool // clients write no more
+	readOnly atomic.Bool // makes the clients stop writing
 }
 
-// movingSlots is how many slots change hands, from 0 on.
+// movingSlots is the number of slots that migrate, starting at slot 0.
 const movingSlots = 1000
 
-// inShards runs f with a deployment in which clients work, and returns what they saw.
-func inShards(t *testing.T, seed uint64, f func(s *shards)) *history {
+// withShards runs f against a cluster under client load and returns the client history.
+func withShards(t *testing.T, seed uint64, f func(s *shards)) *history {
 	t.Helper()
 	h := &history{}
 	synctest.Test(t, func(t *testing.T) {
@@ -49,19 +49,19 @@ func inShards(t *testing.T, seed uint64, f func(s *shards)) *history {
 			stop()
 			clients.Wait()
 			s.stop()
-			for i := range rovers {
-				s.net.Host(roverIP(i)).Kill()
+			for i := range numClusterClients {
+				s.net.Host(clusterClientIP(i)).Kill()
 			}
 		}()
-		s.await(settleTime, "cluster that the sentinels lead", s.unled)
+		s.await(settleTime, "supervised cluster", s.checkSupervised)
 		for i := range 2 {
-			_, err := s.ask.doWithin(context.Background(), 5*time.Second, s.sens[0].addr(), "SENTINEL", "SET", fmt.Sprint("m/", i+1), "no-loss", "yes")
+			_, err := s.client.doWithin(context.Background(), 5*time.Second, s.sentinels[0].addr(), "SENTINEL", "SET", fmt.Sprint("m/", i+1), "no-loss", "yes")
 			s.must(err)
 		}
-		s.await(settleTime, "no-loss operation", s.unsafe)
+		s.await(settleTime, "no-loss mode", s.checkNoLossSafe)
 		h.begun = time.Now()
-		for i := range rovers {
-			v := &rover{s: s, ask: &asker{host: s.net.Host(roverIP(i))}, id: i, r: rand.New(rand.NewPCG(seed, uint64(i))), owners: map[string]string{}}
+		for i := range numClusterClients {
+			v := &clusterClient{s: s, client: &testClient{host: s.net.Host(clusterClientIP(i))}, id: i, r: rand.New(rand.NewPCG(seed, uint64(i))), owners: map[string]string{}}
 			clients.Go(func() { v.run(ctx) })
 		}
 		f(s)
@@ -94,7 +94,7 @@ func newShards(t *testing.T, seed uint64, h *history) *shards {
 		x.start("")
 	}
 	s.startSentinels(dir)
-	for i := 0; len(s.tags) < 3; i++ { // two that move, and one that stays with n2's shard
+	for i := 0; len(s.tags) < 3; i++ { // two tags that migrate, and one that stays on n2's shard
 		tag := fmt.Sprint("{", i, "}")
 		if at := slot.Of([]byte(tag)); at < movingSlots && len(s.tags) < 2 || at >= 8192 && len(s.tags) == 2 {
 			s.tags = append(s.tags, tag)
@@ -103,10 +103,10 @@ func newShards(t *testing.T, seed uint64, h *history) *shards {
 	return s
 }
 
-// shard is what a sentinel says of a shard, from 1.
-func (s *shards) shard(at *sentry, i int) map[string]string {
+// shard returns a sentinel's SENTINEL MASTER fields for shard i (1-based).
+func (s *shards) shard(at *sentinelNode, i int) map[string]string {
 	m := map[string]string{}
-	if v, err := s.ask.do(context.Background(), at.addr(), "SENTINEL", "MASTER", fmt.Sprint("m/", i)); err == nil {
+	if v, err := s.client.do(context.Background(), at.addr(), "SENTINEL", "MASTER", fmt.Sprint("m/", i)); err == nil {
 		for i := 0; i+1 < len(v.Array); i += 2 {
 			m[v.Array[i].Text()] = v.Array[i+1].Text()
 		}
@@ -114,56 +114,58 @@ func (s *shards) shard(at *sentry, i int) map[string]string {
 	return m
 }
 
-// unled says why the sentinels do not lead two shards with two replicas each.
-func (s *shards) unled() string {
-	for _, at := range s.sens {
+// checkSupervised returns "" if the sentinels supervise two healthy shards with two replicas each, or
+// else the problem.
+func (s *shards) checkSupervised() string {
+	for _, at := range s.sentinels {
 		for i := range 2 {
 			m := s.shard(at, i+1)
 			if m["flags"] != "master" || m["num-slaves"] != "2" || m["num-other-sentinels"] != "2" {
-				return fmt.Sprintf("%s says of shard %d: %v", at.name, i+1, m)
+				return fmt.Sprintf("%s reports for shard %d: %v", at.name, i+1, m)
 			}
 			if role := s.role(s.node(m["ip"] + ":6379")); role != "master" {
-				return fmt.Sprintf("the master of shard %d says %s", i+1, role)
+				return fmt.Sprintf("the master of shard %d has role %s", i+1, role)
 			}
 		}
 	}
 	for _, n := range s.nodes {
 		if role := s.role(n); role != "master" && !strings.HasSuffix(role, " connected") {
-			return n.name + " says " + role
+			return n.name + " has role " + role
 		}
 	}
 	return ""
 }
 
-// unsafe says what keeps a shard from having three copies.
-func (s *shards) unsafe() string {
-	for _, at := range s.sens {
+// checkNoLossSafe returns "" if all sentinels report no-loss-state safe for both shards, or else the
+// problem.
+func (s *shards) checkNoLossSafe() string {
+	for _, at := range s.sentinels {
 		for i := range 2 {
 			if m := s.shard(at, i+1); m["no-loss-state"] != "safe" {
-				return fmt.Sprintf("%s says of shard %d: %q", at.name, i+1, m["no-loss-state"])
+				return fmt.Sprintf("%s reports for shard %d: %q", at.name, i+1, m["no-loss-state"])
 			}
 		}
 	}
 	return ""
 }
 
-const rovers = 3
+const numClusterClients = 3
 
-func roverIP(i int) string { return fmt.Sprintf("10.0.3.%d", i+1) }
+func clusterClientIP(i int) string { return fmt.Sprintf("10.0.3.%d", i+1) }
 
-// rover is a client of a cluster.
-type rover struct {
+// clusterClient sends random requests to a Redis Cluster and records them in the history.
+type clusterClient struct {
 	s      *shards
-	ask    *asker
+	client *testClient
 	id     int
 	r      *rand.Rand
-	made   int
-	owners map[string]string // where it last found the keys of a tag
+	seq    int
+	owners map[string]string // last known node address, by hash tag
 }
 
-func (v *rover) run(ctx context.Context) {
+func (v *clusterClient) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		v.play(ctx)
+		v.step(ctx)
 		select {
 		case <-time.After(time.Duration(v.r.Int64N(int64(40 * time.Millisecond)))):
 		case <-ctx.Done():
@@ -171,23 +173,23 @@ func (v *rover) run(ctx context.Context) {
 	}
 }
 
-// play does one request, with the node to which redirections lead.
-func (v *rover) play(ctx context.Context) {
+// step sends one random request, following MOVED redirections.
+func (v *clusterClient) step(ctx context.Context) {
 	tag := v.s.tags[v.r.IntN(len(v.s.tags))]
-	v.made++
-	value := fmt.Sprintf("%d.%d", v.id, v.made)
-	r := drawRequest(v.r, value)
-	for r.key == "counter" || r.writes() && v.s.readOnly.Load() { // with many unanswered INCR porcupine would not come to an end
-		r = drawRequest(v.r, value)
+	v.seq++
+	value := fmt.Sprintf("%d.%d", v.id, v.seq)
+	r := randomRequest(v.r, value)
+	for r.key == "counter" || r.writes() && v.s.readOnly.Load() { // many unacknowledged INCRs would make Porcupine time out
+		r = randomRequest(v.r, value)
 	}
 	r.key += tag
 	for range 5 {
-		if r.at = v.owners[tag]; r.at == "" {
-			r.at = v.s.nodes[v.r.IntN(len(v.s.nodes))].addr()
+		if r.addr = v.owners[tag]; r.addr == "" {
+			r.addr = v.s.nodes[v.r.IntN(len(v.s.nodes))].addr()
 		}
 		began := time.Now()
-		answer, err := v.ask.do(ctx, r.at, r.words()...)
-		if refused := answer.Err(); refused != nil {
+		reply, err := v.client.do(ctx, r.addr, r.args()...)
+		if refused := reply.Err(); refused != nil {
 			v.owners[tag] = ""
 			if f := strings.Fields(refused.Error()); f[0] == "MOVED" {
 				v.owners[tag] = f[2]
@@ -198,13 +200,13 @@ func (v *rover) play(ctx context.Context) {
 		if err != nil {
 			v.owners[tag] = ""
 			if !errors.Is(err, errUnsent) {
-				v.s.h.note(v.id, r, began, time.Now(), "", false)
+				v.s.h.record(v.id, r, began, time.Now(), "", false)
 			}
-			time.Sleep(patience)
+			time.Sleep(replyTimeout)
 			return
 		}
-		v.owners[tag] = r.at
-		v.s.h.note(v.id, r, began, time.Now(), r.read(answer), true)
+		v.owners[tag] = r.addr
+		v.s.h.record(v.id, r, began, time.Now(), r.output(reply), true)
 		return
 	}
 }

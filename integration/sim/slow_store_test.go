@@ -11,7 +11,7 @@ import (
 
 // slowFsyncs sets the duration of an fsync on all sentinels. A write is two fsyncs.
 func (c *cluster) slowFsyncs(d time.Duration) {
-	for _, s := range c.sens {
+	for _, s := range c.sentinels {
 		s.disk.SetDelay(2 * d)
 	}
 }
@@ -20,50 +20,50 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 	for _, fsync := range []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, time.Second} {
 		for _, tc := range []struct {
 			name       string
-			notice     time.Duration // between the slowdown and the fault
+			notice     time.Duration // time between the slowdown and the fault
 			leaderDies bool
-			fsyncs     time.Duration // with the leader about 16; the limit allows for a split vote
+			fsyncs     time.Duration // time limit in fsyncs; losing the Raft leader costs about 16, more with a split vote
 		}{
 			{"sudden", 0, false, 6},
-			{"sudden with the leader", 0, true, 28},
-			{"known with the leader", 4 * fsync, true, 28},
+			{"sudden, Raft leader dies", 0, true, 28},
+			{"already detected, Raft leader dies", 4 * fsync, true, 28},
 		} {
 			t.Run(fmt.Sprint(fsync, " ", tc.name), func(t *testing.T) {
-				inCluster(t, 1, func(c *cluster) {
-					time.Sleep(quiet)
-					c.seldom(200 * time.Millisecond)
+				withCluster(t, 1, func(c *cluster) {
+					time.Sleep(quietPeriod)
+					c.throttle(200 * time.Millisecond)
 					leader := c.leader()
 					c.slowFsyncs(fsync)
 					time.Sleep(tc.notice)
-					if c.do("kill n1"); tc.leaderDies {
+					if c.inject("kill n1"); tc.leaderDies {
 						leader.kill()
 					}
-					t.Log(c.await(1400*time.Millisecond+tc.fsyncs*fsync, "switch", c.leaves(c.nodes[0].addr(), c.alive()...)))
-					if info := c.command(c.alive()[0].addr(), "INFO", "all"); !strings.Contains(info, "raft_store_slow_write_ms:") {
+					t.Log(c.await(1400*time.Millisecond+tc.fsyncs*fsync, "switch", c.switchedFrom(c.nodes[0].addr(), c.liveSentinels()...)))
+					if info := c.command(c.liveSentinels()[0].addr(), "INFO", "all"); !strings.Contains(info, "raft_store_slow_write_ms:") {
 						t.Errorf("no warning in %s", info)
 					}
-					c.calm()
-					c.seldom(0)
+					c.clearFaults()
+					c.throttle(0)
 				})
 			})
 		}
 	}
 }
 
-// The surviving sentinels run for a fifth of the time.
+// A failover completes although the surviving sentinels get the CPU only a fifth of the time.
 func TestFailoverOnStarvedSentinels(t *testing.T) {
-	inCluster(t, 1, func(c *cluster) {
-		time.Sleep(quiet)
-		c.seldom(200 * time.Millisecond)
+	withCluster(t, 1, func(c *cluster) {
+		time.Sleep(quietPeriod)
+		c.throttle(200 * time.Millisecond)
 		c.leader().kill()
-		c.do("kill n1")
+		c.inject("kill n1")
 		var wg sync.WaitGroup
 		const limit = 24 * time.Second
 		end := time.Now().Add(limit)
-		for i, s := range c.alive() {
+		for i, s := range c.liveSentinels() {
 			p, r := c.process(s.name), rand.New(rand.NewPCG(1, uint64(i)))
 			wg.Go(func() {
-				for time.Now().Before(end) && c.heard.count(0, "+switch-master") == 0 {
+				for time.Now().Before(end) && c.events.count(0, "+switch-master") == 0 {
 					p.pause()
 					time.Sleep(300*time.Millisecond + upTo(r, 200*time.Millisecond))
 					p.resume()
@@ -75,61 +75,61 @@ func TestFailoverOnStarvedSentinels(t *testing.T) {
 		if t.Log(limit - time.Until(end)); !time.Now().Before(end) {
 			t.Error("no failover")
 		}
-		c.calm()
-		c.seldom(0)
+		c.clearFaults()
+		c.throttle(0)
 	})
 }
 
 func TestRestartAloneAfterSwitch(t *testing.T) {
-	inCluster(t, 1, func(c *cluster) {
-		time.Sleep(quiet)
+	withCluster(t, 1, func(c *cluster) {
+		time.Sleep(quietPeriod)
 		c.slowFsyncs(100 * time.Millisecond)
-		c.do("kill n1")
-		c.await(10*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
-		for _, s := range c.sens {
+		c.inject("kill n1")
+		c.await(10*time.Second, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
+		for _, s := range c.sentinels {
 			s.kill()
 		}
 		c.slowFsyncs(0)
-		for _, s := range append(c.sens[:3:3], c.sens[0]) { // also after it has rewritten sentinel.conf
+		for _, s := range append(c.sentinels[:3:3], c.sentinels[0]) { // also after it has rewritten sentinel.conf
 			s.start()
-			c.ask.drop(s.addr())
+			c.client.drop(s.addr())
 			time.Sleep(time.Second)
-			if wrong := c.leaves(c.nodes[0].addr(), s)(); wrong != "" {
+			if wrong := c.switchedFrom(c.nodes[0].addr(), s)(); wrong != "" {
 				t.Error(wrong)
 			}
 			s.kill()
 		}
-		c.calm()
+		c.clearFaults()
 	})
 }
 
 func TestShutdownWithHungDisk(t *testing.T) {
-	inCluster(t, 1, func(c *cluster) {
-		time.Sleep(quiet)
+	withCluster(t, 1, func(c *cluster) {
+		time.Sleep(quietPeriod)
 		s := c.leader()
-		s.disk.SetDelay(stuck)
-		time.Sleep(2 * time.Second) // it stores Progress
-		s.life.end(nil)
+		s.disk.SetDelay(hungDiskDelay)
+		time.Sleep(2 * time.Second) // let it block while storing replication progress
+		s.proc.cancel(nil)
 		select {
-		case <-s.life.done:
+		case <-s.proc.done:
 		case <-time.After(6 * time.Second):
-			t.Error("the sentinel still runs")
+			t.Error("the sentinel is still running")
 		}
 		s.kill()
-		c.calm()
+		c.clearFaults()
 	})
 }
 
 func TestElectionTimeoutAtRunTime(t *testing.T) {
-	inCluster(t, 1, func(c *cluster) {
-		for _, s := range c.sens {
+	withCluster(t, 1, func(c *cluster) {
+		for _, s := range c.sentinels {
 			c.command(s.addr(), "SENTINEL", "CONFIG", "SET", "raft-election-timeout", "1000")
 		}
-		if got := c.command(c.sens[0].addr(), "SENTINEL", "CONFIG", "GET", "raft-*"); !strings.Contains(got, "1000") {
+		if got := c.command(c.sentinels[0].addr(), "SENTINEL", "CONFIG", "GET", "raft-*"); !strings.Contains(got, "1000") {
 			t.Error(got)
 		}
-		c.do("kill n1")
-		c.await(15*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
-		c.calm()
+		c.inject("kill n1")
+		c.await(15*time.Second, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
+		c.clearFaults()
 	})
 }

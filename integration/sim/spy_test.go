@@ -5,28 +5,27 @@ import (
 	"sync"
 )
 
-// spy stands between a sentinel and the network: a test sees each write on the
-// connections that the sentinel opened before it leaves, and decides what becomes of it.
+// spy lets a test intercept every write on a sentinel's outgoing connections.
 type spy struct {
-	mu   sync.Mutex // guards what follows
-	meet intercept  // nil: everything passes
+	mu   sync.Mutex // guards hook
+	hook intercept  // nil passes writes through
 }
 
-// intercept is asked instead of writing b to addr; write does it, wholly or in part. It
-// is called from any goroutine of the sentinel.
+// intercept is called in place of writing b to addr, and may forward all or part of b with write. Any
+// goroutine of the sentinel may call it.
 type intercept func(addr string, b []byte, write func([]byte) (int, error)) (int, error)
 
-// set puts f in the way, nil nothing.
+// set installs f as the hook; nil removes it.
 func (s *spy) set(f intercept) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.meet = f
+	s.hook = f
 }
 
-// spiedConn is a connection of a sentinel.
+// spiedConn is a connection whose writes pass through a spy.
 type spiedConn struct {
 	net.Conn
-	addr string // that was dialled
+	addr string // dialed address
 	spy  *spy
 }
 
@@ -34,10 +33,10 @@ func (c *spiedConn) Unread() bool { return unread(c.Conn) }
 
 func (c *spiedConn) Write(b []byte) (int, error) {
 	c.spy.mu.Lock()
-	meet := c.spy.meet
+	hook := c.spy.hook
 	c.spy.mu.Unlock()
-	if meet == nil {
+	if hook == nil {
 		return c.Conn.Write(b)
 	}
-	return meet(c.addr, b, c.Conn.Write)
+	return hook(c.addr, b, c.Conn.Write)
 }

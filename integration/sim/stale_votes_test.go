@@ -12,10 +12,10 @@ import (
 )
 
 // extraSentinels starts sentinels at 10.0.subnet.1 and up. The caller stops them with killSentinels.
-func (c *cluster) extraSentinels(subnet, count int, conf string) (extra []*sentry) {
+func (c *cluster) extraSentinels(subnet, count int, conf string) (extra []*sentinelNode) {
 	for i := range count {
-		s := &sentry{c: c, name: fmt.Sprintf("x%d.%d", subnet, i+1), disk: sentinel.NewMemoryDisk()}
-		s.at.Store(c.net.Host(fmt.Sprintf("10.0.%d.%d", subnet, i+1)))
+		s := &sentinelNode{c: c, name: fmt.Sprintf("x%d.%d", subnet, i+1), disk: sentinel.NewMemoryDisk()}
+		s.currentHost.Store(c.net.Host(fmt.Sprintf("10.0.%d.%d", subnet, i+1)))
 		s.path, s.log.start = filepath.Join(c.t.TempDir(), "sentinel.conf"), c.start
 		c.must(os.WriteFile(s.path, []byte(conf), 0o644))
 		s.start()
@@ -24,7 +24,7 @@ func (c *cluster) extraSentinels(subnet, count int, conf string) (extra []*sentr
 	return extra
 }
 
-func killSentinels(some []*sentry) {
+func killSentinels(some []*sentinelNode) {
 	for _, s := range some {
 		if s.kill(); s.c.t.Failed() {
 			s.c.t.Logf("%s logged:\n%s", s.name, &s.log)
@@ -38,7 +38,7 @@ func (c *cluster) replyText(addr, command string) string {
 	for word := range strings.FieldsSeq(command) {
 		args = append(args, word)
 	}
-	v, err := c.ask.doWithin(c.over, 3*time.Second, addr, args...)
+	v, err := c.client.doWithin(c.ctx, 3*time.Second, addr, args...)
 	if err != nil {
 		return err.Error()
 	}
@@ -63,10 +63,10 @@ func (c *cluster) awaitReply(limit time.Duration, addr, command, want string) {
 type sentinelOutage struct {
 	how         string
 	quorum, out int           // out: how many of the five sentinels are partitioned
-	length, lag time.Duration // lag: the path to the master heals so much later
+	length, lag time.Duration // lag: extra time until the path to the master heals
 }
 
-func (o sentinelOutage) inject(c *cluster, all []*sentry) {
+func (o sentinelOutage) inject(c *cluster, all []*sentinelNode) {
 	out, rest := all[5-o.out:], all[:5-o.out]
 	if len(rest) == 0 && o.how != "servers" {
 		rest = all
@@ -95,8 +95,8 @@ func (o sentinelOutage) inject(c *cluster, all []*sentry) {
 	}
 	time.Sleep(o.length)
 	if o.how == "stopped" {
-		out[0].life.pause()
-		time.AfterFunc(500*time.Millisecond, out[0].life.resume)
+		out[0].proc.pause()
+		time.AfterFunc(500*time.Millisecond, out[0].proc.resume)
 	}
 	each(ips[1:], c.net.Heal)
 	time.Sleep(o.lag)
@@ -112,37 +112,38 @@ func TestStaleSDownDeposesNoMaster(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(o.how, i), func(t *testing.T) {
 			t.Parallel()
-			inUnchecked(t, uint64(i), func(c *cluster) {
-				c.seldom(s)
-				extra := c.extraSentinels(4, 2, fmt.Sprintf(sentryConf, "10.0.1.2")) // a replica, under the same name
+			withUncheckedCluster(t, uint64(i), func(c *cluster) {
+				c.throttle(s)
+				extra := c.extraSentinels(4, 2, fmt.Sprintf(sentinelConf, "10.0.1.2")) // monitor a replica's address under the same master name
 				defer killSentinels(extra)
 				c.awaitReply(settleTime, extra[1].addr(), "INFO raft", "raft_voters:5")
-				c.awaitReply(s, c.sens[0].addr(), fmt.Sprint("SENTINEL SET m quorum ", o.quorum), "OK")
+				c.awaitReply(s, c.sentinels[0].addr(), fmt.Sprint("SENTINEL SET m quorum ", o.quorum), "OK")
 				time.Sleep(s)
-				o.inject(c, append(c.sens[:3:3], extra...))
-				if time.Sleep(6 * s); c.heard.count(0, "+switch-master") > 0 {
+				o.inject(c, append(c.sentinels[:3:3], extra...))
+				if time.Sleep(6 * s); c.events.count(0, "+switch-master") > 0 {
 					c.t.Fatal("a healthy master was deposed")
 				}
-				if o.how != "servers" { // there, aborted attempts delay the next one
+				if o.how != "servers" { // in that case, aborted attempts delay the next failover
 					c.net.Isolate("10.0.1.1")
-					c.heed("failover", 3*s/2, c.heard.expect("+switch-master"))
+					c.awaitEvent("failover", 3*s/2, c.events.expect("+switch-master"))
 				}
 			})
 		})
 	}
 }
 
-// A report arrives long after it was sent, at a sentinel that alone cannot reach the master.
+// A stale SDOWN report reaches the only sentinel that cannot reach the master. It must not count toward
+// the quorum.
 func TestDelayedReportIsNoVote(t *testing.T) {
-	inCluster(t, 1, func(c *cluster) {
+	withCluster(t, 1, func(c *cluster) {
 		c.net.Isolate("10.0.2.2")
 		time.Sleep(3 * time.Second)
 		c.net.HealAll()
 		c.net.Cut("10.0.2.1", "10.0.1.1")
 		time.Sleep(8 * time.Second)
-		id := c.replyText(c.sens[1].addr(), "SENTINEL MYID")
-		c.awaitReply(0, c.sens[0].addr(), "SENTINEL RAFT REPORT "+id+" m 10.0.1.1 6379 0 1", "OK")
-		if time.Sleep(6 * time.Second); c.heard.count(0, "+switch-master") > 0 {
+		id := c.replyText(c.sentinels[1].addr(), "SENTINEL MYID")
+		c.awaitReply(0, c.sentinels[0].addr(), "SENTINEL RAFT REPORT "+id+" m 10.0.1.1 6379 0 1", "OK")
+		if time.Sleep(6 * time.Second); c.events.count(0, "+switch-master") > 0 {
 			c.t.Fatal("a healthy master was deposed")
 		}
 		c.net.HealAll()

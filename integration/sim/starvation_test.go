@@ -8,75 +8,74 @@ import (
 	"time"
 )
 
-// What a starved process and a bad network may do together is below what down-after, a
-// second, forgives: a PING that is late by two ways and a pause.
+// The worst-case PING delay, a round trip plus one pause, stays below the down-after time of one
+// second.
 const (
-	longestPause = 400 * time.Millisecond
-	longestWay   = 200 * time.Millisecond
-	slowestTurn  = 3 * time.Millisecond
-	shortestRun  = 50 * time.Millisecond // between two pauses
+	maxPause     = 400 * time.Millisecond
+	maxLatency   = 200 * time.Millisecond
+	maxLoopDelay = 3 * time.Millisecond
+	minRunTime   = 50 * time.Millisecond // minimum time between pauses
 )
 
-// For long every process is short of the processor, each turn of its loop late and
-// now and then stopped, and no packet takes as long as the one before. A single sentinel
-// that calls the master down would suffice for a failover. None does.
+// For a long period, every process is starved of CPU and paused at random, and network latency varies.
+// With quorum 1, a single SDOWN would trigger a failover. No sentinel may flag the master as down.
 func TestNoFalseAlarm(t *testing.T) {
-	inCluster(t, 1, func(c *cluster) {
-		c.seldom(time.Second)
-		_, err := c.ask.do(context.Background(), c.sens[0].addr(), "SENTINEL", "SET", "m", "quorum", "1")
+	withCluster(t, 1, func(c *cluster) {
+		c.throttle(time.Second)
+		_, err := c.client.do(context.Background(), c.sentinels[0].addr(), "SENTINEL", "SET", "m", "quorum", "1")
 		c.must(err)
-		over := make(chan struct{})
+		done := make(chan struct{})
 		var wg sync.WaitGroup
 		for i, name := range hostNames()[:6] {
-			c.do("slow " + name + " " + slowestTurn.String())
+			c.inject("slow " + name + " " + maxLoopDelay.String())
 			r := rand.New(rand.NewPCG(1, uint64(i)))
-			wg.Go(func() { starve(c.process(name), r, over) })
+			wg.Go(func() { starve(c.process(name), r, done) })
 		}
-		wg.Go(func() { c.jitter(over) })
+		wg.Go(func() { c.jitter(done) })
 		if *long {
 			time.Sleep(time.Hour - starvedFor)
 		}
 		time.Sleep(starvedFor)
-		close(over)
+		close(done)
 		wg.Wait()
 		for _, event := range []string{"+sdown master", "+odown", "+try-failover", "+switch-master"} {
-			if n := c.heard.count(0, event); n > 0 {
-				t.Errorf("%d times %s", n, event)
+			if n := c.events.count(0, event); n > 0 {
+				t.Errorf("%d unexpected %s events", n, event)
 			}
 		}
-		t.Logf("%d times +sdown of anything", c.heard.count(0, "+sdown"))
-		c.calm()
-		c.seldom(0)
+		t.Logf("%d +sdown events for any instance", c.events.count(0, "+sdown"))
+		c.clearFaults()
+		c.throttle(0)
 	})
 }
 
-// starve stops a process now and then.
-func starve(p *process, r *rand.Rand, over <-chan struct{}) {
+// starve pauses p at random intervals until done is closed.
+func starve(p *process, r *rand.Rand, done <-chan struct{}) {
 	for {
 		select {
-		case <-time.After(shortestRun + upTo(r, 2*time.Second)):
-		case <-over:
+		case <-time.After(minRunTime + upTo(r, 2*time.Second)):
+		case <-done:
 			return
 		}
 		p.pause()
-		time.Sleep(upTo(r, longestPause))
+		time.Sleep(upTo(r, maxPause))
 		p.resume()
 	}
 }
 
-// jitter changes how long packets take.
-func (c *cluster) jitter(over <-chan struct{}) {
+// jitter randomizes the latency of all links every ten seconds.
+func (c *cluster) jitter(done <-chan struct{}) {
 	r := rand.New(rand.NewPCG(2, 0))
 	for {
 		for _, a := range hostNames() {
 			for _, b := range hostNames() {
-				way := upTo(r, longestWay)
-				c.net.Delay(c.host(a).IP(), c.host(b).IP(), way, longestWay-way)
+				latency := upTo(r, maxLatency)
+				c.net.Delay(c.host(a).IP(), c.host(b).IP(), latency, maxLatency-latency)
 			}
 		}
 		select {
 		case <-time.After(10 * time.Second):
-		case <-over:
+		case <-done:
 			return
 		}
 	}

@@ -12,11 +12,11 @@ func TestStuckFailoverIsAborted(t *testing.T) {
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
-			inCluster(t, uint64(i), func(c *cluster) {
+			withCluster(t, uint64(i), func(c *cluster) {
 				old, target, next := c.nodes[0], c.nodes[1], c.nodes[2]
-				c.awaitReply(0, c.sens[0].addr(), "SENTINEL SET m down-after-milliseconds 2000", "OK")
+				c.awaitReply(0, c.sentinels[0].addr(), "SENTINEL SET m down-after-milliseconds 2000", "OK")
 				time.Sleep(11*time.Second + time.Duration(i)*500*time.Millisecond)
-				target.life.pause()
+				target.proc.pause()
 				if i == 3 {
 					c.net.Cut(old.host.IP(), next.host.IP())
 					next = old
@@ -29,8 +29,8 @@ func TestStuckFailoverIsAborted(t *testing.T) {
 				c.t.Log("a master after", time.Since(start))
 				c.awaitReply(3*time.Second, old.addr(), "INFO replication", "no-failover")
 				c.net.HealAll()
-				target.life.resume()
-				c.await(settleTime, "repair", c.settled)
+				target.proc.resume()
+				c.await(settleTime, "repair", c.checkConverged)
 				c.awaitReply(0, target.addr(), "GET last", "acknowledged")
 			})
 		})

@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// wipe gives a sentinel an empty disk and its original file. It does not start it.
-func (s *sentry) wipe() {
+// wipe stops a sentinel, erases its disk and restores its original configuration.
+func (s *sentinelNode) wipe() {
 	s.kill()
 	s.disk.Erase()
 	s.configure()
 }
 
-// loseMajority wipes all sentinels but one, and brings them back in one of several ways. meanwhile runs
-// while nothing can be decided.
+// loseMajority wipes all sentinels but one and recovers in a randomly chosen way. meanwhile runs while
+// there is no quorum.
 func (c *cluster) loseMajority(r *rand.Rand, meanwhile func()) {
 	i := r.IntN(3)
-	survivor, lost := c.sens[i], slices.Delete(slices.Clone(c.sens), i, i+1)
+	survivor, lost := c.sentinels[i], slices.Delete(slices.Clone(c.sentinels), i, i+1)
 	how := oneOf(r, "automatic", "takeover", "late survivor")
 	c.note("# " + survivor.name + " survives: " + how)
 	for _, s := range lost {
@@ -43,11 +43,11 @@ func (c *cluster) loseMajority(r *rand.Rand, meanwhile func()) {
 	time.Sleep(5 * time.Second)
 }
 
-// allSay waits until every sentinel reports these fields of the master.
-func (c *cluster) allSay(want map[string]string) {
+// awaitMasterFields waits until every sentinel reports the given SENTINEL MASTER fields.
+func (c *cluster) awaitMasterFields(want map[string]string) {
 	c.t.Helper()
 	c.await(30*time.Second, "agreement", func() string {
-		for _, s := range c.sens {
+		for _, s := range c.sentinels {
 			m, err := c.master(s)
 			for field, value := range want {
 				if m[field] != value {
@@ -64,25 +64,25 @@ func (c *cluster) allSay(want map[string]string) {
 func TestSurvivorSeeds(t *testing.T) {
 	eachSeed(t, *memberSeeds/3, func(t *testing.T, n uint64) {
 		r := rand.New(rand.NewPCG(n, 7))
-		quietSet(t, n, func(c *cluster) {
-			c.command(c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes", "parallel-syncs", 7)
-			c.count()
-			c.command(c.sens[0].addr(), "SENTINEL", "FAILOVER", "m")
+		withIdleCluster(t, n, func(c *cluster) {
+			c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes", "parallel-syncs", 7)
+			c.incrCounter()
+			c.command(c.sentinels[0].addr(), "SENTINEL", "FAILOVER", "m")
 			for range 2 {
-				time.Sleep(quiet)
-				written, records := c.count(), len(c.losses())
+				time.Sleep(quietPeriod)
+				written, records := c.incrCounter(), len(c.losses())
 				c.loseMajority(r, func() {
 					if i := r.IntN(4); i < 3 {
 						c.note("kill " + c.nodes[i].name)
 						c.nodes[i].kill()
 					}
 				})
-				c.allSay(map[string]string{"parallel-syncs": "7"})
-				if got := c.count(); got <= written {
+				c.awaitMasterFields(map[string]string{"parallel-syncs": "7"})
+				if got := c.incrCounter(); got <= written {
 					t.Errorf("the counter went from %d to %d", written, got)
 				}
-				c.calm()
-				c.allSay(map[string]string{"no-loss-state": "safe"})
+				c.clearFaults()
+				c.awaitMasterFields(map[string]string{"no-loss-state": "safe"})
 				if got := len(c.losses()); got < records {
 					t.Errorf("%d of %d records are left", got, records)
 				}
@@ -91,38 +91,40 @@ func TestSurvivorSeeds(t *testing.T) {
 	})
 }
 
-// The survivor missed that a replica left the in-sync set. That replica is not promoted.
+// The surviving sentinel missed a replica's removal from the in-sync set. That replica must not be
+// promoted.
 func TestOutdatedSurvivor(t *testing.T) {
-	quietSet(t, 1, func(c *cluster) {
-		c.command(c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
-		c.count()
+	withIdleCluster(t, 1, func(c *cluster) {
+		c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
+		c.incrCounter()
 		c.kill("s1")
-		c.do("cut n1 n3")
-		written := c.count()
-		c.sens[1].wipe()
-		c.sens[2].wipe()
+		c.inject("cut n1 n3")
+		written := c.incrCounter()
+		c.sentinels[1].wipe()
+		c.sentinels[2].wipe()
 		c.kill("n1")
-		c.do("part n2")
-		for _, s := range c.sens {
+		c.inject("part n2")
+		for _, s := range c.sentinels {
 			s.start()
 		}
 		time.Sleep(40 * time.Second)
 		if c.role(c.nodes[2]) == "master" {
 			t.Fatal("a replica that lacks acknowledged writes was promoted")
 		}
-		c.do("heal")
-		if got := c.count(); got <= written {
+		c.inject("heal")
+		if got := c.incrCounter(); got <= written {
 			t.Errorf("the counter went from %d to %d", written, got)
 		}
 	})
 }
 
-// The same for a supervised Redis Cluster: it still fails over and migrates slots.
+// A supervised Redis Cluster still fails over and migrates slots after two of three sentinels lose
+// their disks.
 func TestShardSurvivorSeeds(t *testing.T) {
 	eachSeed(t, *shardSeeds, func(t *testing.T, n uint64) {
-		inShards(t, n, func(s *shards) {
-			s.move()
-			time.Sleep(quiet)
+		withShards(t, n, func(s *shards) {
+			s.migrate()
+			time.Sleep(quietPeriod)
 			shard := 1 + s.r.IntN(2)
 			old, early := s.master(shard), s.r.IntN(2) == 0
 			s.loseMajority(s.r, func() {
@@ -137,83 +139,84 @@ func TestShardSurvivorSeeds(t *testing.T) {
 				}
 				return ""
 			})
-			s.calm()
-			s.await(settleTime, "no-loss mode", s.unsafe)
-			s.move()
+			s.clearFaults()
+			s.await(settleTime, "no-loss mode", s.checkNoLossSafe)
+			s.migrate()
 			s.check()
-		}).judge(t)
+		}).checkLinearizable(t)
 	})
 }
 
-// A sentinel takes part in a failover, is restored from a disk snapshot, and forms a majority with the one
-// that missed the failover. Afterwards all name one master, and it has the newest data.
+// A sentinel takes part in a failover, is restored from an older disk snapshot, and forms a majority
+// with the sentinel that missed the failover. In the end all must report one master, which has the
+// newest data.
 func TestRestoredSentinelSeeds(t *testing.T) {
 	eachSeed(t, *memberSeeds/3, func(t *testing.T, n uint64) {
 		r := rand.New(rand.NewPCG(n, 8))
-		quietSet(t, n, func(c *cluster) {
+		withIdleCluster(t, n, func(c *cluster) {
 			if n%2 == 0 {
-				c.command(c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
+				c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
 			}
-			c.count()
+			c.incrCounter()
 			order := r.Perm(3)
-			stale, restored, witness := c.sens[order[0]], c.sens[order[1]], c.sens[order[2]]
+			stale, restored, witness := c.sentinels[order[0]], c.sentinels[order[1]], c.sentinels[order[2]]
 			snapshot := restored.disk.Copy()
-			c.do("part " + stale.name)
-			time.Sleep(quiet)
+			c.inject("part " + stale.name)
+			time.Sleep(quietPeriod)
 			c.command(witness.addr(), "SENTINEL", "SET", "m", "parallel-syncs", 7)
 			if r.IntN(2) == 0 {
 				c.command(witness.addr(), "SENTINEL", "FAILOVER", "m")
 			} else {
 				c.kill("n1")
 			}
-			time.Sleep(quiet)
-			written := c.count()
+			time.Sleep(quietPeriod)
+			written := c.incrCounter()
 			restored.kill()
 			restored.disk = snapshot
 			restored.configure()
-			c.do("pause " + witness.name)
-			c.do("heal")
-			c.do("part " + witness.name)
-			c.do("resume " + witness.name)
+			c.inject("pause " + witness.name)
+			c.inject("heal")
+			c.inject("part " + witness.name)
+			c.inject("resume " + witness.name)
 			restored.start()
 			time.Sleep(10 * time.Second)
-			c.calm()
+			c.clearFaults()
 			time.Sleep(10 * time.Second)
-			c.await(5*time.Second, "a set that agrees", c.disunited)
-			if got := c.count(); got <= written {
+			c.await(5*time.Second, "agreement", c.checkAgreement)
+			if got := c.incrCounter(); got <= written {
 				t.Errorf("the counter went from %d to %d", written, got)
 			}
-			m, err := c.ask.master(context.Background(), stale)
+			m, err := c.client.master(context.Background(), stale)
 			c.must(err)
-			c.allSay(map[string]string{"parallel-syncs": m["parallel-syncs"]})
+			c.awaitMasterFields(map[string]string{"parallel-syncs": m["parallel-syncs"]})
 			if m["parallel-syncs"] != "7" && !strings.Contains(stale.log.String(), "+decisions-lost") {
-				t.Error("a setting was lost, and no event says so")
+				t.Error("a setting was lost without a +decisions-lost event")
 			}
 		})
 	})
 }
 
-// Two separated sentinels are both told to take over and to promote a replica.
+// An operator forces a takeover and a failover on each of two partitioned sentinels.
 func TestTwoTakeovers(t *testing.T) {
 	for _, noLoss := range []string{"no", "yes"} {
-		quietSet(t, 1, func(c *cluster) {
-			c.command(c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", noLoss)
-			written := c.count()
+		withIdleCluster(t, 1, func(c *cluster) {
+			c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", noLoss)
+			written := c.incrCounter()
 			c.kill("s3")
-			c.do("cut s1 s2")
-			time.Sleep(quiet)
-			for _, s := range c.sens[:2] {
+			c.inject("cut s1 s2")
+			time.Sleep(quietPeriod)
+			for _, s := range c.sentinels[:2] {
 				c.command(s.addr(), "SENTINEL", "FAILOVER", "m", "TAKEOVER", "FORCE", "ACCEPT-DATA-LOSS")
-				if noLoss == "yes" { // the servers refuse the second one
-					c.command(c.sens[1].addr(), "SENTINEL", "RAFT", "TAKEOVER")
+				if noLoss == "yes" { // the servers would reject a second failover
+					c.command(c.sentinels[1].addr(), "SENTINEL", "RAFT", "TAKEOVER")
 					break
 				}
 			}
-			time.Sleep(quiet)
-			c.calm()
-			c.await(30*time.Second, "a set that agrees", c.disunited)
-			c.kill(c.called("m"))
-			if got := c.count(); got <= written {
+			time.Sleep(quietPeriod)
+			c.clearFaults()
+			c.await(30*time.Second, "agreement", c.checkAgreement)
+			c.kill(c.expandAlias("m"))
+			if got := c.incrCounter(); got <= written {
 				t.Errorf("the counter went from %d to %d", written, got)
 			}
 		})
