@@ -88,6 +88,7 @@ func own() map[string][]string {
 		"server/search/vector":           {},
 		"server/internal/array":          {"server/keyspace"},
 		"server/codec":                   {"server/internal/array", "server/keyspace", "server/keyspace/", "server/search/vector", "internal/"},
+		"server/internal/servertest":     {"server", "server/config", "internal/"}, // tests only
 		"server/internal/searchaux":      {"internal/encoding/rdb", "internal/resp"},
 		"server/loader":                  {"server/internal/searchaux", "server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
 		"server/persist":                 {"internal/platform/atomicfile", "server/codec", "server/keyspace", "internal/encoding/rdb"},

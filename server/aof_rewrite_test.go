@@ -191,3 +191,18 @@ func TestShutdownWhileRewritePublishes(t *testing.T) {
 		})
 	}
 }
+
+// Writes replayed from the incremental AOF are not in the RDB file, so they count toward save points.
+func TestReplayedWritesCountAsDirty(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := frail.New("/data")
+		f := startCrashServer(t, disk, func(*config.Config) {})
+		f.dial().expectReplies(t, []string{"SET a 1", "RPUSH l 1 2"}, "+OK", ":2")
+		f.shutdown()
+		f = startCrashServer(t, disk.Kill(), func(*config.Config) {})
+		if got := f.dial().field(t, "rdb_changes_since_last_save"); got != "3" {
+			t.Errorf("rdb_changes_since_last_save:%s, want 3", got)
+		}
+		f.shutdown()
+	})
+}

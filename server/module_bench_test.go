@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -44,4 +45,14 @@ func BenchmarkModules(b *testing.B) {
 			b.ReportMetric(float64(growth.ThreadTime()-before)/float64(b.N), "cpu-ns/op")
 		})
 	}
+}
+
+// example returns the path of an example module.
+func example(t testing.TB, name string) string {
+	t.Helper()
+	path, err := filepath.Abs("../module/examples/" + name + ".wasm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -1,45 +1,14 @@
 package server
 
 import (
-	"bytes"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/extensions"
 )
-
-// badVersion writes the test module with a version from 1 to 9, and returns its path.
-func badVersion(t *testing.T, version string) string {
-	file, err := os.ReadFile("testdata/module/bad.wasm")
-	path := filepath.Join(t.TempDir(), "bad.wasm")
-	if err == nil {
-		err = os.WriteFile(path, bytes.Replace(file, []byte(`"bad","version":1`), []byte(`"bad","version":`+version), 1), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-// At startup the higher module version wins, whether it comes from the dataset or from loadmodule.
-func TestLoadModuleKeepsAnUpgrade(t *testing.T) {
-	first := startServer(t, withModules)
-	first.want("MODULE LOAD "+badVersion(t, "2"), "OK")
-	first.want("SAVE", "OK")
-	for configured, want := range map[string]string{"1": "2", "3": "3"} {
-		n := startServer(t, func(c *config.Config) {
-			c.Dir, c.LoadModules = first.dir, []config.Module{{Path: badVersion(t, configured)}}
-		})
-		if info := n.do("INFO modules"); !strings.Contains(info, "name=bad,ver="+want) {
-			t.Errorf("loadmodule has version %s: %s", configured, info)
-		}
-	}
-}
 
 // A transaction or a script that arrives while a module compiles runs completely.
 func TestAtomicityWhileModuleCompiles(t *testing.T) {
@@ -57,7 +26,7 @@ func TestAtomicityWhileModuleCompiles(t *testing.T) {
 				return echo(ctx)
 			}
 		})
-		file, _ := os.ReadFile("testdata/module/bad.wasm")
+		file, _ := os.ReadFile("extensions/testdata/bad.wasm")
 		_ = other.c.Send("ECHO", resp.AppendCommandString(nil, "MODULE", "RESTORE", string(file), "bad.wasm"))
 		sent := strings.Split(lines, ";")
 		for _, line := range sent {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	_ "embed"
 	"os"
 	"strings"
 	"testing"
@@ -101,5 +102,17 @@ func TestTopKEmptySlotsSurviveReload(t *testing.T) {
 	n.want("DEBUG RELOAD", "OK")
 	if v, err := n.c.Do(t.Context(), "TOPK.ADD", "top", "a"); err != nil || !v.Array[0].Null {
 		t.Errorf("TOPK.ADD = %+v, %v", v, err)
+	}
+}
+
+// counters is a function library that defines custom commands and a custom type.
+//
+//go:embed extensions/testdata/counters.lua
+var counters string
+
+func (n *testServer) load(library string) {
+	n.t.Helper()
+	if v, err := n.c.Do(n.t.Context(), "FUNCTION", "LOAD", "REPLACE", library); err != nil {
+		n.t.Fatalf("FUNCTION LOAD: %v %v", v, err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -215,4 +216,29 @@ func forEachServerPair(t *testing.T, run func(t *testing.T, master, replica *tes
 	}{{"vedette-vedette", startVedette, startVedette}, {"vedette-redis", startVedette, startRedis}, {"redis-vedette", startRedis, startVedette}} {
 		t.Run(m.name, func(t *testing.T) { run(t, m.master(t), m.replica(t)) })
 	}
+}
+
+// doFlat is like do, but also formats array replies.
+func (n *testServer) doFlat(line string) string {
+	n.t.Helper()
+	var args []any
+	for _, w := range strings.Fields(line) {
+		args = append(args, w)
+	}
+	v, err := n.c.Do(n.t.Context(), args...)
+	if err != nil {
+		return err.Error()
+	}
+	return flat(v)
+}
+
+// copyLiveDir copies a running server's directory to simulate a crash. It retries if a file is renamed
+// or deleted during the copy.
+func copyLiveDir(t *testing.T, dir string) (copied string) {
+	t.Helper()
+	eventually(t, "the directory is copied", func() bool {
+		copied = t.TempDir()
+		return os.CopyFS(copied, os.DirFS(dir)) == nil
+	})
+	return copied
 }

@@ -1,4 +1,4 @@
-// Commands that fail after they have changed a value. The server's tests load bad.wasm:
+// Commands that fail after they have changed a value. The tests load bad.wasm:
 //
 //   clang --target=wasm32 -Os -mbulk-memory -nostdlib -Wl,--no-entry,--strip-all -o bad.wasm bad.c
 

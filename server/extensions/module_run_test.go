@@ -1,27 +1,29 @@
-package server
+package extensions_test
 
 import (
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/servertest"
 )
 
 // startWithBadModule starts a server with a test module whose commands fail.
-func startWithBadModule(t *testing.T, change func(*config.Config)) *testServer {
+func startWithBadModule(t *testing.T, change func(*config.Config)) *servertest.Server {
 	t.Helper()
-	file, err := os.ReadFile("testdata/module/bad.wasm")
+	file, err := os.ReadFile("testdata/bad.wasm")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := startServer(t, func(c *config.Config) {
+	n := servertest.Start(t, func(c *config.Config) {
 		withModules(c)
 		if change != nil {
 			change(c)
 		}
 	})
-	if v, err := n.c.Do(t.Context(), "MODULE", "RESTORE", file, "bad.wasm"); err != nil {
+	if v, err := n.Conn.Do(t.Context(), "MODULE", "RESTORE", file, "bad.wasm"); err != nil {
 		t.Fatalf("MODULE RESTORE: %v %v", v, err)
 	}
 	return n
@@ -30,21 +32,21 @@ func startWithBadModule(t *testing.T, change func(*config.Config)) *testServer {
 // A failed module call changes no data, and the next call works.
 func TestModuleCrashChangesNothing(t *testing.T) {
 	n := startWithBadModule(t, nil)
-	n.want("BAD.NOT k", "1")
-	digest := n.doFlat("DEBUG DIGEST")
+	n.Want("BAD.NOT k", "1")
+	digest := n.Do("DEBUG DIGEST")
 	for _, step := range [][2]string{
 		{"BAD.ADDRESS k", "ERR module bad: out of bounds memory access"},
 		{"BAD.MEMORY k", "ERR module bad: unreachable"},
 		{"BAD.STACK k", "ERR module bad: out of bounds memory access"}, // the C stack is at the start of linear memory
 		{"BAD.SILENT k", "ERR the command ended without a complete reply"},
 	} {
-		n.want(step[0], step[1])
-		if got := n.doFlat("DEBUG DIGEST"); got != digest {
+		n.Want(step[0], step[1])
+		if got := n.Do("DEBUG DIGEST"); got != digest {
 			t.Errorf("%s has changed the data", step[0])
 		}
 	}
-	n.want("BAD.NOT k", "2")
-	if info := n.do("INFO modules"); !strings.Contains(info, "module:name=bad,ver=1") || !strings.Contains(info, ",calls=6,crashes=3,") {
+	n.Want("BAD.NOT k", "2")
+	if info := n.Do("INFO modules"); !strings.Contains(info, "module:name=bad,ver=1") || !strings.Contains(info, ",calls=6,crashes=3,") {
 		t.Errorf("INFO modules:\n%s", info)
 	}
 }
@@ -53,20 +55,20 @@ func TestModuleCrashChangesNothing(t *testing.T) {
 // the replacement if its module was replaced, and is unknown if it was unloaded.
 func TestModuleInATransaction(t *testing.T) {
 	n := startWithBadModule(t, nil)
-	other := n.newClient()
+	other := n.NewClient()
 	all := func(lines ...string) string {
-		n.want("MULTI", "OK")
+		n.Want("MULTI", "OK")
 		for _, line := range lines {
-			n.want(line, "QUEUED")
+			n.Want(line, "QUEUED")
 		}
-		file, err := os.ReadFile("testdata/module/bad.wasm")
+		file, err := os.ReadFile("testdata/bad.wasm")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if v, err := other.c.Do(t.Context(), "MODULE", "RESTORE", file, "bad.wasm", "another"); err != nil {
+		if v, err := other.Conn.Do(t.Context(), "MODULE", "RESTORE", file, "bad.wasm", "another"); err != nil {
 			t.Fatalf("MODULE RESTORE: %v %v", v, err)
 		}
-		return n.doFlat("EXEC")
+		return n.Do("EXEC")
 	}
 	if got := all("BAD.NOT k", "BAD.ADDRESS k", "BAD.NOT k"); got != "[1 ERR module bad: out of bounds memory access 2]" {
 		t.Errorf("EXEC = %s", got)
@@ -79,10 +81,10 @@ func TestModuleInATransaction(t *testing.T) {
 // Scripts can call module commands. Effects are propagated in call order, and a failed call is an
 // ordinary error.
 func TestScriptsCallModules(t *testing.T) {
-	n, replica := startWithBadModule(t, nil), startServer(t, withModules)
-	replica.replicaOf(n)
-	n.want("MODULE LOAD "+example(t, "limiter"), "OK")
-	n.load(`#!lua name=calls
+	n, replica := startWithBadModule(t, nil), servertest.Start(t, withModules)
+	replica.ReplicaOf(n)
+	n.Want("MODULE LOAD "+example(t, "limiter"), "OK")
+	loadLibrary(t, n, `#!lua name=calls
 redis.register_function{function_name='calls', callback=function(keys)
   local v = vedette.open(keys[1], 'bad-value')
   v:put('n', '\9\0\0\0\0\0\0\0')
@@ -92,16 +94,16 @@ redis.register_function{function_name='calls', callback=function(keys)
   return {first, failed.err, redis.call('BAD.NOT', keys[1]), redis.call('LIMITER.HIT', keys[2], 5, 1000000000)}
 end}
 redis.register_function{function_name='reads', flags={'no-writes'}, callback=function(keys) return redis.call('BAD.NOT', keys[1]) end}`)
-	n.want("SELECT 3", "OK")
-	if got, want := n.doFlat("FCALL calls 2 k l"), "[10 ERR module bad: out of bounds memory access 30 [1 4 0]]"; got != want {
+	n.Want("SELECT 3", "OK")
+	if got, want := n.Do("FCALL calls 2 k l"), "[10 ERR module bad: out of bounds memory access 30 [1 4 0]]"; got != want {
 		t.Errorf("the function returns %s, want %s", got, want)
 	}
-	if got := n.doFlat("FCALL reads 1 k"); !strings.Contains(got, "Write commands are not allowed") {
+	if got := n.Do("FCALL reads 1 k"); !strings.Contains(got, "Write commands are not allowed") {
 		t.Errorf("no-writes function returned %s", got)
 	}
-	n.want("BAD.NOT k", "31")
-	replica.waitInSync(n)
-	if n.do("DEBUG DIGEST") != replica.do("DEBUG DIGEST") {
+	n.Want("BAD.NOT k", "31")
+	replica.WaitInSync(n)
+	if n.Do("DEBUG DIGEST") != replica.Do("DEBUG DIGEST") {
 		t.Error("the replica differs")
 	}
 }
@@ -109,44 +111,44 @@ redis.register_function{function_name='reads', flags={'no-writes'}, callback=fun
 // While a module call runs too long, other clients get -BUSY and can kill it.
 func TestModuleInALoopIsKilled(t *testing.T) {
 	n := startWithBadModule(t, func(c *config.Config) { c.BusyReplyThreshold = 1 })
-	other := n.newClient()
+	other := n.NewClient()
 	answer := make(chan string)
 	go func() {
-		_, err := n.c.Do(t.Context(), "BAD.LOOP", "k")
+		_, err := n.Conn.Do(t.Context(), "BAD.LOOP", "k")
 		answer <- err.Error()
 	}()
-	eventually(t, "other clients get BUSY", func() bool { return strings.HasPrefix(other.do("PING"), "BUSY") })
-	other.want("FUNCTION KILL", "OK")
+	redistest.Eventually(t, "other clients get BUSY", func() bool { return strings.HasPrefix(other.Do("PING"), "BUSY") })
+	other.Want("FUNCTION KILL", "OK")
 	if got := <-answer; !strings.HasPrefix(got, "ERR module bad: ") || !strings.Contains(got, "killed") {
 		t.Errorf("the killed command returned %s", got)
 	}
-	other.want("EXISTS k", "0")
-	other.want("BAD.NOT k", "1")
+	other.Want("EXISTS k", "0")
+	other.Want("BAD.NOT k", "1")
 }
 
 // A module command that blocks on a key discards its changes, and is retried when the key changes.
 func TestModuleWaitsForAKey(t *testing.T) {
 	n := startWithBadModule(t, nil)
-	other := n.newClient()
+	other := n.NewClient()
 	answer := make(chan string)
 	go func() {
-		v, err := n.c.Do(t.Context(), "BAD.WAIT", "k")
+		v, err := n.Conn.Do(t.Context(), "BAD.WAIT", "k")
 		if err != nil {
 			answer <- err.Error()
 			return
 		}
-		answer <- flat(v)
+		answer <- servertest.Flat(v)
 	}()
-	eventually(t, "the command blocks", func() bool { return other.info("blocked_clients") == "1" })
-	other.want("EXISTS k", "0")
-	other.want("BAD.NOT k", "1")
+	redistest.Eventually(t, "the command blocks", func() bool { return other.Info("blocked_clients") == "1" })
+	other.Want("EXISTS k", "0")
+	other.Want("BAD.NOT k", "1")
 	if got := <-answer; got != "2" {
 		t.Errorf("BAD.WAIT = %s, want 2", got)
 	}
-	other.want("MULTI", "OK")
-	other.do("DEL k")
-	other.do("BAD.WAIT k")
-	if got := other.doFlat("EXEC"); got != "[1 ]" {
+	other.Want("MULTI", "OK")
+	other.Do("DEL k")
+	other.Do("BAD.WAIT k")
+	if got := other.Do("EXEC"); got != "[1 ]" {
 		t.Errorf("BAD.WAIT in a transaction: %s", got)
 	}
 }
