@@ -2,71 +2,67 @@ package failover
 
 import "time"
 
-// Action is something the caller must do, in the order given. None may block the
-// caller: an Action that cannot be done at once is dropped or fails later, as an
-// Event.
+// Action is a side effect that the caller must execute, in order. Execution must not block: an Action
+// that cannot run immediately is dropped, or its failure is reported later as an Event.
 type Action interface{ isAction() }
 
-// Greeting is what is sent first on a new link to a data node. On a link to a sentinel it does
-// not depend on the master, and the caller chooses it.
+// Greeting configures the handshake on a new link to a data node. The handshake with a sentinel does
+// not depend on the master and is up to the caller.
 type Greeting struct {
-	User, Pass              string // auth-user and auth-pass; without Pass no AUTH
-	Auth, Client, Subscribe string // what AUTH, CLIENT and SUBSCRIBE are called there
+	User, Pass              string // auth-user and auth-pass; AUTH is skipped if Pass is empty
+	Auth, Client, Subscribe string // command names after rename-command
 }
 
-// The actions.
+// Action types.
 type (
-	// Connect opens the links of a node: command and Pub/Sub (subscribed to
-	// __sentinel__:hello) for a data node, command only for a sentinel. While a link
-	// is down it is dialled again after each period of Every. A second Connect for a known
-	// node replaces the first one; links are reopened only if address or greeting differ.
+	// Connect opens the links to a node: a command link and, for a data node, a Pub/Sub link subscribed
+	// to __sentinel__:hello. Every is the redial interval. A later Connect for the same node replaces
+	// this one, and reopens the links only if the address or handshake changed.
 	Connect struct {
 		Node  Node
 		Addr  Addr
 		Every time.Duration
 		Greeting
 	}
-	// Disconnect closes the links of a node and stops dialling. Later Events of the node
-	// are ignored.
+	// Disconnect closes the links to a node and stops redialing. Later Events for the node are ignored.
 	Disconnect struct{ Node Node }
-	// Reconnect closes the command link and dials at once: its connection is suspect.
-	// It is followed by LinkDown with FaultClosed, then LinkUp or LinkDown.
+	// Reconnect closes a command link that may be broken and redials immediately. The caller reports
+	// LinkDown with FaultClosed, then LinkUp or LinkDown.
 	Reconnect struct{ Node Node }
 
-	// Ping sends PING (as Command, it may be renamed) on the command link, if up.
+	// Ping sends PING if the command link is up. Command is its name after rename-command.
 	Ping struct {
 		Node    Node
 		Command string
-		// Patience is how long a missing answer has no consequences. After that the caller
-		// reads the socket before it sends a Tick.
+		// Patience is the grace period for the reply. Once it expires, the caller must read the socket
+		// before it sends a Tick.
 		Patience time.Duration
 	}
-	// AskInfo sends INFO in the same way.
+	// AskInfo sends INFO if the command link is up.
 	AskInfo struct {
 		Node    Node
 		Command string
 	}
-	// CallRoll asks a master which replicas it has now: INFO replication. The answer is a
-	// RollCall.
+	// CallRoll polls a master with INFO replication to list its replicas. The result is a RollCall
+	// event.
 	CallRoll struct {
 		Node    Node
 		Command string
 	}
-	// SayHello publishes the hello message of one master on the command link:
-	// "ip,port,runid,CurrentEpoch,Master,Addr.Host,Addr.Port,ConfigEpoch", the first
-	// three being the sender's.
+	// SayHello publishes the hello message for one master on the command link:
+	// "ip,port,runid,CurrentEpoch,Master,Addr.Host,Addr.Port,ConfigEpoch". The first three fields
+	// identify the sender.
 	SayHello struct {
 		Node         Node
-		Command      string // PUBLISH, may be renamed
+		Command      string // name of PUBLISH after rename-command
 		CurrentEpoch uint64
 		Master       string
 		Addr         Addr
 		ConfigEpoch  uint64
 	}
-	// Send writes commands in one piece on the command link of a data node and
-	// answers with one SendReply. With Verify the Raft leadership is verified first
-	// (VerifyLeader), and nothing is sent if this fails. If the link is down the
-	// answer is a SendReply with ErrLinkDown at once.
+	// Send pipelines commands on a data node's command link. The result is one SendReply. If Verify is
+	// set, the caller first verifies its Raft leadership (VerifyLeader) and sends nothing on failure.
+	// If the link is down, the Send fails immediately with ErrLinkDown.
 	Send struct {
 		Node     Node
 		Seq      uint64
@@ -74,8 +70,8 @@ type (
 		Commands [][]string
 		Verify   bool
 	}
-	// Report tells the sentinel To whether this one sees a master as down; an empty To stands
-	// for all that are not foreign. It is lost if a link is down: reports are repeated.
+	// Report tells the sentinel To whether this one considers a master down. An empty To addresses all
+	// peers except Redis Sentinels. Delivery is best effort, because reports are repeated.
 	Report struct {
 		To     string
 		Master string
@@ -83,8 +79,8 @@ type (
 		Epoch  uint64
 		Down   bool
 	}
-	// AskMasterDown sends SENTINEL IS-MASTER-DOWN-BY-ADDR with * to a peer;
-	// the answer is a PeerReport.
+	// AskMasterDown sends SENTINEL IS-MASTER-DOWN-BY-ADDR with run ID * to a peer. The result is a
+	// PeerReport.
 	AskMasterDown struct {
 		To           string
 		Master       string
@@ -92,83 +88,81 @@ type (
 		CurrentEpoch uint64
 	}
 
-	// Propose puts a command into the log, through the leader. The outcome is its
-	// Committed, or ProposalFailed within two seconds and Quorum.Slack.
+	// Propose submits a command to the Raft leader. The result is a Committed event, or ProposalFailed
+	// within two seconds plus Quorum.Slack.
 	Propose struct{ Command Command }
-	// Renew asks the leader To to go on with a claimed failover: a RenewRequest there,
-	// a Renewed here. If To is this sentinel: verify the leadership (VerifyLeader), then
-	// Renewed, with Sent the time before verifying.
+	// Renew asks the Raft leader To to renew the lease on a failover. The leader receives a
+	// RenewRequest, and this sentinel a Renewed event. If To is this sentinel, the caller runs
+	// VerifyLeader and reports Renewed, with Sent set to the time before that check.
 	Renew struct {
 		To     string
 		Master string
 		Epoch  uint64
 	}
-	// AnswerRenew answers a RenewRequest. With OK the leadership has to be verified by
-	// the caller before the answer leaves, or be within the leader lease.
+	// AnswerRenew replies to a RenewRequest. Before it sends OK, the caller must verify its Raft
+	// leadership or hold the leader lease.
 	AnswerRenew struct {
 		Token uint64
 		OK    bool
 	}
-	// Answer answers a FailoverRequest: +OK if Err is empty, else Err as a RESP error
-	// without the leading dash.
+	// Answer replies to a FailoverRequest: +OK if Err is empty, otherwise the RESP error Err (given
+	// without the leading dash).
 	Answer struct {
 		Token uint64
 		Err   string
 	}
 
-	// Publish logs and publishes an event: channel Event, message Payload (not for
-	// Debug).
+	// Publish logs an event and, above level Debug, publishes Payload on the channel Event.
 	Publish struct {
 		Level   Level
 		Event   string
 		Payload string
-		Master  string // empty if the event is tied to no instance
+		Master  string // empty if the event is not about an instance
 	}
-	// RunScript queues a script: Args after Path.
+	// RunScript queues the script Path with the arguments Args.
 	RunScript struct {
 		Master string
 		Path   string
 		Args   []string
 	}
-	// RunCheck runs the pre-failover script: Args after Path. It is answered by
-	// CheckDone, within some seconds.
+	// RunCheck runs the pre-failover script Path with the arguments Args. The caller reports CheckDone
+	// within a few seconds.
 	RunCheck struct {
 		Token  uint64
 		Master string
 		Path   string
 		Args   []string
 	}
-	// Sight tells another sentinel, the leader, how many data nodes this one reaches.
+	// Sight reports to the Raft leader how many data nodes this sentinel can reach.
 	Sight struct {
 		To    string
 		Nodes int
 	}
-	// Yield: the sentinel To should lead the cluster, since it reaches more data nodes
-	// (Reaches) than this one, which leads (Here).
+	// Yield transfers Raft leadership to the sentinel To, which can reach more data nodes (Reaches)
+	// than this one (Here).
 	Yield struct {
 		To            string
 		Reaches, Here int
 	}
-	// TendCluster asks the caller to take a Redis Cluster over, or to give it back, one step further: to
-	// ask its nodes, and to propose what they said. It comes again until that is done.
+	// TendCluster runs the next step of taking over or releasing a Redis Cluster: the caller queries
+	// the nodes and proposes the result. It is repeated until the transition is complete.
 	TendCluster struct {
 		Name   string
 		Stage  ClusterStage
-		Log    string // what nodes are told whom they obey
-		Change uint64 // but for ClusterFound
-		Nodes  []Addr // who must be told that it is free; before, who knows the others
-		Parts  []Part // ClusterEnding: who led what; none: nothing was decided
+		Log    string // ID of the supervising sentinel cluster
+		Change uint64 // see Cluster.Change; unset for ClusterFound
+		Nodes  []Addr // nodes to release for ClusterEnding, otherwise seed nodes
+		Parts  []Part // final shard map for ClusterEnding; empty if none was committed
 		Greeting
 	}
-	// Rewrite: what sentinel.conf holds has changed (at most one in the result of a
-	// Step).
+	// Rewrite requests a rewrite of sentinel.conf. Step returns at most one.
 	Rewrite struct{}
 )
 
-// Purpose says what a Send is for; for logs and SENTINEL SIMULATE-FAILURE.
+// Purpose labels a Send for logging and for SENTINEL SIMULATE-FAILURE.
 type Purpose string
 
-// The purposes.
+// Purpose values.
 const (
 	PurposePromote     Purpose = "promote"      // SLAVEOF NO ONE to the target
 	PurposeReconf      Purpose = "reconf"       // SLAVEOF the new master
@@ -178,19 +172,19 @@ const (
 	PurposePause       Purpose = "pause"        // CLIENT PAUSE … WRITE
 	PurposeUnpause     Purpose = "unpause"      // CLIENT UNPAUSE
 	PurposeKillClients Purpose = "kill-clients" // CLIENT KILL after a coordinated failover
-	PurposeRewrite     Purpose = "rewrite"      // CONFIG REWRITE likewise
+	PurposeRewrite     Purpose = "rewrite"      // CONFIG REWRITE after a coordinated failover
 	PurposeAbort       Purpose = "abort"        // FAILOVER ABORT
 	PurposeCopies      Purpose = "copies"       // NOLOSS SET, or OFF
 	PurposeGuard       Purpose = "guard"        // SLAVEOF GUARD
 	PurposeRelease     Purpose = "release"      // SLAVEOF GUARD OFF, right before a Disconnect
-	PurposeShard       Purpose = "shard"        // CLUSTER LEAD to who leads a shard, CLUSTER FOLLOW to who joins it
+	PurposeShard       Purpose = "shard"        // CLUSTER LEAD to a shard's master, CLUSTER FOLLOW to a new replica
 )
 
 // Level is the log level of an event.
 type Level int
 
-// The levels; all above Debug are published, Warning also runs the notification
-// script if tied to an instance.
+// Log levels. Events above Debug are published. A Warning about an instance also runs the notification
+// script.
 const (
 	Debug Level = iota
 	Verbose

@@ -1,14 +1,13 @@
 package failover
 
-// Node names what a link goes to. It is comparable: use it as a map key.
+// Node identifies the remote end of a link. It can be used as a map key.
 //
-// A data node is named by the master's name and its own address, whatever its role
-// is at the moment: the links of a promoted replica stay. A sentinel is named by its
-// id; one link serves all masters, and its address may change.
+// A data node is identified by master name and address, regardless of role, so its links survive a
+// promotion. A sentinel is identified by ID: one link serves all masters, and the address may change.
 type Node struct {
-	Master   string // name of the master whose set a data node belongs to
-	Addr     Addr   // of a data node; zero for a sentinel
-	Sentinel string // id of a sentinel; empty for a data node
+	Master   string // master name of a data node's replica set
+	Addr     Addr   // data node address; zero for a sentinel
+	Sentinel string // sentinel ID; empty for a data node
 }
 
 // IsSentinel reports whether n is another sentinel.

@@ -8,85 +8,86 @@ import (
 	"time"
 )
 
-// Limits of the replicated state. Each is far above real use; beyond it the oldest entry is
-// dropped.
+// Size limits of the replicated state, all far above normal use. When one is reached, the oldest entry
+// is evicted; additional replicas are rejected instead.
 const (
-	historyMax    = 1000 // finished failovers kept
-	answersMax    = 1024 // results of proposals remembered for a repeat
-	tombstonesMax = 256  // removed names remembered
-	replicasMax   = 1024 // replicas of one master
-	abandonedMax  = 64   // given-up targets of one master
+	maxHistory       = 1000 // finished failovers
+	maxCachedResults = 1024 // proposal results kept for deduplication
+	maxTombstones    = 256  // removed master names
+	maxReplicas      = 1024 // replicas per master
+	maxAbandoned     = 64   // abandoned targets per master
 )
 
-// removeGrace is how long a Remove through another sentinel stays a no-op.
+// removeGrace is how long a Remove repeated through another sentinel is a no-op.
 const removeGrace = 60 * time.Second
 
-// Agreed is the state all sentinels of a cluster agree on. Only Apply changes it. Its
-// JSON encoding is the snapshot. It is not safe for concurrent use; take a Clone.
+// Agreed is the Raft-replicated state of a sentinel cluster. Only Apply modifies it, and its JSON
+// encoding is the snapshot. It is not safe for concurrent use; share a Clone instead.
 type Agreed struct {
-	Index   uint64   `json:"index"`             // of the last applied entry of the log
-	Cluster string   `json:"cluster,omitempty"` // set by Form, and by ReclaimShards
+	Index   uint64   `json:"index"`             // last applied Raft index
+	Cluster string   `json:"cluster,omitempty"` // sentinel cluster ID, set by Form and ReclaimShards
 	Epoch   uint64   `json:"epoch"`             // current-epoch: the highest ever seen
-	Masters []Master `json:"masters"`           // by name
+	Masters []Master `json:"masters"`           // sorted by name
 
 	History    []Record    `json:"history,omitempty"` // oldest first
-	Decided    uint64      `json:"decided,omitempty"` // failovers ever switched
-	Records    uint64      `json:"records,omitempty"` // number of the last record begun
+	Decided    uint64      `json:"decided,omitempty"` // total failovers that reached the switch
+	Records    uint64      `json:"records,omitempty"` // last assigned record ID
 	Tombstones []Tombstone `json:"tombstones,omitempty"`
-	Answers    []Answered  `json:"answers,omitempty"` // oldest first
+	Answers    []Answered  `json:"answers,omitempty"` // deduplication cache, oldest first
 
-	Clusters []Cluster `json:"clusters,omitempty"` // of Redis's kind, that the sentinels have to do with
+	Clusters []Cluster `json:"clusters,omitempty"` // supervised Redis Clusters
 
 	FormedAt time.Time `json:"formed_at,omitzero"`
-	Origin   *Origin   `json:"origin,omitempty"` // of the state that was inherited; it never changes in place
+	Origin   *Origin   `json:"origin,omitempty"` // source of inherited state; immutable
 }
 
 // Master is one monitored master.
 type Master struct {
 	Name        string    `json:"name"`
-	Addr        Addr      `json:"addr"` // what clients are told
+	Addr        Addr      `json:"addr"` // address given to clients
 	ConfigEpoch uint64    `json:"config_epoch"`
 	Settings    Settings  `json:"settings"`
-	Replicas    []Replica `json:"replicas,omitempty"` // in the order they were learned
+	Replicas    []Replica `json:"replicas,omitempty"` // in discovery order
 
-	// First is the address and quorum as first given to MONITOR.
+	// First and FirstQuorum are the original arguments of SENTINEL MONITOR.
 	First       Addr `json:"first"`
 	FirstQuorum int  `json:"first_quorum"`
 
 	// Claim is the running failover, nil if there is none.
 	Claim *Attempt `json:"claim,omitempty"`
-	// Decided: this cluster has switched the master itself.
+	// Decided is set once this sentinel cluster has failed the master over.
 	Decided bool `json:"decided,omitempty"`
-	// Failed counts attempts given up since the last switch: each one doubles the pause before
-	// the next (see retryDelay).
+	// Failed counts aborted attempts since the last switch, for exponential backoff (see retryDelay).
 	Failed int `json:"failed,omitempty"`
-	// Abandoned are targets that were given up and may have become masters nonetheless. One
-	// that turns up as a master is made a replica.
+	// Abandoned lists former failover targets that may have been promoted anyway. They are demoted if
+	// they report the master role.
 	Abandoned []Addr `json:"abandoned,omitempty"`
-	// Paused: no automatic failover is started. See Pause.
+	// Paused suppresses automatic failovers. See Pause.
 	Paused *Paused `json:"paused,omitempty"`
 	// SwitchedAt is when this cluster last switched the master.
 	SwitchedAt time.Time `json:"switched_at,omitzero"`
-	// Resets counts Reset commands, so that a machine can tell one happened.
+	// Resets counts Reset commands, so that a Machine can detect one by comparing states.
 	Resets int `json:"resets,omitempty"`
-	// Safety says which copies of the data hold every answered write; nil if no-loss operation
-	// was never on. The value it points to is never changed, only replaced.
+	// Safety holds the no-loss term and in-sync set, or nil if no-loss mode was never enabled. The
+	// value is immutable.
 	Safety *Safety `json:"safety,omitempty"`
-	// Shard is what it leads of a cluster; nil if it stands alone. What it points to never changes.
+	// Shard is the master's Redis Cluster shard, or nil for a standalone master. The value is
+	// immutable.
 	Shard *Shard `json:"shard,omitempty"`
-	// Lineage says which data are the valid ones; nil until a master is confirmed.
+	// Lineage identifies the authoritative dataset. It is nil until a master is confirmed.
 	Lineage *Lineage `json:"lineage,omitempty"`
 	// Edited is set once an operator has changed its settings or pause in this cluster.
 	Edited bool `json:"edited,omitempty"`
-	// Former waits for the servers to confirm it. What it points to never changes.
+	// Former is state from a previous Raft log that the servers have yet to confirm. The value is
+	// immutable.
 	Former *Former `json:"former,omitempty"`
 }
 
-// Paused says that an operator wants no automatic failover for a while.
+// Paused records that an operator has suspended automatic failovers.
 type Paused struct {
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until,omitzero"` // zero: until Resume
-	By    string    `json:"by"`             // id of the sentinel it came through
+	By    string    `json:"by"`             // ID of the proposing sentinel
 }
 
 // Replica is a known replica of a master.
@@ -95,24 +96,24 @@ type Replica struct {
 	RunID string `json:"run_id,omitempty"`
 }
 
-// Step is how far a claimed failover has been committed.
+// Step is the committed phase of a failover.
 type Step string
 
-// The committed steps, in order.
+// Failover phases, in order.
 const (
-	StepClaimed  Step = "claimed"  // the claimant chooses a replica
-	StepSelected Step = "selected" // the claimant may promote the target
-	StepSwitched Step = "switched" // the target is the master; replicas are re-pointed
+	StepClaimed  Step = "claimed"  // the failover leader is selecting a replica
+	StepSelected Step = "selected" // the failover leader may promote the target
+	StepSwitched Step = "switched" // the target is the master; replicas are being reconfigured
 )
 
-// Attempt is a failover from its claim on.
+// Attempt is the replicated state of one failover, starting with its claim.
 type Attempt struct {
-	ID       uint64 `json:"id,omitempty"` // of the record: each has the next number
-	Claimant string `json:"claimant"`     // changes by Takeover
+	ID       uint64 `json:"id,omitempty"` // sequential record ID
+	Claimant string `json:"claimant"`     // ID of the failover leader; changed by Takeover
 	Epoch    uint64 `json:"epoch"`        // becomes the config-epoch
 	Old      Addr   `json:"old"`          // the master to replace
 	Manual   bool   `json:"manual,omitempty"`
-	// Coordinated: the old master has to stop its writes, or the failover is given up.
+	// Coordinated aborts the failover unless the old master pauses writes.
 	Coordinated bool `json:"coordinated,omitempty"`
 	Wanted
 	Step      Step   `json:"step"`
@@ -120,8 +121,8 @@ type Attempt struct {
 	TargetID  string `json:"target_id,omitempty"`
 	Lost      []Addr `json:"lost,omitempty"` // targets that failed
 	Takeovers int    `json:"takeovers,omitempty"`
-	Restarts  int    `json:"restarts,omitempty"` // of a claimant, which then went on itself
-	// ShardEpoch is the one in which the newest target leads its shard of a cluster; 0: none was chosen.
+	Restarts  int    `json:"restarts,omitempty"` // times the failover leader restarted and resumed
+	// ShardEpoch is the Redis Cluster epoch assigned to the latest target, or 0 if there is none.
 	ShardEpoch uint64 `json:"shard_epoch,omitempty"`
 
 	Started  time.Time `json:"started"`
@@ -132,24 +133,24 @@ type Attempt struct {
 	Evidence   Evidence    `json:"evidence,omitzero"`
 	Candidates []Candidate `json:"candidates,omitempty"` // as of the last Select or Abort
 	Moments    []Moment    `json:"moments,omitempty"`
-	// Loss is how many bytes of the replication stream were lost at least, -1 if unknown. After the
-	// switch it is zero only with proof.
+	// Loss is a lower bound on the lost bytes of the replication stream, or -1 if unknown. After the
+	// switch, 0 means proven lossless.
 	Loss int64 `json:"loss,omitempty"`
-	// ReplID is the new master's, and OldRunID that of the process it replaced. With them Loss is
-	// corrected when a server returns.
+	// ReplID is the new master's replication ID, and OldRunID the old master's run ID. They are used to
+	// correct Loss when a server returns.
 	ReplID   string `json:"repl_id,omitempty"`
 	OldRunID string `json:"old_run_id,omitempty"`
 }
 
-// Wanted are an operator's wishes for a manual failover.
+// Wanted holds the operator's options for a manual failover.
 type Wanted struct {
-	To         Addr          `json:"to,omitzero"`           // this replica and no other
-	Timeout    time.Duration `json:"timeout,omitempty"`     // for the target to catch up; 0: the default
-	AcceptLoss bool          `json:"accept_loss,omitempty"` // also a replica that was never in sync
-	Restore    bool          `json:"restore,omitempty"`     // the target keeps the data it has, and does not catch up
+	To         Addr          `json:"to,omitzero"`           // promote only this replica
+	Timeout    time.Duration `json:"timeout,omitempty"`     // catch-up timeout; 0 means the default
+	AcceptLoss bool          `json:"accept_loss,omitempty"` // allow even a replica that never synced
+	Restore    bool          `json:"restore,omitempty"`     // keep the target's data instead of catching up
 }
 
-// Stand returns what the command for the next step of a has to name: see [Stand].
+// Stand returns the precondition for the next command of this failover.
 func (a *Attempt) Stand(name string) Stand {
 	return Stand{Name: name, Epoch: a.Epoch, Claimant: a.Claimant, Step: a.Step, Target: a.Target}
 }
@@ -159,78 +160,77 @@ type Record struct {
 	Name string `json:"name"`
 	Attempt
 	Ended time.Time `json:"ended"`
-	// Repeats counts further attempts with the same outcome; Ended is the end of the last.
+	// Repeats counts later attempts with the same outcome. Ended refers to the last one.
 	Repeats int    `json:"repeats,omitempty"`
 	Outcome string `json:"outcome"` // "done", "timeout", "superseded", "aborted: …", "adopted: …", "refused: …", "removed: …", "restarted", "restored", "discarded"
 }
 
-// Running returns the running failover of m as a record without end. m.Claim is not nil.
+// Running returns the failover in progress as an unfinished record. m.Claim must not be nil.
 func (m *Master) Running() Record {
 	return Record{Name: m.Name, Attempt: *m.clone().Claim, Outcome: "running"}
 }
 
-// Tombstone remembers a Remove.
+// Tombstone records a recent Remove.
 type Tombstone struct {
 	Name string    `json:"name"`
 	At   time.Time `json:"at"`
-	Via  []string  `json:"via"` // sentinels that passed the same Remove on
+	Via  []string  `json:"via"` // sentinels that have proposed this Remove
 }
 
-// Answered is the remembered result of a proposal.
+// Answered is the cached result of a proposal, used to deduplicate retries.
 type Answered struct {
 	ID     string `json:"id"`
 	Result Result `json:"result"`
 }
 
-// Result is what became of a command.
+// Result is the outcome of applying a command.
 type Result struct {
-	Reason Reason `json:"reason,omitempty"` // empty: applied (or an acknowledged no-op)
-	Text   string `json:"text,omitempty"`   // detail, for the log
-	Epoch  uint64 `json:"epoch,omitempty"`  // of an accepted Claim
-	NoOp   bool   `json:"noop,omitempty"`   // accepted, nothing to do
+	Reason Reason `json:"reason,omitempty"` // empty on success
+	Text   string `json:"text,omitempty"`   // detail for error messages
+	Epoch  uint64 `json:"epoch,omitempty"`  // epoch of an accepted Claim
+	NoOp   bool   `json:"noop,omitempty"`   // accepted without a state change
 }
 
-// OK reports whether the command was applied or needed no applying.
+// OK reports whether the command was accepted.
 func (r Result) OK() bool { return r.Reason == "" }
 
 // Reason says why Apply rejected a command.
 type Reason string
 
-// The reasons.
+// Rejection reasons. They are stored in snapshots.
 const (
 	NoSuchMaster    Reason = "no such master"
-	DuplicateMaster Reason = "duplicate master" // known with another address or quorum
-	Outdated        Reason = "outdated"         // address, epoch, step or claimant has changed
+	DuplicateMaster Reason = "duplicate master" // already monitored with another address or quorum
+	Outdated        Reason = "outdated"         // the address, epoch, phase or failover leader has changed
 	Claimed         Reason = "claimed"          // a failover of that master is running
 	BadValue        Reason = "bad value"        // see Text
 	AlreadyFormed   Reason = "already formed"
 	UnknownCommand  Reason = "unknown command"
-	TooNew          Reason = "not possible yet" // not every member understands it: see Text
+	TooNew          Reason = "not possible yet" // not supported by all members; see Text
 )
 
-// Apply changes a by the entry of the log at index (0: not from a log). It is
-// deterministic, and rejects by its Result what is outdated or malformed, changing
-// nothing but Index.
+// Apply applies the Raft entry at index, or a local command if index is 0. It is deterministic. A stale
+// or malformed command is rejected in the Result, and only advances Index and caches that result.
 func (a *Agreed) Apply(index uint64, c Command) Result {
 	if index > 0 {
 		a.Index = index
 	}
-	if r, ok := a.answered(c.ID); ok {
+	if r, ok := a.cachedResult(c.ID); ok {
 		return r
 	}
 	r := Result{Reason: UnknownCommand, Text: c.Kind()}
 	if c.Body != nil {
 		r = c.Body.apply(a, c)
 	}
-	a.remember(c.ID, r)
+	a.cacheResult(c.ID, r)
 	return r
 }
 
-func (a *Agreed) answered(id string) (Result, bool) {
+func (a *Agreed) cachedResult(id string) (Result, bool) {
 	if id == "" {
 		return Result{}, false
 	}
-	for i := len(a.Answers) - 1; i >= 0; i-- { // a repeat follows soon
+	for i := len(a.Answers) - 1; i >= 0; i-- { // newest first: retries follow quickly
 		if a.Answers[i].ID == id {
 			return a.Answers[i].Result, true
 		}
@@ -238,12 +238,12 @@ func (a *Agreed) answered(id string) (Result, bool) {
 	return Result{}, false
 }
 
-func (a *Agreed) remember(id string, r Result) {
+func (a *Agreed) cacheResult(id string, r Result) {
 	if id == "" {
 		return
 	}
 	a.Answers = append(a.Answers, Answered{ID: id, Result: r})
-	a.Answers = dropOldest(a.Answers, answersMax)
+	a.Answers = dropOldest(a.Answers, maxCachedResults)
 }
 
 // dropOldest returns the last limit elements of s, moved to the front of the same array.
@@ -254,20 +254,19 @@ func dropOldest[E any](s []E, limit int) []E {
 	return slices.Delete(s, 0, len(s)-limit)
 }
 
-// Formed reports whether Form was applied.
+// Formed reports whether the sentinel cluster has been bootstrapped.
 func (a *Agreed) Formed() bool { return a.Cluster != "" }
 
-// Master returns the master of that name, nil if there is none. It is valid until the next
-// Apply, and must not be changed.
+// Master returns the named master, or nil. The result is read-only and valid until the next Apply.
 func (a *Agreed) Master(name string) *Master {
-	if i, there := a.place(name); there {
+	if i, ok := a.masterIndex(name); ok {
 		return &a.Masters[i]
 	}
 	return nil
 }
 
-// place is where in Masters a name is, or would be.
-func (a *Agreed) place(name string) (i int, there bool) {
+// masterIndex returns the index of name in Masters, or its insertion point.
+func (a *Agreed) masterIndex(name string) (i int, ok bool) {
 	i = sort.Search(len(a.Masters), func(i int) bool { return a.Masters[i].Name >= name })
 	return i, i < len(a.Masters) && a.Masters[i].Name == name
 }
@@ -281,16 +280,16 @@ func (a *Agreed) Names() []string {
 	return names
 }
 
-// Clone returns a copy that shares nothing with a.
+// Clone returns an independent copy of a. Only immutable values are shared.
 func (a *Agreed) Clone() *Agreed {
 	c := *a
 	c.Masters = make([]Master, len(a.Masters))
 	for i := range a.Masters {
 		c.Masters[i] = a.Masters[i].clone()
 	}
-	c.History = slices.Clone(a.History) // the slices inside records are never changed
+	c.History = slices.Clone(a.History) // slices inside records are immutable
 	c.Answers = slices.Clone(a.Answers)
-	c.Clusters = slices.Clone(a.Clusters) // what they point to never changes
+	c.Clusters = slices.Clone(a.Clusters) // referenced values are immutable
 	c.Tombstones = make([]Tombstone, len(a.Tombstones))
 	for i, t := range a.Tombstones {
 		t.Via = slices.Clone(t.Via)
@@ -318,10 +317,10 @@ func (m Master) clone() Master {
 	return m
 }
 
-// Snapshot encodes a.
+// Snapshot encodes the state as JSON.
 func (a *Agreed) Snapshot() ([]byte, error) { return json.Marshal(a) }
 
-// ReadSnapshot decodes what Snapshot wrote.
+// ReadSnapshot decodes the output of Snapshot.
 func ReadSnapshot(b []byte) (*Agreed, error) {
 	var a Agreed
 	if err := json.Unmarshal(b, &a); err != nil {

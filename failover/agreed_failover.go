@@ -8,13 +8,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// The commands of a failover, from its claim to its end.
+// This file defines the Raft commands that drive a failover from claim to end.
 
-// Stand is named by each command that takes a failover one step further: which failover it is,
-// and how far it was as its proposer saw it. Apply rejects the command if any of that has changed.
+// Stand is the compare-and-swap precondition of every command that advances a failover: the failover's
+// identity and phase as the proposer saw them. Apply rejects the command if any field differs.
 type Stand struct {
 	Name     string `json:"name"`
-	Epoch    uint64 `json:"epoch"` // of the claim
+	Epoch    uint64 `json:"epoch"` // epoch of the claim
 	Claimant string `json:"claimant"`
 	Step     Step   `json:"step"`
 	Target   Addr   `json:"target"` // the committed target, zero if none
@@ -22,9 +22,9 @@ type Stand struct {
 
 func (s Stand) master() string { return s.Name }
 
-// attempt returns the master that s names if its failover is as s says, and at one of the steps
-// if any are given. Otherwise it returns nil and the reason to reject the command.
-func (a *Agreed) attempt(s Stand, steps ...Step) (*Master, Result) {
+// matchAttempt returns the master if its failover matches s and is in one of the given phases, if any.
+// Otherwise it returns nil and the rejection.
+func (a *Agreed) matchAttempt(s Stand, steps ...Step) (*Master, Result) {
 	m := a.Master(s.Name)
 	if m == nil {
 		return nil, Result{Reason: NoSuchMaster}
@@ -36,14 +36,15 @@ func (a *Agreed) attempt(s Stand, steps ...Step) (*Master, Result) {
 	return m, Result{}
 }
 
-// Claim asks for the right to fail over.
+// Claim requests the exclusive right to fail over a master. If it is accepted, Claimant becomes the
+// failover leader in a new epoch.
 type Claim struct {
 	Name        string `json:"name"`
-	Addr        Addr   `json:"addr"`         // the master as the claimant sees it
-	ConfigEpoch uint64 `json:"config_epoch"` // likewise
+	Addr        Addr   `json:"addr"`         // expected master address
+	ConfigEpoch uint64 `json:"config_epoch"` // expected config epoch
 	Claimant    string `json:"claimant"`
 	Manual      bool   `json:"manual,omitempty"`
-	Coordinated bool   `json:"coordinated,omitempty"` // of a Manual one: never forced
+	Coordinated bool   `json:"coordinated,omitempty"` // with Manual: abort rather than force
 	Wanted
 	Evidence Evidence `json:"evidence,omitzero"`
 }
@@ -63,8 +64,8 @@ func (b Claim) apply(a *Agreed, e Command) Result {
 	case b.Claimant == "":
 		return Result{Reason: BadValue, Text: "claimant"}
 	}
-	if m.Claim != nil { // still re-pointing, and the new master is down already
-		a.record(m, "superseded", e.At)
+	if m.Claim != nil { // the new master failed while replicas were being reconfigured
+		a.finishAttempt(m, "superseded", e.At)
 	}
 	a.Epoch++
 	a.Records++
@@ -76,15 +77,15 @@ func (b Claim) apply(a *Agreed, e Command) Result {
 	return Result{Epoch: a.Epoch}
 }
 
-// Select commits the replica to promote. The claimant may tell it to become
-// master once this is committed, and no other.
+// Select commits the failover target. The failover leader may promote only this replica, and only after
+// the commit.
 type Select struct {
 	Stand
 	Pick       Addr        `json:"pick"`
 	RunID      string      `json:"run_id,omitempty"`
 	Candidates []Candidate `json:"candidates,omitempty"`
-	// In no-loss operation: Copy is the one that Pick holds. Dead is the old master's, which
-	// leaves the set if enough copies remain.
+	// In no-loss mode, Copy is the copy ID of Pick. Dead is the old master's copy ID, which leaves the
+	// in-sync set if enough members remain.
 	Copy string `json:"copy,omitempty"`
 	Dead string `json:"dead,omitempty"`
 }
@@ -92,7 +93,7 @@ type Select struct {
 func (Select) kind() string { return "select" }
 
 func (b Select) apply(a *Agreed, e Command) Result {
-	m, r := a.attempt(b.Stand, StepClaimed)
+	m, r := a.matchAttempt(b.Stand, StepClaimed)
 	if m == nil {
 		return r
 	}
@@ -100,10 +101,10 @@ func (b Select) apply(a *Agreed, e Command) Result {
 	switch {
 	case b.Pick.IsZero() || b.Pick == m.Addr || slices.Contains(c.Lost, b.Pick):
 		return Result{Reason: BadValue, Text: "target"}
-	case m.keeps() && !m.Safety.has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Enabled(failpoint.AnyTarget):
-		return Result{Reason: BadValue, Text: lacksWrites}
+	case m.noLossEnforced() && !m.Safety.has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Enabled(failpoint.AnyTarget):
+		return Result{Reason: BadValue, Text: reasonLacksWrites}
 	}
-	b.chooseLeader(m)
+	b.startTerm(m)
 	c.ShardEpoch = a.epochForTarget(m)
 	c.Step, c.Target, c.TargetID, c.Selected = StepSelected, b.Pick, b.RunID, e.At
 	c.Candidates = slices.Clone(b.Candidates)
@@ -111,13 +112,13 @@ func (b Select) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// chooseLeader begins the term of the target. A copy that lacks answered writes is chosen only
-// if an operator accepts the loss, or prefers availability: then a new set begins.
-func (b Select) chooseLeader(m *Master) {
-	if !m.led() {
+// startTerm starts the target's no-loss term. A target outside the in-sync set starts a new set, which
+// is allowed only if the operator accepts data loss or prefers availability.
+func (b Select) startTerm(m *Master) {
+	if !m.noLossActive() {
 		return
 	}
-	if !IsCopyID(b.Copy) { // a server that does not know no-loss operation
+	if !IsCopyID(b.Copy) { // the server does not support no-loss mode
 		m.Safety = &Safety{Term: m.Safety.Term}
 		return
 	}
@@ -125,12 +126,12 @@ func (b Select) chooseLeader(m *Master) {
 	if len(m.Claim.Lost) > 0 && failpoint.Enabled(failpoint.SameTerm) {
 		last--
 	}
-	m.chooseLeader(Copy{Addr: b.Pick, ID: b.Copy}, last)
-	m.Safety.leave(b.Dead, m.Settings.minCopies())
+	m.startTerm(Copy{Addr: b.Pick, ID: b.Copy}, last)
+	m.Safety.remove(b.Dead, m.Settings.minCopies())
 }
 
-// TargetFailed gives the selected replica up. It is excluded from this failover, and made a
-// replica again if it turns up as a master.
+// TargetFailed abandons the selected replica. It is excluded from this failover, and demoted if it
+// later reports the master role.
 type TargetFailed struct {
 	Stand
 	Why string `json:"why"`
@@ -139,7 +140,7 @@ type TargetFailed struct {
 func (TargetFailed) kind() string { return "target-failed" }
 
 func (b TargetFailed) apply(a *Agreed, e Command) Result {
-	m, r := a.attempt(b.Stand, StepSelected)
+	m, r := a.matchAttempt(b.Stand, StepSelected)
 	if m == nil {
 		return r
 	}
@@ -151,30 +152,30 @@ func (b TargetFailed) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// Switch says the target (Stand.Target) is a master now: from here on all sentinels answer its
-// address. Loss is an estimate of the bytes lost, -1 if unknown.
+// Switch commits Stand.Target as the new master. From then on, all sentinels return its address. Loss
+// is the estimated number of lost bytes, or -1 if unknown.
 type Switch struct {
 	Stand
 	Loss     int64    `json:"loss,omitempty"`
-	Lineage  *Lineage `json:"lineage,omitempty"`    // that begins with the target
+	Lineage  *Lineage `json:"lineage,omitempty"`    // lineage of the new master
 	OldRunID string   `json:"old_run_id,omitempty"` // see Attempt
-	Failback bool     `json:"failback,omitempty"`   // the target has the writes that the last switch gave up
+	Failback bool     `json:"failback,omitempty"`   // the target has the writes lost in the previous switch
 }
 
 func (Switch) kind() string { return "switch" }
 
 func (b Switch) apply(a *Agreed, e Command) Result {
-	m, r := a.attempt(b.Stand, StepSelected)
+	m, r := a.matchAttempt(b.Stand, StepSelected)
 	if m == nil {
 		return r
 	}
 	c := m.Claim
 	if last := a.lastSwitch(m.Name); b.Failback && last != nil && last.Loss > 0 {
-		last.Loss, last.Moments = unknownBytes, slices.Clone(last.Moments) // copies of the state share them
+		last.Loss, last.Moments = unknownBytes, slices.Clone(last.Moments) // shared with clones of the state
 		last.note(e.At, "data recovered", c.Claimant, c.Target.String())
 	}
 	m.moveTo(c.Target)
-	m.leadShard(c.ShardEpoch)
+	m.setShardEpoch(c.ShardEpoch)
 	m.ConfigEpoch = c.Epoch
 	if m.Lineage = b.Lineage; b.Lineage != nil {
 		c.ReplID, c.OldRunID = b.Lineage.Chain.ID(), b.OldRunID
@@ -188,16 +189,16 @@ func (b Switch) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// End ends a failover after re-pointing.
+// End completes a failover after the replicas have been reconfigured.
 type End struct {
 	Stand
-	Timeout bool `json:"timeout,omitempty"` // failover-timeout cut the re-pointing short
+	Timeout bool `json:"timeout,omitempty"` // reconfiguration exceeded failover-timeout
 }
 
 func (End) kind() string { return "end" }
 
 func (b End) apply(a *Agreed, e Command) Result {
-	m, r := a.attempt(b.Stand, StepSwitched)
+	m, r := a.matchAttempt(b.Stand, StepSwitched)
 	if m == nil {
 		return r
 	}
@@ -205,36 +206,36 @@ func (b End) apply(a *Agreed, e Command) Result {
 	if b.Timeout {
 		outcome = "timeout"
 	}
-	a.record(m, outcome, e.At)
+	a.finishAttempt(m, outcome, e.At)
 	return Result{}
 }
 
-// Abort gives a failover up before its switch.
+// Abort cancels a failover before its switch.
 type Abort struct {
 	Stand
-	Why        string      `json:"why"` // completes the event -failover-abort-…
+	Why        string      `json:"why"` // suffix of the -failover-abort-… event
 	Candidates []Candidate `json:"candidates,omitempty"`
 }
 
 func (Abort) kind() string { return "abort" }
 
 func (b Abort) apply(a *Agreed, e Command) Result {
-	m, r := a.attempt(b.Stand, StepClaimed, StepSelected)
+	m, r := a.matchAttempt(b.Stand, StepClaimed, StepSelected)
 	if m == nil {
 		return r
 	}
 	m.abandon(m.Claim.Target)
-	a.giveUpTarget(m)
+	a.fenceTarget(m)
 	m.Failed++
 	if b.Candidates != nil {
 		m.Claim.Candidates = slices.Clone(b.Candidates)
 	}
-	a.record(m, "aborted: "+b.Why, e.At)
+	a.finishAttempt(m, "aborted: "+b.Why, e.At)
 	return Result{}
 }
 
-// Takeover makes another sentinel the claimant, at the committed step, or lets the
-// claimant go on after it restarted.
+// Takeover transfers a failover to another sentinel at its committed phase, or lets the same failover
+// leader resume after a restart.
 type Takeover struct {
 	Stand
 	To string `json:"to"`
@@ -243,7 +244,7 @@ type Takeover struct {
 func (Takeover) kind() string { return "takeover" }
 
 func (b Takeover) apply(a *Agreed, e Command) Result {
-	m, r := a.attempt(b.Stand)
+	m, r := a.matchAttempt(b.Stand)
 	if m == nil {
 		return r
 	}
@@ -261,16 +262,16 @@ func (b Takeover) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// Adopt changes the address of a master without a failover of ours: Why is
-// "redirect" (the configured address is a replica of Addr), "foreign" (a Redis
-// Sentinel next to ours switched) or "operator".
+// Adopt changes a master's address without a failover by this cluster. Why is "redirect" (the
+// configured server is a replica of Addr), "foreign" (a Redis Sentinel failed over), "moved" (see
+// moved.go) or "operator".
 type Adopt struct {
 	Name        string `json:"name"`
 	Old         Addr   `json:"old"` // must be the current address
 	Addr        Addr   `json:"addr"`
 	ConfigEpoch uint64 `json:"config_epoch"`
 	Why         string `json:"why"`
-	Source      string `json:"source,omitempty"` // id of the sentinel it came from
+	Source      string `json:"source,omitempty"` // ID of the reporting sentinel
 }
 
 func (Adopt) kind() string     { return "adopt" }
@@ -293,7 +294,7 @@ func (b Adopt) apply(a *Agreed, e Command) Result {
 		return Result{NoOp: true}
 	}
 	if m.Claim != nil {
-		a.record(m, "superseded", e.At)
+		a.finishAttempt(m, "superseded", e.At)
 	}
 	a.Records++
 	m.Claim = &Attempt{
@@ -301,31 +302,31 @@ func (b Adopt) apply(a *Agreed, e Command) Result {
 		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: unknownBytes},
 	}
 	if b.Addr != m.Addr && b.Why != "moved" {
-		m.Lineage = nil // others have chosen the data
+		m.Lineage = nil // the master was chosen externally, so its lineage is unknown
 	}
 	m.moveTo(b.Addr)
 	m.ConfigEpoch = b.ConfigEpoch
 	a.Epoch = max(a.Epoch, b.ConfigEpoch)
-	a.record(m, "adopted: "+b.Why, e.At)
+	a.finishAttempt(m, "adopted: "+b.Why, e.At)
 	return Result{}
 }
 
-// record moves the claim of m to the history.
-func (a *Agreed) record(m *Master, outcome string, at time.Time) {
+// finishAttempt moves the running failover of m to the history.
+func (a *Agreed) finishAttempt(m *Master, outcome string, at time.Time) {
 	m.Claim.note(at, outcome, m.Claim.Claimant, "")
-	a.keep(Record{Name: m.Name, Attempt: *m.Claim, Ended: at, Outcome: outcome})
+	a.appendHistory(Record{Name: m.Name, Attempt: *m.Claim, Ended: at, Outcome: outcome})
 	m.Claim = nil
 }
 
-// keep appends a record to the history. While no replica is left, or a script says no, one attempt
-// after the other fails for the same reason: then it only counts another repeat of the last record.
-func (a *Agreed) keep(r Record) {
+// appendHistory adds r to the history. Consecutive attempts that fail for the same reason, such as no
+// eligible replica or a veto, are coalesced into one record.
+func (a *Agreed) appendHistory(r Record) {
 	if last := a.lastRecord(r.Name); last != nil && last.repeatedBy(&r) {
 		last.Repeats++
 		last.Ended, last.Epoch, last.Claimant, last.Candidates = r.Ended, r.Epoch, r.Claimant, r.Candidates
 		return
 	}
-	a.History = dropOldest(append(a.History, r), historyMax)
+	a.History = dropOldest(append(a.History, r), maxHistory)
 }
 
 // repeatedBy reports whether next failed as r did, without a target or a takeover.

@@ -6,22 +6,23 @@ import (
 	"time"
 )
 
-// A sentinel that leaves a Raft cluster takes the state along to its next one. Settings, pauses and the
-// history carry over directly. The in-sync set and the map of a Redis Cluster may be outdated, and acting on
-// them could destroy data, so they wait in Master.Former until the servers confirm them: see reclaim.go.
+// A sentinel that leaves a Raft cluster carries its state to the next one. Settings, pauses and the
+// history carry over directly. The in-sync set and a Redis Cluster's shard map may be stale, and acting
+// on them could destroy data, so they stay in Master.Former until the servers confirm them (see
+// reclaim.go).
 
 // Origin names the Raft log that a state was taken from.
 type Origin struct {
 	Cluster  string    `json:"cluster"`
 	FormedAt time.Time `json:"formed_at,omitzero"`
 	Index    uint64    `json:"index"`
-	// Overruled is set if that log lost against another one that decided at the same time.
+	// Overruled is set if that log was discarded in favor of a concurrent one after a split brain.
 	Overruled bool `json:"overruled,omitempty"`
 }
 
-// Former is what a former Raft log recorded of a master in no-loss mode, or of a shard.
+// Former is a previous Raft log's record of a shard or of a master in no-loss mode.
 type Former struct {
-	Log     string   `json:"log"` // the ID that the nodes of a shard know
+	Log     string   `json:"log"` // sentinel cluster ID known to the shard's nodes
 	Master  Master   `json:"master"`
 	Cluster *Cluster `json:"cluster,omitempty"`
 }
@@ -30,7 +31,8 @@ const (
 	// inheritWindow is how long after its bootstrap a cluster prefers a survivor's settings to those from
 	// files. A sentinel that returns later must not undo what the operators have set up since.
 	inheritWindow = 10 * time.Minute
-	// bootstrapWindow is how long the file of a joining sentinel may move a confirmed master.
+	// bootstrapWindow is how long after bootstrap a joining sentinel's config file may change the
+	// address of a confirmed master.
 	bootstrapWindow = time.Minute
 )
 
@@ -53,7 +55,8 @@ func (a *Agreed) Detach(overruled bool) *Agreed {
 	return d
 }
 
-// succeeds reports whether the cluster of a has just replaced the one that o names, and knows less of it.
+// succeeds reports whether this cluster recently replaced the cluster o and has not yet inherited state
+// as new as o.
 func (a *Agreed) succeeds(o *Origin, now time.Time) bool {
 	if o == nil || !o.FormedAt.Before(a.FormedAt) || now.Sub(a.FormedAt) > inheritWindow {
 		return false
@@ -61,8 +64,8 @@ func (a *Agreed) succeeds(o *Origin, now time.Time) bool {
 	return a.Origin == nil || a.Origin.FormedAt.Equal(o.FormedAt) && a.Origin.Index < o.Index
 }
 
-// Join returns the commands by which a sentinel brings its state into the cluster of a. The second is nil
-// unless it has something from a former log.
+// Join returns the commands that merge a joining sentinel's local state into a. The Inherit is nil
+// unless there is state from a previous Raft log.
 func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 	merge, from := Merge{Epoch: local.Epoch}, local.Origin
 	succeeds := a.succeeds(from, now)
@@ -75,14 +78,14 @@ func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 	}
 	for _, in := range local.Masters {
 		m := a.Master(in.Name)
-		if m == nil && in.Shard != nil && a.ledCluster(in.Shard.Cluster) != nil && a.supervises() {
+		if m == nil && in.Shard != nil && a.supervisedCluster(in.Shard.Cluster) != nil && a.supervises() {
 			continue // the shard was removed
 		}
 		if from != nil {
 			b.add(local, in, m, succeeds)
 		}
 		if m != nil && !succeeds && (from != nil || m.Lineage != nil && now.Sub(a.FormedAt) > bootstrapWindow) {
-			in.ConfigEpoch = min(in.ConfigEpoch, m.ConfigEpoch) // one sentinel does not depose a master
+			in.ConfigEpoch = min(in.ConfigEpoch, m.ConfigEpoch) // a single sentinel must not replace the master
 		}
 		merge.Masters = append(merge.Masters, in)
 	}
@@ -92,32 +95,33 @@ func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 	return merge, &b
 }
 
-// supervises reports whether the nodes of some Redis Cluster follow this log.
+// supervises reports whether this sentinel cluster supervises any Redis Cluster.
 func (a *Agreed) supervises() bool {
 	return slices.ContainsFunc(a.Clusters, func(c Cluster) bool { return c.Given > 0 })
 }
 
-// Inherit follows the Merge of a sentinel that comes from another cluster.
+// Inherit imports state from a joining sentinel's previous cluster. It is proposed after Merge.
 type Inherit struct {
-	Origin    *Origin     `json:"origin,omitempty"`  // set if this cluster succeeds that one
-	Masters   []Master    `json:"masters,omitempty"` // whose settings and pauses carry over
+	Origin    *Origin     `json:"origin,omitempty"`  // set if this cluster is the successor of Origin
+	Masters   []Master    `json:"masters,omitempty"` // source of settings and pauses
 	History   []Record    `json:"history,omitempty"`
 	Records   uint64      `json:"records,omitempty"`
 	Former    []Former    `json:"former,omitempty"`
 	Overruled []Overruled `json:"overruled,omitempty"`
 }
 
-// Overruled lists the decisions about a master that were lost with their log.
+// Overruled lists the decisions about a master that were lost with a discarded Raft log.
 type Overruled struct {
 	Name    string   `json:"name"`
-	Addr    Addr     `json:"addr,omitzero"`     // another master
-	Options []string `json:"options,omitempty"` // that had other values
+	Addr    Addr     `json:"addr,omitzero"`     // master address in that log, if different
+	Options []string `json:"options,omitempty"` // options whose values differed
 }
 
-// add notes what carries over of the master in. The cluster knows it as m, which may be nil.
+// add collects the state to inherit from the joining sentinel's record in. m is the cluster's record of
+// the same master, or nil.
 func (b *Inherit) add(local *Agreed, in Master, m *Master, succeeds bool) {
 	former := in.Former
-	if in.Former = nil; in.led() || in.Shard != nil {
+	if in.Former = nil; in.noLossActive() || in.Shard != nil {
 		former = &Former{Log: local.Origin.Cluster, Master: in}
 		if in.Shard != nil {
 			former.Cluster = local.Redis(in.Shard.Cluster)
@@ -144,7 +148,7 @@ func (b *Inherit) add(local *Agreed, in Master, m *Master, succeeds bool) {
 func (f *Former) newer(m *Master) bool {
 	in := &f.Master
 	return in.Shard != nil && (m.Shard == nil || in.Shard.Epoch > m.Shard.Epoch) ||
-		in.led() && (in.term() > m.term() || in.term() == m.term() && m.led() && in.Safety.Version > m.Safety.Version)
+		in.noLossActive() && (in.term() > m.term() || in.term() == m.term() && m.noLossActive() && in.Safety.Version > m.Safety.Version)
 }
 
 // differences returns the options that two records of a master disagree on.
@@ -189,7 +193,7 @@ func (b Inherit) apply(a *Agreed, e Command) Result {
 
 func (a *Agreed) inheritSettings(in Master) {
 	m := a.Master(in.Name)
-	if m == nil || badMonitor(in.Name, in.Addr, &in.Settings) != "" {
+	if m == nil || invalidMonitorField(in.Name, in.Addr, &in.Settings) != "" {
 		return
 	}
 	m.Settings, m.Paused = in.Settings.withNoLossOf(&m.Settings), in.Paused
@@ -199,7 +203,8 @@ func (a *Agreed) inheritSettings(in Master) {
 	}
 }
 
-// prependHistory puts older records before ours, whose numbers then follow count.
+// prependHistory inserts older records at the front of the history and shifts the existing IDs by
+// count.
 func (a *Agreed) prependHistory(older []Record, count uint64) {
 	for i := range a.History {
 		a.History[i].ID += count
@@ -209,13 +214,13 @@ func (a *Agreed) prependHistory(older []Record, count uint64) {
 			c.ID += count
 		}
 	}
-	a.History, a.Records = dropOldest(slices.Concat(older, a.History), historyMax), a.Records+count
+	a.History, a.Records = dropOldest(slices.Concat(older, a.History), maxHistory), a.Records+count
 }
 
-// recordAdoption notes that clients were sent to old, and that m has replaced it without a failover in
-// this log. The loss is unknown.
-func (a *Agreed) recordAdoption(m *Master, old Addr, why string, e Command) {
-	outcome := "adopted: " + why
+// recordAdoption records that m replaced the master at old without a failover in this Raft log. The
+// data loss is unknown.
+func (a *Agreed) recordAdoption(m *Master, old Addr, reason string, e Command) {
+	outcome := "adopted: " + reason
 	if last := a.lastRecord(m.Name); last != nil && last.Outcome == outcome && last.Old == old && e.At.Sub(last.Ended) < time.Minute {
 		return // another sentinel has reported it
 	}
@@ -225,7 +230,7 @@ func (a *Agreed) recordAdoption(m *Master, old Addr, why string, e Command) {
 		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: unknownBytes},
 	}
 	r.note(e.At, outcome, e.From, "")
-	a.keep(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: outcome})
+	a.appendHistory(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: outcome})
 }
 
 // announceOverruled publishes the decisions that were lost.
@@ -236,7 +241,7 @@ func (m *Machine) announceOverruled(b Inherit) {
 			lost = append(lost, "the failover to "+m.Shown(o.Addr).String())
 		}
 		if w := m.watch(o.Name); w != nil {
-			m.onMaster(Warning, "+decisions-lost", w, "#the sentinels had diverged on "+strings.Join(lost, ", "))
+			m.masterEvent(Warning, "+decisions-lost", w, "#the sentinels had diverged on "+strings.Join(lost, ", "))
 		}
 	}
 }

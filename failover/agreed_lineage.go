@@ -7,17 +7,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Lineage is what the Raft log records of a set's data: which history is the valid one, and how much of
-// it each server had. It is immutable.
+// Lineage records a replica set's authoritative replication history and each server's offset in it. It
+// is immutable.
 //
-// Sentinels of older versions ignore it. No command that they know depends on it, so it is recorded
-// during a rolling upgrade, too.
+// Older sentinels ignore it. None of their commands depends on it, so it is also recorded during a
+// rolling upgrade.
 type Lineage struct {
 	Chain lineage.Chain `json:"chain"`  // the master's replication ID and its ancestors
-	RunID string        `json:"run_id"` // of the process that is confirmed as master
+	RunID string        `json:"run_id"` // run ID of the confirmed master
 	// Node is the cluster node ID of that process, empty outside cluster mode. Apply never reads it.
 	Node string `json:"node,omitempty"`
-	// Provisional is set if that process was chosen while a server that may have newer data was away.
+	// Provisional is set if the master was chosen while a server with possibly newer data was
+	// unreachable.
 	Provisional bool `json:"provisional,omitempty"`
 	// Presumed is set if the Raft log had no record of a set that had been monitored before. A server with newer
 	// data may be unknown.
@@ -27,7 +28,7 @@ type Lineage struct {
 
 // Positions are offsets on the chain of a [Lineage]. Each marks the end of a write.
 type Positions struct {
-	Written int64 `json:"written"` // of the master
+	Written int64 `json:"written"` // the master's offset
 	// Settled is Written one sample earlier. A replica that lacks it is stale; one that lacks only what
 	// follows has ordinary replication lag.
 	Settled  int64      `json:"settled"`
@@ -36,12 +37,12 @@ type Positions struct {
 	Replicas []Position `json:"replicas,omitempty"`
 }
 
-// Position is how far a replica was when its master last listed it as online.
+// Position is a replica's offset when the master last listed it as online.
 type Position struct {
 	Addr  Addr   `json:"addr"`
 	RunID string `json:"run_id,omitempty"`
-	Acked int64  `json:"acked"` // it had at least this
-	Sent  int64  `json:"sent"`  // and may have had this
+	Acked int64  `json:"acked"` // lower bound
+	Sent  int64  `json:"sent"`  // upper bound
 }
 
 // maxRecordedBranches is how many failovers and restarts a server may miss and still be recognized.
@@ -60,18 +61,18 @@ func (p *Positions) replica(addr Addr) (Position, bool) {
 	return p.Replicas[i], true
 }
 
-// Confirm accepts the dataset of the process at the master's address as the valid one.
+// Confirm accepts the dataset of the process at the master's address as authoritative.
 type Confirm struct {
 	Name        string  `json:"name"`
 	Addr        Addr    `json:"addr"`
 	ConfigEpoch uint64  `json:"config_epoch"`
-	Previous    string  `json:"previous,omitempty"` // Lineage.RunID as the proposer knew it
+	Previous    string  `json:"previous,omitempty"` // expected Lineage.RunID
 	Lineage     Lineage `json:"lineage"`
 	Loss        int64   `json:"loss,omitempty"` // as in Attempt
 
-	// These may be set only if all members know the command.
-	Outcome string `json:"outcome,omitempty"` // of the record for the history; empty: none
-	Copy    string `json:"copy,omitempty"`    // no-loss mode: a new in-sync set begins with this copy
+	// The following fields may be set only if all members support Confirm.
+	Outcome string `json:"outcome,omitempty"` // if set, adds a history record
+	Copy    string `json:"copy,omitempty"`    // no-loss mode: copy ID that starts a new in-sync set
 }
 
 func (Confirm) kind() string     { return "confirm" }
@@ -91,7 +92,7 @@ func (b Confirm) apply(a *Agreed, e Command) Result {
 		return Result{Reason: BadValue, Text: "lineage"}
 	}
 	m.Lineage = &b.Lineage
-	if m.keeps() && IsCopyID(b.Copy) {
+	if m.noLossEnforced() && IsCopyID(b.Copy) {
 		leader := Copy{Addr: m.Addr, ID: b.Copy}
 		m.Safety = &Safety{Term: m.Safety.Term + 1, Leader: leader, Set: []Copy{leader}, Kept: true, Why: "has data from before the restore"}
 	}
@@ -105,19 +106,19 @@ func (b Confirm) apply(a *Agreed, e Command) Result {
 		Evidence: Evidence{MasterOffset: unknownBytes}, Loss: b.Loss, ReplID: b.Lineage.Chain.ID(),
 	}
 	r.note(e.At, b.Outcome, e.From, m.Addr.String())
-	a.keep(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: b.Outcome})
+	a.appendHistory(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: b.Outcome})
 	return Result{}
 }
 
-// Progress updates the positions of several sets.
+// Progress updates the recorded offsets of several replica sets.
 type Progress struct {
 	Samples []Sample `json:"samples"`
 }
 
-// Sample holds the positions of one set.
+// Sample holds the offsets of one replica set.
 type Sample struct {
 	Name   string `json:"name"`
-	ReplID string `json:"repl_id"` // of the master that reported them
+	ReplID string `json:"repl_id"` // replication ID of the reporting master
 	Positions
 }
 

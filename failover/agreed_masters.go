@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// The commands that change what is monitored, and how.
+// This file defines the Raft commands that add, remove and configure masters.
 
-// Form starts the cluster: the first entry of its log.
+// Form bootstraps the sentinel cluster. It is the first command in the Raft log.
 type Form struct {
 	Cluster string   `json:"cluster"`
 	Epoch   uint64   `json:"epoch"`
@@ -33,10 +33,9 @@ func (b Form) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// Merge brings in what a joining sentinel knew. Unknown masters are added, unless they were
-// removed lately or have become the shards of a Redis Cluster. For a known one the higher
-// config-epoch decides the address, if no failover is running and this cluster has not decided
-// one itself. Replicas are united.
+// Merge imports a joining sentinel's masters. Unknown masters are added, unless they were recently
+// removed or have become Redis Cluster shards. For a known master, the address with the higher config
+// epoch wins, unless this cluster is failing it over or has done so before. Replica lists are merged.
 type Merge struct {
 	Epoch   uint64   `json:"epoch"`
 	Masters []Master `json:"masters"`
@@ -48,7 +47,7 @@ func (Merge) master() string { return "" }
 func (b Merge) apply(a *Agreed, e Command) Result {
 	a.Epoch = max(a.Epoch, b.Epoch)
 	for _, m := range b.Masters {
-		if a.Master(m.Name) == nil && (a.tombstone(m.Name, e.At) != nil || a.ledCluster(m.Name) != nil) {
+		if a.Master(m.Name) == nil && (a.tombstone(m.Name, e.At) != nil || a.supervisedCluster(m.Name) != nil) {
 			continue
 		}
 		a.mergeMaster(m)
@@ -56,9 +55,9 @@ func (b Merge) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// mergeMaster adds what a file or a joining sentinel knew of a master.
+// mergeMaster merges a master from a config file or a joining sentinel.
 func (a *Agreed) mergeMaster(in Master) {
-	if badMonitor(in.Name, in.Addr, &in.Settings) != "" {
+	if invalidMonitorField(in.Name, in.Addr, &in.Settings) != "" {
 		return
 	}
 	a.Epoch = max(a.Epoch, in.ConfigEpoch)
@@ -72,7 +71,7 @@ func (a *Agreed) mergeMaster(in Master) {
 	}
 	if in.ConfigEpoch > m.ConfigEpoch && m.Claim == nil && !m.Decided {
 		m.moveTo(in.Addr)
-		m.Lineage = nil // others have chosen the data
+		m.Lineage = nil // the master was chosen externally, so its lineage is unknown
 		m.ConfigEpoch = in.ConfigEpoch
 	}
 	if in.Addr != m.Addr {
@@ -90,11 +89,11 @@ func (a *Agreed) addMaster(m Master) {
 	if m.FirstQuorum == 0 {
 		m.FirstQuorum = m.Settings.Quorum
 	}
-	i, _ := a.place(m.Name)
+	i, _ := a.masterIndex(m.Name)
 	a.Masters = slices.Insert(a.Masters, i, m)
 }
 
-func badMonitor(name string, addr Addr, s *Settings) string {
+func invalidMonitorField(name string, addr Addr, s *Settings) string {
 	switch {
 	case name == "" || strings.ContainsAny(name, " \t\r\n,"):
 		return "master name"
@@ -108,8 +107,8 @@ func badMonitor(name string, addr Addr, s *Settings) string {
 	return ""
 }
 
-// Monitor adds a master. The same name, address and quorum as first given is an
-// acknowledged no-op, even if a failover moved the master since.
+// Monitor adds a master. Repeating it with the original name, address and quorum is a no-op, even after
+// a failover.
 type Monitor struct {
 	Name     string   `json:"name"`
 	Addr     Addr     `json:"addr"`
@@ -120,7 +119,7 @@ func (Monitor) kind() string     { return "monitor" }
 func (b Monitor) master() string { return b.Name }
 
 func (b Monitor) apply(a *Agreed, _ Command) Result {
-	if bad := badMonitor(b.Name, b.Addr, &b.Settings); bad != "" {
+	if bad := invalidMonitorField(b.Name, b.Addr, &b.Settings); bad != "" {
 		return Result{Reason: BadValue, Text: bad}
 	}
 	if m := a.Master(b.Name); m != nil {
@@ -129,7 +128,7 @@ func (b Monitor) apply(a *Agreed, _ Command) Result {
 		}
 		return Result{Reason: DuplicateMaster}
 	}
-	if c := a.ledCluster(b.Name); c != nil {
+	if c := a.supervisedCluster(b.Name); c != nil {
 		if c.First == b.Addr && c.FirstQuorum == b.Settings.Quorum {
 			return Result{NoOp: true}
 		}
@@ -139,14 +138,14 @@ func (b Monitor) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// Remove forgets a master. Scripts send SENTINEL REMOVE to one sentinel after the other. So for
-// 60 s after a Remove, the first one of the same name from each other sentinel (Command.From)
-// succeeds and does nothing, even if the master was added again meanwhile. Now switches this off.
+// Remove stops monitoring a master. Scripts typically send SENTINEL REMOVE to each sentinel in turn.
+// For 60 s after a Remove, the first repeat from each other sentinel (Command.From) is therefore a
+// no-op, even if the master was added again. Now disables this deduplication.
 type Remove struct {
 	Name string `json:"name"`
 	Now  bool   `json:"now,omitempty"`
-	// Why says who removes it, for the history. If it is empty there is no record. It may be set
-	// only if all members know the field.
+	// Why identifies the requester in the history. If it is empty, no record is added. It may be set
+	// only if all members support the field.
 	Why string `json:"why,omitempty"`
 }
 
@@ -159,34 +158,34 @@ func (b Remove) apply(a *Agreed, e Command) Result {
 		t.Via = append(t.Via, e.From)
 		return Result{NoOp: true}
 	}
-	i, there := a.place(b.Name)
-	if !there {
+	i, ok := a.masterIndex(b.Name)
+	if !ok {
 		return Result{Reason: NoSuchMaster}
 	}
 	m := &a.Masters[i]
-	if m.Shard != nil && m.Shard.Slots != "" || m.Shard == nil && a.ledCluster(b.Name) != nil {
+	if m.Shard != nil && m.Shard.Slots != "" || m.Shard == nil && a.supervisedCluster(b.Name) != nil {
 		return Result{Reason: BadValue, Text: "its cluster has to be given back first"}
 	}
 	if m.Claim != nil {
-		a.record(m, "aborted: removed", e.At)
+		a.finishAttempt(m, "aborted: removed", e.At)
 	}
 	if b.Why != "" {
 		a.Records++
 		gone := Attempt{ID: a.Records, Claimant: e.From, Old: m.Addr, Started: e.At, Evidence: Evidence{MasterOffset: unknownBytes}}
 		gone.note(e.At, "removed", e.From, b.Why)
-		a.keep(Record{Name: m.Name, Attempt: gone, Ended: e.At, Outcome: "removed: " + b.Why})
+		a.appendHistory(Record{Name: m.Name, Attempt: gone, Ended: e.At, Outcome: "removed: " + b.Why})
 	}
 	a.Masters = slices.Delete(a.Masters, i, i+1)
 	a.Tombstones = slices.DeleteFunc(a.Tombstones, func(t Tombstone) bool {
 		return t.Name == b.Name || e.At.Sub(t.At) >= removeGrace
 	})
 	a.Tombstones = append(a.Tombstones, Tombstone{Name: b.Name, At: e.At, Via: []string{e.From}})
-	a.Tombstones = dropOldest(a.Tombstones, tombstonesMax)
+	a.Tombstones = dropOldest(a.Tombstones, maxTombstones)
 	return Result{}
 }
 
-// tombstone returns the last Remove of that name if it still counts at that time, else nil. The
-// clocks of proposers differ: a time before the Remove counts as the time of the Remove.
+// tombstone returns the tombstone for name, or nil if there is none or it has expired. To tolerate
+// clock skew between proposers, a tombstone from the future is valid.
 func (a *Agreed) tombstone(name string, at time.Time) *Tombstone {
 	for i := range a.Tombstones {
 		t := &a.Tombstones[i]
@@ -197,12 +196,11 @@ func (a *Agreed) tombstone(name string, at time.Time) *Tombstone {
 	return nil
 }
 
-// Set changes settings. Edits are applied in order up to the first bad one, as
-// Redis does.
+// Set changes a master's settings. As in Redis, edits are applied in order until one is invalid.
 type Set struct {
 	Name  string `json:"name"`
 	Edits []Edit `json:"edits"`
-	// NoLoss is set if an edit switches no-loss operation on or off.
+	// NoLoss is set if an edit enables or disables no-loss mode.
 	NoLoss *Beginning `json:"no_loss,omitempty"`
 }
 
@@ -215,13 +213,13 @@ func (b Set) apply(a *Agreed, _ Command) Result {
 		return Result{Reason: NoSuchMaster}
 	}
 	if b.NoLoss != nil {
-		m.Settings.beginFrom(b.NoLoss)
+		m.Settings.resetNoLossOptions(b.NoLoss)
 	}
 	for _, e := range b.Edits {
 		if err := m.Settings.Set(e); err != nil {
 			return Result{Reason: BadValue, Text: err.Error()}
 		}
-		m.followNoLoss(e, b.NoLoss)
+		m.applyNoLossEdit(e, b.NoLoss)
 		m.Edited = true
 	}
 	return Result{}
@@ -246,11 +244,11 @@ func (b Reset) apply(a *Agreed, e Command) Result {
 		outcome := "done"
 		if c.Step != StepSwitched {
 			outcome = "aborted: reset"
-			a.giveUpTarget(m)
+			a.fenceTarget(m)
 			m.abandon(c.Target)
-			m.addReplica(Replica{Addr: c.Target}) // it may be a master by now: not to be forgotten
+			m.addReplica(Replica{Addr: c.Target}) // keep monitoring the target: it may already be a master
 		}
-		a.record(m, outcome, e.At)
+		a.finishAttempt(m, outcome, e.At)
 	}
 	m.Failed = 0
 	m.Resets++
@@ -285,7 +283,7 @@ func (m *Master) moveTo(addr Addr) {
 	m.addReplica(Replica{Addr: old})
 }
 
-// addReplica unites r with what is known, and reports whether there was room.
+// addReplica adds or updates r. It returns false if the address is unusable or the list is full.
 func (m *Master) addReplica(r Replica) bool {
 	if r.Addr == m.Addr || r.Addr.IsZero() {
 		return false
@@ -296,7 +294,7 @@ func (m *Master) addReplica(r Replica) bool {
 		}
 		return true
 	}
-	if len(m.Replicas) >= replicasMax {
+	if len(m.Replicas) >= maxReplicas {
 		return false
 	}
 	m.Replicas = append(m.Replicas, r)
@@ -307,5 +305,5 @@ func (m *Master) abandon(addr Addr) {
 	if addr.IsZero() || slices.Contains(m.Abandoned, addr) {
 		return
 	}
-	m.Abandoned = dropOldest(append(m.Abandoned, addr), abandonedMax)
+	m.Abandoned = dropOldest(append(m.Abandoned, addr), maxAbandoned)
 }

@@ -11,22 +11,22 @@ import (
 )
 
 var (
-	addr1 = Addr{Host: "10.0.0.1", Port: 6379}
-	addr2 = Addr{Host: "10.0.0.2", Port: 6379}
-	addr3 = Addr{Host: "10.0.0.3", Port: 6379}
-	day   = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	addr1    = Addr{Host: "10.0.0.1", Port: 6379}
+	addr2    = Addr{Host: "10.0.0.2", Port: 6379}
+	addr3    = Addr{Host: "10.0.0.3", Port: 6379}
+	baseTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// ledger applies commands one after the other.
-type ledger struct {
+// testLog applies commands sequentially, like a Raft log.
+type testLog struct {
 	Agreed
 	index uint64
 	from  string
 	at    time.Time
 }
 
-func newLedger() *ledger {
-	l := &ledger{from: "s1", at: day}
+func newTestLog() *testLog {
+	l := &testLog{from: "s1", at: baseTime}
 	l.do(Form{Cluster: "c"})
 	l.do(Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(2)})
 	l.do(LearnReplica{Name: "m", Addr: addr2, RunID: "r2"})
@@ -34,48 +34,48 @@ func newLedger() *ledger {
 	return l
 }
 
-func (l *ledger) do(b Body) Result {
+func (l *testLog) do(b Body) Result {
 	l.index++
 	return l.Apply(l.index, Command{From: l.from, At: l.at, Body: b})
 }
 
-func (l *ledger) m() *Master { return l.Master("m") }
+func (l *testLog) m() *Master { return l.Master("m") }
 
-func (l *ledger) stand() Stand { return l.m().Claim.Stand("m") }
+func (l *testLog) precondition() Stand { return l.m().Claim.Stand("m") }
 
-func (l *ledger) claimBy(id string) Result {
+func (l *testLog) claimBy(id string) Result {
 	m := l.m()
 	return l.do(Claim{Name: "m", Addr: m.Addr, ConfigEpoch: m.ConfigEpoch, Claimant: id})
 }
 
-func want(t *testing.T, what string, got Result, reason Reason) {
+func wantReason(t *testing.T, what string, got Result, reason Reason) {
 	t.Helper()
 	if got.Reason != reason {
 		t.Errorf("%s: %q, want %q", what, got.Reason, reason)
 	}
 }
 
-// A failover from claim to end, and what each step does to the state.
+// Checks the replicated state after each phase of a failover.
 func TestApplyFailover(t *testing.T) {
-	l := newLedger()
+	l := newTestLog()
 	if r := l.claimBy("s1"); !r.OK() || r.Epoch != 1 {
 		t.Fatalf("claim: %+v", r)
 	}
-	want(t, "second claim", l.claimBy("s2"), Claimed)
-	want(t, "select", l.do(Select{Stand: l.stand(), Pick: addr2, Candidates: []Candidate{{Addr: addr3, Why: "s_down"}}}), "")
+	wantReason(t, "second claim", l.claimBy("s2"), Claimed)
+	wantReason(t, "select", l.do(Select{Stand: l.precondition(), Pick: addr2, Candidates: []Candidate{{Addr: addr3, Why: "s_down"}}}), "")
 	if m := l.m(); m.Addr != addr1 || m.Claim.Step != StepSelected || m.Claim.Target != addr2 {
 		t.Fatalf("after select: %+v %+v", m, m.Claim)
 	}
-	old := l.stand()
-	want(t, "target failed", l.do(TargetFailed{Stand: old, Why: "s_down"}), "")
-	want(t, "switch to a failed target", l.do(Switch{Stand: old}), Outdated)
-	want(t, "select the failed one", l.do(Select{Stand: l.stand(), Pick: addr2}), BadValue)
-	want(t, "select the master", l.do(Select{Stand: l.stand(), Pick: addr1}), BadValue)
-	want(t, "select another", l.do(Select{Stand: l.stand(), Pick: addr3}), "")
-	before := l.stand()
-	want(t, "takeover", l.do(Takeover{Stand: before, To: "s2"}), "")
-	want(t, "switch by the one taken over", l.do(Switch{Stand: before}), Outdated)
-	want(t, "switch", l.do(Switch{Stand: l.stand()}), "")
+	old := l.precondition()
+	wantReason(t, "target failed", l.do(TargetFailed{Stand: old, Why: "s_down"}), "")
+	wantReason(t, "switch to a failed target", l.do(Switch{Stand: old}), Outdated)
+	wantReason(t, "select the failed one", l.do(Select{Stand: l.precondition(), Pick: addr2}), BadValue)
+	wantReason(t, "select the master", l.do(Select{Stand: l.precondition(), Pick: addr1}), BadValue)
+	wantReason(t, "select another", l.do(Select{Stand: l.precondition(), Pick: addr3}), "")
+	before := l.precondition()
+	wantReason(t, "takeover", l.do(Takeover{Stand: before, To: "s2"}), "")
+	wantReason(t, "switch by the previous failover leader", l.do(Switch{Stand: before}), Outdated)
+	wantReason(t, "switch", l.do(Switch{Stand: l.precondition()}), "")
 	m := l.m()
 	if m.Addr != addr3 || m.ConfigEpoch != 1 || m.Claim.Step != StepSwitched || !m.Decided {
 		t.Fatalf("after switch: %+v", m)
@@ -83,8 +83,8 @@ func TestApplyFailover(t *testing.T) {
 	if fmt.Sprint(m.Replicas) != fmt.Sprint([]Replica{{addr2, "r2"}, {addr1, ""}}) {
 		t.Errorf("replicas %v", m.Replicas)
 	}
-	want(t, "abort after the switch", l.do(Abort{Stand: l.stand(), Why: "x"}), Outdated)
-	want(t, "end", l.do(End{Stand: l.stand()}), "")
+	wantReason(t, "abort after the switch", l.do(Abort{Stand: l.precondition(), Why: "x"}), Outdated)
+	wantReason(t, "end", l.do(End{Stand: l.precondition()}), "")
 	if m := l.m(); m.Claim != nil || len(l.History) != 1 || l.History[0].Outcome != "done" {
 		t.Errorf("after end: %+v, history %+v", m, l.History)
 	}
@@ -93,8 +93,8 @@ func TestApplyFailover(t *testing.T) {
 	}
 }
 
-// Apply rejects whatever names an outdated address, epoch, claimant or step.
-func TestApplyRejectsTheOutdated(t *testing.T) {
+// Apply rejects commands with a stale address, epoch, failover leader or phase.
+func TestApplyRejectsStaleCommands(t *testing.T) {
 	type change func(*Stand)
 	for _, tt := range []struct {
 		name string
@@ -105,40 +105,41 @@ func TestApplyRejectsTheOutdated(t *testing.T) {
 		{"step", func(s *Stand) { s.Step = StepSwitched }},
 		{"target", func(s *Stand) { s.Target = addr3 }},
 	} {
-		l := newLedger()
+		l := newTestLog()
 		l.claimBy("s1")
-		l.do(Select{Stand: l.stand(), Pick: addr2})
-		s := l.stand()
+		l.do(Select{Stand: l.precondition(), Pick: addr2})
+		s := l.precondition()
 		tt.edit(&s)
 		before, _ := l.Snapshot()
 		for _, b := range []Body{
 			Select{Stand: s, Pick: addr3}, TargetFailed{Stand: s}, Switch{Stand: s, Loss: -1}, End{Stand: s},
 			Abort{Stand: s}, Takeover{Stand: s, To: "s2"},
 		} {
-			want(t, tt.name+" "+b.kind(), l.do(b), Outdated)
+			wantReason(t, tt.name+" "+b.kind(), l.do(b), Outdated)
 		}
 		l.Index = l.index - 6
 		if after, _ := l.Snapshot(); !bytes.Equal(before, after) {
 			t.Errorf("%s: a rejected command changed the state", tt.name)
 		}
 	}
-	l := newLedger()
-	want(t, "claim with another address",
+	l := newTestLog()
+	wantReason(t, "claim with another address",
 		l.do(Claim{Name: "m", Addr: addr2, Claimant: "s1"}), Outdated)
-	want(t, "claim in another epoch",
+	wantReason(t, "claim in another epoch",
 		l.do(Claim{Name: "m", Addr: addr1, ConfigEpoch: 1, Claimant: "s1"}), Outdated)
-	want(t, "claim of an unknown master", l.do(Claim{Name: "x", Addr: addr1, Claimant: "s1"}), NoSuchMaster)
+	wantReason(t, "claim of an unknown master", l.do(Claim{Name: "x", Addr: addr1, Claimant: "s1"}), NoSuchMaster)
 }
 
-// While replicas are re-pointed the new master may fail too; an operator has to wait.
+// While replicas are being reconfigured, an automatic failover supersedes the running one, but a manual
+// one is rejected.
 func TestApplyClaimSupersedes(t *testing.T) {
-	l := newLedger()
+	l := newTestLog()
 	l.claimBy("s1")
-	l.do(Select{Stand: l.stand(), Pick: addr2})
-	l.do(Switch{Stand: l.stand()})
+	l.do(Select{Stand: l.precondition(), Pick: addr2})
+	l.do(Switch{Stand: l.precondition()})
 	m := l.m()
-	want(t, "manual", l.do(Claim{Name: "m", Addr: addr2, ConfigEpoch: m.ConfigEpoch, Claimant: "s2", Manual: true}), Claimed)
-	want(t, "automatic", l.claimBy("s2"), "")
+	wantReason(t, "manual", l.do(Claim{Name: "m", Addr: addr2, ConfigEpoch: m.ConfigEpoch, Claimant: "s2", Manual: true}), Claimed)
+	wantReason(t, "automatic", l.claimBy("s2"), "")
 	if l.m().Claim.Epoch != 2 || l.History[0].Outcome != "superseded" {
 		t.Errorf("claim %+v, history %+v", l.m().Claim, l.History)
 	}
@@ -146,58 +147,58 @@ func TestApplyClaimSupersedes(t *testing.T) {
 
 // An identical MONITOR is acknowledged, even if a failover moved the master since.
 func TestApplyMonitor(t *testing.T) {
-	l := newLedger()
+	l := newTestLog()
 	again := Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(2)}
-	want(t, "again", l.do(again), "")
+	wantReason(t, "again", l.do(again), "")
 	l.claimBy("s1")
-	l.do(Select{Stand: l.stand(), Pick: addr2})
-	l.do(Switch{Stand: l.stand()})
-	want(t, "after a switch", l.do(again), "")
+	l.do(Select{Stand: l.precondition(), Pick: addr2})
+	l.do(Switch{Stand: l.precondition()})
+	wantReason(t, "after a switch", l.do(again), "")
 	if l.m().Addr != addr2 {
 		t.Error("MONITOR moved the master back")
 	}
-	want(t, "another address", l.do(Monitor{Name: "m", Addr: addr2, Settings: DefaultSettings(2)}), DuplicateMaster)
-	want(t, "another quorum", l.do(Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(3)}), DuplicateMaster)
-	want(t, "no quorum", l.do(Monitor{Name: "x", Addr: addr1, Settings: DefaultSettings(0)}), BadValue)
-	want(t, "no port", l.do(Monitor{Name: "x", Addr: Addr{Host: "h"}, Settings: DefaultSettings(1)}), BadValue)
-	want(t, "bad name", l.do(Monitor{Name: "a b", Addr: addr1, Settings: DefaultSettings(1)}), BadValue)
+	wantReason(t, "another address", l.do(Monitor{Name: "m", Addr: addr2, Settings: DefaultSettings(2)}), DuplicateMaster)
+	wantReason(t, "another quorum", l.do(Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(3)}), DuplicateMaster)
+	wantReason(t, "no quorum", l.do(Monitor{Name: "x", Addr: addr1, Settings: DefaultSettings(0)}), BadValue)
+	wantReason(t, "no port", l.do(Monitor{Name: "x", Addr: Addr{Host: "h"}, Settings: DefaultSettings(1)}), BadValue)
+	wantReason(t, "bad name", l.do(Monitor{Name: "a b", Addr: addr1, Settings: DefaultSettings(1)}), BadValue)
 }
 
-// Scripts REMOVE and MONITOR through one sentinel after the other: for 60 s a REMOVE
-// through a sentinel that has not seen the last one does nothing.
+// Scripts send REMOVE and MONITOR to each sentinel in turn. For 60 s, the first repeated REMOVE through
+// each other sentinel is a no-op.
 func TestApplyRemoveLoop(t *testing.T) {
-	l := newLedger()
+	l := newTestLog()
 	via := func(id string, after time.Duration, b Body) Result {
-		l.from, l.at = id, day.Add(after)
+		l.from, l.at = id, baseTime.Add(after)
 		return l.do(b)
 	}
 	remove, monitor := Remove{Name: "m"}, Monitor{Name: "m", Addr: addr2, Settings: DefaultSettings(2)}
-	want(t, "first", via("s1", 0, remove), "")
-	want(t, "monitor", via("s1", time.Second, monitor), "")
-	want(t, "through the second", via("s2", 2*time.Second, remove), "")
+	wantReason(t, "first", via("s1", 0, remove), "")
+	wantReason(t, "monitor", via("s1", time.Second, monitor), "")
+	wantReason(t, "repeat through s2", via("s2", 2*time.Second, remove), "")
 	if l.m() == nil {
-		t.Fatal("removed by the loop's second turn")
+		t.Fatal("the repeated REMOVE deleted the master")
 	}
-	want(t, "monitor again", via("s2", 3*time.Second, monitor), "")
-	want(t, "NOW", via("s3", 4*time.Second, Remove{Name: "m", Now: true}), "")
+	wantReason(t, "monitor again", via("s2", 3*time.Second, monitor), "")
+	wantReason(t, "NOW", via("s3", 4*time.Second, Remove{Name: "m", Now: true}), "")
 	if l.m() != nil {
 		t.Fatal("not removed by NOW")
 	}
-	want(t, "once more through the same", via("s3", 5*time.Second, remove), NoSuchMaster)
+	wantReason(t, "repeat through the same sentinel", via("s3", 5*time.Second, remove), NoSuchMaster)
 	via("s1", 6*time.Second, monitor)
-	want(t, "a minute later", via("s2", 65*time.Second, remove), "")
+	wantReason(t, "a minute later", via("s2", 65*time.Second, remove), "")
 	if l.m() != nil {
 		t.Error("not removed after the grace period")
 	}
-	want(t, "unknown", via("s1", time.Hour, Remove{Name: "x"}), NoSuchMaster)
+	wantReason(t, "unknown", via("s1", time.Hour, Remove{Name: "x"}), NoSuchMaster)
 }
 
-// RESET forgets the replicas, but not one that may be a master by now.
+// RESET drops all replicas except the failover target, which may already be a master.
 func TestApplyReset(t *testing.T) {
-	l := newLedger()
+	l := newTestLog()
 	l.claimBy("s1")
-	l.do(Select{Stand: l.stand(), Pick: addr2})
-	want(t, "reset", l.do(Reset{Name: "m"}), "")
+	l.do(Select{Stand: l.precondition(), Pick: addr2})
+	wantReason(t, "reset", l.do(Reset{Name: "m"}), "")
 	m := l.m()
 	if m.Claim != nil || m.Resets != 1 || len(m.Replicas) != 1 || m.Replicas[0].Addr != addr2 {
 		t.Errorf("after reset: %+v", m)
@@ -208,19 +209,19 @@ func TestApplyReset(t *testing.T) {
 }
 
 func TestApplyAdopt(t *testing.T) {
-	l := newLedger()
-	want(t, "redirect", l.do(Adopt{Name: "m", Old: addr1, Addr: addr2, Why: "redirect"}), "")
-	want(t, "outdated", l.do(Adopt{Name: "m", Old: addr1, Addr: addr3, Why: "redirect"}), Outdated)
-	want(t, "foreign", l.do(Adopt{Name: "m", Old: addr2, Addr: addr3, ConfigEpoch: 7, Why: "foreign"}), "")
+	l := newTestLog()
+	wantReason(t, "redirect", l.do(Adopt{Name: "m", Old: addr1, Addr: addr2, Why: "redirect"}), "")
+	wantReason(t, "outdated", l.do(Adopt{Name: "m", Old: addr1, Addr: addr3, Why: "redirect"}), Outdated)
+	wantReason(t, "foreign", l.do(Adopt{Name: "m", Old: addr2, Addr: addr3, ConfigEpoch: 7, Why: "foreign"}), "")
 	if m := l.m(); m.Addr != addr3 || m.ConfigEpoch != 7 || l.Epoch != 7 || m.Claim != nil {
 		t.Errorf("%+v epoch %d", m, l.Epoch)
 	}
-	want(t, "older", l.do(Adopt{Name: "m", Old: addr3, Addr: addr1, ConfigEpoch: 6, Why: "foreign"}), Outdated)
+	wantReason(t, "older", l.do(Adopt{Name: "m", Old: addr3, Addr: addr1, ConfigEpoch: 6, Why: "foreign"}), Outdated)
 	l.claimBy("s1")
-	want(t, "during a failover", l.do(Adopt{Name: "m", Old: addr3, Addr: addr1, ConfigEpoch: 9}), Claimed)
+	wantReason(t, "during a failover", l.do(Adopt{Name: "m", Old: addr3, Addr: addr1, ConfigEpoch: 9}), Claimed)
 }
 
-// The first state of a master is the address with the highest config-epoch.
+// When masters are merged, the address with the highest config epoch wins.
 func TestApplyMerge(t *testing.T) {
 	master := func(addr Addr, epoch uint64) Master {
 		return Master{Name: "m", Addr: addr, ConfigEpoch: epoch, Settings: DefaultSettings(2)}
@@ -239,68 +240,68 @@ func TestApplyMerge(t *testing.T) {
 	if m := a.Master("m"); m.Addr != addr3 || a.Epoch != 4 {
 		t.Errorf("a higher config-epoch lost: %+v epoch %d", m, a.Epoch)
 	}
-	want(t, "form twice", a.Apply(4, Command{Body: Form{Cluster: "d"}}), AlreadyFormed)
+	wantReason(t, "form twice", a.Apply(4, Command{Body: Form{Cluster: "d"}}), AlreadyFormed)
 }
 
 // A repeated proposal returns the first result and changes nothing.
 func TestApplyRepeat(t *testing.T) {
-	l := newLedger()
-	c := Command{ID: "x", At: day, Body: Claim{Name: "m", Addr: addr1, Claimant: "s1"}}
+	l := newTestLog()
+	c := Command{ID: "x", At: baseTime, Body: Claim{Name: "m", Addr: addr1, Claimant: "s1"}}
 	first := l.Apply(10, c)
-	l.do(Abort{Stand: l.stand(), Why: "no-good-slave"})
+	l.do(Abort{Stand: l.precondition(), Why: "no-good-slave"})
 	if again := l.Apply(12, c); again != first || l.m().Claim != nil || l.Epoch != 1 {
 		t.Errorf("first %+v, again %+v, epoch %d", first, again, l.Epoch)
 	}
-	for i := range 2 * answersMax {
+	for i := range 2 * maxCachedResults {
 		l.Apply(0, Command{ID: fmt.Sprint("n", i), Body: NewEpoch{}})
 	}
-	if len(l.Answers) != answersMax {
-		t.Errorf("%d answers remembered", len(l.Answers))
+	if len(l.Answers) != maxCachedResults {
+		t.Errorf("%d results cached", len(l.Answers))
 	}
 }
 
 func TestApplyBounds(t *testing.T) {
-	l := newLedger()
-	for range historyMax + 10 {
-		for range 2 { // the second time prolongs the record
+	l := newTestLog()
+	for range maxHistory + 10 {
+		for range 2 { // the second attempt is coalesced into the same record
 			l.claimBy("s1")
-			l.do(Abort{Stand: l.stand(), Why: "no-good-slave"})
+			l.do(Abort{Stand: l.precondition(), Why: "no-good-slave"})
 		}
 		l.do(Refuse{Name: "m", Addr: addr1, Why: "paused"})
 	}
-	if last := l.History[len(l.History)-2]; len(l.History) != historyMax || last.Repeats != 1 {
+	if last := l.History[len(l.History)-2]; len(l.History) != maxHistory || last.Repeats != 1 {
 		t.Errorf("%d records, the last attempt was repeated %d times", len(l.History), last.Repeats)
 	}
-	for i := range replicasMax + 10 {
+	for i := range maxReplicas + 10 {
 		l.do(LearnReplica{Name: "m", Addr: Addr{Host: "h", Port: i + 1}})
 	}
-	if len(l.m().Replicas) != replicasMax {
+	if len(l.m().Replicas) != maxReplicas {
 		t.Errorf("%d replicas", len(l.m().Replicas))
 	}
 }
 
 func TestApplySet(t *testing.T) {
-	l := newLedger()
+	l := newTestLog()
 	r := l.do(Set{Name: "m", Edits: []Edit{
 		{"down-after-milliseconds", []string{"500"}},
 		{"parallel-syncs", []string{"0"}},
 		{"quorum", []string{"3"}},
 	}})
-	want(t, "set", r, BadValue)
+	wantReason(t, "set", r, BadValue)
 	if s := l.m().Settings; s.DownAfter != 500*time.Millisecond || s.Quorum != 2 {
 		t.Errorf("%+v: edits before the bad one stay, later ones do not", s)
 	}
-	want(t, "unknown command", l.do(Unknown{"future"}), UnknownCommand)
+	wantReason(t, "unknown command", l.do(Unknown{"future"}), UnknownCommand)
 }
 
 // A clone and a decoded snapshot are equal to the original, and independent of it.
 func TestCloneAndSnapshot(t *testing.T) {
-	l := newLedger()
+	l := newTestLog()
 	l.do(Set{Name: "m", Edits: []Edit{{"rename-command", []string{"CONFIG", "cfg"}}}})
 	l.claimBy("s1")
-	l.do(Select{Stand: l.stand(), Pick: addr2, Candidates: []Candidate{{Addr: addr3, Why: "s_down"}}})
-	l.do(TargetFailed{Stand: l.stand()})
-	l.Apply(99, Command{ID: "x", At: day, From: "s1", Body: Remove{Name: "y"}})
+	l.do(Select{Stand: l.precondition(), Pick: addr2, Candidates: []Candidate{{Addr: addr3, Why: "s_down"}}})
+	l.do(TargetFailed{Stand: l.precondition()})
+	l.Apply(99, Command{ID: "x", At: baseTime, From: "s1", Body: Remove{Name: "y"}})
 	b, err := l.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -320,8 +321,8 @@ func TestCloneAndSnapshot(t *testing.T) {
 	}
 }
 
-// bodies has one of each kind.
-func bodies() []Body {
+// sampleBodies returns one command of each kind.
+func sampleBodies() []Body {
 	s := Stand{Name: "m", Epoch: 3, Claimant: "s1", Step: StepSelected, Target: addr2}
 	m := Master{Name: "m", Addr: addr1, Settings: DefaultSettings(2), First: addr1, Replicas: []Replica{{addr2, "r"}}}
 	return []Body{
@@ -352,11 +353,11 @@ func bodies() []Body {
 }
 
 func TestCommandRoundTrip(t *testing.T) {
-	if len(bodies()) != len(commands) {
-		t.Errorf("%d commands, %d are tested", len(commands), len(bodies()))
+	if len(sampleBodies()) != len(commands) {
+		t.Errorf("%d commands, %d are tested", len(commands), len(sampleBodies()))
 	}
-	for _, b := range bodies() {
-		c := Command{ID: "id", From: "s1", At: day, Body: b}
+	for _, b := range sampleBodies() {
+		c := Command{ID: "id", From: "s1", At: baseTime, Body: b}
 		enc, err := c.Encode()
 		if err != nil {
 			t.Fatal(err)
@@ -375,11 +376,11 @@ func TestCommandRoundTrip(t *testing.T) {
 	}
 }
 
-// Whatever decodes also applies, encodes again to the same, and leaves a state that
-// survives a snapshot.
+// Any command that decodes can be re-encoded and applied, and the resulting state survives a snapshot
+// round trip.
 func FuzzDecodeCommand(f *testing.F) {
-	for _, b := range bodies() {
-		enc, _ := Command{ID: "id", From: "s1", At: day, Body: b}.Encode()
+	for _, b := range sampleBodies() {
+		enc, _ := Command{ID: "id", From: "s1", At: baseTime, Body: b}.Encode()
 		f.Add(enc)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -389,13 +390,13 @@ func FuzzDecodeCommand(f *testing.F) {
 		}
 		enc, err := c.Encode()
 		if err != nil {
-			return // a time JSON cannot hold
+			return // the timestamp is not representable in JSON
 		}
 		again, err := DecodeCommand(enc)
 		if err != nil || again.Kind() != c.Kind() {
 			t.Fatalf("%s became %s: %v", c.Kind(), again.Kind(), err)
 		}
-		l := newLedger()
+		l := newTestLog()
 		l.Apply(50, c)
 		snap, err := l.Snapshot()
 		if err != nil {

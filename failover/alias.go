@@ -2,21 +2,21 @@ package failover
 
 import "slices"
 
-// One server may be known by two addresses: one sentinel knows its host name and another its IP
-// address, or it listens on two addresses and its master sees the other one. The run id shows that
-// it is one server. It counts once, at the first known address that answers.
+// A server may be known by two addresses, for example by host name and by IP address, or because it has
+// two interfaces. Such duplicates are detected by run ID. The server is counted once, at the first
+// known address that responds.
 
-// alias reports whether n is a second address of a server. An alias gets no role and is not shown:
-// otherwise the master could be told to follow itself.
-func (w *watch) alias(n *node) bool {
+// isAlias reports whether n is a duplicate address of another node. Aliases are hidden and never
+// reconfigured; otherwise the master could be told to replicate from itself.
+func (w *watch) isAlias(n *node) bool {
 	if n == w.master || n.runID == "" {
 		return false
 	}
-	return n.runID == w.master.runID || w.aliases && w.nodeOf(n.runID) != n
+	return n.runID == w.master.runID || w.mayHaveAliases && w.canonicalNode(n.runID) != n
 }
 
-// nodeOf returns the node at which the process runID counts: the first that answers, else the first.
-func (w *watch) nodeOf(runID string) (first *node) { // nil if there is none
+// canonicalNode returns the first responsive node with the run ID, or else the first node with it.
+func (w *watch) canonicalNode(runID string) (first *node) { // nil if there is none
 	for _, n := range w.nodes {
 		switch {
 		case n.probe || n.runID != runID:
@@ -29,8 +29,8 @@ func (w *watch) nodeOf(runID string) (first *node) { // nil if there is none
 	return first
 }
 
-// identified notes which process answers at n.
-func (w *watch) identified(n *node, runID string) {
+// setRunID records the run ID of n and checks for aliases.
+func (w *watch) setRunID(n *node, runID string) {
 	n.runID = runID
-	w.aliases = w.aliases || runID != "" && slices.ContainsFunc(w.nodes, func(o *node) bool { return o != n && o.runID == runID })
+	w.mayHaveAliases = w.mayHaveAliases || runID != "" && slices.ContainsFunc(w.nodes, func(o *node) bool { return o != n && o.runID == runID })
 }

@@ -2,10 +2,10 @@ package failover
 
 import "time"
 
-// noticeCertificate announces that the TLS certificate of a data server expires soon, or has
-// expired. Neither is a reason to fail over.
-func (m *Machine) noticeCertificate(w *watch, n *node, now *Info) {
+// checkCertificateExpiry warns that a data server's TLS certificate has expired or expires soon.
+// Neither triggers a failover.
+func (m *Machine) checkCertificateExpiry(w *watch, n *node, now *Info) {
 	if now.Expiring > n.info.Expiring && !n.probe {
-		m.onNode(Warning, "+certificate-expires", w, n, now.CertificateExpires.UTC().Format(time.RFC3339))
+		m.nodeEvent(Warning, "+certificate-expires", w, n, now.CertificateExpires.UTC().Format(time.RFC3339))
 	}
 }

@@ -6,89 +6,89 @@ import (
 	"time"
 )
 
-// retryDelayLeast is the pause after the first failed failover; each further failure doubles it,
-// up to two failover-timeouts as in Redis.
-const retryDelayLeast = time.Second
+// minRetryDelay is the backoff after the first failed failover. It doubles with each failure, up to
+// twice failover-timeout as in Redis.
+const minRetryDelay = time.Second
 
 func retryDelay(failed int, s *Settings) time.Duration {
-	most := 2 * s.FailoverTimeout
+	limit := 2 * s.FailoverTimeout
 	if failed < 1 || failed > 30 {
-		return most
+		return limit
 	}
-	return min(retryDelayLeast<<(failed-1), most)
+	return min(minRetryDelay<<(failed-1), limit)
 }
 
-// claimIfDue asks for the right to fail over a master that is objectively down.
+// claimIfDue proposes a failover claim for a master that is ODOWN.
 func (m *Machine) claimIfDue(w *watch) {
-	if !w.odown || !m.state.Formed() || m.abstains(w) || !m.outnumbers(w) ||
+	if !w.odown || !m.state.Formed() || m.abstains(w) || !m.outnumbersForeign(w) ||
 		!slices.Contains(m.quorum.Voters, m.id) {
-		w.wantSince = time.Time{}
+		w.claimingSince = time.Time{}
 		return
 	}
 	if w.lackedReplica && m.nextMaster(w) != nil {
 		w.lackedReplica = false
-		w.notBefore = earlier(w.notBefore, w.settledAt.Add(retryDelayLeast))
+		w.notBefore = earlier(w.notBefore, w.failoverEndedAt.Add(minRetryDelay))
 	}
-	due := later(m.trustedFrom(w.odownSince), later(w.notBefore, m.turn(w)))
+	due := later(m.stallGraceEnd(w.odownSince), later(w.notBefore, m.claimTime(w)))
 	if m.now.Before(due) {
-		w.wake(due)
+		w.wakeAt(due)
 		return
 	}
 	if !m.mayStart(w) {
-		w.wantSince = time.Time{}
+		w.claimingSince = time.Time{}
 		return
 	}
-	if w.wantSince.IsZero() {
-		w.wantSince = m.now
+	if w.claimingSince.IsZero() {
+		w.claimingSince = m.now
 	}
-	m.complainIfNotElected(w)
+	m.warnIfNotElected(w)
 	if !m.freshODown(w) {
 		return
 	}
 	m.propose(w, Claim{
 		Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch, Claimant: m.id,
-		Wanted: m.wanted(w), Evidence: m.evidence(w),
+		Wanted: m.autoFailoverOptions(w), Evidence: m.evidence(w),
 	})
 }
 
-// trustedFrom returns when the machine's own lateness no longer explains a silence that has been
-// overdue since due. A starved process is always late, but each pause short of tilt mode ends within
-// TiltTrigger: after two of them it has had time to send a request and to read the reply.
-func (m *Machine) trustedFrom(due time.Time) time.Time {
-	return earlier(m.distrustUntil, due.Add(2*m.timers.TiltTrigger))
+// stallGraceEnd returns when a local stall can no longer explain a timeout that expired at due. The
+// grace period is capped, because a CPU-starved process is always late. Outside tilt mode, a stall is
+// shorter than TiltTrigger, so twice that is enough to send a request and read the reply.
+func (m *Machine) stallGraceEnd(due time.Time) time.Time {
+	return earlier(m.stallGraceUntil, due.Add(2*m.timers.TiltTrigger))
 }
 
-// trustsSince is trusts for a silence that has been overdue since due.
-func (m *Machine) trustsSince(due time.Time) bool {
-	return m.tiltSince.IsZero() && !m.now.Before(m.trustedFrom(due))
+// timeoutReliable reports whether a timeout that expired at due cannot be blamed on a local stall.
+func (m *Machine) timeoutReliable(due time.Time) bool {
+	return m.tiltSince.IsZero() && !m.now.Before(m.stallGraceEnd(due))
 }
 
-// turn returns when this sentinel may claim. The leader may at once if it hears a replica, since
-// its claim takes one round trip less. The others wait a moment for it. A sentinel that hears
-// nobody of the set waits longest: it may be the one that is cut off.
-func (m *Machine) turn(w *watch) time.Time {
+// claimTime returns when this sentinel may propose a claim. The Raft leader goes first if it can reach
+// a replica, because it saves a round trip. Followers are staggered after it. A sentinel that reaches
+// no node waits longest, since it may be partitioned itself.
+func (m *Machine) claimTime(w *watch) time.Time {
 	since := later(w.odownSince, w.notBefore)
-	if m.leads() && w.hearsReplica() {
+	if m.isLeader() && w.reachesReplica() {
 		return since
 	}
-	if w.allDown() || w.mayBeCutOff() {
+	if w.allDown() || w.mayBePartitioned() {
 		since = since.Add(allDownDelay)
 	}
 	if m.scripts[w.name].PreFailover != "" {
-		since = since.Add(scriptHead) // so that only the leader runs the script, if it can
+		since = since.Add(scriptFollowerDelay) // if possible, only the Raft leader runs the script
 	}
 	return later(since, m.leaderSince).Add(m.rank() * followerDelay)
 }
 
-// hearsReplica reports whether the link to some replica is up and it has answered since the master
-// fell silent, or whether no replica is known.
-func (w *watch) hearsReplica() bool {
+// reachesReplica reports whether a connected replica has responded since the master stopped responding.
+// It is also true if there are no replicas.
+func (w *watch) reachesReplica() bool {
 	replicas := 0
 	for _, n := range w.nodes {
 		if !n.isReplica() {
 			continue
 		}
-		if n.up && !n.sdown.down && !n.lastValid.Before(w.master.unanswered) {
+		if n.up && !n.sdown.down && !n.lastValid.Before(w.master.awaitingSince) {
 			return true
 		}
 		replicas++
@@ -96,15 +96,15 @@ func (w *watch) hearsReplica() bool {
 	return replicas == 0
 }
 
-// mayBeCutOff reports whether no replica has answered since the master fell silent, though some are
-// not down yet: this sentinel may have lost its network, and they all may be well.
-func (w *watch) mayBeCutOff() bool {
-	return !w.hearsReplica() && slices.ContainsFunc(w.nodes, func(n *node) bool {
+// mayBePartitioned reports whether no replica has responded since the master stopped responding,
+// although some are not SDOWN yet. This suggests a local network failure.
+func (w *watch) mayBePartitioned() bool {
+	return !w.reachesReplica() && slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return n.isReplica() && n.up && !n.sdown.down
 	})
 }
 
-// allDown reports whether every node of the set is down, seen from here.
+// allDown reports whether every node of the replica set is SDOWN.
 func (w *watch) allDown() bool {
 	for _, n := range w.nodes {
 		if !n.probe && !n.sdown.down {
@@ -114,35 +114,36 @@ func (w *watch) allDown() bool {
 	return true
 }
 
-// complainIfNotElected publishes an event if this sentinel has tried to claim for long in vain,
-// since there is no leader or no majority.
-func (m *Machine) complainIfNotElected(w *watch) {
+// warnIfNotElected publishes -failover-abort-not-elected if no claim could be committed in time,
+// because there is no Raft leader or quorum.
+func (m *Machine) warnIfNotElected(w *watch) {
 	limit := min(m.timers.ElectionTimeout, w.settings().FailoverTimeout)
-	due := later(w.wantSince.Add(limit), w.complainDue)
+	due := later(w.claimingSince.Add(limit), w.notElectedDue)
 	if m.now.Before(due) {
-		w.wake(due)
+		w.wakeAt(due)
 		return
 	}
-	w.complainDue = m.now.Add(2 * w.settings().FailoverTimeout)
-	m.onMaster(Warning, "-failover-abort-not-elected", w)
+	w.notElectedDue = m.now.Add(2 * w.settings().FailoverTimeout)
+	m.masterEvent(Warning, "-failover-abort-not-elected", w)
 }
 
-// leadClaims takes over the failover of a claimant that has fallen silent.
-func (m *Machine) leadClaims(w *watch) {
+// takeOverExpiredClaim reassigns a failover whose leader has stopped renewing its lease. It runs only
+// on the Raft leader.
+func (m *Machine) takeOverExpiredClaim(w *watch) {
 	c := w.claim()
-	if c == nil || c.Claimant == m.id || !m.leads() {
+	if c == nil || c.Claimant == m.id || !m.isLeader() {
 		return
 	}
 	due := m.takeoverDue(w, c)
-	if m.now.Before(due) || !m.trustsSince(due) {
-		w.wake(later(due, m.now.Add(pingLeast)))
+	if m.now.Before(due) || !m.timeoutReliable(due) {
+		w.wakeAt(later(due, m.now.Add(minPingInterval)))
 		return
 	}
 	m.propose(w, Takeover{Stand: c.Stand(w.name), To: m.successor(w, c)})
 }
 
-// successor returns the id of the sentinel that should continue the failover c instead of its
-// claimant: this one if it reaches the set, else the next voter by id that answers.
+// successor returns the ID of the next failover leader for c: this sentinel if it can reach the replica
+// set, otherwise the next responsive voter in ID order.
 func (m *Machine) successor(w *watch, c *Attempt) string {
 	if !w.allDown() {
 		return m.id
@@ -151,17 +152,17 @@ func (m *Machine) successor(w *watch, c *Attempt) string {
 	i, _ := slices.BinarySearch(voters, m.id)
 	for k := range voters {
 		id := voters[(i+1+k)%len(voters)]
-		if s := w.sight(id); id != c.Claimant && s != nil && s.peer.up && !s.sdown.down {
+		if s := w.peerView(id); id != c.Claimant && s != nil && s.peer.up && !s.sdown.down {
 			return id
 		}
 	}
 	return m.id
 }
 
-// passOn gives our failover to another sentinel if this one reaches no node of the set any more,
-// and reports whether it did. After one takeover for each voter the failover stays where it is, and
-// ends since there is no replica to promote.
-func (m *Machine) passOn(w *watch, c *Attempt) bool {
+// transferIfIsolated hands our failover to another sentinel if no node is reachable, and reports
+// whether it did. Takeovers are limited to the number of voters; after that, the failover aborts for
+// lack of an eligible replica.
+func (m *Machine) transferIfIsolated(w *watch, c *Attempt) bool {
 	if !w.allDown() || c.Takeovers >= len(m.quorum.Voters) {
 		return false
 	}
@@ -169,51 +170,50 @@ func (m *Machine) passOn(w *watch, c *Attempt) bool {
 	return next != m.id && m.propose(w, Takeover{Stand: c.Stand(w.name), To: next})
 }
 
-// takeoverDue returns when the claimant of c will have been silent for too long. Until then two
-// sentinels could send orders for the same failover: a claimant may send them for renewValid after
-// the last renewal that a leader granted, be it this one or the one before.
+// takeoverDue returns when the failover c may be reassigned. Its leader may send commands for
+// leaseDuration after the last renewal by this or the previous Raft leader, so an earlier takeover
+// could leave two sentinels running the same failover.
 func (m *Machine) takeoverDue(w *watch, c *Attempt) time.Time {
 	heard := later(w.claimSeen, w.renewedAt)
-	due := heard.Add(renewSilence)
+	due := heard.Add(takeoverTimeout)
 	if !m.leaderSince.Before(heard) {
 		due = m.leaderSince.Add(newLeaderWait)
 	}
 	p := m.peer(c.Claimant)
-	if p != nil && !p.up && p.everUp && p.fault == FaultRefused { // its process is gone
-		due = earlier(due, later(w.renewedAt, p.changed).Add(deadClaimant))
+	if p != nil && !p.up && p.everUp && p.fault == FaultRefused { // the failover leader's process has exited
+		due = earlier(due, later(w.renewedAt, p.changed).Add(crashTakeoverTimeout))
 	}
 	return due
 }
 
 // Proposals.
 
-func (m *Machine) proposalTimeout() time.Duration { return proposalLimit + m.quorum.Slack }
+func (m *Machine) proposalTimeout() time.Duration { return baseProposalTimeout + m.quorum.Slack }
 
-// propose sends the next step of w to the log. Only one may be without outcome at a time; propose
-// reports whether b was sent.
+// propose submits b to Raft and reports whether it did. Each watch has at most one proposal in flight.
 func (m *Machine) propose(w *watch, b Body) bool {
 	if w.proposal.id != "" {
 		if due := w.proposal.at.Add(m.proposalTimeout()); m.now.Before(due) {
-			w.wake(due)
+			w.wakeAt(due)
 			return false
 		}
 	}
 	if m.now.Before(w.proposal.retry) {
-		w.wake(w.proposal.retry)
+		w.wakeAt(w.proposal.retry)
 		return false
 	}
 	if m.quorum.Leader == "" {
-		return false // a Quorum event will come
+		return false // retried on the next Quorum event
 	}
 	c := m.command(b)
 	_, claim := b.(Claim)
 	w.proposal = proposal{id: c.ID, at: m.now, claim: claim}
-	w.wake(m.now.Add(m.proposalTimeout()))
-	m.do(Propose{Command: c})
+	w.wakeAt(m.now.Add(m.proposalTimeout()))
+	m.emit(Propose{Command: c})
 	return true
 }
 
-// command wraps b with an id that no other proposal has.
+// command wraps b in a Command with a unique ID.
 func (m *Machine) command(b Body) Command {
 	m.seq++
 	id := m.id + "-" + m.boot + "-" + strconv.FormatUint(m.seq, 10)
@@ -221,20 +221,20 @@ func (m *Machine) command(b Body) Command {
 }
 
 func (m *Machine) proposalFailed(ev ProposalFailed) {
-	m.learned(ev.ID)
+	m.learnBatchDone(ev.ID)
 	for _, w := range m.watches {
 		if w.proposal.id != ev.ID {
 			continue
 		}
 		w.proposal = proposal{retry: m.now.Add(retryPeriod)}
-		m.answerRequest(w, NotAgreed)
-		m.review(w)
+		m.replyToRequest(w, NotAgreed)
+		m.reconcile(w)
 		return
 	}
 }
 
-// settle notes the outcome of a proposal of ours.
-func (m *Machine) settle(w *watch, id string, r Result) {
+// completeProposal handles the result of the watch's in-flight proposal.
+func (m *Machine) completeProposal(w *watch, id string, r Result) {
 	if w == nil || id == "" || w.proposal.id != id {
 		return
 	}
@@ -246,23 +246,23 @@ func (m *Machine) settle(w *watch, id string, r Result) {
 	if !claim {
 		return
 	}
-	w.wantSince = time.Time{}
+	w.claimingSince = time.Time{}
 	if r.OK() {
-		m.answerRequest(w, "")
+		m.replyToRequest(w, "")
 		return
 	}
-	m.answerRequest(w, inProgress)
+	m.replyToRequest(w, inProgress)
 }
 
-// settleCaughtUp settles the proposals whose entries were in a snapshot or the replayed log: there
-// is no Committed event for them.
-func (m *Machine) settleCaughtUp() {
+// completeReplayedProposals completes the proposals that were applied through a snapshot or log replay,
+// for which no live Committed event arrives.
+func (m *Machine) completeReplayedProposals() {
 	for _, w := range m.watches {
-		if r, ok := m.log.answered(w.proposal.id); ok {
-			m.settle(w, w.proposal.id, r)
+		if r, ok := m.log.cachedResult(w.proposal.id); ok {
+			m.completeProposal(w, w.proposal.id, r)
 		}
 	}
-	if _, ok := m.log.answered(m.learning.id); ok {
-		m.learned(m.learning.id)
+	if _, ok := m.log.cachedResult(m.learnBatch.id); ok {
+		m.learnBatchDone(m.learnBatch.id)
 	}
 }

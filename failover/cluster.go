@@ -7,68 +7,71 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// A Redis Cluster that sentinels lead: their log decides who leads each shard, and in which epoch,
-// instead of the votes of its masters. A shard is a [Master] that is named after the cluster: orders/1,
-// orders/2 … All that exists for a master exists for it.
+// In a supervised Redis Cluster, the sentinels' Raft log assigns each shard's master and epoch,
+// replacing the cluster's own elections. Each shard is an ordinary [Master], named after the cluster:
+// orders/1, orders/2 and so on.
 //
-// ClusterBegin asks for the promises of the nodes. When each master has promised, ClusterMap says who
-// leads what. ClusterEnd gives the cluster back to its nodes, at any time; what they have to know for
-// that is kept until ClusterFreed has named them all.
+// ClusterBegin starts the takeover. Once every master has accepted supervision, ClusterMap commits the
+// shard map. ClusterEnd releases the cluster at any time; the final map is kept until ClusterFreed has
+// listed every node.
 
-// Cluster is one that the sentinels lead, or are taking over or giving back.
+// Cluster is a Redis Cluster that the sentinels supervise, or are taking over or releasing.
 type Cluster struct {
 	Name string `json:"name"`
-	// Change is the number of the last change of who decides: odd to the log, even to votes. Nodes
-	// refuse orders that belong to another one.
+	// Change counts supervision changes: it is odd under supervision and even under native elections.
+	// Nodes use it as a fencing token and reject commands from another change.
 	Change  uint64 `json:"change"`
-	Given   uint64 `json:"given,omitempty"`   // epochs in this change
-	Skipped uint64 `json:"skipped,omitempty"` // up to this count, epochs belong to a former log
-	Gives   bool   `json:"gives,omitempty"`   // its shards have changed: see ClusterGive and ClusterLeave
-	// Parts and Nodes are for the end of a change: who led what, and who has not said yet that it is free.
-	// Between ClusterBegin and ClusterMap, Nodes are the masters that are asked to promise.
+	Given   uint64 `json:"given,omitempty"`   // number of epochs assigned in this change
+	Skipped uint64 `json:"skipped,omitempty"` // assignments up to this count belong to a previous Raft log
+	Gives   bool   `json:"gives,omitempty"`   // set once ClusterGive or ClusterLeave was applied
+	// During a release, Parts is the final shard map and Nodes lists the nodes that have not confirmed
+	// the release. Between ClusterBegin and ClusterMap, Nodes lists the masters asked to accept
+	// supervision.
 	Parts []Part `json:"parts,omitempty"`
 	Nodes []Addr `json:"nodes,omitempty"`
-	// Settings are those of its first shard then: how to log in. What it points to never changes.
+	// Settings is an immutable copy of the first shard's settings, used to authenticate during the
+	// release.
 	Settings *Settings `json:"settings,omitempty"`
 
-	// First is the address and quorum as given to MONITOR.
+	// First and FirstQuorum are the original arguments of SENTINEL MONITOR.
 	First       Addr `json:"first"`
 	FirstQuorum int  `json:"first_quorum"`
 }
 
-// Part is a shard in the map of a cluster.
+// Part is one entry in a cluster's shard map.
 type Part struct {
-	Addr     Addr   `json:"addr"`  // of its master
-	Slots    string `json:"slots"` // as 0-5460,7000
+	Addr     Addr   `json:"addr"`  // master address
+	Slots    string `json:"slots"` // slot ranges, such as 0-5460,7000
 	Epoch    uint64 `json:"epoch,omitempty"`
 	Replicas []Addr `json:"replicas,omitempty"`
 }
 
-// Shard says what a master leads.
+// Shard is a master's slot assignment in a Redis Cluster.
 type Shard struct {
 	Cluster string `json:"cluster"`
 	Slots   string `json:"slots"`
-	Epoch   uint64 `json:"epoch"` // in which it leads them
-	// Successor is the shard that got slots of it with this epoch: that one is told first.
+	Epoch   uint64 `json:"epoch"` // epoch in which the master owns the slots
+	// Successor is the shard that received slots from this one in this epoch. It is notified first.
 	Successor string `json:"heir,omitempty"`
 }
 
-// An epoch is made of the number of the change in which it was given, a count of the log's, and a count
-// of those that nodes have given themselves since: so what the log gives is above all that it knows of.
+// A shard epoch packs three counters, from the high bits down: the supervision change, the epochs
+// assigned through Raft, and increments by the nodes themselves. A newly assigned epoch therefore
+// exceeds all known ones.
 const (
-	givenEpochs  = 1 << 16
-	changeEpochs = 1 << 40
-	changesMax   = 1 << 21
+	epochsPerAssignment = 1 << 16
+	epochsPerChange     = 1 << 40
+	maxChanges          = 1 << 21
 )
 
-// partsMax bounds the shards of a cluster.
-const partsMax = 1000
+// maxShards limits the number of shards per cluster.
+const maxShards = 1000
 
-// ShardName is what the sentinels call the i-th shard of a cluster, from 1.
+// ShardName returns the master name of a cluster's i-th shard, counting from 1.
 func ShardName(cluster string, i int) string { return cluster + "/" + strconv.Itoa(i) }
 
-// Redis returns the Redis Cluster of that name, nil if the sentinels know none. It stays valid until the
-// next Apply, and is not to be changed.
+// Redis returns the named Redis Cluster, or nil. The result is read-only and valid until the next
+// Apply.
 func (a *Agreed) Redis(name string) *Cluster {
 	i := slices.IndexFunc(a.Clusters, func(c Cluster) bool { return c.Name == name })
 	if i < 0 {
@@ -77,33 +80,34 @@ func (a *Agreed) Redis(name string) *Cluster {
 	return &a.Clusters[i]
 }
 
-// ledCluster is like Redis, but nil for a cluster that is being given back: its name is free.
-func (a *Agreed) ledCluster(name string) *Cluster {
+// supervisedCluster is like [Agreed.Redis], but returns nil for a cluster being released, whose name
+// may be reused.
+func (a *Agreed) supervisedCluster(name string) *Cluster {
 	if c := a.Redis(name); c != nil && !c.Ending() {
 		return c
 	}
 	return nil
 }
 
-// Ending reports whether the nodes are told that votes decide again.
+// Ending reports whether the cluster is being released to its native elections.
 func (c *Cluster) Ending() bool { return c.Change%2 == 0 }
 
-// ChangeOf is the number of the change in which an epoch was given.
-func ChangeOf(epoch uint64) uint64 { return epoch / changeEpochs }
+// ChangeOf returns the supervision change (see Cluster.Change) in which an epoch was assigned.
+func ChangeOf(epoch uint64) uint64 { return epoch / epochsPerChange }
 
-// nextEpoch returns one above all that was given.
+// nextEpoch allocates an epoch higher than all previous ones.
 func (c *Cluster) nextEpoch() uint64 {
 	c.Given++
-	return c.Change*changeEpochs + c.Given*givenEpochs
+	return c.Change*epochsPerChange + c.Given*epochsPerAssignment
 }
 
-// ClusterBegin begins to take over the cluster to which a monitored master belongs. Change must be above
-// that of each node, and above that of each epoch that they know. A cluster is led under one name only:
-// else each of its shards would be failed over twice, perhaps to two replicas.
+// ClusterBegin starts taking over the Redis Cluster of a monitored master. Change must exceed the
+// change number of every node and of every epoch the nodes know. A cluster is supervised under one name
+// only; otherwise a shard could be failed over twice, to different replicas.
 type ClusterBegin struct {
 	Name    string `json:"name"`
 	Change  uint64 `json:"change"`
-	Masters []Addr `json:"masters,omitempty"` // of the cluster
+	Masters []Addr `json:"masters,omitempty"` // all masters of the cluster
 }
 
 func (ClusterBegin) kind() string     { return "cluster-begin" }
@@ -118,7 +122,7 @@ func (b ClusterBegin) apply(a *Agreed, _ Command) Result {
 		return Result{Reason: Outdated}
 	case m.Claim != nil:
 		return Result{Reason: Claimed}
-	case b.Change%2 == 0 || b.Change > changesMax:
+	case b.Change%2 == 0 || b.Change > maxChanges:
 		return Result{Reason: BadValue, Text: "change"}
 	}
 	if other := a.clusterOf(b.Masters); other != "" {
@@ -128,8 +132,8 @@ func (b ClusterBegin) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// clusterOf returns the name under which the sentinels lead one of these masters of a Redis Cluster, or
-// are taking it over; empty if there is none.
+// clusterOf returns the name of the cluster, supervised or being taken over, that contains any of the
+// masters. It returns "" if there is none.
 func (a *Agreed) clusterOf(masters []Addr) string {
 	named := map[Addr]bool{}
 	for _, addr := range masters {
@@ -148,8 +152,8 @@ func (a *Agreed) clusterOf(masters []Addr) string {
 	return ""
 }
 
-// ClusterMap says who leads what, from the promises of all masters. The master by which the cluster was
-// named becomes its shards, which have its settings.
+// ClusterMap commits the shard map after all masters have accepted supervision. It replaces the
+// originally monitored master with one Master per shard, each inheriting its settings.
 type ClusterMap struct {
 	Name   string `json:"name"`
 	Change uint64 `json:"change"`
@@ -166,20 +170,20 @@ func (b ClusterMap) apply(a *Agreed, _ Command) Result {
 		return Result{Reason: Outdated}
 	case m.Claim != nil:
 		return Result{Reason: Claimed}
-	case len(b.Parts) == 0 || len(b.Parts) > partsMax:
+	case len(b.Parts) == 0 || len(b.Parts) > maxShards:
 		return Result{Reason: BadValue, Text: "shards"}
 	}
 	settings := m.Settings.withoutNoLoss()
 	for i, p := range b.Parts {
 		name := ShardName(b.Name, i+1)
-		if bad := badMonitor(name, p.Addr, &settings); bad != "" || p.Slots == "" {
+		if bad := invalidMonitorField(name, p.Addr, &settings); bad != "" || p.Slots == "" {
 			return Result{Reason: BadValue, Text: "shard " + name}
 		}
 		if a.Master(name) != nil {
 			return Result{Reason: DuplicateMaster}
 		}
 	}
-	i, _ := a.place(b.Name)
+	i, _ := a.masterIndex(b.Name)
 	a.Masters, c.Nodes = slices.Delete(a.Masters, i, i+1), nil
 	for i, p := range b.Parts {
 		shard := Master{Name: ShardName(b.Name, i+1), Addr: p.Addr, Settings: settings.Clone(),
@@ -192,14 +196,14 @@ func (b ClusterMap) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// ClusterEnd gives a cluster back, or gives up to take it over. Nodes are further ones that may have
-// promised.
+// ClusterEnd releases a cluster or aborts its takeover. Nodes lists additional nodes that may have
+// accepted supervision.
 type ClusterEnd struct {
 	Name   string `json:"name"`
-	Change uint64 `json:"change"` // the one that ends
+	Change uint64 `json:"change"` // supervision change to end
 	Nodes  []Addr `json:"nodes,omitempty"`
-	// GivesUp is for an attempt to take it over that has failed. That ends nothing if another one has
-	// succeeded: a former leader may still be trying.
+	// GivesUp marks a failed takeover attempt. It is rejected if another attempt has succeeded, because
+	// it may come from a former Raft leader.
 	GivesUp bool `json:"gives_up,omitempty"`
 }
 
@@ -213,7 +217,7 @@ func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 	}
 	c.Change++
 	c.Nodes = slices.Clone(b.Nodes)
-	if m := a.Master(b.Name); m != nil { // nothing was decided
+	if m := a.Master(b.Name); m != nil { // no shard map was committed
 		settings := m.Settings.Clone()
 		c.Settings = &settings
 	}
@@ -223,8 +227,8 @@ func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 			continue
 		}
 		if m.Claim != nil {
-			a.giveUpTarget(m)
-			a.record(m, "aborted: removed", e.At)
+			a.fenceTarget(m)
+			a.finishAttempt(m, "aborted: removed", e.At)
 		}
 		if c.Settings == nil {
 			settings := m.Settings.Clone()
@@ -239,11 +243,11 @@ func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 	slices.SortFunc(c.Nodes, Addr.Compare)
 	c.Nodes = slices.Compact(c.Nodes)
 	a.Masters = slices.DeleteFunc(a.Masters, func(m Master) bool { return m.Shard != nil && m.Shard.Cluster == b.Name })
-	a.forgetFreed()
+	a.dropReleasedClusters()
 	return Result{}
 }
 
-// ClusterFreed says which nodes know that votes decide again, or are gone for good.
+// ClusterFreed lists nodes that have confirmed the release or are permanently gone.
 type ClusterFreed struct {
 	Name   string `json:"name"`
 	Change uint64 `json:"change"`
@@ -259,18 +263,18 @@ func (b ClusterFreed) apply(a *Agreed, _ Command) Result {
 		return Result{Reason: Outdated}
 	}
 	c.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n Addr) bool { return slices.Contains(b.Nodes, n) })
-	a.forgetFreed()
+	a.dropReleasedClusters()
 	return Result{}
 }
 
-// forgetFreed forgets the clusters of which every node is free: they may be taken over again.
-func (a *Agreed) forgetFreed() {
+// dropReleasedClusters deletes fully released clusters, which allows a new takeover.
+func (a *Agreed) dropReleasedClusters() {
 	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool {
 		return c.Ending() && (len(c.Nodes) == 0 || failpoint.Enabled(failpoint.ForgetEarly))
 	})
 }
 
-// epochForTarget is the one in which the target of a failover will lead its shard; 0: it is none.
+// epochForTarget allocates a shard epoch for a failover target. It returns 0 if m is not a shard.
 func (a *Agreed) epochForTarget(m *Master) uint64 {
 	if m.Shard == nil {
 		return 0
@@ -278,8 +282,8 @@ func (a *Agreed) epochForTarget(m *Master) uint64 {
 	return a.Redis(m.Shard.Cluster).nextEpoch()
 }
 
-// leadShard notes in which epoch the master leads its shard.
-func (m *Master) leadShard(epoch uint64) {
+// setShardEpoch sets the shard's epoch and clears its successor.
+func (m *Master) setShardEpoch(epoch uint64) {
 	if m.Shard != nil {
 		shard := *m.Shard
 		shard.Epoch, shard.Successor = epoch, ""
@@ -287,10 +291,10 @@ func (m *Master) leadShard(epoch uint64) {
 	}
 }
 
-// giveUpTarget is for a failover that ends without a switch. If a target was chosen it may lead the
-// shard by now, so the master gets a newer epoch.
-func (a *Agreed) giveUpTarget(m *Master) {
+// fenceTarget gives the master a new shard epoch when a failover ends without a switch, because the
+// selected target may already have been promoted.
+func (a *Agreed) fenceTarget(m *Master) {
 	if c := m.Claim; c.Step != StepSwitched && c.ShardEpoch != 0 {
-		m.leadShard(a.epochForTarget(m))
+		m.setShardEpoch(a.epochForTarget(m))
 	}
 }

@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// Command is one entry of the log.
+// Command is one entry in the Raft log.
 type Command struct {
-	// ID is unique to the proposal. A second entry with the same ID changes nothing and has the
-	// first result, so a proposal whose outcome is unknown may be sent again. Without an ID no
-	// result is remembered.
+	// ID makes the proposal idempotent: a second entry with the same ID changes nothing and returns the
+	// first result, so retries are safe. An empty ID disables deduplication.
 	ID string
-	// From is the id of the sentinel that proposes.
+	// From is the ID of the proposing sentinel.
 	From string
 	// At is the proposer's wall clock, for the history and the 60 s rule of Remove.
 	// No decision about a failover depends on it.
@@ -21,19 +20,18 @@ type Command struct {
 	Body Body
 }
 
-// Body is what a Command does. Each is a struct in the file of its subject, with its
-// methods next to it; [commands] lists them all.
+// Body is the payload of a Command. All implementations are listed in [commands].
 type Body interface {
-	// kind names the command in the log.
+	// kind returns the type tag used in the Raft log.
 	kind() string
-	// master returns the name of the master it is about, empty if it is about more than one.
+	// master returns the name of the affected master, or "" if there are several.
 	master() string
-	// apply carries out the command e, whose Body this is, on a. It is deterministic. A command
-	// that rests on an outdated state is rejected and changes nothing.
+	// apply executes the body on a; e is the enclosing command. It must be deterministic, and must
+	// reject a stale command without changing the state.
 	apply(a *Agreed, e Command) Result
 }
 
-// commands is every command there is, for decoding.
+// commands holds a decoder for every command type.
 var commands = []decoder{
 	decoderOf[Form](), decoderOf[Merge](), decoderOf[Monitor](), decoderOf[Remove](), decoderOf[Set](),
 	decoderOf[Reset](), decoderOf[LearnReplica](), decoderOf[Learn](), decoderOf[NewEpoch](),
@@ -45,8 +43,8 @@ var commands = []decoder{
 	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](), decoderOf[Discard](),
 }
 
-// envelopeVersion is raised when an older reader must not apply what a newer one
-// wrote. New kinds do not need it: an unknown kind is rejected by Apply.
+// envelopeVersion must be incremented when older versions must not apply new entries. Adding a command
+// kind does not require this, because Apply rejects unknown kinds.
 const envelopeVersion = 1
 
 type envelope struct {
@@ -61,7 +59,7 @@ type envelope struct {
 // MaxCommandBytes is the limit for an encoded command: far above a Form of a thousand masters.
 const MaxCommandBytes = 16 << 20
 
-// Encode returns the bytes for the log.
+// Encode serializes c for the Raft log.
 func (c Command) Encode() ([]byte, error) {
 	body, err := json.Marshal(c.Body)
 	if err != nil {
@@ -73,7 +71,7 @@ func (c Command) Encode() ([]byte, error) {
 	})
 }
 
-// Kind returns the word that names the command in the log and in messages.
+// Kind returns the command's type tag, as used in the Raft log and in messages.
 func (c Command) Kind() string {
 	if c.Body == nil {
 		return "none"
@@ -81,8 +79,7 @@ func (c Command) Kind() string {
 	return c.Body.kind()
 }
 
-// Master returns the name of the master a command is about, empty if it is about more
-// than one.
+// Master returns the name of the affected master, or "" if there are several.
 func (c Command) Master() string {
 	if c.Body == nil {
 		return ""
@@ -90,7 +87,7 @@ func (c Command) Master() string {
 	return c.Body.master()
 }
 
-// Unknown is a command of a newer version. It is rejected.
+// Unknown is a command from a newer version. Apply rejects it.
 type Unknown struct{ Name string }
 
 func (u Unknown) kind() string { return u.Name }
@@ -100,8 +97,8 @@ func (u Unknown) apply(*Agreed, Command) Result {
 	return Result{Reason: UnknownCommand, Text: u.Name}
 }
 
-// DecodeCommand reads what Encode wrote. A kind it does not know becomes [Unknown]; a
-// newer envelope is an error.
+// DecodeCommand decodes the output of Encode. An unrecognized kind yields [Unknown]; an unsupported
+// envelope version is an error.
 func DecodeCommand(b []byte) (Command, error) {
 	if len(b) > MaxCommandBytes {
 		return Command{}, errors.New("decode command: too long")
@@ -111,7 +108,7 @@ func DecodeCommand(b []byte) (Command, error) {
 		return Command{}, fmt.Errorf("decode command: %w", err)
 	}
 	if e.Version != envelopeVersion {
-		return Command{}, fmt.Errorf("decode command: version %d, this program knows %d",
+		return Command{}, fmt.Errorf("decode command: version %d, this binary supports %d",
 			e.Version, envelopeVersion)
 	}
 	body, err := decodeBody(e.Kind, e.Body)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// committed applies an entry of the log and follows what it changed.
-func (m *Machine) committed(ev Committed) {
+// handleCommitted applies a Raft entry and reacts to the state change.
+func (m *Machine) handleCommitted(ev Committed) {
 	if ev.Replayed {
 		m.replaying = true
 		m.log.Apply(ev.Index, ev.Command)
@@ -18,71 +18,71 @@ func (m *Machine) committed(ev Committed) {
 	if m.replaying {
 		m.replayDone()
 	}
-	_, again := m.log.answered(ev.Command.ID)
+	_, duplicate := m.log.cachedResult(ev.Command.ID)
 	r := m.log.Apply(ev.Index, ev.Command)
-	if !again && r.OK() {
-		m.noteSeen(ev.Command)
+	if !duplicate && r.OK() {
+		m.recordCommitTime(ev.Command)
 	}
-	if again || !m.log.Formed() {
+	if duplicate || !m.log.Formed() {
 		return
 	}
-	if m.adrift != nil {
-		m.learned(ev.Command.ID)
-		m.settle(m.watch(ev.Command.Master()), ev.Command.ID, r)
-		m.rejoinLog()
+	if m.passive != nil {
+		m.learnBatchDone(ev.Command.ID)
+		m.completeProposal(m.watch(ev.Command.Master()), ev.Command.ID, r)
+		m.maybeExitPassiveMode()
 		return
 	}
 	if b, ok := ev.Command.Body.(Progress); ok && m.state == m.log {
-		m.followProgress(b)
+		m.onProgress(b)
 		return
 	}
 	w := m.watch(ev.Command.Master())
-	m.changed(ev.Command, r)
-	m.learned(ev.Command.ID)
-	m.settle(w, ev.Command.ID, r)
+	m.afterApply(ev.Command, r)
+	m.learnBatchDone(ev.Command.ID)
+	m.completeProposal(w, ev.Command.ID, r)
 	if b, ok := ev.Command.Body.(Learn); ok {
 		for _, name := range b.masters() {
 			if w := m.watch(name); w != nil {
-				m.review(w)
+				m.reconcile(w)
 			}
 		}
 		return
 	}
-	m.reviewAfter(ev.Command)
+	m.reconcileAfter(ev.Command)
 }
 
-// reviewAfter reviews the masters that a command concerns.
-func (m *Machine) reviewAfter(c Command) {
+// reconcileAfter reconciles the masters affected by c.
+func (m *Machine) reconcileAfter(c Command) {
 	if w := m.watch(c.Master()); w != nil {
-		m.review(w)
+		m.reconcile(w)
 		return
 	}
 	if _, gone := c.Body.(Remove); !gone { // a Remove does not concern the other masters
-		m.reviewAll()
+		m.reconcileAll()
 	}
 }
 
-// localCommand applies a command to the state of an unformed sentinel.
+// localCommand applies a command to the local, pre-bootstrap state.
 func (m *Machine) localCommand(ev Local) {
 	r := m.local.Apply(0, ev.Command)
 	if r.OK() {
-		m.noteSeen(ev.Command)
+		m.recordCommitTime(ev.Command)
 	}
 	if m.state == m.local {
-		m.changed(ev.Command, r)
-		m.reviewAfter(ev.Command)
+		m.afterApply(ev.Command, r)
+		m.reconcileAfter(ev.Command)
 	}
 }
 
-// applyLocally applies b to the state of an unformed sentinel, which has no log to propose it to.
+// applyLocally applies b to the local state. It is used before bootstrap, when there is no Raft log.
 func (m *Machine) applyLocally(b Body) {
 	c := Command{From: m.id, At: m.now, Body: b}
-	m.changed(c, m.local.Apply(0, c))
+	m.afterApply(c, m.local.Apply(0, c))
 }
 
-func (m *Machine) restored(ev Restored) {
+func (m *Machine) handleRestored(ev Restored) {
 	m.log, m.stored = ev.State.Clone(), nil
-	if !m.log.Formed() { // the cluster was given up
+	if !m.log.Formed() { // this sentinel has left its cluster
 		m.local, m.log = m.log, &Agreed{}
 	}
 	if ev.Replayed {
@@ -91,25 +91,25 @@ func (m *Machine) restored(ev Restored) {
 	}
 	m.replaying = false
 	m.sync(Command{}, false)
-	m.settleCaughtUp()
-	m.reviewAll()
+	m.completeReplayedProposals()
+	m.reconcileAll()
 }
 
 func (m *Machine) replayDone() {
 	m.replaying = false
 	m.sync(Command{}, true)
-	m.settleCaughtUp()
-	m.reviewAll()
+	m.completeReplayedProposals()
+	m.reconcileAll()
 }
 
-// changed follows a command that was applied to the state in force.
-func (m *Machine) changed(c Command, r Result) {
-	if m.state != m.inForce() {
+// afterApply updates the watches after c was applied to the effective state.
+func (m *Machine) afterApply(c Command, r Result) {
+	if m.state != m.effectiveState() {
 		m.sync(c, false)
 		return
 	}
 	if b, ok := c.Body.(Remove); ok && m.state.Master(b.Name) == nil {
-		m.forgetOwn(b.Name)
+		m.dropLocalState(b.Name)
 	}
 	if !r.OK() {
 		if _, partly := c.Body.(Set); !partly {
@@ -125,49 +125,50 @@ func (m *Machine) changed(c Command, r Result) {
 		m.announceOverruled(b)
 	case Remove:
 		if w := m.watch(b.Name); w != nil && m.state.Master(b.Name) == nil {
-			m.release(w)
+			m.releaseGuards(w)
 			m.stopWatching(w)
 		}
 	case Set:
-		m.align(b.Name, c)
+		m.syncWatch(b.Name, c)
 		m.announceSet(b)
-		m.overrule(b)
+		m.overridePending(b)
 	case Learn:
 		for _, name := range b.masters() {
-			m.align(name, c)
+			m.syncWatch(name, c)
 		}
 	case ClusterGive:
-		m.followGive(b, c)
+		m.onSlotTransfer(b, c)
 	case ClusterLeave:
-		m.followLeave(b, c)
+		m.onClusterLeave(b, c)
 	case Left:
-		m.align(b.Name, c)
-		m.followLeft(b)
+		m.syncWatch(b.Name, c)
+		m.onLostWrites(b)
 	case Discard:
-		m.announceLeft(m.watch(b.Name), Left{Addr: b.Addr, Bytes: b.Bytes})
+		m.announceLostWrites(m.watch(b.Name), Left{Addr: b.Addr, Bytes: b.Bytes})
 	case Confirm:
-		m.align(b.Name, c)
-		m.followConfirm(m.watch(b.Name), b)
+		m.syncWatch(b.Name, c)
+		m.onConfirm(m.watch(b.Name), b)
 	case NewEpoch:
 	default:
-		m.align(c.Master(), c)
+		m.syncWatch(c.Master(), c)
 	}
 	m.dirty = true
 }
 
-// forgetOwn forgets what only this sentinel knows of a master: the next one of that name does not have it.
-func (m *Machine) forgetOwn(name string) {
+// dropLocalState deletes a master's unreplicated state, so that a later master with the same name does
+// not inherit it.
+func (m *Machine) dropLocalState(name string) {
 	delete(m.scripts, name)
-	delete(m.asked, name)
-	delete(m.seen, name)
-	delete(m.left, name)
+	delete(m.pending, name)
+	delete(m.commitTimes, name)
+	delete(m.pendingLoss, name)
 }
 
-// sync brings all watches in line with the state in force. If it is quiet, the only event it
-// publishes is +monitor for new masters.
+// sync updates all watches from the effective state. If quiet is set, it publishes only +monitor
+// events.
 func (m *Machine) sync(cause Command, quiet bool) {
 	file := m.state == m.local
-	m.state = m.inForce()
+	m.state = m.effectiveState()
 	file = file && m.state != m.local
 	m.synced = true
 	m.quiet = quiet
@@ -177,29 +178,29 @@ func (m *Machine) sync(cause Command, quiet bool) {
 			continue
 		}
 		m.stopWatching(w)
-		if shard := w.agreed.Shard; shard != nil { // its cluster was given back
-			m.forgetOwn(w.name)
-			m.forgetOwn(shard.Cluster)
+		if shard := w.agreed.Shard; shard != nil { // the Redis Cluster was released
+			m.dropLocalState(w.name)
+			m.dropLocalState(shard.Cluster)
 		}
 	}
 	for i := range m.state.Masters {
 		name := m.state.Masters[i].Name
 		w := m.watch(name)
 		if w == nil || !file {
-			m.align(name, cause)
+			m.syncWatch(name, cause)
 			continue
 		}
 		former := w.master
-		m.align(name, cause)
-		m.seekAgain(w, former)
+		m.syncWatch(name, cause)
+		m.keepConfiguredAddr(w, former)
 		m.loadSupervision(w)
 	}
 	m.quiet = false
 	m.dirty = true
 }
 
-// align brings one watch in line with the state in force.
-func (m *Machine) align(name string, cause Command) {
+// syncWatch updates one watch from the effective state.
+func (m *Machine) syncWatch(name string, cause Command) {
 	now := m.state.Master(name)
 	if now == nil {
 		return
@@ -211,27 +212,27 @@ func (m *Machine) align(name string, cause Command) {
 	}
 	old := w.agreed
 	w.agreed, w.lastResort = now.clone(), m.state.lastResort(name)
-	m.followSettings(w, &old)
-	m.followPause(w, &old)
-	m.followSafety(w, &old)
+	m.syncSettings(w, &old)
+	m.syncPause(w, &old)
+	m.announceInSyncChanges(w, &old)
 	if b, ok := cause.Body.(Refuse); ok {
-		m.followRefusal(w, &b)
+		m.onRefusal(w, &b)
 	}
 	if now.Resets != old.Resets {
 		m.reset(w)
 	}
-	m.followClaim(w, &old, cause)
+	m.syncClaim(w, &old, cause)
 	if now.Addr != old.Addr {
 		former := w.master
-		m.switched(w, &old, cause)
-		if now.Resets != old.Resets && w.agreed.replica(former.id.Addr) == nil && !m.followsAlive(w, former) {
-			m.drop(w, former) // we missed a switch and then a reset, which forgot the old master
+		m.switchMaster(w, &old, cause)
+		if now.Resets != old.Resets && w.agreed.replica(former.id.Addr) == nil && !m.isLiveReplica(w, former) {
+			m.removeNode(w, former) // we missed a switch and then a reset, which forgot the old master
 		}
 	}
 	if w.agreed.Claim == nil && old.Claim != nil {
 		m.claimEnded(w, &old, cause)
 	}
-	m.followReplicas(w)
+	m.syncReplicas(w)
 }
 
 func (m *Machine) startWatching(master *Master, cause Command) {
@@ -242,22 +243,22 @@ func (m *Machine) startWatching(master *Master, cause Command) {
 		return strings.Compare(w.name, name)
 	})
 	m.watches = slices.Insert(m.watches, i, w)
-	m.agenda.add(w)
+	m.schedule.add(w)
 	if master.Shard != nil {
-		m.inherit(w, cause)
+		m.inheritLocalConfig(w, cause)
 	}
 	w.master = m.addNode(w, w.agreed.Addr, RoleMaster)
 	for _, r := range w.agreed.Replicas {
 		n := m.addNode(w, r.Addr, RoleSlave)
-		n.ownRunID = r.RunID
-		w.identified(n, r.RunID)
+		n.memberRunID = r.RunID
+		w.setRunID(n, r.RunID)
 	}
 	for _, p := range m.peers {
-		m.sightKnown(w, p)
+		m.ensurePeerView(w, p)
 	}
 	quiet := m.quiet
 	m.quiet = m.replaying
-	m.onMaster(Warning, "+monitor", w, "quorum", strconv.Itoa(w.settings().Quorum))
+	m.masterEvent(Warning, "+monitor", w, "quorum", strconv.Itoa(w.settings().Quorum))
 	m.quiet = quiet
 	m.probeRemoved(w)
 	m.loadSupervision(w)
@@ -267,29 +268,29 @@ func (m *Machine) startWatching(master *Master, cause Command) {
 }
 
 func (m *Machine) stopWatching(w *watch) {
-	m.onMaster(Warning, "-monitor", w)
+	m.masterEvent(Warning, "-monitor", w)
 	for _, n := range w.nodes {
-		m.do(Disconnect{Node: n.id})
+		m.emit(Disconnect{Node: n.id})
 	}
-	m.answerRequest(w, "ERR No such master with that name")
-	m.noteRemoved(w)
+	m.replyToRequest(w, "ERR No such master with that name")
+	m.rememberRemoved(w)
 	i := sort.Search(len(m.watches), func(i int) bool { return m.watches[i].name >= w.name })
 	m.watches = slices.Delete(m.watches, i, i+1)
-	if w.inquiry != nil {
-		m.failoverRequest(w.inquiry.request)
+	if w.queued != nil {
+		m.failoverRequest(w.queued.request)
 	}
-	m.agenda.drop(w)
+	m.schedule.remove(w)
 	for _, p := range slices.Clone(m.peers) {
-		if !p.voter && !p.stated && !m.watched(p) {
-			m.forget(p.id)
+		if !p.voter && !p.registered && !m.sharesMaster(p) {
+			m.removePeer(p.id)
 		}
 	}
 }
 
-// followSettings reopens links whose greeting has changed, and changes their pace.
-func (m *Machine) followSettings(w *watch, old *Master) {
+// syncSettings updates the links if the handshake or redial interval has changed.
+func (m *Machine) syncSettings(w *watch, old *Master) {
 	s, o := w.settings(), &old.Settings
-	if s.greeting() == o.greeting() && m.redial(s) == m.redial(o) {
+	if s.handshake() == o.handshake() && m.redialInterval(s) == m.redialInterval(o) {
 		return
 	}
 	for _, n := range w.nodes {
@@ -300,8 +301,8 @@ func (m *Machine) followSettings(w *watch, old *Master) {
 	}
 }
 
-// hidden stands for a password.
-const hidden = "******"
+// redacted replaces passwords in output.
+const redacted = "******"
 
 func (m *Machine) announceSet(b Set) {
 	w := m.watch(b.Name)
@@ -311,13 +312,13 @@ func (m *Machine) announceSet(b Set) {
 	check := DefaultSettings(1)
 	for _, e := range b.Edits {
 		if check.Set(e) != nil {
-			return // as far as Apply got
+			return // Apply stopped at this edit too
 		}
 		values := e.Values
 		if strings.EqualFold(e.Option, "auth-pass") {
-			values = []string{hidden}
+			values = []string{redacted}
 		}
-		m.onMaster(Warning, "+set", w, append([]string{e.Option}, values...)...)
+		m.masterEvent(Warning, "+set", w, append([]string{e.Option}, values...)...)
 	}
 }
 
@@ -330,50 +331,50 @@ func (m *Machine) announceEpoch(w *watch) {
 	m.publish(Warning, "+new-epoch", strconv.FormatUint(m.state.Epoch, 10), w)
 }
 
-// reset forgets what was discovered and observed for w. Voters stay, and replicas that
-// follow the master; foreign sentinels will say hello again.
+// reset clears the discovered state of w. It keeps Raft voters and live replicas of the master. Redis
+// Sentinels are rediscovered from their hello messages.
 func (m *Machine) reset(w *watch) {
 	kept := []*node{w.master}
 	for _, n := range w.nodes {
-		if m.followsAlive(w, n) {
-			n.newsAt = m.now // see proposeReplicas: it has to come into the log again
+		if m.isLiveReplica(w, n) {
+			n.updatedAt = m.now // proposeReplicas must register it again
 			kept = append(kept, n)
 		} else if n != w.master {
-			m.do(Disconnect{Node: n.id})
+			m.emit(Disconnect{Node: n.id})
 		}
 	}
 	w.nodes, w.lostAt = kept, w.lostSince()
 	n := w.master
-	n.sdown, n.runID, n.rebooted, n.reported, n.reportedAt = verdict{}, "", false, n.role, m.now
+	n.sdown, n.runID, n.rebooted, n.reported, n.reportedAt = sdownState{}, "", false, n.role, m.now
 	n.lastValid, n.lastReply = m.now, m.now
-	if !n.unanswered.IsZero() {
-		n.unanswered = m.now
+	if !n.awaitingSince.IsZero() {
+		n.awaitingSince = m.now
 	}
-	w.sights = slices.DeleteFunc(w.sights, func(s *sight) bool { return !s.peer.voter && !s.peer.stated })
-	for _, s := range w.sights {
-		s.saysDown = false
+	w.peerViews = slices.DeleteFunc(w.peerViews, func(s *peerView) bool { return !s.peer.voter && !s.peer.registered })
+	for _, s := range w.peerViews {
+		s.reportedDown = false
 	}
 	w.odown, w.notBefore = false, time.Time{}
-	m.askInfo(w, n)
-	m.onMaster(Warning, "+reset-master", w)
-	for _, s := range w.sights { // clients that count these events start again from none
+	m.requestInfo(w, n)
+	m.masterEvent(Warning, "+reset-master", w)
+	for _, s := range w.peerViews { // clients that count +sentinel events restart from zero
 		if !s.peer.addr.IsZero() {
-			m.onSentinel(Notice, "+sentinel", w, s.peer)
+			m.sentinelEvent(Notice, "+sentinel", w, s.peer)
 		}
 	}
 	for _, n := range kept[1:] {
-		m.onSlave(Notice, "+slave", w, n.id.Addr)
+		m.replicaEvent(Notice, "+slave", w, n.id.Addr)
 	}
 }
 
-// drop forgets a data node.
-func (m *Machine) drop(w *watch, n *node) {
-	m.do(Disconnect{Node: n.id})
+// removeNode disconnects a data node and stops monitoring it.
+func (m *Machine) removeNode(w *watch, n *node) {
+	m.emit(Disconnect{Node: n.id})
 	w.nodes = slices.DeleteFunc(w.nodes, func(x *node) bool { return x == n })
 }
 
-// followReplicas adds the replicas others have found.
-func (m *Machine) followReplicas(w *watch) {
+// syncReplicas adds the replicas that other sentinels have discovered.
+func (m *Machine) syncReplicas(w *watch) {
 	for _, r := range w.agreed.Replicas {
 		n := w.node(r.Addr)
 		if n == nil {
@@ -382,17 +383,17 @@ func (m *Machine) followReplicas(w *watch) {
 		}
 		if n != nil && n.probe {
 			n.probe, n.role = false, RoleSlave
-			m.onSlave(Notice, "+slave", w, n.id.Addr)
+			m.replicaEvent(Notice, "+slave", w, n.id.Addr)
 		}
 		if n != nil && n.runID == "" {
-			n.ownRunID = r.RunID
-			w.identified(n, r.RunID)
+			n.memberRunID = r.RunID
+			w.setRunID(n, r.RunID)
 		}
 	}
 }
 
-// followClaim notices a new claim, a new claimant or a new step.
-func (m *Machine) followClaim(w *watch, old *Master, cause Command) {
+// syncClaim reacts to a new claim, failover leader or phase.
+func (m *Machine) syncClaim(w *watch, old *Master, cause Command) {
 	c, o := w.agreed.Claim, old.Claim
 	if c == nil {
 		return
@@ -402,23 +403,23 @@ func (m *Machine) followClaim(w *watch, old *Master, cause Command) {
 	}
 	w.claimSeen = m.now
 	if o == nil || o.Epoch != c.Epoch {
-		m.claimed(w, cause)
+		m.onClaimed(w, cause)
 	}
 	if o != nil && o.Epoch == c.Epoch && o.Claimant != c.Claimant {
-		m.takenOver(w, cause)
+		m.onTakeover(w, cause)
 	}
 	if o != nil && o.Epoch == c.Epoch && o.Restarts != c.Restarts && c.Claimant == m.id {
-		m.begin(w, w.proposedAt(cause), true)
+		m.startRun(w, w.proposedAt(cause), true)
 	}
 	if w.run != nil && c.Step == StepSelected && (o == nil || o.Step != StepSelected) {
-		m.onSlave(Warning, "+selected-slave", w, c.Target)
-		m.onSlave(Notice, "+failover-state-send-slaveof-noone", w, c.Target)
+		m.replicaEvent(Warning, "+selected-slave", w, c.Target)
+		m.replicaEvent(Notice, "+failover-state-send-slaveof-noone", w, c.Target)
 	}
 }
 
-// claimed announces a new claim as Redis announces an election: all sentinels vote for the claim
-// that the log accepted.
-func (m *Machine) claimed(w *watch, cause Command) {
+// onClaimed publishes the events of a Redis Sentinel election, in which every sentinel votes for the
+// committed claim, and starts the failover if the claim is ours.
+func (m *Machine) onClaimed(w *watch, cause Command) {
 	c := w.claim()
 	ours := c.Claimant == m.id
 	w.run = nil
@@ -426,18 +427,18 @@ func (m *Machine) claimed(w *watch, cause Command) {
 	w.voted, w.votedIn = c.Claimant, c.Epoch
 	m.announceEpoch(w)
 	if ours {
-		m.onMaster(Warning, "+try-failover", w)
+		m.masterEvent(Warning, "+try-failover", w)
 	}
 	m.publish(Warning, "+vote-for-leader", c.Claimant+" "+strconv.FormatUint(c.Epoch, 10), w)
-	if !ours || m.quiet { // a claim of ours found in a replay is from before a restart: see failOver
+	if !ours || m.quiet { // a replayed claim predates our restart; driveFailover resumes it
 		return
 	}
-	m.onMaster(Warning, "+elected-leader", w)
-	m.onMaster(Warning, "+failover-state-select-slave", w)
-	m.begin(w, w.proposedAt(cause), false)
+	m.masterEvent(Warning, "+elected-leader", w)
+	m.masterEvent(Warning, "+failover-state-select-slave", w)
+	m.startRun(w, w.proposedAt(cause), false)
 }
 
-func (m *Machine) takenOver(w *watch, cause Command) {
+func (m *Machine) onTakeover(w *watch, cause Command) {
 	c := w.claim()
 	w.run = nil
 	w.voted, w.votedIn = c.Claimant, c.Epoch
@@ -446,11 +447,10 @@ func (m *Machine) takenOver(w *watch, cause Command) {
 		return
 	}
 	m.publish(Warning, "+elected-leader", m.masterText(w.name, c.Old), w)
-	m.begin(w, w.proposedAt(cause), true)
+	m.startRun(w, w.proposedAt(cause), true)
 }
 
-// proposedAt returns when this sentinel sent the proposal that became the entry cause, zero if the
-// entry is not ours.
+// proposedAt returns when this sentinel proposed cause, or zero if it did not.
 func (w *watch) proposedAt(cause Command) time.Time {
 	if cause.ID == "" || cause.ID != w.proposal.id {
 		return time.Time{}
@@ -458,23 +458,23 @@ func (w *watch) proposedAt(cause Command) time.Time {
 	return w.proposal.at
 }
 
-// claimEnded notices the end of a failover: done, or given up.
+// claimEnded cleans up after a completed or aborted failover.
 func (m *Machine) claimEnded(w *watch, old *Master, cause Command) {
 	r := w.run
 	w.run = nil
-	w.settledAt = m.now
+	w.failoverEndedAt = m.now
 	switch b := cause.Body.(type) {
 	case Abort:
 		w.notBefore = m.now.Add(retryDelay(w.agreed.Failed, w.settings()))
 		w.lackedReplica = b.Why == "no-good-slave"
 		if r != nil {
-			m.onMaster(Warning, "-failover-abort-"+b.Why, w)
+			m.masterEvent(Warning, "-failover-abort-"+b.Why, w)
 		}
 	case End:
 		if r != nil {
-			m.ended(w, old.Claim, r, b.Timeout)
+			m.finishFailover(w, old.Claim, r, b.Timeout)
 		}
 	}
 	w.clearReconf(m.now)
-	m.askAll(w)
+	m.requestAllInfo(w)
 }

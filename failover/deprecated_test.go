@@ -8,8 +8,8 @@ import (
 
 func TestDeprecatedViewsFollowTheMachine(t *testing.T) {
 	for priority, next := range map[int]Addr{0: {}, 100: addr2} {
-		b := newBench(t, nil)
-		b.commit(formed("m", addr1, addr2))
+		b := newFixture(t, nil)
+		b.commit(formCommand("m", addr1, addr2))
 		b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1"}, Strangers: []string{"10.0.0.9:26379"}})
 		node := Node{Master: "m", Addr: addr2}
 		b.step(LinkUp{At: b.now, Node: node})
@@ -24,8 +24,8 @@ func TestDeprecatedViewsFollowTheMachine(t *testing.T) {
 		if slices.ContainsFunc(obstacles, func(o Obstacle) bool { return o.Code == "NOGOODSLAVE" }) != next.IsZero() {
 			t.Errorf("priority %d: Obstacles = %+v", priority, obstacles)
 		}
-		why, _ := b.m.Why(b.now, "m")
-		for addr, lines := range map[string][]string{addr1.String(): why, addr2.String(): b.m.Expiring("m"), "10.0.0.9": b.m.Unproven()} {
+		reason, _ := b.m.Why(b.now, "m")
+		for addr, lines := range map[string][]string{addr1.String(): reason, addr2.String(): b.m.Expiring("m"), "10.0.0.9": b.m.Unproven()} {
 			if !strings.Contains(strings.Join(lines, "\n"), addr) {
 				t.Errorf("%q does not mention %s", lines, addr)
 			}

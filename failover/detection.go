@@ -5,91 +5,90 @@ import (
 	"time"
 )
 
-// keepInTouch sends a data node the PING, INFO and hello that are due.
-func (m *Machine) keepInTouch(w *watch, n *node) {
+// pollNode sends a data node any PING, INFO or hello message that is due.
+func (m *Machine) pollNode(w *watch, n *node) {
 	if !n.up {
-		return // the caller dials; LinkUp or LinkDown will come
+		return // the caller redials and reports LinkUp or LinkDown
 	}
-	w.wake(m.ping(&n.health, n.id, w.settings(), m.pingPeriod(w, n)))
-	m.keepInformed(w, n)
-	m.greet(w, n)
+	w.wakeAt(m.ping(&n.health, n.id, w.settings(), m.pingPeriod(w, n)))
+	m.pollInfo(w, n)
+	m.sendHello(w, n)
 }
 
-// ping sends PING if one is due, or replaces the connection if the last PING has been unanswered
-// for too long. It returns when to call it again.
-func (m *Machine) ping(h *health, id Node, s *Settings, every time.Duration) time.Time {
+// ping sends PING if one is due, or reconnects if the last one has timed out. It returns when to call
+// it again.
+func (m *Machine) ping(h *health, id Node, s *Settings, interval time.Duration) time.Time {
 	if h.inFlight {
-		return m.reopen(h, id, s)
+		return m.reconnectIfStalled(h, id, s)
 	}
-	if due := h.lastPing.Add(every); m.now.Before(due.Add(-m.early(s, every))) {
+	if due := h.lastPing.Add(interval); m.now.Before(due.Add(-m.pingSlack(s, interval))) {
 		return due
 	}
-	m.do(Ping{Node: id, Command: s.Command("PING"), Patience: s.DownAfter / (2 * troubleSilentAt)})
+	m.emit(Ping{Node: id, Command: s.Command("PING"), Patience: s.DownAfter / (2 * unresponsiveDivisor)})
 	h.inFlight, h.lastPing = true, m.now
-	if h.unanswered.IsZero() {
-		h.unanswered = m.now
+	if h.awaitingSince.IsZero() {
+		h.awaitingSince = m.now
 	}
-	return m.now.Add(reopenAfter(h, s))
+	return m.now.Add(reconnectTimeout(h, s))
 }
 
-// early returns how long before it is due a ping may be sent. So pings are sent together, with one
-// wake-up for all; the rarer ones go with those of a master.
-func (m *Machine) early(s *Settings, every time.Duration) time.Duration {
-	if every > m.fastPing(s) {
-		return every * 2 / 5
+// pingSlack returns how early a ping may be sent. This coalesces timers: less frequent pings share a
+// wakeup with the master's.
+func (m *Machine) pingSlack(s *Settings, interval time.Duration) time.Duration {
+	if interval > m.fastPingInterval(s) {
+		return interval * 2 / 5
 	}
-	return every / 10
+	return interval / 10
 }
 
-// reopen closes a connection that is up and silent: after a network cut its packets
-// may be retried minutes apart. A frozen process must not drown in connections, so
-// the pauses grow.
-func (m *Machine) reopen(h *health, id Node, s *Settings) time.Time {
-	patience := reopenAfter(h, s)
-	if due := h.lastPing.Add(patience); m.now.Before(due) {
+// reconnectIfStalled replaces an open but unresponsive connection, because TCP retransmissions may be
+// minutes apart after a partition. It backs off exponentially to avoid flooding a frozen process with
+// connections.
+func (m *Machine) reconnectIfStalled(h *health, id Node, s *Settings) time.Time {
+	timeout := reconnectTimeout(h, s)
+	if due := h.lastPing.Add(timeout); m.now.Before(due) {
 		return due
 	}
-	if ok, again := m.mayJudge(m.now); !ok {
-		return again // the reply may be waiting in the socket, and would be lost
+	if ok, retryAt := m.mayTimeOut(m.now); !ok {
+		return retryAt // the reply may be waiting in the socket, and would be lost
 	}
-	m.do(Reconnect{Node: id})
-	h.lastPing = m.now // counts for the new connection, which may take long to open
-	h.reopenGap = min(2*patience, max(m.timers.MinLinkReconnect, reopenAfter(&health{}, s)))
-	return m.now.Add(reopenAfter(h, s))
+	m.emit(Reconnect{Node: id})
+	h.lastPing = m.now // restart the timeout: the new connection may be slow to open
+	h.reconnectBackoff = min(2*timeout, max(m.timers.MinLinkReconnect, reconnectTimeout(&health{}, s)))
+	return m.now.Add(reconnectTimeout(h, s))
 }
 
-func reopenAfter(h *health, s *Settings) time.Duration {
-	return max(h.reopenGap, s.DownAfter/2, time.Second)
+func reconnectTimeout(h *health, s *Settings) time.Duration {
+	return max(h.reconnectBackoff, s.DownAfter/2, time.Second)
 }
 
-// greet publishes hello through a data node. It skips a server while a manual failover may have
-// paused its writes: PUBLISH would block our link to it.
-func (m *Machine) greet(w *watch, n *node) {
-	if n.probe && !n.filed || w.supervision.standby || inFailover(&n.info) {
+// sendHello publishes a hello message on a data node. It skips a server whose writes may be paused by a
+// manual failover, because PUBLISH would block the link.
+func (m *Machine) sendHello(w *watch, n *node) {
+	if n.probe && !n.fromConfig || w.supervision.standby || inFailover(&n.info) {
 		return
 	}
-	if c := w.undecided(); c != nil && c.Manual && n == w.master {
+	if c := w.claimBeforeSwitch(); c != nil && c.Manual && n == w.master {
 		return
 	}
 	if m.now.Before(n.helloDue) {
-		w.wake(n.helloDue)
+		w.wakeAt(n.helloDue)
 		return
 	}
 	n.helloDue = m.now.Add(m.timers.PublishPeriod)
-	w.wake(n.helloDue)
-	if n.relayed++; m.relays(w, n) && n.relayed < relayedHellos {
+	w.wakeAt(n.helloDue)
+	if n.skippedHellos++; m.hellosReplicated(w, n) && n.skippedHellos < directHelloPeriods {
 		return
 	}
-	n.relayed = 0
-	m.do(m.helloFor(w, n.id, w.settings().Command("PUBLISH")))
+	n.skippedHellos = 0
+	m.emit(m.helloFor(w, n.id, w.settings().Command("PUBLISH")))
 }
 
-// relays reports whether the subscribers of a replica get our hello by way of the master, so that
-// the replica needs one of its own only now and then. It does while the set is well, our cluster is
-// formed, and no foreign sentinel watches the master.
-func (m *Machine) relays(w *watch, n *node) bool {
-	return w.calm() && n.isReplica() && n.inSync && n.info.MasterLinkUp && m.state.Formed() &&
-		!slices.ContainsFunc(w.sights, func(s *sight) bool { return s.peer.foreign })
+// hellosReplicated reports whether replication delivers our hello messages to n, so that direct ones
+// can be rare. This requires a healthy replica set, a bootstrapped cluster and no Redis Sentinels.
+func (m *Machine) hellosReplicated(w *watch, n *node) bool {
+	return w.healthy() && n.isReplica() && n.inSync && n.info.MasterLinkUp && m.state.Formed() &&
+		!slices.ContainsFunc(w.peerViews, func(s *peerView) bool { return s.peer.foreign })
 }
 
 func (m *Machine) helloFor(w *watch, to Node, command string) SayHello {
@@ -100,18 +99,18 @@ func (m *Machine) helloFor(w *watch, to Node, command string) SayHello {
 	}
 }
 
-// reviewPeer sends a sentinel the PING and hellos that are due.
-func (m *Machine) reviewPeer(p *peer) {
+// pollPeer sends a sentinel any PING or hello messages that are due.
+func (m *Machine) pollPeer(p *peer) {
 	p.next = m.now.Add(idleDeadline)
 	p.pingFrom = p.next
 	if !p.up {
 		return
 	}
-	s := m.strictest()
-	every := m.slowPing(&s)
-	p.next = earlier(p.next, m.ping(&p.health, p.node(), &s, every))
+	s := m.strictestSettings()
+	interval := m.slowPingInterval(&s)
+	p.next = earlier(p.next, m.ping(&p.health, p.node(), &s, interval))
 	if !p.inFlight {
-		p.pingFrom = p.lastPing.Add(every - m.early(&s, every))
+		p.pingFrom = p.lastPing.Add(interval - m.pingSlack(&s, interval))
 	}
 	if m.now.Before(p.helloDue) {
 		p.next = earlier(p.next, p.helloDue)
@@ -119,17 +118,17 @@ func (m *Machine) reviewPeer(p *peer) {
 	}
 	p.helloDue = m.now.Add(m.timers.PublishPeriod)
 	p.next = earlier(p.next, p.helloDue)
-	for range min(len(m.watches), peerHellosMax) {
-		m.do(m.helloFor(m.watches[p.greeted%len(m.watches)], p.node(), "PUBLISH"))
-		p.greeted++
+	for range min(len(m.watches), maxHellosPerPeer) {
+		m.emit(m.helloFor(m.watches[p.hellosSent%len(m.watches)], p.node(), "PUBLISH"))
+		p.hellosSent++
 	}
 }
 
 func (p *peer) node() Node { return Node{Sentinel: p.id} }
 
-// strictest returns settings with the shortest down-after of all masters: a link to a
-// sentinel serves them all.
-func (m *Machine) strictest() Settings {
+// strictestSettings returns the shortest down-after timeouts of all masters, for the shared links to
+// other sentinels.
+func (m *Machine) strictestSettings() Settings {
 	s := DefaultSettings(1)
 	for _, w := range m.watches {
 		s.DownAfter = min(s.DownAfter, w.settings().DownAfter)
@@ -140,26 +139,26 @@ func (m *Machine) strictest() Settings {
 	return s
 }
 
-// linkUp notes that a link is usable, and uses it at once.
+// linkUp marks a link as connected and polls the instance immediately.
 func (m *Machine) linkUp(ev LinkUp) {
 	if ev.Node.IsSentinel() {
 		if p := m.peer(ev.Node.Sentinel); p != nil {
 			p.connected(m.now)
-			m.reviewPeer(p)
-			m.reviewSights(p)
+			m.pollPeer(p)
+			m.reconcileForPeer(p)
 			m.repeatReports(p)
 		}
 		return
 	}
 	if w, n := m.dataNode(ev.Node); n != nil {
 		n.connected(m.now)
-		n.asks, n.lastAsk = n.asks[:0], time.Time{} // INFO is due, after PING
-		m.review(w)
+		n.pendingInfos, n.lastInfoRequest = n.pendingInfos[:0], time.Time{} // INFO is due, after PING
+		m.reconcile(w)
 	}
 }
 
 func (h *health) connected(now time.Time) {
-	h.foundOut(now)
+	h.nameResolved(now)
 	h.up, h.everUp, h.changed = true, true, now
 	h.inFlight, h.lastPing, h.helloDue = false, time.Time{}, now
 }
@@ -168,15 +167,15 @@ func (m *Machine) linkDown(ev LinkDown) {
 	if ev.Node.IsSentinel() {
 		if p := m.peer(ev.Node.Sentinel); p != nil {
 			p.disconnected(ev, m.now)
-			m.reviewSights(p)
+			m.reconcileForPeer(p)
 		}
 		return
 	}
 	if w, n := m.dataNode(ev.Node); n != nil {
 		n.disconnected(ev, m.now)
-		n.asks = n.asks[:0]
-		m.forgetSends(w, n)
-		m.review(w)
+		n.pendingInfos = n.pendingInfos[:0]
+		m.cancelSends(w, n)
+		m.reconcile(w)
 	}
 }
 
@@ -189,11 +188,11 @@ func (h *health) disconnected(ev LinkDown, now time.Time) {
 		h.refusedAt = now
 	}
 	if f != FaultName {
-		h.foundOut(now)
+		h.nameResolved(now)
 	}
-	h.fault, h.inFlight, h.unnamed = f, false, ev.Unresolved || f == FaultName
-	if h.unanswered.IsZero() {
-		h.unanswered = now
+	h.fault, h.inFlight, h.unresolved = f, false, ev.Unresolved || f == FaultName
+	if h.awaitingSince.IsZero() {
+		h.awaitingSince = now
 	}
 	if f != FaultClosed && f != FaultLost {
 		h.denied = f == FaultAuth || f == FaultName || f == FaultCertificate
@@ -201,11 +200,11 @@ func (h *health) disconnected(ev LinkDown, now time.Time) {
 	}
 }
 
-// foundOut begins to count silence if the host name has not resolved until now: nothing was sent to
-// the instance before.
-func (h *health) foundOut(now time.Time) {
+// nameResolved restarts the down-after timer when the host name first resolves, since nothing could be
+// sent before.
+func (h *health) nameResolved(now time.Time) {
 	if h.fault == FaultName {
-		h.fault, h.unanswered = FaultLost, now
+		h.fault, h.awaitingSince = FaultLost, now
 	}
 }
 
@@ -218,10 +217,10 @@ func (m *Machine) pubsub(id Node, up bool) {
 func (m *Machine) pingReply(ev PingReply) {
 	if ev.Node.IsSentinel() {
 		if p := m.peer(ev.Node.Sentinel); p != nil {
-			p.answered(m.now, ev.Reply)
-			m.retryLogin(&p.health, ev)
-			m.reviewPeer(p)
-			m.reviewLost(p)
+			p.recordReply(m.now, ev.Reply)
+			m.retryAuth(&p.health, ev)
+			m.pollPeer(p)
+			m.reconcileAfterPeerReply(p)
 		}
 		return
 	}
@@ -229,10 +228,10 @@ func (m *Machine) pingReply(ev PingReply) {
 	if n == nil {
 		return
 	}
-	n.answered(m.now, ev.Reply)
-	m.retryLogin(&n.health, ev)
+	n.recordReply(m.now, ev.Reply)
+	m.retryAuth(&n.health, ev)
 	if ev.Reply.valid() {
-		n.killed = false
+		n.scriptKillSent = false
 		w.reached = true
 		if n == w.master {
 			w.lostAt = time.Time{}
@@ -241,20 +240,20 @@ func (m *Machine) pingReply(ev PingReply) {
 	if ev.Reply == ReplyPong {
 		n.rebooted = false
 	}
-	if ev.Reply == ReplyBusy && !n.killed && !w.passive() && !m.now.Before(n.unanswered.Add(w.settings().DownAfter)) {
-		n.killed = true
+	if ev.Reply == ReplyBusy && !n.scriptKillSent && !w.observeOnly() && !m.now.Before(n.awaitingSince.Add(w.settings().DownAfter)) {
+		n.scriptKillSent = true
 		m.send(n, PurposeScriptKill, false, []string{w.settings().Command("SCRIPT"), "KILL"})
 		m.send(n, PurposeScriptKill, false, []string{w.settings().Command("FUNCTION"), "KILL"})
 	}
-	m.review(w)
+	m.reconcile(w)
 }
 
-// retryLogin opens a new connection now and then while the password is refused: AUTH is sent once
-// for each connection, and the password may be right by now.
-func (m *Machine) retryLogin(h *health, ev PingReply) {
-	if ev.Reply == ReplyNoAuth && m.now.Sub(h.changed) >= loginRetry {
+// retryAuth reconnects periodically while authentication fails. AUTH is sent only once per connection,
+// and the server may accept the password by now.
+func (m *Machine) retryAuth(h *health, ev PingReply) {
+	if ev.Reply == ReplyNoAuth && m.now.Sub(h.changed) >= authRetryInterval {
 		h.changed = m.now
-		m.do(Reconnect{Node: ev.Node})
+		m.emit(Reconnect{Node: ev.Node})
 	}
 }
 
@@ -262,35 +261,35 @@ func (r Reply) valid() bool {
 	return r == ReplyPong || r == ReplyLoading || r == ReplyMasterDown
 }
 
-func (h *health) answered(now time.Time, r Reply) {
+func (h *health) recordReply(now time.Time, r Reply) {
 	h.inFlight, h.lastReply, h.lastClass, h.certificate = false, now, r, ""
-	h.denied = r.denies()
+	h.denied = r.isAuthError()
 	if r.valid() {
-		h.lastValid, h.unanswered, h.reopenGap = now, time.Time{}, 0
+		h.lastValid, h.awaitingSince, h.reconnectBackoff = now, time.Time{}, 0
 	}
 }
 
-func (r Reply) denies() bool { return r == ReplyNoAuth || r == ReplyNoPerm }
+func (r Reply) isAuthError() bool { return r == ReplyNoAuth || r == ReplyNoPerm }
 
-// judge decides who is subjectively down for the set of w.
-func (m *Machine) judge(w *watch) {
+// updateSDown updates the SDOWN state of every node and peer of w.
+func (m *Machine) updateSDown(w *watch) {
 	for _, n := range w.nodes {
 		if n.probe {
 			continue
 		}
-		down := m.silent(w, &n.health) || n == w.master && m.unfit(w, n) ||
-			m.identify(w, n) == identityStranger // the server that was there is gone
-		if !m.pronounce(w, &n.sdown, down) {
+		down := m.timedOut(w, &n.health) || n == w.master && m.masterUnusable(w, n) ||
+			m.identify(w, n) == identityForeign // a foreign server has taken over the address
+		if !m.setSDown(w, &n.sdown, down) {
 			continue
 		}
-		m.onNode(Warning, sdownEvent(n.sdown.down), w, n)
+		m.nodeEvent(Warning, sdownEvent(n.sdown.down), w, n)
 		if n == w.master && n.sdown.down {
-			m.masterDown(w)
+			m.onMasterSDown(w)
 		}
 	}
-	for _, s := range w.sights {
-		if m.pronounce(w, &s.sdown, m.silent(w, &s.peer.health)) {
-			m.onSentinel(Warning, sdownEvent(s.sdown.down), w, s.peer)
+	for _, s := range w.peerViews {
+		if m.setSDown(w, &s.sdown, m.timedOut(w, &s.peer.health)) {
+			m.sentinelEvent(Warning, sdownEvent(s.sdown.down), w, s.peer)
 		}
 	}
 }
@@ -302,21 +301,21 @@ func sdownEvent(down bool) string {
 	return "-sdown"
 }
 
-// pronounce records a verdict and reports whether it has changed. Nobody is pronounced down while
-// this sentinel distrusts itself, or has not read all replies that have arrived.
-func (m *Machine) pronounce(w *watch, v *verdict, down bool) bool {
+// setSDown updates v and reports whether it changed. Entering SDOWN is deferred after a local stall,
+// and until all received replies are processed.
+func (m *Machine) setSDown(w *watch, v *sdownState, down bool) bool {
 	if !down {
-		v.withheld = time.Time{}
+		v.deferredSince = time.Time{}
 	}
 	if down == v.down {
 		return false
 	}
 	if down {
-		if v.withheld.IsZero() {
-			v.withheld = m.now
+		if v.deferredSince.IsZero() {
+			v.deferredSince = m.now
 		}
-		if ok, again := m.mayJudge(v.withheld); !ok {
-			w.wake(again)
+		if ok, retryAt := m.mayTimeOut(v.deferredSince); !ok {
+			w.wakeAt(retryAt)
 			return false
 		}
 	}
@@ -324,66 +323,65 @@ func (m *Machine) pronounce(w *watch, v *verdict, down bool) bool {
 	return true
 }
 
-// silent reports whether an answer of h has been missing for too long. If one is missing, but not
-// for so long, it makes sure that w is reviewed in time.
-func (m *Machine) silent(w *watch, h *health) bool {
-	since, tolerated := h.silence(w.settings())
+// timedOut reports whether a reply is overdue. If one is outstanding but not yet overdue, it schedules
+// the next check.
+func (m *Machine) timedOut(w *watch, h *health) bool {
+	since, timeout := h.downTimer(w.settings())
 	if since.IsZero() {
 		return false
 	}
-	due := since.Add(tolerated)
+	due := since.Add(timeout)
 	if !m.now.Before(due) {
 		return true
 	}
-	if doubt := since.Add(tolerated / 2); m.now.Before(doubt) {
-		w.wake(doubt)
+	if halfway := since.Add(timeout / 2); m.now.Before(halfway) {
+		w.wakeAt(halfway)
 		return false
 	}
-	w.wake(due)
-	m.alertUntil = later(m.alertUntil, due)
+	w.wakeAt(due)
+	m.fastTicksUntil = later(m.fastTicksUntil, due)
 	return false
 }
 
-// unfit reports whether a master that answers has to count as down: it says it is a
-// replica, or restarted and does not get ready.
-func (m *Machine) unfit(w *watch, n *node) bool {
+// masterUnusable reports whether a responsive master must be treated as down, for example because it
+// has stale data, reports the replica role, or is not ready after a restart.
+func (m *Machine) masterUnusable(w *watch, n *node) bool {
 	s := w.settings()
-	if m.stale(w) || m.displaced(w) || m.loadsTooLong(w) || m.lacks(w, n) && !m.restores(w) || m.passedOver(w) || m.stuckAndReplaceable(w) {
+	if m.masterStale(w) || m.displaced(w) || m.loadsTooLong(w) || m.lacksAckedWrites(w, n) && !m.isOperatorRestore(w) || m.staleInCycle(w) || m.stuckAndReplaceable(w) {
 		return true
 	}
-	if n.reported == RoleSlave && !w.passive() && (w.claim() == nil || n.sdown.down) {
+	if n.reported == RoleSlave && !w.observeOnly() && (w.claim() == nil || n.sdown.down) {
 		due := n.reportedAt.Add(s.DownAfter + 2*m.timers.InfoPeriod)
 		if !m.now.Before(due) {
 			return true
 		}
-		w.wake(due)
+		w.wakeAt(due)
 	}
 	if n.rebooted && s.RebootDownAfter > 0 {
 		due := n.rebootedAt.Add(s.RebootDownAfter)
 		if !m.now.Before(due) {
 			return true
 		}
-		w.wake(due)
+		w.wakeAt(due)
 	}
 	return false
 }
 
-// masterDown prepares for what may follow: the offsets of the replicas are final
-// only once the master is silent.
-func (m *Machine) masterDown(w *watch) {
+// onMasterSDown schedules a report to the peers and refreshes the replicas' offsets, which are final
+// only once the master is down.
+func (m *Machine) onMasterSDown(w *watch) {
 	w.reportDue = m.now
 	for _, n := range w.nodes {
 		if n.isReplica() {
-			m.askInfo(w, n)
+			m.requestInfo(w, n)
 		}
 	}
 }
 
-// abstains reports whether this sentinel cannot judge the master: it has never reached a node of
-// the set, or all nodes refuse its password or permissions or have no address for it, or the master
-// turns it away.
+// abstains reports whether this sentinel must not vote on the master's state: it has never reached the
+// replica set, or a configuration error keeps it from the master or from all nodes.
 func (m *Machine) abstains(w *watch) bool {
-	if !w.reached || m.turnedAway(w, w.master) {
+	if !w.reached || m.misconfigured(w, w.master) {
 		return true
 	}
 	for _, n := range w.nodes {
@@ -394,40 +392,39 @@ func (m *Machine) abstains(w *watch) bool {
 	return true
 }
 
-// turnedAway reports whether n is down for a reason that lies in this sentinel's configuration: a
-// password, a permission, the name of a command, a host name that never resolved, a TLS
-// certificate. A server that answers with such an error is alive. Once it has not answered at all
-// for down-after, it counts as silent.
-func (m *Machine) turnedAway(w *watch, n *node) bool {
+// misconfigured reports whether n appears down only because of a configuration error: a password, ACL,
+// renamed command, unresolvable host name or TLS certificate. An error reply proves that the server is
+// alive, but only for the down-after period.
+func (m *Machine) misconfigured(w *watch, n *node) bool {
 	if !n.up && n.fault == FaultName || n.certificate != "" {
 		return true
 	}
-	if !n.lastClass.denies() && n.lastClass != ReplyUnknown {
+	if !n.lastClass.isAuthError() && n.lastClass != ReplyUnknown {
 		return false
 	}
-	_, tolerated := n.silence(w.settings())
-	until := n.lastReply.Add(tolerated)
+	_, timeout := n.downTimer(w.settings())
+	until := n.lastReply.Add(timeout)
 	if n.sdown.down && m.now.Before(until) {
-		w.wake(until)
+		w.wakeAt(until)
 	}
 	return m.now.Before(until)
 }
 
-// reviewLost reviews the masters for which p is down, since it has answered. The other masters are
-// reviewed when they are due.
-func (m *Machine) reviewLost(p *peer) {
+// reconcileAfterPeerReply reconciles the watches that considered p down or unreachable. The others keep
+// their schedule.
+func (m *Machine) reconcileAfterPeerReply(p *peer) {
 	for _, w := range m.watches {
-		if s := w.sight(p.id); s != nil && (s.sdown.down || s.contact.lost) {
-			m.review(w)
+		if s := w.peerView(p.id); s != nil && (s.sdown.down || s.contact.lost) {
+			m.reconcile(w)
 		}
 	}
 }
 
-// reviewSights reviews all masters that p watches as well.
-func (m *Machine) reviewSights(p *peer) {
+// reconcileForPeer reconciles every master that p also monitors.
+func (m *Machine) reconcileForPeer(p *peer) {
 	for _, w := range m.watches {
-		if w.sight(p.id) != nil {
-			m.review(w)
+		if w.peerView(p.id) != nil {
+			m.reconcile(w)
 		}
 	}
 }

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// overdue is a machine whose master has owed an answer for just down-after, and which is
-// told nothing but that the replica answers.
-func overdue(t *testing.T) (b *bench, master, replica Node) {
-	b = newBench(t, nil)
-	b.commit(formed("m", addr1, addr2))
+// newOverdueFixture returns a fixture whose master has been unresponsive for exactly down-after, while
+// its replica responds.
+func newOverdueFixture(t *testing.T) (b *fixture, master, replica Node) {
+	b = newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2))
 	master, replica = Node{Master: "m", Addr: addr1}, Node{Master: "m", Addr: addr2}
 	for _, n := range []Node{master, replica} {
 		b.step(LinkUp{At: b.now, Node: n})
 	}
-	b.m.watch("m").master.unanswered = b.now
+	b.m.watch("m").master.awaitingSince = b.now
 	for end := b.now.Add(DefaultDownAfter); ; {
 		due := later(b.m.NextDeadline(), b.now)
 		if !due.Before(end) {
@@ -27,69 +27,69 @@ func overdue(t *testing.T) (b *bench, master, replica Node) {
 	}
 }
 
-// Silence is judged when everything that has arrived was passed on, not while some of it
-// is: the answer may be next.
-func TestSilenceIsJudgedLast(t *testing.T) {
-	b, master, replica := overdue(t)
+// SDOWN is declared only on a Tick, after all received replies are processed, because the master's
+// reply may still be queued.
+func TestSDownOnlyOnTick(t *testing.T) {
+	b, master, replica := newOverdueFixture(t)
 	w := b.m.watch("m")
 	b.step(PingReply{At: b.now, Node: replica, Reply: ReplyPong})
 	b.step(LinkDown{At: b.now, Node: replica})
 	if w.master.sdown.down {
-		t.Fatal("down before its answer could be passed on")
+		t.Fatal("SDOWN before queued replies were processed")
 	}
 	if b.m.NextDeadline().After(b.now) {
-		t.Error("nobody asks for it to be judged")
+		t.Error("no immediate tick was requested")
 	}
 	b.step(PingReply{At: b.now, Node: master, Reply: ReplyPong})
 	if b.step(Tick{At: b.now}); w.master.sdown.down {
-		t.Error("down, though it answered")
+		t.Error("SDOWN despite a reply")
 	}
 
-	b, _, _ = overdue(t)
+	b, _, _ = newOverdueFixture(t)
 	if b.step(Tick{At: b.now}); !b.m.watch("m").master.sdown.down {
 		t.Error("not down after down-after")
 	}
 }
 
-// A sentinel that was held up while it waited for an answer waits as much longer, and
-// does not give up the connection on which it may be.
-func TestHeldUpWhileWaiting(t *testing.T) {
-	b, master, _ := overdue(t)
+// After a local stall, the sentinel extends the timeout by the length of the stall and keeps the
+// connection, where the reply may be waiting.
+func TestStallDefersSDown(t *testing.T) {
+	b, master, _ := newOverdueFixture(t)
 	w := b.m.watch("m")
-	const held = 300 * time.Millisecond
-	b.now = b.now.Add(held)
+	const stall = 300 * time.Millisecond
+	b.now = b.now.Add(stall)
 	b.step(Tick{At: b.now})
-	if w.master.sdown.down || len(text[Reconnect](b.got)) > 0 {
-		t.Fatalf("right after it was held up: down %v, %v", w.master.sdown.down, b.got)
+	if w.master.sdown.down || len(formatActions[Reconnect](b.got)) > 0 {
+		t.Fatalf("right after the stall: down %v, %v", w.master.sdown.down, b.got)
 	}
 	since := b.now
 	for !w.master.sdown.down && b.now.Before(since.Add(time.Second)) {
 		b.now = later(b.m.NextDeadline(), b.now)
 		b.step(Tick{At: b.now})
 	}
-	if d := b.now.Sub(since); d != held {
-		t.Errorf("down %v later, want %v", d, held)
+	if d := b.now.Sub(since); d != stall {
+		t.Errorf("down %v later, want %v", d, stall)
 	}
 	b.step(PingReply{At: b.now, Node: master, Reply: ReplyPong})
 	if w.master.sdown.down {
-		t.Error("down, though it answers")
+		t.Error("SDOWN despite a reply")
 	}
 }
 
-// A password that was refused is said again on a new connection: it may fit meanwhile.
-func TestRefusedPasswordIsTriedAgain(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1))
+// A rejected password is retried on a new connection, because the server may accept it later.
+func TestAuthRetry(t *testing.T) {
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1))
 	node := Node{Master: "m", Addr: addr1}
 	b.step(LinkUp{At: b.now, Node: node})
-	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); text[Reconnect](b.all) != "" {
-		t.Error("a new connection at once")
+	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); formatActions[Reconnect](b.all) != "" {
+		t.Error("reconnected without a delay")
 	}
-	b.now = b.now.Add(loginRetry)
-	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); text[Reconnect](b.got) == "" {
+	b.now = b.now.Add(authRetryInterval)
+	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); formatActions[Reconnect](b.got) == "" {
 		t.Error("no new connection")
 	}
-	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); text[Reconnect](b.got) != "" {
-		t.Error("two for one")
+	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); formatActions[Reconnect](b.got) != "" {
+		t.Error("reconnected twice")
 	}
 }

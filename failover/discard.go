@@ -32,7 +32,7 @@ func (b Discard) apply(a *Agreed, e Command) Result {
 		return Result{Reason: Outdated}
 	}
 	if r := a.lastRecord(b.Name); r != nil && r.Outcome == diagnosis.Discarded && r.recent(e.At) {
-		r.Old, r.Loss, r.Ended = b.Addr, b.Bytes, e.At // replicas of each other discard the same writes
+		r.Old, r.Loss, r.Ended = b.Addr, b.Bytes, e.At // chained replicas discard the same writes
 		return Result{}
 	}
 	a.Records++
@@ -41,7 +41,7 @@ func (b Discard) apply(a *Agreed, e Command) Result {
 		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: unknownBytes}, Loss: b.Bytes,
 	}
 	r.note(e.At, diagnosis.Discarded, e.From, b.Addr.String())
-	a.keep(Record{Name: b.Name, Attempt: r, Ended: e.At, Outcome: diagnosis.Discarded})
+	a.appendHistory(Record{Name: b.Name, Attempt: r, Ended: e.At, Outcome: diagnosis.Discarded})
 	return Result{}
 }
 
@@ -65,15 +65,15 @@ func (a *Agreed) accountsFor(b Discard, now time.Time) bool {
 // one server had were never acknowledged.
 func (m *Machine) recordDiscards(w *watch) {
 	l := w.agreed.Lineage
-	if l == nil || !m.leads() || m.quorum.PreInherit || w.claim() != nil || w.agreed.keeps() {
+	if l == nil || !m.isLeader() || m.quorum.PreInherit || w.claim() != nil || w.agreed.noLossEnforced() {
 		return
 	}
-	if _, pending := m.left[w.name]; pending {
+	if _, pending := m.pendingLoss[w.name]; pending {
 		return
 	}
 	for _, n := range w.nodes {
 		d := n.info.Discarded
-		if !d.Known() || !n.isReplica() || !m.follows(w, n) || m.now.Sub(n.infoAt) > saneInfoAge || m.partedAt(w, d.Chain) != nil {
+		if !d.Known() || !n.isReplica() || !m.followsMaster(w, n) || m.now.Sub(n.infoAt) > maxMasterInfoAge || m.divergedAt(w, d.Chain) != nil {
 			continue
 		}
 		b := Discard{Name: w.name, Addr: n.id.Addr, Bytes: l.at(math.MaxInt64).Lacks(d)}

@@ -5,47 +5,47 @@ import (
 	"time"
 )
 
-// asksMax is how many INFOs to one node may be without an answer.
-const asksMax = 8
+// maxPendingInfos limits the outstanding INFO requests per node.
+const maxPendingInfos = 8
 
-// askInfo sends INFO now.
-func (m *Machine) askInfo(w *watch, n *node) {
-	if !n.up || len(n.asks) >= asksMax {
+// requestInfo sends INFO immediately.
+func (m *Machine) requestInfo(w *watch, n *node) {
+	if !n.up || len(n.pendingInfos) >= maxPendingInfos {
 		return
 	}
-	n.asks = append(n.asks, m.now)
-	n.lastAsk = m.now
-	m.do(AskInfo{Node: n.id, Command: w.settings().Command("INFO")})
+	n.pendingInfos = append(n.pendingInfos, m.now)
+	n.lastInfoRequest = m.now
+	m.emit(AskInfo{Node: n.id, Command: w.settings().Command("INFO")})
 }
 
-func (m *Machine) askAll(w *watch) {
+func (m *Machine) requestAllInfo(w *watch) {
 	for _, n := range w.nodes {
-		m.askInfo(w, n)
+		m.requestInfo(w, n)
 	}
 }
 
-// keepInformed sends INFO if it is due.
-func (m *Machine) keepInformed(w *watch, n *node) {
+// pollInfo sends INFO if it is due.
+func (m *Machine) pollInfo(w *watch, n *node) {
 	period := m.infoPeriod(w, n)
-	if len(n.asks) > 0 {
-		period = max(period, infoStuck)
+	if len(n.pendingInfos) > 0 {
+		period = max(period, infoRetryTimeout)
 	}
-	due := n.lastAsk.Add(period)
+	due := n.lastInfoRequest.Add(period)
 	if m.now.Before(due) && !m.infoNeeded(w, n) {
-		w.wake(due)
-		m.callRoll(w, n)
+		w.wakeAt(due)
+		m.pollReplication(w, n)
 		return
 	}
-	m.askInfo(w, n)
-	w.wake(m.now.Add(period))
+	m.requestInfo(w, n)
+	w.wakeAt(m.now.Add(period))
 }
 
-// infoNeeded reports whether n has to be compared with a server that has returned since its last INFO.
+// infoNeeded reports whether n needs a fresh INFO for comparison with a server that has just returned.
 func (m *Machine) infoNeeded(w *watch, n *node) bool {
 	if n != w.master {
-		return m.unconfirmed(w) && n.lastAsk.Before(w.master.metAt)
+		return m.unconfirmed(w) && n.lastInfoRequest.Before(w.master.firstSeenAt)
 	}
-	return slices.ContainsFunc(w.nodes, func(r *node) bool { return n.lastAsk.Before(r.changed) && m.challenges(w, r) })
+	return slices.ContainsFunc(w.nodes, func(r *node) bool { return n.lastInfoRequest.Before(r.changed) && m.isFailbackCandidate(w, r) })
 }
 
 func (m *Machine) infoPeriod(w *watch, n *node) time.Duration {
@@ -59,12 +59,12 @@ func (m *Machine) infoPeriod(w *watch, n *node) time.Duration {
 	switch {
 	case n == w.master && n.info.Loading && m.unconfirmed(w):
 		return confirmPoll
-	case n.probe, inFailover(&n.info), m.unconfirmed(w), m.now.Sub(n.changed) < youngLink:
+	case n.probe, inFailover(&n.info), m.unconfirmed(w), m.now.Sub(n.changed) < newLinkPeriod:
 		return fast
-	case n.infoClass.denies(), n.infoClass == ReplyUnknown:
-		return fast // so that it shows when an operator has mended it
+	case n.infoClass.isAuthError(), n.infoClass == ReplyUnknown:
+		return fast // detect an operator's fix quickly
 	case n == w.master && n.info.Role != RoleSlave &&
-		!slices.ContainsFunc(w.nodes, func(n *node) bool { return m.lost(w, n) }): // if one has lost it, it may be a replica by now
+		!slices.ContainsFunc(w.nodes, func(n *node) bool { return m.replLinkDown(w, n) }): // a broken link may mean that the master was demoted
 		return slow
 	case n == w.master, w.master.sdown.down, w.odown, w.claim() != nil, !n.info.MasterLinkUp:
 		return fast
@@ -72,135 +72,135 @@ func (m *Machine) infoPeriod(w *watch, n *node) time.Duration {
 	return slow
 }
 
-// callRoll asks the master for its replicas alone. The whole INFO is too long to ask for it often,
-// and a replica that joined since the last one would be unknown if the master died. It is enough if
-// one sentinel asks: the others learn from the log.
-func (m *Machine) callRoll(w *watch, n *node) {
-	if n != w.master || m.state.Formed() && m.quorum.Leader != "" && !m.leads() {
+// pollReplication polls the master with INFO replication, so that a new replica is known before the
+// master can fail. The full INFO is too large to poll this often. If there is a Raft leader, only it
+// polls; followers learn from the Raft log.
+func (m *Machine) pollReplication(w *watch, n *node) {
+	if n != w.master || m.state.Formed() && m.quorum.Leader != "" && !m.isLeader() {
 		return
 	}
-	due := later(n.lastAsk, n.lastRoll).Add(rollPeriod)
-	withPing := n.lastPing.Equal(m.now) && m.now.Add(m.fastPing(w.settings())).After(due) // the last one before due
+	due := later(n.lastInfoRequest, n.lastReplPoll).Add(replPollInterval)
+	withPing := n.lastPing.Equal(m.now) && m.now.Add(m.fastPingInterval(w.settings())).After(due) // piggyback on the last PING before due
 	if m.now.Before(due) && !withPing {
-		w.wake(due)
+		w.wakeAt(due)
 		return
 	}
-	n.lastRoll = m.now
-	w.wake(m.now.Add(rollPeriod))
-	m.do(CallRoll{Node: n.id, Command: w.settings().Command("INFO")})
+	n.lastReplPoll = m.now
+	w.wakeAt(m.now.Add(replPollInterval))
+	m.emit(CallRoll{Node: n.id, Command: w.settings().Command("INFO")})
 }
 
-func (m *Machine) rollCall(ev RollCall) {
+func (m *Machine) handleReplicationInfo(ev RollCall) {
 	w, n := m.dataNode(ev.Node)
 	if n == nil || n != w.master || n.info.Role != RoleMaster {
 		return
 	}
 	if w.agreed.Shard != nil && ev.Shard.ID != "" {
 		n.info.Shard = ev.Shard
-		m.leadShard(w)
+		m.superviseShard(w)
 	}
 	known := len(w.nodes)
 	for _, addr := range ev.Replicas {
-		m.meetReplica(w, addr)
+		m.discoverReplica(w, addr)
 	}
 	if ev.Info.ReplID != "" && ev.Info.ReplID != n.info.ReplID || inFailover(&ev.Info) {
-		m.askInfo(w, n) // a new ID has to be confirmed, and FAILOVER may get stuck
+		m.requestInfo(w, n) // a new ID has to be confirmed, and FAILOVER may get stuck
 	}
 	m.sample(w, &ev.Info)
 	if len(w.nodes) > known || w.settings().NoLoss {
-		n.info.NoLoss, n.standingAt = ev.NoLoss, m.now
-		m.review(w)
+		n.info.NoLoss, n.noLossInfoAt = ev.NoLoss, m.now
+		m.reconcile(w)
 	}
 }
 
-// infoReply takes in the INFO of a data node. If it was asked for before the last switch, its
-// content is outdated: it only shows that the node answers.
+// infoReply processes a data node's INFO. A reply requested before the last switch is stale and only
+// proves liveness.
 func (m *Machine) infoReply(ev InfoReply) {
 	w, n := m.dataNode(ev.Node)
-	if n == nil || len(n.asks) == 0 {
+	if n == nil || len(n.pendingInfos) == 0 {
 		return
 	}
-	asked := n.asks[0]
-	n.asks = append(n.asks[:0], n.asks[1:]...)
+	asked := n.pendingInfos[0]
+	n.pendingInfos = append(n.pendingInfos[:0], n.pendingInfos[1:]...)
 	w.reached = true
 	n.denied, n.infoClass = false, ReplyOther
 	if asked.Before(w.changedAt) {
-		m.review(w)
+		m.reconcile(w)
 		return
 	}
 	if ev.Info.MasterAddr != n.info.MasterAddr || n.infoAt.IsZero() {
 		n.followsAt = m.now
 	}
-	m.noticeRestart(w, n, &ev.Info)
-	m.noticeCertificate(w, n, &ev.Info)
-	n.info, n.infoAt, n.infoAsked, n.standingAt = ev.Info, m.now, asked, m.now
-	m.noticeHistory(w, n)
-	m.recognize(w, n)
-	m.noticeRole(w, n)
+	m.detectRestart(w, n, &ev.Info)
+	m.checkCertificateExpiry(w, n, &ev.Info)
+	n.info, n.infoAt, n.infoSentAt, n.noLossInfoAt = ev.Info, m.now, asked, m.now
+	m.trackReplIDs(w, n)
+	m.recordMembership(w, n)
+	m.trackRole(w, n)
 	if n == w.master && n.info.Role == RoleMaster {
 		for _, addr := range ev.Info.Replicas {
-			m.meetReplica(w, addr)
+			m.discoverReplica(w, addr)
 		}
 		m.sample(w, &n.info)
 	}
-	if w.master.sdown.down && m.complete(w, n) { // the master may be back at a new address
+	if w.master.sdown.down && m.inSyncMember(w, n) { // the master may be back at a new address
 		for _, addr := range ev.Info.Replicas {
 			if slices.Contains(ev.Info.Waiting, addr) {
-				m.meetReplica(w, addr)
+				m.discoverReplica(w, addr)
 			}
 		}
 	}
-	m.noteLeft(w, n)
-	m.reviewSupervision(w)
+	m.measureLostWrites(w, n)
+	m.updateSupervision(w)
 	m.redirect(w, n)
-	m.review(w)
+	m.reconcile(w)
 }
 
 func (m *Machine) infoFailed(ev InfoFailed) {
 	w, n := m.dataNode(ev.Node)
-	if n == nil || len(n.asks) == 0 {
+	if n == nil || len(n.pendingInfos) == 0 {
 		return
 	}
-	n.asks = append(n.asks[:0], n.asks[1:]...)
-	n.denied, n.infoClass = ev.Reply.denies(), ev.Reply
-	m.review(w)
+	n.pendingInfos = append(n.pendingInfos[:0], n.pendingInfos[1:]...)
+	n.denied, n.infoClass = ev.Reply.isAuthError(), ev.Reply
+	m.reconcile(w)
 }
 
-func (m *Machine) noticeRestart(w *watch, n *node, now *Info) {
+func (m *Machine) detectRestart(w *watch, n *node, now *Info) {
 	runID := now.RunID
 	if runID != n.info.RunID || n.infoAt.IsZero() {
-		n.metAt, n.metInPause, n.formerRunID, n.handedOver = m.now, w.paused, n.info.RunID, false
-		n.spentTerm = w.agreed.term()
+		n.firstSeenAt, n.firstSeenInPause, n.formerRunID, n.handedOver = m.now, w.paused, n.info.RunID, false
+		n.termAtStart = w.agreed.term()
 	}
 	if runID == n.runID || runID == "" {
 		return
 	}
 	known := n.runID != ""
-	n.newsAt = m.now
-	w.identified(n, runID)
+	n.updatedAt = m.now
+	w.setRunID(n, runID)
 	m.dirty = true
 	if !known || n.probe {
 		return
 	}
-	n.inSync, n.served = false, false
-	m.onNode(Notice, "+reboot", w, n)
+	n.inSync, n.wasReplica = false, false
+	m.nodeEvent(Notice, "+reboot", w, n)
 	if n == w.master && w.settings().RebootDownAfter > 0 {
 		n.rebooted, n.rebootedAt = true, m.now
 	}
 }
 
-// noticeHistory notes the histories that the master has had, and which replicas are in sync with it.
-func (m *Machine) noticeHistory(w *watch, n *node) {
+// trackReplIDs records the master's replication IDs and which replicas are in sync with it.
+func (m *Machine) trackReplIDs(w *watch, n *node) {
 	restarted := w.agreed.Lineage != nil && m.unconfirmed(w)
 	if n == w.master && n.info.Role == RoleMaster && !restarted {
-		n.toldHistory = n.info.ReplID != ""
+		n.reportedReplID = n.info.ReplID != ""
 		for _, id := range []string{n.info.ReplID2, n.info.ReplID} {
 			if id != "" && !slices.Contains(w.replIDs, id) {
 				w.replIDs = dropOldest(append(w.replIDs, id), maxRecordedBranches)
 			}
 		}
 	}
-	switch follows := m.follows(w, n); {
+	switch follows := m.followsMaster(w, n); {
 	case !n.isReplica() || restarted:
 	case !follows:
 		n.inSync = false
@@ -209,7 +209,7 @@ func (m *Machine) noticeHistory(w *watch, n *node) {
 	}
 }
 
-func (m *Machine) noticeRole(w *watch, n *node) {
+func (m *Machine) trackRole(w *watch, n *node) {
 	if n.info.Role == n.reported || n.info.Role == RoleUnknown {
 		return
 	}
@@ -221,11 +221,11 @@ func (m *Machine) noticeRole(w *watch, n *node) {
 	if n.reported == n.role {
 		event = "+role-change"
 	}
-	m.onNode(Verbose, event, w, n, "new reported role is", n.reported.String())
+	m.nodeEvent(Verbose, event, w, n, "new reported role is", n.reported.String())
 }
 
-// meetReplica adds a replica the master lists.
-func (m *Machine) meetReplica(w *watch, addr Addr) {
+// discoverReplica adds a replica listed by the master.
+func (m *Machine) discoverReplica(w *watch, addr Addr) {
 	if !m.displaced(w) {
 		m.addReplica(w, addr)
 	}
@@ -233,28 +233,28 @@ func (m *Machine) meetReplica(w *watch, addr Addr) {
 
 // addReplica monitors the server at addr as a replica, unless it is known.
 func (m *Machine) addReplica(w *watch, addr Addr) {
-	if m.same(addr, w.agreed.Addr) || len(w.nodes) > replicasMax {
+	if m.sameAddr(addr, w.agreed.Addr) || len(w.nodes) > maxReplicas {
 		return
 	}
 	for _, n := range w.nodes {
-		if m.same(n.id.Addr, addr) {
+		if m.sameAddr(n.id.Addr, addr) {
 			if n.probe {
 				n.probe = false
-				m.onSlave(Notice, "+slave", w, n.id.Addr)
+				m.replicaEvent(Notice, "+slave", w, n.id.Addr)
 			}
 			return
 		}
 	}
 	m.addNode(w, addr, RoleSlave)
 	m.dirty = true
-	m.onSlave(Notice, "+slave", w, addr)
+	m.replicaEvent(Notice, "+slave", w, addr)
 }
 
-// addNode creates a data node and has its links opened.
+// addNode creates a data node and connects to it.
 func (m *Machine) addNode(w *watch, addr Addr, role Role) *node {
 	n := &node{
 		health: newHealth(m.now), id: Node{Master: w.name, Addr: addr}, role: role,
-		reported: role, reportedAt: m.now, newsAt: m.now,
+		reported: role, reportedAt: m.now, updatedAt: m.now,
 	}
 	n.info.Priority, n.info.Announced = 100, true
 	w.nodes = append(w.nodes, n)
@@ -264,82 +264,82 @@ func (m *Machine) addNode(w *watch, addr Addr, role Role) *node {
 
 func (m *Machine) connect(w *watch, n *node) {
 	s := w.settings()
-	m.do(Connect{Node: n.id, Addr: n.id.Addr, Every: m.redial(s), Greeting: s.greeting()})
+	m.emit(Connect{Node: n.id, Addr: n.id.Addr, Every: m.redialInterval(s), Greeting: s.handshake()})
 }
 
-// proposeReplicas puts the replicas and run ids into the log that this sentinel knows and the log
-// does not. The leader does it at once, the others if they are still missing after a second.
+// proposeReplicas proposes the replicas and run IDs that the replicated state lacks. The Raft leader
+// does so immediately, followers after one second.
 func (m *Machine) proposeReplicas(w *watch) {
-	if !m.state.Formed() || m.quorum.Leader == "" || w.undecided() != nil {
+	if !m.state.Formed() || m.quorum.Leader == "" || w.claimBeforeSwitch() != nil {
 		return
 	}
 	for _, n := range w.nodes {
-		if !n.isReplica() || n.runID != n.ownRunID || m.hasLeft(w, n) {
-			continue // it may belong to somebody else
+		if !n.isReplica() || n.runID != n.memberRunID || m.leftShard(w, n) {
+			continue // it may belong to another replica set
 		}
 		if r := w.agreed.replica(n.id.Addr); r != nil && (n.runID == "" || r.RunID == n.runID) {
 			continue
 		}
 		due := n.learnDue
-		if !m.leads() {
-			due = later(due, n.newsAt.Add(time.Second))
+		if !m.isLeader() {
+			due = later(due, n.updatedAt.Add(time.Second))
 		}
 		if m.now.Before(due) {
-			w.wake(due)
+			w.wakeAt(due)
 			continue
 		}
-		n.learnDue = m.now.Add(proposalLimit)
-		w.wake(n.learnDue)
+		n.learnDue = m.now.Add(baseProposalTimeout)
+		w.wakeAt(n.learnDue)
 		m.learn(LearnReplica{Name: w.name, Addr: n.id.Addr, RunID: n.runID})
 	}
 }
 
-// redirect handles a configured address that turns out to be a replica: the server it follows is
-// asked and, if it is a master, adopted. That is safe only as long as no failover of this master was
-// ever decided or tried: one that was given up may have promoted its target.
+// redirect handles a configured master that is actually a replica: it probes the upstream server and
+// adopts it if it is a master. This is safe only if no failover was ever attempted, because an aborted
+// one may have promoted its target.
 func (m *Machine) redirect(w *watch, n *node) {
 	if w.agreed.Shard != nil || w.agreed.ConfigEpoch > 0 || w.agreed.Decided || w.agreed.Failed > 0 || w.claim() != nil ||
-		m.restartedAsReplica(w) || w.passive() || handingOver(&w.master.info) {
+		m.restartedAsReplica(w) || w.observeOnly() || handingOver(&w.master.info) {
 		return
 	}
 	if n == w.master && n.info.Role == RoleSlave && !n.info.MasterAddr.IsZero() {
-		if w.node(m.asKnown(w, n.info.MasterAddr)) == nil && !w.probing() {
+		if w.node(m.canonicalAddr(w, n.info.MasterAddr)) == nil && !w.probing() {
 			m.addNode(w, n.info.MasterAddr, RoleMaster).probe = true
 		}
 		return
 	}
 	master := w.master
 	if n == master || n.info.Role != RoleMaster || master.info.Role != RoleSlave ||
-		!m.same(master.info.MasterAddr, n.id.Addr) {
+		!m.sameAddr(master.info.MasterAddr, n.id.Addr) {
 		return
 	}
 	adopt := Adopt{Name: w.name, Old: w.agreed.Addr, Addr: n.id.Addr, Why: "redirect"}
 	switch {
 	case !m.state.Formed():
 		m.applyLocally(adopt)
-	case m.leads():
+	case m.isLeader():
 		m.propose(w, adopt)
 	}
 }
 
 func (w *watch) probing() bool {
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.probe && !n.supposed() })
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.probe && !n.isReplicaProbe() })
 }
 
-// LookAge is how old the last INFO of a node may be when somebody looks at its master. It is short:
-// people look right after they have repaired something.
+// LookAge is the maximum age of a node's INFO when a user inspects its replica set. It is short because
+// users check right after making a fix.
 const LookAge = 100 * time.Millisecond
 
-// look asks the nodes of a master for INFO, since somebody looks at them. Otherwise a healthy node is
-// asked every ten seconds.
-func (m *Machine) look(ev Look) {
+// refreshInfo requests INFO from a replica set that a user is inspecting. Healthy nodes are otherwise
+// polled only every ten seconds.
+func (m *Machine) refreshInfo(ev Look) {
 	w := m.watch(ev.Master)
 	if w == nil {
 		return
 	}
 	for _, n := range w.nodes {
-		if m.now.Sub(n.lastAsk) >= LookAge {
-			m.askInfo(w, n)
+		if m.now.Sub(n.lastInfoRequest) >= LookAge {
+			m.requestInfo(w, n)
 		}
 	}
 }

@@ -1,53 +1,58 @@
-// Package failover decides; it does not act.
+// Package failover is the decision logic of a sentinel. It performs no I/O.
 //
-// Two things live here. [Agreed] is what all sentinels of a cluster agree on: the
-// monitored masters and their settings, the current address and config-epoch of
-// each, the known replicas, who may fail over what and how far that has come, and
-// the history. It is a plain value whose Apply is deterministic; the caller puts it
-// behind a Raft log. [Machine] is what one sentinel believes: which instances answer,
-// which peers say a master is down, what its own failover is waiting for.
-// [Machine.Step] takes one Event (a clock tick, a reply, a committed command) and
-// returns the Actions it calls for. The caller does the I/O and feeds the outcome
-// back in as further Events.
+// [Agreed] is the state that a sentinel cluster replicates through Raft: the monitored masters with
+// their settings, addresses, config epochs and replicas, the failovers in progress, and the failover
+// history. [Machine] is the state machine of one sentinel: it tracks which instances respond, which
+// peers report a master down, and the progress of its own failovers. [Machine.Step] consumes one
+// [Event] (a clock tick, a reply, a committed entry) and returns the Actions to execute. The caller
+// performs the I/O and feeds the results back as Events.
 //
-// The package starts no goroutine, reads no clock, draws no random number, opens no
-// socket and takes no lock: equal Events give equal Actions, so a bug report is a
-// list of Events.
+// The package uses no goroutines, clocks, randomness, sockets or locks. The same Events always produce
+// the same Actions, so a list of Events reproduces any bug.
 //
-// The words used here, each with one meaning:
+// # Invariants
 //
-//   - watch: one monitored master with its replicas and the sentinels that watch it too. Master
-//     and replicas together are a set.
-//   - node: a data server of a watch, whatever its role is at the moment.
-//   - probe: a node that may belong to the set. It is asked, but clients are not told of it.
-//   - sight: another sentinel as seen by one watch: whether it answers, and whether it
-//     says that the master is down.
-//   - claim: the right to fail a master over, given by the log to one sentinel, the claimant.
-//   - stand: how far a failover was when a sentinel proposed its next step. The log rejects
-//     the step if the failover has moved on.
-//   - run: what the claimant keeps in memory while it carries out its failover.
-//   - hold: a reason not to start an automatic failover: a pause, failover-min-interval, a
-//     script's veto.
-//   - copy: in no-loss operation, the data of a master as one server holds them.
-//   - adrift: the state of a sentinel that follows Redis's sentinels, because it is alone
-//     among them and has no quorum.
+//   - A master has at most one failover claim at a time, and each claim gets a new epoch.
+//   - A failover advances only through Raft entries that name its expected state ([Stand]), so stale
+//     proposals are rejected.
+//   - Only the failover leader promotes a replica, only the committed target, and only while it holds a
+//     lease from the Raft leader.
+//   - Only the Raft leader repairs roles, and never between a claim and its switch.
+//   - In no-loss mode, only a member of the in-sync set becomes master, unless the operator accepts
+//     data loss or prefers availability.
 //
-// Files, in reading order:
+// # Terms
 //
-//   - the agreed state: addr.go, settings.go, command.go, agreed.go, agreed_masters.go,
+//   - replica set: a master and its replicas.
+//   - watch: a sentinel's monitoring state for one replica set.
+//   - node: a data server in a replica set, in any role.
+//   - probe: a node whose membership is unconfirmed. It is polled, but hidden from clients.
+//   - SDOWN, ODOWN: subjectively down (for one sentinel) and objectively down (for a quorum), as in
+//     Redis.
+//   - failover claim: the Raft entry that grants one sentinel the right to fail over a master.
+//   - failover leader (Claimant): the sentinel that holds the claim. It need not be the Raft leader.
+//   - switch: the committed change of a master's address.
+//   - lineage: the replication history of a dataset, as a chain of replication IDs.
+//   - no-loss mode: synchronous replication. The in-sync set lists, by copy ID, the servers that have
+//     every acknowledged write.
+//   - passive mode: a sentinel without a Raft quorum follows the decisions of Redis Sentinels.
+//
+// # Files, in reading order
+//
+//   - replicated state: addr.go, settings.go, command.go, agreed.go, agreed_masters.go,
 //     agreed_failover.go;
-//   - the input and output of a Machine: event.go, action.go;
-//   - the Machine: machine.go, which routes events, and instance.go, which has the fields;
-//   - a failover, step by step: discovery.go, detection.go, odown.go, claim.go, run.go, select.go,
-//     promote.go, coordinate.go, reconfigure.go, repair.go, record.go;
-//   - which data survive: agreed_lineage.go, positions.go, newest.go, confirm.go, guard.go, left.go;
-//   - no-loss operation: copies.go for the log, safeguard.go for the servers, recovered.go;
-//   - what SENTINEL commands show: view.go, facts.go.
+//   - input and output: event.go, action.go;
+//   - state machine: machine.go (event dispatch), instance.go (per-instance state), timers.go;
+//   - failover phases: discovery.go, detection.go, odown.go, claim.go, run.go, select.go, promote.go,
+//     coordinate.go, reconfigure.go, repair.go, record.go;
+//   - dataset selection: agreed_lineage.go, positions.go, newest.go, confirm.go, guard.go,
+//     lost_writes.go;
+//   - no-loss mode: noloss_state.go, noloss_control.go, noloss_recovery.go;
+//   - replies to SENTINEL commands: view.go, facts.go.
 //
-// Each other file is about one special case, which its first comment describes.
+// Every other file handles one special case, described in its first comment.
 //
-// A new command of the log is a struct with its methods in the file of its subject and a line
-// in the list of command.go.
+// To add a Raft command, implement [Body] in the file for its subject and register it in command.go.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/
 package failover

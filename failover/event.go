@@ -4,36 +4,34 @@ import (
 	"time"
 )
 
-// Event is something that happened to this sentinel. At is the time when it is passed to
-// [Machine.Step], with its monotonic reading. It never goes back from one Event to the next (an
-// earlier At counts as the latest seen).
+// Event is an input to the state machine. Its At field is the monotonic time of the call to
+// [Machine.Step]. Time never goes backward: an earlier At is clamped to the latest one seen.
 type Event interface{ when() time.Time }
 
-// The events.
+// Event types.
 type (
-	// Tick says what time it is. The caller sends one when [Machine.NextDeadline] has
-	// passed, after it has passed on every reply that has already arrived.
+	// Tick advances the clock. The caller sends it when [Machine.NextDeadline] has passed, after
+	// delivering all replies received so far.
 	Tick struct{ At time.Time }
 
-	// LinkUp: the command link of a node is connected, authenticated and usable.
+	// LinkUp reports that a node's command link is connected and authenticated.
 	LinkUp struct {
 		At   time.Time
 		Node Node
 	}
-	// LinkDown: the command link of a node was lost, or a dial failed. It is sent for
-	// every failed dial, also when the link was down before: a refusal has to be
-	// confirmed to count.
+	// LinkDown reports a lost command link or a failed dial. It is sent for every failed dial, even if
+	// the link was already down, because crash detection relies on refused connections.
 	LinkDown struct {
 		At    time.Time
 		Node  Node
 		Fault Fault
-		// Unresolved: the host name does not resolve any more, and the fault is that of
-		// the address it had.
+		// Unresolved means that the host name no longer resolves. Fault then refers to its last known
+		// address.
 		Unresolved bool
-		// Certificate says in words what is wrong with a TLS certificate, with that fault.
+		// Certificate describes the TLS error for FaultCertificate.
 		Certificate string
 	}
-	// PubSubUp and PubSubDown: the same for the Pub/Sub link of a data node.
+	// PubSubUp and PubSubDown report the state of a data node's Pub/Sub link.
 	PubSubUp struct {
 		At   time.Time
 		Node Node
@@ -43,20 +41,20 @@ type (
 		Node Node
 	}
 
-	// PingReply answers a [Ping].
+	// PingReply is the result of a [Ping].
 	PingReply struct {
 		At    time.Time
 		Node  Node
 		Reply Reply
 	}
-	// InfoReply answers an [AskInfo].
+	// InfoReply is the result of an [AskInfo].
 	InfoReply struct {
 		At   time.Time
 		Node Node
 		Info Info
 	}
-	// RollCall answers a [CallRoll]: the replicas that the master names, and its part in
-	// no-loss operation.
+	// RollCall is the reply to INFO replication ([CallRoll]): the master's replicas, no-loss state and
+	// shard state.
 	RollCall struct {
 		At       time.Time
 		Node     Node
@@ -65,13 +63,13 @@ type (
 		Shard    ShardStanding
 		Info     Info // all fields of INFO replication
 	}
-	// Stopped: a data server announces that the process RunID is ending gracefully.
+	// Stopped reports that the data server process RunID is shutting down gracefully.
 	Stopped struct {
 		At    time.Time
 		Node  Node
 		RunID string
 	}
-	// HandoverAsked: a master asks to be replaced before it stops.
+	// HandoverAsked reports that a master requests a failover before it shuts down.
 	HandoverAsked struct {
 		At   time.Time
 		Node Node
@@ -82,23 +80,21 @@ type (
 		Name    string
 		Members []ClusterMember
 	}
-	// Wished: a master says that it wishes another set of copies.
+	// Wished reports that a master requests a change to its in-sync set.
 	Wished struct {
 		At   time.Time
 		Node Node
 	}
-	// InfoFailed: the answer to INFO was an error, or not understood. Reply says which error.
+	// InfoFailed reports an error or malformed reply to INFO. Reply classifies it.
 	InfoFailed struct {
 		At    time.Time
 		Node  Node
 		Reply Reply
 	}
-	// SendReply answers a [Send]. Err is the first error among the replies up to and
-	// with that of EXEC, or of the first command inside EXEC; empty if executed.
-	// Errors of later commands inside EXEC do not count (CONFIG REWRITE fails on a
-	// server without a file). When the link is lost before, there is a LinkDown
-	// instead. When a Send with Verify was dropped because the leadership could not
-	// be verified, Err is ErrNotLeader.
+	// SendReply is the result of a [Send]. Err is the first error up to and including EXEC, or the
+	// error of the transaction's first command. Later errors in the transaction are ignored, because
+	// CONFIG REWRITE fails on a server without a config file. Err is ErrNotLeader if the leadership
+	// check failed. If the link is lost first, LinkDown is reported instead.
 	SendReply struct {
 		At   time.Time
 		Node Node
@@ -106,8 +102,8 @@ type (
 		Err  string
 	}
 
-	// Hello is a message of the __sentinel__:hello channel, or of a PUBLISH to this
-	// sentinel. Our own are not passed on.
+	// Hello is a hello message from another sentinel, received on __sentinel__:hello or by a direct
+	// PUBLISH.
 	Hello struct {
 		At           time.Time
 		ID           string
@@ -117,26 +113,26 @@ type (
 		Master       Addr
 		ConfigEpoch  uint64
 	}
-	// Peer says what is known of another sentinel: at the start from the store and
-	// known-sentinel lines, later when it changes. Addr may be zero if unknown.
+	// Peer describes another sentinel. It is sent at startup, from the Raft store and known-sentinel
+	// directives, and on every change. Addr is zero if unknown.
 	Peer struct {
 		At      time.Time
 		ID      string
 		Addr    Addr
-		Masters []string // names it watches; nil: all (a voter)
-		Foreign bool     // a Redis Sentinel: it takes no part in our log
-		Refusal string   // the error with which it keeps us out of its cluster, empty: none
+		Masters []string // masters it monitors; nil means all (a voter)
+		Foreign bool     // a Redis Sentinel, which is not a Raft member
+		Refusal string   // its error reply to our join request, if any
 		// AtOurAddr: Addr is this sentinel's own, so the peer is its predecessor.
 		AtOurAddr bool
 	}
-	// Forget: the sentinel is gone for good (removed as a voter, or by RESET of a
-	// foreign one).
+	// Forget reports that a sentinel is permanently gone: a voter was removed, or RESET dropped a Redis
+	// Sentinel.
 	Forget struct {
 		At time.Time
 		ID string
 	}
-	// PeerReport is a peer's view of a master ([Report] of another machine, or a
-	// sentinel's reply to [AskMasterDown]; then Epoch is 0).
+	// PeerReport is a peer's view of a master: its [Report], or its reply to [AskMasterDown], in which
+	// case Epoch is 0.
 	PeerReport struct {
 		At     time.Time
 		From   string
@@ -148,7 +144,7 @@ type (
 		Solicited bool
 	}
 
-	// PeerSight is how many data nodes a peer reaches ([Sight] of another machine).
+	// PeerSight reports how many data nodes a peer can reach (see [Sight]).
 	PeerSight struct {
 		At    time.Time
 		From  string
@@ -159,71 +155,68 @@ type (
 	Quorum struct {
 		At     time.Time
 		Formed bool
-		Behind bool // of a cluster whose decisions have not come since the start
+		Behind bool // this member has not caught up since it started
 		// Slack extends the wait for a proposal, for a slow disk or a long election timeout.
 		Slack  time.Duration
-		Leader string   // id of the sentinel that leads, empty if none is known
-		Voters []string // ids, self included
-		// Joining are the ids of members that have no vote yet. The leader gives it at any moment.
+		Leader string   // ID of the Raft leader; empty if unknown
+		Voters []string // IDs, including this sentinel's
+		// Joining lists the IDs of non-voting members, which the leader may promote at any time.
 		Joining []string
-		// Full are the voters whose disk is full or fails: they cannot vote.
+		// Full lists the voters that cannot vote because their disk is full or failing.
 		Full []string
-		// Mixed: not every member understands all that this one writes into the log.
+		// Mixed is set if some member does not support all Raft commands of this version.
 		Mixed bool
-		// PreLineage: a member is known to be of a version that ignores [Confirm].
+		// PreLineage is set if a member runs a version that ignores [Confirm].
 		PreLineage bool
-		// PreInherit: likewise for Discard and the commands of CarriesOver.
+		// PreInherit is set if a member ignores [Discard] and the commands matched by [CarriesOver].
 		PreInherit bool
-		// Outdated is the address of a member that does not know no-loss operation, or was not
-		// heard yet; empty: there is none.
+		// Outdated is the address of a member that does not support no-loss mode or has not responded
+		// yet, if any.
 		Outdated string
-		// Ahead is how far this sentinel's wall clock is ahead of the time that most sentinels
-		// agree on, which is the time in the log.
+		// Ahead is the skew of the local wall clock relative to the majority's time, which the Raft log
+		// uses.
 		Ahead time.Duration
-		// Clocks holds, by id, how far the clocks of other sentinels are ahead of ours, if they
-		// differ.
+		// Clocks maps the IDs of sentinels with clock skew to their offset from the local clock.
 		Clocks map[string]time.Duration
-		// Waits says what must happen before the cluster can form, empty once it has formed.
+		// Waits describes what bootstrap is waiting for. It is empty afterward.
 		Waits string
-		// Contested are the masters that sentinels of another cluster watch, too.
+		// Contested lists the masters that another sentinel cluster also monitors.
 		Contested []string
-		// Lacking are the ids of members that have another cluster-secret than this one, or
-		// none. Strangers are the addresses of sentinels that are not members for that reason.
+		// Lacking lists the IDs of members with a different or missing cluster-secret. Strangers lists
+		// the addresses of sentinels that cannot join for that reason.
 		Lacking, Strangers []string
 	}
-	// Committed is an entry of the log, in order, without gaps. Replayed entries were
-	// in the log when the process started: they take effect together, without events, at
-	// ReplayDone.
+	// Committed delivers a Raft entry, in order and without gaps. Replayed entries predate the process
+	// start. They take effect together at ReplayDone, without publishing events.
 	Committed struct {
 		At       time.Time
 		Index    uint64
 		Command  Command
 		Replayed bool
 	}
-	// Restored replaces the agreed state by a snapshot; later entries follow. The
-	// machine keeps its own copy.
+	// Restored replaces the replicated state with a snapshot. The Machine clones State.
 	Restored struct {
 		At       time.Time
 		State    *Agreed
 		Replayed bool
 	}
-	// ReplayDone: the last entry known at the start has been passed on. Needed only
-	// after Replayed events; a Committed or Restored that is not Replayed implies it.
+	// ReplayDone marks the end of the Replayed events, if there were any. A live Committed or Restored
+	// event implies it.
 	ReplayDone struct{ At time.Time }
-	// Local is a command of an unformed sentinel: it changes the local state, which
-	// the agreed one replaces at forming.
+	// Local applies a command to the local state, which the replicated state replaces at bootstrap.
 	Local struct {
 		At      time.Time
 		Command Command
 	}
-	// ProposalFailed: a proposal got no result (no leader, timeout). The machine
-	// tries again if it still wants it.
+	// ProposalFailed reports that a proposal timed out or found no leader. The Machine retries if
+	// necessary.
 	ProposalFailed struct {
 		At time.Time
 		ID string
 	}
 
-	// Renewed answers a [Renew]. Sent is when the renewal left this sentinel.
+	// Renewed is the result of a [Renew]. Sent is when the request was sent, which is when the lease
+	// starts.
 	Renewed struct {
 		At     time.Time
 		Sent   time.Time
@@ -231,8 +224,8 @@ type (
 		Epoch  uint64
 		OK     bool
 	}
-	// RenewRequest is a claimant's renewal reaching this sentinel; it is answered by
-	// [AnswerRenew] with the same Token.
+	// RenewRequest is a failover leader's request to renew its lease. The reply is an [AnswerRenew]
+	// with the same Token.
 	RenewRequest struct {
 		At     time.Time
 		From   string
@@ -241,19 +234,18 @@ type (
 		Token  uint64
 	}
 
-	// FailoverRequest is SENTINEL FAILOVER; it is answered by [Answer] with the same
-	// Token. A Coordinated one is given up when the master cannot take part.
+	// FailoverRequest is a SENTINEL FAILOVER command. The reply is an [Answer] with the same Token. A
+	// Coordinated failover aborts if the master cannot take part.
 	FailoverRequest struct {
 		At          time.Time
 		Master      string
 		Token       uint64
 		Coordinated bool
-		Force       bool // in spite of failover-min-interval
+		Force       bool // ignore failover-min-interval
 		Wanted
-		informed bool // the replicas were asked for INFO before the request is refused
+		refreshed bool // INFO was already refreshed for this request
 	}
-	// CheckDone answers a [RunCheck] with the same Token. Text says why it is not
-	// allowed, or what went wrong.
+	// CheckDone is the result of the [RunCheck] with the same Token. Text describes the veto or error.
 	CheckDone struct {
 		At      time.Time
 		Token   uint64
@@ -261,19 +253,19 @@ type (
 		Text    string
 	}
 
-	// Resolved says what a host name stands for, so that addresses in INFO, which may
-	// be IPs, are recognised. Needed with resolve-hostnames only.
+	// Resolved reports a host name's IP address, so that addresses in INFO can be matched. It is needed
+	// only with resolve-hostnames.
 	Resolved struct {
 		At   time.Time
 		Host string
 		IP   string
 	}
-	// SetHostnames says whether host names are shown as they are (announce-hostnames).
+	// SetHostnames changes the announce-hostnames setting.
 	SetHostnames struct {
 		At    time.Time
 		Shown bool
 	}
-	// Look: somebody looks at the nodes of a master, whose last INFO may be old.
+	// Look requests fresh INFO because a user is inspecting a replica set.
 	Look struct {
 		At     time.Time
 		Master string
@@ -285,7 +277,7 @@ type (
 	}
 )
 
-// Values of SendReply.Err that are not a node's.
+// Locally generated values of SendReply.Err.
 const (
 	ErrNotLeader = "not the leader"   // a Send with Verify was dropped
 	ErrLinkDown  = "the link is down" // nothing was sent; a LinkDown may follow
@@ -294,10 +286,10 @@ const (
 // Fault is why a link is down.
 type Fault int
 
-// The faults.
+// Fault values.
 const (
 	FaultLost        Fault = iota // closed or reset by the node
-	FaultRefused                  // nobody listens at the address
+	FaultRefused                  // connection refused
 	FaultTimeout                  // a dial or handshake took too long
 	FaultUnreachable              // no route, network down, TLS handshake refused, …
 	FaultName                     // the host name never resolved
@@ -306,20 +298,20 @@ const (
 	FaultCertificate              // one side does not accept the TLS certificate of the other
 )
 
-// Reply classifies the answer to PING or INFO.
+// Reply classifies the reply to PING or INFO.
 type Reply int
 
-// The classes. Pong, Loading and MasterDown are valid answers to PING.
+// Reply values. ReplyPong, ReplyLoading and ReplyMasterDown are valid replies to PING.
 const (
 	ReplyOther      Reply = iota
 	ReplyPong             // +PONG
 	ReplyLoading          // -LOADING
 	ReplyMasterDown       // -MASTERDOWN
-	ReplyBusy             // -BUSY: a script runs
-	ReplyMisconf          // -MISCONF: the disk fails
+	ReplyBusy             // -BUSY: a script is running
+	ReplyMisconf          // -MISCONF: disk error
 	ReplyNoAuth           // -NOAUTH, -WRONGPASS
 	ReplyNoPerm           // -NOPERM
-	ReplyUnknown          // -ERR unknown command: it is renamed or forbidden there
+	ReplyUnknown          // -ERR unknown command: renamed or disabled
 )
 
 func (e Stopped) when() time.Time         { return e.At }

@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// Facts returns what this sentinel sees of a master and its set, for package diagnosis to judge and
-// describe; nil if there is no such master. The caller adds the sentinel's own address, and INFO.
+// Facts returns this sentinel's view of a replica set as input for package diagnosis, or nil if the
+// name is unknown. The caller adds the sentinel's own address and INFO.
 func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 	w := m.watch(name)
 	if w == nil {
@@ -18,23 +18,23 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 	}
 	f := &diagnosis.Facts{
 		At: m.wall(now), Name: w.name, Epoch: w.agreed.ConfigEpoch, Quorum: w.settings().Quorum, Votes: m.votes(w),
-		Master: m.serverFacts(now, w, w.master), Undecided: m.undecided(now, w), Held: m.held(now, w),
+		Master: m.serverFacts(now, w, w.master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
-		NotInForce: m.NotInForce(name), Copies: m.copyFacts(w), Sentinels: m.sentinelFacts(now, w),
+		NotInForce: m.NotInForce(name), Copies: m.noLossFacts(w), Sentinels: m.sentinelFacts(now, w),
 	}
 	if w.agreed.Shard != nil {
 		f.Cluster = w.agreed.Shard.Cluster
 	}
 	for _, n := range w.nodes {
-		if n.isReplica() && !w.alias(n) {
+		if n.isReplica() && !w.isAlias(n) {
 			f.Replicas = append(f.Replicas, m.serverFacts(now, w, n))
 		}
 	}
-	if best := m.best(w, nil); best != nil {
-		f.Next = m.shownText(best.id.Addr)
-	} else if w.master.sdown.down && m.best(w, &Attempt{Wanted: Wanted{AcceptLoss: true}}) != nil {
+	if best := m.bestReplica(w, nil); best != nil {
+		f.Next = m.displayAddr(best.id.Addr)
+	} else if w.master.sdown.down && m.bestReplica(w, &Attempt{Wanted: Wanted{AcceptLoss: true}}) != nil {
 		f.Careless = true
-		if due := m.dataDue(w, w.lateData(), nil); !w.agreed.keeps() && !m.ambiguous(w) {
+		if due := m.dataDue(w, w.missingServerTimeout(), nil); !w.agreed.noLossEnforced() && !m.ambiguous(w) {
 			f.CarelessIn = max(0, due.Sub(now))
 		}
 	}
@@ -49,18 +49,18 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 	return f
 }
 
-// awaitedFacts names the servers that the best available one is waiting for.
+// awaitedFacts lists the servers with possibly newer data that delay the best candidate's promotion.
 func (m *Machine) awaitedFacts(now time.Time, f *diagnosis.Facts, w *watch) {
-	n := m.best(w, &Attempt{Wanted: Wanted{AcceptLoss: true}})
-	if m.unconfirmed(w) && m.reporting(w, w.master) && !m.lacks(w, w.master) && (n == nil || !w.newer(w.holding(n), w.holding(w.master))) {
+	n := m.bestReplica(w, &Attempt{Wanted: Wanted{AcceptLoss: true}})
+	if m.unconfirmed(w) && m.hasCurrentInfo(w, w.master) && !m.lacksAckedWrites(w, w.master) && (n == nil || !w.newer(w.dataOf(n), w.dataOf(w.master))) {
 		n = w.master
 	}
 	if n == nil {
 		return
 	}
 	limited := true
-	for _, r := range m.awaited(w, n) {
-		f.Awaited = append(f.Awaited, m.shownText(r.id.Addr))
+	for _, r := range m.awaitedRivals(w, n) {
+		f.Awaited = append(f.Awaited, m.displayAddr(r.id.Addr))
 		f.AwaitedFor, limited = max(f.AwaitedFor, r.until.Sub(now)), limited && !r.until.IsZero()
 	}
 	if !limited {
@@ -68,7 +68,7 @@ func (m *Machine) awaitedFacts(now time.Time, f *diagnosis.Facts, w *watch) {
 	}
 }
 
-func (m *Machine) shownText(a Addr) string {
+func (m *Machine) displayAddr(a Addr) string {
 	if a.IsZero() {
 		return ""
 	}
@@ -76,50 +76,50 @@ func (m *Machine) shownText(a Addr) string {
 }
 
 func (m *Machine) attemptFacts(c *Attempt) *diagnosis.Attempt {
-	return &diagnosis.Attempt{ID: c.ID, Old: m.shownText(c.Old), New: m.shownText(c.Target), By: m.sentinelName(c.Claimant),
+	return &diagnosis.Attempt{ID: c.ID, Old: m.displayAddr(c.Old), New: m.displayAddr(c.Target), By: m.sentinelName(c.Claimant),
 		Step: string(c.Step), Manual: c.Manual, Lost: c.Loss, SwitchedAt: c.Switched}
 }
 
 func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server {
 	s := diagnosis.Server{
-		Addr: m.shownText(n.id.Addr), Up: n.up, Down: n.sdown.down, Trouble: string(m.trouble(w, n)), Text: n.certificate,
+		Addr: m.displayAddr(n.id.Addr), Up: n.up, Down: n.sdown.down, Trouble: string(m.classifyFault(w, n)), Text: n.certificate,
 		Role: n.reported.String(), LinkUp: n.info.MasterLinkUp || n.infoAt.IsZero(), LinkDown: n.info.MasterLinkDown,
-		Syncing: n.info.Syncing, Follows: m.shownText(n.info.MasterAddr), Silences: n.silences.count(now),
+		Syncing: n.info.Syncing, Follows: m.displayAddr(n.info.MasterAddr), Silences: n.stalls.count(now),
 	}
-	if m.same(n.info.MasterAddr, w.agreed.Addr) {
-		s.Follows = m.shownText(w.agreed.Addr) // it may know the master by another name
+	if m.sameAddr(n.info.MasterAddr, w.agreed.Addr) {
+		s.Follows = m.displayAddr(w.agreed.Addr) // it may know the master by another name
 	}
-	if since, tolerated := n.silence(w.settings()); !since.IsZero() {
-		s.Silent, s.CountsIn = now.Sub(later(since, n.lastReply)), max(0, since.Add(tolerated).Sub(now))
+	if since, timeout := n.downTimer(w.settings()); !since.IsZero() {
+		s.Silent, s.CountsIn = now.Sub(later(since, n.lastReply)), max(0, since.Add(timeout).Sub(now))
 		if n.sdown.down {
 			s.Silent = now.Sub(since)
 		}
 	}
 	if set := m.servesOtherSet(w, n); set != "" && set != w.name {
-		s.OtherSet, s.Newer = set, m.newer(w.name, set)
+		s.OtherSet, s.Newer = set, m.newerName(w.name, set)
 	}
 	if n == w.master {
 		return s
 	}
 	s.MovedTo = m.movedTo(w, n)
-	s.Unfit, s.Copy = m.excluded(w, n, nil), m.copyState(w, n)
-	if c := w.claim(); c != nil && c.Target == n.id.Addr { // the failover that runs makes it a master
+	s.Unfit, s.Copy = m.exclusionReason(w, n, nil), m.outOfSyncCode(w, n)
+	if c := w.claim(); c != nil && c.Target == n.id.Addr { // n is being promoted by the running failover
 		if s.Trouble == string(TroubleRole) {
 			s.Trouble = ""
 		}
-	} else if m.identify(w, n) == identityRaised && n.info.Role == RoleMaster {
-		s.Raised = max(time.Millisecond, n.doubtedSince().Add(roleGrace).Sub(now))
+	} else if m.identify(w, n) == identityManuallyPromoted && n.info.Role == RoleMaster {
+		s.Raised = max(time.Millisecond, n.identityChangedAt().Add(roleGrace).Sub(now))
 	}
-	if n.info.Role == RoleSlave && !n.followsAt.IsZero() && !m.follows(w, n) && m.identify(w, n) != identityStranger {
-		s.BackIn = max(time.Second, n.followsAt.Add(m.patience(w, n)).Sub(now))
+	if n.info.Role == RoleSlave && !n.followsAt.IsZero() && !m.followsMaster(w, n) && m.identify(w, n) != identityForeign {
+		s.BackIn = max(time.Second, n.followsAt.Add(m.repairDelay(w, n)).Sub(now))
 	}
-	s.HadAll = w.agreed.keeps() && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.same(c.Addr, n.id.Addr) })
+	s.HadAll = w.agreed.noLossEnforced() && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.sameAddr(c.Addr, n.id.Addr) })
 	return s
 }
 
-// newer returns which of two names for the same servers was probably given later: the one with the
-// lower config-epoch.
-func (m *Machine) newer(a, b string) string {
+// newerName guesses which of two master names for the same servers was added later: the one with the
+// lower config epoch.
+func (m *Machine) newerName(a, b string) string {
 	one, two := m.state.Master(a), m.state.Master(b)
 	if two == nil || one != nil && cmp.Or(cmp.Compare(one.ConfigEpoch, two.ConfigEpoch), strings.Compare(b, a)) < 0 {
 		return a
@@ -127,47 +127,47 @@ func (m *Machine) newer(a, b string) string {
 	return b
 }
 
-// movedTo returns the name of the other set whose master n follows, empty if it follows ours or one
-// that we do not know.
+// movedTo returns the name of another monitored master that n replicates from, or "".
 func (m *Machine) movedTo(w *watch, n *node) string {
-	if n.info.Role != RoleSlave || n.infoAt.IsZero() || m.same(n.info.MasterAddr, w.agreed.Addr) {
+	if n.info.Role != RoleSlave || n.infoAt.IsZero() || m.sameAddr(n.info.MasterAddr, w.agreed.Addr) {
 		return ""
 	}
 	for _, other := range m.watches {
-		if other != w && m.same(other.agreed.Addr, n.info.MasterAddr) {
+		if other != w && m.sameAddr(other.agreed.Addr, n.info.MasterAddr) {
 			return other.name
 		}
 	}
 	return ""
 }
 
-// undecided says why this sentinel could not decide a failover now; the zero Reason if it could.
-func (m *Machine) undecided(now time.Time, w *watch) (why diagnosis.Reason) {
+// decisionBlocker returns why this sentinel could not commit a failover now, or the zero Reason if it
+// could.
+func (m *Machine) decisionBlocker(now time.Time, w *watch) (reason diagnosis.Reason) {
 	since, tilt := m.Tilt()
 	_, known := m.Usable(w.name)
 	switch {
-	case w.supervision.standby, w.passive() && m.state.Formed():
+	case w.supervision.standby, w.observeOnly() && m.state.Formed():
 		return diagnosis.Reason{Code: diagnosis.Standby, Text: w.supervisor()}
 	case tilt:
 		return diagnosis.Reason{Code: diagnosis.Tilt, For: m.timers.TiltPeriod - now.Sub(since)}
 	case m.quorum.Behind:
-		why.Code = diagnosis.Behind
-	case !m.state.Formed() && known == 1 && w.settings().Quorum == 1: // a single sentinel is about to form its cluster
+		reason.Code = diagnosis.Behind
+	case !m.state.Formed() && known == 1 && w.settings().Quorum == 1: // a single sentinel is about to bootstrap
 	case !m.state.Formed():
 		return diagnosis.Reason{Code: diagnosis.Forming, Text: m.withAddresses(m.quorum.Waits)}
 	case m.quorum.Leader == "":
-		why.Code = diagnosis.NoMajority
-	case !m.outnumbers(w):
-		why.Code = diagnosis.Outvoted
+		reason.Code = diagnosis.NoMajority
+	case !m.outnumbersForeign(w):
+		reason.Code = diagnosis.Outvoted
 	case w.settings().Quorum > known:
-		why.Code = diagnosis.HighQuorum
+		reason.Code = diagnosis.HighQuorum
 	}
-	return why
+	return reason
 }
 
-// held says what keeps back an automatic failover that could be decided; the zero Reason if nothing
-// does.
-func (m *Machine) held(now time.Time, w *watch) diagnosis.Reason {
+// suppressionFacts returns why an automatic failover is suppressed or delayed, or the zero Reason if it
+// is not.
+func (m *Machine) suppressionFacts(now time.Time, w *watch) diagnosis.Reason {
 	if w.master.sdown.down {
 		switch {
 		case !w.reached:
@@ -176,23 +176,23 @@ func (m *Machine) held(now time.Time, w *watch) diagnosis.Reason {
 			return diagnosis.Reason{Code: diagnosis.Rejected}
 		}
 	}
-	why, until := m.hold(w)
+	reason, until := m.suppression(w)
 	r := diagnosis.Reason{}
 	if !until.IsZero() {
 		r.For = max(0, until.Sub(now))
 	}
-	veto, vetoed := strings.CutPrefix(why, vetoed)
+	veto, vetoed := strings.CutPrefix(reason, vetoPrefix)
 	switch {
 	case vetoed:
 		r.Code, r.Text = diagnosis.Veto, veto
-	case why == "paused":
+	case reason == "paused":
 		r.Code = diagnosis.Paused
-	case why != "":
+	case reason != "":
 		r.Code = diagnosis.Interval
 	case !w.odown:
 	case w.check.token != 0:
 		r.Code = diagnosis.ScriptPending
-	case now.Before(w.notBefore) && m.best(w, nil) != nil:
+	case now.Before(w.notBefore) && m.bestReplica(w, nil) != nil:
 		r = diagnosis.Reason{Code: diagnosis.Retry, For: w.notBefore.Sub(now)}
 	}
 	return r
@@ -205,13 +205,13 @@ func (m *Machine) sentinelFacts(now time.Time, w *watch) []diagnosis.Sentinel {
 		self.Store = "full"
 	}
 	all := []diagnosis.Sentinel{self}
-	for _, s := range w.sights {
+	for _, s := range w.peerViews {
 		p := s.peer
 		one := diagnosis.Sentinel{Addr: m.sentinelName(p.id), ID: p.id, Up: p.up, Down: s.sdown.down, Refusal: p.refusal, Text: p.certificate,
 			Refused: !p.up && p.fault == FaultRefused, ClockOff: m.quorum.Clocks[p.id],
 			Unproven: p.up && slices.Contains(m.quorum.Lacking, p.id)}
-		if !p.unanswered.IsZero() {
-			one.Silent = now.Sub(p.unanswered)
+		if !p.awaitingSince.IsZero() {
+			one.Silent = now.Sub(p.awaitingSince)
 		}
 		if slices.Contains(m.quorum.Full, p.id) {
 			one.Store = "full"
@@ -222,37 +222,36 @@ func (m *Machine) sentinelFacts(now time.Time, w *watch) []diagnosis.Sentinel {
 	return all
 }
 
-func (m *Machine) copyFacts(w *watch) *diagnosis.Copies {
+func (m *Machine) noLossFacts(w *watch) *diagnosis.Copies {
 	state := m.noLossState(w)
-	if m.obeysOthers(w, w.master) {
+	if m.foreignSupervised(w, w.master) {
 		state = "superseded"
 	}
 	if state == "" {
 		return nil
 	}
 	c := &diagnosis.Copies{State: state, Need: w.settings().Copies(), Prefer: w.settings().PreferAvailability,
-		NeverLed: w.highestTerm() == 0, Led: w.agreed.led()}
+		NeverLed: w.highestTerm() == 0, Led: w.agreed.noLossActive()}
 	if w.agreed.Safety != nil {
 		c.Have = len(w.agreed.Safety.Set)
 	}
-	if is := &w.master.info.NoLoss; is.Copy != "" && !is.On {
+	if noLoss := &w.master.info.NoLoss; noLoss.Copy != "" && !noLoss.On {
 		c.Pending = true
 	}
 	return c
 }
 
-// copyState returns the code of the reason why the data of a replica do not count in no-loss
-// operation, empty if they do.
-func (m *Machine) copyState(w *watch, n *node) string {
+// outOfSyncCode returns the diagnosis code for why a replica is not in the in-sync set, or "" if it is.
+func (m *Machine) outOfSyncCode(w *watch, n *node) string {
 	if !w.settings().NoLoss {
 		return ""
 	}
-	if w.agreed.keeps() && n.up && !n.infoAt.IsZero() && w.master.sdown.down {
-		if i := slices.IndexFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.same(c.Addr, n.id.Addr) }); i >= 0 && w.agreed.Safety.Set[i].ID != n.info.NoLoss.Copy {
+	if w.agreed.noLossEnforced() && n.up && !n.infoAt.IsZero() && w.master.sdown.down {
+		if i := slices.IndexFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.sameAddr(c.Addr, n.id.Addr) }); i >= 0 && w.agreed.Safety.Set[i].ID != n.info.NoLoss.Copy {
 			return diagnosis.CopyLost
 		}
 	}
-	if code := m.copyGap(w, n); code != "" {
+	if code := m.cannotSyncCode(w, n); code != "" {
 		return code
 	}
 	switch {
@@ -264,23 +263,23 @@ func (m *Machine) copyState(w *watch, n *node) string {
 	return ""
 }
 
-// copyAbsent says in words why a replica holds no copy that could count, empty if it does.
-func (m *Machine) copyAbsent(w *watch, n *node) string {
-	s := diagnosis.Server{Trouble: string(m.trouble(w, n)), Text: n.certificate, Copy: m.copyGap(w, n)}
+// cannotSyncReason describes why a replica cannot join the in-sync set. It returns "" if it can.
+func (m *Machine) cannotSyncReason(w *watch, n *node) string {
+	s := diagnosis.Server{Trouble: string(m.classifyFault(w, n)), Text: n.certificate, Copy: m.cannotSyncCode(w, n)}
 	return s.WhyNoCopy()
 }
 
-// copyGap returns the code of the reason why a replica holds no copy that could count, empty if it
-// does.
-func (m *Machine) copyGap(w *watch, n *node) string {
+// cannotSyncCode returns the diagnosis code for why a replica cannot join the in-sync set, or "" if it
+// can.
+func (m *Machine) cannotSyncCode(w *watch, n *node) string {
 	switch {
-	case m.trouble(w, n) != TroubleNone, !n.up, n.sdown.down, n.infoAt.IsZero():
+	case m.classifyFault(w, n) != TroubleNone, !n.up, n.sdown.down, n.infoAt.IsZero():
 		return diagnosis.CopyUnavailable
 	case n.info.NoLoss.Copy == "":
 		return diagnosis.CopyUnsupported
 	case n.info.Syncing:
 		return diagnosis.CopySyncing
-	case !n.info.MasterLinkUp || !m.follows(w, n):
+	case !n.info.MasterLinkUp || !m.followsMaster(w, n):
 		return diagnosis.CopyDisconnected
 	}
 	return ""

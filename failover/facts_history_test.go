@@ -10,13 +10,13 @@ import (
 
 func TestWhyReportsLosses(t *testing.T) {
 	record := func(outcome string, target Addr, loss int64, age time.Duration) Record {
-		at := day.Add(-age)
+		at := baseTime.Add(-age)
 		return Record{Name: "m", Outcome: outcome, Ended: at, Attempt: Attempt{Old: addr1, Target: target, Switched: at, Loss: loss}}
 	}
 	lossy, restart := record("done", addr2, 500, time.Minute), record("restarted", addr1, -1, 0)
-	aborted := Record{Name: "m", Outcome: "aborted: timeout", Ended: day, Attempt: Attempt{Old: addr1, Target: addr2}}
+	aborted := Record{Name: "m", Outcome: "aborted: timeout", Ended: baseTime, Attempt: Attempt{Old: addr1, Target: addr2}}
 	measuredLate := record("done", addr2, 500, 2*time.Hour)
-	measuredLate.note(day, oldMasterBack, "s1", "")
+	measuredLate.note(baseTime, oldMasterBack, "s1", "")
 	otherSet := lossy
 	otherSet.Name = "other"
 	const lost, unknown = "Writes were lost", "Writes may have been lost"
@@ -40,7 +40,7 @@ func TestWhyReportsLosses(t *testing.T) {
 		"restored":             {history: []Record{record("restored", addr1, 9, 0)}, want: "an operator restored", not: "Last failover"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, nil).commit(formed("m", addr1, addr2, addr3))
+			b := newFixture(t, nil).commit(formCommand("m", addr1, addr2, addr3))
 			b.m.state.History, b.m.watch("m").agreed.Claim = c.history, c.running
 			got := strings.Join(diagnosis.Lines(b.m.Facts(b.now, "m")), "\n")
 			if !strings.Contains(got, c.want) || strings.Contains(got, c.not) {

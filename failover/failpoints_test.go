@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// The tests of clusters that sentinels lead find what the log must not decide.
+// The supervised-cluster tests must detect each of these seeded bugs.
 func TestFailpointsAreFound(t *testing.T) {
 	for _, m := range []failpoint.Bug{failpoint.OldGive, failpoint.TellAll, failpoint.ForgetEarly} {
 		m.MustBeFound(t, "^Test(Apply(Give|Cluster)|Scripts)$")

@@ -2,14 +2,15 @@ package failover
 
 import "time"
 
-// An SDOWN that arose in a partition says nothing about the master, and outlasts the partition until the
-// next PING gets through. So ODOWN is published as in Redis, but a failover is claimed only on fresh votes.
-// The claimant checks all votes itself, which also covers Redis Sentinels and older versions.
+// An SDOWN caused by a partition says nothing about the master, and persists until the next PING gets
+// through. ODOWN is therefore published as in Redis, but a failover is claimed only on fresh votes. The
+// claiming sentinel checks all votes itself, which also covers Redis Sentinels and older versions.
 
 const (
 	// minReprobe lets a dial that began in the partition time out, and the next one succeed.
 	minReprobe = 1500 * time.Millisecond
-	// healingTime is how much later than other paths the one to the master may recover.
+	// healingTime is how much longer the network path to the master may take to recover than other
+	// paths.
 	healingTime = 5 * time.Second
 	// maxReconnects is how often per outage a flapping link may postpone the failover.
 	maxReconnects = 3
@@ -24,7 +25,7 @@ type contact struct {
 
 // update reports whether contact was regained just now.
 func (c *contact) update(w *watch, lost bool, now time.Time) bool {
-	if w.master.unanswered.IsZero() {
+	if w.master.awaitingSince.IsZero() {
 		c.reconnects = 0
 	}
 	regained := c.lost && !lost && c.reconnects < maxReconnects
@@ -39,10 +40,10 @@ func (c *contact) update(w *watch, lost bool, now time.Time) bool {
 // connection may be in TCP retransmission backoff.
 func (m *Machine) trackContact(w *watch) {
 	reachable := 1
-	for _, s := range w.sights {
+	for _, s := range w.peerViews {
 		// Half of down-after, so that the partition is noticed before the master is SDOWN.
-		since, tolerated := s.peer.silence(w.settings())
-		s.contact.update(w, !since.IsZero() && m.now.Sub(later(since, s.peer.lastReply)) >= tolerated/2, m.now)
+		since, timeout := s.peer.downTimer(w.settings())
+		s.contact.update(w, !since.IsZero() && m.now.Sub(later(since, s.peer.lastReply)) >= timeout/2, m.now)
 		if s.peer.voter && !s.contact.lost {
 			reachable++
 		}
@@ -51,15 +52,16 @@ func (m *Machine) trackContact(w *watch) {
 	servers := w.serverContact.update(w, w.allDown(), m.now)
 	w.leaderContact.update(w, m.quorum.Leader == "", m.now)
 	if n := w.master; (majority || servers) && n.up && n.inFlight && m.now.Sub(n.lastPing) >= minReprobe/2 {
-		n.reopenGap, n.lastPing = 0, m.now
-		m.do(Reconnect{Node: n.id})
+		n.reconnectBackoff, n.lastPing = 0, m.now
+		m.emit(Reconnect{Node: n.id})
 	}
 }
 
 func (m *Machine) isMajority(sentinels int) bool { return sentinels > len(m.quorum.Voters)/2 }
 
-// freshODown reports whether the quorum is reached without votes that a partition may have caused. A
-// majority only has to probe again. A minority, which the others contradict, has to observe a full outage.
+// freshODown reports whether the quorum is reached without votes that a partition may have caused.
+// After a partition, votes from a majority count once the master has been probed again. Votes from a
+// minority count only after a full down-after period.
 func (m *Machine) freshODown(w *watch) bool {
 	if w.majorityContact.lost {
 		return false
@@ -76,22 +78,23 @@ func (m *Machine) freshODown(w *watch) bool {
 	return m.freshVotes(w, later(regained, w.leaderContact.regainedAt), max(s.DownAfter, healingTime)) >= s.Quorum
 }
 
-// freshVotes counts the votes of sentinels that have been connected throughout the master's silence, or
-// for wait. It returns 0 if this sentinel, which reconnected at regained, is not among them.
+// freshVotes counts the down votes of sentinels that have been connected throughout the master's
+// outage, or for at least wait. It returns 0 if this sentinel, which reconnected at regained, does not
+// qualify.
 func (m *Machine) freshVotes(w *watch, regained time.Time, wait time.Duration) int {
 	fresh := func(regained time.Time) bool {
-		silent, due := w.master.unanswered, regained.Add(wait)
+		silent, due := w.master.awaitingSince, regained.Add(wait)
 		if silent.IsZero() || !regained.After(silent) || !m.now.Before(due) {
 			return true
 		}
-		w.wake(due)
+		w.wakeAt(due)
 		return false
 	}
 	if !fresh(regained) {
 		return 0
 	}
 	votes := 1
-	for _, s := range w.sights {
+	for _, s := range w.peerViews {
 		if _, down := m.reportsDown(w, s, m.now); down && !s.contact.lost && fresh(s.contact.regainedAt) && m.verifyReport(w, s) {
 			votes++
 		}
@@ -101,7 +104,7 @@ func (m *Machine) freshVotes(w *watch, regained time.Time, wait time.Duration) i
 
 // verifyReport reports whether a peer's report is known to be current, and asks the peer otherwise. After
 // a partition, an abandoned connection may deliver old reports at any time.
-func (m *Machine) verifyReport(w *watch, s *sight) bool {
+func (m *Machine) verifyReport(w *watch, s *peerView) bool {
 	if s.contact.regainedAt.IsZero() || s.peer.foreign || m.now.Sub(s.verifiedAt) < m.timers.AskPeriod {
 		return true
 	}

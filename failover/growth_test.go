@@ -8,8 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
-// What a sentinel does for a master, and for each of its nodes, does not depend on how many
-// others it watches.
+// The cost per master and per node is independent of the number of monitored masters.
 func TestCostGrowsWithTheWork(t *testing.T) {
 	name := func(i int) string { return fmt.Sprintf("m%06d", i) }
 	nodes := func(i int) (all []Addr) {
@@ -35,7 +34,7 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 	}{
 		"watch": {30, func(m *Machine, n int) func() {
 			return func() {
-				now := day
+				now := baseTime
 				for end := now.Add(3 * time.Second); now.Before(end); {
 					now = later(m.NextDeadline(), now.Add(time.Millisecond))
 					answer(m, now, m.Step(Tick{At: now}))
@@ -45,41 +44,41 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 		"change": {100, func(m *Machine, n int) func() {
 			return func() {
 				for i := range n {
-					m.Step(Committed{At: day, Index: uint64(2 + i), Command: Command{Body: Set{Name: name(i), Edits: []Edit{{Option: "quorum", Values: []string{"1"}}}}}})
+					m.Step(Committed{At: baseTime, Index: uint64(2 + i), Command: Command{Body: Set{Name: name(i), Edits: []Edit{{Option: "quorum", Values: []string{"1"}}}}}})
 				}
 			}
 		}},
 		"change without a cluster": {100, func(_ *Machine, n int) func() {
 			initial := &Agreed{}
 			for i := range n {
-				initial.Masters = append(initial.Masters, formed(name(i), nodes(i)[0]).Masters...)
+				initial.Masters = append(initial.Masters, formCommand(name(i), nodes(i)[0]).Masters...)
 			}
-			m := New(Config{ID: "s1", Boot: "1", Now: day, Local: initial})
+			m := New(Config{ID: "s1", Boot: "1", Now: baseTime, Local: initial})
 			return func() {
 				for i := range n {
-					m.Step(Local{At: day, Command: Command{Body: Reset{Name: name(i)}}})
+					m.Step(Local{At: baseTime, Command: Command{Body: Reset{Name: name(i)}}})
 				}
 			}
 		}},
 		"forget": {100, func(m *Machine, n int) func() {
 			return func() {
-				for i := range n { // from the end: otherwise the rest of the list moves, which is nothing yet
-					m.Step(Committed{At: day, Index: uint64(2 + i), Command: Command{Body: Remove{Name: name(n - 1 - i)}}})
+				for i := range n { // in reverse, to exclude the small cost of shifting the slice
+					m.Step(Committed{At: baseTime, Index: uint64(2 + i), Command: Command{Body: Remove{Name: name(n - 1 - i)}}})
 				}
 			}
 		}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			growth.Linear(t, test.n, func(n int) func() {
-				m := New(Config{ID: "s1", Boot: "1", Now: day})
+				m := New(Config{ID: "s1", Boot: "1", Now: baseTime})
 				form := Form{Cluster: "c"}
 				for i := range n {
-					form.Masters = append(form.Masters, formed(name(i), nodes(i)[0], nodes(i)[1:]...).Masters...)
+					form.Masters = append(form.Masters, formCommand(name(i), nodes(i)[0], nodes(i)[1:]...).Masters...)
 				}
-				m.Step(Committed{At: day, Index: 1, Command: Command{Body: form}})
+				m.Step(Committed{At: baseTime, Index: 1, Command: Command{Body: form}})
 				for i := range n {
 					for _, a := range nodes(i) {
-						m.Step(LinkUp{At: day, Node: Node{Master: name(i), Addr: a}})
+						m.Step(LinkUp{At: baseTime, Node: Node{Master: name(i), Addr: a}})
 					}
 				}
 				return test.prepare(m, n)

@@ -6,52 +6,54 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Orders for the guard of Vedette servers, all of the form REPLICAOF GUARD word. The word is the confirmed
-// replication ID, which opens the startup gate of that master and lets a replica discard data for it; or
-// HOLD, which keeps the gate of an unconfirmed master closed; or OFF.
+// Sentinels control the replica guard of Vedette servers with REPLICAOF GUARD <arg>. The confirmed
+// replication ID opens the master's startup gate, or permits a replica to discard its data and sync
+// from that master. HOLD keeps the gate of an unconfirmed master closed. OFF disables the guard.
 
 const (
 	guardHold = "HOLD"
 	guardOff  = "OFF"
-	// guardRetry is the time between two equal orders: less than the shortest startup-gate-timeout.
+	// guardRetry is the resend interval. It is shorter than the minimum startup-gate-timeout.
 	guardRetry = 500 * time.Millisecond
 )
 
-// guardOrder is the last order to a node.
-type guardOrder struct {
-	word, runID string
-	at          time.Time
+// sentGuard is the last REPLICAOF GUARD command sent to a node.
+type sentGuard struct {
+	arg, runID string
+	at         time.Time
 }
 
-// guard sends the orders that are due.
-func (m *Machine) guard(w *watch) {
+// updateGuards sends the REPLICAOF GUARD commands that are due.
+func (m *Machine) updateGuards(w *watch) {
 	if w.agreed.Lineage == nil {
 		return
 	}
 	for _, n := range w.nodes {
-		if n.info.Guard == "" || n.info.Guard == lineage.GuardOn || !n.heard() || n.info.Loading || n.probe || w.alias(n) {
+		if n.info.Guard == "" || n.info.Guard == lineage.GuardOn || !n.hasLiveInfo() || n.info.Loading || n.probe || w.isAlias(n) {
 			continue
 		}
-		word := m.guardWord(w, n)
-		if word == "" {
+		arg := m.guardArg(w, n)
+		if arg == "" {
 			continue
 		}
-		if last := n.guarded; last.word != word || last.runID != n.runID || m.now.Sub(last.at) >= guardRetry {
-			n.guarded = guardOrder{word, n.runID, m.now}
-			// Only a permit can do harm if this sentinel's state is outdated.
-			m.send(n, PurposeGuard, n.info.Role != RoleMaster, w.guardCommand(word))
-			m.askInfo(w, n)
+		if last := n.lastGuard; last.arg != arg || last.runID != n.runID || m.now.Sub(last.at) >= guardRetry {
+			n.lastGuard = sentGuard{arg, n.runID, m.now}
+			// Verify leadership for replicas: only a permit to discard data is harmful if our state is
+			// stale.
+			m.send(n, PurposeGuard, n.info.Role != RoleMaster, w.guardCommand(arg))
+			m.requestInfo(w, n)
 		}
-		w.wake(n.guarded.at.Add(guardRetry))
+		w.wakeAt(n.lastGuard.at.Add(guardRetry))
 	}
 }
 
-// guardWord returns the order for a server whose guard is not simply on, empty if there is none.
-func (m *Machine) guardWord(w *watch, n *node) string {
+// guardArg returns the REPLICAOF GUARD argument for a server that is not in state GuardOn, or "" to
+// send nothing.
+func (m *Machine) guardArg(w *watch, n *node) string {
 	head, waiting := w.agreed.Lineage.Chain.ID(), n.info.Guard == lineage.GuardWaiting
 	switch {
 	case n.info.Role != RoleMaster:
-		if m.leads() && w.undecided() == nil && m.follows(w, n) && m.mayOverwrite(w, n) {
+		if m.isLeader() && w.claimBeforeSwitch() == nil && m.followsMaster(w, n) && m.mayOverwrite(w, n) {
 			return head
 		}
 	case n != w.master:
@@ -59,66 +61,66 @@ func (m *Machine) guardWord(w *watch, n *node) string {
 			return guardHold
 		}
 	case !m.unconfirmed(w):
-		if n.info.ReplID == head && w.undecided() == nil {
+		if n.info.ReplID == head && w.claimBeforeSwitch() == nil {
 			return head
 		}
-	case m.stale(w), m.lacks(w, n), waiting && (n.guarded.runID != n.runID || m.quorum.Leader != ""):
+	case m.masterStale(w), m.lacksAckedWrites(w, n), waiting && (n.lastGuard.runID != n.runID || m.quorum.Leader != ""):
 		return guardHold
 	}
 	return ""
 }
 
-func (w *watch) guardCommand(word string) []string {
-	return []string{w.settings().Command("SLAVEOF"), "GUARD", word}
+func (w *watch) guardCommand(arg string) []string {
+	return []string{w.settings().Command("SLAVEOF"), "GUARD", arg}
 }
 
-// permitOrder returns the command, if n knows it, that limits a SLAVEOF to the confirmed master. Otherwise n
-// would copy whatever is at that address by the time it connects.
-func (w *watch) permitOrder(n *node) [][]string {
+// permitCommands returns the command that restricts SLAVEOF to the confirmed master, if n supports it.
+// Without it, n would sync from whichever process has that address when it connects.
+func (w *watch) permitCommands(n *node) [][]string {
 	if n.info.Guard == "" || w.agreed.Lineage == nil {
 		return nil
 	}
 	return [][]string{w.guardCommand(w.agreed.Lineage.Chain.ID())}
 }
 
-// mayOverwrite reports whether n may be made to copy the master.
+// mayOverwrite reports whether it is safe to replace the data of n with the master's.
 func (m *Machine) mayOverwrite(w *watch, n *node) bool {
-	if m.challenges(w, n) && w.master.infoAsked.Before(n.changed) {
-		return false // not compared yet: see keepInformed
+	if m.isFailbackCandidate(w, n) && w.master.infoSentAt.Before(n.changed) {
+		return false // datasets not compared yet; see pollInfo
 	}
-	return m.looksSane(w) && !m.unconfirmed(w) && !m.betterIsBack(w)
+	return m.masterLooksSane(w) && !m.unconfirmed(w) && !m.shouldFailBack(w)
 }
 
-// release turns the guards off when an operator removes a healthy set: without sentinels its servers
-// behave as Redis does.
-func (m *Machine) release(w *watch) {
-	if !m.looksSane(w) || m.unconfirmed(w) || w.passive() {
+// releaseGuards disables the guards when an operator removes a healthy replica set, so that its servers
+// behave like Redis again.
+func (m *Machine) releaseGuards(w *watch) {
+	if !m.masterLooksSane(w) || m.unconfirmed(w) || w.observeOnly() {
 		return
 	}
 	for _, n := range w.nodes {
-		if n.up && !n.probe && n.info.Guard != "" && m.identify(w, n) != identityStranger {
+		if n.up && !n.probe && n.info.Guard != "" && m.identify(w, n) != identityForeign {
 			m.send(n, PurposeRelease, false, w.guardCommand(guardOff))
 		}
 	}
 }
 
-// handOver starts a planned failover, once, for a master that has received SIGTERM and asks for one.
-// Whatever holds back an automatic failover holds back this one.
+// handOver starts one planned failover for a master that requests it after SIGTERM. It is suppressed
+// under the same conditions as an automatic failover.
 func (m *Machine) handOver(w *watch) {
 	n := w.master
-	if !n.info.Handover || n.handedOver || !m.leads() || w.claim() != nil || !m.looksSane(w) || !m.outnumbers(w) {
+	if !n.info.Handover || n.handedOver || !m.isLeader() || w.claim() != nil || !m.masterLooksSane(w) || !m.outnumbersForeign(w) {
 		return
 	}
-	if why, _ := m.hold(w); why != "" || m.best(w, nil) == nil || !m.scriptConsents(w) {
+	if reason, _ := m.suppression(w); reason != "" || m.bestReplica(w, nil) == nil || !m.scriptApproves(w) {
 		return
 	}
 	n.handedOver = m.propose(w, Claim{Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch,
 		Claimant: m.id, Manual: true, Coordinated: true, Evidence: m.evidence(w)})
 }
 
-// handoverAsked looks at a set whose master may be stopping: clients can publish the request, too.
+// handoverAsked verifies a handover request through INFO, because any client could have published it.
 func (m *Machine) handoverAsked(ev HandoverAsked) {
-	if w, n := m.dataNode(ev.Node); n != nil && n == w.master && m.leads() {
-		m.askAll(w)
+	if w, n := m.dataNode(ev.Node); n != nil && n == w.master && m.isLeader() {
+		m.requestAllInfo(w)
 	}
 }

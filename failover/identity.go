@@ -5,142 +5,141 @@ import (
 	"time"
 )
 
-// The server that answers at the address of a node may be another one than before: an address can be
-// given to somebody else. A server that is made a replica loses its data. So that is done only to
-// servers that belong to the set.
+// A node's address may be reassigned to an unrelated server. Making a server a replica destroys its
+// data, so sentinels first check that it belongs to the replica set.
 
-// identity says whose the server at the address of a node is.
+// identity classifies whether the server at a node's address belongs to the replica set.
 type identity int
 
 const (
-	identityOurs     identity = iota // it gets its role back at once
-	identityRaised                   // ours, and an operator made it a master by hand
-	identityUnsure                   // it may be ours, and nothing proves it
-	identityStranger                 // it belongs to somebody else: it is reported and left alone
+	identityOurs             identity = iota // a member; its role is repaired immediately
+	identityManuallyPromoted                 // a member that an operator promoted
+	identityUnsure                           // possibly a member
+	identityForeign                          // not a member; reported, but never reconfigured
 )
 
-// roleGrace is how long a node that should be a replica may be a master, if an operator may have made
-// it one or it may be somebody else's server: as long as with Redis.
+// roleGrace delays the demotion of a master that was promoted manually or may be foreign. It matches
+// the delay in Redis.
 const roleGrace = 10 * time.Second
 
-// foreignClaim notes a hello by which another set has its master at the address of a node.
-type foreignClaim struct {
+// foreignMaster records a hello message that names a node as the master of another replica set.
+type foreignMaster struct {
 	set string
 	at  time.Time
 }
 
-// identify judges the server at the address of n by its run id, its history, its master,
-// its replicas, its keys, and what other sentinels say of it.
+// identify classifies the server at the address of n by its run ID, lineage, master, replicas and key
+// count, and by other sentinels' hello messages.
 func (m *Machine) identify(w *watch, n *node) identity {
 	info := &n.info
-	own := n.runID == n.ownRunID && n.runID != ""
-	if n == w.master || n.infoAt.IsZero() || own && info.Role != RoleMaster || m.follows(w, n) {
-		return identityOurs // nearly always
+	own := n.runID == n.memberRunID && n.runID != ""
+	if n == w.master || n.infoAt.IsZero() || own && info.Role != RoleMaster || m.followsMaster(w, n) {
+		return identityOurs // common case
 	}
 	if w.agreed.Shard != nil && info.Shard.Log == m.state.Cluster {
 		return m.identifyInCluster(w, n)
 	}
 	abandoned := slices.Contains(w.agreed.Abandoned, n.id.Addr) // we may have made it a master
 	former := abandoned || m.wasMaster(w, n.id.Addr)
-	// That its history is unknown proves nothing if a restart changes it, or if the node was the
-	// master for too short a time to tell us. Then the number of keys is compared.
-	similar := !info.Dataset.Known() && (info.Forgetful || former && !n.toldHistory) && n.resembles()
+	// An unknown replication ID proves nothing if the server changes it on restart, or was master too
+	// briefly to report it. Compare key counts instead.
+	similar := !info.Dataset.Known() && (info.Forgetful || former && !n.reportedReplID) && n.similarKeyCount()
 	switch {
 	case info.Role == RoleMaster && m.servesOtherSet(w, n) != "":
-		return identityStranger
-	case own && n.served && !abandoned:
-		return identityRaised
+		return identityForeign
+	case own && n.wasReplica && !abandoned:
+		return identityManuallyPromoted
 	case own || w.sharesHistory(n) || info.Role != RoleMaster && m.followsOurs(w, n):
 		return identityOurs
 	case former && (info.Keys == 0 || similar):
-		return identityOurs // a master that is back: without data it has nothing to lose
+		return identityOurs // a returning master; if empty, it has nothing to lose
 	case info.Role == RoleMaster && len(info.Replicas) > 0 && !m.anyOfOurs(w, info.Replicas):
-		return identityStranger
+		return identityForeign
 	case info.Keys == 0, similar, info.ReplID == "", !w.knowsHistory():
 		return identityUnsure
 	case former:
-		// A master that restarted twice before anybody asked it has a history that nobody
-		// knows. It must not stay a master for ever.
+		// A former master that restarted twice between polls has unknown replication IDs. It must still
+		// be demoted eventually.
 		return identityUnsure
 	}
-	return identityStranger
+	return identityForeign
 }
 
-// doubtedSince returns when n took the role it has, or when its process changed.
-func (n *node) doubtedSince() time.Time { return later(n.reportedAt, n.newsAt) }
+// identityChangedAt returns when the role or process of n last changed.
+func (n *node) identityChangedAt() time.Time { return later(n.reportedAt, n.updatedAt) }
 
-// sharesHistory reports whether n has, or had, a history that the master of w had.
+// sharesHistory reports whether n and the master have a current or former replication ID in common.
 func (w *watch) sharesHistory(n *node) bool {
-	return w.recorded(datasetOf(&n.info)) || n.info.ReplID != "" && slices.Contains(w.replIDs, n.info.ReplID) ||
+	return w.inLineage(datasetOf(&n.info)) || n.info.ReplID != "" && slices.Contains(w.replIDs, n.info.ReplID) ||
 		n.info.ReplID2 != "" && slices.Contains(w.replIDs, n.info.ReplID2)
 }
 
 // knowsHistory reports whether any replication ID of the master is known.
 func (w *watch) knowsHistory() bool { return len(w.replIDs) > 0 || w.agreed.Lineage != nil }
 
-// resembles reports whether n has about as many keys as the last process there that was ours.
-func (n *node) resembles() bool {
-	gap := max(n.info.Keys-n.ownKeys, n.ownKeys-n.info.Keys)
-	return n.ownKeys > 0 && 10*gap <= n.ownKeys
+// similarKeyCount reports whether the key count of n is within 10% of that of the last known member at
+// its address.
+func (n *node) similarKeyCount() bool {
+	gap := max(n.info.Keys-n.memberKeys, n.memberKeys-n.info.Keys)
+	return n.memberKeys > 0 && 10*gap <= n.memberKeys
 }
 
-// followsOurs reports whether n follows a node of its set, or a former master of it.
+// followsOurs reports whether n replicates from a member or former master of its replica set.
 func (m *Machine) followsOurs(w *watch, n *node) bool {
 	return m.anyOfOurs(w, []Addr{n.info.MasterAddr}) || m.wasMaster(w, n.info.MasterAddr)
 }
 
 func (m *Machine) anyOfOurs(w *watch, addrs []Addr) bool {
 	return slices.ContainsFunc(addrs, func(a Addr) bool {
-		return slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.probe && m.same(n.id.Addr, a) })
+		return slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.probe && m.sameAddr(n.id.Addr, a) })
 	})
 }
 
 // wasMaster reports whether the master of w once was at addr.
 func (m *Machine) wasMaster(w *watch, addr Addr) bool {
-	if m.same(w.agreed.First, addr) {
+	if m.sameAddr(w.agreed.First, addr) {
 		return true
 	}
 	return slices.ContainsFunc(m.state.History, func(r Record) bool {
-		return r.Name == w.name && m.same(r.Old, addr)
+		return r.Name == w.name && m.sameAddr(r.Old, addr)
 	})
 }
 
-// servesOtherSet returns the name of another set whose master is at the address of n, empty
-// if none is known.
+// servesOtherSet returns the name of another replica set whose master has the address of n, or "".
 func (m *Machine) servesOtherSet(w *watch, n *node) string {
 	if m.now.Sub(n.foreign.at) < reportExpiry*m.timers.PublishPeriod && n.foreign.set != "" {
 		return n.foreign.set
 	}
 	for _, other := range m.watches {
-		if other != w && m.same(other.agreed.Addr, n.id.Addr) {
+		if other != w && m.sameAddr(other.agreed.Addr, n.id.Addr) {
 			return other.name
 		}
 	}
 	return ""
 }
 
-// heardOfOtherSet notes on which of our nodes a set that is none of ours has its master.
-func (m *Machine) heardOfOtherSet(ev Hello) {
+// recordForeignMaster marks the nodes that ev names as the master of an unmonitored replica set.
+func (m *Machine) recordForeignMaster(ev Hello) {
 	for _, w := range m.watches {
 		for _, n := range w.nodes {
-			if m.same(n.id.Addr, ev.Master) {
-				n.foreign = foreignClaim{set: ev.Name, at: m.now}
+			if m.sameAddr(n.id.Addr, ev.Master) {
+				n.foreign = foreignMaster{set: ev.Name, at: m.now}
 			}
 		}
 	}
 }
 
-// recognize remembers the run id of n if it certainly belongs to the set.
-func (m *Machine) recognize(w *watch, n *node) {
+// recordMembership saves the run ID and key count of n if it provably belongs to the replica set.
+func (m *Machine) recordMembership(w *watch, n *node) {
 	if n.probe {
 		return
 	}
-	follows := m.follows(w, n)
-	n.served = n.served || follows
+	follows := m.followsMaster(w, n)
+	n.wasReplica = n.wasReplica || follows
 	if n == w.master || follows || w.sharesHistory(n) && m.servesOtherSet(w, n) == "" {
-		n.ownRunID = n.runID
+		n.memberRunID = n.runID
 	}
-	if n.ownRunID == n.runID && !n.info.Loading {
-		n.ownKeys = n.info.Keys
+	if n.memberRunID == n.runID && !n.info.Loading {
+		n.memberKeys = n.info.Keys
 	}
 }

@@ -9,69 +9,68 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// ignoredFor is how long SENTINEL commands mention a line of sentinel.conf that does not count. By
-// then the file has been written again, with the settings that were agreed on.
-const ignoredFor = time.Hour
+// ignoredTTL is how long SENTINEL commands report an ignored directive. By then, sentinel.conf has been
+// rewritten with the replicated settings.
+const ignoredTTL = time.Hour
 
-// ignored is a line of sentinel.conf that does not count, and when that was found.
-type ignored struct {
+// ignoredDirective is a sentinel.conf directive that the replicated state overrides, with the time of
+// detection.
+type ignoredDirective struct {
 	Edit
 	at time.Time
 }
 
-// ignore notes a line that does not count, instead of an older one about the same option.
+// ignore records an ignored directive, replacing any earlier one for the same option.
 func (m *Machine) ignore(w *watch, e Edit) {
 	w.forgetIgnored(e)
-	w.ignored = append(w.ignored, ignored{e, m.now})
+	w.ignored = append(w.ignored, ignoredDirective{e, m.now})
 }
 
-// forgetIgnored forgets the noted line about the option of e.
+// forgetIgnored deletes the ignored directive for the option of e.
 func (w *watch) forgetIgnored(e Edit) {
-	w.ignored = slices.DeleteFunc(w.ignored, func(i ignored) bool {
+	w.ignored = slices.DeleteFunc(w.ignored, func(i ignoredDirective) bool {
 		return strings.EqualFold(i.Option, e.Option) && (e.Option != "rename-command" || strings.EqualFold(i.Values[0], e.Values[0]))
 	})
 }
 
-// Ignored returns the lines of sentinel.conf about a master that do not count, since the sentinels
-// have agreed on something else.
+// Ignored returns a master's sentinel.conf directives that the replicated state overrides.
 func (m *Machine) Ignored(now time.Time, name string) (lines []diagnosis.Line) {
 	w := m.watch(name)
 	if w == nil {
 		return nil
 	}
 	for _, i := range w.ignored {
-		if now.Sub(i.at) >= ignoredFor {
+		if now.Sub(i.at) >= ignoredTTL {
 			continue
 		}
 		line := diagnosis.Line{Option: i.Option, Values: i.Values}
 		if i.Option == "monitor" {
 			line.Values = append(slices.Clone(i.Values), strconv.Itoa(w.settings().Quorum))
-			line.Instead = m.shownText(w.agreed.Addr)
+			line.Instead = m.displayAddr(w.agreed.Addr)
 		} else {
-			line.Values, line.Instead = w.shownSetting(i.Edit)
+			line.Values, line.Instead = w.displaySetting(i.Edit)
 		}
 		lines = append(lines, line)
 	}
 	return lines
 }
 
-// shownSetting returns the values of a setting in the file and those that the sentinels have agreed
-// on, without passwords.
-func (w *watch) shownSetting(e Edit) (said []string, agreed string) {
-	said, agreed = e.Values, w.settings().value(e)
+// displaySetting returns the configured and the replicated value of a setting, with passwords redacted.
+func (w *watch) displaySetting(e Edit) (configured []string, agreed string) {
+	configured, agreed = e.Values, w.settings().value(e)
 	if e.Option == "auth-pass" {
-		said = []string{hidden}
+		configured = []string{redacted}
 	}
 	switch {
 	case agreed == "":
 		agreed = "none"
 	case e.Option == "auth-pass":
-		agreed = "another one"
+		agreed = "a different password"
 	}
-	return said, agreed
+	return configured, agreed
 }
 
-// addressLine returns the monitor line that names addr, as an edit.
+// addressLine returns the monitor directive for addr as an Edit.
 func addressLine(addr Addr) Edit {
 	return Edit{Option: "monitor", Values: []string{addr.Host, strconv.Itoa(addr.Port)}}
 }

@@ -2,23 +2,23 @@ package failover
 
 import "time"
 
-// watch is one monitored master with its set: what this sentinel knows of it.
+// watch is this sentinel's monitoring state for one replica set.
 type watch struct {
 	name   string
-	agreed Master // own copy of the state in force; replaced whole by align, never edited
+	agreed Master // copy of the effective state, replaced by syncWatch
 
-	nodes  []*node // data nodes in the order they became known, probes included; master is one of them
-	master *node   // the one at agreed.Addr, whatever it says of itself; never nil
-	sights []*sight
-	next   time.Time // when review is due; changed by agenda.move and wake
-	agenda *agenda   // where it waits for its review; nil: it is not watched any more
-	place  int       // in the agenda
+	nodes     []*node // data nodes in discovery order, including the master and probes
+	master    *node   // node at agreed.Addr, regardless of its reported role; never nil
+	peerViews []*peerView
+	next      time.Time // next reconcile time; set only by reschedule and wakeAt
+	schedule  *schedule // nil once monitoring has stopped
+	heapIndex int       // index in schedule.heap
 
-	changedAt time.Time // when the master's address was last seen to change; an INFO asked for earlier is outdated
-	settledAt time.Time // when a failover last ended
-	reached   bool      // some node of the set has answered since the start
-	relocated bool      // we proposed to follow it to a new address, see seek
-	lostAt    time.Time // when the master fell silent, noted at a RESET or REMOVE; zero: it has answered since
+	changedAt       time.Time // when the master last changed; INFO requested earlier is stale
+	failoverEndedAt time.Time // when a failover last ended
+	reached         bool      // some node has responded since startup
+	relocated       bool      // tryConfiguredAddr has proposed a new master address
+	lostAt          time.Time // start of the master's outage, kept across RESET and REMOVE; zero once it responds
 
 	supervision supervision
 	// Whether this sentinel reaches a majority of the voters, a Raft leader, and any server of the set.
@@ -26,54 +26,54 @@ type watch struct {
 
 	odown      bool
 	odownSince time.Time
-	reportDue  time.Time // while the master is down
-	reported   bool      // peers were told it is down
+	reportDue  time.Time // next down report to the peers
+	reported   bool      // a down report has been sent
 
-	notBefore     time.Time // we do not claim earlier: pause after an abort
-	lackedReplica bool      // the abort was for want of a replica; if one is back the pause is short
-	claimSeen     time.Time // when the claim, its claimant or its step last changed here
-	renewedAt     time.Time // leader: the claimant's last renewal
-	voted         string    // claimant of the last claim seen
-	votedIn       uint64    // its epoch
+	notBefore     time.Time // earliest time for a claim (backoff after an abort)
+	lackedReplica bool      // the last abort was no-good-slave; an eligible replica shortens the backoff
+	claimSeen     time.Time // when the claim, its leader or its phase last changed
+	renewedAt     time.Time // Raft leader only: last lease renewal granted
+	voted         string    // failover leader of the last claim
+	votedIn       uint64    // epoch of the last claim
 
-	announcedLeft Left      // see recordLeft
-	ignored       []ignored // lines of sentinel.conf that do not count
+	announcedLoss Left               // see proposeLostWrites
+	ignored       []ignoredDirective // overridden sentinel.conf directives
 
-	paused  bool // the pause of agreed is announced
-	aliases bool // two nodes may be one server, see alias
-	// lastResort: the master was promoted for want of a better one, see betterIsBack.
+	paused         bool // +failover-paused has been published
+	mayHaveAliases bool // two nodes may be the same server; see isAlias
+	// lastResort is set if the master was chosen although newer data may exist (see shouldFailBack).
 	lastResort bool
-	replIDs    []string // ids of the histories the master was seen to have, oldest first
-	refused    string   // why no failover was started since the master is objectively down, as recorded
-	check      check    // of the pre-failover script
+	replIDs    []string    // the master's observed replication IDs, oldest first
+	refused    string      // refusal reason recorded during the current ODOWN
+	check      scriptCheck // pre-failover script state
 
-	told       told   // leader: the newest order to the master in no-loss operation
-	noLossSaid string // the last event about such orders
-	concern    concern
-	safetyAt   time.Time // when the term or the in-sync set last changed
-	wishAsked  time.Time // when a new master was last asked which set of copies it wishes
+	lastAssignment  assignment // Raft leader only: last NOLOSS LEAD or SET
+	lastNoLossEvent string     // suppresses duplicate events
+	alert           noLossAlert
+	safetyAt        time.Time // when the term or the in-sync set last changed
+	inSyncPolledAt  time.Time // when a new master was last polled for in-sync set changes
 
-	sampleDue time.Time // positions are not recorded earlier
-	tendDue   time.Time // it is not looked at before whether this belongs to a cluster
-	affirmed  affirmed  // leader: the last question of the master of a shard that was answered
-	gaveAt    time.Time // when its slots last changed
+	sampleDue       time.Time  // earliest time for the next offset sample
+	clusterCheckDue time.Time  // earliest time for the next Redis Cluster takeover or node lookup
+	lastGrant       shardGrant // Raft leader only: last CLUSTER LEAD
+	slotsChangedAt  time.Time
 
-	wantSince   time.Time // since when we try to claim in vain
-	complainDue time.Time // -failover-abort-not-elected is not published earlier
+	claimingSince time.Time // when this sentinel began trying to claim
+	notElectedDue time.Time // rate-limits -failover-abort-not-elected
 
-	proposal proposal // the one outstanding step of this master: nothing else is proposed until it is settled
-	run      *run     // the running failover; nil unless the log says that it is ours
-	token    uint64   // FailoverRequest waiting for its claim
-	waiting  bool     // token is valid
-	inquiry  *inquiry // a FailoverRequest that waits before its claim is proposed; nil: none
+	proposal proposal       // in-flight proposal; at most one per watch
+	run      *failoverRun   // nil unless this sentinel is the failover leader
+	token    uint64         // token of the FailoverRequest that awaits its claim
+	waiting  bool           // token is valid
+	queued   *queuedRequest // FailoverRequest not yet proposed, or nil
 }
 
-// proposal is a Propose without outcome so far.
+// proposal tracks an in-flight Propose.
 type proposal struct {
-	id    string // empty: none
+	id    string // empty if none is in flight
 	at    time.Time
-	claim bool      // it is a Claim: somebody may wait for the outcome
-	retry time.Time // nothing is proposed earlier
+	claim bool      // the body is a Claim, so a client may be waiting
+	retry time.Time // earliest time for the next proposal
 }
 
 func (w *watch) settings() *Settings { return &w.agreed.Settings }
@@ -87,8 +87,8 @@ func (w *watch) node(addr Addr) *node {
 	return nil
 }
 
-func (w *watch) sight(id string) *sight {
-	for _, s := range w.sights {
+func (w *watch) peerView(id string) *peerView {
+	for _, s := range w.peerViews {
 		if s.peer.id == id {
 			return s
 		}
@@ -96,60 +96,60 @@ func (w *watch) sight(id string) *sight {
 	return nil
 }
 
-// wake makes sure review is called at t at the latest.
-func (w *watch) wake(t time.Time) {
-	if w.agenda != nil && t.Before(w.next) {
-		w.agenda.move(w, t)
+// wakeAt schedules w to be reconciled no later than t.
+func (w *watch) wakeAt(t time.Time) {
+	if w.schedule != nil && t.Before(w.next) {
+		w.schedule.reschedule(w, t)
 	}
 }
 
-// claim returns the live claim, nil if there is none.
+// claim returns the running failover, or nil.
 func (w *watch) claim() *Attempt { return w.agreed.Claim }
 
-// undecided returns the live claim while it may still be aborted.
-func (w *watch) undecided() *Attempt {
+// claimBeforeSwitch returns the running failover if it has not switched yet, or nil.
+func (w *watch) claimBeforeSwitch() *Attempt {
 	if c := w.agreed.Claim; c != nil && c.Step != StepSwitched {
 		return c
 	}
 	return nil
 }
 
-// health is how a link and the instance behind it are doing.
+// health is the liveness state of an instance and its link.
 type health struct {
-	up      bool
-	everUp  bool
-	pubsub  bool      // the Pub/Sub link of a data node is up
-	changed time.Time // when up last changed
-	fault   Fault     // of the last loss or dial, while down
-	unnamed bool      // while down: its host name does not resolve
-	// certificate says in words which TLS certificate is not accepted; empty: they are. The side
-	// that connects may learn of it after a moment in which the link was up.
+	up         bool
+	everUp     bool
+	pubsub     bool      // the Pub/Sub link of a data node is up
+	changed    time.Time // when up last changed
+	fault      Fault     // cause of the last disconnect or failed dial
+	unresolved bool      // the link is down and the host name does not resolve
+	// certificate describes a TLS certificate rejection, if any. A client may learn of it only after
+	// the link was briefly up.
 	certificate string
 
-	// unanswered is since when the instance owes us a valid answer to a ping: when
-	// the oldest was sent, or the link was lost. Zero: it owes nothing. A reconnect
-	// does not reset it.
-	unanswered time.Time
-	inFlight   bool // a ping is unanswered on this connection
-	lastPing   time.Time
-	lastValid  time.Time // last valid answer, or when we first met
-	lastReply  time.Time // last answer of any kind, or when we first met
-	lastClass  Reply     // of the last answer to PING
-	denied     bool      // the last answer or dial failed for our password, permissions, its name or a certificate
+	// awaitingSince starts the down-after timer: it is the time of the oldest PING without a valid
+	// reply, or of the disconnect. It is zero if no reply is outstanding. Reconnecting does not reset
+	// it.
+	awaitingSince time.Time
+	inFlight      bool // a PING is outstanding on this connection
+	lastPing      time.Time
+	lastValid     time.Time // last valid reply; initially the discovery time
+	lastReply     time.Time // last reply of any kind; initially the discovery time
+	lastClass     Reply     // class of the last PING reply
+	denied        bool      // the last reply or dial failed with an auth, DNS or certificate error
 
-	refusedAt time.Time     // when a dial was last refused
-	reopenGap time.Duration // how long a connection may be silent before it is replaced; grows
-	helloDue  time.Time
+	refusedAt        time.Time     // when a dial was last refused
+	reconnectBackoff time.Duration // reply timeout before the next reconnect; grows exponentially
+	helloDue         time.Time
 }
 
-// verdict is whether something is subjectively down.
-type verdict struct {
-	down     bool
-	since    time.Time
-	withheld time.Time // since when SDOWN has been due without interruption; zero: it is not
+// sdownState records whether an instance is subjectively down.
+type sdownState struct {
+	down          bool
+	since         time.Time
+	deferredSince time.Time // when the SDOWN condition began, or zero
 }
 
-// reconf is how far a replica is with following the new master.
+// reconf is a replica's progress in switching to the new master.
 type reconf int
 
 const (
@@ -162,139 +162,139 @@ const (
 // node is a data node.
 type node struct {
 	health
-	id    Node
-	role  Role // the role that the log gives it; info.Role is the one it says it has
-	probe bool // it may not belong to the set, see redirect: never promoted, never told to clients
-	filed bool // a probe since sentinel.conf names it, see seek
-	sdown verdict
+	id         Node
+	role       Role // assigned role; info.Role is the reported one
+	probe      bool // membership unconfirmed (see redirect): never promoted or shown to clients
+	fromConfig bool // probed because sentinel.conf names it; see tryConfiguredAddr
+	sdown      sdownState
 
-	runID       string       // of the process that answered last
-	ownRunID    string       // of the last one that was known to belong to the set
-	ownKeys     int64        // how many keys that had
-	served      bool         // the process has followed the master as it is agreed now
-	foreign     foreignClaim // another set has its master here
-	toldHistory bool         // it told us its history when it was last the master
-	troubled    Trouble      // as last announced
-	silences    silences
-	inSync      bool // a replica that was seen in sync with the master as it is agreed now
-	info        Info
-	infoClass   Reply       // the error that the last INFO was answered with; ReplyOther if none
-	infoAt      time.Time   // when info came; zero: never
-	infoAsked   time.Time   // when info was asked for: its content may be as old as this
-	asks        []time.Time // when the INFOs left that have no answer, oldest first
-	lastAsk     time.Time
-	lastRoll    time.Time // when it was last asked for its replicas alone
-	relayed     int       // hellos skipped since the last one sent to it, see relays
-	learnDue    time.Time // no LearnReplica about it earlier
-	newsAt      time.Time // when it became known here, or its run id or role last changed
-	reported    Role      // role in info, or the configured one before
-	reportedAt  time.Time // since when
-	followsAt   time.Time // since when info.MasterAddr is what it is
-	rebooted    bool
-	rebootedAt  time.Time
-	killed      bool      // SCRIPT KILL was sent
-	dismissDue  time.Time // when its subscribers will be disconnected; zero: never
-	reconf      reconf
-	reconfAt    time.Time
-	reconfSeq   uint64    // Send that last pointed it to the new master
-	reconfAgain time.Time // when that is repeated, since it was refused; zero: never
-	repairSeq   uint64    // Send of the last repair without reply
-	repairEvent string
-	repairDue   time.Time // no repair earlier
-	bindDue     time.Time // no order of no-loss operation earlier
-	obeyDue     time.Time // when a replica of a shard may be told again whom it obeys
-	standingAt  time.Time // when info.NoLoss came
+	runID           string        // last reported run ID
+	memberRunID     string        // last run ID known to belong to the replica set
+	memberKeys      int64         // key count of that process
+	wasReplica      bool          // this process has replicated from the current master
+	foreign         foreignMaster // set if another replica set names this node as master
+	reportedReplID  bool          // it reported a replication ID when it was last master
+	lastTrouble     Trouble       // last published fault
+	stalls          stallHistory
+	inSync          bool // seen in sync with the current master
+	info            Info
+	infoClass       Reply       // error class of the last INFO reply; ReplyOther on success
+	infoAt          time.Time   // when info was received; zero if never
+	infoSentAt      time.Time   // when info was requested, which bounds its age
+	pendingInfos    []time.Time // send times of outstanding INFO requests, oldest first
+	lastInfoRequest time.Time
+	lastReplPoll    time.Time // when INFO replication was last sent
+	skippedHellos   int       // see hellosReplicated
+	learnDue        time.Time // earliest time for the next LearnReplica
+	updatedAt       time.Time // time of discovery, or of the last run ID or role change
+	reported        Role      // role from INFO; initially the assigned role
+	reportedAt      time.Time // when reported last changed
+	followsAt       time.Time // when info.MasterAddr last changed
+	rebooted        bool
+	rebootedAt      time.Time
+	scriptKillSent  bool
+	killPubSubAt    time.Time // when to disconnect subscribers; zero if not scheduled
+	reconf          reconf
+	reconfAt        time.Time
+	reconfSeq       uint64    // sequence number of the last reconfiguration Send
+	reconfRetryAt   time.Time // when to retry a rejected reconfiguration, or zero
+	repairSeq       uint64    // sequence number of the in-flight repair Send
+	repairEvent     string
+	repairDue       time.Time // earliest time for the next repair
+	noLossRetryAt   time.Time // earliest time for the next NOLOSS command
+	shardRetryAt    time.Time // earliest time for the next CLUSTER FOLLOW
+	noLossInfoAt    time.Time // when info.NoLoss was received
 
-	metAt          time.Time // when the process first responded to this sentinel
-	spentTerm      uint64    // no-loss mode: an earlier process may have led in this term
-	metInPause     bool      // failovers were paused then
-	formerRunID    string    // of the process before it
-	stoppedInPause string    // run ID of a master that announced a graceful stop during a pause
-	handedOver     bool      // the failover that the process asks for was proposed
-	guarded        guardOrder
+	firstSeenAt      time.Time // when the process first responded to this sentinel
+	termAtStart      uint64    // no-loss term in which a previous process may have been master
+	firstSeenInPause bool      // failovers were paused at firstSeenAt
+	formerRunID      string    // run ID of the previous process
+	stoppedInPause   string    // run ID of a master that announced a graceful stop during a pause
+	handedOver       bool      // the handover that this process requested has been proposed
+	lastGuard        sentGuard
 }
 
 // peer is another sentinel.
 type peer struct {
 	health
-	id      string
-	addr    Addr
-	foreign bool
-	voter   bool
-	stated  bool      // a Peer event named it
-	refusal string    // see Peer
-	masters []string  // names it was said to watch, see Peer; hello adds sights directly
-	next    time.Time // when reviewPeer is due
-	greeted int       // hellos sent to it: each is about the next master in turn
+	id         string
+	addr       Addr
+	foreign    bool
+	voter      bool
+	registered bool      // introduced by a Peer event
+	refusal    string    // see Peer
+	masters    []string  // from Peer.Masters; hello messages add peer views directly
+	next       time.Time // when pollPeer is due
+	hellosSent int       // round-robin position in the list of masters
 
 	atOurAddr bool // see Peer
 
-	reaches   int       // how many data nodes it says it reaches
-	reachesAt time.Time // when it said so
-	pingFrom  time.Time // from then on, any tick sends its ping
+	reachable   int       // number of data nodes the peer can reach
+	reachableAt time.Time // when reachable was reported
+	pingFrom    time.Time // earliest time at which a tick sends the next PING
 }
 
-// sight is a peer as seen in the context of one master.
-type sight struct {
+// peerView is the per-master state of another sentinel.
+type peerView struct {
 	peer      *peer
-	sdown     verdict
+	sdown     sdownState
 	lastHello time.Time
 
-	// Its last report: whether the master at saidOf, in the config-epoch saidIn, is down.
-	saysDown bool
-	saidAt   time.Time
-	saidOf   Addr
-	saidIn   uint64
-	askDue   time.Time // next AskMasterDown
+	// The peer's last report on the master.
+	reportedDown  bool
+	reportedAt    time.Time
+	reportedAddr  Addr
+	reportedEpoch uint64
+	askDue        time.Time // next AskMasterDown
 
 	contact    contact
 	verifiedAt time.Time // when it last replied "down" to AskMasterDown
 }
 
 func newHealth(now time.Time) health {
-	return health{changed: now, unanswered: now, lastValid: now, lastReply: now, fault: FaultLost}
+	return health{changed: now, awaitingSince: now, lastValid: now, lastReply: now, fault: FaultLost}
 }
 
-// silence returns since when h has to be counted as silent, and for how long that is
-// tolerated. The zero time means it is not silent.
-func (h *health) silence(s *Settings) (since time.Time, tolerated time.Duration) {
+// downTimer returns when the instance stopped responding, and the timeout after which it is SDOWN.
+// since is zero if no reply is outstanding.
+func (h *health) downTimer(s *Settings) (since time.Time, timeout time.Duration) {
 	if !h.up && h.fault == FaultRefused {
-		return h.unanswered, s.CrashAfter()
+		return h.awaitingSince, s.CrashAfter()
 	}
-	if h.lastClass == ReplyBusy { // it has twice the time, so that SCRIPT KILL can help first
-		return h.unanswered, s.DownAfter + min(s.DownAfter, max(h.lastReply.Sub(h.unanswered), 0))
+	if h.lastClass == ReplyBusy { // up to twice the timeout, to give SCRIPT KILL a chance
+		return h.awaitingSince, s.DownAfter + min(s.DownAfter, max(h.lastReply.Sub(h.awaitingSince), 0))
 	}
-	return h.unanswered, s.DownAfter
+	return h.awaitingSince, s.DownAfter
 }
 
-// fastPing is how often a master is pinged.
-func (m *Machine) fastPing(s *Settings) time.Duration {
-	return max(pingLeast, min(m.timers.PingPeriod, s.DownAfter/10))
+// fastPingInterval returns the PING interval for a master.
+func (m *Machine) fastPingInterval(s *Settings) time.Duration {
+	return max(minPingInterval, min(m.timers.PingPeriod, s.DownAfter/10))
 }
 
-// pingPeriod is how often a data node is pinged. While the master is well, nothing depends on how
-// soon a silent replica is noticed.
+// pingPeriod returns the PING interval for a data node. While the master is healthy, detecting a failed
+// replica is not urgent.
 func (m *Machine) pingPeriod(w *watch, n *node) time.Duration {
-	if n == w.master || !w.calm() {
-		return m.fastPing(w.settings())
+	if n == w.master || !w.healthy() {
+		return m.fastPingInterval(w.settings())
 	}
-	return m.slowPing(w.settings())
+	return m.slowPingInterval(w.settings())
 }
 
-// slowPing is how often sentinels are pinged, and replicas while the master is well.
-func (m *Machine) slowPing(s *Settings) time.Duration {
-	return max(m.fastPing(s), min(m.timers.PingPeriod, s.DownAfter/calmPings))
+// slowPingInterval returns the PING interval for sentinels and for replicas of a healthy master.
+func (m *Machine) slowPingInterval(s *Settings) time.Duration {
+	return max(m.fastPingInterval(s), min(m.timers.PingPeriod, s.DownAfter/slowPingsPerTimeout))
 }
 
-// calm reports whether the master is well and no failover runs.
-func (w *watch) calm() bool {
+// healthy reports whether the master has no fault and no failover is running.
+func (w *watch) healthy() bool {
 	n := w.master
-	return n.up && n.troubled == TroubleNone && !n.sdown.down && w.claim() == nil
+	return n.up && n.lastTrouble == TroubleNone && !n.sdown.down && w.claim() == nil
 }
 
-// redial is how often a down link is dialled again.
-func (m *Machine) redial(s *Settings) time.Duration {
-	return max(pingLeast, min(m.fastPing(s), s.CrashAfter()/4, dialEvery))
+// redialInterval returns the delay between dials while a link is down.
+func (m *Machine) redialInterval(s *Settings) time.Duration {
+	return max(minPingInterval, min(m.fastPingInterval(s), s.CrashAfter()/4, maxRedialInterval))
 }
 
 // isReplica reports whether n is a known replica of its set.

@@ -5,44 +5,44 @@ import (
 	"time"
 )
 
-// New replicas and run ids are put into the log in batches. While one batch is being committed the
-// next one fills. So a thousand sets that become known at once take a few entries, and a single
-// replica does not wait.
+// New replicas and run IDs are proposed with group commit: the next batch fills while one is in flight.
+// Discovering a thousand replica sets takes only a few Raft entries, and a single replica is not
+// delayed.
 
-// learnMax is the size of a batch; the rest goes with the next.
-const learnMax = 512
+// maxLearnBatch limits the replicas per batch.
+const maxLearnBatch = 512
 
-// learning holds the batch that is being committed, and the next one.
-type learning struct {
-	id   string    // of the proposal without outcome, empty: none
-	at   time.Time // when it left
+// learnBatch tracks the in-flight batch and collects the next one.
+type learnBatch struct {
+	id   string    // ID of the in-flight proposal, if any
+	at   time.Time // when it was proposed
 	next []LearnReplica
 }
 
 // learn adds a replica to the next batch.
 func (m *Machine) learn(r LearnReplica) {
-	if !slices.Contains(m.learning.next, r) {
-		m.learning.next = append(m.learning.next, r)
+	if !slices.Contains(m.learnBatch.next, r) {
+		m.learnBatch.next = append(m.learnBatch.next, r)
 	}
 }
 
-// proposeLearned sends the batch off, unless one is on its way.
+// proposeLearned proposes the next batch, unless one is in flight.
 func (m *Machine) proposeLearned() {
-	l := &m.learning
+	l := &m.learnBatch
 	if len(l.next) == 0 || m.quorum.Leader == "" || l.id != "" && m.now.Sub(l.at) < m.proposalTimeout() {
 		return
 	}
-	n := min(len(l.next), learnMax)
+	n := min(len(l.next), maxLearnBatch)
 	c := m.command(Learn{Replicas: slices.Clone(l.next[:n])})
 	l.id, l.at, l.next = c.ID, m.now, slices.Delete(l.next, 0, n)
-	m.do(Propose{Command: c})
+	m.emit(Propose{Command: c})
 }
 
-// learned notes that the batch with the proposal id was committed or has failed. After a failure
-// proposeReplicas finds the same replicas again.
-func (m *Machine) learned(id string) {
-	if id != "" && m.learning.id == id {
-		m.learning.id = ""
+// learnBatchDone marks a batch as committed or failed. After a failure, proposeReplicas queues its
+// replicas again.
+func (m *Machine) learnBatchDone(id string) {
+	if id != "" && m.learnBatch.id == id {
+		m.learnBatch.id = ""
 	}
 }
 
@@ -79,7 +79,7 @@ func (b LearnReplica) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// Learn is LearnReplica for many at once.
+// Learn is a batch of LearnReplica commands.
 type Learn struct {
 	Replicas []LearnReplica `json:"replicas"`
 }
@@ -89,12 +89,12 @@ func (Learn) master() string { return "" }
 
 func (b Learn) apply(a *Agreed, e Command) Result {
 	for _, r := range b.Replicas {
-		r.apply(a, e) // a replica of a master that is gone is no reason to lose the others
+		r.apply(a, e) // one rejected replica must not fail the batch
 	}
 	return Result{}
 }
 
-// masters returns the names of the masters the batch is about, each once.
+// masters returns the distinct master names in the batch.
 func (b Learn) masters() (names []string) {
 	for _, r := range b.Replicas {
 		if !slices.Contains(names, r.Name) {

@@ -2,10 +2,10 @@ package failover
 
 import "slices"
 
-// A node leaves a cluster by CLUSTER RESET HARD, which it allows only when it has no slots. It may join
-// again at once, in any role. The sentinels see that, and stop counting it for the shard that it was in.
+// A node without slots can leave a Redis Cluster with CLUSTER RESET HARD, and may rejoin immediately in
+// any role. The sentinels detect this and remove it from its former shard.
 
-// ClusterLeave forgets a replica of a shard, or the shard if Addr is its master and it has no slots.
+// ClusterLeave removes a replica from a shard. If Addr is a master without slots, it removes the shard.
 type ClusterLeave struct {
 	Name string `json:"name"`
 	Addr Addr   `json:"addr"`
@@ -15,8 +15,8 @@ func (ClusterLeave) kind() string     { return "cluster-leave" }
 func (b ClusterLeave) master() string { return b.Name }
 
 func (b ClusterLeave) apply(a *Agreed, _ Command) Result {
-	i, there := a.place(b.Name)
-	if !there || a.Masters[i].Shard == nil {
+	i, ok := a.masterIndex(b.Name)
+	if !ok || a.Masters[i].Shard == nil {
 		return Result{Reason: NoSuchMaster}
 	}
 	m := &a.Masters[i]
@@ -35,51 +35,51 @@ func (b ClusterLeave) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// hasLeft reports whether n is of the shard of w no more.
-func (m *Machine) hasLeft(w *watch, n *node) bool {
-	shard, is := w.agreed.Shard, &n.info
+// leftShard reports whether n no longer belongs to the shard of w.
+func (m *Machine) leftShard(w *watch, n *node) bool {
+	shard, info := w.agreed.Shard, &n.info
 	switch {
-	case shard == nil || !n.up || n.infoAt.IsZero() || n.infoAsked.Before(w.changedAt) || is.Shard.ID == "":
+	case shard == nil || !n.up || n.infoAt.IsZero() || n.infoSentAt.Before(w.changedAt) || info.Shard.ID == "":
 		return false
 	case n == w.master && shard.Slots != "":
-		return false // it has lost its files, and is replaced like any other master
-	case is.Role == RoleSlave:
-		other := m.state.shardAt(shard.Cluster, is.MasterAddr)
-		return is.MasterLinkUp && other != "" && other != w.name && !w.recorded(datasetOf(is)) // else its master has moved there
+		return false // the master lost its files; a normal failover replaces it
+	case info.Role == RoleSlave:
+		other := m.state.shardAt(shard.Cluster, info.MasterAddr)
+		return info.MasterLinkUp && other != "" && other != w.name && !w.inLineage(datasetOf(info)) // a shared lineage means its master moved to that address
 	case n == w.master:
-		return is.Shard.Alone
+		return info.Shard.Alone
 	}
-	return is.Role == RoleMaster && is.Shard.Log == "" && is.Keys == 0
+	return info.Role == RoleMaster && info.Shard.Log == "" && info.Keys == 0
 }
 
-// forgetLeft forgets the nodes that have left a shard.
-func (m *Machine) forgetLeft(w *watch) {
+// removeDepartedNodes removes the nodes that have left a shard.
+func (m *Machine) removeDepartedNodes(w *watch) {
 	if w.agreed.Shard == nil || w.claim() != nil {
 		return
 	}
 	for _, n := range slices.Clone(w.nodes) {
 		switch {
-		case !m.hasLeft(w, n):
+		case !m.leftShard(w, n):
 		case n != w.master && w.agreed.replica(n.id.Addr) == nil:
-			m.drop(w, n) // an old INFO of the master has named it
-		case m.leads():
+			m.removeNode(w, n) // known only from a stale INFO of the master
+		case m.isLeader():
 			m.propose(w, ClusterLeave{Name: w.name, Addr: n.id.Addr})
 		}
 	}
 }
 
-// followLeave stops watching what the log has forgotten.
-func (m *Machine) followLeave(b ClusterLeave, c Command) {
+// onClusterLeave stops monitoring the removed node or shard.
+func (m *Machine) onClusterLeave(b ClusterLeave, c Command) {
 	w := m.watch(b.Name)
 	switch {
 	case w == nil:
 	case m.state.Master(b.Name) == nil:
 		m.stopWatching(w)
-		m.forgetOwn(b.Name)
+		m.dropLocalState(b.Name)
 	default:
-		m.align(b.Name, c)
+		m.syncWatch(b.Name, c)
 		if n := w.node(b.Addr); n != nil && n != w.master {
-			m.drop(w, n)
+			m.removeNode(w, n)
 		}
 	}
 }

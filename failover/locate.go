@@ -10,7 +10,7 @@ import (
 // without a master as replicas, and an ordinary failover promotes the one with the newest data, which may be the
 // former master.
 
-// locateRetry is the time between two questions while only replicas are down.
+// locateRetry is the interval between lookups while only replicas are down.
 const locateRetry = 5 * time.Second
 
 // ClusterMember is a line of CLUSTER NODES.
@@ -18,7 +18,7 @@ type ClusterMember struct {
 	ID        string
 	Master    string // the ID of the node that it replicates; empty for a master
 	Addr      Addr
-	Connected bool // with the node that was asked
+	Connected bool // connected to the queried node
 }
 
 // locate asks for a [ClusterView] of c if one of its nodes is down.
@@ -26,27 +26,27 @@ func (m *Machine) locate(c *Cluster) {
 	a := TendCluster{Name: c.Name, Stage: ClusterLocating}
 	due := false
 	for _, w := range m.shardsOf(c.Name) {
-		a.Greeting = w.settings().greeting()
+		a.Greeting = w.settings().handshake()
 		for _, n := range w.nodes {
 			switch {
 			case n.up && !n.sdown.down && n.info.Shard.Log == m.state.Cluster:
 				a.Nodes = append(a.Nodes, n.id.Addr)
-			case n.sdown.down && (n == w.master || !m.now.Before(w.tendDue)):
-				w.tendDue, due = m.now.Add(locateRetry), true
+			case n.sdown.down && (n == w.master || !m.now.Before(w.clusterCheckDue)):
+				w.clusterCheckDue, due = m.now.Add(locateRetry), true
 			}
 		}
 	}
 	if !due {
 		return
 	}
-	if filed, ok := m.filed[c.Name]; len(a.Nodes) == 0 {
+	if filed, ok := m.configuredAddrs[c.Name]; len(a.Nodes) == 0 {
 		if a.Nodes = append(a.Nodes, c.First); ok {
 			a.Nodes = append(a.Nodes, filed)
 		}
 	}
-	m.locations++ // the nodes take turns, because one of them may be partitioned from the others
-	a.Nodes = []Addr{a.Nodes[m.locations%len(a.Nodes)]}
-	m.do(a)
+	m.locateCount++ // round-robin, because one node may be partitioned from the others
+	a.Nodes = []Addr{a.Nodes[m.locateCount%len(a.Nodes)]}
+	m.emit(a)
 }
 
 func (m *Machine) shardsOf(cluster string) []*watch {
@@ -55,22 +55,22 @@ func (m *Machine) shardsOf(cluster string) []*watch {
 	})
 }
 
-// clusterView follows the nodes that have moved.
+// clusterView tracks the nodes whose address has changed.
 func (m *Machine) clusterView(ev ClusterView) {
 	for _, w := range m.shardsOf(ev.Name) {
 		id := w.nodeID(w.master)
-		if id == "" || !m.leads() {
+		if id == "" || !m.isLeader() {
 			continue
 		}
 		for _, member := range ev.Members {
 			switch {
 			case w.master.sdown.down && member.Connected && (member.ID == id || member.Master == id):
 				m.addReplica(w, member.Addr)
-			case member.ID == id && m.same(member.Addr, w.agreed.Addr):
+			case member.ID == id && m.sameAddr(member.Addr, w.agreed.Addr):
 				m.forgetVacated(w, ev.Members)
 			}
 		}
-		m.review(w)
+		m.reconcile(w)
 	}
 }
 
@@ -80,16 +80,16 @@ func (w *watch) movedMaster(n *node) bool {
 	return w.agreed.Shard != nil && n.info.Shard.ID != "" && n.info.Shard.ID == w.nodeID(w.master)
 }
 
-// forgetVacated forgets a replica that is down if no node has its address any more. It does so only next to a
-// working master, since a failover may have to wait for that replica.
+// forgetVacated removes a down replica whose address no cluster node uses anymore. It requires a
+// healthy master, since a failover may have to wait for that replica.
 func (m *Machine) forgetVacated(w *watch, members []ClusterMember) {
-	if !m.looksSane(w) || m.unconfirmed(w) || w.claim() != nil {
+	if !m.masterLooksSane(w) || m.unconfirmed(w) || w.claim() != nil {
 		return
 	}
 	for _, n := range w.nodes {
-		listed := slices.ContainsFunc(members, func(x ClusterMember) bool { return m.same(x.Addr, n.id.Addr) })
+		listed := slices.ContainsFunc(members, func(x ClusterMember) bool { return m.sameAddr(x.Addr, n.id.Addr) })
 		if n.isReplica() && n.sdown.down && !n.up && !listed && m.propose(w, ClusterLeave{Name: w.name, Addr: n.id.Addr}) {
-			w.tendDue = m.now // there may be more
+			w.clusterCheckDue = m.now // check for more on the next tick
 		}
 	}
 }

@@ -13,18 +13,18 @@ type Timers struct {
 	PingPeriod             time.Duration
 	AskPeriod              time.Duration
 	PublishPeriod          time.Duration
-	DefaultDownAfter       time.Duration // for the caller: MONITOR
-	DefaultFailoverTimeout time.Duration // for the caller: MONITOR
+	DefaultDownAfter       time.Duration // used by the caller for SENTINEL MONITOR
+	DefaultFailoverTimeout time.Duration // used by the caller for SENTINEL MONITOR
 	TiltTrigger            time.Duration
 	TiltPeriod             time.Duration
 	SlaveReconfTimeout     time.Duration
 	MinLinkReconnect       time.Duration
 	ElectionTimeout        time.Duration
-	ScriptMaxRuntime       time.Duration // for the caller
-	ScriptRetryDelay       time.Duration // for the caller
+	ScriptMaxRuntime       time.Duration // used by the caller
+	ScriptRetryDelay       time.Duration // used by the caller
 }
 
-// DefaultTimers are Redis's.
+// DefaultTimers returns the defaults of Redis Sentinel.
 func DefaultTimers() Timers {
 	return Timers{
 		InfoPeriod:             10 * time.Second,
@@ -43,116 +43,115 @@ func DefaultTimers() Timers {
 	}
 }
 
-// Times that no directive changes.
+// Fixed timeouts and limits.
 const (
-	pingLeast       = 50 * time.Millisecond  // fastest ping cadence
-	calmPings       = 4                      // pings within down-after, see slowPing
-	dialEvery       = 100 * time.Millisecond // slowest redial: a restarted master waits for us
-	lateSlack       = 50 * time.Millisecond  // a deadline missed by less is the scheduler's noise
-	reportExpiry    = 5                      // ask periods
-	renewPeriod     = 200 * time.Millisecond
-	renewValid      = 500 * time.Millisecond // a claimant sends orders only for so long after a renewal
-	renewSilence    = time.Second            // without a renewal, until the leader takes the failover over
-	newLeaderWait   = 600 * time.Millisecond // the same for a new leader; longer than renewValid
-	deadClaimant    = 200 * time.Millisecond // the same if the claimant's port refuses connections
-	followerDelay   = 60 * time.Millisecond  // how long followers wait for the leader to claim
-	allDownDelay    = time.Second            // how long a sentinel that sees all nodes down waits for the others
-	retryPeriod     = 100 * time.Millisecond // between proposals that came to nothing
-	proposalLimit   = 3 * time.Second        // how long the outcome of a proposal is waited for
-	freshInfoWait   = 250 * time.Millisecond // for INFO of all replicas before choosing
-	targetPatience  = 2 * time.Second        // for a target that does not answer, if there is another
-	promotionPoll   = 50 * time.Millisecond
-	coordinatedPoll = 5 * time.Millisecond // writes are paused meanwhile
-	reconfPoll      = 100 * time.Millisecond
-	rollPeriod      = 900 * time.Millisecond // a new replica is known within a second
-	loginRetry      = 2 * time.Second        // between connections to a node that refuses our password
-	infoStuck       = time.Second            // how long an unanswered INFO keeps back the next
-	repairRetry     = time.Second            // between two SLAVEOF to a node in the wrong role
-	saneInfoAge     = 20 * time.Second       // of a master that replicas are pointed to
-	youngLink       = 10 * time.Second       // while a link is young INFO goes out every second
-	idleDeadline    = time.Second            // NextDeadline when nothing is due
-	peersMax        = 1024                   // sentinels known by hello; more are ignored
-	relayedHellos   = 5                      // periods in which a replica that relays gets one hello of its own
-	peerHellosMax   = 64                     // hellos to one sentinel at once; data nodes carry all
-	namesMax        = 4096                   // resolved host names
+	minPingInterval      = 50 * time.Millisecond
+	slowPingsPerTimeout  = 4                      // pings per down-after period; see slowPingInterval
+	maxRedialInterval    = 100 * time.Millisecond // short, because a restarted master waits for confirmation
+	stallThreshold       = 50 * time.Millisecond  // shorter delays are scheduler jitter
+	reportExpiry         = 5                      // lifetime of a peer's report, in units of AskPeriod
+	renewPeriod          = 200 * time.Millisecond
+	leaseDuration        = 500 * time.Millisecond // how long a failover leader may send commands after a renewal
+	takeoverTimeout      = time.Second            // time without a renewal before a failover is reassigned
+	newLeaderWait        = 600 * time.Millisecond // takeover timeout for a new Raft leader; must exceed leaseDuration
+	crashTakeoverTimeout = 200 * time.Millisecond // takeover timeout if the failover leader refuses connections
+	followerDelay        = 60 * time.Millisecond  // how long followers wait for the leader to claim
+	allDownDelay         = time.Second            // how long a sentinel that sees all nodes down waits for the others
+	retryPeriod          = 100 * time.Millisecond // delay after a failed proposal
+	baseProposalTimeout  = 3 * time.Second        // extended by Quorum.Slack
+	freshInfoWait        = 250 * time.Millisecond // wait for the replicas' INFO before selecting a target
+	targetTimeout        = 2 * time.Second        // wait for an unresponsive target if there is an alternative
+	promotionPoll        = 50 * time.Millisecond
+	coordinatedPoll      = 5 * time.Millisecond // short, because writes are paused
+	reconfPoll           = 100 * time.Millisecond
+	replPollInterval     = 900 * time.Millisecond // discovers a new replica within a second
+	authRetryInterval    = 2 * time.Second        // reconnect interval after an authentication failure
+	infoRetryTimeout     = time.Second            // minimum INFO interval while a request is outstanding
+	repairRetry          = time.Second            // SLAVEOF retry interval for a node in the wrong role
+	maxMasterInfoAge     = 20 * time.Second       // replicas are pointed only at a master with fresher INFO
+	newLinkPeriod        = 10 * time.Second       // INFO is polled every second for this long after connecting
+	idleDeadline         = time.Second            // NextDeadline when nothing is due
+	maxPeers             = 1024                   // limit on sentinels discovered through hello messages
+	directHelloPeriods   = 5                      // hello periods per direct message; see hellosReplicated
+	maxHellosPerPeer     = 64                     // per period; data nodes carry the hellos for all masters
+	maxHostnames         = 4096                   // size of the host name cache
 )
 
-// Config is what a Machine starts from.
+// Config is the initial configuration of a Machine.
 type Config struct {
 	ID     string // myid, 40 hex digits
-	Boot   string // random, new for each start of the process: makes proposal ids unique
+	Boot   string // random per process; makes proposal IDs unique
 	Now    time.Time
 	Timers Timers // zero value: DefaultTimers
-	// Wall returns what the wall clock shows at the time of an Event; nil: that time. It is for
-	// simulations in which a clock is wrong. Only times in the agreed state are read from it.
+	// Wall maps event time to wall clock time, to simulate clock skew. It is used only with timestamps
+	// in the replicated state. nil means no skew.
 	Wall func(time.Time) time.Time
-	// Hostnames: host names are shown as they are, not the addresses they stand for.
+	// Hostnames is announce-hostnames: show host names instead of IP addresses.
 	Hostnames bool
-	Scripts   map[string]Scripts // by master
-	Local     *Agreed            // the state of an unformed sentinel (its sentinel.conf); nil: empty
+	Scripts   map[string]Scripts // by master name
+	Local     *Agreed            // pre-bootstrap state from sentinel.conf; may be nil
 	Logged    []Master           // switches in the Raft log that Local lacks; see tentative.go
 	Filed     map[string]Addr    // the masters' addresses in sentinel.conf, by name
-	Asked     map[string]Asked   // by master
+	Asked     map[string]Asked   // settings from sentinel.conf, by master name
 }
 
-// Machine is what one sentinel believes. It is not safe for concurrent use.
+// Machine is the deterministic state machine of one sentinel. It is not safe for concurrent use.
 type Machine struct {
 	id, boot string
 	timers   Timers
 	wall     func(time.Time) time.Time
 
-	now      time.Time // of the event being stepped; never goes back
-	expected time.Time // the last deadline returned to the caller: see noticeLateness
-	settled  bool      // in a Tick: every reply that has arrived was passed on
+	now      time.Time // time of the current event; monotonic
+	expected time.Time // last deadline given to the caller; see detectStall
+	inTick   bool      // handling a Tick, so all received replies have been processed
 	out      []Action
-	quiet    bool // no events are published: a replay, or the first state
+	quiet    bool // suppresses events during replay and initialization
 	seq      uint64
 
-	log       *Agreed // what was committed
-	local     *Agreed // what an unformed sentinel believes
-	adrift    *adrift // of one alone among foreign sentinels; nil: it is not
-	state     *Agreed // the one in force
-	replaying bool    // log entries from before the start are coming in
-	synced    bool    // watches follow state
+	log       *Agreed      // committed state
+	local     *Agreed      // pre-bootstrap state
+	passive   *passiveMode // nil unless in passive mode
+	state     *Agreed      // see effectiveState
+	replaying bool         // the Raft log is being replayed at startup
+	synced    bool         // watches have been initialized from state
 
-	watches   []*watch // by name
-	agenda    agenda   // the same by when they are due
-	peers     []*peer  // by id
-	names     map[string]string
-	stored    map[string]Master      // what Config.Logged has replaced, by name
-	filed     map[string]Addr        // of sentinel.conf, as long as they may count: see seek
-	asked     map[string]*askedState // likewise: see followFile
-	seen      map[string]seen        // by master
-	locations int                    // see locate
-	left      map[string]Left        // by master: not recorded yet
-	born      time.Time
-	scripts   map[string]Scripts // by master, see Scripts
-	asNames   bool               // host names are shown as they are
+	watches           []*watch // sorted by name
+	schedule          schedule // the watches, ordered by deadline
+	peers             []*peer  // sorted by ID
+	names             map[string]string
+	stored            map[string]Master           // masters before Config.Logged was applied
+	configuredAddrs   map[string]Addr             // unverified addresses from sentinel.conf; see tryConfiguredAddr
+	pending           map[string]*pendingSettings // see proposePendingSettings
+	commitTimes       map[string]commitTimes      // by master name
+	locateCount       int                         // round-robin counter for locate
+	pendingLoss       map[string]Left             // uncommitted loss corrections, by master name
+	startedAt         time.Time
+	scripts           map[string]Scripts // by master name
+	announceHostnames bool
 
-	quorum      Quorum
-	leaderSince time.Time // when quorum.Leader last changed
-	behindSince time.Time // when quorum.Behind began, zero if it is not so
-	shownCutOff bool      // as last announced: the quorum cannot be reached
+	quorum            Quorum
+	leaderSince       time.Time // when quorum.Leader last changed
+	behindSince       time.Time // when quorum.Behind was set, or zero
+	noQuorumAnnounced bool      // +no-quorum has been published
 
-	tiltSince     time.Time // zero: no tilt
-	tilts         int
-	distrustUntil time.Time // no node is judged down earlier
-	alertUntil    time.Time // until then ticks are frequent: if this process is held up, it must notice before it judges somebody down
-	sightDue      time.Time // when this sentinel next counts the nodes that it reaches
-	fewerSince    time.Time // leader: since when it reaches fewer nodes than another sentinel, see Yield
-	yieldDue      time.Time // it does not yield earlier
-	seenEpoch     uint64    // last announced by +new-epoch
-	epochProposed uint64
-	learning      learning
-	sampling      sampling
-	removed       []removedSet // masters that were watched, oldest first
-	dirty         bool         // sentinel.conf has changed
-	tendDue       time.Time    // no TendCluster before
+	tiltSince       time.Time // zero outside tilt mode
+	tilts           int
+	stallGraceUntil time.Time // SDOWN is deferred until then after a local stall
+	fastTicksUntil  time.Time // tick frequently until then, to detect a local stall before declaring SDOWN
+	reachabilityDue time.Time // next count of reachable nodes
+	fewerSince      time.Time // when this Raft leader began to reach fewer nodes than a peer
+	transferDue     time.Time // earliest time for the next leadership transfer
+	seenEpoch       uint64    // last announced by +new-epoch
+	epochProposed   uint64
+	learnBatch      learnBatch
+	sampling        sampling
+	removed         []removedSet // recently removed masters, oldest first
+	dirty           bool         // sentinel.conf must be rewritten
+	clusterCheckDue time.Time    // earliest time for the next TendCluster
 }
 
-// New returns a Machine that knows c.Local and nothing else. The caller feeds
-// Restored, Committed and ReplayDone of its log, then Peer and Quorum, then whatever
-// happens.
+// New returns a Machine initialized from c.Local. The caller first replays the Raft log (Restored,
+// Committed, ReplayDone), then sends Peer and Quorum, and then live events.
 func New(c Config) *Machine {
 	if c.Timers == (Timers{}) {
 		c.Timers = DefaultTimers()
@@ -166,22 +165,22 @@ func New(c Config) *Machine {
 	}
 	scripts := map[string]Scripts{}
 	maps.Copy(scripts, c.Scripts)
-	asked := map[string]*askedState{}
+	asked := map[string]*pendingSettings{}
 	for name, a := range c.Asked {
-		asked[name] = &askedState{Asked: a}
+		asked[name] = &pendingSettings{Asked: a}
 	}
 	m := &Machine{
-		scripts: scripts, asked: asked, seen: map[string]seen{}, left: map[string]Left{},
+		scripts: scripts, pending: asked, commitTimes: map[string]commitTimes{}, pendingLoss: map[string]Left{},
 		id: c.ID, boot: c.Boot, timers: c.Timers, wall: c.Wall, now: c.Now, expected: c.Now.Add(idleDeadline),
-		asNames: c.Hostnames, log: &Agreed{}, local: local, state: local, names: map[string]string{},
-		filed: maps.Clone(c.Filed), born: c.Now,
+		announceHostnames: c.Hostnames, log: &Agreed{}, local: local, state: local, names: map[string]string{},
+		configuredAddrs: maps.Clone(c.Filed), startedAt: c.Now,
 	}
 	m.assumeSwitches(c.Logged)
 	return m
 }
 
-// Step takes one event and returns the actions that it calls for, in order. The slice is valid until
-// the next Step.
+// Step processes one event and returns the resulting actions, in order. The slice is valid until the
+// next Step.
 func (m *Machine) Step(ev Event) []Action {
 	m.out = m.out[:0]
 	if at := ev.when(); at.After(m.now) {
@@ -190,14 +189,14 @@ func (m *Machine) Step(ev Event) []Action {
 	if !m.replaying && !m.synced && !replayed(ev) {
 		m.sync(Command{}, true)
 	}
-	m.noticeLateness()
+	m.detectStall()
 	m.route(ev)
-	m.rejoinLog()
+	m.maybeExitPassiveMode()
 	m.proposeLearned()
 	m.proposeSamples()
 	if m.dirty {
 		m.dirty = false
-		m.do(Rewrite{})
+		m.emit(Rewrite{})
 	}
 	m.expected = later(m.NextDeadline(), m.now)
 	return m.out
@@ -220,13 +219,13 @@ func (m *Machine) route(ev Event) {
 	case InfoReply:
 		m.infoReply(ev)
 	case RollCall:
-		m.rollCall(ev)
+		m.handleReplicationInfo(ev)
 	case InfoFailed:
 		m.infoFailed(ev)
 	case Wished:
-		m.wished(ev)
+		m.handleChangeRequest(ev)
 	case Stopped:
-		m.stopped(ev)
+		m.handleStopped(ev)
 	case HandoverAsked:
 		m.handoverAsked(ev)
 	case ClusterView:
@@ -234,31 +233,31 @@ func (m *Machine) route(ev Event) {
 	case SendReply:
 		m.sendReply(ev)
 	default:
-		m.routeOwn(ev)
+		m.routeControl(ev)
 	}
 }
 
-// routeOwn routes the events that come from sentinels and operators, not from a link.
-func (m *Machine) routeOwn(ev Event) {
+// routeControl dispatches the events that come from Raft, peers and operators.
+func (m *Machine) routeControl(ev Event) {
 	switch ev := ev.(type) {
 	case Hello:
-		m.hello(ev)
+		m.handleHello(ev)
 	case OtherHello:
 		m.otherHello(ev)
 	case Peer:
-		m.peerKnown(ev)
+		m.handlePeer(ev)
 	case Forget:
-		m.forget(ev.ID)
+		m.removePeer(ev.ID)
 	case PeerReport:
 		m.peerReport(ev)
 	case PeerSight:
-		m.peerSight(ev)
+		m.handlePeerReachability(ev)
 	case Quorum:
 		m.quorumChanged(ev)
 	case Committed:
-		m.committed(ev)
+		m.handleCommitted(ev)
 	case Restored:
-		m.restored(ev)
+		m.handleRestored(ev)
 	case ReplayDone:
 		m.replayDone()
 	case Local:
@@ -278,18 +277,18 @@ func (m *Machine) routeOwn(ev Event) {
 	case Resolved:
 		m.resolved(ev)
 	case SetHostnames:
-		m.asNames = ev.Shown
+		m.announceHostnames = ev.Shown
 	case Look:
-		m.look(ev)
+		m.refreshInfo(ev)
 	case SetTimers:
 		m.timers = ev.Timers
-		m.reviewAll()
+		m.reconcileAll()
 	default:
 		panic("failover: unknown event")
 	}
 }
 
-// replayed reports whether ev is part of the log as it was when the process started.
+// replayed reports whether ev is part of the Raft log replay at startup.
 func replayed(ev Event) bool {
 	switch ev := ev.(type) {
 	case Committed:
@@ -303,15 +302,15 @@ func replayed(ev Event) bool {
 // NextDeadline returns when the next Tick is due at the latest. It is never zero and
 // may be in the past.
 func (m *Machine) NextDeadline() time.Time {
-	next := m.agenda.earliest(m.now.Add(idleDeadline))
-	if m.now.Before(m.alertUntil) {
-		next = earlier(next, m.now.Add(pingLeast))
+	next := m.schedule.earliest(m.now.Add(idleDeadline))
+	if m.now.Before(m.fastTicksUntil) {
+		next = earlier(next, m.now.Add(minPingInterval))
 	}
 	for _, p := range m.peers {
 		next = earlier(next, p.next)
 	}
 	if m.state.Formed() {
-		next = earlier(next, m.sightDue.Add(sightPeriod/4)) // mostly there is another tick before
+		next = earlier(next, m.reachabilityDue.Add(reachabilityInterval/4)) // the slack usually lets this share another tick
 	}
 	if !m.tiltSince.IsZero() {
 		next = earlier(next, m.tiltSince.Add(m.timers.TiltPeriod))
@@ -319,8 +318,8 @@ func (m *Machine) NextDeadline() time.Time {
 	return next
 }
 
-// Agreed returns the state in force: the log's if the cluster is formed, else the local one. It is
-// valid until the next Step, and must not be changed.
+// Agreed returns the state in effect: the replicated state after bootstrap, the local state before. The
+// result is read-only and valid until the next Step.
 func (m *Machine) Agreed() *Agreed { return m.state }
 
 // Tilt reports whether the machine is in tilt mode, in which it only observes, and since when.
@@ -331,94 +330,94 @@ func (m *Machine) Tilt() (since time.Time, tilt bool) {
 // Tilts returns how often tilt mode was entered.
 func (m *Machine) Tilts() int { return m.tilts }
 
-// tick reviews whatever is due.
+// tick processes all expired timers.
 func (m *Machine) tick() {
-	m.settled = true
-	defer func() { m.settled = false }()
+	m.inTick = true
+	defer func() { m.inTick = false }()
 	if since, tilt := m.Tilt(); tilt && m.now.Sub(since) >= m.timers.TiltPeriod {
 		m.tiltSince = time.Time{}
 		m.publish(Warning, "-tilt", "#tilt mode exited", nil)
-		m.reviewAll()
+		m.reconcileAll()
 		return
 	}
 	for _, p := range m.peers {
 		if !p.next.After(m.now) || !p.pingFrom.After(m.now) {
-			m.reviewPeer(p)
+			m.pollPeer(p)
 		}
 	}
-	for _, w := range m.agenda.due(m.now) {
-		m.review(w)
+	for _, w := range m.schedule.due(m.now) {
+		m.reconcile(w)
 	}
-	m.noticeCutOff()
-	m.compareSights()
-	m.tendClusters()
+	m.announceQuorum()
+	m.checkReachability()
+	m.reconcileClusters()
 }
 
-func (m *Machine) reviewAll() {
+func (m *Machine) reconcileAll() {
 	for _, p := range m.peers {
-		m.reviewPeer(p)
+		m.pollPeer(p)
 	}
 	for _, w := range m.watches {
-		m.review(w)
+		m.reconcile(w)
 	}
 }
 
-// review does everything that is due for one master at this moment. It is called
-// after each change and at each deadline: what it does follows from the state alone,
-// and doing it twice does no more than once.
-func (m *Machine) review(w *watch) {
-	if w.agenda == nil {
-		return // watched no more
+// reconcile performs all work that is due for one master. It runs after every change and at every
+// deadline. It is idempotent and level-triggered: its actions depend only on the current state.
+func (m *Machine) reconcile(w *watch) {
+	if w.schedule == nil {
+		return // no longer monitored
 	}
-	w.agenda.move(w, m.now.Add(idleDeadline))
+	w.schedule.reschedule(w, m.now.Add(idleDeadline))
 	for _, n := range w.nodes {
-		m.keepInTouch(w, n)
-		m.dismissSubscribers(w, n)
+		m.pollNode(w, n)
+		m.disconnectSubscribers(w, n)
 	}
-	m.judgeProbes(w)
-	m.noticeTrouble(w)
-	m.noticeExpiry(w)
-	m.judge(w)
+	m.resolveProbes(w)
+	m.announceFaults(w)
+	m.checkPauseExpiry(w)
+	m.updateSDown(w)
 	if m.reclaim(w) {
 		return
 	}
 	m.trackContact(w)
-	m.reviewSupervision(w)
-	m.reconsider(w)
-	if w.passive() {
-		m.judgeObjectively(w)
+	m.updateSupervision(w)
+	m.resumeRequest(w)
+	if w.observeOnly() {
+		m.updateODown(w)
 		return
 	}
-	m.confirm(w) // also in tilt mode: a master waits for it, and it rests on offsets
-	m.guard(w)
+	m.confirmMaster(w) // also in tilt mode: the master is waiting, and this relies on offsets
+	m.updateGuards(w)
 	if !m.tiltSince.IsZero() {
-		return // observe, act on nothing
+		return // tilt mode only observes
 	}
-	m.judgeObjectively(w)
+	m.updateODown(w)
 	m.report(w)
-	m.leadClaims(w)
-	m.forgetLeft(w)
-	m.safeguard(w)
-	m.leadShard(w)
-	m.noticeConcern(w)
-	m.seek(w)
+	m.takeOverExpiredClaim(w)
+	m.removeDepartedNodes(w)
+	m.reconcileNoLoss(w)
+	m.superviseShard(w)
+	m.updateNoLossAlert(w)
+	m.tryConfiguredAddr(w)
 	m.handOver(w)
-	m.failOver(w)
+	m.driveFailover(w)
 	m.repair(w)
-	m.followFile(w)
-	m.recordLeft(w)
+	m.proposePendingSettings(w)
+	m.proposeLostWrites(w)
 	m.recordDiscards(w)
 }
 
-// noticeLateness notes that this process was held up, since an event comes after its deadline. For as
-// long again nobody is judged down: replies may have been missed here, not there.
-func (m *Machine) noticeLateness() {
+// detectStall detects that this process was stalled, from an event that arrives after its deadline.
+// SDOWN is then deferred for the length of the stall, because missing replies may be our fault. A long
+// stall enters tilt mode.
+func (m *Machine) detectStall() {
 	late := m.now.Sub(m.expected)
-	if late < lateSlack {
+	if late < stallThreshold {
 		return
 	}
 	m.expected = m.now
-	m.distrustUntil = later(m.distrustUntil, m.now.Add(late))
+	m.stallGraceUntil = later(m.stallGraceUntil, m.now.Add(late))
 	if late < m.timers.TiltTrigger {
 		return
 	}
@@ -429,24 +428,24 @@ func (m *Machine) noticeLateness() {
 	m.tiltSince = m.now
 }
 
-// trusts reports whether the machine has lately kept its deadlines, so that it may judge silence.
-func (m *Machine) trusts() bool {
-	return m.tiltSince.IsZero() && !m.now.Before(m.distrustUntil)
+// timingReliable reports whether the process has had no recent stall, so that timeouts are meaningful.
+func (m *Machine) timingReliable() bool {
+	return m.tiltSince.IsZero() && !m.now.Before(m.stallGraceUntil)
 }
 
-// mayJudge reports whether a silence overdue since due may be judged now. If not it returns when to
-// try again.
-func (m *Machine) mayJudge(due time.Time) (ok bool, again time.Time) {
+// mayTimeOut reports whether a timeout that expired at due may be acted on now. If not, it returns when
+// to retry.
+func (m *Machine) mayTimeOut(due time.Time) (ok bool, retryAt time.Time) {
 	switch {
-	case !m.trustsSince(due):
-		return false, later(m.trustedFrom(due), m.now.Add(pingLeast))
-	case !m.settled:
+	case !m.timeoutReliable(due):
+		return false, later(m.stallGraceEnd(due), m.now.Add(minPingInterval))
+	case !m.inTick:
 		return false, m.now
 	}
 	return true, time.Time{}
 }
 
-func (m *Machine) do(a Action) { m.out = append(m.out, a) }
+func (m *Machine) emit(a Action) { m.out = append(m.out, a) }
 
 func (m *Machine) watch(name string) *watch {
 	i, ok := slices.BinarySearchFunc(m.watches, name, func(w *watch, name string) int {
@@ -472,7 +471,7 @@ func (m *Machine) peerIndex(id string) (int, bool) {
 	})
 }
 
-// dataNode returns the data node and its watch, nil if it is not known (any more).
+// dataNode returns a data node and its watch, or nil if the node is unknown.
 func (m *Machine) dataNode(id Node) (*watch, *node) {
 	w := m.watch(id.Master)
 	if w == nil || id.IsSentinel() {

@@ -8,39 +8,39 @@ import (
 	"time"
 )
 
-// bench is one machine with a clock, fed by hand.
-type bench struct {
+// fixture drives one Machine with a fake clock.
+type fixture struct {
 	t   *testing.T
 	m   *Machine
 	now time.Time
 	log uint64
-	got []Action // of the last event
+	got []Action // actions from the last event
 	all []Action
 }
 
-func newBench(t *testing.T, local *Agreed) *bench {
-	return &bench{t: t, now: day, m: New(Config{ID: "s1", Boot: "1", Now: day, Local: local})}
+func newFixture(t *testing.T, local *Agreed) *fixture {
+	return &fixture{t: t, now: baseTime, m: New(Config{ID: "s1", Boot: "1", Now: baseTime, Local: local})}
 }
 
-func (b *bench) step(ev Event) *bench {
+func (b *fixture) step(ev Event) *fixture {
 	b.got = slices.Clone(b.m.Step(ev))
 	b.all = append(b.all, b.got...)
 	return b
 }
 
-func (b *bench) commit(body Body) *bench {
+func (b *fixture) commit(body Body) *fixture {
 	b.log++
 	return b.step(Committed{At: b.now, Index: b.log, Command: Command{From: "s2", At: b.now, Body: body}})
 }
 
-func (b *bench) replay(body Body) *bench {
+func (b *fixture) replay(body Body) *fixture {
 	b.log++
 	return b.step(Committed{At: b.now, Index: b.log, Replayed: true,
 		Command: Command{From: "s2", At: b.now, Body: body}})
 }
 
-// text returns the actions of one type, one a line.
-func text[T Action](actions []Action) string {
+// formatActions formats the actions of type T, one per line.
+func formatActions[T Action](actions []Action) string {
 	var lines []string
 	for _, a := range actions {
 		switch a := a.(type) {
@@ -55,14 +55,14 @@ func text[T Action](actions []Action) string {
 	return strings.Join(lines, "\n")
 }
 
-func (b *bench) published(want ...string) {
+func (b *fixture) published(want ...string) {
 	b.t.Helper()
-	if got := text[Publish](b.got); got != strings.Join(want, "\n") {
+	if got := formatActions[Publish](b.got); got != strings.Join(want, "\n") {
 		b.t.Errorf("published\n%s\nwant\n%s", got, strings.Join(want, "\n"))
 	}
 }
 
-func formed(name string, addr Addr, replicas ...Addr) Form {
+func formCommand(name string, addr Addr, replicas ...Addr) Form {
 	m := Master{Name: name, Addr: addr, Settings: DefaultSettings(2)}
 	for _, r := range replicas {
 		m.Replicas = append(m.Replicas, Replica{Addr: r})
@@ -70,23 +70,22 @@ func formed(name string, addr Addr, replicas ...Addr) Form {
 	return Form{Cluster: "c", Masters: []Master{m}}
 }
 
-// failedOver is the log of a finished failover from addr1 to addr2 by s2.
-func failedOver() []Body {
-	l := newLedger()
-	bodies := []Body{formed("m", addr1, addr2, addr3)}
+// failoverLog returns the Raft entries of a failover from addr1 to addr2, led by s2.
+func failoverLog() []Body {
+	l := newTestLog()
+	bodies := []Body{formCommand("m", addr1, addr2, addr3)}
 	add := func(b Body) { bodies = append(bodies, b); l.do(b) }
 	add(Claim{Name: "m", Addr: addr1, Claimant: "s2"})
-	add(Select{Stand: l.stand(), Pick: addr2})
-	add(Switch{Stand: l.stand()})
-	add(End{Stand: l.stand()})
+	add(Select{Stand: l.precondition(), Pick: addr2})
+	add(Switch{Stand: l.precondition()})
+	add(End{Stand: l.precondition()})
 	return bodies
 }
 
-// A restart does not announce old failovers: entries known at the start change state
-// silently, and no link is opened for what is over.
+// Log replay at startup publishes no old failovers and opens no obsolete links.
 func TestReplayIsSilent(t *testing.T) {
-	b := newBench(t, nil)
-	for _, body := range failedOver() {
+	b := newFixture(t, nil)
+	for _, body := range failoverLog() {
 		b.replay(body)
 		if len(b.got) > 0 {
 			t.Fatalf("%T gave %v", body, b.got)
@@ -103,8 +102,8 @@ func TestReplayIsSilent(t *testing.T) {
 
 // A live entry after replayed ones ends the replay and is announced itself.
 func TestLiveEntryEndsReplay(t *testing.T) {
-	b := newBench(t, nil)
-	log := failedOver()
+	b := newFixture(t, nil)
+	log := failoverLog()
 	for _, body := range log[:3] {
 		b.replay(body)
 	}
@@ -117,30 +116,29 @@ func TestLiveEntryEndsReplay(t *testing.T) {
 	)
 }
 
-// A snapshot that brings a switch this sentinel missed is announced too.
+// A switch learned from a snapshot is published too.
 func TestLiveSnapshotIsAnnounced(t *testing.T) {
-	b := newBench(t, nil)
-	log := failedOver()
+	b := newFixture(t, nil)
+	log := failoverLog()
 	b.commit(log[0])
 	var a Agreed
 	for i, body := range log {
-		a.Apply(uint64(i+1), Command{At: day, Body: body})
+		a.Apply(uint64(i+1), Command{At: baseTime, Body: body})
 	}
 	b.step(Restored{At: b.now, State: &a})
-	if got := text[Publish](b.got); !strings.Contains(got, "+switch-master m 10.0.0.1 6379 10.0.0.2 6379") {
+	if got := formatActions[Publish](b.got); !strings.Contains(got, "+switch-master m 10.0.0.1 6379 10.0.0.2 6379") {
 		t.Errorf("published %s", got)
 	}
 }
 
-// A proposal that was decided in what this sentinel caught up with is settled: nobody
-// waits for a commit that does not come.
+// A proposal that is applied through a snapshot completes without a Committed event.
 func TestProposalDecidedInSnapshot(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1, addr2))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2", "s3"}})
 	w := b.m.watch("m")
 	*w.node(addr2) = *candidate(b.now, addr2, nil)
-	b.step(FailoverRequest{At: b.now, Master: "m", Token: 7, informed: true})
+	b.step(FailoverRequest{At: b.now, Master: "m", Token: 7, refreshed: true})
 	var claim Command
 	for _, a := range b.got {
 		if p, ok := a.(Propose); ok {
@@ -153,20 +151,20 @@ func TestProposalDecidedInSnapshot(t *testing.T) {
 	a := b.m.Agreed().Clone()
 	a.Apply(2, claim)
 	b.step(Restored{At: b.now, State: a})
-	if got := text[Answer](b.got); got != "{7 }" {
-		t.Errorf("the request was answered %q", got)
+	if got := formatActions[Answer](b.got); got != "{7 }" {
+		t.Errorf("reply = %q", got)
 	}
 	if w.proposal.id == claim.ID {
-		t.Error("the claim is still waited for")
+		t.Error("the claim is still in flight")
 	}
 }
 
-// An unformed sentinel follows what others say; at forming the agreed state takes
-// over and links stay as they are.
+// Before bootstrap, a sentinel adopts hello messages. At bootstrap, the replicated state takes effect
+// and the links stay open.
 func TestUnformedThenFormed(t *testing.T) {
 	local := &Agreed{}
 	local.Apply(0, Command{Body: Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(2)}})
-	b := newBench(t, local)
+	b := newFixture(t, local)
 	b.step(Tick{At: b.now})
 	b.published("+monitor master m 10.0.0.1 6379 quorum 2")
 	b.step(Hello{At: b.now, ID: "s2", Addr: Addr{Host: "10.0.1.2", Port: 26379}, CurrentEpoch: 4, Name: "m",
@@ -180,41 +178,40 @@ func TestUnformedThenFormed(t *testing.T) {
 	)
 	b.step(Local{At: b.now, Command: Command{At: b.now, Body: Set{Name: "m", Edits: []Edit{{"quorum", []string{"3"}}}}}})
 	b.published("+set master m 10.0.0.2 6379 quorum 3")
-	form := formed("m", addr2, addr1)
+	form := formCommand("m", addr2, addr1)
 	form.Masters[0].ConfigEpoch = 4
 	b.commit(form)
 	b.published()
-	if got := text[Disconnect](b.got); got != "" {
+	if got := formatActions[Disconnect](b.got); got != "" {
 		t.Errorf("disconnected %s", got)
 	}
 	if v, _ := b.m.Master(b.now, "m"); v.Settings.Quorum != 2 || !b.m.Agreed().Formed() {
-		t.Errorf("the agreed state is not in force: %+v", v)
+		t.Errorf("the replicated state is not in effect: %+v", v)
 	}
 }
 
-// Until the log is known, the file says where the master is. Where nobody ever answered is no replica, and the
-// line is named once the set has answered elsewhere.
+// If the replicated state overrides a configured address that never responded, that address does not
+// become a replica, and the directive is reported as ignored.
 func TestFileNamedAnotherMaster(t *testing.T) {
 	local := &Agreed{}
 	local.Apply(0, Command{Body: Monitor{Name: "m", Addr: addr3, Settings: DefaultSettings(2)}})
-	b := newBench(t, local)
+	b := newFixture(t, local)
 	b.step(Tick{At: b.now})
-	b.commit(formed("m", addr1, addr2))
+	b.commit(formCommand("m", addr1, addr2))
 	if n := b.m.watch("m").node(addr3); n != nil {
 		t.Errorf("%s became a replica", addr3)
 	}
 	b.step(LinkUp{At: b.now, Node: b.m.watch("m").master.id})
 	b.step(Tick{At: b.now.Add(2 * time.Second)})
 	if lines := b.m.Ignored(b.now, "m"); len(lines) != 1 || lines[0].Option != "monitor" {
-		t.Errorf("the line is not named: %+v", lines)
+		t.Errorf("monitor directive not reported as ignored: %+v", lines)
 	}
 }
 
-// Beside Redis Sentinels that are as many as we are, we leave the decisions to them;
-// once we are more, we make them.
+// Failovers are left to the Redis Sentinels until our voters outnumber them.
 func TestForeignSentinels(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1, addr2))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1"}})
 	hello := func(id string, epoch uint64) {
 		b.step(Hello{At: b.now, ID: id, Addr: Addr{"10.0.1." + id[1:], 26379}, CurrentEpoch: epoch,
@@ -222,15 +219,15 @@ func TestForeignSentinels(t *testing.T) {
 	}
 	hello("r2", 0)
 	b.step(Peer{At: b.now, ID: "r2", Foreign: true, Masters: []string{"m"}})
-	if b.m.outnumbers(b.m.watch("m")) {
+	if b.m.outnumbersForeign(b.m.watch("m")) {
 		t.Fatal("one of two is a majority")
 	}
 	b.step(FailoverRequest{At: b.now, Master: "m", Token: 1})
-	if got := text[Answer](b.got); !strings.Contains(got, "NOQUORUM") {
+	if got := formatActions[Answer](b.got); !strings.Contains(got, "NOQUORUM") {
 		t.Errorf("answer %s", got)
 	}
 	hello("r2", 3)
-	if got := text[Propose](b.got); !strings.Contains(got, "foreign") {
+	if got := formatActions[Propose](b.got); !strings.Contains(got, "foreign") {
 		t.Fatalf("proposed %s", got)
 	}
 	b.commit(Adopt{Name: "m", Old: addr1, Addr: addr2, ConfigEpoch: 3, Why: "foreign", Source: "r2"})
@@ -243,15 +240,15 @@ func TestForeignSentinels(t *testing.T) {
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1", "s3"}})
 	b.now = b.now.Add(4 * time.Second)
 	hello("r2", 4)
-	if got := text[Propose](b.got); strings.Contains(got, "r2") {
+	if got := formatActions[Propose](b.got); strings.Contains(got, "r2") {
 		t.Errorf("followed a minority: %s", got)
 	}
 }
 
-// A foreign sentinel is asked while the master is down, ours are told.
+// While the master is down, Redis Sentinels are polled and Vedette peers get reports.
 func TestForeignSentinelsAreAsked(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1, addr2))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1", "s2", "s3"}})
 	b.step(Peer{At: b.now, ID: "r1", Addr: Addr{Host: "10.0.1.9", Port: 26379}, Foreign: true, Masters: []string{"m"}})
 	b.step(LinkUp{At: b.now, Node: Node{Sentinel: "r1"}})
@@ -259,20 +256,20 @@ func TestForeignSentinelsAreAsked(t *testing.T) {
 	b.step(PingReply{At: b.now, Node: Node{Master: "m", Addr: addr2}, Reply: ReplyPong})
 	b.all = nil
 	b.runFor(31 * time.Second)
-	if got := text[AskMasterDown](b.all); !strings.Contains(got, "{r1 m 10.0.0.1:6379 0}") {
+	if got := formatActions[AskMasterDown](b.all); !strings.Contains(got, "{r1 m 10.0.0.1:6379 0}") {
 		t.Errorf("asked %q", got)
 	}
-	if got := text[Report](b.all); !strings.Contains(got, "{ m 10.0.0.1:6379 0 true}") {
+	if got := formatActions[Report](b.all); !strings.Contains(got, "{ m 10.0.0.1:6379 0 true}") {
 		t.Errorf("reported %q", got)
 	}
 	b.step(PeerReport{At: b.now, From: "r1", Master: "m", Addr: addr1, Down: true})
 	b.published("+odown master m 10.0.0.1 6379 #quorum 2/2")
 }
 
-// What a peer said of a master that is another one now, or long ago, is not shown.
+// A peer's master_down flag clears when its report expires or the master changes.
 func TestMasterDownOfPeersExpires(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1, addr2))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2))
 	b.step(Peer{At: b.now, ID: "s2", Addr: Addr{Host: "10.0.1.9", Port: 26379}, Masters: []string{"m"}})
 	says := func(of Addr, epoch uint64) {
 		b.step(PeerReport{At: b.now, From: "s2", Master: "m", Addr: of, Epoch: epoch, Down: true})
@@ -296,8 +293,8 @@ func TestMasterDownOfPeersExpires(t *testing.T) {
 	shown(true)
 }
 
-// runFor ticks the machine through d, answering PING of links that are up.
-func (b *bench) runFor(d time.Duration) {
+// runFor advances the clock by d and replies to every PING.
+func (b *fixture) runFor(d time.Duration) {
 	end := b.now.Add(d)
 	for {
 		due := later(b.m.NextDeadline(), b.now)
@@ -315,59 +312,58 @@ func (b *bench) runFor(d time.Duration) {
 	b.now = end
 }
 
-// Warnings tied to a master run its notification script, a switch its reconfiguration
-// script.
+// Warnings about a master run the notification script. A switch also runs the client-reconfig script.
 func TestScriptsAreRun(t *testing.T) {
-	form := formed("m", addr1, addr2)
+	form := formCommand("m", addr1, addr2)
 	form.Masters[0].Settings.SetScripts(Scripts{"/foreign", "/foreign", "/foreign"})
-	b := newBench(t, nil)
+	b := newFixture(t, nil)
 	b.m.scripts["m"] = Scripts{Notification: "/notify", ClientReconfig: "/reconf"}
 	b.commit(form)
-	if got := text[RunScript](b.got); got != "{m /notify [+monitor master m 10.0.0.1 6379 quorum 2]}" {
+	if got := formatActions[RunScript](b.got); got != "{m /notify [+monitor master m 10.0.0.1 6379 quorum 2]}" {
 		t.Errorf("%s", got)
 	}
 	b.commit(Adopt{Name: "m", Old: addr1, Addr: addr2, Why: "operator"})
 	want := "{m /notify [+switch-master m 10.0.0.1 6379 10.0.0.2 6379]}\n" +
 		"{m /reconf [m observer start 10.0.0.1 6379 10.0.0.2 6379]}"
-	if got := text[RunScript](b.got); got != want {
+	if got := formatActions[RunScript](b.got); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }
 
-// New credentials reopen the links, as do new names for what a link begins with; renamed
-// commands are sent by their new name.
+// Changing credentials or renaming a handshake command reopens the links. Renamed commands are sent
+// under their new name.
 func TestSettingsTakeEffect(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1))
 	b.commit(Set{Name: "m", Edits: []Edit{
 		{"auth-pass", []string{"secret"}}, {"rename-command", []string{"ping", "pong"}},
 	}})
 	b.published("+set master m 10.0.0.1 6379 auth-pass ******", "+set master m 10.0.0.1 6379 rename-command ping pong")
-	if got := text[Connect](b.got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 100ms { secret AUTH CLIENT SUBSCRIBE}}" {
+	if got := formatActions[Connect](b.got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 100ms { secret AUTH CLIENT SUBSCRIBE}}" {
 		t.Errorf("connect %s", got)
 	}
-	rename := func(old, name string) *bench {
+	rename := func(old, name string) *fixture {
 		return b.commit(Set{Name: "m", Edits: []Edit{{"rename-command", []string{old, name}}}})
 	}
-	if got := text[Connect](rename("slaveof", "follow").got); got != "" {
+	if got := formatActions[Connect](rename("slaveof", "follow").got); got != "" {
 		t.Errorf("connect %s", got)
 	}
 	rename("auth", "login")
 	rename("client", "guest")
-	if got := text[Connect](rename("subscribe", "listen").got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 100ms { secret login guest listen}}" {
+	if got := formatActions[Connect](rename("subscribe", "listen").got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 100ms { secret login guest listen}}" {
 		t.Errorf("connect %s", got)
 	}
 	b.step(LinkUp{At: b.now, Node: Node{Master: "m", Addr: addr1}})
-	if got := text[Ping](b.got); got != "{m 10.0.0.1:6379 pong 7.5s}" {
+	if got := formatActions[Ping](b.got); got != "{m 10.0.0.1:6379 pong 7.5s}" {
 		t.Errorf("ping %s", got)
 	}
 }
 
-// A sentinel that comes back with another address, and one that takes an address over.
+// Covers a sentinel that changes its address and one that reuses another's address.
 func TestSentinelAddresses(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1))
-	hello := func(id, host string) *bench {
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1))
+	hello := func(id, host string) *fixture {
 		return b.step(Hello{At: b.now, ID: id, Addr: Addr{host, 26379}, Name: "m", Master: addr1})
 	}
 	hello("s2", "10.0.1.2")
@@ -390,23 +386,23 @@ func TestSentinelAddresses(t *testing.T) {
 	}
 }
 
-// A host name in one place and its address in another are one instance.
-// A sentinel that joins reads in the log who voted once: those that are gone do not count.
+// A joining sentinel drops the former voters that it sees in the Raft log.
 func TestFormerVotersAreForgotten(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1, addr2))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s2", "s8", "s9"}})
 	b.step(Peer{At: b.now, ID: "s8"})
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2"}})
-	if _, known := b.m.Usable("m"); known != 3 { // s8 is forgotten when the caller says so
+	if _, known := b.m.Usable("m"); known != 3 { // s8 stays until a Forget event
 		t.Errorf("%d sentinels are known, want s1, s2 and s8", known)
 	}
 }
 
+// A host name and its IP address identify the same instance.
 func TestHostNames(t *testing.T) {
 	master := Addr{Host: "db1.example", Port: 6379}
-	b := newBench(t, nil)
-	b.commit(formed("m", master))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", master))
 	b.step(Resolved{At: b.now, Host: "db1.example", IP: "10.0.0.1"})
 	b.step(Resolved{At: b.now, Host: "db2.example", IP: "10.0.0.2"})
 	node := Node{Master: "m", Addr: master}
@@ -420,15 +416,15 @@ func TestHostNames(t *testing.T) {
 }
 
 // tickLater lets time pass until INFO is due once more.
-func tickLater(b *bench) Event {
+func tickLater(b *fixture) Event {
 	b.now = b.now.Add(time.Second)
 	return Tick{At: b.now}
 }
 
-// The fields of the views that are not flags.
+// Checks the fields of the master and replica views.
 func TestViews(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1, addr2))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2))
 	node := Node{Master: "m", Addr: addr2}
 	b.step(LinkUp{At: b.now, Node: node})
 	b.now = b.now.Add(100 * time.Millisecond)
@@ -447,20 +443,20 @@ func TestViews(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 	if _, ok := b.m.Master(b.now, "x"); ok {
-		t.Error("there is a master x")
+		t.Error("Master accepts an unknown name")
 	}
 }
 
-// The idle cost: a PING and its answer, with a hundred masters.
+// BenchmarkPing measures the idle cost of one PING round trip with 100 masters.
 func BenchmarkPing(b *testing.B) {
-	m := New(Config{ID: "s1", Boot: "1", Now: day})
+	m := New(Config{ID: "s1", Boot: "1", Now: baseTime})
 	form := Form{Cluster: "c"}
 	for i := range 100 {
-		f := formed(fmt.Sprintf("m%03d", i), Addr{"10.0.0.1", 7000 + i}, Addr{"10.0.0.2", 7000 + i}, Addr{"10.0.0.3", 7000 + i})
+		f := formCommand(fmt.Sprintf("m%03d", i), Addr{"10.0.0.1", 7000 + i}, Addr{"10.0.0.2", 7000 + i}, Addr{"10.0.0.3", 7000 + i})
 		form.Masters = append(form.Masters, f.Masters...)
 	}
-	m.Step(Committed{At: day, Index: 1, Command: Command{Body: form}})
-	now := day
+	m.Step(Committed{At: baseTime, Index: 1, Command: Command{Body: form}})
+	now := baseTime
 	for _, w := range m.watches {
 		for _, n := range w.nodes {
 			m.Step(LinkUp{At: now, Node: n.id})

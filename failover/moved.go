@@ -6,35 +6,34 @@ import (
 	"time"
 )
 
-// All servers and sentinels may be stopped and come back with new addresses. Then nothing answers at
-// the addresses that the sentinels remember, and only sentinel.conf has the new one. So as long as no
-// node of the set has answered, the server that the file names is asked: sentinels whose addresses
-// have changed find each other through it. If it is a master, and no sentinel reaches a data node
-// elsewhere, the leader makes it the master.
+// After a full shutdown, all servers and sentinels may return with new addresses, and only
+// sentinel.conf has the master's. Until a known node responds, the sentinel therefore probes the
+// configured address, through which the sentinels also rediscover each other. If that server is a
+// master and no sentinel can reach any other data node, the Raft leader adopts it.
 
-// seekAfter is how long the set may take to answer at the known addresses.
-const seekAfter = time.Second
+// configuredAddrDelay is how long to try the known addresses before probing the configured one.
+const configuredAddrDelay = time.Second
 
-// seek looks for the set of w where sentinel.conf names it.
-func (m *Machine) seek(w *watch) {
-	addr, filed := m.filed[w.name]
+// tryConfiguredAddr looks for the master at the address in sentinel.conf.
+func (m *Machine) tryConfiguredAddr(w *watch) {
+	addr, ok := m.configuredAddrs[w.name]
 	switch {
-	case !filed:
+	case !ok:
 		return
-	case m.same(addr, w.agreed.Addr):
-		m.found(w)
+	case m.sameAddr(addr, w.agreed.Addr):
+		m.acceptConfiguredAddr(w)
 		return
-	case w.answered():
-		m.ignoreFile(w, addr)
+	case w.everConnected():
+		m.ignoreConfiguredAddr(w, addr)
 		return
-	case m.now.Before(m.born.Add(seekAfter)):
-		w.wake(m.born.Add(seekAfter))
+	case m.now.Before(m.startedAt.Add(configuredAddrDelay)):
+		w.wakeAt(m.startedAt.Add(configuredAddrDelay))
 		return
 	}
-	n := w.node(m.asKnown(w, addr))
+	n := w.node(m.canonicalAddr(w, addr))
 	if n == nil {
 		n = m.addNode(w, addr, RoleMaster)
-		n.probe, n.filed = true, true
+		n.probe, n.fromConfig = true, true
 	}
 	if !n.up || n.infoAt.IsZero() || n.info.Role != RoleMaster {
 		return
@@ -43,72 +42,72 @@ func (m *Machine) seek(w *watch) {
 	switch {
 	case !m.state.Formed():
 		m.applyLocally(adopt)
-	case !m.leads() || !w.allDown():
-	case w.undecided() != nil: // the log would refuse, and each try take the place of that failover's next step
-	case m.sightedElsewhere():
-		w.wake(m.now.Add(sightPeriod))
+	case !m.isLeader() || !w.allDown():
+	case w.claimBeforeSwitch() != nil: // Adopt would be rejected, and would block the failover's next proposal
+	case m.peersMayReachNodes():
+		w.wakeAt(m.now.Add(reachabilityInterval))
 	default:
 		w.relocated = m.propose(w, adopt) || w.relocated
 	}
 }
 
-// seekAgain looks for the set at the address of former, too, which the file alone named as the master until
-// the log was known. A server that never answered there is no replica.
-func (m *Machine) seekAgain(w *watch, former *node) {
+// keepConfiguredAddr handles a master from sentinel.conf that the replicated state has replaced. If it
+// never responded, it is dropped as a replica and its address is left to tryConfiguredAddr.
+func (m *Machine) keepConfiguredAddr(w *watch, former *node) {
 	addr := former.id.Addr
 	if former == w.master || former.everUp || w.agreed.replica(addr) != nil || m.wasMaster(w, addr) {
 		return
 	}
-	m.drop(w, former)
-	if m.filed == nil {
-		m.filed = map[string]Addr{}
+	m.removeNode(w, former)
+	if m.configuredAddrs == nil {
+		m.configuredAddrs = map[string]Addr{}
 	}
-	m.filed[w.name] = addr
+	m.configuredAddrs[w.name] = addr
 }
 
-// answered reports whether a node that is known to belong to the set has answered since the
-// start.
-func (w *watch) answered() bool {
+// everConnected reports whether any member of the replica set has been connected since startup.
+func (w *watch) everConnected() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.probe && n.everUp })
 }
 
-// sightedElsewhere reports whether another voter reaches data nodes, or has not said lately.
-func (m *Machine) sightedElsewhere() bool {
+// peersMayReachNodes reports whether another voter can reach data nodes or has no recent report.
+func (m *Machine) peersMayReachNodes() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
-		return p.voter && p.up && (p.reaches > 0 || m.now.Sub(p.reachesAt) > sightValid)
+		return p.voter && p.up && (p.reachable > 0 || m.now.Sub(p.reachableAt) > reachabilityTTL)
 	})
 }
 
-// found ends the search: the master is where the file says. If it was moved there, a Reset forgets
-// the old addresses of the other nodes, since these have new ones, too.
-func (m *Machine) found(w *watch) {
+// acceptConfiguredAddr ends the search once the master has the configured address. If the master moved,
+// a Reset drops the replicas' old addresses, which have changed too.
+func (m *Machine) acceptConfiguredAddr(w *watch) {
 	switch {
 	case !w.relocated:
-	case !m.leads() || w.master.infoAt.IsZero() || !m.propose(w, Reset{Name: w.name}):
-		return // not yet
+	case !m.isLeader() || w.master.infoAt.IsZero() || !m.propose(w, Reset{Name: w.name}):
+		return // retry on the next reconcile
 	}
-	delete(m.filed, w.name)
+	delete(m.configuredAddrs, w.name)
 }
 
-// ignoreFile ends the search since the set answers at its known addresses. If the master was never
-// at the address in the file, an operator has written it there: an event says what to do instead.
-func (m *Machine) ignoreFile(w *watch, addr Addr) {
-	delete(m.filed, w.name)
-	n := w.node(m.asKnown(w, addr))
-	if n != nil && n.filed && n.probe {
-		m.drop(w, n)
+// ignoreConfiguredAddr ends the search because the replica set responds at its known addresses. If addr
+// never belonged to the master, an operator edited the file, and an event explains the correct
+// procedure.
+func (m *Machine) ignoreConfiguredAddr(w *watch, addr Addr) {
+	delete(m.configuredAddrs, w.name)
+	n := w.node(m.canonicalAddr(w, addr))
+	if n != nil && n.fromConfig && n.probe {
+		m.removeNode(w, n)
 		n = nil
 	}
 	if n == nil && !m.wasMaster(w, addr) {
 		m.ignore(w, addressLine(addr))
-		m.onMaster(Warning, "-address-ignored", w, addr.Host, strconv.Itoa(addr.Port),
-			"#sentinel.conf names another address, but the set answers where it was: SENTINEL REMOVE and MONITOR change it")
+		m.masterEvent(Warning, "-address-ignored", w, addr.Host, strconv.Itoa(addr.Port),
+			"#sentinel.conf has a different address, but the replica set still responds at the known one: use SENTINEL REMOVE and MONITOR to change it")
 	}
 }
 
-// Sought returns the address that sentinel.conf names for a master, as long as it is not known
-// whether it is right: until then it must stay in the file.
+// Sought returns a master's address from sentinel.conf while it is unverified. A config rewrite must
+// preserve it.
 func (m *Machine) Sought(name string) (Addr, bool) {
-	addr, sought := m.filed[name]
-	return addr, sought
+	addr, ok := m.configuredAddrs[name]
+	return addr, ok
 }

@@ -2,38 +2,36 @@ package failover
 
 import "strings"
 
-// A node may go by its host name here and by its IP address elsewhere.
+// This file matches host names with IP addresses, since a node may be known by either.
 
-// resolved remembers what a host name stands for.
+// resolved caches the IP address of a host name.
 func (m *Machine) resolved(ev Resolved) {
-	if _, known := m.names[ev.Host]; known || len(m.names) < namesMax {
+	if _, known := m.names[ev.Host]; known || len(m.names) < maxHostnames {
 		m.names[ev.Host] = ev.IP
 	}
 }
 
-// Shown returns an address as clients and data nodes are told it: with the IP address
-// a host name stands for, unless host names are announced or it is not known yet.
+// Shown returns the address to announce to clients and data nodes. A resolved host name is replaced
+// with its IP address, unless announce-hostnames is set.
 func (m *Machine) Shown(a Addr) Addr {
-	if ip, ok := m.names[a.Host]; ok && !m.asNames {
+	if ip, ok := m.names[a.Host]; ok && !m.announceHostnames {
 		a.Host = ip
 	}
 	return a
 }
 
-// asKnown returns addr as the set of w knows it: a node may go by its host name here and
-// by its IP address elsewhere.
-func (m *Machine) asKnown(w *watch, addr Addr) Addr {
+// canonicalAddr returns the form of addr, host name or IP address, under which w knows the node.
+func (m *Machine) canonicalAddr(w *watch, addr Addr) Addr {
 	for _, n := range w.nodes {
-		if m.same(n.id.Addr, addr) {
+		if m.sameAddr(n.id.Addr, addr) {
 			return n.id.Addr
 		}
 	}
 	return addr
 }
 
-// same reports whether two addresses name one instance: equal, or one the host name
-// of the other.
-func (m *Machine) same(a, b Addr) bool {
+// sameAddr reports whether two addresses are equal after host name resolution.
+func (m *Machine) sameAddr(a, b Addr) bool {
 	if a == b {
 		return true
 	}

@@ -8,16 +8,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Which server has the newest data. One rule decides whether a replica may be promoted and whether a
-// restarted master may keep its role: not while another server has, or may have, newer data.
+// This file determines which server has the newest data. One rule covers both promoting a replica and
+// confirming a restarted master: the candidate waits while another server has, or may have, newer data.
 
-// holding is what a server has, by its own report or by the Raft log.
-type holding struct {
+// nodeData describes a server's dataset, according to its INFO or the Raft log.
+type nodeData struct {
 	lineage.Dataset
 	keys int64
-	// anonymous: it has data but cannot name their history, as Redis after loading an AOF.
+	// anonymous marks data without a usable replication ID, as in Redis after loading an AOF.
 	anonymous bool
-	member    bool // the data belong to this set, even if the recorded lineage does not show it
+	member    bool // the data belongs to this replica set, even if the lineage does not show it
 	served    bool // a master that has accepted writes without confirmation
 }
 
@@ -34,23 +34,23 @@ func datasetOf(i *Info) lineage.Dataset {
 	return d
 }
 
-func (w *watch) holding(n *node) holding {
-	h := holding{Dataset: datasetOf(&n.info), keys: n.info.Keys,
+func (w *watch) dataOf(n *node) nodeData {
+	h := nodeData{Dataset: datasetOf(&n.info), keys: n.info.Keys,
 		member: n.inSync || n.info.Guard == lineage.GuardRefusing, served: n.info.Guard == lineage.GuardUnconfirmed}
 	if l := w.agreed.Lineage; l != nil {
-		h.Chain, h.member = h.Chain.Graft(l.Chain), h.member || n.info.Role == RoleSlave && n.served
-		h.anonymous = n.info.Forgetful && !n.info.Dataset.Known() && !h.Empty && !w.recorded(h.Dataset)
+		h.Chain, h.member = h.Chain.Graft(l.Chain), h.member || n.info.Role == RoleSlave && n.wasReplica
+		h.anonymous = n.info.Forgetful && !n.info.Dataset.Known() && !h.Empty && !w.inLineage(h.Dataset)
 	}
 	return h
 }
 
-// recordedAt returns the holding of a server that has the recorded history up to an offset.
-func (w *watch) recordedAt(offset int64) holding {
-	return holding{Dataset: w.agreed.Lineage.at(offset), keys: w.agreed.Lineage.Keys}
+// recordedAt returns the dataset that contains the recorded lineage up to offset.
+func (w *watch) recordedAt(offset int64) nodeData {
+	return nodeData{Dataset: w.agreed.Lineage.at(offset), keys: w.agreed.Lineage.Keys}
 }
 
-// recorded reports whether d shares a branch with the lineage in the Raft log.
-func (w *watch) recorded(d lineage.Dataset) bool {
+// inLineage reports whether d shares a branch with the lineage in the Raft log.
+func (w *watch) inLineage(d lineage.Dataset) bool {
 	if w.agreed.Lineage == nil {
 		return false
 	}
@@ -58,29 +58,29 @@ func (w *watch) recorded(d lineage.Dataset) bool {
 	return related
 }
 
-// valid returns d without the writes that a failover or a restore has abandoned.
-func (l *Lineage) valid(d lineage.Dataset) lineage.Dataset {
+// clipAbandoned returns d without the writes that a failover or restore has abandoned.
+func (l *Lineage) clipAbandoned(d lineage.Dataset) lineage.Dataset {
 	if d.Chain.Has(l.Chain.ID()) {
 		return d
 	}
 	return d.Clip(l.Chain)
 }
 
-// newer reports whether the set should rather continue with a than with b.
-func (w *watch) newer(a, b holding) bool {
+// newer reports whether dataset a is preferable to dataset b.
+func (w *watch) newer(a, b nodeData) bool {
 	l := w.agreed.Lineage
 	switch {
-	case a.anonymous || b.anonymous: // key counts are all there is to go by
-		if w.recorded(a.Dataset) {
+	case a.anonymous || b.anonymous: // only key counts can be compared
+		if w.inLineage(a.Dataset) {
 			return 10*b.keys < 9*a.keys || w.settings().EmptyMasterGuard && b.keys < a.keys
 		}
-		return !w.recorded(b.Dataset) && farMore(a.keys, b.keys)
-	case !w.recorded(a.Dataset) && !w.recorded(b.Dataset):
+		return !w.inLineage(b.Dataset) && farMore(a.keys, b.keys)
+	case !w.inLineage(a.Dataset) && !w.inLineage(b.Dataset):
 		_, related := lineage.Shared(a.Dataset, b.Dataset)
 		r := lineage.Compare(a.Dataset, b.Dataset)
 		return r == lineage.Ahead && (related || a.member) || r == lineage.Unrelated && a.member && farMore(a.keys, b.keys)
 	}
-	x, y := l.valid(a.Dataset), l.valid(b.Dataset)
+	x, y := l.clipAbandoned(a.Dataset), l.clipAbandoned(b.Dataset)
 	r := lineage.Compare(x, y)
 	switch {
 	case r != lineage.Diverged:
@@ -101,10 +101,10 @@ func (m *Machine) newestFirst(w *watch, a, b *node) int {
 		if back := m.supersedes(w, a); back != m.supersedes(w, b) {
 			return back
 		}
-		return w.newer(w.holding(a), w.holding(b))
+		return w.newer(w.dataOf(a), w.dataOf(b))
 	}
 	switch {
-	case !w.master.sdown.down || m.complete(w, a) && m.complete(w, b):
+	case !w.master.sdown.down || m.inSyncMember(w, a) && m.inSyncMember(w, b):
 	case before(a, b):
 		return -1
 	case before(b, a):
@@ -113,29 +113,29 @@ func (m *Machine) newestFirst(w *watch, a, b *node) int {
 	return 0
 }
 
-// doubtSince returns when the master was last found dead or restarted. Offsets that were reported
-// earlier may have grown since.
-func (w *watch) doubtSince() time.Time {
-	if n := w.master; n.sdown.down && !n.heard() {
+// offsetsFinalSince returns when the master was last found down or restarted. Offsets reported earlier
+// may be stale.
+func (w *watch) offsetsFinalSince() time.Time {
+	if n := w.master; n.sdown.down && !n.hasLiveInfo() {
 		return n.sdown.since
 	}
-	return w.master.metAt
+	return w.master.firstSeenAt
 }
 
-// reporting reports whether n is reachable and has said what it holds now.
-func (m *Machine) reporting(w *watch, n *node) bool {
-	if !n.heard() || n.info.Loading || n.lastClass == ReplyLoading || !m.speaks(w, n) {
+// hasCurrentInfo reports whether n is reachable and its INFO describes its current dataset.
+func (m *Machine) hasCurrentInfo(w *watch, n *node) bool {
+	if !n.hasLiveInfo() || n.info.Loading || n.lastClass == ReplyLoading || !m.repliedRecently(w, n) {
 		return false
 	}
 	if n == w.master {
 		return m.unconfirmed(w) || !n.sdown.down || n.info.Role == RoleSlave
 	}
-	return !n.infoAsked.Before(w.doubtSince())
+	return !n.infoSentAt.Before(w.offsetsFinalSince())
 }
 
-// continuous reports whether n is a replica that has not restarted since it got its data. Its disk may hold
-// anything; its memory cannot have gone back in time.
-func (w *watch) continuous(n *node) bool {
+// uninterrupted reports whether n is a replica that has not restarted since it synced. Unlike data
+// loaded from disk, its data cannot have been rolled back.
+func (w *watch) uninterrupted(n *node) bool {
 	if n == w.master {
 		return false
 	}
@@ -145,34 +145,35 @@ func (w *watch) continuous(n *node) bool {
 		l != nil && n.info.Role == RoleSlave && n.info.MasterLinkDown >= 0 && n.info.ReplID == l.Chain.ID()
 }
 
-// final reports whether n has loaded everything that the confirmed master had when it stopped gracefully.
-// No server can have more.
-func (w *watch) final(n *node) bool {
+// restartedCleanly reports whether n has loaded the dataset that the confirmed master saved in a
+// graceful shutdown. No server can have newer data.
+func (w *watch) restartedCleanly(n *node) bool {
 	l := w.agreed.Lineage
-	return l != nil && n.info.LastStop == lineage.StopClean && n.info.LastRunID == l.RunID && w.holding(n).Chain.Has(l.Chain.ID())
+	return l != nil && n.info.LastStop == lineage.StopClean && n.info.LastRunID == l.RunID && w.dataOf(n).Chain.Has(l.Chain.ID())
 }
 
 // rival is a server that has, or may have, newer data than a candidate for master.
 type rival struct {
 	*node
-	known bool      // there is evidence; otherwise nothing rules it out
-	until time.Time // the candidate waits for it until then; zero: without limit
+	known bool      // newer data is proven, not merely possible
+	until time.Time // how long the candidate waits; zero means indefinitely
 }
 
-// absentGrace is how long a restarted candidate waits for a server that nothing shows to be newer. The
-// last second of writes is not in the Raft log, and after a full stop the servers come back one by one.
+// absentGrace is how long a restarted candidate waits for a missing server that is not known to be
+// newer. The Raft log lacks the last second of offsets, and servers return one by one after a full
+// shutdown.
 const absentGrace = 10 * time.Second
 
-// rivals returns the servers that speak against n as master, the most promising first.
+// rivals returns the servers that may have newer data than n, highest recorded offset first.
 func (m *Machine) rivals(w *watch, n *node) (rivals []rival) {
-	if w.agreed.keeps() && !w.settings().PreferAvailability || m.complete(w, n) {
-		return m.copyRivals(w, n)
+	if w.agreed.noLossEnforced() && !w.settings().PreferAvailability || m.inSyncMember(w, n) {
+		return m.inSyncRivals(w, n)
 	}
 	for _, other := range w.nodes {
-		if other == n || other.probe || w.alias(other) {
+		if other == n || other.probe || w.isAlias(other) {
 			continue
 		}
-		if r, is := m.rivalry(w, n, other); is {
+		if r, ok := m.checkRival(w, n, other); ok {
 			rivals = append(rivals, r)
 		}
 	}
@@ -184,58 +185,59 @@ func (m *Machine) rivals(w *watch, n *node) (rivals []rival) {
 	return rivals
 }
 
-// rivalry judges one other server for rivals.
-func (m *Machine) rivalry(w *watch, n, other *node) (r rival, is bool) {
-	l, has := w.agreed.Lineage, w.holding(n)
-	if l != nil && w.continuous(n) && has.Contains(l.at(l.Settled)) {
-		return r, false // replication lag does not delay a failover; best prefers the newest replica
+// checkRival reports whether other may have newer data than n.
+func (m *Machine) checkRival(w *watch, n, other *node) (r rival, ok bool) {
+	l, data := w.agreed.Lineage, w.dataOf(n)
+	if l != nil && w.uninterrupted(n) && data.Contains(l.at(l.Settled)) {
+		return r, false // replication lag does not delay a failover; bestReplica picks the newest
 	}
-	since, timeout := n.metAt, w.settings().FailoverTimeout
+	since, timeout := n.firstSeenAt, w.settings().FailoverTimeout
 	if w.master.sdown.down {
 		since = later(since, w.master.sdown.since)
 	}
 	r = rival{node: other, known: true}
-	if m.reporting(w, other) {
-		if n != w.master || other.info.Priority == 0 { // a replica that can be promoted is never given up
-			r.until = later(since, other.metAt).Add(timeout)
+	if m.hasCurrentInfo(w, other) {
+		if n != w.master || other.info.Priority == 0 { // a master waits indefinitely for a promotable replica
+			r.until = later(since, other.firstSeenAt).Add(timeout)
 		}
-		return r, w.newer(w.holding(other), has) && !(n == w.master && m.fedByMaster(w, other)) && m.identify(w, other) != identityStranger
+		return r, w.newer(w.dataOf(other), data) && !(n == w.master && m.syncedFromMaster(w, other)) && m.identify(w, other) != identityForeign
 	}
 	at, known := w.position(other)
 	switch {
-	case !known || !has.Known() || w.final(n):
+	case !known || !data.Known() || w.restartedCleanly(n):
 		return r, false
-	case w.newer(w.recordedAt(at.Sent), has):
-		if !other.heard() || !other.info.Loading || !m.speaks(w, other) { // a load is worth waiting for
+	case w.newer(w.recordedAt(at.Sent), data):
+		if !other.hasLiveInfo() || !other.info.Loading || !m.repliedRecently(w, other) { // no timeout for a server that is loading
 			r.until = since.Add(timeout)
 		}
 		return r, true
 	}
-	r.known, r.until = false, n.metAt.Add(min(absentGrace, timeout))
-	missing := w.newer(w.recordedAt(l.Written), has) // the server with those writes may return at any address
-	return r, (missing || at.Sent >= l.Written) && !slices.ContainsFunc(w.nodes, func(x *node) bool { return m.witness(w, x) })
+	r.known, r.until = false, n.firstSeenAt.Add(min(absentGrace, timeout))
+	missing := w.newer(w.recordedAt(l.Written), data) // the server with those writes may return at any address
+	return r, (missing || at.Sent >= l.Written) && !slices.ContainsFunc(w.nodes, func(x *node) bool { return m.isUpToDateReplica(w, x) })
 }
 
-// fedByMaster reports whether n has its data from the process that is master now. It can seem ahead only
-// because it reported later.
-func (m *Machine) fedByMaster(w *watch, n *node) bool {
-	has, master := datasetOf(&n.info), &w.master.info
-	return master.Role == RoleMaster && (has.Chain.Has(master.ReplID) || m.follows(w, n) && n.info.MasterLinkUp && !w.recorded(has))
+// syncedFromMaster reports whether n got its data from the current master process. If n appears ahead,
+// its INFO is merely more recent.
+func (m *Machine) syncedFromMaster(w *watch, n *node) bool {
+	data, master := datasetOf(&n.info), &w.master.info
+	return master.Role == RoleMaster && (data.Chain.Has(master.ReplID) || m.followsMaster(w, n) && n.info.MasterLinkUp && !w.inLineage(data))
 }
 
-// witness reports whether n followed the master until its end, as far as the Raft log can tell.
-func (m *Machine) witness(w *watch, n *node) bool {
+// isUpToDateReplica reports whether n replicated without a restart up to the master's last recorded
+// offset.
+func (m *Machine) isUpToDateReplica(w *watch, n *node) bool {
 	l := w.agreed.Lineage
-	return l != nil && m.reporting(w, n) && w.continuous(n) && w.holding(n).Contains(l.at(l.Written))
+	return l != nil && m.hasCurrentInfo(w, n) && w.uninterrupted(n) && w.dataOf(n).Contains(l.at(l.Written))
 }
 
-// awaited returns the rivals of n that it still has to wait for. While failovers are paused, the master
-// waits without limit for those with evidence: an operator is at work.
-func (m *Machine) awaited(w *watch, n *node) []rival {
-	if !w.master.sdown.down && !m.unconfirmed(w) && !m.complete(w, n) || m.supersedes(w, n) {
+// awaitedRivals returns the servers with possibly newer data that n must still wait for. While
+// failovers are paused for maintenance, the master waits indefinitely for those known to be newer.
+func (m *Machine) awaitedRivals(w *watch, n *node) []rival {
+	if !w.master.sdown.down && !m.unconfirmed(w) && !m.inSyncMember(w, n) || m.supersedes(w, n) {
 		return nil
 	}
-	if n != w.master && w.presumedServing() && !w.agreed.keeps() {
+	if n != w.master && w.presumedServing() && !w.agreed.noLossEnforced() {
 		return nil
 	}
 	var awaited []rival
@@ -244,7 +246,7 @@ func (m *Machine) awaited(w *watch, n *node) []rival {
 		case r.until.IsZero(), r.known && w.paused && n == w.master:
 			r.until = time.Time{}
 		case m.now.Before(r.until):
-			w.wake(r.until)
+			w.wakeAt(r.until)
 		default:
 			continue
 		}
@@ -253,34 +255,36 @@ func (m *Machine) awaited(w *watch, n *node) []rival {
 	return awaited
 }
 
-// secondBest reports whether newer data than those of n may exist, even on a server that was forgotten.
-func (m *Machine) secondBest(w *watch, n *node) bool {
+// newerDataMayExist reports whether any server, even one no longer monitored, may have newer data than
+// n.
+func (m *Machine) newerDataMayExist(w *watch, n *node) bool {
 	l := w.agreed.Lineage
-	return len(m.rivals(w, n)) > 0 || l != nil && !m.complete(w, n) && w.newer(w.recordedAt(l.Settled), w.holding(n))
+	return len(m.rivals(w, n)) > 0 || l != nil && !m.inSyncMember(w, n) && w.newer(w.recordedAt(l.Settled), w.dataOf(n))
 }
 
-// supersedes reports whether n is back with data that should replace those of a master that was chosen as
-// a last resort: it has every write of that master and more, or the master began empty and still has little.
+// supersedes reports whether the returning server n should replace a master chosen as a last resort: n
+// has a strict superset of its writes, or the master started empty and still has few keys.
 func (m *Machine) supersedes(w *watch, n *node) bool {
-	if !m.challenges(w, n) || w.master.infoAsked.Before(n.changed) {
+	if !m.isFailbackCandidate(w, n) || w.master.infoSentAt.Before(n.changed) {
 		return false
 	}
-	has, master := w.holding(n), w.holding(w.master)
-	r := lineage.Compare(has.Dataset, master.Dataset)
-	if l := w.agreed.Lineage; r == lineage.Unrelated && l != nil && l.Presumed && !has.member {
+	data, master := w.dataOf(n), w.dataOf(w.master)
+	r := lineage.Compare(data.Dataset, master.Dataset)
+	if l := w.agreed.Lineage; r == lineage.Unrelated && l != nil && l.Presumed && !data.member {
 		return false // a new replica with data from elsewhere
 	}
-	return r == lineage.Ahead || r == lineage.Unrelated && farMore(has.keys, master.keys)
+	return r == lineage.Ahead || r == lineage.Unrelated && farMore(data.keys, master.keys)
 }
 
-// challenges reports whether n has to be compared with such a master before it may be overwritten.
-func (m *Machine) challenges(w *watch, n *node) bool {
-	return w.lastResort && !w.agreed.keeps() && n.isReplica() && n.heard() && !n.info.Loading && !n.info.MasterLinkUp &&
-		n.info.Priority != 0 && !m.unconfirmed(w) && !w.holding(n).Chain.Has(w.master.info.ReplID) &&
-		m.identify(w, n) != identityStranger
+// isFailbackCandidate reports whether n must be compared with a last-resort master before its data is
+// overwritten.
+func (m *Machine) isFailbackCandidate(w *watch, n *node) bool {
+	return w.lastResort && !w.agreed.noLossEnforced() && n.isReplica() && n.hasLiveInfo() && !n.info.Loading && !n.info.MasterLinkUp &&
+		n.info.Priority != 0 && !m.unconfirmed(w) && !w.dataOf(n).Chain.Has(w.master.info.ReplID) &&
+		m.identify(w, n) != identityForeign
 }
 
-// betterIsBack reports whether some server supersedes the master.
-func (m *Machine) betterIsBack(w *watch) bool {
+// shouldFailBack reports whether a returning server has better data than a last-resort master.
+func (m *Machine) shouldFailBack(w *watch) bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return m.supersedes(w, n) })
 }

@@ -6,47 +6,47 @@ import (
 	"time"
 )
 
-// hello takes in what a sentinel says of itself and of one master.
-func (m *Machine) hello(ev Hello) {
+// handleHello processes another sentinel's hello message.
+func (m *Machine) handleHello(ev Hello) {
 	w := m.watch(ev.Name)
 	if w == nil && ev.ID != m.id {
-		m.heardOfOtherSet(ev)
+		m.recordForeignMaster(ev)
 	}
 	if w == nil || ev.ID == m.id || ev.ID == "" || ev.Addr.IsZero() {
 		return
 	}
-	if s := w.sight(ev.ID); s != nil && s.peer.addr == ev.Addr &&
+	if s := w.peerView(ev.ID); s != nil && s.peer.addr == ev.Addr &&
 		ev.CurrentEpoch <= m.state.Epoch && ev.ConfigEpoch <= w.agreed.ConfigEpoch {
-		s.lastHello = m.now // nothing new, as nearly always
+		s.lastHello = m.now // common case: nothing has changed
 		return
 	}
-	p := m.meetPeer(w, ev)
+	p := m.discoverPeer(w, ev)
 	if p == nil {
 		return
 	}
-	w.sight(p.id).lastHello = m.now
-	m.heardEpoch(p, ev.CurrentEpoch)
-	m.heardConfig(w, p, ev)
-	m.review(w)
+	w.peerView(p.id).lastHello = m.now
+	m.adoptEpoch(p, ev.CurrentEpoch)
+	m.adoptConfig(w, p, ev)
+	m.reconcile(w)
 }
 
-// meetPeer returns the sentinel that says hello, and adds it to those that watch w. It returns nil if
-// there are too many.
-func (m *Machine) meetPeer(w *watch, ev Hello) *peer {
+// discoverPeer returns the sender of a hello message and adds it to w. It returns nil if maxPeers is
+// reached.
+func (m *Machine) discoverPeer(w *watch, ev Hello) *peer {
 	p := m.peer(ev.ID)
 	if p == nil {
-		if len(m.peers) >= peersMax {
+		if len(m.peers) >= maxPeers {
 			return nil
 		}
 		p = m.addPeer(ev.ID)
 	}
 	if p.addr != ev.Addr {
-		m.moved(w, p, ev.Addr)
+		m.setPeerAddr(w, p, ev.Addr)
 	}
-	if w.sight(p.id) == nil {
-		m.addSight(w, p)
+	if w.peerView(p.id) == nil {
+		m.addPeerView(w, p)
 		m.dirty = true
-		m.onSentinel(Notice, "+sentinel", w, p)
+		m.sentinelEvent(Notice, "+sentinel", w, p)
 	}
 	return p
 }
@@ -58,13 +58,13 @@ func (m *Machine) addPeer(id string) *peer {
 	return p
 }
 
-func (m *Machine) addSight(w *watch, p *peer) {
-	w.sights = append(w.sights, &sight{peer: p, lastHello: m.now})
+func (m *Machine) addPeerView(w *watch, p *peer) {
+	w.peerViews = append(w.peerViews, &peerView{peer: p, lastHello: m.now})
 }
 
-// moved gives a sentinel a new address. Another one that was known by it has no address then.
-func (m *Machine) moved(w *watch, p *peer, addr Addr) {
-	known := w.sight(p.id) != nil && !p.addr.IsZero()
+// setPeerAddr changes a peer's address, and invalidates that address for any other peer.
+func (m *Machine) setPeerAddr(w *watch, p *peer, addr Addr) {
+	known := w.peerView(p.id) != nil && !p.addr.IsZero()
 	for _, other := range m.peers {
 		if other != p && other.addr == addr {
 			m.invalidAddress(other)
@@ -76,40 +76,40 @@ func (m *Machine) moved(w *watch, p *peer, addr Addr) {
 	if !known {
 		return
 	}
-	m.onMaster(Notice, "+sentinel-address-switch", w,
+	m.masterEvent(Notice, "+sentinel-address-switch", w,
 		"ip", m.Shown(addr).Host, "port", strconv.Itoa(addr.Port), "for", p.id)
 	others := 0
 	for _, v := range m.watches {
-		if v != w && v.sight(p.id) != nil {
+		if v != w && v.peerView(p.id) != nil {
 			others++
 		}
 	}
 	if others > 0 {
-		m.onMaster(Notice, "+sentinel-address-update", w, strconv.Itoa(others), "additional matching instances")
+		m.masterEvent(Notice, "+sentinel-address-update", w, strconv.Itoa(others), "additional matching instances")
 	}
 }
 
 func (m *Machine) invalidAddress(p *peer) {
 	for _, w := range m.watches {
-		if w.sight(p.id) != nil {
-			m.onSentinel(Notice, "+sentinel-invalid-addr", w, p)
+		if w.peerView(p.id) != nil {
+			m.sentinelEvent(Notice, "+sentinel-invalid-addr", w, p)
 		}
 	}
 	p.addr = Addr{}
 	p.disconnected(LinkDown{Fault: FaultClosed}, m.now)
-	m.do(Disconnect{Node: p.node()})
+	m.emit(Disconnect{Node: p.node()})
 }
 
 func (m *Machine) connectPeer(p *peer) {
 	if p.addr.IsZero() {
 		return
 	}
-	s := m.strictest()
-	m.do(Connect{Node: p.node(), Addr: p.addr, Every: m.redial(&s)})
+	s := m.strictestSettings()
+	m.emit(Connect{Node: p.node(), Addr: p.addr, Every: m.redialInterval(&s)})
 }
 
-// heardEpoch follows an epoch made outside of our log.
-func (m *Machine) heardEpoch(p *peer, epoch uint64) {
+// adoptEpoch adopts a higher epoch that originated outside the Raft log.
+func (m *Machine) adoptEpoch(p *peer, epoch uint64) {
 	if epoch <= m.state.Epoch {
 		return
 	}
@@ -117,36 +117,36 @@ func (m *Machine) heardEpoch(p *peer, epoch uint64) {
 		m.applyLocally(NewEpoch{Epoch: epoch})
 		return
 	}
-	if p.foreign && m.leads() && epoch > m.epochProposed {
+	if p.foreign && m.isLeader() && epoch > m.epochProposed {
 		m.epochProposed = epoch
-		m.do(Propose{Command: m.command(NewEpoch{Epoch: epoch})})
+		m.emit(Propose{Command: m.command(NewEpoch{Epoch: epoch})})
 	}
 }
 
-// heardConfig follows a switch that is not in our log. Before the cluster is formed it follows any,
-// later only those of foreign sentinels while these are in the majority.
-func (m *Machine) heardConfig(w *watch, p *peer, ev Hello) {
+// adoptConfig adopts a master switch from a hello message. After bootstrap, it accepts one only from
+// Redis Sentinels, and only while our voters do not outnumber them.
+func (m *Machine) adoptConfig(w *watch, p *peer, ev Hello) {
 	if ev.ConfigEpoch <= w.agreed.ConfigEpoch || ev.Master.IsZero() {
 		return
 	}
-	adopt := Adopt{Name: w.name, Old: w.agreed.Addr, Addr: m.asKnown(w, ev.Master),
+	adopt := Adopt{Name: w.name, Old: w.agreed.Addr, Addr: m.canonicalAddr(w, ev.Master),
 		ConfigEpoch: ev.ConfigEpoch, Why: "foreign", Source: p.id}
 	switch {
 	case !m.state.Formed():
 		m.applyLocally(adopt)
-	case !p.foreign || m.outnumbers(w):
-	case m.leads():
+	case !p.foreign || m.outnumbersForeign(w):
+	case m.isLeader():
 		m.propose(w, adopt)
-	case m.cutOff(m.now):
-		m.adoptAlone(adopt)
+	case m.quorumLost(m.now):
+		m.adoptPassively(adopt)
 	}
 }
 
-// outnumbers reports whether our voters are a majority of all live sentinels of w,
-// ours and foreign. Otherwise the foreign ones are left to decide.
-func (m *Machine) outnumbers(w *watch) bool {
+// outnumbersForeign reports whether the live Raft voters outnumber the live Redis Sentinels of w. If
+// not, failovers are left to the Redis Sentinels.
+func (m *Machine) outnumbersForeign(w *watch) bool {
 	ours, foreign := 1, 0
-	for _, s := range w.sights {
+	for _, s := range w.peerViews {
 		switch {
 		case s.sdown.down:
 		case s.peer.foreign:
@@ -158,8 +158,8 @@ func (m *Machine) outnumbers(w *watch) bool {
 	return ours > foreign
 }
 
-// peerKnown takes in what the store or the caller knows of a sentinel.
-func (m *Machine) peerKnown(ev Peer) {
+// handlePeer adds or updates a peer.
+func (m *Machine) handlePeer(ev Peer) {
 	if ev.ID == m.id || ev.ID == "" {
 		return
 	}
@@ -167,48 +167,48 @@ func (m *Machine) peerKnown(ev Peer) {
 	if p == nil {
 		p = m.addPeer(ev.ID)
 	}
-	p.foreign, p.stated, p.refusal, p.atOurAddr = ev.Foreign, true, ev.Refusal, ev.AtOurAddr
+	p.foreign, p.registered, p.refusal, p.atOurAddr = ev.Foreign, true, ev.Refusal, ev.AtOurAddr
 	p.masters = slices.Clone(ev.Masters)
 	if !ev.Addr.IsZero() && ev.Addr != p.addr {
 		p.addr = ev.Addr
 		m.connectPeer(p)
 	}
 	for _, w := range m.watches {
-		m.sightKnown(w, p)
+		m.ensurePeerView(w, p)
 	}
-	m.reviewAll()
+	m.reconcileAll()
 }
 
-// sightKnown adds p to the sentinels of w if it votes, or a Peer event says that it watches w.
-func (m *Machine) sightKnown(w *watch, p *peer) {
-	all := p.voter || p.stated && p.masters == nil && !p.foreign
+// ensurePeerView adds p to w if p is a voter or is known to monitor that master.
+func (m *Machine) ensurePeerView(w *watch, p *peer) {
+	all := p.voter || p.registered && p.masters == nil && !p.foreign
 	watches := all || slices.Contains(p.masters, w.name)
-	if watches && w.sight(p.id) == nil {
-		m.addSight(w, p)
+	if watches && w.peerView(p.id) == nil {
+		m.addPeerView(w, p)
 	}
 }
 
-// watched reports whether p watches one of our masters.
-func (m *Machine) watched(p *peer) bool {
-	return slices.ContainsFunc(m.watches, func(w *watch) bool { return w.sight(p.id) != nil })
+// sharesMaster reports whether p monitors any of our masters.
+func (m *Machine) sharesMaster(p *peer) bool {
+	return slices.ContainsFunc(m.watches, func(w *watch) bool { return w.peerView(p.id) != nil })
 }
 
-// forget drops a sentinel for good.
-func (m *Machine) forget(id string) {
+// removePeer disconnects a sentinel and deletes its state.
+func (m *Machine) removePeer(id string) {
 	i, ok := m.peerIndex(id)
 	if !ok {
 		return
 	}
-	m.do(Disconnect{Node: Node{Sentinel: id}})
+	m.emit(Disconnect{Node: Node{Sentinel: id}})
 	m.peers = slices.Delete(m.peers, i, i+1)
 	for _, w := range m.watches {
-		w.sights = slices.DeleteFunc(w.sights, func(s *sight) bool { return s.peer.id == id })
+		w.peerViews = slices.DeleteFunc(w.peerViews, func(s *peerView) bool { return s.peer.id == id })
 	}
 	m.dirty = true
-	m.reviewAll()
+	m.reconcileAll()
 }
 
-// quorumChanged takes in who votes and who leads.
+// quorumChanged handles a change in Raft membership or leadership.
 func (m *Machine) quorumChanged(ev Quorum) {
 	if ev.Leader != m.quorum.Leader {
 		m.leaderSince = m.now
@@ -230,26 +230,26 @@ func (m *Machine) quorumChanged(ev Quorum) {
 		voted := p.voter
 		p.voter = slices.Contains(ev.Voters, p.id)
 		if !p.voter {
-			if voted && !p.stated && p.addr.IsZero() {
+			if voted && !p.registered && p.addr.IsZero() {
 				former = append(former, p.id)
 			}
 			continue
 		}
 		for _, w := range m.watches {
-			m.sightKnown(w, p)
+			m.ensurePeerView(w, p)
 		}
 	}
-	// A sentinel that joins reads old voters in the log, and no Forget event comes for them.
+	// A joining sentinel sees former voters in the Raft log, but gets no Forget event for them.
 	for _, id := range former {
-		m.forget(id)
+		m.removePeer(id)
 	}
-	m.reviewAll()
+	m.reconcileAll()
 }
 
-// leads reports whether this sentinel is the Raft leader, as far as it knows.
-func (m *Machine) leads() bool { return m.quorum.Formed && m.quorum.Leader == m.id }
+// isLeader reports whether this sentinel is the Raft leader. The result may be stale.
+func (m *Machine) isLeader() bool { return m.quorum.Formed && m.quorum.Leader == m.id }
 
-// rank is this sentinel's place among the voters that do not lead, from 1.
+// rank returns this sentinel's 1-based position among the followers, in ID order.
 func (m *Machine) rank() time.Duration {
 	r := 1
 	for _, id := range m.quorum.Voters {

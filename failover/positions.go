@@ -7,39 +7,39 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// The Raft leader records how far the master and its replicas are, so that after a full stop the sentinels
-// still know who had the newest data. An idle set of Vedette servers adds nothing to the Raft log.
+// The Raft leader records the replication offsets of every replica set, so that the server with the
+// newest data is still known after a full shutdown. Idle Vedette servers add nothing to the Raft log.
 
 const (
-	samplePeriod    = 800 * time.Millisecond // a little less than rollPeriod
+	samplePeriod    = 800 * time.Millisecond // a little less than replPollInterval
 	samplePerMaster = 10 * time.Millisecond  // with many masters the period grows, to bound the log's rate
-	progressPeriod  = 200 * time.Millisecond // between two batches of samples
+	progressPeriod  = 200 * time.Millisecond // minimum interval between batches
 	maxSampleDelay  = 10 * time.Second       // on a slow disk the period grows, to keep the disk free for decisions
-	// redisNoise is how far the offset of a master that does not report its last write must move to count
-	// as a write: hello messages move it, too.
+	// redisNoise is the offset increase, in bytes, that counts as a write on a master that does not
+	// report its last write. Hello messages also advance the offset.
 	redisNoise = 4 << 10
 )
 
-// sampling holds the samples for the next Progress. One that gets lost is taken again.
+// sampling collects the samples for the next Progress. Lost samples are taken again.
 type sampling struct {
 	next []Sample
 	due  time.Time
 }
 
-// sample notes the positions in an INFO of the master, if they differ from the recorded ones.
+// sample queues the offsets from the master's INFO if they differ from the recorded ones.
 func (m *Machine) sample(w *watch, info *Info) {
 	l, d := w.agreed.Lineage, datasetOf(info)
-	if l == nil || !m.leads() || w.undecided() != nil || info.Role != RoleMaster || d.Chain.ID() != l.Chain.ID() {
+	if l == nil || !m.isLeader() || w.claimBeforeSwitch() != nil || info.Role != RoleMaster || d.Chain.ID() != l.Chain.ID() {
 		return
 	}
 	p := Positions{Written: d.Written, Settled: l.Written, Keys: w.master.info.Keys}
 	if info.Written < 0 && p.Keys == l.Keys && p.Written-l.Written < redisNoise {
 		p.Written = l.Written
 	}
-	p.Empty = w.holding(w.master).Empty && info.Written <= 0 // the key count may be older than the last write
+	p.Empty = w.dataOf(w.master).Empty && info.Written <= 0 // the key count may be older than the last write
 	for _, n := range w.nodes {
 		at, known := l.replica(n.id.Addr)
-		if i := slices.IndexFunc(info.Acks, func(a Ack) bool { return m.same(a.Addr, n.id.Addr) }); i >= 0 {
+		if i := slices.IndexFunc(info.Acks, func(a Ack) bool { return m.sameAddr(a.Addr, n.id.Addr) }); i >= 0 {
 			at, known = Position{Addr: n.id.Addr, RunID: n.runID, Acked: min(info.Acks[i].Offset, p.Written), Sent: p.Written}, true
 		}
 		if known && n.isReplica() {
@@ -54,16 +54,16 @@ func (m *Machine) sample(w *watch, info *Info) {
 	m.sampling.next = append(m.sampling.next, Sample{Name: w.name, ReplID: l.Chain.ID(), Positions: p})
 }
 
-// proposeSamples sends the batch off when it is due.
+// proposeSamples proposes the queued samples when they are due.
 func (m *Machine) proposeSamples() {
 	if s := &m.sampling; len(s.next) > 0 && !m.now.Before(s.due) {
-		m.do(Propose{Command: m.command(Progress{Samples: s.next})})
+		m.emit(Propose{Command: m.command(Progress{Samples: s.next})})
 		*s = sampling{due: m.now.Add(progressPeriod)}
 	}
 }
 
-// followProgress takes in committed samples. They change nothing else, not even sentinel.conf.
-func (m *Machine) followProgress(b Progress) {
+// onProgress copies committed offsets to the watches. It needs no reconcile or config rewrite.
+func (m *Machine) onProgress(b Progress) {
 	for _, s := range b.Samples {
 		if w, now := m.watch(s.Name), m.state.Master(s.Name); w != nil && now != nil {
 			w.agreed.Lineage = now.Lineage
@@ -71,10 +71,10 @@ func (m *Machine) followProgress(b Progress) {
 	}
 }
 
-// lineageOf returns the lineage that begins when n is master in an epoch, nil if n reports no history.
-// The positions of the other servers end where the history of n leaves the recorded one.
+// lineageOf returns the lineage with n as master in epoch, or nil if n reports no replication ID. The
+// other servers' offsets are capped where n forks from the recorded lineage.
 func (w *watch) lineageOf(n *node, epoch uint64) *Lineage {
-	d := w.holding(n).Dataset
+	d := w.dataOf(n).Dataset
 	if !d.Known() {
 		return nil
 	}
@@ -101,7 +101,7 @@ func (w *watch) lineageOf(n *node, epoch uint64) *Lineage {
 	return next
 }
 
-// position returns what the Raft log records of n.
+// position returns the offsets that the Raft log records for n.
 func (w *watch) position(n *node) (at Position, known bool) {
 	l := w.agreed.Lineage
 	switch {

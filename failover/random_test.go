@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-var commandSeeds = flag.Int("command-seeds", 6, "how many seeds of faults and commands")
+var commandSeeds = flag.Int("command-seeds", 6, "number of seeds for TestRandomFaultsAndCommands")
 
-// deployment returns a running world of three sentinels, a master and two replicas.
-func deployment(t *testing.T, seed uint64, lines ...string) *world {
+// deployment returns a running simulation with three sentinels, a master and two replicas.
+func deployment(t *testing.T, seed uint64, lines ...string) *simulation {
 	t.Helper()
-	w := newWorld(seed)
+	w := newSimulation(seed)
 	for _, line := range append([]string{
 		"sentinels 3",
 		"master 10.0.0.1:6379",
@@ -31,7 +31,7 @@ func deployment(t *testing.T, seed uint64, lines ...string) *world {
 	return w
 }
 
-func (w *world) must(t *testing.T, line string) {
+func (w *simulation) must(t *testing.T, line string) {
 	t.Helper()
 	var until time.Duration
 	if err := w.line(line, &until); err != nil {
@@ -39,8 +39,8 @@ func (w *world) must(t *testing.T, line string) {
 	}
 }
 
-// disturb draws one fault, or its end.
-func (w *world) disturb(rng *rand.Rand) string {
+// randomFault returns a script line that injects or clears a fault.
+func (w *simulation) randomFault(rng *rand.Rand) string {
 	node := fmt.Sprintf("10.0.0.%d:6379", 1+rng.IntN(3))
 	sentinel := fmt.Sprintf("s%d", 1+rng.IntN(3))
 	faults := []string{
@@ -55,8 +55,8 @@ func (w *world) disturb(rng *rand.Rand) string {
 	return faults[rng.IntN(len(faults))]
 }
 
-// applies reports whether a fault makes sense in the state the world is in.
-func (w *world) applies(line string) bool {
+// applies reports whether a script line is valid in the current state.
+func (w *simulation) applies(line string) bool {
 	f := strings.Fields(line)
 	addr, _ := ParseAddr(f[1])
 	n, s := w.node(addr), w.sentinel(f[1])
@@ -73,11 +73,11 @@ func (w *world) applies(line string) bool {
 	return true
 }
 
-// calm ends all faults.
-func (w *world) calm(t *testing.T) {
+// healAll clears all faults.
+func (w *simulation) healAll(t *testing.T) {
 	w.must(t, "heal x")
 	for i, n := range w.nodes {
-		n.priority, n.deaf, n.refuse, n.lag = 100, false, "", 0
+		n.priority, n.ignoresPromotion, n.refuse, n.lag = 100, false, "", 0
 		name := fmt.Sprintf("10.0.0.%d:6379", i+1)
 		for _, line := range []string{"thaw " + name, "start " + name} {
 			if w.applies(line) {
@@ -94,43 +94,43 @@ func (w *world) calm(t *testing.T) {
 	}
 }
 
-// settled returns what is wrong with a world after the calm: one master, followed by
-// all, known to all, and no failover left.
-func (w *world) settled() []string {
-	wrong := slices.Clone(w.problems)
+// convergenceErrors checks that all sentinels and replicas agree on one master and that no failover is
+// running.
+func (w *simulation) convergenceErrors() []string {
+	errs := slices.Clone(w.problems)
 	first := w.agreed.Master("m")
 	for _, s := range w.sentinels {
 		m := s.m.Agreed().Master("m")
 		if m == nil {
-			wrong = append(wrong, s.name+" does not know the master")
+			errs = append(errs, s.name+" does not know the master")
 			continue
 		}
 		if m.Addr != first.Addr || m.ConfigEpoch != first.ConfigEpoch {
-			wrong = append(wrong, fmt.Sprintf("%s says %s in %d, s1 %s in %d",
+			errs = append(errs, fmt.Sprintf("%s says %s in %d, s1 %s in %d",
 				s.name, m.Addr, m.ConfigEpoch, first.Addr, first.ConfigEpoch))
 		}
 		if m.Claim != nil {
-			wrong = append(wrong, fmt.Sprintf("%s: a failover is left: %+v", s.name, *m.Claim))
+			errs = append(errs, fmt.Sprintf("%s: unfinished failover: %+v", s.name, *m.Claim))
 		}
 		if v, _ := s.m.Master(w.now, "m"); v.Flags != "master" {
-			wrong = append(wrong, fmt.Sprintf("%s: flags %s", s.name, v.Flags))
+			errs = append(errs, fmt.Sprintf("%s: flags %s", s.name, v.Flags))
 		}
 	}
 	for _, n := range w.nodes {
 		switch {
 		case n.addr != first.Addr && first.replica(n.addr) == nil && first.Resets+w.removed > 0:
-			// it was dead when it had to be forgotten
+			// The node was down during a RESET or REMOVE, so it is no longer monitored.
 		case n.addr == first.Addr && n.role != RoleMaster:
-			wrong = append(wrong, fmt.Sprintf("%s is agreed on and %s", n.addr, n.role))
+			errs = append(errs, fmt.Sprintf("master %s has role %s", n.addr, n.role))
 		case n.addr != first.Addr && (n.role != RoleSlave || n.master != first.Addr):
-			wrong = append(wrong, fmt.Sprintf("%s is a %s of %s", n.addr, n.role, n.master))
+			errs = append(errs, fmt.Sprintf("%s is a %s of %s", n.addr, n.role, n.master))
 		}
 	}
-	return wrong
+	return errs
 }
 
-// forgetful draws a command that makes the sentinels forget something.
-func (w *world) forgetful(rng *rand.Rand) []string {
+// randomResetCommands returns script lines for either RESET, or REMOVE and MONITOR.
+func (w *simulation) randomResetCommands(rng *rand.Rand) []string {
 	tell := fmt.Sprintf("tell s%d ", 1+rng.IntN(3))
 	if rng.IntN(2) == 0 {
 		return []string{tell + "reset"}
@@ -138,18 +138,18 @@ func (w *world) forgetful(rng *rand.Rand) []string {
 	return []string{tell + "removenow", tell + "monitor"}
 }
 
-func randomRun(t *testing.T, seed uint64, commands bool) *world {
+func randomRun(t *testing.T, seed uint64, commands bool) *simulation {
 	w := deployment(t, seed)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	for w.now.Sub(w.start) < 40*time.Second {
 		if commands && rng.IntN(3) == 0 {
-			for _, line := range w.forgetful(rng) {
+			for _, line := range w.randomResetCommands(rng) {
 				w.printf("-- %s", line)
 				w.must(t, line)
 			}
 			w.removed++
 		}
-		line := w.disturb(rng)
+		line := w.randomFault(rng)
 		if w.applies(line) {
 			w.printf("-- %s", line)
 			w.must(t, line)
@@ -157,14 +157,14 @@ func randomRun(t *testing.T, seed uint64, commands bool) *world {
 		w.runUntil(w.now.Sub(w.start) + time.Duration(rng.IntN(2500))*time.Millisecond)
 	}
 	w.printf("-- calm")
-	w.calm(t)
-	for range 20 { // at most 100 s for peace, and it must last
+	w.healAll(t)
+	for range 20 { // allow 100 s to converge
 		w.runUntil(w.now.Sub(w.start) + 5*time.Second)
-		if w.agreed.Master("m") == nil { // a MONITOR was answered by an error
+		if w.agreed.Master("m") == nil { // a MONITOR failed
 			w.must(t, "tell s1 monitor")
 			continue
 		}
-		if len(w.settled()) == 0 {
+		if len(w.convergenceErrors()) == 0 {
 			break
 		}
 	}
@@ -172,8 +172,8 @@ func randomRun(t *testing.T, seed uint64, commands bool) *world {
 	return w
 }
 
-// Whatever happens to nodes, sentinels and links: never two masters for one epoch,
-// never two claims, and once the faults are over one master that all follow.
+// Under random faults, no epoch has two masters or two claims, and the deployment converges on one
+// master afterward.
 func TestRandomFaults(t *testing.T) {
 	seeds := 6
 	if testing.Short() {
@@ -183,27 +183,27 @@ func TestRandomFaults(t *testing.T) {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			t.Parallel()
 			w := randomRun(t, uint64(seed+1), false)
-			if wrong := w.settled(); len(wrong) > 0 {
-				t.Errorf("%s\n%s", strings.Join(wrong, "\n"), strings.Join(w.out, "\n"))
+			if errs := w.convergenceErrors(); len(errs) > 0 {
+				t.Errorf("%s\n%s", strings.Join(errs, "\n"), strings.Join(w.out, "\n"))
 			}
 		})
 	}
 }
 
-// The same while operators and scripts send RESET, REMOVE and MONITOR.
+// Like TestRandomFaults, with concurrent RESET, REMOVE and MONITOR commands.
 func TestRandomFaultsAndCommands(t *testing.T) {
 	for seed := range *commandSeeds {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			t.Parallel()
 			w := randomRun(t, uint64(seed+1), true)
-			if wrong := w.settled(); len(wrong) > 0 {
-				t.Errorf("%s\n%s", strings.Join(wrong, "\n"), strings.Join(w.out, "\n"))
+			if errs := w.convergenceErrors(); len(errs) > 0 {
+				t.Errorf("%s\n%s", strings.Join(errs, "\n"), strings.Join(w.out, "\n"))
 			}
 		})
 	}
 }
 
-func TestEqualEventsGiveEqualActions(t *testing.T) {
+func TestDeterminism(t *testing.T) {
 	a, b := randomRun(t, 4711, true), randomRun(t, 4711, true)
 	if !slices.Equal(a.out, b.out) {
 		t.Error("two runs of one seed differ")
@@ -222,33 +222,33 @@ func TestManualFailoverLosesNothing(t *testing.T) {
 				}
 				w.must(t, "failover s"+fmt.Sprint(seed%3+1))
 				w.runUntil(10 * time.Second)
-				if got := len(what(w.out, "publish +switch-master")); got != 3 {
+				if got := len(grepLines(w.out, "publish +switch-master")); got != 3 {
 					t.Fatalf("%d sentinels switched:\n%s", got, strings.Join(w.out, "\n"))
 				}
 				if w.lost != 0 {
 					t.Errorf("lost %d bytes of acknowledged writes", w.lost)
 				}
-				if wrong := w.settled(); len(wrong) > 0 {
-					t.Error(strings.Join(wrong, "\n"))
+				if errs := w.convergenceErrors(); len(errs) > 0 {
+					t.Error(strings.Join(errs, "\n"))
 				}
 			})
 		}
 	}
 }
 
-// The outage seen from the log: from the fault to the switch.
+// Bounds the time from a fault to +switch-master.
 func TestReactionTimes(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		set    string
 		faults []string
-		most   time.Duration
+		limit  time.Duration
 	}{
 		{"killed master", "", []string{"kill 10.0.0.1:6379"}, 1050 * time.Millisecond},
 		{"frozen master", "", []string{"freeze 10.0.0.1:6379"}, 1150 * time.Millisecond},
 		{"crash-down-after 200", "set crash-down-after-milliseconds 200", []string{"kill 10.0.0.1:6379"}, 250 * time.Millisecond},
 		{"manual", "", []string{"failover s2"}, 30 * time.Millisecond},
-		{"claimant dies too", "", []string{"kill 10.0.0.1:6379", "at 5003ms kill s1"}, 2100 * time.Millisecond},
+		{"failover leader dies too", "", []string{"kill 10.0.0.1:6379", "at 5003ms kill s1"}, 2100 * time.Millisecond},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var lines []string
@@ -262,13 +262,13 @@ func TestReactionTimes(t *testing.T) {
 			}
 			w.runUntil(12 * time.Second)
 			var ms int
-			switches := what(w.out, "publish +switch-master")
+			switches := grepLines(w.out, "publish +switch-master")
 			if len(switches) == 0 {
 				t.Fatalf("no switch:\n%s", strings.Join(w.out, "\n"))
 			}
 			fmt.Sscanf(switches[0], "at %dms", &ms)
-			if took := time.Duration(ms)*time.Millisecond - 4*time.Second; took > tt.most {
-				t.Errorf("took %v, want %v", took, tt.most)
+			if took := time.Duration(ms)*time.Millisecond - 4*time.Second; took > tt.limit {
+				t.Errorf("took %v, want %v", took, tt.limit)
 			}
 		})
 	}

@@ -6,13 +6,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
-// The servers may follow orders that this Raft log does not contain: those of a former log, or of entries
-// that were lost with a rolled-back disk. The leader then continues from what the servers report, provided
-// that it fits the record it has. A new reign, or a gap in the epochs, fences the former log.
+// The servers may be acting on decisions that this Raft log lacks, because they came from a previous
+// log or were lost in a disk rollback. The Raft leader then recovers the state from the servers,
+// provided that it is consistent with its own record. A new generation, or a gap in the epochs, fences
+// the previous log.
 
-// reclaim proposes that. It reports whether a proposal is pending, which everything else has to wait for.
+// reclaim proposes the state recovered from the servers. It reports whether a proposal is pending, in
+// which case all other work must wait.
 func (m *Machine) reclaim(w *watch) bool {
-	if !m.leads() || m.state != m.log || m.quorum.PreInherit {
+	if !m.isLeader() || m.state != m.log || m.quorum.PreInherit {
 		return false
 	}
 	b := m.reclaimShards(w)
@@ -25,24 +27,25 @@ func (m *Machine) reclaim(w *watch) bool {
 	return b != nil
 }
 
-// aheadOfLog reports whether n follows a term or has an in-sync set that this log gave out and has lost.
+// aheadOfLog reports whether n has a term or in-sync set that this Raft log issued and then lost.
 func (w *watch) aheadOfLog(n *node) bool {
-	s, is := w.agreed.Safety, &n.info.NoLoss
-	return w.agreed.keeps() && is.On && generation.Of(is.Term) == generation.Of(s.Term) &&
-		(is.Term > s.Term && (is.Leads || n.info.Role == RoleSlave) || is.Term == s.Term && is.Leads && is.Version > s.Version) &&
+	s, noLoss := w.agreed.Safety, &n.info.NoLoss
+	return w.agreed.noLossEnforced() && noLoss.On && generation.Of(noLoss.Term) == generation.Of(s.Term) &&
+		(noLoss.Term > s.Term && (noLoss.Leads || n.info.Role == RoleSlave) || noLoss.Term == s.Term && noLoss.Leads && noLoss.Version > s.Version) &&
 		!w.ofOtherShard(n)
 }
 
-// ofOtherShard reports whether n holds the data of another shard. Shards share a reign, so its term says nothing of w.
+// ofOtherShard reports whether n has another shard's data. Shards share a generation, so its term is
+// meaningless for w.
 func (w *watch) ofOtherShard(n *node) bool {
 	d := datasetOf(&n.info)
-	return w.agreed.Shard != nil && w.agreed.Lineage != nil && d.Written > 0 && !w.recorded(d)
+	return w.agreed.Shard != nil && w.agreed.Lineage != nil && d.Written > 0 && !w.inLineage(d)
 }
 
-// promised returns the highest term that a server knows. A fenced replica reports one less.
-func (n *node) promised() uint64 {
-	if is := &n.info.NoLoss; is.Fenced && n.info.Role == RoleSlave {
-		return is.Term + 1
+// highestKnownTerm returns the highest no-loss term that n has seen. A fenced replica reports one less.
+func (n *node) highestKnownTerm() uint64 {
+	if noLoss := &n.info.NoLoss; noLoss.Fenced && n.info.Role == RoleSlave {
+		return noLoss.Term + 1
 	}
 	return n.info.NoLoss.Term
 }
@@ -52,27 +55,28 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 	record, f := &w.agreed, w.agreed.Former
 	switch {
 	case slices.ContainsFunc(w.nodes, w.aheadOfLog):
-	case f == nil || !f.Master.led() || f.Master.Shard != nil && w.agreed.Shard == nil:
+	case f == nil || !f.Master.noLossActive() || f.Master.Shard != nil && w.agreed.Shard == nil:
 		return nil
-	case slices.ContainsFunc(w.nodes, func(n *node) bool { return m.obeysOthers(w, n) }):
+	case slices.ContainsFunc(w.nodes, func(n *node) bool { return m.foreignSupervised(w, n) }):
 		record = &f.Master
 	default:
 		return nil
 	}
-	witnesses, top := m.witnessesOfTerm(w)
+	witnesses, top := m.nodesWithTerm(w)
 	if len(witnesses) == 0 || generation.Of(top) > generation.Of(record.term()) {
 		return nil
 	}
 	b := ReclaimNoLoss{Name: w.name, Seen: w.agreed.Safety, Settings: record.Settings, Safety: *record.Safety}
-	b.Safety.Term, b.Safety.Version, b.Safety.Why = newReign(m.id+m.boot, max(top, record.term()))+1, 0, ""
-	// Every acknowledged write is on Copies servers. With fewer missing, a witness has it.
+	b.Safety.Term, b.Safety.Version, b.Safety.Why = newGeneration(m.id+m.boot, max(top, record.term()))+1, 0, ""
+	// Every acknowledged write is on at least Copies servers. If fewer are missing, a responding server
+	// has it.
 	enough := func(set []Copy) bool {
 		absent := slices.DeleteFunc(slices.Clone(set), func(c Copy) bool {
 			return slices.ContainsFunc(witnesses, func(n *node) bool { return n.info.NoLoss.Copy == c.ID })
 		})
 		return len(absent) < record.Settings.Copies() || record.Settings.PreferAvailability
 	}
-	current := slices.DeleteFunc(slices.Clone(witnesses), func(n *node) bool { return n.promised() < top })
+	current := slices.DeleteFunc(slices.Clone(witnesses), func(n *node) bool { return n.highestKnownTerm() < top })
 	if i := slices.IndexFunc(current, func(n *node) bool { return n.info.NoLoss.Leads }); i >= 0 {
 		n := current[i]
 		b.Addr, b.Safety.Leader, b.Safety.Set = n.id.Addr, n.copy(), n.info.NoLoss.Set
@@ -90,7 +94,7 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 		}
 	}
 	for _, n := range current {
-		behind := slices.ContainsFunc(current, func(o *node) bool { return w.newer(w.holding(o), w.holding(n)) })
+		behind := slices.ContainsFunc(current, func(o *node) bool { return w.newer(w.dataOf(o), w.dataOf(n)) })
 		if !behind && !b.Safety.has(n.copy().ID) {
 			b.Safety.Set = append(b.Safety.Set, n.copy())
 		}
@@ -103,44 +107,48 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 
 func (n *node) copy() Copy { return Copy{Addr: n.id.Addr, ID: n.info.NoLoss.Copy} }
 
-// witnessesOfTerm returns the servers that know a term, and the highest term. It returns none until every
-// server is down or has reported recently.
-func (m *Machine) witnessesOfTerm(w *watch) (witnesses []*node, top uint64) {
-	if !m.surveyed(w) {
+// nodesWithTerm returns the servers that report a no-loss term, and the highest term. It returns
+// nothing until every server is down or has fresh INFO.
+func (m *Machine) nodesWithTerm(w *watch) (witnesses []*node, top uint64) {
+	if !m.allInfoFresh(w) {
 		return nil, 0
 	}
 	for _, n := range w.nodes {
-		if m.responsive(w, n) && !n.info.Loading && !w.alias(n) && n.info.NoLoss.On && n.promised() > 0 && !w.ofOtherShard(n) {
-			witnesses, top = append(witnesses, n), max(top, n.promised())
+		if m.responsive(w, n) && !n.info.Loading && !w.isAlias(n) && n.info.NoLoss.On && n.highestKnownTerm() > 0 && !w.ofOtherShard(n) {
+			witnesses, top = append(witnesses, n), max(top, n.highestKnownTerm())
 		}
 	}
 	return witnesses, top
 }
 
-func (m *Machine) responsive(w *watch, n *node) bool { return n.heard() && m.speaks(w, n) }
+func (m *Machine) responsive(w *watch, n *node) bool {
+	return n.hasLiveInfo() && m.repliedRecently(w, n)
+}
 
-// surveyed reports whether every server of w is down or has just sent its INFO. It asks the others.
-func (m *Machine) surveyed(w *watch) bool {
+// allInfoFresh reports whether every server of w is down or has fresh INFO. It requests INFO where
+// needed.
+func (m *Machine) allInfoFresh(w *watch) bool {
 	all := true
 	for _, n := range w.nodes {
 		switch {
 		case !m.responsive(w, n):
 			all = all && (n.sdown.down || n.probe)
-		case m.now.Sub(n.infoAsked) > freshWish:
-			if all = false; len(n.asks) == 0 {
-				m.askInfo(w, n)
+		case m.now.Sub(n.infoSentAt) > maxNoLossInfoAge:
+			if all = false; len(n.pendingInfos) == 0 {
+				m.requestInfo(w, n)
 			}
 		}
 	}
 	return all
 }
 
-// ReclaimNoLoss continues no-loss mode in a new reign, with an in-sync set that the servers have confirmed.
+// ReclaimNoLoss resumes no-loss mode in a new generation, with an in-sync set that the servers have
+// confirmed.
 type ReclaimNoLoss struct {
 	Name     string   `json:"name"`
-	Seen     *Safety  `json:"seen,omitempty"` // as the proposer knew it
-	Addr     Addr     `json:"addr"`           // of the master
-	Settings Settings `json:"settings"`       // only those of no-loss mode count
+	Seen     *Safety  `json:"seen,omitempty"` // expected current state
+	Addr     Addr     `json:"addr"`           // master address
+	Settings Settings `json:"settings"`       // only the no-loss options are used
 	Safety   Safety   `json:"safety"`
 }
 
@@ -160,7 +168,7 @@ func (b ReclaimNoLoss) apply(a *Agreed, e Command) Result {
 	}
 	a.supersedeClaim(m, e)
 	m.Settings, m.Safety, m.Former = m.Settings.withNoLossOf(&b.Settings), &b.Safety, nil
-	a.followServers(m, b.Addr, e)
+	a.adoptReportedMaster(m, b.Addr, e)
 	return Result{}
 }
 
@@ -168,13 +176,13 @@ func (b ReclaimNoLoss) apply(a *Agreed, e Command) Result {
 func (a *Agreed) supersedeClaim(m *Master, e Command) {
 	if m.Failed = 0; m.Claim != nil {
 		m.abandon(m.Claim.Target)
-		a.giveUpTarget(m)
-		a.record(m, "superseded", e.At)
+		a.fenceTarget(m)
+		a.finishAttempt(m, "superseded", e.At)
 	}
 }
 
-// followServers makes addr the master, as a lost decision did.
-func (a *Agreed) followServers(m *Master, addr Addr, e Command) {
+// adoptReportedMaster makes addr the master, repeating a switch that was lost from the Raft log.
+func (a *Agreed) adoptReportedMaster(m *Master, addr Addr, e Command) {
 	if old := m.Addr; old != addr {
 		a.Epoch++
 		m.moveTo(addr)
@@ -183,7 +191,7 @@ func (a *Agreed) followServers(m *Master, addr Addr, e Command) {
 	}
 }
 
-// shardEpochGap is at least how many epochs are skipped when shards are reclaimed.
+// shardEpochGap is the minimum number of epochs skipped when shards are reclaimed.
 const shardEpochGap = 1000
 
 // awaitsShard reports whether a former log has newer state of this shard.
@@ -227,23 +235,23 @@ func (m *Machine) confirmsShard(w *watch, log string) bool {
 	record, n := &w.agreed.Former.Master, w.master
 	undelivered := newest < record.Shard.Epoch && n.id.Addr == record.Addr && m.responsive(w, n) &&
 		n.info.Role == RoleMaster && n.info.Shard.Log == log
-	return m.surveyed(w) && (undelivered || newest/givenEpochs == record.Shard.Epoch/givenEpochs)
+	return m.allInfoFresh(w) && (undelivered || newest/epochsPerAssignment == record.Shard.Epoch/epochsPerAssignment)
 }
 
-// foreignEpoch reports whether n has a newer epoch than its shard that this log has not given out. Our slot
-// map may be outdated then, and a promotion would delete keys.
+// foreignEpoch reports whether n has a newer shard epoch that this Raft log did not assign. Our slot
+// map may then be stale, and a promotion would delete keys.
 func (m *Machine) foreignEpoch(w *watch, n *node) bool {
 	shard, epoch := w.agreed.Shard, n.info.Shard.Epoch
-	if shard == nil || epoch/givenEpochs <= shard.Epoch/givenEpochs {
+	if shard == nil || epoch/epochsPerAssignment <= shard.Epoch/epochsPerAssignment {
 		return false
 	}
-	c, count := m.state.Redis(shard.Cluster), epoch%changeEpochs/givenEpochs
+	c, count := m.state.Redis(shard.Cluster), epoch%epochsPerChange/epochsPerAssignment
 	return c != nil && (count > c.Given || count <= c.Skipped)
 }
 
 // ReclaimShards resumes the supervision of Redis Clusters under the ID of a former log.
 type ReclaimShards struct {
-	Name   string   `json:"name"` // of the first shard
+	Name   string   `json:"name"` // name of the first shard
 	Log    string   `json:"log"`
 	Gap    uint64   `json:"gap"` // epochs to skip
 	Shards []Former `json:"shards"`
@@ -261,7 +269,7 @@ func (b ReclaimShards) apply(a *Agreed, e Command) Result {
 		return Result{Reason: Outdated}
 	}
 	a.Cluster = b.Log
-	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Given == 0 }) // attempts that the nodes refused
+	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Given == 0 }) // takeovers that the nodes rejected
 	for _, f := range b.Shards {
 		if a.Redis(f.Cluster.Name) == nil {
 			a.Clusters = append(a.Clusters, *f.Cluster)
@@ -270,9 +278,9 @@ func (b ReclaimShards) apply(a *Agreed, e Command) Result {
 		a.supersedeClaim(m, e)
 		c.Given = max(c.Given, f.Cluster.Given+b.Gap)
 		c.Skipped, m.Shard = c.Given, f.Master.Shard
-		a.followServers(m, f.Master.Addr, e)
+		a.adoptReportedMaster(m, f.Master.Addr, e)
 	}
 	// Sentinels that started with their original files monitor a cluster under its plain name.
-	a.Masters = slices.DeleteFunc(a.Masters, func(m Master) bool { return m.Shard == nil && a.ledCluster(m.Name) != nil })
+	a.Masters = slices.DeleteFunc(a.Masters, func(m Master) bool { return m.Shard == nil && a.supervisedCluster(m.Name) != nil })
 	return Result{}
 }

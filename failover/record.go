@@ -5,61 +5,60 @@ import (
 	"time"
 )
 
-// The record of a failover, which SENTINEL HISTORY shows: why it began, what its claimant saw, which
-// replicas it could choose from, each step with its time, and how it ended.
+// This file defines the failover record shown by SENTINEL HISTORY: the cause, the failover leader's
+// observations, the candidates, a timeline and the outcome.
 
 const (
-	momentsMax   = 64 // of one attempt: usual ones have less than ten
-	evidenceMax  = 64 // sentinels and replicas that one claim lists
+	maxMoments   = 64 // timeline entries per attempt; typically fewer than ten
+	maxEvidence  = 64 // sentinels or replicas listed per claim
 	unknownBytes = -1
 )
 
-// Evidence is what a claimant knew when it asked for the right to fail over.
+// Evidence holds the failover leader's observations at the time of its claim.
 type Evidence struct {
-	// Trouble is what is wrong with the master, as the claimant sees it.
+	// Trouble is the master's fault.
 	Trouble Trouble `json:"trouble,omitempty"`
-	// DownSince is when the claimant began to hold the master subjectively down.
+	// DownSince is when the failover leader marked the master SDOWN.
 	DownSince time.Time `json:"down_since,omitzero"`
-	// Seen is what each sentinel said, the claimant first.
+	// Seen holds each sentinel's report, starting with the failover leader's.
 	Seen []Sighting `json:"seen,omitempty"`
-	// Opinions is what the replicas said of their link to the master: a second opinion
-	// on whether it is down.
+	// Opinions holds the replicas' link status, as independent evidence of the outage.
 	Opinions []Opinion `json:"opinions,omitempty"`
-	// MasterOffset is the last offset the master told, and when; -1 if it never did.
+	// MasterOffset is the master's last reported offset, or -1 if there is none.
 	MasterOffset   int64     `json:"master_offset"`
 	MasterOffsetAt time.Time `json:"master_offset_at,omitzero"`
 	// Voters are the sentinels whose majority commits the claim.
 	Voters []string `json:"voters,omitempty"`
 }
 
-// Sighting is what a sentinel last said of the master: whether it is down.
+// Sighting is a sentinel's last report on whether the master is down.
 type Sighting struct {
 	Sentinel string    `json:"sentinel"`
 	Down     bool      `json:"down"`
-	At       time.Time `json:"at"` // when it said so
+	At       time.Time `json:"at"` // time of the report
 }
 
-// Opinion is what a replica said last of its link to the master.
+// Opinion is a replica's last reported master link status.
 type Opinion struct {
 	Addr   Addr      `json:"addr"`
 	LinkUp bool      `json:"link_up"`
 	At     time.Time `json:"at"`
 }
 
-// Candidate is a replica as it was when the target was chosen.
+// Candidate is the state of a replica at target selection.
 type Candidate struct {
 	Addr     Addr   `json:"addr"`
 	RunID    string `json:"run_id,omitempty"`
 	Priority int    `json:"priority"`
 	Offset   int64  `json:"offset"`
-	// Lag is how many bytes of the master's known stream it lacks; -1 if unknown.
+	// Lag is the distance in bytes to the master's highest known offset, or -1 if unknown.
 	Lag int64 `json:"lag"`
 	// Why it was not eligible, empty if it was.
 	Why string `json:"why,omitempty"`
 }
 
-// sharedOffset returns up to which offset a server has the stream of master: a replica up to its own offset,
-// and a replica that was made a master by hand up to that moment.
+// sharedOffset returns how much of the master's replication stream a server has: its offset or, if it
+// was promoted manually, its offset at promotion.
 func sharedOffset(i *Info, master *Info) (offset int64, known bool) {
 	if i.Role != RoleMaster {
 		return i.Offset, true
@@ -67,24 +66,24 @@ func sharedOffset(i *Info, master *Info) (offset int64, known bool) {
 	return i.SecondOffset - 1, i.SecondOffset > 0 && i.ReplID2 != "" && i.ReplID2 == master.ReplID
 }
 
-// Moment is a step of a failover.
+// Moment is an entry in a failover's timeline.
 type Moment struct {
 	At     time.Time `json:"at"`
 	What   string    `json:"what"`
-	By     string    `json:"by,omitempty"` // id of the sentinel
+	By     string    `json:"by,omitempty"` // sentinel ID
 	Detail string    `json:"detail,omitempty"`
 }
 
-// note appends a step to the record of a running failover.
+// note appends an entry to the timeline.
 func (c *Attempt) note(at time.Time, what, by, detail string) {
-	if len(c.Moments) < momentsMax {
+	if len(c.Moments) < maxMoments {
 		c.Moments = append(c.Moments, Moment{At: at, What: what, By: by, Detail: detail})
 	}
 }
 
-// lossOf returns how many bytes of the master's known stream the target lacks; -1 if it lacks none of
-// them, or is not a candidate. For a master that died, or is cut off, may have written more than
-// anybody knows, so a loss of 0 is never certain.
+// lossOf returns the target's lag in bytes, or -1 if the lag is zero or the target is not a candidate.
+// Zero lag does not prove zero loss, because a crashed or partitioned master may have accepted further
+// writes.
 func lossOf(candidates []Candidate, target Addr) int64 {
 	i := slices.IndexFunc(candidates, func(c Candidate) bool { return c.Addr == target })
 	if i < 0 || candidates[i].Lag == 0 {
@@ -100,9 +99,9 @@ func (e Evidence) clone() Evidence {
 	return e
 }
 
-// evidence is what this sentinel knows of the master of w now.
+// evidence collects this sentinel's current observations of the master.
 func (m *Machine) evidence(w *watch) Evidence {
-	e := Evidence{Trouble: m.trouble(w, w.master), MasterOffset: unknownBytes, Voters: slices.Clone(m.quorum.Voters)}
+	e := Evidence{Trouble: m.classifyFault(w, w.master), MasterOffset: unknownBytes, Voters: slices.Clone(m.quorum.Voters)}
 	if w.master.sdown.down {
 		e.DownSince = w.master.sdown.since
 	}
@@ -110,22 +109,22 @@ func (m *Machine) evidence(w *watch) Evidence {
 		e.MasterOffset, e.MasterOffsetAt = n.info.MasterOffset, n.infoAt
 	}
 	e.Seen = append(e.Seen, Sighting{Sentinel: m.id, Down: w.master.sdown.down, At: m.now})
-	for _, s := range w.sights {
-		if s.saidAt.IsZero() || len(e.Seen) >= evidenceMax {
+	for _, s := range w.peerViews {
+		if s.reportedAt.IsZero() || len(e.Seen) >= maxEvidence {
 			continue
 		}
 		_, down := m.reportsDown(w, s, m.now)
-		e.Seen = append(e.Seen, Sighting{Sentinel: s.peer.id, Down: down, At: s.saidAt})
+		e.Seen = append(e.Seen, Sighting{Sentinel: s.peer.id, Down: down, At: s.reportedAt})
 	}
 	for _, n := range w.nodes {
-		if n.isReplica() && !n.infoAt.IsZero() && len(e.Opinions) < evidenceMax {
+		if n.isReplica() && !n.infoAt.IsZero() && len(e.Opinions) < maxEvidence {
 			e.Opinions = append(e.Opinions, Opinion{Addr: n.id.Addr, LinkUp: n.info.MasterLinkUp, At: n.infoAt})
 		}
 	}
 	return e
 }
 
-// candidates lists the replicas with what the choice depends on.
+// candidates lists the replicas with their selection criteria.
 func (m *Machine) candidates(w *watch, c *Attempt) []Candidate {
 	known := c.Evidence.MasterOffset
 	for _, n := range w.nodes {
@@ -135,11 +134,11 @@ func (m *Machine) candidates(w *watch, c *Attempt) []Candidate {
 	}
 	var out []Candidate
 	for _, n := range w.nodes {
-		if !n.isReplica() || len(out) >= evidenceMax {
+		if !n.isReplica() || len(out) >= maxEvidence {
 			continue
 		}
 		one := Candidate{Addr: n.id.Addr, RunID: n.runID, Priority: n.info.Priority, Offset: n.info.Offset,
-			Lag: unknownBytes, Why: m.excluded(w, n, c)}
+			Lag: unknownBytes, Why: m.exclusionReason(w, n, c)}
 		if has, ok := sharedOffset(&n.info, &w.master.info); ok && !n.infoAt.IsZero() && known >= 0 {
 			one.Lag = max(0, known-has)
 		}

@@ -4,46 +4,46 @@ import (
 	"time"
 )
 
-// SENTINEL FAILOVER. Our view of the replicas may be seconds old: one may just have come back, or have
-// diverged. So all of them are asked for INFO before a request is accepted or refused.
+// This file implements SENTINEL FAILOVER. The cached state of the replicas may be seconds old, and one
+// may have just returned or diverged, so INFO is refreshed before a request is accepted or rejected.
 
 const (
-	inquiryLimit = time.Second            // how long a request may wait for that
-	redialled    = 300 * time.Millisecond // within this time a server that is back gets a connection
+	refreshTimeout = time.Second            // how long a request waits for fresh INFO
+	redialWait     = 300 * time.Millisecond // time to reconnect to a server that has returned
 )
 
-// TurnLimit is how long after its time a [FailoverRequest] may still be proposed: it waits that long
-// for the sentinels to elect a leader, and for the log to decide something else about its master.
+// TurnLimit is how long a [FailoverRequest] may wait for a Raft election or for another in-flight
+// proposal for the same master.
 const TurnLimit = 2 * time.Second
 
-// inquiry is a request that waits: for INFO of the replicas, or for its turn in the log.
-type inquiry struct {
+// queuedRequest is a request that waits for fresh INFO or for a chance to be proposed.
+type queuedRequest struct {
 	request FailoverRequest
 	since   time.Time
 }
 
-// failoverRequest proposes a claim at once; the request is answered when the log has decided on it. A
-// refusal is recorded in the history.
+// failoverRequest proposes a claim for a manual failover. The reply is sent once the claim is applied.
+// Refusals are recorded in the history.
 func (m *Machine) failoverRequest(ev FailoverRequest) {
 	w := m.watch(ev.Master)
 	if w == nil {
-		m.do(Answer{Token: ev.Token, Err: "ERR No such master with that name"})
+		m.emit(Answer{Token: ev.Token, Err: "ERR No such master with that name"})
 		return
 	}
-	if w.passive() {
-		m.do(Answer{Token: ev.Token, Err: w.standbyRefusal()})
+	if w.observeOnly() {
+		m.emit(Answer{Token: ev.Token, Err: w.standbyRefusal()})
 		return
 	}
-	if !m.state.Formed() || !m.outnumbers(w) {
-		m.do(Answer{Token: ev.Token, Err: noQuorum})
+	if !m.state.Formed() || !m.outnumbersForeign(w) {
+		m.emit(Answer{Token: ev.Token, Err: noQuorum})
 		return
 	}
-	if m.quorum.Leader == "" && w.inquiry == nil {
+	if m.quorum.Leader == "" && w.queued == nil {
 		m.queueRequest(w, ev)
 		return
 	}
-	refusal := m.objection(w, &ev)
-	if m.inquire(w, &ev) {
+	refusal := m.requestError(w, &ev)
+	if m.refreshForRequest(w, &ev) {
 		return
 	}
 	if refusal == "" && !m.propose(w, Claim{Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch,
@@ -55,53 +55,53 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		refusal = inProgress
 	}
 	if refusal != "" {
-		m.do(Propose{Command: m.command(m.refusal(w, &Attempt{Manual: true, Wanted: ev.Wanted}, refusal))})
-		m.do(Answer{Token: ev.Token, Err: refusal})
+		m.emit(Propose{Command: m.command(m.refusal(w, &Attempt{Manual: true, Wanted: ev.Wanted}, refusal))})
+		m.emit(Answer{Token: ev.Token, Err: refusal})
 		return
 	}
 	w.token, w.waiting = ev.Token, true
 }
 
-// queueRequest keeps back a request during an election, or while the log decides something else about
-// this master, such as a setting. That is no failover, and usually takes less than a second.
+// queueRequest defers a request during a Raft election, or while an unrelated proposal such as a
+// setting is in flight. Both usually take less than a second.
 func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
 	limit := ev.At.Add(TurnLimit + m.quorum.Slack)
 	if !m.now.Before(limit) {
-		m.do(Answer{Token: ev.Token, Err: noQuorum})
+		m.emit(Answer{Token: ev.Token, Err: noQuorum})
 		return
 	}
-	w.inquiry = &inquiry{request: ev, since: ev.At}
-	w.wake(limit)
+	w.queued = &queuedRequest{request: ev, since: ev.At}
+	w.wakeAt(limit)
 }
 
-// objection returns the error with which a requested failover is refused, empty if it may start.
-func (m *Machine) objection(w *watch, ev *FailoverRequest) string {
-	if w.claim() != nil || w.waiting || w.inquiry != nil {
+// requestError returns the error reply for a failover request, or "" if it may start.
+func (m *Machine) requestError(w *watch, ev *FailoverRequest) string {
+	if w.claim() != nil || w.waiting || w.queued != nil {
 		return inProgress
 	}
-	return m.obstacle(w, ev)
+	return m.preconditionError(w, ev)
 }
 
-// obstacle is objection, apart from a running failover.
-func (m *Machine) obstacle(w *watch, ev *FailoverRequest) string {
+// preconditionError is like requestError, but ignores a running failover.
+func (m *Machine) preconditionError(w *watch, ev *FailoverRequest) string {
 	switch {
 	case !ev.To.IsZero() && !m.hasReplica(w, ev.To):
 		return "ERR No such replica: " + ev.To.String()
-	case m.best(w, &Attempt{Wanted: ev.Wanted}) == nil:
-		return "NOGOODSLAVE " + m.unsuitable(w, ev)
+	case m.bestReplica(w, &Attempt{Wanted: ev.Wanted}) == nil:
+		return "NOGOODSLAVE " + m.noCandidateReason(w, ev)
 	case ev.Coordinated && w.master.info.FailoverState == "":
 		return "NOGOODPRIMARY Primary does not support FAILOVER command"
-	case !ev.Force && m.tooSoon(w) > 0:
+	case !ev.Force && m.minIntervalLeft(w) > 0:
 		return "TOOSOON The last failover was less than failover-min-interval ago; FORCE overrides this"
 	}
 	return ""
 }
 
-// unsuitable says why the requested replica cannot be promoted, or that no replica can.
-func (m *Machine) unsuitable(w *watch, ev *FailoverRequest) string {
+// noCandidateReason explains why the requested replica, or any replica, cannot be promoted.
+func (m *Machine) noCandidateReason(w *watch, ev *FailoverRequest) string {
 	for _, n := range w.nodes {
-		if !ev.To.IsZero() && m.same(n.id.Addr, ev.To) {
-			return ev.To.String() + " cannot be promoted: " + m.excluded(w, n, &Attempt{Wanted: ev.Wanted})
+		if !ev.To.IsZero() && m.sameAddr(n.id.Addr, ev.To) {
+			return ev.To.String() + " cannot be promoted: " + m.exclusionReason(w, n, &Attempt{Wanted: ev.Wanted})
 		}
 	}
 	return "No suitable replica to promote"
@@ -111,59 +111,60 @@ const inProgress = "INPROG Failover already in progress"
 
 const noQuorum = "NOQUORUM No quorum of sentinels can be reached to decide the failover"
 
-// NotAgreed tells a client that its change was proposed, and may or may not have been made.
+// NotAgreed is the error reply for a proposal with an unknown outcome: the change may still be
+// committed.
 const NotAgreed = "NOQUORUM No majority of sentinels answered in time, try again"
 
-// answerRequest answers the FailoverRequest that waits for the proposal id.
-func (m *Machine) answerRequest(w *watch, err string) {
+// replyToRequest replies to the FailoverRequest that awaits its claim, if any.
+func (m *Machine) replyToRequest(w *watch, err string) {
 	if w.waiting {
 		w.waiting = false
-		m.do(Answer{Token: w.token, Err: err})
+		m.emit(Answer{Token: w.token, Err: err})
 	}
 }
 
-// inquire keeps back a request and asks all nodes for
-// INFO. It reports whether it did: it does so once for each request.
-func (m *Machine) inquire(w *watch, ev *FailoverRequest) bool {
-	if ev.informed || w.claim() != nil || w.waiting || w.inquiry != nil {
+// refreshForRequest queues a request and refreshes INFO on all nodes, once per request. It reports
+// whether it queued the request.
+func (m *Machine) refreshForRequest(w *watch, ev *FailoverRequest) bool {
+	if ev.refreshed || w.claim() != nil || w.waiting || w.queued != nil {
 		return false
 	}
-	w.inquiry = &inquiry{request: *ev, since: m.now}
-	m.askAll(w)
-	w.wake(m.now.Add(redialled))
+	w.queued = &queuedRequest{request: *ev, since: m.now}
+	m.requestAllInfo(w)
+	w.wakeAt(m.now.Add(redialWait))
 	return true
 }
 
-// reconsider decides on a request that waits, once there is a replica to promote or all have answered.
-func (m *Machine) reconsider(w *watch) {
-	q := w.inquiry
+// resumeRequest retries the queued request once a replica is eligible or the INFO refresh has ended.
+func (m *Machine) resumeRequest(w *watch) {
+	q := w.queued
 	if q == nil {
 		return
 	}
-	limit := q.since.Add(inquiryLimit)
-	best := m.best(w, &Attempt{Wanted: q.request.Wanted})
-	if m.now.Before(limit) && (best == nil || best.infoAsked.Before(q.since)) && !m.informed(w, q.since) {
-		w.wake(limit)
+	limit := q.since.Add(refreshTimeout)
+	best := m.bestReplica(w, &Attempt{Wanted: q.request.Wanted})
+	if m.now.Before(limit) && (best == nil || best.infoSentAt.Before(q.since)) && !m.refreshedSince(w, q.since) {
+		w.wakeAt(limit)
 		return
 	}
-	w.inquiry = nil
-	q.request.informed = true
+	w.queued = nil
+	q.request.refreshed = true
 	m.failoverRequest(q.request)
 }
 
-// informed reports whether every server of the set has answered an INFO that was sent at since or
-// later, or had the time to connect and did not.
-func (m *Machine) informed(w *watch, since time.Time) bool {
-	dialled := since.Add(redialled)
+// refreshedSince reports whether every server has either replied to an INFO sent no earlier than since,
+// or failed to connect in time.
+func (m *Machine) refreshedSince(w *watch, since time.Time) bool {
+	dialDeadline := since.Add(redialWait)
 	for _, n := range w.nodes {
 		switch {
-		case !n.up && n == w.master: // not needed: this is about replicas
-		case !n.up && m.now.Before(dialled):
-			w.wake(dialled)
+		case !n.up && n == w.master: // only the replicas matter
+		case !n.up && m.now.Before(dialDeadline):
+			w.wakeAt(dialDeadline)
 			return false
-		case n.up && n.infoAsked.Before(since) && !n.infoClass.denies():
-			if n.lastAsk.Before(since) {
-				m.askInfo(w, n)
+		case n.up && n.infoSentAt.Before(since) && !n.infoClass.isAuthError():
+			if n.lastInfoRequest.Before(since) {
+				m.requestInfo(w, n)
 			}
 			return false
 		}

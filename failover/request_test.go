@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// A request that meets another proposal about the master is not told that a failover runs: it waits
-// for its turn, but not for longer than its sender does.
-func TestRequestWaitsForItsTurn(t *testing.T) {
-	begin := func(t *testing.T) (b *bench, other Command) {
-		b = newBench(t, nil)
-		b.commit(formed("m", addr1, addr2))
+// A failover request waits up to TurnLimit for an unrelated in-flight proposal, instead of failing with
+// INPROG.
+func TestRequestWaitsForInFlightProposal(t *testing.T) {
+	begin := func(t *testing.T) (b *fixture, other Command) {
+		b = newFixture(t, nil)
+		b.commit(formCommand("m", addr1, addr2))
 		b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2", "s3"}})
 		w := b.m.watch("m")
 		*w.node(addr2) = *candidate(b.now, addr2, nil)
@@ -19,12 +19,12 @@ func TestRequestWaitsForItsTurn(t *testing.T) {
 		b.m.propose(w, setting)
 		other = Command{ID: w.proposal.id, From: "s1", At: b.now, Body: setting}
 		b.all = nil
-		if b.step(FailoverRequest{At: b.now, Master: "m", Token: 7}); text[Answer](b.got) != "" {
-			t.Fatalf("the request was answered %s", text[Answer](b.got))
+		if b.step(FailoverRequest{At: b.now, Master: "m", Token: 7}); formatActions[Answer](b.got) != "" {
+			t.Fatalf("premature reply %s", formatActions[Answer](b.got))
 		}
 		return b, other
 	}
-	t.Run("the log decides", func(t *testing.T) {
+	t.Run("other proposal commits", func(t *testing.T) {
 		b, other := begin(t)
 		b.step(Committed{At: b.now, Index: 2, Command: other})
 		for _, a := range b.got {
@@ -32,45 +32,44 @@ func TestRequestWaitsForItsTurn(t *testing.T) {
 				b.step(Committed{At: b.now, Index: 3, Command: p.Command})
 			}
 		}
-		if got := text[Answer](b.all); got != "{7 }" || b.m.watch("m").claim() == nil {
-			t.Errorf("the request was answered %q", got)
+		if got := formatActions[Answer](b.all); got != "{7 }" || b.m.watch("m").claim() == nil {
+			t.Errorf("reply = %q", got)
 		}
 	})
-	t.Run("its own proposal fails", func(t *testing.T) {
+	t.Run("claim proposal fails", func(t *testing.T) {
 		b, other := begin(t)
 		b.step(Committed{At: b.now, Index: 2, Command: other})
 		b.step(ProposalFailed{At: b.now, ID: b.m.watch("m").proposal.id})
-		if got := text[Answer](b.all); got != "{7 "+NotAgreed+"}" {
-			t.Errorf("the request was answered %q", got)
+		if got := formatActions[Answer](b.all); got != "{7 "+NotAgreed+"}" {
+			t.Errorf("reply = %q", got)
 		}
 	})
-	t.Run("the log does not decide", func(t *testing.T) {
+	t.Run("other proposal hangs", func(t *testing.T) {
 		b, other := begin(t)
 		for end := b.now.Add(TurnLimit); b.now.Before(end); {
-			b.now = b.now.Add(lateSlack / 2)
+			b.now = b.now.Add(stallThreshold / 2)
 			b.step(Tick{At: b.now})
 		}
-		if got := text[Answer](b.all); !strings.HasPrefix(got, "{7 NOQUORUM") {
-			t.Errorf("the request was answered %q", got)
+		if got := formatActions[Answer](b.all); !strings.HasPrefix(got, "{7 NOQUORUM") {
+			t.Errorf("reply = %q", got)
 		}
-		if b.step(Committed{At: b.now, Index: 2, Command: other}); text[Propose](b.got) != "" {
-			t.Errorf("after its refusal the request led to %s", text[Propose](b.got))
+		if b.step(Committed{At: b.now, Index: 2, Command: other}); formatActions[Propose](b.got) != "" {
+			t.Errorf("the rejected request still proposed %s", formatActions[Propose](b.got))
 		}
 	})
 }
 
-// Sentinels whose leader was held up elect one anew. A request of that moment waits for the outcome,
-// but not for longer than its sender does.
+// A failover request waits up to TurnLimit for a Raft election.
 func TestRequestWaitsForAnElection(t *testing.T) {
 	voters := []string{"s1", "s2", "s3"}
-	elect := func(t *testing.T, takes time.Duration) *bench {
-		b := newBench(t, nil)
-		b.commit(formed("m", addr1, addr2))
+	elect := func(t *testing.T, takes time.Duration) *fixture {
+		b := newFixture(t, nil)
+		b.commit(formCommand("m", addr1, addr2))
 		b.step(Quorum{At: b.now, Formed: true, Voters: voters})
 		b.all = nil
 		b.step(FailoverRequest{At: b.now, Master: "m", Token: 7})
 		for end := b.now.Add(takes); b.now.Before(end); {
-			b.now = b.now.Add(lateSlack / 2)
+			b.now = b.now.Add(stallThreshold / 2)
 			b.step(Tick{At: b.now})
 		}
 		*b.m.watch("m").node(addr2) = *candidate(b.now, addr2, nil)
@@ -82,10 +81,10 @@ func TestRequestWaitsForAnElection(t *testing.T) {
 		}
 		return b
 	}
-	if b := elect(t, TurnLimit*3/4); text[Answer](b.all) != "{7 }" || b.m.watch("m").claim() == nil {
-		t.Errorf("after a short election the request was answered %q", text[Answer](b.all))
+	if b := elect(t, TurnLimit*3/4); formatActions[Answer](b.all) != "{7 }" || b.m.watch("m").claim() == nil {
+		t.Errorf("reply after a short election = %q", formatActions[Answer](b.all))
 	}
-	if b := elect(t, TurnLimit); text[Answer](b.all) != "{7 "+noQuorum+"}" || b.m.watch("m").claim() != nil {
-		t.Errorf("after a long election the request was answered %q", text[Answer](b.all))
+	if b := elect(t, TurnLimit); formatActions[Answer](b.all) != "{7 "+noQuorum+"}" || b.m.watch("m").claim() != nil {
+		t.Errorf("reply after a long election = %q", formatActions[Answer](b.all))
 	}
 }

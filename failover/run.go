@@ -5,63 +5,63 @@ import (
 	"time"
 )
 
-// run is what the claimant of a failover keeps in memory while it carries it out. Everything in it
-// can be found out again: after a takeover or a restart it begins empty.
-type run struct {
-	epoch    uint64
-	began    time.Time
-	resumed  bool      // not from the claim on: the target may have been told already
-	leasedAt time.Time // when the last renewal that was granted left
-	renewDue time.Time
-	rivalled bool // the target was chosen though another server may have newer data
-	failback bool // the target supersedes a master that was a last resort
+// failoverRun is the failover leader's in-memory state. It can be reconstructed, and starts empty after
+// a takeover or restart.
+type failoverRun struct {
+	epoch       uint64
+	began       time.Time
+	resumed     bool      // taken over or restarted, so the promotion may have been sent
+	leasedAt    time.Time // send time of the last granted renewal
+	renewDue    time.Time
+	mayLackData bool // the target was chosen though another server may have newer data
+	failback    bool // the target supersedes a master that was a last resort
 
-	target      Addr // StepSelected: the target the fields below are about
-	targetSince time.Time
-	promoteSeq  uint64    // Send of the promotion without reply; 0: none
-	promoteDue  time.Time // it is not sent (again) earlier
-	told        bool      // it was sent at least once, or the target is a master without it
-	promoted    bool      // the target has said that it is a master
-	coord       coordination
+	target        Addr // target that the following StepSelected fields refer to
+	targetSince   time.Time
+	promoteSeq    uint64    // sequence number of the promotion Send, or 0
+	promoteDue    time.Time // earliest time to resend the promotion
+	promotionSent bool      // also set if FAILOVER TO promoted the target
+	promoted      bool      // the target has reported the master role
+	coord         coordination
 
 	switchedAt       time.Time // StepSwitched: when this sentinel saw the switch
-	timedOut         bool      // failover-timeout cut the re-pointing short
-	oldMasterSettled bool      // the old master of a manual failover was seen to
+	timedOut         bool      // reconfiguration exceeded failover-timeout
+	oldMasterDemoted bool      // see demoteOldMaster
 }
 
-// leased reports whether this sentinel may send to data nodes now as a claimant.
-func (m *Machine) leased(w *watch) bool {
-	return !w.run.leasedAt.IsZero() && m.now.Sub(w.run.leasedAt) < renewValid
+// holdsLease reports whether this sentinel's failover lease is valid. The failover leader sends
+// commands only under a valid lease.
+func (m *Machine) holdsLease(w *watch) bool {
+	return !w.run.leasedAt.IsZero() && m.now.Sub(w.run.leasedAt) < leaseDuration
 }
 
-// begin starts to carry out a claim of ours. leasedAt is when we sent the proposal that made this
-// sentinel the claimant, zero if unknown. It counts as the first renewal: the leader that committed the
-// proposal knew then that we are alive.
-func (m *Machine) begin(w *watch, leasedAt time.Time, resumed bool) {
+// startRun starts executing our claim. leasedAt is when we proposed it, or zero if unknown. It starts
+// the first lease, because the proposal proved to the Raft leader that we were alive.
+func (m *Machine) startRun(w *watch, leasedAt time.Time, resumed bool) {
 	c := w.claim()
-	w.run = &run{
+	w.run = &failoverRun{
 		epoch: c.Epoch, began: m.now, leasedAt: leasedAt, resumed: resumed, renewDue: m.now,
 		switchedAt: m.now,
 	}
 }
 
-// failOver carries on our failover, or asks for one if it is due. One that was ours when the process
-// ended is resumed by a Takeover in the log, which notes it in the record and gives us a new lease.
-func (m *Machine) failOver(w *watch) {
+// driveFailover advances our failover, or claims one if it is due. A failover interrupted by a restart
+// is resumed through a Takeover, which is recorded and grants a new lease.
+func (m *Machine) driveFailover(w *watch) {
 	switch c := w.claim(); {
 	case w.run != nil:
-		m.pursue(w, c)
+		m.runPhase(w, c)
 	case c != nil && c.Claimant == m.id:
 		m.propose(w, Takeover{Stand: c.Stand(w.name), To: m.id})
 	}
-	if w.undecided() == nil {
+	if w.claimBeforeSwitch() == nil {
 		m.claimIfDue(w)
 	}
 }
 
-func (m *Machine) pursue(w *watch, c *Attempt) {
-	m.renew(w)
-	if m.passOn(w, c) {
+func (m *Machine) runPhase(w *watch, c *Attempt) {
+	m.renewLease(w)
+	if m.transferIfIsolated(w, c) {
 		return
 	}
 	switch c.Step {
@@ -74,17 +74,17 @@ func (m *Machine) pursue(w *watch, c *Attempt) {
 	}
 }
 
-// renew asks the leader regularly to leave the failover to us.
-func (m *Machine) renew(w *watch) {
+// renewLease periodically asks the Raft leader to extend the failover lease.
+func (m *Machine) renewLease(w *watch) {
 	r := w.run
 	if m.quorum.Leader == "" {
 		return
 	}
 	if !m.now.Before(r.renewDue) {
 		r.renewDue = m.now.Add(renewPeriod)
-		m.do(Renew{To: m.quorum.Leader, Master: w.name, Epoch: r.epoch})
+		m.emit(Renew{To: m.quorum.Leader, Master: w.name, Epoch: r.epoch})
 	}
-	w.wake(r.renewDue)
+	w.wakeAt(r.renewDue)
 }
 
 func (m *Machine) renewed(ev Renewed) {
@@ -93,22 +93,23 @@ func (m *Machine) renewed(ev Renewed) {
 		return
 	}
 	w.run.leasedAt = later(w.run.leasedAt, ev.Sent)
-	m.review(w)
+	m.reconcile(w)
 }
 
-// renewRequest answers a claimant: it may go on if this sentinel leads and the claim is still its own.
+// renewRequest grants a lease renewal if this sentinel is the Raft leader and the sender still holds
+// the claim.
 func (m *Machine) renewRequest(ev RenewRequest) {
 	w := m.watch(ev.Master)
-	ok := w != nil && m.leads() && w.claim() != nil &&
+	ok := w != nil && m.isLeader() && w.claim() != nil &&
 		w.claim().Claimant == ev.From && w.claim().Epoch == ev.Epoch
 	if ok {
 		w.renewedAt = m.now
-		m.review(w)
+		m.reconcile(w)
 	}
-	m.do(AnswerRenew{Token: ev.Token, OK: ok})
+	m.emit(AnswerRenew{Token: ev.Token, OK: ok})
 }
 
-// pollPeriod returns how often the claimant asks n for INFO, 0 if no more often than usual.
+// pollPeriod returns the failover leader's INFO interval for n, or 0 for the normal interval.
 func (m *Machine) pollPeriod(w *watch, n *node) time.Duration {
 	c := w.claim()
 	switch {
@@ -122,32 +123,32 @@ func (m *Machine) pollPeriod(w *watch, n *node) time.Duration {
 	return 0
 }
 
-// Sends.
+// Commands to data nodes.
 
-// send emits a Send and returns its number.
+// send emits a Send and returns its sequence number.
 func (m *Machine) send(n *node, p Purpose, verify bool, commands ...[]string) uint64 {
 	m.seq++
-	m.do(Send{Node: n.id, Seq: m.seq, Purpose: p, Commands: commands, Verify: verify})
+	m.emit(Send{Node: n.id, Seq: m.seq, Purpose: p, Commands: commands, Verify: verify})
 	return m.seq
 }
 
-// obey returns the transaction that makes n a replica of addr, or a master if addr is zero. It
-// disconnects the clients, so that they ask a sentinel for the master again; in a manual failover
-// not the subscribers, see dismissSubscribers.
-func (m *Machine) obey(w *watch, n *node, addr Addr) [][]string {
-	if w.agreed.Shard != nil { // clients of a cluster are redirected, and the node answers when it is on disk
-		order := [][]string{m.shardOrder(w, n, addr)}
-		if w.agreed.led() && n.info.NoLoss.Copy != "" { // whom it follows, and then whose slots these are
-			order = append(m.roleOrder(w, n, addr), order...)
+// roleChangeCommands returns the transaction that makes n a replica of addr, or a master if addr is
+// zero. It disconnects clients so that they rediscover the master. A manual failover leaves subscribers
+// to disconnectSubscribers.
+func (m *Machine) roleChangeCommands(w *watch, n *node, addr Addr) [][]string {
+	if w.agreed.Shard != nil { // cluster clients are redirected, and the node persists the change before replying
+		cmds := [][]string{m.shardCommand(w, n, addr)}
+		if w.agreed.noLossActive() && n.info.NoLoss.Copy != "" { // set the replication role before the slot ownership
+			cmds = append(m.replicationCommands(w, n, addr), cmds...)
 		}
-		return order
+		return cmds
 	}
 	s := w.settings()
-	order := m.roleOrder(w, n, addr)
+	cmds := m.replicationCommands(w, n, addr)
 	if !addr.IsZero() {
-		order = append(order, w.permitOrder(n)...)
+		cmds = append(cmds, w.permitCommands(n)...)
 	}
-	commands := slices.Concat([][]string{{s.Command("MULTI")}}, w.abortOrder(n), order, [][]string{
+	commands := slices.Concat([][]string{{s.Command("MULTI")}}, w.abortCommands(n), cmds, [][]string{
 		{s.Command("CONFIG"), "REWRITE"},
 		{s.Command("CLIENT"), "KILL", "TYPE", "normal"},
 	})
@@ -157,53 +158,53 @@ func (m *Machine) obey(w *watch, n *node, addr Addr) [][]string {
 	return append(commands, []string{s.Command("EXEC")})
 }
 
-// subscribersGrace is how long subscribers may stay with a node that was demoted or pointed
-// to another master by hand.
+// subscribersGrace is how long subscribers stay connected to a node that a manual failover has
+// reconfigured.
 const subscribersGrace = 2 * time.Second
 
-// dismissSubscribers disconnects the subscribers of a node some time after a manual failover. They
-// miss nothing meanwhile: a message that is published on the new master reaches its replicas, too.
-// Many clients hear of the switch and move by themselves. If they were disconnected at the same
-// moment, they would connect and subscribe twice.
-func (m *Machine) dismissSubscribers(w *watch, n *node) {
+// disconnectSubscribers disconnects a node's subscribers shortly after a manual failover. They miss
+// nothing meanwhile, because messages are replicated from the new master. Many clients move on their
+// own after the switch, and an immediate disconnect would make them subscribe twice.
+func (m *Machine) disconnectSubscribers(w *watch, n *node) {
 	switch {
-	case n.dismissDue.IsZero() || w.agreed.Shard != nil: // every node of a cluster passes messages on
-	case m.now.Before(n.dismissDue):
-		w.wake(n.dismissDue)
+	case n.killPubSubAt.IsZero() || w.agreed.Shard != nil: // all Redis Cluster nodes forward messages
+	case m.now.Before(n.killPubSubAt):
+		w.wakeAt(n.killPubSubAt)
 	default:
-		n.dismissDue = time.Time{}
+		n.killPubSubAt = time.Time{}
 		if n.isReplica() && n.up {
 			m.send(n, PurposeKillClients, false, []string{w.settings().Command("CLIENT"), "KILL", "TYPE", "pubsub"})
 		}
 	}
 }
 
-// sendReply passes the outcome of a Send to the code that waits for it.
+// sendReply dispatches the result of a Send by sequence number.
 func (m *Machine) sendReply(ev SendReply) {
 	w, n := m.dataNode(ev.Node)
 	if n == nil {
 		return
 	}
-	m.shardTold(w, n, ev)
+	m.handleShardReply(w, n, ev)
 	if n.repairSeq != 0 && n.repairSeq == ev.Seq {
-		m.repaired(w, n, ev.Err)
+		m.handleRepairReply(w, n, ev.Err)
 	}
 	if ev.Seq == n.reconfSeq && transient(ev.Err) {
-		n.reconfAgain = m.now.Add(repairRetry)
+		n.reconfRetryAt = m.now.Add(repairRetry)
 	}
 	if r := w.run; r != nil {
 		switch ev.Seq {
 		case r.promoteSeq:
-			m.promotionAnswered(w, ev.Err)
+			m.handlePromotionReply(w, ev.Err)
 		case r.coord.seq:
-			m.coordinationAnswered(w, ev.Err)
+			m.handleCoordinationReply(w, ev.Err)
 		}
 	}
-	m.review(w)
+	m.reconcile(w)
 }
 
-// forgetSends is called when the connection to n is lost: no reply to earlier Sends will come.
-func (m *Machine) forgetSends(w *watch, n *node) {
+// cancelSends clears the in-flight Sends to n after a disconnect, since their replies will never
+// arrive.
+func (m *Machine) cancelSends(w *watch, n *node) {
 	n.repairSeq = 0
 	r := w.run
 	if r == nil {
@@ -213,6 +214,6 @@ func (m *Machine) forgetSends(w *watch, n *node) {
 		r.promoteSeq = 0
 	}
 	if n == w.master {
-		r.coord.lost(m.now)
+		r.coord.linkLost(m.now)
 	}
 }

@@ -17,9 +17,9 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expected output in testdata")
 
-// The scripts in testdata read as prose: above ---- what happens to a deployment, below
-// what its sentinels then say. A line of input is "at 4s kill 10.0.0.1:6379" or the
-// same without time; the first block sets the deployment up and runs it for 3 s.
+// TestScripts runs the data-driven scenarios in testdata. Each block has input above ---- and the
+// expected output below. An input line looks like "at 4s kill 10.0.0.1:6379"; the time is optional. The
+// first block sets up the deployment and runs it for 3 s.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -42,16 +42,16 @@ func TestScripts(t *testing.T) {
 				t.Errorf("%s differs; got:\n%s", file, got)
 			}
 			if again := runScript(t, string(text)); again != got {
-				t.Errorf("equal events gave other actions:\n%s", again)
+				t.Errorf("nondeterministic output:\n%s", again)
 			}
 		})
 	}
 }
 
-// runScript executes the inputs of a script and returns it with the outputs they had.
+// runScript executes a script and returns its text with the actual output.
 func runScript(t *testing.T, text string) string {
 	t.Helper()
-	w := newWorld(0)
+	w := newSimulation(0)
 	var b strings.Builder
 	for i, block := range strings.Split(strings.TrimSpace(text), "\n\n") {
 		input, _, _ := strings.Cut(block, "----")
@@ -82,7 +82,7 @@ func runScript(t *testing.T, text string) string {
 }
 
 // line executes one line of input. "until 9s" says how long the block lasts.
-func (w *world) line(line string, until *time.Duration) error {
+func (w *simulation) line(line string, until *time.Duration) error {
 	f := strings.Fields(line)
 	if f[0] == "at" {
 		at, err := time.ParseDuration(f[1])
@@ -106,13 +106,13 @@ func (w *world) line(line string, until *time.Duration) error {
 		return w.setup(f)
 	}
 	if f[0] == "lead" {
-		return w.takeCluster(f[1])
+		return w.superviseCluster(f[1])
 	}
 	return w.command(f)
 }
 
 // setup reads the lines that describe the deployment.
-func (w *world) setup(f []string) error {
+func (w *simulation) setup(f []string) error {
 	switch f[0] {
 	case "sentinels":
 		n, err := strconv.Atoi(f[1])
@@ -132,7 +132,7 @@ func (w *world) setup(f []string) error {
 	case "set":
 		return w.masters[0].Settings.Set(Edit{Option: f[1], Values: f[2:]})
 	}
-	return fmt.Errorf("unknown word %q", f[0])
+	return fmt.Errorf("unknown directive %q", f[0])
 }
 
 func newNode(addr Addr, role Role, master Addr, options []string) *simNode {
@@ -162,7 +162,7 @@ func (n *simNode) option(o string) {
 	case "features":
 		n.features = value
 	case "deaf":
-		n.deaf = true
+		n.ignoresPromotion = true
 	case "refuse":
 		n.refuse = strings.ReplaceAll(value, "_", " ")
 	case "replid":
@@ -172,9 +172,9 @@ func (n *simNode) option(o string) {
 	case "expiring":
 		n.expiring = number
 	case "misses":
-		n.misses = true
+		n.missingFiles = true
 	case "disk":
-		n.disk = value == "bad"
+		n.diskError = value == "bad"
 	case "neversynced":
 		n.link, n.linkDown, n.offset = false, -time.Second, 1
 	case "lag":
@@ -194,8 +194,8 @@ func (n *simNode) option(o string) {
 	}
 }
 
-// deploy forms the cluster and starts the sentinels.
-func (w *world) deploy() {
+// deploy bootstraps the cluster and starts the sentinels.
+func (w *simulation) deploy() {
 	w.leader = 0
 	w.commit(Command{ID: "form", From: "s1", At: w.now, Body: Form{Cluster: "c", Masters: w.masters}})
 	for _, s := range w.sentinels {
@@ -204,8 +204,8 @@ func (w *world) deploy() {
 	w.write(10 * time.Millisecond)
 }
 
-// command executes what happens later.
-func (w *world) command(f []string) error {
+// command executes a script line after setup.
+func (w *simulation) command(f []string) error {
 	arg := ""
 	if len(f) > 1 {
 		arg = f[1]
@@ -213,7 +213,7 @@ func (w *world) command(f []string) error {
 	addr, _ := ParseAddr(arg)
 	n, s := w.node(addr), w.sentinel(arg)
 	if n == nil && s == nil && f[0] != "cut" && f[0] != "heal" {
-		return fmt.Errorf("nothing is called %q", arg)
+		return fmt.Errorf("unknown node or sentinel %q", arg)
 	}
 	switch f[0] {
 	case "kill":
@@ -271,7 +271,7 @@ func (w *world) command(f []string) error {
 	case "failover":
 		return w.requestFailover(s, f[2:])
 	case "tell": // tell s1 set down-after-milliseconds 500
-		return w.tell(s, f[2:])
+		return w.adminCommand(s, f[2:])
 	case "show":
 		w.show(s)
 	case "why":
@@ -281,13 +281,13 @@ func (w *world) command(f []string) error {
 	case "history":
 		w.history(s)
 	default:
-		return fmt.Errorf("unknown word %q", f[0])
+		return fmt.Errorf("unknown directive %q", f[0])
 	}
 	return nil
 }
 
 // requestFailover is SENTINEL FAILOVER: "to=10.0.0.2:6379 timeout=1s force accept".
-func (w *world) requestFailover(s *simSentinel, options []string) (err error) {
+func (w *simulation) requestFailover(s *simSentinel, options []string) (err error) {
 	r := FailoverRequest{At: w.now, Master: "m", Token: 1}
 	for _, o := range options {
 		key, value, _ := strings.Cut(o, "=")
@@ -310,8 +310,8 @@ func (w *world) requestFailover(s *simSentinel, options []string) (err error) {
 	return err
 }
 
-// history prints the records as a sentinel has them.
-func (w *world) history(s *simSentinel) {
+// history prints a sentinel's failover history.
+func (w *simulation) history(s *simSentinel) {
 	at := func(t time.Time) string { return strconv.FormatInt(t.Sub(w.start).Milliseconds(), 10) + "ms" }
 	for _, r := range s.m.Agreed().History {
 		w.printf("%s record %d: %s, old %s, new %s, trouble %q, lost %d", s.name, r.ID, r.Outcome, r.Old, r.Target,
@@ -331,7 +331,7 @@ func (w *world) history(s *simSentinel) {
 	}
 }
 
-func (w *world) thawSentinel(s *simSentinel) {
+func (w *simulation) thawSentinel(s *simSentinel) {
 	s.frozen = false
 	held := s.held
 	s.held = nil
@@ -345,14 +345,14 @@ func (w *world) thawSentinel(s *simSentinel) {
 	w.step(s, w.quorum())
 }
 
-func (w *world) tell(s *simSentinel, f []string) error {
+func (w *simulation) adminCommand(s *simSentinel, f []string) error {
 	if f[0] == "set" && len(f) > 2 && IsScript(f[1]) {
 		w.step(s, SetScript{At: w.now, Master: "m", Edit: Edit{Option: f[1], Values: f[2:]}})
 		return nil
 	}
 	seconds, _ := time.ParseDuration(f[len(f)-1])
 	if m := w.agreed.Master("m"); m != nil {
-		w.named = m.Addr // who removes a master and adds it again names the current one
+		w.named = m.Addr // an operator would re-add the master at its current address
 	}
 	bodies := map[string]Body{
 		"pause": Pause{Name: "m", For: seconds}, "resume": Resume{Name: "m"},
@@ -369,7 +369,7 @@ func (w *world) tell(s *simSentinel, f []string) error {
 }
 
 // show prints the views of a sentinel.
-func (w *world) show(s *simSentinel) {
+func (w *simulation) show(s *simSentinel) {
 	v, ok := s.m.Master(w.now, "m")
 	if !ok {
 		w.printf("%s no master m", s.name)
@@ -389,8 +389,8 @@ func (w *world) show(s *simSentinel) {
 	}
 }
 
-// what returns the lines of out that contain all words.
-func what(out []string, words ...string) []string {
+// grepLines returns the lines of out that contain all words.
+func grepLines(out []string, words ...string) []string {
 	var found []string
 	for _, line := range out {
 		if !slices.ContainsFunc(words, func(x string) bool { return !strings.Contains(line, x) }) {

@@ -9,31 +9,30 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// chooseTarget is StepClaimed: it waits a moment for new offsets of the replicas, picks the best
-// one and proposes it.
+// chooseTarget runs StepClaimed: it waits briefly for fresh offsets and proposes the best replica.
 func (m *Machine) chooseTarget(w *watch, c *Attempt) {
-	if !m.upToDate(w, c) {
+	if !m.offsetsFresh(w, c) {
 		return
 	}
-	best := m.best(w, c)
+	best := m.bestReplica(w, c)
 	if best == nil {
 		m.propose(w, Abort{Stand: c.Stand(w.name), Why: "no-good-slave", Candidates: m.candidates(w, c)})
 		return
 	}
-	w.run.rivalled, w.run.failback = w.master.sdown.down && m.secondBest(w, best), m.supersedes(w, best)
+	w.run.mayLackData, w.run.failback = w.master.sdown.down && m.newerDataMayExist(w, best), m.supersedes(w, best)
 	pick := Select{Stand: c.Stand(w.name), Pick: best.id.Addr, RunID: best.runID, Candidates: m.candidates(w, c)}
-	if w.agreed.led() {
+	if w.agreed.noLossActive() {
 		pick.Copy = best.info.NoLoss.Copy
 		if w.master.sdown.down {
-			pick.Dead = m.oldCopy(w)
+			pick.Dead = m.masterCopyID(w)
 		}
 	}
 	m.propose(w, pick)
 }
 
-// upToDate reports whether all replicas that can answer have told their offset since the master fell
-// silent, or had the time to. Older offsets only show which replica was asked last.
-func (m *Machine) upToDate(w *watch, c *Attempt) bool {
+// offsetsFresh reports whether every reachable replica has reported its offset since the master went
+// down, or the wait has timed out. Older offsets would favor the replica that was polled last.
+func (m *Machine) offsetsFresh(w *watch, c *Attempt) bool {
 	r := w.run
 	since := r.began
 	if w.master.sdown.down && !c.Manual {
@@ -45,43 +44,42 @@ func (m *Machine) upToDate(w *watch, c *Attempt) bool {
 		if !n.isReplica() || !n.up || n.sdown.down || slices.Contains(c.Lost, n.id.Addr) {
 			continue
 		}
-		if !n.infoAt.IsZero() && !n.infoAsked.Before(since) {
+		if !n.infoAt.IsZero() && !n.infoSentAt.Before(since) {
 			continue
 		}
 		missing = true
-		if n.lastAsk.Before(since) {
-			m.askInfo(w, n)
+		if n.lastInfoRequest.Before(since) {
+			m.requestInfo(w, n)
 		}
 	}
 	if !missing || !m.now.Before(limit) {
 		return true
 	}
-	w.wake(limit)
+	w.wakeAt(limit)
 	return false
 }
 
-// giveUp proposes to abort before the switch. why completes the event
-// -failover-abort-….
-func (m *Machine) giveUp(w *watch, c *Attempt, why string) {
-	m.propose(w, Abort{Stand: c.Stand(w.name), Why: why})
+// proposeAbort aborts the failover before its switch. reason is the suffix of the -failover-abort-…
+// event.
+func (m *Machine) proposeAbort(w *watch, c *Attempt, reason string) {
+	m.propose(w, Abort{Stand: c.Stand(w.name), Why: reason})
 }
 
-// best returns the replica to promote, nil if none is eligible. c may be nil.
-func (m *Machine) best(w *watch, c *Attempt) *node {
+// bestReplica returns the replica to promote, or nil if none is eligible. c may be nil.
+func (m *Machine) bestReplica(w *watch, c *Attempt) *node {
 	var best *node
 	for _, n := range w.nodes {
-		if !n.isReplica() || m.excluded(w, n, c) != "" {
+		if !n.isReplica() || m.exclusionReason(w, n, c) != "" {
 			continue
 		}
-		if best == nil || cmp.Or(c.dataFirst(n, best), intactFirst(n, best), m.newestFirst(w, n, best), better(n, best)) < 0 {
+		if best == nil || cmp.Or(c.dataFirst(n, best), intactFirst(n, best), m.newestFirst(w, n, best), compareReplicas(n, best)) < 0 {
 			best = n
 		}
 	}
 	return best
 }
 
-// dataFirst puts replicas with data before empty ones when a loss is accepted, since then unfit ones
-// are compared, too.
+// dataFirst sorts non-empty replicas first under AcceptLoss, which admits otherwise ineligible ones.
 func (c *Attempt) dataFirst(a, b *node) int {
 	if c == nil || !c.AcceptLoss {
 		return 0
@@ -89,18 +87,18 @@ func (c *Attempt) dataFirst(a, b *node) int {
 	return -cmp.Compare(min(a.info.Keys, 1), min(b.info.Keys, 1))
 }
 
-// excluded returns why a replica must not be promoted, empty if it may be. c may be nil. Besides
-// Redis's rules, which are in Redis's order, there are our own.
-func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
+// exclusionReason returns why a replica is ineligible for promotion, or "". c may be nil. It applies
+// the rules of Redis, in the same order, plus our own. The strings are stored in the Raft log.
+func (m *Machine) exclusionReason(w *watch, n *node, c *Attempt) string {
 	ping := 5 * m.timers.PingPeriod
 	info := 3 * m.timers.InfoPeriod
 	if w.master.sdown.down {
 		info = ping
 	}
 	switch {
-	case w.alias(n) && n.runID == w.master.runID:
+	case w.isAlias(n) && n.runID == w.master.runID:
 		return "the master itself"
-	case w.alias(n):
+	case w.isAlias(n):
 		return "known by another address"
 	case w.agreed.Shard != nil && !n.infoAt.IsZero() && n.info.Shard.ID == "":
 		return "no Vedette"
@@ -108,9 +106,9 @@ func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 		return "does not obey the sentinels"
 	case c != nil && slices.Contains(c.Lost, n.id.Addr):
 		return "failed as target"
-	case c != nil && !c.To.IsZero() && !m.same(c.To, n.id.Addr):
+	case c != nil && !c.To.IsZero() && !m.sameAddr(c.To, n.id.Addr):
 		return "not the one asked for"
-	case m.identify(w, n) == identityStranger:
+	case m.identify(w, n) == identityForeign:
 		return "another server has its address"
 	case n.sdown.down:
 		return "s_down"
@@ -122,23 +120,23 @@ func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 		return "priority 0"
 	case n.infoAt.IsZero() || m.now.Sub(n.infoAt) > info:
 		return "info too old"
-	case m.obeysOthers(w, n), m.foreignEpoch(w, n), w.agreed.awaitsShard():
-		return obeysOthers
+	case m.foreignSupervised(w, n), m.foreignEpoch(w, n), w.agreed.awaitsShard():
+		return reasonForeignSupervisor
 	case c != nil && c.AcceptLoss:
 		return ""
 	}
-	return m.excludedForData(w, n)
+	return m.dataExclusionReason(w, n)
 }
 
-// excludedForData returns what is wrong with the data of a replica, empty if nothing is.
-func (m *Machine) excludedForData(w *watch, n *node) string {
-	awaited, recorded := m.awaited(w, n), w.recorded(datasetOf(&n.info))
+// dataExclusionReason returns why a replica's dataset makes it ineligible, or "".
+func (m *Machine) dataExclusionReason(w *watch, n *node) string {
+	awaited, recorded := m.awaitedRivals(w, n), w.inLineage(datasetOf(&n.info))
 	switch {
-	case m.leads() && !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
+	case m.isLeader() && !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
 		return diagnosis.UnfitUnverified
-	case m.lacks(w, n) && !m.givesUp(w):
-		return lacksWrites
-	case m.complete(w, n) && len(awaited) == 0, m.supersedes(w, n):
+	case m.lacksAckedWrites(w, n) && !m.mayWaiveGuarantee(w):
+		return reasonLacksWrites
+	case m.inSyncMember(w, n) && len(awaited) == 0, m.supersedes(w, n):
 		return ""
 	case !recorded && n.neverSynced() && !w.movedMaster(n):
 		return "never in sync"
@@ -150,32 +148,30 @@ func (m *Machine) excludedForData(w *watch, n *node) string {
 		return diagnosis.UnfitUnverified
 	case n.info.Skipped > 0 && !w.master.sdown.down:
 		return diagnosis.UnfitDiverged
-	case m.unconfirmed(w) && !w.presumedServing() && m.reporting(w, w.master) && !m.lacks(w, w.master) && w.newer(w.holding(w.master), w.holding(n)):
+	case m.unconfirmed(w) && !w.presumedServing() && m.hasCurrentInfo(w, w.master) && !m.lacksAckedWrites(w, w.master) && w.newer(w.dataOf(w.master), w.dataOf(n)):
 		return diagnosis.UnfitNoNewer
-	case (!recorded || !w.master.sdown.down) && m.outdated(w, n): // otherwise its position decides
+	case (!recorded || !w.master.sdown.down) && m.linkDownTooLong(w, n): // otherwise its recorded offset decides
 		return "master link down too long"
 	}
 	return ""
 }
 
-// neverSynced reports whether a replica has had no master's data since it started, and had none when
-// it started.
+// neverSynced reports whether a replica started without replicated data and has not synced since.
 func (n *node) neverSynced() bool {
 	return n.info.MasterLinkDown < 0 && !n.info.MasterLinkUp && n.info.Offset <= 1
 }
 
-// otherHistory reports whether a replica has the history of another master than the one it
-// must replace, as after an operator pointed it elsewhere. Where little is known of
-// the master's histories, or the replica was seen in sync, it is not.
+// otherHistory reports whether a replica has another master's replication history, for example because
+// an operator repointed it. It is false if the master's history is unknown or the replica was seen in
+// sync.
 func (m *Machine) otherHistory(w *watch, n *node) bool {
 	return w.knowsHistory() && !n.inSync && n.info.ReplID != "" && !w.sharesHistory(n)
 }
 
-// outdated reports whether the link of a replica to the master had been down for long when the master
-// went down. A master may count as down because it came back as a replica, perhaps of its own
-// replica. Then the time counts from its return, and a replica that has as much of the stream as the
-// master is never outdated.
-func (m *Machine) outdated(w *watch, n *node) bool {
+// linkDownTooLong reports whether a replica's link failed more than ten down-after periods before the
+// master did. If the master is down because it returned as a replica, the time is measured from its
+// return, and a replica that has reached its offset always passes.
+func (m *Machine) linkDownTooLong(w *watch, n *node) bool {
 	master := w.master
 	down := time.Duration(0)
 	if master.sdown.down {
@@ -191,35 +187,34 @@ func (m *Machine) outdated(w *watch, n *node) bool {
 		}
 		down = m.now.Sub(since)
 		if !master.everUp {
-			down = max(down, w.lostByAll())
+			down = max(down, w.minLinkDownTime())
 		}
 	}
 	return n.info.MasterLinkDown > down+10*w.settings().DownAfter
 }
 
-// lostByAll returns how long ago the last replica lost the master; 0 if there is only one, whose link
-// may have failed before. It estimates when the master died if that was before this sentinel started.
-func (w *watch) lostByAll() time.Duration {
-	least, replicas := time.Duration(0), 0
+// minLinkDownTime returns the replicas' shortest link downtime, which estimates when a master failed
+// before this sentinel started. It returns 0 for a single replica, whose link may have failed earlier.
+func (w *watch) minLinkDownTime() time.Duration {
+	minimum, replicas := time.Duration(0), 0
 	for _, n := range w.nodes {
 		if !n.isReplica() || !n.up || n.infoAt.IsZero() || n.info.MasterLinkDown < 0 {
 			continue
 		}
-		if replicas++; replicas == 1 || n.info.MasterLinkDown < least {
-			least = n.info.MasterLinkDown
+		if replicas++; replicas == 1 || n.info.MasterLinkDown < minimum {
+			minimum = n.info.MasterLinkDown
 		}
 	}
 	if replicas < 2 {
 		return 0
 	}
-	return least
+	return minimum
 }
 
-// better orders eligible replicas, the best first: those that have executed every command of their
-// master; those that can write to their disks, since others would soon refuse writes as a master; the
-// lower priority; the larger offset; those whose search indexes are complete; the smaller run id,
-// without case, a missing one last.
-func better(a, b *node) int {
+// compareReplicas orders eligible replicas, best first. The criteria are: no skipped commands; a
+// working disk, without which a master soon rejects writes; lower priority; higher offset; complete
+// search indexes; lower run ID (case-insensitive, missing last).
+func compareReplicas(a, b *node) int {
 	return cmp.Or(
 		intactFirst(a, b),
 		cmp.Compare(a.diskFails(), b.diskFails()),
@@ -227,7 +222,7 @@ func better(a, b *node) int {
 		-cmp.Compare(a.info.Offset, b.info.Offset),
 		cmp.Compare(a.indexing(), b.indexing()),
 		compareRunID(a.runID, b.runID),
-		a.id.Addr.Compare(b.id.Addr), // never equal
+		a.id.Addr.Compare(b.id.Addr), // unique tiebreaker
 	)
 }
 

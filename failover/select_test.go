@@ -6,23 +6,23 @@ import (
 	"time"
 )
 
-// candidate is a healthy replica.
+// candidate returns a healthy replica, modified by edit.
 func candidate(now time.Time, addr Addr, edit func(*node)) *node {
 	n := &node{health: newHealth(now), id: Node{Master: "m", Addr: addr}, role: RoleSlave, runID: "b"}
-	n.up, n.unanswered = true, time.Time{}
+	n.up, n.awaitingSince = true, time.Time{}
 	n.info = Info{Role: RoleSlave, Priority: 100, Offset: 1000, MasterLinkUp: true}
-	n.infoAt, n.infoAsked = now, now
+	n.infoAt, n.infoSentAt = now, now
 	if edit != nil {
 		edit(n)
 	}
 	return n
 }
 
-// Each rule that drops a replica, in Redis's order, at and beyond its limit.
+// Tests each exclusion rule at and beyond its limit, in the order of Redis.
 func TestSelectionExcludes(t *testing.T) {
-	now := day.Add(time.Hour)
+	now := baseTime.Add(time.Hour)
 	ago := func(d time.Duration) time.Time { return now.Add(-d) }
-	const down = 3 * time.Second // since when the master is down
+	const down = 3 * time.Second // how long the master has been down
 	limit := down + 10*DefaultDownAfter
 	for _, tt := range []struct {
 		name       string
@@ -51,49 +51,49 @@ func TestSelectionExcludes(t *testing.T) {
 		m := New(Config{ID: "s1", Now: now})
 		w := &watch{name: "m", agreed: Master{Settings: DefaultSettings(2)}}
 		w.master = candidate(now, addr1, func(n *node) { n.role, n.runID = RoleMaster, "m" })
-		w.master.sdown = verdict{down: tt.masterDown, since: ago(down)}
+		w.master.sdown = sdownState{down: tt.masterDown, since: ago(down)}
 		n := candidate(now, addr2, tt.edit)
-		if got := m.excluded(w, n, &Attempt{Lost: []Addr{addr3}}); got != tt.want {
+		if got := m.exclusionReason(w, n, &Attempt{Lost: []Addr{addr3}}); got != tt.want {
 			t.Errorf("%s: excluded for %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }
 
-// Who asks for a replica that cannot be promoted is told why.
+// A request for an ineligible replica fails with the reason.
 func TestUnsuitableTarget(t *testing.T) {
-	b := newBench(t, nil)
-	b.commit(formed("m", addr1, addr2, addr3))
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2, addr3))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1"}})
 	*b.m.watch("m").node(addr2) = *candidate(b.now, addr2, func(n *node) { n.info.Priority = 0 })
-	b.step(FailoverRequest{At: b.now, Master: "m", Token: 1, Wanted: Wanted{To: addr2}, informed: true})
-	if got, want := text[Answer](b.got), "{1 NOGOODSLAVE 10.0.0.2:6379 cannot be promoted: priority 0}"; got != want {
-		t.Errorf("answered %s, want %s", got, want)
+	b.step(FailoverRequest{At: b.now, Master: "m", Token: 1, Wanted: Wanted{To: addr2}, refreshed: true})
+	if got, want := formatActions[Answer](b.got), "{1 NOGOODSLAVE 10.0.0.2:6379 cannot be promoted: priority 0}"; got != want {
+		t.Errorf("reply = %s, want %s", got, want)
 	}
-	b.step(FailoverRequest{At: b.now, Master: "m", Token: 2, informed: true})
-	if got, want := text[Answer](b.got), "{2 NOGOODSLAVE No suitable replica to promote}"; got != want {
-		t.Errorf("answered %s, want %s", got, want)
+	b.step(FailoverRequest{At: b.now, Master: "m", Token: 2, refreshed: true})
+	if got, want := formatActions[Answer](b.got), "{2 NOGOODSLAVE No suitable replica to promote}"; got != want {
+		t.Errorf("reply = %s, want %s", got, want)
 	}
 }
 
-// The order of those that are left: priority, offset, run id.
+// Eligible replicas are ordered by priority, offset and run ID.
 func TestSelectionOrder(t *testing.T) {
-	now := day.Add(time.Hour)
+	now := baseTime.Add(time.Hour)
 	for _, tt := range []struct {
 		name          string
 		first, second func(*node)
 	}{
 		{"lower priority first", func(n *node) { n.info.Priority, n.info.Offset = 10, 1 }, nil},
-		{"who can save first", nil, func(n *node) { n.info.DiskError, n.info.Priority, n.info.Offset = true, 10, 2000 }},
-		{"who skipped nothing before that", func(n *node) { n.info.DiskError = true }, func(n *node) { n.info.Skipped = 1 }},
+		{"working disk first", nil, func(n *node) { n.info.DiskError, n.info.Priority, n.info.Offset = true, 10, 2000 }},
+		{"no skipped commands outranks a working disk", func(n *node) { n.info.DiskError = true }, func(n *node) { n.info.Skipped = 1 }},
 		{"larger offset first", func(n *node) { n.info.Offset, n.runID = 1001, "z" }, nil},
 		{"smaller run id first", func(n *node) { n.runID = "a" }, nil},
-		{"run id without case", func(n *node) { n.runID = "A" }, nil},
+		{"run ID is case-insensitive", func(n *node) { n.runID = "A" }, nil},
 		{"missing run id last", nil, func(n *node) { n.runID = "" }},
 		{"else by address", nil, nil},
 	} {
 		a, b := candidate(now, addr1, tt.first), candidate(now, addr2, tt.second)
 		for _, nodes := range [][]*node{{a, b}, {b, a}} {
-			slices.SortFunc(nodes, better)
+			slices.SortFunc(nodes, compareReplicas)
 			if nodes[0] != a {
 				t.Errorf("%s: %s first", tt.name, nodes[0].id.Addr)
 			}
@@ -114,10 +114,10 @@ func TestRetryDelay(t *testing.T) {
 	}
 }
 
-// A master that is down since it says it is a replica: the links of the others went down
-// before that counted as down.
+// If the master is down because it reports the replica role, link downtime is measured against the role
+// change, not the later SDOWN.
 func TestSelectionWhenTheMasterIsAReplica(t *testing.T) {
-	now := day.Add(time.Hour)
+	now := baseTime.Add(time.Hour)
 	const gone = 5 * time.Minute
 	limit := gone + 10*DefaultDownAfter
 	for _, tt := range []struct {
@@ -129,16 +129,16 @@ func TestSelectionWhenTheMasterIsAReplica(t *testing.T) {
 		{"since the master was gone", gone, 900, ""},
 		{"a little before", limit, 900, ""},
 		{"long before", limit + 1, 900, "master link down too long"},
-		{"long before, with all the master has", limit + 1, 1000, ""},
+		{"long before, but at the master's offset", limit + 1, 1000, ""},
 	} {
 		m := New(Config{ID: "s1", Now: now})
 		w := &watch{name: "m", agreed: Master{Settings: DefaultSettings(2)}}
 		w.master = candidate(now, addr1, func(n *node) {
 			n.runID, n.role, n.reported, n.reportedAt = "m", RoleMaster, RoleSlave, now.Add(-gone)
-			n.sdown = verdict{down: true, since: now.Add(-time.Second)}
+			n.sdown = sdownState{down: true, since: now.Add(-time.Second)}
 		})
 		n := candidate(now, addr2, func(n *node) { n.info.MasterLinkDown, n.info.Offset = tt.linkDown, tt.offset })
-		if got := m.excluded(w, n, &Attempt{}); got != tt.want {
+		if got := m.exclusionReason(w, n, &Attempt{}); got != tt.want {
 			t.Errorf("%s: excluded for %q, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Defaults of the settings of a master, as in Redis.
+// Default per-master settings, as in Redis.
 const (
 	DefaultDownAfter       = 30 * time.Second
 	DefaultFailoverTimeout = 180 * time.Second
@@ -24,7 +24,7 @@ type Settings struct {
 	FailoverTimeout time.Duration `json:"failover_timeout"`
 	ParallelSyncs   int           `json:"parallel_syncs"`
 
-	// Scripts are not shared, see [Scripts].
+	// Scripts are local to each sentinel; see [Scripts].
 	NotificationScript   string `json:"notification_script,omitempty"`
 	ClientReconfigScript string `json:"client_reconfig_script,omitempty"`
 
@@ -34,8 +34,8 @@ type Settings struct {
 	// Renames maps a command, upper case, to the name it has on the data nodes.
 	Renames map[string]string `json:"renames,omitempty"`
 
-	// RebootDownAfter: a master that has restarted is down if it has not answered PONG for this
-	// time. 0 is off.
+	// RebootDownAfter is how long a restarted master may take to reply PONG before it is down. 0
+	// disables the check.
 	RebootDownAfter time.Duration `json:"reboot_down_after,omitempty"`
 
 	// CrashDownAfter replaces DownAfter for a node that refuses connections. 0 means
@@ -47,41 +47,41 @@ type Settings struct {
 	FailoverMinInterval time.Duration `json:"failover_min_interval,omitempty"`
 	// PreFailoverScript may veto an automatic failover.
 	PreFailoverScript string `json:"pre_failover_script,omitempty"`
-	// EmptyMasterGuard: a master that restarts without its data is replaced.
+	// EmptyMasterGuard fails over a master that restarts without its data.
 	EmptyMasterGuard bool `json:"empty_master_guard,omitempty"`
 
-	// NoLoss: no answered write is ever lost. The fields below count only with it.
+	// NoLoss enables no-loss mode (synchronous replication). The following fields apply only in that
+	// mode.
 	NoLoss bool `json:"no_loss,omitempty"`
-	// MinAckReplicas is how many replicas must have a write before it is answered, 0 for the
+	// MinAckReplicas is how many replicas must have a write before it is acknowledged; 0 means the
 	// default. See [Settings.Copies].
 	MinAckReplicas int `json:"min_ack_replicas,omitempty"`
-	// AckPatience is how long a replica may hold writes up, 0 for the default.
+	// AckPatience is the timeout for a replica's acknowledgment; 0 means the default.
 	AckPatience time.Duration `json:"ack_patience,omitempty"`
-	// Reads is how reads are confirmed: empty for [ReadsConfirm].
+	// Reads is the read consistency mode; empty means [ReadsConfirm].
 	Reads string `json:"no_loss_reads,omitempty"`
-	// PreferAvailability: with too few copies the master still answers writes, and if no copy with
-	// every answered write is left, the best replica is promoted. Both can lose answered writes.
+	// PreferAvailability keeps accepting writes when the in-sync set is too small, and promotes the
+	// best replica when no member is left. Both can lose acknowledged writes.
 	PreferAvailability bool `json:"prefer_availability,omitempty"`
 }
 
-// How reads are confirmed in no-loss operation.
+// Read consistency modes for no-loss mode.
 const (
-	ReadsConfirm = "confirm" // by the replicas, each time
-	ReadsLease   = "lease"   // by their promise not to lead for a while
-	ReadsLocal   = "local"   // not at all
+	ReadsConfirm = "confirm" // the replicas confirm each read
+	ReadsLease   = "lease"   // the master relies on a lease from the replicas
+	ReadsLocal   = "local"   // no confirmation
 )
 
-// Defaults of the settings of no-loss operation.
+// Default settings for no-loss mode.
 const (
 	DefaultMinAckReplicas = 1
 	DefaultAckPatience    = 500 * time.Millisecond
 )
 
-// Copies is how many copies of the data there must be: the master's and those of
-// min-ack-replicas.
+// Copies returns the required size of the in-sync set: the master plus min-ack-replicas.
 func (s *Settings) Copies() int { return 1 + cmp.Or(s.MinAckReplicas, DefaultMinAckReplicas) }
 
-// minCopies returns below which size the set may not shrink.
+// minCopies returns the size below which the in-sync set must not shrink.
 func (s *Settings) minCopies() int {
 	if s.PreferAvailability {
 		return 1
@@ -89,10 +89,10 @@ func (s *Settings) minCopies() int {
 	return s.Copies()
 }
 
-// Patience returns ack-patience-milliseconds.
+// Patience returns the replica acknowledgment timeout, ack-patience-milliseconds.
 func (s *Settings) Patience() time.Duration { return cmp.Or(s.AckPatience, DefaultAckPatience) }
 
-// DefaultSettings are Redis's.
+// DefaultSettings returns the defaults of Redis Sentinel.
 func DefaultSettings(quorum int) Settings {
 	return Settings{
 		Quorum:          quorum,
@@ -134,8 +134,8 @@ type (
 	// UnknownOptionError names an option that does not exist or has the wrong number
 	// of values.
 	UnknownOptionError struct{ Option string }
-	// InvalidValueError names a value that its option does not take. For options that Redis does not
-	// have, Takes says what is valid.
+	// InvalidValueError reports an invalid option value. For options that Redis lacks, Takes describes
+	// the valid values.
 	InvalidValueError struct{ Option, Value, Takes string }
 )
 
@@ -147,13 +147,13 @@ func (e *InvalidValueError) Error() string {
 	return fmt.Sprintf("invalid argument '%s' for '%s'", e.Value, e.Option)
 }
 
-// option is one row of the table of per-master directives.
+// option describes one per-master directive.
 type option struct {
-	name     string
-	values   int
-	set      func(s *Settings, v []string) bool
-	get      func(s *Settings) string // nil: it has no line of its own in sentinel.conf
-	standard string                   // what get returns for a master without such a line
+	name         string
+	values       int
+	set          func(s *Settings, v []string) bool
+	get          func(s *Settings) string // nil if the option is not written as a single directive
+	defaultValue string                   // result of get for the default settings
 }
 
 // options lists every per-master directive but monitor. Units are those of
@@ -171,7 +171,7 @@ func options() []option {
 		textOption("client-reconfig-script", func(s *Settings) *string { return &s.ClientReconfigScript }),
 		textOption("auth-user", func(s *Settings) *string { return &s.AuthUser }),
 		textOption("auth-pass", func(s *Settings) *string { return &s.AuthPass }),
-		{"rename-command", 2, setRename, nil, ""}, // a line each, see Directives
+		{"rename-command", 2, setRename, nil, ""}, // one line per command; see Directives
 		timeOption("master-reboot-down-after-period", 0, 0, func(s *Settings) *time.Duration { return &s.RebootDownAfter }),
 		{"primary-reboot-down-after-period", 1,
 			func(s *Settings, v []string) bool { return setMillis(&s.RebootDownAfter, v[0], 0) }, nil, ""}, // Valkey's alias
@@ -197,10 +197,10 @@ func options() []option {
 	}
 }
 
-func timeOption(name string, least int64, standard time.Duration, field func(s *Settings) *time.Duration) option {
+func timeOption(name string, minimum int64, defaultValue time.Duration, field func(s *Settings) *time.Duration) option {
 	return option{name, 1,
-		func(s *Settings, v []string) bool { return setMillis(field(s), v[0], least) },
-		func(s *Settings) string { return milliseconds(*field(s)) }, milliseconds(standard)}
+		func(s *Settings, v []string) bool { return setMillis(field(s), v[0], minimum) },
+		func(s *Settings) string { return milliseconds(*field(s)) }, milliseconds(defaultValue)}
 }
 
 func textOption(name string, field func(s *Settings) *string) option {
@@ -228,7 +228,7 @@ const (
 
 func setMinAckReplicas(s *Settings, v []string) bool {
 	n := 0
-	if !setCount(&n, v[0]) || n >= copiesMax {
+	if !setCount(&n, v[0]) || n >= maxInSync {
 		return false
 	}
 	s.MinAckReplicas = n
@@ -252,14 +252,14 @@ func setNoLossPrefer(s *Settings, v []string) bool {
 	return s.PreferAvailability || strings.EqualFold(v[0], preferSafety)
 }
 
-// takes says which values are valid for an option of no-loss operation; empty for others, whose errors
-// are Redis's.
-func takes(option string) string {
+// validValues describes the valid values of a no-loss option. It returns "" for other options, which
+// use the error texts of Redis.
+func validValues(option string) string {
 	switch strings.ToLower(option) {
 	case "no-loss":
 		return "yes or no"
 	case "min-ack-replicas":
-		return fmt.Sprintf("a number of replicas from 1 to %d", copiesMax-1)
+		return fmt.Sprintf("a number of replicas from 1 to %d", maxInSync-1)
 	case "ack-patience-milliseconds":
 		return "a time in milliseconds, at least 1"
 	case "no-loss-reads":
@@ -279,8 +279,8 @@ func Options() []string {
 	return names
 }
 
-// OptionValues returns how many values the option takes, 0 if there is none of that
-// name. Names are compared without case.
+// OptionValues returns the number of values an option takes, or 0 if it is unknown. Names are
+// case-insensitive.
 func OptionValues(name string) int {
 	for _, o := range options() {
 		if strings.EqualFold(o.name, name) {
@@ -301,14 +301,14 @@ func (s *Settings) Set(e Edit) error {
 			break
 		}
 		if !o.set(s, e.Values) {
-			return &InvalidValueError{Option: e.Option, Value: wrongValue(e.Values), Takes: takes(e.Option)}
+			return &InvalidValueError{Option: e.Option, Value: wrongValue(e.Values), Takes: validValues(e.Option)}
 		}
 		return nil
 	}
 	return &UnknownOptionError{Option: e.Option}
 }
 
-// wrongValue returns the value that an error names: an empty one if there is one, else the last.
+// wrongValue returns the value to quote in an error: an empty one if present, otherwise the last.
 func wrongValue(values []string) string {
 	if slices.Contains(values, "") {
 		return ""
@@ -316,15 +316,15 @@ func wrongValue(values []string) string {
 	return values[len(values)-1]
 }
 
-// Directives returns the settings that differ from their defaults in the order of the
-// options table, renames last and sorted: what sentinel.conf has to hold.
+// Directives returns the non-default settings to write to sentinel.conf, in table order, followed by
+// the sorted renames.
 func (s *Settings) Directives() []Edit {
 	var edits []Edit
 	for _, o := range options() {
 		if o.get == nil {
 			continue
 		}
-		if v := o.get(s); v != o.standard {
+		if v := o.get(s); v != o.defaultValue {
 			edits = append(edits, Edit{Option: o.name, Values: []string{v}})
 		}
 	}
@@ -350,20 +350,20 @@ func (s *Settings) value(e Edit) string {
 	return ""
 }
 
-// holds reports whether e would change nothing.
-func (s *Settings) holds(e Edit) bool { return s.value(e) == e.Values[len(e.Values)-1] }
+// matches reports whether s already has the value that e sets.
+func (s *Settings) matches(e Edit) bool { return s.value(e) == e.Values[len(e.Values)-1] }
 
-// Defaults returns the directives with one value, each with its default.
+// Defaults returns the default of every single-valued directive.
 func Defaults() (edits []Edit) {
 	for _, o := range options() {
 		if o.get != nil {
-			edits = append(edits, Edit{Option: o.name, Values: []string{o.standard}})
+			edits = append(edits, Edit{Option: o.name, Values: []string{o.defaultValue}})
 		}
 	}
 	return edits
 }
 
-// Command returns name, upper case, as the data nodes of this master call it.
+// Command applies rename-command to an uppercase command name.
 func (s *Settings) Command(name string) string {
 	if renamed, ok := s.Renames[name]; ok {
 		return renamed
@@ -377,7 +377,7 @@ func CommandsSent() []string {
 		"SLAVEOF", "SUBSCRIBE"}
 }
 
-func (s *Settings) greeting() Greeting {
+func (s *Settings) handshake() Greeting {
 	return Greeting{
 		User: s.AuthUser, Pass: s.AuthPass,
 		Auth: s.Command("AUTH"), Client: s.Command("CLIENT"), Subscribe: s.Command("SUBSCRIBE"),
@@ -404,9 +404,9 @@ func setRename(s *Settings, v []string) bool {
 // maxMillis is 100 years: no sum of a few settings overflows.
 const maxMillis = 100 * 365 * 24 * 3600 * 1000
 
-func setMillis(d *time.Duration, text string, least int64) bool {
+func setMillis(d *time.Duration, text string, minimum int64) bool {
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < least || n > maxMillis {
+	if err != nil || n < minimum || n > maxMillis {
 		return false
 	}
 	*d = time.Duration(n) * time.Millisecond

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// A password may be any bytes, but JSON holds only UTF-8. Other values are written in base64, behind a
-// mark that nobody types.
+// Passwords may contain arbitrary bytes, but JSON requires UTF-8. Other strings are stored as base64
+// with a reserved prefix.
 
 const bytesMark = "\x00base64:"
 
@@ -27,7 +27,7 @@ func fromJSON(s string) string {
 	return s
 }
 
-// recode returns s with each free text (names, passwords, paths) replaced by f of it.
+// recode returns s with f applied to all names, passwords and paths.
 func (s Settings) recode(f func(string) string) Settings {
 	s.AuthUser, s.AuthPass = f(s.AuthUser), f(s.AuthPass)
 	s.NotificationScript, s.ClientReconfigScript = f(s.NotificationScript), f(s.ClientReconfigScript)
@@ -42,13 +42,13 @@ func (s Settings) recode(f func(string) string) Settings {
 	return s
 }
 
-// MarshalJSON writes the settings as the log and the store hold them.
+// MarshalJSON encodes the settings, preserving strings that are not UTF-8.
 func (s Settings) MarshalJSON() ([]byte, error) {
 	type plain Settings
 	return json.Marshal(plain(s.recode(toJSON)))
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote.
+// UnmarshalJSON is the inverse of MarshalJSON.
 func (s *Settings) UnmarshalJSON(b []byte) error {
 	type plain Settings
 	if err := json.Unmarshal(b, (*plain)(s)); err != nil {
@@ -58,7 +58,7 @@ func (s *Settings) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// recode returns e with each value replaced by f of it.
+// recode returns e with f applied to each value.
 func (e Edit) recode(f func(string) string) Edit {
 	values := make([]string, len(e.Values))
 	for i, v := range e.Values {
@@ -67,13 +67,13 @@ func (e Edit) recode(f func(string) string) Edit {
 	return Edit{Option: e.Option, Values: values}
 }
 
-// MarshalJSON writes the edit as the log holds it.
+// MarshalJSON encodes the edit, preserving strings that are not UTF-8.
 func (e Edit) MarshalJSON() ([]byte, error) {
 	type plain Edit
 	return json.Marshal(plain(e.recode(toJSON)))
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote.
+// UnmarshalJSON is the inverse of MarshalJSON.
 func (e *Edit) UnmarshalJSON(b []byte) error {
 	type plain Edit
 	if err := json.Unmarshal(b, (*plain)(e)); err != nil {

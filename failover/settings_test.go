@@ -50,7 +50,7 @@ func TestSettingsSet(t *testing.T) {
 	}
 }
 
-// What Directives writes, Set reads back.
+// Settings round-trip through Directives and Set.
 func TestSettingsDirectives(t *testing.T) {
 	s := DefaultSettings(2)
 	if d := s.Directives(); len(d) != 0 {
@@ -101,8 +101,8 @@ func TestAddr(t *testing.T) {
 	}
 }
 
-// What is no UTF-8, a password of an old terminal, comes through the log unchanged; what
-// is looks as it always did.
+// Non-UTF-8 strings, such as a Latin-1 password, survive JSON encoding. UTF-8 strings are stored as
+// they are.
 func TestSettingsKeepAnyBytes(t *testing.T) {
 	s := DefaultSettings(2)
 	s.AuthUser, s.AuthPass, s.Renames = "é", "p\xe4ss", map[string]string{"CONFIG": "\xff"}

@@ -7,31 +7,32 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// What sentinels tell the nodes of a cluster that they lead. Orders name the change that they belong to and
-// an epoch, so those that come late or twice change nothing.
+// This file sends commands to the nodes of a supervised Redis Cluster. Commands are fenced by change
+// number and epoch, so late or duplicate ones have no effect.
 
-// shardOrder makes n a replica of addr, or the master of its shard if that is zero.
-func (m *Machine) shardOrder(w *watch, n *node, addr Addr) []string {
+// shardCommand returns the command that makes n a replica of addr, or the shard's master if addr is
+// zero.
+func (m *Machine) shardCommand(w *watch, n *node, addr Addr) []string {
 	shard := w.agreed.Shard
 	epoch := shard.Epoch
-	if c := w.undecided(); c != nil && n.id.Addr == c.Target {
+	if c := w.claimBeforeSwitch(); c != nil && n.id.Addr == c.Target {
 		epoch = c.ShardEpoch
 	}
 	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
-	order := func(word string, args ...string) []string {
+	build := func(subcommand string, args ...string) []string {
 		if n.info.Shard.NamedOrders {
 			args = append(args, "NODE", w.nodeID(n))
 		}
-		return append([]string{w.settings().Command("CLUSTER"), word, m.state.Cluster, number(epoch / changeEpochs), number(epoch)}, args...)
+		return append([]string{w.settings().Command("CLUSTER"), subcommand, m.state.Cluster, number(epoch / epochsPerChange), number(epoch)}, args...)
 	}
 	if addr.IsZero() {
-		return order("LEAD", number(n.info.Shard.Question), shard.Slots)
+		return build("LEAD", number(n.info.Shard.Question), shard.Slots)
 	}
 	id := ""
 	if leader := w.node(addr); leader != nil {
 		id = w.nodeID(leader)
 	}
-	return order("FOLLOW", id)
+	return build("FOLLOW", id)
 }
 
 // nodeID returns the ID of the cluster node that is expected at the address of n. The Raft log records the master's.
@@ -44,8 +45,8 @@ func (w *watch) nodeID(n *node) string {
 
 // displaced reports whether another node of the cluster responds at the master's address. The master counts as down.
 func (m *Machine) displaced(w *watch) bool {
-	is := &w.master.info.Shard
-	return w.agreed.Shard != nil && is.Log == m.state.Cluster && is.ID != w.nodeID(w.master)
+	state := &w.master.info.Shard
+	return w.agreed.Shard != nil && state.Log == m.state.Cluster && state.ID != w.nodeID(w.master)
 }
 
 // adoptFormerReplica makes the node that has displaced the master the new master, if it belongs to this shard and
@@ -53,8 +54,8 @@ func (m *Machine) displaced(w *watch) bool {
 func (m *Machine) adoptFormerReplica(w *watch) {
 	n, shard := w.master, w.agreed.Shard
 	switch {
-	case !m.leads() || !n.sdown.down || !w.recorded(datasetOf(&n.info)) || m.identifyInCluster(w, n) != identityOurs:
-	case m.comparing(w) || len(m.awaited(w, n)) > 0 || m.lacks(w, n) || m.best(w, nil) != nil:
+	case !m.isLeader() || !n.sdown.down || !w.inLineage(datasetOf(&n.info)) || m.identifyInCluster(w, n) != identityOurs:
+	case m.awaitingOffsets(w) || len(m.awaitedRivals(w, n)) > 0 || m.lacksAckedWrites(w, n) || m.bestReplica(w, nil) != nil:
 	case n.info.Shard.Epoch == shard.Epoch:
 		m.propose(w, ClusterGive{Name: w.name, Epoch: shard.Epoch})
 	default:
@@ -68,8 +69,8 @@ func (m *Machine) identifyInCluster(w *watch, n *node) identity {
 	data := datasetOf(&n.info)
 	for _, other := range m.watches {
 		if s := other.agreed.Shard; other != w && s != nil && s.Cluster == w.agreed.Shard.Cluster &&
-			(s.Epoch == n.info.Shard.Epoch || other.recorded(data) && !w.recorded(data)) {
-			return identityStranger
+			(s.Epoch == n.info.Shard.Epoch || other.inLineage(data) && !w.inLineage(data)) {
+			return identityForeign
 		}
 	}
 	return identityOurs
@@ -77,56 +78,56 @@ func (m *Machine) identifyInCluster(w *watch, n *node) identity {
 
 // mayServe reports whether the process at the master's address may serve the slots of the shard.
 func (m *Machine) mayServe(w *watch) bool {
-	return !m.unconfirmed(w) && !m.displaced(w) && !m.lacks(w, w.master)
+	return !m.unconfirmed(w) && !m.displaced(w) && !m.lacksAckedWrites(w, w.master)
 }
 
-// affirmed is an answer to a question of the master of a shard.
-type affirmed struct {
-	question, epoch uint64
-	seq             uint64 // of the order
+// shardGrant is a CLUSTER LEAD sent in response to a shard master's challenge.
+type shardGrant struct {
+	challenge, epoch uint64
+	seq              uint64 // sequence number of the Send
 }
 
-// leadShard has the master of a shard go on: each of its questions is answered once, by the Raft leader,
-// which proves first that it is. Nodes that joined since the cluster was taken over are told whom they obey.
-func (m *Machine) leadShard(w *watch) {
+// superviseShard keeps a shard's master authorized: the Raft leader verifies its leadership and
+// responds once to each challenge. It also brings replicas that joined after the takeover under
+// supervision.
+func (m *Machine) superviseShard(w *watch) {
 	shard := w.agreed.Shard
-	if shard == nil || !m.leads() || w.undecided() != nil {
+	if shard == nil || !m.isLeader() || w.claimBeforeSwitch() != nil {
 		return
 	}
-	m.grant(w)
+	m.proposeSlotRequest(w)
 	n := w.master
-	is := &n.info.Shard
-	obeys := is.Log == m.state.Cluster || is.Log == "" && shard.Slots == "" // a new one does when it is told
-	if now := (affirmed{question: is.Question, epoch: shard.Epoch}); n.up && !n.infoAsked.Before(w.changedAt) && obeys &&
-		is.Question != 0 && (now.question != w.affirmed.question || now.epoch != w.affirmed.epoch) && m.mayServe(w) && !m.waitsForSuccessor(w) {
-		now.seq = m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
-		w.affirmed = now
+	state := &n.info.Shard
+	supervised := state.Log == m.state.Cluster || state.Log == "" && shard.Slots == "" // a new master accepts supervision with its first command
+	if grant := (shardGrant{challenge: state.Question, epoch: shard.Epoch}); n.up && !n.infoSentAt.Before(w.changedAt) && supervised &&
+		state.Question != 0 && (grant.challenge != w.lastGrant.challenge || grant.epoch != w.lastGrant.epoch) && m.mayServe(w) && !m.waitsForSuccessor(w) {
+		grant.seq = m.send(n, PurposeShard, true, m.shardCommand(w, n, Addr{}))
+		w.lastGrant = grant
 	}
 	if n.info.Shard.Epoch != shard.Epoch && !n.sdown.down && !failpoint.Enabled(failpoint.TellAll) {
-		return // the leader first, unless it is down: only a replica that obeys can take its place
+		return // update the master first, unless it is down: only a supervised replica can replace it
 	}
 	for _, r := range w.nodes {
-		if !r.isReplica() || !r.up || !m.follows(w, r) || r.info.Shard.Log != "" || r.info.Shard.ID == "" {
+		if !r.isReplica() || !r.up || !m.followsMaster(w, r) || r.info.Shard.Log != "" || r.info.Shard.ID == "" {
 			continue
 		}
-		if m.mayRepeat(w, &r.obeyDue) {
-			m.send(r, PurposeShard, true, m.shardOrder(w, r, w.agreed.Addr))
-			m.askInfo(w, r)
+		if m.retryDue(w, &r.shardRetryAt) {
+			m.send(r, PurposeShard, true, m.shardCommand(w, r, w.agreed.Addr))
+			m.requestInfo(w, r)
 		}
 	}
 }
 
-// inherit gives a shard that is watched from now on what sentinel.conf says of its cluster, and only this
-// sentinel knows: the scripts, and the settings that are not in force yet. One that joins later has the
-// scripts of the others.
-func (m *Machine) inherit(w *watch, cause Command) {
+// inheritLocalConfig copies a cluster's local configuration, the scripts and pending settings, to a new
+// shard. A shard added later inherits only the scripts.
+func (m *Machine) inheritLocalConfig(w *watch, cause Command) {
 	cluster := w.agreed.Shard.Cluster
 	_, joins := cause.Body.(ClusterGive)
-	if a := m.asked[cluster]; a != nil && !joins && m.asked[w.name] == nil {
-		m.asked[w.name] = &askedState{Asked: a.Asked}
+	if a := m.pending[cluster]; a != nil && !joins && m.pending[w.name] == nil {
+		m.pending[w.name] = &pendingSettings{Asked: a.Asked}
 	}
 	for _, name := range []string{w.name, cause.Master(), cluster, ShardName(cluster, 1)} {
-		if scripts, there := m.scripts[name]; there {
+		if scripts, ok := m.scripts[name]; ok {
 			m.scripts[w.name] = scripts
 			return
 		}

@@ -9,17 +9,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Two sentinel clusters may monitor the same servers under different names. The one that came first
-// supervises them. The other is on standby: it observes, and sends neither orders nor hellos.
+// Two sentinel clusters may monitor the same servers under different names. The first one supervises
+// them. The other is on standby: it observes, but sends no commands or hello messages.
 //
-// Hellos are the only evidence that all servers and sentinels provide, and those of another cluster cannot
-// be authenticated. So they count only during probation, the first hello period of a new master. A standby
-// is recorded in the history, so that it survives restarts.
+// Hello messages are the only evidence available with all servers and sentinels, and another cluster's
+// cannot be authenticated. They are therefore trusted only during probation, the first hello period of
+// a new master. Standby is recorded in the history so that it survives restarts.
 
 const (
 	// helloReplyDelay lets a newcomer subscribe before the supervising sentinels reply to its hello.
 	helloReplyDelay = 100 * time.Millisecond
-	// helloReplyLimit is when that reply has arrived. A later first hello may be from a still newer cluster.
+	// helloReplyLimit is the deadline for that reply. A later first hello may be from an even newer
+	// cluster.
 	helloReplyLimit = 500 * time.Millisecond
 	// standbyPeriods is the number of hello periods after which a silent cluster counts as gone.
 	standbyPeriods = 10
@@ -27,7 +28,7 @@ const (
 	supervisedAs = "supervised by another sentinel cluster as "
 )
 
-// supervision is what a sentinel knows of other clusters that monitor the servers of a watch.
+// supervision tracks other sentinel clusters that monitor the same servers.
 type supervision struct {
 	probation bool
 	since     time.Time // when probation began: the master's first INFO
@@ -63,7 +64,7 @@ func (m *Machine) FromOtherCluster(via Node, id, name string) bool {
 	return named == nil || !m.anyOfOurs(named, []Addr{via.Addr})
 }
 
-// loadSupervision derives from the agreed state whether w is new to this cluster.
+// loadSupervision derives from the replicated state whether w is new to this cluster.
 func (m *Machine) loadSupervision(w *watch) {
 	s := &w.supervision
 	s.recorded = false
@@ -83,9 +84,9 @@ func (m *Machine) loadSupervision(w *watch) {
 // established reports whether the servers have been failed over, or taken over as a shard, under our name.
 func (w *watch) established() bool { return w.agreed.ConfigEpoch > 0 || w.agreed.Shard != nil }
 
-// passive reports whether this sentinel must leave the servers alone: on standby, and during probation if
-// there is a sign of other sentinels.
-func (w *watch) passive() bool {
+// observeOnly reports whether this sentinel must not reconfigure the servers: on standby, or during
+// probation if there are signs of another sentinel cluster.
+func (w *watch) observeOnly() bool {
 	s, info := &w.supervision, &w.master.info
 	return w.claim() == nil && (s.standby || s.probation && !s.since.IsZero() &&
 		(s.recorded || w.agreed.Lineage == nil && (info.Role == RoleSlave || info.Guard == lineage.GuardOn)))
@@ -99,32 +100,32 @@ func (m *Machine) otherHello(ev OtherHello) {
 	// Duplicates of a hello are dropped, so this one stands for all watches of these servers.
 	for _, w := range m.watches {
 		if w == via && !n.probe || m.anyOfOurs(w, []Addr{n.id.Addr}) {
-			m.contest(w, ev.Hello)
-			m.review(w)
+			m.resolvePrecedence(w, ev.Hello)
+			m.reconcile(w)
 		}
 	}
 	if ev.Authentic && !via.supervision.standby {
-		m.heardOfOtherSet(ev.Hello)
+		m.recordForeignMaster(ev.Hello)
 	}
 }
 
-// contest decides whether the sender of a hello or this sentinel came first.
-func (m *Machine) contest(w *watch, h Hello) {
+// resolvePrecedence enters standby if the sender's cluster monitored the servers first.
+func (m *Machine) resolvePrecedence(w *watch, h Hello) {
 	s := &w.supervision
 	// A hello that names another master may be meant for a server that has left the sender's set.
-	overlaps := w.master.info.Role == RoleSlave || m.same(h.Master, w.agreed.Addr)
+	overlaps := w.master.info.Role == RoleSlave || m.sameAddr(h.Master, w.agreed.Addr)
 	switch {
 	case w.established():
 	case h.Name == s.name && (s.standby || overlaps || m.anyOfOurs(w, []Addr{h.Master})):
 		m.beginStandby(w, h)
 	case !s.probation || !overlaps || s.standby:
-	case w.passive(), s.since.IsZero(), m.now.Sub(s.since) < helloReplyLimit,
+	case w.observeOnly(), s.since.IsZero(), m.now.Sub(s.since) < helloReplyLimit,
 		h.ID == s.sender && m.now.Sub(s.heardAt) > m.timers.PublishPeriod/2: // it has not yielded to our reply
 		m.beginStandby(w, h)
 	case s.sender == "":
 		s.sender, s.heardAt = h.ID, m.now
 	}
-	if m.now.Sub(s.repliedAt) >= helloReplyLimit/2 { // a reply to our reply comes sooner, and gets none
+	if m.now.Sub(s.repliedAt) >= helloReplyLimit/2 { // the rate limit prevents a reply loop
 		s.repliedAt = m.now
 		w.master.helloDue = earlier(w.master.helloDue, m.now.Add(helloReplyDelay))
 	}
@@ -138,28 +139,28 @@ func (m *Machine) beginStandby(w *watch, h Hello) {
 		return
 	}
 	for _, n := range w.nodes { // Redis Sentinels would never open a guard that we have turned on
-		if n.up && n.guarded.word != "" && n.info.Guard == lineage.GuardOn {
-			n.guarded = guardOrder{}
+		if n.up && n.lastGuard.arg != "" && n.info.Guard == lineage.GuardOn {
+			n.lastGuard = sentGuard{}
 			m.send(n, PurposeGuard, false, w.guardCommand(guardOff))
 		}
 	}
 	s.standby = true
-	m.onMaster(Warning, "+standby", w, "#"+supervisedAs+h.Name)
+	m.masterEvent(Warning, "+standby", w, "#"+supervisedAs+h.Name)
 }
 
 func (m *Machine) endStandby(w *watch) {
 	if w.supervision.standby {
 		w.supervision.standby = false
 		w.master.reportedAt = m.now // a replica gets time for the redirect before it counts as down
-		m.onMaster(Warning, "-standby", w)
+		m.masterEvent(Warning, "-standby", w)
 	}
 }
 
-// reviewSupervision ends probation and standby when they are over.
-func (m *Machine) reviewSupervision(w *watch) {
+// updateSupervision ends probation and standby when they expire.
+func (m *Machine) updateSupervision(w *watch) {
 	s := &w.supervision
 	if s.standby {
-		m.reviewStandby(w)
+		m.updateStandby(w)
 	}
 	if !s.probation || w.master.infoAt.IsZero() {
 		return
@@ -168,19 +169,19 @@ func (m *Machine) reviewSupervision(w *watch) {
 		s.since = m.now
 	}
 	if due := later(s.since, s.heardAt).Add(m.timers.PublishPeriod * 5 / 4); m.now.Before(due) && !w.established() {
-		w.wake(due)
+		w.wakeAt(due)
 		return
 	}
-	if w.passive() {
-		m.askInfo(w, w.master) // the reply starts a redirect
+	if w.observeOnly() {
+		m.requestInfo(w, w.master) // the reply starts a redirect
 	}
 	s.probation = false
 }
 
-func (m *Machine) reviewStandby(w *watch) {
+func (m *Machine) updateStandby(w *watch) {
 	s := &w.supervision
 	if !m.tiltSince.IsZero() || slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return !n.probe && (!m.speaks(w, n) || m.lost(w, n))
+		return !n.probe && (!m.repliedRecently(w, n) || m.replLinkDown(w, n))
 	}) {
 		s.heardAt = m.now // the other cluster may be behind a partition
 	}
@@ -199,7 +200,7 @@ func (m *Machine) reviewStandby(w *watch) {
 	}
 }
 
-// standbyRefusal is the reply to SENTINEL FAILOVER while w is passive.
+// standbyRefusal returns the error for SENTINEL FAILOVER while w is observe-only.
 func (w *watch) standbyRefusal() string {
 	return "NOQUORUM No failover: " + diagnosis.StandbyText(w.supervisor())
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// eventsFrom turns bytes into events over a small world, so that they meet: three
-// data nodes, two peers, a few epochs and commands. Time mostly advances.
-type eventsFrom struct {
+// eventSource decodes fuzz input into events. The domain is small, so that events interact: three data
+// nodes, two peers, and a few epochs and commands.
+type eventSource struct {
 	b   []byte
 	now time.Time
 	log uint64
 	own []Command // proposals of the machine so far
 }
 
-func (f *eventsFrom) next() byte {
+func (f *eventSource) next() byte {
 	if len(f.b) == 0 {
 		return 0
 	}
@@ -28,20 +28,20 @@ func (f *eventsFrom) next() byte {
 	return x
 }
 
-func (f *eventsFrom) pick(n int) int { return int(f.next()) % n }
+func (f *eventSource) pick(n int) int { return int(f.next()) % n }
 
-func (f *eventsFrom) addr() Addr { return []Addr{addr1, addr2, addr3}[f.pick(3)] }
+func (f *eventSource) addr() Addr { return []Addr{addr1, addr2, addr3}[f.pick(3)] }
 
-func (f *eventsFrom) node() Node {
+func (f *eventSource) node() Node {
 	if f.pick(4) == 0 {
 		return Node{Sentinel: f.id()}
 	}
 	return Node{Master: "m", Addr: f.addr()}
 }
 
-func (f *eventsFrom) id() string { return []string{"s1", "s2", "s3", "foreign"}[f.pick(4)] }
+func (f *eventSource) id() string { return []string{"s1", "s2", "s3", "foreign"}[f.pick(4)] }
 
-func (f *eventsFrom) event() Event {
+func (f *eventSource) event() Event {
 	f.now = f.now.Add(time.Duration(f.next()) * time.Duration(f.next()) * time.Millisecond)
 	at := f.now
 	switch f.pick(20) {
@@ -88,7 +88,7 @@ func (f *eventsFrom) event() Event {
 	return f.rare()
 }
 
-func (f *eventsFrom) rare() Event {
+func (f *eventSource) rare() Event {
 	at := f.now
 	switch f.pick(8) {
 	case 0:
@@ -115,8 +115,8 @@ func (f *eventsFrom) rare() Event {
 	return PubSubDown{At: at, Node: f.node()}
 }
 
-// committed is a proposal of the machine, or something others proposed.
-func (f *eventsFrom) committed() Event {
+// committed returns the commit of one of the machine's proposals, or of a peer's command.
+func (f *eventSource) committed() Event {
 	f.log++
 	ev := Committed{At: f.now, Index: f.log, Command: Command{From: "s2", At: f.now}}
 	if len(f.own) > 0 && f.pick(4) > 0 {
@@ -124,7 +124,7 @@ func (f *eventsFrom) committed() Event {
 		return ev
 	}
 	s := Stand{Name: "m", Epoch: uint64(f.pick(5)), Claimant: f.id(), Step: StepSelected, Target: f.addr()}
-	all := bodies()
+	all := sampleBodies()
 	switch b := all[f.pick(len(all))].(type) {
 	case Takeover:
 		b.Stand = s
@@ -138,16 +138,16 @@ func (f *eventsFrom) committed() Event {
 	return ev
 }
 
-// Any sequence of events: no panic, equal actions for equal events, a deadline that a
-// Tick takes care of, at most one live claim for a master and epoch, and nothing told
-// to a data node to become a master but the committed target of our own claim.
+// FuzzStep checks, for any event sequence, that Step is deterministic and does not panic, that a Tick
+// advances the deadline, that each master has at most one claim per epoch, and that only the committed
+// target of our own claim is promoted.
 func FuzzStep(f *testing.F) {
 	f.Add([]byte("the quick brown fox jumps over the lazy dog"))
 	f.Add([]byte{0, 0, 2, 1, 0, 0, 0, 5, 1, 0, 1, 0, 0, 7, 1, 0, 1, 1, 0, 0, 1, 5, 200, 200, 0, 1, 1, 0})
-	f.Fuzz(live)
+	f.Fuzz(checkEventSequence)
 }
 
-// The same with long random sequences, which get further than the seeds.
+// Runs the FuzzStep checks on long random inputs, which reach deeper states than the seed corpus.
 func TestRandomEvents(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 20 {
@@ -158,17 +158,16 @@ func TestRandomEvents(t *testing.T) {
 				b[i] %= 4
 			}
 		}
-		live(t, b)
+		checkEventSequence(t, b)
 	}
 }
 
-// live steps two machines through the events b stands for and checks what FuzzStep
-// promises.
-func live(t *testing.T, b []byte) {
-	src := &eventsFrom{b: b, now: day}
-	config := Config{ID: "s1", Boot: "1", Now: day}
+// checkEventSequence feeds the events encoded in b to two machines and checks the FuzzStep invariants.
+func checkEventSequence(t *testing.T, b []byte) {
+	src := &eventSource{b: b, now: baseTime}
+	config := Config{ID: "s1", Boot: "1", Now: baseTime}
 	one, two := New(config), New(config)
-	start := Committed{At: day, Index: 1, Command: Command{ID: "form", At: day, Body: Form{
+	start := Committed{At: baseTime, Index: 1, Command: Command{ID: "form", At: baseTime, Body: Form{
 		Cluster: "c", Masters: []Master{{Name: "m", Addr: addr1, Settings: DefaultSettings(2),
 			Replicas: []Replica{{addr2, "a"}, {addr3, "b"}}}}}}}
 	src.log = 1
@@ -224,17 +223,17 @@ func checkClaims(t *testing.T, m *Machine, claims map[string]string) {
 	}
 }
 
-// checkDeadline ticks both machines when they ask for it: the deadline must then lie
-// in the future, or the caller would spin. It is the one a walk over all watches finds.
-func checkDeadline(t *testing.T, one, two *Machine, src *eventsFrom) {
+// checkDeadline verifies that no watch is due before NextDeadline, and that ticking moves the deadline
+// into the future. Otherwise the caller would spin.
+func checkDeadline(t *testing.T, one, two *Machine, src *eventSource) {
 	due := one.NextDeadline()
 	for _, w := range one.watches {
-		if w.next.Before(due) || one.agenda.heap[w.place] != w {
+		if w.next.Before(due) || one.schedule.heap[w.heapIndex] != w {
 			t.Fatalf("deadline %v, but %s is due at %v", due, w.name, w.next)
 		}
 	}
-	if len(one.agenda.heap) != len(one.watches) {
-		t.Fatalf("%d watches, %d in the agenda", len(one.watches), len(one.agenda.heap))
+	if len(one.schedule.heap) != len(one.watches) {
+		t.Fatalf("%d watches, %d scheduled", len(one.watches), len(one.schedule.heap))
 	}
 	if due.After(src.now.Add(50 * time.Millisecond)) {
 		return

@@ -18,7 +18,7 @@ func handingOver(i *Info) bool { return i.FailoverState == "failover-in-progress
 // inFailover reports whether the server is at any stage of FAILOVER.
 func inFailover(i *Info) bool { return handingOver(i) || i.FailoverState == "waiting-for-sync" }
 
-// stuck reports whether the master has been handing over for limit.
+// stuck reports whether the master's FAILOVER has been in progress for at least limit.
 func (m *Machine) stuck(w *watch, limit time.Duration) bool {
 	n := w.master
 	if !handingOver(&n.info) {
@@ -26,19 +26,19 @@ func (m *Machine) stuck(w *watch, limit time.Duration) bool {
 	}
 	due := n.followsAt.Add(limit)
 	if m.now.Before(due) {
-		w.wake(due)
+		w.wakeAt(due)
 		return false
 	}
 	for _, x := range w.nodes {
-		if x.lastAsk.Before(due) {
-			m.askInfo(w, x)
+		if x.lastInfoRequest.Before(due) {
+			m.requestInfo(w, x)
 		}
 	}
-	return !n.infoAsked.Before(due)
+	return !n.infoSentAt.Before(due)
 }
 
 // stuckAfter is how long a handover, normally one round trip, may block writes.
-func (w *watch) stuckAfter() time.Duration { return min(w.settings().DownAfter, pauseTime) }
+func (w *watch) stuckAfter() time.Duration { return min(w.settings().DownAfter, maxWritePause) }
 
 // stuckAndReplaceable reports whether the master is stuck, and a failover would lose nothing.
 func (m *Machine) stuckAndReplaceable(w *watch) bool {
@@ -50,29 +50,29 @@ func (m *Machine) stuckAndReplaceable(w *watch) bool {
 		limit = 0 // the Raft leader polls more often, and has waited already
 	}
 	return m.stuck(w, limit) && slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n.isReplica() && !w.alias(n) && n.heard() && !n.sdown.down && !n.infoAsked.Before(w.master.followsAt) &&
-			n.info.Priority != 0 && !w.newer(w.holding(w.master), w.holding(n))
+		return n.isReplica() && !w.isAlias(n) && n.hasLiveInfo() && !n.sdown.down && !n.infoSentAt.Before(w.master.followsAt) &&
+			n.info.Priority != 0 && !w.newer(w.dataOf(w.master), w.dataOf(n))
 	})
 }
 
 // restoreStuck aborts the FAILOVER of a stuck master that was not replaced, unless its target has taken over.
 func (m *Machine) restoreStuck(w *watch) {
 	n := w.master
-	if !n.heard() || n.repairSeq != 0 || !m.stuck(w, w.stuckAfter()+abortDelay) {
+	if !n.hasLiveInfo() || n.repairSeq != 0 || !m.stuck(w, w.stuckAfter()+abortDelay) {
 		return
 	}
-	if target := w.node(m.asKnown(w, n.info.MasterAddr)); target != nil && target.info.Role == RoleMaster && !target.sdown.down {
+	if target := w.node(m.canonicalAddr(w, n.info.MasterAddr)); target != nil && target.info.Role == RoleMaster && !target.sdown.down {
 		return
 	}
-	if m.mayRepeat(w, &n.repairDue) {
+	if m.retryDue(w, &n.repairDue) {
 		n.repairEvent = "+restore-master"
-		n.repairSeq = m.send(n, PurposeAbort, true, w.abortOrder(n)...)
+		n.repairSeq = m.send(n, PurposeAbort, true, w.abortCommands(n)...)
 	}
 }
 
-// abortOrder returns FAILOVER ABORT if n needs it. It must share a transaction with a following REPLICAOF,
+// abortCommands returns FAILOVER ABORT if n needs it. It must share a transaction with a following REPLICAOF,
 // or the server would acknowledge its blocked writes in between.
-func (w *watch) abortOrder(n *node) [][]string {
+func (w *watch) abortCommands(n *node) [][]string {
 	if !inFailover(&n.info) {
 		return nil
 	}

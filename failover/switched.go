@@ -5,44 +5,44 @@ import (
 	"time"
 )
 
-// switched makes the node at w.agreed.Addr the master after the agreed address has changed: from now on
-// clients are told of it. The links of the old and the new master stay open.
-func (m *Machine) switched(w *watch, old *Master, cause Command) {
+// switchMaster updates w after the master's address has changed, so that clients get the new one. The
+// links to both servers stay open.
+func (m *Machine) switchMaster(w *watch, old *Master, cause Command) {
 	m.announceSwitch(w, old, cause)
 	former, next := w.master, w.node(w.agreed.Addr)
 	if next == nil {
 		next = m.addNode(w, w.agreed.Addr, RoleMaster)
 	}
 	former.role, next.role, next.probe = RoleSlave, RoleMaster, false
-	next.toldHistory = false
+	next.reportedReplID = false
 	w.master = next
 	w.changedAt = m.now
-	w.odown, w.reported, w.wantSince, w.lostAt = false, false, time.Time{}, time.Time{}
+	w.odown, w.reported, w.claimingSince, w.lostAt = false, false, time.Time{}, time.Time{}
 	if w.run != nil {
 		w.run.switchedAt = m.now
 	}
 	for _, n := range w.nodes {
-		n.inSync, n.served = false, false
+		n.inSync, n.wasReplica = false, false
 		n.reported, n.reportedAt, n.helloDue = n.role, m.now, m.now
-		n.reconf, n.rebooted, n.repairDue, n.newsAt = reconfNone, false, time.Time{}, m.now
+		n.reconf, n.rebooted, n.repairDue, n.updatedAt = reconfNone, false, time.Time{}, m.now
 		if !n.probe && n != next {
-			m.onSlave(Notice, "+slave", w, n.id.Addr)
+			m.replicaEvent(Notice, "+slave", w, n.id.Addr)
 		}
 	}
 	if c := w.claim(); c != nil && c.Manual {
-		former.repairDue = m.now.Add(repairRetry)           // the claimant does it: see settleOldMaster
+		former.repairDue = m.now.Add(repairRetry)           // leave it to the failover leader; see demoteOldMaster
 		former.helloDue = m.now.Add(m.timers.PublishPeriod) // its writes may still be paused
 	}
-	if former.sdown.down && !m.silent(w, &former.health) {
-		former.sdown = verdict{} // it was unfit as a master, but answers
+	if former.sdown.down && !m.timedOut(w, &former.health) {
+		former.sdown = sdownState{} // it was unusable as master, but is responsive
 	}
 	if former.sdown.down {
-		m.onSlave(Warning, "+sdown", w, former.id.Addr)
+		m.replicaEvent(Warning, "+sdown", w, former.id.Addr)
 	}
-	m.askAll(w)
+	m.requestAllInfo(w)
 	for _, p := range m.peers {
 		if p.up {
-			m.do(m.helloFor(w, p.node(), "PUBLISH"))
+			m.emit(m.helloFor(w, p.node(), "PUBLISH"))
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (m *Machine) announceSwitch(w *watch, old *Master, cause Command) {
 	m.publish(Warning, "+switch-master", w.name+" "+m.hostPort(from)+" "+m.hostPort(to), w)
 	if path := m.scripts[w.name].ClientReconfig; path != "" && !m.quiet {
 		from, to = m.Shown(from), m.Shown(to)
-		m.do(RunScript{Master: w.name, Path: path, Args: []string{
+		m.emit(RunScript{Master: w.name, Path: path, Args: []string{
 			w.name, role, "start", from.Host, strconv.Itoa(from.Port), to.Host, strconv.Itoa(to.Port),
 		}})
 	}

@@ -12,8 +12,8 @@ func (m *Machine) assumeSwitches(logged []Master) {
 			stored := master.clone()
 			*master = logged[i].clone()
 			master.Settings, m.stored[master.Name] = stored.Settings, stored
-			if m.filed[master.Name] == stored.Addr {
-				delete(m.filed, master.Name) // the file is outdated, not edited
+			if m.configuredAddrs[master.Name] == stored.Addr {
+				delete(m.configuredAddrs, master.Name) // the file is outdated, not edited
 			}
 		}
 	}

@@ -8,31 +8,31 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// MasterView is SENTINEL MASTER: fields of the same names, in its order. Durations
-// are ages at the time asked for, printed in milliseconds.
+// MasterView holds the fields of SENTINEL MASTER, in reply order. Durations are relative to the query
+// time and are printed in milliseconds.
 type MasterView struct {
 	InstanceView
 	ConfigEpoch uint64
 	NumSlaves   int
 	NumOthers   int // num-other-sentinels
 	Settings    Settings
-	Claim       *Attempt // nil if no failover runs; a copy
-	// Paused: no automatic failover is started for PausedFor, or until Resume if that is negative.
+	Claim       *Attempt // copy of the running failover, or nil
+	// Paused is set while automatic failovers are suspended. PausedFor is the remaining time; a
+	// negative value means until Resume.
 	Paused    bool
 	PausedFor time.Duration
-	// CutOff: this sentinel reaches no majority of the others, so what it says may be old.
+	// CutOff is set if this sentinel cannot reach a Raft quorum, so the view may be stale.
 	CutOff bool
-	// NoLoss is the state of no-loss operation, empty if it is off. Copies have every answered
-	// write.
+	// NoLoss is the state of no-loss mode, or empty if it is off. Copies is the in-sync set.
 	NoLoss string
 	Copies []Copy
-	// NotInForce says which settings in sentinel.conf are not in force yet, and why; empty if all are.
+	// NotInForce describes any settings from sentinel.conf that are not in effect yet.
 	NotInForce string
-	// Ignored are lines of sentinel.conf about the master that do not count.
+	// Ignored lists the sentinel.conf directives that the replicated state overrides.
 	Ignored []diagnosis.Line
 }
 
-// ReplicaView is one map of SENTINEL REPLICAS.
+// ReplicaView is one entry of SENTINEL REPLICAS.
 type ReplicaView struct {
 	InstanceView
 	MasterLinkDown   time.Duration // master-link-down-time
@@ -44,7 +44,7 @@ type ReplicaView struct {
 	ReplicaAnnounced bool
 }
 
-// SentinelView is one map of SENTINEL SENTINELS.
+// SentinelView is one entry of SENTINEL SENTINELS.
 type SentinelView struct {
 	InstanceView
 	LastHello        time.Duration // last-hello-message
@@ -54,17 +54,17 @@ type SentinelView struct {
 	Voter            bool
 }
 
-// InstanceView is what all instance maps have in common.
+// InstanceView holds the fields common to masters, replicas and sentinels.
 type InstanceView struct {
-	Node          Node // what its link goes to
+	Node          Node // identifies the link
 	Name          string
-	Addr          Addr   // as it is shown
+	Addr          Addr   // announced address
 	RunID         string // empty if unknown
 	Flags         string // comma-joined, in Redis's order
 	Pending       int    // link-pending-commands
 	LinkRefcount  int
-	FailoverState string        // empty: not printed
-	LastPingSent  time.Duration // 0 if no ping is unanswered
+	FailoverState string        // omitted if empty
+	LastPingSent  time.Duration // 0 if no PING is outstanding
 	LastOKPing    time.Duration // since the last valid reply
 	LastPingReply time.Duration // since the last reply
 	SDown         bool
@@ -75,7 +75,7 @@ type InstanceView struct {
 	InfoRefresh   time.Duration // age of the last INFO; 0 if there was none
 	RoleReported  Role
 	RoleTime      time.Duration // role-reported-time
-	Trouble       Trouble       // none: not printed
+	Trouble       Trouble       // omitted if TroubleNone
 }
 
 // Names returns the names of the monitored masters, sorted.
@@ -87,7 +87,7 @@ func (m *Machine) Names() []string {
 	return names
 }
 
-// Master returns what SENTINEL MASTER says at now.
+// Master returns the data for SENTINEL MASTER.
 func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 	w := m.watch(name)
 	if w == nil {
@@ -96,12 +96,12 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 	v := MasterView{
 		InstanceView: m.instanceView(w, now, w.master),
 		ConfigEpoch:  w.agreed.ConfigEpoch,
-		NumOthers:    len(w.sights),
+		NumOthers:    len(w.peerViews),
 		Settings:     w.agreed.Settings.Clone(),
 		Claim:        w.agreed.clone().Claim,
 	}
 	v.NotInForce, v.Ignored = m.NotInForce(name), m.Ignored(now, name)
-	if v.NoLoss = m.noLossState(w); v.NoLoss == "" && m.asksNoLoss(w) {
+	if v.NoLoss = m.noLossState(w); v.NoLoss == "" && m.noLossPending(w) {
 		v.NoLoss = "starting"
 	}
 	if v.NoLoss != "" && w.agreed.Safety != nil {
@@ -110,51 +110,49 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 	v.Settings.SetScripts(m.scripts[w.name])
 	v.Name = w.name
 	v.PausedFor, v.Paused = m.pausedFor(now, w)
-	v.Flags, v.CutOff = w.masterFlags(), m.cutOff(now)
+	v.Flags, v.CutOff = w.masterFlags(), m.quorumLost(now)
 	v.FailoverState = w.failoverState()
 	v.ODown = w.odown
 	if w.odown {
 		v.ODownTime = now.Sub(w.odownSince)
 	}
 	for _, n := range w.nodes {
-		if n.isReplica() && !w.alias(n) {
+		if n.isReplica() && !w.isAlias(n) {
 			v.NumSlaves++
 		}
 	}
 	return v, true
 }
 
-// CutOffAfter is how long no leader may be known before a sentinel calls itself cut off:
-// longer than an election takes.
+// CutOffAfter is how long a sentinel may be without a Raft leader before it considers itself
+// partitioned. It is longer than an election.
 const CutOffAfter = 2 * time.Second
 
-// cutOff reports whether this sentinel belongs to a cluster whose quorum it cannot reach,
-// or has not reached since it started.
-func (m *Machine) cutOff(now time.Time) bool {
+// quorumLost reports whether this member cannot reach its Raft quorum, or has not reached it since
+// startup.
+func (m *Machine) quorumLost(now time.Time) bool {
 	if m.quorum.Behind {
 		return now.Sub(m.behindSince) > CutOffAfter
 	}
 	return m.state.Formed() && m.quorum.Leader == "" && !m.leaderSince.IsZero() && now.Sub(m.leaderSince) > CutOffAfter
 }
 
-// noticeCutOff announces that the quorum cannot be reached, or can again.
-func (m *Machine) noticeCutOff() {
-	is := m.cutOff(m.now)
-	if is == m.shownCutOff {
+// announceQuorum publishes the loss or recovery of the Raft quorum.
+func (m *Machine) announceQuorum() {
+	lost := m.quorumLost(m.now)
+	if lost == m.noQuorumAnnounced {
 		return
 	}
-	m.shownCutOff = is
-	if is {
+	m.noQuorumAnnounced = lost
+	if lost {
 		m.publish(Warning, "+no-quorum", "#no majority of the sentinels can be reached", nil)
 		return
 	}
 	m.publish(Warning, "-no-quorum", "#a majority of the sentinels can be reached", nil)
 }
 
-// The flags are Redis's and no others, since tools compare the whole field. Whatever else we know has
-// fields of its own.
-// masterFlags shows the running failover only until the switch: clients reject a
-// master with failover_in_progress.
+// masterFlags returns the flags field. It contains only Redis flags, because tools compare the whole
+// field. failover_in_progress is cleared at the switch, because clients reject a master that has it.
 func (w *watch) masterFlags() string {
 	n := w.master
 	f := flags{}
@@ -162,16 +160,16 @@ func (w *watch) masterFlags() string {
 	f.add(w.odown, "o_down")
 	f.add(true, "master")
 	f.add(!n.up, "disconnected")
-	f.add(w.undecided() != nil, "failover_in_progress")
-	c := w.undecided()
+	f.add(w.claimBeforeSwitch() != nil, "failover_in_progress")
+	c := w.claimBeforeSwitch()
 	f.add(c != nil && c.Manual && !c.Coordinated, "force_failover")
 	f.add(c != nil && c.Coordinated, "coordinated_failover")
-	f.add(n.killed, "script_kill_sent")
+	f.add(n.scriptKillSent, "script_kill_sent")
 	f.add(n.rebooted, "master_reboot")
 	return f.String()
 }
 
-// failoverState returns the state Redis would be in, empty if no failover runs.
+// failoverState returns the equivalent Redis failover-state, or "" if no failover is running.
 func (w *watch) failoverState() string {
 	c := w.agreed.Claim
 	switch {
@@ -181,13 +179,13 @@ func (w *watch) failoverState() string {
 		return "select_slave"
 	case c.Step == StepSwitched:
 		return "reconf_slaves"
-	case w.run != nil && w.run.told:
+	case w.run != nil && w.run.promotionSent:
 		return "wait_promotion"
 	}
 	return "send_slaveof_noone"
 }
 
-// Replicas returns what SENTINEL REPLICAS says, with the replicas that are not announced.
+// Replicas returns the data for SENTINEL REPLICAS, including unannounced replicas.
 func (m *Machine) Replicas(now time.Time, name string) []ReplicaView {
 	w := m.watch(name)
 	if w == nil {
@@ -195,7 +193,7 @@ func (m *Machine) Replicas(now time.Time, name string) []ReplicaView {
 	}
 	var views []ReplicaView
 	for _, n := range w.nodes {
-		if !n.isReplica() || w.alias(n) {
+		if !n.isReplica() || w.isAlias(n) {
 			continue
 		}
 		v := ReplicaView{
@@ -218,7 +216,7 @@ func (m *Machine) Replicas(now time.Time, name string) []ReplicaView {
 }
 
 func (w *watch) replicaFlags(n *node) string {
-	c := w.undecided()
+	c := w.claimBeforeSwitch()
 	f := flags{}
 	f.add(n.sdown.down, "s_down")
 	f.add(true, "slave")
@@ -227,20 +225,20 @@ func (w *watch) replicaFlags(n *node) string {
 	f.add(n.reconf == reconfSent, "reconf_sent")
 	f.add(n.reconf == reconfInprog, "reconf_inprog")
 	f.add(n.reconf == reconfDone, "reconf_done")
-	f.add(n.killed, "script_kill_sent")
+	f.add(n.scriptKillSent, "script_kill_sent")
 	return f.String()
 }
 
-// Sentinels returns what SENTINEL SENTINELS says: all but this one.
+// Sentinels returns the data for SENTINEL SENTINELS, which excludes this sentinel.
 func (m *Machine) Sentinels(now time.Time, name string) []SentinelView {
 	w := m.watch(name)
 	if w == nil {
 		return nil
 	}
-	views := make([]SentinelView, 0, len(w.sights))
-	for _, s := range w.sights {
+	views := make([]SentinelView, 0, len(w.peerViews))
+	for _, s := range w.peerViews {
 		v := SentinelView{
-			InstanceView:     m.peerView(now, w, s),
+			InstanceView:     m.peerInstanceView(now, w, s),
 			LastHello:        now.Sub(s.lastHello),
 			VotedLeader:      w.voted,
 			VotedLeaderEpoch: w.votedIn,
@@ -255,23 +253,22 @@ func (m *Machine) Sentinels(now time.Time, name string) []SentinelView {
 	return views
 }
 
-// EachSentinel calls f for each other sentinel that watches the master, with its address as it is
-// shown.
+// EachSentinel calls f with the ID and announced address of every peer that monitors the master.
 func (m *Machine) EachSentinel(name string, f func(id string, addr Addr)) {
 	if w := m.watch(name); w != nil {
-		for _, s := range w.sights {
+		for _, s := range w.peerViews {
 			f(s.peer.id, m.Shown(s.peer.addr))
 		}
 	}
 }
 
-func (m *Machine) peerView(now time.Time, w *watch, s *sight) InstanceView {
+func (m *Machine) peerInstanceView(now time.Time, w *watch, s *peerView) InstanceView {
 	v := healthView(now, &s.peer.health, s.sdown)
 	v.Node, v.Name, v.RunID, v.Addr = s.peer.node(), s.peer.id, s.peer.id, m.Shown(s.peer.addr)
 	v.DownAfter = w.settings().DownAfter
 	v.LinkRefcount = 0
 	for _, x := range m.watches {
-		if x.sight(s.peer.id) != nil {
+		if x.peerView(s.peer.id) != nil {
 			v.LinkRefcount++
 		}
 	}
@@ -289,26 +286,26 @@ func (m *Machine) instanceView(w *watch, now time.Time, n *node) InstanceView {
 	v := healthView(now, &n.health, n.sdown)
 	v.Node, v.Addr, v.RunID = n.id, m.Shown(n.id.Addr), n.runID
 	v.Name = v.Addr.String()
-	v.Pending += len(n.asks)
+	v.Pending += len(n.pendingInfos)
 	v.LinkRefcount = 1
 	v.DownAfter = w.settings().DownAfter
 	v.RoleReported = n.reported
 	v.RoleTime = now.Sub(n.reportedAt)
-	v.Trouble = n.troubled
+	v.Trouble = n.lastTrouble
 	if !n.infoAt.IsZero() {
 		v.InfoRefresh = now.Sub(n.infoAt)
 	}
 	return v
 }
 
-func healthView(now time.Time, h *health, d verdict) InstanceView {
+func healthView(now time.Time, h *health, d sdownState) InstanceView {
 	v := InstanceView{
 		LastOKPing:    now.Sub(h.lastValid),
 		LastPingReply: now.Sub(h.lastReply),
 		SDown:         d.down,
 	}
-	if !h.unanswered.IsZero() {
-		v.LastPingSent = now.Sub(h.unanswered)
+	if !h.awaitingSince.IsZero() {
+		v.LastPingSent = now.Sub(h.awaitingSince)
 	}
 	if d.down {
 		v.SDownTime = now.Sub(d.since)
@@ -319,14 +316,14 @@ func healthView(now time.Time, h *health, d verdict) InstanceView {
 	return v
 }
 
-// KnowsSentinel reports whether another sentinel of that id is known to watch a master.
+// KnowsSentinel reports whether id is a peer that monitors any of our masters.
 func (m *Machine) KnowsSentinel(id string) bool {
 	p := m.peer(id)
-	return p != nil && m.watched(p)
+	return p != nil && m.sharesMaster(p)
 }
 
-// Usable returns the number of sentinels, this one included, that answer and can write to
-// their disks, and the number of all known: what CKQUORUM counts.
+// Usable returns the counts for SENTINEL CKQUORUM: responsive sentinels with a writable disk, and all
+// known sentinels. Both include this one.
 func (m *Machine) Usable(name string) (usable, known int) {
 	w := m.watch(name)
 	if w == nil {
@@ -335,10 +332,10 @@ func (m *Machine) Usable(name string) (usable, known int) {
 	if known = 1; !slices.Contains(m.quorum.Full, m.id) {
 		usable = 1
 	}
-	// A wiped sentinel has a new ID, and also replies to the PINGs for its predecessor. That one still counts
-	// toward the majority as long as it is a voter.
+	// A wiped sentinel has a new ID, but also replies to PINGs sent to its old ID. The old ID counts
+	// toward the cluster size as long as it is a voter.
 	taken := map[Addr]bool{}
-	for _, s := range w.sights {
+	for _, s := range w.peerViews {
 		p := s.peer
 		replaced := p.atOurAddr || taken[p.addr]
 		if !replaced || p.voter {
@@ -352,14 +349,14 @@ func (m *Machine) Usable(name string) (usable, known int) {
 	return usable, known
 }
 
-// MasterDown answers SENTINEL IS-MASTER-DOWN-BY-ADDR: whether a master at addr is
-// subjectively down here. It is false in tilt and while this sentinel abstains.
+// MasterDown implements SENTINEL IS-MASTER-DOWN-BY-ADDR: it reports whether the master at addr is
+// SDOWN. It is false in tilt mode and while this sentinel abstains.
 func (m *Machine) MasterDown(addr Addr) bool {
 	if !m.tiltSince.IsZero() {
 		return false
 	}
 	for _, w := range m.watches {
-		if m.same(w.agreed.Addr, addr) && w.master.sdown.down && !m.abstains(w) {
+		if m.sameAddr(w.agreed.Addr, addr) && w.master.sdown.down && !m.abstains(w) {
 			return true
 		}
 	}

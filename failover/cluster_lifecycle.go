@@ -1,0 +1,58 @@
+package failover
+
+import "time"
+
+// ClusterStage is the supervision phase of a Redis Cluster.
+type ClusterStage int
+
+// Phases that require action. The steady state has no value.
+const (
+	ClusterFound    ClusterStage = iota // a monitored server is a cluster node
+	ClusterBegun                        // the masters are asked to accept supervision
+	ClusterEnding                       // the nodes are being released to native elections
+	ClusterLocating                     // some of its nodes are down, and may have moved
+)
+
+const (
+	clusterCheckInterval = time.Second
+	// clusterRetryInterval is the delay before a failed takeover is retried.
+	clusterRetryInterval = 10 * time.Second
+)
+
+// reconcileClusters takes over the Redis Clusters of monitored nodes and releases removed ones. It runs
+// only on the Raft leader.
+func (m *Machine) reconcileClusters() {
+	if !m.isLeader() || m.now.Before(m.clusterCheckDue) {
+		return
+	}
+	m.clusterCheckDue = m.now.Add(clusterCheckInterval)
+	for _, w := range m.watches {
+		if w.agreed.Shard == nil && !w.agreed.awaitsShard() && w.master.up && w.master.info.Shard.ID != "" && w.claim() == nil && !w.observeOnly() {
+			m.takeOverCluster(w, m.state.Redis(w.name))
+		}
+	}
+	for i := range m.state.Clusters {
+		if c := &m.state.Clusters[i]; c.Ending() {
+			a := TendCluster{Name: c.Name, Stage: ClusterEnding, Log: m.state.Cluster, Change: c.Change, Nodes: c.Nodes, Parts: c.Parts}
+			if c.Settings != nil {
+				a.Greeting = c.Settings.handshake()
+			}
+			m.emit(a)
+		} else {
+			m.locate(c)
+		}
+	}
+}
+
+// takeOverCluster advances the takeover of the master's Redis Cluster. c is nil before ClusterBegin.
+func (m *Machine) takeOverCluster(w *watch, c *Cluster) {
+	a := TendCluster{Name: w.name, Log: m.state.Cluster, Nodes: []Addr{w.agreed.Addr}, Greeting: w.settings().handshake()}
+	switch {
+	case c == nil && !m.now.Before(w.clusterCheckDue):
+		w.clusterCheckDue = m.now.Add(clusterRetryInterval)
+		m.emit(a)
+	case c != nil && !c.Ending():
+		a.Stage, a.Change = ClusterBegun, c.Change
+		m.emit(a)
+	}
+}

@@ -1,0 +1,166 @@
+package failover
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// The data loss of a failover is usually unknown at first, because the master may have acknowledged
+// writes that it never replicated. The record is corrected when a server returns with such writes, or
+// with proof that there were none.
+
+// Left records the writes lost in a failover: the number of bytes that only the returning server at
+// Addr had.
+type Left struct {
+	Name  string `json:"name"`
+	ID    uint64 `json:"id"` // record ID of the failover
+	Addr  Addr   `json:"addr"`
+	Bytes int64  `json:"bytes"`
+}
+
+func (Left) kind() string     { return "left" }
+func (b Left) master() string { return b.Name }
+
+func (b Left) apply(a *Agreed, e Command) Result {
+	if b.Bytes < 0 {
+		return Result{Reason: BadValue, Text: "bytes"}
+	}
+	r := a.findSwitch(b.Name, func(c *Attempt) bool { return c.ID == b.ID })
+	if r == nil {
+		return Result{Reason: Outdated}
+	}
+	r.Loss = b.Bytes
+	r.Moments = slices.Clone(r.Moments) // shared with clones of the state
+	r.note(e.At, oldMasterBack, e.From, b.Addr.String()+" had "+strconv.FormatInt(b.Bytes, 10)+" bytes alone")
+	return Result{}
+}
+
+const oldMasterBack = "old master back"
+
+// findSwitch returns the newest matching attempt that reached the switch, or nil.
+func (a *Agreed) findSwitch(name string, match func(*Attempt) bool) *Attempt {
+	if m := a.Master(name); m != nil && m.Claim != nil && m.Claim.Step == StepSwitched && match(m.Claim) {
+		return m.Claim
+	}
+	for i := len(a.History) - 1; i >= 0; i-- {
+		if r := &a.History[i]; r.Name == name && !r.Switched.IsZero() && match(&r.Attempt) {
+			return &r.Attempt
+		}
+	}
+	return nil
+}
+
+func (a *Agreed) lastSwitch(name string) *Attempt {
+	return a.findSwitch(name, func(*Attempt) bool { return true })
+}
+
+// loss computes [Attempt.Loss] for the switch to the target n.
+func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
+	step := w.run.coord.step
+	switch {
+	case n.info.Skipped > 0:
+	case c.Manual && (step == coordHandingOver || step == coordCaughtUp) && !w.master.sdown.down && !m.unconfirmed(w):
+		return 0 // the old master stopped its writes first
+	case m.inSyncMember(w, n) && !w.run.mayLackData && !c.AcceptLoss:
+		return 0 // a write that it lacks was never acknowledged
+	case w.agreed.Lineage == nil:
+		return lossOf(c.Candidates, c.Target)
+	}
+	return m.knownLoss(w, n)
+}
+
+// knownLoss returns how many bytes of writes n lacks compared with the Raft log and the other servers.
+// It returns -1 instead of 0, because the master may have had further writes.
+func (m *Machine) knownLoss(w *watch, n *node) int64 {
+	l, data := w.agreed.Lineage, w.dataOf(n)
+	if l == nil || data.anonymous {
+		return unknownBytes
+	}
+	bytes := data.Lacks(l.at(l.Written))
+	for _, other := range w.nodes {
+		if !other.probe && !other.info.Loading {
+			bytes = max(bytes, data.Lacks(l.clipAbandoned(w.dataOf(other).Dataset)))
+		}
+	}
+	return cmp.Or(bytes, unknownBytes)
+}
+
+// measureLostWrites compares the current and the pre-demotion dataset of n with the authoritative
+// lineage. On the Raft leader, it queues a correction for the failover at which they diverged.
+func (m *Machine) measureLostWrites(w *watch, n *node) {
+	l := w.agreed.Lineage
+	if l == nil || !m.isLeader() || !n.isReplica() || w.isAlias(n) || n.info.Loading || w.claimBeforeSwitch() != nil || m.unconfirmed(w) {
+		return
+	}
+	note := func(c *Attempt, bytes int64) {
+		// In no-loss mode the writes that only one server has were never acknowledged.
+		acknowledged := !w.agreed.noLossEnforced() || !n.info.NoLoss.On && n.info.Role == RoleMaster
+		if c != nil && bytes > c.Loss && (acknowledged || c.Loss != 0) {
+			m.pendingLoss[w.name] = Left{Name: w.name, ID: c.ID, Addr: n.id.Addr, Bytes: bytes}
+		}
+	}
+	valid, data, demoted := l.at(math.MaxInt64), w.dataOf(n), n.info.Demoted
+	if bytes := valid.Lacks(data.Dataset); bytes > 0 && !data.anonymous && !m.supersedes(w, n) {
+		c := m.divergedAt(w, data.Chain)
+		if c == nil && n.info.Role == RoleMaster && !n.wasReplica && m.identify(w, n) != identityForeign {
+			c = m.state.lastSwitch(w.name) // it has served clients without being confirmed
+		}
+		if c != nil && (c.Loss <= 0 || n.info.Role != RoleMaster) { // record only once while n still accepts writes
+			note(c, bytes)
+		}
+	}
+	if !demoted.Known() {
+		return
+	}
+	c, bytes := m.divergedAt(w, demoted.Chain), valid.Lacks(demoted)
+	if c != nil && (bytes > 0 || c.OldRunID == n.runID || c.OldRunID == n.info.LastRunID && n.info.LastStop == lineage.StopClean) {
+		note(c, bytes)
+	}
+}
+
+// divergedAt returns the failover at which the authoritative lineage forked from chain, or nil.
+func (m *Machine) divergedAt(w *watch, chain lineage.Chain) *Attempt {
+	valid := w.agreed.Lineage.Chain
+	i := slices.IndexFunc(valid, func(b lineage.Branch) bool { return chain.Has(b.ID) })
+	if i < 1 {
+		return nil
+	}
+	return m.state.findSwitch(w.name, func(c *Attempt) bool { return c.ReplID == valid[i-1].ID })
+}
+
+// proposeLostWrites proposes the correction queued by measureLostWrites. If older members cannot read
+// it, the loss is only published locally.
+func (m *Machine) proposeLostWrites(w *watch) {
+	b, ok := m.pendingLoss[w.name]
+	if !ok || !m.state.Formed() {
+		return
+	}
+	switch c := m.state.findSwitch(w.name, func(c *Attempt) bool { return c.ID == b.ID }); {
+	case c == nil || c.Loss >= b.Bytes || w.announcedLoss == b:
+		delete(m.pendingLoss, w.name)
+	case m.quorum.Mixed && m.quorum.PreLineage:
+		delete(m.pendingLoss, w.name)
+		w.announcedLoss = b
+		m.announceLostWrites(w, b)
+	default:
+		m.propose(w, b)
+	}
+}
+
+func (m *Machine) announceLostWrites(w *watch, b Left) {
+	if b.Bytes > 0 {
+		m.replicaEvent(Warning, "+writes-lost", w, b.Addr, "#"+strconv.FormatInt(b.Bytes, 10)+" bytes that only "+m.Shown(b.Addr).String()+" had")
+	}
+}
+
+// onLostWrites publishes a committed loss correction.
+func (m *Machine) onLostWrites(b Left) {
+	delete(m.pendingLoss, b.Name)
+	if w := m.watch(b.Name); w != nil {
+		m.announceLostWrites(w, b)
+	}
+}

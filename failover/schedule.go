@@ -1,0 +1,81 @@
+package failover
+
+import (
+	"container/heap"
+	"slices"
+	"strings"
+	"time"
+)
+
+// schedule is a min-heap of watches, keyed by their next reconcile time, so finding the earliest is
+// O(1). To preserve the heap order, watch.next must only be changed through the schedule.
+type schedule struct{ heap watchHeap }
+
+// add inserts w. The caller must have set w.next.
+func (a *schedule) add(w *watch) {
+	w.schedule = a
+	heap.Push(&a.heap, w)
+}
+
+// remove unschedules w permanently.
+func (a *schedule) remove(w *watch) {
+	heap.Remove(&a.heap, w.heapIndex)
+	w.schedule = nil
+}
+
+// reschedule sets the next reconcile time of w to t.
+func (a *schedule) reschedule(w *watch, t time.Time) {
+	w.next = t
+	heap.Fix(&a.heap, w.heapIndex)
+}
+
+// earliest returns the minimum of t and all scheduled times.
+func (a *schedule) earliest(t time.Time) time.Time {
+	if len(a.heap) == 0 {
+		return t
+	}
+	return earlier(a.heap[0].next, t)
+}
+
+// due returns the watches that are due at now, sorted by name.
+func (a *schedule) due(now time.Time) []*watch {
+	due := a.heap.appendDue(nil, 0, now)
+	slices.SortFunc(due, func(v, w *watch) int { return strings.Compare(v.name, w.name) })
+	return due
+}
+
+// watchHeap implements [heap.Interface].
+type watchHeap []*watch
+
+func (h watchHeap) Len() int           { return len(h) }
+func (h watchHeap) Less(i, j int) bool { return h[i].next.Before(h[j].next) }
+
+func (h watchHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].heapIndex, h[j].heapIndex = i, j
+}
+
+func (h *watchHeap) Push(x any) {
+	w := x.(*watch)
+	w.heapIndex = len(*h)
+	*h = append(*h, w)
+}
+
+func (h *watchHeap) Pop() any {
+	last := len(*h) - 1
+	w := (*h)[last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	return w
+}
+
+// appendDue appends the due watches in the subtree at index i. By the heap order, it can skip subtrees
+// whose root is not due.
+func (h watchHeap) appendDue(due []*watch, i int, now time.Time) []*watch {
+	if i >= len(h) || h[i].next.After(now) {
+		return due
+	}
+	due = append(due, h[i])
+	due = h.appendDue(due, 2*i+1, now)
+	return h.appendDue(due, 2*i+2, now)
+}

@@ -1,0 +1,313 @@
+package failover
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The automatic failover of an ODOWN master can be suppressed by an operator (Pause), by
+// failover-min-interval, or by a veto from the pre-failover script. Each reason is recorded once per
+// outage.
+
+const (
+	vetoRetryDelay      = 10 * time.Second // delay before the script is rerun after a veto
+	approvalTTL         = 5 * time.Second  // how long the script's approval is valid
+	checkTimeout        = 10 * time.Second // timeout for the script's result
+	scriptFollowerDelay = 2 * time.Second  // how long followers wait for the Raft leader to run the script
+)
+
+// Refuse records that a manual or automatic failover was not started.
+type Refuse struct {
+	Name     string   `json:"name"`
+	Addr     Addr     `json:"addr"`
+	Manual   bool     `json:"manual,omitempty"`
+	Why      string   `json:"why"`
+	Evidence Evidence `json:"evidence,omitzero"`
+	// Candidates lists the eligibility of each replica.
+	Candidates []Candidate `json:"candidates,omitempty"`
+}
+
+func (Refuse) kind() string     { return "refuse" }
+func (b Refuse) master() string { return b.Name }
+
+func (b Refuse) apply(a *Agreed, e Command) Result {
+	m := a.Master(b.Name)
+	switch {
+	case m == nil:
+		return Result{Reason: NoSuchMaster}
+	case m.Addr != b.Addr:
+		return Result{Reason: Outdated}
+	}
+	a.Records++
+	attempt := Attempt{ID: a.Records, Claimant: e.From, Old: b.Addr, Manual: b.Manual, Started: e.At,
+		Evidence: b.Evidence, Candidates: slices.Clone(b.Candidates)}
+	attempt.note(e.At, "refused", e.From, b.Why)
+	a.appendHistory(Record{Name: m.Name, Attempt: attempt, Ended: e.At, Outcome: "refused: " + b.Why})
+	return Result{}
+}
+
+// Pause suspends a master's automatic failovers for the duration For, or until Resume if For is 0.
+type Pause struct {
+	Name string        `json:"name"`
+	For  time.Duration `json:"for,omitempty"`
+}
+
+func (Pause) kind() string     { return "pause" }
+func (b Pause) master() string { return b.Name }
+
+func (b Pause) apply(a *Agreed, e Command) Result {
+	m := a.Master(b.Name)
+	if m == nil {
+		return Result{Reason: NoSuchMaster}
+	}
+	m.Paused, m.Edited = &Paused{Since: e.At, By: e.From}, true
+	if b.For > 0 {
+		m.Paused.Until = e.At.Add(b.For)
+	}
+	return Result{}
+}
+
+// Resume ends a Pause.
+type Resume struct {
+	Name string `json:"name"`
+}
+
+func (Resume) kind() string     { return "resume" }
+func (b Resume) master() string { return b.Name }
+
+func (b Resume) apply(a *Agreed, _ Command) Result {
+	m := a.Master(b.Name)
+	if m == nil {
+		return Result{Reason: NoSuchMaster}
+	}
+	m.Paused, m.Edited = nil, true
+	return Result{}
+}
+
+// scriptCheck is the state of the pre-failover script.
+type scriptCheck struct {
+	token     uint64 // token of the running check, or 0
+	startedAt time.Time
+	allowed   time.Time // when the script last approved
+	due       time.Time // earliest time for the next run
+	veto      string    // reason, if the last run vetoed
+}
+
+// mayStart reports whether an automatic failover of w may be claimed now.
+func (m *Machine) mayStart(w *watch) bool {
+	if reason, until := m.suppression(w); reason != "" {
+		if !until.IsZero() {
+			w.wakeAt(until)
+		}
+		m.recordRefusal(w, reason)
+		return false
+	}
+	return m.scriptApproves(w)
+}
+
+// suppression returns why automatic failover of w is suppressed, or "" if it is not. until is zero if
+// the end is unknown.
+func (m *Machine) suppression(w *watch) (reason string, until time.Time) {
+	if left, paused := m.pausedFor(m.now, w); paused {
+		if left > 0 {
+			until = m.now.Add(left)
+		}
+		return "paused", until
+	}
+	if left := m.minIntervalLeft(w); left > 0 {
+		return "failover-min-interval", m.now.Add(left)
+	}
+	if w.check.veto != "" && m.now.Before(w.check.due) {
+		return vetoPrefix + w.check.veto, w.check.due
+	}
+	return "", time.Time{}
+}
+
+const vetoPrefix = "pre-failover-script: "
+
+// commitTimes holds the local monotonic times of a master's last pause and switch, which makes elapsed
+// time immune to wall clock changes.
+type commitTimes struct{ paused, switched time.Time }
+
+// recordCommitTime records the local time of a live (not replayed) Pause or Switch.
+func (m *Machine) recordCommitTime(c Command) {
+	s := m.commitTimes[c.Master()]
+	switch c.Body.(type) {
+	case Pause:
+		s.paused = m.now
+	case Switch:
+		s.switched = m.now
+	default:
+		return
+	}
+	m.commitTimes[c.Master()] = s
+}
+
+// since returns the time elapsed since an event. It uses the local monotonic time seen if set, and
+// otherwise the replicated timestamp agreed, corrected for clock skew.
+func (m *Machine) since(now, seen, agreed time.Time) time.Duration {
+	if !seen.IsZero() {
+		return now.Sub(seen)
+	}
+	return m.wall(now).Add(-m.quorum.Ahead).Sub(agreed)
+}
+
+// pausedFor returns the remaining time of a failover pause. A negative value means until Resume.
+func (m *Machine) pausedFor(now time.Time, w *watch) (left time.Duration, paused bool) {
+	p := w.agreed.Paused
+	switch {
+	case p == nil:
+		return 0, false
+	case p.Until.IsZero():
+		return -time.Millisecond, true
+	}
+	length := p.Until.Sub(p.Since)
+	left = min(length, length-m.since(now, m.commitTimes[w.name].paused, p.Since))
+	return left, left > 0
+}
+
+// minIntervalLeft returns the remaining failover-min-interval, or 0. A switch dated more than one
+// interval in the future indicates a wrong clock and is ignored, so that a dead master is still
+// replaced.
+func (m *Machine) minIntervalLeft(w *watch) time.Duration {
+	last, minimum := w.agreed.SwitchedAt, w.settings().FailoverMinInterval
+	if last.IsZero() {
+		return 0
+	}
+	since := m.since(m.now, m.commitTimes[w.name].switched, last)
+	if since <= -minimum {
+		return 0
+	}
+	return max(0, minimum-since)
+}
+
+// recordRefusal proposes a Refuse, once per outage and reason. Only the Raft leader does so, except for
+// a veto, which is known only to the sentinel that ran the script.
+func (m *Machine) recordRefusal(w *watch, reason string) {
+	if w.refused == reason || !m.isLeader() && !strings.HasPrefix(reason, vetoPrefix) {
+		return
+	}
+	m.propose(w, m.refusal(w, &Attempt{}, reason))
+}
+
+// refusal returns the command that records why the failover c was not started.
+func (m *Machine) refusal(w *watch, c *Attempt, reason string) Refuse {
+	c.Evidence = m.evidence(w)
+	return Refuse{Name: w.name, Addr: w.agreed.Addr, Manual: c.Manual, Why: reason, Evidence: c.Evidence, Candidates: m.candidates(w, c)}
+}
+
+// onRefusal handles a committed Refuse. A veto applies to all sentinels.
+func (m *Machine) onRefusal(w *watch, b *Refuse) {
+	if b.Manual {
+		return
+	}
+	if name, ok := strings.CutPrefix(b.Why, supervisedAs); ok {
+		w.supervision.name, w.supervision.recorded = name, true
+		return
+	}
+	w.refused = b.Why
+	m.masterEvent(Warning, "-failover-refused", w, "#"+b.Why)
+	if text, ok := strings.CutPrefix(b.Why, vetoPrefix); ok {
+		w.check.veto, w.check.due = text, m.now.Add(vetoRetryDelay)
+		w.check.allowed = time.Time{}
+		if !m.isLeader() {
+			w.check.due = w.check.due.Add(scriptFollowerDelay)
+		}
+	}
+}
+
+// scriptApproves reports whether the pre-failover script is unset or has recently approved. Otherwise
+// it starts the script.
+func (m *Machine) scriptApproves(w *watch) bool {
+	path, c := m.scripts[w.name].PreFailover, &w.check
+	if path == "" || !c.allowed.IsZero() && m.now.Sub(c.allowed) < approvalTTL {
+		return true
+	}
+	if c.token != 0 {
+		if due := c.startedAt.Add(checkTimeout); m.now.Before(due) {
+			w.wakeAt(due)
+			return false
+		}
+	}
+	if m.now.Before(c.due) {
+		w.wakeAt(c.due)
+		return false
+	}
+	m.seq++
+	c.token, c.startedAt = m.seq, m.now
+	addr := m.Shown(w.agreed.Addr)
+	m.emit(RunCheck{Token: c.token, Master: w.name, Path: path, Args: []string{
+		w.name, addr.Host, strconv.Itoa(addr.Port), strconv.FormatUint(w.agreed.ConfigEpoch, 10),
+		string(m.classifyFault(w, w.master)),
+	}})
+	w.wakeAt(m.now.Add(checkTimeout))
+	return false
+}
+
+// checkDone handles the script's result. A veto is then committed, so that it applies to all sentinels.
+func (m *Machine) checkDone(ev CheckDone) {
+	for _, w := range m.watches {
+		if w.check.token != ev.Token {
+			continue
+		}
+		w.check.token = 0
+		if ev.Allowed {
+			w.check.allowed, w.check.veto = m.now, ""
+		} else {
+			w.check.veto, w.check.due, w.refused = ev.Text, m.now.Add(vetoRetryDelay), ""
+		}
+		m.reconcile(w)
+		return
+	}
+}
+
+// syncPause publishes the start or end of a failover pause.
+func (m *Machine) syncPause(w *watch, old *Master) {
+	prev, cur := old.Paused, w.agreed.Paused
+	switch {
+	case cur != nil && (prev == nil || *prev != *cur):
+		until := "resume"
+		if !cur.Until.IsZero() {
+			until = cur.Until.UTC().Format(time.RFC3339)
+		}
+		w.refused, w.paused = "", true
+		m.masterEvent(Warning, "+failover-paused", w, "until", until)
+	case cur == nil:
+		m.endPause(w)
+	}
+}
+
+func (m *Machine) endPause(w *watch) {
+	if w.paused {
+		w.paused = false
+		if n := w.master; n.stoppedInPause != "" && n.stoppedInPause == n.runID {
+			w.notBefore = later(w.notBefore, m.now.Add(confirmWait)) // the master may still be starting
+		}
+		m.masterEvent(Warning, "-failover-paused", w)
+	}
+}
+
+// checkPauseExpiry ends a timed pause that has expired.
+func (m *Machine) checkPauseExpiry(w *watch) {
+	if !w.paused {
+		return
+	}
+	left, paused := m.pausedFor(m.now, w)
+	if !paused {
+		m.endPause(w)
+	} else if left > 0 {
+		w.wakeAt(m.now.Add(left))
+	}
+}
+
+// hasReplica reports whether addr is a known replica of w.
+func (m *Machine) hasReplica(w *watch, addr Addr) bool {
+	for _, n := range w.nodes {
+		if n.isReplica() && m.sameAddr(n.id.Addr, addr) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,67 @@
+package failover
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// TakeoverRisk returns why it is unsafe for this sentinel to continue without its peers, or "" if it is
+// safe. A peer that refuses connections has stopped. An unresponsive peer may be partitioned and still
+// be part of a majority. A takeover would then cause a split brain, with two masters whose data cannot
+// be merged.
+func (m *Machine) TakeoverRisk() string {
+	var unreachable []string
+	known := 0 // voters that are reachable or known to have stopped
+	for _, id := range slices.Concat(m.quorum.Voters, m.quorum.Joining) {
+		if m.peerUnreachable(id) {
+			unreachable = append(unreachable, m.sentinelName(id)) // a joining member may have become a voter
+		} else if slices.Contains(m.quorum.Voters, id) {
+			known++
+		}
+	}
+	if len(unreachable) == 0 || len(unreachable) < known { // at a tie, the other half could take over as well
+		return ""
+	}
+	slices.Sort(unreachable)
+	return fmt.Sprintf("This sentinel cannot tell whether the others are down or partitioned from it: no reply from %s. "+
+		"If they are running, they keep using the master they can reach, and writes to it are lost when the partition heals. "+
+		"Try another sentinel. Only if these sentinels are permanently down, add FORCE", strings.Join(unreachable, ", "))
+}
+
+// peerUnreachable reports whether a sentinel neither responds nor refuses connections.
+func (m *Machine) peerUnreachable(id string) bool {
+	switch p := m.peer(id); {
+	case id == m.id:
+		return false
+	case p == nil:
+		return true
+	case p.up:
+		return m.now.Sub(p.lastReply) >= CutOffAfter
+	default:
+		return p.fault != FaultRefused
+	}
+}
+
+// TakeoverRefusal returns the error for SENTINEL FAILOVER with TAKEOVER, or "" if both the takeover and
+// the failover can proceed. It ignores a failover that the lost sentinels left unfinished.
+func (m *Machine) TakeoverRefusal(name string, r FailoverRequest) string {
+	if risk := m.TakeoverRisk(); risk != "" && !r.Force {
+		return "NOQUORUM " + risk
+	}
+	if reason := m.preconditionError(m.watch(name), &r); reason != "" {
+		return reason + ". Nothing was changed; SENTINEL RAFT TAKEOVER takes over without a failover"
+	}
+	return ""
+}
+
+// Replacing reports whether a failover that satisfies r is already replacing the master old, and
+// whether r would be accepted now.
+func (m *Machine) Replacing(name string, old Addr, r FailoverRequest) (begun, possible bool) {
+	w := m.watch(name)
+	next := w.agreed.Addr
+	if c := w.claimBeforeSwitch(); c != nil && !c.Target.IsZero() {
+		next = c.Target
+	}
+	return next != old && (r.To.IsZero() || m.sameAddr(r.To, next)), m.requestError(w, &r) == "" && m.outnumbersForeign(w)
+}
