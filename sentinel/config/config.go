@@ -1,5 +1,6 @@
-// Package config reads sentinel.conf, and writes it again: read.go and table.go have the directives,
-// idle.go those without an effect, rewrite.go what a sentinel adds. It runs nothing.
+// Package config parses and rewrites sentinel.conf. read.go and table.go parse the directives,
+// ignored.go detects those that have no effect, and rewrite.go writes the sentinel's state back to the
+// file.
 package config
 
 import (
@@ -14,77 +15,77 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// Config holds the settings of a sentinel from sentinel.conf, and the masters with which it starts. A
-// comment gives the default, which the zero value stands for.
+// Config holds a sentinel's settings and initial masters from sentinel.conf. A zero field selects the
+// default.
 type Config struct {
-	Port          int      // 26379
-	NoPlainPort   bool     // "port 0": TLSPort alone is open
-	TLSPort       int      // 0: none
-	TLSLinks      bool     // tls-replication: Options.Dial speaks TLS, so hellos name TLSPort
-	Bind          []string // as written: "127.0.0.1", "-::1" (may be missing), "*"; none: every address
-	ProtectedMode bool     // off, as in Redis Sentinel
-	RequirePass   string   // of the default user
+	Port          int      // default 26379
+	NoPlainPort   bool     // "port 0": listen on TLSPort only
+	TLSPort       int      // 0 disables the TLS listener
+	TLSLinks      bool     // tls-replication: dial with TLS and advertise TLSPort
+	Bind          []string // e.g. "127.0.0.1", "-::1" (optional), "*"; default all addresses
+	ProtectedMode bool     // default off, as in Redis Sentinel
+	RequirePass   string   // the default user's password
 
 	Users          []User
-	ACLFile        string // absolute; empty: users are in sentinel.conf
-	ACLLogMost     int    // acllog-max-len; 0: 128, negative: none
+	ACLFile        string // absolute path; if empty, users are in sentinel.conf
+	ACLLogMost     int    // acllog-max-len; default 128, negative disables the log
 	ACLAllChannels bool   // acl-pubsub-default allchannels
 
-	UnixSocket     string      // besides the port; "": none
-	UnixSocketPerm os.FileMode // 0: as the umask has it
+	UnixSocket     string      // optional socket path
+	UnixSocketPerm os.FileMode // 0 leaves the permissions to the umask
 
-	MaxClients  int           // 10000
-	IdleTimeout time.Duration // after which a client is disconnected that sends nothing and has no subscription; 0: never
-	// Renamed are the lines rename-command for the commands of the sentinel port: the old name and
-	// the new one, which is empty to remove a command.
+	MaxClients  int           // default 10000
+	IdleTimeout time.Duration // closes idle clients other than subscribers; 0 disables
+	// Renamed holds the rename-command directives for the sentinel's own commands. An empty new name
+	// disables the command.
 	Renamed []conf.Directive
-	Dir     string // the folder of the store
+	Dir     string // parent directory of the Raft store
 
-	AnnounceIP        string // the local address of each link
-	AnnouncePort      int    // Port
-	SentinelUser      string // to other sentinels; the pass falls back to RequirePass
+	AnnounceIP        string // defaults to each link's local address
+	AnnouncePort      int    // defaults to Port
+	SentinelUser      string // credentials for peers; the password defaults to RequirePass
 	SentinelPass      string
 	Elsewhere         Elsewhere
 	NodePasswords     NodePasswords
-	ClusterSecret     string // which other sentinels must prove to know; empty: none
-	Certificates      bool   // tls-cluster: without a ClusterSecret they prove that they have a certificate
+	ClusterSecret     string // optional shared secret that authenticates peers
+	Certificates      bool   // tls-cluster: without ClusterSecret, peers authenticate by certificate
 	ResolveHostnames  bool
 	AnnounceHostnames bool
 	// AllowScriptsReconfig is "deny-scripts-reconfig no".
 	AllowScriptsReconfig bool
-	// MissingScripts are those of the file that cannot be run.
+	// MissingScripts lists the configured scripts that are missing or not executable.
 	MissingScripts  []MissingScript
 	BootstrapExpect int
-	// PeerCleanupAfter is how long a sentinel may be away before it loses its vote; 0: a
-	// minute, negative: it never does.
+	// PeerCleanupAfter is how long a peer may be unreachable before it is removed as a voter. The
+	// default is one minute; a negative value disables removal.
 	PeerCleanupAfter time.Duration
-	// RaftElectionTimeout scales the timeouts of Raft; 0: the default.
+	// RaftElectionTimeout scales all Raft timeouts. The default is 500 ms.
 	RaftElectionTimeout time.Duration
-	// StrictDiscovery: clients get an error instead of the address of a master while the quorum
-	// cannot be reached, since the address may be an old one.
+	// StrictDiscovery makes master address lookups fail while there is no Raft quorum, since the
+	// address may be stale.
 	StrictDiscovery bool
 
-	// HTTPPort serves the dashboard and metrics on the addresses of Bind, with TLS if there is a
-	// TLSPort; 0: it is off.
+	// HTTPPort serves the dashboard and metrics on the Bind addresses, over TLS if TLSPort is set. 0
+	// disables it.
 	HTTPPort int
-	// HTTPUser may fail over and pause there, with the password in HTTPPasswordFile; empty: nobody
-	// may.
+	// HTTPUser and the password in HTTPPasswordFile authorize dashboard actions. Without them the
+	// dashboard is read-only.
 	HTTPUser         string
 	HTTPPasswordFile string
 
-	LogLevel string // debug, verbose, notice, warning or nothing; empty: notice
+	LogLevel string // debug, verbose, notice (default), warning or nothing
 
-	MyID string // 40 hexadecimal digits; empty: the store's, or a new one
+	MyID string // 40 hex digits; if empty, read from the Raft store or generated
 	// Initial holds the monitored masters with their settings, replicas and epochs.
 	Initial *failover.Agreed
-	// Known are the other sentinels of known-sentinel lines.
+	// Known lists the peers from known-sentinel directives.
 	Known []KnownSentinel
 	// File is the path of sentinel.conf, for INFO.
 	File string
 }
 
-// StorePort returns the port after which the folder of the store is named: the plain port, or the TLS port
-// if that is the only one.
+// StorePort returns the port in the name of the Raft store's directory: the plaintext port, or the TLS
+// port if there is no other.
 func (c *Config) StorePort() int {
 	if c.Port == 0 {
 		return c.TLSPort
@@ -96,17 +97,17 @@ func (c *Config) StorePort() int {
 type KnownSentinel struct {
 	ID      string
 	Addr    failover.Addr
-	Masters []string // the names of the masters it watches
+	Masters []string // names of the masters it monitors
 }
 
 // State is everything that a sentinel writes into sentinel.conf.
 type State struct {
 	MyID   string
-	Config Config // as SENTINEL CONFIG SET left it
+	Config Config // including SENTINEL CONFIG SET changes
 	Agreed *failover.Agreed
-	Known  map[string][]KnownSentinel // by master
-	// Users are the lines of the users by their names, "" for a default user without a line; nil:
-	// they are in an aclfile.
+	Known  map[string][]KnownSentinel // keyed by master name
+	// Users maps user names to "user" directives; "" omits the default user's. It is nil if an aclfile
+	// is used.
 	Users map[string]string
 }
 
@@ -125,7 +126,7 @@ func (c *Config) SetRaftElectionTimeout(milliseconds string) error {
 	n, err := strconv.ParseInt(milliseconds, 10, 32)
 	d := time.Duration(n) * time.Millisecond
 	if err != nil || d < quorum.DefaultElectionTimeout || d > quorum.MaxElectionTimeout {
-		return fmt.Errorf("it takes %d to %d milliseconds", quorum.DefaultElectionTimeout.Milliseconds(), quorum.MaxElectionTimeout.Milliseconds())
+		return fmt.Errorf("must be between %d and %d milliseconds", quorum.DefaultElectionTimeout.Milliseconds(), quorum.MaxElectionTimeout.Milliseconds())
 	}
 	if c.RaftElectionTimeout = d; d == quorum.DefaultElectionTimeout {
 		c.RaftElectionTimeout = 0

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// The example file is the manual: it names every directive, knows no other, and is
-// itself a file that a sentinel starts from.
+// sentinel.conf.example is the reference manual: it must document every directive, and its active lines
+// must be valid.
 func TestExampleFileCoversEveryDirective(t *testing.T) {
 	b, err := os.ReadFile("../../sentinel.conf.example")
 	if err != nil {
@@ -30,9 +30,9 @@ func TestExampleFileCoversEveryDirective(t *testing.T) {
 			t.Errorf("%s is not in sentinel.conf.example", name)
 		}
 	}
-	for _, row := range sentinelDirectives() {
-		if !documented[row.name] && row.name != "known-slave" {
-			t.Errorf("sentinel %s is not in sentinel.conf.example", row.name)
+	for _, spec := range sentinelDirectives() {
+		if !documented[spec.name] && spec.name != "known-slave" {
+			t.Errorf("sentinel %s is not in sentinel.conf.example", spec.name)
 		}
 	}
 	directives, err := conf.Parse("sentinel.conf.example", string(b))
@@ -43,7 +43,7 @@ func TestExampleFileCoversEveryDirective(t *testing.T) {
 		if d.Name != "sentinel" {
 			continue
 		}
-		if _, err := confRow(d); err != nil {
+		if _, err := lookupDirective(d); err != nil {
 			t.Error(err)
 		}
 	}

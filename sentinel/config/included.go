@@ -7,25 +7,26 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// A rewrite changes the main file only: other sentinels may have the included ones, too. What these
-// say and is in force gets no line there. What has changed gets lines at the end, which count instead.
+// A rewrite modifies only the main file, because included files may be shared with other sentinels.
+// Included settings that are still current are not repeated. Changed ones are overridden by lines
+// appended to the main file.
 
-// sortIncluded takes note of what included files say, and returns ds without those lines of them that
-// a rewrite of the main file has replaced.
-func (c *Conf) sortIncluded(ds []conf.Directive) []conf.Directive {
+// applyIncludeOverrides records the directives from included files, and returns ds without those that a
+// rewrite has overridden in the main file.
+func (c *Conf) applyIncludeOverrides(ds []conf.Directive) []conf.Directive {
 	if !slices.ContainsFunc(ds, func(d conf.Directive) bool { return d.Included }) {
 		return ds
 	}
-	named := namingDirectives()
+	named := perMasterDirectives()
 	c.included = map[string][]string{}
 	replaced := map[string]bool{}
 	kept := make([]conf.Directive, 0, len(ds))
 	for _, d := range slices.Backward(ds) {
-		key, operators := rewriteKey(d, named)
+		key, keep := rewriteKey(d, named)
 		switch {
-		case operators:
+		case keep:
 		case d.Included:
-			c.included[key] = append(c.included[key], wordsOf(d))
+			c.included[key] = append(c.included[key], canonicalLine(d))
 			if replaced[key] {
 				continue
 			}
@@ -41,8 +42,8 @@ func (c *Conf) sortIncluded(ds []conf.Directive) []conf.Directive {
 	return kept
 }
 
-// wordsOf is a line as a rewrite would write it.
-func wordsOf(d conf.Directive) string {
+// canonicalLine formats d as a rewrite would.
+func canonicalLine(d conf.Directive) string {
 	words := []string{d.Name}
 	for i, a := range d.Args {
 		if d.Name == "sentinel" && i == 0 {
@@ -53,21 +54,22 @@ func wordsOf(d conf.Directive) string {
 	return strings.Join(words, " ")
 }
 
-// putOver gives f the lines whose keys included files have, too.
-func putOver(f *conf.File, lines []confLine, included map[string][]string) {
+// writeOverrides adds to f the lines that differ from their included counterparts, and drops overrides
+// that are no longer needed.
+func writeOverrides(f *conf.File, lines []confLine, included map[string][]string) {
 	var keys []string
-	now := map[string][]string{}
+	current := map[string][]string{}
 	for _, l := range lines {
-		if now[l.key] == nil {
+		if current[l.key] == nil {
 			keys = append(keys, l.key)
 		}
-		now[l.key] = append(now[l.key], l.text)
+		current[l.key] = append(current[l.key], l.text)
 	}
 	for _, key := range keys {
-		if slices.Equal(now[key], included[key]) {
+		if slices.Equal(current[key], included[key]) {
 			f.Drop(key)
 		} else {
-			f.Override(key, now[key]...)
+			f.Override(key, current[key]...)
 		}
 	}
 }

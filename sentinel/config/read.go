@@ -16,30 +16,28 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
-// Conf is a sentinel.conf that was read: the settings of the sentinel and the masters, and the
-// directives that redis.conf has as well.
+// Conf is a parsed sentinel.conf.
 type Conf struct {
 	Config Config
 	// RewriteConfig is rewrite-config: whether the file is kept up to date.
 	RewriteConfig bool
-	// Plain are the directives that do not begin with "sentinel", in their order.
-	// Those about users are checked here, since a sentinel has other commands than a
-	// data server. Of the others only port, bind, protected-mode, requirepass,
-	// maxclients, loglevel and dir are understood; the caller checks and uses them all.
+	// Plain holds the directives that do not begin with "sentinel", in file order. This package
+	// interprets only some of them, such as port, bind and dir; the caller must validate and apply them
+	// all. ACL users are validated here, against the sentinel's command set.
 	Plain []conf.Directive
-	// Idle are the lines that change nothing.
+	// Idle lists the directives that have no effect.
 	Idle []IdleLine
 
 	path     string
 	included map[string][]string       // lines of included files, by [rewriteKey]
-	monitors map[string]conf.Directive // by master, for messages
+	monitors map[string]conf.Directive // monitor directives by master name, for error messages
 }
 
-// DefaultPort is where a sentinel listens unless told otherwise.
+// DefaultPort is the default sentinel port.
 const DefaultPort = 26379
 
-// ReadConf reads the file at path, and then the directives in more, which override it. An error in a
-// line is a [*conf.Error] and names what is allowed there.
+// ReadConf parses the file at path, followed by the overriding directives in more. An invalid line
+// yields a [*conf.Error] that states the expected syntax.
 func ReadConf(path string, more ...conf.Directive) (*Conf, error) {
 	ds, err := conf.Load(path)
 	if err != nil {
@@ -48,7 +46,7 @@ func ReadConf(path string, more ...conf.Directive) (*Conf, error) {
 	return NewConf(path, append(ds, more...))
 }
 
-// NewConf is ReadConf for directives that were read already; [Conf.Rewrite] writes to path.
+// NewConf is like ReadConf for already parsed directives. [Conf.Rewrite] writes to path.
 func NewConf(path string, ds []conf.Directive) (*Conf, error) {
 	c := &Conf{
 		Config: Config{
@@ -57,23 +55,23 @@ func NewConf(path string, ds []conf.Directive) (*Conf, error) {
 		},
 		RewriteConfig: true, path: path, monitors: map[string]conf.Directive{},
 	}
-	ds = c.sortIncluded(ds)
-	// Lines come in any order: directives that masters depend on are read first, then the
-	// masters, then directives that name one.
-	var queues [queueCount][]conf.Directive
+	ds = c.applyIncludeOverrides(ds)
+	// Directives may appear in any order, so process them in phases: global directives, then monitor,
+	// then per-master directives.
+	var queues [phaseCount][]conf.Directive
 	for _, d := range ds {
 		if d.Name != "sentinel" {
 			c.Plain = append(c.Plain, d)
 			continue
 		}
-		row, err := confRow(d)
+		spec, err := lookupDirective(d)
 		if err != nil {
 			return nil, err
 		}
-		queues[row.queue] = append(queues[row.queue], d)
+		queues[spec.phase] = append(queues[spec.phase], d)
 	}
 	for _, d := range c.Plain {
-		if err := c.plain(d); err != nil {
+		if err := c.readPlain(d); err != nil {
 			return nil, err
 		}
 	}
@@ -81,8 +79,8 @@ func NewConf(path string, ds []conf.Directive) (*Conf, error) {
 		return nil, err
 	}
 	for _, d := range slices.Concat(queues[:]...) {
-		row, _ := confRow(d) // it was found above
-		if err := row.read(c, d, d.Args[1:]); err != nil {
+		spec, _ := lookupDirective(d) // validated above
+		if err := spec.read(c, d, d.Args[1:]); err != nil {
 			var line *conf.Error
 			if !errors.As(err, &line) {
 				err = d.Errorf("%w", err)
@@ -90,16 +88,16 @@ func NewConf(path string, ds []conf.Directive) (*Conf, error) {
 			return nil, err
 		}
 	}
-	c.Idle = c.idle(ds)
+	c.Idle = c.ignoredLines(ds)
 	return c, nil
 }
 
-// plain reads the few directives of redis.conf that the sentinel itself needs.
-func (c *Conf) plain(d conf.Directive) error {
-	number := func(into *int, least, most int) error {
+// readPlain reads the few directives of redis.conf that the sentinel itself needs.
+func (c *Conf) readPlain(d conf.Directive) error {
+	number := func(into *int, lo, hi int) error {
 		n, err := strconv.Atoi(strings.Join(d.Args, " "))
-		if err != nil || n < least || n > most {
-			return d.Errorf("%s must be a number from %d to %d", d.Name, least, most)
+		if err != nil || n < lo || n > hi {
+			return d.Errorf("%s must be a number from %d to %d", d.Name, lo, hi)
 		}
 		*into = n
 		return nil
@@ -115,8 +113,8 @@ func (c *Conf) plain(d conf.Directive) error {
 		on, err := conf.ParseBool(strings.Join(d.Args, " "))
 		c.Config.TLSLinks = on
 		return err
-	case d.Name == "http-port": // redis.conf has it without the word
-		return d.Errorf("in sentinel.conf it is: sentinel %s %s", d.Name, strings.Join(d.Args, " "))
+	case d.Name == "http-port": // a top-level directive only in redis.conf
+		return d.Errorf("in sentinel.conf, use: sentinel %s %s", d.Name, strings.Join(d.Args, " "))
 	case d.Name == "maxclients":
 		return number(&c.Config.MaxClients, 1, 1<<31-1)
 	case d.Name == "bind":
@@ -124,7 +122,7 @@ func (c *Conf) plain(d conf.Directive) error {
 	case d.Name == "requirepass" && len(d.Args) == 1:
 		c.Config.RequirePass = d.Args[0]
 	case (d.Name == "requirepass-file" || d.Name == "requirepass-env") && len(d.Args) == 1:
-		pass, err := c.readElsewhere("requirepass", d.Name, d.Args[0])
+		pass, err := c.loadPassword("requirepass", d.Name, d.Args[0])
 		if err != nil {
 			return d.Errorf("%w", err)
 		}
@@ -155,7 +153,7 @@ func (c *Conf) plain(d conf.Directive) error {
 	return nil
 }
 
-// inDir returns the path as it is after the sentinel has changed its folder to dir.
+// inDir resolves a relative path against the dir directive.
 func (c *Conf) inDir(path string) string {
 	if filepath.IsAbs(path) {
 		return path
@@ -175,10 +173,10 @@ func (c *Conf) master(d conf.Directive, name string) (*failover.Master, error) {
 	return nil, d.Errorf("No such master with specified name: %s", name)
 }
 
-// addr reads a host and a port. A host name needs resolve-hostnames, except in a file with a myid: that
-// was written by a sentinel, which may have the name from others or from a time when resolve-hostnames
-// was on.
-func (c *Conf) addr(host, port string) (failover.Addr, error) {
+// parseAddr parses a host and port. Host names require resolve-hostnames, unless the file has a myid: a
+// sentinel wrote that file, and may have learned the name from a peer or while resolve-hostnames was
+// on.
+func (c *Conf) parseAddr(host, port string) (failover.Addr, error) {
 	n, err := strconv.Atoi(port)
 	if err != nil || n < 1 || n > 65535 {
 		return failover.Addr{}, fmt.Errorf("Invalid port number: %s; 1 to 65535 are allowed", port)
@@ -193,8 +191,8 @@ func (c *Conf) addr(host, port string) (failover.Addr, error) {
 	return failover.Addr{Host: host, Port: n}, nil
 }
 
-// known adds a sentinel of one master; the address in the last line about one counts.
-func (c *Conf) known(k KnownSentinel) {
+// addKnownSentinel merges a known-sentinel directive. The last address for an ID wins.
+func (c *Conf) addKnownSentinel(k KnownSentinel) {
 	for i := range c.Config.Known {
 		if old := &c.Config.Known[i]; old.ID == k.ID {
 			old.Addr = k.Addr
@@ -216,7 +214,7 @@ func (c *Conf) readUsers() error {
 			continue
 		}
 		if len(d.Args) == 0 {
-			return d.Errorf("wrong number of arguments; it is: user <name> <rule> [<rule> ...]")
+			return d.Errorf("wrong number of arguments; usage: user <name> <rule> [<rule> ...]")
 		}
 		u := User{Name: d.Args[0], Rules: d.Args[1:]}
 		if slices.ContainsFunc(c.Config.Users, func(o User) bool { return o.Name == u.Name }) {

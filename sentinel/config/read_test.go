@@ -17,7 +17,7 @@ import (
 
 const idA, idB = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
-// writeConf puts text into a file of its own.
+// writeConf writes text to a temporary sentinel.conf and returns its path.
 func writeConf(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -27,7 +27,7 @@ func writeConf(t *testing.T, text string) string {
 	return path
 }
 
-// Lines may come in any order: those that name a master before its monitor line.
+// Directives may appear in any order, including per-master settings before their monitor line.
 func TestReadConf(t *testing.T) {
 	c, err := ReadConf(writeConf(t, `
 port 26380
@@ -89,7 +89,7 @@ sentinel rewrite-config no
 	}
 }
 
-// A script's path that does not begin at the root begins in dir, as when it is run.
+// A relative script path is resolved against dir, as it is at run time.
 func TestReadConfScriptInDir(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "notify"), []byte("#!/bin/sh\n"), 0o700); err != nil {
@@ -104,7 +104,7 @@ func TestReadConfScriptInDir(t *testing.T) {
 	}
 }
 
-// Each mistake is named with its line and with what is allowed.
+// Each error reports the line number and the expected syntax.
 func TestReadConfErrors(t *testing.T) {
 	const monitor = "sentinel monitor m 127.0.0.1 6379 2\n"
 	for _, c := range []struct {
@@ -117,12 +117,12 @@ func TestReadConfErrors(t *testing.T) {
 		{"sentinel monitor m 127.0.0.1 6379", 1, "sentinel monitor <name> <ip> <port> <quorum>"},
 		{"sentinel monitor m 127.0.0.1 6379 0", 1, "Quorum must be 1 or greater."},
 		{"sentinel monitor m 127.0.0.1 66666 1", 1, "1 to 65535"},
-		{"sentinel monitor 'a b' 127.0.0.1 6379 1", 1, "monitor does not take the master name"},
+		{"sentinel monitor 'a b' 127.0.0.1 6379 1", 1, "invalid master name"},
 		{"sentinel monitor m redis 6379 1", 1, "resolve-hostnames yes"},
-		{monitor + monitor, 2, "line 1 has it already"},
+		{monitor + monitor, 2, "already defined on line 1"},
 		{monitor + "sentinel down-after-milliseconds n 1", 2, "No such master with specified name: n"},
 		{"sentinel monitor mymaster 127.0.0.1 6379 2\nsentinel parallel-syncs mymastre 1", 2, "did you mean mymaster?"},
-		{monitor + "sentinel down-after-milliseconds m 0", 2, "does not take \"0\""},
+		{monitor + "sentinel down-after-milliseconds m 0", 2, "invalid down-after-milliseconds value \"0\""},
 		{"\n\nsentinel myid 12", 3, "40 hexadecimal digits"},
 		{"sentinel current-epoch x", 1, "Invalid epoch"},
 		{"sentinel deny-scripts-reconfig maybe", 1, "'yes' or 'no'"},
@@ -144,8 +144,8 @@ func TestReadConfErrors(t *testing.T) {
 	}
 }
 
-// A rewrite keeps what the operator wrote, replaces values in place, drops what is
-// no longer true, and reads back as what had to be written.
+// A rewrite preserves the operator's lines, updates values in place, drops obsolete lines, and
+// round-trips.
 func TestRewrite(t *testing.T) {
 	path := writeConf(t, `# my sentinel
 port 26379
@@ -215,7 +215,7 @@ sentinel current-epoch 8
 		again.Config.Initial.Epoch != 8 || again.Config.MyID != idA || len(again.Config.Known) != 1 || len(back.Replicas) != 2 {
 		t.Errorf("read back: %+v", again.Config)
 	}
-	// Twice is once.
+	// Rewriting is idempotent.
 	if err := again.Rewrite(st); err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ sentinel current-epoch 8
 	}
 }
 
-// The directives DirectiveNames lists are known, each once.
+// DirectiveNames has no duplicates and includes the common directives.
 func TestDirectiveNames(t *testing.T) {
 	names := DirectiveNames()
 	sorted := slices.Clone(names)
@@ -239,7 +239,7 @@ func TestDirectiveNames(t *testing.T) {
 	}
 }
 
-// Whatever can be read can be written, and reads back as the same.
+// Any valid configuration round-trips through a rewrite.
 func FuzzConf(f *testing.F) {
 	f.Add("sentinel monitor m 127.0.0.1 6379 2\nsentinel auth-pass m \"\\x00 \\n\"\n")
 	f.Add("sentinel current-epoch 3\nsentinel announce-ip ::1\nsentinel resolve-hostnames yes\nsentinel monitor 'a b' h 1 1\n")

@@ -13,14 +13,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// confMode is the mode of a sentinel.conf that did not exist: it may hold
-// passwords.
+// confMode is the permission for a newly created sentinel.conf, which may contain passwords.
 const confMode = 0o600
 
-// Rewrite brings the file up to date with what the sentinel knows: the operator's
-// lines, comments and order stay, values are replaced in place, what is new is
-// appended. Redis Sentinel can read the result if none of our own directives is
-// used. Not safe for concurrent use.
+// Rewrite atomically writes st to the file. It preserves comments and line order, updates values in
+// place and appends new directives. Redis Sentinel can read the result unless Vedette-only directives
+// are used. Rewrite is not safe for concurrent use.
 func (c *Conf) Rewrite(st State) error {
 	text, err := conf.ReadText(c.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -29,41 +27,41 @@ func (c *Conf) Rewrite(st State) error {
 	return conf.WriteAtomic(c.path, c.rewriteText(text, st), confMode)
 }
 
-// rewriteText is Rewrite of a file's text.
+// rewriteText returns text updated to reflect st.
 func (c *Conf) rewriteText(text string, st State) []byte {
-	var ours []string
-	named := namingDirectives()
+	var managed []string
+	named := perMasterDirectives()
 	f := conf.ParseFile(text, func(d conf.Directive) (string, bool) {
 		key, keep := rewriteKey(d, named)
 		if d.Name == "sentinel" && !keep || d.Name == "user" && st.Users != nil {
-			ours = append(ours, key)
+			managed = append(managed, key)
 		}
 		return key, keep
 	})
-	var over []confLine
+	var overrides []confLine
 	for _, l := range confLines(st) {
 		if c.included[l.key] != nil {
-			over = append(over, l)
+			overrides = append(overrides, l)
 		} else {
 			f.Put(l.key, l.text, l.always)
 		}
 	}
-	putOver(f, over, c.included)
-	for _, key := range ours { // a master that was removed, a replica that was forgotten
+	writeOverrides(f, overrides, c.included)
+	for _, key := range managed { // drop leftover lines, e.g. of removed masters or replicas
 		f.Drop(key)
 	}
 	return f.Bytes()
 }
 
-// confLine is a line of the file. If always is false it is written only where the file has a line with
-// that key already, since its value is the default.
+// confLine is a line to be written. always is false for a default value, which only replaces an
+// existing line with the same key.
 type confLine struct {
 	key, text string
 	always    bool
 }
 
-// rewriteKey returns a key that is equal for lines with the same meaning: those of one directive, and of
-// one master if the directive names one. keep is true for lines that only the operator changes.
+// rewriteKey identifies the setting that d controls: the directive name, plus the master name if it has
+// one. keep is true for lines that a rewrite never modifies.
 func rewriteKey(d conf.Directive, named map[string]bool) (key string, keep bool) {
 	switch {
 	case d.Name == "loglevel":
@@ -89,12 +87,12 @@ func rewriteKey(d conf.Directive, named map[string]bool) (key string, keep bool)
 	return "sentinel " + name, false
 }
 
-// namingDirectives are the names of the directives that name a master.
-func namingDirectives() map[string]bool {
+// perMasterDirectives returns the set of directives whose first argument is a master name.
+func perMasterDirectives() map[string]bool {
 	named := map[string]bool{}
-	for _, row := range sentinelDirectives() {
-		if row.queue != queueBefore {
-			named[row.name] = true
+	for _, spec := range sentinelDirectives() {
+		if spec.phase != phaseGlobal {
+			named[spec.name] = true
 		}
 	}
 	return named
@@ -104,13 +102,13 @@ func namingDirectives() map[string]bool {
 func confLines(st State) []confLine {
 	ls := []confLine{line(true, "myid", st.MyID)}
 	var after []confLine
-	for _, row := range sentinelDirectives() {
-		if row.value == nil {
+	for _, spec := range sentinelDirectives() {
+		if spec.value == nil {
 			continue
 		}
-		v := row.value(&st.Config)
-		l := line(v != "", row.name, cmp.Or(v, defaultOf(row)))
-		if strings.Contains(row.syntax, "yes|no") {
+		v := spec.value(&st.Config)
+		l := line(v != "", spec.name, cmp.Or(v, defaultOf(spec)))
+		if strings.Contains(spec.syntax, "yes|no") {
 			ls = append(ls, l)
 		} else if v != "" {
 			after = append(after, l)
@@ -135,14 +133,14 @@ func confLines(st State) []confLine {
 }
 
 // defaultOf is the default of a yes|no directive.
-func defaultOf(row sentinelDirective) string {
-	if row.name == "deny-scripts-reconfig" {
+func defaultOf(spec sentinelDirective) string {
+	if spec.name == "deny-scripts-reconfig" {
 		return "yes"
 	}
 	return "no"
 }
 
-// masterLines is what the file says about one master, in an epoch.
+// masterLines returns the lines for one master. epoch is the current epoch.
 func masterLines(m *failover.Master, defaults []failover.Edit, epoch uint64, known []KnownSentinel) []confLine {
 	named := func(always bool, directive string, args ...string) confLine {
 		l := line(always, directive, append([]string{m.Name}, args...)...)
@@ -157,12 +155,12 @@ func masterLines(m *failover.Master, defaults []failover.Edit, epoch uint64, kno
 	}
 	for _, e := range defaults {
 		if written[e.Option] || e.Values[0] == "" || failover.ConcernsNoLoss(e.Option) {
-			continue // an older version does not start with a line about no-loss operation
+			continue // older versions refuse to start with no-loss directives
 		}
 		ls = append(ls, named(false, e.Option, e.Values...))
 	}
-	// leader-epoch is the current epoch for every master: a Sentinel of Redis that takes the file
-	// over then votes in none of the past epochs again.
+	// Write the current epoch as leader-epoch, so that a Redis Sentinel started from this file never
+	// votes again in a past epoch.
 	ls = append(ls, named(true, "config-epoch", strconv.FormatUint(m.ConfigEpoch, 10)),
 		named(true, "leader-epoch", strconv.FormatUint(epoch, 10)))
 	for _, r := range m.Replicas {

@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// What only Vedette knows stays in the file as the operator wrote it, or as a client changed it.
+// A rewrite preserves Vedette-only directives and reflects runtime changes to them.
 func TestRewriteKeepsOurDirectives(t *testing.T) {
 	text := "sentinel strict-discovery yes\nsentinel bootstrap-expect 3\nsentinel peer-cleanup-after 5\nsentinel raft-election-timeout 2000\nsentinel http-port 8379\nsentinel rewrite-config yes\n"
 	path := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -27,10 +27,10 @@ func TestRewriteKeepsOurDirectives(t *testing.T) {
 	st := State{MyID: "0123456789012345678901234567890123456789", Config: c.Config, Agreed: &failover.Agreed{}}
 	once := string(new(Conf).rewriteText(text, st))
 	if !strings.HasPrefix(once, text) {
-		t.Errorf("it became\n%s", once)
+		t.Errorf("after the first rewrite:\n%s", once)
 	}
 	if twice := string(new(Conf).rewriteText(once, st)); twice != once {
-		t.Errorf("and then\n%s", twice)
+		t.Errorf("after the second rewrite:\n%s", twice)
 	}
 	st.Config.HTTPPort, st.Config.HTTPUser = 0, "admin"
 	if changed := string(new(Conf).rewriteText(once, st)); strings.Contains(changed, "http-port") || !strings.Contains(changed, "sentinel http-user admin\n") {
@@ -62,13 +62,13 @@ func BenchmarkRewrite(b *testing.B) {
 	}
 }
 
-// An included file stays as it is. What it says gets no second line in the main file, and what has
-// changed since counts after a restart.
+// A rewrite neither modifies an included file nor duplicates its directives, and changes to included
+// settings survive a restart.
 func TestRewriteWithIncludes(t *testing.T) {
 	dir := t.TempDir()
 	path, part := filepath.Join(dir, "sentinel.conf"), filepath.Join(dir, "part.conf")
-	const said = "sentinel monitor m 127.0.0.1 1 2\nsentinel failover-timeout m 3000\nsentinel rename-command m CONFIG a\nsentinel known-replica m 127.0.0.1 2\n"
-	for name, text := range map[string]string{path: "sentinel down-after-milliseconds m 800\ninclude " + part + "\nport 5\n", part: said} {
+	const included = "sentinel monitor m 127.0.0.1 1 2\nsentinel failover-timeout m 3000\nsentinel rename-command m CONFIG a\nsentinel known-replica m 127.0.0.1 2\n"
+	for name, text := range map[string]string{path: "sentinel down-after-milliseconds m 800\ninclude " + part + "\nport 5\n", part: included} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -103,12 +103,12 @@ func TestRewriteWithIncludes(t *testing.T) {
 	changed := rewritten(c)
 	again := read()
 	if got := again.Config.Initial.Master("m"); got.Addr != m.Addr || !reflect.DeepEqual(got.Settings, m.Settings) || !slices.Equal(got.Replicas, m.Replicas) {
-		t.Errorf("read again it is %+v\nwant %+v\n%s", got, m, changed)
+		t.Errorf("after reload: %+v\nwant %+v\n%s", got, m, changed)
 	}
 	if twice := rewritten(again); strings.ReplaceAll(twice, "\n\n", "\n") != strings.ReplaceAll(changed, "\n\n", "\n") {
-		t.Errorf("a second rewrite makes\n%s\nof\n%s", twice, changed)
+		t.Errorf("second rewrite:\n%s\nwant\n%s", twice, changed)
 	}
-	if text, _ := os.ReadFile(part); string(text) != said {
-		t.Errorf("the included file has become\n%s", text)
+	if text, _ := os.ReadFile(part); string(text) != included {
+		t.Errorf("the included file was modified:\n%s", text)
 	}
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// IdleLine is a line of sentinel.conf that is accepted and has no effect. The log names them at the
-// start, so that nobody relies on them.
+// IdleLine is a sentinel.conf directive that is accepted but has no effect. Such directives are logged
+// at startup so that operators do not rely on them.
 type IdleLine struct{ Directive, Why string }
 
-// PlainDirectives are the directives of redis.conf that a sentinel follows. It accepts the others,
-// since Redis Sentinel does. tls-cluster is followed, too, but means something else here.
+// PlainDirectives returns the redis.conf directives that a sentinel honors. Like Redis Sentinel, it
+// accepts and ignores the rest. tls-cluster is also honored, but with a different meaning.
 func PlainDirectives() []string {
 	return strings.Fields("port tls-port bind protected-mode requirepass requirepass-file requirepass-env user aclfile " +
 		"acllog-max-len acl-pubsub-default maxclients timeout unixsocket unixsocketperm rename-command dir " +
@@ -26,32 +26,32 @@ func PlainDirectives() []string {
 		"tls-ciphersuites tls-session-caching tls-session-cache-timeout")
 }
 
-// idleWhen returns, for each directive after the word "sentinel" that has an effect only together with
-// another one, a function that says why a line has none; empty if it has. m is the master that the line
-// names, nil if it names none, and args are its other words.
-func idleWhen() map[string]func(c *Config, m *failover.Master, args []string) string {
-	when := func(idle func(c *Config, m *failover.Master, args []string) bool, why string) func(*Config, *failover.Master, []string) string {
+// ignoreConditions returns a check for each "sentinel" directive whose effect depends on other
+// settings. A check returns why the directive has no effect, or "". m is the master it names, if any,
+// and args are its remaining arguments.
+func ignoreConditions() map[string]func(c *Config, m *failover.Master, args []string) string {
+	when := func(ignored func(c *Config, m *failover.Master, args []string) bool, reason string) func(*Config, *failover.Master, []string) string {
 		return func(c *Config, m *failover.Master, args []string) string {
-			if idle(c, m, args) {
-				return why
+			if ignored(c, m, args) {
+				return reason
 			}
 			return ""
 		}
 	}
-	unprotected := when(func(_ *Config, m *failover.Master, _ []string) bool { return !m.Settings.NoLoss }, "it counts with no-loss yes only")
-	noPage := func(c *Config, _ *failover.Master, _ []string) bool { return c.HTTPPort == 0 }
+	needsNoLoss := when(func(_ *Config, m *failover.Master, _ []string) bool { return !m.Settings.NoLoss }, "it requires no-loss yes")
+	noHTTP := func(c *Config, _ *failover.Master, _ []string) bool { return c.HTTPPort == 0 }
 	return map[string]func(*Config, *failover.Master, []string) string{
-		"min-ack-replicas": unprotected, "ack-patience-milliseconds": unprotected, "no-loss-reads": unprotected, "no-loss-prefer": unprotected,
-		"sentinel-user": when(func(c *Config, _ *failover.Master, _ []string) bool { return c.SentinelPass == "" }, "it counts with sentinel-pass only"),
+		"min-ack-replicas": needsNoLoss, "ack-patience-milliseconds": needsNoLoss, "no-loss-reads": needsNoLoss, "no-loss-prefer": needsNoLoss,
+		"sentinel-user": when(func(c *Config, _ *failover.Master, _ []string) bool { return c.SentinelPass == "" }, "it requires sentinel-pass"),
 		"auth-user": when(func(c *Config, m *failover.Master, _ []string) bool {
 			return m.Settings.AuthPass == "" && c.NodePasswords[m.Name] == ""
-		}, "it counts with auth-pass only"),
-		"http-user":          when(noPage, "there is no http-port"),
-		"http-password-file": when(noPage, "there is no http-port"),
+		}, "it requires auth-pass"),
+		"http-user":          when(noHTTP, "it requires http-port"),
+		"http-password-file": when(noHTTP, "it requires http-port"),
 		"announce-hostnames": when(func(c *Config, _ *failover.Master, _ []string) bool {
 			return c.AnnounceHostnames && !c.ResolveHostnames
 		},
-			"it counts with resolve-hostnames yes only"),
+			"it requires resolve-hostnames yes"),
 		"crash-down-after-milliseconds": when(func(_ *Config, m *failover.Master, _ []string) bool {
 			return m.Settings.CrashDownAfter >= m.Settings.DownAfter
 		}, "it is not shorter than down-after-milliseconds"),
@@ -61,36 +61,36 @@ func idleWhen() map[string]func(c *Config, m *failover.Master, args []string) st
 	}
 }
 
-// idle lists the lines among ds that change nothing.
-func (c *Conf) idle(ds []conf.Directive) (lines []IdleLine) {
-	inUse, when := PlainDirectives(), idleWhen()
+// ignoredLines returns the directives in ds that have no effect.
+func (c *Conf) ignoredLines(ds []conf.Directive) (lines []IdleLine) {
+	inUse, when := PlainDirectives(), ignoreConditions()
 	for _, d := range ds {
 		if d.Name != "sentinel" {
 			switch {
 			case d.Name == "tls-cluster":
 				if !c.Config.TLSLinks {
-					lines = append(lines, IdleLine{d.Name, "it counts with tls-replication yes only"})
+					lines = append(lines, IdleLine{d.Name, "it requires tls-replication yes"})
 				}
 			case !slices.Contains(inUse, d.Name):
-				lines = append(lines, IdleLine{d.Name, "it is for data servers"})
+				lines = append(lines, IdleLine{d.Name, "it applies only to data servers"})
 			}
 			continue
 		}
 		name, args := strings.ToLower(d.Args[0]), d.Args[1:]
-		idle := when[name]
-		if idle == nil {
+		ignored := when[name]
+		if ignored == nil {
 			continue
 		}
 		var m *failover.Master
-		if slices.ContainsFunc(sentinelDirectives(), func(row sentinelDirective) bool { return row.name == name && row.queue == queueAfter }) {
+		if slices.ContainsFunc(sentinelDirectives(), func(spec sentinelDirective) bool { return spec.name == name && spec.phase == phasePerMaster }) {
 			m, args = c.Config.Initial.Master(args[0]), args[1:]
 		}
-		if why := idle(&c.Config, m, args); why != "" {
+		if reason := ignored(&c.Config, m, args); reason != "" {
 			line := "sentinel " + name
 			if m != nil {
 				line += " " + m.Name
 			}
-			lines = append(lines, IdleLine{line, why})
+			lines = append(lines, IdleLine{line, reason})
 		}
 	}
 	return lines
@@ -108,7 +108,7 @@ func (c *Conf) NameIdle(log *zerolog.Logger) {
 			lines[l.Why] = append(lines[l.Why], l.Directive)
 		}
 	}
-	for _, why := range reasons {
-		log.Warn().Strs("lines", lines[why]).Str("why", why).Msg("lines of sentinel.conf that change nothing")
+	for _, reason := range reasons {
+		log.Warn().Strs("lines", lines[reason]).Str("why", reason).Msg("sentinel.conf directives have no effect")
 	}
 }

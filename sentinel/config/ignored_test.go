@@ -9,36 +9,36 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// alwaysActs are the directives behind the word "sentinel" that have an effect wherever they
-// stand. A new one belongs here, or into idleWhen.
-const alwaysActs = `myid current-epoch announce-ip announce-port sentinel-pass sentinel-pass-file sentinel-pass-env
+// unconditionalDirectives lists the "sentinel" directives that always have an effect. Add a new
+// directive either here or to ignoreConditions.
+const unconditionalDirectives = `myid current-epoch announce-ip announce-port sentinel-pass sentinel-pass-file sentinel-pass-env
 	deny-scripts-reconfig resolve-hostnames bootstrap-expect peer-cleanup-after raft-election-timeout cluster-secret cluster-secret-file
 	cluster-secret-env strict-discovery http-port rewrite-config monitor config-epoch leader-epoch known-replica known-slave
 	known-sentinel auth-pass auth-pass-file auth-pass-env down-after-milliseconds failover-timeout parallel-syncs
 	notification-script client-reconfig-script pre-failover-script master-reboot-down-after-period
 	primary-reboot-down-after-period failover-min-interval empty-master-guard no-loss`
 
-func TestEveryDirectiveActsOrSaysThatItDoesNot(t *testing.T) {
-	acts, idle := strings.Fields(alwaysActs), idleWhen()
+func TestEveryDirectiveIsClassified(t *testing.T) {
+	unconditional, conditional := strings.Fields(unconditionalDirectives), ignoreConditions()
 	for _, name := range DirectiveNames() {
-		if slices.Contains(acts, name) == (idle[name] != nil) {
-			t.Errorf("sentinel %s: in one of the two lists it must be", name)
+		if slices.Contains(unconditional, name) == (conditional[name] != nil) {
+			t.Errorf("sentinel %s must be in exactly one of unconditionalDirectives and ignoreConditions", name)
 		}
 	}
-	for _, name := range append(acts, slices.Collect(func(yield func(string) bool) {
-		for name := range idle {
+	for _, name := range append(unconditional, slices.Collect(func(yield func(string) bool) {
+		for name := range conditional {
 			if !yield(name) {
 				return
 			}
 		}
 	})...) {
 		if !slices.Contains(DirectiveNames(), name) {
-			t.Errorf("there is no sentinel %s", name)
+			t.Errorf("unknown directive: sentinel %s", name)
 		}
 	}
 }
 
-func TestIdleLines(t *testing.T) {
+func TestIgnoredDirectives(t *testing.T) {
 	const monitor = "sentinel monitor m 127.0.0.1 6379 2\n"
 	for _, c := range []struct{ lines, want string }{
 		{"port 26379\ndaemonize no\n" + monitor, ""},
@@ -69,7 +69,7 @@ func TestIdleLines(t *testing.T) {
 			got = append(got, fmt.Sprint(l.Directive))
 		}
 		if strings.Join(got, ", ") != c.want {
-			t.Errorf("%q: %q change nothing, not %q", c.lines, got, c.want)
+			t.Errorf("%q: ignored directives = %q, want %q", c.lines, got, c.want)
 		}
 	}
 }
