@@ -11,40 +11,40 @@ import (
 )
 
 const (
-	// actingMax is how many actions are tried at once: passwords cannot be guessed by the
-	// thousand.
-	actingMax = 4
-	// wrongPause is how long the answer to a wrong password is delayed.
-	wrongPause = 500 * time.Millisecond
-	// actTimeout covers an election that is under way, and sentinels that are still finding each other.
-	actTimeout  = 20 * time.Second
-	longestSpan = 10 * 365 * 24 * time.Hour
+	// maxConcurrentActions, together with authFailureDelay, limits the rate of password guessing.
+	maxConcurrentActions = 4
+	// authFailureDelay delays the response to a wrong password.
+	authFailureDelay = 500 * time.Millisecond
+	// actTimeout allows for a Raft election or cluster bootstrap in progress.
+	actTimeout       = 20 * time.Second
+	maxPauseDuration = 10 * 365 * 24 * time.Hour
 )
 
-// action is something that changes the set. It needs the credentials of the configuration,
-// and the name of the master once more.
+// action is a request to fail over, pause or resume. It must carry the configured credentials and
+// repeat the master's name as confirmation.
 type action struct {
 	verb, master, confirmed string
-	to                      string        // failover: this replica
-	span                    time.Duration // pause
+	to                      string        // failover target, optional
+	duration                time.Duration // length of a pause
 	user, password          string
 }
 
-// refusal is the reason why an action was not tried, for the client that asked for it.
-type refusal struct {
+// httpError rejects an action, before it is attempted, with an HTTP status.
+type httpError struct {
 	status int
 	text   string
 }
 
-func (r refusal) Error() string { return r.text }
+func (r httpError) Error() string { return r.text }
 
-// act carries an action out. The error is a [refusal] where it was not even tried.
+// act authorizes, validates and performs an action. It returns an [httpError] if the action was not
+// attempted.
 func (d *dashboard) act(w http.ResponseWriter, r *http.Request, a action) error {
 	select {
-	case d.acting <- struct{}{}:
-		defer func() { <-d.acting }()
+	case d.actions <- struct{}{}:
+		defer func() { <-d.actions }()
 	default:
-		return refusal{http.StatusTooManyRequests, "other actions are being carried out, try again"}
+		return httpError{http.StatusTooManyRequests, "too many actions in progress, try again"}
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), actTimeout)
 	defer cancel()
@@ -53,43 +53,44 @@ func (d *dashboard) act(w http.ResponseWriter, r *http.Request, a action) error 
 		return err
 	}
 	if a.confirmed != a.master {
-		return refusal{http.StatusBadRequest, "not confirmed: it takes the name of the master, " + a.master}
+		return httpError{http.StatusBadRequest, "not confirmed: confirm must be the master's name, " + a.master}
 	}
 	switch a.verb {
 	case "failover":
 		return d.FailOver(ctx, a.master, a.to)
 	case "pause":
-		if a.span < 0 || a.span > longestSpan {
-			return refusal{http.StatusBadRequest, "a pause is 0 seconds, which is until it is resumed, to ten years"}
+		if a.duration < 0 || a.duration > maxPauseDuration {
+			return httpError{http.StatusBadRequest, "the pause duration must be between 0 (until resumed) and ten years"}
 		}
-		return d.Pause(ctx, a.master, a.span)
+		return d.Pause(ctx, a.master, a.duration)
 	case "resume":
 		return d.Resume(ctx, a.master)
 	}
-	return refusal{http.StatusNotFound, "the actions are failover, pause and resume"}
+	return httpError{http.StatusNotFound, "unknown action: expected failover, pause or resume"}
 }
 
 func (d *dashboard) authorize(ctx context.Context, a action) error {
 	user, password, ok, err := d.Credentials()
 	if err != nil {
-		return refusal{http.StatusInternalServerError, "the password file cannot be read; the sentinel's log says why"}
+		return httpError{http.StatusInternalServerError, "the password file cannot be read; see the sentinel's log"}
 	}
 	if !ok {
-		return refusal{http.StatusForbidden,
-			"this dashboard only shows. With \"sentinel http-user\" and \"sentinel http-password-file\" it can act, too"}
+		return httpError{http.StatusForbidden,
+			"this dashboard is read-only. Set \"sentinel http-user\" and \"sentinel http-password-file\" to enable actions"}
 	}
-	if same(a.user, user)&same(a.password, password) == 1 {
+	if constantTimeEqual(a.user, user)&constantTimeEqual(a.password, password) == 1 {
 		return nil
 	}
 	select {
-	case <-time.After(wrongPause):
+	case <-time.After(authFailureDelay):
 	case <-ctx.Done():
 	}
-	return refusal{http.StatusUnauthorized, "wrong user or password"}
+	return httpError{http.StatusUnauthorized, "wrong user or password"}
 }
 
-// same compares in a time that reveals nothing about the secret, not even its length.
-func same(a, b string) int {
+// constantTimeEqual returns 1 if a equals b. It compares hashes, so that timing does not reveal the
+// secret's length either.
+func constantTimeEqual(a, b string) int {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:])
 }

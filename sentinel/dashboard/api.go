@@ -12,16 +12,16 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// openAPI describes what is below /api/v1; a test compares both.
+// openAPI is the specification of /api/v1. A test checks it against the actual responses.
 //
 //go:embed assets/openapi.json
 var openAPI []byte
 
-// What one answer may have.
+// Defaults and limit for the count parameter.
 const (
-	failoversShown = 20
-	eventsShown    = 100
-	listMost       = 1000
+	defaultFailoverCount = 20
+	defaultEventCount    = 100
+	maxListCount         = 1000
 )
 
 func (d *dashboard) routeAPI(mux *http.ServeMux) {
@@ -37,7 +37,7 @@ func (d *dashboard) routeAPI(mux *http.ServeMux) {
 		reply(w, m, err)
 	})
 	mux.HandleFunc("GET /api/v1/failovers", func(w http.ResponseWriter, r *http.Request) {
-		fs, err := d.Failovers(r.Context(), r.FormValue("master"), atMost(r.FormValue("count"), failoversShown))
+		fs, err := d.Failovers(r.Context(), r.FormValue("master"), parseCount(r.FormValue("count"), defaultFailoverCount))
 		reply(w, fs, err)
 	})
 	mux.HandleFunc("GET /api/v1/drills", d.apiDrills)
@@ -47,10 +47,10 @@ func (d *dashboard) routeAPI(mux *http.ServeMux) {
 	mux.HandleFunc("POST /api/v1/masters/{name}/{action}", d.apiAct)
 }
 
-// routeState serves a part of the state. With many masters it is large, and shared therefore.
+// routeState serves part of the state. The response can be large, so concurrent requests are coalesced.
 func (d *dashboard) routeState(mux *http.ServeMux, name string, part func(*overview.State) any) {
 	mux.Handle("GET /api/v1/"+name, web.Coalesce(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		st, err := d.fresh(r.Context())
+		st, err := d.freshState(r.Context())
 		if err != nil {
 			reply(w, nil, err)
 			return
@@ -59,27 +59,28 @@ func (d *dashboard) routeState(mux *http.ServeMux, name string, part func(*overv
 	})))
 }
 
-// apiEvents answers events in their order; after=ID goes on where an earlier answer ended.
+// apiEvents returns events, oldest first. after=ID limits them to those newer than ID.
 func (d *dashboard) apiEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseInt(r.FormValue("after"), 10, 64)
 	if err != nil && r.FormValue("after") != "" {
-		fail(w, http.StatusBadRequest, "after is the id of an event")
+		fail(w, http.StatusBadRequest, "after must be an event ID")
 		return
 	}
-	events, _ := d.Events(r.FormValue("master"), after, atMost(r.FormValue("count"), eventsShown))
+	events, _ := d.Events(r.FormValue("master"), after, parseCount(r.FormValue("count"), defaultEventCount))
 	reply(w, events, nil)
 }
 
-// atMost reads a count.
-func atMost(text string, usual int) int {
+// parseCount parses a count parameter, capped at maxListCount. It returns fallback for a missing or
+// invalid value.
+func parseCount(text string, fallback int) int {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		return usual
+		return fallback
 	}
-	return min(n, listMost)
+	return min(n, maxListCount)
 }
 
-// reply writes v, or what went wrong.
+// reply writes v as JSON, or an error response if err is non-nil.
 func reply(w http.ResponseWriter, v any, err error) {
 	var unknown ErrNoMaster
 	switch {
@@ -101,29 +102,29 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
 	e := json.NewEncoder(w)
-	e.SetIndent("", "  ") // people read it, too
+	e.SetIndent("", "  ") // for human readers
 	_ = e.Encode(v)
 }
 
-// order is the body of an action.
-type order struct {
-	Confirm string `json:"confirm"` // the name of the master once more
-	To      string `json:"to"`      // failover: this replica
-	Seconds int64  `json:"seconds"` // pause: for how long; 0: until it is resumed
+// actionRequest is the JSON body of a POST action.
+type actionRequest struct {
+	Confirm string `json:"confirm"` // must equal the master's name
+	To      string `json:"to"`      // failover target, optional
+	Seconds int64  `json:"seconds"` // pause duration; 0 means until resumed
 }
 
 func (d *dashboard) apiAct(w http.ResponseWriter, r *http.Request) {
-	var o order
+	var o actionRequest
 	if err := json.NewDecoder(r.Body).Decode(&o); err != nil {
-		fail(w, http.StatusBadRequest, "the body is a JSON object: "+err.Error())
+		fail(w, http.StatusBadRequest, "the body must be a JSON object: "+err.Error())
 		return
 	}
 	user, password, _ := r.BasicAuth()
 	err := d.act(w, r, action{
 		verb: r.PathValue("action"), master: r.PathValue("name"), confirmed: o.Confirm, to: o.To,
-		span: time.Duration(o.Seconds) * time.Second, user: user, password: password,
+		duration: time.Duration(o.Seconds) * time.Second, user: user, password: password,
 	})
-	var refused refusal
+	var refused httpError
 	switch {
 	case errors.As(err, &refused):
 		if refused.status == http.StatusUnauthorized {
@@ -137,10 +138,10 @@ func (d *dashboard) apiAct(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// apiStream sends the state whenever it differs from the last that was sent.
+// apiStream streams the state as server-sent events whenever it changes.
 func (d *dashboard) apiStream(w http.ResponseWriter, r *http.Request) {
 	d.stream(w, r, "", func() ([]byte, error) {
-		st, err := d.fresh(r.Context())
+		st, err := d.freshState(r.Context())
 		if err != nil {
 			return nil, err
 		}

@@ -14,62 +14,63 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// A load balancer checks each of its servers: is this one the master, is that one a replica
-// that may be read? It asks the sentinel on the server's own machine, or names the server
-// with addr=HOST:PORT.
+// Health checks that tell a load balancer whether a backend is the master or a readable replica. The
+// backend is given by addr=HOST:PORT and defaults to the data server on the sentinel's own host.
 
-// primary is 200 for the server that is the master now, as far as the sentinel can know that.
+// primary responds 200 if the backend is the current master and this sentinel's view is up to date.
 func (d *dashboard) primary(w http.ResponseWriter, r *http.Request) {
-	m, asked, ok := d.asked(w, r)
+	m, isTarget, ok := d.resolveTarget(w, r)
 	if !ok {
 		return
 	}
 	st, err := d.state(r.Context())
 	switch {
 	case err != nil:
-		refuse(w, "the sentinel does not answer: "+err.Error())
+		unavailable(w, "the sentinel does not respond: "+err.Error())
 	case st.Cluster.CutOff(m.DownAfter):
-		refuse(w, "this sentinel is cut off from the others, which may have made another server the master")
-	case !asked(m.Addr):
-		refuse(w, "it is not the master, that is "+m.Addr)
+		unavailable(w, "this sentinel is partitioned from its peers, which may have promoted another master")
+	case !isTarget(m.Addr):
+		unavailable(w, "not the master; the master is "+m.Addr)
 	case !m.Up:
-		refuse(w, m.Addr+" does not answer")
+		unavailable(w, m.Addr+" does not respond")
 	case m.Trouble == "wrong_role":
-		refuse(w, m.Addr+" says that it is a replica")
+		unavailable(w, m.Addr+" reports that it is a replica")
 	default:
 		web.WriteText(w, http.StatusOK, m.Addr)
 	}
 }
 
-// replica is 200 for a server that follows the master and lacks no more than max-lag.
+// replica responds 200 if the backend is a connected replica whose lag is within max-lag.
 func (d *dashboard) replica(w http.ResponseWriter, r *http.Request) {
 	limit, err := parseLag(r.URL.Query().Get("max-lag"))
 	if err != nil {
 		web.WriteText(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	m, asked, ok := d.asked(w, r)
+	m, isTarget, ok := d.resolveTarget(w, r)
 	if !ok {
 		return
 	}
-	why := "it is not a replica of " + m.Name
+	reason := "not a replica of " + m.Name
 	for _, x := range m.Replicas {
-		if !asked(x.Addr) {
+		if !isTarget(x.Addr) {
 			continue
 		}
-		if why = limit.refuses(x); why == "" {
+		if reason = limit.rejectReason(x); reason == "" {
 			web.WriteText(w, http.StatusOK, x.Addr)
 			return
 		}
 	}
-	refuse(w, why)
+	unavailable(w, reason)
 }
 
-func refuse(w http.ResponseWriter, why string) { web.WriteText(w, http.StatusServiceUnavailable, why) }
+func unavailable(w http.ResponseWriter, reason string) {
+	web.WriteText(w, http.StatusServiceUnavailable, reason)
+}
 
-// asked finds the master, and says which servers the question is about. It has answered if ok
-// is false.
-func (d *dashboard) asked(w http.ResponseWriter, r *http.Request) (m overview.Master, about func(addr string) bool, ok bool) {
+// resolveTarget looks up the master and returns a predicate that matches the backend being checked. If
+// ok is false, it has already written the response.
+func (d *dashboard) resolveTarget(w http.ResponseWriter, r *http.Request) (m overview.Master, isTarget func(addr string) bool, ok bool) {
 	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
 	defer cancel()
 	m, err := d.Master(ctx, r.PathValue("name"))
@@ -79,27 +80,27 @@ func (d *dashboard) asked(w http.ResponseWriter, r *http.Request) (m overview.Ma
 		web.WriteText(w, http.StatusNotFound, err.Error())
 		return m, nil, false
 	case err != nil:
-		refuse(w, "the sentinel does not answer: "+err.Error())
+		unavailable(w, "the sentinel does not respond: "+err.Error())
 		return m, nil, false
 	}
 	if st, err := d.state(ctx); d.Strict() && (err != nil || st.Cluster.Health == "no-quorum") {
-		refuse(w, "this sentinel is cut off from the others (strict-discovery yes)")
+		unavailable(w, "this sentinel is partitioned from its peers (strict-discovery yes)")
 		return m, nil, false
 	}
 	if addr := r.URL.Query().Get("addr"); addr != "" {
 		return m, func(a string) bool { return a == addr }, true
 	}
-	here := map[string]bool{}
+	local := map[string]bool{}
 	for _, a := range append([]string{m.Addr}, addrsOf(m.Replicas)...) {
 		if host, _, err := net.SplitHostPort(a); err == nil && d.Here(ctx, host) {
-			here[a] = true
+			local[a] = true
 		}
 	}
-	if len(here) == 0 {
-		refuse(w, fmt.Sprintf("no server of %s is on this machine; ask about another with ?addr=HOST:PORT", m.Name))
+	if len(local) == 0 {
+		unavailable(w, fmt.Sprintf("no server of %s runs on this host; specify one with ?addr=HOST:PORT", m.Name))
 		return m, nil, false
 	}
-	return m, func(a string) bool { return here[a] }, true
+	return m, func(a string) bool { return local[a] }, true
 }
 
 func addrsOf(rs []overview.Replica) (addrs []string) {
@@ -109,13 +110,13 @@ func addrsOf(rs []overview.Replica) (addrs []string) {
 	return addrs
 }
 
-// maxLag is how far a replica may be behind: in bytes, or in time.
+// maxLag is a replication lag limit in bytes or time. Negative fields are unlimited.
 type maxLag struct {
 	bytes int64
 	time  time.Duration
 }
 
-// parseLag reads 10mb, as in redis.conf, or 5s. Nothing is no limit.
+// parseLag parses a size such as 10mb or a duration such as 5s. An empty string means no limit.
 func parseLag(text string) (l maxLag, err error) {
 	l = maxLag{-1, -1}
 	if text == "" {
@@ -129,19 +130,18 @@ func parseLag(text string) (l maxLag, err error) {
 		l.bytes = int64(n)
 		return l, nil
 	}
-	return l, errors.New("max-lag is a number of bytes such as 10mb, or a time such as 5s")
+	return l, errors.New("max-lag must be a size such as 10mb or a duration such as 5s")
 }
 
-// refuses returns why a replica must not be read, empty if it may be. An unknown lag is too long for any
-// limit.
-func (l maxLag) refuses(x overview.Replica) string {
+// rejectReason returns why a replica must not serve reads, or "". An unknown lag exceeds any limit.
+func (l maxLag) rejectReason(x overview.Replica) string {
 	switch {
 	case !x.Up:
-		return x.Addr + " does not answer"
+		return x.Addr + " does not respond"
 	case !x.LinkUp:
 		return x.Addr + " has no link to the master"
 	case l.bytes >= 0 && (x.LagBytes < 0 || x.LagBytes > l.bytes):
-		return fmt.Sprintf("%s lacks %d bytes", x.Addr, x.LagBytes)
+		return fmt.Sprintf("%s is %d bytes behind", x.Addr, x.LagBytes)
 	case l.time >= 0 && (x.LagSeconds < 0 || x.LagSeconds > l.time.Seconds()):
 		return fmt.Sprintf("%s is %.1f s behind", x.Addr, x.LagSeconds)
 	}

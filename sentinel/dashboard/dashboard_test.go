@@ -18,94 +18,94 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// set is a sentinel that knows one master, and notes what it is told to do.
-type set struct {
-	state    overview.State
-	failover overview.Failover
-	password string // "": nobody may act
-	strict   bool
-	here     string
-	did      []string
+// fakeSource is a Source with one master. It records the actions it receives.
+type fakeSource struct {
+	state     overview.State
+	failover  overview.Failover
+	password  string // empty makes the dashboard read-only
+	strict    bool
+	localHost string
+	actions   []string
 }
 
-// evil is a name that would do harm in a page that does not escape it.
-const evil = `m"><script>alert(1)</script>`
+// xssPayload is a name that injects a script unless it is escaped.
+const xssPayload = `m"><script>alert(1)</script>`
 
-func newSet() *set {
+func newFakeSource() *fakeSource {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	up := overview.Node{Up: true, Version: "Vedette 1", Offset: 100}
-	return &set{
-		here: "10.0.0.1",
+	return &fakeSource{
+		localHost: "10.0.0.1",
 		state: overview.State{
 			At: at, Sentinel: overview.Sentinel{ID: "s1", Addr: "10.0.0.1:26379", Version: "1", Started: at},
 			Cluster: overview.Cluster{Health: "ok", Leader: "10.0.0.1:26379", Voters: 3, Members: []overview.Member{
 				{ID: "s1", Addr: "10.0.0.1:26379", Self: true, Voter: true, Leader: true, Alive: true, Heard: &at}}},
 			Masters: []overview.Master{{
-				Name: evil, Addr: "10.0.0.1:6379", Status: overview.StatusOK, Flags: "master", Node: up, Next: "10.0.0.2:6379",
+				Name: xssPayload, Addr: "10.0.0.1:6379", Status: overview.StatusOK, Flags: "master", Node: up, Next: "10.0.0.2:6379",
 				Sentinels: overview.Sentinels{Known: 3, Usable: 3, Quorum: 2, Spare: 1},
-				Problems:  []overview.Problem{{Code: "PAUSED", Text: evil}}, Warnings: []string{evil}, Why: []string{evil},
+				Problems:  []overview.Problem{{Code: "PAUSED", Text: xssPayload}}, Warnings: []string{xssPayload}, Why: []string{xssPayload},
 				Replicas: []overview.Replica{
 					{Addr: "10.0.0.2:6379", Flags: "slave", Node: up, LinkUp: true, LagBytes: 2000, LagSeconds: 3, Next: true},
-					{Addr: "10.0.0.3:6379", Flags: "slave", Node: overview.Node{}, Unfit: evil},
+					{Addr: "10.0.0.3:6379", Flags: "slave", Node: overview.Node{}, Unfit: xssPayload},
 				},
 			}},
 		},
-		failover: overview.Failover{ID: 7, Master: evil, Kind: "automatic", Outcome: "done", Old: "10.0.0.9:6379", New: "10.0.0.1:6379",
+		failover: overview.Failover{ID: 7, Master: xssPayload, Kind: "automatic", Outcome: "done", Old: "10.0.0.9:6379", New: "10.0.0.1:6379",
 			DownSince: at, Started: at.Add(time.Second), Selected: at.Add(1100 * time.Millisecond), Switched: at.Add(1200 * time.Millisecond),
-			Ended: at.Add(2 * time.Second), Steps: []overview.Step{{At: at, What: "claimed", Detail: evil}},
+			Ended: at.Add(2 * time.Second), Steps: []overview.Step{{At: at, What: "claimed", Detail: xssPayload}},
 			Witnesses: []overview.Witness{{Sentinel: "10.0.0.1:26379", Down: true, At: at}}, Candidates: []overview.Candidate{{Addr: "10.0.0.1:6379", Chosen: true}}},
 	}
 }
 
-func (s *set) State(context.Context) (*overview.State, error) { return &s.state, nil }
-func (s *set) News(context.Context, string) error             { return nil }
-func (s *set) Master(_ context.Context, name string) (overview.Master, error) {
-	if name != evil {
+func (s *fakeSource) State(context.Context) (*overview.State, error) { return &s.state, nil }
+func (s *fakeSource) News(context.Context, string) error             { return nil }
+func (s *fakeSource) Master(_ context.Context, name string) (overview.Master, error) {
+	if name != xssPayload {
 		return overview.Master{}, ErrNoMaster{name}
 	}
 	return s.state.Masters[0], nil
 }
-func (s *set) Failovers(context.Context, string, int) ([]overview.Failover, error) {
+func (s *fakeSource) Failovers(context.Context, string, int) ([]overview.Failover, error) {
 	return []overview.Failover{s.failover}, nil
 }
-func (s *set) Finished(context.Context) ([]overview.Finished, error) {
-	return []overview.Finished{{ID: 7, Times: 2, Master: evil, Outcome: "done", Steps: map[string]time.Duration{"agree": time.Second}}}, nil
+func (s *fakeSource) Finished(context.Context) ([]overview.Finished, error) {
+	return []overview.Finished{{ID: 7, Times: 2, Master: xssPayload, Outcome: "done", Steps: map[string]time.Duration{"agree": time.Second}}}, nil
 }
-func (s *set) Events(string, int64, int) ([]overview.Event, <-chan struct{}) {
-	return []overview.Event{{ID: 1, At: s.state.At, Name: "+sdown", Master: evil, Text: evil}}, make(chan struct{})
+func (s *fakeSource) Events(string, int64, int) ([]overview.Event, <-chan struct{}) {
+	return []overview.Event{{ID: 1, At: s.state.At, Name: "+sdown", Master: xssPayload, Text: xssPayload}}, make(chan struct{})
 }
-func (s *set) Drills(string) ([]store.Entry, error) {
-	return []store.Entry{{ID: "1", Master: evil, Scenario: evil, Began: s.state.At, By: evil, Problems: []string{evil}}}, nil
+func (s *fakeSource) Drills(string) ([]store.Entry, error) {
+	return []store.Entry{{ID: "1", Master: xssPayload, Scenario: xssPayload, Began: s.state.At, By: xssPayload, Problems: []string{xssPayload}}}, nil
 }
-func (s *set) Drill(id string) (*drill.Report, error) {
+func (s *fakeSource) Drill(id string) (*drill.Report, error) {
 	if id != "1" {
 		return nil, nil
 	}
-	return &drill.Report{Master: evil, Scenario: evil, Problems: []string{evil}}, nil
+	return &drill.Report{Master: xssPayload, Scenario: xssPayload, Problems: []string{xssPayload}}, nil
 }
-func (s *set) Here(_ context.Context, host string) bool { return host == s.here }
-func (s *set) Strict() bool                             { return s.strict }
-func (s *set) Credentials() (string, string, bool, error) {
+func (s *fakeSource) Here(_ context.Context, host string) bool { return host == s.localHost }
+func (s *fakeSource) Strict() bool                             { return s.strict }
+func (s *fakeSource) Credentials() (string, string, bool, error) {
 	return "admin", s.password, s.password != "", nil
 }
-func (s *set) FailOver(_ context.Context, name, to string) error {
-	s.did = append(s.did, "failover "+to)
+func (s *fakeSource) FailOver(_ context.Context, name, to string) error {
+	s.actions = append(s.actions, "failover "+to)
 	if to == "nowhere" {
 		return errors.New("NOGOODSLAVE no such replica")
 	}
 	return nil
 }
-func (s *set) Pause(_ context.Context, _ string, d time.Duration) error {
-	s.did = append(s.did, "pause "+d.String())
+func (s *fakeSource) Pause(_ context.Context, _ string, d time.Duration) error {
+	s.actions = append(s.actions, "pause "+d.String())
 	return nil
 }
-func (s *set) Resume(context.Context, string) error {
-	s.did = append(s.did, "resume")
+func (s *fakeSource) Resume(context.Context, string) error {
+	s.actions = append(s.actions, "resume")
 	return nil
 }
 
-// ask sends a request, and returns the status and the text of the answer.
-func ask(t *testing.T, s *set, method, path, body string, change func(*http.Request)) (int, string) {
+// request performs an HTTP request and returns the response status and body.
+func request(t *testing.T, s *fakeSource, method, path, body string, change func(*http.Request)) (int, string) {
 	t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	if change != nil {
@@ -120,37 +120,37 @@ func ask(t *testing.T, s *set, method, path, body string, change func(*http.Requ
 	return w.Code, string(text)
 }
 
-func masterPath() string { return "/masters/" + url.PathEscape(evil) }
+func masterPath() string { return "/masters/" + url.PathEscape(xssPayload) }
 
-// What others wrote stays text on every page.
-func TestTextOfOthersStaysText(t *testing.T) {
-	s := newSet()
+// Untrusted text is HTML-escaped on every page.
+func TestUntrustedTextIsEscaped(t *testing.T) {
+	s := newFakeSource()
 	s.password = "secret"
 	for _, path := range []string{"/", masterPath(), masterPath() + "/failover", masterPath() + "/pause", "/cluster", "/events", "/drills/1"} {
-		status, text := ask(t, s, "GET", path, "", nil)
+		status, text := request(t, s, "GET", path, "", nil)
 		if status != http.StatusOK {
 			t.Errorf("%s: %d %s", path, status, text)
 		}
 		if strings.Contains(text, "<script>alert") {
-			t.Errorf("%s has the name of a master as markup", path)
+			t.Errorf("%s contains the unescaped master name", path)
 		}
 		if path != "/cluster" && !strings.Contains(text, "&lt;script&gt;alert") {
 			t.Errorf("%s does not name the master", path)
 		}
 		if strings.Contains(text, " style=") || strings.Contains(text, " onclick=") {
-			t.Errorf("%s has what the Content-Security-Policy forbids", path)
+			t.Errorf("%s has an inline style or handler, which the Content-Security-Policy forbids", path)
 		}
 	}
-	if status, text := ask(t, s, "GET", "/masters/"+url.PathEscape("<script>"), "", nil); status != http.StatusNotFound || strings.Contains(text, "named “<script>") {
-		t.Errorf("of an unknown master: %d %s", status, text)
+	if status, text := request(t, s, "GET", "/masters/"+url.PathEscape("<script>"), "", nil); status != http.StatusNotFound || strings.Contains(text, "named “<script>") {
+		t.Errorf("unknown master: %d %s", status, text)
 	}
 }
 
-// The times in a sentence are for the browser to tell.
+// Timestamps in diagnostic text are wrapped in <time> elements for the browser to format.
 func TestTimesInSentences(t *testing.T) {
-	s := newSet()
+	s := newFakeSource()
 	s.state.Masters[0].Why = []string{"Paused from 2026-01-02T03:04:05Z until 2026-01-02T04:04:05Z.", "It answers."}
-	_, text := ask(t, s, "GET", masterPath(), "", nil)
+	_, text := request(t, s, "GET", masterPath(), "", nil)
 	for _, want := range []string{`<li>Paused from <time datetime="2026-01-02T03:04:05Z">2026-01-02 03:04:05 UTC</time> until <time`, "</time>.</li><li>It answers.</li>"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %s in %s", want, text)
@@ -158,21 +158,20 @@ func TestTimesInSentences(t *testing.T) {
 	}
 }
 
-// An action needs credentials in the configuration, the right ones, and a confirmation; a
-// GET changes nothing.
-func TestActions(t *testing.T) { synctest.Test(t, testActions) } // a wrong password costs time
+// An action requires a POST with the configured credentials and a confirmation.
+func TestActions(t *testing.T) { synctest.Test(t, testActions) } // virtual time skips authFailureDelay
 
 func testActions(t *testing.T) {
-	s := newSet()
-	confirm, _ := json.Marshal(map[string]any{"confirm": evil, "to": "10.0.0.2:6379", "seconds": 60})
+	s := newFakeSource()
+	confirm, _ := json.Marshal(map[string]any{"confirm": xssPayload, "to": "10.0.0.2:6379", "seconds": 60})
 	api := "/api/v1" + masterPath()
 	login := func(password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth("admin", password) }
 	}
 	refused := func(what string, want int, method, path, body string, change func(*http.Request)) {
 		t.Helper()
-		if status, text := ask(t, s, method, path, body, change); status != want || len(s.did) > 0 {
-			t.Errorf("%s: %d %s, done: %q", what, status, text, s.did)
+		if status, text := request(t, s, method, path, body, change); status != want || len(s.actions) > 0 {
+			t.Errorf("%s: %d %s, done: %q", what, status, text, s.actions)
 		}
 	}
 	refused("read-only", http.StatusForbidden, "POST", api+"/failover", string(confirm), login(""))
@@ -185,31 +184,31 @@ func testActions(t *testing.T) {
 	refused("unknown", http.StatusNotFound, "POST", api+"/explode", string(confirm), login("secret"))
 
 	for _, verb := range []string{"failover", "pause", "resume"} {
-		if status, text := ask(t, s, "POST", api+"/"+verb, string(confirm), login("secret")); status != http.StatusOK {
+		if status, text := request(t, s, "POST", api+"/"+verb, string(confirm), login("secret")); status != http.StatusOK {
 			t.Errorf("%s: %d %s", verb, status, text)
 		}
 	}
 	form := func(r *http.Request) { r.Header.Set("Content-Type", "application/x-www-form-urlencoded") }
-	filled := url.Values{"user": {"admin"}, "password": {"secret"}, "confirm": {evil}, "minutes": {"5"}}
-	if status, _ := ask(t, s, "POST", masterPath()+"/pause", filled.Encode(), form); status != http.StatusSeeOther {
+	filled := url.Values{"user": {"admin"}, "password": {"secret"}, "confirm": {xssPayload}, "minutes": {"5"}}
+	if status, _ := request(t, s, "POST", masterPath()+"/pause", filled.Encode(), form); status != http.StatusSeeOther {
 		t.Errorf("the form: %d", status)
 	}
-	if got := strings.Join(s.did, ", "); got != "failover 10.0.0.2:6379, pause 1m0s, resume, pause 5m0s" {
+	if got := strings.Join(s.actions, ", "); got != "failover 10.0.0.2:6379, pause 1m0s, resume, pause 5m0s" {
 		t.Errorf("done: %s", got)
 	}
 	filled.Set("to", "nowhere")
-	if status, text := ask(t, s, "POST", masterPath()+"/failover", filled.Encode(), form); status != http.StatusConflict || !strings.Contains(text, "NOGOODSLAVE") {
+	if status, text := request(t, s, "POST", masterPath()+"/failover", filled.Encode(), form); status != http.StatusConflict || !strings.Contains(text, "NOGOODSLAVE") {
 		t.Errorf("a refused failover: %d %s", status, text)
 	}
 }
 
-// A load balancer learns which of its servers is the master, and which replicas may be read.
+// /primary and /replica identify the master and the readable replicas to a load balancer.
 func TestLoadBalancers(t *testing.T) {
-	s := newSet()
+	s := newFakeSource()
 	check := func(path string, want int) {
 		t.Helper()
 		path, query, _ := strings.Cut(path, "?")
-		if status, text := ask(t, s, "GET", path+"/"+url.PathEscape(evil)+"?"+query, "", nil); status != want {
+		if status, text := request(t, s, "GET", path+"/"+url.PathEscape(xssPayload)+"?"+query, "", nil); status != want {
 			t.Errorf("%s?%s: %d %s", path, query, status, text)
 		}
 	}
@@ -222,21 +221,21 @@ func TestLoadBalancers(t *testing.T) {
 	check("/replica?addr=10.0.0.2:6379&max-lag=5s", 200)
 	check("/replica?addr=10.0.0.2:6379&max-lag=2s", 503)
 	check("/replica?addr=10.0.0.2:6379&max-lag=much", 400)
-	check("/replica?addr=10.0.0.3:6379", 503) // it does not answer
-	s.here = "10.0.0.2"
+	check("/replica?addr=10.0.0.3:6379", 503) // this replica is down
+	s.localHost = "10.0.0.2"
 	check("/primary", 503)
 	check("/replica", 200)
-	s.here = "10.0.0.7"
+	s.localHost = "10.0.0.7"
 	check("/primary", 503)
-	s.here, s.strict = "10.0.0.1", true
+	s.localHost, s.strict = "10.0.0.1", true
 	check("/primary", 200)
 	s.state.Cluster.Health = "no-quorum"
 	check("/primary", 503)
 	s.strict = false
-	check("/primary", 503) // the others may have another master
+	check("/primary", 503) // the majority may have promoted another master
 	check("/replica?addr=10.0.0.2:6379", 200)
 	s.state.Cluster.Health, s.state.Cluster.Leader, s.state.Cluster.LastContact = "ok", "", 1
-	check("/primary", 200) // they elect a leader
+	check("/primary", 200) // a brief Raft election is tolerated
 	s.state.Cluster.LastContact = 3
 	check("/primary", 503)
 	s.state.Cluster.Leader = "10.0.0.8:26379"
@@ -244,19 +243,19 @@ func TestLoadBalancers(t *testing.T) {
 	s.state.Masters[0].Trouble = "wrong_role"
 	check("/primary", 503)
 	s.state.Cluster.Health = "no-quorum"
-	if status, _ := ask(t, s, "GET", "/primary/unknown", "", nil); status != 404 {
+	if status, _ := request(t, s, "GET", "/primary/unknown", "", nil); status != 404 {
 		t.Errorf("an unknown master: %d", status)
 	}
-	if status, _ := ask(t, s, "GET", "/readyz", "", nil); status != 503 {
-		t.Errorf("cut off, and ready: %d", status)
+	if status, _ := request(t, s, "GET", "/readyz", "", nil); status != 503 {
+		t.Errorf("/readyz without a quorum = %d, want 503", status)
 	}
-	if status, _ := ask(t, s, "GET", "/healthz", "", nil); status != 200 {
-		t.Errorf("cut off, and not healthy: %d", status)
+	if status, _ := request(t, s, "GET", "/healthz", "", nil); status != 200 {
+		t.Errorf("/healthz without a quorum = %d, want 200", status)
 	}
 }
 
-// openapi.json describes every answer as it is: each field with its type, and no others.
-func TestOpenAPIDescribesTheAnswers(t *testing.T) {
+// Every field of every GET response is declared in openapi.json with the correct type.
+func TestOpenAPIMatchesAllResponses(t *testing.T) {
 	type schema struct {
 		Ref        string `json:"$ref"`
 		Type       string
@@ -313,14 +312,14 @@ func TestOpenAPIDescribesTheAnswers(t *testing.T) {
 			t.Errorf("%s is %v, described as %s", where, got, want.Type)
 		}
 	}
-	s := newSet()
+	s := newFakeSource()
 	s.state.Masters[0].Failover = &s.failover
 	for path, methods := range doc.Paths {
 		get, ok := methods["get"]
 		if !ok || path == "/api/v1/stream" {
 			continue
 		}
-		status, text := ask(t, s, "GET", strings.NewReplacer("{name}", url.PathEscape(evil), "{id}", "1").Replace(path), "", nil)
+		status, text := request(t, s, "GET", strings.NewReplacer("{name}", url.PathEscape(xssPayload), "{id}", "1").Replace(path), "", nil)
 		var got any
 		if err := json.Unmarshal([]byte(text), &got); err != nil || status != 200 {
 			t.Errorf("%s: %d %v", path, status, err)
@@ -330,9 +329,9 @@ func TestOpenAPIDescribesTheAnswers(t *testing.T) {
 	}
 }
 
-// The page of metrics counts failovers from 0 on, each once however often it is asked for.
+// Failover counters start at 0, and repeated scrapes do not count a failover twice.
 func TestFailoversAreCountedOnce(t *testing.T) {
-	h := New(newSet())
+	h := New(newFakeSource())
 	text := ""
 	for range 2 {
 		w := httptest.NewRecorder()

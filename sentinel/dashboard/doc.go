@@ -1,11 +1,11 @@
-// Package dashboard is what a sentinel serves over HTTP: pages for people, the same as JSON
-// under /api/v1, answers for load balancers and probes, and metrics.
+// Package dashboard implements a sentinel's HTTP interface: HTML pages, a JSON API under /api/v1,
+// health checks for load balancers and orchestrators, and Prometheus metrics.
 //
-// It knows nothing of how a sentinel works: a [Source] gives it the state and carries out the
-// few actions there are. A page is written by the templates alone, also while it is live: the
-// browser is sent the new page and changes what differs (live.go, assets/app.js). So a page
-// works without scripts, and text of others is escaped in one place.
+// It accesses the sentinel only through a [Source]. All HTML is rendered on the server. For live
+// updates, the browser receives the re-rendered page as a server-sent event and patches the DOM
+// (live.go, assets/app.js). Pages therefore work without JavaScript, and untrusted text is escaped in
+// one place.
 //
-// Reading order: dashboard.go (what there is), pages.go, live.go, act.go (what changes
-// something, and who may), api.go, balancer.go, metrics.go.
+// Reading order: dashboard.go (routes), pages.go, live.go, act.go (actions and authorization), api.go,
+// balancer.go, metrics.go.
 package dashboard

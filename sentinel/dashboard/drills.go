@@ -7,7 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill/report"
 )
 
-// reportPolicy is for the page of a r, which has its style in itself and runs no script.
+// reportPolicy is the Content-Security-Policy for drill reports, which have inline styles and no
+// scripts.
 const reportPolicy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"
 
 // drillPage shows a report as `vedette drill run --output FILE.html` writes it.
@@ -21,7 +22,7 @@ func (d *dashboard) drillPage(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		d.write(w, http.StatusInternalServerError, "message.html", &page{Title: "No report", Message: "The report cannot be shown: " + err.Error()})
 	case result == nil:
-		d.write(w, http.StatusNotFound, "message.html", &page{Title: "Not found", Message: "This sentinel has no such report. It keeps the latest ones."})
+		d.write(w, http.StatusNotFound, "message.html", &page{Title: "Not found", Message: "This sentinel has no such report. Only the most recent reports are retained."})
 	default:
 		w.Header().Set("Content-Security-Policy", reportPolicy)
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -10,20 +10,20 @@ import (
 )
 
 const (
-	// streamsMax is how many pages may be live at once; the others are told to come again.
-	streamsMax = 64
-	// livePeriod is how often a page is updated. An event is shown at once.
+	// maxStreams limits concurrent event streams. Further requests get 503 with Retry-After.
+	maxStreams = 64
+	// livePeriod is the refresh interval of a live page. Sentinel events trigger an earlier refresh.
 	livePeriod = time.Second
-	// liveRest is the least pause between two versions of a page: events come in bursts.
-	liveRest = 100 * time.Millisecond
-	// liveRate bounds what one page costs: with a thousand masters it is sent less often.
-	liveRate = 256 << 10 // bytes a second
-	// aliveEvery is how often a stream without news shows that it lives.
-	aliveEvery = 15 * time.Second
+	// minUpdateInterval coalesces bursts of events into one update.
+	minUpdateInterval = 100 * time.Millisecond
+	// maxStreamRate limits a stream's bandwidth, so that large pages are updated less often.
+	maxStreamRate = 256 << 10 // bytes per second
+	// keepAliveInterval is how often an idle stream sends a keep-alive comment.
+	keepAliveInterval = 15 * time.Second
 )
 
-// stream sends what render returns, as server-sent events, whenever it has changed: at each
-// event of a master (of any, if master is empty), and once a second.
+// stream sends render's output as a server-sent event whenever it changes. It re-renders after each
+// sentinel event and once a second.
 func (d *dashboard) stream(w http.ResponseWriter, r *http.Request, master string, render func() ([]byte, error)) {
 	select {
 	case d.streams <- struct{}{}:
@@ -37,15 +37,15 @@ func (d *dashboard) stream(w http.ResponseWriter, r *http.Request, master string
 	var last uint64
 	sent := time.Now()
 	for {
-		_, more := d.Events(master, newestEvent, 1)
+		_, more := d.Events(master, maxEventID, 1)
 		text, err := render()
 		if err != nil {
-			return // the browser connects again
+			return // the browser will reconnect
 		}
 		h := fnv.New64a()
 		_, _ = h.Write(text)
-		rest := liveRest
-		if sum := h.Sum64(); sum != last || time.Since(sent) > aliveEvery {
+		delay := minUpdateInterval
+		if sum := h.Sum64(); sum != last || time.Since(sent) > keepAliveInterval {
 			if sum == last {
 				text = nil
 			}
@@ -53,37 +53,38 @@ func (d *dashboard) stream(w http.ResponseWriter, r *http.Request, master string
 				return
 			}
 			last, sent = sum, time.Now()
-			rest = max(rest, time.Duration(len(text))*time.Second/liveRate)
+			delay = max(delay, time.Duration(len(text))*time.Second/maxStreamRate)
 		}
-		if !pause(r, rest, nil) || !pause(r, livePeriod, more) {
+		if !pause(r, delay, nil) || !pause(r, livePeriod, more) {
 			return
 		}
 	}
 }
 
-// newestEvent is an id behind all that exist: what is asked for is the channel.
-const newestEvent = 1<<63 - 1
+// maxEventID matches no events. It is used to obtain only the notification channel.
+const maxEventID = 1<<63 - 1
 
-// pause waits, at most until news come. It is false when the client is gone.
-func pause(r *http.Request, d time.Duration, news <-chan struct{}) bool {
+// pause waits for d or until wake fires. It returns false if the client has disconnected.
+func pause(r *http.Request, d time.Duration, wake <-chan struct{}) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-news:
+	case <-wake:
 	case <-r.Context().Done():
 		return false
 	}
 	return true
 }
 
-// send writes one event, or a comment if there is no text.
+// send writes one server-sent event, or a keep-alive comment if text is nil.
 func send(w http.ResponseWriter, out *http.ResponseController, text []byte) bool {
 	var b bytes.Buffer
 	if text == nil {
 		b.WriteString(":\n\n")
 	} else {
-		// A carriage return alone ends a line, too: what follows would be no data.
+		// A bare CR also ends a line in SSE, so normalize line endings to give every line its data
+		// prefix.
 		text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 		for line := range bytes.SplitSeq(text, []byte("\n")) {
 			b.WriteString("data: ")

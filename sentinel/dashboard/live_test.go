@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Whatever ends a line in the text, a browser gets every line as data.
+// Every line of a server-sent event gets a data prefix, whether it ends in LF, CRLF or CR.
 func TestEventsKeepEveryLine(t *testing.T) {
 	w := httptest.NewRecorder()
 	if !send(w, http.NewResponseController(w), []byte("a\nb\r\nc\rd\r\re")) {

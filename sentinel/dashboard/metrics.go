@@ -9,82 +9,81 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// metrics are the names on the page. Labels are names of masters, and addresses of the
-// replicas they have.
+// metrics holds the Prometheus metric descriptors.
 type metrics struct {
-	build, started, tilt, masters, handshakes            web.Metric
-	up, replaceable, possible, failing, paused, epoch    web.Metric
-	votes, quorum, known, usable, spare, replicas        web.Metric
-	replicaUp, promotable, linkUp, lagBytes, lagSeconds  web.Metric
-	failovers, steps, finding, text                      web.Metric
-	lostBytes, unknownLosses                             web.Metric
-	hasQuorum, leading, term, commit, contact            web.Metric
-	voters, alive                                        web.Metric
-	storeWrites, storeStalled, storeTrouble, storeFreeBy web.Metric
+	build, started, tilt, masters, handshakes               web.Metric
+	up, replaceable, possible, failing, paused, epoch       web.Metric
+	votes, quorum, known, usable, spare, replicas           web.Metric
+	replicaUp, promotable, linkUp, lagBytes, lagSeconds     web.Metric
+	failovers, steps, finding, text                         web.Metric
+	lostBytes, unknownLosses                                web.Metric
+	hasQuorum, leading, term, commit, contact               web.Metric
+	voters, alive                                           web.Metric
+	storeWrites, storeStalled, storeTrouble, storeFreeBytes web.Metric
 }
 
-func describe() metrics {
+func newMetrics() metrics {
 	const p = "vedette_sentinel_"
 	return metrics{
-		build:      web.Gauge("vedette_build_info", "1, with the version.", "role", "version"),
-		started:    web.Gauge(p+"start_time_seconds", "When the sentinel started, as Unix time."),
-		tilt:       web.Gauge(p+"tilt", "1 while the sentinel does not trust what it sees, because it was held up."),
-		masters:    web.Gauge(p+"masters", "Monitored masters."),
-		handshakes: web.Counter(p+"tls_handshakes_refused_total", "Connections over TLS that came to nothing."),
+		build:      web.Gauge("vedette_build_info", "Always 1; the labels give the role and version.", "role", "version"),
+		started:    web.Gauge(p+"start_time_seconds", "Start time of the sentinel in Unix seconds."),
+		tilt:       web.Gauge(p+"tilt", "1 while the sentinel is in TILT mode after a stall."),
+		masters:    web.Gauge(p+"masters", "Number of monitored masters."),
+		handshakes: web.Counter(p+"tls_handshakes_refused_total", "Failed incoming TLS handshakes."),
 
-		up:          web.Gauge(p+"master_up", "1 if the master answers.", "master"),
-		replaceable: web.Gauge(p+"master_replaceable", "1 if some replica could be promoted now.", "master"),
-		possible:    web.Gauge(p+"master_failover_possible", "1 if the master would be replaced if it died now.", "master"),
-		failing:     web.Gauge(p+"master_failover_in_progress", "1 while a failover runs.", "master"),
+		up:          web.Gauge(p+"master_up", "1 if the master responds.", "master"),
+		replaceable: web.Gauge(p+"master_replaceable", "1 if at least one replica is eligible for promotion.", "master"),
+		possible:    web.Gauge(p+"master_failover_possible", "1 if an automatic failover could succeed now.", "master"),
+		failing:     web.Gauge(p+"master_failover_in_progress", "1 while a failover is in progress.", "master"),
 		paused:      web.Gauge(p+"master_failover_paused", "1 while an operator has paused automatic failovers.", "master"),
-		epoch:       web.Gauge(p+"master_config_epoch", "Config-epoch: it grows with each switch.", "master"),
-		votes:       web.Gauge(p+"master_down_votes", "Sentinels that hold the master down.", "master"),
-		quorum:      web.Gauge(p+"master_quorum", "Sentinels that must hold the master down before a failover.", "master"),
-		known:       web.Gauge(p+"master_sentinels_known", "Sentinels that watch the master.", "master"),
-		usable:      web.Gauge(p+"master_sentinels_usable", "Those of them that answer and can write to their disks.", "master"),
+		epoch:       web.Gauge(p+"master_config_epoch", "Config epoch of the master; increases with each failover.", "master"),
+		votes:       web.Gauge(p+"master_down_votes", "Number of sentinels that report the master as down.", "master"),
+		quorum:      web.Gauge(p+"master_quorum", "Number of sentinels that must report the master as down to start a failover.", "master"),
+		known:       web.Gauge(p+"master_sentinels_known", "Number of sentinels that monitor the master.", "master"),
+		usable:      web.Gauge(p+"master_sentinels_usable", "Number of the master's sentinels that respond and can write to their Raft stores.", "master"),
 		spare: web.Gauge(p+"master_sentinels_spare",
-			"How many more sentinels may be lost while a failover can still be decided; below 0 none can be now.", "master"),
-		replicas: web.Gauge(p+"master_replicas", "Known replicas.", "master"),
+			"Number of further sentinel failures that can be tolerated; negative if failover is already impossible.", "master"),
+		replicas: web.Gauge(p+"master_replicas", "Number of known replicas.", "master"),
 
-		lostBytes:     web.Gauge(p+"master_recent_lost_bytes", "Lower bound of the bytes of the replication stream recorded as lost within the last hour.", "master"),
-		unknownLosses: web.Gauge(p+"master_recent_unknown_losses", "Failovers, restarts and restores of the last hour whose loss is unknown.", "master"),
+		lostBytes:     web.Gauge(p+"master_recent_lost_bytes", "Lower bound on the replication stream bytes lost in the last hour.", "master"),
+		unknownLosses: web.Gauge(p+"master_recent_unknown_losses", "Number of failovers, restarts and restores in the last hour with unknown data loss.", "master"),
 
-		replicaUp:  web.Gauge(p+"replica_up", "1 if the replica answers.", "master", "replica"),
-		promotable: web.Gauge(p+"replica_promotable", "1 if the replica could be promoted now.", "master", "replica"),
+		replicaUp:  web.Gauge(p+"replica_up", "1 if the replica responds.", "master", "replica"),
+		promotable: web.Gauge(p+"replica_promotable", "1 if the replica is eligible for promotion.", "master", "replica"),
 		linkUp:     web.Gauge(p+"replica_master_link_up", "1 if the replica is connected to the master.", "master", "replica"),
-		lagBytes: web.Gauge(p+"replica_lag_bytes", "Bytes of the master's stream that the replica has not acknowledged.",
+		lagBytes: web.Gauge(p+"replica_lag_bytes", "Bytes of the replication stream that the replica has not acknowledged.",
 			"master", "replica"),
-		lagSeconds: web.Gauge(p+"replica_lag_seconds", "For how long, at least, the replica has lacked what it lacks.",
+		lagSeconds: web.Gauge(p+"replica_lag_seconds", "Lower bound on the replication lag in seconds.",
 			"master", "replica"),
 
-		finding: web.Gauge(p+"finding", "1 for each thing that is wrong with a set, or, without a master, with the sentinels, as this one sees it: docs/troubleshooting.md has the kinds.",
+		finding: web.Gauge(p+"finding", "1 for each problem this sentinel detects. The master label is empty for problems with the sentinels. docs/troubleshooting.md lists the kinds.",
 			"master", "kind", "health", "about"),
-		text: web.Gauge(p+"finding_text", "The same with its sentences, for the text of alerts. The most important has the highest value.",
+		text: web.Gauge(p+"finding_text", "Detected problems with their description as a label, for alert messages. The most important has the highest value.",
 			"master", "kind", "about", "text"),
 
-		failovers: web.Counter(p+"failovers_total", "Failovers that ended while this sentinel ran, on whichever sentinel.",
+		failovers: web.Counter(p+"failovers_total", "Failovers, run by any sentinel, that have ended since this sentinel started.",
 			"master", "outcome"),
 		steps: web.Histogram(p+"failover_step_duration_seconds",
-			"How long the steps of successful failovers took: agree that the master is down, choose, promote, repoint the others.", "step"),
+			"Duration of the phases of successful failovers: agree (SDOWN to start), choose (replica selection), promote, repoint (replica reconfiguration).", "step"),
 
-		hasQuorum: web.Gauge("vedette_raft_has_quorum", "1 if this sentinel reaches a majority and takes part in decisions."),
-		leading:   web.Gauge("vedette_raft_leader", "1 if this sentinel leads the cluster."),
-		term:      web.Gauge("vedette_raft_term", "Raft's term: it grows with each election."),
-		commit:    web.Gauge("vedette_raft_commit_index", "Index of the last committed entry of the log."),
-		contact:   web.Gauge("vedette_raft_last_contact_seconds", "Time since the leader was heard."),
-		voters:    web.Gauge("vedette_raft_voters", "Sentinels that vote."),
-		alive:     web.Gauge("vedette_raft_voters_alive", "Those of them that were heard lately."),
+		hasQuorum: web.Gauge("vedette_raft_has_quorum", "1 if this sentinel is part of a Raft quorum."),
+		leading:   web.Gauge("vedette_raft_leader", "1 if this sentinel is the Raft leader."),
+		term:      web.Gauge("vedette_raft_term", "Current Raft term."),
+		commit:    web.Gauge("vedette_raft_commit_index", "Index of the last committed Raft log entry."),
+		contact:   web.Gauge("vedette_raft_last_contact_seconds", "Seconds since the last contact with the Raft leader."),
+		voters:    web.Gauge("vedette_raft_voters", "Number of Raft voters."),
+		alive:     web.Gauge("vedette_raft_voters_alive", "Number of responsive Raft voters."),
 		storeWrites: web.Histogram("vedette_raft_store_write_duration_seconds",
-			"How long writes to the store took, until they were durable."),
-		storeStalled: web.Gauge("vedette_raft_store_stalled_seconds", "For how long the oldest write has been under way."),
-		storeTrouble: web.Gauge("vedette_raft_store_trouble", "1 if the store cannot be written, or its disk is full."),
-		storeFreeBy:  web.Gauge("vedette_raft_store_free_bytes", "Room on the disk of the store."),
+			"Latency of durable writes to the Raft store."),
+		storeStalled:   web.Gauge("vedette_raft_store_stalled_seconds", "Age of the oldest unfinished Raft store write."),
+		storeTrouble:   web.Gauge("vedette_raft_store_trouble", "1 if the Raft store cannot be written or its disk is full."),
+		storeFreeBytes: web.Gauge("vedette_raft_store_free_bytes", "Free space on the Raft store's disk."),
 	}
 }
 
-// metrics fills a page.
+// metrics collects the samples for one scrape.
 func (d *dashboard) metrics(ctx context.Context, s *web.Samples) error {
-	st, err := d.fresh(ctx)
+	st, err := d.freshState(ctx)
 	if err != nil {
 		return err
 	}
@@ -92,35 +91,35 @@ func (d *dashboard) metrics(ctx context.Context, s *web.Samples) error {
 	if err != nil {
 		return err
 	}
-	m := d.counts.metrics
+	m := d.stats.metrics
 	s.Put(m.build, 1, "sentinel", st.Sentinel.Version)
 	s.Put(m.started, float64(st.Sentinel.Started.UnixMilli())/1000)
 	s.Flag(m.tilt, st.Sentinel.Tilt)
 	s.Put(m.handshakes, float64(st.Sentinel.RefusedHandshakes))
 	s.Put(m.masters, float64(len(st.Masters)))
-	told := map[[3]string]bool{} // what is about the sentinels is found with each master
+	seen := map[[3]string]bool{} // findings about the sentinels repeat for every master
 	for i := range st.Masters {
 		m.master(s, &st.Masters[i])
-		m.texts(s, &st.Masters[i])
+		m.findingTexts(s, &st.Masters[i])
 		for _, f := range st.Masters[i].Findings {
-			if key := [3]string{f.Master, f.Kind, f.About}; !told[key] {
-				told[key] = true
+			if key := [3]string{f.Master, f.Kind, f.About}; !seen[key] {
+				seen[key] = true
 				s.Put(m.finding, 1, f.Master, f.Kind, f.Health.String(), f.About)
 			}
 		}
 	}
 	m.cluster(s, &st.Cluster)
-	d.counts.add(finished)
-	d.counts.put(s, st.Masters)
+	d.stats.add(finished)
+	d.stats.put(s, st.Masters)
 	return nil
 }
 
-// texts are the sentences of what was found, each once.
-func (m *metrics) texts(s *web.Samples, x *overview.Master) {
-	told := map[[3]string]bool{}
+// findingTexts emits one sample per distinct finding, with its description as a label.
+func (m *metrics) findingTexts(s *web.Samples, x *overview.Master) {
+	seen := map[[3]string]bool{}
 	for i, f := range x.Findings {
-		if key := [3]string{f.Kind, f.About, f.Steady()}; !told[key] {
-			told[key] = true
+		if key := [3]string{f.Kind, f.About, f.Steady()}; !seen[key] {
+			seen[key] = true
 			s.Put(m.text, float64(len(x.Findings)-i), x.Name, f.Kind, f.About, key[2])
 		}
 	}
@@ -145,7 +144,7 @@ func (m *metrics) master(s *web.Samples, x *overview.Master) {
 		s.Flag(m.replicaUp, r.Up, x.Name, r.Addr)
 		s.Flag(m.promotable, r.Unfit == "", x.Name, r.Addr)
 		s.Flag(m.linkUp, r.LinkUp, x.Name, r.Addr)
-		if r.LagBytes >= 0 { // nobody knows it otherwise
+		if r.LagBytes >= 0 { // negative means unknown
 			s.Put(m.lagBytes, float64(r.LagBytes), x.Name, r.Addr)
 		}
 		if r.LagSeconds >= 0 {
@@ -175,13 +174,13 @@ func (m *metrics) cluster(s *web.Samples, c *overview.Cluster) {
 	s.Put(m.storeStalled, w.Stalled)
 	s.Flag(m.storeTrouble, c.Store.Trouble != "")
 	if c.Store.Free >= 0 {
-		s.Put(m.storeFreeBy, float64(c.Store.Free))
+		s.Put(m.storeFreeBytes, float64(c.Store.Free))
 	}
 }
 
-// counts has the numbers of failovers since the sentinel started. They cannot be taken from its
-// history, which forgets the oldest.
-type counts struct {
+// failoverStats accumulates failover counts and durations since startup. The history alone cannot
+// provide counters, because it drops old records.
+type failoverStats struct {
 	metrics metrics
 
 	mu      sync.Mutex // guards what follows
@@ -196,11 +195,11 @@ type distribution struct {
 	below map[float64]uint64
 }
 
-// stepBounds are those of the histogram, in seconds.
+// stepBounds are the histogram bucket bounds, in seconds.
 var stepBounds = [...]float64{0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 180}
 
-func newCounts() *counts {
-	c := &counts{metrics: describe(), seen: map[uint64]int{}, ended: map[[2]string]uint64{}, buckets: map[string]*distribution{}}
+func newFailoverStats() *failoverStats {
+	c := &failoverStats{metrics: newMetrics(), seen: map[uint64]int{}, ended: map[[2]string]uint64{}, buckets: map[string]*distribution{}}
 	for _, step := range overview.StepNames() {
 		b := &distribution{below: map[float64]uint64{}}
 		for _, bound := range stepBounds {
@@ -211,8 +210,8 @@ func newCounts() *counts {
 	return c
 }
 
-// add counts what has ended since the last time.
-func (c *counts) add(finished []overview.Finished) {
+// add counts the failovers that have ended since the previous call.
+func (c *failoverStats) add(finished []overview.Finished) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	seen := make(map[uint64]int, len(finished))
@@ -240,9 +239,9 @@ func (d *distribution) add(took time.Duration) {
 	}
 }
 
-// put writes the counters of the masters there are; one that did not happen is 0, so that
-// the first shows as an increase.
-func (c *counts) put(s *web.Samples, masters []overview.Master) {
+// put emits the counters for the given masters. It includes zero counters, so that the first failover
+// registers as an increase.
+func (c *failoverStats) put(s *web.Samples, masters []overview.Master) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range masters {

@@ -20,29 +20,29 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// pages are the templates: layout.html stands around what another one says of itself.
+// pages holds the parsed page templates, each wrapped in layout.html.
 type pages struct{ byName map[string]*template.Template }
 
 func newPages() *pages {
 	p := &pages{map[string]*template.Template{}}
-	base := template.Must(template.New("layout.html").Funcs(helpers()).ParseFS(assets, "assets/layout.html", "assets/parts.html"))
+	base := template.Must(template.New("layout.html").Funcs(templateFuncs()).ParseFS(assets, "assets/layout.html", "assets/parts.html"))
 	for _, name := range []string{"overview.html", "master.html", "cluster.html", "events.html", "confirm.html", "message.html"} {
 		p.byName[name] = template.Must(template.Must(base.Clone()).ParseFS(assets, "assets/"+name))
 	}
 	return p
 }
 
-// page is what a template is given.
+// page is the data passed to a template.
 type page struct {
 	Title  string
-	Live   bool // the browser is to keep it up to date
+	Live   bool // enables live updates in the browser
 	State  *overview.State
 	Master *overview.Master
-	// Failovers and Events are those of the master, or of all.
+	// Failovers and Events are limited to Master, if it is set.
 	Failovers []overview.Failover
 	Events    []overview.Event
-	Drills    []store.Entry // reports on the master
-	// CanAct: the configuration has credentials.
+	Drills    []store.Entry // drill reports for Master
+	// CanAct is true if credentials for actions are configured.
 	CanAct  bool
 	Action  string // confirm.html: failover, pause or resume
 	To      string
@@ -52,12 +52,12 @@ type page struct {
 func (d *dashboard) routePages(mux *http.ServeMux) {
 	static, err := fs.Sub(assets, "assets")
 	if err != nil {
-		panic(err) // the folder is compiled in
+		panic(err) // unreachable: the directory is embedded
 	}
 	files := http.FileServerFS(static)
 	for _, name := range []string{"style.css", "app.js", "icon.svg"} {
 		mux.HandleFunc("GET /assets/"+name, func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Cache-Control", "no-cache") // a new version is there at once
+			w.Header().Set("Cache-Control", "no-cache") // pick up new assets right after an upgrade
 			http.StripPrefix("/assets/", files).ServeHTTP(w, r)
 		})
 	}
@@ -77,7 +77,7 @@ func (d *dashboard) routePages(mux *http.ServeMux) {
 
 type builder = func(ctx context.Context, r *http.Request) (*page, error)
 
-// show serves a page, and keeps it up to date for a browser that asks with ?live.
+// show returns a handler that renders a page or, with ?live, streams updates to it.
 func (d *dashboard) show(name string, build builder) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("live") {
@@ -96,9 +96,9 @@ func (d *dashboard) show(name string, build builder) http.HandlerFunc {
 		var unknown ErrNoMaster
 		switch {
 		case errors.As(err, &unknown):
-			d.write(w, http.StatusNotFound, "message.html", &page{Title: "Not found", Message: "This sentinel watches no master named “" + unknown.Name + "”."})
+			d.write(w, http.StatusNotFound, "message.html", &page{Title: "Not found", Message: "This sentinel monitors no master named “" + unknown.Name + "”."})
 		case err != nil:
-			d.write(w, http.StatusServiceUnavailable, "message.html", &page{Title: "No answer", Message: "The sentinel does not answer: " + err.Error()})
+			d.write(w, http.StatusServiceUnavailable, "message.html", &page{Title: "Unavailable", Message: "The sentinel does not respond: " + err.Error()})
 		default:
 			d.write(w, http.StatusOK, name, p)
 		}
@@ -114,7 +114,7 @@ func (d *dashboard) render(name, part string, p *page) ([]byte, error) {
 func (d *dashboard) write(w http.ResponseWriter, status int, name string, p *page) {
 	text, err := d.render(name, "layout.html", p)
 	if err != nil {
-		http.Error(w, "the page cannot be written: "+err.Error(), http.StatusInternalServerError)
+		http.Error(w, "cannot render the page: "+err.Error(), http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -123,7 +123,7 @@ func (d *dashboard) write(w http.ResponseWriter, status int, name string, p *pag
 	_, _ = w.Write(text)
 }
 
-// How much of the past a page has.
+// Number of history entries shown on each page.
 const (
 	pageFailovers = 20
 	pageEvents    = 50
@@ -132,7 +132,7 @@ const (
 )
 
 func (d *dashboard) overviewPage(ctx context.Context, _ *http.Request) (*page, error) {
-	st, err := d.fresh(ctx)
+	st, err := d.freshState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (d *dashboard) eventsPage(ctx context.Context, _ *http.Request) (*page, err
 	return p, nil
 }
 
-// confirmPage says what an action will do, and asks for the credentials.
+// confirmPage builds the form that explains an action and asks for credentials.
 func (d *dashboard) confirmPage(verb string) builder {
 	return func(ctx context.Context, r *http.Request) (*page, error) {
 		p, err := d.masterPage(ctx, r)
@@ -192,7 +192,7 @@ func (d *dashboard) confirmPage(verb string) builder {
 	}
 }
 
-// submit takes the form of confirm.html.
+// submit handles the form in confirm.html.
 func (d *dashboard) submit(w http.ResponseWriter, r *http.Request, verb string) {
 	name, minutes := r.PathValue("name"), int64(0)
 	if text := r.PostFormValue("minutes"); text != "" {
@@ -203,32 +203,32 @@ func (d *dashboard) submit(w http.ResponseWriter, r *http.Request, verb string) 
 	}
 	err := d.act(w, r, action{
 		verb: verb, master: name, confirmed: r.PostFormValue("confirm"), to: r.PostFormValue("to"),
-		span: time.Duration(minutes) * time.Minute, user: r.PostFormValue("user"), password: r.PostFormValue("password"),
+		duration: time.Duration(minutes) * time.Minute, user: r.PostFormValue("user"), password: r.PostFormValue("password"),
 	})
 	if err == nil {
 		http.Redirect(w, r, "/masters/"+url.PathEscape(name), http.StatusSeeOther)
 		return
 	}
 	status := http.StatusConflict
-	var refused refusal
+	var refused httpError
 	if errors.As(err, &refused) {
 		status = refused.status
 	}
 	if status == http.StatusUnauthorized {
-		status = http.StatusForbidden // the form asks for the password, not the browser
+		status = http.StatusForbidden // avoid the browser's own login prompt
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
 	defer cancel()
-	p, gone := d.confirmPage(verb)(ctx, r)
-	if gone != nil {
-		d.write(w, status, "message.html", &page{Title: "Not done", Message: err.Error()})
+	p, pageErr := d.confirmPage(verb)(ctx, r)
+	if pageErr != nil {
+		d.write(w, status, "message.html", &page{Title: "Action failed", Message: err.Error()})
 		return
 	}
 	p.Message = sentence(err.Error())
 	d.write(w, status, "confirm.html", p)
 }
 
-// sentence makes an error fit to stand alone.
+// sentence capitalizes text and ends it with a period.
 func sentence(text string) string {
 	if text == "" {
 		return ""

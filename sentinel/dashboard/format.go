@@ -15,8 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
-// helpers are the functions of the templates. Each returns plain text: the templates escape it.
-func helpers() template.FuncMap {
+// templateFuncs returns the template functions. None returns HTML, so the templates escape all output.
+func templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"path":     url.PathEscape,
 		"bytes":    bytesText,
@@ -28,14 +28,14 @@ func helpers() template.FuncMap {
 		"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
 		"millis":   func(t time.Time) string { return t.UTC().Format("15:04:05.000") },
 		"after":    afterText,
-		"newest":   newest,
-		"lanes":    lanes,
+		"newest":   newestFirst,
+		"lanes":    phaseBars,
 		"outcome":  outcomeText,
 		"rescue":   func() string { return diagnosis.RescueAdvice },
 		"reason":   reasonText,
 		"headline": headlineOf,
 		"meaning":  diagnosis.DescribeEvent,
-		"parts":    partsOf,
+		"parts":    splitTimestamps,
 		"step":     stepText,
 		"meanWrite": func(w overview.Writes) string {
 			if w.Count == 0 {
@@ -43,31 +43,32 @@ func helpers() template.FuncMap {
 			}
 			return fmt.Sprintf("%.1f ms", 1000*w.Seconds/float64(w.Count))
 		},
-		"troubled": troubled,
+		"troubled": sortBySeverity,
 		"sentence": sentence,
 		"plural":   plural.CountForm,
 	}
 }
 
-// part is a piece of a sentence: a time if At is one, else Text.
-type part struct {
+// textPart is a fragment of a sentence: a timestamp if At is non-zero, otherwise Text.
+type textPart struct {
 	Text string
 	At   time.Time
 }
 
-// utc is a time as sentences of SENTINEL WHY have it.
-var utc = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+// timestampPattern matches the UTC timestamps in SENTINEL WHY output.
+var timestampPattern = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 
-// partsOf takes the times out of a sentence: the browser tells them its own way.
-func partsOf(sentence string) (parts []part) {
+// splitTimestamps splits a sentence around its timestamps, so that the browser can show them as
+// relative or local times.
+func splitTimestamps(sentence string) (parts []textPart) {
 	rest := 0
-	for _, at := range utc.FindAllStringIndex(sentence, -1) {
+	for _, at := range timestampPattern.FindAllStringIndex(sentence, -1) {
 		if t, err := time.Parse(time.RFC3339, sentence[at[0]:at[1]]); err == nil {
-			parts = append(parts, part{Text: sentence[rest:at[0]]}, part{At: t})
+			parts = append(parts, textPart{Text: sentence[rest:at[0]]}, textPart{At: t})
 			rest = at[1]
 		}
 	}
-	return append(parts, part{Text: sentence[rest:]})
+	return append(parts, textPart{Text: sentence[rest:]})
 }
 
 func bytesText(n int64) string {
@@ -108,13 +109,13 @@ func countText(n int64) string {
 	return fmt.Sprintf("%.1f M", float64(n)/1e6)
 }
 
-// healthText is the word of `vedette status`.
+// healthText returns the health label that `vedette status` uses, capitalized.
 func healthText(h diagnosis.Health) string {
 	text := h.String()
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// downText says why a master counts as down. It may still respond.
+// downText describes why a master is considered down. Such a master may still respond.
 func downText(trouble string) string {
 	switch trouble {
 	case "stale", "empty":
@@ -122,25 +123,25 @@ func downText(trouble string) string {
 	case "loading":
 		return "is loading its data"
 	}
-	return "does not answer"
+	return "does not respond"
 }
 
-// stepText says what happened in a step of a failover.
+// stepText describes a failover step.
 func stepText(what string) string { return cmp.Or(diagnosis.DescribeStep(what), sentence(what)) }
 
-// afterText is how long after a moment another one was.
+// afterText formats the signed duration between from and to, or returns "" if either is zero.
 func afterText(from, to time.Time) string {
 	if from.IsZero() || to.IsZero() {
 		return ""
 	}
 	d := to.Sub(from)
 	if d < 0 {
-		return "−" + spanText(-d)
+		return "−" + durationText(-d)
 	}
-	return "+" + spanText(d)
+	return "+" + durationText(d)
 }
 
-func spanText(d time.Duration) string {
+func durationText(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return fmt.Sprintf("%d ms", d.Milliseconds())
@@ -150,22 +151,22 @@ func spanText(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// newest turns a list of events around: people read the last first.
-func newest(events []overview.Event) []overview.Event {
+// newestFirst returns a reversed copy of events.
+func newestFirst(events []overview.Event) []overview.Event {
 	events = slices.Clone(events)
 	slices.Reverse(events)
 	return events
 }
 
-// lane is a phase of a failover, drawn to scale.
-type lane struct {
+// phaseBar is one segment of a failover's timeline chart.
+type phaseBar struct {
 	Name, Took string
-	X, W       float64 // per cent of the whole
+	X, W       float64 // offset and width in percent
 	Class      string
 }
 
-// lanes are the phases of a failover that has switched; none for another one.
-func lanes(f overview.Failover) (out []lane) {
+// phaseBars returns the timeline of a finished failover, or nil if it did not switch masters.
+func phaseBars(f overview.Failover) (out []phaseBar) {
 	begin, end := f.DownSince, f.Ended
 	if begin.IsZero() {
 		begin = f.Started
@@ -182,14 +183,14 @@ func lanes(f overview.Failover) (out []lane) {
 		if !p.until.After(at) {
 			continue
 		}
-		out = append(out, lane{Name: p.name, Took: spanText(p.until.Sub(at)), Class: p.class,
+		out = append(out, phaseBar{Name: p.name, Took: durationText(p.until.Sub(at)), Class: p.class,
 			X: 100 * at.Sub(begin).Seconds() / whole, W: 100 * p.until.Sub(at).Seconds() / whole})
 		at = p.until
 	}
 	return out
 }
 
-// outcomeText is the kind of a record, how it ended and what it lost, in a few words.
+// outcomeText summarizes a history record's kind, outcome and data loss.
 func outcomeText(f overview.Failover) string {
 	text := f.Kind
 	switch {
@@ -218,9 +219,9 @@ func reasonText(f overview.Failover) string {
 	case diagnosis.KeepsMaster(f.Outcome):
 		return diagnosis.Rollback(f.Outcome, f.Old) + ". This was not a failover."
 	case f.Kind == "manual":
-		return "An operator asked for it."
+		return "Requested by an operator."
 	case f.Kind == "adopted":
-		return "The address changed without these sentinels; they follow it."
+		return "The master was changed externally, and the sentinels adopted the new address."
 	case f.Kind == "removed", f.Kind == "refused":
 		return sentence(f.Outcome)
 	}
@@ -228,43 +229,43 @@ func reasonText(f overview.Failover) string {
 	if what == "" {
 		what = "was down"
 	}
-	return fmt.Sprintf("%s %s; %d of %s said so.", f.Old, what, down, plural.Count(len(f.Witnesses), "sentinel"))
+	return fmt.Sprintf("%s %s; %d of %s reported it down.", f.Old, what, down, plural.Count(len(f.Witnesses), "sentinel"))
 }
 
-// headline is the most important thing there is to say: it is read out when it changes. Master is
-// the set whose page says more, empty if all are meant.
+// headline is the status line at the top of a page, which screen readers announce when it changes.
+// Master, if set, names the replica set to link to for details.
 type headline struct{ Text, Master string }
 
 func headlineOf(st *overview.State) headline {
-	var found []diagnosis.Finding
+	var findings []diagnosis.Finding
 	for i := range st.Masters {
 		for _, f := range st.Masters[i].Findings {
 			if f.Master = st.Masters[i].Name; f.Health > diagnosis.Healthy || f.IsLoss() {
-				found = append(found, f)
+				findings = append(findings, f)
 			}
 		}
 	}
-	diagnosis.Sort(found)
-	page := "" // that says more
-	if len(found) > 0 {
-		page = found[0].Master
+	diagnosis.Sort(findings)
+	page := "" // master whose page has the details
+	if len(findings) > 0 {
+		page = findings[0].Master
 	}
-	found = diagnosis.Merge(found)
+	findings = diagnosis.Merge(findings)
 	switch {
 	case len(st.Masters) == 0:
 		return headline{Text: "No master is monitored."}
-	case len(found) == 0 && len(st.Masters) == 1:
+	case len(findings) == 0 && len(st.Masters) == 1:
 		return headline{Text: st.Masters[0].Name + " is healthy, at " + st.Masters[0].Addr + "."}
-	case len(found) == 0:
+	case len(findings) == 0:
 		return headline{Text: fmt.Sprintf("All %d masters are healthy.", len(st.Masters))}
-	case len(st.Masters) == 1 || found[0].Master == "":
-		return headline{found[0].Text, page}
+	case len(st.Masters) == 1 || findings[0].Master == "":
+		return headline{findings[0].Text, page}
 	}
-	return headline{found[0].Master + ": " + found[0].Text, page}
+	return headline{findings[0].Master + ": " + findings[0].Text, page}
 }
 
-// troubled lists the masters that are not well first; the others keep their order.
-func troubled(ms []overview.Master) []overview.Master {
+// sortBySeverity returns a copy of ms, stably sorted with the worst status first.
+func sortBySeverity(ms []overview.Master) []overview.Master {
 	rank := []overview.Status{overview.StatusDown, overview.StatusFailover, overview.StatusAtRisk, overview.StatusDegraded, overview.StatusOK}
 	ms = slices.Clone(ms)
 	slices.SortStableFunc(ms, func(a, b overview.Master) int { return slices.Index(rank, a.Status) - slices.Index(rank, b.Status) })
