@@ -9,28 +9,27 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// kept is how many events are kept for SENTINEL EVENTS: a night of trouble.
-const kept = 10000
+// maxEvents is the ring buffer's capacity, sized to cover an overnight incident.
+const maxEvents = 10000
 
-// Event is one published event. Ids grow, also over restarts of the process. Other sentinels have other
-// ids for the same events.
+// Event is a published event. IDs increase, even across restarts, but are local to one sentinel.
 type Event struct {
-	ID      int64 // microseconds since 1970 when it happened, or one more than the last
+	ID      int64 // Unix time in microseconds, incremented if needed to stay unique
 	At      time.Time
 	Name    string
 	Payload string
 	Master  string // the master that the event is about, "" for none
 }
 
-// Journal keeps the last events, so that a client that was away can read what it
-// missed. Safe for concurrent use; the zero value is empty.
+// Journal is a ring buffer of recent events that lets a reconnecting client catch up. It is safe for
+// concurrent use, and the zero value is ready to use.
 type Journal struct {
-	mu   sync.Mutex // guards what follows
-	ring []Event    // the oldest at next, once it is full
-	next int
-	last int64         // id of the newest
-	gone int64         // id of the newest that is not kept any more
-	more chan struct{} // closed at the next event; nil: nobody waits
+	mu          sync.Mutex // guards what follows
+	ring        []Event    // once full, ring[next] is the oldest event
+	next        int
+	last        int64         // ID of the newest event
+	lastDropped int64         // highest ID that is no longer retained
+	notify      chan struct{} // closed on the next event; nil if there are no waiters
 }
 
 // Add appends an event.
@@ -38,25 +37,25 @@ func (j *Journal) Add(at time.Time, p failover.Publish) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.last == 0 {
-		j.gone = at.UnixMicro() - 1 // the events of an earlier process are lost
+		j.lastDropped = at.UnixMicro() - 1 // events from before the restart are lost
 	}
 	j.last = max(j.last+1, at.UnixMicro())
 	e := Event{ID: j.last, At: at, Name: p.Event, Payload: p.Payload, Master: p.Master}
-	if len(j.ring) < kept {
+	if len(j.ring) < maxEvents {
 		j.ring = append(j.ring, e)
 	} else {
-		j.gone = j.ring[j.next].ID
+		j.lastDropped = j.ring[j.next].ID
 		j.ring[j.next] = e
-		j.next = (j.next + 1) % kept
+		j.next = (j.next + 1) % maxEvents
 	}
-	if j.more != nil {
-		close(j.more)
-		j.more = nil
+	if j.notify != nil {
+		close(j.notify)
+		j.notify = nil
 	}
 }
 
-// Since returns up to count events with ids above id, oldest first, and whether some of them are not kept
-// any more. If there are none, more is a channel that is closed at the next event.
+// Since returns up to count events with IDs above id, oldest first. lost reports that some such events
+// were already dropped. If there are no events, more is a channel that is closed on the next one.
 func (j *Journal) Since(id int64, count int) (events []Event, lost bool, more <-chan struct{}) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -66,16 +65,16 @@ func (j *Journal) Since(id int64, count int) (events []Event, lost bool, more <-
 		}
 	}
 	if len(events) == 0 {
-		if j.more == nil {
-			j.more = make(chan struct{})
+		if j.notify == nil {
+			j.notify = make(chan struct{})
 		}
-		more = j.more
+		more = j.notify
 	}
-	return events, id > 0 && id < j.gone, more
+	return events, id > 0 && id < j.lastDropped, more
 }
 
-// About returns the last count events of a master (of all, if name is empty) with ids above id,
-// oldest first, and a channel that is closed at the next event of any.
+// About returns the named master's latest count events with IDs above id, oldest first. An empty name
+// matches all events. more is closed on the next event for any master.
 func (j *Journal) About(name string, id int64, count int) (events []Event, more <-chan struct{}) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -89,10 +88,10 @@ func (j *Journal) About(name string, id int64, count int) (events []Event, more 
 		}
 	}
 	slices.Reverse(events)
-	if j.more == nil {
-		j.more = make(chan struct{})
+	if j.notify == nil {
+		j.notify = make(chan struct{})
 	}
-	return events, j.more
+	return events, j.notify
 }
 
 // Newest returns the id of the last event, 0 if there was none.
