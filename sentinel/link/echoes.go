@@ -9,53 +9,53 @@ import (
 )
 
 const (
-	// echoTime is how long an equal hello counts as an echo at least; at most it is twice as
-	// long. That is shorter than HelloPeriod, after which senders repeat theirs.
-	echoTime = HelloPeriod / 4
-	// echoesMax is how many hellos are remembered: those of eight thousand masters.
-	echoesMax = 1 << 14
+	// An identical hello message counts as a duplicate for one to two times dedupWindow. That is less
+	// than HelloPeriod, so the sender's next hello gets through.
+	dedupWindow = HelloPeriod / 4
+	// maxDedupEntries limits each generation. It is enough for 8,000 masters.
+	maxDedupEntries = 1 << 14
 )
 
-// Echoes recognises copies of a hello. One that is published on a master also arrives from each of its
-// replicas, and every sentinel publishes on all of them. Only the first copy goes to the loop. Safe for
-// concurrent use; the zero value is empty.
+// Echoes deduplicates hello messages, using two generations of recently seen payloads. Duplicates arise
+// because sentinels publish on every node and a master's messages also propagate to its replicas. It is
+// safe for concurrent use, and the zero value is ready to use.
 type Echoes struct {
-	mu       sync.Mutex // guards what follows
-	now, old map[string]struct{}
-	turned   time.Time // when now was last emptied
+	mu                sync.Mutex // guards what follows
+	current, previous map[string]struct{}
+	rotatedAt         time.Time
 }
 
-// Is reports whether the same payload was heard a moment ago. A master's note counts each time: it waits
-// for the answer.
+// Is records payload and reports whether it is a recent duplicate. A master's in-sync set and handover
+// requests are never duplicates, because the master awaits a response to each.
 func (e *Echoes) Is(payload []byte, at time.Time) bool {
 	if string(payload) == parse.WishNote || string(payload) == lineage.NoteHandover {
 		return false
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if at.Sub(e.turned) >= echoTime || len(e.now) >= echoesMax {
-		e.turn(at)
+	if at.Sub(e.rotatedAt) >= dedupWindow || len(e.current) >= maxDedupEntries {
+		e.rotate(at)
 	}
-	if _, ok := e.now[string(payload)]; ok {
+	if _, ok := e.current[string(payload)]; ok {
 		return true
 	}
-	if _, ok := e.old[string(payload)]; ok {
+	if _, ok := e.previous[string(payload)]; ok {
 		return true
 	}
-	e.now[string(payload)] = struct{}{}
+	e.current[string(payload)] = struct{}{}
 	return false
 }
 
-// turn forgets the hellos from before the last turn.
-func (e *Echoes) turn(at time.Time) {
-	if e.now == nil {
-		e.now, e.old = map[string]struct{}{}, map[string]struct{}{}
+// rotate starts a new generation and discards expired ones.
+func (e *Echoes) rotate(at time.Time) {
+	if e.current == nil {
+		e.current, e.previous = map[string]struct{}{}, map[string]struct{}{}
 	}
-	if at.Sub(e.turned) < 2*echoTime {
-		e.now, e.old = e.old, e.now
+	if at.Sub(e.rotatedAt) < 2*dedupWindow {
+		e.current, e.previous = e.previous, e.current
 	} else {
-		clear(e.old)
+		clear(e.previous)
 	}
-	clear(e.now)
-	e.turned = at
+	clear(e.current)
+	e.rotatedAt = at
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
-// Of equal hellos within a moment the first counts; the sender's next one does again,
-// and so does any that says something else. However many come, few are remembered.
+// Identical hello messages within the window are duplicates; different ones and those of the next
+// period are not. Memory use is bounded.
 func TestEchoes(t *testing.T) {
 	var e Echoes
 	now := time.Now()
@@ -21,26 +21,26 @@ func TestEchoes(t *testing.T) {
 		{0, "a", false},
 		{time.Millisecond, "a", true},
 		{0, "b", false},
-		{echoTime - 2*time.Millisecond, "a", true},
-		{time.Millisecond, "b", true}, // after a turn
+		{dedupWindow - 2*time.Millisecond, "a", true},
+		{time.Millisecond, "b", true}, // still found after a rotation
 		{0, "c", false},
-		{HelloPeriod - echoTime, "a", false},
+		{HelloPeriod - dedupWindow, "a", false},
 		{0, "b", false},
 		{HelloPeriod, "a", false},
-		{echoTime, "a", true},
-		{echoTime, "a", false},
+		{dedupWindow, "a", true},
+		{dedupWindow, "a", false},
 		{0, parse.WishNote, false},
 		{0, parse.WishNote, false},
 	} {
 		now = now.Add(step.after)
 		if got := e.Is([]byte(step.payload), now); got != step.echo {
-			t.Errorf("%+v: echo %v", step, got)
+			t.Errorf("%+v: duplicate = %v", step, got)
 		}
 	}
-	for i := range 3 * echoesMax {
+	for i := range 3 * maxDedupEntries {
 		e.Is([]byte(strconv.Itoa(i)), now)
 	}
-	if n := len(e.now) + len(e.old); n > 2*echoesMax {
+	if n := len(e.current) + len(e.previous); n > 2*maxDedupEntries {
 		t.Errorf("%d hellos remembered", n)
 	}
 }

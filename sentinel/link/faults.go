@@ -10,23 +10,23 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
-// Why a connection has ended, or never came about.
+// This file classifies dial failures and disconnects.
 
-// toldError is the end of a connection with the reason that the other side gave.
-type toldError struct {
+// remoteCloseError wraps a disconnect with the error reply that the node sent before closing.
+type remoteCloseError struct {
 	text string
 	error
 }
 
-func (e toldError) Unwrap() error { return e.error }
+func (e remoteCloseError) Unwrap() error { return e.error }
 
-// Why a connection ended, apart from what the network says.
+// Causes of a disconnect, in addition to the underlying network error.
 var (
-	errLinkReset = errors.New("closed for a new connection")
+	errLinkReset = errors.New("closed in order to reconnect")
 	errLinkEnded = errors.New("connection lost")
 )
 
-// Fault returns the kind of fault behind it.
+// Fault classifies d.Cause.
 func (d Down) Fault() failover.Fault {
 	err := d.Cause
 	var name *nameError
@@ -48,18 +48,19 @@ func (d Down) Fault() failover.Fault {
 	return failover.FaultUnreachable
 }
 
-// Unresolved reports whether the last address of a host name was tried, since it does not resolve any more.
+// Unresolved reports whether the failed dial used a cached address because the host name no longer
+// resolves.
 func (d Down) Unresolved() bool { return errors.As(d.Cause, new(*staleError)) }
 
-// Told returns the error with which the other side ended the connection, if it did.
+// Told returns the error reply that the node sent before closing the connection, if any.
 func (d Down) Told() (text string, ok bool) {
-	var told toldError
-	ok = errors.As(d.Cause, &told)
-	return told.text, ok
+	var remote remoteCloseError
+	ok = errors.As(d.Cause, &remote)
+	return remote.text, ok
 }
 
-// IsRefused reports whether a host is alive and no process listens at the port: a stronger sign than
-// silence.
+// IsRefused reports whether err is ECONNREFUSED, which is stronger evidence of a crashed process than a
+// timeout.
 func IsRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED)
 }

@@ -1,5 +1,6 @@
-// Package link keeps the connections of a sentinel to data nodes and other sentinels open, and reports what
-// happens on them. It decides nothing. [Names] finds their addresses, [Echoes] drops copies of a hello.
+// Package link maintains a sentinel's connections to data nodes and peers, and reports their replies
+// and failures. It contains no failover logic. [Names] is a DNS cache, and [Echoes] deduplicates hello
+// messages.
 package link
 
 import (
@@ -20,49 +21,48 @@ import (
 )
 
 const (
-	// MostPending is how many commands of a link may be without a reply, as in Redis. A node
-	// that does not answer gets no more commands.
+	// MostPending is the maximum number of commands awaiting a reply on a link to a data node, as in
+	// Redis. Beyond it, Send fails.
 	MostPending = 100
-	// mostToSentinel is the same for a sentinel: a thousand masters may die at once, and it is told of each.
-	mostToSentinel = 4096
-	// dialTimeout is how long a dial may take if the host neither accepts nor refuses. TCP
-	// retries at growing intervals; a new dial tries at once, so a host that is back is found
-	// within this time.
+	// maxPendingToSentinel is the limit for peers, which receive one report per master when a thousand
+	// masters fail simultaneously.
+	maxPendingToSentinel = 4096
+	// dialTimeout bounds a dial to an unresponsive host. Redialing avoids TCP's SYN backoff, so a
+	// recovered host is detected within this time.
 	dialTimeout = time.Second
-	// longestRetry is the longest pause between attempts to reach a node that refuses, so that
-	// one that is back is found soon.
-	longestRetry = 200 * time.Millisecond
-	// BufferBytes is the size of a link's read buffer in bytes. It has room for a hello only,
-	// since there may be thousands of links; INFO is read without it.
+	// maxRetryInterval caps the interval between dials, so that a restarted node is detected quickly.
+	maxRetryInterval = 200 * time.Millisecond
+	// BufferBytes is the size of a link's read buffer. It fits only a hello message, since there may be
+	// thousands of links; large INFO replies bypass it.
 	BufferBytes = 1024
-	// OpeningMax is how many links are opened for the first time at once. A sentinel that
-	// starts may have thousands to open, and too many at once would make all answers late.
+	// OpeningMax limits how many links make their first connection concurrently. Opening thousands
+	// together at startup would delay all replies.
 	OpeningMax = 64
-	// openingTurn is how long one of them may keep the others waiting: a node that answers does
-	// so within milliseconds, and hundreds may be unreachable.
-	openingTurn = 200 * time.Millisecond
-	// QuietPeriods is how many hello periods a Pub/Sub link may be silent: our own hellos
-	// arrive on it.
+	// openingSlotTimeout is how long a link may hold one of the OpeningMax slots. Healthy nodes reply
+	// within milliseconds, but hundreds may be unreachable.
+	openingSlotTimeout = 200 * time.Millisecond
+	// QuietPeriods is a Pub/Sub link's idle timeout, in hello periods. A working link receives at least
+	// this sentinel's own hello messages.
 	QuietPeriods = 3
-	// HelloPeriod is how often a sentinel introduces itself, unless SENTINEL DEBUG changes it.
+	// HelloPeriod is the default interval between hello messages. SENTINEL DEBUG can change it.
 	HelloPeriod = 2 * time.Second
 )
 
-// Channel tells the two links to a data node apart.
+// Channel distinguishes the two links to a data node.
 type Channel string
 
-// The channels. A sentinel has the first only.
+// Link types. Peer sentinels have only a Command link.
 const (
 	Command Channel = "cmd"
 	PubSub  Channel = "pubsub"
 )
 
-// The reports of a link, in the order in which they happened. The time of a report is when the loop reads
-// it from its queue.
+// Reports that a link passes to Env.Report, in order. The event loop timestamps them when it dequeues
+// them.
 type (
-	// Up says that there is a connection.
+	// Up reports that a connection was established.
 	Up struct{ Link *Link }
-	// Down says that it has ended, or that a dial has failed.
+	// Down reports a disconnect or a failed dial.
 	Down struct {
 		Link  *Link
 		Cause error
@@ -80,100 +80,98 @@ type (
 	}
 )
 
-// Env is what links need from outside. The functions may be called by any
-// goroutine.
+// Env holds a link's dependencies. The functions may be called from any goroutine.
 type Env struct {
 	Dial   client.DialFunc
-	Greet  func(l *Link) []Opening                 // the first commands of a connection: AUTH, CLIENT SETNAME
-	Listen func() string                           // the name that SUBSCRIBE has there; Pub/Sub links only
-	Retry  func(l *Link) time.Duration             // pause before dialling again
-	Quiet  func() time.Duration                    // how long a Pub/Sub link may bring nothing
-	Turns  chan struct{}                           // holds a token for each link that is being opened for the first time
-	Echo   func(payload []byte, at time.Time) bool // whether a message was heard a moment ago
+	Greet  func(l *Link) []Opening                 // returns the handshake commands: AUTH, CLIENT SETNAME
+	Listen func() string                           // returns the node's name for SUBSCRIBE, which may be renamed
+	Retry  func(l *Link) time.Duration             // returns the interval between dials
+	Quiet  func() time.Duration                    // returns the idle timeout of a Pub/Sub link
+	Turns  chan struct{}                           // semaphore that limits concurrent first connections
+	Echo   func(payload []byte, at time.Time) bool // reports whether a message is a recent duplicate
 	Report func(ctx context.Context, ev any)
 }
 
-// Link keeps one connection to a data node or another sentinel open. It dials, introduces itself, sends
-// commands, reports the replies, and dials again when the connection ends. It decides nothing. Safe for
-// concurrent use.
+// Link maintains one connection to a data node or peer. It dials, performs the handshake, pipelines
+// commands, reports replies and reconnects. It is safe for concurrent use.
 type Link struct {
-	Node    failover.Node
-	Channel Channel
-	env     Env
-	redial  chan struct{} // a token ends the pause before the next attempt
-	opened  func()        // gives the turn of the first connection back
-	// A Pub/Sub link is dialled only while the command link is up, so that a node that is away is
-	// not dialled twice. The command link has the Pub/Sub link in leads, and that has the command
-	// link in follows; nil if there is no other. Both are set before Run.
-	leads, follows *Link
-	// unanswered is how many connections in a row, with the present one, have brought no reply.
-	unanswered atomic.Int32
+	Node        failover.Node
+	Channel     Channel
+	env         Env
+	redial      chan struct{} // signaled to skip the retry delay
+	releaseSlot func()        // releases the Env.Turns slot; idempotent
+	// A Pub/Sub link dials only while its command link is up, so that a down node is not dialed twice.
+	// These fields point to the other link of the pair, and are set before Run.
+	pubsubLink, commandLink *Link
+	// failedAttempts counts consecutive connection attempts, including the current one, that have
+	// received no reply.
+	failedAttempts atomic.Int32
 
-	mu      sync.Mutex   // guards what follows
-	target  string       // host:port; a sentinel may change its own
-	conn    *client.Conn // nil while there is no connection
-	lk      *client.Link // over conn
-	ctx     context.Context
-	dropped bool   // reset ended the connection
-	told    string // the error with which the other side ended this connection
+	mu        sync.Mutex   // guards what follows
+	target    string       // host:port; changes if a peer moves
+	conn      *client.Conn // nil while there is no connection
+	lk        *client.Link // pipelines commands over conn
+	ctx       context.Context
+	dropped   bool   // Reset closed the connection
+	remoteErr string // error reply sent by the node before it closed the connection
 }
 
-// noteRefusal notes the reply to a greeting if it is an error after which the other side closes the
-// connection.
-func (l *Link) noteRefusal(r client.Reply) {
+// checkHandshakeReply resets failedAttempts on a reply, and records errors after which the node closes
+// the connection (protected mode, maxclients).
+func (l *Link) checkHandshakeReply(r client.Reply) {
 	err := r.Value.Err()
 	if err != nil && tlsconfig.MismatchFromReply([]byte("-"+err.Error()+"\r\n")) != nil {
-		return // the next connections find out, see unansweredMost
+		return // a later dial diagnoses the TLS mismatch; see maxQuickAttempts
 	}
 	if r.Err == nil {
-		l.unanswered.Store(0)
+		l.failedAttempts.Store(0)
 	}
 	if err != nil && (strings.HasPrefix(err.Error(), "DENIED") || strings.Contains(err.Error(), "max number of clients")) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.told = err.Error()
+		l.remoteErr = err.Error()
 	}
 }
 
-// New returns a link that does nothing before Run.
+// New returns an unconnected link. Call Run to start it.
 func New(node failover.Node, channel Channel, target string, env Env) *Link {
 	return &Link{Node: node, Channel: channel, env: env, target: target, redial: make(chan struct{}, 1)}
 }
 
 // Follow makes a Pub/Sub link wait for the command link to the same node. It is called before either runs.
-func (l *Link) Follow(command *Link) { l.follows, command.leads = command, l }
+func (l *Link) Follow(command *Link) { l.commandLink, command.pubsubLink = command, l }
 
-// hurry ends the pause before the next attempt.
-func (l *Link) hurry() {
+// wakeDialer interrupts the delay before the next dial.
+func (l *Link) wakeDialer() {
 	select {
 	case l.redial <- struct{}{}:
 	default:
 	}
 }
 
-// Run keeps the link until ctx ends.
+// Run connects, and reconnects as needed, until ctx is canceled.
 func (l *Link) Run(ctx context.Context) {
-	l.awaitLead(ctx)
-	l.takeTurn(ctx)
+	l.awaitCommandLink(ctx)
+	l.acquireOpeningSlot(ctx)
 	for ctx.Err() == nil {
-		begun, every := time.Now(), min(l.env.Retry(l), longestRetry)
-		err := l.connection(ctx)
-		l.opened()
+		begun, interval := time.Now(), min(l.env.Retry(l), maxRetryInterval)
+		err := l.runConnection(ctx)
+		l.releaseSlot()
 		l.env.Report(ctx, Down{l, err})
-		pause := time.NewTimer(every - time.Since(begun))
+		pause := time.NewTimer(interval - time.Since(begun))
 		select {
 		case <-pause.C:
 		case <-l.redial:
 		case <-ctx.Done():
 		}
 		pause.Stop()
-		l.awaitLead(ctx)
+		l.awaitCommandLink(ctx)
 	}
 }
 
-// awaitLead waits until the link that this one follows is up.
-func (l *Link) awaitLead(ctx context.Context) {
-	for l.follows != nil && !l.follows.Up() {
+// awaitCommandLink blocks a Pub/Sub link until its command link is up.
+func (l *Link) awaitCommandLink(ctx context.Context) {
+	for l.commandLink != nil && !l.commandLink.Up() {
 		select {
 		case <-l.redial:
 		case <-ctx.Done():
@@ -189,42 +187,42 @@ func (l *Link) Up() bool {
 	return l.lk != nil
 }
 
-// takeTurn waits until the first connection may be made. The turn ends with the first
-// reply, or after openingTurn.
-func (l *Link) takeTurn(ctx context.Context) {
+// acquireOpeningSlot waits for a slot to make the first connection. The slot is released on the first
+// reply or after openingSlotTimeout.
+func (l *Link) acquireOpeningSlot(ctx context.Context) {
 	select {
 	case l.env.Turns <- struct{}{}:
 	case <-ctx.Done():
 		return
 	}
-	l.opened = sync.OnceFunc(func() { <-l.env.Turns })
-	time.AfterFunc(openingTurn, l.opened)
+	l.releaseSlot = sync.OnceFunc(func() { <-l.env.Turns })
+	time.AfterFunc(openingSlotTimeout, l.releaseSlot)
 }
 
-// connection is the life of one connection; it returns why that ended.
-func (l *Link) connection(ctx context.Context) error {
+// runConnection dials and serves one connection, and returns the reason it ended.
+func (l *Link) runConnection(ctx context.Context) error {
 	conn, err := l.dial(ctx)
 	if err != nil {
 		return err
 	}
-	opts := client.LinkOptions{MaxPending: 2 * l.pendingMax()}
+	opts := client.LinkOptions{MaxPending: 2 * l.maxPending()}
 	if l.Channel == PubSub {
-		quiet := time.AfterFunc(l.env.Quiet(), l.Reset)
-		defer quiet.Stop()
+		idleTimer := time.AfterFunc(l.env.Quiet(), l.Reset)
+		defer idleTimer.Stop()
 		opts.Push = func(v resp.Value, at time.Time) {
-			quiet.Reset(l.env.Quiet())
+			idleTimer.Reset(l.env.Quiet())
 			if a := v.Array; len(a) == 3 && a[0].Text() == "message" && !l.env.Echo(a[2].Bytes(), at) {
 				l.env.Report(ctx, Message{l, a[2].Bytes()})
 			}
 		}
 	}
 	lk := client.NewLink(conn, opts)
-	// An error here does not end the connection: a node without a password refuses AUTH and is
-	// well. If something is wrong, PING has an error, too.
+	// Handshake errors are not fatal: a healthy node without a password rejects AUTH. A real problem
+	// will also make PING fail.
 	for _, first := range l.env.Greet(l) {
 		_ = lk.Go(func(r client.Reply) {
-			l.opened()
-			l.noteRefusal(r)
+			l.releaseSlot()
+			l.checkHandshakeReply(r)
 			if first.Answered != nil {
 				first.Answered(r)
 			}
@@ -236,13 +234,13 @@ func (l *Link) connection(ctx context.Context) error {
 	l.attach(ctx, conn, lk)
 	l.env.Report(ctx, Up{l})
 	err = lk.Run(ctx)
-	dropped, told := l.detach()
+	dropped, remoteErr := l.detach()
 	if dropped {
 		return errLinkReset
 	}
 	err = fmt.Errorf("%w: %w", errLinkEnded, err)
-	if told != "" {
-		return toldError{told, err}
+	if remoteErr != "" {
+		return remoteCloseError{remoteErr, err}
 	}
 	return err
 }
@@ -252,47 +250,47 @@ func (l *Link) dial(ctx context.Context) (*client.Conn, error) {
 	defer cancel()
 	return client.Dial(ctx, "tcp", l.Address(), client.Options{
 		Dial: l.env.Dial, Limits: ReaderLimits(), BufferBytes: BufferBytes,
-		Hurry: l.unanswered.Add(1) <= unansweredMost, // it may just be restarting
+		Hurry: l.failedAttempts.Add(1) <= maxQuickAttempts, // skip the slow diagnosis: the node may just be restarting
 	})
 }
 
-// unansweredMost is how many connections may end without a reply before the next one takes up to a second
-// to find out why.
-const unansweredMost = 3
+// maxQuickAttempts is the number of attempts without a reply after which dials spend up to a second
+// diagnosing the cause, such as a TLS mismatch.
+const maxQuickAttempts = 3
 
 func (l *Link) attach(ctx context.Context, conn *client.Conn, lk *client.Link) {
 	l.mu.Lock()
-	l.ctx, l.conn, l.lk, l.dropped, l.told = ctx, conn, lk, false, ""
+	l.ctx, l.conn, l.lk, l.dropped, l.remoteErr = ctx, conn, lk, false, ""
 	l.mu.Unlock()
-	if l.leads != nil {
-		l.leads.hurry()
+	if l.pubsubLink != nil {
+		l.pubsubLink.wakeDialer()
 	}
 }
 
-// detach is called when the connection has ended. It returns whether reset closed it, and the reason that
-// the other side gave, if any.
-func (l *Link) detach() (dropped bool, told string) {
+// detach clears the closed connection. It returns whether Reset closed it, and the node's final error
+// reply, if any.
+func (l *Link) detach() (dropped bool, remoteErr string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conn, l.lk = nil, nil
-	return l.dropped, l.told
+	return l.dropped, l.remoteErr
 }
 
-// Address is host:port.
+// Address returns the target's host:port.
 func (l *Link) Address() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.target
 }
 
-// Send sends commands, one after the other, without blocking. It returns false, and sends nothing, if the
-// link is down or too many commands have no reply. The replies are reported together with tag, or not at
-// all if tag is nil. If the connection ends first, Down is the only report.
+// Send pipelines commands without blocking. It returns false, and sends nothing, if the link is down or
+// has too many pending commands. The replies arrive in one [Reply] with tag, or are discarded if tag is
+// nil. If the connection closes first, only [Down] is reported.
 func (l *Link) Send(tag any, cmds ...[]any) bool {
 	l.mu.Lock()
 	lk, ctx := l.lk, l.ctx
 	l.mu.Unlock()
-	if lk == nil || lk.Pending()+len(cmds) > l.pendingMax() {
+	if lk == nil || lk.Pending()+len(cmds) > l.maxPending() {
 		return false
 	}
 	var done func(client.Reply)
@@ -316,9 +314,9 @@ func (l *Link) Send(tag any, cmds ...[]any) bool {
 	return true
 }
 
-func (l *Link) pendingMax() int {
+func (l *Link) maxPending() int {
 	if l.Node.IsSentinel() {
-		return mostToSentinel
+		return maxPendingToSentinel
 	}
 	return MostPending
 }
@@ -334,7 +332,7 @@ func (l *Link) MoveTo(target string) {
 	}
 }
 
-// Reset drops the current connection, and a new one is made at once.
+// Reset closes the current connection and reconnects immediately.
 func (l *Link) Reset() {
 	l.mu.Lock()
 	conn := l.conn
@@ -343,7 +341,7 @@ func (l *Link) Reset() {
 	if conn != nil {
 		conn.Close()
 	}
-	l.hurry()
+	l.wakeDialer()
 }
 
 // Pending is the number of commands without a reply.
@@ -356,16 +354,16 @@ func (l *Link) Pending() int {
 	return l.lk.Pending()
 }
 
-// Unread reports whether bytes wait in the socket: then a missing reply proves nothing. It is false if the
-// connection cannot tell.
+// Unread reports whether the socket has unread data, in which case an overdue reply may already have
+// arrived. It returns false if this cannot be determined.
 func (l *Link) Unread() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.conn != nil && hasUnread(l.conn.NetConn())
 }
 
-// unreader is a connection of a simulated network, which is no socket.
-type unreader interface{ Unread() bool }
+// unreadReporter is implemented by simulated connections, which have no socket to query.
+type unreadReporter interface{ Unread() bool }
 
 // ReaderLimits returns the limits of one reply; INFO is the longest.
 func ReaderLimits() resp.ReaderLimits {
@@ -386,8 +384,8 @@ func (l *Link) LocalIP() string {
 	return host
 }
 
-// Opening is a command that a new connection begins with.
+// Opening is a handshake command, sent at the start of each connection.
 type Opening struct {
 	Args     []any
-	Answered func(client.Reply) // called with the reply; nil: not needed
+	Answered func(client.Reply) // optional callback for the reply
 }

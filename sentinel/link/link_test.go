@@ -20,28 +20,27 @@ import (
 
 var testNode = failover.Node{Master: "m", Addr: failover.Addr{Host: "10.0.0.1", Port: 6379}}
 
-// linkBench is a link on a network with one node, whose server answers every
-// command with what it was asked.
-type linkBench struct {
+// linkFixture runs a link to one node on a simulated network and collects its reports.
+type linkFixture struct {
 	net     *memnet.Network
 	node    *memnet.Host
 	link    *Link
 	reports chan any
 }
 
-func newLinkBench(t *testing.T, channel Channel, every time.Duration) *linkBench {
-	return newLinkBenchTo(t, testNode, channel, every)
+func newLinkFixture(t *testing.T, channel Channel, interval time.Duration) *linkFixture {
+	return newLinkFixtureTo(t, testNode, channel, interval)
 }
 
-func newLinkBenchTo(t *testing.T, node failover.Node, channel Channel, every time.Duration) *linkBench {
+func newLinkFixtureTo(t *testing.T, node failover.Node, channel Channel, interval time.Duration) *linkFixture {
 	n := memnet.New(1)
-	b := &linkBench{net: n, node: n.Host("10.0.0.1"), reports: make(chan any, 100)}
+	b := &linkFixture{net: n, node: n.Host("10.0.0.1"), reports: make(chan any, 100)}
 	b.link = New(node, channel, testNode.Addr.String(), Env{
 		Dial:   n.Host("10.0.0.2").Dial,
 		Greet:  func(*Link) []Opening { return []Opening{{Args: []any{"CLIENT", "SETNAME", "x"}}} },
 		Listen: func() string { return "LISTEN" },
 		Quiet:  func() time.Duration { return QuietPeriods * HelloPeriod },
-		Retry:  func(*Link) time.Duration { return every },
+		Retry:  func(*Link) time.Duration { return interval },
 		Turns:  make(chan struct{}, OpeningMax),
 		Echo:   func([]byte, time.Time) bool { return false },
 		Report: func(_ context.Context, ev any) {
@@ -58,8 +57,8 @@ func newLinkBenchTo(t *testing.T, node failover.Node, channel Channel, every tim
 	return b
 }
 
-// serve lets the node listen; each command is answered by answer.
-func (b *linkBench) serve(t *testing.T, answer func(words []string) string) {
+// serve starts a server on the node that replies to each command with handler's result.
+func (b *linkFixture) serve(t *testing.T, handler func(words []string) string) {
 	t.Helper()
 	ln, err := b.node.Listen(":6379")
 	if err != nil {
@@ -73,12 +72,12 @@ func (b *linkBench) serve(t *testing.T, answer func(words []string) string) {
 				return
 			}
 			t.Cleanup(func() { conn.Close() })
-			go serveWords(conn, answer)
+			go serveCommands(conn, handler)
 		}
 	}()
 }
 
-func serveWords(conn net.Conn, answer func([]string) string) {
+func serveCommands(conn net.Conn, handler func([]string) string) {
 	var p resp.Parser
 	var buf []byte
 	limits := resp.DefaultLimits()
@@ -92,7 +91,7 @@ func serveWords(conn net.Conn, answer func([]string) string) {
 			for _, a := range args {
 				words = append(words, string(a))
 			}
-			if _, err := conn.Write([]byte(answer(words))); err != nil {
+			if _, err := conn.Write([]byte(handler(words))); err != nil {
 				return
 			}
 		}
@@ -110,29 +109,29 @@ func serveWords(conn net.Conn, answer func([]string) string) {
 
 func echo(words []string) string { return "+" + strings.Join(words, " ") + "\r\n" }
 
-// next answers the next report and how long it took to come.
-func (b *linkBench) next() (any, time.Duration) {
+// next returns the next report and the time spent waiting for it.
+func (b *linkFixture) next() (any, time.Duration) {
 	start := time.Now()
 	ev := <-b.reports
 	return ev, time.Since(start)
 }
 
-// A node that refuses is told from one that is silent, and dialled again in the
-// rhythm it was asked for.
-func TestLinkTellsRefusedFromSilent(t *testing.T) {
+// A refused connection and a dial timeout yield different faults, and redials follow the retry
+// interval.
+func TestLinkDistinguishesRefusalFromTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newLinkBench(t, Command, 100*time.Millisecond)
+		b := newLinkFixture(t, Command, 100*time.Millisecond)
 		for i := range 3 {
 			ev, took := b.next()
 			if down, ok := ev.(Down); !ok || down.Fault() != failover.FaultRefused {
 				t.Fatalf("report %d = %+v, want refused", i, ev)
 			}
 			if i > 0 && took != 100*time.Millisecond {
-				t.Errorf("dialled again after %v", took)
+				t.Errorf("redialed after %v", took)
 			}
 		}
 		b.node.PowerOff()
-		b.next() // the dial under way when the host vanished
+		b.next() // discard the dial that was in progress at power-off
 		ev, took := b.next()
 		if down, ok := ev.(Down); !ok || down.Fault() != failover.FaultTimeout || took > dialTimeout {
 			t.Errorf("after %v: %+v, want a timeout", took, ev)
@@ -140,11 +139,11 @@ func TestLinkTellsRefusedFromSilent(t *testing.T) {
 	})
 }
 
-// Replies to several commands come in one report, with the tag; a lost connection
-// is made again at once.
+// Replies to pipelined commands arrive in one tagged report, and a lost connection is reestablished
+// immediately.
 func TestLinkExchanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newLinkBench(t, Command, time.Second)
+		b := newLinkFixture(t, Command, time.Second)
 		b.serve(t, echo)
 		ev, _ := b.next()
 		if _, ok := ev.(Down); ok { // the first dial may have been quicker than serve
@@ -168,7 +167,7 @@ func TestLinkExchanges(t *testing.T) {
 			t.Errorf("report %+v, want a lost link", ev)
 		}
 		if ev, took := b.next(); took != 0 {
-			t.Errorf("%T after %v, want a new connection at once", ev, took)
+			t.Errorf("%T after %v, want an immediate reconnect", ev, took)
 		}
 		b.link.Reset()
 		ev, _ = b.next()
@@ -178,12 +177,12 @@ func TestLinkExchanges(t *testing.T) {
 	})
 }
 
-// A node that takes commands and answers none is sent no more than the bound. A sentinel is told of all masters
-// that die at once.
+// Send fails at the pending-command limit if the node never replies. The limit is higher for peer
+// sentinels.
 func TestLinkBoundsPending(t *testing.T) {
-	for most, node := range map[int]failover.Node{MostPending: testNode, mostToSentinel: {Sentinel: "s"}} {
+	for limit, node := range map[int]failover.Node{MostPending: testNode, maxPendingToSentinel: {Sentinel: "s"}} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newLinkBenchTo(t, node, Command, time.Second)
+			b := newLinkFixtureTo(t, node, Command, time.Second)
 			b.serve(t, func([]string) string { return "" })
 			for {
 				if ev, _ := b.next(); isUp(ev) {
@@ -191,11 +190,11 @@ func TestLinkBoundsPending(t *testing.T) {
 				}
 			}
 			sent := 0
-			for b.link.Send("tag", []any{"PING"}) && sent < 2*most {
+			for b.link.Send("tag", []any{"PING"}) && sent < 2*limit {
 				sent++
 			}
-			if sent > most || sent < most-5 { // the greeting has no answer either
-				t.Errorf("%d commands accepted, want %d", sent, most)
+			if sent > limit || sent < limit-5 { // the handshake is pending too
+				t.Errorf("%d commands accepted, want %d", sent, limit)
 			}
 		})
 	}
@@ -206,10 +205,10 @@ func isUp(ev any) bool {
 	return ok
 }
 
-// Hellos on the Pub/Sub link are reported; one that brings none is given up.
+// A Pub/Sub link reports hello messages, and disconnects after its idle timeout.
 func TestPubSubLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newLinkBench(t, PubSub, time.Second)
+		b := newLinkFixture(t, PubSub, time.Second)
 		b.serve(t, func(words []string) string {
 			if words[0] == "LISTEN" {
 				confirm := "*3\r\n$9\r\nsubscribe\r\n$18\r\n" + frontend.HelloChannel + "\r\n:1\r\n"
@@ -235,14 +234,14 @@ func TestPubSubLink(t *testing.T) {
 
 var _ client.DialFunc = (*memnet.Host)(nil).Dial
 
-// Nodes that cannot be reached hold those up that can when a sentinel starts, but not for
-// long: hundreds of them for a second or two.
-func TestOpeningPastTheUnreachable(t *testing.T) {
+// At startup, hundreds of unreachable nodes delay the connection to a healthy one by at most two
+// seconds.
+func TestStartupWithUnreachableNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const away = 400
+		const unreachable = 400
 		n := memnet.New(1)
-		well := n.Host("10.0.1.1")
-		ln, err := well.Listen(":6379")
+		healthy := n.Host("10.0.1.1")
+		ln, err := healthy.Listen(":6379")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -252,7 +251,7 @@ func TestOpeningPastTheUnreachable(t *testing.T) {
 				if err != nil {
 					return
 				}
-				go serveWords(conn, func([]string) string { return "+OK\r\n" })
+				go serveCommands(conn, func([]string) string { return "+OK\r\n" })
 			}
 		}()
 		ctx, stop := context.WithCancel(context.Background())
@@ -276,7 +275,7 @@ func TestOpeningPastTheUnreachable(t *testing.T) {
 			l := New(failover.Node{Master: "m", Addr: failover.Addr{Host: ip, Port: 6379}}, Command, ip+":6379", env)
 			wg.Go(func() { l.Run(ctx) })
 		}
-		for i := range away {
+		for i := range unreachable {
 			ip := fmt.Sprintf("10.0.2.%d", i%250+1)
 			n.Host(ip).PowerOff()
 			open(ip)
@@ -286,17 +285,16 @@ func TestOpeningPastTheUnreachable(t *testing.T) {
 		open("10.0.1.1")
 		<-up
 		if took := time.Since(begun); took > 2*time.Second {
-			t.Errorf("a node that is well was reached after %v", took)
+			t.Errorf("connecting to the healthy node took %v", took)
 		}
 	})
 }
 
-// A node that refuses is tried by the command link only; when that is up, the Pub/Sub link
-// comes up at once.
+// Only the command link dials a down node. Once it connects, the Pub/Sub link connects immediately.
 func TestPubSubFollowsTheCommandLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
-		b := &linkBench{node: n.Host("10.0.0.1")}
+		b := &linkFixture{node: n.Host("10.0.0.1")}
 		ups := make(chan Up, 2)
 		env := func(dials *atomic.Int32) Env {
 			return Env{
@@ -317,10 +315,10 @@ func TestPubSubFollowsTheCommandLink(t *testing.T) {
 				},
 			}
 		}
-		var commands, pubsubs atomic.Int32 // dials
+		var commands, pubsubs atomic.Int32 // dial counts
 		command := New(testNode, Command, testNode.Addr.String(), env(&commands))
 		pubsub := New(testNode, PubSub, testNode.Addr.String(), env(&pubsubs))
-		command.leads, pubsub.follows = pubsub, command
+		command.pubsubLink, pubsub.commandLink = pubsub, command
 		ctx, stop := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -330,7 +328,7 @@ func TestPubSubFollowsTheCommandLink(t *testing.T) {
 		time.Sleep(1050 * time.Millisecond)
 		synctest.Wait()
 		if c, p := commands.Load(), pubsubs.Load(); c != 11 || p != 0 {
-			t.Errorf("dialled %d and %d times in a second, want 11 and 0", c, p)
+			t.Errorf("command and Pub/Sub links dialed %d and %d times, want 11 and 0", c, p)
 		}
 		b.serve(t, echo)
 		if first := <-ups; first.Link != command {

@@ -11,48 +11,46 @@ import (
 )
 
 const (
-	// FreshName is how long the result of a look-up is used: links to a node that is away are
-	// dialled several times a second.
+	// FreshName is the TTL of the DNS cache. Without it, a down node would be looked up several times a
+	// second.
 	FreshName = time.Second
-	// staleName is how long a look-up may take before the last result is used, if there is one:
-	// a name server that is away must not stop a failover.
-	staleName = 300 * time.Millisecond
-	// mostNames is how many names are remembered; some come from other sentinels and data
-	// nodes.
-	mostNames = 4096
+	// refreshTimeout bounds the lookup of a name that has a cached address to fall back on. A DNS
+	// outage must not block a failover.
+	refreshTimeout = 300 * time.Millisecond
+	// maxCachedNames bounds the cache, since peers and data nodes supply some of the names.
+	maxCachedNames = 4096
 )
 
-// Names looks up the IP addresses of host names and remembers them. It may block, so the loop does not
-// call Resolve. Safe for concurrent use.
+// Names is a DNS cache that coalesces concurrent lookups. Resolve may block, so the event loop must not
+// call it. Names is safe for concurrent use.
 type Names struct {
 	Lookup func(ctx context.Context, host string) ([]string, error)
 	News   func(ctx context.Context, host, ip string) // called when the address of a name has changed
 
 	mu    sync.Mutex // guards what follows; never held while looking up
-	known map[string]*name
+	cache map[string]*cacheEntry
 }
 
-// name is what is known of a host name.
-type name struct {
-	ip     string        // its last known address; empty: it never had one
-	err    error         // of the last look-up: then ip is from an earlier one
-	at     time.Time     // of the last look-up
-	asking chan struct{} // closed at the end of the running look-up; nil: none runs
+type cacheEntry struct {
+	ip       string        // last known address; empty if the name never resolved
+	err      error         // error of the last lookup; if set, ip is stale
+	at       time.Time     // time of the last lookup
+	inFlight chan struct{} // closed when the lookup in progress ends; nil if there is none
 }
 
-// Resolve returns the IP address of a host, which may be one already. If a name does not resolve any more,
-// it returns its last address together with the error.
+// Resolve returns the IP address for a host name or IP literal. If the lookup fails, it returns the
+// last known address along with the error.
 func (r *Names) Resolve(ctx context.Context, host string) (string, error) {
 	if net.ParseIP(host) != nil {
 		return host, nil
 	}
 	for {
-		n, wait := r.enter(host)
+		n, wait := r.beginLookup(host)
 		if n.fresh() {
 			return n.ip, n.err
 		}
 		if wait == nil {
-			return r.ask(ctx, host, n.ip)
+			return r.lookup(ctx, host, n.ip)
 		}
 		select {
 		case <-wait:
@@ -62,39 +60,39 @@ func (r *Names) Resolve(ctx context.Context, host string) (string, error) {
 	}
 }
 
-func (n name) fresh() bool { return n.ip != "" && time.Since(n.at) < FreshName }
+func (n cacheEntry) fresh() bool { return n.ip != "" && time.Since(n.at) < FreshName }
 
-// enter returns what is known of a host. If that is old, the caller waits for the running look-up, or
-// calls ask if wait is nil.
-func (r *Names) enter(host string) (n name, wait <-chan struct{}) {
+// beginLookup returns the cache entry for host. If it has expired, the caller must wait on wait or, if
+// that is nil, call lookup.
+func (r *Names) beginLookup(host string) (n cacheEntry, wait <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.known == nil {
-		r.known = map[string]*name{}
+	if r.cache == nil {
+		r.cache = map[string]*cacheEntry{}
 	}
-	if r.known[host] == nil {
-		if len(r.known) >= mostNames {
-			clear(r.known)
+	if r.cache[host] == nil {
+		if len(r.cache) >= maxCachedNames {
+			clear(r.cache)
 		}
-		r.known[host] = &name{}
+		r.cache[host] = &cacheEntry{}
 	}
-	entry := r.known[host]
-	if !entry.fresh() && entry.asking == nil {
-		entry.asking = make(chan struct{})
+	entry := r.cache[host]
+	if !entry.fresh() && entry.inFlight == nil {
+		entry.inFlight = make(chan struct{})
 		return *entry, nil
 	}
-	return *entry, entry.asking
+	return *entry, entry.inFlight
 }
 
-// ask looks a name up, also for the others that wait for it. last is its address so far, if any.
-func (r *Names) ask(ctx context.Context, host, last string) (string, error) {
-	asking := ctx
+// lookup resolves host on behalf of all waiters. last is the cached address, if any.
+func (r *Names) lookup(ctx context.Context, host, last string) (string, error) {
+	lookupCtx := ctx
 	if last != "" {
 		var cancel context.CancelFunc
-		asking, cancel = context.WithTimeout(ctx, staleName)
+		lookupCtx, cancel = context.WithTimeout(ctx, refreshTimeout)
 		defer cancel()
 	}
-	ips, err := r.Lookup(asking, host)
+	ips, err := r.Lookup(lookupCtx, host)
 	if err == nil && len(ips) == 0 {
 		err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
@@ -102,26 +100,26 @@ func (r *Names) ask(ctx context.Context, host, last string) (string, error) {
 	if err == nil && !slices.Contains(ips, last) {
 		ip = ips[0]
 	}
-	r.leave(host, ip, err)
+	r.finishLookup(host, ip, err)
 	if err == nil && ip != last {
 		r.News(ctx, host, ip)
 	}
 	return ip, err
 }
 
-// leave notes the result of a look-up and wakes those that wait for it. After a failed one the last
-// address counts as fresh for a while, so that the name is not looked up with each dial.
-func (r *Names) leave(host, ip string, err error) {
+// finishLookup stores a result and wakes the waiters. After a failure, the stale address is cached for
+// another TTL to avoid a lookup on every dial.
+func (r *Names) finishLookup(host, ip string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n := r.known[host]
-	if n == nil { // forgotten meanwhile
+	n := r.cache[host]
+	if n == nil { // evicted during the lookup
 		return
 	}
 	n.ip, n.err, n.at = ip, err, time.Now()
-	if n.asking != nil {
-		close(n.asking)
-		n.asking = nil
+	if n.inFlight != nil {
+		close(n.inFlight)
+		n.inFlight = nil
 	}
 }
 
@@ -129,13 +127,13 @@ func (r *Names) leave(host, ip string, err error) {
 func (r *Names) Last(host string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if n := r.known[host]; n != nil {
+	if n := r.cache[host]; n != nil {
 		return n.ip
 	}
 	return ""
 }
 
-// Dial has dial connect to the IP address that the host in addr has.
+// Dial resolves the host in addr through the cache and connects with dial.
 func (r *Names) Dial(ctx context.Context, dial client.DialFunc, network, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -152,12 +150,11 @@ func (r *Names) Dial(ctx context.Context, dial client.DialFunc, network, addr st
 	return conn, err
 }
 
-// nameError is the error of a host name that never had an address.
+// nameError is the lookup error for a host name that has never resolved.
 type nameError struct{ error }
 
-// staleError says why the last address of a host name could not be reached, and why the name does not
-// resolve any more. It unwraps to the former: a host that is gone may lose its name, too, and must count
-// as down.
+// staleError combines the dial error for a stale cached address with the DNS error. It unwraps to the
+// dial error, because a dead host may also lose its DNS record and must still count as down.
 type staleError struct{ error, name error }
 
 func (e *staleError) Error() string { return e.error.Error() + " (" + e.name.Error() + ")" }

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasUnread asks the kernel whether bytes wait in a socket, without reading them.
+// hasUnread reports whether the socket's receive buffer has data, without consuming it.
 func hasUnread(conn net.Conn) bool {
-	if mem, ok := conn.(unreader); ok {
+	if mem, ok := conn.(unreadReporter); ok {
 		return mem.Unread()
 	}
 	if above, ok := conn.(interface{ NetConn() net.Conn }); ok { // TLS

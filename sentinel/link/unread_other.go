@@ -4,8 +4,8 @@ package link
 
 import "net"
 
-// hasUnread does not know on this platform.
+// hasUnread always returns false for real sockets on this platform.
 func hasUnread(conn net.Conn) bool {
-	mem, ok := conn.(unreader)
+	mem, ok := conn.(unreadReporter)
 	return ok && mem.Unread()
 }
