@@ -10,11 +10,11 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// aliveFor is how long a silent sentinel counts as alive: sentinels greet each other every other
-// second.
-const aliveFor = 10 * time.Second
+// livenessTimeout is how long a peer counts as alive after its last message. Peers contact each other
+// every two seconds.
+const livenessTimeout = 10 * time.Second
 
-// OfCluster reads what the quorum says; self is the id of the sentinel that is asked.
+// OfCluster builds a Cluster from the Raft status. self is the local sentinel's ID.
 func OfCluster(now time.Time, self string, st quorum.Status, peers []quorum.PeerInfo, store quorum.StoreHealth) Cluster {
 	c := Cluster{
 		Health: st.Health(), Waits: st.Waits, ID: st.Cluster, Leading: st.Leading, Term: st.Term, Commit: st.Commit,
@@ -25,28 +25,29 @@ func OfCluster(now time.Time, self string, st quorum.Status, peers []quorum.Peer
 	if !st.LastContact.IsZero() {
 		c.LastContact = max(0, now.Sub(st.LastContact).Seconds())
 	}
-	heard := map[string]time.Time{self: now}
+	lastSeen := map[string]time.Time{self: now}
 	for _, p := range peers {
-		heard[p.ID] = p.Seen
+		lastSeen[p.ID] = p.Seen
 	}
 	for _, m := range st.Members {
-		one := Member{ID: m.ID, Addr: m.Addr, Self: m.ID == self, Voter: m.Voter, Leader: m.ID == st.Leader, Store: m.Store}
-		if at := heard[m.ID]; !at.IsZero() {
-			one.Heard, one.Alive = new(at.Round(0)), now.Sub(at) < aliveFor
+		member := Member{ID: m.ID, Addr: m.Addr, Self: m.ID == self, Voter: m.Voter, Leader: m.ID == st.Leader, Store: m.Store}
+		if at := lastSeen[m.ID]; !at.IsZero() {
+			member.Heard, member.Alive = new(at.Round(0)), now.Sub(at) < livenessTimeout
 		}
 		if m.Voter {
 			c.Voters++
 		}
-		if one.Leader {
+		if member.Leader {
 			c.Leader = m.Addr
 		}
-		c.Members = append(c.Members, one)
+		c.Members = append(c.Members, member)
 	}
 	slices.SortFunc(c.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.ID, b.ID)) })
 	return c
 }
 
-// Judge sets which members are alive, by the same rule as the findings: one that owes an answer is not.
+// Judge updates each peer's Alive field from the diagnostic data, so that it agrees with the findings:
+// a peer with an overdue reply is not alive.
 func (c *Cluster) Judge(seen []diagnosis.Sentinel) {
 	for i := range c.Members {
 		m := &c.Members[i]
@@ -56,13 +57,13 @@ func (c *Cluster) Judge(seen []diagnosis.Sentinel) {
 	}
 }
 
-// contactLeast is how long a sentinel may always have heard nothing from the leader: the others
-// may be electing one.
-const contactLeast = 1200 * time.Millisecond
+// electionGracePeriod is the minimum time without a Raft leader before CutOff suspects a partition
+// rather than an election.
+const electionGracePeriod = 1200 * time.Millisecond
 
-// CutOff reports whether the others may have made another server the master of a set by now: they
-// do so when it was silent for downAfter seconds.
+// CutOff reports whether this sentinel may have been partitioned long enough for its peers to fail over
+// a master whose down-after time is downAfter seconds.
 func (c *Cluster) CutOff(downAfter float64) bool {
-	limit := max(contactLeast.Seconds(), min(failover.CutOffAfter.Seconds(), downAfter))
+	limit := max(electionGracePeriod.Seconds(), min(failover.CutOffAfter.Seconds(), downAfter))
 	return c.Health == quorum.HealthNoQuorum || c.Health == quorum.HealthOK && c.Leader == "" && c.LastContact > limit
 }

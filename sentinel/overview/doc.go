@@ -1,9 +1,8 @@
-// Package overview is what a sentinel knows, as one value that people and programs can use:
-// the dashboard, /api/v1 and the metrics are made of it.
+// Package overview builds read-only snapshots of a sentinel's state for the dashboard, /api/v1 and the
+// metrics.
 //
-// It gathers and changes nothing. [View] reads the failover machine and has to be used by the
-// sentinel's loop; what it returns shares nothing with it. [OfCluster] reads the state of the
-// quorum.
+// [View] reads the failover state machine and must be used on the sentinel's event loop; its results
+// share no memory with the state machine. [OfCluster] converts the Raft status.
 //
-// In JSON, times are RFC 3339, durations are seconds, and -1 is a number nobody knows.
+// In JSON, times are RFC 3339, durations are in seconds, and -1 means unknown.
 package overview

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// Failovers returns up to count of them, the newest first, those that run before all others.
-// An empty name is any master.
+// Failovers returns up to count failovers: those in progress, then finished ones, newest first. An
+// empty name matches all masters.
 func (v View) Failovers(name string, count int) []Failover {
 	agreed := v.Machine.Agreed()
 	out := []Failover{}
@@ -31,16 +31,16 @@ func (v View) Failovers(name string, count int) []Failover {
 func (v View) failover(r *failover.Record) Failover {
 	f := Failover{
 		ID: r.ID, Master: r.Name, Kind: KindOf(r), Outcome: r.Outcome, Running: r.Ended.IsZero(),
-		Old: v.addr(r.Old), New: v.addr(r.Target), Claimant: v.by(r.Claimant), Epoch: r.Epoch,
+		Old: v.addr(r.Old), New: v.addr(r.Target), Claimant: v.sentinelName(r.Claimant), Epoch: r.Epoch,
 		Trouble: string(r.Evidence.Trouble), Lost: LostBytes(r), Repeats: r.Repeats,
 		DownSince: r.Evidence.DownSince, Started: r.Started, Selected: r.Selected, Switched: r.Switched, Ended: r.Ended,
 		Steps: []Step{}, Witnesses: []Witness{}, Candidates: []Candidate{},
 	}
 	for _, m := range r.Moments {
-		f.Steps = append(f.Steps, Step{At: m.At, What: m.What, By: v.by(m.By), Detail: m.Detail})
+		f.Steps = append(f.Steps, Step{At: m.At, What: m.What, By: v.sentinelName(m.By), Detail: m.Detail})
 	}
 	for _, s := range r.Evidence.Seen {
-		f.Witnesses = append(f.Witnesses, Witness{Sentinel: v.by(s.Sentinel), Down: s.Down, At: s.At})
+		f.Witnesses = append(f.Witnesses, Witness{Sentinel: v.sentinelName(s.Sentinel), Down: s.Down, At: s.At})
 	}
 	for _, c := range r.Candidates {
 		f.Candidates = append(f.Candidates, Candidate{Addr: v.addr(c.Addr), Chosen: c.Addr == r.Target,
@@ -56,14 +56,15 @@ func (v View) addr(a failover.Addr) string {
 	return v.Machine.Shown(a).String()
 }
 
-func (v View) by(id string) string {
+func (v View) sentinelName(id string) string {
 	if id == "" {
 		return ""
 	}
 	return v.Name(id)
 }
 
-// KindOf is automatic, manual, adopted, refused, removed, restarted, restored or discarded.
+// KindOf classifies a history record as automatic, manual, adopted, refused, removed, restarted,
+// restored or discarded.
 func KindOf(r *failover.Record) string {
 	for _, kind := range []string{"adopted", "refused", "removed", diagnosis.Restarted, diagnosis.Restored, diagnosis.Discarded} {
 		if strings.HasPrefix(r.Outcome, kind) {
@@ -79,25 +80,25 @@ func KindOf(r *failover.Record) string {
 // LostBytes is [failover.Record.LostBytes].
 func LostBytes(r *failover.Record) int64 { return r.LostBytes() }
 
-// Outcomes are the first words that the outcome of a finished failover begins with.
+// Outcomes returns the possible outcomes of a finished failover, without their ": detail" suffixes.
 func Outcomes() []string {
 	return []string{"done", "timeout", "superseded", "aborted", "adopted", "refused", "removed"}
 }
 
-// Finished is what metrics need of a failover that has ended.
+// Finished summarizes a finished failover for metrics.
 type Finished struct {
 	ID      uint64
-	Times   int // attempts that came to the same, at least one
+	Times   int // number of attempts merged into this record, at least 1
 	Master  string
 	Outcome string // one of [Outcomes]
-	// Steps are how long each took, by name; those it did not come to are missing.
+	// Steps maps each completed phase to its duration.
 	Steps map[string]time.Duration
 }
 
 // StepNames are the steps of a failover that [Finished] reports, in their order.
 func StepNames() []string { return []string{"agree", "choose", "promote", "repoint"} }
 
-// Finished returns the failovers that ended after a time, for those who count them.
+// Finished returns the failovers that ended after the given time.
 func (v View) Finished(after time.Time) (out []Finished) {
 	history := v.Machine.Agreed().History
 	for i := len(history) - 1; i >= 0 && history[i].Ended.After(after); i-- {

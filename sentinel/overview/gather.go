@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// View is what the sentinel's loop has in hand.
+// View gives access to the state owned by the sentinel's event loop.
 type View struct {
 	Now     time.Time
 	Wall    func(time.Time) time.Time // see [failover.Config]
@@ -22,11 +22,11 @@ type View struct {
 	//
 	// Deprecated: Set Server.
 	Info func(failover.Node) (text string, at time.Time)
-	// Beyond says when a master's stream was longer than an offset; see [Offsets].
+	// Beyond returns when a master's replication offset was first seen to exceed offset; see [Offsets].
 	Beyond func(master failover.Node, offset int64) (at time.Time, ok bool)
-	// Facts are all that is known of a master.
+	// Facts returns the diagnostic data for a master.
 	Facts func(name string) *diagnosis.Facts
-	// Name is how people know a sentinel: host:port.
+	// Name maps a sentinel ID to its display name, host:port.
 	Name func(id string) string
 }
 
@@ -38,10 +38,10 @@ func (v View) Master(name string) (Master, bool) {
 	}
 	usable, known := v.Machine.Usable(name)
 	facts := v.Facts(name)
-	said, at := v.server(m.Node)
+	masterInfo, at := v.server(m.Node)
 	out := Master{
 		Name: name, Addr: m.Addr.String(), Flags: m.Flags, ConfigEpoch: m.ConfigEpoch,
-		Node: v.node(m.InstanceView, said, at), DownAfter: m.Settings.DownAfter.Seconds(),
+		Node: v.node(m.InstanceView, masterInfo, at), DownAfter: m.Settings.DownAfter.Seconds(),
 		Sentinels: Sentinels{Known: known, Usable: usable, Quorum: m.Settings.Quorum, Votes: facts.Votes,
 			Spare: usable - max(m.Settings.Quorum, known/2+1)},
 		Next: facts.Next, Paused: m.Paused, RecentLoss: facts.RecentLoss(),
@@ -67,14 +67,14 @@ func (v View) Master(name string) (Master, bool) {
 		out.Failover = new(v.failover(&r))
 	}
 	for i, r := range v.Machine.Replicas(v.Now, name) {
-		out.Replicas = append(out.Replicas, v.replica(m, r, said, at, &facts.Replicas[i]))
+		out.Replicas = append(out.Replicas, v.replica(m, r, masterInfo, at, &facts.Replicas[i]))
 		out.Replicas[i].Next = facts.Next == facts.Replicas[i].Addr
 	}
 	out.Status = statusOf(&out, m)
 	return out, true
 }
 
-// statusOf is the worst that holds.
+// statusOf returns the most severe status that applies.
 func statusOf(o *Master, m failover.MasterView) Status {
 	switch {
 	case m.Claim != nil && m.Claim.Step != failover.StepSwitched:
@@ -120,8 +120,9 @@ func (v View) replica(m failover.MasterView, r failover.ReplicaView, master *inf
 	return out
 }
 
-// lag is what a replica lacks of its master's stream. The master itself knows best: its INFO
-// has both offsets of one moment. One that has lost its master is as far behind as that is ago.
+// lag returns a replica's replication lag, or -1 if unknown. It prefers the master's INFO, which
+// samples both offsets at the same instant. For a disconnected replica, seconds is the time since its
+// link went down.
 func (v View) lag(node failover.Node, r failover.ReplicaView, master *info.Server, masterAt time.Time) (bytes int64, seconds float64) {
 	if !master.Known() || master.MasterOffset < 0 {
 		return -1, -1

@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// State is everything at one moment.
+// State is a snapshot of a sentinel, its Raft cluster and its masters.
 type State struct {
 	At       time.Time `json:"at"`
 	Sentinel Sentinel  `json:"sentinel"`
@@ -14,27 +14,27 @@ type State struct {
 	Masters  []Master  `json:"masters"`
 }
 
-// Sentinel is the one that was asked.
+// Sentinel describes the local sentinel.
 type Sentinel struct {
 	ID      string    `json:"id"`
-	Addr    string    `json:"addr,omitempty"` // empty until it has met others
+	Addr    string    `json:"addr,omitempty"` // empty until its own address is known
 	Version string    `json:"version"`
 	Started time.Time `json:"started"`
-	// Tilt: it was held up, and does not trust what it sees.
+	// Tilt is true while the sentinel is in TILT mode after a stall.
 	Tilt bool `json:"tilt"`
-	// RefusedHandshakes counts connections over TLS that came to nothing.
+	// RefusedHandshakes counts failed incoming TLS handshakes.
 	RefusedHandshakes int64 `json:"-"`
 }
 
-// Status is how a master is doing, in one word.
+// Status summarizes a master's condition.
 type Status string
 
-// From good to bad.
+// Statuses, from best to worst.
 const (
 	StatusOK       Status = "ok"
-	StatusDegraded Status = "degraded"     // it works and would be replaced; a replica or a sentinel is missing
-	StatusAtRisk   Status = "at-risk"      // it works, and would not be replaced if it died now
-	StatusFailover Status = "failing-over" // another one takes its place
+	StatusDegraded Status = "degraded"     // failover is possible, but there is a fault such as a down replica
+	StatusAtRisk   Status = "at-risk"      // the master is up, but could not be failed over
+	StatusFailover Status = "failing-over" // a replica is being promoted
 	StatusDown     Status = "down"
 )
 
@@ -53,44 +53,45 @@ type Master struct {
 	Replicas  []Replica  `json:"replicas"`
 	// Next is the replica that would be promoted now, empty if none could be.
 	Next string `json:"next,omitempty"`
-	// Health is the worst of Findings: what is wrong with the set, the most important first.
+	// Health is the worst severity in Findings, which lists the replica set's problems, most important
+	// first.
 	Health   diagnosis.Health    `json:"health"`
 	Findings []diagnosis.Finding `json:"findings,omitempty"`
-	// Problems are what would keep it from being replaced.
+	// Problems lists the conditions that would prevent a failover.
 	Problems []Problem `json:"problems"`
-	// Warnings are what an operator should look after before it becomes a problem.
+	// Warnings lists conditions that need attention soon, such as an expiring certificate.
 	Warnings []string `json:"warnings,omitempty"`
-	// RecentLoss sums up the losses of the last hour. It affects neither Status nor Health.
+	// RecentLoss totals the data loss of the last hour. It affects neither Status nor Health.
 	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
 
 	Paused      bool       `json:"paused"`
-	PausedUntil *time.Time `json:"paused_until,omitempty"` // absent: until somebody resumes
-	Failover    *Failover  `json:"failover,omitempty"`     // the one that runs
-	// Why is the state in sentences, only where one master is asked for.
+	PausedUntil *time.Time `json:"paused_until,omitempty"` // nil for an indefinite pause
+	Failover    *Failover  `json:"failover,omitempty"`     // the failover in progress, if any
+	// Why is the SENTINEL WHY output. It is set only in single-master responses.
 	Why []string `json:"why,omitempty"`
 }
 
-// Sentinels are those that watch a master.
+// Sentinels counts the sentinels that monitor a master.
 type Sentinels struct {
 	Known  int `json:"known"`
-	Usable int `json:"usable"` // they answer and can write to their disks
-	Quorum int `json:"quorum"` // as many must hold the master down
-	Votes  int `json:"votes"`  // as many do now
-	// Spare is how many more may be lost while a failover can still be decided; below zero
-	// none can be now.
+	Usable int `json:"usable"` // responsive, with a writable Raft store
+	Quorum int `json:"quorum"` // down reports required for a failover
+	Votes  int `json:"votes"`  // currently reporting the master down
+	// Spare is the number of further sentinel failures that can be tolerated. It is negative if
+	// failover is already impossible.
 	Spare int `json:"spare"`
 }
 
-// Problem is something that would keep a master from being replaced.
+// Problem is a condition that would prevent a failover.
 type Problem struct {
 	Code string `json:"code"` // NOQUORUM, NOGOODSLAVE or PAUSED
 	Text string `json:"text"`
 }
 
-// Node is what a data server says of itself. The numbers are -1 where nobody knows.
+// Node holds a data server's status and INFO statistics. Unknown numbers are -1.
 type Node struct {
-	Up       bool   `json:"up"`                // it answers
-	Trouble  string `json:"trouble,omitempty"` // in a word, see SENTINEL WHY
+	Up       bool   `json:"up"`                // connected and not SDOWN
+	Trouble  string `json:"trouble,omitempty"` // kind of fault; see SENTINEL WHY
 	Version  string `json:"version,omitempty"`
 	Clients  int64  `json:"clients"`
 	Ops      int64  `json:"ops_per_second"`
@@ -108,23 +109,23 @@ type Replica struct {
 	Priority   int     `json:"priority"`
 	LagBytes   int64   `json:"lag_bytes"`
 	LagSeconds float64 `json:"lag_seconds"`
-	// Unfit is why it could not be promoted now, empty if it could be.
+	// Unfit is the reason the replica is ineligible for promotion, or "".
 	Unfit    string `json:"unfit,omitempty"`
-	Next     bool   `json:"next"`     // it would be
-	Diverged bool   `json:"diverged"` // it failed or skipped a write of its master
+	Next     bool   `json:"next"`     // the preferred promotion candidate
+	Diverged bool   `json:"diverged"` // failed or skipped a replicated write
 }
 
-// Cluster is how the sentinels agree: their Raft cluster.
+// Cluster describes the sentinels' Raft cluster.
 type Cluster struct {
 	Health string `json:"health"`          // ok, forming or no-quorum
-	Waits  string `json:"waits,omitempty"` // what forming waits for
+	Waits  string `json:"waits,omitempty"` // what bootstrap is waiting for
 	ID     string `json:"id,omitempty"`
 	Leader string `json:"leader,omitempty"` // host:port
-	// Leading: this sentinel is the leader.
+	// Leading is true if this sentinel is the Raft leader.
 	Leading     bool     `json:"leading"`
 	Term        uint64   `json:"term"`
 	Commit      uint64   `json:"commit_index"`
-	LastContact float64  `json:"last_contact_seconds"` // with the leader
+	LastContact float64  `json:"last_contact_seconds"` // seconds since contact with the leader
 	Voters      int      `json:"voters"`
 	Members     []Member `json:"members"`
 	Store       Store    `json:"store"`
@@ -137,20 +138,20 @@ type Member struct {
 	Self   bool       `json:"self"`
 	Voter  bool       `json:"voter"`
 	Leader bool       `json:"leader"`
-	Heard  *time.Time `json:"heard,omitempty"` // from it, last
+	Heard  *time.Time `json:"heard,omitempty"` // time of the last message from this member
 	Alive  bool       `json:"alive"`
 	Store  string     `json:"store_trouble,omitempty"`
 }
 
-// Store is where this sentinel keeps the log.
+// Store describes this sentinel's Raft store.
 type Store struct {
-	Trouble string `json:"trouble,omitempty"` // in a word
+	Trouble string `json:"trouble,omitempty"` // kind of fault, if any
 	Text    string `json:"text,omitempty"`
 	Free    int64  `json:"free_bytes"`
 	Writes  Writes `json:"-"`
 }
 
-// Writes is how long writing to the store took.
+// Writes is a latency histogram of Raft store writes.
 type Writes struct {
 	Count   uint64
 	Seconds float64
@@ -158,7 +159,7 @@ type Writes struct {
 	Stalled float64            // how long the oldest unfinished write has taken so far, in seconds
 }
 
-// Failover is one, past or running.
+// Failover describes a finished or running failover.
 type Failover struct {
 	ID       uint64 `json:"id"`
 	Master   string `json:"master"`
@@ -167,11 +168,11 @@ type Failover struct {
 	Running  bool   `json:"running"`
 	Old      string `json:"old"`
 	New      string `json:"new,omitempty"`
-	Claimant string `json:"claimant,omitempty"` // the sentinel that carried it out
+	Claimant string `json:"claimant,omitempty"` // the failover leader
 	Epoch    uint64 `json:"epoch"`
-	Trouble  string `json:"trouble,omitempty"` // of the old master
+	Trouble  string `json:"trouble,omitempty"` // the old master's fault
 	Lost     int64  `json:"lost_bytes"`
-	Repeats  int    `json:"repeats,omitempty"` // more attempts that came to the same
+	Repeats  int    `json:"repeats,omitempty"` // additional attempts with the same outcome
 
 	DownSince time.Time `json:"down_since,omitzero"`
 	Started   time.Time `json:"started,omitzero"`
@@ -184,7 +185,7 @@ type Failover struct {
 	Candidates []Candidate `json:"candidates"`
 }
 
-// Step is one of a failover.
+// Step is an entry in a failover's timeline.
 type Step struct {
 	At     time.Time `json:"at"`
 	What   string    `json:"what"`
@@ -192,7 +193,7 @@ type Step struct {
 	Detail string    `json:"detail,omitempty"`
 }
 
-// Witness is a sentinel with what it said of the master.
+// Witness records whether a sentinel reported the master down.
 type Witness struct {
 	Sentinel string    `json:"sentinel"`
 	Down     bool      `json:"down"`
@@ -206,10 +207,10 @@ type Candidate struct {
 	Priority int    `json:"priority"`
 	Offset   int64  `json:"offset"`
 	LagBytes int64  `json:"lag_bytes"`
-	Excluded string `json:"excluded,omitempty"` // why it could not be chosen
+	Excluded string `json:"excluded,omitempty"` // why the replica was ineligible
 }
 
-// Event is one that the sentinel published.
+// Event is an event published by the sentinel.
 type Event struct {
 	ID     int64     `json:"id"`
 	At     time.Time `json:"at"`
