@@ -1,5 +1,5 @@
-// Package parse reads what a sentinel is told by others, who cannot be trusted: hello messages, and the
-// INFO of data nodes. It is pure.
+// Package parse parses a sentinel's untrusted input: hello messages and the INFO replies of data nodes.
+// It performs no I/O.
 package parse
 
 import (
@@ -11,34 +11,36 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// WishNote is what a master in no-loss operation publishes on frontend.HelloChannel when it wishes another set
-// of copies. Other clients could publish it, too, so it only makes us ask the master.
+// WishNote is the message that a master in no-loss mode publishes on frontend.HelloChannel to request a
+// change to its in-sync set. Any client could forge it, so it only prompts the sentinel to query the
+// master.
 const WishNote = "noloss"
 
-// longestHello is the limit of a hello message, in bytes; a real one has about 150.
-const longestHello = 1024
+// maxHelloLen limits a hello message, in bytes. A typical one has about 150.
+const maxHelloLen = 1024
 
-// Hello is what a sentinel says about itself and one master.
+// Hello is a __sentinel__:hello message, in which a sentinel advertises itself and one master's
+// configuration.
 type Hello struct {
-	IP          string // announced, may be a host name
+	IP          string // advertised address; may be a host name
 	Port        int
 	ID          string // 40 hexadecimal digits
-	Epoch       uint64 // its current epoch
+	Epoch       uint64 // the sender's current epoch
 	Master      string // the master's name
 	MasterIP    string
 	MasterPort  int
-	ConfigEpoch uint64 // of that master's address
+	ConfigEpoch uint64 // the master's config epoch
 
-	Code string // proves the cluster-secret, see package quorum; empty: none
+	Code string // optional MAC keyed by cluster-secret; see package quorum
 }
 
 var errHello = errors.New("malformed hello message")
 
-// ReadHello reads the eight comma-separated fields of a hello message, which may come from anyone who
-// may publish on a data node. The code follows the last field after a colon: Redis's sentinels read only
-// the number before it.
+// ReadHello parses the eight comma-separated fields of a hello message, which any client of a data node
+// may have published. An optional MAC follows the last field after a colon, where Redis Sentinel
+// ignores it.
 func ReadHello(b []byte) (Hello, error) {
-	if len(b) > longestHello {
+	if len(b) > maxHelloLen {
 		return Hello{}, errHello
 	}
 	f := strings.Split(string(b), ",")
@@ -66,7 +68,7 @@ func (h Hello) String() string {
 	return h.Text()
 }
 
-// Text returns the message without the code, which is calculated from it.
+// Text returns the message without Code. This is the input to the MAC.
 func (h Hello) Text() string {
 	return fmt.Sprintf("%s,%d,%s,%d,%s,%s,%d,%d",
 		h.IP, h.Port, h.ID, h.Epoch, h.Master, h.MasterIP, h.MasterPort, h.ConfigEpoch)
@@ -75,8 +77,7 @@ func (h Hello) Text() string {
 // Port reads a TCP port, 1 to 65535.
 func Port(s string) (int, error) { return info.ParsePort(s) }
 
-// IsRunID says whether s looks like the id of a Redis process: 40 lower-case
-// hexadecimal digits.
+// IsRunID reports whether s is a valid run ID: 40 lower-case hexadecimal digits.
 func IsRunID(s string) bool {
 	if len(s) != 40 {
 		return false
@@ -89,10 +90,9 @@ func IsRunID(s string) bool {
 	return true
 }
 
-// IsHost reports whether s can be announced as a host: a word without the comma that separates the
-// fields of a hello.
+// IsHost reports whether s can be advertised as a host in a hello message: printable, with no spaces or
+// commas.
 func IsHost(s string) bool { return IsWord(s) && !strings.Contains(s, ",") }
 
-// IsWord says whether s can be a field of an event or of a list: printable and
-// without spaces.
+// IsWord reports whether s is printable and has no spaces, as required for a field of an event or list.
 func IsWord(s string) bool { return info.IsToken(s) }
