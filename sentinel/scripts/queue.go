@@ -1,5 +1,5 @@
-// Package scripts runs the programs that sentinel.conf names: those that hear of events, and the one that
-// is asked before a failover. It also says why a file cannot be run.
+// Package scripts runs a sentinel's notification, client reconfiguration and pre-failover scripts, and
+// diagnoses scripts that cannot be executed.
 package scripts
 
 import (
@@ -17,25 +17,25 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// Bounds of scripts, as in Redis.
+// Script limits, as in Redis.
 const (
-	mostScripts        = 256 // queued; beyond that the oldest that waits is dropped
-	mostRunningScripts = 16
-	mostScriptRetries  = 10
+	maxQueued   = 256 // on overflow, the oldest waiting script is dropped
+	maxRunning  = 16
+	maxAttempts = 10
 )
 
-// Exit statuses, and the "signal" of a script without a process.
+// Special exit statuses and signal numbers.
 const (
-	noProcess    = 99  // the "signal" of -script-error when there was no process
-	notAProgram  = 2   // the exit status of a process that could not become the program
-	notFound     = 127 // the exit status of env and of a shell that do not find a program
-	tryAgainLate = 1   // the exit status that asks for another attempt
+	signalForkFailed = 99  // pseudo-signal in -script-error when fork fails
+	exitExecFailed   = 2   // reported when exec fails
+	exitNotFound     = 127 // "command not found" from env or a shell
+	exitRetry        = 1   // the script requests a retry
 )
 
-// status is how a script ended.
+// status is a script's exit code or terminating signal.
 type status struct{ code, signal int }
 
-// process is a script that runs.
+// process is a running script.
 type process interface {
 	pid() int
 	kill()
@@ -45,33 +45,33 @@ type process interface {
 // script is one call of a notification or reconfiguration script.
 type script struct {
 	argv    []string
-	process process   // nil: it waits
-	since   time.Time // running: when it began; waiting: when it may begin, zero: at once
+	process process   // nil while queued
+	since   time.Time // start time if running; otherwise the earliest start, zero for immediately
 	retries int
-	killed  bool // it took too long
+	killed  bool // exceeded the maximum run time
 }
 
-// Queue runs the scripts of events one after the other, outside the loop. Safe for
-// concurrent use.
+// Queue runs notification and reconfiguration scripts in the background, starting them in FIFO order.
+// It is safe for concurrent use.
 type Queue struct {
-	start   func(argv []string) (process, error)
-	limits  func() (longest, retryDelay time.Duration)
-	publish func(failover.Publish)
-	explain func(path, why string)
-	wake    chan struct{} // holds a token when run has something to do
+	start    func(argv []string) (process, error)
+	limits   func() (maxRuntime, retryDelay time.Duration)
+	publish  func(failover.Publish)
+	logError func(path, reason string)
+	wake     chan struct{} // signaled when Run has work
 
 	mu      sync.Mutex // guards what follows; never held while starting or publishing
-	queue   []*script  // in the order they came
+	queue   []*script  // running and waiting scripts, oldest first
 	running int
 }
 
-// NewQueue returns an empty one. limits are how long a script may run, and the first pause before it runs
-// again. explain logs why one cannot be run.
-func NewQueue(limits func() (longest, retryDelay time.Duration), publish func(failover.Publish), explain func(path, why string)) *Queue {
-	return &Queue{start: startScript, limits: limits, publish: publish, explain: explain, wake: make(chan struct{}, 1)}
+// NewQueue returns an empty queue. limits returns a script's maximum run time and initial retry delay.
+// logError is called when a script cannot be run.
+func NewQueue(limits func() (maxRuntime, retryDelay time.Duration), publish func(failover.Publish), logError func(path, reason string)) *Queue {
+	return &Queue{start: startScript, limits: limits, publish: publish, logError: logError, wake: make(chan struct{}, 1)}
 }
 
-// Wake has Run look again, as it must when the limits have changed.
+// Wake makes Run re-examine the queue. Call it after the limits change.
 func (q *Queue) Wake() {
 	select {
 	case q.wake <- struct{}{}:
@@ -79,11 +79,11 @@ func (q *Queue) Wake() {
 	}
 }
 
-// Add queues a call.
+// Add queues a script invocation.
 func (q *Queue) Add(path string, args []string) {
 	q.mu.Lock()
 	q.queue = append(q.queue, &script{argv: append([]string{path}, args...)})
-	if len(q.queue) > mostScripts {
+	if len(q.queue) > maxQueued {
 		i := slices.IndexFunc(q.queue, func(s *script) bool { return s.process == nil })
 		q.queue = slices.Delete(q.queue, i, i+1)
 	}
@@ -91,15 +91,15 @@ func (q *Queue) Add(path string, args []string) {
 	q.Wake()
 }
 
-// Run starts scripts that are due and kills those that take too long, until ctx ends. Scripts that run then
-// are not killed: the events that they report have happened.
+// Run starts due scripts and kills overdue ones until ctx is canceled. Scripts still running at that
+// point are left to deliver their notifications.
 func (q *Queue) Run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		q.startDue()
-		q.killLate()
-		timer.Reset(q.pause())
+		q.killOverdue()
+		timer.Reset(q.nextWakeup())
 		select {
 		case <-ctx.Done():
 			return
@@ -109,7 +109,7 @@ func (q *Queue) Run(ctx context.Context) {
 	}
 }
 
-// startDue starts waiting scripts in their order, as many as may run.
+// startDue starts due scripts in order, up to the concurrency limit.
 func (q *Queue) startDue() {
 	for {
 		s := q.next()
@@ -118,35 +118,35 @@ func (q *Queue) startDue() {
 		}
 		p, err := q.start(s.argv)
 		if err != nil {
-			q.failed(s, err)
+			q.startFailed(s, err)
 			continue
 		}
 		q.mu.Lock()
 		s.process = p
 		q.mu.Unlock()
 		q.publish(failover.Publish{Level: failover.Debug, Event: "+script-child", Payload: strconv.Itoa(p.pid())})
-		go func() { // ends with the process
+		go func() { // exits when the script does
 			exit := p.wait()
-			q.ended(s, p.pid(), exit)
+			q.handleExit(s, p.pid(), exit)
 			q.Wake()
 		}()
 	}
 }
 
-// starting stands for a process that is being started.
+// starting is the placeholder for a process that is being started.
 type starting struct{}
 
 func (starting) pid() int     { return 0 }
 func (starting) kill()        {}
 func (starting) wait() status { return status{} }
 
-// next takes the first script that may run now.
+// next marks the first due script as running and returns it, or returns nil if none may start.
 func (q *Queue) next() *script {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
 	for _, s := range q.queue {
-		if q.running >= mostRunningScripts {
+		if q.running >= maxRunning {
 			return nil
 		}
 		if s.process == nil && !s.since.After(now) {
@@ -159,44 +159,44 @@ func (q *Queue) next() *script {
 	return nil
 }
 
-// failed gives a script up for which no process could be started.
-func (q *Queue) failed(s *script, err error) {
-	exit := status{code: notAProgram}
+// startFailed drops and reports a script whose process could not be started.
+func (q *Queue) startFailed(s *script, err error) {
+	exit := status{code: exitExecFailed}
 	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.ENOMEM) {
-		exit = status{signal: noProcess}
+		exit = status{signal: signalForkFailed}
 	}
 	q.mu.Lock()
 	q.running--
 	q.drop(s)
 	q.mu.Unlock()
-	q.explain(s.argv[0], cmp.Or(Trouble(s.argv[0]), err.Error()))
+	q.logError(s.argv[0], cmp.Or(Trouble(s.argv[0]), err.Error()))
 	q.scriptError(s, exit)
 }
 
-// drop takes s out of the queue; the lock is held.
+// drop removes s from the queue. q.mu must be held.
 func (q *Queue) drop(s *script) {
 	q.queue = slices.DeleteFunc(q.queue, func(x *script) bool { return x == s })
 }
 
-// ended is called when the process of a script has ended. After exit status 1, or the end by a signal, the
-// script is run again, each time after a longer pause.
-func (q *Queue) ended(s *script, pid int, exit status) {
+// handleExit handles a script's termination. Exit status 1 or a signal causes a retry with exponential
+// backoff.
+func (q *Queue) handleExit(s *script, pid int, exit status) {
 	q.publish(failover.Publish{Level: failover.Debug, Event: "-script-child",
 		Payload: strconv.Itoa(pid) + " " + strconv.Itoa(exit.code) + " " + strconv.Itoa(exit.signal)})
 	_, delay := q.limits()
-	again := (exit.signal != 0 || exit.code == tryAgainLate) && s.retries != mostScriptRetries
+	retry := (exit.signal != 0 || exit.code == exitRetry) && s.retries != maxAttempts
 	q.mu.Lock()
 	q.running--
-	if again {
+	if retry {
 		s.process, s.since = nil, time.Now().Add(delay<<(s.retries-1))
 	} else {
 		q.drop(s)
 	}
 	q.mu.Unlock()
-	if why := Trouble(s.argv[0]); why != "" && exit.code == notFound {
-		q.explain(s.argv[0], why)
+	if reason := Trouble(s.argv[0]); reason != "" && exit.code == exitNotFound {
+		q.logError(s.argv[0], reason)
 	}
-	if !again && exit != (status{}) {
+	if !retry && exit != (status{}) {
 		q.scriptError(s, exit)
 	}
 }
@@ -206,9 +206,9 @@ func (q *Queue) scriptError(s *script, exit status) {
 		Payload: s.argv[0] + " " + strconv.Itoa(exit.signal) + " " + strconv.Itoa(exit.code)})
 }
 
-// killLate ends the scripts that have run for longer than they may.
-func (q *Queue) killLate() {
-	longest, _ := q.limits()
+// killOverdue kills scripts that have exceeded the maximum run time.
+func (q *Queue) killOverdue() {
+	maxRuntime, _ := q.limits()
 	type lateScript struct {
 		path    string
 		process process
@@ -216,7 +216,7 @@ func (q *Queue) killLate() {
 	var late []lateScript
 	q.mu.Lock()
 	for _, s := range q.queue {
-		if s.process != nil && !s.killed && time.Since(s.since) > longest {
+		if s.process != nil && !s.killed && time.Since(s.since) > maxRuntime {
 			s.killed = true
 			late = append(late, lateScript{s.argv[0], s.process})
 		}
@@ -229,31 +229,31 @@ func (q *Queue) killLate() {
 	}
 }
 
-// pause returns how long run may wait, unless a script is queued or ends.
-func (q *Queue) pause() time.Duration {
-	longest, _ := q.limits()
+// nextWakeup returns the time until the next retry or timeout, at most a minute.
+func (q *Queue) nextWakeup() time.Duration {
+	maxRuntime, _ := q.limits()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	pause := time.Minute
 	for _, s := range q.queue {
 		switch {
-		case s.process == nil && q.running < mostRunningScripts:
+		case s.process == nil && q.running < maxRunning:
 			pause = min(pause, time.Until(s.since))
 		case s.process != nil && !s.killed:
-			pause = min(pause, time.Until(s.since.Add(longest+time.Millisecond)))
+			pause = min(pause, time.Until(s.since.Add(maxRuntime+time.Millisecond)))
 		}
 	}
 	return max(pause, 0)
 }
 
-// Counts is what INFO shows.
+// Counts returns the number of running scripts and the total queue length, for INFO.
 func (q *Queue) Counts() (running, queued int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.running, len(q.queue)
 }
 
-// Pending is what SENTINEL PENDING-SCRIPTS shows.
+// Pending returns the queue's entries, for SENTINEL PENDING-SCRIPTS.
 func (q *Queue) Pending() []Pending {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -276,12 +276,12 @@ type Pending struct {
 	Argv    []string
 	Running bool
 	PID     int
-	Time    time.Duration // how long it has run, or still waits
+	Time    time.Duration // elapsed time if running, otherwise the remaining delay
 	Retries int
 }
 
-// startScript runs a program with our standard output and errors. A name without a slash is a file in dir.
-// exec.Command would look for it in PATH, which may have another one.
+// startScript starts a program that inherits stdout and stderr. A bare name refers to the working
+// directory, so this avoids exec.Command, which would search PATH.
 func startScript(argv []string) (process, error) {
 	cmd := &exec.Cmd{Path: argv[0], Args: argv, Stdout: os.Stdout, Stderr: os.Stderr}
 	if err := cmd.Start(); err != nil {
@@ -290,32 +290,33 @@ func startScript(argv []string) (process, error) {
 	return runningScript{cmd}, nil
 }
 
-// checkTime is how long a pre-failover script may take. One that hangs does not stop a failover.
-const checkTime = 5 * time.Second
+// preFailoverTimeout bounds a pre-failover script. On timeout, the failover proceeds.
+const preFailoverTimeout = 5 * time.Second
 
-// Ask runs a pre-failover script. Unless it cannot be started, answer is called: see askScript.
-func Ask(ctx context.Context, path string, args []string, answer func(allowed bool, text string)) error {
+// Ask runs a pre-failover script and passes its decision to done. If the script cannot be started, Ask
+// returns an error instead.
+func Ask(ctx context.Context, path string, args []string, done func(allowed bool, text string)) error {
 	p, err := startScript(append([]string{path}, args...))
 	if err == nil {
-		askScript(ctx, p, answer)
+		awaitPreFailover(ctx, p, done)
 	}
 	return err
 }
 
-// askScript waits for a pre-failover script that was started, at most checkTime. It calls answer once; for a
-// veto with false and the reason.
-func askScript(ctx context.Context, p process, answer func(allowed bool, text string)) {
-	ctx, cancel := context.WithTimeout(ctx, checkTime)
+// awaitPreFailover waits up to preFailoverTimeout for a started script and calls done once. A veto
+// passes false and the reason.
+func awaitPreFailover(ctx context.Context, p process, done func(allowed bool, text string)) {
+	ctx, cancel := context.WithTimeout(ctx, preFailoverTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, p.kill)
 	exit := p.wait()
 	switch {
-	case !stop(), exit == status{}: // it took too long, or consents
-		answer(true, "")
+	case !stop(), exit == status{}: // timeout or exit status 0
+		done(true, "")
 	case exit.signal != 0:
-		answer(false, "ended by signal "+strconv.Itoa(exit.signal))
+		done(false, "ended by signal "+strconv.Itoa(exit.signal))
 	default:
-		answer(false, "exit status "+strconv.Itoa(exit.code))
+		done(false, "exit status "+strconv.Itoa(exit.code))
 	}
 }
 

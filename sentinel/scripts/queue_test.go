@@ -16,16 +16,16 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// scriptBench is a queue of scripts in virtual time whose processes are made up.
-type scriptBench struct {
+// queueFixture runs a Queue with fake processes in virtual time.
+type queueFixture struct {
 	q *Queue
 
-	mu     sync.Mutex // guards what follows
-	begun  []*fakeScript
-	events []string
+	mu      sync.Mutex // guards what follows
+	started []*fakeScript
+	events  []string
 }
 
-// fakeScript is a process that ends when the test says so, or is killed.
+// fakeScript is a process that exits when it is killed or the test sends on end.
 type fakeScript struct {
 	id   int
 	argv []string
@@ -37,7 +37,7 @@ func (p *fakeScript) pid() int     { return p.id }
 func (p *fakeScript) kill()        { p.end <- status{signal: int(syscall.SIGKILL)} }
 func (p *fakeScript) wait() status { return <-p.end }
 
-func (b *scriptBench) start(argv []string) (process, error) {
+func (b *queueFixture) start(argv []string) (process, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch argv[0] {
@@ -46,29 +46,29 @@ func (b *scriptBench) start(argv []string) (process, error) {
 	case "/crowded":
 		return nil, syscall.EAGAIN
 	}
-	p := &fakeScript{len(b.begun) + 1, argv, time.Now(), make(chan status, 1)}
-	b.begun = append(b.begun, p)
+	p := &fakeScript{len(b.started) + 1, argv, time.Now(), make(chan status, 1)}
+	b.started = append(b.started, p)
 	return p, nil
 }
 
-func (b *scriptBench) publish(p failover.Publish) {
+func (b *queueFixture) publish(p failover.Publish) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.events = append(b.events, p.Event+" "+p.Payload)
 }
 
-func (b *scriptBench) count() int {
+func (b *queueFixture) count() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.begun)
+	return len(b.started)
 }
 
-func withScripts(t *testing.T, f func(b *scriptBench)) {
+func withScripts(t *testing.T, f func(b *queueFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &scriptBench{}
+		b := &queueFixture{}
 		b.q = &Queue{
-			start: b.start, publish: b.publish, explain: func(string, string) {}, wake: make(chan struct{}, 1),
+			start: b.start, publish: b.publish, logError: func(string, string) {}, wake: make(chan struct{}, 1),
 			limits: func() (time.Duration, time.Duration) { return time.Minute, 30 * time.Second },
 		}
 		ctx, stop := context.WithCancel(t.Context())
@@ -80,7 +80,7 @@ func withScripts(t *testing.T, f func(b *scriptBench)) {
 	})
 }
 
-func (b *scriptBench) wants(t *testing.T, events ...string) {
+func (b *queueFixture) expectEvents(t *testing.T, events ...string) {
 	t.Helper()
 	synctest.Wait()
 	b.mu.Lock()
@@ -91,10 +91,10 @@ func (b *scriptBench) wants(t *testing.T, events ...string) {
 	b.events = nil
 }
 
-// At most sixteen run at once, the others wait in their order; beyond 256 the oldest
-// that waits is dropped.
+// At most 16 scripts run concurrently and the rest wait in FIFO order. Beyond 256 entries, the oldest
+// waiting script is dropped.
 func TestScriptsQueue(t *testing.T) {
-	withScripts(t, func(b *scriptBench) {
+	withScripts(t, func(b *queueFixture) {
 		for i := range 16 {
 			b.q.Add("/s", []string{strconv.Itoa(i)})
 		}
@@ -104,20 +104,20 @@ func TestScriptsQueue(t *testing.T) {
 		}
 		synctest.Wait()
 		if running, queued := b.q.Counts(); running != 16 || queued != 256 {
-			t.Errorf("%d run of %d", running, queued)
+			t.Errorf("%d running, %d queued; want 16, 256", running, queued)
 		}
 		list := b.q.Pending()
 		if first, next := list[0], list[16]; !first.Running || first.PID != 1 || first.Retries != 1 ||
 			next.Running || next.Argv[1] != "60" {
 			t.Errorf("first %+v, next %+v", first, next)
 		}
-		b.begun[0].end <- status{}
+		b.started[0].end <- status{}
 		synctest.Wait()
-		if p := b.begun[16]; p.argv[1] != "60" {
+		if p := b.started[16]; p.argv[1] != "60" {
 			t.Errorf("next to run is %q", p.argv)
 		}
 		for len(b.q.Pending()) > 0 {
-			for _, p := range b.begun {
+			for _, p := range b.started {
 				select {
 				case p.end <- status{}:
 				default:
@@ -128,25 +128,25 @@ func TestScriptsQueue(t *testing.T) {
 	})
 }
 
-// Exit status 1 and the end by a signal mean another attempt, each twice as late as the
-// one before, ten in all; 2 and more do not.
+// Exit status 1 is retried with exponential backoff, for ten attempts in total. Exit status 2 and start
+// failures are not retried.
 func TestScriptsAreRetried(t *testing.T) {
-	withScripts(t, func(b *scriptBench) {
+	withScripts(t, func(b *queueFixture) {
 		b.q.Add("/s", []string{"a", "b c"})
 		var pauses []time.Duration
 		last := time.Now()
-		for i := range mostScriptRetries {
+		for i := range maxAttempts {
 			for b.count() <= i {
 				time.Sleep(200 * time.Millisecond)
 				synctest.Wait()
 			}
-			pauses = append(pauses, b.begun[i].at.Sub(last).Round(time.Second))
-			last = b.begun[i].at
-			b.begun[i].end <- status{code: 1}
+			pauses = append(pauses, b.started[i].at.Sub(last).Round(time.Second))
+			last = b.started[i].at
+			b.started[i].end <- status{code: 1}
 			synctest.Wait()
 		}
 		want := []time.Duration{0}
-		for d := 30 * time.Second; len(want) < mostScriptRetries; d *= 2 {
+		for d := 30 * time.Second; len(want) < maxAttempts; d *= 2 {
 			want = append(want, d)
 		}
 		if !slices.Equal(pauses, want) {
@@ -158,34 +158,34 @@ func TestScriptsAreRetried(t *testing.T) {
 		b.events = nil
 		b.q.Add("/s", nil)
 		synctest.Wait()
-		b.begun[mostScriptRetries].end <- status{code: 2}
-		b.wants(t, "+script-child 11", "-script-child 11 2 0", "-script-error /s 0 2")
+		b.started[maxAttempts].end <- status{code: 2}
+		b.expectEvents(t, "+script-child 11", "-script-child 11 2 0", "-script-error /s 0 2")
 		b.q.Add("/missing", nil)
 		b.q.Add("/crowded", nil)
-		b.wants(t, "-script-error /missing 0 2", "-script-error /crowded 99 0")
+		b.expectEvents(t, "-script-error /missing 0 2", "-script-error /crowded 99 0")
 	})
 }
 
-// A script that takes longer than a minute is killed, which counts as a signal.
+// A script that runs for more than a minute is killed and retried.
 func TestScriptTakesTooLong(t *testing.T) {
-	withScripts(t, func(b *scriptBench) {
+	withScripts(t, func(b *queueFixture) {
 		b.q.Add("/s", nil)
 		time.Sleep(59 * time.Second)
-		b.wants(t, "+script-child 1")
+		b.expectEvents(t, "+script-child 1")
 		time.Sleep(2 * time.Second)
-		b.wants(t, "-script-timeout /s 1", "-script-child 1 0 9")
+		b.expectEvents(t, "-script-timeout /s 1", "-script-child 1 0 9")
 		if p := b.q.Pending(); len(p) != 1 || p[0].Running || p[0].Time > 30*time.Second || p[0].Retries != 1 {
 			t.Errorf("pending %+v", p)
 		}
 		time.Sleep(30 * time.Second)
-		b.wants(t, "+script-child 2")
-		b.begun[1].end <- status{}
-		b.wants(t, "-script-child 2 0 0")
+		b.expectEvents(t, "+script-child 2")
+		b.started[1].end <- status{}
+		b.expectEvents(t, "-script-child 2 0 0")
 	})
 }
 
-// A real process gets its arguments one by one, and its end is told apart. A name without
-// a slash is a file in the working directory, not a program of PATH.
+// A real script receives its arguments unsplit, and exit codes are distinguished from signals. A bare
+// name is resolved in the working directory, not in PATH.
 func TestRealScript(t *testing.T) {
 	dir := t.TempDir()
 	path, out := filepath.Join(dir, "script"), filepath.Join(dir, "out")
@@ -216,8 +216,8 @@ func TestRealScript(t *testing.T) {
 	}
 }
 
-// The first line of a script says why the system does not run it.
-func TestScriptTrouble(t *testing.T) {
+// Trouble diagnoses missing and broken shebang lines.
+func TestShebangDiagnosis(t *testing.T) {
 	for text, want := range map[string]string{
 		"#!/bin/sh\nexit 0\n":                  "",
 		"#! /usr/bin/env sh\n":                 "",
@@ -229,7 +229,7 @@ func TestScriptTrouble(t *testing.T) {
 		"#!/bin/sh\r\nexit 0\r\n":              "CRLF",
 		"#!/usr/bin/env sh\r\n":                "CRLF",
 		"#!\n":                                 "names no interpreter",
-		"#!/usr/bin/nosuchthing -x\n":          "/usr/bin/nosuchthing, which is not on this machine",
+		"#!/usr/bin/nosuchthing -x\n":          "/usr/bin/nosuchthing, which does not exist",
 		"#!/usr/bin/env nosuchthing\nexit 0\n": "nosuchthing, which is not in the PATH",
 	} {
 		path := filepath.Join(t.TempDir(), "script")
@@ -242,7 +242,7 @@ func TestScriptTrouble(t *testing.T) {
 	}
 }
 
-// The pre-failover script's answer decides; what cannot be run, or hangs, is no veto.
+// A pre-failover script vetoes by a non-zero exit status or a signal. A timeout is not a veto.
 func TestPreFailoverScript(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -257,7 +257,7 @@ func TestPreFailoverScript(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				got := make(chan failover.CheckDone, 1)
-				askScript(context.Background(), c.p(), func(allowed bool, text string) {
+				awaitPreFailover(context.Background(), c.p(), func(allowed bool, text string) {
 					got <- failover.CheckDone{Allowed: allowed, Text: text}
 				})
 				if answer := <-got; answer != c.want {
