@@ -13,7 +13,7 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// BenchmarkStartSet also says how long the slowest start took.
+// BenchmarkStartSet also reports the slowest startup time.
 func BenchmarkStartSet(b *testing.B) {
 	var slowest time.Duration
 	for b.Loop() {

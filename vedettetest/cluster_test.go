@@ -10,13 +10,13 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A client for clusters works with one server, also after that has been started again.
+// A cluster client works against a single-node cluster, including after a restart.
 func TestClusterOfOneNode(t *testing.T) {
 	s := StartCluster(t, "appendonly yes")
 	checkCluster(t, s, &redis.ClusterOptions{Addrs: []string{s.Addr()}})
 }
 
-// Likewise in a bubble, where nothing has a port.
+// A cluster client also works in a synctest bubble, without real ports.
 func TestClusterInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := StartCluster(t, "appendonly yes")
@@ -44,7 +44,7 @@ func checkCluster(t *testing.T, s *Server, o *redis.ClusterOptions) {
 		t.Error(err)
 	}
 	if err := db.Do(ctx, "CLUSTER", "MEET", "127.0.0.1", "7000").Err(); err == nil || !strings.Contains(err.Error(), "cannot reach this server") {
-		t.Errorf("MEET where no node can answer: %v", err)
+		t.Errorf("CLUSTER MEET without a cluster bus: %v", err)
 	}
 	s.Kill()
 	s.Restart()

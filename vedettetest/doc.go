@@ -1,5 +1,5 @@
-// Package vedettetest runs real data servers and sentinels inside a Go test: no binary, no
-// container, no port to choose.
+// Package vedettetest runs real data servers and sentinels in-process for Go tests. It needs no binary,
+// container or fixed port.
 //
 //	func TestGreeting(t *testing.T) {
 //		s := vedettetest.Start(t)
@@ -7,20 +7,18 @@
 //		…
 //	}
 //
-// [Start] runs one server, and [StartSet] a master with replicas and sentinels that fails over.
-// Both return when everything works, which is a matter of milliseconds, and the end of the test
-// ends everything. Tests can run in parallel: each has servers of its own, on free ports of
-// 127.0.0.1, which leave nothing on disk.
+// [Start] runs one server, and [StartSet] runs a master with replicas and sentinels. Both return once
+// everything is ready, typically in milliseconds, and clean up when the test ends. Tests can run in
+// parallel: each gets its own servers on free ports of 127.0.0.1, and no files are left behind.
 //
-// Faults are methods: a server can be killed and started again, frozen, or cut off from others.
-// Keys expire without waiting after [Server.Advance].
+// Methods inject faults: a server can be killed, restarted, frozen or partitioned. [Server.Advance]
+// moves its clock forward to expire keys.
 //
-// In a bubble of testing/synctest the servers have no ports, and time is that of the bubble;
-// clients connect with [Server.Dial] or [Set.Dial].
+// Inside a testing/synctest bubble, servers use virtual time and open no real ports. Clients must
+// connect with [Server.Dial] or [Set.Dial].
 //
-// A helper that cannot do what it says ends the test by t.Fatal, so call these functions and
-// methods from the goroutine of the test; those for faults, except Restart and RestartEmpty,
-// may be called from any.
+// Helpers report failure with t.Fatal, so call them from the test's goroutine. Fault injection methods,
+// except Restart and RestartEmpty, may be called from any goroutine.
 //
-// For tests only. How a program runs a server that keeps its data: docs/go.md.
+// This package is for tests only. To embed a persistent server in a program, see docs/go.md.
 package vedettetest

@@ -11,23 +11,23 @@ import (
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
-// A server that hangs: does the program give up in time?
+// Check that the application times out when the server hangs.
 func ExampleServer_Freeze() {
-	_ = func(t *testing.T) { // a test of yours
+	_ = func(t *testing.T) { // your test function
 		s := vedettetest.Start(t)
 		db := redis.NewClient(&redis.Options{Addr: s.Addr(), ReadTimeout: 50 * time.Millisecond})
 		defer db.Close()
 
 		s.Freeze()
 		if err := db.Get(t.Context(), "greeting").Err(); err == nil {
-			t.Error("a server that hangs has answered")
+			t.Error("a frozen server replied")
 		}
 	}
 }
 
-// The master is lost, and the program goes on with another one.
+// Check that the application keeps working after a failover.
 func ExampleStartSet() {
-	_ = func(t *testing.T) { // a test of yours
+	_ = func(t *testing.T) { // your test function
 		set := vedettetest.StartSet(t, vedettetest.SetOptions{})
 		db := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: set.Name, SentinelAddrs: set.SentinelAddrs()})
 		defer db.Close()
@@ -41,22 +41,22 @@ func ExampleStartSet() {
 	}
 }
 
-// The program loses the master, and the sentinels do not: nobody fails over.
+// Partition the clients from the master. The sentinels can still reach it, so there is no failover.
 func ExampleSet_Cut() {
-	_ = func(t *testing.T) { // a test of yours
+	_ = func(t *testing.T) { // your test function
 		set := vedettetest.StartSet(t, vedettetest.SetOptions{})
 		db := redis.NewClient(&redis.Options{Addr: set.Master().Addr(), ReadTimeout: 50 * time.Millisecond})
 		defer db.Close()
 
 		set.Cut(set.Master(), set.Clients())
 		if err := db.Get(t.Context(), "greeting").Err(); err == nil {
-			t.Error("a server that cannot be reached has answered")
+			t.Error("a partitioned server replied")
 		}
 	}
 }
 
-// The programs of docs/go.md are tests of this package.
-func TestPageShowsWhatRuns(t *testing.T) {
+// The examples in docs/go.md must match this package's page_*test.go files verbatim.
+func TestDocExamplesMatchSource(t *testing.T) {
 	page, err := os.ReadFile("../docs/go.md")
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestPageShowsWhatRuns(t *testing.T) {
 		}
 		_, program, _ := strings.Cut(string(file), "\n")
 		if !strings.Contains(string(page), program) {
-			t.Errorf("docs/go.md does not show %s as it is", name)
+			t.Errorf("docs/go.md does not contain %s verbatim", name)
 		}
 	}
 }

@@ -12,38 +12,38 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
-// nodesMost is how many replicas and sentinels a set may have: each has an address of its own.
-const nodesMost = 250
+// maxNodes limits a set's replicas plus sentinels, since each needs its own 127.0.0.x address.
+const maxNodes = 250
 
-// network is where the nodes of a test meet. Between them everything is in memory, where
-// faults are easy to have; clients come in through ports of the machine.
+// network connects a test's nodes in memory, which makes fault injection easy. Clients connect through
+// real TCP ports that are proxied into it.
 type network struct {
 	memory  *memnet.Network
-	clients *memnet.Host // where everything comes from that is no node
-	// observer is where the helpers ask from: no fault concerns it.
+	clients *memnet.Host // source host of all external connections
+	// observer is the host that the helpers connect from. Injected partitions never affect it.
 	observer *memnet.Host
-	// apart: the test runs in a bubble of testing/synctest, so nothing can have a port of the
-	// machine, whose time is another.
-	apart bool
-	over  context.Context // ends with the test
-	end   context.CancelFunc
-	// relays are the goroutines between the machine and the memory.
+	// virtual is true inside a testing/synctest bubble, where real sockets cannot be used because they
+	// do not follow virtual time.
+	virtual bool
+	ctx     context.Context // canceled when the test ends
+	cancel  context.CancelFunc
+	// relays tracks the goroutines that proxy between real and in-memory connections.
 	relays sync.WaitGroup
 
 	mu    sync.Mutex       // guards nodes
 	nodes map[string]*node // by address
 }
 
-// newNetwork makes one that the end of the test ends, with all its nodes.
+// newNetwork creates a network that is shut down, with all its nodes, when the test ends.
 func newNetwork(t testing.TB) *network {
-	w := &network{memory: memnet.New(1), apart: inBubble(t), nodes: map[string]*node{}}
+	w := &network{memory: memnet.New(1), virtual: inBubble(t), nodes: map[string]*node{}}
 	w.observer, w.clients = w.memory.Host("127.0.0.1"), w.memory.Host("127.0.0.2")
-	w.over, w.end = context.WithCancel(context.Background())
+	w.ctx, w.cancel = context.WithCancel(context.Background())
 	t.Cleanup(func() { w.close(t) })
 	return w
 }
 
-// inBubble reports whether a test runs in a bubble of testing/synctest: Deadline panics there.
+// inBubble reports whether t runs in a testing/synctest bubble, where t.Deadline panics.
 func inBubble(t testing.TB) (yes bool) {
 	defer func() { yes = recover() != nil }()
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
@@ -53,14 +53,14 @@ func inBubble(t testing.TB) (yes bool) {
 }
 
 func (w *network) close(t testing.TB) {
-	var ends sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, n := range w.nodes {
-		ends.Go(func() { n.stop(nil, true) })
+		wg.Go(func() { n.stop(nil, true) })
 	}
-	ends.Wait()
+	wg.Wait()
 	w.clients.Kill()
 	w.observer.Kill()
-	w.end()
+	w.cancel()
 	w.relays.Wait()
 	for _, n := range w.nodes {
 		if n.port != nil {
@@ -69,17 +69,17 @@ func (w *network) close(t testing.TB) {
 	}
 }
 
-// add makes a node, with a host and an address.
-func (w *network) add(t testing.TB, what string, port int) (*node, error) {
+// add creates a node with its own simulated host and address.
+func (w *network) add(t testing.TB, kind string, port int) (*node, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := &node{
-		t: t, net: w, what: what, turn: make(chan struct{}, 1),
+		t: t, net: w, kind: kind, lifecycle: make(chan struct{}, 1),
 		host: w.memory.Host(fmt.Sprintf("127.0.0.%d", len(w.nodes)+3)),
 	}
-	n.turn <- struct{}{}
+	n.lifecycle <- struct{}{}
 	ip := n.host.IP()
-	if !w.apart {
+	if !w.virtual {
 		var err error
 		if n.port, err = reserve(); err != nil {
 			return nil, err
@@ -97,52 +97,51 @@ func (w *network) node(addr string) *node {
 	return w.nodes[addr]
 }
 
-// dialFunc is how programs and clients connect.
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// dial connects to a node by its address, given the dialler of a host.
+// dial wraps a simulated host's dialer to translate nodes' public addresses to in-memory ones.
 func (w *network) dial(from dialFunc) dialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if n := w.node(addr); n != nil {
 			return from(ctx, network, n.inner)
 		}
-		if w.apart {
+		if w.virtual {
 			return from(ctx, network, addr)
 		}
-		return w.leave(ctx, network, addr, from)
+		return w.dialExternal(ctx, network, addr, from)
 	}
 }
 
-// leave connects a host to what is no node of ours, by way of the clients' host: so faults
-// count there, too.
-func (w *network) leave(ctx context.Context, network, addr string, from dialFunc) (net.Conn, error) {
+// dialExternal connects a simulated host to a real address. It proxies through the clients host, so
+// that injected faults still apply.
+func (w *network) dialExternal(ctx context.Context, network, addr string, from dialFunc) (net.Conn, error) {
 	other, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
-	gate, err := w.clients.Listen(":0")
+	ln, err := w.clients.Listen(":0")
 	if err != nil {
 		other.Close()
 		return nil, err
 	}
 	w.relays.Go(func() {
-		inner, err := gate.Accept()
-		gate.Close()
+		inner, err := ln.Accept()
+		ln.Close()
 		if err != nil {
 			other.Close()
 			return
 		}
 		w.relay(other, inner)
 	})
-	conn, err := from(ctx, network, gate.Addr().String())
+	conn, err := from(ctx, network, ln.Addr().String())
 	if err != nil {
-		gate.Close()
+		ln.Close()
 	}
 	return conn, err
 }
 
-// admit connects a client from the machine to a node.
-func (w *network) admit(ctx context.Context, client net.Conn, inner string) {
+// proxyClient proxies a real TCP connection to a node's in-memory address.
+func (w *network) proxyClient(ctx context.Context, client net.Conn, inner string) {
 	server, err := w.clients.Dial(ctx, "tcp", inner)
 	if err != nil {
 		client.Close()
@@ -151,17 +150,16 @@ func (w *network) admit(ctx context.Context, client net.Conn, inner string) {
 	w.relay(client, server)
 }
 
-// relay passes on what both say until the inner one has ended; the outer one may say before
-// that he has nothing more to say.
+// relay copies data in both directions until inner closes. EOF from outer is forwarded as a half-close.
 func (w *network) relay(outer, inner net.Conn) {
-	defer context.AfterFunc(w.over, func() { outer.Close() })()
-	var said sync.WaitGroup
-	said.Go(func() {
+	defer context.AfterFunc(w.ctx, func() { outer.Close() })()
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		_, _ = io.Copy(inner, outer)
 		_ = inner.(interface{ CloseWrite() error }).CloseWrite()
 	})
 	_, _ = io.Copy(outer, inner)
 	outer.Close()
 	inner.Close()
-	said.Wait()
+	wg.Wait()
 }

@@ -13,87 +13,86 @@ import (
 )
 
 // Node is a [Server], a [Sentinel], or the clients of a [Set].
-type Node interface{ itself() *node }
+type Node interface{ base() *node }
 
-// node is a program on a host of its own. It can die and come back.
+// node is a restartable server or sentinel on its own simulated host.
 type node struct {
 	t     testing.TB
 	net   *network
-	what  string // "server" or "sentinel", for messages
+	kind  string // "server" or "sentinel", for messages
 	host  *memnet.Host
-	addr  string // for clients, and as the nodes know each other
-	inner string // the same on host
-	port  *port  // of the machine; nil in a bubble
-	// program makes it anew, from what its disk holds.
-	program func(*life) (run func(context.Context) error, err error)
-	settle  func() error // what is left to do when it takes commands
-	crash   func()       // what a sudden end means for its disk
-	erase   func() error // makes the disk a new one
+	addr  string // public address, used by clients and advertised to other nodes
+	inner string // address on the in-memory network
+	port  *port  // real TCP port; nil in a synctest bubble
+	// build creates a new instance from the node's persisted state.
+	build      func(*process) (run func(context.Context) error, err error)
+	afterStart func() error // runs once the node accepts commands
+	crash      func()       // simulates a crash's effect on the disk
+	erase      func() error // wipes the disk
 
-	turn chan struct{} // holds a token unless a life begins or ends
+	lifecycle chan struct{} // channel-based mutex that serializes start and stop
 
-	mu   sync.Mutex // guards life; not held while waiting
-	life *life      // nil before the first
+	mu   sync.Mutex // guards proc; not held while waiting
+	proc *process   // nil before the first start
 }
 
-// life is a program from its start to its end.
-type life struct {
+// process is one run of a node, from start to exit.
+type process struct {
 	*memnet.Life
-	gate  gate
-	ready chan struct{} // closed when it takes commands
-	done  chan struct{} // closed when everything it started has ended
-	err   error         // of its end, to be read when done
-	end   context.CancelCauseFunc
-	door  net.Listener // where clients come in; nil in a bubble
+	gate     gate
+	ready    chan struct{} // closed once the node accepts commands
+	done     chan struct{} // closed once all its goroutines have exited
+	err      error         // exit error; valid after done is closed
+	cancel   context.CancelCauseFunc
+	listener net.Listener // real TCP listener; nil in a synctest bubble
 }
 
-// errDied is the end of a program that did not start.
-var errDied = errors.New("it has ended at once")
+var errExitedEarly = errors.New("exited during startup")
 
-// start begins a life and returns when it takes commands. One that goes on is left alone.
+// start starts the node and waits until it accepts commands. It does nothing if the node is running.
 func (n *node) start() error {
-	<-n.turn
-	defer func() { n.turn <- struct{}{} }()
-	if n.last().runs() {
+	<-n.lifecycle
+	defer func() { n.lifecycle <- struct{}{} }()
+	if n.lastProcess().running() {
 		return nil
 	}
-	l := &life{Life: memnet.NewLife(n.host), ready: make(chan struct{}), done: make(chan struct{})}
-	run, err := n.program(l)
+	l := &process{Life: memnet.NewLife(n.host), ready: make(chan struct{}), done: make(chan struct{})}
+	run, err := n.build(l)
 	if err != nil {
-		return fmt.Errorf("%s %s: %w", n.what, n.addr, err)
+		return fmt.Errorf("%s %s: %w", n.kind, n.addr, err)
 	}
-	ctx, end := context.WithCancelCause(context.Background())
-	l.end = end
+	ctx, cancel := context.WithCancelCause(context.Background())
+	l.cancel = cancel
 	go func() {
 		defer close(l.done)
 		l.err = run(ctx)
-		end(nil)
+		cancel(nil)
 	}()
 	select {
 	case <-l.ready:
 	case <-l.done:
-		return fmt.Errorf("%s %s: %w", n.what, n.addr, errors.Join(errDied, l.err))
+		return fmt.Errorf("%s %s: %w", n.kind, n.addr, errors.Join(errExitedEarly, l.err))
 	}
 	n.mu.Lock()
-	n.life = l
+	n.proc = l
 	n.mu.Unlock()
 	if n.port != nil {
-		if l.door, err = n.open(ctx); err != nil {
+		if l.listener, err = n.listen(ctx); err != nil {
 			return err
 		}
 	}
-	return n.settle()
+	return n.afterStart()
 }
 
-// last is the life that goes on, or the last one; nil: there was none.
-func (n *node) last() *life {
+// lastProcess returns the current or most recent process, or nil if the node was never started.
+func (n *node) lastProcess() *process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.life
+	return n.proc
 }
 
-// runs reports whether it goes on.
-func (l *life) runs() bool {
+// running reports whether l is non-nil and has not exited.
+func (l *process) running() bool {
 	if l == nil {
 		return false
 	}
@@ -105,62 +104,63 @@ func (l *life) runs() bool {
 	}
 }
 
-// works reports that it lives and is not frozen.
-func (n *node) works() bool {
-	l := n.last()
-	return l.runs() && !l.gate.isShut()
+// responsive reports whether the node is running and not frozen.
+func (n *node) responsive() bool {
+	l := n.lastProcess()
+	return l.running() && !l.gate.isShut()
 }
 
 func (n *node) reaches(other *node) bool { return n.net.memory.Reaches(n.host.IP(), other.host.IP()) }
 
-// open lets clients in from the machine until ctx ends.
-func (n *node) open(ctx context.Context) (net.Listener, error) {
-	door, err := n.port.listen()
+// listen proxies connections from the node's real TCP port until ctx is canceled.
+func (n *node) listen(ctx context.Context) (net.Listener, error) {
+	ln, err := n.port.listen()
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { door.Close() })
+	context.AfterFunc(ctx, func() { ln.Close() })
 	n.net.relays.Go(func() {
 		for {
-			client, err := door.Accept()
+			client, err := ln.Accept()
 			if err != nil {
 				return
 			}
-			n.net.relays.Go(func() { n.net.admit(ctx, client, n.inner) })
+			n.net.relays.Go(func() { n.net.proxyClient(ctx, client, n.inner) })
 		}
 	})
-	return door, nil
+	return ln, nil
 }
 
-// stop ends a life because of a signal. A sudden end is one that nobody hears a word of.
-func (n *node) stop(cause error, sudden bool) {
-	<-n.turn
-	defer func() { n.turn <- struct{}{} }()
-	l := n.last()
+// stop terminates the node with cause as the simulated signal. With crash, its connections are severed
+// first, so that other nodes see no graceful shutdown.
+func (n *node) stop(cause error, crash bool) {
+	<-n.lifecycle
+	defer func() { n.lifecycle <- struct{}{} }()
+	l := n.lastProcess()
 	if l == nil || l.Ended() {
 		return
 	}
-	if l.door != nil {
-		l.door.Close()
+	if l.listener != nil {
+		l.listener.Close()
 	}
-	killed := sudden && l.runs() // so it may complain
-	if sudden {
+	killed := crash && l.running() // a killed process may return an error
+	if crash {
 		l.End()
 		n.crash()
 	}
 	n.host.Thaw()
 	l.gate.open()
-	l.end(cause)
+	l.cancel(cause)
 	<-l.done
 	l.End()
 	if l.err != nil && !killed {
-		n.t.Errorf("vedettetest: %s %s: %v", n.what, n.addr, l.err)
+		n.t.Errorf("vedettetest: %s %s: %v", n.kind, n.addr, l.err)
 	}
 }
 
-func (n *node) itself() *node { return n }
+func (n *node) base() *node { return n }
 
-// Addr is where clients connect: "127.0.0.1:port".
+// Addr returns the address for clients, "127.0.0.1:port".
 func (n *node) Addr() string { return n.addr }
 
 // Port is the port of Addr.
@@ -169,14 +169,14 @@ func (n *node) Port() string {
 	return port
 }
 
-// Kill ends it as kill -9 does: its connections close, and connecting to it is refused.
+// Kill simulates kill -9: the node's connections close and new ones are refused.
 func (n *node) Kill() { n.stop(signal{syscall.SIGINT}, true) }
 
-// Stop ends it politely, as SIGTERM does.
+// Stop shuts the node down gracefully, like SIGTERM.
 func (n *node) Stop() { n.stop(signal{syscall.SIGTERM}, false) }
 
-// Restart starts it on the same address with what its disk holds: the data it had when it was
-// stopped or killed. If it runs, it is killed first.
+// Restart starts the node on the same address, with the data it had when it was stopped or killed. A
+// running node is killed first.
 func (n *node) Restart() {
 	n.t.Helper()
 	n.Kill()
@@ -185,7 +185,7 @@ func (n *node) Restart() {
 	}
 }
 
-// RestartEmpty is [Restart] with a new disk.
+// RestartEmpty is like Restart, but wipes the node's disk.
 func (n *node) RestartEmpty() {
 	n.t.Helper()
 	n.Kill()
@@ -195,35 +195,36 @@ func (n *node) RestartEmpty() {
 	n.Restart()
 }
 
-// Freeze stops it as SIGSTOP does: clients can connect and send, and nothing answers until Thaw.
+// Freeze suspends the node like SIGSTOP. Clients can connect and send commands, but get no replies
+// until Thaw.
 func (n *node) Freeze() {
-	if l := n.last(); l.runs() {
+	if l := n.lastProcess(); l.running() {
 		l.gate.shut()
 		n.host.Freeze()
 	}
 }
 
-// Thaw lets it go on when it is frozen. It answers what has come meanwhile.
+// Thaw resumes a frozen node, which then processes the commands it received meanwhile.
 func (n *node) Thaw() {
-	if l := n.last(); l.runs() {
+	if l := n.lastProcess(); l.running() {
 		n.host.Thaw()
 		l.gate.open()
 	}
 }
 
-// signal is the reason for an end, as the programs read it from their context.
+// signal is a context cancellation cause that servers and sentinels treat as an OS signal.
 type signal struct{ syscall.Signal }
 
 func (s signal) Error() string            { return s.String() }
 func (s signal) Received() syscall.Signal { return s.Signal }
 
-// gate is where the loop of a program waits while it is frozen.
+// gate blocks a node's event loop while the node is frozen.
 type gate struct {
 	mu     sync.Mutex    // guards closed; not held while waiting
-	closed chan struct{} // nil: it is open
+	closed chan struct{} // non-nil while frozen
 }
 
-func (g *gate) turn() {
+func (g *gate) wait() {
 	g.mu.Lock()
 	closed := g.closed
 	g.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// port is a free port of 127.0.0.1 that stays ours while nothing listens there: connections are
-// refused then, and nobody else is given it.
+// port reserves a TCP port on 127.0.0.1 with a bound, non-listening socket. While the node is down,
+// connections are refused and the OS does not reassign the port.
 type port struct {
 	number int
 	socket int

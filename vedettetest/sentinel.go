@@ -19,22 +19,22 @@ type Sentinel struct {
 	*node
 	id    string
 	disk  *sentinel.MemoryDisk
-	lines []string // of sentinel.conf
+	lines []string // sentinel.conf directives
 }
 
-// sentinel makes the i-th sentinel, which was not started yet.
-func (w *network) sentinel(t testing.TB, i int, lines []string) (*Sentinel, error) {
+// newSentinel creates the i-th sentinel without starting it.
+func (w *network) newSentinel(t testing.TB, i int, lines []string) (*Sentinel, error) {
 	n, err := w.add(t, "sentinel", sentinel.DefaultPort)
 	if err != nil {
 		return nil, err
 	}
 	s := &Sentinel{node: n, id: fmt.Sprintf("%040x", i+1), disk: sentinel.NewMemoryDisk(), lines: lines}
-	n.program, n.settle, n.crash, n.erase = s.make, s.shortenTilt, s.disk.Crash, func() error { s.disk.Erase(); return nil }
+	n.build, n.afterStart, n.crash, n.erase = s.newInstance, s.shortenTilt, s.disk.Crash, func() error { s.disk.Erase(); return nil }
 	return s, nil
 }
 
-// make is the program of its node.
-func (s *Sentinel) make(l *life) (func(context.Context) error, error) {
+// newInstance implements node.build.
+func (s *Sentinel) newInstance(l *process) (func(context.Context) error, error) {
 	host, port, _ := net.SplitHostPort(s.addr)
 	own := []string{"port " + port, "bind " + s.host.IP(), "sentinel announce-ip " + host, "sentinel myid " + s.id}
 	ds, err := conf.Parse("sentinel.conf", strings.Join(append(own, s.lines...), "\n"))
@@ -47,7 +47,7 @@ func (s *Sentinel) make(l *life) (func(context.Context) error, error) {
 	}
 	x, err := sentinel.New(sentinel.Options{
 		Config: c.Config, Log: zerolog.Nop(), Disk: s.disk, Dial: s.net.dial(l.Dial),
-		Ready: func() { close(l.ready) }, Turn: l.gate.turn,
+		Ready: func() { close(l.ready) }, Turn: l.gate.wait,
 		Listen: func(_ context.Context, host string, port int) (net.Listener, error) {
 			return s.host.Listen(net.JoinHostPort(host, strconv.Itoa(port)))
 		},
@@ -58,9 +58,8 @@ func (s *Sentinel) make(l *life) (func(context.Context) error, error) {
 	return x.Run, nil
 }
 
-// shortenTilt has it trust its clock soon after it was held up, which a busy machine does, too:
-// not only after half a minute.
+// shortenTilt cuts TILT mode from 30 s to 100 ms, since Freeze or a busy test host can trigger it.
 func (s *Sentinel) shortenTilt() error {
-	_, err := s.ask(s.net.over, "SENTINEL", "DEBUG", "tilt-period", 100)
+	_, err := s.do(s.net.ctx, "SENTINEL", "DEBUG", "tilt-period", 100)
 	return err
 }

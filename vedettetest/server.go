@@ -22,27 +22,27 @@ import (
 // Server is a data server of a test. Its methods are safe for concurrent use.
 type Server struct {
 	*node
-	dir        string
-	pass       string // of the default user
-	directives []conf.Directive
-	ahead      atomic.Int64 // how far its wall clock was moved, in ns
+	dir         string
+	pass        string // requirepass
+	directives  []conf.Directive
+	clockOffset atomic.Int64 // nanoseconds added to the wall clock
 }
 
-// ours are the directives a test's server begins with; those of the test come after them. What
-// it holds when it is killed is in its file, so that a test decides what is lost.
-const ours = `save ""
+// baseConfig precedes the test's own directives. The server saves its dataset even when killed, so data
+// is lost only if the test calls RestartEmpty.
+const baseConfig = `save ""
 shutdown-on-sigterm save
 shutdown-on-sigint save now force
 repl-diskless-sync-delay 0
 `
 
-// Start runs a data server until the test ends. The directives are lines of redis.conf,
-// such as "maxmemory 10mb"; one that cannot be used ends the test. "replicaof 127.0.0.1 PORT"
-// makes it a replica, see [Server.Port].
+// Start runs a data server until the test ends. The directives are redis.conf lines such as "maxmemory
+// 10mb"; an invalid one fails the test. Use "replicaof 127.0.0.1 PORT" to start a replica; see
+// [Server.Port].
 func Start(t testing.TB, directives ...string) *Server {
 	t.Helper()
-	dir := t.TempDir() // it goes after the server
-	s, err := newNetwork(t).server(t, dir, directives)
+	dir := t.TempDir() // created first, so that it is removed after the server stops
+	s, err := newNetwork(t).newServer(t, dir, directives)
 	if err == nil {
 		err = s.start()
 	}
@@ -52,15 +52,15 @@ func Start(t testing.TB, directives ...string) *Server {
 	return s
 }
 
-// StartCluster is [Start] for a program that uses a cluster: the server is a whole one, with all
-// slots. Clients for clusters are given its address alone.
+// StartCluster is like [Start], but runs a single-node Redis Cluster that owns all slots. Use its
+// address as a cluster client's only seed.
 func StartCluster(t testing.TB, directives ...string) *Server {
 	t.Helper()
 	return Start(t, append([]string{"cluster-enabled yes"}, directives...)...)
 }
 
-// server makes a data server that was not started yet.
-func (w *network) server(t testing.TB, dir string, directives []string) (*Server, error) {
+// newServer creates a data server without starting it.
+func (w *network) newServer(t testing.TB, dir string, directives []string) (*Server, error) {
 	ds, err := conf.Parse("directives", strings.Join(directives, "\n"))
 	if err != nil {
 		return nil, err
@@ -70,14 +70,14 @@ func (w *network) server(t testing.TB, dir string, directives []string) (*Server
 		return nil, err
 	}
 	s := &Server{node: n, dir: dir, directives: ds}
-	n.program, n.settle, n.crash, n.erase = s.make, func() error { return nil }, func() {}, s.eraseDisk
+	n.build, n.afterStart, n.crash, n.erase = s.newInstance, func() error { return nil }, func() {}, s.eraseDisk
 	return s, nil
 }
 
-// make is the program of its node.
-func (s *Server) make(l *life) (func(context.Context) error, error) {
+// newInstance implements node.build.
+func (s *Server) newInstance(l *process) (func(context.Context) error, error) {
 	host, port, _ := net.SplitHostPort(s.addr)
-	own, err := conf.Parse("vedettetest", ours+"port "+port+"\nreplica-announce-ip "+host)
+	own, err := conf.Parse("vedettetest", baseConfig+"port "+port+"\nreplica-announce-ip "+host)
 	if err != nil {
 		return nil, err
 	}
@@ -97,8 +97,8 @@ func (s *Server) make(l *life) (func(context.Context) error, error) {
 	}
 	x, err := server.New(server.Options{
 		Config: cfg, Log: zerolog.Nop(), Listeners: []net.Listener{ln}, Dial: s.net.dial(l.Dial), Virtual: true,
-		Ready: func() { close(l.ready) }, Turn: l.gate.turn,
-		Wall: func(now time.Time) time.Time { return now.Add(time.Duration(s.ahead.Load())) },
+		Ready: func() { close(l.ready) }, Turn: l.gate.wait,
+		Wall: func(now time.Time) time.Time { return now.Add(time.Duration(s.clockOffset.Load())) },
 	})
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
@@ -106,17 +106,17 @@ func (s *Server) make(l *life) (func(context.Context) error, error) {
 	return x.Run, nil
 }
 
-// ownAllSlots makes a new node of a cluster the owner of all slots.
+// ownAllSlots writes an initial cluster config file that assigns all slots to the node.
 func ownAllSlots(cfg *server.Config, host string) error {
 	if cfg.ClusterPort == 0 {
-		cfg.ClusterPort = cfg.Port // nobody comes: it is alone
+		cfg.ClusterPort = cfg.Port // a single node never uses the cluster bus
 	}
 	if cfg.ClusterAnnounceIP == "" {
 		cfg.ClusterAnnounceIP = host
 	}
 	path := filepath.Join(cfg.Dir, cfg.ClusterConfigFile)
 	if _, err := os.Stat(path); err == nil {
-		return nil // it was started before
+		return nil // keep the existing file on restart
 	}
 	var id [20]byte
 	_, _ = rand.Read(id[:]) // never fails
@@ -124,8 +124,8 @@ func ownAllSlots(cfg *server.Config, host string) error {
 	return os.WriteFile(path, []byte(text), 0o600)
 }
 
-// Dial connects to the server in memory, as clients do that take a function for it. In a bubble
-// of testing/synctest there is no other way.
+// Dial connects to the server in memory. Pass it as a client's custom dialer; inside a testing/synctest
+// bubble, this is the only way to connect.
 func (s *Server) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return s.net.dial(s.net.clients.Dial)(ctx, network, addr)
 }
@@ -137,8 +137,8 @@ func (s *Server) eraseDisk() error {
 	return os.Mkdir(s.dir, 0o755)
 }
 
-// Advance moves the server's clock forward, so that keys expire as if d had passed: those with
-// d left to live, too. Timeouts of commands that wait, such as BLPOP, stay as long as they are.
+// Advance moves the server's wall clock forward, expiring keys whose TTL is d or less. Timeouts of
+// blocking commands such as BLPOP are unaffected.
 func (s *Server) Advance(d time.Duration) {
-	s.ahead.Add(int64(d + time.Millisecond)) // a key lives on through its last millisecond
+	s.clockOffset.Add(int64(d + time.Millisecond)) // a key expires only after its last millisecond
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
-// connect is a client of go-redis that asks once and waits for an answer no longer than d.
+// connect returns a go-redis client with no retries and read timeout d.
 func connect(t *testing.T, s *vedettetest.Server, d time.Duration) *redis.Client {
 	t.Helper()
 	db := redis.NewClient(&redis.Options{Addr: s.Addr(), ReadTimeout: d, MaxRetries: -1, DialerRetries: 1})
@@ -20,9 +20,9 @@ func connect(t *testing.T, s *vedettetest.Server, d time.Duration) *redis.Client
 	return db
 }
 
-const patience = time.Minute // of a test whose machine is slow
+const testTimeout = time.Minute // generous, for slow hosts
 
-// must returns what a command answers.
+// must returns a command's result, failing the test on error.
 func must[T any](t *testing.T, cmd interface{ Result() (T, error) }) T {
 	t.Helper()
 	v, err := cmd.Result()
@@ -32,12 +32,12 @@ func must[T any](t *testing.T, cmd interface{ Result() (T, error) }) T {
 	return v
 }
 
-// Servers of one test know nothing of each other, and take the directives of a redis.conf.
+// Servers in one test are isolated from each other and accept redis.conf directives.
 func TestServersAreSeparate(t *testing.T) {
 	ctx := t.Context()
 	a, b := vedettetest.Start(t), vedettetest.Start(t, "databases 2", "maxmemory 10mb")
-	must(t, connect(t, a, patience).Set(ctx, "k", "v", 0))
-	db := connect(t, b, patience)
+	must(t, connect(t, a, testTimeout).Set(ctx, "k", "v", 0))
+	db := connect(t, b, testTimeout)
 	if n := must(t, db.DBSize(ctx)); n != 0 {
 		t.Errorf("the second server has %d keys", n)
 	}
@@ -46,11 +46,11 @@ func TestServersAreSeparate(t *testing.T) {
 	}
 }
 
-// Keys expire when the clock is moved, not before.
+// A key expires once Advance reaches its TTL, and not earlier.
 func TestAdvance(t *testing.T) {
 	ctx := t.Context()
 	s := vedettetest.Start(t)
-	db := connect(t, s, patience)
+	db := connect(t, s, testTimeout)
 	must(t, db.Set(ctx, "session", "alice", time.Hour))
 	s.Advance(59 * time.Minute)
 	must(t, db.Get(ctx, "session"))
@@ -60,59 +60,59 @@ func TestAdvance(t *testing.T) {
 	}
 }
 
-// A frozen server takes connections and answers nobody; thawed, it has done what it was told.
+// A frozen server accepts connections but does not reply. After Thaw, it executes the pending commands.
 func TestFreeze(t *testing.T) {
 	ctx := t.Context()
 	s := vedettetest.Start(t)
-	db := connect(t, s, patience)
+	db := connect(t, s, testTimeout)
 	must(t, db.Ping(ctx))
 	s.Freeze()
 	if err := connect(t, s, 20*time.Millisecond).Ping(ctx).Err(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("PING = %v while it is frozen", err)
 	}
-	answer := make(chan error, 1)
-	go func() { answer <- db.Set(context.WithoutCancel(ctx), "k", "v", 0).Err() }()
+	result := make(chan error, 1)
+	go func() { result <- db.Set(context.WithoutCancel(ctx), "k", "v", 0).Err() }()
 	select {
-	case err := <-answer:
+	case err := <-result:
 		t.Errorf("SET = %v while it is frozen", err)
 	case <-time.After(20 * time.Millisecond):
 	}
 	s.Thaw()
-	if err := <-answer; err != nil {
+	if err := <-result; err != nil {
 		t.Error(err)
 	}
 }
 
-// A killed server does nothing of what came while it was frozen, and can be killed again.
+// Killing a frozen server fails its pending commands, and Kill is idempotent.
 func TestKill(t *testing.T) {
 	ctx := t.Context()
 	s := vedettetest.Start(t)
-	db := connect(t, s, patience)
+	db := connect(t, s, testTimeout)
 	must(t, db.Ping(ctx))
 	s.Freeze()
-	answer := make(chan error, 1)
-	go func() { answer <- db.Set(context.WithoutCancel(ctx), "k", "v", 0).Err() }()
+	result := make(chan error, 1)
+	go func() { result <- db.Set(context.WithoutCancel(ctx), "k", "v", 0).Err() }()
 	s.Kill()
-	if err := <-answer; err == nil {
-		t.Error("a dead server answers")
+	if err := <-result; err == nil {
+		t.Error("a killed server replied")
 	}
 	if err := db.Ping(ctx).Err(); err == nil {
-		t.Error("a dead server takes connections")
+		t.Error("a killed server accepted a connection")
 	}
 	s.Kill()
 }
 
-// A replica has the writes of its master, except while it is frozen.
+// A replica acknowledges its master's writes, except while frozen.
 func TestReplica(t *testing.T) {
 	ctx := t.Context()
 	master := vedettetest.Start(t)
 	replica := vedettetest.Start(t, "replicaof 127.0.0.1 "+master.Port())
-	db := connect(t, master, patience)
+	db := connect(t, master, testTimeout)
 	written := func(value string, within time.Duration) int64 {
 		must(t, db.Set(ctx, "k", value, 0))
 		return must(t, db.Wait(ctx, 1, within))
 	}
-	if n := written("one", patience); n != 1 {
+	if n := written("one", testTimeout); n != 1 {
 		t.Fatalf("%d replicas have the write", n)
 	}
 	replica.Freeze()
@@ -120,10 +120,10 @@ func TestReplica(t *testing.T) {
 		t.Errorf("%d replicas have the write while the only one is frozen", n)
 	}
 	replica.Thaw()
-	if n := written("three", patience); n != 1 {
+	if n := written("three", testTimeout); n != 1 {
 		t.Errorf("%d replicas have the write after the thaw", n)
 	}
-	if v := must(t, connect(t, replica, patience).Get(ctx, "k")); v != "three" {
+	if v := must(t, connect(t, replica, testTimeout).Get(ctx, "k")); v != "three" {
 		t.Errorf("the replica has %q", v)
 	}
 }

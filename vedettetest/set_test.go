@@ -17,14 +17,13 @@ import (
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
-// inSet runs f with a set in virtual time.
-func inSet(t *testing.T, o vedettetest.SetOptions, f func(t *testing.T, set *vedettetest.Set)) {
+// withSet runs f with a set in virtual time.
+func withSet(t *testing.T, o vedettetest.SetOptions, f func(t *testing.T, set *vedettetest.Set)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(t, vedettetest.StartSet(t, o)) })
 }
 
-// client connects to one server of a set, asks once and waits for an answer no longer than a
-// second.
+// client returns a go-redis client for s with no retries and one-second timeouts.
 func client(t *testing.T, s *vedettetest.Server) *redis.Client {
 	db := redis.NewClient(&redis.Options{Addr: s.Addr(), Dialer: s.Dial, MaxRetries: -1, DialerRetries: 1,
 		DialTimeout: time.Second, ReadTimeout: time.Second, Password: "secret"})
@@ -32,10 +31,10 @@ func client(t *testing.T, s *vedettetest.Server) *redis.Client {
 	return db
 }
 
-// A master that is killed is replaced by a server that has its data. When it is back it
-// follows, and has what was written meanwhile.
+// A killed master is replaced by a replica that has its data. After a restart, it becomes a replica and
+// catches up.
 func TestKilledMaster(t *testing.T) {
-	inSet(t, vedettetest.SetOptions{}, func(t *testing.T, set *vedettetest.Set) {
+	withSet(t, vedettetest.SetOptions{}, func(t *testing.T, set *vedettetest.Set) {
 		ctx, first := t.Context(), set.Master()
 		must(t, client(t, first).Set(ctx, "k", "one", 0))
 		set.WaitUntilReady()
@@ -57,20 +56,20 @@ func TestKilledMaster(t *testing.T) {
 	})
 }
 
-// Clients that lose the master do not make the sentinels replace it; sentinels that lose it do,
-// and when all is healed there is one master.
+// Partitioning the master from clients causes no failover; partitioning it from everything does. The
+// new master remains after the partition heals.
 func TestCut(t *testing.T) {
-	inSet(t, vedettetest.SetOptions{}, func(t *testing.T, set *vedettetest.Set) {
+	withSet(t, vedettetest.SetOptions{}, func(t *testing.T, set *vedettetest.Set) {
 		ctx, first := t.Context(), set.Master()
 		db := client(t, first)
 		must(t, db.Ping(ctx))
 		set.Cut(first, set.Clients())
 		if err := db.Ping(ctx).Err(); err == nil {
-			t.Error("a client that is cut off gets an answer")
+			t.Error("a partitioned client received a reply")
 		}
 		time.Sleep(5 * time.Second)
 		if set.Master() != first {
-			t.Error("it was replaced because of clients")
+			t.Error("a client-only partition caused a failover")
 		}
 		set.Heal(first)
 		must(t, db.Ping(ctx))
@@ -80,16 +79,16 @@ func TestCut(t *testing.T) {
 		set.Heal(first)
 		set.WaitUntilReady()
 		if now := set.Master(); now != next {
-			t.Errorf("the master is %s after the cut, was %s", now.Addr(), next.Addr())
+			t.Errorf("master after healing = %s, want %s", now.Addr(), next.Addr())
 		}
 	})
 }
 
-// A set lives on with one sentinel less, whichever it is, and with a frozen master. A sentinel
-// that was away, or held up, is soon one of them again.
+// A frozen master is failed over with any one sentinel down. A sentinel rejoins after being wiped or
+// frozen.
 func TestFrozenMasterAndDeadSentinel(t *testing.T) {
 	for i := range 3 {
-		inSet(t, vedettetest.SetOptions{}, func(t *testing.T, set *vedettetest.Set) {
+		withSet(t, vedettetest.SetOptions{}, func(t *testing.T, set *vedettetest.Set) {
 			set.Sentinels[i].Kill()
 			first := set.Master()
 			first.Freeze()
@@ -105,11 +104,11 @@ func TestFrozenMasterAndDeadSentinel(t *testing.T) {
 	}
 }
 
-// What a server keeps over its end is the test's choice.
+// Restart preserves the dataset after Kill or Stop, and RestartEmpty discards it.
 func TestRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, s := t.Context(), vedettetest.Start(t)
-		holds := func(when string, want int64) {
+		expectKeys := func(when string, want int64) {
 			t.Helper()
 			if n := must(t, client(t, s).DBSize(ctx)); n != want {
 				t.Errorf("%s it has %d keys, want %d", when, n, want)
@@ -118,18 +117,19 @@ func TestRestart(t *testing.T) {
 		must(t, client(t, s).Set(ctx, "k", "v", 0))
 		s.Kill()
 		s.Restart()
-		holds("after a crash", 1)
+		expectKeys("after a crash", 1)
 		s.Stop()
 		s.Restart()
-		holds("after an orderly end", 1)
+		expectKeys("after a graceful shutdown", 1)
 		s.RestartEmpty()
-		holds("on a new disk", 0)
+		expectKeys("on a new disk", 0)
 	})
 }
 
-// Passwords are lines like any others. An orderly end of the master is one that is noticed.
+// Passwords can be set through ordinary directives, and a graceful shutdown of the master triggers a
+// failover.
 func TestSetWithPasswords(t *testing.T) {
-	inSet(t, vedettetest.SetOptions{
+	withSet(t, vedettetest.SetOptions{
 		Name: "orders", Replicas: 1,
 		Server:   []string{"requirepass secret", "masterauth secret"},
 		Sentinel: []string{"sentinel auth-pass orders secret"},
@@ -145,9 +145,9 @@ func TestSetWithPasswords(t *testing.T) {
 	})
 }
 
-// Sets run at once in one process, on ports of the machine, and leave nothing there: no
-// goroutine, no open file, no port.
-func TestNothingIsLeft(t *testing.T) {
+// Several sets can run concurrently on real ports without leaking goroutines, file descriptors or
+// ports.
+func TestNoResourceLeaks(t *testing.T) {
 	files := openFiles(t)
 	var addrs []string
 	t.Run("sets", func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestNothingIsLeft(t *testing.T) {
 			addrs = append(addrs, set.SentinelAddrs()...)
 			for _, s := range set.Servers {
 				addrs = append(addrs, s.Addr())
-				conn, err := net.Dial("tcp", s.Addr()) // which nobody closes
+				conn, err := net.Dial("tcp", s.Addr()) // left open until cleanup
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -172,10 +172,10 @@ func TestNothingIsLeft(t *testing.T) {
 		}
 		ln.Close()
 	}
-	// A goroutine that was told to end may not have had the processor yet: Raft's transport waits for none.
+	// Poll, because the Raft transport does not wait for its goroutines to exit.
 	for began := time.Now(); len(goroutines(t)) > 0; runtime.Gosched() {
 		if time.Since(began) > time.Minute {
-			t.Fatalf("goroutines are left:\n%s", strings.Join(goroutines(t), "\n\n"))
+			t.Fatalf("leaked goroutines:\n%s", strings.Join(goroutines(t), "\n\n"))
 		}
 	}
 	if now := openFiles(t); len(now) > len(files) {
@@ -183,7 +183,7 @@ func TestNothingIsLeft(t *testing.T) {
 	}
 }
 
-// goroutines are the stacks of those that Vedette has started.
+// goroutines returns the stacks of Vedette and Raft goroutines, excluding the test's own.
 func goroutines(t *testing.T) []string {
 	t.Helper()
 	var stacks strings.Builder
@@ -196,7 +196,7 @@ func goroutines(t *testing.T) []string {
 	})
 }
 
-// openFiles are the names of what this process has open, where the system tells.
+// openFiles lists this process's open files, or returns nil if /proc is unavailable.
 func openFiles(t *testing.T) (names []string) {
 	t.Helper()
 	fds, err := os.ReadDir("/proc/self/fd")

@@ -12,16 +12,15 @@ import (
 )
 
 const (
-	// patience is how long the helpers wait before they end the test.
-	patience = time.Minute
-	// lookAgain is the pause before they look again.
-	lookAgain = time.Millisecond
+	// waitTimeout is how long the helpers wait before failing the test.
+	waitTimeout  = time.Minute
+	pollInterval = time.Millisecond
 )
 
-// Master is the server that the sentinels name as the master now.
+// Master returns the current master, according to the sentinels.
 func (s *Set) Master() *Server {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.net.over, patience)
+	ctx, cancel := context.WithTimeout(s.net.ctx, waitTimeout)
 	defer cancel()
 	var master *Server
 	if err := s.await(ctx, func(ctx context.Context) (err error) {
@@ -33,11 +32,11 @@ func (s *Set) Master() *Server {
 	return master
 }
 
-// WaitForFailover returns the new master when old has been replaced: all sentinels that run name
-// it, and it takes writes.
+// WaitForFailover waits until the running sentinels agree on a master other than old, and returns it.
+// The new master accepts writes.
 func (s *Set) WaitForFailover(old *Server) *Server {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.net.over, patience)
+	ctx, cancel := context.WithTimeout(s.net.ctx, waitTimeout)
 	defer cancel()
 	var master *Server
 	if err := s.await(ctx, func(ctx context.Context) (err error) {
@@ -51,21 +50,21 @@ func (s *Set) WaitForFailover(old *Server) *Server {
 	return master
 }
 
-// WaitUntilReady returns when the set is as after [StartSet], but for nodes that are dead or
-// frozen: all servers have what the master has, and a master that dies is replaced.
+// WaitUntilReady waits until the replicas are in sync and automatic failover is possible, as after
+// [StartSet]. It ignores stopped and frozen nodes.
 func (s *Set) WaitUntilReady() {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.net.over, patience)
+	ctx, cancel := context.WithTimeout(s.net.ctx, waitTimeout)
 	defer cancel()
-	if err := s.await(ctx, s.ready); err != nil {
+	if err := s.await(ctx, s.checkReady); err != nil {
 		s.t.Fatalf("vedettetest: the set is not ready: %v", err)
 	}
 }
 
-// await looks until there is nothing wrong. When ctx ends it returns what was wrong last.
-func (s *Set) await(ctx context.Context, wrong func(context.Context) error) (last error) {
+// await polls check until it returns nil. If ctx ends first, it returns check's last error.
+func (s *Set) await(ctx context.Context, check func(context.Context) error) (last error) {
 	for {
-		err := wrong(ctx)
+		err := check(ctx)
 		if err == nil {
 			return nil
 		}
@@ -73,15 +72,15 @@ func (s *Set) await(ctx context.Context, wrong func(context.Context) error) (las
 			last = err
 		}
 		select {
-		case <-time.After(lookAgain):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return last
 		}
 	}
 }
 
-// ready says what a set lacks.
-func (s *Set) ready(ctx context.Context) error {
+// checkReady returns an error unless the replicas are in sync and failover is possible.
+func (s *Set) checkReady(ctx context.Context) error {
 	master, err := s.master(ctx)
 	if err != nil {
 		return err
@@ -89,30 +88,30 @@ func (s *Set) ready(ctx context.Context) error {
 	if err := s.inSync(ctx, master); err != nil {
 		return err
 	}
-	for _, x := range s.quorum() {
-		if _, err := x.ask(ctx, "SENTINEL", "CKQUORUM", s.Name); err != nil {
+	for _, x := range s.connectedSentinels() {
+		if _, err := x.do(ctx, "SENTINEL", "CKQUORUM", s.Name); err != nil {
 			return fmt.Errorf("sentinel %s: %w", x.addr, err)
 		}
-		if err := s.votes(ctx, x); err != nil {
+		if err := s.checkVoters(ctx, x); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// quorum are the sentinels that work and reach each other.
-func (s *Set) quorum() (all []*Sentinel) {
+// connectedSentinels returns the responsive sentinels that can reach all other responsive sentinels.
+func (s *Set) connectedSentinels() (all []*Sentinel) {
 	for _, x := range s.Sentinels {
-		if x.works() && !slices.ContainsFunc(s.Sentinels, func(y *Sentinel) bool { return y != x && y.works() && !x.reaches(y.node) }) {
+		if x.responsive() && !slices.ContainsFunc(s.Sentinels, func(y *Sentinel) bool { return y != x && y.responsive() && !x.reaches(y.node) }) {
 			all = append(all, x)
 		}
 	}
 	return all
 }
 
-// votes says whether all sentinels of the quorum have a vote, as x knows it.
-func (s *Set) votes(ctx context.Context, x *Sentinel) error {
-	status, err := x.ask(ctx, "SENTINEL", "RAFT", "STATUS")
+// checkVoters returns an error unless x sees all connected sentinels as Raft voters.
+func (s *Set) checkVoters(ctx context.Context, x *Sentinel) error {
+	status, err := x.do(ctx, "SENTINEL", "RAFT", "STATUS")
 	if err != nil {
 		return err
 	}
@@ -123,22 +122,22 @@ func (s *Set) votes(ctx context.Context, x *Sentinel) error {
 		vote, _ := m.Lookup("voter")
 		voters[id.Text()] = vote.Text() == "yes"
 	}
-	for _, y := range s.quorum() {
+	for _, y := range s.connectedSentinels() {
 		if !voters[y.id] {
-			return fmt.Errorf("sentinel %s has no vote yet", y.addr)
+			return fmt.Errorf("sentinel %s is not a Raft voter yet", y.addr)
 		}
 	}
 	return nil
 }
 
-// syncPatience is how long replicas may need before it is looked again who is the master.
-const syncPatience = 100 * time.Millisecond
+// syncTimeout bounds each WAIT, so that a change of master is noticed on the next poll.
+const syncTimeout = 100 * time.Millisecond
 
-// inSync returns nil when all servers that work and reach the master have what it has.
+// inSync returns nil if all responsive replicas that can reach the master have caught up.
 func (s *Set) inSync(ctx context.Context, master *Server) error {
 	others := 0
 	for _, x := range s.Servers {
-		if x != master && x.works() && x.reaches(master.node) {
+		if x != master && x.responsive() && x.reaches(master.node) {
 			others++
 		}
 	}
@@ -150,38 +149,38 @@ func (s *Set) inSync(ctx context.Context, master *Server) error {
 		return err
 	}
 	defer c.Close()
-	// What is published travels with the writes, and changes nothing. But a master without
-	// replicas sends it nowhere: first they have to be there.
-	for _, question := range [][]any{
-		{"WAIT", others, syncPatience.Milliseconds()},
+	// PUBLISH is replicated without changing data, so it serves as a barrier for WAIT. A master with no
+	// replicas does not propagate it, so first wait for them to attach.
+	for _, cmd := range [][]any{
+		{"WAIT", others, syncTimeout.Milliseconds()},
 		{"PUBLISH", "vedettetest", "in sync?"},
-		{"WAIT", others, syncPatience.Milliseconds()},
+		{"WAIT", others, syncTimeout.Milliseconds()},
 	} {
-		answer, err := c.Do(ctx, question...)
+		reply, err := c.Do(ctx, cmd...)
 		if err != nil {
 			return fmt.Errorf("master %s: %w", master.addr, err)
 		}
-		if n, _ := answer.Int64(); question[0] == "WAIT" && int(n) < others {
-			return fmt.Errorf("%d of %d replicas have what master %s has", n, others, master.addr)
+		if n, _ := reply.Int64(); cmd[0] == "WAIT" && int(n) < others {
+			return fmt.Errorf("%d of %d replicas are in sync with master %s", n, others, master.addr)
 		}
 	}
 	return nil
 }
 
-// master asks the quorum for the master. It is an error if they do not agree.
+// master queries the connected sentinels for the master, and returns an error if they disagree.
 func (s *Set) master(ctx context.Context) (*Server, error) {
 	addr := ""
-	for _, x := range s.quorum() {
-		v, err := x.ask(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.Name)
+	for _, x := range s.connectedSentinels() {
+		v, err := x.do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.Name)
 		if err != nil {
 			return nil, fmt.Errorf("sentinel %s: %w", x.addr, err)
 		}
 		if len(v.Array) != 2 {
-			return nil, fmt.Errorf("sentinel %s knows no %s", x.addr, s.Name)
+			return nil, fmt.Errorf("sentinel %s does not monitor %s", x.addr, s.Name)
 		}
 		named := v.Array[0].Text() + ":" + v.Array[1].Text()
 		if addr != "" && named != addr {
-			return nil, fmt.Errorf("the sentinels name %s and %s as the master", addr, named)
+			return nil, fmt.Errorf("the sentinels disagree on the master: %s and %s", addr, named)
 		}
 		addr = named
 	}
@@ -191,13 +190,13 @@ func (s *Set) master(ctx context.Context) (*Server, error) {
 		}
 	}
 	if addr == "" {
-		return nil, errors.New("no sentinel runs that reaches the others")
+		return nil, errors.New("no running sentinel can reach all its peers")
 	}
-	return nil, fmt.Errorf("the sentinels name a master that is no server of this set: %s", addr)
+	return nil, fmt.Errorf("the sentinels report a master outside this set: %s", addr)
 }
 
-// ask sends one command.
-func (n *node) ask(ctx context.Context, args ...any) (resp.Value, error) {
+// do runs one command on a new connection.
+func (n *node) do(ctx context.Context, args ...any) (resp.Value, error) {
 	c, err := n.connect(ctx, "")
 	if err != nil {
 		return resp.Value{}, err
@@ -206,7 +205,7 @@ func (n *node) ask(ctx context.Context, args ...any) (resp.Value, error) {
 	return c.Do(ctx, args...)
 }
 
-// connect connects from a place that no fault cuts off.
+// connect dials the node from the observer host, which is never partitioned.
 func (n *node) connect(ctx context.Context, pass string) (*client.Conn, error) {
 	return client.Dial(ctx, "tcp", n.inner, client.Options{Dial: n.net.observer.Dial, Password: pass, AuthOptional: true})
 }
