@@ -40,7 +40,7 @@ func (w *Watcher) Any() bool {
 	return len(w.files) > 0
 }
 
-// Poll rereads all files and returns the changed passwords by name. If a file is unreadable, the old
+// Look rereads all files and returns the changed passwords by name. If a file is unreadable, the old
 // password is kept and the error is logged once. Calls must not overlap.
 func (w *Watcher) Look(log *zerolog.Logger) (changed map[string]string) {
 	w.mu.Lock()
