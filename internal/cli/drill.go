@@ -120,17 +120,17 @@ func drillOptions(c *cli.Context) (o runner.Options, err error) {
 		return o, usagef("expected one scenario: %s (see vedette drill list)", strings.Join(scenarioNames(), ", "))
 	}
 	o = runner.Options{Scenario: c.Args().First(), MaxOutage: c.Duration("max-outage"), MaxLost: c.Int("max-lost"),
-		Break: runner.Shell("is disrupted by --exec-fault", "--exec-fault", c.String("exec-fault")),
-		Mend:  runner.Shell("is restored by --exec-heal", "--exec-heal", c.String("exec-heal")), Restarts: c.Bool("restarts"), Return: c.Duration("return"),
+		FaultHook: runner.Shell("is disrupted by --exec-fault", "--exec-fault", c.String("exec-fault")),
+		HealHook:  runner.Shell("is restored by --exec-heal", "--exec-heal", c.String("exec-heal")), Restarts: c.Bool("restarts"), RestartTimeout: c.Duration("return"),
 		Writers: c.Int("writers"), Every: c.Duration("every"), By: userAtHost(), Version: buildVersion()}
-	if _, err := drill.Chosen(o.Scenario, drill.Means{}); err != nil {
+	if _, err := drill.SelectScenarios(o.Scenario, drill.Capabilities{}); err != nil {
 		return o, usagef("%v; available scenarios: %s (see vedette drill list)", err, strings.Join(scenarioNames(), ", "))
 	}
-	if o.Writers < 1 || o.Writers > maxWriters || o.Every < time.Millisecond || o.MaxOutage < 0 || o.MaxLost < 0 || o.Return <= 0 {
+	if o.Writers < 1 || o.Writers > maxWriters || o.Every < time.Millisecond || o.MaxOutage < 0 || o.MaxLost < 0 || o.RestartTimeout <= 0 {
 		return o, usagef("--writers must be 1 to %d, --every at least 1ms, --return positive, and --max-outage and --max-lost non-negative (see vedette drill run --help)", maxWriters)
 	}
 	for _, name := range c.StringSlice("output") {
-		if err := report.KnownFile(name); err != nil {
+		if err := report.CheckExtension(name); err != nil {
 			return o, usagef("--output: %v", err)
 		}
 	}

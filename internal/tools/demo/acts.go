@@ -13,7 +13,7 @@ import (
 // act is one drill, with the means of the demo.
 type act struct {
 	scenario      string
-	breaks, mends *runner.Tool
+	breaks, mends *runner.Hook
 	maxLost       int  // how many acknowledged writes may be lost
 	inside        bool // a client is cut off with the master
 	noLoss        bool // no-loss operation is switched on before
@@ -48,8 +48,8 @@ func (d *demo) partitions() []act {
 }
 
 // tool does something to the data server that is aimed at.
-func (d *demo) tool(text string, use func(i int) error) *runner.Tool {
-	return &runner.Tool{Text: text, Alone: true, Use: func(_ context.Context, t runner.Target) error {
+func (d *demo) tool(text string, use func(i int) error) *runner.Hook {
+	return &runner.Hook{Text: text, ProcessOnly: true, Run: func(_ context.Context, t runner.Target) error {
 		i, err := d.index(t.Addr)
 		if err != nil {
 			return err

@@ -156,7 +156,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 
 // practise runs one drill, and keeps its report.
 func (d *demo) practise(ctx context.Context, a act) (*drill.Round, error) {
-	s, err := d.prepare(ctx, runner.Options{Access: d.access, Scenario: a.scenario, Break: a.breaks, Mend: a.mends, Return: settleLimit,
+	s, err := d.prepare(ctx, runner.Options{Access: d.access, Scenario: a.scenario, FaultHook: a.breaks, HealHook: a.mends, RestartTimeout: settleLimit,
 		MaxOutage: d.o.DownAfter + settleLimit, MaxLost: a.maxLost, Writers: writerCount, Every: writePause, Version: d.o.Version,
 		Names: d.names.Replace, Disposable: true})
 	if err != nil {

@@ -43,8 +43,8 @@ func (d *demo) partition(ctx context.Context, a act) error {
 	if err != nil {
 		return err
 	}
-	inside := probe.New(probe.Config{Only: d.set.Data[old].Addr(), Node: client.Options{Name: "vedette-demo"}, Writers: 1, Every: writePause,
-		Patience: insidePatience, Prefix: fmt.Sprintf("demo:inside:%d:", len(d.result.Partitions)), KeepFor: time.Hour})
+	inside := probe.New(probe.Config{FixedAddr: d.set.Data[old].Addr(), Node: client.Options{Name: "vedette-demo"}, Writers: 1, Every: writePause,
+		Timeout: insidePatience, Prefix: fmt.Sprintf("demo:inside:%d:", len(d.result.Partitions)), TTL: time.Hour})
 	writing, stop := context.WithCancel(ctx)
 	written := make(chan struct{})
 	go func() { defer close(written); inside.Run(writing) }()
@@ -55,7 +55,7 @@ func (d *demo) partition(ctx context.Context, a act) error {
 		return err
 	}
 	rec := inside.Take()
-	missing, _, err := inside.Lookup(ctx, &rec, func(ctx context.Context, args ...any) (resp.Value, error) {
+	missing, _, err := inside.Verify(ctx, &rec, func(ctx context.Context, args ...any) (resp.Value, error) {
 		return set.Data(ctx, r.New, args...)
 	})
 	p := partition{NoLoss: a.noLoss, Node: r.Old, NewMaster: r.New, Lost: r.Writes.Lost + len(missing), Outage: r.Figures.Outage}

@@ -7,113 +7,116 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// What follows says what a step lacks by the last look, or "".
+// The check functions test a step's completion condition against the latest snapshot. They return "" if
+// it is met, and otherwise the reason.
 
-// notSwitched waits until all sentinels that answer name one new master, and it is one.
-func (m *Machine) notSwitched() string {
-	named := ""
+// checkSwitched requires that all responding sentinels report the same new master, and that it has the
+// master role.
+func (m *Machine) checkSwitched() string {
+	reported := ""
 	for _, s := range m.seen.Sentinels {
 		addr := s.Masters[m.name].Addr
 		switch {
 		case !s.Answered:
 			continue
-		case addr == m.old || addr == "":
-			return s.Addr + " still names " + m.old
-		case named != "" && addr != named:
-			return fmt.Sprintf("%s names %s, another sentinel %s", s.Addr, addr, named)
+		case addr == m.oldMaster || addr == "":
+			return s.Addr + " still reports " + m.oldMaster
+		case reported != "" && addr != reported:
+			return fmt.Sprintf("%s reports %s, but another sentinel reports %s", s.Addr, addr, reported)
 		}
-		named = addr
+		reported = addr
 	}
-	now := m.current()
+	cur := m.current()
 	switch {
-	case named == "" || now == nil:
-		return "no sentinel answers"
-	case now.Addr != named || now.Answered && now.Role != "master":
-		return named + " is no master yet"
+	case reported == "" || cur == nil:
+		return "no sentinel is responding"
+	case cur.Addr != reported || cur.Answered && cur.Role != "master":
+		return reported + " is not a master yet"
 	}
 	return ""
 }
 
-// backTooSoon finds a master that answers again before anybody has replaced it.
-func (m *Machine) backTooSoon() string {
-	now := m.current()
-	if now == nil || now.Addr != m.old || !now.Answered || !now.Up || now.Failover != "" && now.Failover != "none" {
+// recoveredBeforeFailover returns a failure message if the old master is up again and no failover has
+// started.
+func (m *Machine) recoveredBeforeFailover() string {
+	cur := m.current()
+	if cur == nil || cur.Addr != m.oldMaster || !cur.Answered || !cur.Up || cur.Failover != "" && cur.Failover != "none" {
 		return ""
 	}
-	return m.old + " answered again before the sentinels replaced it, so it still is the master"
+	return m.oldMaster + " recovered before the sentinels failed over, so it is still the master"
 }
 
-// notBack waits until a data server is a part of the set again.
-func (m *Machine) notBack(addr string) string {
-	now := m.current()
-	if now == nil {
-		return "no sentinel answers"
+// checkRejoined requires that the data server at addr has rejoined the replica set.
+func (m *Machine) checkRejoined(addr string) string {
+	cur := m.current()
+	if cur == nil {
+		return "no sentinel is responding"
 	}
-	if now.Addr == addr {
-		return awake(&now.Node)
+	if cur.Addr == addr {
+		return checkAvailable(&cur.Node)
 	}
-	for i := range now.Replicas {
-		if r := &now.Replicas[i]; r.Addr == addr {
-			return follows(r, now.Addr)
+	for i := range cur.Replicas {
+		if r := &cur.Replicas[i]; r.Addr == addr {
+			return checkReplicating(r, cur.Addr)
 		}
 	}
-	return "the sentinels do not know it"
+	return "it is unknown to the sentinels"
 }
 
-func awake(n *admin.Node) string {
+func checkAvailable(n *admin.Node) string {
 	switch {
 	case !n.Answered && n.Refusal != "":
-		return n.Addr + " does not answer: " + n.Refusal
+		return n.Addr + " is not responding: " + n.Refusal
 	case n.Loading:
 		return n.Addr + " is loading its data"
 	case !n.Up:
-		return "the sentinels do not reach " + n.Addr
+		return "the sentinels cannot reach " + n.Addr
 	}
 	return ""
 }
 
-func follows(r *admin.Replica, master string) string {
-	if lacks := awake(&r.Node); lacks != "" {
-		return lacks
+func checkReplicating(r *admin.Replica, master string) string {
+	if unmet := checkAvailable(&r.Node); unmet != "" {
+		return unmet
 	}
 	switch {
 	case r.Role == "master":
-		return r.Addr + " still is a master"
+		return r.Addr + " is still a master"
 	case r.Follows != master:
-		return r.Addr + " follows " + r.Follows
+		return r.Addr + " replicates from " + r.Follows
 	case !r.LinkUp || r.Syncing:
 		return r.Addr + " is not in sync yet"
 	}
 	return ""
 }
 
-// notGone waits until a data server does not answer.
-func (m *Machine) notGone(addr string) string {
-	if now := m.current(); now != nil {
-		for _, r := range now.Replicas {
+// checkStopped requires that the replica at addr no longer responds.
+func (m *Machine) checkStopped(addr string) string {
+	if cur := m.current(); cur != nil {
+		for _, r := range cur.Replicas {
 			if r.Addr == addr && r.Answered {
-				return "it still answers"
+				return "it is still responding"
 			}
 		}
 	}
 	return ""
 }
 
-// notCaughtUp waits until all replicas that could be promoted have everything.
-func (m *Machine) notCaughtUp() string {
-	now := m.current()
-	if now == nil {
-		return "no sentinel answers"
+// checkCaughtUp requires that all promotable replicas have zero replication lag.
+func (m *Machine) checkCaughtUp() string {
+	cur := m.current()
+	if cur == nil {
+		return "no sentinel is responding"
 	}
-	for _, r := range now.Replicas {
+	for _, r := range cur.Replicas {
 		if r.Unfit == "" && r.Lag != 0 {
-			return fmt.Sprintf("%s lacks %d bytes", r.Addr, r.Lag)
+			return fmt.Sprintf("%s lags by %d bytes", r.Addr, r.Lag)
 		}
 	}
 	return ""
 }
 
-func (m *Machine) answers(sentinel string) bool {
+func (m *Machine) sentinelResponds(sentinel string) bool {
 	for _, s := range m.seen.Sentinels {
 		if s.Addr == sentinel {
 			return s.Answered
@@ -122,87 +125,88 @@ func (m *Machine) answers(sentinel string) bool {
 	return false
 }
 
-// noneCrashed waits until a sentinel is gone that was there.
-func (m *Machine) noneCrashed() string {
+// checkSentinelCrashed requires that a sentinel that was up at the start no longer responds.
+func (m *Machine) checkSentinelCrashed() string {
 	for _, s := range m.start.Sentinels {
-		if s.Answered && !m.answers(s.Addr) {
+		if s.Answered && !m.sentinelResponds(s.Addr) {
 			return ""
 		}
 	}
-	return "all of them still answer"
+	return "all sentinels are still responding"
 }
 
-// notGuardedWithout waits until the other sentinels would replace the master if it died.
-func (m *Machine) notGuardedWithout(victim string) string {
-	now := m.current()
+// checkQuorumWithout requires that victim is down and the remaining sentinels could still fail over.
+func (m *Machine) checkQuorumWithout(victim string) string {
+	cur := m.current()
 	switch {
-	case m.answers(victim):
-		return "it still answers"
-	case now == nil:
-		return "no sentinel answers"
-	case !now.Replaceable:
-		return now.Verdict
+	case m.sentinelResponds(victim):
+		return "it is still responding"
+	case cur == nil:
+		return "no sentinel is responding"
+	case !cur.Replaceable:
+		return cur.Verdict
 	}
 	return ""
 }
 
-// notOnGuard waits until a sentinel is back and of one mind with the others.
-func (m *Machine) notOnGuard(addr string) string {
-	now := m.current()
-	if now == nil {
-		return "no sentinel answers"
+// checkSentinelRejoined requires that the sentinel at addr is up and agrees on the current master.
+func (m *Machine) checkSentinelRejoined(addr string) string {
+	cur := m.current()
+	if cur == nil {
+		return "no sentinel is responding"
 	}
 	for _, s := range m.seen.Sentinels {
 		switch {
 		case s.Addr != addr:
 			continue
 		case !s.Answered:
-			return addr + " does not answer"
-		case s.Masters[m.name].Addr != now.Addr:
-			return addr + " does not name " + now.Addr + " yet"
+			return addr + " is not responding"
+		case s.Masters[m.name].Addr != cur.Addr:
+			return addr + " does not report " + cur.Addr + " yet"
 		case s.Ours && s.State != "ok":
-			return addr + " has not joined the others yet"
+			return addr + " has not rejoined the sentinel cluster yet"
 		}
 		return ""
 	}
-	return "the sentinels do not know it"
+	return "it is unknown to the sentinels"
 }
 
-// notWhole waits until everybody who was there is there again, but for those that did not come
-// back: one master, all others follow it, all sentinels name it and could replace it.
-func (m *Machine) notWhole() string {
-	now := m.current()
-	if now == nil {
-		return "no sentinel answers"
+// checkRecovered requires full recovery: all replicas are in sync with one master, and all sentinels
+// agree on it and could fail over again. Nodes that could not be restored are ignored.
+func (m *Machine) checkRecovered() string {
+	cur := m.current()
+	if cur == nil {
+		return "no sentinel is responding"
 	}
-	if now.Failover != "" && now.Failover != "none" {
+	if cur.Failover != "" && cur.Failover != "none" {
 		return "a failover is running"
 	}
 	for _, addr := range m.members() {
-		if lacks := m.notBack(addr); lacks != "" {
-			return lacks
+		if unmet := m.checkRejoined(addr); unmet != "" {
+			return unmet
 		}
 	}
 	for _, s := range m.start.Sentinels {
-		if s.Answered && !slices.Contains(m.away, s.Addr) {
-			if lacks := m.notOnGuard(s.Addr); lacks != "" {
-				return lacks
+		if s.Answered && !slices.Contains(m.unrestored, s.Addr) {
+			if unmet := m.checkSentinelRejoined(s.Addr); unmet != "" {
+				return unmet
 			}
 		}
 	}
-	if !now.Replaceable {
-		return now.Verdict
+	if !cur.Replaceable {
+		return cur.Verdict
 	}
 	return ""
 }
 
-// members are the data servers that were a sound part of the set at the start.
+// members returns the data servers that were healthy at the start, except those that could not be
+// restored.
 func (m *Machine) members() []string {
-	addrs := []string{m.old}
+	addrs := []string{m.oldMaster}
 	for i := range m.master.Replicas {
-		if r := &m.master.Replicas[i]; follows(r, m.old) == "" {
+		if r := &m.master.Replicas[i]; checkReplicating(r, m.oldMaster) == "" {
 			addrs = append(addrs, r.Addr)
 		}
 	}
-	return slices.DeleteFunc(addrs, func(addr string) bool { return slices.Contains(m.away, addr) })
+	return slices.DeleteFunc(addrs, func(addr string) bool { return slices.Contains(m.unrestored, addr) })
 }

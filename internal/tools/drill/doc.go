@@ -1,14 +1,11 @@
-// Package drill decides the steps of a failover drill, and judges the result. It does not carry
-// anything out.
+// Package drill plans the steps of a failover drill and evaluates the result. It performs no I/O.
 //
-// A [Scenario] is a list of steps. A [Machine] takes a deployment through them: it gets the state of
-// the deployment ([Seen]) and the results of its orders ([Done]), and answers with the next
-// [Order]s. Each order that breaks something is noted together with the one that mends it, so that
-// the same steps restore the deployment at the regular end, after a failure, and after Ctrl-C.
-// [Preflight] says beforehand whether the drill may begin and what it will cost; a [Report] has the
-// results.
+// A [Scenario] is a list of steps, executed by the state machine [Machine]. Its inputs are observations
+// of the deployment ([Observation]) and action results ([Done]); its outputs are [Action] values. Each
+// injected fault is recorded together with its undo action, so the same code restores the deployment
+// after success, failure or Ctrl-C. [Preflight] checks whether the drill can start and predicts its
+// impact. [Report] holds the results.
 //
-// Equal events give equal orders: there is no clock, no connection and no goroutine here.
-// Package runner carries the orders out, package probe has the client that writes during the drill,
-// paper prints reports, and shelf keeps them for a sentinel.
+// The package is deterministic: it uses no clock, connections or goroutines. Package runner executes
+// actions, probe generates client traffic, report formats reports, and store saves them on a sentinel.
 package drill

@@ -8,116 +8,118 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// Means are what a drill may use.
-type Means struct {
-	// Break and Mend say in words what happens to a node when the operator's means break or mend
-	// it: "is hit by --exec-fault". They are empty if there are none.
-	Break, Mend string
-	Restarts    bool          // a service manager starts again what ends
-	Return      time.Duration // how long to wait for a node that somebody else must start
-	// Slots are those that the probe writes to, as 5,7-9, if the master leads a shard of a cluster,
-	// and Neighbour is the master of another shard, which can take them for a while; "": there is none.
-	Slots, Neighbour string
+// Capabilities describes the ways in which a drill can inject faults and recover from them.
+type Capabilities struct {
+	// FaultText and HealText describe what the operator's fault and heal hooks do to a node, as in "is
+	// hit by --exec-fault". Each is empty if there is no such hook.
+	FaultText, HealText string
+	Restarts            bool          // a service manager restarts stopped processes
+	RestartTimeout      time.Duration // how long to wait for an external restart
+	// In a Redis Cluster, Slots lists the slots that the probe writes to, as in "5,7-9". Neighbor is
+	// the master of another shard to which they can be migrated, or "".
+	Slots, Neighbor string
 }
 
-// step is one thing to do and to wait for.
+// step is one stage of a scenario: optional actions, followed by an optional wait condition.
 type step struct {
-	title  string
-	limit  time.Duration
-	orders func() []Order // given when the step begins; may be nil
-	// lacks says why the step is not done yet, "" when it is; nil: when its orders are.
-	lacks func() string
-	// vain says that nothing will come of waiting, if that stays true for a while; may be nil.
-	vain func() string
-	// mends is what this step puts back, nil if it does not put anything back.
-	mends *damage
-	// mendAll stands for the steps that mend all that is broken by then.
-	mendAll bool
+	title   string
+	timeout time.Duration
+	actions func() []Action // issued when the step starts; may be nil
+	// check returns why the step is incomplete, or "". If nil, the step completes with its actions.
+	check func() string
+	// abortReason, if set, returns why the step cannot succeed, or "". The step fails if the reason
+	// persists.
+	abortReason func() string
+	// heals is the fault that this step undoes, if any.
+	heals *fault
+	// healAll marks a placeholder that expands into repair steps for all active faults.
+	healAll bool
 }
 
-// damage is something that is not as it was.
-type damage struct {
-	what  string // "10.0.0.1:6379 is shut down"
-	node  string // that is away until it is mended; "": all are there
-	order *Order // that mends it; nil: it passes by itself, or somebody else sees to it
-	lacks func() string
-	limit time.Duration
-	help  string // what a person can do
-	error string // of the last attempt to mend it
+// fault is a change that the drill has made and must undo.
+type fault struct {
+	what    string  // "10.0.0.1:6379 is shut down"
+	node    string  // node that is unavailable until the repair, if any
+	undo    *Action // nil if the fault clears without an action
+	check   func() string
+	timeout time.Duration
+	help    string // manual recovery instructions
+	error   string // error of the last repair attempt
 }
 
-// Machine takes a deployment through one scenario. The zero value is of no use: see [New].
+// Machine is the state machine that runs one scenario. Create it with [New].
 type Machine struct {
-	means  Means
-	name   string           // of the master
-	start  *admin.Snapshot  // before anything was done
-	master *admin.Master    // in start
-	old    string           // who was master then
-	now    time.Time        // of the last event
-	seen   *admin.Snapshot  // the last look, nil if none began after the last order
-	acted  time.Time        // when the last order was given or carried out
-	steps  []step           // what is left; the first is under way
-	began  time.Time        // when the first step was begun, zero: not yet
-	open   map[int]struct{} // orders of that step that are not done
-	late   int              // orders of steps that were given up, and are not done
-	ids    int
-	lacks  string
-	again  time.Time // when a repair that failed is tried again, zero: it is not
-	vain   time.Time // since when the wait has been in vain, zero: it is not
-	damage []*damage // what is broken now, the oldest first
-	away   []string  // nodes that did not come back
+	caps       Capabilities
+	name       string           // master name
+	start      *admin.Snapshot  // snapshot before the scenario
+	master     *admin.Master    // the master's entry in start
+	oldMaster  string           // master address at the start
+	now        time.Time        // time of the last event
+	seen       *admin.Snapshot  // latest snapshot; nil if none was started after lastAction
+	lastAction time.Time        // when an action was last issued or completed
+	steps      []step           // remaining steps; steps[0] is current
+	stepStart  time.Time        // zero until the current step starts
+	inFlight   map[int]struct{} // IDs of the current step's unfinished actions
+	abandoned  int              // number of unfinished actions of abandoned steps
+	lastID     int
+	waitReason string
+	retryAt    time.Time // when to retry a failed repair, or zero
+	abortSince time.Time // when abortReason became non-empty, or zero
+	faults     []*fault  // active faults, oldest first
+	unrestored []string  // nodes that could not be restored
 
-	ending  bool // the last steps are there: things are put back, the set recovers
-	over    bool
-	outcome Outcome
+	cleaningUp bool // the final repair and recovery steps are running
+	finished   bool
+	outcome    Outcome
 }
 
-// Outcome is how a scenario went.
+// Outcome is the result of a scenario.
 type Outcome struct {
-	Old, New   string // masters; equal if nobody was promoted
-	Failure    string // why it did not come to its regular end, or ""
+	Old, New   string // master addresses; equal if there was no failover
+	Failure    string // why the scenario did not complete, or ""
 	Unrestored []Unrestored
 }
 
-// Unrestored is something the drill has changed and could not put back.
+// Unrestored describes a change that the drill could not undo.
 type Unrestored struct {
 	What string `json:"what"`
 	Help string `json:"help"`
 }
 
-// New begins a scenario for the master called name. start is the deployment as it is.
-func New(s Scenario, name string, start *admin.Snapshot, means Means) *Machine {
-	m := &Machine{means: means, name: name, start: start, master: start.Master(name), open: map[int]struct{}{}, now: start.At}
-	m.old = m.master.Addr
-	m.outcome.Old = m.old
+// New returns a Machine that runs s against the master called name. start is the current state of the
+// deployment.
+func New(s Scenario, name string, start *admin.Snapshot, caps Capabilities) *Machine {
+	m := &Machine{caps: caps, name: name, start: start, master: start.Master(name), inFlight: map[int]struct{}{}, now: start.At}
+	m.oldMaster = m.master.Addr
+	m.outcome.Old = m.oldMaster
 	m.steps = s.steps(m)
 	return m
 }
 
-// Over reports whether nothing is left to do.
-func (m *Machine) Over() bool { return m.over }
+// Finished reports whether the scenario and its cleanup are complete.
+func (m *Machine) Finished() bool { return m.finished }
 
-// Outcome is how it went, once the machine is over.
+// Outcome returns the result. It is valid once Finished reports true.
 func (m *Machine) Outcome() Outcome { return m.outcome }
 
-// Waits says what the machine is waiting for, for those who watch.
+// Status describes the current step and what it is waiting for, for progress output.
 func (m *Machine) Waits() string {
-	if m.over || len(m.steps) == 0 {
+	if m.finished || len(m.steps) == 0 {
 		return ""
 	}
-	if m.lacks == "" {
+	if m.waitReason == "" {
 		return m.steps[0].title
 	}
-	return m.steps[0].title + ": " + m.lacks
+	return m.steps[0].title + ": " + m.waitReason
 }
 
-// Step takes one event and returns what is to be done now.
-func (m *Machine) Step(ev Event) []Order {
+// Step processes one event and returns the actions to execute.
+func (m *Machine) Step(ev Event) []Action {
 	m.now = ev.when()
 	switch ev := ev.(type) {
-	case Seen:
-		if !ev.Began.Before(m.acted) {
-			m.seen = ev.Picture
+	case Observation:
+		if !ev.Began.Before(m.lastAction) {
+			m.seen = ev.Snapshot
 		}
 	case Done:
 		m.done(ev)
@@ -128,208 +130,209 @@ func (m *Machine) Step(ev Event) []Order {
 }
 
 func (m *Machine) done(ev Done) {
-	m.seen, m.acted = nil, ev.At
-	if _, mine := m.open[ev.ID]; !mine {
-		m.late--
+	m.seen, m.lastAction = nil, ev.At
+	if _, mine := m.inFlight[ev.ID]; !mine {
+		m.abandoned--
 		return
 	}
-	delete(m.open, ev.ID)
+	delete(m.inFlight, ev.ID)
 	if ev.Err == nil || len(m.steps) == 0 {
 		return
 	}
 	switch s := &m.steps[0]; {
-	case s.mends == nil:
+	case s.heals == nil:
 		m.fail(fmt.Sprintf("%s: %v", s.title, ev.Err))
-	case s.lacks == nil:
-		m.lacks = ev.Err.Error()
+	case s.check == nil:
+		m.waitReason = ev.Err.Error()
 		m.giveUp(s)
-	default: // it may be mended all the same
-		s.mends.error = ev.Err.Error()
-		m.again = ev.At.Add(repairPause)
+	default: // the fault may still clear; keep checking, and retry
+		s.heals.error = ev.Err.Error()
+		m.retryAt = ev.At.Add(repairRetryInterval)
 	}
 }
 
-// repairPause is the time between two attempts to put something back.
-const repairPause = 3 * time.Second
+const repairRetryInterval = 3 * time.Second
 
-// advance goes on as far as it can without another event.
-func (m *Machine) advance() (orders []Order) {
-	for !m.over {
+// advance runs steps until one has to wait for an event.
+func (m *Machine) advance() (actions []Action) {
+	for !m.finished {
 		if len(m.steps) == 0 {
 			m.end()
 			continue
 		}
 		s := &m.steps[0]
-		if s.mendAll {
+		if s.healAll {
 			m.steps = append(m.repairs(), m.steps[1:]...)
 			continue
 		}
-		if m.late > 0 { // or a repair would overtake the blow, which then stays. Each order has a time limit
-			m.lacks = "an earlier order is still under way"
-			return orders
+		// Wait for abandoned actions, which all have timeouts. Otherwise a repair could overtake its
+		// fault injection and leave the fault in place.
+		if m.abandoned > 0 {
+			m.waitReason = "an earlier action is still in progress"
+			return actions
 		}
-		if m.began.IsZero() {
-			m.began, m.lacks = m.now, ""
-			orders = append(orders, m.issue(s)...)
+		if m.stepStart.IsZero() {
+			m.stepStart, m.waitReason = m.now, ""
+			actions = append(actions, m.issue(s)...)
 		}
 		done := m.isDone(s)
-		if !done && !m.again.IsZero() && !m.now.Before(m.again) {
-			orders = append(orders, m.issue(s)...)
+		if !done && !m.retryAt.IsZero() && !m.now.Before(m.retryAt) {
+			actions = append(actions, m.issue(s)...)
 		}
-		switch why := m.inVain(s); {
+		switch reason := m.checkAbort(s); {
 		case done:
 			m.next()
-		case why != "":
-			m.fail(why)
-		case m.now.Sub(m.began) < s.limit:
-			return orders
-		case s.mends != nil:
+		case reason != "":
+			m.fail(reason)
+		case m.now.Sub(m.stepStart) < s.timeout:
+			return actions
+		case s.heals != nil:
 			m.giveUp(s)
 		default:
-			m.fail(m.tooLong(s))
+			m.fail(m.timeoutMessage(s))
 		}
 	}
-	return orders
+	return actions
 }
 
-// tooLong says that a step was given up.
-func (m *Machine) tooLong(s *step) string {
-	if s.lacks == nil {
-		return fmt.Sprintf("%s took longer than %v: %s", s.title, s.limit, m.lacks)
+func (m *Machine) timeoutMessage(s *step) string {
+	if s.check == nil {
+		return fmt.Sprintf("%s took longer than %v: %s", s.title, s.timeout, m.waitReason)
 	}
-	return fmt.Sprintf("after %v it still waited until %s: %s", s.limit, s.title, m.lacks)
+	return fmt.Sprintf("timed out after %v waiting until %s: %s", s.timeout, s.title, m.waitReason)
 }
 
-// issue gives the orders of a step.
-func (m *Machine) issue(s *step) []Order {
-	m.again = time.Time{}
-	if s.orders == nil {
+// issue returns the step's actions with IDs assigned, and marks them as in flight.
+func (m *Machine) issue(s *step) []Action {
+	m.retryAt = time.Time{}
+	if s.actions == nil {
 		return nil
 	}
-	orders := s.orders()
-	for i := range orders {
-		m.ids++
-		orders[i].ID = m.ids
-		if orders[i].Do != Say {
-			m.open[m.ids] = struct{}{}
-			m.seen, m.acted = nil, m.now
+	actions := s.actions()
+	for i := range actions {
+		m.lastID++
+		actions[i].ID = m.lastID
+		if actions[i].Kind != Notify {
+			m.inFlight[m.lastID] = struct{}{}
+			m.seen, m.lastAction = nil, m.now
 		}
 	}
-	return orders
+	return actions
 }
 
-// isDone reports whether the orders of a step were carried out and its end has been seen.
+// isDone reports whether the step's actions have completed and its condition is met.
 func (m *Machine) isDone(s *step) bool {
 	switch {
-	case len(m.open) > 0:
-		m.lacks = "no answer yet"
+	case len(m.inFlight) > 0:
+		m.waitReason = "no reply yet"
 		return false
-	case s.lacks == nil:
+	case s.check == nil:
 		return true
 	case m.seen == nil:
 		return false
 	}
-	m.lacks = s.lacks()
-	return m.lacks == ""
+	m.waitReason = s.check()
+	return m.waitReason == ""
 }
 
-// vainFor is how long a wait must have been in vain, on top of what sentinels wait for.
-const vainFor = 3 * time.Second
+// abortGracePeriod is how long an abort reason must persist, in addition to down-after-milliseconds.
+const abortGracePeriod = 3 * time.Second
 
-// inVain says why a step will never be done, or "".
-func (m *Machine) inVain(s *step) string {
-	if s.vain == nil || m.seen == nil {
+// checkAbort returns the step's abort reason once it has persisted long enough, and "" otherwise.
+func (m *Machine) checkAbort(s *step) string {
+	if s.abortReason == nil || m.seen == nil {
 		return ""
 	}
-	why := s.vain()
+	reason := s.abortReason()
 	switch {
-	case why == "":
-		m.vain = time.Time{}
-	case m.vain.IsZero():
-		m.vain = m.now
-	case m.now.Sub(m.vain) > m.detection()+vainFor:
-		return why
+	case reason == "":
+		m.abortSince = time.Time{}
+	case m.abortSince.IsZero():
+		m.abortSince = m.now
+	case m.now.Sub(m.abortSince) > m.downAfter()+abortGracePeriod:
+		return reason
 	}
 	return ""
 }
 
-// giveUp leaves something broken. Nothing more is broken after that.
+// giveUp records the step's fault as unrestored and ends the scenario, so that no further faults are
+// injected.
 func (m *Machine) giveUp(s *step) {
-	d := s.mends
+	d := s.heals
 	what := d.what
 	if d.error != "" {
 		what += " (" + d.error + ")"
 	}
 	m.outcome.Unrestored = append(m.outcome.Unrestored, Unrestored{What: what, Help: d.help})
 	if d.node != "" {
-		m.away = append(m.away, d.node)
+		m.unrestored = append(m.unrestored, d.node)
 	}
-	title, lacks := s.title, m.lacks
+	title, unmet := s.title, m.waitReason
 	m.next()
-	if !m.ending {
-		m.fail(title + ": " + lacks)
+	if !m.cleaningUp {
+		m.fail(title + ": " + unmet)
 	}
 }
 
 func (m *Machine) next() {
-	if d := m.steps[0].mends; d != nil {
-		m.damage = slices.DeleteFunc(m.damage, func(e *damage) bool { return e == d })
+	if d := m.steps[0].heals; d != nil {
+		m.faults = slices.DeleteFunc(m.faults, func(e *fault) bool { return e == d })
 	}
-	m.goOnWith(m.steps[1:])
+	m.setSteps(m.steps[1:])
 }
 
-// goOnWith leaves the step that is under way.
-func (m *Machine) goOnWith(steps []step) {
+// setSteps leaves the current step and continues with steps.
+func (m *Machine) setSteps(steps []step) {
 	m.steps = steps
-	m.began, m.again, m.vain, m.lacks = time.Time{}, time.Time{}, time.Time{}, ""
-	m.late += len(m.open)
-	clear(m.open)
+	m.stepStart, m.retryAt, m.abortSince, m.waitReason = time.Time{}, time.Time{}, time.Time{}, ""
+	m.abandoned += len(m.inFlight)
+	clear(m.inFlight)
 }
 
-// fail gives the scenario up; what is broken is mended. While that is under way it only ends
-// the wait for the rest of the set.
-func (m *Machine) fail(why string) {
+// fail aborts the scenario and starts cleanup. During cleanup it skips only the final wait for
+// recovery, never a repair.
+func (m *Machine) fail(reason string) {
 	if m.outcome.Failure == "" {
-		m.outcome.Failure = why
+		m.outcome.Failure = reason
 	}
-	if m.ending {
-		if len(m.steps) > 0 && m.steps[0].mends == nil {
+	if m.cleaningUp {
+		if len(m.steps) > 0 && m.steps[0].heals == nil {
 			m.next()
 		}
 		return
 	}
-	m.goOnWith(nil)
+	m.setSteps(nil)
 }
 
-// end begins the last part, or ends it.
+// end starts the cleanup phase, or finishes if cleanup is complete.
 func (m *Machine) end() {
-	if m.ending {
-		m.over = true
+	if m.cleaningUp {
+		m.finished = true
 		if now := m.current(); now != nil {
 			m.outcome.New = now.Addr
 		}
 		return
 	}
-	m.ending = true
-	m.steps = append(m.repairs(), step{title: "the set becomes whole again", limit: m.settleLimit(), lacks: m.notWhole})
+	m.cleaningUp = true
+	m.steps = append(m.repairs(), step{title: "the replica set recovers", timeout: m.recoveryTimeout(), check: m.checkRecovered})
 }
 
-// breaks notes what an order does, before it is given.
-func (m *Machine) breaks(d *damage) { m.damage = append(m.damage, d) }
+// recordFault registers a fault for cleanup. Call it before issuing the action that injects it.
+func (m *Machine) recordFault(d *fault) { m.faults = append(m.faults, d) }
 
-// repairs are the steps that mend all damage, the latest first.
+// repairs returns the steps that undo all active faults, newest first.
 func (m *Machine) repairs() (steps []step) {
-	for _, d := range slices.Backward(m.damage) {
-		s := step{title: "putting back: " + d.what, limit: d.limit, lacks: d.lacks, mends: d}
-		if d.order != nil {
-			s.orders = func() []Order { return []Order{*d.order} }
+	for _, d := range slices.Backward(m.faults) {
+		s := step{title: "restoring: " + d.what, timeout: d.timeout, check: d.check, heals: d}
+		if d.undo != nil {
+			s.actions = func() []Action { return []Action{*d.undo} }
 		}
 		steps = append(steps, s)
 	}
 	return steps
 }
 
-// current is the master as last seen, or nil.
+// current returns the master from the latest snapshot, or nil.
 func (m *Machine) current() *admin.Master {
 	if m.seen == nil {
 		return nil

@@ -7,31 +7,30 @@ import (
 	"time"
 )
 
-func means() map[string]Means {
-	return map[string]Means{
-		"restarted by a service manager": {Restarts: true, Return: time.Minute, Slots: "5,7", Neighbour: "10.0.1.1:6379"},
-		"commands of the operator":       {Break: "is hit", Mend: "is mended", Return: time.Minute},
+func testCapabilities() map[string]Capabilities {
+	return map[string]Capabilities{
+		"restarted by a service manager": {Restarts: true, RestartTimeout: time.Minute, Slots: "5,7", Neighbor: "10.0.1.1:6379"},
+		"operator hooks":                 {FaultText: "is hit", HealText: "is healed", RestartTimeout: time.Minute},
 	}
 }
 
-// Every scenario comes to its end, and leaves nothing broken: also if it is interrupted at any
-// moment, and then without a failure to put things back.
-func TestScenariosPutThingsBack(t *testing.T) {
-	for with, means := range means() {
+// Every scenario terminates and undoes all its faults, even if it is interrupted at any point.
+func TestScenariosRestoreDeployment(t *testing.T) {
+	for with, caps := range testCapabilities() {
 		for _, redis := range []bool{false, true} {
 			for _, s := range Scenarios() {
-				if !s.Possible(means) {
+				if !s.Possible(caps) {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s, %s, redis %v", s.Name, with, redis), func(t *testing.T) {
 					for at := -1; at < 150; at++ {
-						w := newWorld(means)
+						w := newSimDeployment(caps)
 						w.redis = redis
-						out := w.play(s, at)
+						out := w.run(s, at)
 						if damaged := w.damaged(); damaged != "" || len(out.Unrestored) > 0 {
-							t.Fatalf("interrupted at look %d: damaged %q, unrestored %v\n%s", at, damaged, out.Unrestored, strings.Join(w.log, "\n"))
+							t.Fatalf("interrupted at poll %d: damaged %q, unrestored %v\n%s", at, damaged, out.Unrestored, strings.Join(w.log, "\n"))
 						}
-						if at < 0 && (out.Failure != "" || (out.New != out.Old) != (s.Fails || s.Name == "switchover")) {
+						if at < 0 && (out.Failure != "" || (out.New != out.Old) != (s.FailsMaster || s.Name == "switchover")) {
 							t.Fatalf("%+v\n%s", out, strings.Join(w.log, "\n"))
 						}
 					}
@@ -41,48 +40,48 @@ func TestScenariosPutThingsBack(t *testing.T) {
 	}
 }
 
-// What cannot be put back is named, with what helps.
-func TestWhatStaysBroken(t *testing.T) {
+// A fault that cannot be undone is reported with recovery instructions.
+func TestUnrestoredFaults(t *testing.T) {
 	for _, tt := range []struct{ scenario, stays, what string }{
-		{"kill-master", "10.0.0.1:6379", "10.0.0.1:6379 is ended"},
-		{"kill-sentinel", "10.0.0.1:26379", "the sentinel 10.0.0.1:26379 is ended"},
-		{"restart-replicas", "10.0.0.2:6379", "10.0.0.2:6379 is ended"},
+		{"kill-master", "10.0.0.1:6379", "10.0.0.1:6379 is stopped"},
+		{"kill-sentinel", "10.0.0.1:26379", "the sentinel 10.0.0.1:26379 is stopped"},
+		{"restart-replicas", "10.0.0.2:6379", "10.0.0.2:6379 is stopped"},
 	} {
-		w := newWorld(Means{Restarts: true, Return: 10 * time.Second})
-		w.stays = tt.stays
-		s, _ := Named(tt.scenario)
-		out := w.play(s, -1)
+		w := newSimDeployment(Capabilities{Restarts: true, RestartTimeout: 10 * time.Second})
+		w.neverRestarts = tt.stays
+		s, _ := ScenarioByName(tt.scenario)
+		out := w.run(s, -1)
 		if len(out.Unrestored) != 1 || out.Unrestored[0].What != tt.what || out.Unrestored[0].Help == "" {
 			t.Errorf("%s: %+v", tt.scenario, out)
 		}
-		if strings.Contains(out.Failure, "whole again") {
-			t.Errorf("%s waits for what does not come back: %s", tt.scenario, out.Failure)
+		if strings.Contains(out.Failure, "replica set recovers") {
+			t.Errorf("%s waited for an unrestored node: %s", tt.scenario, out.Failure)
 		}
 		if tt.scenario == "restart-replicas" && strings.Contains(strings.Join(w.log, " "), "10.0.0.3") {
-			t.Error("the next replica was ended although the first did not return")
+			t.Error("the next replica was stopped although the first did not restart")
 		}
 	}
 }
 
-// Slots that cannot come back are named, with the command that moves them.
-func TestSlotsStayAway(t *testing.T) {
-	w := newWorld(Means{Slots: "5,7", Neighbour: "10.0.1.1:6379"})
+// If slots cannot be migrated back, the outcome lists them with the command to do so.
+func TestUnrestoredSlots(t *testing.T) {
+	w := newSimDeployment(Capabilities{Slots: "5,7", Neighbor: "10.0.1.1:6379"})
 	w.refuse = MoveBack
-	s, _ := Named("move-slots")
-	out := w.play(s, -1)
+	s, _ := ScenarioByName("move-slots")
+	out := w.run(s, -1)
 	if len(out.Unrestored) != 1 || out.Unrestored[0].What != "the slots 5,7 are at 10.0.1.1:6379" ||
 		!strings.Contains(out.Unrestored[0].Help, "--to 10.0.0.1:6379 5,7") {
 		t.Errorf("%+v", out)
 	}
 }
 
-// All scenarios together are those that are possible.
+// The full drill includes only the scenarios that the capabilities allow.
 func TestFullDrill(t *testing.T) {
-	for want, means := range map[string]Means{
+	for want, caps := range map[string]Capabilities{
 		"switchover freeze-master":            {},
-		"switchover move-slots freeze-master": {Neighbour: "10.0.1.1:6379"},
+		"switchover move-slots freeze-master": {Neighbor: "10.0.1.1:6379"},
 	} {
-		all, err := Chosen(Full, means)
+		all, err := SelectScenarios(Full, caps)
 		var names []string
 		for _, s := range all {
 			names = append(names, s.Name)
@@ -93,16 +92,16 @@ func TestFullDrill(t *testing.T) {
 	}
 }
 
-// A repair that fails is tried again, and the last error is told if none succeeds.
-func TestRepairIsRepeated(t *testing.T) {
+// A failed repair is retried. If it never succeeds, the last error is reported.
+func TestRepairIsRetried(t *testing.T) {
 	for _, tt := range []struct {
 		refusals int
 		stays    string
 	}{{2, ""}, {0, "10.0.0.1:6379 is frozen (NOPERM)"}} {
-		w := newWorld(Means{Break: "is hit", Mend: "is mended", Return: time.Minute})
-		w.refuse, w.refusals = Mend, tt.refusals
-		s, _ := Named("freeze-master")
-		out := w.play(s, -1)
+		w := newSimDeployment(Capabilities{FaultText: "is hit", HealText: "is healed", RestartTimeout: time.Minute})
+		w.refuse, w.refusals = Heal, tt.refusals
+		s, _ := ScenarioByName("freeze-master")
+		out := w.run(s, -1)
 		stays := ""
 		for _, u := range out.Unrestored {
 			stays += u.What
@@ -113,13 +112,13 @@ func TestRepairIsRepeated(t *testing.T) {
 	}
 }
 
-// A drill whose first order is refused changes nothing and says why.
-func TestRefusedOrder(t *testing.T) {
-	for scenario, refuse := range map[string]Deed{"switchover": Failover, "kill-master": Stop, "freeze-master": Freeze, "move-slots": Move, "kill-leader-mid-failover": Arm} {
-		w := newWorld(Means{Restarts: true, Return: 10 * time.Second, Slots: "5,7", Neighbour: "10.0.1.1:6379"})
+// If the first action is rejected, the drill changes nothing and reports the error.
+func TestRejectedAction(t *testing.T) {
+	for scenario, refuse := range map[string]ActionKind{"switchover": Failover, "kill-master": Stop, "freeze-master": Freeze, "move-slots": Move, "kill-leader-mid-failover": ArmCrash} {
+		w := newSimDeployment(Capabilities{Restarts: true, RestartTimeout: 10 * time.Second, Slots: "5,7", Neighbor: "10.0.1.1:6379"})
 		w.refuse = refuse
-		s, _ := Named(scenario)
-		out := w.play(s, -1)
+		s, _ := ScenarioByName(scenario)
+		out := w.run(s, -1)
 		if !strings.Contains(out.Failure, "NOPERM") || out.New != out.Old || w.damaged() != "" || len(out.Unrestored) > 0 {
 			t.Errorf("%s: %+v, damaged %s", scenario, out, w.damaged())
 		}

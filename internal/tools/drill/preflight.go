@@ -12,44 +12,44 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// Grade says what a [Check] means for the drill.
+// Grade is the severity of a [Check].
 type Grade string
 
-// The grades, the best first.
+// Grades, in order of increasing severity.
 const (
-	Good Grade = "ok"
-	Mind Grade = "warning" // the drill may begin; read it first
-	Halt Grade = "stop"    // the drill does not begin
+	Good    Grade = "ok"
+	Warning Grade = "warning" // the drill can start, but the operator should review this
+	Halt    Grade = "stop"    // the drill must not start
 )
 
-// Check is one thing that was looked at before the drill.
+// Check is the result of one preflight check.
 type Check struct {
 	Grade  Grade  `json:"grade"`
 	Text   string `json:"text"`
 	Advice string `json:"advice,omitempty"`
 }
 
-// Facts are what the master says beyond the picture of the set.
+// Facts holds the preflight information that is not in the deployment snapshot.
 type Facts struct {
-	Clients  []Peer   // who is connected to the master, the most connections first
-	WriteErr error    // of a write as the probe's, nil if it succeeded
-	Refused  []string // commands the drill needs and its user may not send
-	KeepsAOF bool     // the master has an append-only file
-	Beside   bool     // this program runs on the master's machine
-	Evicts   bool     // the master is near maxmemory, and may drop what the probe wrote
+	Clients      []Peer   // the master's clients, by descending connection count
+	WriteErr     error    // result of a test write
+	Refused      []string // required commands that the ACL denies
+	AOFEnabled   bool     // the master has an append-only file
+	OnMasterHost bool     // the drill runs on the master's host
+	Evicts       bool     // the master is near maxmemory and may evict probe keys
 }
 
-// Peer is a program or a host with connections to the master.
+// Peer is a group of connections to the master with the same client name or host.
 type Peer struct {
 	Name  string `json:"name"` // CLIENT SETNAME, or the host
 	Count int    `json:"connections"`
 }
 
-// Plan is what a preflight comes to.
+// Plan is the result of the preflight.
 type Plan struct {
 	Checks []Check  `json:"checks"`
-	Will   []string `json:"will"` // what the drill is about to do, in sentences
-	Cost   []string `json:"cost"` // what clients will notice
+	Will   []string `json:"will"` // descriptions of the planned actions
+	Cost   []string `json:"cost"` // expected impact on clients
 }
 
 // Ready reports whether the drill may begin.
@@ -66,41 +66,41 @@ func (p *Plan) add(g Grade, advice, format string, args ...any) {
 	p.Checks = append(p.Checks, Check{Grade: g, Text: fmt.Sprintf(format, args...), Advice: advice})
 }
 
-// Preflight judges whether s may begin, and says what it will do and cost.
-func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, means Means) Plan {
+// Preflight checks whether s can start, and describes its actions and their impact on clients.
+func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, caps Capabilities) Plan {
 	var plan Plan
 	m := p.Master(name)
 	if m == nil {
-		plan.add(Halt, "vedette status shows those they watch.", "The sentinels watch no master called %q.", name)
+		plan.add(Halt, "vedette status lists the monitored masters.", "The sentinels do not monitor a master named %q.", name)
 		return plan
 	}
-	plan.sentinels(s, m, p)
-	plan.pauses(s, m)
-	plan.replicas(m)
-	plan.data(s, m, f, means)
-	if s.Ends && means.Mend == "" && !means.Restarts {
-		p := Check{Grade: Mind, Text: fmt.Sprintf("Nothing is known that starts again what this drill ends. You have %v to do it when you are told to.", means.Return),
+	plan.checkSentinels(s, m, p)
+	plan.checkFailoverState(s, m)
+	plan.checkReplicas(m)
+	plan.checkMaster(s, m, f, caps)
+	if s.StopsProcess && caps.HealText == "" && !caps.Restarts {
+		p := Check{Grade: Warning, Text: fmt.Sprintf("No restart method is configured. When prompted, you have %v to restart each stopped process.", caps.RestartTimeout),
 			Advice: "Give --exec-heal, or --restarts if a service manager does it."}
 		plan.Checks = append(plan.Checks, p)
 	}
-	if s.Name == "partition-master" && f.Beside {
-		plan.add(Halt, "Run it where it stays with the majority: "+elsewhere(m, p)+".",
-			"This program runs on the machine of the master %s: cut off with it, it would go on writing there, and lose all that.", m.Addr)
+	if s.Name == "partition-master" && f.OnMasterHost {
+		plan.add(Halt, "Run it on the majority side: "+otherHosts(m, p)+".",
+			"The drill is running on the host of master %s. The probe would be partitioned with it, keep writing there, and lose those writes.", m.Addr)
 	}
 	switch {
-	case s.Moves && means.Neighbour == "":
-		plan.add(Halt, "It takes a cluster that the sentinels lead.", "%s is in no cluster with another master that has slots.", m.Addr)
-	case !s.Possible(means):
-		plan.add(Halt, "Give --exec-fault and --exec-heal.", "Nothing is known that could do this to %s.", m.Addr)
+	case s.MigratesSlots && caps.Neighbor == "":
+		plan.add(Halt, "This scenario requires a cluster supervised by the sentinels.", "%s is not in a cluster with another master that owns slots.", m.Addr)
+	case !s.Possible(caps):
+		plan.add(Halt, "Give --exec-fault and --exec-heal.", "This scenario needs external commands to inject the fault on %s.", m.Addr)
 	}
 	if plan.Ready() {
-		plan.foretell(s, name, m, p, f, means)
+		plan.describeImpact(s, name, m, p, f, caps)
 	}
 	return plan
 }
 
-// elsewhere names the machines of the set that the master is not on.
-func elsewhere(m *admin.Master, p *admin.Snapshot) string {
+// otherHosts returns a phrase that lists the replica and sentinel hosts other than the master's.
+func otherHosts(m *admin.Master, p *admin.Snapshot) string {
 	host := func(addr string) string { h, _, _ := net.SplitHostPort(addr); return h }
 	var hosts []string
 	add := func(addr string) {
@@ -115,100 +115,100 @@ func elsewhere(m *admin.Master, p *admin.Snapshot) string {
 		add(cmp.Or(p.Sentinels[i].Known, p.Sentinels[i].Addr))
 	}
 	if len(hosts) == 0 {
-		return "on a machine of its own"
+		return "on a separate host"
 	}
 	return "on " + strings.Join(hosts, " or ")
 }
 
-func (p *Plan) sentinels(s Scenario, m *admin.Master, pic *admin.Snapshot) {
-	answer, astray := 0, ""
-	for _, g := range pic.Sentinels {
+func (p *Plan) checkSentinels(s Scenario, m *admin.Master, snap *admin.Snapshot) {
+	responding, disagreement := 0, ""
+	for _, g := range snap.Sentinels {
 		switch addr := g.Masters[m.Name].Addr; {
 		case !g.Answered:
-			p.add(Mind, "It is not watched during the drill.", "The sentinel %s does not answer: %s", g.Addr, g.Refusal)
+			p.add(Warning, "Its events will not be recorded during the drill.", "The sentinel %s is not responding: %s", g.Addr, g.Refusal)
 		case addr != m.Addr:
-			astray = fmt.Sprintf("%s names %q", g.Addr, addr)
+			disagreement = fmt.Sprintf("%s reports %q", g.Addr, addr)
 			fallthrough
 		default:
-			answer++
+			responding++
 		}
 	}
 	switch {
-	case astray != "":
-		p.add(Halt, "Wait until all of them agree.", "The sentinels do not agree: the master is %s, but %s.", m.Addr, astray)
+	case disagreement != "":
+		p.add(Halt, "Wait until all of them agree.", "The sentinels do not agree: the master is %s, but %s.", m.Addr, disagreement)
 	default:
-		p.add(Good, "", "All %d sentinels that answer name %s.", answer, m.Addr)
+		p.add(Good, "", "All %d responding sentinels report %s as the master.", responding, m.Addr)
 	}
 	switch {
 	case m.Replaceable:
-		p.add(Good, "", "The master would be replaced if it died now: %s", m.Verdict)
-	case m.Paused && strings.HasPrefix(m.Verdict, "PAUSED"): // see pauses
+		p.add(Good, "", "Failover is possible: %s", m.Verdict)
+	case m.Paused && strings.HasPrefix(m.Verdict, "PAUSED"): // reported by checkFailoverState
 	default:
-		p.add(Halt, "vedette why explains it.", "Nobody would replace the master: %s", m.Verdict)
+		p.add(Halt, "vedette why explains it.", "Failover is not possible: %s", m.Verdict)
 	}
-	if (s.Name == "kill-sentinel" || s.Name == "kill-leader-mid-failover") && answer < 3 {
-		p.add(Halt, "Run three sentinels.", "Without one of %d sentinels the others decide nothing.", answer)
+	if (s.Name == "kill-sentinel" || s.Name == "kill-leader-mid-failover") && responding < 3 {
+		p.add(Halt, "Run three sentinels.", "With only %d sentinels, stopping one leaves no majority.", responding)
 	}
 }
 
-func (p *Plan) pauses(s Scenario, m *admin.Master) {
+func (p *Plan) checkFailoverState(s Scenario, m *admin.Master) {
 	if m.Failover != "" && m.Failover != "none" {
-		p.add(Halt, "Wait for its end.", "A failover is running: %s.", m.Failover)
+		p.add(Halt, "Wait for it to finish.", "A failover is running: %s.", m.Failover)
 	}
 	switch {
-	case m.Paused && s.Fails:
-		p.add(Halt, "vedette resume "+m.Name+" allows them again.", "Automatic failovers are paused.")
+	case m.Paused && s.FailsMaster:
+		p.add(Halt, "vedette resume "+m.Name+" re-enables them.", "Automatic failovers are paused.")
 	case m.Paused:
-		p.add(Mind, "", "Automatic failovers are paused. This drill works all the same.")
+		p.add(Warning, "", "Automatic failovers are paused. This drill does not need them.")
 	default:
-		p.add(Good, "", "No failover is running, and none is paused.")
+		p.add(Good, "", "No failover is running, and failovers are not paused.")
 	}
 }
 
-func (p *Plan) replicas(m *admin.Master) {
-	fit := 0
+func (p *Plan) checkReplicas(m *admin.Master) {
+	eligible := 0
 	for i := range m.Replicas {
 		r := &m.Replicas[i]
-		switch lacks := follows(r, m.Addr); {
-		case lacks != "":
-			p.add(Mind, "It takes no part.", "A replica is not in order: %s.", lacks)
+		switch unmet := checkReplicating(r, m.Addr); {
+		case unmet != "":
+			p.add(Warning, "It is excluded from the drill.", "A replica is unhealthy: %s.", unmet)
 		case r.Unfit != "":
-			p.add(Mind, "", "%s could not be promoted: %s.", r.Addr, r.Unfit)
+			p.add(Warning, "", "%s cannot be promoted: %s.", r.Addr, r.Unfit)
 		default:
-			fit++
+			eligible++
 		}
 	}
-	if fit == 0 {
-		p.add(Halt, "One must be in sync first.", "No replica could take over.")
+	if eligible == 0 {
+		p.add(Halt, "At least one replica must be in sync.", "No replica could take over.")
 		return
 	}
-	p.add(Good, "", "%s could take over, in sync with the master.", plural.Count(fit, "replica"))
+	p.add(Good, "", "%s could take over, in sync with the master.", plural.Count(eligible, "replica"))
 }
 
-func (p *Plan) data(s Scenario, m *admin.Master, f Facts, means Means) {
+func (p *Plan) checkMaster(s Scenario, m *admin.Master, f Facts, caps Capabilities) {
 	if f.WriteErr != nil {
-		p.add(Halt, "--data-user and --data-password-file say who the probe is; it needs SET, GET, MGET and DEL on vedette:drill:*.",
+		p.add(Halt, "Set the probe's credentials with --data-user and --data-password-file; it needs SET, GET, MGET and DEL on vedette:drill:*.",
 			"The probe cannot write to %s: %v", m.Addr, f.WriteErr)
 	} else {
 		p.add(Good, "", "The probe can write to %s.", m.Addr)
 	}
 	if len(f.Refused) > 0 {
-		p.add(Halt, "Allow them to the user of --data-user, or break nodes with --exec-fault.", "%s refuses %s.", m.Addr, strings.Join(f.Refused, ", "))
+		p.add(Halt, "Grant these commands to --data-user, or inject faults with --exec-fault.", "%s refuses %s.", m.Addr, strings.Join(f.Refused, ", "))
 	}
 	if f.Evicts {
-		p.add(Mind, "Writes of the probe may be counted as lost.", "%s is near maxmemory and evicts keys.", m.Addr)
+		p.add(Warning, "Evicted probe keys would be counted as lost writes.", "%s is near maxmemory and evicts keys.", m.Addr)
 	}
-	if s.Name == "kill-master" && means.Restarts {
-		p.Checks = append(p.Checks, Check{Grade: Mind, Text: fmt.Sprintf("If its service manager has %s back within %v, nobody replaces it, and the drill fails.", m.Addr, m.DownAfter),
-			Advice: "freeze-master lasts as long as the sentinels need."})
+	if s.Name == "kill-master" && caps.Restarts {
+		p.Checks = append(p.Checks, Check{Grade: Warning, Text: fmt.Sprintf("If the service manager restarts %s within %v, there is no failover and the drill fails.", m.Addr, m.DownAfter),
+			Advice: "Use freeze-master instead, which lasts long enough for a failover."})
 	}
-	if s.Name == "kill-master" && means.Break != "" && !f.KeepsAOF {
-		p.add(Mind, fmt.Sprintf("Make sure that nothing restarts it within %v.", m.DownAfter),
-			"%s has no append-only file. If it is back before the sentinels replace it, it has old data or none, and the replicas copy that.", m.Addr)
+	if s.Name == "kill-master" && caps.FaultText != "" && !f.AOFEnabled {
+		p.add(Warning, fmt.Sprintf("Make sure that nothing restarts it within %v.", m.DownAfter),
+			"%s has no append-only file. If it restarts before the failover, its replicas will sync its stale or empty dataset.", m.Addr)
 	}
 }
 
-// Obstacle is the first thing that keeps the drill from beginning, or "".
+// Blocker returns the text of the first check that prevents the drill from starting, or "".
 func (p *Plan) Obstacle() string {
 	for _, c := range p.Checks {
 		if c.Grade == Halt {
@@ -218,9 +218,9 @@ func (p *Plan) Obstacle() string {
 	return ""
 }
 
-// Together is the plan of several scenarios, one after another. Who is hit later is not known
-// yet: the master changes in between.
-func Together(scenarios []Scenario, plans []Plan) Plan {
+// MergePlans combines the plans of scenarios that run in sequence. It lists scenarios rather than
+// actions, because later targets depend on earlier failovers.
+func MergePlans(scenarios []Scenario, plans []Plan) Plan {
 	if len(plans) == 1 {
 		return plans[0]
 	}
@@ -233,7 +233,7 @@ func Together(scenarios []Scenario, plans []Plan) Plan {
 		}
 		all.Will = append(all.Will, scenarios[i].Title+". "+scenarios[i].About)
 		for _, c := range p.Cost {
-			if c != unnoticed && !slices.Contains(all.Cost, c) {
+			if c != noImpact && !slices.Contains(all.Cost, c) {
 				all.Cost = append(all.Cost, c)
 			}
 		}
@@ -241,24 +241,24 @@ func Together(scenarios []Scenario, plans []Plan) Plan {
 	return all
 }
 
-const unnoticed = "Clients of the master notice nothing."
+const noImpact = "Clients of the master are not affected."
 
-// foretell says what will happen.
-func (p *Plan) foretell(s Scenario, name string, m *admin.Master, pic *admin.Snapshot, f Facts, means Means) {
-	for _, o := range Preview(s, name, pic, means) {
-		if o.Do == Disarm {
-			continue // only after a drill that did not come to its end
+// describeImpact fills in p.Will and p.Cost.
+func (p *Plan) describeImpact(s Scenario, name string, m *admin.Master, snap *admin.Snapshot, f Facts, caps Capabilities) {
+	for _, o := range Preview(s, name, snap, caps) {
+		if o.Kind == DisarmCrash {
+			continue // only matters if the drill is aborted
 		}
 		if line := fmt.Sprintf("The %s %s %s.", o.Role, o.Node, o.Text); !slices.Contains(p.Will, line) {
 			p.Will = append(p.Will, line)
 		}
 	}
-	if s.Moves {
-		p.Cost = append(p.Cost, "Commands on these slots wait for a moment, twice. No write is lost.")
+	if s.MigratesSlots {
+		p.Cost = append(p.Cost, "Commands on these slots pause briefly during each of the two migrations. No write is lost.")
 		return
 	}
-	if !s.Fails && s.Name != "switchover" {
-		p.Cost = append(p.Cost, unnoticed)
+	if !s.FailsMaster && s.Name != "switchover" {
+		p.Cost = append(p.Cost, noImpact)
 		return
 	}
 	clients := 0
@@ -268,28 +268,28 @@ func (p *Plan) foretell(s Scenario, name string, m *admin.Master, pic *admin.Sna
 	if clients == 0 {
 		p.Cost = append(p.Cost, fmt.Sprintf("No client is connected to %s now.", m.Addr))
 	} else {
-		p.Cost = append(p.Cost, fmt.Sprintf("%s cut off from %s and must connect to the new master%s.", plural.CountForm(clients, "connection is", "connections are"), m.Addr, most(f.Clients)))
+		p.Cost = append(p.Cost, fmt.Sprintf("%s disconnected from %s and must reconnect to the new master%s.", plural.CountForm(clients, "connection is", "connections are"), m.Addr, topClients(f.Clients)))
 	}
-	if !s.Fails {
+	if !s.FailsMaster {
 		p.Cost = append(p.Cost, "Writes pause for a moment. No write is lost.")
 		return
 	}
 	wait := time.Duration(m.DownAfter)
-	if s.Name == "kill-leader-mid-failover" && !ours(pic) {
+	if s.Name == "kill-leader-mid-failover" && !allVedette(snap) {
 		wait += 2 * time.Duration(m.Timeout)
 	}
-	p.Cost = append(p.Cost, fmt.Sprintf("Nobody can write for about %s, plus the election.", admin.Span(wait)))
-	p.Cost = append(p.Cost, expectedLoss(s, m, means))
+	p.Cost = append(p.Cost, fmt.Sprintf("Writes are unavailable for about %s, plus the election.", admin.Span(wait)))
+	p.Cost = append(p.Cost, expectedLoss(s, m, caps))
 }
 
-// expectedLoss is what the best replica lacks now.
-func expectedLoss(s Scenario, m *admin.Master, means Means) string {
+// expectedLoss describes which acknowledged writes the scenario may lose.
+func expectedLoss(s Scenario, m *admin.Master, caps Capabilities) string {
 	switch {
-	case means.Break != "":
+	case caps.FaultText != "":
 	case s.Name == "kill-master":
-		return "No acknowledged write should be lost: the master stops in order."
+		return "No acknowledged write should be lost: the master shuts down gracefully."
 	default:
-		return "No acknowledged write should be lost: the frozen master takes none, and its replicas still get what it has."
+		return "No acknowledged write should be lost: the frozen master accepts no writes but keeps replicating."
 	}
 	best := int64(-1)
 	for _, r := range m.Replicas {
@@ -298,13 +298,13 @@ func expectedLoss(s Scenario, m *admin.Master, means Means) string {
 		}
 	}
 	if best <= 0 {
-		return fmt.Sprintf("What the master acknowledges in its last instant may be lost; a replica has everything now, at %d commands a second.", m.Ops)
+		return fmt.Sprintf("Writes acknowledged just before the fault may be lost. A replica currently has no lag, at %d commands per second.", m.Ops)
 	}
-	return fmt.Sprintf("What the replicas do not have yet is lost: %d bytes now, at %d commands a second.", best, m.Ops)
+	return fmt.Sprintf("Unreplicated writes will be lost. The lag is currently %d bytes, at %d commands per second.", best, m.Ops)
 }
 
-// most names who has the most connections.
-func most(peers []Peer) string {
+// topClients formats the clients with the most connections as a parenthesized list.
+func topClients(peers []Peer) string {
 	const shown = 4
 	var parts []string
 	for i, c := range peers {
@@ -320,33 +320,33 @@ func most(peers []Peer) string {
 	return " (" + strings.Join(parts, ", ") + ")"
 }
 
-// Preview lists the orders of the regular course of a scenario, as far as they are known now.
-// There are none if the master is unknown.
-func Preview(s Scenario, name string, p *admin.Snapshot, means Means) []Order {
+// Preview returns the actions of a successful run of s, as far as they can be predicted. It returns nil
+// if the master is unknown.
+func Preview(s Scenario, name string, p *admin.Snapshot, caps Capabilities) []Action {
 	if p.Master(name) == nil {
 		return nil
 	}
-	return New(s, name, p, means).preview()
+	return New(s, name, p, caps).preview()
 }
 
-// preview lists the orders of the regular course, as far as they are known now.
-func (m *Machine) preview() (orders []Order) {
+// preview consumes all steps without waiting and returns their actions.
+func (m *Machine) preview() (actions []Action) {
 	m.seen = m.start
 	for len(m.steps) > 0 {
 		s := m.steps[0]
 		m.steps = m.steps[1:]
 		switch {
-		case s.mendAll:
+		case s.healAll:
 			m.steps = append(m.repairs(), m.steps...)
-			m.damage = nil
-		case s.orders != nil:
-			orders = append(orders, s.orders()...)
+			m.faults = nil
+		case s.actions != nil:
+			actions = append(actions, s.actions()...)
 		}
 	}
 	for _, s := range m.repairs() {
-		if s.orders != nil {
-			orders = append(orders, s.orders()...)
+		if s.actions != nil {
+			actions = append(actions, s.actions()...)
 		}
 	}
-	return orders
+	return actions
 }

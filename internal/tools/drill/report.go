@@ -10,65 +10,66 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// Format is the version of [Report] as JSON. Fields may come; a later format may lack some.
+// Format is the version of the [Report] JSON format. Fields may be added within a version; a later
+// version may remove some.
 const Format = 1
 
-// Report is all that is left of a drill, and its form as JSON.
+// Report is the result of a drill. It is stored as JSON.
 type Report struct {
 	Format   int       `json:"format"`
 	Passed   bool      `json:"passed"`
 	Problems []string  `json:"problems"` // why it did not pass
-	Scenario string    `json:"scenario"` // as asked for: one of [Scenarios], or full
-	Master   string    `json:"master"`   // its name
+	Scenario string    `json:"scenario"` // a name from [Scenarios], or "full"
+	Master   string    `json:"master"`   // master name
 	Began    time.Time `json:"began"`
 	Took     Millis    `json:"took_ms"`
 	By       string    `json:"by"`      // user@host that ran it
-	Version  string    `json:"version"` // of this program
-	Set      []Member  `json:"set"`     // before the drill
+	Version  string    `json:"version"` // Vedette version
+	Set      []Member  `json:"set"`     // the deployment before the drill
 	Plan     Plan      `json:"preflight"`
 	Rounds   []Round   `json:"rounds"`
 	Probe    Probe     `json:"probe"`
 	// Interrupted is why the drill ended early, or "".
 	Interrupted string       `json:"interrupted,omitempty"`
-	Unrestored  []Unrestored `json:"unrestored"` // what the drill could not put back
+	Unrestored  []Unrestored `json:"unrestored"` // changes that could not be undone
 }
 
-// Objectives are what the set has to keep to.
+// Objectives are the pass criteria of a round.
 type Objectives struct {
 	MaxOutage Millis `json:"max_outage_ms"`
 	MaxLost   int    `json:"max_lost"`
 }
 
-// What the sentinels need on top of down-after-milliseconds on a machine that is not
-// overloaded: ours milliseconds, Redis's an election and some polling.
+// Default outage budgets for hosts that are not overloaded. The failover budgets are added to
+// down-after-milliseconds. Redis Sentinel needs more because of its election and polling.
 const (
-	oursNeed      = 2 * time.Second
-	redisNeed     = 6 * time.Second
-	hardlyNoticed = 2 * time.Second
-	oursTakeover  = 2 * time.Second // until another one goes on with what a dead sentinel began
+	vedetteFailoverBudget = 2 * time.Second
+	redisFailoverBudget   = 6 * time.Second
+	plannedOutageBudget   = 2 * time.Second
+	takeoverBudget        = 2 * time.Second // for another sentinel to resume a crashed leader's failover
 )
 
-// Usual is the longest outage that a scenario may cause if nobody says anything else.
-func Usual(s Scenario, name string, p *admin.Snapshot) Millis {
+// DefaultMaxOutage returns the default outage objective for s.
+func DefaultMaxOutage(s Scenario, name string, p *admin.Snapshot) Millis {
 	m := p.Master(name)
-	need := redisNeed
-	if ours(p) {
-		need = oursNeed
+	budget := redisFailoverBudget
+	if allVedette(p) {
+		budget = vedetteFailoverBudget
 	}
 	switch {
-	case !s.Fails && ours(p):
-		return Millis(hardlyNoticed)
-	case !s.Fails:
-		return Millis(need)
-	case s.Name == "kill-leader-mid-failover" && !ours(p):
-		need += 2 * time.Duration(m.Timeout)
+	case !s.FailsMaster && allVedette(p):
+		return Millis(plannedOutageBudget)
+	case !s.FailsMaster:
+		return Millis(budget)
+	case s.Name == "kill-leader-mid-failover" && !allVedette(p):
+		budget += 2 * time.Duration(m.Timeout)
 	case s.Name == "kill-leader-mid-failover":
-		need += oursTakeover
+		budget += takeoverBudget
 	}
-	return Millis(time.Duration(m.DownAfter) + need)
+	return Millis(time.Duration(m.DownAfter) + budget)
 }
 
-// Members lists who belongs to a master, and the sentinels.
+// Members lists the named master, its replicas and the sentinels.
 func Members(p *admin.Snapshot, name string) (list []Member) {
 	if m := p.Master(name); m != nil {
 		list = append(list, Member{Addr: m.Addr, Role: "master", Version: m.Version})
@@ -89,23 +90,23 @@ type Member struct {
 	Version string `json:"version"`
 }
 
-// Probe is the client that wrote all along.
+// Probe summarizes the client traffic generated during the drill.
 type Probe struct {
 	Writers int    `json:"writers"`
-	Every   Millis `json:"every_ms"` // the rest between two writes
+	Every   Millis `json:"every_ms"` // delay between a writer's writes
 	Acked   int    `json:"acknowledged"`
-	Failed  int    `json:"failed"` // got an error, or no answer in time
+	Failed  int    `json:"failed"` // writes that returned an error or timed out
 	Reads   int    `json:"reads"`
-	Stale   int    `json:"stale_reads"` // of a writer that did not see its own last write
+	Stale   int    `json:"stale_reads"` // reads that missed the latest acknowledged write
 }
 
-// Round is one scenario that was carried out.
+// Round is the result of one scenario.
 type Round struct {
 	Scenario   string     `json:"scenario"`
 	Title      string     `json:"title"`
 	Old        string     `json:"old_master"`
 	New        string     `json:"new_master"`
-	Failure    string     `json:"failure,omitempty"` // why it did not come to its end
+	Failure    string     `json:"failure,omitempty"` // why it did not complete
 	Objectives Objectives `json:"objectives"`
 	Problems   []string   `json:"problems"` // why it did not pass
 	Figures    Figures    `json:"figures"`
@@ -116,32 +117,33 @@ type Round struct {
 	SampleSpan Millis     `json:"sample_span_ms"`
 }
 
-// Figures are times from the blow. None is a time that did not come.
+// Figures holds a round's timings. Event times are relative to the fault injection, and None if the
+// event did not occur.
 type Figures struct {
-	Detected Millis `json:"detected_ms"` // the first sentinel takes the master for down
-	Agreed   Millis `json:"agreed_ms"`   // a sentinel begins the failover
-	Switched Millis `json:"switched_ms"` // the first sentinel tells clients of the new master
-	Named    Millis `json:"named_ms"`    // the last sentinel does
-	Whole    Millis `json:"whole_ms"`    // everybody is back in place
-	Outage   Millis `json:"outage_ms"`   // the longest time a writer got no write through
+	Detected Millis `json:"detected_ms"` // first +sdown of the master
+	Agreed   Millis `json:"agreed_ms"`   // first +elected-leader
+	Switched Millis `json:"switched_ms"` // first +switch-master
+	Named    Millis `json:"named_ms"`    // +switch-master from the last sentinel
+	Whole    Millis `json:"whole_ms"`    // the replica set has fully recovered
+	Outage   Millis `json:"outage_ms"`   // longest gap between one writer's acknowledgments
 	Reads    Millis `json:"read_outage_ms"`
 	// Gap is when the longest outage began.
 	Gap Millis `json:"outage_began_ms"`
 }
 
-// Writes are the acknowledged writes of a round, looked up one by one afterwards.
+// Writes is the result of verifying every acknowledged write of a round.
 type Writes struct {
 	Checked int    `json:"checked"`
 	Lost    int    `json:"lost"`
-	Missing []Lost `json:"missing"` // the first of them
+	Missing []Lost `json:"missing"` // the first few lost writes
 	Error   string `json:"error,omitempty"`
 }
 
-// Lost is an acknowledged write that is not there.
+// Lost is an acknowledged write that is missing from the master.
 type Lost struct {
 	Key  string `json:"key"`
 	MS   Millis `json:"ms"`   // when it was acknowledged
-	Node string `json:"node"` // by whom
+	Node string `json:"node"` // the server that acknowledged it
 }
 
 // Line is one event of the timeline.
@@ -149,11 +151,11 @@ type Line struct {
 	MS   Millis `json:"ms"`
 	Who  string `json:"who"`  // host:port, or a writer
 	Role string `json:"role"` // sentinel, node, writer or drill
-	What string `json:"what"` // an event of Sentinel, or a word of ours
+	What string `json:"what"` // Sentinel event name, or one defined by the drill
 	Text string `json:"text,omitempty"`
 }
 
-// State is how a process was for a while, as far as looks at it can tell.
+// State is the observed state of a process during a time interval.
 type State struct {
 	Who  string `json:"who"`  // host:port
 	Role string `json:"role"` // sentinel or node
@@ -162,23 +164,23 @@ type State struct {
 	To   Millis `json:"to_ms"`
 }
 
-// Sample is how writing went for a short while.
+// Sample holds the write statistics of one time bucket.
 type Sample struct {
-	MS     Millis `json:"ms"` // its begin
+	MS     Millis `json:"ms"` // start of the bucket
 	Acked  int    `json:"acked"`
 	Failed int    `json:"failed,omitempty"`
 	Median Millis `json:"median_ms"`
 	Worst  Millis `json:"worst_ms"`
 }
 
-// statesMost bounds the states of a round that is drawn, which compares them with each other. A
-// real one has a handful for each process.
-const statesMost = 5000
+// maxStates bounds the quadratic cost of charting a round. A real round has only a few states per
+// process.
+const maxStates = 5000
 
-// Sound is an error if a drawing is not possible: a time is missing, or there is too much.
+// Validate returns an error if r cannot be charted, because it lacks timestamps or has too many states.
 func (r *Round) Sound() error {
-	if len(r.States) > statesMost {
-		return fmt.Errorf("the scenario %q has more than %d states", r.Scenario, statesMost)
+	if len(r.States) > maxStates {
+		return fmt.Errorf("the scenario %q has more than %d states", r.Scenario, maxStates)
 	}
 	missing := r.SampleSpan < 0 || r.Figures.Outage != None && r.Figures.Gap == None
 	for _, s := range r.Samples {
@@ -196,12 +198,12 @@ func (r *Round) Sound() error {
 	return nil
 }
 
-// Judge completes a report: what is wrong with each round, and with all of it.
+// Evaluate checks each round against its objectives, and sets Problems and Passed.
 func (r *Report) Judge() {
 	r.Problems = []string{}
 	for i := range r.Rounds {
 		round := &r.Rounds[i]
-		round.Problems = round.judge(r.Interrupted != "")
+		round.Problems = round.evaluate(r.Interrupted != "")
 		for _, p := range round.Problems {
 			if len(r.Rounds) > 1 {
 				p = round.Title + ": " + p
@@ -213,15 +215,15 @@ func (r *Report) Judge() {
 		r.Problems = append(r.Problems, "The drill was interrupted: "+r.Interrupted+".")
 	}
 	for _, u := range r.Unrestored {
-		r.Problems = append(r.Problems, "Not put back: "+u.What+". "+u.Help)
+		r.Problems = append(r.Problems, "Not restored: "+u.What+". "+u.Help)
 	}
 	r.Passed = len(r.Problems) == 0 && len(r.Rounds) > 0
 }
 
-func (r *Round) judge(interrupted bool) []string {
+func (r *Round) evaluate(interrupted bool) []string {
 	problems, o := []string{}, r.Objectives
 	if r.Failure != "" && !interrupted {
-		problems = append(problems, "It did not come to its end: "+r.Failure+".")
+		problems = append(problems, "The scenario did not complete: "+r.Failure+".")
 	}
 	if n := r.switches(); n > 1 {
 		problems = append(problems, fmt.Sprintf("The sentinels replaced the master %d times.", n))
@@ -233,30 +235,30 @@ func (r *Round) judge(interrupted bool) []string {
 		problems = append(problems, fmt.Sprintf("%s lost; the objective is %d.", plural.CountForm(r.Writes.Lost, "acknowledged write is", "acknowledged writes are"), o.MaxLost))
 	}
 	if r.Writes.Error != "" {
-		problems = append(problems, "The writes could not be looked up: "+r.Writes.Error+".")
+		problems = append(problems, "The writes could not be verified: "+r.Writes.Error+".")
 	}
 	return problems
 }
 
-// switches is how many new masters a sentinel has told of: the most of any.
-func (r *Round) switches() (most int) {
-	told := map[string]int{}
+// switches returns the highest number of +switch-master events from any one sentinel.
+func (r *Round) switches() (n int) {
+	counts := map[string]int{}
 	for _, l := range r.Timeline {
 		if l.What == "+switch-master" {
-			told[l.Who]++
-			most = max(most, told[l.Who])
+			counts[l.Who]++
+			n = max(n, counts[l.Who])
 		}
 	}
-	return most
+	return n
 }
 
-// Millis is a duration that people read in milliseconds. None is the one that is not there.
+// Millis is a duration that is displayed and encoded in milliseconds.
 type Millis time.Duration
 
-// None is no duration.
+// None represents a missing duration.
 const None Millis = -1 << 63
 
-// String has whole milliseconds from 10 on, tenths below, and a dash for none.
+// String formats m in milliseconds, with one decimal below 10, or as "-" for None.
 func (m Millis) String() string {
 	f := m.float()
 	switch {
@@ -268,11 +270,11 @@ func (m Millis) String() string {
 	return strconv.FormatFloat(f, 'f', 0, 64)
 }
 
-// Words is for sentences: with a unit, in seconds from one on.
+// Words formats m with a unit: ms below one second, s otherwise.
 func (m Millis) Words() string {
 	switch {
 	case m == None:
-		return "no time"
+		return "n/a"
 	case m.float() >= 1000:
 		return strconv.FormatFloat(m.float()/1000, 'f', 2, 64) + " s"
 	}
@@ -281,7 +283,7 @@ func (m Millis) Words() string {
 
 func (m Millis) float() float64 { return float64(m) / float64(time.Millisecond) }
 
-// MarshalJSON is a number with a tenth, or null.
+// MarshalJSON encodes m as milliseconds with one decimal, or as null for None.
 func (m Millis) MarshalJSON() ([]byte, error) {
 	if m == None {
 		return []byte("null"), nil
@@ -289,8 +291,8 @@ func (m Millis) MarshalJSON() ([]byte, error) {
 	return strconv.AppendFloat(nil, m.float(), 'f', 1, 64), nil
 }
 
-// longestMillis bounds what is read, so that times can be added up: 30 years.
-const longestMillis = 1e12
+// maxMillis limits decoded values to about 30 years, so that sums cannot overflow.
+const maxMillis = 1e12
 
 // UnmarshalJSON reads what MarshalJSON wrote.
 func (m *Millis) UnmarshalJSON(text []byte) error {
@@ -298,8 +300,8 @@ func (m *Millis) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &f); err != nil {
 		return err
 	}
-	if f != nil && (*f > longestMillis || *f < -longestMillis) {
-		return fmt.Errorf("a time of %g ms", *f)
+	if f != nil && (*f > maxMillis || *f < -maxMillis) {
+		return fmt.Errorf("duration out of range: %g ms", *f)
 	}
 	if *m = None; f != nil {
 		*m = Millis(*f * float64(time.Millisecond))

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	moved := func(who string) Line { return Line{Who: who, Role: "sentinel", What: "+switch-master"} }
 	for _, tt := range []struct {
 		name  string
@@ -18,7 +18,7 @@ func TestJudge(t *testing.T) {
 		{"a long outage", func(r *Round) { r.Figures.Outage = Millis(3 * time.Second) },
 			[]string{"A client could not write for 3.00 s; the objective is 2.00 s."}},
 		{"a lost write", func(r *Round) { r.Writes.Lost = 1 }, []string{"1 acknowledged write is lost; the objective is 0."}},
-		{"no end", func(r *Round) { r.Failure = "nobody answers" }, []string{"It did not come to its end: nobody answers."}},
+		{"incomplete scenario", func(r *Round) { r.Failure = "no response" }, []string{"The scenario did not complete: no response."}},
 	} {
 		r := Report{Rounds: []Round{{Timeline: []Line{moved("a"), moved("b")}, Objectives: Objectives{MaxOutage: Millis(2 * time.Second)}}}}
 		tt.spoil(&r.Rounds[0])

@@ -5,86 +5,85 @@ import (
 	"slices"
 )
 
-// Scenario is one thing to practise.
+// Scenario is a failure or maintenance operation that a drill can rehearse.
 type Scenario struct {
 	Name  string
-	Title string // of the report
+	Title string // heading in the report
 	About string // what happens, in a sentence or two
-	Needs string // beyond the rights of an operator, or ""
-	// Fails says that the master is made to fail; otherwise nothing may be lost and clients
-	// hardly notice.
-	Fails bool
-	// Ends says that a process is ended, which somebody must start again.
-	Ends bool
-	// NeedsBreak says that only a command of the operator can do it.
-	NeedsBreak bool
-	// Moves says that slots go to another master of a cluster, and come back.
-	Moves bool
+	Needs string // prerequisites beyond operator permissions, if any
+	// FailsMaster is set if the scenario makes the master fail. Other scenarios must lose no writes and
+	// cause only a brief pause.
+	FailsMaster bool
+	// StopsProcess is set if the scenario stops a process, which must be restarted externally.
+	StopsProcess bool
+	// NeedsFaultHook is set if the scenario requires --exec-fault and --exec-heal.
+	NeedsFaultHook bool
+	// MigratesSlots is set if the scenario migrates slots to another shard and back.
+	MigratesSlots bool
 
 	steps func(*Machine) []step
 }
 
-// Scenarios are all there are, the gentlest first.
+// Scenarios returns all scenarios, least disruptive first.
 func Scenarios() []Scenario {
 	return []Scenario{
 		{
 			Name: "switchover", Title: "Switchover",
-			About: "The sentinels make a replica the master. Writes pause for a moment, and none is lost.",
+			About: "The sentinels promote a replica in a planned failover. Writes pause briefly, and none is lost.",
 			steps: (*Machine).switchover,
 		},
 		{
-			Name: "move-slots", Title: "Move of slots", Moves: true,
-			About: "Some slots of a shard move to another master of the cluster, and back, while clients write to them. None of the writes may be lost.",
-			Needs: "a cluster that the sentinels lead, with two masters or more",
+			Name: "move-slots", Title: "Slot migration", MigratesSlots: true,
+			About: "Some slots migrate to another shard and back while clients write to them. No write may be lost.",
+			Needs: "a sentinel-supervised cluster with at least two masters",
 			steps: (*Machine).moveSlots,
 		},
 		{
-			Name: "kill-sentinel", Title: "Death of a sentinel", Ends: true,
-			About: "The leading sentinel is shut down. The others must go on and still be able to decide.",
-			Needs: "something that starts it again: its service manager, --exec-heal, or you",
+			Name: "kill-sentinel", Title: "Sentinel failure", StopsProcess: true,
+			About: "The leader sentinel is shut down. The others must still be able to fail over.",
+			Needs: "a way to restart it: a service manager, --exec-heal, or by hand",
 			steps: (*Machine).killSentinel,
 		},
 		{
-			Name: "restart-replicas", Title: "Restart of the replicas", Ends: true,
-			About: "The replicas are shut down and come back, one after another. Clients of the master notice nothing.",
-			Needs: "something that starts them again",
+			Name: "restart-replicas", Title: "Rolling replica restart", StopsProcess: true,
+			About: "The replicas are restarted one at a time. Clients of the master are not affected.",
+			Needs: "a way to restart them",
 			steps: (*Machine).restartReplicas,
 		},
 		{
-			Name: "freeze-master", Title: "Frozen master", Fails: true,
-			About: "The master keeps its connections open and answers nobody. The sentinels must replace it; later it answers again and must become a replica.",
+			Name: "freeze-master", Title: "Frozen master", FailsMaster: true,
+			About: "The master keeps its connections open but stops responding. The sentinels must fail over, and it must rejoin as a replica when it resumes.",
 			steps: (*Machine).freezeMaster,
 		},
 		{
-			Name: "kill-master", Title: "Death of the master", Fails: true, Ends: true,
+			Name: "kill-master", Title: "Master failure", FailsMaster: true, StopsProcess: true,
 			About: "The master is shut down. The sentinels must replace it, and it must return as a replica.",
-			Needs: "something that starts it again",
+			Needs: "a way to restart it",
 			steps: (*Machine).killMaster,
 		},
 		{
-			Name: "kill-leader-mid-failover", Title: "Death of the leading sentinel in the middle of a failover", Fails: true, Ends: true,
-			About: "The master is frozen, and the sentinel that begins to replace it crashes. Another one must finish the work.",
-			Needs: "something that starts the sentinel again",
+			Name: "kill-leader-mid-failover", Title: "Leader crash during a failover", FailsMaster: true, StopsProcess: true,
+			About: "The master is frozen, and the sentinel that starts the failover crashes. Another one must complete it.",
+			Needs: "a way to restart the sentinel",
 			steps: (*Machine).killLeader,
 		},
 		{
-			Name: "partition-master", Title: "Master cut off", Fails: true, NeedsBreak: true,
-			About: "The network of the master is cut. Clients on its side may still write to it, and lose what they write.",
-			Needs: "--exec-fault and --exec-heal that cut and mend the network, such as docker network disconnect",
+			Name: "partition-master", Title: "Partitioned master", FailsMaster: true, NeedsFaultHook: true,
+			About: "The master is partitioned from the network. Clients on its side may keep writing to it, and lose those writes.",
+			Needs: "--exec-fault and --exec-heal commands that create and heal the partition, such as docker network disconnect",
 			steps: (*Machine).partitionMaster,
 		},
 	}
 }
 
-// Full is the name that stands for all scenarios, one after another, but for those that cut the
-// network, those that end a process which nothing starts again, and without a cluster the one
-// that moves slots.
+// Full selects all applicable scenarios in sequence. It skips network partitions, scenarios that would
+// need a manual restart, and slot migration outside a cluster.
 const Full = "full"
 
-// Chosen are the scenarios that a name stands for.
-func Chosen(name string, means Means) ([]Scenario, error) {
+// SelectScenarios resolves a scenario name, or Full, to the scenarios to run.
+func SelectScenarios(name string, caps Capabilities) ([]Scenario, error) {
 	if name != Full {
-		s, ok := Named(name)
+		s, ok := ScenarioByName(name)
 		if !ok {
 			return nil, fmt.Errorf("there is no scenario %q", name)
 		}
@@ -92,15 +91,15 @@ func Chosen(name string, means Means) ([]Scenario, error) {
 	}
 	var all []Scenario
 	for _, s := range Scenarios() {
-		if !s.NeedsBreak && s.Possible(means) && (!s.Ends || means.Mend != "" || means.Restarts) {
+		if !s.NeedsFaultHook && s.Possible(caps) && (!s.StopsProcess || caps.HealText != "" || caps.Restarts) {
 			all = append(all, s)
 		}
 	}
 	return all, nil
 }
 
-// Named returns the scenario of that name.
-func Named(name string) (Scenario, bool) {
+// ScenarioByName returns the scenario of that name.
+func ScenarioByName(name string) (Scenario, bool) {
 	all := Scenarios()
 	i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })
 	if i < 0 {
@@ -109,7 +108,7 @@ func Named(name string) (Scenario, bool) {
 	return all[i], true
 }
 
-// Possible reports whether a drill with these means can do s.
-func (s Scenario) Possible(means Means) bool {
-	return (!s.NeedsBreak || means.Break != "" && means.Mend != "") && (!s.Moves || means.Neighbour != "")
+// Possible reports whether s can run with the given capabilities.
+func (s Scenario) Possible(caps Capabilities) bool {
+	return (!s.NeedsFaultHook || caps.FaultText != "" && caps.HealText != "") && (!s.MigratesSlots || caps.Neighbor != "")
 }

@@ -8,25 +8,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// Limits of steps. They are generous: what takes longer has gone wrong.
+// Step timeouts. They are generous, so exceeding one indicates a real problem.
 const (
-	switchLimit  = 30 * time.Second // from the agreement that a master is down to its successor
-	endLimit     = 30 * time.Second // until a process that was told to end is gone
-	catchUpLimit = 10 * time.Second // until the replicas have what a paused master has
-	moveLimit    = 2 * time.Minute  // until the slots that the probe writes to are elsewhere
-	settleSpare  = 60 * time.Second // for synchronizations, on top of what the sentinels wait for
-	// thawSpare is how much longer than the sentinels need a frozen master stays frozen.
-	thawSpare = 8 * time.Second
+	switchTimeout    = 30 * time.Second // from failure detection to the new master
+	stopTimeout      = 30 * time.Second // for a process to exit
+	catchUpTimeout   = 10 * time.Second // for replicas to catch up with a paused master
+	migrationTimeout = 2 * time.Minute  // for the probe's slots to migrate
+	resyncMargin     = 60 * time.Second // for resyncs, on top of down-after-milliseconds
+	// freezeMargin is how long a master stays frozen beyond the time that the sentinels need.
+	freezeMargin = 8 * time.Second
 )
 
-// ours reports whether all sentinels are Vedettes. They coordinate a failover on request, and
-// another one continues at once what a dead one has begun.
-func ours(p *admin.Snapshot) bool {
+// allVedette reports whether all responding sentinels run Vedette. Unlike Redis Sentinel, they
+// coordinate planned failovers and immediately resume a crashed leader's failover.
+func allVedette(p *admin.Snapshot) bool {
 	return !slices.ContainsFunc(p.Sentinels, func(s admin.Sentinel) bool { return s.Answered && !s.Ours })
 }
 
-// guard is the sentinel to ask or to end: the leader, or, of Redis's, any that answers.
-func guard(p *admin.Snapshot) string {
+// targetSentinel returns the Raft leader or, with Redis Sentinel, the first responding sentinel.
+func targetSentinel(p *admin.Snapshot) string {
 	addr := ""
 	for _, s := range p.Sentinels {
 		if s.Answered && (addr == "" || s.Leader) {
@@ -36,165 +36,165 @@ func guard(p *admin.Snapshot) string {
 	return addr
 }
 
-// detection is how long the sentinels are silent before they replace a master.
-func (m *Machine) detection() time.Duration { return time.Duration(m.master.DownAfter) }
+// downAfter returns the master's down-after-milliseconds.
+func (m *Machine) downAfter() time.Duration { return time.Duration(m.master.DownAfter) }
 
-func (m *Machine) settleLimit() time.Duration { return m.detection() + settleSpare }
+func (m *Machine) recoveryTimeout() time.Duration { return m.downAfter() + resyncMargin }
 
-// one is the orders of a step that has a single one.
-func one(o Order) func() []Order { return func() []Order { return []Order{o} } }
+func singleAction(o Action) func() []Action { return func() []Action { return []Action{o} } }
 
-func (m *Machine) awaitSwitch(limit time.Duration) step {
-	return step{title: "the sentinels name a new master", limit: limit, lacks: m.notSwitched}
+func (m *Machine) awaitSwitch(timeout time.Duration) step {
+	return step{title: "the sentinels report a new master", timeout: timeout, check: m.checkSwitched}
 }
 
-// awaitSuccessor is awaitSwitch for a master that was made to fail.
-func (m *Machine) awaitSuccessor(limit time.Duration) step {
-	s := m.awaitSwitch(limit)
-	s.vain = m.backTooSoon
+// awaitSuccessor is like awaitSwitch, but aborts if the failed master recovers first.
+func (m *Machine) awaitSuccessor(timeout time.Duration) step {
+	s := m.awaitSwitch(timeout)
+	s.abortReason = m.recoveredBeforeFailover
 	return s
 }
 
 func (m *Machine) switchover() []step {
-	ask := Order{Do: Failover, Node: guard(m.start), Role: "sentinel", Text: "is asked for a failover", Strikes: true}
-	if !ours(m.start) {
-		return m.coordinated(ask)
+	failover := Action{Kind: Failover, Node: targetSentinel(m.start), Role: "sentinel", Text: "is asked for a failover", StartsClock: true}
+	if !allVedette(m.start) {
+		return m.coordinated(failover)
 	}
-	return []step{{title: "asking for a failover", limit: switchLimit, orders: one(ask)}, m.awaitSwitch(switchLimit)}
+	return []step{{title: "requesting a failover", timeout: switchTimeout, actions: singleAction(failover)}, m.awaitSwitch(switchTimeout)}
 }
 
-// coordinated does what Redis's sentinels leave out: the master takes no writes while it is
-// replaced, and follows the new one at once.
-func (m *Machine) coordinated(ask Order) []step {
-	hold := Order{Do: HoldWrites, Node: m.old, Role: "master", For: switchLimit, Text: "holds writes back", Strikes: true}
-	free := Order{Do: FreeWrites, Node: m.old, Role: "master", Text: "lets writes go"}
-	ask.Strikes = false
+// coordinated adds the steps that Redis Sentinel omits from a planned failover: pausing writes on the
+// old master, and demoting it immediately afterward.
+func (m *Machine) coordinated(failover Action) []step {
+	pause := Action{Kind: PauseWrites, Node: m.oldMaster, Role: "master", For: switchTimeout, Text: "pauses writes", StartsClock: true}
+	resume := Action{Kind: ResumeWrites, Node: m.oldMaster, Role: "master", Text: "resumes writes"}
+	failover.StartsClock = false
 	return []step{
-		{title: "holding writes back", limit: catchUpLimit, orders: func() []Order {
-			m.breaks(&damage{what: m.old + " holds writes back", order: &free, limit: catchUpLimit,
-				help: fmt.Sprintf("That ends by itself within %v; CLIENT UNPAUSE on it ends it now.", switchLimit)})
-			return []Order{hold}
+		{title: "pausing writes", timeout: catchUpTimeout, actions: func() []Action {
+			m.recordFault(&fault{what: m.oldMaster + " has writes paused", undo: &resume, timeout: catchUpTimeout,
+				help: fmt.Sprintf("The pause expires within %v; send CLIENT UNPAUSE to end it now.", switchTimeout)})
+			return []Action{pause}
 		}},
-		{title: "the replicas catch up", limit: catchUpLimit, lacks: m.notCaughtUp},
-		{title: "asking for a failover", limit: switchLimit, orders: one(ask)},
-		m.awaitSwitch(switchLimit),
-		{title: "the old master follows", limit: switchLimit, orders: func() []Order {
-			return []Order{{Do: Follow, Node: m.old, Role: "master", To: m.current().Addr, Text: "is made a replica"}}
+		{title: "the replicas catch up", timeout: catchUpTimeout, check: m.checkCaughtUp},
+		{title: "requesting a failover", timeout: switchTimeout, actions: singleAction(failover)},
+		m.awaitSwitch(switchTimeout),
+		{title: "demoting the old master", timeout: switchTimeout, actions: func() []Action {
+			return []Action{{Kind: ReplicaOf, Node: m.oldMaster, Role: "master", To: m.current().Addr, Text: "is made a replica"}}
 		}},
 	}
 }
 
-// moveSlots only moves them away: the way back is what puts things back, also after Ctrl-C.
+// moveSlots only migrates the slots away. Migrating them back is the undo action, so it also runs after
+// Ctrl-C.
 func (m *Machine) moveSlots() []step {
-	away := Order{Do: Move, Node: m.old, Role: "master", To: m.means.Neighbour, For: moveLimit, Strikes: true,
-		Text: "gives the slots " + m.means.Slots + " to " + m.means.Neighbour}
-	back := Order{Do: MoveBack, Node: m.old, Role: "master", For: moveLimit, Text: "gets them back"}
-	return []step{{title: "moving slots away", limit: moveLimit, orders: func() []Order {
-		// The way back begins when the way there has ended, so it may take twice as long.
-		m.breaks(&damage{what: "the slots " + m.means.Slots + " are at " + m.means.Neighbour, order: &back, limit: 2 * moveLimit,
-			help: fmt.Sprintf("vedette cluster move --to %s %s moves them back.", m.old, m.means.Slots)})
-		return []Order{away}
+	migrate := Action{Kind: Move, Node: m.oldMaster, Role: "master", To: m.caps.Neighbor, For: migrationTimeout, StartsClock: true,
+		Text: "migrates the slots " + m.caps.Slots + " to " + m.caps.Neighbor}
+	back := Action{Kind: MoveBack, Node: m.oldMaster, Role: "master", For: migrationTimeout, Text: "gets them back"}
+	return []step{{title: "migrating slots", timeout: migrationTimeout, actions: func() []Action {
+		// The reverse migration cannot start until the first one ends, so allow twice the time.
+		m.recordFault(&fault{what: "the slots " + m.caps.Slots + " are at " + m.caps.Neighbor, undo: &back, timeout: 2 * migrationTimeout,
+			help: fmt.Sprintf("vedette cluster move --to %s %s moves them back.", m.oldMaster, m.caps.Slots)})
+		return []Action{migrate}
 	}}}
 }
 
 func (m *Machine) killMaster() []step {
 	return []step{
-		{title: "ending the master", limit: endLimit, orders: func() []Order { return []Order{m.shutDown(m.old, "master")} }},
-		m.awaitSuccessor(m.detection() + switchLimit),
+		{title: "stopping the master", timeout: stopTimeout, actions: func() []Action { return []Action{m.shutDown(m.oldMaster, "master")} }},
+		m.awaitSuccessor(m.downAfter() + switchTimeout),
 	}
 }
 
-// shutDown notes that a data server is about to end, and returns the order that does it.
-func (m *Machine) shutDown(addr, role string) Order {
-	m.breaks(&damage{what: addr + " is ended", node: addr, order: m.mend(addr, role), limit: m.means.Return,
-		lacks: func() string { return m.notBack(addr) },
-		help:  "Start it again. It becomes a replica of the master by itself."})
-	return m.blow(Order{Do: Stop, Node: addr, Role: role, Text: "is shut down", Strikes: role == "master"})
+// shutDown records the fault of a stopped data server and returns the action that stops it.
+func (m *Machine) shutDown(addr, role string) Action {
+	m.recordFault(&fault{what: addr + " is stopped", node: addr, undo: m.healAction(addr, role), timeout: m.caps.RestartTimeout,
+		check: func() string { return m.checkRejoined(addr) },
+		help:  "Restart it. It rejoins as a replica automatically."})
+	return m.withFaultHook(Action{Kind: Stop, Node: addr, Role: role, Text: "is shut down", StartsClock: role == "master"})
 }
 
-// blow is o, or the operator's means instead.
-func (m *Machine) blow(o Order) Order {
-	if m.means.Break != "" {
-		o.Do, o.Text = Break, m.means.Break
+// withFaultHook makes o use the operator's fault hook, if there is one.
+func (m *Machine) withFaultHook(o Action) Action {
+	if m.caps.FaultText != "" {
+		o.Kind, o.Text = InjectFault, m.caps.FaultText
 	}
 	return o
 }
 
-// mend is the operator's means to mend a node, or a word to the people who watch.
-func (m *Machine) mend(addr, role string) *Order {
-	if m.means.Mend != "" {
-		return &Order{Do: Mend, Node: addr, Role: role, Text: m.means.Mend}
+// healAction returns an action that runs the operator's heal hook or, without one, prints a restart
+// notice.
+func (m *Machine) healAction(addr, role string) *Action {
+	if m.caps.HealText != "" {
+		return &Action{Kind: Heal, Node: addr, Role: role, Text: m.caps.HealText}
 	}
-	if m.means.Restarts {
-		return &Order{Do: Say, Node: addr, Role: role, Text: "is waited for: its service manager starts it again"}
+	if m.caps.Restarts {
+		return &Action{Kind: Notify, Node: addr, Role: role, Text: "should be restarted by its service manager"}
 	}
-	return &Order{Do: Say, Node: addr, Role: role, Text: "must be started again now, by you"}
+	return &Action{Kind: Notify, Node: addr, Role: role, Text: "must now be restarted by hand"}
 }
 
 func (m *Machine) freezeMaster() []step {
 	return []step{
-		{title: "freezing the master", limit: endLimit, orders: func() []Order { return []Order{m.freeze(m.detection())} }},
-		m.awaitSuccessor(m.detection() + switchLimit),
+		{title: "freezing the master", timeout: stopTimeout, actions: func() []Action { return []Action{m.freeze(m.downAfter())} }},
+		m.awaitSuccessor(m.downAfter() + switchTimeout),
 	}
 }
 
-// freeze notes that the master is about to be frozen, and returns the order that does it. It
-// lasts a little longer than the sentinels need.
-func (m *Machine) freeze(need time.Duration) Order {
-	o := m.blow(Order{Do: Freeze, Node: m.old, Role: "master", For: need + thawSpare, Text: "is frozen", Strikes: true})
-	d := &damage{what: m.old + " is frozen", node: m.old, lacks: func() string { return m.notBack(m.old) },
-		limit: o.For + m.settleLimit(), help: fmt.Sprintf("It answers again by itself %v after it was frozen.", o.For)}
-	if o.Do == Break {
-		d.order, d.help = m.mend(m.old, "master"), "Undo what --exec-fault did."
+// freeze records the fault of a frozen master and returns the action that freezes it for need plus
+// freezeMargin.
+func (m *Machine) freeze(need time.Duration) Action {
+	o := m.withFaultHook(Action{Kind: Freeze, Node: m.oldMaster, Role: "master", For: need + freezeMargin, Text: "is frozen", StartsClock: true})
+	d := &fault{what: m.oldMaster + " is frozen", node: m.oldMaster, check: func() string { return m.checkRejoined(m.oldMaster) },
+		timeout: o.For + m.recoveryTimeout(), help: fmt.Sprintf("It resumes automatically %v after it was frozen.", o.For)}
+	if o.Kind == InjectFault {
+		d.undo, d.help = m.healAction(m.oldMaster, "master"), "Undo what --exec-fault did."
 	}
-	m.breaks(d)
+	m.recordFault(d)
 	return o
 }
 
 func (m *Machine) partitionMaster() []step {
 	return []step{
-		{title: "cutting the master off", limit: endLimit, orders: func() []Order {
-			m.breaks(&damage{what: m.old + " is cut off", node: m.old, order: m.mend(m.old, "master"), limit: m.means.Return,
-				lacks: func() string { return m.notBack(m.old) }, help: "Undo what --exec-fault did."})
-			return []Order{m.blow(Order{Node: m.old, Role: "master", Strikes: true})}
+		{title: "partitioning the master", timeout: stopTimeout, actions: func() []Action {
+			m.recordFault(&fault{what: m.oldMaster + " is partitioned", node: m.oldMaster, undo: m.healAction(m.oldMaster, "master"), timeout: m.caps.RestartTimeout,
+				check: func() string { return m.checkRejoined(m.oldMaster) }, help: "Undo what --exec-fault did."})
+			return []Action{m.withFaultHook(Action{Node: m.oldMaster, Role: "master", StartsClock: true})}
 		}},
-		m.awaitSuccessor(m.detection() + switchLimit),
+		m.awaitSuccessor(m.downAfter() + switchTimeout),
 	}
 }
 
 func (m *Machine) restartReplicas() (steps []step) {
 	for _, r := range m.master.Replicas {
 		steps = append(steps,
-			step{title: "ending the replica " + r.Addr, limit: endLimit, orders: func() []Order { return []Order{m.shutDown(r.Addr, "replica")} }},
-			step{title: r.Addr + " is gone", limit: endLimit, lacks: func() string { return m.notGone(r.Addr) }},
-			step{mendAll: true})
+			step{title: "stopping the replica " + r.Addr, timeout: stopTimeout, actions: func() []Action { return []Action{m.shutDown(r.Addr, "replica")} }},
+			step{title: r.Addr + " has stopped", timeout: stopTimeout, check: func() string { return m.checkStopped(r.Addr) }},
+			step{healAll: true})
 	}
 	return steps
 }
 
 func (m *Machine) killSentinel() []step {
-	victim := guard(m.start)
+	victim := targetSentinel(m.start)
 	return []step{
-		{title: "ending the sentinel", limit: endLimit, orders: func() []Order {
-			m.breaks(m.guardEnds(victim))
-			return []Order{m.blow(Order{Do: StopGuard, Node: victim, Role: "sentinel", Text: "is shut down", Strikes: true})}
+		{title: "stopping the sentinel", timeout: stopTimeout, actions: func() []Action {
+			m.recordFault(m.sentinelStoppedFault(victim))
+			return []Action{m.withFaultHook(Action{Kind: StopSentinel, Node: victim, Role: "sentinel", Text: "is shut down", StartsClock: true})}
 		}},
-		{title: "the other sentinels go on", limit: m.detection() + switchLimit, lacks: func() string { return m.notGuardedWithout(victim) }},
+		{title: "the remaining sentinels can fail over", timeout: m.downAfter() + switchTimeout, check: func() string { return m.checkQuorumWithout(victim) }},
 	}
 }
 
-// guardEnds is a sentinel that does not run.
-func (m *Machine) guardEnds(addr string) *damage {
-	return &damage{what: "the sentinel " + addr + " is ended", node: addr, order: m.mend(addr, "sentinel"), limit: m.means.Return,
-		lacks: func() string { return m.notOnGuard(addr) }, help: "Start it again. It joins the others by itself."}
+func (m *Machine) sentinelStoppedFault(addr string) *fault {
+	return &fault{what: "the sentinel " + addr + " is stopped", node: addr, undo: m.healAction(addr, "sentinel"), timeout: m.caps.RestartTimeout,
+		check: func() string { return m.checkSentinelRejoined(addr) }, help: "Restart it. It rejoins the other sentinels automatically."}
 }
 
-// killLeader has the sentinel crash that begins to replace the master. Of ours the leader goes
-// first; of Redis's nobody knows who will, so all are told to crash, and the others are told
-// not to once one has: they wait twice failover-timeout before they try again.
+// killLeader crashes the sentinel that starts the failover. With Vedette, that is the Raft leader. With
+// Redis Sentinel it is unpredictable, so all are armed and the survivors are disarmed after the first
+// crash. There is time for that, because they wait twice failover-timeout before retrying.
 func (m *Machine) killLeader() []step {
-	armed, wait := []string{guard(m.start)}, m.detection()
-	if !ours(m.start) {
+	armed, wait := []string{targetSentinel(m.start)}, m.downAfter()
+	if !allVedette(m.start) {
 		armed, wait = nil, wait+2*time.Duration(m.master.Timeout)
 		for _, s := range m.start.Sentinels {
 			if s.Answered {
@@ -203,33 +203,33 @@ func (m *Machine) killLeader() []step {
 		}
 	}
 	return []step{
-		{title: "preparing the crash", limit: endLimit, orders: func() (orders []Order) {
+		{title: "preparing the crash", timeout: stopTimeout, actions: func() (actions []Action) {
 			for _, addr := range armed {
-				orders = append(orders, Order{Do: Arm, Node: addr, Role: "sentinel", Text: "will crash when it leads a failover"})
-				m.breaks(m.armed(addr))
+				actions = append(actions, Action{Kind: ArmCrash, Node: addr, Role: "sentinel", Text: "will crash when it leads a failover"})
+				m.recordFault(m.crashArmedFault(addr))
 			}
-			return orders
+			return actions
 		}},
-		{title: "freezing the master", limit: endLimit, orders: func() []Order { return []Order{m.freeze(wait)} }},
-		{title: "the leading sentinel crashes", limit: m.detection() + switchLimit, lacks: m.noneCrashed},
-		{title: "keeping the others alive", limit: endLimit, orders: func() (orders []Order) {
+		{title: "freezing the master", timeout: stopTimeout, actions: func() []Action { return []Action{m.freeze(wait)} }},
+		{title: "the failover leader crashes", timeout: m.downAfter() + switchTimeout, check: m.checkSentinelCrashed},
+		{title: "disarming the other sentinels", timeout: stopTimeout, actions: func() (actions []Action) {
 			for _, addr := range armed {
-				if m.answers(addr) {
-					orders = append(orders, Order{Do: Disarm, Node: addr, Role: "sentinel", Text: "will not crash"})
+				if m.sentinelResponds(addr) {
+					actions = append(actions, Action{Kind: DisarmCrash, Node: addr, Role: "sentinel", Text: "will not crash"})
 					continue
 				}
-				m.breaks(m.guardEnds(addr))
+				m.recordFault(m.sentinelStoppedFault(addr))
 			}
-			return orders
+			return actions
 		}},
-		m.awaitSuccessor(wait + switchLimit),
+		m.awaitSuccessor(wait + switchTimeout),
 	}
 }
 
-// armed is a sentinel that will crash when it leads a failover. One that has crashed forgets
-// it.
-func (m *Machine) armed(addr string) *damage {
-	return &damage{what: "the sentinel " + addr + " may crash when it leads a failover", limit: endLimit,
-		order: &Order{Do: Disarm, Node: addr, Role: "sentinel", Text: "will not crash"},
-		help:  "Restart it, or send it SENTINEL SIMULATE-FAILURE help, which ends that."}
+// crashArmedFault returns the fault of a sentinel with SIMULATE-FAILURE enabled. The setting does not
+// survive a restart.
+func (m *Machine) crashArmedFault(addr string) *fault {
+	return &fault{what: "the sentinel " + addr + " may crash when it leads a failover", timeout: stopTimeout,
+		undo: &Action{Kind: DisarmCrash, Node: addr, Role: "sentinel", Text: "will not crash"},
+		help: "Restart it, or send it SENTINEL SIMULATE-FAILURE help, which clears the setting."}
 }

@@ -6,15 +6,14 @@ import (
 	"strings"
 )
 
-// Words for what Sentinel has no event for.
+// Timeline events defined by the drill. The values are stored in reports.
 const (
-	WritesAgain = "writes again" // a writer's first write that another master acknowledged
-	WholeAgain  = "whole again"  // the set
+	EventWritesResumed = "writes again" // a writer's first acknowledgment from a new master
+	EventRecovered     = "whole again"  // the replica set has fully recovered
 )
 
-// SentinelEvent puts an event that a sentinel published into words. ok is false for those that
-// tell nothing new, and for other masters than the one called master. name turns the id of a
-// sentinel into its address.
+// SentinelEvent formats a Sentinel Pub/Sub event for the timeline. ok is false for redundant events and
+// for those about other masters. name maps a sentinel ID to its address.
 func SentinelEvent(channel, payload, master string, name func(id string) string) (text string, ok bool) {
 	f := strings.Fields(payload)
 	switch channel {
@@ -31,7 +30,7 @@ func SentinelEvent(channel, payload, master string, name func(id string) string)
 	case "+tilt", "-tilt":
 		return "", true
 	}
-	if len(f) < 4 || !about(f, master) {
+	if len(f) < 4 || !concernsMaster(f, master) {
 		return "", false
 	}
 	text = net.JoinHostPort(f[2], f[3])
@@ -46,9 +45,9 @@ func SentinelEvent(channel, payload, master string, name func(id string) string)
 	return text, strings.HasPrefix(channel, "-failover-") || channel == "+failover-end-for-timeout"
 }
 
-// about reports whether the words "master NAME ip port" or "ROLE id ip port @ NAME ip port"
-// are of one master.
-func about(f []string, master string) bool {
+// concernsMaster reports whether the event fields f refer to the named master. They have the form
+// "master NAME ip port" or "ROLE id ip port @ NAME ip port".
+func concernsMaster(f []string, master string) bool {
 	if f[0] == "master" {
 		return f[1] == master
 	}
@@ -56,7 +55,7 @@ func about(f []string, master string) bool {
 	return at >= 0 && at+1 < len(f) && f[at+1] == master
 }
 
-// Measure finds the times of the sentinels in the lines of a round.
+// Measure derives the failover timings from a round's timeline.
 func (f *Figures) Measure(lines []Line, newMaster string) {
 	f.Detected, f.Agreed, f.Switched, f.Named, f.Whole = None, None, None, None, None
 	first := func(m *Millis, l Line) {
@@ -64,7 +63,7 @@ func (f *Figures) Measure(lines []Line, newMaster string) {
 			*m = l.MS
 		}
 	}
-	told := map[string]bool{}
+	announced := map[string]bool{}
 	for _, l := range lines {
 		switch {
 		case l.MS < 0:
@@ -74,15 +73,15 @@ func (f *Figures) Measure(lines []Line, newMaster string) {
 			first(&f.Agreed, l)
 		case l.What == "+switch-master" && strings.HasSuffix(l.Text, "→ "+newMaster):
 			first(&f.Switched, l)
-			if !told[l.Who] {
-				told[l.Who] = true
+			if !announced[l.Who] {
+				announced[l.Who] = true
 				f.Named = l.MS
 			}
-		case l.What == WholeAgain:
+		case l.What == EventRecovered:
 			f.Whole = l.MS
 		}
 	}
 	if f.Agreed != None && f.Detected > f.Agreed {
-		f.Detected = None // an old master that restarts after a failover on request
+		f.Detected = None // the +sdown came from the old master restarting after a planned failover
 	}
 }

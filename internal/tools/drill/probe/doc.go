@@ -1,14 +1,10 @@
-// Package probe is a client as an application's should be: it asks the sentinels for the
-// master, writes to it all the time, and remembers every write that was acknowledged, so that
-// each can be looked up afterwards.
+// Package probe generates Sentinel-aware client traffic. It discovers the master, writes continuously,
+// and records every acknowledged write so that each can be verified afterward.
 //
 //	p := probe.New(config)
 //	go p.Run(ctx)
 //	…
-//	r := p.Take()                            // what happened since the last time
+//	r := p.Take()                                  // results since the last Take
 //	gap, began := r.Outage(from, to)
-//	missing, err := p.Lookup(ctx, r, ask)    // and removes the keys
-//
-// writer.go writes and reads, seeker.go finds the master, record.go makes figures, lookup.go
-// looks the writes up.
+//	missing, checked, err := p.Verify(ctx, &r, do) // also deletes the keys
 package probe

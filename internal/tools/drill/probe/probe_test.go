@@ -24,18 +24,18 @@ const (
 	secondHost   = "10.0.0.2"
 )
 
-// fakeSet is a sentinel and two data servers that keep texts.
+// fakeSet simulates a sentinel and two data servers that store strings.
 type fakeSet struct {
 	net *memnet.Network
 
 	mu     sync.Mutex // guards the rest
 	master string     // host
 	data   map[string]map[string]string
-	owner  string // host that has all slots of a cluster, "": there is none
+	owner  string // host that owns all slots; empty outside cluster mode
 }
 
-// give makes a server the owner of all slots. Both are masters from then on.
-func (f *fakeSet) give(host string) {
+// assignSlots makes host the owner of all slots. Both servers then report the master role.
+func (f *fakeSet) assignSlots(host string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.owner = host
@@ -48,12 +48,12 @@ func newFakeSet(t *testing.T) *fakeSet {
 		if err != nil {
 			t.Fatal(err)
 		}
-		go redistest.Serve(l, func(args []string) string { return f.answer(host, args) })
+		go redistest.Serve(l, func(args []string) string { return f.reply(host, args) })
 	}
 	return f
 }
 
-func (f *fakeSet) answer(host string, args []string) string {
+func (f *fakeSet) reply(host string, args []string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.owner != "" && f.owner != host && (args[0] == "SET" || args[0] == "GET") {
@@ -94,29 +94,29 @@ func (f *fakeSet) answer(host string, args []string) string {
 	return "-ERR unknown command\r\n"
 }
 
-// promote makes the second server the master, with all but the last writes of the first.
-func (f *fakeSet) promote(without int) {
+// promote fails over to the second server, dropping the given number of most recent writes.
+func (f *fakeSet) promote(lost int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.master = secondHost
 	for key, text := range f.data[firstHost] {
 		f.data[secondHost][key] = text
 	}
-	for i := range without {
+	for i := range lost {
 		delete(f.data[secondHost], fmt.Sprintf("p:1:%d", len(f.data[firstHost])-i))
 	}
 }
 
-// end closes all connections.
-func (f *fakeSet) end() {
+// close closes all connections.
+func (f *fakeSet) close() {
 	f.net.HealAll()
 	for _, host := range []string{firstHost, secondHost, sentinelHost} {
 		f.net.Host(host).Kill()
 	}
 }
 
-// ask talks to the second server.
-func (f *fakeSet) ask(t *testing.T) func(context.Context, ...any) (resp.Value, error) {
+// dialSecond returns a function that sends commands to the second server.
+func (f *fakeSet) dialSecond(t *testing.T) func(context.Context, ...any) (resp.Value, error) {
 	c, err := client.Dial(t.Context(), "tcp", secondHost+":6379", client.Options{Dial: f.net.Host("10.0.0.8").Dial})
 	if err != nil {
 		t.Fatal(err)
@@ -125,71 +125,71 @@ func (f *fakeSet) ask(t *testing.T) func(context.Context, ...any) (resp.Value, e
 	return c.Do
 }
 
-// The master goes silent for a second and is replaced: the probe finds the new one, knows how
-// long nobody could write, and which acknowledged writes are gone.
+// The master is partitioned for a second and then replaced. The probe finds the new master, measures
+// the outage and detects the lost writes.
 func TestProbeSeesAnOutageAndLosses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeSet(t)
 		o := client.Options{Dial: f.net.Host("10.0.0.8").Dial}
 		var moves []string
 		p := New(Config{Sentinels: []string{sentinelHost + ":6379"}, Master: "m", Sentinel: o, Node: o, Writers: 1,
-			Every: 10 * time.Millisecond, Patience: 400 * time.Millisecond, Prefix: "p:", KeepFor: time.Minute,
-			Moved: func(writer, node string, _ time.Time, gap time.Duration) {
+			Every: 10 * time.Millisecond, Timeout: 400 * time.Millisecond, Prefix: "p:", TTL: time.Minute,
+			OnMasterChange: func(writer, node string, _ time.Time, gap time.Duration) {
 				moves = append(moves, fmt.Sprint(writer, " ", node, " ", gap.Round(100*time.Millisecond)))
 			}})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); p.Run(ctx) }()
 		began := time.Now()
-		time.Sleep(995 * time.Millisecond) // between two writes: one under way may have arrived
-		blow := time.Now()
+		time.Sleep(995 * time.Millisecond) // between writes, since one in flight could still be applied
+		faultAt := time.Now()
 		f.net.Isolate(firstHost)
 		time.Sleep(time.Second)
 		f.promote(2)
-		p.Turn(secondHost + ":6379")
+		p.SwitchMaster(secondHost + ":6379")
 		time.Sleep(time.Second)
 		stop()
 		<-done
 
 		r := p.Take()
-		gap, from := r.Outage(blow, time.Now())
-		if gap < time.Second || gap > 1100*time.Millisecond || from.After(blow) {
-			t.Errorf("an outage of %v that began %v after the blow", gap, from.Sub(blow))
+		gap, from := r.Outage(faultAt, time.Now())
+		if gap < time.Second || gap > 1100*time.Millisecond || from.After(faultAt) {
+			t.Errorf("outage of %v, starting %v after the fault", gap, from.Sub(faultAt))
 		}
-		if reads := r.ReadOutage(blow, time.Now()); reads < time.Second || reads > 1100*time.Millisecond || r.Stale > 1 { // the last write is one of the lost
+		if reads := r.ReadOutage(faultAt, time.Now()); reads < time.Second || reads > 1100*time.Millisecond || r.Stale > 1 { // one stale read is allowed, since the latest write was lost
 			t.Errorf("no reads for %v, %d stale", reads, r.Stale)
 		}
 		if got := fmt.Sprint(moves); got != "[writer 1 10.0.0.2:6379 1s]" {
 			t.Error(got)
 		}
-		samples := r.Samples(blow, began, time.Now(), 500*time.Millisecond)
-		if len(samples) < 6 || samples[0].MS != drill.Millis(began.Sub(blow)) || samples[0].Acked < 40 || samples[3].Acked > 0 || r.Failed() == 0 {
+		samples := r.Samples(faultAt, began, time.Now(), 500*time.Millisecond)
+		if len(samples) < 6 || samples[0].MS != drill.Millis(began.Sub(faultAt)) || samples[0].Acked < 40 || samples[3].Acked > 0 || r.Failed() == 0 {
 			t.Errorf("%+v", samples)
 		}
-		missing, checked, err := p.Lookup(t.Context(), &r, f.ask(t))
+		missing, checked, err := p.Verify(t.Context(), &r, f.dialSecond(t))
 		if len(missing) != 2 || checked != r.Acked() || err != nil || missing[0].Node != firstHost+":6379" {
 			t.Errorf("%v missing of %d, %v", missing, checked, err)
 		}
 		if left := len(f.data[secondHost]); left > 0 {
 			t.Errorf("%d keys were left behind", left)
 		}
-		f.end()
+		f.close()
 	})
 }
 
-// In a cluster each writer keeps to one slot, and follows it to another master and back.
+// In a cluster, each writer uses one slot and follows it as it migrates away and back.
 func TestProbeFollowsItsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeSet(t)
 		o := client.Options{Dial: f.net.Host("10.0.0.8").Dial}
 		slots := []int{77, 16383}
 		p := New(Config{Sentinels: []string{sentinelHost + ":6379"}, Master: "m", Sentinel: o, Node: o, Writers: 3, Slots: slots,
-			Every: 10 * time.Millisecond, Patience: 400 * time.Millisecond, Prefix: "p:", KeepFor: time.Minute})
+			Every: 10 * time.Millisecond, Timeout: 400 * time.Millisecond, Prefix: "p:", TTL: time.Minute})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); p.Run(ctx) }()
 		for _, owner := range []string{firstHost, secondHost, firstHost} {
-			f.give(owner)
+			f.assignSlots(owner)
 			time.Sleep(time.Second)
 		}
 		stop()
@@ -231,42 +231,42 @@ func TestLongestGap(t *testing.T) {
 		from, to        int
 		want, wantBegan int
 	}{
-		{"around the blow", times, 1000, 2100, 1042, 998},
+		{"gap spanning the fault", times, 1000, 2100, 1042, 998},
 		{"earlier gaps do not count", times, 999, 2100, 1042, 998},
 		{"a writer that never wrote again", times, 1000, 9000, 6900, 2100},
 		{"one that never wrote", nil, 1000, 3000, 2000, 1000},
 	} {
-		gap, began := longest(tt.times, at(tt.from), at(tt.to))
+		gap, began := longestGap(tt.times, at(tt.from), at(tt.to))
 		if gap != time.Duration(tt.want)*time.Millisecond || !began.Equal(at(tt.wantBegan)) {
 			t.Errorf("%s: %v from %v", tt.name, gap, began.Sub(zero))
 		}
 	}
 }
 
-// The sentinels have a new master, and a writer still waits for the old one: its outage goes on.
+// AwaitWrites keeps waiting after a failover while a writer is still blocked on the old master.
 func TestAwaitWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeSet(t)
 		o := client.Options{Dial: f.net.Host("10.0.0.8").Dial}
 		p := New(Config{Sentinels: []string{sentinelHost + ":6379"}, Master: "m", Sentinel: o, Node: o, Writers: 2,
-			Every: 10 * time.Millisecond, Patience: 3 * time.Second, Prefix: "p:", KeepFor: time.Minute})
+			Every: 10 * time.Millisecond, Timeout: 3 * time.Second, Prefix: "p:", TTL: time.Minute})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); p.Run(ctx) }()
 		time.Sleep(995 * time.Millisecond)
-		blow := time.Now()
+		faultAt := time.Now()
 		f.net.Isolate(firstHost)
 		f.promote(0)
 		p.AwaitWrites(ctx, time.Second)
-		if took := time.Since(blow); took != time.Second {
+		if took := time.Since(faultAt); took != time.Second {
 			t.Errorf("with a limit of a second it took %v", took)
 		}
 		p.AwaitWrites(ctx, time.Minute)
-		if took := time.Since(blow); took < 3*time.Second || took > 4*time.Second || p.LastAck().Before(blow) {
-			t.Errorf("it took %v; the last write was at %v", took, p.LastAck().Sub(blow))
+		if took := time.Since(faultAt); took < 3*time.Second || took > 4*time.Second || p.LastAck().Before(faultAt) {
+			t.Errorf("it took %v; the last write was at %v", took, p.LastAck().Sub(faultAt))
 		}
 		stop()
 		<-done
-		f.end()
+		f.close()
 	})
 }

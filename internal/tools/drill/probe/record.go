@@ -8,28 +8,28 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// Write is one write of a writer.
+// Write records one write attempt.
 type Write struct {
 	Seq  int
-	At   time.Time     // of its end
-	Took time.Duration // with finding the master, if that was necessary
-	Node string        // that was written to, "" if none was found
+	At   time.Time     // completion time
+	Took time.Duration // latency, including any master discovery
+	Node string        // target server; empty if no master was found
 }
 
-// Log is what one writer has seen.
+// Log holds one writer's results.
 type Log struct {
-	Acks     []Write // that were acknowledged
-	Failures []Write // whose fate nobody knows
+	Acks     []Write // acknowledged writes
+	Failures []Write // writes that may or may not have been applied
 }
 
-// Record is what a probe has seen for a while.
+// Record holds a probe's results between two calls to Take.
 type Record struct {
-	Logs  []Log // one a writer
+	Logs  []Log // one per writer
 	Reads []time.Time
 	Stale int // reads that did not show the last acknowledged write
 }
 
-// Take returns what happened since it was called last.
+// Take returns and clears the recorded results.
 func (p *Probe) Take() Record {
 	var r Record
 	for _, w := range p.writers {
@@ -46,7 +46,7 @@ func (p *Probe) Take() Record {
 	return r
 }
 
-// LastAck is when the newest write was acknowledged since the record was taken last, or zero.
+// LastAck returns the time of the latest acknowledgment since the last Take, or zero.
 func (p *Probe) LastAck() (at time.Time) {
 	for _, w := range p.writers {
 		w.mu.Lock()
@@ -58,16 +58,16 @@ func (p *Probe) LastAck() (at time.Time) {
 	return at
 }
 
-// AwaitWrites returns when each writer has had an acknowledgement for a write that began after the call,
-// or after limit.
-func (p *Probe) AwaitWrites(ctx context.Context, limit time.Duration) {
-	const look = 5 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// AwaitWrites blocks until every writer has completed a write that started after the call, or until the
+// timeout expires.
+func (p *Probe) AwaitWrites(ctx context.Context, timeout time.Duration) {
+	const pollInterval = 5 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	since := time.Now()
 	for _, w := range p.writers {
 		for ctx.Err() == nil && !w.wroteSince(since) {
-			rest(ctx, look)
+			sleep(ctx, pollInterval)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (r *Record) Acked() (n int) {
 	return n
 }
 
-// Failed is the number of those that were not.
+// Failed returns the number of failed writes.
 func (r *Record) Failed() (n int) {
 	for _, l := range r.Logs {
 		n += len(l.Failures)
@@ -95,30 +95,29 @@ func (r *Record) Failed() (n int) {
 	return n
 }
 
-// Outage is the longest time between from and to in which a writer got no acknowledgement. It
-// may begin earlier, with the last one before from.
+// Outage returns the longest interval between from and to in which some writer got no acknowledgment.
+// The interval may start at the last acknowledgment before from.
 func (r *Record) Outage(from, to time.Time) (gap time.Duration, began time.Time) {
 	for _, l := range r.Logs {
 		times := make([]time.Time, len(l.Acks))
 		for i, a := range l.Acks {
 			times[i] = a.At
 		}
-		if g, b := longest(times, from, to); g > gap {
+		if g, b := longestGap(times, from, to); g > gap {
 			gap, began = g, b
 		}
 	}
 	return gap, began
 }
 
-// ReadOutage is the same for reads.
+// ReadOutage is like Outage, for reads.
 func (r *Record) ReadOutage(from, to time.Time) time.Duration {
-	gap, _ := longest(r.Reads, from, to)
+	gap, _ := longestGap(r.Reads, from, to)
 	return gap
 }
 
-// longest is the longest gap in times that ends after from and begins before to. The end, to,
-// counts as a time.
-func longest(times []time.Time, from, to time.Time) (gap time.Duration, began time.Time) {
+// longestGap returns the longest gap in times that overlaps [from, to]. The last gap ends at to.
+func longestGap(times []time.Time, from, to time.Time) (gap time.Duration, began time.Time) {
 	last := from
 	for _, t := range append(slices.Clip(times), to) {
 		if t.After(to) {
@@ -132,8 +131,8 @@ func longest(times []time.Time, from, to time.Time) (gap time.Duration, began ti
 	return gap, began
 }
 
-// Samples cuts the time between from and to into spans, and says how writing went in each. Their
-// times count from zero.
+// Samples returns write statistics for [from, to] in buckets of length span. Sample times are relative
+// to zero.
 func (r *Record) Samples(zero, from, to time.Time, span time.Duration) []drill.Sample {
 	samples := make([]drill.Sample, max(0, int((to.Sub(from)+span-1)/span)))
 	took := make([][]time.Duration, len(samples))

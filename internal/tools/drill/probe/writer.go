@@ -12,42 +12,42 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// Config says where and how to write.
+// Config configures a Probe.
 type Config struct {
-	Sentinels []string // host:port, one at least, unless there is Only
-	Only      string   // host:port of the one server that is used while it is a master; "": the sentinels name it
-	Master    string   // its name
+	Sentinels []string // host:port; required unless FixedAddr is set
+	FixedAddr string   // if set, skip discovery and use this server while it is a master
+	Master    string   // master name
 	Sentinel  client.Options
 	Node      client.Options
 	Writers   int
-	Every     time.Duration // the rest between two writes of a writer
-	Patience  time.Duration // how long a write may take, with all it needs
-	Prefix    string        // of all keys
-	Slots     []int         // of a cluster: the writers' keys lie in these, by turns; nil: anywhere
-	KeepFor   time.Duration // after which the server drops a key that nobody removed
-	// Moved is called with a writer's first acknowledgement by another master than before, and
-	// how long after its last one; it may be nil.
-	Moved func(writer, node string, at time.Time, gap time.Duration)
+	Every     time.Duration // delay between a writer's writes
+	Timeout   time.Duration // per request, including discovery and connecting
+	Prefix    string        // key prefix
+	Slots     []int         // cluster slots, assigned to writers round-robin; may be nil
+	TTL       time.Duration // expires keys that are never cleaned up
+	// OnMasterChange, if set, is called on a writer's first acknowledgment from a different master. gap
+	// is the time since its previous acknowledgment.
+	OnMasterChange func(writer, node string, at time.Time, gap time.Duration)
 }
 
-// Probe writes and reads. Its methods may be called from anywhere.
+// Probe runs several writers and one reader. It is safe for concurrent use.
 type Probe struct {
 	config  Config
 	writers []*writer
 	reader  *reader
 }
 
-// New connects to nobody yet.
+// New returns a Probe. It does not connect until Run is called.
 func New(c Config) *Probe {
 	p := &Probe{config: c}
 	for i := range c.Writers {
-		p.writers = append(p.writers, &writer{seeker: p.seeker(i), name: fmt.Sprintf("writer %d", i+1), prefix: p.prefix(i) + strconv.Itoa(i+1) + ":"})
+		p.writers = append(p.writers, &writer{client: p.newClient(i), name: fmt.Sprintf("writer %d", i+1), prefix: p.prefix(i) + strconv.Itoa(i+1) + ":"})
 	}
-	p.reader = &reader{seeker: p.seeker(0), of: p.writers}
+	p.reader = &reader{client: p.newClient(0), writers: p.writers}
 	return p
 }
 
-// prefix is what the keys of a writer begin with.
+// prefix returns the key prefix for writer i.
 func (p *Probe) prefix(i int) string {
 	if len(p.config.Slots) == 0 {
 		return p.config.Prefix
@@ -55,7 +55,7 @@ func (p *Probe) prefix(i int) string {
 	return PrefixIn(p.config.Prefix, p.config.Slots[i%len(p.config.Slots)])
 }
 
-// PrefixIn lengthens a prefix by a tag in braces, so that all keys with it lie in one slot.
+// PrefixIn appends a hash tag to prefix that maps all its keys to the given slot.
 func PrefixIn(prefix string, number int) string {
 	for n := 0; ; n++ {
 		if tag := strconv.Itoa(n); slot.Of([]byte(tag)) == number {
@@ -64,14 +64,14 @@ func PrefixIn(prefix string, number int) string {
 	}
 }
 
-// seeker begins with another sentinel than the last one did.
-func (p *Probe) seeker(i int) *seeker {
-	guards := slices.Clone(p.config.Sentinels)
-	if len(guards) == 0 {
-		return &seeker{c: &p.config}
+// newClient returns a client that tries sentinel i first, to spread clients across the sentinels.
+func (p *Probe) newClient(i int) *masterClient {
+	sentinels := slices.Clone(p.config.Sentinels)
+	if len(sentinels) == 0 {
+		return &masterClient{c: &p.config}
 	}
-	i %= len(guards)
-	return &seeker{c: &p.config, guards: append(guards[i:len(guards):len(guards)], guards[:i]...)}
+	i %= len(sentinels)
+	return &masterClient{c: &p.config, sentinels: append(sentinels[i:len(sentinels):len(sentinels)], sentinels[:i]...)}
 }
 
 // Run writes until ctx ends.
@@ -84,49 +84,49 @@ func (p *Probe) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// Turn tells the probe what a client hears that subscribes to +switch-master.
-func (p *Probe) Turn(master string) {
+// SwitchMaster notifies the probe of a +switch-master event.
+func (p *Probe) SwitchMaster(master string) {
 	for _, w := range p.writers {
-		w.seeker.turn(master)
+		w.client.switchMaster(master)
 	}
-	p.reader.seeker.turn(master)
+	p.reader.client.switchMaster(master)
 }
 
-// writer writes key after key. One that fails is not repeated: nobody knows its fate.
+// writer writes a sequence of unique keys. A failed write is not retried, since its outcome is unknown.
 type writer struct {
-	seeker *seeker
+	client *masterClient
 	name   string
 	prefix string
 
 	mu    sync.Mutex // guards the rest
 	log   Log
-	takes int // how often log was taken: its keys are removed soon after
+	takes int // number of Take calls; keys from earlier logs may be deleted
 }
 
 func (w *writer) run(ctx context.Context) {
-	defer w.seeker.close()
-	keep := max(1, int(w.seeker.c.KeepFor/time.Second))
+	defer w.client.close()
+	ttl := max(1, int(w.client.c.TTL/time.Second))
 	var before Write
 	for seq := 1; ctx.Err() == nil; seq++ {
 		began := time.Now()
-		// Not under ctx: its end must not cut a write short whose answer is on its way.
-		_, node, err := w.seeker.do(context.WithoutCancel(ctx), "SET", w.prefix+strconv.Itoa(seq), valueOf(seq), "EX", keep)
+		// Ignore cancellation, so that stopping does not fail a write whose reply is in flight.
+		_, node, err := w.client.do(context.WithoutCancel(ctx), "SET", w.prefix+strconv.Itoa(seq), valueOf(seq), "EX", ttl)
 		a := Write{Seq: seq, At: time.Now(), Node: node}
 		a.Took = a.At.Sub(began)
-		w.note(a, err)
+		w.record(a, err)
 		if err == nil {
-			if moved := w.seeker.c.Moved; moved != nil && before.Seq > 0 && before.Node != node {
+			if moved := w.client.c.OnMasterChange; moved != nil && before.Seq > 0 && before.Node != node {
 				moved(w.name, node, a.At, a.At.Sub(before.At))
 			}
 			before = a
 		}
-		rest(ctx, w.seeker.c.Every)
+		sleep(ctx, w.client.c.Every)
 	}
 }
 
 func valueOf(seq int) string { return "write " + strconv.Itoa(seq) }
 
-func (w *writer) note(a Write, err error) {
+func (w *writer) record(a Write, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {
@@ -136,7 +136,8 @@ func (w *writer) note(a Write, err error) {
 	w.log.Acks = append(w.log.Acks, a)
 }
 
-// last is the newest write, 0 if there is none since the log was taken.
+// last returns the sequence number of the latest acknowledged write (0 if none since Take), and
+// w.takes.
 func (w *writer) last() (seq, takes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -146,10 +147,10 @@ func (w *writer) last() (seq, takes int) {
 	return seq, w.takes
 }
 
-// reader reads what was written last.
+// reader reads back each writer's latest acknowledged key, to detect stale reads.
 type reader struct {
-	seeker *seeker
-	of     []*writer
+	client  *masterClient
+	writers []*writer
 
 	mu    sync.Mutex // guards the rest
 	reads []time.Time
@@ -157,21 +158,21 @@ type reader struct {
 }
 
 func (r *reader) run(ctx context.Context) {
-	defer r.seeker.close()
+	defer r.client.close()
 	for i := 0; ctx.Err() == nil; i++ {
-		w := r.of[i%len(r.of)]
+		w := r.writers[i%len(r.writers)]
 		if seq, takes := w.last(); seq > 0 {
-			v, _, err := r.seeker.do(context.WithoutCancel(ctx), "GET", w.prefix+strconv.Itoa(seq))
+			v, _, err := r.client.do(context.WithoutCancel(ctx), "GET", w.prefix+strconv.Itoa(seq))
 			_, now := w.last()
 			if err == nil {
-				r.note(v.Text() == valueOf(seq) || now != takes)
+				r.record(v.Text() == valueOf(seq) || now != takes)
 			}
 		}
-		rest(ctx, r.seeker.c.Every)
+		sleep(ctx, r.client.c.Every)
 	}
 }
 
-func (r *reader) note(fresh bool) {
+func (r *reader) record(fresh bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reads = append(r.reads, time.Now())
@@ -180,7 +181,7 @@ func (r *reader) note(fresh bool) {
 	}
 }
 
-func rest(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):

@@ -10,39 +10,39 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// Sizes of the drawing, in its own units. The page scales it to its width.
+// Chart dimensions in SVG user units. The page scales the chart to its width.
 const (
-	chartWidth  = 1000
-	plotLeft    = 190 // room for host:port
-	plotRight   = 975 // room for half of the last time
-	laneHeight  = 26
-	latencyTop  = 24 // between the lanes and the latency
-	latencyTall = 150
+	chartWidth    = 1000
+	plotLeft      = 190 // room for host:port
+	plotRight     = 975 // leaves space for the last tick label
+	laneHeight    = 26
+	latencyGap    = 24 // between the lanes and the latency plot
+	latencyHeight = 150
 )
 
-// chart is a drawing of a round, or of a part of it.
+// chart is the SVG layout of all or part of a round.
 type chart struct {
 	Width, Height int
 	Left, Right   int
 	Lanes         []lane
-	Bottom        int // of the lanes
+	Bottom        int // y coordinate of the bottom of the lanes
 	Ticks         []tick
 	Outage        *bar
 	OutageText    label
-	Latency       *latency // nil in an enlarged part
+	Latency       *latency // nil in a zoomed chart
 }
 
-// lane is the row of a process.
+// lane is the timeline row of one process.
 type lane struct {
 	Label string
-	Y     int // of its middle
+	Y     int // vertical center
 	Bars  []bar
 	Marks []mark
 }
 
 type bar struct {
 	X, W  float64
-	Class string // of CSS
+	Class string // CSS class
 	Title string
 }
 
@@ -52,8 +52,8 @@ type label struct {
 	Anchor, Text string
 }
 
-// besides puts a text to the right of a bar, or to its left if there is no room.
-func besides(b bar, text string) label {
+// labelBeside places text to the right of b, or to the left if it would not fit.
+func labelBeside(b bar, text string) label {
 	const space, room = 6, 170
 	if right := b.X + b.W + space; right+room < plotRight {
 		return label{right, "start", text}
@@ -74,42 +74,43 @@ type tick struct {
 
 type latency struct {
 	Top, Bottom   int
-	Worst, Median string // paths of SVG
+	Worst, Median string // SVG path data
 	Failed        []mark
 	Ticks         []tick
 }
 
-// scale turns times into places.
+// scale maps times to x coordinates.
 type scale struct{ from, to drill.Millis }
 
 func (s scale) x(m drill.Millis) float64 {
-	part := float64(m-s.from) / float64(max(1, s.to-s.from))
-	return math.Round((plotLeft+min(1, max(0, part))*(plotRight-plotLeft))*10) / 10
+	fraction := float64(m-s.from) / float64(max(1, s.to-s.from))
+	return math.Round((plotLeft+min(1, max(0, fraction))*(plotRight-plotLeft))*10) / 10
 }
 
 func (s scale) has(m drill.Millis) bool { return m >= s.from && m <= s.to }
 
-// overview draws all of a round, with the latency of writes.
+// overview charts a whole round, including write latency.
 func overview(r *drill.Round) *chart {
 	var s scale
 	for _, p := range r.Samples {
 		s.from, s.to = min(s.from, p.MS), max(s.to, p.MS+r.SampleSpan)
 	}
 	c := lanes(r, s)
-	if r.New != r.Old || r.Figures.Outage > notableOutage {
+	if r.New != r.Old || r.Figures.Outage > minDrawnOutage {
 		c.Outage = &bar{X: s.x(r.Figures.Gap), W: s.x(r.Figures.Gap+r.Figures.Outage) - s.x(r.Figures.Gap)}
-		c.OutageText = besides(*c.Outage, "no write for "+r.Figures.Outage.Words())
+		c.OutageText = labelBeside(*c.Outage, "write outage "+r.Figures.Outage.Words())
 	}
-	c.Latency = drawLatency(r, s, c.Bottom+latencyTop)
+	c.Latency = drawLatency(r, s, c.Bottom+latencyGap)
 	c.Height = c.Latency.Bottom + 24
 	return c
 }
 
-// notableOutage is the shortest that is drawn if the master stays: less cannot be told from a busy machine.
-const notableOutage = drill.Millis(50 * time.Millisecond)
+// minDrawnOutage is the shortest outage drawn when there was no failover. Shorter ones are
+// indistinguishable from scheduling noise.
+const minDrawnOutage = drill.Millis(50 * time.Millisecond)
 
-// enlarged draws the instants in which the sentinels decide, or returns nil if there are none.
-func enlarged(r *drill.Round) *chart {
+// zoomed charts only the interval of the sentinels' failover events. It returns nil if there is none.
+func zoomed(r *drill.Round) *chart {
 	first, last := drill.None, drill.None
 	for _, l := range r.Timeline {
 		if l.Role == "sentinel" && l.MS >= 0 && markClass(l) != "" && (r.Figures.Named == drill.None || l.MS <= r.Figures.Named) {
@@ -128,7 +129,7 @@ func enlarged(r *drill.Round) *chart {
 	return c
 }
 
-// lanes draws who was what, and what sentinels said.
+// lanes charts the states and events of each process.
 func lanes(r *drill.Round, s scale) *chart {
 	c := &chart{Width: chartWidth, Left: plotLeft, Right: plotRight}
 	for _, who := range processes(r) {
@@ -148,13 +149,13 @@ func lanes(r *drill.Round, s scale) *chart {
 		c.Lanes = append(c.Lanes, l)
 	}
 	c.Bottom = 12 + len(c.Lanes)*laneHeight - laneHeight/2 + 4
-	for _, m := range steps(s) {
-		c.Ticks = append(c.Ticks, tick{X: s.x(m), Text: round(m)})
+	for _, m := range tickTimes(s) {
+		c.Ticks = append(c.Ticks, tick{X: s.x(m), Text: formatTick(m)})
 	}
 	return c
 }
 
-// processes are the lanes: data servers, then sentinels.
+// processes returns the addresses in lane order: data servers, then sentinels.
 func processes(r *drill.Round) (list []string) {
 	for _, role := range []string{"node", "sentinel"} {
 		var some []string
@@ -168,7 +169,7 @@ func processes(r *drill.Round) (list []string) {
 	return list
 }
 
-// markClass is the look of an event, "" for those that are not drawn.
+// markClass returns the CSS class of an event's marker, or "" if it is not drawn.
 func markClass(l drill.Line) string {
 	if l.Role == "drill" {
 		return "blow"
@@ -190,11 +191,11 @@ func markClass(l drill.Line) string {
 	return ""
 }
 
-// steps are round times, at most ten.
-func steps(s scale) (list []drill.Millis) {
-	const most = 10
+// tickTimes returns up to ten axis ticks at round values.
+func tickTimes(s scale) (list []drill.Millis) {
+	const maxTicks = 10
 	unit := 100 * time.Microsecond
-	for i := 1; time.Duration(s.to-s.from)/unit >= most; i++ { // 1, 2, 5, 10, 20, 50 …
+	for i := 1; time.Duration(s.to-s.from)/unit >= maxTicks; i++ { // 1, 2, 5, 10, 20, 50 …
 		unit = unit * 2
 		if i%3 == 2 {
 			unit = unit / 4 * 5
@@ -206,8 +207,8 @@ func steps(s scale) (list []drill.Millis) {
 	return list
 }
 
-// round is a round time without the digits it does not need: 0, 20 ms, 1.5 s.
-func round(m drill.Millis) string {
+// formatTick formats an axis label without trailing zeros: 0, 20 ms, 1.5 s.
+func formatTick(m drill.Millis) string {
 	ms := math.Round(float64(m)/float64(time.Millisecond)*10) / 10
 	switch {
 	case ms == 0:
@@ -218,9 +219,9 @@ func round(m drill.Millis) string {
 	return fmt.Sprintf("%g ms", ms)
 }
 
-// drawLatency draws how long writes took, on a logarithmic scale.
+// drawLatency plots write latency on a logarithmic scale.
 func drawLatency(r *drill.Round, s scale, top int) *latency {
-	l := &latency{Top: top, Bottom: top + latencyTall}
+	l := &latency{Top: top, Bottom: top + latencyHeight}
 	low, high := 0.1, 10.0 // ms
 	for _, p := range r.Samples {
 		if p.Acked > 0 {
@@ -228,11 +229,11 @@ func drawLatency(r *drill.Round, s scale, top int) *latency {
 		}
 	}
 	y := func(ms float64) float64 {
-		part := math.Log(max(low, ms)/low) / math.Log(high/low)
-		return math.Round((float64(l.Bottom)-part*latencyTall)*10) / 10
+		fraction := math.Log(max(low, ms)/low) / math.Log(high/low)
+		return math.Round((float64(l.Bottom)-fraction*latencyHeight)*10) / 10
 	}
 	for ms := low; ms <= high*1.001; ms *= 10 {
-		l.Ticks = append(l.Ticks, tick{X: plotLeft, Y: y(ms), Text: round(drill.Millis(ms * float64(time.Millisecond)))})
+		l.Ticks = append(l.Ticks, tick{X: plotLeft, Y: y(ms), Text: formatTick(drill.Millis(ms * float64(time.Millisecond)))})
 	}
 	l.Worst = path(r, s, func(p drill.Sample) float64 { return y(float64(p.Worst) / float64(time.Millisecond)) })
 	l.Median = path(r, s, func(p drill.Sample) float64 { return y(float64(p.Median) / float64(time.Millisecond)) })
@@ -244,7 +245,7 @@ func drawLatency(r *drill.Round, s scale, top int) *latency {
 	return l
 }
 
-// path is a line through the samples that have writes; it breaks where there are none.
+// path returns an SVG path through the samples, with gaps where no write was acknowledged.
 func path(r *drill.Round, s scale, y func(drill.Sample) float64) string {
 	var b strings.Builder
 	pen := "M"
@@ -263,12 +264,12 @@ func path(r *drill.Round, s scale, y func(drill.Sample) float64) string {
 type phase struct {
 	Name  string
 	Took  drill.Millis
-	Share float64 // percent of all
+	Share float64 // percentage of the total
 	Class string
 }
 
-// phases says where the time went, from the blow until clients write again. There are none if
-// the sentinels did not replace a failed master.
+// phases breaks down the time from the fault until writes resume. It returns nil unless there was an
+// automatic failover.
 func phases(r *drill.Round) (list []phase) {
 	f := r.Figures
 	if f.Detected == drill.None || f.Agreed == drill.None || f.Switched == drill.None {
@@ -280,8 +281,8 @@ func phases(r *drill.Round) (list []phase) {
 		name, class string
 		until       drill.Millis
 	}{
-		{"until a sentinel notices", "down", f.Detected}, {"until they agree who acts", "lead", f.Agreed},
-		{"until a replica is the master", "promote", f.Switched}, {"until clients write to it", "switch", back},
+		{"failure detection", "down", f.Detected}, {"leader election", "lead", f.Agreed},
+		{"promotion", "promote", f.Switched}, {"client reconnection", "switch", back},
 	} {
 		took := max(0, p.until-at)
 		list = append(list, phase{Name: p.name, Took: took, Share: 100 * float64(took) / float64(max(1, back)), Class: p.class})

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
-// Compare puts the scenarios that two reports have in common next to each other.
+// Compare returns a side-by-side table of the scenarios that both reports contain.
 func Compare(a, b *drill.Report, p screen.Painter) []string {
 	const day = "2006-01-02 15:04"
 	lines := []string{"", fmt.Sprintf("  %-24s %18s %18s", "", a.Began.Format(day), b.Began.Format(day)),
@@ -26,15 +26,15 @@ func Compare(a, b *drill.Report, p screen.Painter) []string {
 		}
 	}
 	if common == 0 {
-		lines = append(lines, "", "  They have no scenario in common.")
+		lines = append(lines, "", "  The reports have no scenario in common.")
 	}
 	return append(lines, "")
 }
 
 func short(name string) string {
-	const most = 16
-	if r := []rune(admin.Printable(name)); len(r) > most {
-		return string(r[:most-1]) + "…"
+	const maxLen = 16
+	if r := []rune(admin.Printable(name)); len(r) > maxLen {
+		return string(r[:maxLen-1]) + "…"
 	}
 	return admin.Printable(name)
 }
@@ -53,11 +53,11 @@ func compareRounds(a, b *drill.Round, p screen.Painter) (lines []string) {
 		}
 		lines = append(lines, strings.TrimRight(fmt.Sprintf("  %-24s %18s %18s  %s", name, inMillis(x), inMillis(y), change(x, y, p)), " "))
 	}
-	row("noticed after", a.Figures.Detected, b.Figures.Detected)
-	row("failover begun after", a.Figures.Agreed, b.Figures.Agreed)
-	row("clients told after", a.Figures.Switched, b.Figures.Switched)
-	row("everything back after", a.Figures.Whole, b.Figures.Whole)
-	row("no write for", a.Figures.Outage, b.Figures.Outage)
+	row("detected after", a.Figures.Detected, b.Figures.Detected)
+	row("failover started after", a.Figures.Agreed, b.Figures.Agreed)
+	row("clients notified after", a.Figures.Switched, b.Figures.Switched)
+	row("recovered after", a.Figures.Whole, b.Figures.Whole)
+	row("write outage", a.Figures.Outage, b.Figures.Outage)
 	lost := fmt.Sprintf("  %-24s %15d    %15d", "writes lost", a.Writes.Lost, b.Writes.Lost)
 	if b.Writes.Lost > a.Writes.Lost {
 		lost += "     " + p.Red("more")
@@ -65,7 +65,7 @@ func compareRounds(a, b *drill.Round, p screen.Painter) (lines []string) {
 	return append(lines, lost)
 }
 
-// inMillis keeps the points of a column below each other.
+// inMillis formats m for a right-aligned column.
 func inMillis(m drill.Millis) string {
 	if m == drill.None {
 		return "-   "
@@ -73,11 +73,11 @@ func inMillis(m drill.Millis) string {
 	return m.String() + " ms"
 }
 
-// notable is the part by which a time must differ to be called another one: drills on the same
-// deployment differ by less.
-const notable = 0.1
+// noiseThreshold is the relative difference below which two timings count as equal. Repeated drills on
+// one deployment vary by less.
+const noiseThreshold = 0.1
 
-// change says how much longer or shorter y is than x.
+// change formats the relative change from x to y.
 func change(x, y drill.Millis, p screen.Painter) string {
 	if x == drill.None || y == drill.None || x <= 0 {
 		return ""
@@ -85,9 +85,9 @@ func change(x, y drill.Millis, p screen.Painter) string {
 	part := float64(y-x) / float64(x)
 	text := fmt.Sprintf("%+.0f %%", part*100)
 	switch {
-	case part > notable:
+	case part > noiseThreshold:
 		return p.Red(text)
-	case part < -notable:
+	case part < -noiseThreshold:
 		return p.Green(text)
 	}
 	return p.Dim("about the same")

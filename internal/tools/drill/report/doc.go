@@ -1,5 +1,3 @@
-// Package report puts a drill's report on paper: as text for a terminal (text.go), as one HTML
-// page that needs nothing else (page.go and page.html, with the drawing in chart.go), as JSON and
-// back (file.go), and next to an earlier one (compare.go). It does no I/O but for files that it
-// is told to read and write.
+// Package report formats drill reports as terminal text, self-contained HTML or JSON, and compares two
+// reports. Its only I/O is on the files and writers that the caller specifies.
 package report

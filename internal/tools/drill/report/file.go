@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// WriteJSON writes a report, or what contains one, as one object.
+// WriteJSON writes v as indented JSON.
 func WriteJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
@@ -21,7 +21,7 @@ func WriteJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// WritePlan writes what a dry run came to.
+// WritePlan writes the result of a dry run as JSON.
 func WritePlan(w io.Writer, scenario, master string, plan drill.Plan) error {
 	return WriteJSON(w, struct {
 		Scenario string     `json:"scenario"`
@@ -31,8 +31,8 @@ func WritePlan(w io.Writer, scenario, master string, plan drill.Plan) error {
 	}{scenario, master, plan.Ready(), plan})
 }
 
-// KnownFile is an error if no kind of report belongs to the end of a file's name.
-func KnownFile(name string) error {
+// CheckExtension returns an error unless name has the extension of a supported report format.
+func CheckExtension(name string) error {
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".json", ".html", ".txt":
 		return nil
@@ -40,10 +40,9 @@ func KnownFile(name string) error {
 	return fmt.Errorf("%s: a report is a .json, .html or .txt file", name)
 }
 
-// Save writes a report to a file, as the end of its name asks for. A file that is there is
-// replaced at once or not at all.
+// Save atomically writes a report to a file, in the format that its extension selects.
 func Save(name string, r *drill.Report) (err error) {
-	if err := KnownFile(name); err != nil {
+	if err := CheckExtension(name); err != nil {
 		return err
 	}
 	err = atomicfile.Write(name, atomicfile.Options{Perm: reportMode}, func(f *os.File) error {
@@ -62,7 +61,7 @@ func Save(name string, r *drill.Report) (err error) {
 	return nil
 }
 
-// reportMode lets others read it: there are no secrets in a report.
+// reportMode is world-readable, since reports contain no secrets.
 const reportMode = 0o644
 
 // Load reads a report that was saved as JSON.
@@ -73,7 +72,7 @@ func Load(name string) (*drill.Report, error) {
 	}
 	r, err := Read(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s is no report of a drill: %w", name, err)
+		return nil, fmt.Errorf("%s is not a drill report: %w", name, err)
 	}
 	return r, nil
 }
@@ -84,12 +83,12 @@ func Read(text []byte) (*drill.Report, error) {
 	if err := json.Unmarshal(text, &r); err != nil {
 		var at *json.SyntaxError
 		if errors.As(err, &at) {
-			return nil, fmt.Errorf("no JSON at byte %d: %w", at.Offset, err)
+			return nil, fmt.Errorf("invalid JSON at byte %d: %w", at.Offset, err)
 		}
 		return nil, err
 	}
 	if r.Format != drill.Format {
-		return nil, fmt.Errorf("its format is %d; this program reads %d", r.Format, drill.Format)
+		return nil, fmt.Errorf("unsupported format version %d; expected %d", r.Format, drill.Format)
 	}
 	for i := range r.Rounds {
 		if err := r.Rounds[i].Sound(); err != nil {

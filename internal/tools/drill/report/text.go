@@ -10,9 +10,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
-// Plan is a preflight as lines.
+// Plan formats a preflight result as lines of text.
 func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
-	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Mind: p.Yellow("  mind  "), drill.Halt: p.Red("  STOP  ")}
+	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Warning: p.Yellow("  mind  "), drill.Halt: p.Red("  STOP  ")}
 	for _, c := range plan.Checks {
 		lines = append(lines, mark[c.Grade]+admin.Printable(c.Text))
 		if c.Advice != "" {
@@ -20,7 +20,7 @@ func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
 		}
 	}
 	if !plan.Ready() {
-		return append(lines, "", p.Red("  The drill does not begin."))
+		return append(lines, "", p.Red("  The drill cannot start."))
 	}
 	lines = append(lines, "", p.Bold("  What will happen"), "")
 	for _, l := range plan.Will {
@@ -33,7 +33,7 @@ func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
 	return lines
 }
 
-// Verdict is the end of a drill as lines: figures, problems, what is left to do.
+// Verdict formats a drill's final summary: timings, problems and any manual recovery steps.
 func Verdict(r *drill.Report, p screen.Painter) []string {
 	lines := []string{""}
 	if len(r.Rounds) == 1 {
@@ -55,7 +55,7 @@ func verdictOf(r *drill.Report) string {
 	for _, round := range r.Rounds {
 		checked += round.Writes.Checked
 	}
-	return fmt.Sprintf("%s acknowledged writes looked up. Everything is back in place.", Thousands(checked))
+	return fmt.Sprintf("%s acknowledged writes checked. The deployment is fully restored.", Thousands(checked))
 }
 
 func roundLines(r *drill.Round, p screen.Painter) []string {
@@ -70,18 +70,18 @@ func roundLines(r *drill.Round, p screen.Painter) []string {
 			lines = append(lines, fmt.Sprintf("  %-26s %8s ms  %s", name, m, p.Dim(text)))
 		}
 	}
-	row("noticed after", f.Detected, "the first sentinel takes the master for down")
-	row("failover begun after", f.Agreed, "a sentinel conducts it")
-	row("clients told after", f.Switched, "the first sentinel")
-	row("and by all after", f.Named, "")
-	row("everything back after", f.Whole, "")
-	row("no write for", f.Outage, "the longest of a writer; the objective is "+r.Objectives.MaxOutage.Words())
-	lost := fmt.Sprintf("of %s acknowledged ones; the objective is %d", Thousands(r.Writes.Checked), r.Objectives.MaxLost)
+	row("detected after", f.Detected, "the first sentinel marks the master down")
+	row("failover started after", f.Agreed, "a failover leader is elected")
+	row("clients notified after", f.Switched, "by the first sentinel")
+	row("by all sentinels after", f.Named, "")
+	row("recovered after", f.Whole, "")
+	row("write outage", f.Outage, "longest of any writer; the objective is "+r.Objectives.MaxOutage.Words())
+	lost := fmt.Sprintf("of %s acknowledged; the objective is %d", Thousands(r.Writes.Checked), r.Objectives.MaxLost)
 	lines = append(lines, fmt.Sprintf("  %-26s %8s     %s", "writes lost", Thousands(r.Writes.Lost), p.Dim(lost)))
 	return append(append(lines, missingLines(r, p)...), "")
 }
 
-// missingLines name the first lost writes.
+// missingLines lists the lost writes recorded in r.
 func missingLines(r *drill.Round, p screen.Painter) (lines []string) {
 	for _, m := range r.Writes.Missing {
 		lines = append(lines, p.Dim(admin.Printable(fmt.Sprintf("    %s, acknowledged by %s at %s ms", m.Key, m.Node, m.MS))))
@@ -89,10 +89,10 @@ func missingLines(r *drill.Round, p screen.Painter) (lines []string) {
 	return lines
 }
 
-// tableLines show several rounds, a line for each.
+// tableLines formats several rounds as a table, one row each.
 func tableLines(rounds []drill.Round, p screen.Painter) []string {
 	row := func(cells ...any) string { return fmt.Sprintf("  %-24s%8s%8s%8s%8s%10s%9s%6s", cells...) }
-	lines := []string{p.Bold(row("in ms from the fault", "noticed", "begun", "told", "whole", "no write", "writes", "lost"))}
+	lines := []string{p.Bold(row("in ms from the fault", "noticed", "begun", "told", "whole", "outage", "writes", "lost"))}
 	for i := range rounds {
 		r := &rounds[i]
 		f := r.Figures
@@ -101,13 +101,13 @@ func tableLines(rounds []drill.Round, p screen.Painter) []string {
 		lines = append(lines, missingLines(r, p)...)
 	}
 	return append(lines, "",
-		p.Dim("  noticed: the first sentinel takes the master for down. begun: a sentinel conducts"),
-		p.Dim("  the failover. told: the first client hears of the new master. whole: everything is"),
-		p.Dim("  back. no write: the longest wait of a writer. writes: all that were acknowledged,"),
-		p.Dim("  each looked up afterwards."), "")
+		p.Dim("  detect: the first sentinel marks the master down. elect: a failover leader is"),
+		p.Dim("  elected. notify: the new master is first announced. recover: all nodes are back."),
+		p.Dim("  outage: the longest gap of any writer. writes: acknowledged writes, each of which"),
+		p.Dim("  was checked afterward."), "")
 }
 
-// Text is the whole report as plain text, for a file.
+// Text formats the whole report as plain text.
 func Text(r *drill.Report) string {
 	lines := []string{
 		"Failover drill: " + admin.Printable(r.Master),
@@ -131,10 +131,10 @@ func Text(r *drill.Report) string {
 	return strings.Join(append(lines, Verdict(r, false)...), "\n")
 }
 
-// whoWidth has room for an IPv4 address with its port.
+// whoWidth is the width of the source column, which fits an IPv4 address and port.
 const whoWidth = 21
 
-// Line is one event of the timeline.
+// Line formats one timeline event.
 func Line(l drill.Line, p screen.Painter) string {
 	who, what, text := fmt.Sprintf("%-*s", whoWidth, admin.Printable(l.Who)), fmt.Sprintf("%-18s", admin.Printable(l.What)), admin.Printable(l.Text)
 	switch l.Role {

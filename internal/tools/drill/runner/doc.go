@@ -1,10 +1,9 @@
-// Package runner carries a drill out on a running deployment, which it reaches through its
-// sentinels.
+// Package runner runs a drill against a live deployment, which it discovers through the sentinels.
 //
-//	s, err := field.Prepare(ctx, options, screen)   // looks, and changes nothing
+//	s, err := runner.Prepare(ctx, options, screen) // preflight only
 //	defer s.Close()
 //	if s.Plan().Ready() { report = s.Run(ctx) }
 //
-// drill.Machine decides. watch.go and facts.go observe the deployment for it, and hands.go carries
-// out its orders. session.go is a whole drill, round.go one scenario.
+// drill.Machine makes the decisions. watch.go and facts.go observe the deployment, and executor.go
+// executes actions. session.go runs a whole drill, and round.go one scenario.
 package runner

@@ -11,12 +11,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// ownName is the client name of our connections.
-const ownName = "vedette-drill"
+// clientName is the client name of our connections.
+const clientName = "vedette-drill"
 
-// facts asks the master what the picture does not show.
-func (s *Session) facts(ctx context.Context, m *admin.Master, orders []drill.Order) drill.Facts {
-	f := drill.Facts{KeepsAOF: s.keepsAOF(ctx, m.Addr)}
+// facts queries the master for the preflight information that is not in the snapshot.
+func (s *Session) facts(ctx context.Context, m *admin.Master, actions []drill.Action) drill.Facts {
+	f := drill.Facts{AOFEnabled: s.aofEnabled(ctx, m.Addr)}
 	key := s.trialKey()
 	if _, f.WriteErr = s.d.Data(ctx, m.Addr, "SET", key, "1", "EX", 10); f.WriteErr == nil {
 		_, f.WriteErr = s.d.Data(ctx, m.Addr, "DEL", key)
@@ -28,15 +28,16 @@ func (s *Session) facts(ctx context.Context, m *admin.Master, orders []drill.Ord
 		evicts := !strings.Contains(v.Text(), "maxmemory_policy:noeviction")
 		f.Evicts = evicts && m.MaxMemory > 0 && m.Memory > m.MaxMemory/10*9
 	}
-	if v, err := s.d.Data(ctx, m.Addr, "CLIENT", "INFO"); err == nil && (s.o.Break == nil || !s.o.Break.Alone) {
-		f.Beside = beside(v.Text())
+	if v, err := s.d.Data(ctx, m.Addr, "CLIENT", "INFO"); err == nil && (s.o.FaultHook == nil || !s.o.FaultHook.ProcessOnly) {
+		f.OnMasterHost = isSameHost(v.Text())
 	}
-	f.Refused = s.refused(ctx, orders)
+	f.Refused = s.deniedCommands(ctx, actions)
 	return f
 }
 
-// beside reads CLIENT INFO: a connection within one machine has the same address at both ends.
-func beside(info string) bool {
+// isSameHost reports whether a CLIENT INFO reply shows the same IP address at both ends of the
+// connection.
+func isSameHost(info string) bool {
 	hosts := map[string]string{}
 	for field := range strings.FieldsSeq(info) {
 		if name, addr, ok := strings.Cut(field, "="); ok {
@@ -46,15 +47,15 @@ func beside(info string) bool {
 	return hosts["addr"] != "" && hosts["addr"] == hosts["laddr"]
 }
 
-func (s *Session) keepsAOF(ctx context.Context, addr string) bool {
+func (s *Session) aofEnabled(ctx context.Context, addr string) bool {
 	v, err := s.d.Data(ctx, addr, "INFO", "persistence")
 	return err == nil && strings.Contains(v.Text(), "aof_enabled:1")
 }
 
-// refused finds the commands of a drill that a node would refuse its user: Redis 7 can say so
-// without running them. Others will say so when it matters.
-func (s *Session) refused(ctx context.Context, orders []drill.Order) (list []string) {
-	for _, o := range orders {
+// deniedCommands returns the commands needed by actions that the ACL denies. It relies on ACL DRYRUN
+// (Redis 7); on older servers, a denial shows up only during the drill.
+func (s *Session) deniedCommands(ctx context.Context, actions []drill.Action) (list []string) {
+	for _, o := range actions {
 		if o.Role == "sentinel" {
 			continue
 		}
@@ -62,9 +63,9 @@ func (s *Session) refused(ctx context.Context, orders []drill.Order) (list []str
 		if err != nil {
 			continue
 		}
-		for _, c := range s.hands.commands(ctx, o) {
+		for _, c := range s.executor.commands(ctx, o) {
 			v, err := s.d.Data(ctx, o.Node, append([]any{"ACL", "DRYRUN", who.Text()}, c...)...)
-			name := strings.TrimSpace(strings.Join([]string{word(c, 0), word(c, 1)}, " "))
+			name := strings.TrimSpace(strings.Join([]string{stringArg(c, 0), stringArg(c, 1)}, " "))
 			if err == nil && v.Text() != "OK" && !slices.Contains(list, name) {
 				list = append(list, name)
 			}
@@ -73,7 +74,7 @@ func (s *Session) refused(ctx context.Context, orders []drill.Order) (list []str
 	return list
 }
 
-func word(c []any, i int) string {
+func stringArg(c []any, i int) string {
 	if i < len(c) {
 		if text, ok := c[i].(string); ok {
 			return text

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Those who would be cut off are counted by name; replicas, sentinels and the drill are not.
+// peers groups clients by name or host, excluding replicas, sentinels and the drill itself.
 func TestPeers(t *testing.T) {
 	const list = "id=1 addr=10.0.0.7:1 laddr=10.0.0.1:6379 name=web flags=N db=0\n" +
 		"id=2 addr=10.0.0.7:2 name=web flags=N\nid=3 addr=10.0.0.8:3 name= flags=N\n" +

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	warmUp    = 1500 * time.Millisecond // of writing, before each scenario
-	coolDown  = 500 * time.Millisecond  // and after it
-	lookPause = 100 * time.Millisecond  // between two looks
-	// samplesMost is how many samples a report has for a round: as many as can be seen.
-	samplesMost = 400
-	sampleLeast = 20 * time.Millisecond
-	missingMost = 20 // lost writes that a report names
+	warmUp       = 1500 * time.Millisecond // probe traffic before each scenario
+	coolDown     = 500 * time.Millisecond  // probe traffic after each scenario
+	pollInterval = 100 * time.Millisecond  // between deployment snapshots
+	// maxSamples is the number of samples per round, about the resolution of the chart.
+	maxSamples    = 400
+	minSampleSpan = 20 * time.Millisecond
+	maxListedLost = 20 // lost writes listed in a report
 )
 
-// round carries out one scenario. last says that none follows; silence ends the probe. It
-// returns false if no other scenario may follow.
-func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool, silence func()) bool {
+// round runs one scenario and reports whether the drill can continue. It calls stopProbe after the last
+// scenario, or one that fails while running.
+func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool, stopProbe func()) bool {
 	s.screen.Print("", s.screen.Paint.Bold("  "+sc.Title), "")
 	s.screen.AwaitZero()
 	r := drill.Round{Scenario: sc.Name, Title: sc.Title, Objectives: s.objectives(sc)}
@@ -39,25 +39,25 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 	start := s.start
 	if len(s.report.Rounds) > 0 {
 		start = s.d.Inspect(work)
-		if plan := s.judge(work, start, []drill.Scenario{sc}); !plan.Ready() {
-			r.Failure = "it did not begin: " + plan.Obstacle()
+		if plan := s.preflight(work, start, []drill.Scenario{sc}); !plan.Ready() {
+			r.Failure = "preflight failed: " + plan.Obstacle()
 			s.report.Rounds = append(s.report.Rounds, r)
 			return false
 		}
 	}
-	s.hands.scenario = sc.Name
-	m := drill.New(sc, s.name, start, s.means())
+	s.executor.scenario = sc.Name
+	m := drill.New(sc, s.name, start, s.capabilities())
 	zero := s.drive(ctx, work, m)
 	out := m.Outcome()
-	if out.Failure == "" { // an outage ends with a client's write, and the set may be whole before that
+	if out.Failure == "" { // the outage lasts until clients write again, which may be after recovery
 		s.screen.Progress("waiting for the clients to write")
 		s.probe.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
 	}
 	ended := time.Now()
-	s.screen.Progress("looking up what was written")
+	s.screen.Progress("verifying writes")
 	time.Sleep(coolDown)
 	if last || out.Failure != "" {
-		silence()
+		stopProbe()
 	}
 	r.Old, r.New, r.Failure = out.Old, out.New, out.Failure
 	s.report.Unrestored = append(s.report.Unrestored, out.Unrestored...)
@@ -66,8 +66,8 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 	return out.Failure == "" && len(out.Unrestored) == 0
 }
 
-// drive has a machine decide until it is over. It returns the time of the blow: that of the
-// order, or, as a command of the operator may take long, of the last write before its end.
+// drive runs m until it finishes, and returns the time of the fault injection. That is when the action
+// was issued or, since a fault hook may be slow, the last acknowledged write before the hook returned.
 func (s *Session) drive(ctx, work context.Context, m *drill.Machine) (zero time.Time) {
 	work, stop := context.WithCancel(work)
 	events := make(chan drill.Event)
@@ -77,26 +77,26 @@ func (s *Session) drive(ctx, work context.Context, m *drill.Machine) (zero time.
 		case <-work.Done():
 		}
 	}
-	var crew sync.WaitGroup
-	defer crew.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer stop()
-	crew.Go(func() {
+	wg.Go(func() {
 		for work.Err() == nil {
 			began := time.Now()
 			p := s.d.Inspect(work)
-			send(drill.Seen{Began: began, At: time.Now(), Picture: p})
-			time.Sleep(lookPause)
+			send(drill.Observation{Began: began, At: time.Now(), Snapshot: p})
+			time.Sleep(pollInterval)
 		}
 	})
-	interrupted, slow := ctx.Done(), 0 // the id of such a command
-	for !m.Over() {
+	interrupted, hookID := ctx.Done(), 0 // hookID is the ID of the fault hook's action
+	for !m.Finished() {
 		var ev drill.Event
 		select {
 		case ev = <-events:
-			if seen, ok := ev.(drill.Seen); ok {
-				s.states.see(seen.Began, seen.Picture, s.name)
+			if seen, ok := ev.(drill.Observation); ok {
+				s.states.observe(seen.Began, seen.Snapshot, s.name)
 			}
-			if done, ok := ev.(drill.Done); ok && done.ID == slow {
+			if done, ok := ev.(drill.Done); ok && done.ID == hookID {
 				if at := s.probe.LastAck(); at.After(zero) {
 					zero = at
 					s.screen.Zero(at)
@@ -111,35 +111,35 @@ func (s *Session) drive(ctx, work context.Context, m *drill.Machine) (zero time.
 		}
 		for _, o := range m.Step(ev) {
 			at := time.Now()
-			if o.Strikes || zero.IsZero() {
+			if o.StartsClock || zero.IsZero() {
 				zero = at
 				s.screen.Zero(at)
-				if o.Do == drill.Break {
-					slow = o.ID
+				if o.Kind == drill.InjectFault {
+					hookID = o.ID
 				}
 			}
-			s.note(event{at, drill.Line{Who: o.Node, Role: "drill", What: string(o.Do), Text: o.Text}})
-			if o.Do != drill.Say {
-				crew.Go(func() { send(drill.Done{ID: o.ID, Err: s.hands.do(work, o), At: time.Now()}) })
+			s.recordEvent(event{at, drill.Line{Who: o.Node, Role: "drill", What: string(o.Kind), Text: o.Text}})
+			if o.Kind != drill.Notify {
+				wg.Go(func() { send(drill.Done{ID: o.ID, Err: s.executor.do(work, o), At: time.Now()}) })
 			}
 		}
-		if waits := m.Waits(); waits != "" {
-			s.screen.Progress(fmt.Sprintf("%s … %.1f s", s.named(waits), time.Since(zero).Seconds()))
+		if status := m.Waits(); status != "" {
+			s.screen.Progress(fmt.Sprintf("%s … %.1f s", s.displayText(status), time.Since(zero).Seconds()))
 		}
 	}
 	if m.Outcome().Failure == "" {
-		s.note(event{time.Now(), drill.Line{Who: "all", Role: "drill", What: drill.WholeAgain}})
+		s.recordEvent(event{time.Now(), drill.Line{Who: "all", Role: "drill", What: drill.EventRecovered}})
 	}
 	return zero
 }
 
-// measure makes figures of what was seen since began, and looks all writes up.
+// measure fills in r from the data collected since began, and verifies all writes.
 func (s *Session) measure(ctx context.Context, r *drill.Round, began, zero, ended time.Time) {
 	if zero.IsZero() {
 		zero = began
 	}
 	rec := s.probe.Take()
-	r.Timeline = s.lines(began, zero)
+	r.Timeline = s.takeTimeline(began, zero)
 	for _, l := range r.Timeline {
 		if l.What == "+promoted-slave" {
 			s.states.promoted(l.Text, zero.Add(time.Duration(l.MS)))
@@ -150,9 +150,9 @@ func (s *Session) measure(ctx context.Context, r *drill.Round, began, zero, ende
 	gap, from := rec.Outage(zero, ended)
 	r.Figures.Outage, r.Figures.Gap = drill.Millis(gap), drill.Millis(from.Sub(zero))
 	r.Figures.Reads = drill.Millis(rec.ReadOutage(zero, ended))
-	span := max(sampleLeast, (ended.Sub(began) / samplesMost).Round(time.Millisecond))
+	span := max(minSampleSpan, (ended.Sub(began) / maxSamples).Round(time.Millisecond))
 	r.SampleSpan, r.Samples = drill.Millis(span), rec.Samples(zero, began, ended, span)
-	s.lookUp(ctx, r, &rec, zero)
+	s.verifyWrites(ctx, r, &rec, zero)
 	p := &s.report.Probe
 	p.Acked += rec.Acked()
 	p.Failed += rec.Failed()
@@ -160,35 +160,35 @@ func (s *Session) measure(ctx context.Context, r *drill.Round, began, zero, ende
 	p.Stale += rec.Stale
 }
 
-// lookupPatience is how long the master may take to accept the connection of lookUp, and for each of its
-// commands. Nobody waits for them, and a server that is busy for a moment must not spoil the report.
-const lookupPatience = 30 * time.Second
+// verifyTimeout bounds the connection and each command in verifyWrites. It is generous so that a
+// briefly busy master does not fail the drill.
+const verifyTimeout = 30 * time.Second
 
-// lookUp looks up the writes on the master there is now.
-func (s *Session) lookUp(ctx context.Context, r *drill.Round, rec *probe.Record, zero time.Time) {
+// verifyWrites checks the acknowledged writes against the current master.
+func (s *Session) verifyWrites(ctx context.Context, r *drill.Round, rec *probe.Record, zero time.Time) {
 	master, err := s.d.MasterAddr(ctx, s.name)
 	if err != nil {
 		r.Writes.Error = err.Error()
 		return
 	}
 	access := s.d.Access()
-	access.Timeout = max(access.Timeout, lookupPatience)
-	patient := admin.Open(access)
-	defer patient.Close()
-	missing, checked, err := s.probe.Lookup(ctx, rec, func(ctx context.Context, args ...any) (resp.Value, error) {
-		return patient.Data(ctx, master, args...)
+	access.Timeout = max(access.Timeout, verifyTimeout)
+	verifier := admin.Open(access)
+	defer verifier.Close()
+	missing, checked, err := s.probe.Verify(ctx, rec, func(ctx context.Context, args ...any) (resp.Value, error) {
+		return verifier.Data(ctx, master, args...)
 	})
 	r.Writes.Checked, r.Writes.Lost, r.Writes.Missing = checked, len(missing), []drill.Lost{}
 	if err != nil {
 		r.Writes.Error = err.Error()
 	}
-	for _, m := range missing[:min(len(missing), missingMost)] {
+	for _, m := range missing[:min(len(missing), maxListedLost)] {
 		r.Writes.Missing = append(r.Writes.Missing, drill.Lost{Key: m.Key, MS: drill.Millis(m.At.Sub(zero)), Node: m.Node})
 	}
 }
 
-// lines takes the events since began off the timeline, in order.
-func (s *Session) lines(began, zero time.Time) []drill.Line {
+// takeTimeline clears the recorded events and returns those since began, sorted by time.
+func (s *Session) takeTimeline(began, zero time.Time) []drill.Line {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	events := s.events

@@ -13,9 +13,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill/probe"
 )
 
-// A master that is slow to accept the connection, and with each answer, does not fail the drill. One
-// that never answers does.
-func TestLookUpWaitsForABusyMaster(t *testing.T) {
+// Write verification tolerates a master that is slow to accept and reply, but fails if it never
+// responds.
+func TestVerifyWaitsForBusyMaster(t *testing.T) {
 	for busy, want := range map[time.Duration]int{10 * time.Second: 1, time.Hour: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			network := memnet.New(1)
@@ -39,7 +39,7 @@ func TestLookUpWaitsForABusyMaster(t *testing.T) {
 				d: admin.Open(admin.Access{Sentinels: []string{"10.0.0.1:26379"}, Sentinel: o, Node: o})}
 			defer s.d.Close()
 			var r drill.Round
-			s.lookUp(t.Context(), &r, &probe.Record{Logs: []probe.Log{{Acks: []probe.Write{{Seq: 1}}}}}, time.Now())
+			s.verifyWrites(t.Context(), &r, &probe.Record{Logs: []probe.Log{{Acks: []probe.Write{{Seq: 1}}}}}, time.Now())
 			if r.Writes.Checked != want || (r.Writes.Error == "") != (want > 0) {
 				t.Errorf("busy for %v: %+v", busy, r.Writes)
 			}

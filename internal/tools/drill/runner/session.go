@@ -18,59 +18,59 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
-// Options say what to practise, and how.
+// Options configures a drill.
 type Options struct {
-	Access    admin.Access
-	Scenario  string        // one of drill.Scenarios, or drill.Full
-	MaxOutage time.Duration // 0: what this deployment should manage
-	MaxLost   int
-	Break     *Tool         // breaks a node, instead of Redis's commands; nil: those do
-	Mend      *Tool         // undoes it, or starts a node again; nil: somebody else does
-	Restarts  bool          // a service manager starts again what ends
-	Return    time.Duration // how long to wait for a node that somebody else starts
-	Writers   int
-	Every     time.Duration // the rest between two writes of a writer
-	By        string        // user@host
-	Version   string        // of this program
-	// Names puts names in the place of addresses, on the screen alone; nil: there are none.
+	Access         admin.Access
+	Scenario       string        // one of drill.Scenarios, or drill.Full
+	MaxOutage      time.Duration // 0 selects drill.DefaultMaxOutage
+	MaxLost        int
+	FaultHook      *Hook         // injects the fault; if nil, Redis commands are used
+	HealHook       *Hook         // undoes the fault or restarts the node; may be nil
+	Restarts       bool          // a service manager restarts stopped processes
+	RestartTimeout time.Duration // how long to wait for an external restart
+	Writers        int
+	Every          time.Duration // delay between a writer's writes
+	By             string        // user@host
+	Version        string        // Vedette version
+	// Names, if set, replaces addresses with display names. It affects the screen but not the report.
 	Names func(string) string
-	// Disposable says that nothing has to be put back if the drill is interrupted.
+	// Disposable skips cleanup if the drill is interrupted.
 	Disposable bool
 }
 
 const (
-	// probePatience is how long the probe waits for a write.
-	probePatience = time.Second
-	// keepFor is when a key of the probe goes by itself, should the drill be killed.
-	keepFor = time.Hour
+	// probeTimeout bounds each probe request.
+	probeTimeout = time.Second
+	// probeKeyTTL expires the probe's keys if the drill is killed before it deletes them.
+	probeKeyTTL = time.Hour
 )
 
-// Session is a drill on a deployment.
+// Session is one run of a drill against a deployment.
 type Session struct {
 	o         Options
 	d         *admin.Deployment
 	screen    *screen.Screen
-	hands     *hands
+	executor  *executor
 	probe     *probe.Probe
-	name      string // of the master
-	prefix    string // of the probe's keys
-	slots     []int  // where they lie, if the master leads a shard of a cluster
-	neighbour string // the master of another shard, or ""
+	name      string // master name
+	prefix    string // prefix of the probe's keys
+	slots     []int  // hash slots of the probe's keys, in a cluster
+	neighbor  string // the master of another shard, or ""
 	scenarios []drill.Scenario
 	start     *admin.Snapshot
 	plan      drill.Plan
 	ids       map[string]string // addresses of sentinels by id
 	report    drill.Report
-	states    states
+	states    stateHistory
 
 	mu     sync.Mutex // guards events
-	events []event    // since the last round
+	events []event    // recorded since the last round
 }
 
-// Prepare looks at the deployment and judges whether the drill may begin. It writes one key,
-// and removes it.
+// Prepare inspects the deployment and runs the preflight checks. Its only change is to write and delete
+// a test key.
 func Prepare(ctx context.Context, o Options, scr *screen.Screen) (*Session, error) {
-	o.Access.Sentinel.Name, o.Access.Node.Name = ownName, ownName
+	o.Access.Sentinel.Name, o.Access.Node.Name = clientName, clientName
 	s := &Session{o: o, d: admin.Open(o.Access), screen: scr, prefix: "vedette:drill:" + strconv.FormatUint(rand.Uint64(), 36) + ":"}
 	if err := s.prepare(ctx); err != nil {
 		s.Close()
@@ -85,7 +85,7 @@ func (s *Session) Close() { s.d.Close() }
 // Plan returns the result of the preflight.
 func (s *Session) Plan() drill.Plan { return s.plan }
 
-// Master is the name of the master, and its address.
+// Master returns the master's name and initial address.
 func (s *Session) Master() (name, addr string) {
 	if m := s.start.Master(s.name); m != nil {
 		addr = m.Addr
@@ -93,9 +93,9 @@ func (s *Session) Master() (name, addr string) {
 	return s.name, addr
 }
 
-func (s *Session) means() drill.Means {
-	return drill.Means{Break: s.o.Break.text(), Mend: s.o.Mend.text(), Restarts: s.o.Restarts, Return: s.o.Return,
-		Slots: shards.FormatSlots(s.slots), Neighbour: s.neighbour}
+func (s *Session) capabilities() drill.Capabilities {
+	return drill.Capabilities{FaultText: s.o.FaultHook.text(), HealText: s.o.HealHook.text(), Restarts: s.o.Restarts, RestartTimeout: s.o.RestartTimeout,
+		Slots: shards.FormatSlots(s.slots), Neighbor: s.neighbor}
 }
 
 func (s *Session) prepare(ctx context.Context) (err error) {
@@ -103,33 +103,33 @@ func (s *Session) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	s.start = afterElection(ctx, s.name, s.d.Inspect)
-	s.know(s.start)
+	s.useAllSentinels(s.start)
 	if m := s.start.Master(s.name); m != nil {
-		if err := s.learnSlots(ctx, m); err != nil {
+		if err := s.chooseSlots(ctx, m); err != nil {
 			return err
 		}
 	}
-	if s.scenarios, err = drill.Chosen(s.o.Scenario, s.means()); err != nil {
+	if s.scenarios, err = drill.SelectScenarios(s.o.Scenario, s.capabilities()); err != nil {
 		return err
 	}
-	s.hands = &hands{d: s.d, name: s.name, slots: s.slots, breaks: s.o.Break, mends: s.o.Mend, keepsAOF: s.keepsAOF}
+	s.executor = &executor{d: s.d, name: s.name, slots: s.slots, faultHook: s.o.FaultHook, healHook: s.o.HealHook, aofEnabled: s.aofEnabled}
 	s.ids = idsOf(s.start)
-	s.plan = s.judge(ctx, s.start, s.scenarios)
+	s.plan = s.preflight(ctx, s.start, s.scenarios)
 	return nil
 }
 
-// afterElection looks until the sentinels could decide on the master name. A drill that a timer starts must not
-// be refused because they choose a new leader at that moment.
-func afterElection(ctx context.Context, name string, look func(context.Context) *admin.Snapshot) *admin.Snapshot {
-	return admin.AfterElection(ctx, look, func(p *admin.Snapshot) bool {
+// afterElection polls for a limited time while the master's status is NOQUORUM, so that a scheduled
+// drill is not rejected just because a leader election is in progress.
+func afterElection(ctx context.Context, name string, inspect func(context.Context) *admin.Snapshot) *admin.Snapshot {
+	return admin.AfterElection(ctx, inspect, func(p *admin.Snapshot) bool {
 		m := p.Master(name)
 		return m != nil && strings.HasPrefix(m.Verdict, "NOQUORUM")
 	})
 }
 
-// know takes all sentinels of a picture for those to ask from now on: the one that was named
-// may be the one that ends.
-func (s *Session) know(p *admin.Snapshot) {
+// useAllSentinels reconnects through every responding sentinel in p, because the drill may stop the one
+// that the user specified.
+func (s *Session) useAllSentinels(p *admin.Snapshot) {
 	a := s.o.Access
 	a.Sentinels, a.Master = nil, s.name
 	for _, g := range p.Sentinels {
@@ -144,21 +144,21 @@ func (s *Session) know(p *admin.Snapshot) {
 	s.d = admin.Open(a)
 }
 
-// judge returns the result of the preflight for several scenarios together.
-func (s *Session) judge(ctx context.Context, p *admin.Snapshot, scenarios []drill.Scenario) drill.Plan {
+// preflight returns the combined preflight result for the scenarios.
+func (s *Session) preflight(ctx context.Context, p *admin.Snapshot, scenarios []drill.Scenario) drill.Plan {
 	var plans []drill.Plan
 	for _, sc := range scenarios {
 		var f drill.Facts
 		if m := p.Master(s.name); m != nil {
-			f = s.facts(ctx, m, drill.Preview(sc, s.name, p, s.means()))
+			f = s.facts(ctx, m, drill.Preview(sc, s.name, p, s.capabilities()))
 		}
-		plans = append(plans, drill.Preflight(sc, s.name, p, f, s.means()))
+		plans = append(plans, drill.Preflight(sc, s.name, p, f, s.capabilities()))
 	}
-	return drill.Together(scenarios, plans)
+	return drill.MergePlans(scenarios, plans)
 }
 
-// guards are the sentinels that answer.
-func (s *Session) guards() (addrs []string) {
+// sentinelAddrs returns the sentinels that responded at the start.
+func (s *Session) sentinelAddrs() (addrs []string) {
 	for _, g := range s.start.Sentinels {
 		if g.Answered {
 			addrs = append(addrs, g.Addr)
@@ -167,36 +167,36 @@ func (s *Session) guards() (addrs []string) {
 	return addrs
 }
 
-// Run carries the drill out. It returns when everything is back in place, as far as that was
-// possible: also after the end of ctx, which only ends the drill early.
+// Run runs the drill and returns its report. Canceling ctx aborts the drill, but Run still restores the
+// deployment as far as possible before it returns.
 func (s *Session) Run(ctx context.Context) *drill.Report {
 	s.begin()
-	whole := context.WithoutCancel(ctx)
+	base := context.WithoutCancel(ctx)
 	if s.o.Disposable {
-		whole = ctx
+		base = ctx
 	}
-	work, stop := context.WithCancel(whole)
-	var crew sync.WaitGroup
-	defer crew.Wait()
+	work, stop := context.WithCancel(base)
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer stop()
-	s.probe = probe.New(probe.Config{Sentinels: s.guards(), Master: s.name, Sentinel: s.o.Access.Sentinel, Node: s.o.Access.Node,
-		Writers: s.o.Writers, Every: s.o.Every, Patience: probePatience, Prefix: s.prefix, Slots: s.slots, KeepFor: keepFor, Moved: s.moved})
+	s.probe = probe.New(probe.Config{Sentinels: s.sentinelAddrs(), Master: s.name, Sentinel: s.o.Access.Sentinel, Node: s.o.Access.Node,
+		Writers: s.o.Writers, Every: s.o.Every, Timeout: probeTimeout, Prefix: s.prefix, Slots: s.slots, TTL: probeKeyTTL, OnMasterChange: s.onMasterChange})
 	var ready sync.WaitGroup
-	for _, addr := range s.guards() {
+	for _, addr := range s.sentinelAddrs() {
 		ready.Add(1)
-		crew.Go(func() { s.watch(work, addr, ready.Done) })
+		wg.Go(func() { s.watch(work, addr, ready.Done) })
 	}
-	crew.Go(func() { s.screen.Live(work.Done()) })
+	wg.Go(func() { s.screen.Live(work.Done()) })
 	ready.Wait()
-	writing, quiet := context.WithCancel(work)
+	writing, cancelProbe := context.WithCancel(work)
 	written := make(chan struct{})
 	go func() { defer close(written); s.probe.Run(writing) }()
-	silence := func() { quiet(); <-written }
-	defer silence()
+	stopProbe := func() { cancelProbe(); <-written }
+	defer stopProbe()
 
 	for i, sc := range s.scenarios {
 		last := i == len(s.scenarios)-1
-		if !s.round(ctx, work, sc, last, silence) {
+		if !s.round(ctx, work, sc, last, stopProbe) {
 			break
 		}
 	}
@@ -210,11 +210,11 @@ func (s *Session) begin() {
 		Probe: drill.Probe{Writers: s.o.Writers, Every: drill.Millis(s.o.Every)}}
 }
 
-// objectives are what was asked for, or what such a deployment should manage.
+// objectives returns the configured objectives for sc, with defaults applied.
 func (s *Session) objectives(sc drill.Scenario) drill.Objectives {
 	o := drill.Objectives{MaxOutage: drill.Millis(s.o.MaxOutage), MaxLost: s.o.MaxLost}
 	if s.o.MaxOutage == 0 {
-		o.MaxOutage = drill.Usual(sc, s.name, s.start)
+		o.MaxOutage = drill.DefaultMaxOutage(sc, s.name, s.start)
 	}
 	return o
 }
@@ -230,27 +230,27 @@ func (s *Session) finish(ctx context.Context) {
 	s.report.Judge()
 }
 
-// moved is told by the probe of a writer that has found another master.
-func (s *Session) moved(writer, node string, at time.Time, gap time.Duration) {
-	s.note(event{at, drill.Line{Who: writer, Role: "writer", What: drill.WritesAgain,
-		Text: fmt.Sprintf("to %s, %s after its last", node, drill.Millis(gap).Words())}})
+// onMasterChange records that a writer has reached a new master.
+func (s *Session) onMasterChange(writer, node string, at time.Time, gap time.Duration) {
+	s.recordEvent(event{at, drill.Line{Who: writer, Role: "writer", What: drill.EventWritesResumed,
+		Text: fmt.Sprintf("to %s, after a gap of %s", node, drill.Millis(gap).Words())}})
 }
 
-// note puts an event on the timeline and on the screen.
-func (s *Session) note(e event) {
+// recordEvent adds an event to the timeline and displays it.
+func (s *Session) recordEvent(e event) {
 	s.mu.Lock()
 	s.events = append(s.events, e)
 	s.mu.Unlock()
 	s.screen.Add(screen.Event{At: e.at, Line: func(since time.Duration) string {
 		l := e.line
 		l.MS = drill.Millis(since)
-		l.Who, l.Text = s.named(l.Who), s.named(l.Text)
+		l.Who, l.Text = s.displayText(l.Who), s.displayText(l.Text)
 		return report.Line(l, s.screen.Paint)
 	}})
 }
 
-// named is a text as the screen shows it.
-func (s *Session) named(text string) string {
+// displayText applies Options.Names to text.
+func (s *Session) displayText(text string) string {
 	if s.o.Names == nil {
 		return text
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// The preflight waits for an election, but neither for ever nor for other troubles.
+// The preflight waits a bounded time for a leader election, and does not wait for other problems.
 func TestPreflightWaitsForAnElection(t *testing.T) {
 	for _, c := range []struct {
 		verdict     string

@@ -13,18 +13,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
-// learnSlots finds out which slots the probe writes to, if the master leads a shard of a cluster: as
-// many as there are writers, evenly from all that the shard has. They can be moved to a neighbour.
-func (s *Session) learnSlots(ctx context.Context, m *admin.Master) error {
+// chooseSlots picks one slot per writer, spread evenly over the shard, and another master to migrate
+// them to. It does nothing outside a cluster.
+func (s *Session) chooseSlots(ctx context.Context, m *admin.Master) error {
 	v, err := s.d.Data(ctx, m.Addr, "CLUSTER", "NODES")
 	if err != nil {
-		return nil // it is in no cluster, or the trial write will say what is wrong
+		return nil // not a cluster node, or the test write will report the error
 	}
 	var own []int
 	for _, n := range diagnosis.ParseNodes(v.Text(), m.Addr) {
 		if !n.Is("myself") {
-			if s.neighbour == "" && n.Is("master") && n.Linked && len(n.Slots) > 0 {
-				s.neighbour = n.Addr
+			if s.neighbor == "" && n.Is("master") && n.Linked && len(n.Slots) > 0 {
+				s.neighbor = n.Addr
 			}
 			continue
 		}
@@ -35,7 +35,7 @@ func (s *Session) learnSlots(ctx context.Context, m *admin.Master) error {
 		}
 	}
 	if len(own) == 0 {
-		return fmt.Errorf("%s has no slots of its cluster: there is nothing to write to", m.Addr)
+		return fmt.Errorf("%s owns no slots, so the probe cannot write to it", m.Addr)
 	}
 	for i := range min(s.o.Writers, len(own)) {
 		s.slots = append(s.slots, own[i*len(own)/min(s.o.Writers, len(own))])
@@ -43,7 +43,7 @@ func (s *Session) learnSlots(ctx context.Context, m *admin.Master) error {
 	return nil
 }
 
-// trialKey is one that the master takes.
+// trialKey returns the key for the preflight's test write, in a slot that the master owns.
 func (s *Session) trialKey() string {
 	if len(s.slots) > 0 {
 		return probe.PrefixIn(s.prefix, s.slots[0]) + "trial"
@@ -51,11 +51,10 @@ func (s *Session) trialKey() string {
 	return s.prefix + "trial"
 }
 
-// movePause is the time between two attempts to move slots back.
-const movePause = time.Second
+const moveRetryInterval = time.Second
 
-// moveBack is repeated: either master may be replaced meanwhile.
-func (h *hands) moveBack(ctx context.Context, o drill.Order) error {
+// moveBack migrates the slots back. It retries, because either shard may fail over in the meantime.
+func (h *executor) moveBack(ctx context.Context, o drill.Action) error {
 	limited, cancel := context.WithTimeout(ctx, o.For)
 	defer cancel()
 	for {
@@ -69,16 +68,16 @@ func (h *hands) moveBack(ctx context.Context, o drill.Order) error {
 		select {
 		case <-limited.Done():
 			return err
-		case <-time.After(movePause):
+		case <-time.After(moveRetryInterval):
 		}
 	}
 }
 
-// move gives the slots to the master at an address. Those that it has stay there.
-func (h *hands) move(ctx context.Context, o drill.Order, to string) error {
+// move migrates the slots to the master at address to, skipping those that it already owns.
+func (h *executor) move(ctx context.Context, o drill.Action, to string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.For)
 	defer cancel()
-	id, err := h.d.Data(ctx, to, "CLUSTER", "MYID") // sentinels may have another name for it than the cluster
+	id, err := h.d.Data(ctx, to, "CLUSTER", "MYID") // match by ID: sentinels and cluster may use different addresses
 	if err != nil {
 		return err
 	}
@@ -87,16 +86,16 @@ func (h *hands) move(ctx context.Context, o drill.Order, to string) error {
 		return err
 	}
 	defer shards.CloseMasters(masters)
-	place := slices.IndexFunc(masters, func(m shards.Master) bool { return m.ID == id.Text() })
-	if place < 0 {
-		return fmt.Errorf("%s is no master of its cluster", to)
+	target := slices.IndexFunc(masters, func(m shards.Master) bool { return m.ID == id.Text() })
+	if target < 0 {
+		return fmt.Errorf("%s is not a master in its cluster", to)
 	}
-	transfers, err := shards.PlanMove(masters, h.slots, place)
+	transfers, err := shards.PlanMove(masters, h.slots, target)
 	if err != nil {
 		return err
 	}
 	for _, t := range transfers {
-		if err := shards.MigrateAtomically(ctx, t.Slots, masters[t.From].Node, masters[place].Node); err != nil {
+		if err := shards.MigrateAtomically(ctx, t.Slots, masters[t.From].Node, masters[target].Node); err != nil {
 			return err
 		}
 	}

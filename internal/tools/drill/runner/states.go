@@ -8,17 +8,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// states remember how each process was at each look. They are for one goroutine.
-type states struct{ list []state }
+// stateHistory records the state changes of each process. It is not safe for concurrent use.
+type stateHistory struct{ list []state }
 
 type state struct {
-	who, role, is string
-	from          time.Time
-	looks         int // how many have shown it
+	addr, role, status string
+	from               time.Time
+	polls              int // number of snapshots that showed this state
 }
 
-// see notes what has changed since the last look.
-func (s *states) see(at time.Time, p *admin.Snapshot, name string) {
+// observe records the state of every process in p.
+func (s *stateHistory) observe(at time.Time, p *admin.Snapshot, name string) {
 	if m := p.Master(name); m != nil {
 		s.node(at, &m.Node)
 		for i := range m.Replicas {
@@ -26,83 +26,83 @@ func (s *states) see(at time.Time, p *admin.Snapshot, name string) {
 		}
 	}
 	for _, g := range p.Sentinels {
-		is := "watching"
+		status := "watching"
 		if !g.Answered {
-			is = "away"
+			status = "away"
 		}
-		s.note(state{who: g.Addr, role: "sentinel", is: is, from: at})
+		s.record(state{addr: g.Addr, role: "sentinel", status: status, from: at})
 	}
 }
 
-func (s *states) node(at time.Time, n *admin.Node) {
-	is := "replica"
+func (s *stateHistory) node(at time.Time, n *admin.Node) {
+	status := "replica"
 	switch {
 	case !n.Answered:
-		is = "away"
+		status = "away"
 	case n.Role == "master":
-		is = "master"
+		status = "master"
 	}
-	s.note(state{who: n.Addr, role: "node", is: is, from: at})
+	s.record(state{addr: n.Addr, role: "node", status: status, from: at})
 }
 
-// note adds what is new. Who was away at one look only has closed a connection, as a node does
-// whose role changes.
-func (s *states) note(now state) {
-	i := s.last(now.who)
-	if i >= 0 && s.list[i].is == "away" && s.list[i].looks == 1 && now.is != "away" {
+// record adds one observation. A single missed poll is discarded, because a node closes its connections
+// when its role changes.
+func (s *stateHistory) record(now state) {
+	i := s.last(now.addr)
+	if i >= 0 && s.list[i].status == "away" && s.list[i].polls == 1 && now.status != "away" {
 		s.list = slices.Delete(s.list, i, i+1)
-		i = s.last(now.who)
+		i = s.last(now.addr)
 	}
-	if i < 0 || s.list[i].is != now.is {
+	if i < 0 || s.list[i].status != now.status {
 		s.list = append(s.list, now)
 		i = len(s.list) - 1
 	}
-	s.list[i].looks++
+	s.list[i].polls++
 }
 
-// last is the index of somebody's newest state, or -1.
-func (s *states) last(who string) int {
+// last returns the index of the latest state of addr, or -1.
+func (s *stateHistory) last(addr string) int {
 	for i := len(s.list) - 1; i >= 0; i-- {
-		if s.list[i].who == who {
+		if s.list[i].addr == addr {
 			return i
 		}
 	}
 	return -1
 }
 
-// promoted corrects when a node became a master: the sentinels say so, the next look only
-// finds it.
-func (s *states) promoted(addr string, at time.Time) {
+// promoted backdates a node's master state to the sentinel's promotion event, which is more precise
+// than polling.
+func (s *stateHistory) promoted(addr string, at time.Time) {
 	for i := range s.list {
-		if st := &s.list[i]; st.who == addr && st.is == "master" && st.from.After(at) {
+		if st := &s.list[i]; st.addr == addr && st.status == "master" && st.from.After(at) {
 			st.from = at
 			return
 		}
 	}
 }
 
-// take returns what was seen from began to ended, and forgets it. How everybody was at the
-// first look counts from began.
-func (s *states) take(began, zero, ended time.Time) []drill.State {
+// take returns the history as intervals relative to zero, and clears it. Each process's first state
+// starts at began, and its last one ends at ended.
+func (s *stateHistory) take(began, zero, ended time.Time) []drill.State {
 	all := []drill.State{}
 	for i, st := range s.list {
 		from, to, first := st.from, ended, true
 		for j, other := range s.list {
 			switch {
-			case other.who != st.who:
+			case other.addr != st.addr:
 			case j < i:
 				first = false
 			case j > i:
 				to = other.from
 			}
-			if j > i && other.who == st.who {
+			if j > i && other.addr == st.addr {
 				break
 			}
 		}
 		if first {
 			from = began
 		}
-		all = append(all, drill.State{Who: st.who, Role: st.role, Is: st.is, From: drill.Millis(from.Sub(zero)), To: drill.Millis(to.Sub(zero))})
+		all = append(all, drill.State{Who: st.addr, Role: st.role, Is: st.status, From: drill.Millis(from.Sub(zero)), To: drill.Millis(to.Sub(zero))})
 	}
 	s.list = nil
 	return all

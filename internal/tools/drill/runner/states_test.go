@@ -9,17 +9,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// The lanes of a report: who was what from when to when. A connection that was closed once is no
-// outage, and a master is one from its promotion on, not from the look that found it.
+// The state history ignores a single missed poll, and dates a new master from its promotion event
+// rather than from the next poll.
 func TestStates(t *testing.T) {
 	zero := time.Unix(1000, 0)
 	at := func(ms int) time.Time { return zero.Add(time.Duration(ms) * time.Millisecond) }
-	var s states
+	var s stateHistory
 	for i, look := range []struct{ first, second string }{
 		{"master", "slave"}, {"master", ""}, {"", "slave"}, {"", "slave"}, {"slave", "master"}, {"slave", "master"},
 	} {
 		node := func(addr, role string) admin.Node { return admin.Node{Addr: addr, Role: role, Answered: role != ""} }
-		s.see(at(100*i), &admin.Snapshot{Masters: []admin.Master{{Name: "m", Node: node("a:1", look.first),
+		s.observe(at(100*i), &admin.Snapshot{Masters: []admin.Master{{Name: "m", Node: node("a:1", look.first),
 			Replicas: []admin.Replica{{Node: node("b:1", look.second)}}}}}, "m")
 	}
 	s.promoted("b:1", at(320))

@@ -12,17 +12,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// event is a line of the timeline before its milliseconds are known.
+// event is a timeline entry with an absolute time. It is made relative once the fault time is known.
 type event struct {
 	at   time.Time
 	line drill.Line
 }
 
-// again is how long to wait before a sentinel that is gone is called again.
-const again = 200 * time.Millisecond
+const reconnectInterval = 200 * time.Millisecond
 
-// watch listens to one sentinel until ctx ends. ready is called once, when it listens or
-// cannot.
+// watch subscribes to a sentinel's events until ctx is done, reconnecting as needed. It calls ready
+// once, when the first attempt succeeds or fails.
 func (s *Session) watch(ctx context.Context, addr string, ready func()) {
 	once := sync.OnceFunc(ready)
 	defer once()
@@ -31,7 +30,7 @@ func (s *Session) watch(ctx context.Context, addr string, ready func()) {
 		once()
 		select {
 		case <-ctx.Done():
-		case <-time.After(again):
+		case <-time.After(reconnectInterval):
 		}
 	}
 }
@@ -48,7 +47,7 @@ func (s *Session) listen(ctx context.Context, addr string, ready func()) {
 			ready()
 		}
 		if len(v.Array) == 4 && v.Array[0].Text() == "pmessage" {
-			s.heard(addr, v.Array[2].Text(), v.Array[3].Text(), at)
+			s.onSentinelEvent(addr, v.Array[2].Text(), v.Array[3].Text(), at)
 		}
 	}})
 	if err := link.Subscribe("PSUBSCRIBE", "*"); err != nil {
@@ -56,12 +55,12 @@ func (s *Session) listen(ctx context.Context, addr string, ready func()) {
 		return
 	}
 	if err := link.Run(ctx); ctx.Err() == nil && err != nil {
-		s.note(event{time.Now(), drill.Line{Who: addr, Role: "sentinel", What: "is gone"}})
+		s.recordEvent(event{time.Now(), drill.Line{Who: addr, Role: "sentinel", What: "is gone"}})
 	}
 }
 
-// heard takes an event of a sentinel.
-func (s *Session) heard(addr, channel, payload string, at time.Time) {
+// onSentinelEvent records an event, and forwards +switch-master to the probe.
+func (s *Session) onSentinelEvent(addr, channel, payload string, at time.Time) {
 	text, ok := drill.SentinelEvent(channel, payload, s.name, func(id string) string {
 		if known := s.ids[id]; known != "" {
 			return known
@@ -72,12 +71,12 @@ func (s *Session) heard(addr, channel, payload string, at time.Time) {
 		return
 	}
 	if _, master, found := strings.Cut(text, " → "); found && channel == "+switch-master" {
-		s.probe.Turn(master)
+		s.probe.SwitchMaster(master)
 	}
-	s.note(event{at, drill.Line{Who: addr, Role: "sentinel", What: channel, Text: text}})
+	s.recordEvent(event{at, drill.Line{Who: addr, Role: "sentinel", What: channel, Text: text}})
 }
 
-// idsOf are the addresses of the sentinels by their ids.
+// idsOf maps sentinel IDs to addresses.
 func idsOf(p *admin.Snapshot) map[string]string {
 	ids := map[string]string{}
 	for _, g := range p.Sentinels {

@@ -16,11 +16,11 @@ import (
 
 func ms(n float64) drill.Millis { return drill.Millis(n * float64(time.Millisecond)) }
 
-// sample is the report of a master that was killed.
+// sample returns the report of a kill-master drill.
 func sample() *drill.Report {
 	const old, now, s1, s2 = "10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.1:26379", "10.0.0.2:26379"
 	round := drill.Round{
-		Scenario: "kill-master", Title: "Death of the master", Old: old, New: now, Objectives: drill.Objectives{MaxOutage: ms(3000)},
+		Scenario: "kill-master", Title: "Master failure", Old: old, New: now, Objectives: drill.Objectives{MaxOutage: ms(3000)},
 		Figures: drill.Figures{Detected: ms(1005), Agreed: ms(1010), Switched: ms(1030), Named: ms(1034), Whole: ms(4000), Outage: ms(1041), Gap: ms(-2), Reads: ms(1042)},
 		Writes:  drill.Writes{Checked: 1234567, Missing: []drill.Lost{}},
 		Timeline: []drill.Line{
@@ -29,7 +29,7 @@ func sample() *drill.Report {
 			{MS: ms(1010), Who: s1, Role: "sentinel", What: "+elected-leader", Text: old},
 			{MS: ms(1030), Who: s1, Role: "sentinel", What: "+switch-master", Text: old + " → " + now},
 			{MS: ms(1034), Who: s2, Role: "sentinel", What: "+switch-master", Text: old + " → " + now},
-			{MS: ms(1041), Who: "writer 1", Role: "writer", What: drill.WritesAgain, Text: "to " + now},
+			{MS: ms(1041), Who: "writer 1", Role: "writer", What: drill.EventWritesResumed, Text: "to " + now},
 		},
 		States: []drill.State{{Who: old, Role: "node", Is: "master", From: ms(-1500), To: 0}, {Who: old, Role: "node", Is: "away", From: 0, To: ms(3000)},
 			{Who: now, Role: "node", Is: "replica", From: ms(-1500), To: ms(1030)}, {Who: now, Role: "node", Is: "master", From: ms(1030), To: ms(4000)},
@@ -45,14 +45,14 @@ func sample() *drill.Report {
 	}
 	r := &drill.Report{Format: drill.Format, Scenario: "kill-master", Master: "mymaster", Began: time.Date(2026, 5, 4, 15, 0, 0, 0, time.UTC),
 		Took: ms(9000), By: "ops@desk", Version: "1.0", Set: []drill.Member{{Addr: old, Role: "master", Version: "Redis 7.0.15"}},
-		Plan:   drill.Plan{Checks: []drill.Check{{Grade: drill.Good, Text: "All is well."}}, Will: []string{"The master is shut down."}, Cost: []string{"Nobody can write."}},
+		Plan:   drill.Plan{Checks: []drill.Check{{Grade: drill.Good, Text: "All is well."}}, Will: []string{"The master is shut down."}, Cost: []string{"Writes are unavailable."}},
 		Rounds: []drill.Round{round}, Probe: drill.Probe{Writers: 3, Every: ms(10), Acked: 1234567, Failed: 30}, Unrestored: []drill.Unrestored{}}
 	r.Judge()
 	return r
 }
 
-// A report is the same after it was saved and loaded, and what is no report is refused.
-func TestReportSurvivesItsFile(t *testing.T) {
+// A report round-trips through a JSON file, and unsupported formats are rejected.
+func TestSaveLoadRoundTrip(t *testing.T) {
 	r, name := sample(), filepath.Join(t.TempDir(), "r.json")
 	if err := Save(name, r); err != nil {
 		t.Fatal(err)
@@ -69,30 +69,30 @@ func TestReportSurvivesItsFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Load(page); err == nil {
-		t.Error("a page was taken for JSON")
+		t.Error("an HTML page was loaded as JSON")
 	}
 }
 
 func TestText(t *testing.T) {
 	text := Text(sample())
-	for _, want := range []string{"Failover drill: mymaster", "1005 ms  10.0.0.1:26379", "no write for", "1041 ms", "1 234 567", "PASSED", "Redis 7.0.15"} {
+	for _, want := range []string{"Failover drill: mymaster", "1005 ms  10.0.0.1:26379", "write outage", "1041 ms", "1 234 567", "PASSED", "Redis 7.0.15"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 	r := sample()
 	r.Rounds[0].Writes.Lost, r.Rounds[0].Figures.Outage = 3, ms(3500)
-	r.Unrestored = []drill.Unrestored{{What: "10.0.0.1:6379 is ended", Help: "Start it again."}}
+	r.Unrestored = []drill.Unrestored{{What: "10.0.0.1:6379 is stopped", Help: "Start it again."}}
 	r.Judge()
 	text = Text(r)
-	for _, want := range []string{"3 acknowledged writes are lost; the objective is 0", "for 3.50 s; the objective is 3.00 s", "Not put back: 10.0.0.1:6379 is ended. Start it again."} {
+	for _, want := range []string{"3 acknowledged writes are lost; the objective is 0", "for 3.50 s; the objective is 3.00 s", "Not restored: 10.0.0.1:6379 is stopped. Start it again."} {
 		if r.Passed || !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 }
 
-// page renders a report, and parses it as strictly as the template is written.
+// page renders r as HTML and checks that the markup parses.
 func page(t *testing.T, r *drill.Report) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -110,10 +110,10 @@ func page(t *testing.T, r *drill.Report) string {
 	}
 }
 
-// The page needs nothing else, and what others named stays text.
+// The HTML page is self-contained and escapes untrusted strings.
 func TestPage(t *testing.T) {
 	text := page(t, sample())
-	for _, want := range []string{"Passed", "1.04 s", "1 234 567", "is-away", "m-switch", "no write for 1.04 s", "The decision, enlarged"} {
+	for _, want := range []string{"Passed", "1.04 s", "1 234 567", "is-away", "m-switch", "write outage 1.04 s", "Failover in detail"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q", want)
 		}
@@ -130,7 +130,7 @@ func TestPage(t *testing.T) {
 	r.Rounds[0].Writes.Missing = []drill.Lost{{Key: evil, Node: evil}}
 	r.Plan.Checks[0].Text = evil
 	if text := page(t, r); strings.Contains(text, "<script") || !strings.Contains(text, "&lt;script&gt;") {
-		t.Error("a name became a script")
+		t.Error("an untrusted string was not escaped")
 	}
 	for name, r := range map[string]*drill.Report{"nothing": {}, "a round that did not begin": {Rounds: []drill.Round{{Failure: "x"}}}} {
 		if text := page(t, r); strings.Contains(text, "NaN") {
@@ -139,7 +139,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// A file that somebody has changed is refused or shown; it never hangs, and moves no cursor.
+// A modified report is either rejected or rendered, without hanging or emitting terminal escape
+// sequences.
 func FuzzReport(f *testing.F) {
 	for _, change := range []func(*drill.Report){
 		func(*drill.Report) {},
@@ -175,7 +176,7 @@ func TestCompare(t *testing.T) {
 	a, b := sample(), sample()
 	b.Rounds[0].Figures.Outage, b.Rounds[0].Writes.Lost = ms(2082), 4
 	text := strings.Join(Compare(a, b, false), "\n")
-	for _, want := range []string{"no write for", "+100 %", "about the same", "more"} {
+	for _, want := range []string{"write outage", "+100 %", "about the same", "more"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
@@ -186,14 +187,14 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func TestRoundTimes(t *testing.T) {
+func TestTickTimes(t *testing.T) {
 	for _, tt := range []struct {
 		from, to float64
 		want     string
 	}{
 		{-1500, 4000, "[-1000 0.0 1000 2000 3000 4000]"}, {1004, 1035, "[1005 1010 1015 1020 1025 1030 1035]"}, {0, 1, "[0.0 0.2 0.4 0.6 0.8 1.0]"},
 	} {
-		if got := fmt.Sprint(steps(scale{ms(tt.from), ms(tt.to)})); got != tt.want {
+		if got := fmt.Sprint(tickTimes(scale{ms(tt.from), ms(tt.to)})); got != tt.want {
 			t.Errorf("%v to %v: %s", tt.from, tt.to, got)
 		}
 	}

@@ -1,0 +1,182 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
+)
+
+// masterClient maintains a connection to the master that the sentinels report. Only switchMaster may be
+// called concurrently.
+type masterClient struct {
+	c            *Config
+	sentinels    []string     // the most recently responsive one comes first
+	sentinelConn *client.Conn // connection to sentinels[0], or nil
+	conn         *client.Conn // connection to the master, or nil
+
+	mu       sync.Mutex         // guards the fields below; not held during requests
+	node     string             // current master address; empty during discovery
+	cancel   context.CancelFunc // cancels the request in flight, if any
+	switched bool               // the master changed since the last request
+}
+
+var errUnknownMaster = errors.New("the sentinel knows no such master")
+
+// do sends one command to the master, or in a cluster to the slot's owner, and returns that node's
+// address. After an error, the next call rediscovers the master.
+func (s *masterClient) do(ctx context.Context, args ...any) (v resp.Value, node string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.c.Timeout)
+	defer cancel()
+	s.begin(cancel)
+	if s.conn == nil {
+		err = s.connect(ctx)
+	}
+	if err == nil {
+		v, err = s.send(ctx, args)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cancel = nil
+	node = s.node
+	if err != nil {
+		s.disconnect()
+	}
+	return v, node, err
+}
+
+// maxAttempts limits how many cluster nodes one command is sent to.
+const maxAttempts = 5
+
+// send sends a command, following MOVED redirects.
+func (s *masterClient) send(ctx context.Context, args []any) (v resp.Value, err error) {
+	for range maxAttempts {
+		v, err = s.conn.Do(ctx, args...)
+		to, word := shards.Redirection(s.node, v)
+		if word != "MOVED" {
+			break
+		}
+		s.mu.Lock()
+		s.disconnect()
+		s.mu.Unlock()
+		if failed := s.dial(ctx, to); failed != nil {
+			return v, failed
+		}
+	}
+	return v, err
+}
+
+// begin registers a request's cancel function, and drops the connection if the master has changed.
+func (s *masterClient) begin(cancel context.CancelFunc) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.switched {
+		s.disconnect()
+	}
+	s.cancel, s.switched = cancel, false
+}
+
+// disconnect closes the connection to the master. The caller holds s.mu.
+func (s *masterClient) disconnect() {
+	s.node = ""
+	if s.conn != nil {
+		s.conn.Close()
+		s.conn = nil
+	}
+}
+
+// switchMaster handles a master announcement. If s uses a different node, it cancels the request in
+// flight or makes the next one reconnect.
+func (s *masterClient) switchMaster(master string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.node == master:
+	case s.cancel != nil:
+		s.cancel()
+	default:
+		s.switched = true
+	}
+}
+
+func (s *masterClient) connect(ctx context.Context) error {
+	addr := s.c.FixedAddr
+	if addr == "" {
+		var err error
+		if addr, err = s.discover(ctx); err != nil {
+			return err
+		}
+	}
+	return s.dial(ctx, addr)
+}
+
+// dial connects to a master.
+func (s *masterClient) dial(ctx context.Context, addr string) error {
+	s.mu.Lock()
+	s.node = addr
+	s.mu.Unlock()
+	conn, err := client.Dial(ctx, "tcp", addr, s.c.Node)
+	if err != nil {
+		return err
+	}
+	v, err := conn.Do(ctx, "ROLE")
+	if err == nil && (len(v.Array) == 0 || v.Array[0].Text() != "master") {
+		err = fmt.Errorf("%s is not a master", addr)
+	}
+	if err != nil {
+		conn.Close()
+		return err
+	}
+	s.conn = conn
+	return nil
+}
+
+// discover queries the sentinels in turn for the master's address.
+func (s *masterClient) discover(ctx context.Context) (addr string, err error) {
+	for range s.sentinels {
+		if addr, err = s.queryFirstSentinel(ctx); err == nil || ctx.Err() != nil {
+			return addr, err
+		}
+		if s.sentinelConn != nil {
+			s.sentinelConn.Close()
+			s.sentinelConn = nil
+		}
+		s.sentinels = append(s.sentinels[1:], s.sentinels[0])
+	}
+	return "", err
+}
+
+func (s *masterClient) queryFirstSentinel(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.c.Timeout/time.Duration(len(s.sentinels)+1))
+	defer cancel()
+	if s.sentinelConn == nil {
+		conn, err := client.Dial(ctx, "tcp", s.sentinels[0], s.c.Sentinel)
+		if err != nil {
+			return "", err
+		}
+		s.sentinelConn = conn
+	}
+	v, err := s.sentinelConn.Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.c.Master)
+	if err != nil {
+		return "", err
+	}
+	if len(v.Array) != 2 {
+		return "", errUnknownMaster
+	}
+	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
+}
+
+func (s *masterClient) close() {
+	if s.conn != nil {
+		s.conn.Close()
+	}
+	if s.sentinelConn != nil {
+		s.sentinelConn.Close()
+	}
+}
