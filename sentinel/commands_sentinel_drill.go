@@ -14,11 +14,11 @@ import (
 
 // drillStore returns the on-disk store for drill reports, or nil if the sentinel uses in-memory
 // storage.
-func (s *Sentinel) drillStore() *store.Shelf {
+func (s *Sentinel) drillStore() *store.Store {
 	if s.opts.Disk != nil {
 		return nil
 	}
-	return &store.Shelf{Dir: filepath.Join(s.opts.Config.Dir, fmt.Sprintf("vedette-drills-%d", s.opts.Config.StorePort()))}
+	return &store.Store{Dir: filepath.Join(s.opts.Config.Dir, fmt.Sprintf("vedette-drills-%d", s.opts.Config.StorePort()))}
 }
 
 // SENTINEL DRILL-REPORT json. It stores a drill report and replies with its dashboard URL, or nil if

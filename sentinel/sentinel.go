@@ -101,7 +101,7 @@ type Sentinel struct {
 	http         *web.Port
 	listeners    *frontend.Listeners
 	diskSpace    diskForecast
-	drills       *store.Shelf // drill reports; nil with in-memory storage
+	drills       *store.Store // drill reports; nil with in-memory storage
 
 	reports chan any         // link reports for the event loop; never closed
 	calls   chan func(*loop) // closures to run on the event loop; never closed

@@ -25,22 +25,22 @@ func newReport(t *testing.T, master string, began time.Time) []byte {
 	return b.Bytes()
 }
 
-// The latest drill comes first, a report is kept once, and the files that came first go.
-func TestOldReportsGo(t *testing.T) {
-	s := Shelf{Dir: filepath.Join(t.TempDir(), "drills")}
+// Reports are listed newest first and deduplicated, and the oldest files are pruned.
+func TestOldReportsArePruned(t *testing.T) {
+	s := Store{Dir: filepath.Join(t.TempDir(), "drills")}
 	if entries, err := s.List(""); len(entries) != 0 || err != nil {
 		t.Errorf("before the first report: %v, %v", entries, err)
 	}
 	began := time.Date(2026, 1, 2, 3, 4, 5, 678901000, time.UTC)
 	var first string
-	for i := range Most + 3 {
+	for i := range MaxReports + 3 {
 		id, err := s.Put(newReport(t, "mymaster", began.Add(time.Duration(i)*time.Hour)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Files may come within one tick of the file system's clock.
+		// Set distinct modification times, since the file system's clock may be too coarse.
 		stamp := began.Add(time.Duration(i) * time.Second)
-		if err := os.Chtimes(filepath.Join(s.Dir, id+ending), stamp, stamp); err != nil {
+		if err := os.Chtimes(filepath.Join(s.Dir, id+fileExt), stamp, stamp); err != nil {
 			t.Fatal(err)
 		}
 		if i == 0 {
@@ -52,10 +52,10 @@ func TestOldReportsGo(t *testing.T) {
 		t.Errorf("one report has two names: %s, %s, %v", id, again, err)
 	}
 	entries, err := s.List("")
-	if err != nil || len(entries) != Most || entries[len(entries)-1].ID != id {
+	if err != nil || len(entries) != MaxReports || entries[len(entries)-1].ID != id {
 		t.Fatalf("%d reports, %v, %+v", len(entries), err, entries)
 	}
-	if e := entries[0]; !e.Began.Equal(began.Add((Most+2)*time.Hour)) || e.Outage.Words() != "50 ms" || e.Lost != 3 || !e.Passed {
+	if e := entries[0]; !e.Began.Equal(began.Add((MaxReports+2)*time.Hour)) || e.Outage.Words() != "50 ms" || e.Lost != 3 || !e.Passed {
 		t.Errorf("the latest drill: %+v", e)
 	}
 	if r, err := s.Report(first); r != nil || err != nil {
@@ -69,14 +69,14 @@ func TestOldReportsGo(t *testing.T) {
 	}
 }
 
-// What is no report is refused, and one in the folder harms nobody.
+// Put rejects invalid reports, and unrelated files in the directory are ignored.
 func TestForeignFiles(t *testing.T) {
-	s := Shelf{Dir: t.TempDir()}
+	s := Store{Dir: t.TempDir()}
 	good := newReport(t, "m", time.Unix(0, 0))
 	many := `{"format":1,"rounds":[{"states":[` + strings.Repeat(`{"from_ms":0,"to_ms":0},`, 6000) + `{"from_ms":0,"to_ms":0}]}]}`
-	for _, text := range []string{"", "{}", "<html>", many, string(good) + strings.Repeat(" ", sizeMost)} {
+	for _, text := range []string{"", "{}", "<html>", many, string(good) + strings.Repeat(" ", maxReportBytes)} {
 		if _, err := s.Put([]byte(text)); err == nil {
-			t.Errorf("kept: %.20q", text)
+			t.Errorf("accepted invalid report %.20q", text)
 		}
 	}
 	secret := filepath.Join(t.TempDir(), "secret.json")
@@ -89,7 +89,7 @@ func TestForeignFiles(t *testing.T) {
 	if entries, err := s.List(""); err != nil || len(entries) != 1 || entries[0].ID != "mine" {
 		t.Errorf("%+v, %v", entries, err)
 	}
-	for _, id := range []string{"", ".", "notes.txt", "../" + filepath.Base(filepath.Dir(secret)) + "/secret", strings.TrimSuffix(secret, ending)} {
+	for _, id := range []string{"", ".", "notes.txt", "../" + filepath.Base(filepath.Dir(secret)) + "/secret", strings.TrimSuffix(secret, fileExt)} {
 		if r, err := s.Report(id); r != nil || err != nil {
 			t.Errorf("%q: %v, %v", id, r, err)
 		}
