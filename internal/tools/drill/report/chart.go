@@ -172,7 +172,7 @@ func processes(r *drill.Round) (list []string) {
 // markClass returns the CSS class of an event's marker, or "" if it is not drawn.
 func markClass(l drill.Line) string {
 	if l.Role == "drill" {
-		return "blow"
+		return "fault"
 	}
 	switch l.What {
 	case "+sdown":

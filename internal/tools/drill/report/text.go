@@ -12,7 +12,7 @@ import (
 
 // Plan formats a preflight result as lines of text.
 func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
-	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Warning: p.Yellow("  mind  "), drill.Halt: p.Red("  STOP  ")}
+	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Warning: p.Yellow("  warn  "), drill.Halt: p.Red("  STOP  ")}
 	for _, c := range plan.Checks {
 		lines = append(lines, mark[c.Grade]+admin.Printable(c.Text))
 		if c.Advice != "" {
@@ -92,7 +92,7 @@ func missingLines(r *drill.Round, p screen.Painter) (lines []string) {
 // tableLines formats several rounds as a table, one row each.
 func tableLines(rounds []drill.Round, p screen.Painter) []string {
 	row := func(cells ...any) string { return fmt.Sprintf("  %-24s%8s%8s%8s%8s%10s%9s%6s", cells...) }
-	lines := []string{p.Bold(row("in ms from the fault", "noticed", "begun", "told", "whole", "outage", "writes", "lost"))}
+	lines := []string{p.Bold(row("in ms from the fault", "detect", "elect", "notify", "recover", "outage", "writes", "lost"))}
 	for i := range rounds {
 		r := &rounds[i]
 		f := r.Figures
