@@ -212,7 +212,7 @@ func measureAOFStartup(ctx context.Context, b *bench, name, preamble string) err
 }
 
 func reportAOF(t *table, j *journal, cases []benchCase) {
-	t.head = []string{"append-only file", "ours", "Redis", "ratio"}
+	t.head = []string{"append-only file", "Vedette", "Redis", "ratio"}
 	rows := []struct {
 		metric, title string
 		digits        int

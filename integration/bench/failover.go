@@ -266,7 +266,7 @@ func reportFailover(t *table, j *journal, cases []benchCase) {
 			if isolated := j.values(c.name, side, "lost_isolated"); len(isolated) > 0 {
 				lost += "; partitioned client: " + formatRange(isolated, 0)
 			}
-			cells := []string{c.title, map[string]string{vedetteSide: "ours", redisSide: "Redis"}[side]}
+			cells := []string{c.title, map[string]string{vedetteSide: "Vedette", redisSide: "Redis"}[side]}
 			for _, metric := range []string{"sdown_ms", "switch_ms"} {
 				cells = append(cells, formatMedian(j.values(c.name, side, metric), 0))
 			}

@@ -134,7 +134,7 @@ func waitSnapshotDone(ctx context.Context, p *process) error {
 }
 
 func reportFullSync(t *table, j *journal, cases []benchCase) {
-	t.head = []string{"full sync of 1 GB", "ours", "Redis", "ratio"}
+	t.head = []string{"full sync of 1 GB", "Vedette", "Redis", "ratio"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue

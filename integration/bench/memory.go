@@ -96,7 +96,7 @@ func measureMemory(ctx context.Context, b *bench, side string) (metrics, error) 
 }
 
 func reportMemory(t *table, j *journal, _ []benchCase) {
-	t.head = []string{"five million keys", "ours", "Redis", "ratio"}
+	t.head = []string{"five million keys", "Vedette", "Redis", "ratio"}
 	const name = "small-keys"
 	if j.pairs(name) == 0 {
 		return

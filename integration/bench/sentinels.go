@@ -233,7 +233,7 @@ func reportSentinels(t *table, j *journal, cases []benchCase) {
 			if len(runs) == 0 {
 				continue
 			}
-			t.row(c.title, map[string]string{vedetteSide: "ours", redisSide: "Redis"}[side],
+			t.row(c.title, map[string]string{vedetteSide: "Vedette", redisSide: "Redis"}[side],
 				formatMedian(j.values(c.name, side, "idle_core_percent"), 2), formatMedian(runs, 0),
 				formatMedian(j.values(c.name, side, "form_s"), 1), formatMedian(j.values(c.name, side, "switched_s"), 1))
 		}

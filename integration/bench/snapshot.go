@@ -185,7 +185,7 @@ func (p *process) cowSize(kind string) (float64, error) {
 }
 
 func reportSnapshot(t *table, j *journal, cases []benchCase) {
-	t.head = []string{"snapshot", "ours", "Redis", "ratio"}
+	t.head = []string{"snapshot", "Vedette", "Redis", "ratio"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue

@@ -296,7 +296,7 @@ func selfSigned(dir, name string, key crypto.Signer) (certificate, error) {
 }
 
 func reportTLS(t *table, j *journal, cases []benchCase) {
-	t.head = []string{"TLS", "ours", "Redis", "ratio"}
+	t.head = []string{"TLS", "Vedette", "Redis", "ratio"}
 	for _, c := range cases {
 		for _, row := range []struct {
 			metric, title string

@@ -139,7 +139,7 @@ func (c collection) measure(ctx context.Context, b *bench, side string) (metrics
 }
 
 func reportTypeMemory(t *table, j *journal, cases []benchCase) {
-	t.head = []string{"data", "RSS, ratio", "RSS MiB, ours – Redis", "bytes per item, Vedette – Redis"}
+	t.head = []string{"data", "RSS, ratio", "RSS MiB, Vedette – Redis", "bytes per item, Vedette – Redis"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue

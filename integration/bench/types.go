@@ -202,7 +202,7 @@ func (l typeLoad) run(ctx context.Context, p *process) (metrics, error) {
 }
 
 func reportLoads(t *table, j *journal, cases []benchCase) {
-	t.head = []string{"command", "throughput, ratio", "CPU per request, ratio", "requests/s, ours – Redis", "p99 ms, ours – Redis"}
+	t.head = []string{"command", "throughput, ratio", "CPU per request, ratio", "requests/s, Vedette – Redis", "p99 ms, Vedette – Redis"}
 	for _, c := range cases {
 		if j.pairs(c.name) == 0 {
 			continue

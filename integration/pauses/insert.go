@@ -25,18 +25,18 @@ import (
 
 var (
 	pauseVisits [%d]atomic.Uint32
-	pauseNext   atomic.Int64 // no pause earlier, in Unix nanoseconds
+	pauseNext   atomic.Int64 // earliest time of the next pause, in Unix nanoseconds
 )
 
-// pauseAt prefers places that are rarely passed. In virtual time it lets other goroutines go first.
-func pauseAt(place int) {
-	n := pauseVisits[place].Add(1)
+// pauseAt sleeps at random, favoring rarely executed points. In virtual time it only yields.
+func pauseAt(point int) {
+	n := pauseVisits[point].Add(1)
 	rare := n&(n-1) == 0
 	if !rare && rand.IntN(32) != 0 {
 		return
 	}
 	now := time.Now()
-	if now.Year() < 2020 { // a bubble begins in 2000
+	if now.Year() < 2020 { // a synctest bubble starts in 2000
 		runtime.Gosched()
 		return
 	}

@@ -128,7 +128,7 @@ const stabilityWindow = 3 * time.Second
 func (c *cluster) check() {
 	c.t.Helper()
 	healed := time.Now()
-	took := c.await(settleTime, "peace", c.checkConverged)
+	took := c.await(settleTime, "convergence", c.checkConverged)
 	time.Sleep(stabilityWindow)
 	c.await(settleTime-time.Since(healed), "stable convergence", c.checkConverged)
 	convergedAt := time.Now()

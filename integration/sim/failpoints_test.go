@@ -15,7 +15,7 @@ import (
 func TestFailpointsAreFound(t *testing.T) {
 	for _, m := range []failpoint.Bug{failpoint.EarlyReply, failpoint.LocalRead, failpoint.DirtyRead, failpoint.SeenOnly} {
 		t.Run(string(m), func(t *testing.T) {
-			if out := m.Output("^TestCutOffMasterIsSilent$"); !strings.Contains(out, "got a reply") {
+			if out := m.Output("^TestPartitionedMasterServesNothing$"); !strings.Contains(out, "got a reply") {
 				t.Errorf("seeded bug not detected: %s", out)
 			}
 		})
@@ -25,7 +25,7 @@ func TestFailpointsAreFound(t *testing.T) {
 // The simulator detects seeded bugs that lose writes during slot migration.
 func TestFailpointsOfMovesAreFound(t *testing.T) {
 	for m, test := range map[failpoint.Bug]string{
-		failpoint.OpenHold: "ShardSeeds", failpoint.GiveUpHold: "ShardSeeds", failpoint.BareTarget: "MoveWaitsForCopies",
+		failpoint.OpenHold: "ShardSeeds", failpoint.GiveUpHold: "ShardSeeds", failpoint.BareTarget: "MigrationWaitsForInSyncReplicas",
 	} {
 		t.Run(string(m), func(t *testing.T) {
 			for from := 1; from < 200; from += 10 {

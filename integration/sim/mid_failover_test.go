@@ -51,7 +51,7 @@ func (w failoverVariant) delayCommand(c *cluster, p faultPoint) {
 	time.Sleep(time.Millisecond) // let the command enter the network
 	frozen.host().Freeze()
 	others := slices.DeleteFunc(slices.Clone(c.sentinels), func(s *sentinelNode) bool { return s == frozen })
-	c.await(maxElectionTime+maxResumeTime, "end", c.failoverDone(others...))
+	c.await(maxElectionTime+maxResumeTime, "end of the failover", c.failoverDone(others...))
 	for _, n := range c.nodes {
 		if leader != frozen {
 			c.net.Heal(leader.host().IP(), n.host.IP())
@@ -121,7 +121,7 @@ func TestReplicaLostDuringReconfiguration(t *testing.T) {
 						n.kill()
 					}
 				}
-				c.await(10*time.Second, "end", c.failoverDone(c.sentinels...))
+				c.await(10*time.Second, "end of the failover", c.failoverDone(c.sentinels...))
 				c.within(1500*time.Millisecond, "the failover ended", faultAt)
 				c.clearFaults()
 			})
@@ -204,7 +204,7 @@ func TestQuorumLostAndRegained(t *testing.T) {
 					for _, s := range c.sentinels {
 						c.startProcess(s.name, "")
 					}
-					c.await(20*time.Second, "end", c.failoverDone(c.sentinels...))
+					c.await(20*time.Second, "end of the failover", c.failoverDone(c.sentinels...))
 					c.within(maxElectionTime+maxResumeTime, "the failover ended", restoredAt)
 					c.clearFaults()
 				})

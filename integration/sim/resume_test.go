@@ -114,7 +114,7 @@ func (w failoverVariant) recordFaultPoints(t *testing.T) (all []faultPoint) {
 		w.prepare(c)
 		injector := c.injectAt(faultPoint{}, nil)
 		w.trigger(c)
-		c.await(10*time.Second, "end", c.failoverDone(c.sentinels...))
+		c.await(10*time.Second, "end of the failover", c.failoverDone(c.sentinels...))
 		all = injector.end()
 		c.clearFaults()
 	})
@@ -199,7 +199,7 @@ func (w failoverVariant) runInterrupted(c *cluster, m interruption, p faultPoint
 			c.t.Error("failover happened although its claim was never sent")
 		}
 	} else {
-		c.await(maxResumeTime, "end", c.failoverDone(c.liveSentinels()...))
+		c.await(maxResumeTime, "end of the failover", c.failoverDone(c.liveSentinels()...))
 		c.t.Logf("Raft leader elected %v after the fault; failover ended %v later", electedAt.Sub(faultAt), time.Since(electedAt))
 		w.checkRecord(c, injector, p, failoverLeader == victim)
 	}

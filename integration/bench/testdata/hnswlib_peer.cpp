@@ -1,4 +1,4 @@
-// The peer of the part "vectors": hnswlib through its public API, on one thread.
+// Baseline for the vectors suite: runs hnswlib through its public API on one thread.
 //
 //     peer FILE DIM VECTORS QUERIES
 //
