@@ -55,44 +55,44 @@ func commandList(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer s.cleanup()
-	done, missing := make(map[string][]string), make(map[string][]string)
+	supported, missing := make(map[string][]string), make(map[string][]string)
 	var groups []string
 	for _, d := range frontend.RoleServer.Docs() {
 		if !slices.Contains(groups, d.Group) {
 			groups = append(groups, d.Group)
 		}
 		if s.table.Named([]byte(strings.ReplaceAll(d.Name, " ", "|"))) != nil {
-			done[d.Group] = append(done[d.Group], d.Name)
+			supported[d.Group] = append(supported[d.Group], d.Name)
 		} else {
 			missing[d.Group] = append(missing[d.Group], d.Name)
 		}
 	}
 	slices.Sort(groups)
 	var out strings.Builder
-	out.WriteString("| group | done | missing |\n| --- | --- | --- |\n")
+	out.WriteString("| Group | Supported | Unsupported |\n| --- | --- | --- |\n")
 	for _, g := range groups {
-		fmt.Fprintf(&out, "| %s | %s | %s |\n", g, strings.Join(done[g], ", "), strings.Join(missing[g], ", "))
+		fmt.Fprintf(&out, "| %s | %s | %s |\n", g, strings.Join(supported[g], ", "), strings.Join(missing[g], ", "))
 	}
 	return out.String()
 }
 
 func directiveList() string {
 	var effective []string
-	idle := make(map[string][]string) // by reason
+	inert := make(map[string][]string) // by reason
 	for _, d := range config.Directives() {
 		if d.Inert {
-			idle[d.Why] = append(idle[d.Why], "`"+d.Name+"`")
+			inert[d.Why] = append(inert[d.Why], "`"+d.Name+"`")
 		} else {
 			effective = append(effective, "`"+d.Name+"`")
 		}
 	}
 	slices.Sort(effective)
 	var out strings.Builder
-	out.WriteString("With effect: " + strings.Join(effective, ", ") + ".\n\n" +
-		"Kept and reported, without effect:\n\n| | because |\n| --- | --- |\n")
-	for _, reason := range slices.Sorted(maps.Keys(idle)) {
-		slices.Sort(idle[reason])
-		fmt.Fprintf(&out, "| %s | %s |\n", strings.Join(idle[reason], ", "), reason)
+	out.WriteString("### Supported directives\n\n" + strings.Join(effective, ", ") + ".\n\n" +
+		"### Accepted directives without effect\n\n| Directive | Reason |\n| --- | --- |\n")
+	for _, reason := range slices.Sorted(maps.Keys(inert)) {
+		slices.Sort(inert[reason])
+		fmt.Fprintf(&out, "| %s | %s |\n", strings.Join(inert[reason], ", "), reason)
 	}
 	return out.String()
 }
