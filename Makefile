@@ -1,21 +1,21 @@
-# Vedette. `make demo` shows what it does, `make test` proves it; `make help` lists the rest.
+# Vedette. `make demo` runs a failover demo, `make test` the tests. `make help` lists all targets.
 
 GO      ?= go
 
 LDFLAGS  = -s -w
 
-# Programs and tests are linked without information for debuggers, so the compiler need not make it:
-# an eighth of its work. GOFLAGS also reaches what the tests build.
+# Binaries and tests are linked without debug information, so skip generating DWARF. That saves an
+# eighth of the compile time. GOFLAGS is exported so that builds run by tests inherit it.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false
 
-# All tests share one build, and the program they test is of it, too: without default.pgo, for which
-# everything would be compiled once more, and, like the program, without cgo.
+# All tests and the binary under test use the same flags, to share the build cache. PGO is off
+# because it would recompile every package. cgo is off, as in the release binary.
 ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 
-# The race detector needs a build of its own. It does without the processes of integration, which it
-# makes ten times slower. Each package has one processor: in a bubble of testing/synctest, two timers
-# that fire at once on two threads crash the detector itself (https://go.dev/issue/78156).
-# It also skips three slow packages that start no goroutine, in their code or their tests.
+# The race detector needs a separate build. It skips the integration tests, which it slows down
+# tenfold, and three slow packages whose code and tests start no goroutines. -cpu 1 avoids a race
+# detector crash when two timers in a testing/synctest bubble fire concurrently
+# (https://go.dev/issue/78156).
 RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -vE '/integration|/(server/cluster|internal/lua|keyspace/json)$$')
 
 .PHONY: build demo test test-long test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
@@ -23,40 +23,40 @@ RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -vE '/integration|/(se
 build: ## build ./vedette, a static binary
 	CGO_ENABLED=0 $(GO) build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o vedette .
 
-demo: build ## kill, freeze and fail over a real set on loopback, and show what happened
+demo: build ## demonstrate crash, freeze and planned failovers on a local replica set
 	./vedette demo
 
-# Most tests of integration wait for their processes: meanwhile two other packages have the processor.
-test: ## run the tests: minutes. What needs a program that is missing is left out and named
+# The integration tests mostly wait for child processes, so -p 3 runs two other packages alongside.
+test: ## run the tests (minutes); lists missing dependencies and skips their tests
 	@./integration/missing.sh
 	$(ONE_BUILD) -p 3 -timeout 15m ./...
 
-# What one stage finds does not keep the next from running.
-test-long: build ## run what is long by nature: race detector, more seeds, crashes, upgrades, staged troubles
+# Every stage runs even if an earlier one fails.
+test-long: build ## run the slow tests: race detector, more seeds, crashes, upgrades, fault injection
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
 	try 'race detector' $(GO) test -pgo=off -vet=off -timeout 15m $(RACE_TESTS); \
-	try 'mistakes that must be found' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover ./sentinel ./server/cluster; \
-	try 'processes' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
+	try 'failpoints' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover ./sentinel ./server/cluster; \
+	try 'integration' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
 	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
 	  -args -long -from 31 -seeds 430 -noloss-seeds 430 -member-seeds 30 -pod-seeds 20 -comeback-seeds 150; \
-	try 'threads that come and go' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
+	try 'random I/O thread counts' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
 
 RUNS     ?= 100
 PACKAGES ?= ./...
-test-again: ## run the tests RUNS=100 times on a busy machine, and count those that fail: a night
+test-again: ## find flaky tests: run the suite RUNS=100 times under load and count failures (overnight)
 	@mkdir -p bin/again; rm -f bin/again/*.log; \
 	seq $(RUNS) | xargs -P 2 -I % sh -c 'env $(ONE_BUILD) -p 3 -timeout 30m $(PAUSED) $(PACKAGES) >bin/again/%.log 2>&1 && rm bin/again/%.log; echo "run % of $(RUNS)"'; \
 	grep -shE '^(--- FAIL|FAIL.*/|panic)' bin/again/*.log | cut -d' ' -f1-3 | cut -f1-2 | sort | uniq -c; \
-	test -z "$$(find bin/again -name '*.log')" || { echo 'bin/again has what the runs wrote that failed'; exit 1; }
+	test -z "$$(find bin/again -name '*.log')" || { echo 'logs of the failed runs are in bin/again'; exit 1; }
 
-test-paused: ## test-again, with goroutines that are held up at random lines: it finds much more in a run
+test-paused: ## like test-again, but injects random goroutine delays to expose more races
 	@rm -rf bin/pauses; $(GO) run ./integration/pauses bin/pauses $$($(GO) list -f '{{.Dir}}' ./...)
 	@GOFLAGS="$(GOFLAGS) -overlay=$(CURDIR)/bin/pauses/overlay.json" $(MAKE) --no-print-directory test-again PAUSED='-skip CostGrows'
 
 CRASHES ?= 300
-test-crash: ## kill a data server CRASHES=300 times at random instants while it writes
+test-crash: ## kill a data server CRASHES=300 times at random points under write load
 	$(GO) test -count=1 -timeout 60m ./integration -v -run '^TestKilledAtAnyInstant$$' -args -crashes $(CRASHES)
 
 FAULTS ?= 200
@@ -67,7 +67,7 @@ chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAU
 
 SEEDS ?= 10000
 FROM  ?= 1
-nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos in all modes
+nightly: ## simulate SEEDS=10000 fault schedules, then run make chaos in all modes
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags failpoints -run Failpoints ./integration/sim
@@ -81,7 +81,7 @@ nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then ma
 	$(MAKE) --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
 	$(MAKE) --no-print-directory chaos FAULTS=2000 MODE=cluster,supervised
 
-# What these compile serves the tests, too.
+# Disable cgo so that these checks share the tests' build cache.
 check: export CGO_ENABLED = 0
 check: ## formatting, vet, staticcheck, and apidiff against the released Go API
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt would change:'; gofmt -l .; exit 1; }
@@ -94,25 +94,25 @@ api: ## accept additions to the public Go API: rewrites api/added.txt
 	$(GO) run ./integration/internal/apicheck -accept
 
 VULNDB ?= https://vuln.go.dev
-vulncheck: ## compare what is in the binary with the list of known vulnerabilities, if VULNDB=URL can be reached
+vulncheck: ## check for known vulnerabilities with govulncheck, if VULNDB=URL is reachable
 	@found=$$($(GO) tool govulncheck -db $(VULNDB) . 2>&1); case $$? in \
 	  0) ;; \
-	  1) echo "not compared with the list of known vulnerabilities: $$found" ;; \
+	  1) echo "vulnerability check skipped: $$found" ;; \
 	  *) echo "$$found"; exit 1 ;; \
 	esac
 
-contents: ## list the modules in the binary
+contents: ## list the Go modules in the binary
 	@$(GO) list -deps -f '{{with .Module}}{{.Path}} {{.Version}}{{end}}' . | sort -u
 
 PAIRS ?= 15
 WHAT  ?= serving memory snapshot fullsync failover
-bench: build ## measure against redis-server and Redis Sentinel, interleaved: PAIRS=15 WHAT='serving ...'
+bench: build ## benchmark against redis-server and Redis Sentinel, interleaved: PAIRS=15 WHAT='serving ...'
 	$(GO) run ./integration/bench -pairs $(PAIRS) $(BENCHFLAGS) $(WHAT)
 
-bench-sentinel: build ## measure what watching 1, 100 and 1000 masters costs, beside Redis Sentinel
+bench-sentinel: build ## compare the cost of monitoring 1, 100 and 1000 masters with Redis Sentinel
 	$(GO) run ./integration/bench -pairs 3 $(BENCHFLAGS) sentinels
 
-profile: ## write default.pgo anew, by which the compiler decides what to inline
+profile: ## regenerate default.pgo for profile-guided optimization
 	$(GO) test ./server -run '^$$' -bench 'Serving|Commands|Scripts|LargeCollections' -benchtime 2s -cpuprofile default.pgo -o bin/server.test
 
 FUZZTIME ?= 30s
@@ -127,16 +127,16 @@ image: ## build the container image vedette:latest
 	deploy/image.sh
 
 PREFIX ?= /usr/local
-install: build ## install to PREFIX=/usr/local, below DESTDIR: binary, manual page, completions, systemd units
+install: build ## install to PREFIX=/usr/local, under DESTDIR: binary, man page, completions, systemd units
 	deploy/install.sh vedette $(PREFIX) $(DESTDIR)
 
-deb: build ## build a Debian package for this machine: dist/vedette_*.deb
+deb: build ## build a Debian package for the host architecture: dist/vedette_*.deb
 	deploy/deb.sh vedette dist
 
 release: build ## build tarballs for amd64 and arm64 with checksums and an SBOM: dist/release
 	deploy/release.sh vedette dist/release
 
-clean: ## remove what the other targets made
+clean: ## remove build artifacts
 	rm -rf vedette bin dist
 
 help: ## list the targets

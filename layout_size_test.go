@@ -22,18 +22,18 @@ const (
 // than that, and how long they are. They may only shrink; nothing is added.
 func outsized() map[string]int {
 	return map[string]int{
-		"failover/script_test.go:world.command":                               80,
+		"failover/script_test.go:simulation.command":                          80,
 		"integration/aof_tools_test.go:TestChecksAgreeWithRedis":              72,
-		"integration/migrate_test.go:TestMigrateAnswers":                      79,
-		"integration/noloss_amid_test.go:isles.stopBeforeAnswer":              71,
+		"integration/migrate_test.go:TestMigrateReplies":                      79,
+		"integration/noloss_failover_test.go:testNetwork.freezeBeforeReply":   71,
 		"integration/random_test.go":                                          556,
-		"integration/scripting_test.go:TestScriptThatTakesLong":               79,
+		"integration/scripting_test.go:TestBusyScript":                        79,
 		"integration/sentinel_directives_test.go:TestSentinelDirectives":      72,
 		"integration/tls_change_test.go:TestChangingToTLSAndBack":             95,
 		"internal/lua/machine.go:State.execute":                               417,
 		"internal/lua/pattern.go:matcher.matchItems":                          84,
 		"sentinel/config/read_test.go:TestRewrite":                            73,
-		"sentinel/dashboard/dashboard_test.go:TestOpenAPIDescribesTheAnswers": 73,
+		"sentinel/dashboard/dashboard_test.go:TestOpenAPIMatchesAllResponses": 73,
 	}
 }
 

@@ -1,6 +1,6 @@
-# The image is the binary, links with the names of Redis's programs, and an empty folder for data;
-# deploy/image.sh builds them. As in Redis's image, protected mode is off unless a file says
-# otherwise: a container is reached by what its ports are published to.
+# The image contains the binary, symlinks with Redis's binary names, and an empty data directory,
+# all prepared by deploy/image.sh. As in the official Redis image, protected mode is off unless a
+# configuration file enables it: control access by choosing where to publish the ports.
 FROM scratch
 COPY root /
 COPY --chown=65532:65532 data /data

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Builds a Debian package of a binary for this machine, and prints the package's name.
-# Usage: deploy/deb.sh BINARY FOLDER [VERSION]
+# Builds a Debian package for the host architecture and prints its path.
+# Usage: deploy/deb.sh BINARY DIR [VERSION]
 set -eu
 binary=$(realpath "$1") folder=$2
 here=$(dirname "$0")
 version=${3:-}
 if [ -z "$version" ]; then
 	version=$("$binary" version | cut -d ' ' -f 2 | cut -d + -f 1)
-	# Builds between releases are newer than the release, in their order.
+	# Append the commit time, so that development builds sort chronologically after the release.
 	version=$version$(TZ=UTC git -C "$here" log -1 --date=format-local:+%Y%m%d%H%M%S --format=%cd 2>/dev/null || true)
 fi
 arch=$(dpkg --print-architecture)
@@ -18,7 +18,7 @@ chmod 755 "$root"
 "$here/install.sh" "$binary" /usr "$root"
 gzip -9n "$root/usr/share/man/man1/vedette.1"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
-# Configuration is in /etc/vedette, and the processes belong to a user who owns it.
+# Patch the units to use /etc/vedette and to run as the vedette user, which owns that directory.
 for unit in "$root"/usr/lib/systemd/system/*.service; do
 	sed -i -e '1,/^\[Unit\]/{/^#/d}' -e 's|/var/lib/[a-z-]*/\([a-z]*\.conf\)|/etc/vedette/\1|' \
 		-e 's|^DynamicUser=yes|User=vedette\nRemoveIPC=yes\nReadWritePaths=/etc/vedette|' "$unit"
@@ -36,9 +36,10 @@ Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f 1)
 Depends: passwd
 Section: database
 Priority: optional
-Description: Redis-compatible data server, and a Sentinel with a quorum
- One binary that stores data as Redis does, or watches data servers and
- replaces a master that fails. Neither is started by the installation.
+Description: Redis-compatible data server and Raft-based Sentinel
+ A single binary that runs as a Redis-compatible data server, or as a
+ sentinel that monitors data servers and performs automatic failover.
+ Installing the package does not start either service.
 END
 mkdir -p "$folder"
 dpkg-deb --root-owner-group --build "$root" "$folder/vedette_${version}_$arch.deb" >&2

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Builds the container image from a static binary. Nothing is pulled.
+# Builds the container image from a static binary, without pulling a base image.
 # Usage: deploy/image.sh [name:tag]   (default vedette:latest)
-# With BUSYBOX=/bin/busybox, a static one, the image has all tools of a shell.
+# Set BUSYBOX to a static busybox binary, such as /bin/busybox, to include the usual shell tools.
 set -eu
 cd "$(dirname "$0")/.."
 tag=${1:-vedette:latest}
@@ -20,7 +20,7 @@ if [ -n "${BUSYBOX:-}" ]; then
     [ "$name" = busybox ] || ln -s busybox "$context/root/bin/$name"
   done
 else
-  ln -s /vedette "$context/root/bin/sh" # a small one: see internal/tools/sh
+  ln -s /vedette "$context/root/bin/sh" # a minimal shell; see internal/tools/sh
   ln -s /vedette "$context/root/bin/bash"
 fi
 cp deploy/Dockerfile "$context/"

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Installs a binary with its manual page, completions, licences and systemd units.
+# Installs a binary with its man page, shell completions, licenses and systemd units.
 # Usage: deploy/install.sh BINARY PREFIX [DESTDIR]
-# RUN is the same for this machine's processor, if BINARY is for another.
+# If BINARY is cross-compiled, set RUN to a build of the same source that runs on this host.
 set -eu
 binary=$1 prefix=$2 to=${3:-}$2
 run=$(realpath "${RUN:-$binary}")

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Builds what a release consists of: a tarball for each processor, what each binary is made
-# of (CycloneDX), and checksums. Usage: deploy/release.sh BINARY FOLDER
-# BINARY is this source, built for this machine. Unpack a tarball in /usr/local.
+# Builds the release artifacts: a tarball and a CycloneDX SBOM per architecture, and checksums.
+# Usage: deploy/release.sh BINARY DIR
+# BINARY is a native build of this source tree. To install a tarball, unpack it in /usr/local.
 set -eu
 binary=$(realpath "$1") folder=$2
 cd "$(dirname "$0")/.."

@@ -181,25 +181,25 @@ func TestBadAppendOnlyFiles(t *testing.T) {
 	const aofDir = "appendonlydir/"
 	const incr, base, manifest = aofDir + "appendonly.aof.2.incr.aof", aofDir + "appendonly.aof.2.base.rdb", aofDir + "appendonly.aof.manifest"
 	for _, c := range []struct {
-		name  string
-		file  string
-		spoil func(b []byte) []byte
-		says  []string
-		args  []string
+		name    string
+		file    string
+		corrupt func(b []byte) []byte
+		wantLog []string
+		args    []string
 	}{
-		{name: "garbage in the middle", file: incr, spoil: func(b []byte) []byte { return append([]byte("garbage\r\n"), b...) },
-			says: []string{incr, "at offset 0", "Bad file format"}},
-		{name: "unknown command", file: incr, spoil: func(b []byte) []byte { return append(b, "*1\r\n$4\r\nPONG\r\n"...) },
-			says: []string{incr, "at offset 50", "Unknown command", "PONG"}},
-		{name: "truncated, aof-load-truncated no", file: incr, spoil: func(b []byte) []byte { return b[:len(b)-1] },
-			says: []string{incr, "at offset 23", "aof-load-truncated"}, args: []string{"--aof-load-truncated", "no"}},
-		{name: "truncated base", file: base, spoil: func(b []byte) []byte { return b[:len(b)-9] }, says: []string{base, "offset"}},
-		{name: "base of a newer version", file: base, spoil: func(b []byte) []byte { return append([]byte("REDIS0099"), b[9:]...) },
-			says: []string{base, "0099"}},
-		{name: "no base", file: base, spoil: func([]byte) []byte { return nil }, says: []string{base, "no such file"}},
-		{name: "no incremental file", file: incr, spoil: func([]byte) []byte { return nil }, says: []string{incr, "no such file"}},
-		{name: "no manifest", file: manifest, spoil: func([]byte) []byte { return nil }, says: []string{"appendonlydir", "manifest"}},
-		{name: "bad manifest", file: manifest, spoil: func(b []byte) []byte { return append(b, "foo bar\n"...) }, says: []string{manifest, "line 3", "foo bar"}},
+		{name: "garbage in the middle", file: incr, corrupt: func(b []byte) []byte { return append([]byte("garbage\r\n"), b...) },
+			wantLog: []string{incr, "at offset 0", "Bad file format"}},
+		{name: "unknown command", file: incr, corrupt: func(b []byte) []byte { return append(b, "*1\r\n$4\r\nPONG\r\n"...) },
+			wantLog: []string{incr, "at offset 50", "Unknown command", "PONG"}},
+		{name: "truncated, aof-load-truncated no", file: incr, corrupt: func(b []byte) []byte { return b[:len(b)-1] },
+			wantLog: []string{incr, "at offset 23", "aof-load-truncated"}, args: []string{"--aof-load-truncated", "no"}},
+		{name: "truncated base", file: base, corrupt: func(b []byte) []byte { return b[:len(b)-9] }, wantLog: []string{base, "offset"}},
+		{name: "base of a newer version", file: base, corrupt: func(b []byte) []byte { return append([]byte("REDIS0099"), b[9:]...) },
+			wantLog: []string{base, "0099"}},
+		{name: "no base", file: base, corrupt: func([]byte) []byte { return nil }, wantLog: []string{base, "no such file"}},
+		{name: "no incremental file", file: incr, corrupt: func([]byte) []byte { return nil }, wantLog: []string{incr, "no such file"}},
+		{name: "no manifest", file: manifest, corrupt: func([]byte) []byte { return nil }, wantLog: []string{"appendonlydir", "manifest"}},
+		{name: "bad manifest", file: manifest, corrupt: func(b []byte) []byte { return append(b, "foo bar\n"...) }, wantLog: []string{manifest, "line 3", "foo bar"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -211,7 +211,7 @@ func TestBadAppendOnlyFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if text = c.spoil(text); text == nil {
+			if text = c.corrupt(text); text == nil {
 				err = os.Remove(path)
 			} else {
 				err = os.WriteFile(path, text, 0o644)
@@ -221,7 +221,7 @@ func TestBadAppendOnlyFiles(t *testing.T) {
 			}
 			before := dirContents(t, dir)
 			log := expectStartupFailure(t, dir, c.args...)
-			for _, want := range c.says {
+			for _, want := range c.wantLog {
 				if !strings.Contains(log, want) {
 					t.Errorf("the log lacks %q:\n%s", want, log)
 				}

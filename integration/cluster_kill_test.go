@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
-var kills = flag.Int("kills", 20, "number of processes that TestLongCrashesDuringMigration kills")
+var kills = flag.Int("kills", 20, "number of processes that TestLongMovesAreKilled kills")
 
 // migrationCrashTest migrates the same slots back and forth between two masters under write load, and
 // kills one process during each migration.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Says in one line which programs the tests would use and this machine lacks.
+# Prints one line listing the optional test dependencies that are not installed.
 missing=
 for p in redis-server redis-cli redis-sentinel redis-benchmark redis-check-rdb prometheus-redis-exporter prometheus promtool chromium ip docker dpkg-deb unshare; do
 	command -v "$p" >/dev/null 2>&1 || missing="$missing $p"
@@ -20,4 +20,4 @@ ruby -e 'require "sidekiq"' 2>/dev/null || missing="$missing ruby-sidekiq"
 perl -MRedis -e1 2>/dev/null || missing="$missing libredis-perl"
 perl -MRedis::Fast -e1 2>/dev/null || missing="$missing libredis-fast-perl"
 cc -E -include hiredis/hiredis.h -x c /dev/null >/dev/null 2>&1 || missing="$missing libhiredis-dev"
-[ -z "$missing" ] || echo "not installed, so the tests that use them are left out:$missing"
+[ -z "$missing" ] || echo "not installed, so the tests that use them are skipped:$missing"

@@ -36,7 +36,7 @@ func TestDebianPackage(t *testing.T) {
 	}
 	args := append([]string{"--mount", "--pid", "--fork", "--kill-child", "--net", "--ipc", "--uts", "sh", round, dir}, packages...)
 	out, err := output(t, exec.Command("unshare", args...), 5*time.Minute)
-	if strings.Contains(out, "LEFT OUT") {
+	if strings.Contains(out, "SKIPPED") {
 		t.Skip(out)
 	}
 	if err != nil {

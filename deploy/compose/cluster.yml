@@ -1,8 +1,8 @@
-# A Redis Cluster of six: three masters that share the keys, and a replica for each. See README.md.
+# A six-node Redis Cluster: three masters with one replica each. See README.md.
 #
-# Each node has a port of its own, published on the loopback interface of this machine, and clients
-# are told its name: a name and a port mean the same inside and outside, once the names resolve to
-# 127.0.0.1 here. A node that comes back with another address is found by its name.
+# Each node announces its hostname and uses a distinct port, published on the host's loopback
+# interface. The same addresses therefore work outside Docker if the names resolve to 127.0.0.1.
+# Hostnames also let a node rejoin after its IP address changes.
 
 x-node: &node
   image: vedette:latest
@@ -48,14 +48,14 @@ services:
     command: server /etc/vedette/node.conf --port 7006 --http-port 9006 --cluster-announce-hostname node6
     volumes: ["./node.conf:/etc/vedette/node.conf:ro", "node6:/data"]
 
-  # It makes the cluster and ends. If the cluster is there, it changes nothing.
+  # Creates the cluster and exits. Does nothing if the cluster already exists.
   create:
     image: vedette:latest
     networks: [vedette]
     command: cluster create --replicas 1 node1:7001 node2:7002 node3:7003 node4:7004 node5:7005 node6:7006
     healthcheck: {disable: true}
 
-  # Two more, to grow: docker-compose -f cluster.yml --profile grow up -d
+  # Two extra nodes for scaling out: docker-compose -f cluster.yml --profile grow up -d
   node7:
     <<: *node
     hostname: node7

@@ -1,8 +1,8 @@
-# Three data servers, three sentinels and a client that shows what it sees: see README.md.
+# Three data servers, three sentinels, and a test client that writes continuously. See README.md.
 #
-# Everything is addressed by name, so a container that comes back with another address is found
-# again. Each process has a port of its own, published on the loopback interface of this machine:
-# a name and a port mean the same inside and outside, once the names resolve to 127.0.0.1 here.
+# Services use hostnames, so a container can rejoin after its IP address changes. Each uses a
+# distinct port, published on the host's loopback interface. The same addresses therefore work
+# outside Docker if the names resolve to 127.0.0.1.
 
 x-data: &data
   image: vedette:latest
@@ -38,7 +38,7 @@ services:
     command: server --port 6381 --http-port 9379 --protected-mode no --dir /data --appendonly yes --replica-announce-ip data3 --repl-diskless-sync-delay 0 --replicaof data1 6379
     volumes: ["data3:/data"]
 
-  # The file is the same for all three and is never written: what they learn is in their volumes.
+  # The sentinels share one read-only sentinel.conf and keep their state in their own volumes.
   sentinel1:
     <<: *sentinel
     hostname: sentinel1

@@ -1,15 +1,15 @@
 #!/bin/sh
-# A drill on the set of docker-compose.yml, whose containers Docker kills, pauses and cuts off.
+# Runs a drill against docker-compose.yml, using Docker to kill, pause and disconnect containers.
 #
 #   sudo ./drill.sh partition-master --yes --output drill.html
 #
-# Options are those of `vedette drill run`. The drill runs on this machine, in the network of the
-# set: only there do names such as data1 mean something. COMPOSE_PROJECT_NAME is the project if it
-# has another name, VEDETTE another program than that of the image.
+# Takes the options of `vedette drill run`. The drill runs on the host but joins the Compose
+# network, where names such as data1 resolve. COMPOSE_PROJECT_NAME overrides the project name.
+# VEDETTE selects a binary other than the image's.
 set -eu
 project=${COMPOSE_PROJECT_NAME:-compose}
 
-# container SERVICE: its id
+# container SERVICE prints the ID of the service's container.
 container() {
   docker ps -aq --filter "label=com.docker.compose.project=$project" --filter "label=com.docker.compose.service=$1"
 }
@@ -39,10 +39,10 @@ esac
 here=$(cd "$(dirname "$0")" && pwd)
 watch=$(container watch)
 pid=$([ -z "$watch" ] || docker inspect -f '{{.State.Pid}}' "$watch")
-[ "${pid:-0}" -gt 0 ] || { echo "the container watch of the project $project does not run: start it with docker-compose up -d" >&2; exit 2; }
+[ "${pid:-0}" -gt 0 ] || { echo "the 'watch' container of project $project is not running: start it with docker-compose up -d" >&2; exit 2; }
 program=${VEDETTE:-/proc/$pid/root/vedette}
 
-# The names are those of the network: Docker's name service knows them, and not this machine's file.
+# Resolve names with Docker's embedded DNS server, ignoring the host's /etc/hosts.
 etc=$(mktemp -d)
 trap 'rm -rf "$etc"' EXIT
 echo 'nameserver 127.0.0.11' > "$etc/resolv.conf"

@@ -1,8 +1,8 @@
-# Prometheus with our alerts, and Grafana with our dashboards, beside the set:
+# Adds Prometheus with Vedette's alerting rules and Grafana with its dashboards:
 #
 #   docker-compose -f docker-compose.yml -f monitoring.yml up -d
 #
-# Prometheus is at http://127.0.0.1:9090, Grafana at http://127.0.0.1:3000, without a login.
+# Prometheus is at http://127.0.0.1:9090, Grafana at http://127.0.0.1:3000. Neither needs a login.
 
 services:
   prometheus:

@@ -1,8 +1,8 @@
-# The same set with the stock image of Redis as data servers, watched by our sentinels:
+# Runs the data servers from the official Redis image, monitored by Vedette sentinels:
 #
 #   docker-compose -f docker-compose.yml -f redis.yml up -d
 #
-# The data have volumes of their own: the user in these images is another one.
+# They use separate volumes, because the Redis image runs as a different user.
 #
 # Add `--appendonly yes` for new volumes. It is not set here because Redis, unlike Vedette, then
 # ignores an existing dump.rdb and starts empty. With existing data, first send each server

@@ -1,5 +1,5 @@
-# Scrapes three sentinels and three data servers on this machine: put your own addresses here.
-# Each has http-port set, see docs/monitoring.md.
+# Scrapes three sentinels and three data servers on localhost. Substitute your own addresses.
+# Each process needs http-port set; see docs/monitoring.md.
 global:
   scrape_interval: 10s
   evaluation_interval: 10s

@@ -1,5 +1,5 @@
-# Alerts for Vedette's sentinels and data servers. Each has a page that says what to do. One trouble
-# raises one alert: what follows from another one, or is known more exactly, is left out (unless).
+# Alerting rules for Vedette sentinels and data servers. Each alert links to a runbook. A fault
+# should fire only one alert, so "unless" clauses suppress secondary and less specific alerts.
 groups:
   - name: vedette-sentinel
     rules:
@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}No sentinel reaches the master {{ $labels.master }}, and it was not replaced{{ end }}
+            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}No sentinel can reach the master {{ $labels.master }}, and no failover has completed{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterDown.md
       - alert: VedetteMasterNotReplaceable
         expr: 'max by (master) (vedette_sentinel_master_replaceable) == 0 unless on (master) max by (master) (vedette_sentinel_master_up) == 0'
@@ -17,14 +17,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}No replica could take over from {{ $labels.master }} now{{ end }}
+            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}No replica of {{ $labels.master }} is eligible for promotion{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterNotReplaceable.md
       - alert: VedetteOneSentinelFromNoQuorum
         expr: 'max by (master) (vedette_sentinel_master_sentinels_spare) == 0 and max by (master) (vedette_sentinel_master_sentinels_known) > 1'
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'One more sentinel lost, and nobody can fail {{ $labels.master }} over'
+          summary: 'One more sentinel failure would make it impossible to fail over {{ $labels.master }}'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteOneSentinelFromNoQuorum.md
       - alert: VedetteNoQuorum
         expr: 'max by (master) (vedette_sentinel_master_sentinels_spare) < 0 unless on (master) max by (master) (vedette_sentinel_master_up) == 0'
@@ -32,21 +32,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}Too few sentinels answer to fail {{ $labels.master }} over{{ end }}
+            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}Too few sentinels are reachable to fail over {{ $labels.master }}{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteNoQuorum.md
       - alert: VedetteSentinelCutOff
         expr: 'vedette_raft_has_quorum == 0'
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: 'The sentinel {{ $labels.instance }} does not reach the others'
+          summary: 'The sentinel {{ $labels.instance }} cannot reach a Raft majority'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteSentinelCutOff.md
       - alert: VedetteSentinelStoreTrouble
         expr: 'vedette_raft_store_trouble == 1 or vedette_raft_store_stalled_seconds > 1'
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'The sentinel {{ $labels.instance }} cannot write to its disk'
+          summary: 'The sentinel {{ $labels.instance }} cannot write to its Raft store'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteSentinelStoreTrouble.md
       - alert: VedetteSentinelDiskSlow
         expr: 'rate(vedette_raft_store_write_duration_seconds_sum[15m]) / rate(vedette_raft_store_write_duration_seconds_count[15m]) > 0.2'
@@ -60,7 +60,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: 'The sentinel {{ $labels.instance }} is held up and does not trust itself'
+          summary: 'The sentinel {{ $labels.instance }} is in TILT mode'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteSentinelTilt.md
       - alert: VedetteFailover
         expr: 'max by (master) (increase(vedette_sentinel_failovers_total{outcome="done"}[5m])) > 0'
@@ -84,7 +84,7 @@ groups:
         expr: 'max by (master, outcome) (increase(vedette_sentinel_failovers_total{outcome=~"aborted|timeout|refused"}[10m])) > 0 unless on (master) max by (master) (vedette_sentinel_master_up) == 0'
         labels: {severity: warning}
         annotations:
-          summary: 'A failover of {{ $labels.master }} ended as {{ $labels.outcome }}'
+          summary: 'A failover of {{ $labels.master }} did not succeed (outcome: {{ $labels.outcome }})'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFailoverFailed.md
       - alert: VedetteFailoversPaused
         expr: 'max by (master) (vedette_sentinel_master_failover_paused) == 1'
@@ -99,7 +99,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, about=%q})" $labels.master $labels.replica | query }}{{ . | first | label "text" }}{{ else }}The replica {{ $labels.replica }} of {{ $labels.master }} does not answer{{ end }}
+            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, about=%q})" $labels.master $labels.replica | query }}{{ . | first | label "text" }}{{ else }}The replica {{ $labels.replica }} of {{ $labels.master }} is not responding{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteReplicaDown.md
       - alert: VedetteReplicaLags
         expr: 'max by (master, replica) (vedette_sentinel_replica_lag_seconds) > 10 unless on (master, replica) max by (master, replica) (vedette_sentinel_replica_master_link_up) == 0'
@@ -129,7 +129,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'The server {{ $labels.instance }} works {{ $value | humanizePercentage }} of the time'
+          summary: 'The event loop of {{ $labels.instance }} is busy {{ $value | humanizePercentage }} of the time'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerBusy.md
       - alert: VedetteServerLostMaster
         expr: |
@@ -141,21 +141,21 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The replica {{ $labels.instance }} has no link to its master'
+          summary: 'The replica {{ $labels.instance }} is disconnected from its master'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerLostMaster.md
       - alert: VedetteServerClientsFull
         expr: 'vedette_server_clients / vedette_server_clients_max > 0.9'
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The server {{ $labels.instance }} has {{ $value | humanizePercentage }} of the clients it accepts'
+          summary: 'The server {{ $labels.instance }} is at {{ $value | humanizePercentage }} of maxclients'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerClientsFull.md
       - alert: VedetteServerCertificateExpires
         expr: 'vedette_server_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400'
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
+          summary: 'The TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerCertificateExpires.md
   - name: vedette-cluster
     rules:
@@ -164,14 +164,14 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: 'Nodes of the cluster {{ $labels.job }} refuse commands'
+          summary: 'Nodes of the cluster {{ $labels.job }} are rejecting commands (CLUSTERDOWN)'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteClusterDown.md
       - alert: VedetteClusterSlotsOpen
         expr: 'max by (job) (vedette_server_cluster_slots_open) > 0'
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: 'Slots of the cluster {{ $labels.job }} have been on their way for half an hour'
+          summary: 'Slots of the cluster {{ $labels.job }} have been migrating for 30 minutes'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteClusterSlotsOpen.md
   - name: vedette-targets
     rules:
@@ -183,9 +183,9 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: 'Prometheus does not reach {{ $labels.instance }}'
+          summary: 'Prometheus cannot scrape {{ $labels.instance }}'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteTargetDown.md
-  - name: vedette-findings # the last group: it looks at the alerts of the others
+  - name: vedette-findings # keep last: depends on the ALERTS series of the other groups
     rules:
       - alert: VedetteFinding
         expr: |
@@ -201,5 +201,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ with printf "topk(1, vedette_sentinel_finding_text{kind=%q, about=%q})" $labels.kind $labels.about | query }}{{ . | first | label "text" }}{{ else }}Something is wrong{{ with $labels.master }} with {{ . }}{{ end }}: {{ $labels.kind }} {{ $labels.about }}{{ end }}
+            {{ with printf "topk(1, vedette_sentinel_finding_text{kind=%q, about=%q})" $labels.kind $labels.about | query }}{{ . | first | label "text" }}{{ else }}Sentinels report a problem{{ with $labels.master }} with {{ . }}{{ end }}: {{ $labels.kind }} {{ $labels.about }}{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFinding.md

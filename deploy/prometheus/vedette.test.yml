@@ -5,7 +5,7 @@ rule_files:
 evaluation_interval: 10s
 
 tests:
-  - name: a master dies, and a replica takes over in time
+  - name: a master fails and the failover completes in time
     interval: 10s
     input_series:
       - series: vedette_sentinel_master_up{master="m", instance="s1"}
@@ -25,7 +25,7 @@ tests:
               summary: m has a new master
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFailover.md
 
-  - name: a master dies, and nobody replaces it
+  - name: a master fails and there is no failover
     interval: 10s
     input_series:
       - series: vedette_sentinel_master_up{master="m", instance="s1"}
@@ -40,10 +40,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, master: m}
             exp_annotations:
-              summary: No sentinel reaches the master m, and it was not replaced
+              summary: No sentinel can reach the master m, and no failover has completed
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterDown.md
 
-  - name: one sentinel alone does not see the master
+  - name: only one sentinel cannot reach the master
     interval: 10s
     input_series:
       - series: vedette_sentinel_master_up{master="m", instance="s1"}
@@ -67,17 +67,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, master: m}
             exp_annotations:
-              summary: One more sentinel lost, and nobody can fail m over
+              summary: One more sentinel failure would make it impossible to fail over m
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteOneSentinelFromNoQuorum.md
       - eval_time: 9m
         alertname: VedetteNoQuorum
         exp_alerts:
           - exp_labels: {severity: critical, master: m}
             exp_annotations:
-              summary: Too few sentinels answer to fail m over
+              summary: Too few sentinels are reachable to fail over m
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteNoQuorum.md
 
-  - name: a cache without maxmemory is never full, one with it may be
+  - name: the memory alert fires only if maxmemory is set
     interval: 10s
     input_series:
       - series: vedette_server_memory_used_bytes{instance="a"}
@@ -97,7 +97,7 @@ tests:
               summary: The server b uses 99% of maxmemory
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerMemoryFull.md
 
-  - name: writes are refused for want of memory
+  - name: writes are rejected with OOM
     interval: 10s
     input_series:
       - series: vedette_sentinel_finding{master="m", kind="memory-full", health="degraded", about="10.0.0.1:6379", instance="s1"}
@@ -112,10 +112,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, master: m, kind: memory-full, about: '10.0.0.1:6379'}
             exp_annotations:
-              summary: 'Something is wrong with m: memory-full 10.0.0.1:6379'
+              summary: 'Sentinels report a problem with m: memory-full 10.0.0.1:6379'
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFinding.md
 
-  - name: the only replica of a set is dead, and its machine is scraped
+  - name: the only replica is down, and its host is a scrape target
     interval: 10s
     input_series:
       - series: vedette_sentinel_master_up{master="m", instance="s1"}
@@ -128,7 +128,7 @@ tests:
         values: 1x60
       - series: up{job="vedette-server", instance="10.0.0.2:9121"}
         values: 0x60
-      - series: 'vedette_sentinel_finding_text{master="m", kind="refused", about="10.0.0.2:6379", text="The replica 10.0.0.2:6379 does not run.", instance="s1"}'
+      - series: 'vedette_sentinel_finding_text{master="m", kind="refused", about="10.0.0.2:6379", text="The replica 10.0.0.2:6379 is not running.", instance="s1"}'
         values: 2x60
       - series: 'vedette_sentinel_finding_text{master="m", kind="few-sentinels", about="", text="There are only 2 sentinels.", instance="s1"}'
         values: 1x60
@@ -138,13 +138,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, master: m}
             exp_annotations:
-              summary: The replica 10.0.0.2:6379 does not run.
+              summary: The replica 10.0.0.2:6379 is not running.
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterNotReplaceable.md
       - {eval_time: 9m, alertname: VedetteReplicaDown}
       - {eval_time: 9m, alertname: VedetteFinding}
       - {eval_time: 9m, alertname: VedetteTargetDown}
 
-  - name: one shard of a cluster that sentinels lead has lost its replica
+  - name: a shard of a supervised cluster has lost its replica
     interval: 10s
     input_series:
       - series: vedette_sentinel_master_up{master="orders/1", instance="s1"}
@@ -155,7 +155,7 @@ tests:
         values: 0x60
       - series: vedette_sentinel_master_replaceable{master="orders/2", instance="s1"}
         values: 1x60
-      - series: 'vedette_sentinel_finding_text{master="orders/1", kind="refused", about="10.0.0.2:7002", text="The replica 10.0.0.2:7002 does not run.", instance="s1"}'
+      - series: 'vedette_sentinel_finding_text{master="orders/1", kind="refused", about="10.0.0.2:7002", text="The replica 10.0.0.2:7002 is not running.", instance="s1"}'
         values: 1x60
     alert_rule_test:
       - eval_time: 9m
@@ -163,10 +163,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, master: orders/1}
             exp_annotations:
-              summary: The replica 10.0.0.2:7002 does not run.
+              summary: The replica 10.0.0.2:7002 is not running.
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterNotReplaceable.md
 
-  - name: a server that is scraped says itself that it cannot save
+  - name: a scraped server reports failed saves in its own metrics
     interval: 10s
     input_series:
       - series: vedette_server_rdb_last_save_ok{instance="10.0.0.1:9121"}
@@ -181,10 +181,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, master: m, kind: syncing, about: '10.0.0.2:6379'}
             exp_annotations:
-              summary: 'Something is wrong with m: syncing 10.0.0.2:6379'
+              summary: 'Sentinels report a problem with m: syncing 10.0.0.2:6379'
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFinding.md
 
-  - name: one sentinel of five is dead, whatever sets they watch
+  - name: one of five sentinels is down, a finding without a master label
     interval: 10s
     input_series:
       - series: vedette_sentinel_finding{master="", kind="sentinel-refused", health="degraded", about="10.0.0.5:26379", instance="s1"}
@@ -197,10 +197,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, kind: sentinel-refused, about: '10.0.0.5:26379'}
             exp_annotations:
-              summary: 'Something is wrong: sentinel-refused 10.0.0.5:26379'
+              summary: 'Sentinels report a problem: sentinel-refused 10.0.0.5:26379'
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFinding.md
 
-  - name: a master of a cluster dies, and is replaced in time
+  - name: a cluster master fails and the failover completes in time
     interval: 10s
     input_series:
       - series: vedette_server_cluster_up{job="vedette-server", instance="n1"}
@@ -211,7 +211,7 @@ tests:
       - eval_time: 2m
         alertname: VedetteClusterDown
 
-  - name: nobody replaces it
+  - name: a cluster master fails and there is no failover
     interval: 10s
     input_series:
       - series: vedette_server_cluster_up{job="vedette-server", instance="n1"}
@@ -224,10 +224,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: vedette-server}
             exp_annotations:
-              summary: Nodes of the cluster vedette-server refuse commands
+              summary: Nodes of the cluster vedette-server are rejecting commands (CLUSTERDOWN)
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteClusterDown.md
 
-  - name: somebody stopped moving slots halfway
+  - name: a slot migration was interrupted
     interval: 1m
     input_series:
       - series: vedette_server_cluster_slots_open{job="vedette-server", instance="n1"}
@@ -240,10 +240,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: vedette-server}
             exp_annotations:
-              summary: Slots of the cluster vedette-server have been on their way for half an hour
+              summary: Slots of the cluster vedette-server have been migrating for 30 minutes
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteClusterSlotsOpen.md
 
-  - name: the only replica of one set loses its link, and so does one of two in another
+  - name: master links fail in a set with one replica and in a set with two
     interval: 10s
     input_series:
       - series: vedette_sentinel_master_replaceable{master="m", instance="s1"}
@@ -268,14 +268,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, master: m}
             exp_annotations:
-              summary: No replica could take over from m now
+              summary: No replica of m is eligible for promotion
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterNotReplaceable.md
       - eval_time: 12m
         alertname: VedetteServerLostMaster
         exp_alerts:
           - exp_labels: {severity: warning, job: vedette-server, instance: '10.0.1.2:9121'}
             exp_annotations:
-              summary: 'The replica 10.0.1.2:9121 has no link to its master'
+              summary: 'The replica 10.0.1.2:9121 is disconnected from its master'
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerLostMaster.md
       - {eval_time: 12m, alertname: VedetteReplicaLags}
       - {eval_time: 12m, alertname: VedetteFinding}

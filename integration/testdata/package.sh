@@ -1,17 +1,17 @@
 # Installs, upgrades, removes and purges the Debian package. TestDebianPackage runs it in
-# namespaces of its own. Usage: package.sh FOLDER OLD.deb NEW.deb
+# separate namespaces. Usage: package.sh DIR OLD.deb NEW.deb
 set -eu
 
 if [ "$1" != inside ]; then
-	# A copy of the machine's files, of which only the changes take space, in memory.
+	# Mount a copy-on-write overlay of the root file system, with changes kept in tmpfs.
 	copy=$1/copy
 	mkdir "$copy"
 	mount -t tmpfs tmpfs "$copy"
 	mkdir "$copy/changes" "$copy/work" "$copy/root"
 	mount -t overlay -o "lowerdir=/,upperdir=$copy/changes,workdir=$copy/work" overlay "$copy/root" ||
-		{ echo "LEFT OUT: this machine cannot lay a file system over another"; exit 1; }
+		{ echo "SKIPPED: overlayfs is not available"; exit 1; }
 	cd "$copy/root"
-	[ -e var/lib/dpkg/status ] && [ ! -e etc/vedette ] || { echo "LEFT OUT: no Debian, or one with vedette"; exit 1; }
+	[ -e var/lib/dpkg/status ] && [ ! -e etc/vedette ] || { echo "SKIPPED: not a Debian host, or vedette is already installed"; exit 1; }
 	mount -t proc proc proc
 	for dir in dev run tmp; do mount -t tmpfs tmpfs $dir; done
 	mknod -m 666 dev/null c 1 3
@@ -28,7 +28,7 @@ fail() { echo "FAILED: $*"; exit 1; }
 put() { dpkg --no-triggers --force-unsafe-io -i "$1"; }
 ours() { find /etc /usr /var/lib/dpkg/info /var/lib/vedette* -name '*vedette*' 2>/dev/null | sort; getent passwd vedette; }
 redis() { find /etc/redis /var/lib/redis /usr/bin/redis-* /usr/lib/systemd/system/redis* -ls 2>/dev/null | sort; }
-start() { # what the unit starts, as its user
+start() { # runs the unit's ExecStart command as the vedette user
 	command=$(sed -n 's/^ExecStart=//p' "/usr/lib/systemd/system/vedette-$1.service")
 	setpriv --reuid vedette --regid vedette --clear-groups $command >"/tmp/$1.log" 2>&1 &
 	pid=$!
@@ -61,12 +61,12 @@ vedette cli set greeting hello
 vedette cli config set maxmemory 123mb
 vedette cli config rewrite
 grep '^maxmemory' /etc/vedette/server.conf || fail "the server cannot write its configuration"
-vedette cli -p 26379 sentinel get-master-addr-by-name mymaster | grep 6379 || fail "the sentinel names no master"
+vedette cli -p 26379 sentinel get-master-addr-by-name mymaster | grep 6379 || fail "the sentinel reports no master"
 
 conf=$(cksum /etc/vedette/server.conf)
 put /tmp/new.deb
 dpkg-query -W -f '${Version} ${Status}\n' vedette | grep '^0.0.2 install ok installed' || fail "not upgraded"
-kill -0 $server $sentinel || fail "the upgrade ended what was running"
+kill -0 $server $sentinel || fail "the upgrade stopped a running process"
 [ "$conf" = "$(cksum /etc/vedette/server.conf)" ] || fail "the upgrade changed the configuration"
 stop $server
 start server 6379
@@ -76,9 +76,9 @@ stop $server
 stop $sentinel
 
 dpkg --no-triggers --remove vedette
-[ ! -e /usr/bin/vedette ] || fail "removed, and still there"
-[ -s /etc/vedette/server.conf ] && [ -s /var/lib/vedette/dump.rdb ] || fail "the removal took configuration or data with it"
+[ ! -e /usr/bin/vedette ] || fail "the binary still exists after removal"
+[ -s /etc/vedette/server.conf ] && [ -s /var/lib/vedette/dump.rdb ] || fail "the removal deleted configuration or data"
 
 dpkg --no-triggers --purge vedette
-[ "$before" = "$(ours || true)" ] || fail "purged, and this is left: $(ours)"
-[ "$redis" = "$(redis)" ] || fail "Redis's files are others"
+[ "$before" = "$(ours || true)" ] || fail "left over after purge: $(ours)"
+[ "$redis" = "$(redis)" ] || fail "Redis's files were modified"

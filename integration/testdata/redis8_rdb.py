@@ -1,6 +1,6 @@
-"""Writes an RDB file with values of modules as Redis Stack 7 and Redis 8 do: redis8_rdb.py FILE
+"""Writes an RDB file with module values in the Redis Stack 7 and Redis 8 encodings: redis8_rdb.py FILE
 
-It shares no code with the server, so that both must have the layouts right. It prints the samples of the
+It shares no code with the server, so it checks the encodings independently. It prints the samples of the
 series ts7 and ts8 as JSON.
 """
 import json, math, random, struct, sys
@@ -125,7 +125,7 @@ def main():
         samples.append((t, random.choice([1.5, 2, 2, random.random() * 1e9, -0.1, 1e300])))
     with open(sys.argv[1], "wb") as f:
         f.write(b"REDIS0012\xfa" + text("redis-ver") + text("8.2.0"))
-        f.write(b"\xf7\x81" + struct.pack(">Q", SEARCH | 3) + u(2, 1) + s("index") + b"\x00")  # data outside keys
+        f.write(b"\xf7\x81" + struct.pack(">Q", SEARCH | 3) + u(2, 1) + s("index") + b"\x00")  # module aux data
         f.write(b"\xfe\x00")
         f.write(value("json0", JSON, 0, u(0x20, 1, 0x80), s("x"), u(0x40, 2, 8), i(-7), u(0x10), s("1")))
         f.write(value("json3", JSON, 3, s('{"a":[1,2.5],"b":"é"}')))

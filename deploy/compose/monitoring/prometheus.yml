@@ -1,4 +1,4 @@
-# What Prometheus scrapes in the Compose set.
+# Prometheus scrape configuration for the Compose deployment.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

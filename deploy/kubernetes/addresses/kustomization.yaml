@@ -1,5 +1,5 @@
-# Clients are told addresses instead of names: for those that cannot resolve the names of
-# the cluster. Among themselves, servers and sentinels go on using names.
+# Announces IP addresses instead of hostnames, for clients that cannot use the cluster's DNS.
+# Servers and sentinels still use hostnames to reach each other.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../base]

@@ -1,4 +1,4 @@
-# Three data servers and three sentinels. docs/kubernetes.md says how to use this.
+# Three data servers and three sentinels. See docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -6,5 +6,5 @@ resources:
   - sentinels.yaml
 images:
   - name: vedette
-    newName: vedette # where your nodes find the image, such as registry.example.com/vedette
+    newName: vedette # your image repository, such as registry.example.com/vedette
     newTag: latest

@@ -1,4 +1,4 @@
-# The sentinels. Clients ask the Service vedette-sentinel, port 26379, where the master is.
+# The sentinels. Clients discover the master through the vedette-sentinel Service on port 26379.
 apiVersion: v1
 kind: Service
 metadata:
@@ -6,7 +6,7 @@ metadata:
   labels: {app: vedette-sentinel}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # they are ready when they have found each other
+  publishNotReadyAddresses: true # sentinels must discover each other to become ready
   selector: {app: vedette-sentinel}
   ports:
     - {name: sentinel, port: 26379}
@@ -21,7 +21,7 @@ spec:
   selector:
     matchLabels: {app: vedette-sentinel}
 ---
-# What differs between the pods, and what names the namespace, is in the arguments below.
+# Per-pod and namespace-dependent settings are in the container arguments below.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -43,7 +43,7 @@ metadata:
 spec:
   serviceName: vedette-sentinel
   replicas: 3
-  podManagementPolicy: Parallel # none is ready before there are two
+  podManagementPolicy: Parallel # readiness needs at least two running pods
   minReadySeconds: 5
   selector:
     matchLabels: {app: vedette-sentinel}
@@ -112,7 +112,7 @@ spec:
               valueFrom: {secretKeyRef: {name: vedette, key: sentinel-password}}
             - name: VEDETTE_DATA_PASSWORD
               valueFrom: {secretKeyRef: {name: vedette, key: password}}
-            - name: VEDETTE_CLUSTER_SECRET # makes a sentinel one of those that decide: no client has it
+            - name: VEDETTE_CLUSTER_SECRET # authenticates Raft members; do not give it to clients
               valueFrom: {secretKeyRef: {name: vedette, key: cluster-secret}}
           ports:
             - {name: sentinel, containerPort: 26379}

@@ -1,4 +1,4 @@
-# The data servers. vedette-0 is the first master; afterwards the sentinels decide.
+# The data servers. vedette-0 is the initial master; after that, the sentinels assign roles.
 apiVersion: v1
 kind: Service
 metadata:
@@ -30,7 +30,7 @@ spec:
   serviceName: vedette
   replicas: 3
   podManagementPolicy: Parallel # after a full stop, a pod may need the others to become ready
-  minReadySeconds: 15 # an upgrade gives each server time to get its data
+  minReadySeconds: 15 # lets each server sync during a rolling update
   selector:
     matchLabels: {app: vedette}
   template:
@@ -54,9 +54,9 @@ spec:
               labelSelector:
                 matchLabels: {app: vedette}
       initContainers:
-        # The server keeps its role in server.conf, so that a master is still one when all
-        # pods return at once. A server without that file follows the master that the sentinels
-        # name, or vedette-0 if they do not answer yet.
+        # The server persists its role in server.conf, so the master stays master when all pods
+        # restart together. Without that file, it replicates from the master that the sentinels
+        # report, or from vedette-0 if they are not reachable yet.
         - name: first-role
           image: busybox:1.36
           env:
@@ -115,7 +115,7 @@ spec:
               valueFrom: {secretKeyRef: {name: vedette, key: password}}
             - name: REDISCLI_AUTH # for vedette cli
               valueFrom: {secretKeyRef: {name: vedette, key: password}}
-            - name: VEDETTE_PASSWORD # of the sentinels, for the other tools
+            - name: VEDETTE_PASSWORD # sentinel password, for the other vedette commands
               valueFrom: {secretKeyRef: {name: vedette, key: sentinel-password}}
             - name: VEDETTE_SENTINELS # for the tools, and for preStop
               value: vedette-sentinel-0.vedette-sentinel:26379,vedette-sentinel-1.vedette-sentinel:26379,vedette-sentinel-2.vedette-sentinel:26379
@@ -123,7 +123,7 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: http, containerPort: 9379}
           lifecycle:
-            preStop: # a master hands over before it ends; nothing is lost
+            preStop: # if this is the master, run a planned failover so that no writes are lost
               exec:
                 command: [/vedette, failover, mymaster, --here, --yes, --wait, 30s]
           livenessProbe:
@@ -136,7 +136,7 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
-          resources: # memory: 1.5 times maxmemory, if you set it
+          resources: # if you set maxmemory, allow 1.5 times that much memory
             requests: {cpu: 100m, memory: 256Mi}
           securityContext: *locked
           volumeMounts: *data

@@ -1,5 +1,6 @@
-# The nodes. Clients begin with the Service vedette-cluster, port 6379, and are told the names of
-# the pods. The nodes know each other by these names, too, so all may come back with new addresses.
+# The cluster nodes. Clients connect to the vedette-cluster Service on port 6379 and are redirected
+# to pod hostnames. Nodes also reach each other by hostname, so the cluster recovers even if every
+# pod's IP address changes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -7,7 +8,7 @@ metadata:
   labels: {app: vedette-cluster}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # the others must find a node that still loads its data
+  publishNotReadyAddresses: true # peers must resolve a node while it loads its data
   selector: {app: vedette-cluster}
   ports:
     - {name: redis, port: 6379}
@@ -32,7 +33,7 @@ spec:
   serviceName: vedette-cluster
   replicas: 6
   podManagementPolicy: Parallel
-  minReadySeconds: 15 # an upgrade gives each node time to get its data
+  minReadySeconds: 15 # lets each node sync during a rolling update
   selector:
     matchLabels: {app: vedette-cluster}
   template:
@@ -82,7 +83,7 @@ spec:
             - VEDETTE_PASSWORD
             - --masterauth-env
             - VEDETTE_PASSWORD
-            - --cluster-secret-env # whoever lacks it cannot take slots
+            - --cluster-secret-env # prevents foreign nodes from claiming slots
             - VEDETTE_CLUSTER_SECRET
           env:
             - name: POD_NAME
@@ -123,7 +124,7 @@ spec:
         resources:
           requests: {storage: 10Gi}
 ---
-# It makes the cluster of the pods, once. Applied again it changes nothing.
+# Creates the cluster from the pods. The Job is idempotent.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,5 +1,5 @@
-# Nothing outlives a pod: for caches. The data survive as long as one server does. The
-# sentinels keep their volumes, so that they know which one.
+# Data servers without persistent volumes, for caches. The data survives as long as one server does.
+# The sentinels keep their volumes, so they can tell which server still has the data.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../base]

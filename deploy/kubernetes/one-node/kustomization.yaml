@@ -1,4 +1,4 @@
-# All pods may share a node: to try it with kind or minikube, never for data you need.
+# Allows all pods on one node, for testing with kind or minikube. Do not use in production.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../base]

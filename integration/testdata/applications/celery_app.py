@@ -1,4 +1,4 @@
-# A Celery worker takes tasks at once, later and as a group, and sends the results back.
+# A Celery worker runs immediate, delayed and grouped tasks and returns their results.
 import subprocess
 import sys
 

@@ -1,4 +1,4 @@
-# Gives a Celery worker tasks through Sentinel and prints how many were answered.
+# Sends tasks to a Celery worker through Sentinel and prints the number completed.
 # usage: celery_failover.py CLIENT MASTER-NAME SENTINEL...
 import ctypes
 import signal
@@ -23,14 +23,14 @@ if __name__ == "__main__":
     program += "celery_failover.app.worker_main(['worker', '--pool=solo', '--loglevel=ERROR'])"
     worker = subprocess.Popen([sys.executable, "-c", program], cwd=sys.path[0],
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                              preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL))  # it ends with us
+                              preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL))  # PR_SET_PDEATHSIG
     n = 1
     while worker.poll() is None:
         try:
             if add.delay(n, 1).get(timeout=2) == n + 1:
                 print(n, flush=True)
         except Exception:
-            pass  # the task, or its answer, was on its way to the old master
+            pass  # the task or its result was lost in the failover
         n += 1
         time.sleep(0.02)
     sys.exit("the worker died")

@@ -1,4 +1,4 @@
-# Flask-Limiter with each of its strategies: the third request of a minute is refused.
+# Checks that each Flask-Limiter strategy rejects the third request in a minute.
 import sys
 
 from flask import Flask

@@ -1,4 +1,4 @@
-# Limits requests with Flask-Limiter through Sentinel and prints how often the limit held.
+# Runs Flask-Limiter through Sentinel and prints the number of times the limit was enforced.
 # usage: limiter_failover.py CLIENT MASTER-NAME SENTINEL...
 import sys
 import time
@@ -17,7 +17,7 @@ def answer():
     return "hello"
 
 
-app.logger.disabled = True  # what fails is tried again
+app.logger.disabled = True  # failed requests are retried
 client = app.test_client()
 n = 1
 while True:

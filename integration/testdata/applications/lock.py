@@ -1,4 +1,4 @@
-# redis-py's lock: taken, refused to others, prolonged, released by a script.
+# Checks redis-py's lock: acquisition, mutual exclusion, extension, and release by Lua script.
 import sys
 
 import redis
@@ -15,7 +15,7 @@ lock.acquire()
 r.set("job", "somebody else")
 try:
     lock.release()
-    raise SystemExit("released what was not its own")
+    raise SystemExit("released a lock held by another client")
 except redis.exceptions.LockNotOwnedError:
     pass
 

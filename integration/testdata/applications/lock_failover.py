@@ -1,4 +1,4 @@
-# Takes and releases redis-py's lock through Sentinel and prints how often it did.
+# Acquires and releases a redis-py lock through Sentinel and prints the number of cycles.
 # usage: lock_failover.py CLIENT MASTER-NAME SENTINEL...
 import sys
 import time

@@ -1,5 +1,5 @@
 <?php
-// Predis: a script as a command of its own, which is sent once and called by its SHA-1.
+// Defines a Predis script command, which is loaded once and then called with EVALSHA.
 require 'Predis/autoload.php';
 
 class Release extends Predis\Command\ScriptCommand

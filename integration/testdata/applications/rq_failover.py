@@ -1,4 +1,4 @@
-# Queues and does jobs of RQ through Sentinel and prints how many were done.
+# Enqueues and runs RQ jobs through Sentinel and prints the number completed.
 # usage: rq_failover.py CLIENT MASTER-NAME SENTINEL...
 import operator
 import sys

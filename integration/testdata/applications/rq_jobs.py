@@ -1,4 +1,4 @@
-# RQ: jobs are done, fail, are scheduled and depend on each other.
+# Checks successful, failing, scheduled and dependent RQ jobs.
 import operator
 import sys
 from datetime import timedelta

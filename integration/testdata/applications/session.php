@@ -1,5 +1,5 @@
 <?php
-// PHP sessions in phpredis, with locking: the lock is there during a request, and gone after it.
+// Checks that phpredis holds the session lock during a request and releases it afterward.
 $port = $argv[1];
 ini_set('session.save_handler', 'redis');
 ini_set('session.save_path', "tcp://127.0.0.1:$port");

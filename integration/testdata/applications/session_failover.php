@@ -1,6 +1,6 @@
 <?php
-// Keeps PHP sessions, with locking, in the master that the sentinels name, and prints how many
-// were there in the next request.
+// Stores PHP sessions, with locking, on the master that the sentinels report. Prints the number of
+// sessions that the next request could read back.
 // usage: session_failover.php CLIENT MASTER-NAME SENTINEL...
 [, , $name] = $argv;
 ini_set('session.save_handler', 'redis');
@@ -34,7 +34,7 @@ for ($n = 1; ; $n++, usleep(20000)) {
             }
             break;
         } catch (RedisException $e) {
-            @session_abort(); // another sentinel, or the next visitor
+            @session_abort(); // retry with another sentinel or the next session
         }
     }
 }

@@ -1,4 +1,4 @@
-# Sidekiq: a scheduled job and a retry whose time has come reach the queue.
+# Checks that Sidekiq enqueues a scheduled job and a retry once they are due.
 require "sidekiq"
 require "sidekiq/api"
 require "sidekiq/scheduled"

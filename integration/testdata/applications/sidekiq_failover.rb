@@ -1,5 +1,4 @@
-# Schedules jobs of Sidekiq through Sentinel, has them queued when due, and prints how many
-# came through.
+# Schedules Sidekiq jobs through Sentinel and prints the number that reached the queue when due.
 # usage: sidekiq_failover.rb CLIENT MASTER-NAME SENTINEL...
 require "sidekiq"
 require "sidekiq/api"

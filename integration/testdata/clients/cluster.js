@@ -1,4 +1,4 @@
-// Writes through node-redis's client for clusters. Prints the number of each acknowledged write, and
+// Writes through node-redis's cluster client. Prints the number of each acknowledged write, and
 // each error that reaches the application.
 // usage: cluster.js CLIENT NODE...
 const { createCluster } = require('redis');
@@ -8,7 +8,7 @@ const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 async function main() {
   const cluster = createCluster({ rootNodes: nodes.map((addr) => ({ url: `redis://${addr}` })), defaults: { socket: { connectTimeout: 60000 } } });
-  cluster.on('error', () => {}); // commands are told too
+  cluster.on('error', () => {}); // pending commands also get the error
   await cluster.connect();
   for (let n = 1; ;) {
     try {

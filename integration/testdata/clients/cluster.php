@@ -1,5 +1,5 @@
 <?php
-// Writes through phpredis's client for clusters. Prints the number of each acknowledged write, and
+// Writes through phpredis's cluster client. Prints the number of each acknowledged write, and
 // each error that reaches the application.
 // usage: cluster.php CLIENT NODE...
 [, $name] = $argv;
@@ -12,8 +12,8 @@ for ($n = 1;; usleep(5000)) {
         } else {
             echo "error ", $cluster->getLastError(), "\n";
         }
-    } catch (RedisClusterException | RedisException $e) { // the second if a node dies while it is asked for the slots
+    } catch (RedisClusterException | RedisException $e) { // RedisException if a node fails during slot discovery
         echo "error ", get_class($e), " ", $e->getMessage(), "\n";
-        $cluster = null; // the old one may crash the process once a master has died
+        $cluster = null; // reusing the client after a master fails can crash PHP
     }
 }

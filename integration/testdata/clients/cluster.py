@@ -1,4 +1,4 @@
-# Writes through redis-py's client for clusters. Prints the number of each acknowledged write, and
+# Writes through redis-py's cluster client. Prints the number of each acknowledged write, and
 # each error that reaches the application.
 # usage: cluster.py CLIENT NODE...
 import sys
@@ -21,7 +21,7 @@ while True:
         cluster.set("%s:%d" % (name, n), n)
         print(n, flush=True)
         n += 1
-    except Exception as e:  # RedisClusterException is no RedisError
+    except Exception as e:  # RedisClusterException is not a RedisError
         print("error", type(e).__name__, e, flush=True)
         if isinstance(e, RedisClusterException):
             cluster = None  # version 4.3 has given up, whatever the nodes are

@@ -1,4 +1,4 @@
-# Writes through redis-rb's client for clusters. Prints the number of each acknowledged write, and
+# Writes through redis-rb's cluster client. Prints the number of each acknowledged write, and
 # each error that reaches the application.
 # usage: cluster.rb CLIENT NODE...
 require 'redis'

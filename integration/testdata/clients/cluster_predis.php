@@ -1,5 +1,5 @@
 <?php
-// Writes through Predis's client for clusters. Prints the number of each acknowledged write, and
+// Writes through Predis's cluster client. Prints the number of each acknowledged write, and
 // each error that reaches the application.
 // usage: cluster_predis.php CLIENT NODE...
 require 'Predis/autoload.php';

@@ -1,5 +1,5 @@
-// node-redis' own calls for JSON, sketches and time series, and what they return. Left out is
-// ts.infoDebug, which reads the reply of Redis Stack 7.
+// Checks the return values of node-redis's JSON, probabilistic and time series methods. Omits
+// ts.infoDebug, which expects the Redis Stack 7 reply format.
 const { createClient, commandOptions } = require('redis');
 const assert = require('assert');
 (async () => {

@@ -1,5 +1,5 @@
-# redis-py's own calls for JSON, time series and sketches, and what they return. Left out are those of
-# t-digests: this version sends what they took before they were released.
+# Checks the return values of redis-py's JSON, time series and probabilistic methods. Omits
+# t-digest, because this redis-py version uses a prerelease command syntax.
 import sys, redis
 
 r = redis.Redis(port=int(sys.argv[1]), decode_responses=True)

@@ -1,4 +1,4 @@
-/* Writes with hiredis, which knows no Sentinel: asks the sentinels itself, and prints the
+/* Writes with hiredis, which lacks Sentinel support. Queries the sentinels directly and prints the
  * number of each acknowledged write.
  * usage: writer CLIENT MASTER-NAME SENTINEL... */
 #include <hiredis/hiredis.h>
@@ -24,7 +24,7 @@ static redisContext *dial_addr(const char *addr) {
     return dial(host, atoi(colon + 1));
 }
 
-/* find_master connects to what the first sentinel names that answers. */
+/* find_master connects to the master reported by the first sentinel that responds. */
 static redisContext *find_master(const char *name, char **sentinels, int n) {
     redisContext *master = NULL;
     for (int i = 0; i < n && master == NULL; i++) {

@@ -1,4 +1,4 @@
-// Writes with a node-redis that knows no Sentinel: asks the sentinels itself, and
+// Writes with a node-redis version that lacks Sentinel support. Queries the sentinels directly and
 // prints the number of each acknowledged write.
 // usage: writer.js CLIENT MASTER-NAME SENTINEL...
 const { createClient } = require('redis');
@@ -17,7 +17,7 @@ async function connect(addr) {
     },
     disableOfflineQueue: true,
   });
-  client.on('error', () => {}); // commands are told too
+  client.on('error', () => {}); // pending commands also get the error
   await client.connect();
   return client;
 }
@@ -30,7 +30,7 @@ async function findMaster() {
       await sentinel.disconnect();
       if (found) return await connect(found.join(':'));
     } catch (e) {
-      // the next one may know
+      // try the next sentinel
     }
   }
   throw new Error('no master');

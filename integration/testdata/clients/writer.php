@@ -1,5 +1,5 @@
 <?php
-// Writes with phpredis: its RedisSentinel finds the master, for its Redis to connect to,
+// Discovers the master with phpredis's RedisSentinel class, writes with its Redis class,
 // and prints the number of each acknowledged write.
 // usage: writer.php CLIENT MASTER-NAME SENTINEL...
 [, $name, $masterName] = $argv;
@@ -12,7 +12,7 @@ function connectToMaster(array $sentinels, string $masterName): Redis
         try {
             $found = (new RedisSentinel($host, (int) $port, 2.0, null, 0, 2.0))->getMasterAddrByName($masterName);
         } catch (RedisException $e) {
-            continue; // the next one may know
+            continue; // try the next sentinel
         }
         if ($found) {
             $master = new Redis();

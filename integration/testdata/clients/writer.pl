@@ -1,4 +1,4 @@
-# Writes through the Sentinel of Redis.pm, or of Redis::Fast, which is made of hiredis, and
+# Writes using the Sentinel support of Redis.pm or the hiredis-based Redis::Fast, and
 # prints the number of each acknowledged write.
 # usage: writer.pl MODULE CLIENT MASTER-NAME SENTINEL...
 use strict;

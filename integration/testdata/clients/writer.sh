@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes with redis-cli as scripts do: a sentinel is asked before each write. Prints the
+# Writes with redis-cli, querying a sentinel for the master before each write. Prints the
 # number of each acknowledged write.
 # usage: writer.sh CLIENT MASTER-NAME SENTINEL...
 name=$1 master_name=$2
@@ -15,7 +15,7 @@ find_master() {
 n=1
 while :; do
 	find_master "$@"
-	# redis-cli prints host and port in a line each.
+	# redis-cli prints the host and port on separate lines.
 	host=${found%%[[:space:]]*} port=${found##*[[:space:]]}
 	if [ "$(timeout 2 redis-cli -h "$host" -p "$port" SET "$name:$n" "$n" 2>/dev/null)" = OK ]; then
 		echo "$n"
