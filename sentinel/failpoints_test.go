@@ -11,6 +11,6 @@ import (
 // The Redis Cluster supervision tests must detect each seeded bug.
 func TestFailpointsAreFound(t *testing.T) {
 	for _, m := range []failpoint.Bug{failpoint.MostMasters, failpoint.SameNumbers} {
-		m.MustBeFound(t, "^Test(AllMastersPromise|MastersPromiseLate)$")
+		m.MustBeFound(t, "^Test(SupervisionRequiresAllMasters|SupervisionWaitsForSlowMasters)$")
 	}
 }

@@ -43,9 +43,9 @@ func templateFuncs() template.FuncMap {
 			}
 			return fmt.Sprintf("%.1f ms", 1000*w.Seconds/float64(w.Count))
 		},
-		"troubled": sortBySeverity,
-		"sentence": sentence,
-		"plural":   plural.CountForm,
+		"bySeverity": sortBySeverity,
+		"sentence":   sentence,
+		"plural":     plural.CountForm,
 	}
 }
 

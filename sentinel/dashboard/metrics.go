@@ -25,7 +25,7 @@ type metrics struct {
 func newMetrics() metrics {
 	const p = "vedette_sentinel_"
 	return metrics{
-		build:      web.Gauge("vedette_build_info", "Always 1; the labels give the role and version.", "role", "version"),
+		build:      web.Gauge("vedette_build_info", "Always 1; the version is a label.", "role", "version"),
 		started:    web.Gauge(p+"start_time_seconds", "Start time of the sentinel in Unix seconds."),
 		tilt:       web.Gauge(p+"tilt", "1 while the sentinel is in TILT mode after a stall."),
 		masters:    web.Gauge(p+"masters", "Number of monitored masters."),

@@ -1,11 +1,11 @@
-// Keeps a page up to date. The sentinel sends the content of <main> whenever it has changed;
-// what differs is changed in place, so that focus, selection and open details stay.
+// Live updates. The sentinel sends the content of <main> as a server-sent event on each change.
+// The DOM is patched in place to preserve focus, selection and open <details> elements.
 'use strict';
 
 const main = document.getElementById('main');
 const live = document.getElementById('live');
 
-// same reports whether a node can become another one, instead of being replaced by it.
+// same reports whether node a can be patched to match b instead of being replaced.
 const same = (a, b) => a.nodeType === b.nodeType && a.nodeName === b.nodeName && (a.id || '') === (b.id || '');
 
 function morph(now, next) {
@@ -13,7 +13,7 @@ function morph(now, next) {
     if (now.data !== next.data) now.data = next.data;
     return;
   }
-  // The words of a time are written here, see tellTimes.
+  // Keep the text that formatTimes generated for an unchanged timestamp.
   if (now.localName === 'time' && now.dateTime === next.dateTime) return;
   for (const { name } of [...now.attributes]) {
     if (!next.hasAttribute(name) && !(now.localName === 'details' && name === 'open')) now.removeAttribute(name);
@@ -47,10 +47,10 @@ function morphChildren(now, next) {
   }
 }
 
-// tellTimes says how long ago things were, by the clock of the sentinel.
-let ahead = 0; // of the sentinel's clock to ours, in ms
-function tellTimes() {
-  const now = Date.now() + ahead;
+// formatTimes renders each <time> element as a relative or local time.
+let clockOffset = 0; // added to the browser's clock, in ms
+function formatTimes() {
+  const now = Date.now() + clockOffset;
   for (const t of main.querySelectorAll('time')) {
     const then = new Date(t.dateTime);
     const s = Math.round((now - then) / 1000);
@@ -61,8 +61,8 @@ function tellTimes() {
   }
 }
 
-function say(text, lost) {
-  if (live.textContent !== text) live.textContent = text; // it is read out
+function setStatus(text, lost) {
+  if (live.textContent !== text) live.textContent = text; // screen readers announce every change
   live.classList.toggle('lost', lost);
   live.hidden = false;
 }
@@ -76,24 +76,24 @@ function connect() {
   url.hash = '';
   url.searchParams.set('live', '');
   source = new EventSource(url);
-  source.onopen = () => say('Live', false);
+  source.onopen = () => setStatus('Live', false);
   source.onmessage = (event) => {
     const next = new DOMParser().parseFromString(event.data, 'text/html').body;
     morphChildren(main, next);
-    tellTimes();
+    formatTimes();
   };
   source.onerror = () => {
-    say('No connection: this page may be old', true);
+    setStatus('Disconnected: this page may be out of date', true);
     source.close();
     retry = setTimeout(connect, 2000);
   };
 }
 
-tellTimes();
-setInterval(tellTimes, 1000);
+formatTimes();
+setInterval(formatTimes, 1000);
 if ('live' in main.dataset) {
   connect();
-  // A hidden page costs nothing, and a browser opens only a few connections to one host.
+  // Disconnect hidden tabs: this saves work, and browsers limit the connections per host.
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) {
       clearTimeout(retry);
