@@ -42,7 +42,7 @@
 //   - replicated state: addr.go, settings.go, command.go, agreed.go, agreed_masters.go,
 //     agreed_failover.go;
 //   - input and output: event.go, action.go;
-//   - state machine: machine.go (event dispatch), instance.go (per-instance state), timers.go;
+//   - state machine: machine.go (event dispatch), instance.go (per-instance state);
 //   - failover phases: discovery.go, detection.go, odown.go, claim.go, run.go, select.go, promote.go,
 //     coordinate.go, reconfigure.go, repair.go, record.go;
 //   - dataset selection: agreed_lineage.go, positions.go, newest.go, confirm.go, guard.go,
@@ -50,7 +50,7 @@
 //   - no-loss mode: noloss_state.go, noloss_control.go, noloss_recovery.go;
 //   - replies to SENTINEL commands: view.go, facts.go.
 //
-// Every other file handles one special case, described in its first comment.
+// Most other files handle one special case, described in their first comment.
 //
 // To add a Raft command, implement [Body] in the file for its subject and register it in command.go.
 //

@@ -31,7 +31,7 @@ func TestWhyReportsLosses(t *testing.T) {
 		"expired":              {history: []Record{record("done", addr2, 500, 2*time.Hour)}, want: "at least 500 B lost", not: lost},
 		"measured late":        {history: []Record{measuredLate}, want: lost, not: unknown},
 		"still repointing":     {running: &lossy.Attempt, want: lost, not: unknown},
-		"another set":          {history: []Record{otherSet}, want: "no failover yet", not: lost},
+		"another set":          {history: []Record{otherSet}, want: "No failover has been recorded", not: lost},
 		"aborted":              {history: []Record{aborted}, want: "Last attempt", not: "nothing lost"},
 		"adopted":              {history: []Record{record("adopted: foreign", addr2, 0, 0)}, want: unknown, not: "nothing lost"},
 		"adopted and measured": {history: []Record{record("adopted: foreign", addr2, 7, 0)}, want: "at least 7 B", not: unknown},

@@ -46,7 +46,7 @@ func (m *Machine) learnBatchDone(id string) {
 	}
 }
 
-// LearnReplica adds a replica or its new run id.
+// LearnReplica adds a replica or its new run ID.
 type LearnReplica struct {
 	Name  string `json:"name"`
 	Addr  Addr   `json:"addr"`

@@ -237,7 +237,6 @@ func (m *Machine) endNoLoss(w *watch) {
 
 // noLossCommand builds a NOLOSS subcommand for the current term. Using subcommands lets a server's ACL
 // allow them all with one rule.
-
 func (m *Machine) noLossCommand(w *watch, subcommand string, args ...string) []string {
 	return append([]string{w.settings().Command("NOLOSS"), subcommand, strconv.FormatUint(w.agreed.term(), 10)}, args...)
 }

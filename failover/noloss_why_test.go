@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,29 +28,29 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 	}{
 		"safe":         {set: &all},
 		"back soon":    {set: &all, edit: func(i map[Addr]*Info) { i[addr3].MasterLinkUp = false }},
-		"starting":     {want: "not in force yet"},
-		"replica down": {set: &two, dead: []Addr{addr3}, want: "The replica 10.0.0.3:6379 does not run: nobody listens at its address. If one more copy"},
+		"starting":     {want: "not active yet"},
+		"replica down": {set: &two, dead: []Addr{addr3}, want: "The replica 10.0.0.3:6379 is not running: connection refused. If one more in-sync server"},
 		"old version": {set: &two, edit: func(i map[Addr]*Info) { i[addr3].NoLoss = Standing{} },
-			want: "The copy on 10.0.0.3:6379 does not count: its version does not know no-loss operation."},
+			want: "The replica 10.0.0.3:6379 is not in the in-sync set: its version does not support no-loss mode."},
 		"no link": {set: &two, edit: func(i map[Addr]*Info) { i[addr3].MasterLinkUp = false },
-			want: "The copy on 10.0.0.3:6379 does not count: it has no link to the master."},
-		"behind": {set: &two, want: "The copy on 10.0.0.3:6379 does not count: it lacks answered writes."},
+			want: "The replica 10.0.0.3:6379 is not in the in-sync set: it is disconnected from the master."},
+		"behind": {set: &two, want: "The replica 10.0.0.3:6379 is not in the in-sync set: it lacks acknowledged writes."},
 		"no permission": {set: &two, edit: func(i map[Addr]*Info) { i[addr3].NoLoss.On = false },
-			want: "The copy on 10.0.0.3:6379 does not count: it does not take part yet."},
+			want: "The replica 10.0.0.3:6379 is not in the in-sync set: it has not entered no-loss mode yet."},
 		"no permission on the master": {edit: func(i map[Addr]*Info) { i[addr1].NoLoss.On = false },
-			want: "The master does not take part in no-loss operation yet."},
+			want: "The master has not entered no-loss mode yet."},
 		"stuck": {set: &all, edit: func(i map[Addr]*Info) { i[addr1].NoLoss.Stuck = true },
-			want: "The lag of each replica shows"},
+			want: "Check the lag of each replica"},
 		"other sentinels": {set: &all, edit: func(i map[Addr]*Info) { i[addr1].NoLoss.Term = generation.Size },
-			want: "by the word of other sentinels"},
+			want: "enabled by another sentinel cluster"},
 		"by configuration": {off: true, edit: func(i map[Addr]*Info) {
 			for _, info := range i {
 				info.NoLoss.Term, info.NoLoss.Leads = 0, false
 			}
-		}, want: "The master serves nobody: its configuration says no-loss yes"},
-		"stores lost": {off: true, want: "its servers refuse to change their roles for these."},
+		}, want: "The master is not serving clients: it is configured with no-loss yes"},
+		"stores lost": {off: true, want: "the servers reject role changes from these sentinels."},
 		"last in-sync replica restarted": {set: &two, dead: []Addr{addr1}, edit: func(i map[Addr]*Info) { i[addr2].NoLoss.Copy = "dd" },
-			want: "The copy on 10.0.0.2:6379 had every answered write: it restarted without them."},
+			want: "The replica 10.0.0.2:6379 had every acknowledged write, but lost data in a restart."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newFixture(t, nil)
@@ -85,7 +86,7 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 			}
 			lines := diagnosis.Lines(b.m.Facts(b.now, "m"))
 			got := strings.Join(lines, "\n")
-			if c.want == "" && (strings.Contains(got, "cop") || strings.Contains(got, "no link")) || !strings.Contains(got, c.want) {
+			if c.want == "" && regexp.MustCompile(`(?i)in-sync|no-loss|acknowledg|disconnected`).MatchString(got) || !strings.Contains(got, c.want) {
 				t.Errorf("no %q in\n%s", c.want, got)
 			}
 		})

@@ -39,7 +39,7 @@ func (w *simulation) clusterCommand(n *simNode, subcommand string, args []string
 	case n.refuse != "":
 		return n.refuse
 	case epoch < n.shard.Epoch:
-		return "ERR This order is outdated"
+		return "ERR This sentinel command is stale"
 	case subcommand == "FOLLOW":
 		for _, leader := range w.nodes {
 			if leader.shard.ID == args[3] {
@@ -48,13 +48,13 @@ func (w *simulation) clusterCommand(n *simNode, subcommand string, args []string
 				return ""
 			}
 		}
-		return "NOTYET that node is not known here"
+		return "NOTYET unknown node"
 	case n.shard.Log != args[0]:
-		return "ERR This node obeys no sentinels"
+		return "ERR This node is not supervised by sentinels"
 	}
 	challenge, _ := strconv.ParseInt(args[3], 10, 64)
 	if w.now.Sub(time.UnixMilli(challenge)) > maxChallengeAge {
-		return "NOTYET the question is too old"
+		return "NOTYET the challenge has expired"
 	}
 	if epoch == n.shard.Epoch {
 		return ""
