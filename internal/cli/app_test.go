@@ -117,7 +117,7 @@ func TestPing(t *testing.T) {
 		{"authentication required", []string{"-NOAUTH x\r\n"}, nil, 1, "NOAUTH x\n"},
 		{"password", []string{"+OK\r\n", "+PONG\r\n"}, []string{"-a", "p"}, 0, "PONG\n"},
 		{"wrong password", []string{"-WRONGPASS x\r\n"}, []string{"-a", "p"}, 1, "WRONGPASS x\n"},
-		{"silence", nil, []string{"--timeout", "20ms"}, 1, ""},
+		{"timeout", nil, []string{"--timeout", "20ms"}, 1, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			args := append([]string{"vedette", "ping", "--timeout", "1m", "-p", scriptedServer(t, tt.replies...)}, tt.flags...)

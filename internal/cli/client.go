@@ -60,7 +60,7 @@ func clientFlags() []cli.Flag {
 	hiddenFlag := func(name string) cli.Flag { return &cli.BoolFlag{Name: name, Hidden: true} }
 	return []cli.Flag{
 		text("server `URL`: redis://user:password@host:port/database, or rediss:// for TLS", "url", "u"),
-		&cli.IntFlag{Name: "database", Aliases: []string{"n"}, Usage: "database"},
+		&cli.IntFlag{Name: "database", Aliases: []string{"n"}, Usage: "database `NUMBER`"},
 		flag("prompt for the password", "askpass"),
 		flag("read the last argument from standard input", "x"),
 		text("replace the argument `TAG` with the contents of standard input", "X"),
@@ -153,7 +153,7 @@ and follows failovers.
 func connectFlags() []cli.Flag {
 	flags := []cli.Flag{
 		&cli.StringFlag{Name: "host", Aliases: []string{"h"}, Value: "127.0.0.1", Usage: "server `HOST` name or IP address"},
-		&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Value: 6379, Usage: "port"},
+		&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Value: 6379, Usage: "server `PORT`"},
 		&cli.StringFlag{Name: "socket", Aliases: []string{"s"}, Usage: "Unix socket `PATH`; overrides --host and --port"},
 		&cli.StringFlag{Name: "pass", Aliases: []string{"a"}, Usage: "`PASSWORD` (visible in ps; prefer --password-file)"},
 	}

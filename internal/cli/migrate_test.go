@@ -18,7 +18,7 @@ func TestMigrateExitStatus(t *testing.T) {
 	for _, c := range []struct {
 		line   string
 		status int
-		says   string
+		output string
 	}{
 		{"migrate verify " + a + " " + b, 0, "0 different"},
 		{"cli -u redis://" + a + " arset k 0 v", 0, "1"},
@@ -30,8 +30,8 @@ func TestMigrateExitStatus(t *testing.T) {
 		{"migrate check --bogus", 2, "--help"},
 		{"migrate verify " + a, 2, "usage"},
 	} {
-		if status, out := vedette(c.line); status != c.status || !strings.Contains(out, c.says) {
-			t.Errorf("%s: status %d, want %d and %q:\n%s", c.line, status, c.status, c.says, out)
+		if status, out := vedette(c.line); status != c.status || !strings.Contains(out, c.output) {
+			t.Errorf("%s: status %d, want %d and %q:\n%s", c.line, status, c.status, c.output, out)
 		}
 	}
 }

@@ -50,7 +50,7 @@ are also accepted. Sizes are serialized sizes, not memory usage.
 			},
 			{
 				Name: "convert", Usage: "convert the file for another Redis or Valkey version", UsageText: "vedette rdb convert --to TARGET FILE NEW-FILE",
-				Flags:        []cli.Flag{&cli.StringFlag{Name: "to", Usage: "the `server`: " + convertTargets}},
+				Flags:        []cli.Flag{&cli.StringFlag{Name: "to", Usage: "`TARGET` server: " + convertTargets}},
 				OnUsageError: badUsage,
 				Action:       func(c *cli.Context) error { return rdbConvert(c, std) },
 			},

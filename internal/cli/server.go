@@ -139,7 +139,7 @@ func (p *process) logBanner(role rune, mode string, port int, cfg *server.Config
 func logo(mode string, port int) string {
 	return fmt.Sprintf(`
         |\
-        | \      Vedette %s, standing in for Redis %s
+        | \      Vedette %s, compatible with Redis %s
         |__\
         |        Running in %s mode
         |        Port: %d

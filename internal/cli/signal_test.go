@@ -30,7 +30,7 @@ func TestSignalRelay(t *testing.T) {
 	first.WentOn()
 	for range 3 {
 		if relay.Deliver(syscall.SIGTERM) {
-			t.Error("a SIGTERM insists")
+			t.Error("a SIGTERM forced an exit")
 		}
 	}
 }

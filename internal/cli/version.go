@@ -103,5 +103,5 @@ Examples:
 Sentinel mode:
        NAME /etc/sentinel.conf --sentinel
 
-This is Vedette. As vedette it has more to offer: see vedette --help.
+This is Vedette. See vedette --help for its other commands.
 `

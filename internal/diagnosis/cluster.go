@@ -182,7 +182,7 @@ func Owners(nodes []ClusterNode) (owners [SlotCount]string) {
 	return owners
 }
 
-// ApplyOwnView parses the node's own CLUSTER NODES reply. It records the node's open slots and counts
+// Believe parses the node's own CLUSTER NODES reply. It records the node's open slots and counts
 // the slots on which the reply disagrees with owners.
 func (n *ClusterNode) Believe(text string, owners *[SlotCount]string) {
 	nodes := ParseNodes(text, n.Addr)

@@ -45,7 +45,7 @@ func TestDiagnoseCluster(t *testing.T) {
 		down   bool
 		want   string // prefix of the first finding's "kind health text"; empty if healthy
 	}{
-		{"well", nil, false, ""},
+		{"healthy", nil, false, ""},
 		{"failed master with a replica", []string{"b master", "b master,fail"}, true,
 			"cluster-master-down down 10.0.0.2:7000 has failed, and its 5462 slots are unavailable: 5461-10922. All commands on keys fail"},
 		{"failed master without a replica", []string{"b master", "b master,fail", "y 10.0.0.5:7000@17000 slave b", "y 10.0.0.5:7000@17000 slave a"}, true,

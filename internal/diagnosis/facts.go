@@ -179,5 +179,5 @@ type Sentinel struct {
 // Usable reports whether s can vote: it is reachable and its Raft store is writable.
 func (s *Sentinel) Usable() bool { return (s.Self || s.Answers()) && s.Store == "" }
 
-// Responsive reports whether s responds promptly to the reporting sentinel.
+// Answers reports whether s responds promptly to the reporting sentinel.
 func (s *Sentinel) Answers() bool { return s.Up && !s.Down && s.Silent < unresponsiveAfter }

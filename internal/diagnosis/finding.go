@@ -56,7 +56,7 @@ type Finding struct {
 // Line returns the whole finding as one line.
 func (f *Finding) Line() string { return strings.TrimSpace(f.Text + " " + f.Advice) }
 
-// StableText returns Text with durations in seconds or milliseconds masked, so that it does not change
+// Steady returns Text with durations in seconds or milliseconds masked, so that it does not change
 // on every poll.
 func (f *Finding) Steady() string {
 	words := strings.Split(f.Text, " ")

@@ -76,7 +76,7 @@ func (ck *checker) reportOutOfSync(r *Server) *Finding {
 	return f.advise("Start it.")
 }
 
-// OutOfSyncReason explains why a replica is not in the in-sync set of no-loss mode. It returns "" for a
+// WhyNoCopy explains why a replica is not in the in-sync set of no-loss mode. It returns "" for a
 // member.
 func (s *Server) WhyNoCopy() string {
 	switch s.Copy {

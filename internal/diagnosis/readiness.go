@@ -290,7 +290,7 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 	return f.advise("Check its log file.")
 }
 
-// IneligibleReason explains why a replica cannot be promoted. It returns "" for an eligible replica.
+// WhyUnfit explains why a replica cannot be promoted. It returns "" for an eligible replica.
 func (s *Server) WhyUnfit() string {
 	switch s.Unfit {
 	case "s_down", "disconnected", "no valid ping reply", "info too old":

@@ -43,7 +43,7 @@ func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 	switch s.Trouble {
 	case "refused":
 		f := ck.report("refused", s.Addr, subject+" is not running: connection refused.").advise("Start it.")
-		return ck.addCountdown(f, s, "away")
+		return ck.addCountdown(f, s, "unreachable")
 	case "busy":
 		kill := "SCRIPT KILL"
 		if strings.Contains(text, "FUNCTION KILL") {
@@ -200,7 +200,7 @@ func (ck *checker) reportUnresponsive(s *Server, subject string) *Finding {
 	if since == "" {
 		f.Cause = subject + " is not responding."
 	}
-	return ck.addCountdown(f, s, "silent").advise("Check its host and network.")
+	return ck.addCountdown(f, s, "unresponsive").advise("Check its host and network.")
 }
 
 // addCountdown appends to f when the server will be marked down, and which replica would then be

@@ -94,7 +94,7 @@ func grant(user, permissions string) string {
 	if user == "" {
 		user = "default"
 	}
-	return "ACL SETUSER " + user + " +" + permissions + ", there."
+	return "On that server, run: ACL SETUSER " + user + " +" + permissions
 }
 
 func isNoPerm(err error) bool {

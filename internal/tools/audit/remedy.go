@@ -17,7 +17,7 @@ func remedyFor(bad *conf.Error) string {
 		return "Correct the spelling."
 	case strings.Contains(text, "resolve-hostnames"):
 		return "Add sentinel resolve-hostnames yes above this line, or use an IP address."
-	case strings.Contains(text, "it is:"):
+	case strings.Contains(text, "usage:"), strings.Contains(text, "in sentinel.conf, use:"):
 		return "Use the syntax shown."
 	case strings.Contains(text, "memory value"):
 		return "Specify a number of bytes, or a size such as 512mb or 2gb."

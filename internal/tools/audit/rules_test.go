@@ -41,7 +41,7 @@ func parsed(t *testing.T, name, text string) []conf.Directive {
 func TestCommonMisconfigurations(t *testing.T) {
 	for _, tt := range []struct {
 		sentinel bool
-		was, is  string // old and new text; if the old is empty, the new is appended
+		old, new string // old and new text; if the old is empty, the new is appended
 		remedy   string
 	}{
 		{true, "failover-timeout m 60000", "failover-timeout m 180", "sentinel failover-timeout m 180000"},
@@ -49,7 +49,7 @@ func TestCommonMisconfigurations(t *testing.T) {
 		{true, "failover-timeout m 60000", "failover-timeout m 4000", "sentinel failover-timeout m 60000"},
 		{true, "", "sentinel monitor second 10.0.0.1 6379 2", "sentinel monitor second"},
 		{true, "6379 2", "6379 5", "sentinel monitor m 10.0.0.1 6379 2"},
-		{true, "6379 2", "6379 1", "Quorum 2"},
+		{true, "6379 2", "6379 1", "quorum 2"},
 		{true, "6379 2", "26379 2", "sentinel monitor m 10.0.0.1 6379 2"},
 		{true, "10.0.0.1", "0.0.0.0", "sentinel monitor m ADDRESS"},
 		{true, "", "sentinel announce-ip 127.0.0.1", "sentinel announce-ip ADDRESS"},
@@ -96,15 +96,15 @@ func TestCommonMisconfigurations(t *testing.T) {
 		if tt.sentinel {
 			good, rules = goodSentinel, Sentinel
 		}
-		text := good + tt.is + "\n"
-		if tt.was != "" {
-			text = strings.Replace(good, tt.was, tt.is, 1)
+		text := good + tt.new + "\n"
+		if tt.old != "" {
+			text = strings.Replace(good, tt.old, tt.new, 1)
 		}
 		found := slices.ContainsFunc(rules(parsed(t, "a.conf", text)), func(f Finding) bool {
 			return f.Grade >= Warning && f.Line > 0 && f.Text != "" && strings.Contains(f.Remedy, tt.remedy)
 		})
 		if !found {
-			t.Errorf("%q instead of %q: no remedy contains %q in\n%+v", tt.is, tt.was, tt.remedy, rules(parsed(t, "a.conf", text)))
+			t.Errorf("%q instead of %q: no remedy contains %q in\n%+v", tt.new, tt.old, tt.remedy, rules(parsed(t, "a.conf", text)))
 		}
 	}
 }
@@ -146,7 +146,7 @@ func TestCrossCheck(t *testing.T) {
 		files []File
 		want  string
 	}{
-		"well":              {[]File{watch("a", goodSentinel), watch("b", goodSentinel), watch("c", goodSentinel), server}, ""},
+		"valid":             {[]File{watch("a", goodSentinel), watch("b", goodSentinel), watch("c", goodSentinel), server}, ""},
 		"copied":            {[]File{watch("a", goodSentinel+id), watch("b", goodSentinel+id)}, "same myid"},
 		"different secrets": {[]File{watch("a", goodSentinel), watch("b", strings.Replace(goodSentinel, "0123", "3210", 1))}, "cluster-secret"},
 		"quorum":            {[]File{watch("a", strings.Replace(goodSentinel, "6379 2", "6379 3", 1)), watch("b", goodSentinel)}, "quorum is 3"},
@@ -168,9 +168,9 @@ func TestClusterMisconfigurations(t *testing.T) {
 	const good = goodServer + "cluster-enabled yes\ncluster-announce-ip 10.0.0.5\ncluster-node-timeout 5000\n"
 	quiet := Server(parsed(t, "redis.conf", good))
 	for _, tt := range []struct {
-		was, is string
-		grade   Grade
-		remedy  string
+		old, new string
+		grade    Grade
+		remedy   string
 	}{
 		{"", "", Hint, ""},
 		{"timeout 5000", "timeout 15", Fault, "cluster-node-timeout 15000"},
@@ -183,9 +183,9 @@ func TestClusterMisconfigurations(t *testing.T) {
 		{"", "cluster-announce-hostname node-5", Hint, "cluster-preferred-endpoint-type hostname"},
 		{"", "cluster-preferred-endpoint-type hostname", Fault, "cluster-announce-hostname NAME"},
 	} {
-		text := strings.Replace(good, tt.was, tt.is, 1)
-		if tt.was == "" {
-			text = good + tt.is + "\n"
+		text := strings.Replace(good, tt.old, tt.new, 1)
+		if tt.old == "" {
+			text = good + tt.new + "\n"
 		}
 		found := Server(parsed(t, "redis.conf", text))
 		if tt.remedy == "" {
@@ -197,7 +197,7 @@ func TestClusterMisconfigurations(t *testing.T) {
 		if !slices.ContainsFunc(found, func(f Finding) bool {
 			return f.Grade == tt.grade && f.Line > 0 && strings.Contains(f.Remedy, tt.remedy)
 		}) {
-			t.Errorf("%s instead of %s: no remedy contains %q: %+v", tt.is, tt.was, tt.remedy, found)
+			t.Errorf("%s instead of %s: no remedy contains %q: %+v", tt.new, tt.old, tt.remedy, found)
 		}
 	}
 }
@@ -214,8 +214,8 @@ func TestCrossCheckClusterNodes(t *testing.T) {
 		want  string
 	}{
 		{[]File{node("a", ""), node("b", "cluster-config-file b.conf\n")}, ""},
-		{[]File{node("a", ""), node("b", "")}, "keep /var/nodes.conf"},
-		{[]File{node("a", "cluster-announce-ip 10.0.0.1\n"), node("b", "cluster-announce-ip 10.0.0.1\ndir /b\n")}, "at 10.0.0.1:6379, too"},
+		{[]File{node("a", ""), node("b", "")}, "both use /var/nodes.conf"},
+		{[]File{node("a", "cluster-announce-ip 10.0.0.1\n"), node("b", "cluster-announce-ip 10.0.0.1\ndir /b\n")}, "also announces 10.0.0.1:6379"},
 		{[]File{node("a", "requirepass 8d27e0\n"), sentinel}, "sentinels can interfere"},
 	} {
 		found := CrossCheck(tt.files)

@@ -69,7 +69,7 @@ func (f file) portConflicts(fallback string, more []conf.Directive) (findings []
 			continue
 		}
 		if other := taken[d.Args[0]]; other != "" {
-			findings = append(findings, findingAt(d, Fault, other+" is "+d.Args[0]+", too", "Change one of the two ports."))
+			findings = append(findings, findingAt(d, Fault, other+" is also set to "+d.Args[0], "Change one of the two ports."))
 		}
 		taken[d.Args[0]] = DirectiveName(d.Text)
 	}

@@ -81,7 +81,7 @@ func (v *Live) warningLines(s Style, list []admin.Warning) []string {
 
 // replicaSetLines renders the statistics of a master and its replicas, and a throughput sparkline.
 func (v *Live) replicaSetLines(s Style, m *admin.Master) []string {
-	table := [][]string{{admin.Printable(m.Name), "", "behind", "commands/s", "clients", "memory", "network/s"}}
+	table := [][]string{{admin.Printable(m.Name), "", "lag", "commands/s", "clients", "memory", "network/s"}}
 	states := []cell{{}}
 	add := func(n *admin.Node, role string, state cell, lag string) {
 		row := []string{role + " " + n.Addr, state.text, lag, "", "", "", ""}
@@ -136,7 +136,7 @@ func liveState(r *admin.Replica) cell {
 		state.text = "in sync"
 	}
 	if r.Unfit != "" {
-		state = cell{"unfit", yellow}
+		state = cell{"ineligible", yellow}
 	}
 	return state
 }

@@ -198,7 +198,7 @@ func replicaState(r *admin.Replica) cell {
 	case r.Lag > 0:
 		return cell{diagnosis.FormatSize(r.Lag) + " behind", green}
 	case r.Lag < 0:
-		return cell{"linked", green}
+		return cell{"connected", green}
 	}
 	return cell{"in sync", green}
 }
@@ -239,7 +239,7 @@ func (s Style) sentinels(p *admin.Snapshot) []string {
 	}
 	title := fmt.Sprintf("%d of %d up", up, len(p.Sentinels))
 	if voters > 0 {
-		title += fmt.Sprintf(", %d %s, majority is %d", voters, plural.Form(voters, "vote", "votes"), voters/2+1)
+		title += fmt.Sprintf(", %d %s, majority is %d", voters, plural.Form(voters, "voter", "voters"), voters/2+1)
 	}
 	lines := []string{s.paint(bold, "sentinels") + "  " + title}
 	var table [][]cell
@@ -278,7 +278,7 @@ func sentinelRow(x *admin.Sentinel) []cell {
 	case x.Leader:
 		role = "leader"
 	case x.Voter:
-		role = "votes"
+		role = "voter"
 	case x.Answered && !x.Ours:
 		role = x.Version
 	}
