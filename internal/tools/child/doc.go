@@ -1,3 +1,3 @@
-// Package child runs programs that listen on a port of 127.0.0.1 and end with us: a [Process] is one
-// of them, and [Ports] has a free port for each. It knows no protocol but PING.
+// Package child runs child processes that listen on 127.0.0.1 and exit with their parent. [Process]
+// manages one of them, and [Ports] allocates free ports. The only command it sends is PING.
 package child

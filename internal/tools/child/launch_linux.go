@@ -2,8 +2,8 @@ package child
 
 import "syscall"
 
-// diesWithUs has the kernel kill a process when the thread that started it ends. Go ends no thread
-// before the program, but for one whose goroutine had locked itself to it.
-func diesWithUs() *syscall.SysProcAttr {
+// sysProcAttr makes the kernel kill the child when the thread that started it exits. Go threads last as
+// long as the process, unless a goroutine exits while locked to one.
+func sysProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }

@@ -4,5 +4,5 @@ package child
 
 import "syscall"
 
-// diesWithUs cannot do what it says here: processes stay if we are killed.
-func diesWithUs() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+// sysProcAttr only sets the process group. Without Pdeathsig, children survive if the parent is killed.
+func sysProcAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -10,38 +10,38 @@ import (
 	"sync"
 )
 
-// Ports are taken from below those that the system gives to outgoing connections: among these, a
-// client that keeps dialing a dead server could take its port, or even be connected to itself.
+// Ports are allocated below the ephemeral range. Within it, a client that keeps dialing a dead server
+// could occupy the server's port, or even connect to itself.
 const (
-	lowestPort     = 15000
-	ephemeralStart = 32768 // unless the system says otherwise
-	ephemeralRange = "/proc/sys/net/ipv4/ip_local_port_range"
-	lowestPortFew  = 1024 // where the ephemeral ports begin lower
-	fewestPorts    = 2000 // to choose from
-	blockSize      = 64
+	lowestPort         = 15000
+	ephemeralStart     = 32768 // default if ephemeralRange cannot be read
+	ephemeralRange     = "/proc/sys/net/ipv4/ip_local_port_range"
+	fallbackLowestPort = 1024 // used if the ephemeral range starts too low
+	minPorts           = 2000 // minimum size of the allocation range
+	blockSize          = 64
 )
 
-// Ports gives out free ports, and another one each time. Safe for concurrent use.
+// Ports allocates distinct free ports. It is safe for concurrent use.
 //
-// No other Ports, of this process or another one, gives out the same: a sentinel goes on to ask a server
-// that is gone, and would join the set of whoever has its port next. So ports are taken in blocks, and who
-// listens on the first one of a block has the others, as long as the Ports is in use.
+// Allocators never overlap, even across processes, because a sentinel keeps polling a stopped server
+// and would join the replica set of the port's next user. Each allocator reserves a block of ports by
+// listening on its first port.
 type Ports struct {
 	low, blocks int
 
-	mu    sync.Mutex // guards the rest
-	mine  []net.Listener
-	block int // in mine
-	used  int // ports of that block
+	mu       sync.Mutex // guards the rest
+	reserved []net.Listener
+	block    int // index of the current block in reserved
+	used     int // ports used in the current block
 }
 
-// NewPorts takes nothing yet.
+// NewPorts returns an allocator. It reserves blocks on demand.
 func NewPorts() *Ports {
 	low, high := portRange()
 	return &Ports{low: low, blocks: (high - low) / blockSize, used: blockSize}
 }
 
-// Free returns a port that nobody listens on.
+// Free returns an unused port.
 func (p *Ports) Free() (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,7 +49,7 @@ func (p *Ports) Free() (int, error) {
 		if p.used == blockSize && !p.nextBlock() {
 			break
 		}
-		port := p.mine[p.block].Addr().(*net.TCPAddr).Port + p.used
+		port := p.reserved[p.block].Addr().(*net.TCPAddr).Port + p.used
 		p.used++
 		if ln, err := listen(port); err == nil {
 			ln.Close()
@@ -59,35 +59,35 @@ func (p *Ports) Free() (int, error) {
 	return 0, errors.New("no free port found on " + Host)
 }
 
-// Close gives the blocks back. The Ports must not be used afterwards.
+// Close releases the reserved blocks. p must not be used afterward.
 func (p *Ports) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, ln := range p.mine {
+	for _, ln := range p.reserved {
 		ln.Close()
 	}
 }
 
-// nextBlock goes on with a block that nobody has, or if there is none, with our first one again.
+// nextBlock reserves a new block or, if none is free, reuses one of p's own.
 func (p *Ports) nextBlock() bool {
 	p.used = 1
 	for i, first := 0, rand.IntN(p.blocks); i < p.blocks; i++ {
 		if ln, err := listen(p.low + (first+i)%p.blocks*blockSize); err == nil {
-			p.mine, p.block = append(p.mine, ln), len(p.mine)
+			p.reserved, p.block = append(p.reserved, ln), len(p.reserved)
 			return true
 		}
 	}
-	if len(p.mine) > 0 {
-		p.block = (p.block + 1) % len(p.mine)
+	if len(p.reserved) > 0 {
+		p.block = (p.block + 1) % len(p.reserved)
 	}
-	return len(p.mine) > 0
+	return len(p.reserved) > 0
 }
 
 func listen(port int) (net.Listener, error) {
 	return net.Listen("tcp", net.JoinHostPort(Host, strconv.Itoa(port)))
 }
 
-// portRange is where to look: [low, high).
+// portRange returns the range [low, high) to allocate from.
 func portRange() (low, high int) {
 	low, high = lowestPort, ephemeralStart
 	if text, err := os.ReadFile(ephemeralRange); err == nil {
@@ -97,10 +97,10 @@ func portRange() (low, high int) {
 			}
 		}
 	}
-	if high < low+fewestPorts {
-		low = lowestPortFew
+	if high < low+minPorts {
+		low = fallbackLowestPort
 	}
-	if high < low+fewestPorts {
+	if high < low+minPorts {
 		low, high = lowestPort, ephemeralStart // all ports are ephemeral here
 	}
 	return low, high

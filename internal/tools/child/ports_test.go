@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// Each port is given once, by whomever, and none that somebody listens on.
+// No port is returned twice, even by different allocators, and ports in use are skipped.
 func TestPorts(t *testing.T) {
 	seen := map[int]bool{}
 	for _, ports := range []*Ports{NewPorts(), NewPorts()} {
@@ -24,14 +24,14 @@ func TestPorts(t *testing.T) {
 	}
 }
 
-// When all blocks are taken, a port can come again, but only one that is free.
+// When no block is left, the allocator reuses its own free ports.
 func TestFewPorts(t *testing.T) {
 	ports := NewPorts()
 	first, err := ports.Free()
 	if err != nil {
 		t.Fatal(err)
 	}
-	ports.blocks, ports.low = 1, first-1 // its own block is the only one
+	ports.blocks, ports.low = 1, first-1 // restrict the range to the block already reserved
 	for range blockSize - 2 {
 		if _, err := ports.Free(); err != nil {
 			t.Fatal(err)

@@ -19,29 +19,29 @@ import (
 // Host is where all processes listen.
 const Host = "127.0.0.1"
 
-// Process is a program that listens on a port. Its methods are for one goroutine at a time.
+// Process is a child process that listens on a port. It is not safe for concurrent use.
 type Process struct {
 	Program string
 	Args    []string
-	Env     []string // on top of ours
+	Env     []string // added to the parent's environment
 	Port    int
-	Dir     string // in which it runs
-	Output  Output // what it says; nil: the file log in Dir
+	Dir     string // working directory
+	Output  Output // stdout and stderr; if nil, they go to Dir/log
 
 	cmd  *exec.Cmd     // nil before the first start
 	done chan struct{} // closed when the process has ended
 }
 
-// Output is what a process says, as a test looks at it.
+// Output captures a process's output for inspection.
 type Output interface {
 	io.Writer
 	fmt.Stringer
 }
 
-// Launch starts cmd so that it ends with us, however we end. Ctrl-C only reaches us. done is
-// closed when the process has ended; cmd.ProcessState then says how.
+// Launch starts cmd in its own process group, so that Ctrl-C reaches only the parent. On Linux it is
+// killed when the parent exits. done is closed once it has exited and cmd.ProcessState is set.
 func Launch(cmd *exec.Cmd) (done chan struct{}, err error) {
-	cmd.SysProcAttr = diesWithUs()
+	cmd.SysProcAttr = sysProcAttr()
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func Launch(cmd *exec.Cmd) (done chan struct{}, err error) {
 	return done, nil
 }
 
-// Start starts the process, also again after it has ended. Its output is added to its log.
+// Start starts or restarts the process, appending its output to the log.
 func (p *Process) Start() error {
 	p.cmd = exec.Command(p.Program, p.Args...)
 	p.cmd.Dir, p.cmd.Env = p.Dir, append(os.Environ(), p.Env...)
@@ -72,15 +72,15 @@ func (p *Process) Start() error {
 	return err
 }
 
-// said is the end of what the process has said.
-func (p *Process) said() string {
+// logTail returns the end of the process's output.
+func (p *Process) logTail() string {
 	var log string
 	if p.Output != nil {
 		log = p.Output.String()
 	} else if b, err := os.ReadFile(p.logFile()); err == nil {
 		log = string(b)
 	}
-	return log[max(0, len(log)-lastWords):]
+	return log[max(0, len(log)-logTailBytes):]
 }
 
 func (p *Process) logFile() string { return filepath.Join(p.Dir, "log") }
@@ -91,71 +91,71 @@ func (p *Process) Addr() string { return net.JoinHostPort(Host, strconv.Itoa(p.P
 // PID is the process's id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Done is closed when the process has ended; State then says how.
+// Done returns a channel that is closed when the process exits.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// State is how the process has ended.
+// State returns the exit status. It is valid once Done is closed.
 func (p *Process) State() *os.ProcessState { return p.cmd.ProcessState }
 
-// Signal stops or continues the process, for example.
+// Signal sends sig to the process.
 func (p *Process) Signal(sig syscall.Signal) error { return p.cmd.Process.Signal(sig) }
 
-// Kill ends the process as kill -9 does, also a stopped one, and waits for its end.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // it may have ended before
+	_ = p.cmd.Process.Kill() // it may have exited already
 	<-p.done
 }
 
 const (
-	untilPause = 5 * time.Millisecond
-	// lastWords is how much of the log an error has.
-	lastWords = 2000
+	pollInterval = 5 * time.Millisecond
+	// logTailBytes is how much process output is included in an error.
+	logTailBytes = 2000
 )
 
-// Until calls check again and again until it returns nil. It gives up after the limit, with ctx,
-// and when the process ends.
-func (p *Process) Until(ctx context.Context, limit time.Duration, check func() error) error {
+// Until polls check until it returns nil. It fails if the timeout expires, ctx is done or the process
+// exits.
+func (p *Process) Until(ctx context.Context, timeout time.Duration, check func() error) error {
 	name := filepath.Base(p.Program)
 	for began := time.Now(); ; {
-		lacking := check()
+		checkErr := check()
 		switch {
-		case lacking == nil:
+		case checkErr == nil:
 			return nil
-		case time.Since(began) > limit:
-			return fmt.Errorf("%s: not after %v: %w", name, limit, lacking)
+		case time.Since(began) > timeout:
+			return fmt.Errorf("%s: timed out after %v: %w", name, timeout, checkErr)
 		}
 		select {
 		case <-p.done:
-			return fmt.Errorf("%s has ended: %v\n%s", name, p.cmd.ProcessState, p.said())
+			return fmt.Errorf("%s exited: %v\n%s", name, p.cmd.ProcessState, p.logTail())
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(untilPause):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// Ready waits until the process answers PING, its data loaded.
-func (p *Process) Ready(ctx context.Context, limit time.Duration) error {
-	return p.Until(ctx, limit, p.answers)
+// Ready waits until the process has loaded its data and replies to PING.
+func (p *Process) Ready(ctx context.Context, timeout time.Duration) error {
+	return p.Until(ctx, timeout, p.ping)
 }
 
-// answerTime bounds one question to a process that may have been stopped.
-const answerTime = 5 * time.Second
+// pingTimeout bounds a PING, since the process may be suspended.
+const pingTimeout = 5 * time.Second
 
-// answers is nil if the process serves clients, those that it tells to log in included.
-func (p *Process) answers() error {
-	c, err := net.DialTimeout("tcp", p.Addr(), answerTime)
+// ping returns nil if the process sends any reply other than LOADING. NOAUTH counts as ready.
+func (p *Process) ping() error {
+	c, err := net.DialTimeout("tcp", p.Addr(), pingTimeout)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(answerTime))
+	_ = c.SetDeadline(time.Now().Add(pingTimeout))
 	if _, err := io.WriteString(c, "PING\r\n"); err != nil {
 		return err
 	}
-	said, err := bufio.NewReader(c).ReadString('\n')
-	if err == nil && strings.HasPrefix(said, "-LOADING") {
-		err = errors.New("it loads its data")
+	reply, err := bufio.NewReader(c).ReadString('\n')
+	if err == nil && strings.HasPrefix(reply, "-LOADING") {
+		err = errors.New("still loading the dataset")
 	}
 	return err
 }
