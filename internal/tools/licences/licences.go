@@ -1,7 +1,6 @@
-// Package licences holds the licences of the libraries that are compiled into the binary.
+// Package licences embeds the licenses of the libraries that are compiled into the binary.
 //
-// licences.txt has the texts by module; a test compares it with the modules that the build
-// uses, and writes it again with
+// A test checks licences.txt against the build's modules. Regenerate it with
 //
 //	go test ./internal/tools/licences -args -rewrite
 package licences
@@ -18,17 +17,17 @@ import (
 //go:embed licences.txt
 var texts string
 
-// heading begins the text of a module in licences.txt.
+// heading starts each module's section in licences.txt.
 const heading = "\n=== "
 
-// goItself stands for Go's runtime and standard library.
-const goItself = "Go"
+// goRuntime is the section name for Go's runtime and standard library.
+const goRuntime = "Go"
 
-// library is a module with its licence.
+// library is a module's name and license text.
 type library struct{ name, text string }
 
-// all is what licences.txt has.
-func all() (list []library) {
+// libraries parses licences.txt.
+func libraries() (list []library) {
 	for section := range strings.SplitSeq("\n"+texts, heading) {
 		if name, text, ok := strings.Cut(section, "\n"); ok && name != "" {
 			list = append(list, library{name, strings.Trim(text, "\n")})
@@ -37,15 +36,15 @@ func all() (list []library) {
 	return list
 }
 
-// Write writes the licences of what a build is made of; those that are the same, once.
+// Write writes the licenses of the modules in build. Identical texts are written once.
 func Write(w io.Writer, build *debug.BuildInfo) error {
-	versions := map[string]string{goItself: build.GoVersion}
+	versions := map[string]string{goRuntime: build.GoVersion}
 	for _, m := range build.Deps {
 		versions[m.Path] = m.Version
 	}
 	var order []string
-	users := map[string][]string{} // by text
-	for _, l := range all() {
+	users := map[string][]string{} // modules by license text
+	for _, l := range libraries() {
 		version, used := versions[l.name]
 		if !used {
 			continue
@@ -69,5 +68,5 @@ func Write(w io.Writer, build *debug.BuildInfo) error {
 		missing = append(missing, name)
 	}
 	slices.Sort(missing)
-	return fmt.Errorf("no licence is known of %s", strings.Join(missing, ", "))
+	return fmt.Errorf("no license text for %s", strings.Join(missing, ", "))
 }

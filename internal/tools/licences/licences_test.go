@@ -14,12 +14,11 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write licences.txt again")
+var rewrite = flag.Bool("rewrite", false, "regenerate licences.txt")
 
-// licences.txt has the licence of every module that the binary is made of, as that module
-// ships it, and Go's own.
-func TestTextsAreThoseOfTheModules(t *testing.T) {
-	dirs := map[string]string{goItself: goRoot(t)}
+// licences.txt matches the license files of Go and of every module in the binary.
+func TestLicensesAreUpToDate(t *testing.T) {
+	dirs := map[string]string{goRuntime: goRoot(t)}
 	out, err := exec.Command("go", "list", "-deps", "-json=Module", "../../..").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
@@ -44,7 +43,7 @@ func TestTextsAreThoseOfTheModules(t *testing.T) {
 	slices.Sort(names)
 	var b strings.Builder
 	for _, name := range names {
-		b.WriteString(strings.TrimPrefix(heading, "\n") + name + "\n" + licenceIn(t, dirs[name]) + "\n\n")
+		b.WriteString(strings.TrimPrefix(heading, "\n") + name + "\n" + readLicense(t, dirs[name]) + "\n\n")
 	}
 	want := b.String()
 	if *rewrite {
@@ -54,7 +53,7 @@ func TestTextsAreThoseOfTheModules(t *testing.T) {
 		return
 	}
 	if texts != want {
-		t.Error("licences.txt is out of date; write it again: go test ./internal/tools/licences -args -rewrite")
+		t.Error("licences.txt is out of date; regenerate it: go test ./internal/tools/licences -args -rewrite")
 	}
 }
 
@@ -66,8 +65,8 @@ func goRoot(t *testing.T) string {
 	return strings.TrimSpace(string(out))
 }
 
-// licenceIn is the text of the licence, and of a notice, in a module's folder.
-func licenceIn(t *testing.T, dir string) string {
+// readLicense returns the concatenated license and notice files in a module's directory.
+func readLicense(t *testing.T, dir string) string {
 	var found []string
 	for _, pattern := range []string{"LICEN[CS]E*", "licen[cs]e*", "COPYING*", "NOTICE*"} {
 		files, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -86,8 +85,7 @@ func licenceIn(t *testing.T, dir string) string {
 	return strings.Join(found, "\n\n")
 }
 
-// What the build does not have is left out, equal texts are shown once, and a library
-// without a text is an error.
+// Write omits unused modules, merges identical texts, and fails if a module's license is missing.
 func TestWrite(t *testing.T) {
 	build := func(paths ...string) *debug.BuildInfo {
 		b := &debug.BuildInfo{GoVersion: "go1"}
