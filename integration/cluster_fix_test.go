@@ -107,11 +107,11 @@ func (m interruptedMigration) outcome(t *testing.T, c *loopback.Cluster) fixOutc
 func fixMigrations(t *testing.T, restarted int, programs ...string) (outcomes []fixOutcome) {
 	t.Helper()
 	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 3,
-		Timeout: 3 * time.Second, Nodes: programs, More: []string{"--appendonly", "yes", "--appendfsync", "always"}})
+		Timeout: 3 * time.Second, Nodes: programs, ExtraArgs: []string{"--appendonly", "yes", "--appendfsync", "always"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.End)
+	t.Cleanup(c.Close)
 	var ids []string
 	for i := range c.Nodes {
 		id, err := c.ID(t.Context(), i)
@@ -203,7 +203,7 @@ func TestClusterFixAfterFailover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.End)
+	t.Cleanup(c.Close)
 	source, target, successor := c.Nodes[0].Addr(), c.Nodes[1].Addr(), c.Nodes[2].Addr()
 	text := func(addr string, args ...string) string {
 		r, _ := queryAddr(addr, args...)

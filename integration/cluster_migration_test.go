@@ -23,11 +23,11 @@ import (
 func startDurableMasters(t *testing.T) *loopback.Cluster {
 	t.Helper()
 	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 3, Timeout: 3 * time.Second,
-		Nodes: []string{vedette, vedette, vedette}, More: []string{"--appendonly", "yes", "--appendfsync", "no", "--enable-debug-command", "yes"}})
+		Nodes: []string{vedette, vedette, vedette}, ExtraArgs: []string{"--appendonly", "yes", "--appendfsync", "no", "--enable-debug-command", "yes"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.End)
+	t.Cleanup(c.Close)
 	return c
 }
 
@@ -146,7 +146,7 @@ func TestMigrationAppliesCustomTypeChanges(t *testing.T) {
 		{"MODULE APPLY " + keys[0] + " counters1 1 1 f d 0", "MODULE command not allowed"},
 		{"CLUSTER RECEIVESLOTS BEGIN move " + from + " 0", ""},
 		{"MODULE APPLY " + keys[0] + " counters1 1 1 f d 0", ""},
-		{"MODULE APPLY " + keys[1] + " counters1 1 1 f d 0", "A key of slot 1 comes"},
+		{"MODULE APPLY " + keys[1] + " counters1 1 1 f d 0", "Slot 1 is not part of this migration"},
 		{"MODULE UNLOAD x", "MODULE command not allowed"},
 	} {
 		var args []any

@@ -17,7 +17,7 @@ import (
 // every second node runs that binary.
 func startCluster(t *testing.T, masters int, other string, more ...string) *loopback.Cluster {
 	t.Helper()
-	c := loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: masters, Timeout: 3 * time.Second, More: more}
+	c := loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: masters, Timeout: 3 * time.Second, ExtraArgs: more}
 	for i := range 2 * masters {
 		program := vedette
 		if other != "" && i%2 == 1 {
@@ -29,7 +29,7 @@ func startCluster(t *testing.T, masters int, other string, more ...string) *loop
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(cluster.End)
+	t.Cleanup(cluster.Close)
 	return cluster
 }
 

@@ -93,7 +93,7 @@ func (p *process) launch() {
 func (s *replicaSet) addSentinel(bin string) *process {
 	s.t.Helper()
 	dir, port := s.t.TempDir(), freePort(s.t)
-	watch := loopback.Watch{Name: setName, Port: s.firstPort, Quorum: s.quorum, DownAfter: downAfter, More: s.directives}
+	watch := loopback.MonitorConfig{Name: setName, Port: s.firstPort, Quorum: s.quorum, DownAfter: downAfter, ExtraConf: s.directives}
 	args, err := watch.Args(port, dir)
 	if err != nil {
 		s.t.Fatal(err)

@@ -140,7 +140,7 @@ func (b *bench) killMasters(ctx context.Context, side string, d shardFailure) (m
 	if err != nil {
 		return nil, err
 	}
-	defer c.End()
+	defer c.Close()
 	if d.supervised {
 		if err := b.supervise(ctx, c, d.timeout); err != nil {
 			return nil, err
@@ -169,7 +169,7 @@ func (b *bench) killMasters(ctx context.Context, side string, d shardFailure) (m
 
 // supervise starts three sentinels and waits until they supervise c. They stop when c stops.
 func (b *bench) supervise(ctx context.Context, c *loopback.Cluster, downAfter time.Duration) error {
-	watch := loopback.Watch{Name: "c", Port: c.Nodes[0].Port, Quorum: 2, DownAfter: downAfter}
+	watch := loopback.MonitorConfig{Name: "c", Port: c.Nodes[0].Port, Quorum: 2, DownAfter: downAfter}
 	for range 3 {
 		p := &child.Process{Program: b.vedette}
 		var err error

@@ -28,7 +28,7 @@ func runIdleCluster(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
-		defer c.End()
+		defer c.Close()
 		clusters[side] = c
 	}
 	interval := 2 * idleTimeout

@@ -36,8 +36,8 @@ type slowDisk interface {
 // startDeployment starts a deployment and waits until the sentinels have discovered all instances and
 // are able to fail over.
 func startDeployment(ctx context.Context, b *bench, side string, s scenario, disk slowDisk) (*deployment, error) {
-	c := loopback.Config{Dir: b.dir, Ports: b.ports, Doors: s.fault == isolate,
-		Watch: loopback.Watch{Name: masterName, Quorum: 2, DownAfter: time.Second}}
+	c := loopback.Config{Dir: b.dir, Ports: b.ports, UseProxies: s.fault == isolate,
+		Monitor: loopback.MonitorConfig{Name: masterName, Quorum: 2, DownAfter: time.Second}}
 	for range members {
 		c.Data, c.Sentinels = append(c.Data, b.binary(side)), append(c.Sentinels, b.binary(side))
 	}
@@ -48,7 +48,7 @@ func startDeployment(ctx context.Context, b *bench, side string, s scenario, dis
 		c.Env = s.env
 	}
 	for _, l := range s.conf {
-		c.Watch.More += fmt.Sprintf(l, masterName) + "\n"
+		c.Monitor.ExtraConf += fmt.Sprintf(l, masterName) + "\n"
 	}
 	set, err := loopback.Start(ctx, c)
 	if err != nil {
@@ -87,7 +87,7 @@ func (d *deployment) raftLeader(ctx context.Context) int {
 // stop kills all processes of the deployment.
 func (d *deployment) stop() {
 	if d.set != nil {
-		d.set.End()
+		d.set.Close()
 		return
 	}
 	for _, p := range d.sentinels {

@@ -67,7 +67,7 @@ func (b *bench) moveSlots(ctx context.Context, setting, name string) (metrics, e
 	if err != nil {
 		return nil, err
 	}
-	defer c.End()
+	defer c.Close()
 	source, target := &process{c.Nodes[0]}, &process{c.Nodes[1]}
 	if err := fillSlots(ctx, source, name, b.quick); err != nil {
 		return nil, err

@@ -19,43 +19,44 @@ import (
 )
 
 const (
-	shardCount  = 3    // each with a master, a replica, and a client that writes to it
-	movedSlots  = 1000 // from the first shard to the last one
-	movedAtOnce = 25   // of them
+	shardCount    = 3    // each with a master, a replica, and a client that writes to it
+	movedSlots    = 1000 // migrated from the first shard to the last
+	slotsPerBatch = 25
 )
 
-// clusterDemo is one run with a Redis Cluster: no sentinels, three masters that share the keys.
+// clusterDemo is a demo run on a three-shard Redis Cluster without sentinels.
 type clusterDemo struct {
 	o       Options
 	screen  *screen.Screen
 	dir     string
 	cluster *loopback.Cluster
-	nodes   []shards.Node // as the cluster's, with connections for the demo's own questions
+	nodes   []shards.Node // parallel to cluster.Nodes, with admin connections
 	writers []*shardWriter
-	tags    [][]string // of the keys of each shard
+	tags    [][]string // hash tags of each shard's keys
 	result  clusterResult
 
 	mu       sync.Mutex // guards the rest
-	zero     time.Time  // of the timeline
+	zero     time.Time  // time origin of the timeline
 	timeline []drill.Line
 }
 
-// clusterResult is the form of its JSON.
+// clusterResult is the JSON output of the cluster demo.
 type clusterResult struct {
-	Scenario string       `json:"scenario"`
-	Version  string       `json:"version"`
-	Began    time.Time    `json:"began"`
-	Took     drill.Millis `json:"took_ms"`
-	Passed   bool         `json:"passed"`
-	Problems []string     `json:"problems"`
-	Acts     []clusterAct `json:"acts"`
-	Keys     int          `json:"keys"`              // that were there before, and must be there afterwards
-	Gone     int          `json:"keys_missing"`      // of them
-	Clients  []clientSum  `json:"clients,omitempty"` // all acts together
-	Folder   string       `json:"folder,omitempty"`  // if it is still there
+	Scenario    string          `json:"scenario"`
+	Version     string          `json:"version"`
+	Began       time.Time       `json:"began"`
+	Took        drill.Millis    `json:"took_ms"`
+	Passed      bool            `json:"passed"`
+	Problems    []string        `json:"problems"`
+	Stages      []clusterStage  `json:"acts"`
+	Keys        int             `json:"keys"`              // number of preloaded keys
+	MissingKeys int             `json:"keys_missing"`      // preloaded keys missing at the end
+	Clients     []clientSummary `json:"clients,omitempty"` // totals over all stages
+	Dir         string          `json:"folder,omitempty"`  // working directory, if kept
 }
 
-// RunCluster does it all. ok says that everything went as it must; err is why it ended early.
+// RunCluster runs the cluster demo. ok reports whether all checks passed, and err is set if the demo
+// ended early.
 func RunCluster(ctx context.Context, o Options, out io.Writer) (ok bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -64,17 +65,17 @@ func RunCluster(ctx context.Context, o Options, out io.Writer) (ok bool, err err
 		shown = io.Discard
 	}
 	d := &clusterDemo{o: o, screen: screen.New(shown, o.Terminal && !o.JSON, !o.NoColor, cancel)}
-	d.result = clusterResult{Scenario: "demo --cluster", Version: o.Version, Began: time.Now(), Problems: []string{}, Acts: []clusterAct{}}
+	d.result = clusterResult{Scenario: "demo --cluster", Version: o.Version, Began: time.Now(), Problems: []string{}, Stages: []clusterStage{}}
 	if d.dir, err = os.MkdirTemp("", "vedette-demo-"); err != nil {
 		return false, err
 	}
 	err = d.run(ctx)
 	d.screen.Close()
-	d.judge(ctx, err)
+	d.evaluate(ctx, err)
 	if o.JSON {
 		err = errors.Join(err, report.WriteJSON(out, &d.result))
 	} else {
-		d.conclude(ctx)
+		d.printSummary(ctx)
 	}
 	return d.result.Passed && err == nil, err
 }
@@ -84,30 +85,30 @@ func (d *clusterDemo) run(ctx context.Context) error {
 	if d.o.Data != "" {
 		what = fmt.Sprintf(" The nodes are %s.", d.o.Data)
 	}
-	d.screen.Print("", d.screen.Paint.Bold(fmt.Sprintf("  Vedette %s: a cluster of three masters that share the keys", d.o.Version)),
-		fmt.Sprintf("  A replica for each, cluster-node-timeout %v, all on this machine.%s", d.o.DownAfter, what), "")
+	d.screen.Print("", d.screen.Paint.Bold(fmt.Sprintf("  Vedette %s: a cluster of three shards", d.o.Version)),
+		fmt.Sprintf("  One replica each, cluster-node-timeout %v, all on this host.%s", d.o.DownAfter, what), "")
 	if err := d.start(ctx); err != nil {
 		return err
 	}
-	defer d.cluster.End()
-	defer d.hangUp()
-	if err := d.fill(ctx); err != nil {
-		return fmt.Errorf("store the first keys: %w", err)
+	defer d.cluster.Close()
+	defer d.disconnectAll()
+	if err := d.preload(ctx); err != nil {
+		return fmt.Errorf("preload keys: %w", err)
 	}
-	stop := d.write(ctx)
+	stop := d.startWriters(ctx)
 	defer stop()
-	for _, act := range []func(context.Context) error{d.moveSlots, d.killMaster, d.handOver} {
-		if err := act(ctx); err != nil {
+	for _, runStage := range []func(context.Context) error{d.moveSlots, d.killMaster, d.plannedFailover} {
+		if err := runStage(ctx); err != nil {
 			return err
 		}
 	}
 	stop()
-	return d.lookUp(ctx)
+	return d.verify(ctx)
 }
 
-// start starts the cluster, and says who is who.
+// start starts the cluster and prints its nodes.
 func (d *clusterDemo) start(ctx context.Context) (err error) {
-	d.screen.Progress("the nodes start and meet, and share the 16384 slots")
+	d.screen.Progress("starting the nodes and assigning the 16384 slots")
 	program := d.o.Data
 	if program == "" {
 		program = d.o.Self
@@ -140,9 +141,9 @@ func (d *clusterDemo) start(ctx context.Context) (err error) {
 
 func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }
 
-// ask asks a node about itself, on a connection that is kept.
-func (d *clusterDemo) ask(ctx context.Context, i int, args ...any) (text string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, writePatience)
+// query sends a command to node i over a cached connection.
+func (d *clusterDemo) query(ctx context.Context, i int, args ...any) (text string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	n := &d.nodes[i]
 	if n.Conn == nil {
@@ -153,44 +154,45 @@ func (d *clusterDemo) ask(ctx context.Context, i int, args ...any) (text string,
 	}
 	v, err := n.Conn.Do(ctx, args...)
 	if err != nil && v.Err() == nil {
-		d.leave(i)
+		d.disconnect(i)
 	}
 	return v.Text(), err
 }
 
-func (d *clusterDemo) leave(i int) {
+func (d *clusterDemo) disconnect(i int) {
 	if d.nodes[i].Conn != nil {
 		d.nodes[i].Conn.Close()
 		d.nodes[i].Conn = nil
 	}
 }
 
-func (d *clusterDemo) hangUp() {
+func (d *clusterDemo) disconnectAll() {
 	for i := range d.nodes {
-		d.leave(i)
+		d.disconnect(i)
 	}
 }
 
-// until checks again and again, until it is so.
-func until(ctx context.Context, what string, check func() error) error {
+// waitFor polls check until it returns nil or settleTimeout expires.
+func waitFor(ctx context.Context, what string, check func() error) error {
 	for began := time.Now(); ; {
-		lacking := check()
-		if lacking == nil {
+		checkErr := check()
+		if checkErr == nil {
 			return nil
 		}
-		if time.Since(began) > settleLimit {
-			return fmt.Errorf("%s: not within %v: %w", what, settleLimit, lacking)
+		if time.Since(began) > settleTimeout {
+			return fmt.Errorf("%s: timed out after %v: %w", what, settleTimeout, checkErr)
 		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(watchPause):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// judge completes the result. err is why the demo did not come to its end.
-func (d *clusterDemo) judge(ctx context.Context, err error) {
+// evaluate finalizes the result, and removes the working directory unless it is needed. err is the
+// error from run.
+func (d *clusterDemo) evaluate(ctx context.Context, err error) {
 	r := &d.result
 	r.Took = drill.Millis(time.Since(r.Began))
 	for _, w := range d.writers {
@@ -199,33 +201,32 @@ func (d *clusterDemo) judge(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		r.Problems = append(r.Problems, err.Error())
 	}
-	r.Problems = append(r.Problems, r.wrong()...)
+	r.Problems = append(r.Problems, r.violations()...)
 	r.Passed = err == nil && len(r.Problems) == 0
 	if !d.o.Keep && (r.Passed || ctx.Err() != nil) && os.RemoveAll(d.dir) == nil {
 		return
 	}
-	r.Folder = d.dir
+	r.Dir = d.dir
 }
 
-// wrong says what must not happen. Replication is asynchronous: of a master that is killed, the last
-// write of its client may have reached no replica.
-func (r *clusterResult) wrong() (problems []string) {
+// violations lists client errors and data loss. One lost write per client is tolerated, because
+// replication is asynchronous and a master is killed.
+func (r *clusterResult) violations() (problems []string) {
 	for _, c := range r.Clients {
 		if c.Failed > 0 {
 			problems = append(problems, fmt.Sprintf("%s got %d errors.", c.Name, c.Failed))
 		}
 		if c.Lost > 1 {
-			problems = append(problems, fmt.Sprintf("%s lost %d answered writes.", c.Name, c.Lost))
+			problems = append(problems, fmt.Sprintf("%s lost %d acknowledged writes.", c.Name, c.Lost))
 		}
 	}
-	if r.Gone > 0 {
-		problems = append(problems, fmt.Sprintf("%d of the %d keys that were there before are missing.", r.Gone, r.Keys))
+	if r.MissingKeys > 0 {
+		problems = append(problems, fmt.Sprintf("%d of the %d preloaded keys are missing.", r.MissingKeys, r.Keys))
 	}
 	return problems
 }
 
-// conclude shows how it went.
-func (d *clusterDemo) conclude(ctx context.Context) {
+func (d *clusterDemo) printSummary(ctx context.Context) {
 	r, p := &d.result, d.screen.Paint
 	lines := []string{""}
 	switch {
@@ -233,14 +234,14 @@ func (d *clusterDemo) conclude(ctx context.Context) {
 		lines = append(lines, "  Interrupted.")
 	case r.Passed:
 		lines = append(lines, clientTable(r, p)...)
-		lines = append(lines, p.Green("  PASSED  ")+"Slots moved, a master died and came back, and no client got an error.", "")
+		lines = append(lines, p.Green("  PASSED  ")+"Slots migrated, a master failed and rejoined, and no client got an error.", "")
 	}
 	for _, problem := range r.Problems {
 		lines = append(lines, p.Red("  FAILED  ")+problem)
 	}
 	lines = append(lines, fmt.Sprintf("  %.1f s, nothing left running.", time.Duration(r.Took).Seconds()))
-	if r.Folder != "" {
-		lines = append(lines, "  Logs and files: "+r.Folder)
+	if r.Dir != "" {
+		lines = append(lines, "  Logs and files: "+r.Dir)
 	}
 	d.screen.Print(append(lines, "")...)
 }

@@ -19,39 +19,39 @@ import (
 )
 
 const (
-	tagsPerShard = 200 // what stands in the braces of keys: those with the same tag share a slot
-	keysPerTag   = 100 // that are there before anything happens
-	// writePatience is when an application would give up.
-	writePatience = settleLimit
-	// lastPatience is how long the last write may take once the demo ends.
-	lastPatience = time.Second
+	tagsPerShard = 200 // hash tags; keys with the same tag share a slot
+	keysPerTag   = 100 // preloaded keys
+	// writeTimeout bounds one write, including retries.
+	writeTimeout = settleTimeout
+	// finalWriteTimeout bounds the write that is in flight when the demo ends.
+	finalWriteTimeout = time.Second
 )
 
-// shardWriter is a client whose keys all began in one shard. It writes all the time, as an
-// application does through a library that knows clusters.
+// shardWriter writes continuously through a cluster-aware client. All its keys initially belong to one
+// shard.
 type shardWriter struct {
-	name   string
-	tags   []string
-	client *shards.Client
-	shown  func(gap time.Duration, at time.Time, node string) // of the first write after a long wait
+	name     string
+	tags     []string
+	client   *shards.Client
+	onResume func(gap time.Duration, at time.Time, node string) // called on the first write after an outage
 
-	mu  sync.Mutex // guards the rest
-	log probe.Log
-	saw shards.ClientStats
-	sum clientSum
+	mu    sync.Mutex // guards the rest
+	log   probe.Log
+	stats shards.ClientStats
+	sum   clientSummary
 }
 
-// clientSum is what one client got and saw.
-type clientSum struct {
+// clientSummary holds one client's statistics.
+type clientSummary struct {
 	Name    string       `json:"name"`
-	Writes  int          `json:"writes"` // that were answered
+	Writes  int          `json:"writes"` // acknowledged writes
 	Failed  int          `json:"errors"`
 	Longest drill.Millis `json:"longest_wait_ms"`
-	Lost    int          `json:"lost"` // answered, and not there at the end
+	Lost    int          `json:"lost"` // acknowledged but missing at the end
 	shards.ClientStats
 }
 
-// findTags looks for tags whose slots are from first to last, evenly spread.
+// findTags returns tagsPerShard hash tags that map to slots in [first, last].
 func findTags(first, last int) (tags []string) {
 	for n := 0; len(tags) < tagsPerShard; n++ {
 		tag := strconv.Itoa(n)
@@ -62,15 +62,15 @@ func findTags(first, last int) (tags []string) {
 	return tags
 }
 
-// fill stores what the cluster has before anything happens.
-func (d *clusterDemo) fill(ctx context.Context) error {
+// preload writes the initial dataset.
+func (d *clusterDemo) preload(ctx context.Context) error {
 	c := d.newClient()
 	defer c.Close()
 	for i := range shardCount {
 		d.tags = append(d.tags, findTags(d.cluster.Slots(i)))
 		for _, tag := range d.tags[i] {
 			args := []any{"MSET"}
-			for _, key := range firstKeys(tag) {
+			for _, key := range preloadedKeys(tag) {
 				args = append(args, key, "there before")
 			}
 			if _, _, err := c.Do(ctx, "{"+tag+"}", args...); err != nil {
@@ -82,7 +82,7 @@ func (d *clusterDemo) fill(ctx context.Context) error {
 	return nil
 }
 
-func firstKeys(tag string) []any {
+func preloadedKeys(tag string) []any {
 	keys := make([]any, keysPerTag)
 	for i := range keys {
 		keys[i] = fmt.Sprintf("user:{%s}:%d", tag, i)
@@ -94,15 +94,15 @@ func (d *clusterDemo) newClient() *shards.Client {
 	return shards.NewClient([]string{d.nodes[0].Addr, d.nodes[shardCount-1].Addr}, client.Options{Name: "vedette-demo"})
 }
 
-// write has a client write to each shard until stop, which may be called twice.
-func (d *clusterDemo) write(ctx context.Context) (stop func()) {
+// startWriters starts one writer per shard. The returned stop function is idempotent.
+func (d *clusterDemo) startWriters(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var writing sync.WaitGroup
 	for i := range shardCount {
 		w := &shardWriter{name: fmt.Sprintf("client %d", i+1), tags: d.tags[i], client: d.newClient()}
 		w.sum.Name = w.name
-		w.shown = func(gap time.Duration, at time.Time, node string) {
-			d.tell(at, drill.Line{Who: w.name, Role: "writer", What: "writes again", Text: fmt.Sprintf("to %s, after %v", d.name(node), gap.Round(time.Millisecond))})
+		w.onResume = func(gap time.Duration, at time.Time, node string) {
+			d.recordEvent(at, drill.Line{Who: w.name, Role: "writer", What: "writes again", Text: fmt.Sprintf("to %s, after %v", d.name(node), gap.Round(time.Millisecond))})
 		}
 		d.writers = append(d.writers, w)
 		writing.Go(func() { w.run(ctx) })
@@ -110,8 +110,8 @@ func (d *clusterDemo) write(ctx context.Context) (stop func()) {
 	return func() { cancel(); writing.Wait() }
 }
 
-// worthTelling is a wait that somebody would notice.
-const worthTelling = 200 * time.Millisecond
+// minReportedOutage is the threshold above which a gap between writes appears on the timeline.
+const minReportedOutage = 200 * time.Millisecond
 
 func (w *shardWriter) run(ctx context.Context) {
 	defer w.client.Close()
@@ -119,27 +119,27 @@ func (w *shardWriter) run(ctx context.Context) {
 	for seq := 1; ctx.Err() == nil; seq++ {
 		began := time.Now()
 		key := w.key(seq)
-		// The end of ctx must not cut a write short whose answer is on its way.
-		trying, cancel := context.WithTimeout(context.WithoutCancel(ctx), writePatience)
-		late := context.AfterFunc(ctx, func() { time.AfterFunc(lastPatience, cancel) })
-		_, node, err := w.client.Do(trying, key, "SET", key, valueOf(seq))
-		late()
+		// Delay cancellation, so that stopping does not fail a write whose reply is in flight.
+		writeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+		stopTimer := context.AfterFunc(ctx, func() { time.AfterFunc(finalWriteTimeout, cancel) })
+		_, node, err := w.client.Do(writeCtx, key, "SET", key, valueOf(seq))
+		stopTimer()
 		cancel()
 		if err != nil && ctx.Err() != nil {
 			return
 		}
 		a := probe.Write{Seq: seq, At: time.Now(), Node: node}
 		a.Took = a.At.Sub(began)
-		w.note(a, err)
+		w.record(a, err)
 		if now := w.client.Stats.Retried; err == nil {
-			if now > tried && a.At.Sub(last) > worthTelling { // else it was the machine that was busy
-				w.shown(a.At.Sub(last), a.At, node)
+			if now > tried && a.At.Sub(last) > minReportedOutage { // without a retry, the gap was just a busy host
+				w.onResume(a.At.Sub(last), a.At, node)
 			}
 			last, tried = a.At, now
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(writePause):
+		case <-time.After(writeInterval):
 		}
 	}
 }
@@ -150,10 +150,10 @@ func (w *shardWriter) key(seq int) string {
 
 func valueOf(seq int) string { return "write " + strconv.Itoa(seq) }
 
-func (w *shardWriter) note(a probe.Write, err error) {
+func (w *shardWriter) record(a probe.Write, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.saw = w.client.Stats
+	w.stats = w.client.Stats
 	if err != nil {
 		w.log.Failures = append(w.log.Failures, a)
 		return
@@ -161,11 +161,11 @@ func (w *shardWriter) note(a probe.Write, err error) {
 	w.log.Acks = append(w.log.Acks, a)
 }
 
-// since is what a client got and saw after a time, at which it had seen before.
-func (w *shardWriter) since(began time.Time, before shards.ClientStats) clientSum {
+// since returns the client's statistics since began. before holds its counters at that time.
+func (w *shardWriter) since(began time.Time, before shards.ClientStats) clientSummary {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	sum := clientSum{Name: w.name, ClientStats: shards.ClientStats{Moved: w.saw.Moved - before.Moved, Asked: w.saw.Asked - before.Asked, Retried: w.saw.Retried - before.Retried}}
+	sum := clientSummary{Name: w.name, ClientStats: shards.ClientStats{Moved: w.stats.Moved - before.Moved, Asked: w.stats.Asked - before.Asked, Retried: w.stats.Retried - before.Retried}}
 	for _, a := range w.log.Acks {
 		if a.At.After(began) {
 			sum.Writes++
@@ -178,9 +178,9 @@ func (w *shardWriter) since(began time.Time, before shards.ClientStats) clientSu
 	return sum
 }
 
-// lookUp looks every answered write up, and every key that was there before.
-func (d *clusterDemo) lookUp(ctx context.Context) error {
-	d.screen.Progress("every answered write is looked up")
+// verify checks that all acknowledged writes and preloaded keys exist.
+func (d *clusterDemo) verify(ctx context.Context) error {
+	d.screen.Progress("verifying all acknowledged writes")
 	c := d.newClient()
 	defer c.Close()
 	for i, w := range d.writers {
@@ -190,14 +190,14 @@ func (d *clusterDemo) lookUp(ctx context.Context) error {
 			byTag[a.Seq%len(w.tags)] = append(byTag[a.Seq%len(w.tags)], a)
 		}
 		for n, acks := range byTag {
-			there, _, err := c.Do(ctx, "{"+w.tags[n]+"}", append([]any{"EXISTS"}, firstKeys(w.tags[n])...)...)
+			exists, _, err := c.Do(ctx, "{"+w.tags[n]+"}", append([]any{"EXISTS"}, preloadedKeys(w.tags[n])...)...)
 			if err != nil {
-				return fmt.Errorf("look keys up: %w", err)
+				return fmt.Errorf("verify preloaded keys: %w", err)
 			}
-			d.result.Gone += keysPerTag - int(there.Int)
-			lost, err := w.missing(ctx, c, acks)
+			d.result.MissingKeys += keysPerTag - int(exists.Int)
+			lost, err := w.countLost(ctx, c, acks)
 			if err != nil {
-				return fmt.Errorf("look the writes of %s up: %w", w.name, err)
+				return fmt.Errorf("verify the writes of %s: %w", w.name, err)
 			}
 			d.writers[i].sum.Lost += lost
 		}
@@ -205,8 +205,8 @@ func (d *clusterDemo) lookUp(ctx context.Context) error {
 	return nil
 }
 
-// missing looks up writes whose keys have the same tag.
-func (w *shardWriter) missing(ctx context.Context, c *shards.Client, acks []probe.Write) (lost int, err error) {
+// countLost returns how many of acks are missing. Their keys must share a hash tag.
+func (w *shardWriter) countLost(ctx context.Context, c *shards.Client, acks []probe.Write) (lost int, err error) {
 	if len(acks) == 0 {
 		return 0, nil
 	}
@@ -216,7 +216,7 @@ func (w *shardWriter) missing(ctx context.Context, c *shards.Client, acks []prob
 	}
 	v, _, err := c.Do(ctx, w.key(acks[0].Seq), args...)
 	if err == nil && len(v.Array) != len(acks) {
-		err = errors.New("another number of answers than of keys")
+		err = errors.New("MGET returned the wrong number of values")
 	}
 	if err != nil {
 		return 0, err
@@ -227,7 +227,7 @@ func (w *shardWriter) missing(ctx context.Context, c *shards.Client, acks []prob
 	return lost, nil
 }
 
-// clientTable is the account at the end.
+// clientTable formats the final per-client statistics.
 func clientTable(r *clusterResult, p screen.Painter) []string {
 	row := func(cells ...any) string { return fmt.Sprintf("  %-10s%8s%8s%15s%8s%6s%8s%7s", cells...) }
 	lines := []string{p.Bold(row("", "writes", "errors", "longest wait", "MOVED", "ASK", "again", "lost"))}
@@ -236,8 +236,8 @@ func clientTable(r *clusterResult, p screen.Painter) []string {
 			strconv.Itoa(c.Asked), strconv.Itoa(c.Retried), strconv.Itoa(c.Lost)))
 	}
 	return append(lines, "",
-		p.Dim("  MOVED: a node said that a slot has another master. ASK: a key had left already, and"),
-		p.Dim("  its slot had not. again: nobody could answer yet. The library of a client deals with"),
-		p.Dim("  all three; the application only waits. lost: answered, and missing afterwards."), "",
-		fmt.Sprintf("  The %s keys that were there before are all there.", report.Thousands(r.Keys)))
+		p.Dim("  MOVED: redirected to a slot's new master. ASK: redirected during a slot migration."),
+		p.Dim("  retries: no node could serve the key yet. The client library handles all three, so"),
+		p.Dim("  the application only waits. lost: acknowledged writes that were missing afterward."), "",
+		fmt.Sprintf("  All %s preloaded keys are present.", report.Thousands(r.Keys)))
 }

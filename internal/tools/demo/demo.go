@@ -1,6 +1,6 @@
-// Package demo starts a master, two replicas and three sentinels on this machine, and practises
-// failovers on them as `vedette drill` does on a real deployment. What it adds are faults that need
-// the processes at hand: signals, and a cable that is pulled (acts.go, inside.go).
+// Package demo starts a master, two replicas and three sentinels on this host, and runs the same
+// failover drills as `vedette drill`. Because it owns the processes, it can also inject faults with
+// signals and simulated network partitions.
 package demo
 
 import (
@@ -21,52 +21,53 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
-// Options are what the command line asks for.
+// Options holds the command-line options of the demo.
 type Options struct {
 	DownAfter time.Duration
-	Data      string // path of the data server's program; "" is this one
-	Self      string // path of this program
-	Version   string // of this program
-	NoLoss    bool   // show a partition with and without no-loss operation
-	Keep      bool   // the folder with logs and files
+	Data      string // path of the data server binary; defaults to Self
+	Self      string // path of this binary
+	Version   string // Vedette version
+	NoLoss    bool   // show a partition with and without no-loss mode
+	Keep      bool   // keep the working directory
 	JSON      bool
 	NoColor   bool
-	Terminal  bool // out is one
+	Terminal  bool // the output is a terminal
 }
 
 const (
-	masterName  = "demo" // the name under which the sentinels know the set
-	members     = 3      // data servers, and as many sentinels
-	quorum      = 2
-	writerCount = 3
-	writePause  = 5 * time.Millisecond
-	// settleLimit is how long the set may take to become whole. It is generous: what takes so long
-	// has gone wrong.
-	settleLimit = 20 * time.Second
-	untilPause  = 50 * time.Millisecond
+	masterName    = "demo"
+	members       = 3 // number of data servers, and of sentinels
+	quorum        = 2
+	writerCount   = 3
+	writeInterval = 5 * time.Millisecond
+	// settleTimeout bounds the recovery of the replica set. It is generous, so exceeding it indicates a
+	// real problem.
+	settleTimeout          = 20 * time.Second
+	preflightRetryInterval = 50 * time.Millisecond
 )
 
-// demo is one run.
+// demo is the state of one run of the Sentinel demo.
 type demo struct {
-	o      Options
-	screen *screen.Screen
-	dir    string
-	set    *loopback.Set
-	access admin.Access      // to the set
-	names  *strings.Replacer // of addresses; nil before the set runs
-	cut    time.Time         // when the master was cut off
-	result result
+	o             Options
+	screen        *screen.Screen
+	dir           string
+	set           *loopback.Set
+	access        admin.Access      // connection settings for the replica set
+	names         *strings.Replacer // maps addresses to display names; nil until started
+	partitionedAt time.Time
+	result        result
 }
 
-// result is the report of all drills, and what only the demo knows. It is the form of its JSON, which
-// `vedette drill report` reads, too.
+// result is the demo's JSON output: the combined drill report plus demo-specific fields. `vedette drill
+// report` can read it.
 type result struct {
 	drill.Report
 	Partitions []partition `json:"partitions,omitempty"`
-	Folder     string      `json:"folder,omitempty"` // if it is still there
+	Dir        string      `json:"folder,omitempty"` // working directory, if kept
 }
 
-// Run does it all. ok says that everything went as it must; err is why it ended early.
+// Run runs the Sentinel demo. ok reports whether all checks passed, and err is set if the demo ended
+// early.
 func Run(ctx context.Context, o Options, out io.Writer) (ok bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -82,16 +83,16 @@ func Run(ctx context.Context, o Options, out io.Writer) (ok bool, err error) {
 	}
 	err = d.run(ctx)
 	d.screen.Close()
-	d.judge(ctx, err)
+	d.evaluate(ctx, err)
 	if o.JSON {
 		err = errors.Join(err, report.WriteJSON(out, &d.result))
 	} else {
-		d.conclude()
+		d.printSummary()
 	}
 	return d.result.Passed && err == nil, err
 }
 
-// run takes a set through all acts. It leaves nothing running.
+// run starts a replica set, runs all stages, and stops every process.
 func (d *demo) run(ctx context.Context) (err error) {
 	data := ""
 	if d.o.Data != "" {
@@ -99,28 +100,28 @@ func (d *demo) run(ctx context.Context) (err error) {
 	}
 	d.screen.Print("", d.screen.Paint.Bold(fmt.Sprintf(
 		"  Vedette %s: a master, two replicas, three sentinels, %d writers", d.o.Version, writerCount)),
-		fmt.Sprintf("  down-after %v, quorum %d, all on this machine.%s", d.o.DownAfter, quorum, data), "")
+		fmt.Sprintf("  down-after %v, quorum %d, all on this host.%s", d.o.DownAfter, quorum, data), "")
 	if err := d.start(ctx); err != nil {
 		return err
 	}
-	defer d.set.End()
-	acts := d.faults()
+	defer d.set.Close()
+	stages := d.faults()
 	if d.o.NoLoss {
-		acts = d.partitions()
+		stages = d.partitions()
 	}
-	for _, a := range acts {
-		if err := d.perform(ctx, a); err != nil {
+	for _, a := range stages {
+		if err := d.runStage(ctx, a); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// start starts the set, and says who is who.
+// start starts the replica set and prints its processes.
 func (d *demo) start(ctx context.Context) (err error) {
-	d.screen.Progress("the processes start, the sentinels find each other")
-	c := loopback.Config{Dir: d.dir, Ports: child.NewPorts(), Doors: d.o.NoLoss,
-		Watch: loopback.Watch{Name: masterName, Quorum: quorum, DownAfter: d.o.DownAfter}}
+	d.screen.Progress("starting processes and waiting for sentinel discovery")
+	c := loopback.Config{Dir: d.dir, Ports: child.NewPorts(), UseProxies: d.o.NoLoss,
+		Monitor: loopback.MonitorConfig{Name: masterName, Quorum: quorum, DownAfter: d.o.DownAfter}}
 	program := d.o.Data
 	if program == "" {
 		program = d.o.Self
@@ -154,10 +155,10 @@ func (d *demo) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// practise runs one drill, and keeps its report.
-func (d *demo) practise(ctx context.Context, a act) (*drill.Round, error) {
-	s, err := d.prepare(ctx, runner.Options{Access: d.access, Scenario: a.scenario, FaultHook: a.breaks, HealHook: a.mends, RestartTimeout: settleLimit,
-		MaxOutage: d.o.DownAfter + settleLimit, MaxLost: a.maxLost, Writers: writerCount, Every: writePause, Version: d.o.Version,
+// runDrill runs one drill and adds its report to the result.
+func (d *demo) runDrill(ctx context.Context, a stage) (*drill.Round, error) {
+	s, err := d.prepare(ctx, runner.Options{Access: d.access, Scenario: a.scenario, FaultHook: a.faultHook, HealHook: a.healHook, RestartTimeout: settleTimeout,
+		MaxOutage: d.o.DownAfter + settleTimeout, MaxLost: a.maxLost, Writers: writerCount, Every: writeInterval, Version: d.o.Version,
 		Names: d.names.Replace, Disposable: true})
 	if err != nil {
 		return nil, err
@@ -169,12 +170,12 @@ func (d *demo) practise(ctx context.Context, a act) (*drill.Round, error) {
 		return nil, context.Cause(ctx)
 	}
 	if len(r.Rounds) == 0 || r.Rounds[0].Failure != "" {
-		return nil, errors.New("the rest is left out")
+		return nil, errors.New("the remaining drills were skipped")
 	}
 	return &r.Rounds[0], nil
 }
 
-// prepare waits until nothing keeps the drill from beginning.
+// prepare retries the preflight until it passes.
 func (d *demo) prepare(ctx context.Context, o runner.Options) (*runner.Session, error) {
 	for began := time.Now(); ; {
 		s, err := runner.Prepare(ctx, o, d.screen)
@@ -186,18 +187,18 @@ func (d *demo) prepare(ctx context.Context, o runner.Options) (*runner.Session, 
 			return s, nil
 		}
 		s.Close()
-		if time.Since(began) > settleLimit {
-			return nil, fmt.Errorf("%s does not begin: %s", o.Scenario, plan.Obstacle())
+		if time.Since(began) > settleTimeout {
+			return nil, fmt.Errorf("%s cannot start: %s", o.Scenario, plan.Obstacle())
 		}
 		select {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-time.After(untilPause):
+		case <-time.After(preflightRetryInterval):
 		}
 	}
 }
 
-// add puts the report of one more drill to those before.
+// add merges another drill's report into r.
 func (r *result) add(more *drill.Report) {
 	if r.Rounds == nil {
 		r.Plan, r.Set, r.Probe = more.Plan, more.Set, more.Probe
@@ -212,8 +213,9 @@ func (r *result) add(more *drill.Report) {
 	r.Interrupted = more.Interrupted
 }
 
-// judge completes the result. err is why the demo did not come to its end.
-func (d *demo) judge(ctx context.Context, err error) {
+// evaluate finalizes the result, and removes the working directory unless it is needed. err is the
+// error from run.
+func (d *demo) evaluate(ctx context.Context, err error) {
 	r := &d.result
 	r.Took = drill.Millis(time.Since(r.Began))
 	if ctx.Err() != nil {
@@ -225,18 +227,17 @@ func (d *demo) judge(ctx context.Context, err error) {
 	}
 	for _, p := range r.Partitions {
 		if p.NoLoss && p.Lost > 0 {
-			r.Problems = append(r.Problems, fmt.Sprintf("%d answered writes are lost in spite of no-loss operation.", p.Lost))
+			r.Problems = append(r.Problems, fmt.Sprintf("%d acknowledged writes were lost despite no-loss mode.", p.Lost))
 		}
 	}
 	r.Passed = r.Passed && len(r.Problems) == 0
 	if !d.o.Keep && (r.Passed || r.Interrupted != "") && os.RemoveAll(d.dir) == nil {
 		return
 	}
-	r.Folder = d.dir
+	r.Dir = d.dir
 }
 
-// conclude shows how it went.
-func (d *demo) conclude() {
+func (d *demo) printSummary() {
 	r := &d.result
 	lines := []string{"", "  Interrupted."}
 	if r.Interrupted == "" {
@@ -248,8 +249,8 @@ func (d *demo) conclude() {
 		}
 	}
 	lines = append(lines, fmt.Sprintf("  %.1f s, nothing left running.", time.Duration(r.Took).Seconds()))
-	if r.Folder != "" {
-		lines = append(lines, "  Logs and files: "+r.Folder)
+	if r.Dir != "" {
+		lines = append(lines, "  Logs and files: "+r.Dir)
 	}
 	d.screen.Print(append(lines, "")...)
 }

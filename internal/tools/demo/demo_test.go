@@ -11,9 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// The reports of all drills become one, which fails if one of them does. The folder with the logs
-// goes, unless it may say what went wrong.
-func TestJudge(t *testing.T) {
+// The combined report fails if any drill fails. The log directory is kept only after a failure.
+func TestEvaluate(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 	round := func(lost int) *drill.Report {
@@ -30,9 +29,9 @@ func TestJudge(t *testing.T) {
 	}{
 		{"all is well", t.Context(), []*drill.Report{round(0), round(0)}, nil, nil, nil, false},
 		{"a lost write", t.Context(), []*drill.Report{round(0), round(1)}, nil, nil, []string{"A round: 1 acknowledged write is lost; the objective is 0."}, true},
-		{"lost in spite of no-loss operation", t.Context(), []*drill.Report{round(0)}, []partition{{Lost: 5}, {NoLoss: true, Lost: 2}}, nil,
-			[]string{"2 answered writes are lost in spite of no-loss operation."}, true},
-		{"no set", t.Context(), nil, nil, errors.New("no free port"), []string{"no free port"}, true},
+		{"loss in no-loss mode", t.Context(), []*drill.Report{round(0)}, []partition{{Lost: 5}, {NoLoss: true, Lost: 2}}, nil,
+			[]string{"2 acknowledged writes were lost despite no-loss mode."}, true},
+		{"startup failure", t.Context(), nil, nil, errors.New("no free port"), []string{"no free port"}, true},
 		{"interrupted", ended, []*drill.Report{round(0)}, nil, context.Canceled, []string{"The drill was interrupted: context canceled."}, false},
 	} {
 		d := &demo{dir: filepath.Join(t.TempDir(), "demo")}
@@ -43,13 +42,13 @@ func TestJudge(t *testing.T) {
 			d.result.add(r)
 		}
 		d.result.Partitions = tt.parts
-		d.judge(tt.ctx, tt.err)
+		d.evaluate(tt.ctx, tt.err)
 		r := &d.result
 		if !slices.Equal(r.Problems, tt.problems) || r.Passed != (tt.problems == nil) || r.Probe.Acked != 10*len(tt.reports) {
 			t.Errorf("%s: passed %v, %q, %+v", tt.name, r.Passed, r.Problems, r.Probe)
 		}
-		if _, err := os.Stat(d.dir); (err == nil) != tt.kept || (r.Folder != "") != tt.kept {
-			t.Errorf("%s: the folder is %q, %v", tt.name, r.Folder, err)
+		if _, err := os.Stat(d.dir); (err == nil) != tt.kept || (r.Dir != "") != tt.kept {
+			t.Errorf("%s: directory = %q, %v", tt.name, r.Dir, err)
 		}
 	}
 }

@@ -13,24 +13,24 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
-// ClusterConfig says which Redis Cluster to start.
+// ClusterConfig describes the Redis Cluster to start.
 type ClusterConfig struct {
-	Dir     string // each node gets a folder in it
-	Ports   *child.Ports
-	Nodes   []string      // the programs; the first ones start as masters, the rest as their replicas in turn
-	Masters int           // how many
-	Timeout time.Duration // cluster-node-timeout
-	More    []string      // further arguments of each node
+	Dir       string // parent of the per-node directories
+	Ports     *child.Ports
+	Nodes     []string      // binary of each node: masters first, then replicas round-robin
+	Masters   int           // number of masters
+	Timeout   time.Duration // cluster-node-timeout
+	ExtraArgs []string      // passed to every node
 }
 
-// Cluster is a Redis Cluster of processes.
+// Cluster is a Redis Cluster of local child processes.
 type Cluster struct {
 	config ClusterConfig
 	Nodes  []*child.Process
 }
 
-// StartCluster returns once all nodes agree that the cluster is up, and replicas have their data.
-// End it at the end.
+// StartCluster starts a cluster and waits until all nodes report it healthy and the replicas are
+// synced. The caller must close it.
 func StartCluster(ctx context.Context, c ClusterConfig) (*Cluster, error) {
 	for try := 1; ; try++ {
 		cl := &Cluster{config: c}
@@ -38,7 +38,7 @@ func StartCluster(ctx context.Context, c ClusterConfig) (*Cluster, error) {
 		if err == nil {
 			return cl, nil
 		}
-		cl.End()
+		cl.Close()
 		if try == startTries || !strings.Contains(strings.ToLower(err.Error()), "already in use") {
 			return nil, err
 		}
@@ -52,11 +52,11 @@ func (c *Cluster) start(ctx context.Context) error {
 		}
 	}
 	for _, p := range c.Nodes {
-		if err := p.Ready(ctx, startLimit); err != nil {
+		if err := p.Ready(ctx, startTimeout); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, formLimit)
+	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
 	return shards.Create(ctx, c.plan())
 }
@@ -76,7 +76,7 @@ func (c *Cluster) add(i int) error {
 	}
 	args := append(DataArgs(port, dir, 0), "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus),
 		"--cluster-node-timeout", strconv.FormatInt(c.config.Timeout.Milliseconds(), 10))
-	p := &child.Process{Program: c.config.Nodes[i], Args: append(args, c.config.More...), Port: port, Dir: dir}
+	p := &child.Process{Program: c.config.Nodes[i], Args: append(args, c.config.ExtraArgs...), Port: port, Dir: dir}
 	if err := p.Start(); err != nil {
 		return err
 	}
@@ -93,15 +93,15 @@ func (c *Cluster) plan() shards.Plan {
 	return p
 }
 
-// Slots are the first and last slot that a master starts with.
+// Slots returns the slot range initially assigned to a master.
 func (c *Cluster) Slots(master int) (first, last int) {
 	p := c.plan()
 	return p.Slots(master)
 }
 
-// ID is the name that a node has in the cluster.
+// ID returns the cluster node ID of node i.
 func (c *Cluster) ID(ctx context.Context, i int) (id string, err error) {
-	err = talk(ctx, c.Nodes[i], func(ctx context.Context, conn *client.Conn) error {
+	err = withConn(ctx, c.Nodes[i], func(ctx context.Context, conn *client.Conn) error {
 		v, err := conn.Do(ctx, "CLUSTER", "MYID")
 		id = v.Text()
 		return err
@@ -109,8 +109,8 @@ func (c *Cluster) ID(ctx context.Context, i int) (id string, err error) {
 	return id, err
 }
 
-// End kills all processes, and waits until they are gone.
-func (c *Cluster) End() {
+// Close kills all processes and waits for them to exit.
+func (c *Cluster) Close() {
 	for _, p := range c.Nodes {
 		p.Kill()
 	}

@@ -1,6 +1,6 @@
-// Package loopback runs sets of servers and sentinels on 127.0.0.1, for the demo, the benchmarks and
-// the tests. Each is a process of its own: see package child.
+// Package loopback runs servers and sentinels as child processes on 127.0.0.1, for the demo, benchmarks
+// and tests.
 //
-// A [Set] is a master, its replicas and the sentinels that watch them, a [Cluster] a Redis Cluster. A
-// [Door] cuts one data server off, and needs no rights on the machine for that.
+// [Set] is a replica set with its sentinels, and [Cluster] is a Redis Cluster. [Proxy] simulates a
+// network partition of one data server without needing privileges.
 package loopback

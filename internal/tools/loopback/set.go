@@ -15,47 +15,47 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// Config says which set to start. Programs take the command line of redis-server.
+// Config describes the replica set to start. All binaries must accept redis-server's command line.
 type Config struct {
-	Dir       string // each process gets a folder in it
-	Ports     *child.Ports
-	Data      []string // the programs of the data servers; the first starts as the master
-	Sentinels []string // the programs of the sentinels
-	Env       []string // of the sentinels, on top of ours
-	Watch     Watch    // but for the port
-	Doors     bool     // each data server is behind a [Door], and known by its address alone
-	// OnHost, if set, is given the function that starts a sentinel, and calls it.
+	Dir        string // parent of the per-process directories
+	Ports      *child.Ports
+	Data       []string      // data server binaries; the first starts as the master
+	Sentinels  []string      // sentinel binaries
+	Env        []string      // extra environment variables for the sentinels
+	Monitor    MonitorConfig // its Port is filled in by Start
+	UseProxies bool          // put each data server behind a [Proxy] and announce that address
+	// OnHost, if set, wraps the start of each sentinel. It must call start.
 	OnHost func(start func() error) error
 }
 
-// Watch is what the sentinels are told of the master.
-type Watch struct {
+// MonitorConfig holds the sentinels' settings for monitoring the master.
+type MonitorConfig struct {
 	Name      string
 	Port      int
 	Quorum    int
 	DownAfter time.Duration
-	More      string // further lines of sentinel.conf
+	ExtraConf string // appended to sentinel.conf
 }
 
-// Conf is the sentinel.conf of a sentinel.
-func (w Watch) Conf(port int, dir string) string {
+// Conf returns the contents of a sentinel.conf.
+func (w MonitorConfig) Conf(port int, dir string) string {
 	return fmt.Sprintf(`port %d
 bind %s
 dir "%s"
 sentinel monitor %s %s %d %d
 sentinel down-after-milliseconds %s %d
 sentinel failover-timeout %s 10000
-%s`, port, child.Host, dir, w.Name, child.Host, w.Port, w.Quorum, w.Name, w.DownAfter.Milliseconds(), w.Name, w.More)
+%s`, port, child.Host, dir, w.Name, child.Host, w.Port, w.Quorum, w.Name, w.DownAfter.Milliseconds(), w.Name, w.ExtraConf)
 }
 
 // Args writes the sentinel.conf of a sentinel to dir, and returns its arguments.
-func (w Watch) Args(port int, dir string) ([]string, error) {
+func (w MonitorConfig) Args(port int, dir string) ([]string, error) {
 	file := filepath.Join(dir, "sentinel.conf")
 	return []string{file, "--sentinel"}, os.WriteFile(file, []byte(w.Conf(port, dir)), 0o600)
 }
 
-// DataArgs have a data server keep nothing on disk: all that it has after a crash came from the
-// new master. master is the port of its master, 0 if it is one.
+// DataArgs returns the arguments for a data server without persistence, so that after a crash all its
+// data comes from the new master. master is the port to replicate from, or 0.
 func DataArgs(port int, dir string, master int) []string {
 	args := []string{"--port", strconv.Itoa(port), "--bind", child.Host, "--dir", dir,
 		"--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0"}
@@ -65,22 +65,22 @@ func DataArgs(port int, dir string, master int) []string {
 	return args
 }
 
-// Set is a master, its replicas and the sentinels that watch them.
+// Set is a master, its replicas and the sentinels that monitor them.
 type Set struct {
 	config    Config
 	Data      []*child.Process // the first starts as the master
 	Sentinels []*child.Process
-	Doors     []*Door // in front of Data, if there are any
+	Proxies   []*Proxy // parallel to Data; nil unless UseProxies is set
 }
 
 const (
-	startLimit = time.Minute // a process on a machine that is busy
-	formLimit  = time.Minute // until all sentinels know everybody
-	startTries = 3           // as somebody may take a port before our process does
+	startTimeout     = time.Minute // for one process, allowing for a busy host
+	discoveryTimeout = time.Minute // for the sentinels to discover all nodes
+	startTries       = 3           // another process may take a port before ours binds it
 )
 
-// Start returns once the sentinels know everybody and would replace the master. End the set at
-// the end.
+// Start starts a replica set and waits until the sentinels have discovered all nodes and could fail
+// over. The caller must close it.
 func Start(ctx context.Context, c Config) (*Set, error) {
 	for try := 1; ; try++ {
 		s := &Set{config: c}
@@ -88,7 +88,7 @@ func Start(ctx context.Context, c Config) (*Set, error) {
 		if err == nil {
 			return s, nil
 		}
-		s.End()
+		s.Close()
 		if try == startTries || !strings.Contains(strings.ToLower(err.Error()), "already in use") {
 			return nil, err
 		}
@@ -102,26 +102,26 @@ func (s *Set) start(ctx context.Context) error {
 		}
 	}
 	for _, p := range s.Data {
-		if err := p.Ready(ctx, startLimit); err != nil {
+		if err := p.Ready(ctx, startTimeout); err != nil {
 			return err
 		}
 	}
-	s.config.Watch.Port = s.port(0)
+	s.config.Monitor.Port = s.port(0)
 	for _, program := range s.config.Sentinels {
 		if err := s.addSentinel(program); err != nil {
 			return err
 		}
 	}
 	for _, p := range s.Sentinels {
-		if err := p.Until(ctx, formLimit, func() error { return s.known(ctx, p) }); err != nil {
+		if err := p.Until(ctx, discoveryTimeout, func() error { return s.checkDiscovered(ctx, p) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// add starts a process in a folder of its own.
-func (s *Set) add(name, program string, args func(port int, dir string) ([]string, error)) (*child.Process, error) {
+// newProcess allocates a port and a directory for a process, without starting it.
+func (s *Set) newProcess(name, program string, args func(port int, dir string) ([]string, error)) (*child.Process, error) {
 	port, err := s.config.Ports.Free()
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (s *Set) add(name, program string, args func(port int, dir string) ([]strin
 }
 
 func (s *Set) addData(i int) error {
-	p, err := s.add(fmt.Sprintf("data-%d", i+1), s.config.Data[i], func(port int, dir string) ([]string, error) {
+	p, err := s.newProcess(fmt.Sprintf("data-%d", i+1), s.config.Data[i], func(port int, dir string) ([]string, error) {
 		master := 0
 		if i > 0 {
 			master = s.port(0)
@@ -148,16 +148,16 @@ func (s *Set) addData(i int) error {
 	if err != nil {
 		return err
 	}
-	if s.config.Doors {
+	if s.config.UseProxies {
 		port, err := s.config.Ports.Free()
 		if err != nil {
 			return err
 		}
-		door, err := OpenDoor(port, p.Addr())
+		proxy, err := StartProxy(port, p.Addr())
 		if err != nil {
 			return err
 		}
-		s.Doors = append(s.Doors, door)
+		s.Proxies = append(s.Proxies, proxy)
 		p.Args = append(p.Args, "--replica-announce-ip", child.Host, "--replica-announce-port", strconv.Itoa(port))
 	}
 	if err := p.Start(); err != nil {
@@ -168,7 +168,7 @@ func (s *Set) addData(i int) error {
 }
 
 func (s *Set) addSentinel(program string) error {
-	p, err := s.add(fmt.Sprintf("sentinel-%d", len(s.Sentinels)+1), program, s.config.Watch.Args)
+	p, err := s.newProcess(fmt.Sprintf("sentinel-%d", len(s.Sentinels)+1), program, s.config.Monitor.Args)
 	if err != nil {
 		return err
 	}
@@ -185,71 +185,71 @@ func (s *Set) addSentinel(program string) error {
 	return nil
 }
 
-// port is where everybody finds a data server.
+// port returns the announced port of data server i.
 func (s *Set) port(i int) int {
-	if s.Doors != nil {
-		return s.Doors[i].Port
+	if s.Proxies != nil {
+		return s.Proxies[i].Port
 	}
 	return s.Data[i].Port
 }
 
-// Addr is where everybody finds a data server: behind a door, that is the door's address.
+// Addr returns the announced address of data server i, which is its proxy's if it has one.
 func (s *Set) Addr(i int) string { return (&child.Process{Port: s.port(i)}).Addr() }
 
-// End kills all processes, and waits until they are gone.
-func (s *Set) End() {
+// Close kills all processes and waits for them to exit.
+func (s *Set) Close() {
 	for _, p := range append(s.Sentinels, s.Data...) {
 		p.Kill()
 	}
-	for _, d := range s.Doors {
-		d.Close()
+	for _, p := range s.Proxies {
+		p.Close()
 	}
 }
 
-// known is nil once a sentinel knows everybody, finds nothing wrong with them, and has a majority
-// with which it would replace the master.
-func (s *Set) known(ctx context.Context, sentinel *child.Process) error {
-	return talk(ctx, sentinel, func(ctx context.Context, c *client.Conn) error {
-		m, err := c.Do(ctx, "SENTINEL", "MASTER", s.config.Watch.Name)
+// checkDiscovered returns nil once the sentinel has discovered all nodes, sees the data servers as
+// healthy, and passes CKQUORUM.
+func (s *Set) checkDiscovered(ctx context.Context, sentinel *child.Process) error {
+	return withConn(ctx, sentinel, func(ctx context.Context, c *client.Conn) error {
+		m, err := c.Do(ctx, "SENTINEL", "MASTER", s.config.Monitor.Name)
 		if err != nil {
 			return err
 		}
 		for _, want := range []struct{ field, value string }{
 			{"flags", "master"}, {"num-slaves", strconv.Itoa(len(s.Data) - 1)}, {"num-other-sentinels", strconv.Itoa(len(s.Sentinels) - 1)}} {
-			if is := field(m, want.field); is != want.value {
-				return fmt.Errorf("%s is %s, not yet %s", want.field, is, want.value)
+			if got := field(m, want.field); got != want.value {
+				return fmt.Errorf("%s is %s, not yet %s", want.field, got, want.value)
 			}
 		}
-		replicas, err := c.Do(ctx, "SENTINEL", "REPLICAS", s.config.Watch.Name)
+		replicas, err := c.Do(ctx, "SENTINEL", "REPLICAS", s.config.Monitor.Name)
 		if err != nil {
 			return err
 		}
 		for _, r := range replicas.Array {
 			if field(r, "flags") != "slave" || field(r, "master-link-status") != "ok" {
-				return errors.New(field(r, "name") + " is not in order yet")
+				return errors.New(field(r, "name") + " is not healthy yet")
 			}
 		}
-		_, err = c.Do(ctx, "SENTINEL", "CKQUORUM", s.config.Watch.Name)
+		_, err = c.Do(ctx, "SENTINEL", "CKQUORUM", s.config.Monitor.Name)
 		return err
 	})
 }
 
-// askPatience bounds one question. Those who have lost their leader take two seconds.
-const askPatience = 5 * time.Second
+// queryTimeout bounds a withConn call. A sentinel without a Raft leader takes two seconds to reply.
+const queryTimeout = 5 * time.Second
 
-// talk has a conversation with a process on a connection of its own.
-func talk(ctx context.Context, p *child.Process, say func(context.Context, *client.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
+// withConn calls fn with a new connection to p.
+func withConn(ctx context.Context, p *child.Process, fn func(context.Context, *client.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	c, err := client.Dial(ctx, "tcp", p.Addr(), client.Options{Name: "vedette-loopback"})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return say(ctx, c)
+	return fn(ctx, c)
 }
 
-// field is one field of a map, "" if it is missing.
+// field returns a field of a map reply, or "" if it is missing.
 func field(m resp.Value, name string) string {
 	f, _ := m.Lookup(name)
 	return f.Text()

@@ -1,0 +1,113 @@
+package demo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/drill"
+	"github.com/vedette-ha/vedette/internal/tools/drill/probe"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
+	"github.com/vedette-ha/vedette/internal/tools/screen"
+)
+
+// partition is the result of partitioning the master together with one client.
+type partition struct {
+	NoLoss    bool         `json:"no_loss"`
+	Node      string       `json:"node"` // the old master
+	NewMaster string       `json:"new_master"`
+	Acked     int          `json:"answered_while_cut_off"` // writes acknowledged to the isolated client
+	Lost      int          `json:"lost"`                   // acknowledged writes lost, across all clients
+	Outage    drill.Millis `json:"outage_ms"`              // write outage of the other clients
+}
+
+const isolatedClientTimeout = 3 * time.Second
+
+// partition runs a drill with an extra client that bypasses the proxy, and so keeps writing to the old
+// master during the partition.
+func (d *demo) partition(ctx context.Context, a stage) error {
+	set := admin.Open(d.access)
+	defer set.Close()
+	master, err := set.MasterAddr(ctx, masterName)
+	if err != nil {
+		return err
+	}
+	old, err := d.index(master)
+	if err != nil {
+		return err
+	}
+	isolated := probe.New(probe.Config{FixedAddr: d.set.Data[old].Addr(), Node: client.Options{Name: "vedette-demo"}, Writers: 1, Every: writeInterval,
+		Timeout: isolatedClientTimeout, Prefix: fmt.Sprintf("demo:inside:%d:", len(d.result.Partitions)), TTL: time.Hour})
+	writing, stop := context.WithCancel(ctx)
+	written := make(chan struct{})
+	go func() { defer close(written); isolated.Run(writing) }()
+	r, err := d.runDrill(ctx, a)
+	stop()
+	<-written
+	if err != nil {
+		return err
+	}
+	rec := isolated.Take()
+	missing, _, err := isolated.Verify(ctx, &rec, func(ctx context.Context, args ...any) (resp.Value, error) {
+		return set.Data(ctx, r.New, args...)
+	})
+	p := partition{NoLoss: a.noLoss, Node: r.Old, NewMaster: r.New, Lost: r.Writes.Lost + len(missing), Outage: r.Figures.Outage}
+	for _, w := range rec.Logs[0].Acks {
+		if w.At.After(d.partitionedAt) {
+			p.Acked++
+		}
+	}
+	d.result.Partitions = append(d.result.Partitions, p)
+	return err
+}
+
+// enableNoLoss enables no-loss mode and waits until it is in effect.
+func (d *demo) enableNoLoss(ctx context.Context) error {
+	access := d.access
+	access.Timeout = settleTimeout
+	set := admin.Open(access)
+	defer set.Close()
+	// Any error is transient here (an election, a failover or a lagging replica), so retry.
+	var setErr error
+	if err := waitFor(ctx, "SENTINEL SET", func() error {
+		_, setErr = set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes")
+		if setErr != nil && strings.Contains(setErr.Error(), "NOTYET") { // committed, but not yet in effect
+			return nil
+		}
+		return setErr
+	}); err != nil {
+		return err
+	}
+	return waitFor(ctx, "no-loss mode", func() error {
+		m, err := set.Any(ctx, "SENTINEL", "MASTER", masterName)
+		if state, _ := m.Lookup("no-loss-state"); err == nil && state.Text() != "safe" {
+			return cmp.Or(setErr, errors.New("no-loss-state is not safe yet"))
+		}
+		return err
+	})
+}
+
+// partitionLines formats the final comparison of the two partition drills.
+func partitionLines(ps []partition, p screen.Painter) []string {
+	if len(ps) == 0 {
+		return nil
+	}
+	lines := []string{"", p.Bold("  no-loss   acked during partition      acked writes lost   others waited")}
+	for _, r := range ps {
+		word := "no"
+		if r.NoLoss {
+			word = "yes"
+		}
+		lines = append(lines, fmt.Sprintf("  %-7s   %22s   %20s   %10s ms", word, report.Thousands(r.Acked), report.Thousands(r.Lost), r.Outage))
+	}
+	return append(lines, "",
+		"  By default, the old master keeps acknowledging writes from the client on its side.",
+		"  They are lost when it rejoins as a replica. In no-loss mode, it acknowledges only",
+		"  writes that its replicas have received.")
+}

@@ -1,0 +1,95 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
+	"github.com/vedette-ha/vedette/internal/tools/drill/runner"
+)
+
+// stage is one drill of the demo, with its fault injection hooks.
+type stage struct {
+	scenario            string
+	faultHook, healHook *runner.Hook
+	maxLost             int  // how many acknowledged writes may be lost
+	isolatedClient      bool // a client is partitioned together with the master
+	noLoss              bool // enable no-loss mode first
+}
+
+// faults returns the stages of the default demo. Replication is asynchronous, so a sudden master
+// failure may lose each writer's last write.
+func (d *demo) faults() []stage {
+	return []stage{
+		{scenario: "kill-master", maxLost: writerCount,
+			faultHook: d.hook("is killed by SIGKILL", func(i int) error { d.set.Data[i].Kill(); return nil }),
+			healHook:  d.hook("restarts with no data", func(i int) error { return d.set.Data[i].Start() })},
+		{scenario: "freeze-master", maxLost: writerCount,
+			faultHook: d.hook("is frozen by SIGSTOP", func(i int) error { return d.set.Data[i].Signal(syscall.SIGSTOP) }),
+			healHook:  d.hook("is resumed by SIGCONT", func(i int) error { return d.set.Data[i].Signal(syscall.SIGCONT) })},
+		{scenario: "switchover"},
+	}
+}
+
+// partitions returns two stages that partition the master together with a client: first without no-loss
+// mode, then with it.
+func (d *demo) partitions() []stage {
+	cut := stage{scenario: "partition-master", maxLost: writerCount, isolatedClient: true,
+		faultHook: d.hook("is partitioned with one client", func(i int) error {
+			d.set.Proxies[i].Partition()
+			d.partitionedAt = time.Now()
+			return nil
+		}),
+		healHook: d.hook("is reachable again", func(i int) error { d.set.Proxies[i].Heal(); return nil })}
+	safe := cut
+	safe.noLoss, safe.maxLost = true, 0
+	return []stage{cut, safe}
+}
+
+// hook returns a runner.Hook that calls use with the index of the target data server.
+func (d *demo) hook(text string, use func(i int) error) *runner.Hook {
+	return &runner.Hook{Text: text, ProcessOnly: true, Run: func(_ context.Context, t runner.Target) error {
+		i, err := d.index(t.Addr)
+		if err != nil {
+			return err
+		}
+		return use(i)
+	}}
+}
+
+// index returns the position in d.set.Data of the server at addr.
+func (d *demo) index(addr string) (int, error) {
+	for i := range d.set.Data {
+		if d.set.Addr(i) == addr {
+			return i, nil
+		}
+	}
+	return 0, fmt.Errorf("%s is not one of the demo's data servers", addr)
+}
+
+// runStage runs one stage and prints its result.
+func (d *demo) runStage(ctx context.Context, a stage) error {
+	if a.noLoss {
+		if err := d.enableNoLoss(ctx); err != nil {
+			return fmt.Errorf("enable no-loss mode: %w", err)
+		}
+		d.screen.Print("", d.screen.Paint.Bold("  The same in no-loss mode: SENTINEL SET "+masterName+" no-loss yes"))
+	}
+	if a.isolatedClient {
+		return d.partition(ctx, a)
+	}
+	r, err := d.runDrill(ctx, a)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("  %s acknowledged writes checked on %s: ", report.Thousands(r.Writes.Checked), d.names.Replace(r.New))
+	if r.Writes.Lost == 0 {
+		text += d.screen.Paint.Green("none lost")
+	} else {
+		text += d.screen.Paint.Yellow(fmt.Sprintf("%d lost from just before the fault", r.Writes.Lost))
+	}
+	d.screen.Print("", text)
+	return nil
+}
