@@ -7,19 +7,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// colours are those of [Painter], which tools use, too.
-var colours = regexp.MustCompile(`\x1b\[(?:0|1|2|1;31|32|33|36)m`)
+// colorCodes matches the ANSI sequences that [Painter] emits.
+var colorCodes = regexp.MustCompile(`\x1b\[(?:0|1|2|1;31|32|33|36)m`)
 
-// Clean is what a tool may show of lines that have texts of servers, files and other people in
-// them: our colours, and every other character that would give a terminal orders or turn the
-// text round as [resp.Printable] has it. All output of the tools passes here.
+// Clean sanitizes untrusted text for a terminal. It keeps Painter's color codes, and escapes other
+// control and bidirectional characters as [resp.Printable] does. All tool output passes through it.
 func Clean(lines string) string {
 	if lines == resp.PrintableLines(lines) {
 		return lines
 	}
 	var b strings.Builder
 	for lines != "" {
-		at := colours.FindStringIndex(lines)
+		at := colorCodes.FindStringIndex(lines)
 		if at == nil {
 			at = []int{len(lines), len(lines)}
 		}

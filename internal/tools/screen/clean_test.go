@@ -2,7 +2,7 @@ package screen
 
 import "testing"
 
-// Only our own colours reach a terminal as they are.
+// Clean escapes all control sequences except Painter's color codes.
 func TestClean(t *testing.T) {
 	for text, want := range map[string]string{
 		"two\nlines, ü and 日本":                   "two\nlines, ü and 日本",

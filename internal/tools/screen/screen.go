@@ -1,5 +1,5 @@
-// Package screen shows what happens while it happens: lines with milliseconds, in order, and on
-// a terminal a last line that says what is being waited for.
+// Package screen prints a live timeline of events in timestamp order and, on a terminal, a progress
+// line.
 package screen
 
 import (
@@ -17,44 +17,43 @@ import (
 )
 
 const (
-	plainWidth = 80 // of what is no terminal
-	// Events come from several connections and are put in order before they are shown:
-	// each is held back for as long as an earlier one may take to come in.
-	showEvery = 40 * time.Millisecond
-	holdBack  = 40 * time.Millisecond
-	// progressEvery is the shortest time between two states of the progress line.
-	progressEvery = 100 * time.Millisecond
+	defaultWidth = 80 // used if the output is not a terminal
+	// Events arrive over several connections, so each is buffered for reorderWindow and sorted before
+	// it is printed.
+	flushInterval = 40 * time.Millisecond
+	reorderWindow = 40 * time.Millisecond
+	// progressInterval rate-limits redraws of the progress line.
+	progressInterval = 100 * time.Millisecond
 	// clearLine goes to the first column and clears the line.
 	clearLine = "\r\x1b[K"
 )
 
-// Event is one line of the timeline. Line is given the time since zero.
+// Event is a timeline entry. Line formats it, given its offset from the time set by [Screen.Zero].
 type Event struct {
 	At   time.Time
 	Line func(since time.Duration) string
 }
 
-// Screen shows lines. Safe for concurrent use.
+// Screen prints a timeline and progress output. It is safe for concurrent use.
 type Screen struct {
-	Paint Painter // for the lines of others
+	Paint Painter // for callers to color their lines
 
 	out  io.Writer
-	file *os.File // out as a terminal, or nil
+	file *os.File // out if it is a terminal, otherwise nil
 
-	mu       sync.Mutex  // guards the rest, and the order of what is written
-	failed   func(error) // told once when out cannot be written to
-	began    time.Time   // zero of the timeline
-	waits    bool        // for the next zero: Live shows nothing
-	held     []Event
-	transit  string // the progress line on the terminal
-	redrawn  time.Time
-	finished bool
+	mu           sync.Mutex  // guards the fields below and serializes output
+	onError      func(error) // called on the first write error
+	origin       time.Time   // event times are shown relative to this
+	awaitingZero bool        // Live prints nothing until Zero is called
+	pending      []Event
+	progress     string // the progress line on the terminal
+	redrawn      time.Time
+	finished     bool
 }
 
-// New returns a screen on out. terminal says that out is one; failed is told once if it cannot
-// be written to any more.
-func New(out io.Writer, terminal, color bool, failed func(error)) *Screen {
-	s := &Screen{out: out, began: time.Now(), failed: failed}
+// New returns a Screen that writes to out. onError, if not nil, is called on the first write error.
+func New(out io.Writer, terminal, color bool, onError func(error)) *Screen {
+	s := &Screen{out: out, origin: time.Now(), onError: onError}
 	if file, ok := out.(*os.File); ok && terminal {
 		s.file = file
 		s.Paint = Painter(color && os.Getenv("TERM") != "dumb")
@@ -65,16 +64,16 @@ func New(out io.Writer, terminal, color bool, failed func(error)) *Screen {
 // Width is the number of columns.
 func (s *Screen) Width() int {
 	if s.file == nil {
-		return plainWidth
+		return defaultWidth
 	}
 	ws, err := unix.IoctlGetWinsize(int(s.file.Fd()), unix.TIOCGWINSZ)
 	if err != nil || ws.Col == 0 {
-		return plainWidth
+		return defaultWidth
 	}
 	return int(ws.Col)
 }
 
-// Print prints lines, after all events that have come in.
+// Print flushes pending events and then prints lines.
 func (s *Screen) Print(lines ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,32 +81,32 @@ func (s *Screen) Print(lines ...string) {
 	s.write(lines)
 }
 
-// Add takes an event. It is shown by [Screen.Live] or before the next Print.
+// Add queues an event, to be printed by [Screen.Live] or the next Print.
 func (s *Screen) Add(e Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.held = append(s.held, e)
+	s.pending = append(s.pending, e)
 }
 
-// Progress shows what is being waited for, on a terminal.
+// Progress updates the progress line. It does nothing unless the output is a terminal.
 func (s *Screen) Progress(what string) {
 	if s.file == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := time.Now(); !s.finished && (s.transit == "" || now.Sub(s.redrawn) >= progressEvery) {
+	if now := time.Now(); !s.finished && (s.progress == "" || now.Sub(s.redrawn) >= progressInterval) {
 		s.redrawn = now
 		line := []rune("  … " + what)
 		line = line[:max(0, min(len(line), s.Width()-1))]
-		s.transit = resp.Printable(string(line))
-		s.put(clearLine + s.Paint.Dim(s.transit))
+		s.progress = resp.Printable(string(line))
+		s.put(clearLine + s.Paint.Dim(s.progress))
 	}
 }
 
 // Live shows events as they come in, until done is closed.
 func (s *Screen) Live(done <-chan struct{}) {
-	tick := time.NewTicker(showEvery)
+	tick := time.NewTicker(flushInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -115,55 +114,56 @@ func (s *Screen) Live(done <-chan struct{}) {
 			return
 		case now := <-tick.C:
 			s.mu.Lock()
-			if !s.waits {
-				s.flush(now.Add(-holdBack))
+			if !s.awaitingZero {
+				s.flush(now.Add(-reorderWindow))
 			}
 			s.mu.Unlock()
 		}
 	}
 }
 
-// AwaitZero holds events back until the next [Screen.Zero]. They count from it, with a minus.
+// AwaitZero makes Live buffer events until the next [Screen.Zero]. They are then shown with negative
+// times.
 func (s *Screen) AwaitZero() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waits = true
+	s.awaitingZero = true
 }
 
-// Zero begins a new count of milliseconds.
+// Zero sets the time origin of the timeline.
 func (s *Screen) Zero(at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.waits {
+	if !s.awaitingZero {
 		s.flush(at)
 	}
-	s.began, s.waits = at, false
+	s.origin, s.awaitingZero = at, false
 }
 
-// Close shows what is left and takes the progress line away.
+// Close flushes pending events and clears the progress line.
 func (s *Screen) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.flush(time.Now())
 	s.finished = true
-	if s.transit != "" {
+	if s.progress != "" {
 		s.put(clearLine)
-		s.transit = ""
+		s.progress = ""
 	}
 }
 
 // flush shows the events before a time, in order. s.mu is held.
 func (s *Screen) flush(before time.Time) {
-	slices.SortStableFunc(s.held, func(a, b Event) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(s.pending, func(a, b Event) int { return a.At.Compare(b.At) })
 	n := 0
-	for n < len(s.held) && s.held[n].At.Before(before) {
+	for n < len(s.pending) && s.pending[n].At.Before(before) {
 		n++
 	}
 	var lines []string
-	for _, e := range s.held[:n] {
-		lines = append(lines, e.Line(e.At.Sub(s.began)))
+	for _, e := range s.pending[:n] {
+		lines = append(lines, e.Line(e.At.Sub(s.origin)))
 	}
-	s.held = slices.Delete(s.held, 0, n)
+	s.pending = slices.Delete(s.pending, 0, n)
 	s.write(lines)
 }
 
@@ -173,16 +173,16 @@ func (s *Screen) write(lines []string) {
 		return
 	}
 	text := Clean(strings.Join(lines, "\n")) + "\n"
-	if s.transit != "" {
+	if s.progress != "" {
 		text = clearLine + text
-		s.transit = ""
+		s.progress = ""
 	}
 	s.put(text)
 }
 
 func (s *Screen) put(text string) {
-	if _, err := io.WriteString(s.out, text); err != nil && s.failed != nil {
-		s.failed(fmt.Errorf("%w: %w", ErrNobodyWatches, err))
-		s.failed = nil
+	if _, err := io.WriteString(s.out, text); err != nil && s.onError != nil {
+		s.onError(fmt.Errorf("%w: %w", ErrOutputClosed, err))
+		s.onError = nil
 	}
 }

@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// What happens before a zero that is awaited counts from that zero, not from the one before.
-func TestEventsCountFromTheirZero(t *testing.T) {
+// Events added after AwaitZero are timed relative to the next origin, not the previous one.
+func TestAwaitZero(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		s := New(&out, false, false, nil)
 		go s.Live(t.Context().Done())
-		happen := func() {
+		addEvent := func() {
 			s.Add(Event{At: time.Now(), Line: time.Duration.String})
 			time.Sleep(time.Second)
 		}
 		time.Sleep(time.Minute)
 		s.AwaitZero()
-		happen()
+		addEvent()
 		s.Zero(time.Now())
-		happen()
-		happen()
+		addEvent()
+		addEvent()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if got, want := out.String(), "-1s\n0s\n1s\n"; got != want {

@@ -223,7 +223,7 @@ func (s *Session) finish(ctx context.Context) {
 	s.report.Took = drill.Millis(time.Since(s.report.Began))
 	if err := context.Cause(ctx); err != nil {
 		s.report.Interrupted = err.Error()
-		if errors.Is(err, screen.ErrNobodyWatches) {
+		if errors.Is(err, screen.ErrOutputClosed) {
 			s.report.Interrupted = "the output was closed"
 		}
 	}
