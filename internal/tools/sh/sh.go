@@ -1,11 +1,10 @@
-// Package sh is the shell of the container image: enough for the health checks and commands that
-// Compose files have for Redis, such as
+// Package sh is the minimal shell in the container image. It runs the health checks and commands
+// typical of Redis Compose files, such as
 //
 //	sh -c 'redis-cli ping | grep PONG'
 //	sh -c 'exec redis-server --requirepass "$PASSWORD"'
 //
-// The programs are those of the image, and a few small ones of this package ([tools]). It is the
-// door to mvdan.cc/sh, which reads and runs the scripts.
+// It wraps the mvdan.cc/sh interpreter and adds a few built-in utilities ([tools]).
 package sh
 
 import (
@@ -27,28 +26,28 @@ import (
 type Shell struct {
 	In       io.Reader
 	Out, Err io.Writer
-	// Exec puts a program in the place of this process, so that a server gets the signals of its
-	// container; nil: it runs beside the shell.
+	// Exec replaces this process with the script's last command, so that a server receives the
+	// container's signals. If nil, the command runs as a child process.
 	Exec func(path string, args, env []string) error
 }
 
-// These are what shells answer for a script or a program that cannot be run.
+// Conventional shell exit statuses.
 const (
-	badScript = 2
-	notFound  = 127
+	exitUsage    = 2
+	exitNotFound = 127
 )
 
-// patience is how long programs may take to end when the shell has to.
-const patience = time.Minute
+// killTimeout is how long child processes have to exit after the shell is canceled.
+const killTimeout = time.Minute
 
-// Run does what `sh ARGS…` asks for, and returns the exit status.
+// Run executes `sh ARGS…` and returns the exit status.
 func (s *Shell) Run(ctx context.Context, args []string) int {
 	options, args, command := parse(args)
 	text, name := io.Reader(s.In), "sh"
 	switch {
 	case command && len(args) == 0:
 		fmt.Fprintln(s.Err, "sh: -c requires an argument")
-		return badScript
+		return exitUsage
 	case command:
 		text, args = strings.NewReader(args[0]), args[1:]
 		if len(args) > 0 {
@@ -58,7 +57,7 @@ func (s *Shell) Run(ctx context.Context, args []string) int {
 		f, err := os.Open(args[0])
 		if err != nil {
 			fmt.Fprintln(s.Err, "sh:", err)
-			return notFound
+			return exitNotFound
 		}
 		defer f.Close()
 		text, name, args = f, args[0], args[1:]
@@ -66,11 +65,11 @@ func (s *Shell) Run(ctx context.Context, args []string) int {
 	script, err := syntax.NewParser().Parse(text, name)
 	if err != nil {
 		fmt.Fprintln(s.Err, "sh:", err)
-		return badScript
+		return exitUsage
 	}
-	handOver(script.Stmts)
+	markLastCommand(script.Stmts)
 	runner, err := interp.New(interp.StdIO(s.In, s.Out, s.Err), interp.Params(append(append(options, "--"), args...)...),
-		interp.CallHandler(s.replace), interp.ExecHandlers(withTools))
+		interp.CallHandler(s.execLast), interp.ExecHandlers(withTools))
 	if err == nil {
 		err = runner.Run(ctx, script)
 	}
@@ -85,7 +84,7 @@ func (s *Shell) Run(ctx context.Context, args []string) int {
 	return 1
 }
 
-// parse takes the options of a shell apart. Those that are about terminals have no effect.
+// parse separates shell options from arguments. command reports -c; -i and -l are ignored.
 func parse(args []string) (options, rest []string, command bool) {
 	for len(args) > 0 && len(args[0]) > 1 && args[0][0] == '-' && args[0] != "--" {
 		letters := args[0][1:]
@@ -104,12 +103,12 @@ func parse(args []string) (options, rest []string, command bool) {
 	return options, args, command
 }
 
-// last is put in front of the last command of a script. No command has this name.
-const last = "\x00last"
+// execMarker is prepended to a script's last command. It cannot be a real command name.
+const execMarker = "\x00last"
 
-// handOver marks the command with which a script ends, if nothing follows that the shell would have
-// to do: other shells let it take their place, too.
-func handOver(script []*syntax.Stmt) {
+// markLastCommand marks the script's final command for exec if the shell has nothing to do afterward.
+// Other shells make the same optimization.
+func markLastCommand(script []*syntax.Stmt) {
 	if len(script) == 0 {
 		return
 	}
@@ -128,13 +127,13 @@ func handOver(script []*syntax.Stmt) {
 	if call.Args[0].Lit() == "exec" && len(call.Args) > 1 {
 		call.Args = call.Args[1:]
 	}
-	mark := &syntax.Word{Parts: []syntax.WordPart{&syntax.Lit{Value: last}}}
+	mark := &syntax.Word{Parts: []syntax.WordPart{&syntax.Lit{Value: execMarker}}}
 	call.Args = append([]*syntax.Word{mark}, call.Args...)
 }
 
-// replace lets the last command take the place of this process, if it is a program.
-func (s *Shell) replace(ctx context.Context, args []string) ([]string, error) {
-	if args[0] != last {
+// execLast is a call handler that execs the marked command if it is an external program.
+func (s *Shell) execLast(ctx context.Context, args []string) ([]string, error) {
+	if args[0] != execMarker {
 		return args, nil
 	}
 	if args = args[1:]; len(args) == 0 {
@@ -158,21 +157,21 @@ func (s *Shell) replace(ctx context.Context, args []string) ([]string, error) {
 	return nil, s.Exec(path, args, env)
 }
 
-// Replace is [Shell.Exec] of a process that is nothing but a shell.
+// Replace implements [Shell.Exec] with execve(2).
 func Replace(path string, args, env []string) error { return syscall.Exec(path, args, env) }
 
-// withTools runs the programs of this package, and others beside the shell.
+// withTools runs the built-in utilities in-process, and other commands as child processes.
 func withTools(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
-	program := interp.DefaultExecHandler(patience)
+	program := interp.DefaultExecHandler(killTimeout)
 	return func(ctx context.Context, args []string) error {
 		shell := interp.HandlerCtx(ctx)
 		if tool := tools()[args[0]]; tool != nil {
 			return exitStatus(tool(ctx, shell, args[1:]))
 		}
 		if _, err := interp.LookPathDir(shell.Dir, shell.Env, args[0]); err != nil {
-			fmt.Fprintf(shell.Stderr, "sh: %s: not found. Besides the programs of Vedette and Redis there are cat, grep, mkdir and sleep here. "+
-				"An image with more: BUSYBOX=/bin/busybox make image\n", args[0])
-			return interp.ExitStatus(notFound)
+			fmt.Fprintf(shell.Stderr, "sh: %s: not found. This image has only the Vedette and Redis commands, cat, grep, mkdir and sleep. "+
+				"To add more, build it with: BUSYBOX=/bin/busybox make image\n", args[0])
+			return interp.ExitStatus(exitNotFound)
 		}
 		return program(ctx, args)
 	}

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// program writes what it is called with, as redis-cli would its answer.
-func program(t *testing.T, name, text string) {
+// installFakeCommand puts a shell script with the given name and body on PATH.
+func installFakeCommand(t *testing.T, name, text string) {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
@@ -19,16 +19,16 @@ func program(t *testing.T, name, text string) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
-// Health checks as Compose files have them.
+// Typical Compose health checks return the expected exit status.
 func TestHealthChecks(t *testing.T) {
-	program(t, "redis-cli", `[ "$1" = ping ] && echo PONG || exit 1`)
+	installFakeCommand(t, "redis-cli", `[ "$1" = ping ] && echo PONG || exit 1`)
 	for script, want := range map[string]int{
 		"redis-cli ping | grep PONG":                0,
 		"redis-cli ping | grep -q PANG":             1,
 		"redis-cli ping || exit 1":                  0,
 		"redis-cli nothing || exit 3":               3,
 		`[ "$(redis-cli ping)" = "PONG" ]`:          0,
-		`test "$$(redis-cli ping)" = PONG`:          1, // of a file that is no Compose file
+		`test "$$(redis-cli ping)" = PONG`:          1, // $$ is an escape only in Compose files
 		"redis-cli ping | grep -E '^(PONG|OK)$'":    0,
 		`redis-cli ping | grep "\(PONG\|OK\)"`:      0,
 		"redis-cli ping | grep -ic pong >/dev/null": 0,
@@ -37,22 +37,22 @@ func TestHealthChecks(t *testing.T) {
 		"sleep 0.01 && sleep 0ms":                   0,
 		"if":                                        2,
 	} {
-		said, err := os.Create(filepath.Join(t.TempDir(), "said")) // the parts of a pipe write at the same time
+		output, err := os.Create(filepath.Join(t.TempDir(), "said")) // a file, since pipeline stages write concurrently
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer said.Close()
-		s := Shell{In: strings.NewReader(""), Out: said, Err: said}
+		defer output.Close()
+		s := Shell{In: strings.NewReader(""), Out: output, Err: output}
 		if got := s.Run(t.Context(), []string{"-c", script}); got != want {
-			text, _ := os.ReadFile(said.Name())
+			text, _ := os.ReadFile(output.Name())
 			t.Errorf("%s: %d, want %d: %s", script, got, want, text)
 		}
 	}
 }
 
-// The last command of a script gets the signals of the container: it takes the place of the shell.
-func TestLastCommandTakesOver(t *testing.T) {
-	program(t, "redis-server", "")
+// A script's last command replaces the shell, so that it receives the container's signals.
+func TestLastCommandIsExeced(t *testing.T) {
+	installFakeCommand(t, "redis-server", "")
 	t.Setenv("PASSWORD", "two words")
 	taken := errors.New("taken over")
 	for script, want := range map[string]string{

@@ -14,38 +14,38 @@ import (
 	"mvdan.cc/sh/v3/interp"
 )
 
-// tool is a small program. It returns its exit status.
+// tool is a built-in utility. It returns its exit status.
 type tool func(ctx context.Context, shell interp.HandlerContext, args []string) int
 
-// tools are what health checks and commands call besides programs of Redis.
+// tools returns the built-in utilities by name.
 func tools() map[string]tool {
 	return map[string]tool{"cat": cat, "grep": grep, "mkdir": mkdir, "sleep": sleep}
 }
 
-func complain(shell interp.HandlerContext, name string, err error) {
+func printError(shell interp.HandlerContext, name string, err error) {
 	fmt.Fprintf(shell.Stderr, "%s: %v\n", name, err)
 }
 
-// inputs calls do with each file, or with the standard input.
-func inputs(shell interp.HandlerContext, name string, paths []string, do func(io.Reader) error) error {
+// forEachInput calls do with each file, or with standard input if there are none.
+func forEachInput(shell interp.HandlerContext, name string, paths []string, do func(io.Reader) error) error {
 	if len(paths) == 0 && shell.Stdin != nil {
 		return do(shell.Stdin)
 	}
 	for _, path := range paths {
-		f, err := os.Open(within(shell, path))
+		f, err := os.Open(resolvePath(shell, path))
 		if err == nil {
 			err = do(f)
 			f.Close()
 		}
 		if err != nil {
-			complain(shell, name, err)
+			printError(shell, name, err)
 			return err
 		}
 	}
 	return nil
 }
 
-func within(shell interp.HandlerContext, path string) string {
+func resolvePath(shell interp.HandlerContext, path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
@@ -53,7 +53,7 @@ func within(shell interp.HandlerContext, path string) string {
 }
 
 func cat(_ context.Context, shell interp.HandlerContext, args []string) int {
-	err := inputs(shell, "cat", args, func(r io.Reader) error {
+	err := forEachInput(shell, "cat", args, func(r io.Reader) error {
 		_, err := io.Copy(shell.Stdout, r)
 		return err
 	})
@@ -69,8 +69,8 @@ func mkdir(_ context.Context, shell interp.HandlerContext, args []string) int {
 		create, args = os.MkdirAll, args[1:]
 	}
 	for _, path := range args {
-		if err := create(within(shell, path), 0o777); err != nil {
-			complain(shell, "mkdir", err)
+		if err := create(resolvePath(shell, path), 0o777); err != nil {
+			printError(shell, "mkdir", err)
 			return 1
 		}
 	}
@@ -84,7 +84,7 @@ func sleep(ctx context.Context, shell interp.HandlerContext, args []string) int 
 		}
 		d, err := time.ParseDuration(text)
 		if err != nil {
-			complain(shell, "sleep", err)
+			printError(shell, "sleep", err)
 			return 1
 		}
 		select {
@@ -96,12 +96,12 @@ func sleep(ctx context.Context, shell interp.HandlerContext, args []string) int 
 	return 0
 }
 
-// Exit statuses of grep.
+// Exit statuses and line length limit of grep.
 const (
-	found      = 0
-	notThere   = 1
-	notAsked   = 2
-	mostOfLine = 1 << 20
+	grepMatch    = 0
+	grepNoMatch  = 1
+	grepError    = 2
+	maxLineBytes = 1 << 20
 )
 
 func grep(_ context.Context, shell interp.HandlerContext, args []string) int {
@@ -119,18 +119,18 @@ func grep(_ context.Context, shell interp.HandlerContext, args []string) int {
 	}
 	if len(args) == 0 || strings.Trim(letters, "qsvcixwEFeo") != "" {
 		fmt.Fprintln(shell.Stderr, "Usage: grep [-qsvcixwEFo] PATTERN [FILE ...]")
-		return notAsked
+		return grepError
 	}
 	has := func(letter string) bool { return strings.Contains(letters, letter) }
-	pattern, err := regexp.Compile(expression(args[0], has))
+	pattern, err := regexp.Compile(toGoRegexp(args[0], has))
 	if err != nil {
-		complain(shell, "grep", err)
-		return notAsked
+		printError(shell, "grep", err)
+		return grepError
 	}
 	count := 0
-	err = inputs(shell, "grep", args[1:], func(r io.Reader) error {
+	err = forEachInput(shell, "grep", args[1:], func(r io.Reader) error {
 		lines := bufio.NewScanner(r)
-		lines.Buffer(nil, mostOfLine)
+		lines.Buffer(nil, maxLineBytes)
 		for lines.Scan() {
 			line := strings.TrimSuffix(lines.Text(), "\r")
 			if pattern.MatchString(line) == has("v") {
@@ -152,32 +152,32 @@ func grep(_ context.Context, shell interp.HandlerContext, args []string) int {
 	}
 	switch {
 	case err != nil:
-		return notAsked
+		return grepError
 	case count > 0:
-		return found
+		return grepMatch
 	}
-	return notThere
+	return grepNoMatch
 }
 
-// expression writes a pattern of grep as package regexp has it. Without -E, brackets and signs
-// of repetition are plain letters unless a backslash stands in front.
-func expression(pattern string, has func(string) bool) string {
+// toGoRegexp translates a grep pattern to Go syntax. In basic syntax (without -E), the characters
+// +?(){}| are literal unless escaped.
+func toGoRegexp(pattern string, has func(string) bool) string {
 	switch {
 	case has("F"):
 		pattern = regexp.QuoteMeta(pattern)
 	case !has("E"):
-		const signs = "+?(){}|"
+		const operators = "+?(){}|"
 		var b strings.Builder
 		for i := 0; i < len(pattern); i++ {
 			c := pattern[i]
 			switch {
 			case c == '\\' && i+1 < len(pattern):
 				i++
-				if strings.IndexByte(signs, pattern[i]) < 0 {
+				if strings.IndexByte(operators, pattern[i]) < 0 {
 					b.WriteByte(c)
 				}
 				b.WriteByte(pattern[i])
-			case strings.IndexByte(signs, c) >= 0:
+			case strings.IndexByte(operators, c) >= 0:
 				b.WriteString(`\` + string(c))
 			default:
 				b.WriteByte(c)
