@@ -28,7 +28,7 @@ func runShell(c *cli.Context, s *shell.Session, std Streams) int {
 		if errors.As(err, &refused) {
 			fmt.Fprintln(std.Err, "Error: "+resp.Printable(err.Error()))
 		} else {
-			fmt.Fprintln(std.Err, shell.Explain(s.Addr, simplifyTimeout(err)))
+			fmt.Fprintln(std.Err, shell.FormatError(s.Addr, simplifyTimeout(err)))
 		}
 		return 1
 	}
@@ -36,7 +36,7 @@ func runShell(c *cli.Context, s *shell.Session, std Streams) int {
 		if specialMode(c) != nil || !interactive {
 			return fail(err)
 		}
-		fmt.Fprintln(std.Err, shell.Explain(s.Addr, simplifyTimeout(err)))
+		fmt.Fprintln(std.Err, shell.FormatError(s.Addr, simplifyTimeout(err)))
 	}
 	if special := specialMode(c); special != nil {
 		ok, err := special(c, s, std)
@@ -126,7 +126,7 @@ func specialMode(c *cli.Context) func(*cli.Context, *shell.Session, Streams) (ok
 	case c.Bool("memkeys") || c.IsSet("memkeys-samples"):
 		return biggest(shell.ByMemory)
 	case c.Bool("hotkeys"):
-		return biggest(shell.ByUse)
+		return biggest(shell.ByFrequency)
 	case c.Bool("stat"):
 		return func(c *cli.Context, s *shell.Session, _ Streams) (bool, error) {
 			times := -1
@@ -158,8 +158,8 @@ func latency(c *cli.Context, s *shell.Session, std Streams) (bool, error) {
 	return true, s.Latency(c.Context, live, history, span)
 }
 
-func search(c *cli.Context) (q shell.Search, err error) {
-	q = shell.Search{Pattern: c.String("pattern"), Type: c.String("type"), Count: c.Int("count"), Pause: intervalFlag(c)}
+func search(c *cli.Context) (q shell.ScanOptions, err error) {
+	q = shell.ScanOptions{Pattern: c.String("pattern"), Type: c.String("type"), Count: c.Int("count"), Pause: intervalFlag(c)}
 	if quoted := c.String("quoted-pattern"); quoted != "" {
 		q.Pattern, err = unquoted(quoted)
 	}

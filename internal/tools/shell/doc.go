@@ -1,6 +1,6 @@
-// Package shell talks to a server for a person or a script, as redis-cli does.
+// Package shell implements a redis-cli-compatible client for interactive and scripted use.
 //
-// [Session] is the connection, and [Session.Do] sends a command; lines.go reads commands from a
-// file or at a prompt, and format.go makes text of replies. What redis-cli has beyond commands is
-// in a file each: scan.go, biggest.go, pipe.go, snapshot.go, gauges.go.
+// [Session] manages the connection, and [Session.Do] runs a command. lines.go reads commands from a
+// file or prompt, and format.go formats replies. The special modes of redis-cli are in scan.go,
+// bigkeys.go, pipe.go, snapshot.go and stat.go.
 package shell

@@ -9,39 +9,39 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Format says how replies are shown.
+// Format controls how replies are printed.
 type Format struct {
 	Style Style
-	// Between and After stand between the elements of a list and after each reply of [Raw].
+	// In [Raw] style, Between separates array elements and After terminates each reply.
 	Between, After string
-	// Terminal: what a server says must not give orders to the terminal that shows it.
+	// Terminal escapes control characters, so that a server cannot inject terminal sequences.
 	Terminal bool
 }
 
-// Style is a kind of [Format].
+// Style is an output style of redis-cli.
 type Style int
 
-// The styles.
+// Output styles.
 const (
 	Human      Style = iota // types are shown, elements numbered
-	Raw                     // values alone
-	CSV                     // a line for each reply
-	JSON                    // the same; what is UTF-8 stays so
-	QuotedJSON              // texts as [Human] has them, in JSON
+	Raw                     // values only
+	CSV                     // one line per reply
+	JSON                    // one line per reply; UTF-8 is not escaped
+	QuotedJSON              // JSON with strings escaped as in [Human]
 )
 
-// text is the reply to a command, with what ends it.
-func (f Format) text(words []string, v resp.Value) string {
-	text := f.bytes(words, v)
-	if f.Terminal || f.Style == Human && !isReport(words) {
+// text formats the reply to a command, including its terminator.
+func (f Format) text(argv []string, v resp.Value) string {
+	text := f.bytes(argv, v)
+	if f.Terminal || f.Style == Human && !isVerbatimCommand(argv) {
 		return resp.PrintableLines(text)
 	}
 	return text
 }
 
-func (f Format) bytes(words []string, v resp.Value) string {
+func (f Format) bytes(argv []string, v resp.Value) string {
 	switch {
-	case isReport(words) && v.Err() == nil && v.Kind != resp.KindNull:
+	case isVerbatimCommand(argv) && v.Err() == nil && v.Kind != resp.KindNull:
 		if v.Text() == "" {
 			return ""
 		}
@@ -56,7 +56,7 @@ func (f Format) bytes(words []string, v resp.Value) string {
 	return humanText(v, "") + "\n"
 }
 
-// name is a key in a list of keys.
+// name formats a key for --scan output.
 func (f Format) name(key string) string {
 	if f.Style == Raw {
 		return f.text([]string{""}, resp.Value{Kind: resp.KindStatus, Str: []byte(key)})
@@ -64,7 +64,7 @@ func (f Format) name(key string) string {
 	return conf.Quote(key) + "\n"
 }
 
-// rawText is a reply for programs: values alone, a line each.
+// rawText formats a reply in [Raw] style.
 func (f Format) rawText(v resp.Value) string {
 	switch {
 	case v.Err() != nil:
@@ -89,8 +89,7 @@ func (f Format) rawText(v resp.Value) string {
 	return v.Text()
 }
 
-// humanText is a reply for people: types are shown, elements numbered. indent is what
-// stands in front of the second and later lines.
+// humanText formats a reply in [Human] style. indent prefixes every line after the first.
 func humanText(v resp.Value, indent string) string {
 	switch {
 	case v.Err() != nil:
@@ -157,7 +156,7 @@ func listText(v resp.Value, indent string) string {
 	return b.String()
 }
 
-// csvText is a reply as one line of values between commas, as redis-cli quotes them.
+// csvText formats a reply as one CSV line, quoted as by redis-cli.
 func csvText(v resp.Value) string {
 	switch {
 	case v.Err() != nil:
@@ -178,7 +177,8 @@ func csvText(v resp.Value) string {
 	return conf.Quote(v.Text())
 }
 
-// jsonText is a reply in JSON. An error has redis-cli's form, which no parser takes for a value.
+// jsonText formats a reply as JSON. As in redis-cli, an error is not valid JSON, so it cannot be
+// mistaken for a value.
 func (f Format) jsonText(v resp.Value) string {
 	switch {
 	case v.Err() != nil:
@@ -205,7 +205,7 @@ func (f Format) jsonText(v resp.Value) string {
 	return f.jsonString(v.Text())
 }
 
-// jsonName is the name of a member, which must be a string.
+// jsonName formats v as a JSON object key, which must be a string.
 func (f Format) jsonName(v resp.Value) string {
 	text := f.jsonText(v)
 	if strings.HasPrefix(text, `"`) {
@@ -244,14 +244,15 @@ func (f Format) jsonString(s string) string {
 	return b.String() + `"`
 }
 
-// isReport reports whether the reply to a command is a text for people, to be shown as it is.
-func isReport(words []string) bool {
-	two := strings.ToLower(strings.Join(words[:min(2, len(words))], " "))
+// isVerbatimCommand reports whether the command returns preformatted text that is printed without
+// quoting.
+func isVerbatimCommand(argv []string) bool {
+	two := strings.ToLower(strings.Join(argv[:min(2, len(argv))], " "))
 	switch two {
 	case "client list", "client info", "memory doctor", "memory malloc-stats", "latency doctor", "latency graph",
 		"cluster info", "cluster nodes", "debug htstats":
 		return true
 	}
-	first := strings.ToLower(words[0])
+	first := strings.ToLower(argv[0])
 	return first == "info" || first == "lolwut"
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Script executes the lines of in, as a file that is piped in has them.
+// Script executes commands from in, one per line.
 func (s *Session) Script(ctx context.Context, in io.Reader) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, conf.MaxFileBytes)
@@ -28,66 +28,66 @@ func (s *Session) Script(ctx context.Context, in io.Reader) error {
 	return lines.Err()
 }
 
-// line executes one line; done: it asks for the end.
+// line executes one input line. done is true for quit and exit.
 func (s *Session) line(ctx context.Context, text string) (done bool, err error) {
-	words, err := conf.SplitArgs(text)
+	argv, err := conf.SplitArgs(text)
 	switch {
 	case err != nil:
 		fmt.Fprintln(s.Out, "Invalid argument(s)")
 		return false, nil
-	case len(words) == 0:
+	case len(argv) == 0:
 		return false, nil
 	}
 	times := 1
-	if n, err := strconv.Atoi(words[0]); err == nil && n > 0 && len(words) > 1 { // 3 incr counter
-		times, words = n, words[1:]
+	if n, err := strconv.Atoi(argv[0]); err == nil && n > 0 && len(argv) > 1 { // repeat count, as in "3 incr counter"
+		times, argv = n, argv[1:]
 	}
-	switch name := strings.ToLower(words[0]); {
+	switch name := strings.ToLower(argv[0]); {
 	case name == "quit" || name == "exit":
 		return true, nil
-	case name == "clear" && len(words) == 1:
+	case name == "clear" && len(argv) == 1:
 		fmt.Fprint(s.Out, "\x1b[H\x1b[2J")
 		return false, nil
-	case name == "connect" && len(words) == 3:
+	case name == "connect" && len(argv) == 3:
 		s.Close()
-		s.Network, s.Addr, s.Locate = "tcp", net.JoinHostPort(words[1], words[2]), nil
+		s.Network, s.Addr, s.Locate = "tcp", net.JoinHostPort(argv[1], argv[2]), nil
 		return false, s.Connect(ctx)
 	case name == "help" || name == "?":
-		return false, s.help(ctx, words[1:])
-	case strings.HasPrefix(name, ":"): // preferences of redis-cli
+		return false, s.help(ctx, argv[1:])
+	case strings.HasPrefix(name, ":"): // redis-cli preferences are ignored
 		return false, nil
 	}
 	for range times {
-		if _, err = s.Do(ctx, words); err != nil {
+		if _, err = s.Do(ctx, argv); err != nil {
 			break
 		}
 	}
 	return false, err
 }
 
-// help has the server describe a command.
-func (s *Session) help(ctx context.Context, words []string) error {
-	if len(words) == 0 {
-		fmt.Fprintln(s.Out, `help COMMAND says what a command does. quit ends, connect HOST PORT changes the server,
-clear empties the screen, and a number before a command repeats it.`)
+// help prints a command's summary from COMMAND DOCS.
+func (s *Session) help(ctx context.Context, argv []string) error {
+	if len(argv) == 0 {
+		fmt.Fprintln(s.Out, `help COMMAND describes a command. quit exits, connect HOST PORT switches servers,
+clear clears the screen, and a number before a command repeats it.`)
 		return nil
 	}
-	name := strings.ToLower(strings.Join(words, "|"))
-	v, err := s.ask(ctx, "COMMAND", "DOCS", name)
+	name := strings.ToLower(strings.Join(argv, "|"))
+	v, err := s.query(ctx, "COMMAND", "DOCS", name)
 	if err != nil {
 		return err
 	}
 	if len(v.Array) < 2 {
-		fmt.Fprintln(s.Out, "The server describes no command "+s.plain(strings.Join(words, " ")))
+		fmt.Fprintln(s.Out, "The server has no documentation for "+s.printable(strings.Join(argv, " ")))
 		return nil
 	}
 	summary, _ := v.Array[1].Lookup("summary")
 	since, _ := v.Array[1].Lookup("since")
-	fmt.Fprintf(s.Out, "%s: %s (since %s)\n", strings.ToUpper(strings.Join(words, " ")), s.plain(summary.Text()), s.plain(since.Text()))
+	fmt.Fprintf(s.Out, "%s: %s (since %s)\n", strings.ToUpper(strings.Join(argv, " ")), s.printable(summary.Text()), s.printable(since.Text()))
 	return nil
 }
 
-// Prompt reads commands from a terminal until its user ends it.
+// Prompt runs the interactive prompt until the user quits.
 func (s *Session) Prompt(ctx context.Context, in *os.File) error {
 	screen := struct {
 		io.Reader
@@ -108,14 +108,14 @@ func (s *Session) Prompt(ctx context.Context, in *os.File) error {
 			return nil
 		}
 		if err != nil {
-			fmt.Fprintln(s.Out, Explain(s.Addr, err))
+			fmt.Fprintln(s.Out, FormatError(s.Addr, err))
 		}
 	}
 	return nil
 }
 
-// readLine has the terminal hand over each key while a line is edited, and only then: while
-// a command runs, Ctrl-C ends it.
+// readLine puts the terminal in raw mode only while reading a line, so that Ctrl-C can interrupt a
+// running command.
 func readLine(t *term.Terminal, in *os.File) (string, error) {
 	fd := int(in.Fd())
 	was, err := term.MakeRaw(fd)

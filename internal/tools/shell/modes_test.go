@@ -15,7 +15,7 @@ func TestScanFollowsCursor(t *testing.T) {
 		{"SCAN 0 MATCH k* COUNT 5 TYPE set", scanReply("9", "k1")},
 		{"SCAN 9 MATCH k* COUNT 5 TYPE set", scanReply("0", "k2")},
 	}, func(t *testing.T, f *fixture) {
-		if err := f.Scan(t.Context(), Search{Pattern: "k*", Count: 5, Type: "set"}); err != nil {
+		if err := f.Scan(t.Context(), ScanOptions{Pattern: "k*", Count: 5, Type: "set"}); err != nil {
 			t.Fatal(err)
 		}
 		f.wantOutput(t, "\"k1\"\n\"k2\"\n")
@@ -29,7 +29,7 @@ func TestBiggestSkipsKeyThatChangedType(t *testing.T) {
 		{"SCAN 1", scanReply("2", "b")}, {"TYPE b", "+list\r\n"}, {"LLEN b", "-WRONGTYPE\r\n"},
 		{"SCAN 2", scanReply("0", "c")}, {"TYPE c", "+list\r\n"}, {"LLEN c", ":1\r\n"},
 	}, func(t *testing.T, f *fixture) {
-		if err := f.Biggest(t.Context(), ByElements, -1, Search{}); err != nil {
+		if err := f.Biggest(t.Context(), ByElements, -1, ScanOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		f.wantOutput(t, `found '"a"' has 9 items`)

@@ -11,12 +11,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// errSilent ends [Session.Pipe].
-var errSilent = errors.New("no reply in time")
+var errReplyTimeout = errors.New("no reply in time")
 
-// Pipe sends in to the server as it is, commands in Redis's protocol or lines, and counts the
-// replies. After the last byte it waits for patience between two replies, for ever if that is 0.
-func (s *Session) Pipe(ctx context.Context, in io.Reader, patience time.Duration) (ok bool, err error) {
+// Pipe implements --pipe. It streams in, which holds RESP or inline commands, to the server and counts
+// the replies. Once all input is sent, it waits up to timeout for each reply; 0 means no limit.
+func (s *Session) Pipe(ctx context.Context, in io.Reader, timeout time.Duration) (ok bool, err error) {
 	if err := s.Connect(ctx); err != nil {
 		return false, err
 	}
@@ -25,20 +24,20 @@ func (s *Session) Pipe(ctx context.Context, in io.Reader, patience time.Duration
 	defer cancel(nil)
 	var end [10]byte
 	_, _ = rand.Read(end[:]) // never fails
-	last := fmt.Sprintf("%x", end)
+	marker := fmt.Sprintf("%x", end)
 	sent := make(chan error, 1)
 	go func() {
 		_, err := io.Copy(s.conn.NetConn(), in)
-		if err == nil { // a blank line ends a command that lacks its own end
+		if err == nil { // the leading CRLF terminates an unfinished inline command
 			fmt.Fprintln(s.Out, "All data transferred. Waiting for the last reply...")
-			_, err = fmt.Fprintf(s.conn.NetConn(), "\r\n*2\r\n$4\r\nECHO\r\n$%d\r\n%s\r\n", len(last), last)
+			_, err = fmt.Fprintf(s.conn.NetConn(), "\r\n*2\r\n$4\r\nECHO\r\n$%d\r\n%s\r\n", len(marker), marker)
 		}
 		sent <- err
 	}()
-	replies, failed, err := s.count(ctx, cancel, last, sent, patience)
+	replies, failed, err := s.countReplies(ctx, cancel, marker, sent, timeout)
 	switch {
-	case errors.Is(context.Cause(ctx), errSilent):
-		fmt.Fprintf(s.Err, "No replies for %d seconds: exiting.\n", int(patience.Seconds()))
+	case errors.Is(context.Cause(ctx), errReplyTimeout):
+		fmt.Fprintf(s.Err, "No replies for %d seconds: exiting.\n", int(timeout.Seconds()))
 		failed++
 	case err != nil:
 		return false, err
@@ -49,26 +48,27 @@ func (s *Session) Pipe(ctx context.Context, in io.Reader, patience time.Duration
 	return failed == 0, nil
 }
 
-// count reads replies until one is last. The clock runs as soon as all is sent.
-func (s *Session) count(ctx context.Context, cancel context.CancelCauseFunc, last string, sent <-chan error, patience time.Duration) (replies, failed int, err error) {
-	heard := make(chan struct{}, 1)
-	if patience > 0 {
+// countReplies reads replies until the server echoes marker. The timeout applies only after all input
+// is sent.
+func (s *Session) countReplies(ctx context.Context, cancel context.CancelCauseFunc, marker string, sent <-chan error, timeout time.Duration) (replies, failed int, err error) {
+	gotReply := make(chan struct{}, 1)
+	if timeout > 0 {
 		go func() {
 			select {
 			case err := <-sent:
 				if err != nil {
-					return // the reader notices, too, and knows why
+					return // leave it to the read loop to report the failure
 				}
 			case <-ctx.Done():
 				return
 			}
 			for {
 				select {
-				case <-heard:
+				case <-gotReply:
 				case <-ctx.Done():
 					return
-				case <-time.After(patience):
-					cancel(errSilent)
+				case <-time.After(timeout):
+					cancel(errReplyTimeout)
 					return
 				}
 			}
@@ -77,17 +77,17 @@ func (s *Session) count(ctx context.Context, cancel context.CancelCauseFunc, las
 	for {
 		v, err := s.conn.Receive(ctx)
 		select {
-		case heard <- struct{}{}:
+		case gotReply <- struct{}{}:
 		default:
 		}
 		switch {
 		case err != nil && v.Err() == nil:
 			return replies, failed, err
-		case v.Kind == resp.KindBulk && string(v.Str) == last:
+		case v.Kind == resp.KindBulk && string(v.Str) == marker:
 			return replies, failed, nil
 		case v.Err() != nil:
 			failed++
-			fmt.Fprintln(s.Err, s.plain(string(v.Str)))
+			fmt.Fprintln(s.Err, s.printable(string(v.Str)))
 		}
 		replies++
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// redirectsMost is how often one command goes elsewhere: nodes that disagree would go on for ever.
-const redirectsMost = 16
+// maxRedirects prevents an endless redirect loop between nodes that disagree.
+const maxRedirects = 16
 
-// askCluster is ask for -c: it goes where the nodes of a cluster send it, and stays there.
-func (s *Session) askCluster(ctx context.Context, words []string) (v resp.Value, err error) {
-	for range redirectsMost {
-		v, err = s.ask(ctx, words...)
+// queryCluster is like query, but follows MOVED and ASK redirects (-c). The session stays connected to
+// the last node.
+func (s *Session) queryCluster(ctx context.Context, argv []string) (v resp.Value, err error) {
+	for range maxRedirects {
+		v, err = s.query(ctx, argv...)
 		f := strings.Fields(v.Text())
 		if v.Err() == nil || len(f) != 3 || f[0] != "MOVED" && f[0] != "ASK" {
 			return v, err
@@ -24,16 +25,16 @@ func (s *Session) askCluster(ctx context.Context, words []string) (v resp.Value,
 		if bad != nil {
 			return v, err
 		}
-		if host == "" || host == "?" { // it does not know its own: it is where we are
+		if host == "" || host == "?" { // unknown endpoint: reuse the current host
 			host, _, _ = net.SplitHostPort(s.Addr)
 		}
 		s.Close()
 		s.Addr, s.Locate = net.JoinHostPort(host, port), nil
 		if s.Format.Style != Raw {
-			fmt.Fprintf(s.Out, "-> Redirected to slot [%s] located at %s\n", s.plain(f[1]), s.plain(s.Addr))
+			fmt.Fprintf(s.Out, "-> Redirected to slot [%s] located at %s\n", s.printable(f[1]), s.printable(s.Addr))
 		}
 		if f[0] == "ASK" {
-			if v, err = s.ask(ctx, "ASKING"); err != nil {
+			if v, err = s.query(ctx, "ASKING"); err != nil {
 				return v, err
 			}
 		}

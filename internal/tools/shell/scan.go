@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// Search says which keys a walk through a database sees.
-type Search struct {
-	Pattern string        // "": all
-	Type    string        // "": all
-	Count   int           // what SCAN looks at in one call; 0: as the server likes
-	Pause   time.Duration // after each hundred calls, or after each of Scan
+// ScanOptions configures a keyspace scan.
+type ScanOptions struct {
+	Pattern string        // MATCH pattern; empty matches all keys
+	Type    string        // TYPE filter; empty matches all types
+	Count   int           // COUNT hint; 0 uses the server default
+	Pause   time.Duration // sleep after each SCAN in Scan, or every 100 in Biggest
 }
 
 // Scan lists keys.
-func (s *Session) Scan(ctx context.Context, q Search) error {
+func (s *Session) Scan(ctx context.Context, q ScanOptions) error {
 	out := bufio.NewWriter(s.Out)
-	return s.walk(ctx, q, func(keys []string) error {
+	return s.scanBatches(ctx, q, func(keys []string) error {
 		for _, key := range keys {
 			if _, err := out.WriteString(s.Format.name(key)); err != nil {
 				return err
@@ -28,35 +28,35 @@ func (s *Session) Scan(ctx context.Context, q Search) error {
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		return rest(ctx, q.Pause)
+		return sleep(ctx, q.Pause)
 	})
 }
 
-// walk has see look at the keys of a database, some at a time.
-func (s *Session) walk(ctx context.Context, q Search, see func(keys []string) error) error {
+// scanBatches iterates over the keyspace, calling visit with each batch of keys.
+func (s *Session) scanBatches(ctx context.Context, q ScanOptions, visit func(keys []string) error) error {
 	for cursor := "0"; ; {
-		words := []string{"SCAN", cursor}
+		argv := []string{"SCAN", cursor}
 		if q.Pattern != "" {
-			words = append(words, "MATCH", q.Pattern)
+			argv = append(argv, "MATCH", q.Pattern)
 		}
 		if q.Count > 0 {
-			words = append(words, "COUNT", strconv.Itoa(q.Count))
+			argv = append(argv, "COUNT", strconv.Itoa(q.Count))
 		}
 		if q.Type != "" {
-			words = append(words, "TYPE", q.Type)
+			argv = append(argv, "TYPE", q.Type)
 		}
-		v, err := s.ask(ctx, words...)
+		v, err := s.query(ctx, argv...)
 		if err != nil {
 			return err
 		}
 		if len(v.Array) != 2 {
-			return errors.New("the server does not answer SCAN with a cursor and keys")
+			return errors.New("invalid SCAN reply: expected a cursor and keys")
 		}
 		keys := make([]string, len(v.Array[1].Array))
 		for i, k := range v.Array[1].Array {
 			keys[i] = k.Text()
 		}
-		if err := see(keys); err != nil {
+		if err := visit(keys); err != nil {
 			return err
 		}
 		if cursor = v.Array[0].Text(); cursor == "0" {
@@ -65,8 +65,8 @@ func (s *Session) walk(ctx context.Context, q Search, see func(keys []string) er
 	}
 }
 
-// rest waits, but not longer than ctx.
-func rest(ctx context.Context, d time.Duration) error {
+// sleep waits for d, or until ctx is done.
+func sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}

@@ -14,17 +14,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Session is a connection to a server that is made when it is needed, and made again when it
-// was lost. It is not safe for concurrent use.
+// Session is a connection to a server that connects lazily and reconnects after a failure. It is not
+// safe for concurrent use.
 type Session struct {
 	Network, Addr string
-	Locate        func(context.Context) (addr string, err error) // asked before each connection; nil: Addr stays
+	Locate        func(context.Context) (addr string, err error) // if set, resolves Addr before each dial
 	Options       client.Options
 	DB            int  // SELECTed on each connection
-	Cluster       bool // go where the nodes of a cluster send us
+	Cluster       bool // follow cluster redirects
 	Format        Format
 	Out           io.Writer
-	Err           io.Writer // what is no reply: warnings and progress
+	Err           io.Writer // warnings and progress messages
 
 	conn *client.Conn
 }
@@ -37,8 +37,8 @@ func (s *Session) Close() {
 	}
 }
 
-// Connect makes the connection if there is none. A password or a database that the server
-// refuses is told, and the connection serves all the same, as with redis-cli.
+// Connect connects unless already connected. As in redis-cli, a failed AUTH or SELECT prints a warning
+// but leaves the session usable.
 func (s *Session) Connect(ctx context.Context) error {
 	if s.conn != nil {
 		return nil
@@ -53,9 +53,9 @@ func (s *Session) Connect(ctx context.Context) error {
 	conn, err := client.Dial(ctx, s.Network, s.Addr, s.Options)
 	var refused *resp.Error
 	if errors.As(err, &refused) && s.Options.Password != "" {
-		fmt.Fprintln(s.Err, "AUTH failed: "+s.plain(refused.Error()))
+		fmt.Fprintln(s.Err, "AUTH failed: "+s.printable(refused.Error()))
 		o := s.Options
-		o.Username, o.Password, o.RESP3 = "", "", false // without a login there is no HELLO either
+		o.Username, o.Password, o.RESP3 = "", "", false // HELLO also requires authentication
 		conn, err = client.Dial(ctx, s.Network, s.Addr, o)
 	}
 	if err != nil {
@@ -63,83 +63,82 @@ func (s *Session) Connect(ctx context.Context) error {
 	}
 	if s.DB != 0 {
 		if _, err := conn.Do(ctx, "SELECT", s.DB); err != nil {
-			fmt.Fprintf(s.Err, "SELECT %d failed: %s\n", s.DB, s.plain(err.Error()))
+			fmt.Fprintf(s.Err, "SELECT %d failed: %s\n", s.DB, s.printable(err.Error()))
 		}
 	}
 	s.conn = conn
 	return nil
 }
 
-func (s *Session) plain(text string) string { return resp.Printable(text) }
+func (s *Session) printable(text string) string { return resp.Printable(text) }
 
-// Do sends a command and shows the reply; an error reply is shown, too, and makes ok false.
-// After SUBSCRIBE and MONITOR it shows what comes until ctx ends. err says that there is no
-// reply.
-func (s *Session) Do(ctx context.Context, words []string) (ok bool, err error) {
-	return s.do(ctx, words, s.Out)
+// Do sends a command and prints the reply. ok is false for an error reply, and err is set if no reply
+// was received. After SUBSCRIBE or MONITOR, it prints messages until ctx is done.
+func (s *Session) Do(ctx context.Context, argv []string) (ok bool, err error) {
+	return s.do(ctx, argv, s.Out)
 }
 
 // DoStrictly is [Session.Do], but an error reply goes to s.Err.
-func (s *Session) DoStrictly(ctx context.Context, words []string) (ok bool, err error) {
-	return s.do(ctx, words, s.Err)
+func (s *Session) DoStrictly(ctx context.Context, argv []string) (ok bool, err error) {
+	return s.do(ctx, argv, s.Err)
 }
 
-func (s *Session) do(ctx context.Context, words []string, complaints io.Writer) (ok bool, err error) {
-	ask := func(ctx context.Context, words []string) (resp.Value, error) { return s.ask(ctx, words...) }
+func (s *Session) do(ctx context.Context, argv []string, errOut io.Writer) (ok bool, err error) {
+	ask := func(ctx context.Context, argv []string) (resp.Value, error) { return s.query(ctx, argv...) }
 	if s.Cluster {
-		ask = s.askCluster
+		ask = s.queryCluster
 	}
-	v, err := ask(ctx, words)
-	if errors.Is(err, io.EOF) && strings.EqualFold(words[0], "shutdown") {
-		return true, nil // that was the answer
+	v, err := ask(ctx, argv)
+	if errors.Is(err, io.EOF) && strings.EqualFold(argv[0], "shutdown") {
+		return true, nil // a successful SHUTDOWN just closes the connection
 	}
 	if err != nil && v.Err() == nil {
 		return false, err
 	}
 	if v.Err() != nil {
-		text := s.Format.text(words, v)
-		if complaints != s.Out {
-			text = s.plain(v.Err().Error()) + "\n"
+		text := s.Format.text(argv, v)
+		if errOut != s.Out {
+			text = s.printable(v.Err().Error()) + "\n"
 		}
-		fmt.Fprint(complaints, text)
+		fmt.Fprint(errOut, text)
 		return false, nil
 	}
-	name := strings.ToLower(words[0])
+	name := strings.ToLower(argv[0])
 	follow := name == "subscribe" || name == "psubscribe" || name == "ssubscribe" || name == "monitor"
 	if follow && s.Format.Style != Raw && name != "monitor" {
 		fmt.Fprintln(s.Out, "Reading messages... (press Ctrl-C to quit)")
 	}
-	fmt.Fprint(s.Out, s.Format.text(words, v))
-	s.remember(name, words)
+	fmt.Fprint(s.Out, s.Format.text(argv, v))
+	s.saveState(name, argv)
 	if follow {
-		return true, s.follow(ctx)
+		return true, s.streamMessages(ctx)
 	}
 	return true, nil
 }
 
-// remember keeps what the next connection has to repeat.
-func (s *Session) remember(name string, words []string) {
+// saveState records SELECT and AUTH, so that they are replayed after a reconnect.
+func (s *Session) saveState(name string, argv []string) {
 	switch {
 	case name == "select":
-		s.DB, _ = strconv.Atoi(words[len(words)-1])
-	case name == "auth" && len(words) == 2:
-		s.Options.Username, s.Options.Password = "", words[1]
-	case name == "auth" && len(words) == 3:
-		s.Options.Username, s.Options.Password = words[1], words[2]
+		s.DB, _ = strconv.Atoi(argv[len(argv)-1])
+	case name == "auth" && len(argv) == 2:
+		s.Options.Username, s.Options.Password = "", argv[1]
+	case name == "auth" && len(argv) == 3:
+		s.Options.Username, s.Options.Password = argv[1], argv[2]
 	}
 }
 
-// ask sends a command and returns its reply, with errors as in [client.Conn.Do].
-func (s *Session) ask(ctx context.Context, words ...string) (resp.Value, error) {
-	replies, err := s.askAll(ctx, [][]string{words})
+// query sends a command and returns its reply, with errors as in [client.Conn.Do].
+func (s *Session) query(ctx context.Context, argv ...string) (resp.Value, error) {
+	replies, err := s.pipeline(ctx, [][]string{argv})
 	if err != nil {
 		return resp.Value{}, err
 	}
 	return replies[0], replies[0].Err()
 }
 
-// askAll sends several commands in one flight. Error replies are among the answers.
-func (s *Session) askAll(ctx context.Context, commands [][]string) (replies []resp.Value, err error) {
+// pipeline sends several commands in one round trip. Error replies are returned as values.
+func (s *Session) pipeline(ctx context.Context, commands [][]string) (replies []resp.Value, err error) {
 	if err := s.Connect(ctx); err != nil {
 		return nil, err
 	}
@@ -148,9 +147,9 @@ func (s *Session) askAll(ctx context.Context, commands [][]string) (replies []re
 			s.Close()
 		}
 	}()
-	for _, words := range commands {
-		args := make([]any, len(words))
-		for i, w := range words {
+	for _, argv := range commands {
+		args := make([]any, len(argv))
+		for i, w := range argv {
 			args[i] = w
 		}
 		if err := s.conn.Send(args...); err != nil {
@@ -163,7 +162,7 @@ func (s *Session) askAll(ctx context.Context, commands [][]string) (replies []re
 	for range commands {
 		v, err := s.conn.Receive(ctx)
 		for err == nil && v.Kind == resp.KindPush && s.Options.RESP3 && !subscribes(commands) {
-			v, err = s.conn.Receive(ctx) // what nobody asked for
+			v, err = s.conn.Receive(ctx) // skip unsolicited push messages
 		}
 		if err != nil && v.Err() == nil {
 			return nil, err
@@ -173,13 +172,13 @@ func (s *Session) askAll(ctx context.Context, commands [][]string) (replies []re
 	return replies, nil
 }
 
-// subscribes reports whether push messages answer the commands.
+// subscribes reports whether the first command is an (un)subscribe, whose replies are push messages.
 func subscribes(commands [][]string) bool {
 	return strings.HasSuffix(strings.ToLower(commands[0][0]), "subscribe")
 }
 
-// follow shows what the server sends without being asked.
-func (s *Session) follow(ctx context.Context) error {
+// streamMessages prints Pub/Sub or MONITOR messages until ctx is done.
+func (s *Session) streamMessages(ctx context.Context) error {
 	defer s.Close()
 	for {
 		v, err := s.conn.Receive(ctx)
@@ -193,8 +192,8 @@ func (s *Session) follow(ctx context.Context) error {
 	}
 }
 
-// Explain says why there was no reply.
-func Explain(addr string, err error) string {
+// FormatError formats a connection error as redis-cli does.
+func FormatError(addr string, err error) string {
 	var dial *net.OpError
 	var name *net.DNSError
 	switch {

@@ -15,8 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/errno"
 )
 
-// Snapshot has the server send its data as to a replica, and keeps the RDB file at path; "-" is
-// the output. A file that is there is replaced when the new one is complete.
+// Snapshot implements --rdb. It downloads an RDB file with SYNC and saves it at path, or writes it to
+// s.Out if path is "-". An existing file is replaced only by a complete transfer.
 func (s *Session) Snapshot(ctx context.Context, path string, functionsOnly bool) error {
 	if err := s.Connect(ctx); err != nil {
 		return err
@@ -28,10 +28,10 @@ func (s *Session) Snapshot(ctx context.Context, path string, functionsOnly bool)
 	}
 	for _, r := range requests {
 		fmt.Fprintf(s.Err, "sending REPLCONF %s %s\n", r[0], r[1])
-		v, err := s.ask(ctx, "REPLCONF", r[0], r[1])
+		v, err := s.query(ctx, "REPLCONF", r[0], r[1])
 		switch {
 		case v.Err() != nil && r[0] != "capa":
-			return fmt.Errorf("the server does not know REPLCONF %s: %w", r[0], err) // a replica it would feed for ever
+			return fmt.Errorf("the server does not support REPLCONF %s: %w", r[0], err) // it would go on to send the replication stream
 		case err != nil && v.Err() == nil:
 			return err
 		}
@@ -41,7 +41,7 @@ func (s *Session) Snapshot(ctx context.Context, path string, functionsOnly bool)
 	if _, err := io.WriteString(s.conn.NetConn(), "SYNC\r\n"); err != nil {
 		return err
 	}
-	length, mark, err := preamble(s.conn.Reader())
+	length, mark, err := readTransferHeader(s.conn.Reader())
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (s *Session) Snapshot(ctx context.Context, path string, functionsOnly bool)
 		fmt.Fprintf(s.Err, "SYNC sent to master, writing bytes of bulk transfer until EOF marker to '%s'\n", path)
 	}
 	var written int64
-	err = keep(path, s.Out, func(w io.Writer) error {
+	err = writeOutput(path, s.Out, func(w io.Writer) error {
 		if mark == nil {
 			written, err = io.CopyN(w, s.conn.Reader(), length)
 			return err
@@ -66,11 +66,11 @@ func (s *Session) Snapshot(ctx context.Context, path string, functionsOnly bool)
 	return nil
 }
 
-// markBytes is the length of what ends a snapshot whose length was not known.
-const markBytes = 40
+// eofMarkLen is the length of the marker that ends a diskless transfer.
+const eofMarkLen = 40
 
-// preamble reads $LENGTH or $EOF:MARK; empty lines before it say that the server still works.
-func preamble(r *bufio.Reader) (length int64, mark []byte, err error) {
+// readTransferHeader reads $LENGTH or $EOF:MARK, skipping keepalive newlines.
+func readTransferHeader(r *bufio.Reader) (length int64, mark []byte, err error) {
 	for {
 		line, err := r.ReadString('\n')
 		if err != nil {
@@ -80,7 +80,7 @@ func preamble(r *bufio.Reader) (length int64, mark []byte, err error) {
 		switch {
 		case line == "":
 			continue
-		case strings.HasPrefix(line, "$EOF:") && len(line) == len("$EOF:")+markBytes:
+		case strings.HasPrefix(line, "$EOF:") && len(line) == len("$EOF:")+eofMarkLen:
 			return 0, []byte(line[len("$EOF:"):]), nil
 		case strings.HasPrefix(line, "$"):
 			length, err = strconv.ParseInt(line[1:], 10, 64)
@@ -90,7 +90,7 @@ func preamble(r *bufio.Reader) (length int64, mark []byte, err error) {
 	}
 }
 
-// copyUntil copies what comes before mark, which nothing follows.
+// copyUntil copies r to w up to, but not including, mark, which must end the stream.
 func copyUntil(w io.Writer, r io.Reader, mark []byte) (written int64, err error) {
 	const chunkBytes = 64 << 10
 	held := make([]byte, 0, chunkBytes+len(mark)) // the last bytes may be the mark
@@ -119,17 +119,17 @@ func copyUntil(w io.Writer, r io.Reader, mark []byte) (written int64, err error)
 	}
 }
 
-// keep has write fill a new file that then takes the place of path. Where that is no plain file,
-// such as /dev/stdout, it is written directly.
-func keep(path string, out io.Writer, write func(io.Writer) error) error {
+// writeOutput atomically replaces path with the output of write. A non-regular file, such as
+// /dev/stdout, is written directly.
+func writeOutput(path string, out io.Writer, write func(io.Writer) error) error {
 	if path == "-" {
 		return write(out)
 	}
-	complain := func(err error) error { return fmt.Errorf("Error opening '%s': %w", path, errno.Error(err)) }
+	openError := func(err error) error { return fmt.Errorf("Error opening '%s': %w", path, errno.Error(err)) }
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
-			return complain(err)
+			return openError(err)
 		}
 		return errors.Join(write(f), f.Close())
 	}
@@ -139,7 +139,7 @@ func keep(path string, out io.Writer, write func(io.Writer) error) error {
 		return write(f)
 	})
 	if !opened {
-		return complain(err)
+		return openError(err)
 	}
 	return err
 }
