@@ -65,7 +65,7 @@ func (n *fakeNode) clusterCommand(w *resp.Writer, args []string) {
 		return
 	case args[0] == "OBEY" || args[0] == "FREE":
 		if number(2) < n.supervision.change || number(2) == n.supervision.change && n.supervision.log != args[1] {
-			w.Error("ERR This order is outdated")
+			w.Error("ERR This sentinel command is stale")
 			return
 		}
 		if args[0] == "OBEY" && time.Now().Before(n.readyAt) {
@@ -76,7 +76,7 @@ func (n *fakeNode) clusterCommand(w *resp.Writer, args []string) {
 			n.supervision.log = args[1]
 		}
 	case number(3) < n.supervision.epoch:
-		w.Error("ERR This order is outdated")
+		w.Error("ERR This sentinel command is stale")
 		return
 	case args[0] == "LEAD":
 		n.supervision.epoch, n.master = number(3), ""

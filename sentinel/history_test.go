@@ -37,7 +37,7 @@ func TestHistoryIsTheSameEverywhere(t *testing.T) {
 		if _, err := w.sentinels[0].do("SENTINEL HISTORY nosuch"); err == nil || !strings.Contains(err.Error(), "No such master") {
 			t.Errorf("HISTORY of an unknown master: %v", err)
 		}
-		if text, _ := w.sentinels[1].do("SENTINEL WHY m"); !strings.Contains(text, "The replica 10.0.1.1:6379 does not run") || !strings.Contains(text, "10.0.1.1:6379 to") {
+		if text, _ := w.sentinels[1].do("SENTINEL WHY m"); !strings.Contains(text, "The replica 10.0.1.1:6379 is not running") || !strings.Contains(text, "10.0.1.1:6379 to") {
 			t.Errorf("WHY: %s", text)
 		}
 	})
@@ -247,7 +247,7 @@ func TestStrictDiscovery(t *testing.T) {
 		if text, _ := x.do("INFO raft"); !strings.Contains(text, "raft_state:no-quorum") {
 			t.Errorf("INFO: %s", text)
 		}
-		if text, _ := x.do("SENTINEL WHY m"); !strings.Contains(text, "is cut off from the others") {
+		if text, _ := x.do("SENTINEL WHY m"); !strings.Contains(text, "is partitioned from its peers") {
 			t.Errorf("WHY: %s", text)
 		}
 		for _, y := range w.sentinels[1:] {

@@ -17,7 +17,7 @@ func TestTakeoverWhilePartitioned(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		text, err := x.do("SENTINEL FAILOVER m TAKEOVER")
-		if err == nil || !strings.Contains(err.Error(), "no answer comes from 10.0.2.2:26379, 10.0.2.3:26379") || !strings.Contains(err.Error(), "is lost when the network is back") {
+		if err == nil || !strings.Contains(err.Error(), "no reply from 10.0.2.2:26379, 10.0.2.3:26379") || !strings.Contains(err.Error(), "are lost when the partition heals") {
 			t.Errorf("%s %v", text, err)
 		}
 		if n := w.count("+switch-master"); n > 0 {
@@ -58,7 +58,7 @@ func TestTakeoverWhileAThirdJoins(t *testing.T) {
 			w.net.Cut(x.host.IP(), y.host.IP())
 		}
 		time.Sleep(5 * time.Second)
-		if text, err := x.do("SENTINEL FAILOVER m TAKEOVER"); err == nil || !strings.Contains(err.Error(), "no answer comes from 10.0.2.2:26379, 10.0.2.3:26379") {
+		if text, err := x.do("SENTINEL FAILOVER m TAKEOVER"); err == nil || !strings.Contains(err.Error(), "no reply from 10.0.2.2:26379, 10.0.2.3:26379") {
 			t.Errorf("%s %v", text, err)
 		}
 	})
