@@ -230,7 +230,7 @@ func (w *shardWriter) countLost(ctx context.Context, c *shards.Client, acks []pr
 // clientTable formats the final per-client statistics.
 func clientTable(r *clusterResult, p screen.Painter) []string {
 	row := func(cells ...any) string { return fmt.Sprintf("  %-10s%8s%8s%15s%8s%6s%8s%7s", cells...) }
-	lines := []string{p.Bold(row("", "writes", "errors", "longest wait", "MOVED", "ASK", "again", "lost"))}
+	lines := []string{p.Bold(row("", "writes", "errors", "longest wait", "MOVED", "ASK", "retries", "lost"))}
 	for _, c := range r.Clients {
 		lines = append(lines, row(c.Name, report.Thousands(c.Writes), strconv.Itoa(c.Failed), c.Longest.String()+" ms", strconv.Itoa(c.Moved),
 			strconv.Itoa(c.Asked), strconv.Itoa(c.Retried), strconv.Itoa(c.Lost)))

@@ -102,7 +102,7 @@ func (m *Machine) Finished() bool { return m.finished }
 // Outcome returns the result. It is valid once Finished reports true.
 func (m *Machine) Outcome() Outcome { return m.outcome }
 
-// Status describes the current step and what it is waiting for, for progress output.
+// Waits describes the current step and what it is waiting for, for progress output.
 func (m *Machine) Waits() string {
 	if m.finished || len(m.steps) == 0 {
 		return ""

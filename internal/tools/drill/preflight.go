@@ -208,7 +208,7 @@ func (p *Plan) checkMaster(s Scenario, m *admin.Master, f Facts, caps Capabiliti
 	}
 }
 
-// Blocker returns the text of the first check that prevents the drill from starting, or "".
+// Obstacle returns the text of the first check that prevents the drill from starting, or "".
 func (p *Plan) Obstacle() string {
 	for _, c := range p.Checks {
 		if c.Grade == Halt {

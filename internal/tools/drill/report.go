@@ -177,7 +177,7 @@ type Sample struct {
 // process.
 const maxStates = 5000
 
-// Validate returns an error if r cannot be charted, because it lacks timestamps or has too many states.
+// Sound returns an error if r cannot be charted, because it lacks timestamps or has too many states.
 func (r *Round) Sound() error {
 	if len(r.States) > maxStates {
 		return fmt.Errorf("the scenario %q has more than %d states", r.Scenario, maxStates)
@@ -198,7 +198,7 @@ func (r *Round) Sound() error {
 	return nil
 }
 
-// Evaluate checks each round against its objectives, and sets Problems and Passed.
+// Judge checks each round against its objectives, and sets Problems and Passed.
 func (r *Report) Judge() {
 	r.Problems = []string{}
 	for i := range r.Rounds {

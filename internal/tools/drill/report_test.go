@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestEvaluate(t *testing.T) {
+func TestJudge(t *testing.T) {
 	moved := func(who string) Line { return Line{Who: who, Role: "sentinel", What: "+switch-master"} }
 	for _, tt := range []struct {
 		name  string
