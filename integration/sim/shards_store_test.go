@@ -30,7 +30,7 @@ func (s *shards) fillStores() {
 		s.t.Error("the unaffected second shard accepts no writes")
 	}
 	first, rest, _ := strings.Cut(s.why(s.sentinels[2], "m/1"), "\n")
-	if !strings.Contains(first, "It is not replaced: ") || !strings.Contains(first, "Make room on the disks of ") {
+	if !strings.Contains(first, "Failover is not possible: ") || !strings.Contains(first, "Free disk space on ") {
 		s.t.Errorf("the first line of WHY does not explain the blocked failover:\n%s\n%s", first, rest)
 	}
 	s.setDisk(s.sentinels[0], "ok")
