@@ -43,7 +43,7 @@ func TestCheckReportsMissingPermissions(t *testing.T) {
 			out, _ := output(t, checkLive(file), waitTimeout)
 			return out
 		}
-		if out := check(""); strings.Contains(out, "does not let") {
+		if out := check(""); strings.Contains(out, "does not permit") || strings.Contains(out, "lacks permission") {
 			t.Errorf("%s with all permissions: %s", role, out)
 		}
 		for _, permission := range rules {
@@ -71,7 +71,7 @@ func TestCheckReportsFeaturePermissions(t *testing.T) {
 			t.Fatalf("%q: %v %s", args, err, out)
 		}
 		out, _ := output(t, checkLive(file), waitTimeout)
-		_, missing, _ := strings.Cut(out, "does not let the sentinels' user send ")
+		_, missing, _ := strings.Cut(out, "does not permit the sentinels' user to run ")
 		if missing, _, _ = strings.Cut(missing, `"`); missing != want {
 			t.Errorf("with %s: reported missing %q, want %q\n%s", more, missing, want, out)
 		}

@@ -79,7 +79,7 @@ func replicationField(addr, field string) string {
 // checkClusterNameSelectsShards checks that CLI commands given a cluster name apply to all its shards.
 func checkClusterNameSelectsShards(t *testing.T, sentinel string) {
 	t.Helper()
-	for _, step := range [][2]string{{"why", setName + "/3 is "}, {"pause", "failovers of " + setName + "/3 are paused"}, {"resume", setName + "/3 are on again"}} {
+	for _, step := range [][2]string{{"why", setName + "/3 is "}, {"pause", "failovers of " + setName + "/3 are paused"}, {"resume", setName + "/3 are resumed"}} {
 		eventually(t, func() error { // retry until a majority commits
 			out, err := output(t, exec.Command(vedette, step[0], setName, "--sentinel", sentinel), waitTimeout)
 			if err != nil || !strings.Contains(out, step[1]) {
@@ -391,7 +391,7 @@ func TestOpenSlotDelaysSupervision(t *testing.T) {
 	awaitShards(t, sentinels[0], first, second)
 	var reasons []string
 	for _, p := range sentinels {
-		said := regexp.MustCompile(`is not led by the sentinels yet.*`).FindAllString(p.out.String(), -1)
+		said := regexp.MustCompile(`cannot start or end supervision of a Redis Cluster yet.*`).FindAllString(p.out.String(), -1)
 		if reasons = append(reasons, said...); len(slices.Compact(slices.Clone(said))) < len(said) {
 			t.Errorf("%s logged the reason more than once: %q", p.name, said)
 		}

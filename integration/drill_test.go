@@ -123,7 +123,7 @@ func TestDrill(t *testing.T) {
 	s.sentinelCommand(0, "RESUME", setName)
 	d.awaitStart()
 	eventually(t, func() error {
-		if !strings.Contains(d.out.String(), "is hit by --exec-fault\n") {
+		if !strings.Contains(d.out.String(), "is disrupted by --exec-fault\n") {
 			return fmt.Errorf("no fault yet: %s", d.out)
 		}
 		return nil

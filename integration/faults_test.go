@@ -98,7 +98,7 @@ func TestVeto(t *testing.T) {
 	for i, w := range recorders {
 		w.await(t, []string{refused})
 		why, err := query(s.sentinels[i], "SENTINEL", "WHY", setName)
-		if err != nil || !strings.Contains(why.raw, "says no: exit status 1.") {
+		if err != nil || !strings.Contains(why.raw, "vetoed the failover: exit status 1.") {
 			t.Errorf("WHY: %s, %v", why.raw, err)
 		}
 		if err := checkLastHistoryRecord(s.sentinels[i], "refused: pre-failover-script: exit status 1"); err != nil {

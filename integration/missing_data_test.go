@@ -31,7 +31,7 @@ func TestStartWithoutTheData(t *testing.T) {
 	}
 	run("", "")
 	run("", "")
-	run("dbfilename is other.rdb, which is not there, but dump.rdb is", "dump.rdb", "--dbfilename", "other.rdb")
+	run("dbfilename is other.rdb, which does not exist, but dump.rdb does", "dump.rdb", "--dbfilename", "other.rdb")
 	if err := os.Remove(filepath.Join(dir, "dump.rdb")); err != nil {
 		t.Fatal(err)
 	}

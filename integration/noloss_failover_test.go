@@ -21,7 +21,7 @@ import (
 
 // In no-loss mode, no acknowledged write is lost when the master freezes between executing a write and
 // replying, or when the failover leader crashes at any step of a failover.
-func TestLongNoLossFaultsDuringFailover(t *testing.T) {
+func TestLongNoLossAmidFailovers(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	x := newTestNetwork(t, 5)

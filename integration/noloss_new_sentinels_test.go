@@ -19,7 +19,7 @@ func TestNoLossUnderOtherSentinels(t *testing.T) {
 	s.writeKeys(s.data[0], "first")
 
 	old := s.replaceSentinels()
-	s.awaitWhy("by the word of other sentinels")
+	s.awaitWhy("by another sentinel cluster")
 	s.setNoLoss("yes")
 	s.awaitSafe()
 	for _, p := range old {

@@ -35,14 +35,14 @@ func TestToolsPage(t *testing.T) {
 				args = append(args, "--to", replica.Addr(), "--here")
 				s.checkFailoverHereIsNoOp(args...)
 			}
-			if out, status := s.tool("failover", args...); status != 0 || !strings.Contains(out, replica.Addr()+" is the master now") {
+			if out, status := s.tool("failover", args...); status != 0 || !strings.Contains(out, replica.Addr()+" is now the master") {
 				t.Fatalf("failover = %d\n%s", status, out)
 			}
 			if ours {
 				s.awaitHealthy()
 				s.runDocBlock(codeOf(t, "tools.md", "In short", "")[0])
 				s.runDocBlock(codeOf(t, "tools.md", "status", "")[0])
-			} else if out, status := s.tool("history"); status != 1 || !strings.Contains(out, "Redis's sentinels") {
+			} else if out, status := s.tool("history"); status != 1 || !strings.Contains(out, "not supported by Redis Sentinel") {
 				t.Errorf("history = %d\n%s", status, out)
 			}
 			var p admin.Snapshot
@@ -56,7 +56,7 @@ func TestToolsPage(t *testing.T) {
 			eventually(t, func() error {
 				out, status := s.statusJSON(&p)
 				reported := slices.ContainsFunc(p.Warnings, func(w admin.Warning) bool {
-					return w.About == replica.Addr() && strings.HasPrefix(w.Text, "The replica "+replica.Addr()+" does not run")
+					return w.About == replica.Addr() && strings.HasPrefix(w.Text, "The replica "+replica.Addr()+" is not running")
 				})
 				if status != 1 || !reported {
 					return errors.New(out)

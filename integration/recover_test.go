@@ -30,7 +30,7 @@ func TestSentinelRecover(t *testing.T) {
 		!strings.Contains(out, "Nothing was changed") {
 		t.Fatalf("dry run: %v\n%s", err, out)
 	}
-	if out, err := runRecover("--alone", "--yes", file); err != nil || !strings.Contains(out, "It will decide alone") {
+	if out, err := runRecover("--alone", "--yes", file); err != nil || !strings.Contains(out, "It will run as a single-member cluster") {
 		t.Fatalf("recovery: %v\n%s", err, out)
 	}
 	survivor.start()

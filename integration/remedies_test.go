@@ -160,9 +160,9 @@ func faultCases() []faultCase {
 	}
 	return []faultCase{
 		{name: "a replica is dead", inject: func(s *replicaSet) { s.data[1].Kill() },
-			wantPrefix: "The replica REPLICA does not run", fix: func(s *replicaSet) { s.data[1].restart() }},
+			wantPrefix: "The replica REPLICA is not running", fix: func(s *replicaSet) { s.data[1].restart() }},
 		{name: "a sentinel is dead", inject: func(s *replicaSet) { s.sentinels[2].Kill() },
-			wantPrefix: "The sentinel SENTINEL does not run", fix: func(s *replicaSet) { s.sentinels[2].restart() }},
+			wantPrefix: "The sentinel SENTINEL is not running", fix: func(s *replicaSet) { s.sentinels[2].restart() }},
 		{name: "failovers are paused", inject: func(s *replicaSet) { s.sentinelCommand(1, "PAUSE", setName) },
 			wantPrefix: "Automatic failovers of " + setName + " are paused"},
 		{name: "the quorum is too high", inject: func(s *replicaSet) { s.sentinelCommand(1, "SET", setName, "quorum", "5") },
@@ -183,18 +183,18 @@ func faultCases() []faultCase {
 			c := dial(s.t, s.data[0])
 			c.do("CONFIG", "SET", "busy-reply-threshold", "100")
 			c.send("EVAL", "while true do end", "0")
-		}, wantPrefix: "The master MASTER is kept busy by a script"},
+		}, wantPrefix: "The master MASTER is blocked by a long-running script"},
 		{name: "clients are paused", inject: func(s *replicaSet) { dial(s.t, s.data[0]).do("CLIENT", "PAUSE", "600000", "WRITE") },
-			wantPrefix: "Somebody paused the clients of the master MASTER"},
+			wantPrefix: "CLIENT PAUSE is in effect on the master MASTER"},
 		{name: "one set has two names", inject: func(s *replicaSet) {
 			_, port, _ := net.SplitHostPort(s.data[0].Addr())
 			s.sentinelCommand(0, "MONITOR", "second", "127.0.0.1", port, "2")
-		}, wantPrefix: "MASTER is the master of two sets, " + setName + " and second"},
+		}, wantPrefix: "MASTER is the master of two replica sets, " + setName + " and second"},
 		{name: "no replica may be promoted", inject: func(s *replicaSet) {
 			config(1, "replica-priority", "0")(s)
-		}, wantPrefix: "The replica REPLICA could not take over: its replica-priority is 0"},
+		}, wantPrefix: "The replica REPLICA cannot be promoted: its replica-priority is 0"},
 		{name: "a replica was promoted manually", inject: func(s *replicaSet) { dial(s.t, s.data[1]).do("REPLICAOF", "NO", "ONE") },
-			wantPrefix: "The replica REPLICA was made a master by hand", transient: true},
+			wantPrefix: "The replica REPLICA was promoted manually", transient: true},
 		{name: "a replica has the wrong masterauth", inject: func(s *replicaSet) {
 			for i := range s.sentinels {
 				s.sentinelCommand(i, "SET", setName, "auth-pass", "secret")
@@ -213,7 +213,7 @@ func faultCases() []faultCase {
 				c.do("CONFIG", "SET", "requirepass", "other", "masterauth", "other")
 			}
 			s.env = []string{"REDISCLI_AUTH=other"}
-		}, wantPrefix: "The master MASTER has another password than the sentinels send", placeholders: map[string]string{"PASSWORD": "other"}},
+		}, wantPrefix: "The master MASTER no longer accepts the sentinels' password", placeholders: map[string]string{"PASSWORD": "other"}},
 	}
 }
 
@@ -252,7 +252,7 @@ func TestLongPartitionedSentinel(t *testing.T) {
 		if host == 1 { // a partitioned master may have accepted writes
 			health = "DEGRADED: 1 problem, writes possibly lost "
 		}
-		x.awaitOutput(2, advice, 1, health, "The machine "+x.addr(host)+" does not answer") // after a Raft election
+		x.awaitOutput(2, advice, 1, health, "The host "+x.addr(host)+" is unreachable") // after a Raft election
 		x.heal()
 		x.awaitOutput(host, "vedette status", 0, "HEALTHY")
 	}

@@ -213,7 +213,7 @@ func (v *victim) publishingHellos(t *testing.T) {
 	eventually(t, func() error {
 		v.admin.do("PUBLISH", "__sentinel__:hello", "127.0.0.1,"+attackerPort+","+strings.Repeat("e", 40)+",7,m,127.0.0.1,"+attackerPort+",7")
 		why, err := query(withSecret, "SENTINEL", "WHY", "m")
-		if err != nil || !strings.Contains(why.raw, "127.0.0.1:"+attackerPort+" does not prove the cluster-secret") {
+		if err != nil || !strings.Contains(why.raw, "127.0.0.1:"+attackerPort+" failed cluster-secret authentication") {
 			return fmt.Errorf("the sentinel with cluster-secret does not report the fake sentinel: %s, %v", why.raw, err)
 		}
 		if raft, err := query(withCert, "INFO", "raft"); err != nil || !strings.Contains(raft.text, "raft_waits:for promises of other sentinels") {

@@ -37,7 +37,7 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 
 	u.swapSentinel(u.sentinels[0], vedette)
 	u.failOver(u.sentinels[1]) // an old sentinel is the failover leader
-	u.awaitNoLossRejected(u.sentinels[0], "is not a Vedette that knows it")
+	u.awaitNoLossRejected(u.sentinels[0], "is not a Vedette server that supports no-loss mode")
 	u.swapSentinel(u.sentinels[1], vedette)
 	u.crashMaster()
 	u.swapSentinel(u.sentinels[2], vedette)
