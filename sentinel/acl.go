@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
@@ -94,10 +95,12 @@ func (c *session) checkACL(cmd *command, args [][]byte) error {
 	return resp.NewError(d.Error(c.user))
 }
 
-// isPeerCommand reports whether cmd is a SENTINEL RAFT subcommand other than the operator commands
-// STATUS, REMOVE and TRANSFER.
+// peerSubcommands lists the SENTINEL RAFT subcommands that sentinels send to each other.
+var peerSubcommands = []string{"hello", "join", "propose", "ask", "connect", "prove", "report", "sight"}
+
+// isPeerCommand reports whether cmd is part of the peer protocol, as opposed to an operator command.
 func isPeerCommand(cmd *command, args [][]byte) bool {
-	return cmd.Full == "sentinel|raft" && !resp.Is(args[2], "status") && !resp.Is(args[2], "remove") && !resp.Is(args[2], "transfer")
+	return cmd.Full == "sentinel|raft" && slices.ContainsFunc(peerSubcommands, func(sub string) bool { return resp.Is(args[2], sub) })
 }
 
 // allowsPeerCommands reports whether u is implicitly allowed to run peer commands: it may run

@@ -134,7 +134,7 @@ func TestSentinelUser(t *testing.T) {
 	}
 }
 
-// The implicit permission for peer commands does not cover RAFT STATUS or TRANSFER, and an explicit
+// The implicit permission for peer commands does not cover the operator commands, and an explicit
 // -sentinel|raft rule revokes it.
 func TestPeerCommandPermissions(t *testing.T) {
 	withEnv(t, func(w *testEnv) {
@@ -146,6 +146,8 @@ func TestPeerCommandPermissions(t *testing.T) {
 		c.roundTrip("SENTINEL RAFT SIGHT x 1\r\n", "-ERR syntax error\r\n")
 		c.roundTrip("SENTINEL RAFT TRANSFER\r\n", denied)
 		c.roundTrip("SENTINEL RAFT STATUS\r\n", denied)
+		c.roundTrip("SENTINEL RAFT DROP-FORMER-SECRETS\r\n", denied)
+		c.roundTrip("SENTINEL RAFT TAKEOVER\r\n", denied)
 		c.roundTrip("ACL SETUSER default -sentinel|raft\r\n", "+OK\r\n")
 		c.roundTrip("SENTINEL RAFT SIGHT x 1\r\n", denied)
 	})
