@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"errors"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
@@ -59,15 +60,21 @@ func (d *dashboard) routeState(mux *http.ServeMux, name string, part func(*overv
 	})))
 }
 
-// apiEvents returns events, oldest first. after=ID limits them to those newer than ID.
+// apiEvents returns events, oldest first: the most recent ones or, with after=ID, those that directly
+// follow ID.
 func (d *dashboard) apiEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseInt(r.FormValue("after"), 10, 64)
 	if err != nil && r.FormValue("after") != "" {
 		fail(w, http.StatusBadRequest, "after must be an event ID")
 		return
 	}
-	events, _ := d.Events(r.FormValue("master"), after, parseCount(r.FormValue("count"), defaultEventCount))
-	reply(w, events, nil)
+	count := parseCount(r.FormValue("count"), defaultEventCount)
+	limit := count
+	if r.FormValue("after") != "" {
+		limit = math.MaxInt // Events drops the oldest, which a paging client needs first
+	}
+	events, _ := d.Events(r.FormValue("master"), after, limit)
+	reply(w, events[:min(count, len(events))], nil)
 }
 
 // parseCount parses a count parameter, capped at maxListCount. It returns fallback for a missing or
