@@ -345,3 +345,11 @@ func TestFailoversAreCountedOnce(t *testing.T) {
 		}
 	}
 }
+
+// app.js needs the sentinel's time to show correct ages when the browser's clock differs.
+func TestPageCarriesSentinelTime(t *testing.T) {
+	_, body := request(t, newFakeSource(), http.MethodGet, "/", "", nil)
+	if want := `data-now="2026-01-02T03:04:05Z"`; !strings.Contains(body, want) {
+		t.Errorf("the page lacks %s", want)
+	}
+}

@@ -47,8 +47,10 @@ function morphChildren(now, next) {
   }
 }
 
+// clockOffset is how far the sentinel's clock is ahead of the browser's, in ms.
+const clockOffset = Date.parse(document.body.dataset.now) - Date.now() || 0;
+
 // formatTimes renders each <time> element as a relative or local time.
-let clockOffset = 0; // added to the browser's clock, in ms
 function formatTimes() {
   const now = Date.now() + clockOffset;
   for (const t of main.querySelectorAll('time')) {
