@@ -106,9 +106,8 @@ func NodesFile(ds []conf.Directive) string {
 	return filepath.Join(f.value(".", "dir"), name)
 }
 
-// checkNodeConflicts reports cluster nodes that share a nodes.conf or an announced address, or that a
-// sentinel monitors.
-func checkNodeConflicts(sentinels, servers []file) (findings []Finding) {
+// checkNodeConflicts reports cluster nodes that share a nodes.conf or an announced address.
+func checkNodeConflicts(servers []file) (findings []Finding) {
 	owner, announced := map[string]conf.Directive{}, map[string]conf.Directive{}
 	for _, f := range servers {
 		if !f.inCluster() {
@@ -126,13 +125,6 @@ func checkNodeConflicts(sentinels, servers []file) (findings []Finding) {
 				findings = append(findings, findingAt(d, Fault, fmt.Sprintf("the node in %s also announces %s", before.Pos.File, addr), "Give each node its own cluster-announce-ip or cluster-announce-port."))
 			}
 			announced[addr] = d
-		}
-		for _, s := range sentinels {
-			for _, d := range s.sentinelLines("monitor") {
-				if len(d.Args) == 4 && d.Args[2] == f.value(serverPort, "port") {
-					findings = append(findings, findingAt(d, Warning, "this server is a cluster node ("+on.Pos.File+"): sentinels can interfere with the cluster's own failover", "Remove this line, or set cluster-enabled no on that server."))
-				}
-			}
 		}
 	}
 	return findings

@@ -26,7 +26,7 @@ func CrossCheck(files []File) (findings []Finding) {
 		}
 	}
 	findings = append(findings, checkSentinelIdentities(sentinels)...)
-	findings = append(findings, checkNodeConflicts(sentinels, servers)...)
+	findings = append(findings, checkNodeConflicts(servers)...)
 	if len(sentinels) > 1 {
 		findings = append(findings, checkQuorumReachable(sentinels)...)
 	}

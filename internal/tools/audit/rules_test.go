@@ -202,8 +202,7 @@ func TestClusterMisconfigurations(t *testing.T) {
 	}
 }
 
-// Cluster nodes must not share a nodes.conf or an address, and monitoring one with a sentinel raises a
-// warning.
+// Cluster nodes must not share a nodes.conf or an address. A sentinel may monitor one.
 func TestCrossCheckClusterNodes(t *testing.T) {
 	node := func(name, more string) File {
 		return File{Lines: parsed(t, name, "port 6379\ndir /var\ncluster-enabled yes\n"+more)}
@@ -216,7 +215,7 @@ func TestCrossCheckClusterNodes(t *testing.T) {
 		{[]File{node("a", ""), node("b", "cluster-config-file b.conf\n")}, ""},
 		{[]File{node("a", ""), node("b", "")}, "both use /var/nodes.conf"},
 		{[]File{node("a", "cluster-announce-ip 10.0.0.1\n"), node("b", "cluster-announce-ip 10.0.0.1\ndir /b\n")}, "also announces 10.0.0.1:6379"},
-		{[]File{node("a", "requirepass 8d27e0\n"), sentinel}, "sentinels can interfere"},
+		{[]File{node("a", "requirepass 8d27e0\n"), sentinel}, ""},
 	} {
 		found := CrossCheck(tt.files)
 		if tt.want == "" && len(found) > 0 || !slices.ContainsFunc(found, func(f Finding) bool { return strings.Contains(f.Text, tt.want) }) && tt.want != "" {
