@@ -84,7 +84,10 @@ func checkHighQuorum(f file) (findings []Finding) {
 
 // checkSentinelAnnounce reports an announce-ip that peers cannot use.
 func checkSentinelAnnounce(f file) (findings []Finding) {
-	remote := false
+	remote, resolves := false, false
+	for _, d := range f.sentinelLines("resolve-hostnames") {
+		resolves = len(d.Args) == 1 && strings.EqualFold(d.Args[0], "yes")
+	}
 	for _, d := range f.sentinelLines("monitor") {
 		remote = remote || len(d.Args) == 4 && !loopback(d.Args[1])
 	}
@@ -96,7 +99,7 @@ func checkSentinelAnnounce(f file) (findings []Finding) {
 		if len(d.Args) != 1 {
 			continue
 		}
-		if _, err := netip.ParseAddr(d.Args[0]); err != nil && len(f.sentinelLines("resolve-hostnames")) == 0 {
+		if _, err := netip.ParseAddr(d.Args[0]); err != nil && !resolves {
 			findings = append(findings, findingAt(d, Warning, "this sentinel announces a host name, which its peers resolve only with sentinel resolve-hostnames yes",
 				"Set sentinel resolve-hostnames yes on all sentinels, or use sentinel announce-ip ADDRESS-OF-THIS-MACHINE"))
 		}
