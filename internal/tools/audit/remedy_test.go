@@ -2,9 +2,11 @@ package audit
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/text/conf"
+	"github.com/vedette-ha/vedette/sentinel/config"
 )
 
 // A line that the loader rejects gets a remedy with the corrected line.
@@ -39,5 +41,21 @@ func TestOneWrongLineIsOneFinding(t *testing.T) {
 	unclosed := Finding{File: "redis.conf", Line: 3, Directive: "requirepass", Grade: Fault}
 	if all := Merge([]Finding{unclosed}, checkNoPassword(file(parsed(t, "redis.conf", "port 6379\n")))); len(all) != 1 {
 		t.Errorf("%+v", all)
+	}
+}
+
+// remedyFor matches on error text, so this test uses the real loader's errors.
+func TestRemediesMatchLoaderErrors(t *testing.T) {
+	for line, want := range map[string]string{
+		"sentinel monitor m 10.0.0.1":         "Use the syntax shown",
+		"sentinel monitr m 10.0.0.1 6379 2":   "Correct the spelling",
+		"sentinel monitor m redis 6379 2":     "Add sentinel resolve-hostnames yes",
+		"sentinel parallel-syncs undefined 1": "Define the master",
+	} {
+		_, err := config.NewConf("sentinel.conf", parsed(t, "sentinel.conf", line))
+		var bad *conf.Error
+		if !errors.As(err, &bad) || !strings.HasPrefix(remedyFor(bad), want) {
+			t.Errorf("%s: error %v does not yield the remedy %q", line, err, want)
+		}
 	}
 }
