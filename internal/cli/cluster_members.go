@@ -86,6 +86,9 @@ func addNodes(c *cli.Context, std Streams) error {
 	if err := a.Add(c.Context, nodes[0], nodes[1:], role); err != nil {
 		return err
 	}
+	if c.Bool("json") && (a.DryRun || role.Replica) {
+		return writeJSON(std.Out, []transferResult{})
+	}
 	if a.DryRun {
 		printLinef(std.Out, "%d nodes would join. Slots would then be rebalanced across any new masters.", len(nodes)-1)
 		return nil
