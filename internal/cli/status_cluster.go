@@ -15,34 +15,36 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/console"
 )
 
-// clusterStatus prints the status of a Redis Cluster, once or, with --watch, until interrupted.
+// clusterStatus prints the status of a Redis Cluster, once or, with --watch, until interrupted. The last
+// complete query determines the exit status.
 func clusterStatus(c *cli.Context, std Streams, d *admin.Deployment, nodes []string) error {
 	for _, addr := range nodes {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
 			return usagef("--cluster requires host:port, such as 127.0.0.1:7000; got %q (see vedette status --help)", addr)
 		}
 	}
+	last := admin.Healthy
 	for {
 		found, err := d.Cluster(c.Context, nodes)
 		switch {
+		case c.Bool("watch") && c.Context.Err() != nil: // interrupted, so found is incomplete
+			return statusError(int(last))
 		case errors.Is(err, admin.ErrNoCluster):
 			return fmt.Errorf("%s: %w. To query sentinels, run vedette status without --cluster", strings.Join(nodes, ","), err)
 		case err != nil && !c.Bool("watch"):
 			fmt.Fprintf(std.Err, "vedette: no cluster node could be queried (%s). Specify others with --cluster\n", strings.ReplaceAll(err.Error(), "\n", "; "))
 			return statusError(int(admin.Down))
 		case err != nil:
+			last = admin.Down
 			fmt.Fprintln(std.Err, err)
 		default:
-			nodes = nextSeeds(found, nodes)
+			last, nodes = found.Health, nextSeeds(found, nodes)
 			if err := showCluster(std, found, c.Bool("json"), c.Bool("watch")); err != nil {
 				return err
 			}
 		}
-		if !c.Bool("watch") {
-			return statusError(int(found.Health))
-		}
-		if wait(c.Context, c.Duration("every")) != nil {
-			return nil
+		if !c.Bool("watch") || wait(c.Context, c.Duration("every")) != nil {
+			return statusError(int(last))
 		}
 	}
 }
