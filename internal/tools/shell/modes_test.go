@@ -1,10 +1,12 @@
 package shell
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 )
 
@@ -82,6 +84,17 @@ func TestSnapshot(t *testing.T) {
 			}
 			if got, err := os.ReadFile(path); string(got) != tt.want {
 				t.Errorf("%s: file has %q, %v; want %q", tt.name, got, err, tt.want)
+			}
+		})
+	}
+}
+
+func TestPipeReportsInputError(t *testing.T) {
+	want := errors.New("input failed")
+	for _, timeout := range []time.Duration{0, time.Second} {
+		withSession(t, nil, func(t *testing.T, f *fixture) {
+			if ok, err := f.Pipe(t.Context(), iotest.ErrReader(want), timeout); ok || !errors.Is(err, want) {
+				t.Errorf("Pipe = %v, %v; want false, %v", ok, err, want)
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -27,7 +28,7 @@ func (s *Session) Pipe(ctx context.Context, in io.Reader, timeout time.Duration)
 	marker := fmt.Sprintf("%x", end)
 	sent := make(chan error, 1)
 	go func() {
-		_, err := io.Copy(s.conn.NetConn(), in)
+		_, err := io.Copy(s.conn.NetConn(), cancelingReader{in, cancel})
 		if err == nil { // the leading CRLF terminates an unfinished inline command
 			fmt.Fprintln(s.Out, "All data transferred. Waiting for the last reply...")
 			_, err = fmt.Fprintf(s.conn.NetConn(), "\r\n*2\r\n$4\r\nECHO\r\n$%d\r\n%s\r\n", len(marker), marker)
@@ -40,12 +41,27 @@ func (s *Session) Pipe(ctx context.Context, in io.Reader, timeout time.Duration)
 		fmt.Fprintf(s.Err, "No replies for %d seconds: exiting.\n", int(timeout.Seconds()))
 		failed++
 	case err != nil:
-		return false, err
+		return false, cmp.Or(context.Cause(ctx), err)
 	default:
 		fmt.Fprintln(s.Out, "Last reply received from server.")
 	}
 	fmt.Fprintf(s.Out, "errors: %d, replies: %d\n", failed, replies)
 	return failed == 0, nil
+}
+
+// cancelingReader calls cancel when a read fails. Unlike a write error, an input error leaves the
+// connection intact, so nothing else would end the wait for replies.
+type cancelingReader struct {
+	in     io.Reader
+	cancel context.CancelCauseFunc
+}
+
+func (r cancelingReader) Read(p []byte) (int, error) {
+	n, err := r.in.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		r.cancel(fmt.Errorf("reading the input: %w", err))
+	}
+	return n, err
 }
 
 // countReplies reads replies until the server echoes marker. The timeout applies only after all input
