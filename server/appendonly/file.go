@@ -74,7 +74,7 @@ type appender struct {
 	lastSync      time.Duration // when the last fsync started
 	closed        bool
 	lastTimestamp int64              // last timestamp annotation, in Unix seconds
-	rewriteStats  replication.ReplID // ID in the last offset annotation, or ""
+	annotatedID   replication.ReplID // ID in the last offset annotation, or ""
 	offsetDirty   bool               // an offset annotation is due; see annotateOffset
 
 	lineageID replication.ReplID // replication ID at the last lineage annotation, or ""

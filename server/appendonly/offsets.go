@@ -20,8 +20,8 @@ func (a *File) annotateOffset(t *appender, atEnd bool) {
 	if d := a.repl.Stream().Dataset(); a.repl.RecordsLineage() && (t.lineageID != id || t.skipped != d.Skipped) {
 		t.buf, t.lineageID, t.skipped = aof.AppendLineage(t.buf, d), id, d.Skipped
 	}
-	t.buf = at.Append(t.buf, string(t.rewriteStats), atEnd)
+	t.buf = at.Append(t.buf, string(t.annotatedID), atEnd)
 	if !atEnd {
-		t.rewriteStats = id
+		t.annotatedID = id
 	}
 }
