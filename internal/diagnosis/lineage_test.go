@@ -8,7 +8,7 @@ import (
 )
 
 func (s *Server) setInfo(fields string) {
-	s.Info = ReadInfo(info.Parse("role:"+s.Role+"\r\n"+fields+"\r\n"), time.Time{})
+	s.Info = info.ParseServer("role:"+s.Role+"\r\n"+fields+"\r\n", time.Time{})
 }
 
 func TestLineageFindings(t *testing.T) {
