@@ -43,7 +43,7 @@ func TestClusterSupervisionCommands(t *testing.T) {
 	}
 	expect("SET a 2", "OK")
 	for _, line := range []string{"CLUSTER DELSLOTS 5", "CLUSTER SETSLOT 5 NODE x", "CLUSTER BUMPEPOCH", "CLUSTER FAILOVER TAKEOVER", "CLUSTER RESET"} {
-		expect(line, "ERR Sentinels supervise this cluster")
+		expect(line, "ERR Sentinels lead this cluster")
 	}
 	expect("CLUSTER FOLLOW c0ffee 1 5 "+strings.Repeat("a", 40), "NOTYET ")
 	expect("CLUSTER FREE other 2", "ERR This node is supervised by another sentinel cluster")

@@ -60,7 +60,8 @@ func (s *State) Led() error {
 	if s.VotesDecide() {
 		return nil
 	}
-	return errors.New("Sentinels supervise this cluster. Use SENTINEL FAILOVER to change a master, or SENTINEL REMOVE to end supervision")
+	// Released versions of vedette cluster remove match on "Sentinels lead".
+	return errors.New("Sentinels lead this cluster. Use SENTINEL FAILOVER to change a master, or SENTINEL REMOVE to end supervision")
 }
 
 // Authority returns the ID of the supervising sentinel cluster (empty if none) and the last accepted
