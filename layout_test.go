@@ -16,8 +16,8 @@ import (
 
 const module = "github.com/vedette-ha/vedette"
 
-// pkg is what `go list` says of one package. Imports leaves tests out, Doc is the first
-// sentence of its comment.
+// pkg is the `go list` output for one package. Imports excludes test imports, and Doc is the
+// first sentence of the package comment.
 type pkg struct {
 	ImportPath string
 	Dir        string
@@ -44,10 +44,9 @@ func listPackages(t *testing.T) []pkg {
 	}
 }
 
-// own lists which packages of the module each may import; "x/" stands for all below
-// x. A package that is not named here, below a name with a slash at its end or
-// otherwise, fails the test: say where it belongs.
-func own() map[string][]string {
+// allowedImports maps each package to the packages of this module that it may import. "x/" matches
+// everything below x. Every package needs an entry.
+func allowedImports() map[string][]string {
 	return map[string][]string{
 		"":                               {"internal/cli", "internal/platform/proctitle"},
 		"internal/cli":                   {"server", "server/node", "server/persist/inspect", "server/wasm", "sentinel", "internal/"},
@@ -72,7 +71,7 @@ func own() map[string][]string {
 		"server/cluster/wire":            {},
 		"server/script":                  {"internal/lua", "internal/resp"},
 		"server/wasm":                    {"server/script", "internal/frontend", "internal/resp"},
-		"module":                         {}, // for modules, which are programs of somebody else
+		"module":                         {}, // SDK for third-party modules
 		"server/keyspace/dict":           {},
 		"server/keyspace/own":            {"server/keyspace", "server/keyspace/dict"},
 		"server/keyspace/set":            {"server/keyspace", "server/keyspace/dict"},
@@ -146,10 +145,10 @@ func own() map[string][]string {
 		"integration/sim":                {"server", "sentinel", "internal/"},                             // tests only
 		"integration/bench":              {"integration/internal/chaos/sandbox", "internal/"},
 		"integration/pauses":             {},
-		"integration/embedded":           {"server", "sentinel"}, // a program of somebody else
+		"integration/embedded":           {"server", "sentinel"}, // public API only
 		"vedettetest":                    {"server", "sentinel", "internal/"},
 
-		// Parts of the data server, and of the sentinel. None of them knows a session.
+		// Server and sentinel components, which have no access to sessions.
 		"server/loop":       {"internal/netpoll"},
 		"server/node":       {"replication", "server/cluster", "server/cluster/wire", "server/command", "server/config", "server/keyspace", "server/loop", "server/persist", "internal/"},
 		"server/migrate":    {"server/codec", "internal/encoding/rdb", "server/command", "server/keyspace", "server/loop", "internal/client", "internal/resp"},
@@ -165,13 +164,13 @@ func own() map[string][]string {
 		"sentinel/parse":    {"failover", "internal/info", "internal/lineage"},
 		"sentinel/journal":  {"failover"},
 
-		// make chaos.
+		// The chaos harness.
 		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
 		"integration/internal/chaos/judge":    {"internal/slot"},
 		"integration/internal/chaos/sandbox":  {},
 		"integration/internal/chaos/schedule": {},
 
-		// What operators use.
+		// Operator tools.
 		"internal/tools/admin":        {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards"},
 		"internal/tools/audit":        {"internal/acl", "internal/frontend", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/text/conf", "internal/info", "internal/acl/passwords", "internal/resp", "internal/text/bit"},
 		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
@@ -188,7 +187,7 @@ func own() map[string][]string {
 		"internal/tools/shell":        {"internal/platform/atomicfile", "internal/client", "internal/text/conf", "internal/platform/errno", "internal/info", "internal/resp"},
 		"internal/tools/top":          {"internal/tools/admin", "internal/client", "internal/tools/console", "internal/resp", "internal/tools/screen"},
 
-		"integration/embedded/pair": {"server"}, // likewise
+		"integration/embedded/pair": {"server"}, // public API only
 		"server/persist/aof":        {"server/codec", "server/keyspace/stream", "internal/"},
 		"server/persist/aof/frail":  {"server/persist/aof"}, // tests only
 		"server/persist/inspect": {"server/persist", "server/persist/aof", "server/codec", "server/keyspace/series", "server/keyspace/sketch", "server/keyspace/stream",
@@ -196,8 +195,8 @@ func own() map[string][]string {
 	}
 }
 
-// Every package says what it is for, and has its place in the tree of the documentation.
-func TestPackagesAreIntroduced(t *testing.T) {
+// Every package has a doc comment and appears in the package tree of docs/architecture.md.
+func TestPackagesAreDocumented(t *testing.T) {
 	doc, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
@@ -206,16 +205,16 @@ func TestPackagesAreIntroduced(t *testing.T) {
 	tree, _, _ = strings.Cut(tree, "```")
 	for _, p := range listPackages(t) {
 		if p.Doc == "" && len(p.GoFiles) > 0 {
-			t.Errorf("%s has no comment", p.ImportPath)
+			t.Errorf("%s has no package comment", p.ImportPath)
 		}
-		if inside, _ := strings.CutPrefix(p.ImportPath, module); inside != "" && !strings.Contains(tree, path.Base(inside)+"/") {
+		if rel, _ := strings.CutPrefix(p.ImportPath, module); rel != "" && !strings.Contains(tree, path.Base(rel)+"/") {
 			t.Errorf("%s is not in the tree of docs/architecture.md", p.ImportPath)
 		}
 	}
 }
 
-// The pages and headings that documents link to, and the source files they name, are there.
-func TestDocumentsNameWhatIsThere(t *testing.T) {
+// Every page, anchor and source file that a Markdown page refers to exists.
+func TestDocReferencesExist(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]*)#?([^)]*)\)`)
 	source := regexp.MustCompile("`([a-z_/]+\\.go)`")
 	files := allFiles(t)
@@ -237,21 +236,55 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: %v", page, err)
-			} else if m[2] != "" && !slices.Contains(headings(t, target), m[2]) {
+			} else if m[2] != "" && !slices.Contains(anchors(t, target), m[2]) {
 				t.Errorf("%s links to #%s, which %s does not have", page, m[2], target)
 			}
 		}
 		for _, m := range source.FindAllStringSubmatch(string(text), -1) {
-			// A page may leave the package to the reader.
+			// A page may omit leading directories.
 			if !slices.ContainsFunc(files, func(f string) bool { return strings.HasSuffix("/"+f, "/"+m[1]) }) {
-				t.Errorf("%s names %s, which is nowhere", page, m[1])
+				t.Errorf("%s refers to %s, which does not exist", page, m[1])
 			}
 		}
 	}
 }
 
-// headings returns the names by which links reach the headings of a page.
-func headings(t *testing.T, page string) (names []string) {
+// Every test that a Markdown page cites exists. A name that ends in * is a prefix.
+func TestCitedTestsExist(t *testing.T) {
+	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	citation := regexp.MustCompile(`\bTest[A-Z]\w*\*?`)
+	var declared []string
+	cited := make(map[string][]string) // by page
+	for _, file := range allFiles(t) {
+		isPage := path.Ext(file) == ".md"
+		if !isPage && !strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if isPage {
+			cited[file] = citation.FindAllString(string(text), -1)
+			continue
+		}
+		for _, m := range declaration.FindAllSubmatch(text, -1) {
+			declared = append(declared, string(m[1]))
+		}
+	}
+	for page, names := range cited {
+		for _, name := range names {
+			prefix, isPrefix := strings.CutSuffix(name, "*")
+			matches := func(test string) bool { return test == name || isPrefix && strings.HasPrefix(test, prefix) }
+			if !slices.ContainsFunc(declared, matches) {
+				t.Errorf("%s cites %s, which does not exist", page, name)
+			}
+		}
+	}
+}
+
+// anchors returns the link anchors of a page's headings.
+func anchors(t *testing.T, page string) (names []string) {
 	t.Helper()
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -279,9 +312,9 @@ func allFiles(t *testing.T) []string {
 	return files
 }
 
-// Who may import whom: docs/architecture.md.
+// Packages import only what allowedImports permits. See docs/architecture.md.
 func TestImportRules(t *testing.T) {
-	rules := own()
+	rules := allowedImports()
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")
 		allowed, known := rules[name]
@@ -303,9 +336,9 @@ func TestImportRules(t *testing.T) {
 	}
 }
 
-// One door for each dependency: the packages that may import it.
-func TestDependencyDoors(t *testing.T) {
-	doors := map[string][]string{
+// Each third-party dependency is imported only by its designated packages.
+func TestDependenciesAreConfined(t *testing.T) {
+	importers := map[string][]string{
 		"github.com/blevesearch":          {"server/search"},
 		"github.com/tidwall/redcon":       {"internal/netpoll"},
 		"github.com/urfave/cli":           {"internal/cli"},
@@ -322,7 +355,7 @@ func TestDependencyDoors(t *testing.T) {
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")
 		for _, imp := range p.Imports {
-			for dep, allowed := range doors {
+			for dep, allowed := range importers {
 				if strings.HasPrefix(imp+"/", dep+"/") && !slices.Contains(allowed, name) {
 					t.Errorf("%s imports %s", name, imp)
 				}
@@ -331,19 +364,19 @@ func TestDependencyDoors(t *testing.T) {
 	}
 }
 
-// The decisions and the diagnosis are pure: no clock to read, no I/O, no goroutines' tools.
+// The state machines and the diagnosis import no I/O or synchronization packages.
 func TestDecisionsArePure(t *testing.T) {
 	pure := []string{"bytes", "cmp", "container/heap", "encoding/base64", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
 		module + "/internal/text/bit", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot",
-		module + "/internal/lineage", module + "/internal/text/plural", module + "/server/cluster/wire", module + "/internal/failpoint"} // the latter is nothing, but for its own tests
+		module + "/internal/lineage", module + "/internal/text/plural", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
 		if !slices.Contains([]string{"failover", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership"}, name) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if !slices.Contains(pure, imp) && (imp != "net" || name != "internal/diagnosis") { // net takes host:port apart
+			if !slices.Contains(pure, imp) && (imp != "net" || name != "internal/diagnosis") { // for net.SplitHostPort
 				t.Errorf("%s imports %s", name, imp)
 			}
 		}
