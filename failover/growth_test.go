@@ -13,7 +13,7 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 	name := func(i int) string { return fmt.Sprintf("m%06d", i) }
 	nodes := func(i int) (all []Addr) {
 		for host := range 3 {
-			all = append(all, Addr{fmt.Sprintf("10.%d.%d.%d", i>>8&255, i&255, host+1), 6379})
+			all = append(all, Addr{Host: fmt.Sprintf("10.%d.%d.%d", i>>8&255, i&255, host+1), Port: 6379})
 		}
 		return all
 	}

@@ -452,7 +452,7 @@ func BenchmarkPing(b *testing.B) {
 	m := New(Config{ID: "s1", Boot: "1", Now: baseTime})
 	form := Form{Cluster: "c"}
 	for i := range 100 {
-		f := formCommand(fmt.Sprintf("m%03d", i), Addr{"10.0.0.1", 7000 + i}, Addr{"10.0.0.2", 7000 + i}, Addr{"10.0.0.3", 7000 + i})
+		f := formCommand(fmt.Sprintf("m%03d", i), Addr{Host: "10.0.0.1", Port: 7000 + i}, Addr{Host: "10.0.0.2", Port: 7000 + i}, Addr{Host: "10.0.0.3", Port: 7000 + i})
 		form.Masters = append(form.Masters, f.Masters...)
 	}
 	m.Step(Committed{At: baseTime, Index: 1, Command: Command{Body: form}})

@@ -9,9 +9,9 @@ import (
 )
 
 var (
-	copyA = Copy{addr1, "aa"}
-	copyB = Copy{addr2, "bb"}
-	copyC = Copy{addr3, "cc"}
+	copyA = Copy{Addr: addr1, ID: "aa"}
+	copyB = Copy{Addr: addr2, ID: "bb"}
+	copyC = Copy{Addr: addr3, ID: "cc"}
 )
 
 // withNoLoss returns a testLog in no-loss term 1 with the given in-sync set.
@@ -37,7 +37,7 @@ func TestCopySet(t *testing.T) {
 		{Name: "m", Term: 1, Set: []Copy{copyB}},
 		{Name: "m", Term: 1, Set: []Copy{copyA, copyA}},
 		{Name: "m", Term: 1, Set: []Copy{copyA, {addr2, "x y"}}},
-		{Name: "m", Term: 1, Set: []Copy{copyA, {Addr{}, "bb"}}},
+		{Name: "m", Term: 1, Set: []Copy{copyA, {Addr: Addr{}, ID: "bb"}}},
 	} {
 		wantReason(t, "a bad set", l.do(bad), BadValue)
 	}
@@ -76,7 +76,7 @@ func TestSelectRequiresInSyncMember(t *testing.T) {
 // mode starts over in a later term.
 func TestNewTermForSameMaster(t *testing.T) {
 	l := withNoLoss(t, copyA, copyB)
-	wantReason(t, "different copy ID", l.do(Lead{Name: "m", Copy: Copy{addr1, "dd"}, Term: 1}), BadValue)
+	wantReason(t, "different copy ID", l.do(Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 1}), BadValue)
 	wantReason(t, "same copy ID", l.do(Lead{Name: "m", Copy: copyA, Term: 1, Above: 7}), "")
 	if s := l.m().Safety; s.Term != 8 || len(s.Set) != 2 {
 		t.Errorf("%+v", s)
@@ -84,7 +84,7 @@ func TestNewTermForSameMaster(t *testing.T) {
 	for _, on := range []string{"no", "yes"} {
 		wantReason(t, on, l.do(Set{Name: "m", Edits: []Edit{{"no-loss", []string{on}}}}), "")
 	}
-	wantReason(t, "anew", l.do(Lead{Name: "m", Copy: Copy{addr1, "dd"}, Term: 8}), "")
+	wantReason(t, "anew", l.do(Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 8}), "")
 	if s := l.m().Safety; s.Term != 9 || s.Kept || len(s.Set) != 1 {
 		t.Errorf("%+v", s)
 	}
@@ -141,7 +141,7 @@ func TestNoLossIsNotMerged(t *testing.T) {
 // guarantee a new master was already a member.
 func TestRandomEntriesOfNoLoss(t *testing.T) {
 	r := rand.New(rand.NewPCG(17, 1))
-	copies := []Copy{copyA, copyB, copyC, {addr1, "a1"}, {addr2, "b1"}}
+	copies := []Copy{copyA, copyB, copyC, {Addr: addr1, ID: "a1"}, {Addr: addr2, ID: "b1"}}
 	one := func() Copy { return copies[r.IntN(len(copies))] }
 	l := withNoLoss(t)
 	for i := range 20000 {

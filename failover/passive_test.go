@@ -12,7 +12,7 @@ func newPassiveFixture(t *testing.T) *fixture {
 	b.commit(formCommand("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2", "s3"}})
 	for i, id := range []string{"s2", "s3"} {
-		b.step(Peer{At: b.now, ID: id, Addr: Addr{"10.0.1.1", 26380 + i}, Foreign: true})
+		b.step(Peer{At: b.now, ID: id, Addr: Addr{Host: "10.0.1.1", Port: 26380 + i}, Foreign: true})
 		b.step(LinkUp{At: b.now, Node: Node{Sentinel: id}})
 		b.step(PingReply{At: b.now, Node: Node{Sentinel: id}, Reply: ReplyPong})
 	}

@@ -32,8 +32,8 @@ func TestBackupPage(t *testing.T) {
 	p := dial(t, s)
 	fillAllTypes(p)
 	want := p.do("DEBUG", "DIGEST").text
-	run(codeOf(t, "backup.md", "With an append-only file", ""))
-	run(codeOf(t, "backup.md", "With RDB files", ""))
+	run(codeOf(t, "backup.md", "AOF backup", ""))
+	run(codeOf(t, "backup.md", "RDB snapshot backup", ""))
 	p.do("FLUSHALL")
 	run(codeOf(t, "backup.md", "Restore", ""))
 	<-s.Done()

@@ -18,11 +18,11 @@ func TestClusterPage(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: the documented fixed ports require a network namespace")
 	}
-	alone := codeOf(t, "cluster.md", "One server that is a whole cluster", "")[0]
+	alone := codeOf(t, "cluster.md", "Single-node cluster", "")[0]
 	three := codeOf(t, "cluster.md", "Three masters with replicas", "")[0]
-	grow := codeOf(t, "cluster.md", "Grow", "")[0]
-	move := codeOf(t, "cluster.md", "Move slots", "")[0]
-	replace := codeOf(t, "cluster.md", "From Redis Cluster, and back", "")[0]
+	grow := codeOf(t, "cluster.md", "Scaling out", "")[0]
+	move := codeOf(t, "cluster.md", "Resharding", "")[0]
+	replace := codeOf(t, "cluster.md", "Migrating from Redis Cluster", "")[0]
 	redis := strings.NewReplacer("./vedette server", "redis-server")
 	for name, script := range map[string]string{
 		"alone": alone + "redis-cli -c -p 7000 get greeting",

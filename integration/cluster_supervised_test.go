@@ -188,7 +188,7 @@ func promoteByElection(t *testing.T, c *loopback.Cluster, node int) {
 func runSupervisionDocCommands(t *testing.T, sentinel, node int) {
 	t.Helper()
 	commands := strings.NewReplacer("26379", fmt.Sprint(sentinel), "10.0.0.1", "127.0.0.1", "7001", fmt.Sprint(node)).
-		Replace(codeOf(t, "cluster.md", "Led by sentinels", "")[0])
+		Replace(codeOf(t, "cluster.md", "Sentinel supervision", "")[0])
 	monitor, lookup, _ := strings.Cut(commands, "\n")
 	if out, err := output(t, exec.Command("sh", "-c", monitor), waitTimeout); err != nil || out != "OK\n" {
 		t.Errorf("%s: %v\n%s", monitor, err, out)

@@ -115,7 +115,7 @@ func TestClientsPage(t *testing.T) {
 		}
 		return out
 	}
-	plain := localize.Replace(codeOf(t, "clients.md", "Without a library for sentinels", "")[0])
+	plain := localize.Replace(codeOf(t, "clients.md", "Clients without Sentinel support", "")[0])
 	if out, err := exec.Command("sh", "-c", plain).Output(); err != nil || string(out) != fmt.Sprintf("127.0.0.1\n%d\n", server.Port) {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -271,7 +271,7 @@ func (m *fakeHost) systemctl(args []string) {
 func TestOperationsPages(t *testing.T) {
 	need(t, "redis-cli")
 	t.Parallel()
-	install := codeOf(t, "operations.md", "Install a set", "")
+	install := codeOf(t, "operations.md", "Installation", "")
 	if len(install) != 2 {
 		t.Fatalf("%d blocks, want the installation and the wait", len(install))
 	}
@@ -305,11 +305,11 @@ func TestOperationsPages(t *testing.T) {
 		blocks []string
 		on     []*fakeHost
 	}{
-		{codeOf(t, "upgrade.md", "The binary", ""), set},
-		{codeOf(t, "upgrade.md", "Sentinels", ""), set},
-		{codeOf(t, "upgrade.md", "Replicas", ""), replicas},
-		{codeOf(t, "upgrade.md", "The master", ""), master},
-		{codeOf(t, "upgrade.md", "Back to the old version", ""), set},
+		{codeOf(t, "upgrade.md", "Install the binary", ""), set},
+		{codeOf(t, "upgrade.md", "Upgrade the sentinels", ""), set},
+		{codeOf(t, "upgrade.md", "Upgrade the replicas", ""), replicas},
+		{codeOf(t, "upgrade.md", "Upgrade the master", ""), master},
+		{codeOf(t, "upgrade.md", "Rollback", ""), set},
 	} {
 		for _, m := range step.on {
 			for _, block := range step.blocks {
@@ -327,9 +327,9 @@ func TestDrillsPage(t *testing.T) {
 	m := newFakeHost(t, 1, 0)
 	m.sentinel = s.sentinels[0].Addr()
 	for _, blocks := range [][]string{
-		codeOf(t, "drills.md", "The first one", ""),
+		codeOf(t, "drills.md", "Running a drill", ""),
 		codeOf(t, "drills.md", "Reports", ""),
-		codeOf(t, "drills.md", "Regularly", ""),
+		codeOf(t, "drills.md", "Scheduled drills", ""),
 	} {
 		for _, block := range blocks {
 			m.run(strings.ReplaceAll(block, "--yes", "--yes --max-outage "+waitTimeout.String()))

@@ -40,7 +40,7 @@ func TestToolsPage(t *testing.T) {
 			}
 			if ours {
 				s.awaitHealthy()
-				s.runDocBlock(codeOf(t, "tools.md", "In short", "")[0])
+				s.runDocBlock(codeOf(t, "tools.md", "Common commands", "")[0])
 				s.runDocBlock(codeOf(t, "tools.md", "status", "")[0])
 			} else if out, status := s.tool("history"); status != 1 || !strings.Contains(out, "not supported by Redis Sentinel") {
 				t.Errorf("history = %d\n%s", status, out)

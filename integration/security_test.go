@@ -20,17 +20,17 @@ import (
 func TestAttackers(t *testing.T) {
 	t.Parallel()
 	attacks := map[string]func(v *victim, t *testing.T){
-		"no password":                                  (*victim).withoutPassword,
-		"a wrong certificate":                          (*victim).withWrongCertificate,
-		"a user without rights":                        (*victim).withoutPermissions,
-		"the user of a replica":                        (*victim).asReplica,
-		"the right to publish to `__sentinel__:hello`": (*victim).publishingHellos,
+		"no password":                                   (*victim).withoutPassword,
+		"an untrusted certificate":                      (*victim).withWrongCertificate,
+		"a user without permissions":                    (*victim).withoutPermissions,
+		"the replication user":                          (*victim).asReplica,
+		"permission to publish to `__sentinel__:hello`": (*victim).publishingHellos,
 	}
 	page, err := os.ReadFile("../docs/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(page), "| an attacker with |")
+	_, table, _ := strings.Cut(string(page), "| An attacker with |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	rows := regexp.MustCompile(`(?m)^\| ([^-|][^|]*) \|`).FindAllStringSubmatch(table, -1)
 	if len(rows) != len(attacks) {

@@ -52,8 +52,8 @@ func TestUnresponsiveSupervisors(t *testing.T) {
 		partitioned.Supervised, partitioned.Supervision = true, info.Supervision{Known: true}
 		for i, age := range tt.ages {
 			addr := fmt.Sprint("10.0.1.", i, ":26379")
-			heard.Supervision.Sentinels = append(heard.Supervision.Sentinels, info.Supervisor{addr, age * time.Second})
-			partitioned.Supervision.Sentinels = append(partitioned.Supervision.Sentinels, info.Supervisor{addr, 2 * time.Hour})
+			heard.Supervision.Sentinels = append(heard.Supervision.Sentinels, info.Supervisor{Addr: addr, Age: age * time.Second})
+			partitioned.Supervision.Sentinels = append(partitioned.Supervision.Sentinels, info.Supervisor{Addr: addr, Age: 2 * time.Hour})
 		}
 		if got := kindsAndHealth(c); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
