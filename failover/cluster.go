@@ -126,7 +126,7 @@ func (b ClusterBegin) apply(a *Agreed, _ Command) Result {
 		return Result{Reason: BadValue, Text: "change"}
 	}
 	if other := a.clusterOf(b.Masters); other != "" {
-		return Result{Reason: DuplicateMaster, Text: "its cluster is led under the name " + other}
+		return Result{Reason: DuplicateMaster, Text: "its Redis Cluster is already supervised under the name " + other}
 	}
 	a.Clusters = append(a.Clusters, Cluster{Name: b.Name, Change: b.Change, Nodes: slices.Clone(b.Masters), First: m.First, FirstQuorum: m.FirstQuorum})
 	return Result{}

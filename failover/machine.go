@@ -68,7 +68,7 @@ const (
 	authRetryInterval    = 2 * time.Second        // reconnect interval after an authentication failure
 	infoRetryTimeout     = time.Second            // minimum INFO interval while a request is outstanding
 	repairRetry          = time.Second            // SLAVEOF retry interval for a node in the wrong role
-	maxMasterInfoAge     = 20 * time.Second       // replicas are pointed only at a master with fresher INFO
+	maxMasterInfoAge     = 20 * time.Second       // replicas are reconfigured only if the master's last INFO is newer than this
 	newLinkPeriod        = 10 * time.Second       // INFO is polled every second for this long after connecting
 	idleDeadline         = time.Second            // NextDeadline when nothing is due
 	maxPeers             = 1024                   // limit on sentinels discovered through hello messages

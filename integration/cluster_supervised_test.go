@@ -450,7 +450,7 @@ func TestLongSupervisionAfterRaftTakeover(t *testing.T) {
 	awaitShards(t, survivor, first.Addr(), second.Addr())
 
 	succeeds(survivor.Addr(), "SENTINEL", "MONITOR", "other", "127.0.0.1", strconv.Itoa(second.Port), "1")
-	awaitWhy("other", "its cluster is led under the name "+setName)
+	awaitWhy("other", "its Redis Cluster is already supervised under the name "+setName)
 	succeeds(survivor.Addr(), "SENTINEL", "REMOVE", "other")
 	awaitShards(t, survivor, first.Addr(), second.Addr())
 }

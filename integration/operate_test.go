@@ -150,7 +150,7 @@ func TestCheckFindsEverything(t *testing.T) {
 	}
 	pasted := exec.Command("bash", "-c", codeOf(t, "tools.md", "check", "")[0])
 	pasted.Dir, pasted.Env = dir, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"), "VEDETTE_TIMEOUT="+waitTimeout.String())
-	if out, _ := output(t, pasted, waitTimeout); !strings.Contains(out, "fault  redis.conf:2  maxmemory") || !strings.Contains(out, "fault  redis.conf:3  http-port") || pasted.ProcessState.ExitCode() != 2 {
+	if out, _ := output(t, pasted, waitTimeout); !strings.Contains(out, "error  redis.conf:2  maxmemory") || !strings.Contains(out, "error  redis.conf:3  http-port") || pasted.ProcessState.ExitCode() != 2 {
 		t.Errorf("output of the documented commands: %s", out)
 	}
 

@@ -112,7 +112,7 @@ func checkRejoinAfterStoreLoss(t *testing.T, s *replicaSet) {
 	}
 	logged := false
 	for _, o := range s.sentinels {
-		logged = logged || strings.Contains(o.out.String(), "came back without its store")
+		logged = logged || strings.Contains(o.out.String(), "restarted with an empty Raft store")
 	}
 	if !logged {
 		t.Error("no sentinel logged the loss of the Raft store")

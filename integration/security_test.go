@@ -216,7 +216,7 @@ func (v *victim) publishingHellos(t *testing.T) {
 		if err != nil || !strings.Contains(why.raw, "127.0.0.1:"+attackerPort+" failed cluster-secret authentication") {
 			return fmt.Errorf("the sentinel with cluster-secret does not report the fake sentinel: %s, %v", why.raw, err)
 		}
-		if raft, err := query(withCert, "INFO", "raft"); err != nil || !strings.Contains(raft.text, "raft_waits:for promises of other sentinels") {
+		if raft, err := query(withCert, "INFO", "raft"); err != nil || !strings.Contains(raft.text, "raft_waits:for enough sentinels to agree to form a cluster") {
 			return fmt.Errorf("the sentinel with TLS has not seen the forged hello: %s, %v", raft.text, err)
 		}
 		if master(unprotected) != attackerPort {

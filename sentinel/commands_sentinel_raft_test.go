@@ -23,8 +23,8 @@ func TestRaftForOperators(t *testing.T) {
 		}
 		for cmd, want := range map[string]string{
 			"REMOVE " + strings.Repeat("0", 40):   "ERR No such sentinel in this cluster",
-			"REMOVE " + w.sentinels[first].s.id:   "ERR That sentinel leads the cluster: SENTINEL RAFT TRANSFER first",
-			"REMOVE " + third.s.id:                "ERR That sentinel is alive and would come back: stop it first",
+			"REMOVE " + w.sentinels[first].s.id:   "ERR That sentinel is the Raft leader: run SENTINEL RAFT TRANSFER, stop it, then remove it",
+			"REMOVE " + third.s.id:                "ERR That sentinel is still running and would rejoin automatically: stop it, then remove it",
 			"TRANSFER " + strings.Repeat("0", 40): "ERR No such sentinel in this cluster",
 			"NONSENSE":                            "ERR unknown subcommand or wrong number of arguments for 'sentinel|raft' command",
 		} {

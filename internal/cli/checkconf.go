@@ -34,7 +34,7 @@ With --live, the command first reports the problems of the running server or sen
 then tests the configuration from this host: the listening port, host names, connections to
 masters, replicas and sentinels, credentials, and ACL permissions.
 
-The exit status is 0 for no findings or only hints, 1 for warnings, and 2 for faults, such
+The exit status is 0 for no findings or only hints, 1 for warnings, and 2 for errors, such
 as an invalid file or an unreachable server.
 
     vedette check /etc/vedette/sentinel.conf

@@ -78,15 +78,23 @@ func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w. Run vedette why %s for details", withAuthHint(err), admin.ShellQuote(m.Name))
+		return fmt.Errorf("%s. Run vedette why %s for details", withFlagNames(withAuthHint(err).Error()), admin.ShellQuote(m.Name))
 	case !f.Succeeded():
-		return fmt.Errorf("%s is still the master: %s. Run vedette why %s for details", f.Old, admin.Printable(f.Outcome), admin.ShellQuote(m.Name))
+		return fmt.Errorf("%s is still the master: %s. Run vedette why %s for details", f.Old, admin.Printable(diagnosis.DescribeOutcome(f.Outcome)), admin.ShellQuote(m.Name))
 	}
 	printLinef(std.Out, "%s is now the master, %s.", f.New, diagnosis.Loss(f.Lost))
 	if f.Lost > 0 {
 		printLinef(std.Out, "%s", diagnosis.RescueAdvice)
 	}
 	return nil
+}
+
+// withFlagNames replaces the SENTINEL FAILOVER options in an error reply with this command's flags.
+func withFlagNames(reply string) string {
+	return strings.NewReplacer(
+		"add TAKEOVER", "add --takeover", "without TAKEOVER", "without --takeover",
+		"add FORCE", "add --force", "FORCE overrides", "--force overrides",
+	).Replace(reply)
 }
 
 // runsHere reports whether the master is a local process. It compares run IDs rather than addresses,

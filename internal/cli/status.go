@@ -76,7 +76,7 @@ name of the cluster or of one shard.
 Exit status:
 
     0  healthy
-    1  degraded: something needs attention (also returned for usage errors)
+    1  degraded: something needs attention, such as stopped sentinels (also: usage errors)
     2  down: a master is down, slots are not served, or no status could be obtained
     3  cut off: the queried sentinel is partitioned from its peers; query another one
 

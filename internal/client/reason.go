@@ -30,7 +30,7 @@ func Reason(err error) string {
 	case reason != "":
 		return reason
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "no answer in time"
+		return "timed out waiting for a response"
 	case errors.As(err, &name):
 		return "the name " + name.Name + " does not resolve"
 	case errors.As(err, &call):

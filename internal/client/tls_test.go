@@ -36,7 +36,7 @@ func TestTLSMismatch(t *testing.T) {
 			}
 		}))
 		o.TLS = &tls.Config{InsecureSkipVerify: true}
-		if _, err := Dial(ctx(t), "tcp", serverAddr, o); err == nil || !strings.HasSuffix(err.Error(), ": it speaks no TLS on this port, and this side does") {
+		if _, err := Dial(ctx(t), "tcp", serverAddr, o); err == nil || !strings.HasSuffix(err.Error(), ": its port does not use TLS, but the connection was made with TLS") {
 			t.Error(err)
 		}
 	})

@@ -96,7 +96,7 @@ func (ck *clusterChecker) checkSlotCoverage() {
 	}
 	if unassigned == SlotCount {
 		ck.report("slots-free", "", "No slots are assigned: the cluster is not set up.").impact("All commands on keys fail with CLUSTERDOWN.").
-			advise("For a single-node cluster", cliCommand(ck.c.Via, "CLUSTER ADDSLOTSRANGE 0 16383")+". For several nodes: redis-cli --cluster create HOST:PORT …")
+			advise("For a single-node cluster", cliCommand(ck.c.Via, "CLUSTER ADDSLOTSRANGE 0 16383")+". For several nodes: vedette cluster create HOST:PORT …")
 		return
 	}
 	if unassigned > 0 {

@@ -87,17 +87,3 @@ func DescribeEvent(event string) string {
 		"-script-timeout":            "Script timed out",
 	}[event]
 }
-
-// DescribeStep returns a short description of a failover step, or "" if the step's name is
-// self-explanatory.
-func DescribeStep(step string) string {
-	return map[string]string{
-		"claimed":       "Failover authorized and assigned to a sentinel",
-		"selected":      "Replica selected for promotion",
-		"target failed": "Promotion of the selected replica failed",
-		"switched":      "Replica promoted and announced to clients",
-		"resumed":       "Failover resumed by the same sentinel",
-		"taken over":    "Failover taken over by another sentinel",
-		"done":          "Other replicas reconfigured",
-	}[step]
-}

@@ -27,7 +27,7 @@ const (
 const maxLossesListed = 3 // per finding
 
 // RescueAdvice says where lost writes may still be found.
-const RescueAdvice = "A Vedette server saves a rescue file before it discards writes: look for dump.rdb.alone-* in its data directory, and read it with vedette rdb json FILE."
+const RescueAdvice = "Vedette servers save a rescue file before discarding writes: look for dump.rdb.alone-* in the data directory of every server, including the replicas, and read it with vedette rdb json FILE."
 
 // KeepsMaster reports whether outcome belongs to a history record that is not a failover.
 func KeepsMaster(outcome string) bool {
@@ -115,7 +115,7 @@ func (r *Attempt) lossContext() string {
 		text := Rollback(r.Outcome, r.Old)
 		what = "when " + strings.ToLower(text[:1]) + text[1:]
 	}
-	return fmt.Sprintf("%s (no. %d, %s)", what, r.ID, formatTime(r.SwitchedAt))
+	return fmt.Sprintf("%s (history record %d, %s)", what, r.ID, formatTime(r.SwitchedAt))
 }
 
 func listLosses(items []string) string {

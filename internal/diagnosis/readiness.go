@@ -224,7 +224,7 @@ func (ck *checker) suppressedAdvice() (string, []string) {
 	case Veto:
 		return "Check the script's conditions. To fail over anyway", []string{ck.toolCommand("failover", "--force")}
 	case NeverReached:
-		return "Check the network between this sentinel and the servers.", nil
+		return "Start the master if it is not running. Otherwise, check the network between this sentinel and the servers.", nil
 	}
 	return "", nil
 }
@@ -295,6 +295,14 @@ func (s *Server) WhyUnfit() string {
 	switch s.Unfit {
 	case "s_down", "disconnected", "no valid ping reply", "info too old":
 		return s.faultText()
+	case "failed as target":
+		return "an attempt to promote it failed"
+	case "not the one asked for":
+		return "the operator requested another replica"
+	case "known by another address":
+		return "it is already listed under another address"
+	case "the master itself":
+		return "its address belongs to the master"
 	case "priority 0":
 		return "its replica-priority is 0"
 	case "never in sync":

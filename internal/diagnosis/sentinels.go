@@ -97,8 +97,10 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 		ck.report("sentinel-silent", s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.Joining:
 		ck.report("sentinel-joins", s.Addr, subject+" has just started and is joining the sentinel cluster.")
+	case s.State == "no-quorum" && ck.f.majorityStopped(): // a symptom of the stopped peers, not a partition
 	case s.Asked && s.State == "no-quorum":
-		ck.report("sentinel-cut-off", s.Addr, subject+" is partitioned from its peers: it takes no action, and its view may be stale.").advise("Check its network.")
+		ck.report("sentinel-cut-off", s.Addr, subject+" cannot reach a majority of the sentinels: it takes no action, and its view may be stale.").
+			advise("Check that the other sentinels are running, and its network connection to them.")
 	case ck.f.Undecided.Code == Forming && (s.Self || s.State == Forming): // reportNoQuorum covers all sentinels in one finding
 	case s.Asked && s.State == "forming":
 		f := ck.report("sentinel-forming", s.Addr, subject+" has not joined the sentinel cluster yet.").advise("All sentinels must monitor the same master and be able to reach each other.")
@@ -118,6 +120,17 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 	if s.Master != "" && s.Master != ck.f.Master.Addr && s.State != "no-quorum" {
 		ck.report("disagree", s.Addr, fmt.Sprintf("%s directs clients to %s instead of %s.", subject, s.Master, ck.f.Master.Addr)).advise("The majority's view is authoritative. Check whether this sentinel is partitioned from its peers.")
 	}
+}
+
+// majorityStopped reports whether so many sentinels refuse connections that the rest are no majority.
+func (f *Facts) majorityStopped() bool {
+	stopped := 0
+	for i := range f.Sentinels {
+		if s := &f.Sentinels[i]; s.Refused && !s.Up {
+			stopped++
+		}
+	}
+	return 2*stopped >= len(f.Sentinels)
 }
 
 func (ck *checker) reportStoreFault(s *Sentinel, subject string) {

@@ -99,10 +99,10 @@ func (ck *checker) checkPasswordChanged(s *Server, subject string) {
 		cause = subject + " requires a password, but the sentinels have none configured."
 	}
 	f := ck.report("password", s.Addr, cause).impact("Their existing connections work, but they will be unable to reconnect.")
-	advice := "Set the password on the sentinels"
+	advice := ck.passwordAdvice(s)
 	if s.Addr == ck.f.Master.Addr && len(ck.f.Replicas) > 0 {
 		f.impact("The same applies to replicas with an outdated masterauth.")
-		advice += ", and on the replicas with CONFIG SET masterauth PASSWORD. For the sentinels"
+		advice = "Run CONFIG SET masterauth PASSWORD on the replicas. " + advice
 	}
 	f.advise(advice, ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
 }

@@ -121,7 +121,21 @@ func (ck *checker) reportAccessDenied(s *Server, subject string) *Finding {
 		cause = subject + " requires a password, but the sentinels have none configured."
 	}
 	return ck.report("password", s.Addr, cause).
-		advise("Set the password on each sentinel that reports this", ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
+		advise(ck.passwordAdvice(s), ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
+}
+
+// passwordAdvice introduces the command that sets auth-pass. One auth-pass serves the whole replica
+// set, so changing it to suit one replica could lock the sentinels out of the master.
+func (ck *checker) passwordAdvice(s *Server) string {
+	advice := "Set the password on any one sentinel (it applies to all, except those with auth-pass-file or auth-pass-env)"
+	if ck.f.Undecided.Code == Forming {
+		advice = "Set the password on each sentinel, because they do not share settings until they form a cluster"
+	}
+	if m := &ck.f.Master; s.Addr != m.Addr && m.Trouble != "denied" {
+		return "All servers of a replica set need the same password: change this replica's requirepass or ACL user to match the master's. " +
+			"To use the replica's password instead, set requirepass and masterauth on every server, then " + lowerFirst(advice)
+	}
+	return advice
 }
 
 // parseNoPerm extracts the user and command from a NOPERM error. Before Redis 7.2 the error omits the

@@ -172,6 +172,13 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		}
 	case f.Running != nil:
 		found.impact(ck.progressText()).advise("Wait for the failover to complete.")
+	case f.Undecided.Code == Forming && f.Held.Code == NeverReached:
+		found.impact("Failover is not possible: the sentinels discover the replicas and each other through the master, and this one has never reached it.").Code = NoQuorum
+		advice := "Start the master"
+		if !refused {
+			advice += ", or check its host and network"
+		}
+		found.advise(advice+". If the address is wrong, correct it on each sentinel", ck.remonitorCommands()...)
 	case f.Undecided.Code != "":
 		found.impact("Failover is not possible: " + ck.noQuorumText()).advise(ck.noQuorumAdvice()).Code = NoQuorum
 	case f.Held.Code != "":

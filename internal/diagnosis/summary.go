@@ -27,11 +27,11 @@ func Lines(f *Facts) []string {
 		lines = append(lines, healthyText(f))
 	}
 	lines = append(lines, losses...)
-	state := ""
+	subject := "The master of " + f.Name
 	if health > Healthy {
-		state = health.String() + ". Its master is "
+		subject = f.Name + " is " + health.String() + ". Its master"
 	}
-	lines = append(append(lines, fmt.Sprintf("%s is %s%s, config-epoch %d.", f.Name, state, f.Master.Addr, f.Epoch)), hints...)
+	lines = append(append(lines, fmt.Sprintf("%s is %s (configuration version: config-epoch %d).", subject, f.Master.Addr, f.Epoch)), hints...)
 	if f.Unrecorded {
 		return lines
 	}
@@ -75,11 +75,11 @@ func lastFailoverText(f *Facts) string {
 	if r == nil {
 		return "No failover has been recorded."
 	}
-	ref := fmt.Sprintf("(no. %d, %s)", r.ID, formatTime(r.EndedAt))
+	ref := fmt.Sprintf("(history record %d, %s)", r.ID, formatTime(r.EndedAt))
 	if r.SwitchedAt.IsZero() {
-		return fmt.Sprintf("Last attempt to fail over %s %s: %s.", r.Old, ref, r.Outcome)
+		return fmt.Sprintf("Last attempt to fail over %s %s: %s.", r.Old, ref, DescribeOutcome(r.Outcome))
 	}
-	return fmt.Sprintf("Last failover %s: from %s to %s, %s, %s.", ref, r.Old, r.New, r.Outcome, Loss(r.Lost))
+	return fmt.Sprintf("Last failover %s: from %s to %s, %s, %s.", ref, r.Old, r.New, DescribeOutcome(r.Outcome), Loss(r.Lost))
 }
 
 // FaultDescriptions maps each fault kind to a past-tense phrase, as in "the old master refused

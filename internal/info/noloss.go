@@ -3,6 +3,9 @@ package info
 import "strings"
 
 // Standing is a data server's state in no-loss mode.
+//
+// A copy ID identifies one server's copy of the dataset. It changes whenever the server may have lost
+// data, so a server that restarts empty at the same address is not mistaken for an in-sync replica.
 type Standing struct {
 	Copy      string // the server's copy ID; empty if it does not support no-loss mode
 	On        bool   // no-loss mode is enabled

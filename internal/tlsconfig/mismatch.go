@@ -21,9 +21,9 @@ type TLSMismatchError struct{ PeerUsesTLS bool }
 
 func (e TLSMismatchError) Error() string {
 	if e.PeerUsesTLS {
-		return "it speaks TLS on this port, and this side does not"
+		return "its port requires TLS, but the connection was made without TLS"
 	}
-	return "it speaks no TLS on this port, and this side does"
+	return "its port does not use TLS, but the connection was made with TLS"
 }
 
 const (

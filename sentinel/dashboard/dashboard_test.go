@@ -52,7 +52,7 @@ func newFakeSource() *fakeSource {
 		},
 		failover: overview.Failover{ID: 7, Master: xssPayload, Kind: "automatic", Outcome: "done", Old: "10.0.0.9:6379", New: "10.0.0.1:6379",
 			DownSince: at, Started: at.Add(time.Second), Selected: at.Add(1100 * time.Millisecond), Switched: at.Add(1200 * time.Millisecond),
-			Ended: at.Add(2 * time.Second), Steps: []overview.Step{{At: at, What: "claimed", Detail: xssPayload}},
+			Ended: at.Add(2 * time.Second), Steps: []overview.Step{{At: at, What: "selected", Detail: xssPayload}},
 			Witnesses: []overview.Witness{{Sentinel: "10.0.0.1:26379", Down: true, At: at}}, Candidates: []overview.Candidate{{Addr: "10.0.0.1:6379", Chosen: true}}},
 	}
 }

@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"fmt"
 	"html/template"
 	"net/url"
@@ -18,25 +17,26 @@ import (
 // templateFuncs returns the template functions. None returns HTML, so the templates escape all output.
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
-		"path":     url.PathEscape,
-		"bytes":    bytesText,
-		"seconds":  secondsText,
-		"count":    countText,
-		"health":   healthText,
-		"down":     downText,
-		"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) },
-		"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
-		"millis":   func(t time.Time) string { return t.UTC().Format("15:04:05.000") },
-		"after":    afterText,
-		"newest":   newestFirst,
-		"lanes":    phaseBars,
-		"outcome":  outcomeText,
-		"rescue":   func() string { return diagnosis.RescueAdvice },
-		"reason":   reasonText,
-		"headline": headlineOf,
-		"meaning":  diagnosis.DescribeEvent,
-		"parts":    splitTimestamps,
-		"step":     stepText,
+		"path":      url.PathEscape,
+		"bytes":     bytesText,
+		"seconds":   secondsText,
+		"count":     countText,
+		"health":    healthText,
+		"down":      downText,
+		"stamp":     func(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) },
+		"clock":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
+		"millis":    func(t time.Time) string { return t.UTC().Format("15:04:05.000") },
+		"after":     afterText,
+		"newest":    newestFirst,
+		"lanes":     phaseBars,
+		"outcome":   outcomeText,
+		"rescue":    func() string { return diagnosis.RescueAdvice },
+		"reason":    reasonText,
+		"headline":  headlineOf,
+		"meaning":   diagnosis.DescribeEvent,
+		"parts":     splitTimestamps,
+		"step":      diagnosis.DescribeStep,
+		"exclusion": diagnosis.DescribeExclusion,
 		"meanWrite": func(w overview.Writes) string {
 			if w.Count == 0 {
 				return "–"
@@ -126,9 +126,6 @@ func downText(trouble string) string {
 	return "does not respond"
 }
 
-// stepText describes a failover step.
-func stepText(what string) string { return cmp.Or(diagnosis.DescribeStep(what), sentence(what)) }
-
 // afterText formats the signed duration between from and to, or returns "" if either is zero.
 func afterText(from, to time.Time) string {
 	if from.IsZero() || to.IsZero() {
@@ -179,7 +176,12 @@ func phaseBars(f overview.Failover) (out []phaseBar) {
 	for _, p := range []struct {
 		name, class string
 		until       time.Time
-	}{{"agree", "p1", f.Started}, {"choose", "p2", f.Selected}, {"promote", "p3", f.Switched}, {"repoint", "p4", f.Ended}} {
+	}{
+		{"Reaching quorum", "p1", f.Started},
+		{"Selecting a replica", "p2", f.Selected},
+		{"Promoting the replica", "p3", f.Switched},
+		{"Reconfiguring replicas", "p4", f.Ended},
+	} {
 		if !p.until.After(at) {
 			continue
 		}
@@ -196,10 +198,10 @@ func outcomeText(f overview.Failover) string {
 	switch {
 	case f.Running:
 		text += ", running"
-	case f.Outcome == "done":
-		text += ", succeeded"
-	case f.Outcome != f.Kind:
-		text += ", " + f.Outcome
+	case strings.HasPrefix(f.Outcome, f.Kind):
+		text = diagnosis.DescribeOutcome(f.Outcome)
+	default:
+		text += ", " + diagnosis.DescribeOutcome(f.Outcome)
 	}
 	if !f.Switched.IsZero() {
 		text += ", " + diagnosis.Loss(f.Lost)
@@ -223,7 +225,7 @@ func reasonText(f overview.Failover) string {
 	case f.Kind == "adopted":
 		return "The master was changed externally, and the sentinels adopted the new address."
 	case f.Kind == "removed", f.Kind == "refused":
-		return sentence(f.Outcome)
+		return sentence(diagnosis.DescribeOutcome(f.Outcome))
 	}
 	what := diagnosis.FaultDescriptions()[f.Trouble]
 	if what == "" {

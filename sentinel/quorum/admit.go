@@ -85,7 +85,7 @@ func (q *Quorum) evictMember(node *raftNode, server string) error {
 	replaced := p != nil && q.responds(p) && p.handshake.Server != server
 	q.mu.Unlock()
 	if replaced {
-		q.log.Warn().Str("peer", id).Msg("a sentinel came back without its store: it is a new voter")
+		q.log.Warn().Str("peer", id).Msg("a sentinel restarted with an empty Raft store: it rejoins as a new member")
 	} else {
 		q.log.Warn().Str("peer", id).Str("addr", addr).Msg("removed an unresponsive sentinel from the Raft configuration")
 	}

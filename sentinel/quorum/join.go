@@ -304,7 +304,11 @@ func (q *Quorum) logLeader(node *raftNode) {
 	}
 	q.mu.Unlock()
 	if changed {
-		q.log.Info().Str("leader", leader).Uint64("term", node.term()).Msg("raft leader")
+		msg := "the sentinels elected a Raft leader"
+		if leader == "" {
+			msg = "no Raft leader is known: waiting for an election"
+		}
+		q.log.Info().Str("leader", leader).Uint64("term", node.term()).Msg(msg)
 		q.scheduleHandshakes()
 		signal(q.changed)
 	}

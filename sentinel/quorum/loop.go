@@ -184,7 +184,7 @@ func (q *Quorum) savePromise(v membership.BootstrapView, step membership.Bootstr
 		return err
 	}
 	q.log.Debug().Str("candidate", step.Promise.Candidate).Uint64("round", step.Promise.Round).
-		Msg("promised to join a bootstrap candidate")
+		Msg("agreed to join the cluster that another sentinel is bootstrapping")
 	q.scheduleHandshakes()
 	return nil
 }

@@ -95,9 +95,9 @@ func (q *Quorum) removeMember(id string) error {
 	case err != nil:
 		return err
 	case m.ID == node.id:
-		return resp.NewError("ERR That sentinel leads the cluster: SENTINEL RAFT TRANSFER first")
+		return resp.NewError("ERR That sentinel is the Raft leader: run SENTINEL RAFT TRANSFER, stop it, then remove it")
 	case q.alive(id):
-		return resp.NewError("ERR That sentinel is alive and would come back: stop it first")
+		return resp.NewError("ERR That sentinel is still running and would rejoin automatically: stop it, then remove it")
 	}
 	q.log.Warn().Str("peer", id).Msg("removing a sentinel from the cluster")
 	return node.remove(m.ID, joinTimeout)

@@ -135,15 +135,15 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 
 // partError returns the error for a truncated or corrupt AOF file.
 func (d *decoder) partError(p *Part, bad *aof.Error) error {
-	const backup = "ake a backup of your AOF file, then use ./redis-check-aof --fix <filename.manifest>"
+	const backupAndFix = "a backup of your AOF file, then use ./redis-check-aof --fix <filename.manifest>"
 	switch {
 	case bad.CutOff && !d.settings.Truncated:
-		return fmt.Errorf("Unexpected end of file reading the append only file %s. You can: 1) M%s. "+
-			"2) Alternatively you can set the 'aof-load-truncated' configuration option to yes and restart the server. (%w)", p.Name, backup, bad)
+		return fmt.Errorf("Unexpected end of file reading the append only file %s. You can: 1) Make %s. "+
+			"2) Alternatively you can set the 'aof-load-truncated' configuration option to yes and restart the server. (%w)", p.Name, backupAndFix, bad)
 	case bad.CutOff:
 		return fmt.Errorf("Fatal error: the truncated file is not the last file: %w. Run `vedette check-aof` to see what can be recovered", bad)
 	}
-	return fmt.Errorf("Bad file format reading the append only file %s: m%s (%w)", p.Name, backup, bad)
+	return fmt.Errorf("Bad file format reading the append only file %s: make %s (%w)", p.Name, backupAndFix, bad)
 }
 
 // decodePreamble decodes the file's RDB preamble, if any, and returns its length.

@@ -54,7 +54,7 @@ func TestServerStopsResponding(t *testing.T) {
 				synctest.Wait()
 				stalled = didStall.Load()
 				reported := slices.ContainsFunc(findings, func(f Finding) bool {
-					return f.Grade == Fault && strings.HasSuffix(f.Text, "no answer in time")
+					return f.Grade == Fault && strings.HasSuffix(f.Text, "timed out waiting for a response")
 				})
 				if reported != stalled {
 					t.Errorf("%s, after %d replies: %+v", who, replies, findings)

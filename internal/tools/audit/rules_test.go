@@ -223,3 +223,13 @@ func TestCrossCheckClusterNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestIncompleteMonitorIsNotRemote(t *testing.T) {
+	for _, args := range []string{"m 127.0.0.1 6379", "127.0.0.1 6379 2", "m"} {
+		for _, f := range Sentinel(parsed(t, "sentinel.conf", "bind 127.0.0.1\nsentinel monitor "+args+"\n")) {
+			if strings.Contains(f.Text, "listens only on loopback") {
+				t.Errorf("monitor %s: %s", args, f.Text)
+			}
+		}
+	}
+}

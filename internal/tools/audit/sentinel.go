@@ -70,7 +70,10 @@ func checkQuorum(f file) (findings []Finding) {
 func checkSentinelReachable(f file) (findings []Finding) {
 	remote := false
 	for _, d := range f.sentinelLines("monitor") {
-		if len(d.Args) == 4 && loopback(d.Args[1]) {
+		if len(d.Args) != 4 { // the loader reports the malformed line
+			continue
+		}
+		if loopback(d.Args[1]) {
 			findings = append(findings, findingAt(d, Hint, d.Args[1]+" is a loopback address: sentinels on other hosts cannot reach the master there",
 				"Use an address that the other hosts can reach."))
 			continue

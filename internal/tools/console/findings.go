@@ -25,7 +25,8 @@ func Findings(findings []audit.Finding, s Style) (lines []string) {
 			where = fmt.Sprintf("%s:%d", f.File, f.Line)
 		}
 		c := [...]color{dim, yellow, red}[f.Grade]
-		title := s.paint(c, f.Grade.String()) + "  " + s.paint(bold, admin.Printable(where))
+		label := [...]string{"hint", "warning", "error"}[f.Grade] // JSON calls an error "fault"
+		title := s.paint(c, label) + "  " + s.paint(bold, admin.Printable(where))
 		if f.Directive != "" {
 			title += "  " + admin.Printable(f.Directive)
 		}
@@ -39,6 +40,6 @@ func Findings(findings []audit.Finding, s Style) (lines []string) {
 	if len(findings) == 0 {
 		return []string{s.paint(green, "No problems found.")}
 	}
-	return append(lines, fmt.Sprintf("%d %s, %d %s, %d %s", counts[audit.Fault], plural.Form(counts[audit.Fault], "fault", "faults"),
+	return append(lines, fmt.Sprintf("%d %s, %d %s, %d %s", counts[audit.Fault], plural.Form(counts[audit.Fault], "error", "errors"),
 		counts[audit.Warning], plural.Form(counts[audit.Warning], "warning", "warnings"), counts[audit.Hint], plural.Form(counts[audit.Hint], "hint", "hints")))
 }

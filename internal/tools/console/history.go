@@ -24,7 +24,7 @@ func History(now time.Time, records []admin.Failover, details bool, s Style) (li
 		if i > 0 {
 			lines = append(lines, "")
 		}
-		title := fmt.Sprintf("%s  no. %d, %s", s.formatTime(now, startTime(f)), f.ID, f.Kind)
+		title := fmt.Sprintf("%s  history record %d, %s", s.formatTime(now, startTime(f)), f.ID, f.Kind)
 		if several {
 			title += ", " + admin.Printable(f.Master)
 		}
@@ -77,7 +77,7 @@ func summary(f *admin.Failover) string {
 		parts = append(parts, fmt.Sprintf("%s was not failed over", f.Old))
 	}
 	if f.Outcome != "done" {
-		parts = append(parts, admin.Printable(f.Outcome))
+		parts = append(parts, admin.Printable(diagnosis.DescribeOutcome(f.Outcome)))
 	}
 	if fault := f.FaultText(); fault != "" {
 		text := "the old master " + fault
@@ -104,9 +104,9 @@ func (s Style) steps(f *admin.Failover) (lines []string) {
 		text := "eligible"
 		switch {
 		case c.Addr == f.New:
-			text = "chosen"
+			text = "selected"
 		case c.Excluded != "":
-			text = "excluded: " + c.Excluded
+			text = "excluded: " + diagnosis.DescribeExclusion(c.Excluded)
 		}
 		if c.Lag > 0 {
 			text += ", " + diagnosis.FormatSize(c.Lag) + " behind"
@@ -118,14 +118,11 @@ func (s Style) steps(f *admin.Failover) (lines []string) {
 
 // StepText formats one failover step.
 func StepText(x admin.Step) string {
-	text := admin.Printable(x.What)
-	if x.Detail != "" {
-		text += ": " + admin.Printable(x.Detail)
-	}
+	subject := "a sentinel"
 	if x.By != "" {
-		text += " (" + x.By + ")"
+		subject = "sentinel " + x.By
 	}
-	return text
+	return admin.Printable(subject + " " + diagnosis.DescribeStep(x.What, x.Detail))
 }
 
 // utcTimestamp matches the timestamps in findings and SENTINEL WHY replies.

@@ -256,7 +256,7 @@ func sentinelState(x *admin.Sentinel) cell {
 	case !x.Up:
 		return cell{"down", red}
 	case x.State == "no-quorum":
-		return cell{"partitioned", red}
+		return cell{"up, no majority", red}
 	case x.State == "forming":
 		return cell{"joining", yellow}
 	case x.Store != "" && x.Store != "ok":

@@ -36,7 +36,7 @@ func TestWrongAddress(t *testing.T) {
 	}
 	for _, tt := range []struct{ name, reply, want string }{
 		{"refused", "", "refused"},
-		{"silent", "", "no answer in time"},
+		{"silent", "", "timed out waiting for a response"},
 		{"standalone", "-ERR This instance has cluster support disabled\r\n", "is not a cluster node"},
 		{"password", "-NOAUTH Authentication required.\r\n", "NOAUTH"},
 	} {

@@ -81,7 +81,7 @@ func Bootstrap(v BootstrapView) BootstrapStep {
 	}
 	s.updatePromise(v)
 	if s.Promise.Candidate != v.Server {
-		s.Wait = "for the candidate " + s.Promise.Candidate
+		s.Wait = "for the sentinel " + s.Promise.Candidate + " to bootstrap the cluster"
 		return s
 	}
 	s.Held = v.countPromises(s.Promise)
@@ -93,7 +93,7 @@ func Bootstrap(v BootstrapView) BootstrapStep {
 		s.Wait = "for other sentinels"
 	default:
 		s.Bootstrap = s.Held >= s.Need
-		s.Wait = "for promises of other sentinels"
+		s.Wait = "for enough sentinels to agree to form a cluster"
 	}
 	return s
 }
