@@ -147,8 +147,7 @@ func (c *session) completeWait(reply func() error) {
 	if b.onCancel != nil {
 		b.onCancel()
 	}
-	c.borrowOutput()
-	mark := len(c.out.Buf)
+	mark := c.startReply()
 	if err := c.contain(b.cmd, func(*command.Ctx) error { return reply() }); err != nil {
 		c.srv.replyError(c, err)
 		b.cmd.Stats.Failed++

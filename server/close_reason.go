@@ -88,6 +88,9 @@ func (c *session) close(reason closeReason) {
 	s.removeMonitor(c)
 	s.replicationClosed(c)
 	c.endMigrationImport()
+	if c.resumable != nil {
+		s.detach(c, reason)
+	}
 	if c.conn != nil {
 		c.conn.Close()
 	}

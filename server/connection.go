@@ -17,6 +17,7 @@ func (s *Server) connectionCommands() []command.Row {
 		{Name: "SELECT", Run: cmdSelect},
 		{Name: "QUIT", Run: cmdQuit},
 		{Name: "RESET", Run: cmdReset},
+		{Name: "PROXY.ATTACH", Run: s.cmdProxyAttach},
 	}
 }
 
@@ -37,7 +38,7 @@ func cmdPing(ctx *command.Ctx) error {
 	}
 	if len(ctx.Args) == 2 {
 		if c := sessionOf(ctx); c.class == classMaster || c.srv.replaying {
-			c.srv.handleSlotMessage(string(ctx.Args[1]))
+			c.srv.handleStreamMessage(ctx.Args[1])
 		}
 		ctx.Out.Bulk(ctx.Args[1])
 		return nil

@@ -40,6 +40,7 @@ func (s *Server) cron() {
 	s.expireCycle()
 	s.space.Maintain(s.loop.Within(maintenanceBudget))
 	s.sessionsCron()
+	s.sweepProxySessions()
 	s.limitTrackingTable()
 	s.sampleRates()
 	s.saveCron()

@@ -43,8 +43,7 @@ func (c *session) run(args [][]byte) {
 // runOnce dispatches a command after lookup and checks. err is the result of those checks.
 func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	s := c.srv
-	c.borrowOutput()
-	mark := len(c.out.Buf)
+	mark := c.startReply()
 	switch {
 	case err == node.ErrHeld:
 		c.waitForSlot()
@@ -71,14 +70,19 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	case c.runsCode(cmd) && s.code.AwaitModules(&c.ctx, cmd, args):
 	default:
 		s.running = c
-		s.call(c, cmd, args)
+		deferFlush := false
+		if c.resumable == nil {
+			s.call(c, cmd, args)
+		} else {
+			deferFlush = s.callResumable(c, cmd, args, mark)
+		}
 		s.running, c.ctx.Payload = nil, nil
 		if s.indexes.Behind() {
 			s.indexWrite(c)
 		} else if changesGraph(cmd) && !s.hasTimeToIndex() {
 			c.yield()
 		}
-		wrote := s.flushEffects()
+		wrote := !deferFlush && s.flushEffects()
 		if wrote {
 			c.written.At = s.repl.Stream().Offset()
 		}
@@ -104,6 +108,10 @@ func (c *session) afterReply(cmd *command.Command, mark int) {
 		c.dropSuppressedReply(cmd, mark)
 	}
 	c.execReplied = false
+	if c.resumable != nil {
+		c.logReply(mark)
+		c.resumable.logged = false
+	}
 	c.appendPendingPushes()
 	c.checkHardLimit()
 	if c.tracks.Caching && c.multi == nil && !(cmd != nil && strings.HasPrefix(cmd.Full, "client|")) {

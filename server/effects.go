@@ -18,6 +18,9 @@ type effects struct {
 	aofOnly  *commandBuffer // set when the AOF gets different commands than replicas
 	dropped  bool           // see drop
 	excluded propagationTarget
+
+	owner *session // the resumable session whose receipt is flushed with the effects, if any
+	wrote bool     // owner has changed data, even if there is no replica or AOF
 }
 
 // propagationTarget is a bit set of the destinations of a write. Scripts choose it with redis.set_repl.
@@ -64,6 +67,9 @@ func (s *Server) propagate(to propagationTarget, db int, args ...[]byte) {
 	e := &s.effects
 	if e.dropped {
 		return
+	}
+	if e.owner != nil && !isPublish(args[0]) {
+		e.wrote = true
 	}
 	if s.cluster != nil {
 		s.cluster.Changed(args)
@@ -121,6 +127,9 @@ func (s *Server) logsLocalWrite() bool {
 // running. It reports whether the stream grew.
 func (s *Server) flushEffects() bool {
 	e := &s.effects
+	if e.owner != nil && e.depth == 0 {
+		return s.flushWithReceipt()
+	}
 	if e.count == 0 || e.depth > 0 {
 		return false
 	}

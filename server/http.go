@@ -55,6 +55,7 @@ func (s *Server) httpHandler() http.Handler {
 	mux.HandleFunc("GET /{$}", s.clusterDashboard())
 	mux.HandleFunc("GET /healthz", s.probe(func() string { return "" }))
 	mux.HandleFunc("GET /readyz", s.probe(s.notReadyReason))
+	mux.HandleFunc("GET /primary", s.probe(s.notPrimaryReason))
 	return mux
 }
 
@@ -141,6 +142,21 @@ func (s *Server) notReadyReason() string {
 		return "rebuilding search indexes"
 	}
 	return reason
+}
+
+// notPrimaryReason returns the reason why the server is not a working master, or "" if it is one.
+func (s *Server) notPrimaryReason() string {
+	switch {
+	case s.isReplica():
+		return "the server is a replica"
+	case s.loading != nil:
+		return "the server is loading its dataset"
+	case s.repl.Gated():
+		return "the server is waiting for the sentinels to confirm it as master"
+	case s.noLoss.rejecting:
+		return "the master cannot confirm commands with enough in-sync replicas (no-loss mode)"
+	}
+	return ""
 }
 
 // latencyBounds are the bucket bounds of the per-family latency histograms, in microseconds. They are

@@ -61,6 +61,9 @@ func (s *Server) protected() bool {
 
 // isLocal reports whether the client is on this host.
 func (c *session) isLocal() bool {
+	if c.proxiedRemote {
+		return false
+	}
 	if c.conn == nil || c.conn.Unix() {
 		return true
 	}

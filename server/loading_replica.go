@@ -48,6 +48,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 // dropData empties all databases before another dataset is loaded.
 func (s *Server) dropData() {
 	s.indexes.Clear()
+	s.proxies.table.Clear()
 	for i := range s.space.Databases() {
 		s.touchAll(i, nil)
 	}

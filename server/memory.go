@@ -28,7 +28,8 @@ func (s *Server) measureMemory() *memory.Use {
 // usedMemory returns the bytes used by data, session buffers, the replication backlog and process
 // overhead. The counters are maintained incrementally, so it is cheap enough to call for every command.
 func (s *Server) usedMemory() int64 {
-	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() + memory.Startup
+	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() +
+		s.proxies.table.Memory() + memory.Startup
 }
 
 // footprint returns the keyspace statistics, including search index memory, for GC tuning.

@@ -254,6 +254,8 @@ func (n *noLoss) closeOverdue() {
 // rejectionError returns the error for a command that accesses keys while n.rejecting is set.
 func (n *noLoss) rejectionError(c *session, flags command.Flags) error {
 	switch {
+	case c.resumable != nil:
+		return errStaleWriter // the proxy holds the command until a master accepts it
 	case !n.isMaster:
 		return errNoTerm
 	case n.partitioned:

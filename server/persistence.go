@@ -225,7 +225,7 @@ func (s *Server) saveFlushed() {
 // encodeEmpty returns an encoder for a snapshot with no keys. sync is the full sync it is for, or nil
 // for a file.
 func (s *Server) encodeEmpty(sync *replication.Sync) *persist.Encoder {
-	enc := persist.NewEncoder(persist.Header{Aux: append(s.snapshotAux(sync, false), s.indexAux()...), Functions: s.code.Engine.Codes()}, s.encoderOptions(nil))
+	enc := persist.NewEncoder(persist.Header{Aux: append(s.snapshotAux(sync, false), s.datasetAux()...), Functions: s.code.Engine.Codes()}, s.encoderOptions(nil))
 	enc.Finish()
 	return enc
 }
@@ -273,7 +273,7 @@ func (s *Server) encodeNow(base bool, run func(*persist.Encoder) error) error {
 		return fmt.Errorf("begin a snapshot: %w", err)
 	}
 	defer scan.Abort()
-	h := persist.Header{Aux: append(s.snapshotAux(nil, base), s.indexAux()...), Functions: s.code.Engine.Codes(), Sizes: sizesOf(scan)}
+	h := persist.Header{Aux: append(s.snapshotAux(nil, base), s.datasetAux()...), Functions: s.code.Engine.Codes(), Sizes: sizesOf(scan)}
 	w.encoder = persist.NewEncoder(h, s.encoderOptions(nil))
 	w.batch = w.encoder.Batch()
 	done := make(chan error, 1)

@@ -222,6 +222,7 @@ func (s *Server) roleChanged(master bool) {
 	_ = s.applyOOMScore() // applyOOMScore logs the error
 	s.invalidateAll()     // connected clients must drop their client-side caches
 	s.updateDemotion(master)
+	s.updateProxySessions(master)
 	if !master {
 		s.failWaits()
 	} else {

@@ -121,10 +121,11 @@ func (s *Server) defineIndexes(commands [][]byte, merge bool) {
 	if !merge {
 		s.indexes.Clear()
 	}
+	s.proxies.table.Clear() // commands also restores the session table
 	for _, d := range commands {
 		args, _, err := new(resp.Parser).Next(d, &s.limits)
 		if err == nil && len(args) == 2 && resp.Is(args[0], "PING") {
-			s.handleSlotMessage(string(args[1]))
+			s.handleStreamMessage(args[1])
 			continue
 		}
 		if err != nil || len(args) < 3 {

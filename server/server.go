@@ -192,6 +192,7 @@ type Server struct {
 	migrate      *migrate.Sender
 	replicationState
 	noLoss  noLoss
+	proxies proxySessions
 	node    *node.Node // provides the CLUSTER commands, even outside cluster mode
 	cluster *node.Node // same as node in cluster mode, otherwise nil
 	indexes *indexes.Set

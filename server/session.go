@@ -109,6 +109,10 @@ type session struct {
 	cluster node.ClientState
 	fanout  fanoutState
 
+	// Connections from a proxy.
+	resumable     *resumableSession
+	proxiedRemote bool // the proxy's client is on another host
+
 	// Counters and limits.
 	created, lastActive int64 // Unix ms
 	staleWriter         bool  // wrote here before a planned failover; see demotion
@@ -267,7 +271,15 @@ func (c *session) consume(fresh []byte) {
 		buf = c.in
 	}
 	c.sharedBytes = len(fresh)
+	r := c.resumable
+	if r != nil {
+		r.pipelining = true
+	}
 	used := c.execute(buf)
+	if r != nil {
+		r.pipelining = false
+		c.srv.flushEffects()
+	}
 	c.sharedBytes = 0
 	if c.closed {
 		return
@@ -321,6 +333,8 @@ func (c *session) execute(buf []byte) (used int) {
 			c.offerInput(buf, used, n)
 			c.run(args)
 			c.endInputOffer()
+		} else if c.resumable != nil {
+			c.applyMarker(buf[used : used+n])
 		}
 		if c.isBlocked() && c.blocked.kind == blockedPaused {
 			return used // the command is parsed again when the pause ends

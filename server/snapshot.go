@@ -81,7 +81,7 @@ func (s *Server) beginSnapshot() (*snapshotJob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("begin a snapshot: %w", err)
 	}
-	j.scan, j.sizes, j.functions, j.indexes = scan, sizesOf(scan), s.code.Engine.Codes(), s.indexAux()
+	j.scan, j.sizes, j.functions, j.indexes = scan, sizesOf(scan), s.code.Engine.Codes(), s.datasetAux()
 	s.snap.job = j
 	return j, nil
 }

@@ -55,4 +55,12 @@ const (
 	BareTarget      Bug = "bare-target"       // slots are handed over before the target's replicas have the keys
 	KeepGiven       Bug = "keep-given"        // a promoted replica keeps the keys of slots that its master migrated away
 	ResumeMove      Bug = "resume-move"       // a node that restarts with a migration decision pending serves in its old epoch
+
+	NoReceipts             Bug = "no-receipts"               // the master records no replies for proxy sessions
+	ReceiptNotAtomic       Bug = "receipt-not-atomic"        // a receipt is propagated after its effects
+	ReadsNotRecorded       Bug = "reads-not-recorded"        // a receipt omits the replies to earlier reads
+	ResumeNotHeld          Bug = "resume-not-held"           // stored replies are sent before the in-sync replicas have them
+	OldConnectionNotClosed Bug = "old-connection-not-closed" // a resumed session's previous connection stays open
+	GenerationNotChecked   Bug = "generation-not-checked"    // a delayed attach displaces a newer one
+	TrimWhenSent           Bug = "trim-when-sent"            // replies are dropped before the proxy acknowledges them
 )

@@ -218,7 +218,7 @@ func (d *decoder) aux(a *rdb.Aux) {
 	case "used-mem":
 		f.UsedMemory = number(0)
 		d.usedMemory.Store(f.UsedMemory)
-	case rdb.AuxIndex, rdb.AuxGraph:
+	case rdb.AuxIndex, rdb.AuxGraph, rdb.AuxSessions:
 		d.cur.indexes = append(d.cur.indexes, bytes.Clone(a.Value))
 	case lineage.AuxField:
 		d.trail.Dataset = lineage.Parse(value)

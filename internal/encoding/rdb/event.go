@@ -23,6 +23,9 @@ const AuxIndex = "vedette-index"
 // rebuilt.
 const AuxGraph = "vedette-graph"
 
+// AuxSessions is the aux field that holds a part of the table of resumable proxy sessions.
+const AuxSessions = "vedette-sessions"
+
 // SelectDB selects the database for the following records. Record.DB carries the same number.
 type SelectDB struct{ DB int }
 

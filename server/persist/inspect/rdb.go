@@ -75,8 +75,8 @@ type snapshotCheck struct {
 func (c *snapshotCheck) event(out io.Writer, at int64, ev rdb.Event) error {
 	switch ev := ev.(type) {
 	case *rdb.Aux:
-		if string(ev.Key) == rdb.AuxGraph {
-			fmt.Fprintf(out, "[offset %d] AUX FIELD %s: %d bytes\n", at, rdb.AuxGraph, len(ev.Value))
+		if key := string(ev.Key); key == rdb.AuxGraph || key == rdb.AuxSessions {
+			fmt.Fprintf(out, "[offset %d] AUX FIELD %s: %d bytes\n", at, key, len(ev.Value))
 			break
 		}
 		fmt.Fprintf(out, "[offset %d] AUX FIELD %s = '%s'\n", at, resp.Printable(string(ev.Key)), resp.Printable(string(ev.Value)))

@@ -1,0 +1,95 @@
+package resume
+
+import "encoding/binary"
+
+const (
+	// MaxReplyBytes is the size of the largest reply that is recorded.
+	MaxReplyBytes = 1 << 20
+	// maxLogBytes limits the unacknowledged replies that are kept for one session.
+	maxLogBytes = 4 << 20
+	// maxIdleCapacity is the largest buffer that an empty Log keeps.
+	maxIdleCapacity = 1 << 10
+)
+
+// Log holds the replies to a range of consecutive requests. The zero value is empty and starts at 0.
+type Log struct {
+	first, next uint64 // the log holds the replies to the requests in [first, next)
+	buf         []byte // from start on: each reply, preceded by its length as a uvarint
+	start       int
+}
+
+// Next returns the number of the first request that has no reply yet.
+func (l *Log) Next() uint64 { return l.next }
+
+// Memory returns the size of the log's buffer in bytes.
+func (l *Log) Memory() int { return cap(l.buf) }
+
+// Reset empties the log and makes it continue with request n.
+func (l *Log) Reset(n uint64) {
+	if cap(l.buf) > maxIdleCapacity {
+		l.buf = nil
+	}
+	l.first, l.next, l.buf, l.start = n, n, l.buf[:0], 0
+}
+
+// Add records the reply to the next request. A reply that exceeds the limits is recorded as missing.
+func (l *Log) Add(reply []byte) {
+	if len(reply) > MaxReplyBytes || len(l.encoded())+len(reply) > maxLogBytes {
+		l.AddMissing()
+		return
+	}
+	l.buf = append(binary.AppendUvarint(l.buf, uint64(len(reply))), reply...)
+	l.next++
+}
+
+// AddMissing records that the next request was executed, without its reply. The earlier replies are
+// dropped, because a session that needs them cannot be resumed past the gap.
+func (l *Log) AddMissing() { l.Reset(l.next + 1) }
+
+// Trim drops the replies to the requests before n.
+func (l *Log) Trim(n uint64) {
+	if n >= l.next {
+		l.Reset(l.next)
+		return
+	}
+	for ; l.first < n; l.first++ {
+		_, rest, _ := cutBytes(l.encoded())
+		l.start = len(l.buf) - len(rest)
+	}
+	if l.start > len(l.buf)/2 {
+		l.buf, l.start = append(l.buf[:0], l.encoded()...), 0
+	}
+}
+
+func (l *Log) encoded() []byte { return l.buf[l.start:] }
+
+// extend appends the replies of other. If they do not follow those of l, they replace them.
+func (l *Log) extend(other *Log) {
+	if other.first != l.next || len(l.encoded())+len(other.encoded()) > maxLogBytes {
+		l.Reset(other.first)
+	}
+	l.buf, l.next = append(l.buf, other.encoded()...), other.next
+}
+
+// from concatenates the replies from request n on. ok is false if one of them is missing.
+func (l *Log) from(n uint64) (replies []byte, ok bool) {
+	if n < l.first {
+		return nil, false
+	}
+	var reply []byte
+	for i, rest := l.first, l.encoded(); i < l.next; i++ {
+		if reply, rest, _ = cutBytes(rest); i >= n {
+			replies = append(replies, reply...)
+		}
+	}
+	return replies, true
+}
+
+// cutBytes splits a length-prefixed string off the front of b.
+func cutBytes(b []byte) (s, rest []byte, ok bool) {
+	size, n := binary.Uvarint(b)
+	if n <= 0 || size > uint64(len(b)-n) {
+		return nil, nil, false
+	}
+	return b[n : n+int(size)], b[n+int(size):], true
+}

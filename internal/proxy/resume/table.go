@@ -1,0 +1,153 @@
+package resume
+
+import (
+	"crypto/sha256"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/ordered"
+)
+
+const (
+	// Retention is how long replies are kept after a session's last receipt.
+	Retention = 5 * time.Minute
+	// maxTableBytes is the table size above which large replies are recorded as missing.
+	maxTableBytes = 64 << 20
+	// maxOrphans is the number of expired sessions without a connection at which a master purges them.
+	maxOrphans = 10_000
+	// entryBytes estimates the memory of an entry without its replies.
+	entryBytes = 160
+)
+
+// ID identifies a session or a table.
+type ID [12]byte
+
+// SessionID derives a session's ID from the secret that the proxy has chosen. Only the ID is
+// replicated, so a reader of the AOF or of MONITOR cannot take over a session.
+func SessionID(secret []byte) ID {
+	sum := sha256.Sum256(secret)
+	return ID(sum[:])
+}
+
+// Table holds the receipts of all sessions that have written. The zero value is empty and has no ID.
+// Times are readings of the caller's monotonic clock. A Table is not safe for concurrent use.
+type Table struct {
+	id      ID
+	entries ordered.Map[ID, *entry]
+	bytes   int64
+	// unsent holds records that the next receipt carries along. Propagated on their own, they would
+	// make an idle or partitioned master look as if it had accepted writes.
+	unsent []byte
+}
+
+type entry struct {
+	user    string
+	replies Log
+	updated time.Duration
+}
+
+// ID returns the table ID, or the zero ID if there is none.
+func (t *Table) ID() ID { return t.id }
+
+// Len returns the number of sessions.
+func (t *Table) Len() int { return t.entries.Len() }
+
+// Memory returns the estimated size of the table in bytes.
+func (t *Table) Memory() int64 { return t.bytes }
+
+// Clear forgets all sessions and the table ID. Call it when the dataset is replaced.
+func (t *Table) Clear() { *t = Table{} }
+
+// Demote discards the records that a master has not propagated yet.
+func (t *Table) Demote() { t.unsent = nil }
+
+// Begin assigns the table ID and returns the message to propagate.
+func (t *Table) Begin(id ID) []byte {
+	t.id = id
+	return appendRecord([]byte(messagePrefix), recordTable, id)
+}
+
+// Record moves replies into a session's entry, drops those before acked, and appends the message to
+// propagate to dst.
+func (t *Table) Record(dst []byte, id ID, user string, acked uint64, replies *Log, now time.Duration) []byte {
+	dst = append(append(dst, messagePrefix...), t.unsent...)
+	dst = appendReceipt(dst, id, user, acked, replies)
+	t.store(id, acked, replies, now).user, t.unsent = user, nil
+	replies.Reset(replies.next)
+	return dst
+}
+
+func (t *Table) store(id ID, acked uint64, replies *Log, now time.Duration) *entry {
+	e := t.entries.Get(id)
+	if e == nil {
+		e = new(entry)
+		t.entries.Set(id, e)
+		t.bytes += entryBytes
+	}
+	t.bytes -= int64(e.replies.Memory())
+	e.replies.Trim(acked)
+	e.replies.extend(replies)
+	if t.bytes > maxTableBytes && e.replies.Memory() > maxIdleCapacity {
+		e.replies.Reset(e.replies.next)
+	}
+	t.bytes += int64(e.replies.Memory())
+	e.updated = now
+	return e
+}
+
+// Replies returns the stored replies of a session from request from on, concatenated. table is the
+// table ID that the session was last given. If known is true, no request after these replies has
+// changed the dataset. next is the number after the session's last recorded request, or 0.
+func (t *Table) Replies(id, table ID, user string, from uint64) (replies []byte, next uint64, known bool) {
+	e := t.entries.Get(id)
+	if e == nil {
+		return nil, 0, table == t.id && table != ID{}
+	}
+	if e.user != user && from < e.replies.next {
+		return nil, 0, false
+	}
+	replies, known = e.replies.from(from)
+	return replies, e.replies.next, known
+}
+
+// End deletes a session that will not be resumed. Replicas learn of it with the next receipt.
+func (t *Table) End(id ID) {
+	if t.delete(id) {
+		t.unsent = appendRecord(t.unsent, recordDelete, id)
+	}
+}
+
+func (t *Table) delete(id ID) bool {
+	if e := t.entries.Get(id); e != nil {
+		t.bytes -= entryBytes + int64(e.replies.Memory())
+	}
+	return t.entries.Delete(id)
+}
+
+// Expire drops replies that are older than [Retention]. Their entries remain as tombstones, which
+// still say how far the session has written.
+func (t *Table) Expire(now time.Duration) {
+	for _, e := range t.entries.All() {
+		if now-e.updated >= Retention {
+			t.bytes -= int64(e.replies.Memory())
+			e.replies = Log{first: e.replies.next, next: e.replies.next}
+		}
+	}
+}
+
+// Purge deletes the tombstones of sessions without a connection once there are too many, and then
+// replaces the table ID with newID. Only a master calls it.
+func (t *Table) Purge(now time.Duration, connected func(ID) bool, newID ID) {
+	var orphans []ID
+	for id, e := range t.entries.All() {
+		if now-e.updated >= Retention && !connected(id) {
+			orphans = append(orphans, id)
+		}
+	}
+	if len(orphans) < maxOrphans {
+		return
+	}
+	t.id, t.unsent = newID, appendRecord(t.unsent, recordTable, newID)
+	for _, id := range orphans {
+		t.End(id)
+	}
+}

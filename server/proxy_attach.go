@@ -1,0 +1,208 @@
+package server
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"net/netip"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/proxy/resume"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/server/command"
+)
+
+// proxySessions is the server's state for connections from `vedette proxy`. See package resume.
+type proxySessions struct {
+	table    resume.Table
+	attached map[resume.ID]*session
+	// terminated holds the sessions that this server closed on purpose, and when. It is not replicated.
+	terminated map[resume.ID]time.Duration
+	message    []byte        // reused to encode receipts
+	sweptAt    time.Duration // time of the last sweep
+	promotedAt time.Duration // time of the last promotion; 0 if none
+}
+
+const (
+	proxySweepInterval = 30 * time.Second
+	// maxTerminated limits proxySessions.terminated. A proxy removes its entry when it reconnects.
+	maxTerminated = 100_000
+	// replicaGrace is how long a new master makes proxies wait for min-replicas-to-write to be met.
+	replicaGrace = 5 * time.Second
+)
+
+var (
+	errSessionTerminated = resp.NewError(resume.TerminatedPrefix + " The server has closed this session")
+	errStaleGeneration   = resp.NewError(resume.RetryPrefix + " A newer connection has resumed this session")
+	errProxyCluster      = resp.NewError("ERR The proxy does not support Redis Cluster. Connect with a cluster client")
+)
+
+// PROXY.ATTACH client-address [secret generation first-request table-id]
+//
+// The command needs authentication, but no ACL permission. With only an address it replies OK.
+// Otherwise it opens or resumes a session and replies with the table ID, the run ID, whether every
+// acknowledged write survives a failover, the number after the session's last recorded request, and
+// the stored replies, which are null if the outcome of the requests in flight is unknown.
+func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
+	c := sessionOf(ctx)
+	client, err := netip.ParseAddrPort(string(ctx.Args[1]))
+	if err != nil || len(ctx.Args) != 2 && len(ctx.Args) != 6 || c.resumable != nil || c.class != classNormal {
+		return resp.ErrSyntax
+	}
+	// The address is not verified, so it can only take privileges away.
+	c.proxiedRemote = c.proxiedRemote || !client.Addr().IsLoopback()
+	switch {
+	case s.cluster != nil:
+		return errProxyCluster
+	case s.protected() && c.proxiedRemote:
+		c.closeAfter(closeNoAuth)
+		return frontend.ErrProtected
+	case !c.authSatisfied():
+		return resp.ErrNoAuth
+	case len(ctx.Args) == 2:
+		ctx.Out.Status("OK")
+		return nil
+	}
+	generation, ok1 := resp.ParseInt(ctx.Args[3])
+	first, ok2 := resp.ParseInt(ctx.Args[4])
+	if !ok1 || !ok2 || first < 0 || len(ctx.Args[5]) != len(resume.ID{}) {
+		return resp.ErrSyntax
+	}
+	if err := s.attach(c, resume.SessionID(ctx.Args[2]), generation); err != nil {
+		return err
+	}
+	s.writeResumption(c, resume.ID(ctx.Args[5]), uint64(first))
+	return nil
+}
+
+// attach makes c the only connection of a session, which fences requests on the previous one.
+func (s *Server) attach(c *session, id resume.ID, generation int64) error {
+	p := &s.proxies
+	if _, ok := p.terminated[id]; ok {
+		delete(p.terminated, id)
+		return errSessionTerminated
+	}
+	if reason := s.attachObstacle(); reason != "" {
+		return resp.NewError(resume.RetryPrefix + " " + reason)
+	}
+	if previous := p.attached[id]; previous != nil {
+		if generation <= previous.resumable.generation && !failpoint.Enabled(failpoint.GenerationNotChecked) {
+			return errStaleGeneration
+		}
+		if previous == s.scripts.run.client {
+			return resp.NewError(resume.RetryPrefix + " the session's script is still running")
+		}
+		if !failpoint.Enabled(failpoint.OldConnectionNotClosed) {
+			previous.close(closePeerHangup)
+		}
+	}
+	if p.attached == nil {
+		p.attached, p.terminated = map[resume.ID]*session{}, map[resume.ID]time.Duration{}
+	}
+	c.resumable = &resumableSession{id: id, generation: generation}
+	p.attached[id] = c
+	return nil
+}
+
+// attachObstacle returns the reason why proxies must hold their requests, or "" if there is none.
+func (s *Server) attachObstacle() string {
+	if promotedAt := s.proxies.promotedAt; promotedAt != 0 && s.loop.TurnMono-promotedAt < replicaGrace && !s.enoughReplicas() {
+		return "the new master is waiting for its replicas (min-replicas-to-write)"
+	}
+	return s.notPrimaryReason()
+}
+
+// writeResumption writes the reply to PROXY.ATTACH. The reply reveals data, so it is held like a read.
+func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64) {
+	table := &s.proxies.table
+	replies, next, known := table.Replies(c.resumable.id, tableID, c.user.Name(), first)
+	if table.ID() == (resume.ID{}) && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone && !s.scripts.busy.on {
+		s.propagate(toAll, max(s.streamDB(), 0), pingName, table.Begin(newTableID()))
+	}
+	tableID = table.ID()
+	c.out.Array(5)
+	c.out.Bulk(tableID[:])
+	c.out.BulkString(s.runID)
+	c.out.Int(int64(bit.Of(s.noLoss.isMaster && !s.noLoss.alone)))
+	c.out.Int(int64(next))
+	if known {
+		c.out.Bulk(replies)
+	} else {
+		c.out.Null()
+	}
+	if first > 0 || len(replies) > 0 {
+		c.Wrote() // WAIT covers the session's writes on earlier connections
+	}
+	c.accessedKeys = s.noLoss.isMaster && !failpoint.Enabled(failpoint.ResumeNotHeld)
+}
+
+func newTableID() (id resume.ID) {
+	rand.Read(id[:])
+	return id
+}
+
+// detach is called when the connection of a resumable session closes.
+func (s *Server) detach(c *session, reason closeReason) {
+	p, id := &s.proxies, c.resumable.id
+	if p.attached[id] != c {
+		return
+	}
+	delete(p.attached, id)
+	bySentinel := s.running != nil && s.running.sentinel // it disconnects all clients with a role change
+	if reason.endsSession() && !bySentinel && len(p.terminated) < maxTerminated {
+		p.terminated[id] = s.loop.TurnMono
+	}
+}
+
+// endsSession reports whether a close is aimed at the client, so that a proxy must not hide it.
+func (r closeReason) endsSession() bool {
+	switch r {
+	case closePeerHangup, closeDemoted, closeAOFFailure, closeDeposed, closeUnconfirmed, closeShutdown:
+		return false
+	}
+	return true
+}
+
+// updateProxySessions disconnects the proxies after a demotion, so that they resume on the new master.
+func (s *Server) updateProxySessions(master bool) {
+	if master {
+		s.proxies.promotedAt = s.loop.TurnMono
+		return
+	}
+	s.proxies.table.Demote()
+	s.eachSession(func(c *session) {
+		switch {
+		case c.resumable == nil:
+		case c == s.running:
+			c.closeAfter(closeDemoted)
+		default:
+			c.close(closeDemoted)
+		}
+	})
+}
+
+// sweepProxySessions expires old receipts. It is called by cron.
+func (s *Server) sweepProxySessions() {
+	p, now := &s.proxies, s.loop.TurnMono
+	if now-p.sweptAt < proxySweepInterval {
+		return
+	}
+	p.sweptAt = now
+	maps.DeleteFunc(p.terminated, func(_ resume.ID, at time.Duration) bool { return now-at >= resume.Retention })
+	p.table.Expire(now)
+	if !s.isReplica() {
+		p.table.Purge(now, func(id resume.ID) bool { return p.attached[id] != nil }, newTableID())
+	}
+}
+
+// appendInfo appends the session counters to INFO replication, once a proxy has been used.
+func (p *proxySessions) appendInfo(b []byte) []byte {
+	if p.attached == nil && p.table.Len() == 0 {
+		return b
+	}
+	return fmt.Appendf(b, "proxy_connections:%d\r\nproxy_sessions:%d\r\nproxy_sessions_bytes:%d\r\n",
+		len(p.attached), p.table.Len(), p.table.Memory())
+}
