@@ -1,0 +1,211 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/proxy/session"
+)
+
+const (
+	// lingerTimeout is how long a session that cannot move yet waits for the former master's replies.
+	lingerTimeout = time.Second
+	// closeTimeout is how long a connection that is ending may make no progress.
+	closeTimeout = 2 * time.Second
+	// maxBufferedBytes is the total buffer size of a port above which sessions that hold more than
+	// maxFairBytes give up their buffers; see [session.Session.Shed].
+	maxBufferedBytes = 1 << 30
+	maxFairBytes     = 4 << 20
+)
+
+// conn is a client connection together with its upstream connection. Times are port.now readings.
+type conn struct {
+	session        *session.Session
+	client, server socket
+	local          bool // the client is on this host
+
+	addr       string             // the data server that is connected, being dialed, or to be tried first
+	cancelDial context.CancelFunc // set during a dial
+	attempt    int                // identifies the latest dial
+	attempting bool               // the dial and the handshake occupy one of the dialer's slots
+	attemptAt  time.Duration
+	served     bool // it has had a usable upstream connection
+
+	waiting    bool // it has no usable upstream connection now
+	subscriber bool // it had subscriptions when it began to wait
+	waitingAt  time.Duration
+	leaving    bool // addr is no longer in the route
+	eof        bool // the client has sent everything
+
+	updatedAt time.Duration
+	buffered  int // its share of portStats.BufferedBytes
+	dirty     bool
+	trimmed   bool
+}
+
+// socket is one side of a conn. Conn is nil while it is closed.
+type socket struct {
+	netpoll.Conn
+	owner           *conn
+	paused, blocked bool
+}
+
+func (s *socket) open(poller *netpoll.Poller, nc net.Conn, owner *conn) error {
+	c, err := poller.Add(nc, s)
+	if err == nil {
+		*s = socket{Conn: c, owner: owner}
+		c.SetKeepAlive(keepAlive)
+	}
+	return err
+}
+
+func (s *socket) close() {
+	if s.Conn != nil {
+		s.Close()
+		s.Conn = nil
+	}
+}
+
+// flush writes as much of b as the socket accepts. After an error it discards b: the next read reports
+// the failure, after any data that the peer sent before.
+func (s *socket) flush(b *session.Buffer) {
+	if s.Conn == nil {
+		b.Discard(b.Len())
+		return
+	}
+	if b.Len() > 0 {
+		n, err := s.Write(b.Bytes())
+		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
+			n = b.Len()
+		}
+		b.Discard(n)
+	}
+	if blocked := b.Len() > 0; blocked != s.blocked {
+		s.blocked = blocked
+		s.WantWrite(blocked)
+	}
+}
+
+func (s *socket) pause(on bool) {
+	if s.Conn != nil && on != s.paused {
+		s.paused = on
+		s.PauseRead(on)
+	}
+}
+
+// touch schedules an update of c. Writing at the end of the iteration batches the peers' wakeups.
+func (p *port) touch(c *conn) {
+	if !c.dirty {
+		c.dirty, p.dirty = true, append(p.dirty, c)
+	}
+}
+
+func (p *port) handle(s *socket, ev netpoll.Event) {
+	c := s.owner
+	if p.touch(c); !ev.Readable {
+		return
+	}
+	switch n, err := s.Read(p.readBuf); {
+	case err == nil && s == &c.client:
+		c.session.FromClient(p.readBuf[:n])
+	case err == nil:
+		c.session.FromServer(p.readBuf[:n])
+	case errors.Is(err, netpoll.ErrAgain):
+	case s == &c.server:
+		s.close()
+		c.session.Disconnected()
+		p.detached(c, "the server closed the connection")
+	default:
+		if c.eof || !errors.Is(err, io.EOF) { // after a half-close, the client still reads
+			s.close()
+		}
+		c.eof = true
+		c.session.ClientEOF()
+	}
+}
+
+// update makes the sockets and the dialer follow the session's state.
+func (p *port) update(c *conn) {
+	s := c.session
+	c.updatedAt, c.trimmed = p.now(), false
+	if c.server.Conn != nil && s.Phase() == session.Detached {
+		p.detached(c, s.Cause())
+	}
+	if c.leaving && (c.waiting || s.CanMove() || p.now()-p.dialer.routedAt >= lingerTimeout) {
+		p.leave(c)
+	}
+	if p.stopAt != 0 && s.Idle() {
+		s.Close(session.Shutdown)
+	}
+	if p.stats.BufferedBytes > maxBufferedBytes && c.buffered > maxFairBytes && s.Phase() != session.Passthrough {
+		s.Shed()
+	}
+	c.server.flush(&s.ToServer)
+	c.client.flush(&s.ToClient)
+	buffered := s.Buffered()
+	p.stats.BufferedBytes, c.buffered = p.stats.BufferedBytes+buffered-c.buffered, buffered
+	switch s.Phase() {
+	case session.Closed:
+		p.stopDialing(c)
+		if c.server.close(); s.ToClient.Len() == 0 {
+			p.remove(c)
+		}
+	case session.Detached:
+		p.enqueue(c)
+	case session.Handshaking:
+		p.setWaiting(c, true)
+	default:
+		if c.waiting {
+			p.established(c)
+		}
+	}
+	c.client.pause(!s.WantsInput())
+	c.server.pause(!s.WantsReplies())
+}
+
+// leave moves c off a server that is no longer in the route.
+func (p *port) leave(c *conn) {
+	c.session.Leave(p.route.draining)
+	c.server.close()
+	p.stopDialing(c)
+	c.leaving = false
+	c.session.Hold(p.route.draining)
+}
+
+func (p *port) applyTimeouts(c *conn) {
+	s, idle := c.session, p.now()-c.updatedAt
+	switch {
+	case c.waiting && p.now()-c.waitingAt >= p.opts.HoldTimeout:
+		s.Expire(p.obstacle())
+		p.setWaiting(c, false)
+	case c.attempting && p.now()-c.attemptAt >= attemptTimeout:
+		s.Leave(false)
+		p.detached(c, "no response")
+	case c.eof && idle >= closeTimeout && s.Phase() == session.Passthrough,
+		(c.eof || s.Phase() == session.Closed) && idle >= p.opts.HoldTimeout:
+		s.Close(session.ClientClosed)
+		c.client.close()
+	case !c.leaving:
+		return
+	}
+	p.touch(c)
+}
+
+func (p *port) remove(c *conn) {
+	p.stopDialing(c)
+	p.setWaiting(c, false)
+	c.server.close()
+	c.client.close()
+	p.conns.Delete(c)
+	p.stats.BufferedBytes -= c.buffered
+	reason := c.session.Reason()
+	p.stats.Closed[reason]++
+	if !slices.Contains([]session.Reason{session.ClientClosed, session.ServerClosed, session.Shutdown}, reason) {
+		p.sampledLog.Warn().Str("client", c.session.ClientAddr()).Str("reason", string(reason)).Msg("Closed a client connection")
+	}
+}

@@ -1,0 +1,236 @@
+package proxy
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/internal/proxy/session"
+)
+
+const (
+	readBytes = 64 << 10
+	// inboxSize limits the work queued for the event loop. Senders block while it is full.
+	inboxSize = 1024
+	// sweepInterval is the resolution of timeouts, and the idle time after which buffers are released.
+	sweepInterval = 250 * time.Millisecond
+	// keepAlive is the idle time after which TCP keepalive probes detect a dead peer.
+	keepAlive = 15 * time.Second
+)
+
+// port serves the clients of one listening port with one event loop. Other goroutines use only post
+// and call.
+type port struct {
+	opts       *Options
+	sampledLog zerolog.Logger // for events that can affect thousands of clients at once
+	readOnly   bool
+	poller     *netpoll.Poller
+	inbox      chan func()
+	done       chan struct{} // closed when the event loop has ended
+	posting    sync.RWMutex  // held for reading by post, so that the poller outlives it
+
+	started time.Time
+	shared  *session.Shared // shared.Now is the time since started
+	conns   ordered.Map[*conn, struct{}]
+	dirty   []*conn // connections to update at the end of this iteration
+	readBuf []byte
+	sweptAt time.Duration
+	stopAt  time.Duration // end of a graceful shutdown; 0 while serving
+
+	route  route
+	dialer dialer
+	stats  portStats
+}
+
+// portStats are the counters and gauges of a port.
+type portStats struct {
+	Clients       int // open client connections
+	Waiting       int // those without a usable upstream connection
+	BufferedBytes int
+	Accepted      uint64
+	Rejected      uint64 // connections refused at the client limit
+	Requests      uint64
+	Recovered     uint64 // requests answered from a receipt
+	Resumed       uint64 // sessions that continued on a new upstream connection
+	Closed        map[session.Reason]uint64
+	Problem       string // why clients are waiting; empty if none is
+}
+
+func newPort(opts *Options, readOnly bool) (*port, error) {
+	p := &port{opts: opts, readOnly: readOnly, inbox: make(chan func(), inboxSize), done: make(chan struct{}),
+		started: time.Now(), shared: session.NewShared(), readBuf: make([]byte, readBytes)}
+	p.stats.Closed, p.dialer.restarts = map[session.Reason]uint64{}, map[string]int{}
+	p.sampledLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: 10 * time.Second})
+	if opts.Listen != nil {
+		p.poller = netpoll.NewChannelPoller()
+		return p, nil
+	}
+	var err error
+	p.poller, err = netpoll.NewPoller()
+	return p, err
+}
+
+// post runs do on the event loop. It returns false if the event loop has ended.
+func (p *port) post(do func()) bool {
+	p.posting.RLock()
+	defer p.posting.RUnlock()
+	if p.ended() {
+		return false
+	}
+	select {
+	case p.inbox <- do:
+		p.poller.Wake()
+		return true
+	case <-p.done:
+		return false
+	}
+}
+
+// call is like post, but waits for do to return.
+func (p *port) call(do func()) {
+	returned := make(chan struct{})
+	if p.post(func() { do(); close(returned) }) {
+		<-returned
+	}
+}
+
+func (p *port) ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// run is the event loop. It returns when the last client has left after shutdown. ctx is for dialing.
+func (p *port) run(ctx context.Context) error {
+	defer p.cleanUp()
+	var events []netpoll.Event
+	for p.stopAt == 0 || p.conns.Len() > 0 && p.now() < p.stopAt {
+		var err error
+		if events, err = p.poller.Wait(events[:0], p.pollTimeout()); err != nil {
+			return err
+		}
+		p.shared.Now = time.Since(p.started)
+		for _, ev := range events {
+			if s, ok := ev.Owner.(*socket); ok && s.Conn != nil {
+				p.handle(s, ev)
+			}
+		}
+		p.runInbox()
+		p.sweep()
+		p.updateDirty()
+		p.startDials(ctx)
+	}
+	return nil
+}
+
+func (p *port) now() time.Duration { return p.shared.Now }
+
+func (p *port) pollTimeout() time.Duration {
+	switch {
+	case p.dialer.queued() > 0:
+		return probeInterval
+	case p.conns.Len() > 0:
+		return sweepInterval
+	}
+	return -1
+}
+
+func (p *port) runInbox() {
+	for range len(p.inbox) {
+		(<-p.inbox)()
+	}
+}
+
+func (p *port) updateDirty() {
+	for _, c := range p.dirty {
+		c.dirty = false
+		p.update(c)
+	}
+	clear(p.dirty)
+	p.dirty = p.dirty[:0]
+}
+
+// shutdown closes each connection as soon as it is idle, and the rest after the drain timeout.
+func (p *port) shutdown() {
+	p.stopAt = p.now() + p.opts.DrainTimeout
+	for c := range p.conns.All() {
+		p.touch(c)
+	}
+}
+
+func (p *port) cleanUp() {
+	close(p.done)
+	p.posting.Lock()
+	p.runInbox()
+	p.posting.Unlock()
+	for _, c := range p.conns.Keys() {
+		c.session.Close(session.Shutdown)
+		p.remove(c)
+	}
+	p.dialer.running.Wait()
+	p.poller.Close()
+}
+
+// accept passes a client connection to the event loop. Any goroutine may call it.
+func (p *port) accept(nc net.Conn) {
+	if !p.post(func() { p.add(nc) }) {
+		nc.Close()
+	}
+}
+
+func (p *port) add(nc net.Conn) {
+	if p.conns.Len() >= p.opts.MaxClients {
+		p.stats.Rejected++
+		frontend.Refuse(nc, frontend.ErrTooMany)
+		return
+	}
+	c := &conn{local: frontend.IsLocal(nc), session: session.New(p.shared, session.Config{
+		ClientAddr: nc.RemoteAddr().String(), Secret: rand.Text(), ReadOnly: p.readOnly, CloseSubscribers: p.opts.CloseSubscribers,
+	})}
+	if err := c.client.open(p.poller, nc, c); err != nil {
+		p.opts.Log.Warn().Err(err).Msg("Failed to register a client connection")
+		return
+	}
+	c.session.Hold(p.route.draining)
+	p.conns.Set(c, struct{}{})
+	p.stats.Accepted++
+	p.touch(c)
+}
+
+// sweep applies timeouts and releases the buffers of idle connections.
+func (p *port) sweep() {
+	if p.now()-p.sweptAt < sweepInterval {
+		return
+	}
+	for c := range p.conns.All() {
+		p.applyTimeouts(c)
+		if c.updatedAt < p.sweptAt && !c.trimmed {
+			c.session.Trim()
+			c.trimmed = true
+		}
+	}
+	p.sweptAt = p.now()
+}
+
+// snapshot returns the port's statistics. Any goroutine may call it.
+func (p *port) snapshot() (s portStats) {
+	p.call(func() {
+		s = p.stats
+		s.Clients, s.Requests, s.Recovered, s.Closed = p.conns.Len(), p.shared.Requests, p.shared.Recovered, maps.Clone(s.Closed)
+		if s.Waiting > 0 && (p.dialer.failure != "" || len(p.route.servers) == 0) {
+			s.Problem = p.obstacle()
+		}
+	})
+	return s
+}

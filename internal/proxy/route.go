@@ -1,0 +1,69 @@
+package proxy
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/proxy/session"
+)
+
+// route tells a port where to send its clients.
+type route struct {
+	master   string   // host:port; empty if unknown
+	servers  []string // the master, or on the read port the eligible replicas
+	problem  string   // why servers is empty
+	draining bool     // a planned failover is running, so new requests are held
+	lossless bool     // the planned failover that has just ended is proven to have lost no write
+}
+
+// reconfigureTime is how long after a failover sentinels may disconnect the clients of a replica.
+const reconfigureTime = time.Minute
+
+// setRoute applies a new route. It runs on the event loop.
+func (p *port) setRoute(r route) {
+	old, d := p.route, &p.dialer
+	p.route = r
+	if old.master != "" && old.master != r.master {
+		d.reconfiguredUntil = p.now() + reconfigureTime
+	}
+	if !slices.Equal(old.servers, r.servers) {
+		d.routedAt = p.now()
+		d.recover(p.now())
+	} else if old.draining == r.draining {
+		return
+	}
+	for c := range p.conns.All() {
+		if old.draining && r.lossless {
+			c.session.WritesSurvived()
+		}
+		c.leaving = c.addr != "" && !slices.Contains(r.servers, c.addr)
+		c.session.Hold(r.draining || c.leaving)
+		p.touch(c)
+	}
+}
+
+// drainState is a port's progress in a planned failover.
+type drainState struct {
+	master      string
+	busy        int     // sessions with a request in flight
+	blocked     []int64 // CLIENT IDs of those in a blocking command; they expect CLIENT UNBLOCK … ERROR
+	subscribers int     // subscribers that have not resubscribed on master yet
+}
+
+// drainProgress returns the port's drainState. Any goroutine may call it.
+func (p *port) drainProgress() (d drainState) {
+	p.call(func() {
+		p.updateDirty()
+		d = drainState{master: p.route.master, subscribers: p.dialer.waitingSubscribers}
+		for c := range p.conns.All() {
+			if c.session.Quiet() || c.session.Phase() == session.Closed {
+				continue
+			}
+			d.busy++
+			if id := c.session.Interrupt(); id != 0 && !c.leaving {
+				d.blocked = append(d.blocked, id)
+			}
+		}
+	})
+	return d
+}

@@ -1,0 +1,157 @@
+package session
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// replayPolicy says when a request that may have reached a lost server can be sent again.
+type replayPolicy uint8
+
+const (
+	replayAlways    replayPolicy = iota // it changes no data
+	replayWithProof                     // it may write: only if the session table shows that it did not
+	replayNever                         // it acts on one server, as SHUTDOWN and CONFIG SET do
+)
+
+// kind selects the special handling of a request.
+type kind uint8
+
+const (
+	kindPlain   kind = iota
+	kindSetting      // sets a connection attribute
+	kindTracking
+	kindCaching
+	kindMulti
+	kindExec
+	kindDiscard
+	kindWatch
+	kindUnwatch
+	kindScan
+	kindEval
+	kindEvalSHA
+	kindScriptLoad
+	kindScriptFlush
+	kindWait
+
+	// The remaining kinds are exclusive: no other request is in flight at the same time.
+	kindAuth
+	kindHello
+	kindReset
+	kindQuit
+	kindSubscribe // also the UNSUBSCRIBE commands
+	kindBlocking
+	kindPassthrough // the replies can no longer be matched to requests
+)
+
+// class is what the proxy knows about a command.
+type class struct {
+	kind     kind
+	policy   replayPolicy
+	writes   bool // refused on the read port
+	hasSubs  bool // the second argument is part of the name
+	blockOpt bool // it blocks only with a BLOCK option
+}
+
+// classTable maps upper-case command names, such as "GET" and "CLIENT KILL", to their classes.
+type classTable map[string]class
+
+func newClassTable() classTable {
+	t := classTable{}
+	for _, d := range frontend.RoleServer.Docs() {
+		c := t[d.Name]
+		switch has := func(flag string) bool { return slices.Contains(d.Flags, flag) }; {
+		case has("ADMIN"):
+			c.policy, c.writes = replayNever, true
+		case has("WRITE"):
+			c.policy, c.writes = replayWithProof, true
+		}
+		if slices.Contains(d.Flags, "BLOCKING") {
+			c.kind = kindBlocking
+		}
+		t[d.Name] = c
+		if parent, _, ok := strings.Cut(d.Name, " "); ok {
+			t[parent] = class{hasSubs: true}
+		}
+	}
+	for k, names := range map[kind]string{
+		kindSetting: "SELECT,CLIENT SETNAME,CLIENT SETINFO,CLIENT NO-EVICT,CLIENT NO-TOUCH,CLIENT IMPORT-SOURCE",
+		kindMulti:   "MULTI", kindExec: "EXEC", kindDiscard: "DISCARD", kindWatch: "WATCH", kindUnwatch: "UNWATCH",
+		kindTracking: "CLIENT TRACKING", kindCaching: "CLIENT CACHING", kindScan: "SCAN,HSCAN,SSCAN,ZSCAN",
+		kindEval: "EVAL,EVAL_RO", kindEvalSHA: "EVALSHA,EVALSHA_RO", kindScriptLoad: "SCRIPT LOAD", kindScriptFlush: "SCRIPT FLUSH",
+		kindWait: "WAIT,WAITAOF", kindAuth: "AUTH", kindHello: "HELLO", kindReset: "RESET", kindQuit: "QUIT",
+		kindSubscribe:   "SUBSCRIBE,PSUBSCRIBE,SSUBSCRIBE,UNSUBSCRIBE,PUNSUBSCRIBE,SUNSUBSCRIBE",
+		kindPassthrough: "MONITOR,SYNC,PSYNC,REPLCONF,CLIENT REPLY,SCRIPT DEBUG,PROXY.ATTACH",
+	} {
+		t.update(names, func(c *class) { c.kind = k })
+	}
+	t.update("EVAL,EVALSHA,FCALL", func(c *class) { c.policy, c.writes = replayWithProof, true })
+	t.update("EXEC", func(c *class) { c.policy = replayWithProof })
+	t.update("PUBLISH,SPUBLISH", func(c *class) { c.writes = true })
+	t.update("MIGRATE,SCRIPT KILL,FUNCTION KILL,FT.CURSOR,FT.CURSOR READ", func(c *class) { c.policy = replayNever })
+	t.update("XREAD,XREADGROUP,TS.READ", func(c *class) { c.blockOpt = true })
+	t.update("ROLE,LASTSAVE,CONFIG GET,CLIENT LIST,CLIENT NO-EVICT,SLOWLOG GET,SLOWLOG LEN,LATENCY LATEST,LATENCY HISTOGRAM,"+
+		"LATENCY HISTORY,MODULE LIST,ACL LIST,ACL USERS,ACL GETUSER", func(c *class) { c.policy, c.writes = replayAlways, false })
+	return t
+}
+
+func (t classTable) update(names string, change func(*class)) {
+	for name := range strings.SplitSeq(names, ",") {
+		c := t[name]
+		change(&c)
+		t[name] = c
+	}
+}
+
+// maxNameBytes exceeds the length of every command and subcommand name.
+const maxNameBytes = 32
+
+// classify returns the class of a request. An unknown command, such as a module's, may write.
+func (t classTable) classify(args [][]byte) class {
+	name := appendUpper(make([]byte, 0, 2*maxNameBytes+1), args[0])
+	c, known := t[string(name)]
+	if c.hasSubs && len(args) > 1 {
+		c, known = t[string(appendUpper(append(name, ' '), args[1]))]
+	}
+	switch {
+	case !known:
+		return class{policy: replayWithProof}
+	case c.blockOpt && optionIndex(args, "BLOCK") < 0,
+		c.kind == kindPassthrough && len(args) == 3 && resp.Is(args[1], "REPLY") && resp.Is(args[2], "ON"):
+		c.kind = kindPlain
+	}
+	return c
+}
+
+func appendUpper(dst, name []byte) []byte {
+	for _, b := range name[:min(len(name), maxNameBytes)] {
+		if 'a' <= b && b <= 'z' {
+			b -= 'a' - 'A'
+		}
+		dst = append(dst, b)
+	}
+	return dst
+}
+
+// optionIndex returns the position of an option of XREAD, XREADGROUP or TS.READ that is followed by a
+// value, or -1.
+func optionIndex(args [][]byte, option string) int {
+	i := 1
+	if resp.Is(args[0], "TS.READ") {
+		i = 3
+	}
+	for ; i < len(args)-1; i++ {
+		switch {
+		case resp.Is(args[i], option):
+			return i
+		case resp.Is(args[i], "GROUP"):
+			i += 2
+		case resp.Is(args[i], "STREAMS"):
+			return -1
+		}
+	}
+	return -1
+}

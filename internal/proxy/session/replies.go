@@ -1,0 +1,187 @@
+package session
+
+import (
+	"bufio"
+	"bytes"
+
+	"github.com/vedette-ha/vedette/internal/proxy/resume"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// prefixBytes is how much of a reply suffices to classify it.
+const prefixBytes = 64
+
+// replyReader holds an incomplete reply. A reply is forwarded only when it is complete, so that a
+// failover never leaves the client with half of it. Only a reply too large for a receipt is streamed.
+type replyReader struct {
+	partial Buffer
+	framer  framer
+	scanned int    // bytes of partial that framer has consumed
+	frames  int    // confirmations still missing from the reply to SUBSCRIBE or UNSUBSCRIBE
+	prefix  []byte // the start of a reply that is being streamed; otherwise nil
+}
+
+// WantsReplies reports whether the caller should read from the server.
+func (s *Session) WantsReplies() bool { return s.ToClient.Len() < window || s.phase == Handshaking }
+
+// FromServer processes bytes from the upstream connection.
+func (s *Session) FromServer(p []byte) {
+	if s.phase == Passthrough {
+		s.ToClient.Append(p)
+		return
+	}
+	r := &s.link.replyReader
+	buffered := r.partial.Len() > 0
+	if buffered {
+		r.partial.Append(p)
+		p = r.partial.Bytes()
+	}
+	switch used := s.readReplies(r, p); {
+	case !s.attached():
+	case buffered:
+		r.partial.Discard(used)
+	default:
+		r.partial.Append(p[used:])
+	}
+	s.forward()
+}
+
+func (s *Session) attached() bool { return s.phase != Detached && s.phase != Closed }
+
+// readReplies handles the complete replies in p and returns the number of bytes consumed.
+func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
+	for used < len(p) && s.attached() {
+		n, done, err := r.framer.scan(p[used+r.scanned:])
+		if err != nil {
+			s.reject("the server does not speak RESP; check the TLS settings")
+			return used
+		}
+		r.scanned += n
+		reply := p[used:][:r.scanned]
+		if !done {
+			return used + s.streamReply(r, reply)
+		}
+		start := reply
+		if r.prefix != nil {
+			start = r.prefix
+		}
+		push := s.isPush(start)
+		if !push && s.expectsMoreFrames(r, start) {
+			continue
+		}
+		used, r.scanned, r.prefix = used+len(reply), 0, nil
+		if push {
+			s.ToClient.Append(reply)
+		} else {
+			s.dispatch(start, reply)
+		}
+	}
+	return used
+}
+
+// streamReply forwards the available part of a very large reply, and returns its length.
+func (s *Session) streamReply(r *replyReader, part []byte) int {
+	if r.prefix == nil {
+		if len(part) <= resume.MaxReplyBytes || len(s.link.internal) > 0 {
+			return 0
+		}
+		r.prefix = bytes.Clone(part[:prefixBytes])
+	}
+	s.ToClient.Append(part)
+	r.scanned = 0
+	return len(part)
+}
+
+// awaits reports whether the next reply belongs to a client request of the given kind.
+func (s *Session) awaits(k kind) bool {
+	return len(s.link.internal) == 0 && s.answerable() && s.pending()[0].kind == k
+}
+
+// answerable reports whether a client request can get a reply. During the handshake, that is a reply
+// from the server's session table.
+func (s *Session) answerable() bool { return s.sent > 0 || s.phase == Handshaking && s.exposed > 0 }
+
+// isPush reports whether a frame is a Pub/Sub message or an invalidation, and not a reply.
+func (s *Session) isPush(frame []byte) bool {
+	if frame[0] == '>' {
+		return !bytes.HasSuffix(firstString(frame), []byte("subscribe")) || !s.link.restoring && !s.awaits(kindSubscribe)
+	}
+	return frame[0] == '*' && !s.state.resp3 && s.state.subscribed() && bytes.HasSuffix(firstString(frame), []byte("message"))
+}
+
+// expectsMoreFrames reports whether a reply continues. The subscription commands send one frame per
+// channel.
+func (s *Session) expectsMoreFrames(r *replyReader, reply []byte) bool {
+	if r.frames == 0 {
+		if !s.awaits(kindSubscribe) || isError(reply) {
+			return false
+		}
+		r.frames = s.state.confirmations(s.shared.parse(s.bytesOf(&s.pending()[0], 0)))
+	}
+	r.frames--
+	return r.frames > 0
+}
+
+// dispatch handles a complete reply. start is its beginning, and rest is the part that the client has
+// not received. Both are the whole reply, unless it was streamed.
+func (s *Session) dispatch(start, rest []byte) {
+	if l := &s.link; len(l.internal) > 0 {
+		handle := l.internal[0]
+		l.internal = l.internal[1:]
+		v, err := decode(rest)
+		if err != nil {
+			s.reject(err.Error())
+			return
+		}
+		handle(v)
+		return
+	}
+	if !s.answerable() { // such as "max number of clients reached", or a protocol error
+		s.ToClient.Append(rest)
+		s.Close(ServerClosed)
+		return
+	}
+	r := &s.pending()[0]
+	if isError(start) && s.takeBack(r, start) {
+		return
+	}
+	if r.kind != kindPlain || s.cfg.ReadOnly {
+		rest = s.translate(r, start, rest)
+	}
+	s.ToClient.Append(rest)
+	s.track(r, s.bytesOf(r, 0), start)
+	s.pop()
+	s.shared.Requests++
+}
+
+// takeBack handles the errors which show that a request was not executed because of a failover. It
+// reports whether the request will be sent again.
+func (s *Session) takeBack(r *request, reply []byte) bool {
+	switch {
+	case s.phase != Active:
+		return false
+	case r.interrupted && s.sent == 1 && hasPrefix(reply, "-UNBLOCKED client"):
+		r.interrupted, s.exposed, s.link.numbering = false, 0, false
+		s.rewind()
+		return true
+	case s.link.resumable || r.kind == kindEval || r.kind == kindEvalSHA: // a script can return any text
+		return false
+	case s.cfg.ReadOnly && (hasPrefix(reply, "-LOADING") || hasPrefix(reply, "-MASTERDOWN")), !s.cfg.ReadOnly && isDemotionError(reply):
+		if !s.inDoubt(replayNever) {
+			s.exposed = 0 // the server refuses the later writes, too
+		}
+		s.reject(string(bytes.TrimSpace(reply[1:])))
+		return true
+	}
+	return false
+}
+
+func isDemotionError(reply []byte) bool {
+	return hasPrefix(reply, "-READONLY You can't write") || hasPrefix(reply, "-UNBLOCKED force") || hasPrefix(reply, "-REDIRECT ") ||
+		hasPrefix(reply, "-EXECABORT Transaction discarded because of: READONLY")
+}
+
+func decode(reply []byte) (resp.Value, error) {
+	buffered := bufio.NewReaderSize(bytes.NewReader(reply), min(len(reply), 4<<10))
+	return resp.NewReader(buffered, resp.DefaultReaderLimits()).Read()
+}

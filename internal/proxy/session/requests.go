@@ -1,0 +1,235 @@
+package session
+
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/proxy/resume"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+const (
+	// window is the number of bytes in one direction above which the session applies backpressure.
+	window = 1 << 20
+	// unverifiedWindow replaces window until a server has accepted the client's credentials.
+	unverifiedWindow = 128 << 10
+	// minStreamedBytes is the size from which an incomplete request is forwarded as it arrives, so that
+	// the server enforces its own limits.
+	minStreamedBytes = 16 << 10
+	// maxRetainedBytes is how much a session keeps for a resend. Beyond that it becomes a passthrough.
+	maxRetainedBytes = 64 << 20
+	// requestBytes is the size of a request struct.
+	requestBytes = 40
+)
+
+// request is a complete client request that has no reply yet.
+type request struct {
+	class
+	aborted     bool  // an EXEC that was sent as DISCARD, because its WATCH was lost
+	interrupted bool  // see Session.Interrupt
+	gap, size   int32 // in requests.in: bytes without a command, and then the request
+	firstSent   time.Duration
+	resolved    *[][]byte // the arguments of an XREAD, with $ replaced by IDs
+}
+
+func (r request) endsMulti() bool {
+	return r.kind == kindExec || r.kind == kindDiscard || r.kind == kindReset
+}
+
+// requests is the queue of a session's unanswered requests.
+//
+// Invariants: sent <= exposed <= len(pending()), and sentBytes <= parsed <= in.Len().
+type requests struct {
+	in     Buffer // the bytes of all pending requests, and of an incomplete one
+	parser resp.Parser
+	parsed int  // length of the parsed part of in
+	gap    int  // parsed bytes after the last request
+	opaque bool // parsing has stopped at a kindPassthrough request
+
+	queue     []request
+	head      int    // index in queue of the oldest pending request
+	first     uint64 // its number
+	sent      int    // pending requests sent on the current connection
+	sentBytes int    // their length in in
+	streamed  int    // bytes of the next request that were sent before it was complete
+	exposed   int    // pending requests sent on any connection
+}
+
+func (q *requests) pending() []request { return q.queue[q.head:] }
+
+// rewind marks all pending requests as unsent.
+func (q *requests) rewind() { q.sent, q.sentBytes, q.streamed = 0, 0, 0 }
+
+// bytesOf returns the encoding of r, which starts at offset in q.in.
+func (q *requests) bytesOf(r *request, offset int) []byte {
+	return q.in.Bytes()[offset+int(r.gap):][:r.size]
+}
+
+// pop removes the oldest request, which has been answered.
+func (q *requests) pop() {
+	n := int(q.queue[q.head].gap + q.queue[q.head].size)
+	q.in.Discard(n)
+	q.parsed, q.first, q.exposed = q.parsed-n, q.first+1, max(q.exposed-1, 0)
+	if q.sent > 0 {
+		q.sent, q.sentBytes = q.sent-1, q.sentBytes-n
+	}
+	if q.head++; q.head > len(q.queue)/2 {
+		q.queue, q.head = append(q.queue[:0], q.pending()...), 0
+	}
+}
+
+func (s *Session) retained() int {
+	return s.in.Len() + s.parser.Held() + len(s.pending())*requestBytes + s.state.bytes()
+}
+
+// WantsInput reports whether the caller should read from the client.
+func (s *Session) WantsInput() bool {
+	switch {
+	case s.eof || s.phase == Closed || s.ToServer.Len() >= window:
+		return false
+	case s.phase != Active:
+		return s.in.Len() < unverifiedWindow
+	}
+	// Many clients write a whole pipeline before they read, so backpressure on both sides would deadlock.
+	return s.in.Len()-s.streamed < window || !s.WantsReplies()
+}
+
+// FromClient processes bytes from the client.
+func (s *Session) FromClient(p []byte) {
+	switch s.phase {
+	case Closed:
+	case Passthrough:
+		s.ToServer.Append(p)
+	default:
+		s.in.Append(p)
+		s.parse()
+		if s.forward(); s.retained() > maxRetainedBytes {
+			s.Shed()
+		}
+	}
+}
+
+// ClientEOF reports that the client will send nothing more. Its complete requests are still executed.
+func (s *Session) ClientEOF() {
+	s.eof = true
+	s.forward()
+}
+
+// Shed frees the retained requests. The session becomes a passthrough if possible, and closes otherwise.
+func (s *Session) Shed() {
+	if s.phase == Active && len(s.link.internal) == 0 && !s.cfg.ReadOnly {
+		s.passThrough()
+	} else {
+		s.Close(BufferLimit)
+	}
+}
+
+func (s *Session) parse() {
+	for !s.opaque {
+		args, n, err := s.parser.Next(s.in.Bytes()[s.parsed:], &s.shared.limits)
+		r := request{gap: int32(s.gap), size: int32(n)}
+		switch s.parsed += n; {
+		case err != nil:
+			r.kind = kindPassthrough // the server reports the error
+		case n == 0:
+			return
+		case len(args) == 0 && len(s.pending()) == 0:
+			s.in.Discard(s.parsed)
+			s.parsed, s.gap = 0, 0
+			continue
+		case len(args) == 0:
+			s.gap += n
+			continue
+		default:
+			r.class = s.shared.classes.classify(args)
+		}
+		s.queue, s.gap, s.opaque = append(s.queue, r), 0, r.kind == kindPassthrough
+	}
+}
+
+// forward sends as many requests as the session's state allows.
+func (s *Session) forward() {
+	for s.sent < len(s.pending()) && s.admit(&s.pending()[s.sent]) && s.send(&s.pending()[s.sent]) {
+	}
+	if s.sent == len(s.pending()) && s.in.Len() > s.parsed {
+		s.streamIncomplete()
+	}
+	// A blocking pop must not take an element for a client that is gone.
+	if p := s.pending(); s.eof && s.phase != Passthrough && (len(p) == 0 || p[0].kind == kindBlocking && s.state.multi == nil) {
+		s.Close(ClientClosed)
+	}
+}
+
+// exclusive reports whether r must be the only request in flight, because its handling depends on the
+// exact connection state, or later requests depend on its reply.
+func (s *Session) exclusive(r *request) bool {
+	return r.kind >= kindAuth || s.phase == Connected || r.kind == kindExec && s.state.watchLost || r.writes && s.cfg.ReadOnly
+}
+
+// admit reports whether r may be sent now. It starts the handshake if that is what r waits for.
+func (s *Session) admit(r *request) bool {
+	switch {
+	case s.phase != Active && s.phase != Connected:
+		return false
+	case s.streamed > 0:
+		return true
+	case s.held, len(s.link.internal) > 0, s.sent > 0 && (s.exclusive(r) || s.exclusive(&s.pending()[s.sent-1])):
+		return false
+	case s.phase == Active || s.link.needsAuth || r.kind == kindAuth || r.kind == kindHello || r.kind == kindQuit:
+		return true
+	}
+	s.handshake()
+	return false
+}
+
+// send forwards the next request and reports whether to continue.
+func (s *Session) send(r *request) bool {
+	encoded := s.bytesOf(r, s.sentBytes)
+	if r.kind != kindPlain || s.cfg.ReadOnly {
+		if encoded = s.prepare(r, encoded); encoded == nil {
+			return false
+		}
+	}
+	s.write(encoded)
+	s.sent, s.sentBytes, s.streamed = s.sent+1, s.sentBytes+int(r.gap+r.size), 0
+	s.exposed, s.link.needsAuth = max(s.exposed, s.sent), false
+	return true
+}
+
+// streamIncomplete forwards the start of a large request.
+func (s *Session) streamIncomplete() {
+	partial := s.in.Bytes()[s.parsed:]
+	if partial[0] != '*' || max(len(partial), s.parser.Need()) < minStreamedBytes || !s.admit(&request{}) {
+		return
+	}
+	s.write(partial)
+	s.streamed = len(partial)
+}
+
+// write appends the unsent part of a request to the output, after the markers that are due.
+func (s *Session) write(encoded []byte) {
+	if l := &s.link; l.resumable && s.streamed == 0 {
+		if !l.numbering {
+			s.mark(resume.Next, s.first)
+		} else if l.acked != s.first {
+			s.mark(resume.Ack, s.first)
+		}
+		l.numbering, l.acked = true, s.first
+	}
+	s.ToServer.Append(encoded[s.streamed:])
+}
+
+// passThrough stops tracking requests and replies for the rest of the session.
+func (s *Session) passThrough() {
+	if s.state.watchLost {
+		s.Close(StateLost) // the next EXEC could no longer be aborted
+		return
+	}
+	s.endResumption()
+	gap := s.gap
+	if s.sent < len(s.pending()) {
+		gap = int(s.pending()[s.sent].gap)
+	}
+	s.ToServer.Append(s.in.Bytes()[s.sentBytes+gap+s.streamed:])
+	s.ToClient.Append(s.link.partial.Bytes())
+	s.phase, s.requests, s.state, s.link.replyReader = Passthrough, requests{}, connState{}, replyReader{}
+}

@@ -1,0 +1,264 @@
+// Package session is the state machine of one proxied client connection. It performs no I/O and reads
+// no clock: the caller feeds it bytes and connection events, and drains its two output buffers.
+//
+// A Session frames requests and replies, keeps each request until its reply has arrived, and tracks
+// the connection state that successful commands have set. On a new upstream connection it
+// authenticates, resolves the requests that were in flight, restores the state and continues.
+//
+// Invariant: a request is sent again only if repeating it is harmless, or if a server has proven that
+// it was not executed. Otherwise the session closes; see [Reason].
+//
+// Reading order: session.go, classify.go, requests.go, replies.go, state.go, handshake.go, rewrite.go.
+package session
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/proxy/resume"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// Phase is the state of a session's upstream connection.
+type Phase uint8
+
+// The phases.
+const (
+	Detached    Phase = iota // no upstream connection; the caller closes the previous one
+	Connected                // only authentication is forwarded; any other request starts the handshake
+	Handshaking              // checking the server, resuming and restoring state
+	Active                   // forwarding requests
+	Passthrough              // forwarding bytes without tracking them; the session cannot move
+	Closed                   // the caller flushes both buffers and closes both connections
+)
+
+// Reason says why a session was closed. It is used as a metric label.
+type Reason string
+
+// The reasons.
+const (
+	ClientClosed   Reason = "client"          // the client disconnected or sent QUIT
+	ServerClosed   Reason = "server"          // the server closed or refused the connection on purpose
+	UnknownOutcome Reason = "unknown_outcome" // a write may or may not have been executed
+	StateLost      Reason = "state_lost"      // the connection's state cannot be restored
+	HoldTimeout    Reason = "hold_timeout"    // no server became available in time
+	BufferLimit    Reason = "buffer_limit"
+	Shutdown       Reason = "shutdown"
+)
+
+// Reasons returns all reasons.
+func Reasons() []Reason {
+	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, HoldTimeout, BufferLimit, Shutdown}
+}
+
+// Config describes a client connection.
+type Config struct {
+	ClientAddr string // ip:port
+	Secret     string // random and unique; identifies the session to data servers
+	ReadOnly   bool   // a session of the read port: replicas may serve it, and it cannot write
+	// CloseSubscribers closes a subscriber that may have missed messages, instead of resubscribing.
+	CloseSubscribers bool
+}
+
+// Upstream describes a connection to a data server.
+type Upstream struct {
+	// Server identifies the server's address and, as far as the caller knows, its process.
+	Server string
+	// LooksLocal is set if the client is remote but the server sees a loopback address.
+	LooksLocal bool
+	// Reconfigured is set if sentinels may just have disconnected all clients of this replica.
+	Reconfigured bool
+}
+
+// Session is the state of one client connection. It is not safe for concurrent use.
+type Session struct {
+	ToClient, ToServer Buffer
+
+	shared *Shared
+	cfg    Config
+	phase  Phase
+	reason Reason
+	cause  string // why the last upstream connection was unusable
+	held   bool   // see Hold
+	eof    bool   // the client will send nothing more
+
+	requests
+	state connState
+	link  link
+
+	generation int64     // number of handshakes so far
+	tableID    resume.ID // from the last server that resumed the session
+	origin     origin    // the server that produced the latest replies
+	resumed    bool      // an upstream connection has been lost, so the next one must restore state
+	// closedBy is the name and role of the server without session support that ended the last connection. If the next
+	// connection finds it unchanged, it closed the client on purpose.
+	closedBy string
+	writes   writeHistory
+	cursor   cursorKey // the last SCAN cursor that this session received
+	cursorAt origin
+}
+
+// link is the state of the current upstream connection.
+type link struct {
+	Upstream
+	replyReader
+	internal  []func(reply resp.Value) // handlers of the proxy's own pending requests, in order
+	restoring bool                     // those include SUBSCRIBE
+	role      string                   // from HELLO; empty before the handshake
+	clientID  int64                    // CLIENT ID on the server
+	resumable bool                     // the server records receipts for this session
+	numbering bool                     // the server knows the number of the next request
+	acked     uint64                   // the last acknowledgment that was sent
+	needsAuth bool                     // the handshake got NOAUTH, so the next request is sent without one
+}
+
+// New returns a detached session.
+func New(shared *Shared, cfg Config) *Session { return &Session{shared: shared, cfg: cfg} }
+
+// ClientAddr returns the address of the client.
+func (s *Session) ClientAddr() string { return s.cfg.ClientAddr }
+
+// Phase returns the current phase. Any other method may change it.
+func (s *Session) Phase() Phase { return s.phase }
+
+// Reason returns why the session is closed.
+func (s *Session) Reason() Reason { return s.reason }
+
+// Cause returns why the session rejected its last upstream connection, or "".
+func (s *Session) Cause() string { return s.cause }
+
+// Subscribed reports whether the client has subscriptions.
+func (s *Session) Subscribed() bool { return s.state.subscribed() }
+
+// Quiet reports whether no client request is in flight.
+func (s *Session) Quiet() bool { return s.sent == 0 && s.streamed == 0 }
+
+// Idle reports whether closing the session would interrupt no request and no transaction.
+func (s *Session) Idle() bool { return s.in.Len() == 0 && s.state.multi == nil && !s.state.watching }
+
+// Hold stops or continues the forwarding of new requests.
+func (s *Session) Hold(on bool) {
+	if on && !s.held {
+		s.writes.intact = s.phase == Active && !s.writes.inDoubt
+	}
+	s.held = on
+	s.forward()
+}
+
+// Interrupt returns the upstream CLIENT ID of a held session that waits in a blocking command, or 0.
+// If the caller arranges a CLIENT UNBLOCK … ERROR for it, the session takes the command back.
+func (s *Session) Interrupt() int64 {
+	if !s.held || !s.blocked() {
+		return 0
+	}
+	s.pending()[0].interrupted = true
+	return s.link.clientID
+}
+
+func (s *Session) blocked() bool {
+	return s.phase == Active && s.sent > 0 && s.pending()[0].kind == kindBlocking && s.state.multi == nil
+}
+
+// CanMove reports whether leaving the upstream connection now would lose no request in flight.
+func (s *Session) CanMove() bool {
+	if s.link.resumable {
+		return s.link.prefix == nil && !s.inDoubt(replayNever)
+	}
+	return s.link.prefix == nil && !s.inDoubt(replayWithProof)
+}
+
+// inDoubt reports whether a request with at least the given policy may have been executed.
+func (s *Session) inDoubt(policy replayPolicy) bool {
+	exposed := s.pending()[:s.exposed]
+	if tx := s.state.multi; tx != nil {
+		if !slices.ContainsFunc(exposed, request.endsMulti) {
+			return false // they were only queued
+		}
+		exposed = slices.Concat(tx.queued, exposed)
+	}
+	return slices.ContainsFunc(exposed, func(r request) bool {
+		return r.policy >= policy && (!s.cfg.ReadOnly || r.policy == replayNever)
+	})
+}
+
+// Disconnected reports that the upstream connection has ended, or could not be established.
+func (s *Session) Disconnected() {
+	if s.closedBy = ""; !s.link.resumable && (s.phase == Connected || s.phase == Active) {
+		s.closedBy = s.link.Server + s.link.role
+	}
+	if s.phase == Passthrough {
+		s.Close(ServerClosed)
+	}
+	s.Leave(false)
+}
+
+// Leave abandons the upstream connection. drained means that a planned failover has stopped the
+// traffic first, so that subscribers miss nothing.
+func (s *Session) Leave(drained bool) {
+	switch {
+	case s.phase == Detached || s.phase == Closed:
+	case s.phase != Handshaking && !s.CanMove():
+		s.Close(UnknownOutcome)
+	case s.phase == Passthrough, s.state.pinned, s.shared.isRedirectTarget(s.origin, s.link.clientID),
+		s.cfg.CloseSubscribers && s.Subscribed() && !drained:
+		s.Close(StateLost)
+	default:
+		s.phase, s.resumed, s.link, s.ToServer = Detached, true, link{}, Buffer{}
+		s.rewind()
+	}
+}
+
+// Expire closes a session that has found no server in time. If its next request was never sent, the
+// client first gets an error with the given cause.
+func (s *Session) Expire(cause string) {
+	if len(s.pending()) > 0 && !s.inDoubt(replayWithProof) {
+		s.fail("MASTERDOWN The proxy has no server for this request: "+resp.Printable(cause), HoldTimeout)
+	}
+	s.Close(HoldTimeout)
+}
+
+// fail sends the client an error and closes the session.
+func (s *Session) fail(text string, reason Reason) {
+	s.ToClient.Append([]byte("-" + text + "\r\n"))
+	s.Close(reason)
+}
+
+// Close ends the session.
+func (s *Session) Close(reason Reason) {
+	if s.phase != Closed {
+		s.endResumption()
+		s.phase, s.reason = Closed, reason
+	}
+}
+
+// endResumption lets the server delete the session's receipts.
+func (s *Session) endResumption() {
+	if s.link.resumable && s.streamed == 0 {
+		s.mark(resume.End, 0)
+	}
+	s.link.resumable = false
+}
+
+func (s *Session) mark(m resume.Marker, n uint64) {
+	s.ToServer.buf = resume.AppendMarker(s.ToServer.buf, m, n)
+}
+
+// Buffered returns the number of bytes that the session holds.
+func (s *Session) Buffered() int {
+	return s.retained() + s.link.partial.Len() + s.ToClient.Len() + s.ToServer.Len()
+}
+
+// Trim releases the empty buffers of an idle session.
+func (s *Session) Trim() {
+	for _, b := range []*Buffer{&s.in, &s.link.partial, &s.ToClient, &s.ToServer} {
+		if b.Len() == 0 {
+			*b = Buffer{}
+		}
+	}
+	if s.in.Len() == 0 {
+		s.queue, s.head = nil, 0
+		s.parser.Reset()
+	}
+}
+
+func (s *Session) now() time.Duration { return s.shared.Now }

@@ -1,0 +1,241 @@
+package session
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// connState is the server-side state of a connection, as of the last reply.
+type connState struct {
+	credentials []string // arguments of AUTH
+	resp3       bool
+	settings    ordered.Map[string, []byte] // the last successful request for each attribute
+	tracking    [][]byte                    // the CLIENT TRACKING ON requests in effect
+	caching     []byte                      // a CLIENT CACHING that applies to the next request
+	// subs holds channels, patterns and shard channels, in the order of subscribeCommands.
+	subs      [len(subscribeCommands)]ordered.Map[string, struct{}]
+	multi     *transaction
+	watching  bool
+	watchLost bool // the WATCH was on an earlier connection, so the next EXEC must abort
+	pinned    bool // some state cannot be restored on another connection
+}
+
+var subscribeCommands = [...]string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}
+
+// maxTrackingRequests limits connState.tracking.
+const maxTrackingRequests = 64
+
+// transaction is an open MULTI.
+type transaction struct {
+	queued  []request
+	encoded []byte // the queued requests, concatenated
+	dirty   bool   // a request was rejected, so EXEC fails
+}
+
+func (c *connState) bytes() int {
+	if c.multi == nil {
+		return 0
+	}
+	return len(c.multi.encoded) + len(c.multi.queued)*requestBytes
+}
+
+func (c *connState) subscribed() bool { return c.subs[0].Len()+c.subs[1].Len()+c.subs[2].Len() > 0 }
+
+// subscriptionsOf returns the set that a subscription command changes, and whether it adds to it.
+func (c *connState) subscriptionsOf(command []byte) (set *ordered.Map[string, struct{}], adds bool) {
+	name := strings.Replace(string(appendUpper(nil, command)), "UN", "", 1)
+	return &c.subs[slices.Index(subscribeCommands[:], name)], len(name) == len(command)
+}
+
+// confirmations returns the number of frames in the reply to a subscription command.
+func (c *connState) confirmations(args [][]byte) int {
+	if len(args) > 1 {
+		return len(args) - 1
+	}
+	set, _ := c.subscriptionsOf(args[0])
+	return max(set.Len(), 1)
+}
+
+// track updates the session's state from a request and its reply.
+func (s *Session) track(r *request, encoded, reply []byte) {
+	c := &s.state
+	switch tx := c.multi; {
+	case tx != nil && hasPrefix(reply, "+QUEUED"):
+		tx.queued, tx.encoded = append(tx.queued, *r), append(tx.encoded, encoded...)
+		return
+	case tx != nil && r.kind == kindExec:
+		c.multi, c.watching, c.watchLost = nil, false, false
+		s.trackExec(tx, reply)
+	case tx != nil && isError(reply):
+		tx.dirty = tx.dirty || !hasPrefix(reply, "-ERR MULTI calls") && !hasPrefix(reply, "-ERR WATCH inside")
+	default:
+		s.apply(r, encoded, reply)
+	}
+	if c.caching != nil && c.multi == nil && !resp.Is(s.shared.parse(encoded)[0], "CLIENT") {
+		c.caching = nil
+	}
+}
+
+// trackExec applies the queued requests, each with its element of the reply to EXEC.
+func (s *Session) trackExec(tx *transaction, reply []byte) {
+	if reply[0] != '*' || hasPrefix(reply, "*-1") {
+		return
+	}
+	_, reply, _ = bytes.Cut(reply, crlf)
+	for i := 0; i < len(tx.queued); {
+		r := &tx.queued[i]
+		n, done, _ := new(framer).scan(reply)
+		switch {
+		case !done: // the reply was streamed, so this request's result is unknown
+			s.state.pinned = s.state.pinned || r.kind != kindPlain
+			s.writes.add(r, s.first)
+		case reply[0] == '>':
+			reply = reply[n:]
+			continue
+		default:
+			s.apply(r, tx.encoded[:r.size], reply[:n])
+			reply = reply[n:]
+		}
+		tx.encoded, i = tx.encoded[r.size:], i+1
+	}
+}
+
+// apply records the effect of an executed request.
+func (s *Session) apply(r *request, encoded, reply []byte) {
+	s.writes.add(r, s.first)
+	if r.kind == kindPlain || isError(reply) {
+		return
+	}
+	switch c, args := &s.state, s.shared.parse(encoded); r.kind {
+	case kindAuth:
+		c.setCredentials(args[1:])
+	case kindHello:
+		c.hello(args)
+	case kindSetting:
+		c.set(args)
+	case kindTracking:
+		s.setTracking(args, encoded)
+	case kindCaching:
+		c.caching = bytes.Clone(encoded)
+	case kindMulti:
+		c.multi = new(transaction)
+	case kindDiscard, kindUnwatch:
+		c.multi, c.watching, c.watchLost = nil, false, false
+	case kindWatch:
+		c.watching = true
+	case kindSubscribe:
+		c.subscribe(args)
+	case kindReset:
+		*c = connState{}
+	case kindQuit:
+		s.Close(ClientClosed)
+	case kindWait:
+		s.writes.waited = true
+	case kindScan:
+		s.cursor, s.cursorAt = s.shared.scanned(args, firstString(reply), s.origin), s.origin
+	case kindEval, kindEvalSHA, kindScriptLoad, kindScriptFlush:
+		s.shared.trackScript(r.kind, args, s.origin)
+	}
+}
+
+func (c *connState) setCredentials(args [][]byte) {
+	c.credentials = nil
+	for _, arg := range args {
+		c.credentials = append(c.credentials, string(arg))
+	}
+}
+
+// set records a request whose last argument is the value of the attribute that the others name.
+func (c *connState) set(args [][]byte) {
+	attribute := bytes.ToUpper(bytes.Join(args[:len(args)-1], []byte(" ")))
+	c.settings.Set(string(attribute), resp.AppendCommand(nil, args...))
+}
+
+// HELLO [protover [AUTH username password] [SETNAME clientname]]
+func (c *connState) hello(args [][]byte) {
+	h, err := frontend.ParseHello(args)
+	if err != nil {
+		c.pinned = true // the server knows an option that we do not
+		return
+	}
+	if h.Proto != 0 {
+		c.resp3 = h.Proto == 3
+	}
+	if h.User != nil {
+		c.setCredentials([][]byte{h.User, h.Pass})
+	}
+	if h.Name != nil {
+		c.settings.Set("CLIENT SETNAME", resp.AppendCommandString(nil, "HELLO", "2", "SETNAME", string(h.Name)))
+	}
+}
+
+func (c *connState) subscribe(args [][]byte) {
+	set, adds := c.subscriptionsOf(args[0])
+	if len(args) == 1 {
+		*set = ordered.Map[string, struct{}]{}
+	}
+	for _, name := range args[1:] {
+		if adds {
+			set.Set(string(name), struct{}{})
+		} else {
+			set.Delete(string(name))
+		}
+		c.pinned = c.pinned || string(name) == "__redis__:invalidate" // the target of a REDIRECT
+	}
+}
+
+// CLIENT TRACKING ON|OFF [REDIRECT client-id] …
+//
+// A client ID is valid on one server only, so both connections of a REDIRECT are pinned.
+func (s *Session) setTracking(args [][]byte, encoded []byte) {
+	c := &s.state
+	if len(args) < 3 || resp.Is(args[2], "OFF") {
+		c.tracking = nil
+		return
+	}
+	for i, arg := range args[:len(args)-1] {
+		if id, ok := resp.ParseInt(args[i+1]); ok && resp.Is(arg, "REDIRECT") {
+			c.pinned = true
+			s.shared.redirects.put(clientKey{s.origin, id}, struct{}{}, 1)
+		}
+	}
+	switch {
+	case len(c.tracking) == maxTrackingRequests:
+		c.pinned = true
+	case len(c.tracking) == 0 || !bytes.Equal(c.tracking[len(c.tracking)-1], encoded):
+		c.tracking = append(c.tracking, bytes.Clone(encoded))
+	}
+}
+
+// writeHistory decides whether WAIT may run after a failover. WAIT on the new master would otherwise
+// confirm acknowledged writes that the failover has lost.
+type writeHistory struct {
+	end     uint64 // the number after the last write that no later server has proven to have; 0 if none
+	durable bool   // the current server acknowledges only writes that survive a failover
+	waited  bool   // a WAIT has been answered since the last write
+	intact  bool   // the master had all acknowledged writes when the session was last held
+	inDoubt bool   // the current server may lack an acknowledged write
+}
+
+func (w *writeHistory) add(r *request, number uint64) {
+	if r.policy != replayWithProof {
+		return
+	}
+	// Once a WAIT has reported on the doubtful writes, the next one is about newer writes.
+	w.inDoubt, w.waited = w.inDoubt && !w.waited, false
+	if !w.durable {
+		w.end = number + 1
+	}
+}
+
+// WritesSurvived reports that the failover for which the session is held has lost no write.
+func (s *Session) WritesSurvived() {
+	if w := &s.writes; w.intact {
+		w.end, w.inDoubt = 0, false
+	}
+}
