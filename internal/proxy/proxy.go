@@ -11,8 +11,8 @@ package proxy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -20,6 +20,8 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/proxy/resume"
+	"github.com/vedette-ha/vedette/internal/web"
 )
 
 // Defaults of [Options].
@@ -27,7 +29,14 @@ const (
 	DefaultHoldTimeout  = time.Minute // twice the default of down-after-milliseconds
 	DefaultDrainTimeout = 10 * time.Second
 	DefaultMaxClients   = 10_000
+	DefaultTimeout      = time.Second
 )
+
+// MaxHoldTimeout ensures that a session resumes before the data servers discard its receipts.
+const MaxHoldTimeout = resume.Retention - time.Minute
+
+// aliveInterval is the time between calls of [Options.Alive].
+const aliveInterval = 100 * time.Millisecond
 
 // listenBacklog is the accept queue length, which the kernel may reduce.
 const listenBacklog = 4096
@@ -39,10 +48,14 @@ type Options struct {
 	Sentinel  client.Options // TLS and credentials for sentinels
 	// DialServer connects to a data server, including any TLS handshake. The default is plain TCP.
 	DialServer client.DialFunc
+	// ServerUser and ServerPassword authenticate the proxy's health checks. Clients never get to use them.
+	ServerUser, ServerPassword string
+	Timeout                    time.Duration // for a reply from a sentinel or to a health check
 
 	Bind     []string
 	Port     int
 	ReadPort int // 0 disables the read port
+	HTTPPort int // 0 disables probes and metrics
 	// TLSHandshake, if set, makes both ports use TLS. It closes the connection on failure.
 	TLSHandshake func(ctx context.Context, nc net.Conn) (net.Conn, error)
 	// Listen replaces TCP with an in-memory network, for tests.
@@ -53,13 +66,21 @@ type Options struct {
 	MaxClients       int           // per port
 	CloseSubscribers bool          // disconnect subscribers that may have missed messages
 
-	Log zerolog.Logger
+	Log   zerolog.Logger
+	Ready func() // if set, called once all ports are listening
+	Alive func() // if set, called periodically while the event loops make progress
+}
+
+// serverOptions returns the connection options of health checks.
+func (o *Options) serverOptions() client.Options {
+	return client.Options{Dial: o.DialServer, Username: o.ServerUser, Password: o.ServerPassword, AuthOptional: true, Limits: controlLimits()}
 }
 
 // Proxy serves one replica set.
 type Proxy struct {
-	opts  Options
-	ports []*port // the main port, and the read port if there is one
+	opts      Options
+	ports     []*port // the main port, and the read port if there is one
+	discovery *discovery
 }
 
 // New returns a proxy that is ready to run.
@@ -67,6 +88,8 @@ func New(o Options) *Proxy {
 	o.HoldTimeout = cmp.Or(o.HoldTimeout, DefaultHoldTimeout)
 	o.DrainTimeout = cmp.Or(o.DrainTimeout, DefaultDrainTimeout)
 	o.MaxClients = cmp.Or(o.MaxClients, DefaultMaxClients)
+	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
+	o.Sentinel.Limits = controlLimits()
 	if o.DialServer == nil {
 		o.DialServer = (&net.Dialer{KeepAlive: -1}).DialContext // see socket.open
 	}
@@ -75,54 +98,86 @@ func New(o Options) *Proxy {
 
 // Run serves clients until ctx is canceled, and then drains them.
 func (x *Proxy) Run(ctx context.Context) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
+	ctx, shutDown := context.WithCancel(ctx)
+	defer shutDown()
+	var failure error
+	var once sync.Once
+	fail := func(err error) {
+		if err != nil {
+			once.Do(func() { failure = err })
+			shutDown()
+		}
+	}
+	var serving, helpers sync.WaitGroup
+	for i, number := range []int{x.opts.Port, x.opts.ReadPort} {
+		if number != 0 && ctx.Err() == nil {
+			fail(x.openPort(ctx, number, i == 1, &serving, fail))
+		}
+	}
 	// Draining clients still need the sentinels and new upstream connections.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var serving, following sync.WaitGroup
-	errs := make([]error, 2)
-	for i, number := range []int{x.opts.Port, x.opts.ReadPort} {
-		if number == 0 {
-			continue
-		}
-		var p *port
-		if p, errs[i] = newPort(&x.opts, i == 1); errs[i] != nil {
-			fail(errs[i])
-			break
-		}
-		x.ports = append(x.ports, p)
-		serving.Go(func() {
-			errs[i] = x.serve(ctx, p, number)
-			fail(errs[i])
-		})
+	x.discovery = newDiscovery(&x.opts, x.ports, fail)
+	httpPort := x.newHTTPPort(ctx.Done())
+	if ctx.Err() == nil {
+		helpers.Go(func() { x.discovery.run(background) })
+		helpers.Go(func() { x.reportAlive(background) })
+		fail(httpPort.Open(background, x.opts.HTTPPort, nil))
 	}
-	following.Go(func() { x.follow(background) })
+	if ctx.Err() == nil && x.opts.Ready != nil {
+		x.opts.Ready()
+	}
 	serving.Wait()
+	httpPort.Close()
 	stop()
-	following.Wait()
-	return errors.Join(errs...)
+	helpers.Wait()
+	return failure
 }
 
-// serve listens on a port and runs its event loop.
-func (x *Proxy) serve(ctx context.Context, p *port, number int) error {
+// openPort listens on a port and runs its event loop in serving, until ctx is canceled.
+func (x *Proxy) openPort(ctx context.Context, number int, readOnly bool, serving *sync.WaitGroup, fail func(error)) error {
+	p, err := newPort(&x.opts, readOnly)
+	if err != nil {
+		return err
+	}
+	x.ports = append(x.ports, p)
+	serving.Go(func() { fail(p.run(context.WithoutCancel(ctx))) })
 	listeners := frontend.NewListeners(&x.opts.Log)
 	listeners.TLSHandshake, listeners.OnAccept, listeners.Listen = x.opts.TLSHandshake, p.accept, x.opts.Listen
 	cfg := frontend.ListenConfig{Port: number, Bind: x.opts.Bind, Backlog: listenBacklog}
 	if x.opts.TLSHandshake != nil {
 		cfg.Port, cfg.TLSPort = 0, number
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var closing sync.WaitGroup
-	defer closing.Wait()
-	defer cancel()
-	err := listeners.Open(ctx, cfg)
-	if err != nil {
-		cancel()
-	}
-	closing.Go(func() {
+	err = listeners.Open(ctx, cfg)
+	serving.Go(func() {
 		<-ctx.Done()
 		listeners.Close()
 		p.post(p.shutdown)
 	})
-	return errors.Join(err, p.run(context.WithoutCancel(ctx)))
+	return err
+}
+
+func (x *Proxy) newHTTPPort(stopping <-chan struct{}) *web.Port {
+	listeners := frontend.NewListeners(&x.opts.Log)
+	listeners.Listen = x.opts.Listen
+	return &web.Port{
+		Log:     x.opts.Log,
+		Handler: func() http.Handler { return x.handler(stopping) },
+		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
+			return listeners.ListenOn(ctx, frontend.ListenConfig{Bind: x.opts.Bind, Backlog: listenBacklog, Kind: "http"}, port)
+		},
+	}
+}
+
+func (x *Proxy) reportAlive(ctx context.Context) {
+	for x.opts.Alive != nil && sleep(ctx, aliveInterval, nil) {
+		x.awaitLoops()
+		x.opts.Alive()
+	}
+}
+
+// awaitLoops returns once every event loop has made progress.
+func (x *Proxy) awaitLoops() {
+	for _, p := range x.ports {
+		p.call(func() {})
+	}
 }

@@ -1,0 +1,243 @@
+package proxy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+const (
+	// pollInterval is the time between polls of a sentinel that has published no event.
+	pollInterval = 500 * time.Millisecond
+	// redialInterval is the time between attempts to connect or subscribe to a sentinel.
+	redialInterval = 250 * time.Millisecond
+)
+
+// ErrCluster means that the proxy was pointed at a Redis Cluster.
+var ErrCluster = errors.New("the proxy does not support Redis Cluster; connect with a cluster client")
+
+// controlLimits bound the replies to the proxy's own commands.
+func controlLimits() resp.ReaderLimits {
+	return resp.ReaderLimits{BytesMax: 4 << 20, ElemsMax: 1 << 16, DepthMax: 4}
+}
+
+// sentinelLink polls one sentinel. Events carry no epoch, so they only trigger a poll.
+type sentinelLink struct {
+	d    *discovery
+	opts *Options
+	addr string
+	wake chan struct{} // holds one pending poll; never closed
+}
+
+func (l *sentinelLink) run(ctx context.Context) {
+	for {
+		err := l.serve(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		l.d.call(ctx, func() {
+			if l.d.observe(l.addr, report{problem: describe(err)}); errors.Is(err, ErrCluster) {
+				l.d.refuse(err)
+			}
+		})
+		sleep(ctx, redialInterval, nil)
+	}
+}
+
+// sleep waits for d or for wake, which may be nil. It returns false if ctx is canceled.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func (l *sentinelLink) dial(ctx context.Context) (*client.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
+	defer cancel()
+	return client.Dial(ctx, "tcp", l.addr, l.opts.Sentinel)
+}
+
+// serve polls over one connection until a poll fails. The subscription ends with it, because an idle
+// subscriber cannot detect a dead peer.
+func (l *sentinelLink) serve(ctx context.Context) error {
+	c, err := l.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var subscriber sync.WaitGroup
+	defer subscriber.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for first := true; ; first = false {
+		r, err := l.poll(ctx, c)
+		if err != nil {
+			return err
+		}
+		l.d.call(ctx, func() { l.d.observe(l.addr, r) })
+		if first {
+			subscriber.Go(func() {
+				for l.subscribe(ctx); sleep(ctx, redialInterval, nil); {
+					l.subscribe(ctx)
+				}
+			})
+		}
+		if !sleep(ctx, pollInterval, l.wake) {
+			return ctx.Err()
+		}
+	}
+}
+
+// subscribe triggers a poll for each event about the master, until the connection fails. A confirmation
+// triggers one too, since an event may have been missed before it.
+func (l *sentinelLink) subscribe(ctx context.Context) {
+	c, err := l.dial(ctx)
+	if err != nil {
+		return
+	}
+	defer c.Close()
+	// The Redis Sentinel that leads a failover publishes +switch-master only after it has reconfigured
+	// the replicas. Channels are requested separately because an ACL may deny some.
+	for _, channel := range []string{"+switch-master", "+promoted-slave"} {
+		_ = c.Send("SUBSCRIBE", channel) // Flush reports a broken connection
+	}
+	for ok := c.Flush(ctx) == nil; ok; {
+		v, err := c.Receive(ctx)
+		ok = err == nil || v.Err() != nil
+		if len(v.Array) == 3 && v.Array[0].Text() == "message" && !slices.Contains(strings.Fields(v.Array[2].Text()), l.opts.Master) {
+			continue
+		}
+		select {
+		case l.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// poll queries the sentinel in one round trip.
+func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err error) {
+	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
+	defer cancel()
+	// The epoch is read before the address, so that a new epoch is never paired with an old address.
+	// During a failover, Redis Sentinel's reply to MASTER is such a pair.
+	name := l.opts.Master
+	replies, err := pipeline(ctx, c, [][]any{
+		{"SENTINEL", "MASTER", name},
+		{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name},
+		{"SENTINEL", "SENTINELS", name},
+		{"SENTINEL", "MYID"},
+	})
+	if err != nil {
+		return r, err
+	}
+	master, addr, peers, id := replies[0], replies[1], replies[2], replies[3]
+	if err := cmp.Or(master.Err(), addr.Err()); err != nil {
+		return r, l.diagnose(ctx, c, err)
+	}
+	epoch, err := strconv.ParseInt(field(master, "config-epoch"), 10, 64)
+	if err != nil || len(addr.Array) != 2 {
+		return r, errors.New("its reply has no master address or config epoch")
+	}
+	r.master = masterConfig{net.JoinHostPort(addr.Array[0].Text(), addr.Array[1].Text()), epoch}
+	r.peers = addresses(peers, maxSentinels)
+	if id.Err() == nil {
+		r.id = id.Text()
+	}
+	return r, nil
+}
+
+// diagnose turns an error reply into an error that tells the operator what is misconfigured.
+func (l *sentinelLink) diagnose(ctx context.Context, c *client.Conn, refusal error) error {
+	switch name := l.opts.Master; {
+	case strings.Contains(refusal.Error(), "unknown command"):
+		if v, _ := c.Do(ctx, "INFO", "cluster"); strings.Contains(v.Text(), "cluster_enabled:1") {
+			return fmt.Errorf("%s is a cluster node: %w", l.addr, ErrCluster)
+		}
+		return errors.New("it is not a sentinel")
+	case strings.Contains(refusal.Error(), "No such master"):
+		// The shards of a supervised cluster are named NAME/1, NAME/2 and so on.
+		if v, _ := c.Do(ctx, "SENTINEL", "INFO-CACHE", name+"/1"); containsText(v, "cluster_enabled:1") {
+			return fmt.Errorf("%q is a cluster: %w", name, ErrCluster)
+		}
+		return fmt.Errorf("it does not monitor a master named %q; vedette status lists the masters", name)
+	}
+	return refusal
+}
+
+func containsText(v resp.Value, text string) bool {
+	return bytes.Contains(v.Str, []byte(text)) || slices.ContainsFunc(v.Array, func(e resp.Value) bool { return containsText(e, text) })
+}
+
+// describe explains why a sentinel or data server cannot be queried.
+func describe(err error) string {
+	switch errorPrefix(err) {
+	case "NOAUTH":
+		return "it requires a password, and the proxy has none (NOAUTH)"
+	case "WRONGPASS":
+		return "it rejects the proxy's user name or password (WRONGPASS)"
+	}
+	if errors.Is(err, io.EOF) {
+		return "it closed the connection"
+	}
+	return client.Reason(err)
+}
+
+// errorPrefix returns the first word of an error reply, or "" if err is not one.
+func errorPrefix(err error) string {
+	var reply *resp.Error
+	if errors.As(err, &reply) {
+		return reply.Prefix()
+	}
+	return ""
+}
+
+// pipeline sends commands together and returns their replies, including error replies.
+func pipeline(ctx context.Context, c *client.Conn, commands [][]any) (replies []resp.Value, err error) {
+	for _, args := range commands {
+		if err := c.Send(args...); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.Flush(ctx); err != nil {
+		return nil, err
+	}
+	var refusal error // a server that rejects the connection explains why before it closes it
+	for range commands {
+		v, err := c.Receive(ctx)
+		if err != nil && v.Err() == nil {
+			return nil, cmp.Or(refusal, err)
+		}
+		replies, refusal = append(replies, v), err
+	}
+	return replies, nil
+}
+
+func field(v resp.Value, name string) string {
+	value, _ := v.Lookup(name)
+	return value.Text()
+}
+
+// addresses returns up to limit addresses from a reply to SENTINEL SENTINELS or REPLICAS.
+func addresses(list resp.Value, limit int) (addrs []string) {
+	for _, v := range list.Array {
+		if host, port := field(v, "ip"), field(v, "port"); host != "" && port != "0" && len(addrs) < limit {
+			addrs = append(addrs, net.JoinHostPort(host, port))
+		}
+	}
+	return addrs
+}

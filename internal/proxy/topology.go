@@ -1,0 +1,153 @@
+package proxy
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// maxSentinels limits how many sentinels the proxy learns from other sentinels.
+	maxSentinels = 32
+	// forgetAfter is how long a learned sentinel is kept after the others have stopped listing it.
+	forgetAfter = 30 * time.Second
+	// epochResetDelay is how long a majority must contradict the current configuration before a lower
+	// epoch is accepted. Redis Sentinel takes two seconds to propagate a configuration.
+	epochResetDelay = 5 * time.Second
+)
+
+// masterConfig is a master's address together with its config epoch.
+type masterConfig struct {
+	addr  string
+	epoch int64
+}
+
+// report is the result of one poll of a sentinel.
+type report struct {
+	problem string // why the poll failed; the other fields are then unset
+	id      string // identifies a sentinel that is known under several addresses; may be empty
+	master  masterConfig
+	peers   []string
+}
+
+// source is what the proxy knows about one sentinel address.
+type source struct {
+	report   // the last successful one, with the problem of the latest
+	addr     string
+	seed     bool // configured by the operator, and therefore never forgotten
+	listedAt time.Time
+}
+
+func (s *source) responsive() bool { return s.problem == "" && s.master.addr != "" }
+
+// topology decides which master to use, given the sentinels' reports. It does no I/O.
+type topology struct {
+	sources        []*source
+	master         masterConfig
+	contradictedAt time.Time // see epochResetDelay; zero unless a majority contradicts master
+}
+
+func newTopology(seeds []string) *topology {
+	t := &topology{}
+	for _, addr := range seeds {
+		if t.source(addr) == nil {
+			t.sources = append(t.sources, &source{addr: addr, seed: true})
+		}
+	}
+	return t
+}
+
+func (t *topology) source(addr string) *source {
+	if i := slices.IndexFunc(t.sources, func(s *source) bool { return s.addr == addr }); i >= 0 {
+		return t.sources[i]
+	}
+	return nil
+}
+
+// observe applies a report from the sentinel at addr. A higher epoch wins immediately. Within an epoch,
+// the proxy follows a sentinel that moves away from the current address, which a stale one never does.
+func (t *topology) observe(now time.Time, addr string, r report) {
+	s := t.source(addr)
+	if s == nil {
+		return
+	}
+	if s.problem = r.problem; r.problem == "" {
+		if t.master.addr == "" || r.master.epoch > t.master.epoch || r.master.epoch == t.master.epoch && s.master == t.master {
+			t.master = r.master
+		}
+		s.report = r
+	}
+	t.updateSources(now)
+	t.resetEpoch(now)
+}
+
+// resetEpoch abandons a configuration that no sentinel confirms and a majority contradicts. That happens
+// when the sentinels have lost their state.
+func (t *topology) resetEpoch(now time.Time) {
+	var best masterConfig
+	confirmed := false
+	for _, s := range t.sources {
+		if !s.responsive() {
+			continue
+		}
+		confirmed = confirmed || s.master == t.master
+		if best.addr == "" || s.master.epoch > best.epoch {
+			best = s.master
+		}
+	}
+	switch responsive, known := t.count(); {
+	case confirmed || responsive <= known/2:
+		t.contradictedAt = time.Time{}
+	case t.contradictedAt.IsZero():
+		t.contradictedAt = now
+	case now.Sub(t.contradictedAt) >= epochResetDelay:
+		t.master, t.contradictedAt = best, time.Time{}
+	}
+}
+
+// count returns the numbers of distinct sentinels.
+func (t *topology) count() (responsive, known int) {
+	up, all := map[string]bool{}, map[string]bool{}
+	for _, s := range t.sources {
+		id := cmp.Or(s.id, s.addr)
+		if all[id] = true; s.responsive() {
+			up[id] = true
+		}
+	}
+	return len(up), len(all)
+}
+
+// updateSources adds the peers of responsive sentinels, and forgets sentinels that they no longer list.
+func (t *topology) updateSources(now time.Time) {
+	responsive := slices.DeleteFunc(slices.Clone(t.sources), func(s *source) bool { return !s.responsive() })
+	for _, s := range responsive {
+		for _, addr := range s.peers {
+			if peer := t.source(addr); peer != nil {
+				peer.listedAt = now
+			} else if len(t.sources) < maxSentinels {
+				t.sources = append(t.sources, &source{addr: addr, listedAt: now})
+			}
+		}
+	}
+	t.sources = slices.DeleteFunc(t.sources, func(s *source) bool {
+		if len(responsive) == 0 || s.responsive() && s.master == t.master {
+			s.listedAt = now
+		}
+		return !s.seed && now.Sub(s.listedAt) >= forgetAfter
+	})
+}
+
+// route returns the route of the main port.
+func (t *topology) route() route {
+	if t.master.addr != "" {
+		return route{master: t.master.addr, servers: []string{t.master.addr}}
+	}
+	var problems []string
+	for _, s := range t.sources {
+		if s.problem != "" {
+			problems = append(problems, "sentinel "+s.addr+": "+s.problem)
+		}
+	}
+	return route{problem: strings.Join(problems, "; ")}
+}
