@@ -38,6 +38,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 			}
 		case !o.staged:
 			s.indexes.Clear()
+			s.proxies.table.Clear()
 			s.space.FlushAll(true)
 			s.localExpires = nil
 		}

@@ -28,7 +28,7 @@ type proxySessions struct {
 
 const (
 	proxySweepInterval = 30 * time.Second
-	// maxTerminated limits proxySessions.terminated. A proxy removes its entry when it reconnects.
+	// maxTerminated limits proxySessions.terminated.
 	maxTerminated = 100_000
 	// replicaGrace is how long a new master makes proxies wait for min-replicas-to-write to be met.
 	replicaGrace = 5 * time.Second
@@ -82,7 +82,6 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 func (s *Server) attach(c *session, id resume.ID, generation int64) error {
 	p := &s.proxies
 	if _, ok := p.terminated[id]; ok {
-		delete(p.terminated, id)
 		return errSessionTerminated
 	}
 	if reason := s.attachObstacle(); reason != "" {
@@ -119,8 +118,8 @@ func (s *Server) attachObstacle() string {
 func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64) {
 	table := &s.proxies.table
 	replies, next, known := table.Replies(c.resumable.id, tableID, c.user.Name(), first)
-	if table.ID() == (resume.ID{}) && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone && !s.scripts.busy.on {
-		s.propagate(toAll, max(s.streamDB(), 0), pingName, table.Begin(newTableID()))
+	if table.ID() == (resume.ID{}) {
+		s.beginTable()
 	}
 	tableID = table.ID()
 	c.out.Array(5)
@@ -137,6 +136,21 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64) {
 		c.Wrote() // WAIT covers the session's writes on earlier connections
 	}
 	c.accessedKeys = s.noLoss.isMaster && !failpoint.Enabled(failpoint.ResumeNotHeld)
+	if c.accessedKeys && c.resumable.generation > 1 {
+		s.noLoss.lastRead = s.repl.Stream().Offset() // a deposed master must not claim that a request was not executed
+	}
+}
+
+// beginTable assigns the table ID and announces it to the replicas. That is not a write: it must not
+// make a stale master's lineage diverge. The AOF gets the ID with the first receipt.
+func (s *Server) beginTable() {
+	message := s.proxies.table.Begin(newTableID())
+	if s.paused.kind(s.loop.TurnWall) != frontend.PauseNone || s.scripts.busy.on {
+		return // the stream must not grow now
+	}
+	changes := s.effects.changes
+	s.propagate(toReplicas, max(s.streamDB(), 0), pingName, message)
+	s.effects.changes = changes
 }
 
 func newTableID() (id resume.ID) {
@@ -151,6 +165,10 @@ func (s *Server) detach(c *session, reason closeReason) {
 		return
 	}
 	delete(p.attached, id)
+	if reason == closeQuit { // the proxy sends QUIT only when it has all earlier replies
+		p.table.End(id)
+		return
+	}
 	bySentinel := s.running != nil && s.running.sentinel // it disconnects all clients with a role change
 	if reason.endsSession() && !bySentinel && len(p.terminated) < maxTerminated {
 		p.terminated[id] = s.loop.TurnMono
@@ -160,7 +178,7 @@ func (s *Server) detach(c *session, reason closeReason) {
 // endsSession reports whether a close is aimed at the client, so that a proxy must not hide it.
 func (r closeReason) endsSession() bool {
 	switch r {
-	case closePeerHangup, closeDemoted, closeAOFFailure, closeDeposed, closeUnconfirmed, closeShutdown:
+	case closePeerHangup, closeDemoted, closeDeposed, closeUnconfirmed, closeShutdown:
 		return false
 	}
 	return true

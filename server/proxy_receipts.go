@@ -23,6 +23,14 @@ type resumableSession struct {
 	pipelining bool // session.execute is running, and flushes the effects when it returns
 }
 
+// memory returns the size of the unrecorded replies in bytes. r may be nil.
+func (r *resumableSession) memory() int {
+	if r == nil {
+		return 0
+	}
+	return r.unrecorded.Memory()
+}
+
 var pingName = []byte("PING")
 
 // maxSharedReceiptBytes limits the effects of a pipeline that share one receipt.
@@ -122,7 +130,8 @@ func (s *Server) flushWithReceipt() bool {
 			s.flushEffects()
 		}
 		if failpoint.Enabled(failpoint.TrimWhenSent) {
-			r.acked = r.unrecorded.Next()
+			r.acked = max(r.unrecorded.Next(), 1) - 1
+			r.unrecorded.Trim(r.acked)
 		}
 		p.message = p.table.Record(p.message[:0], r.id, c.user.Name(), r.acked, &r.unrecorded, s.loop.TurnMono)
 		s.propagate(toAll, max(e.stream.db, 0), pingName, p.message)
@@ -141,6 +150,11 @@ func (s *Server) handleStreamMessage(message []byte) {
 	} else {
 		s.handleSlotMessage(string(message))
 	}
+}
+
+// ranTableMessage reports whether the session's last command only updated the session table.
+func (c *session) ranTableMessage() bool {
+	return c.lastCmd.Name == "PING" && len(c.ctx.Args) == 2 && resume.IsMessage(c.ctx.Args[1])
 }
 
 // datasetAux returns the RDB aux fields that belong to the dataset: definitions and the session table.

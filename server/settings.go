@@ -32,9 +32,9 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 // onExpire is called just before the keyspace deletes an expired key.
 func (s *Server) onExpire(db int, key []byte) {
 	s.stats.expired++
-	changes := s.effects.changes
+	changes, wrote := s.effects.changes, s.effects.wrote
 	s.propagate(toAll, db, s.expireCommand(), key)
-	s.effects.changes = changes // expiry does not make the dataset newer: any server would delete this key
+	s.effects.changes, s.effects.wrote = changes, wrote // expiry does not make the dataset newer: any server would delete this key
 	s.touchExpired(db, key)
 	s.Notify(command.Expired, "expired", key, db)
 	s.flushEffects() // no-op while a command is running

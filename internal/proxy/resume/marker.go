@@ -35,7 +35,7 @@ func ParseMarker(line []byte) (m Marker, n uint64, ok bool) {
 	return Marker(v % int64(numMarkers)), uint64(v/int64(numMarkers)) - 1, ok && v >= int64(numMarkers)
 }
 
-// Error prefixes of PROXY ATTACH.
+// Error prefixes of PROXY.ATTACH.
 const (
 	RetryPrefix      = "TRYAGAIN"   // the server cannot serve the session now
 	TerminatedPrefix = "TERMINATED" // the server closed the session on purpose

@@ -60,9 +60,10 @@ func (t *Table) Clear() { *t = Table{} }
 // Demote discards the records that a master has not propagated yet.
 func (t *Table) Demote() { t.unsent = nil }
 
-// Begin assigns the table ID and returns the message to propagate.
+// Begin assigns the table ID and returns the message to propagate. The first receipt repeats the ID. No
+// later one may: a table that missed a receipt would then claim to be complete.
 func (t *Table) Begin(id ID) []byte {
-	t.id = id
+	t.id, t.unsent = id, appendRecord(t.unsent, recordTable, id)
 	return appendRecord([]byte(messagePrefix), recordTable, id)
 }
 

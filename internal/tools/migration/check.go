@@ -139,6 +139,9 @@ func (c *checker) checkCommands(ctx context.Context) error {
 		if !ok || calls == 0 || name == "ft._list" || name == "client|no-touch" { // we send these two ourselves
 			continue
 		}
+		if name == "proxy.attach" { // the proxy also works without it
+			continue
+		}
 		d, known := c.commands[name]
 		switch s := commandSince(d); {
 		case !known || d.Summary == "":

@@ -81,7 +81,7 @@ func (w *commandWriter) convert(in *rdb.Reader) error {
 		}
 		switch ev := ev.(type) {
 		case *rdb.Aux:
-			if string(ev.Key) == rdb.AuxIndex {
+			if key := string(ev.Key); key == rdb.AuxIndex || key == rdb.AuxSessions {
 				w.put(append(w.buf[:0], ev.Value...))
 			}
 		case *rdb.Function:
