@@ -52,6 +52,8 @@ type class struct {
 	kind     kind
 	policy   replayPolicy
 	writes   bool // refused on the read port
+	unknown  bool // not in the command table
+	runsCode bool // a script or a module chooses the reply, so its text proves nothing
 	hasSubs  bool // the second argument is part of the name
 	blockOpt bool // it blocks only with a BLOCK option
 }
@@ -84,14 +86,15 @@ func newClassTable() classTable {
 		kindEval: "EVAL,EVAL_RO", kindEvalSHA: "EVALSHA,EVALSHA_RO", kindScriptLoad: "SCRIPT LOAD", kindScriptFlush: "SCRIPT FLUSH",
 		kindWait: "WAIT,WAITAOF", kindAuth: "AUTH", kindHello: "HELLO", kindReset: "RESET", kindQuit: "QUIT",
 		kindSubscribe:   "SUBSCRIBE,PSUBSCRIBE,SSUBSCRIBE,UNSUBSCRIBE,PUNSUBSCRIBE,SUNSUBSCRIBE",
-		kindPassthrough: "MONITOR,SYNC,PSYNC,REPLCONF,CLIENT REPLY,SCRIPT DEBUG,PROXY.ATTACH",
+		kindPassthrough: "MONITOR,SYNC,PSYNC,REPLCONF,CLIENT REPLY,SCRIPT DEBUG,PROXY.ATTACH,POST,HOST:",
 	} {
 		t.update(names, func(c *class) { c.kind = k })
 	}
 	t.update("EVAL,EVALSHA,FCALL", func(c *class) { c.policy, c.writes = replayWithProof, true })
+	t.update("EVAL,EVALSHA,FCALL,EVAL_RO,EVALSHA_RO,FCALL_RO", func(c *class) { c.runsCode = true })
 	t.update("EXEC", func(c *class) { c.policy = replayWithProof })
-	t.update("PUBLISH,SPUBLISH", func(c *class) { c.writes = true })
-	t.update("MIGRATE,SCRIPT KILL,FUNCTION KILL,FT.CURSOR,FT.CURSOR READ", func(c *class) { c.policy = replayNever })
+	t.update("PUBLISH,SPUBLISH,FT.CONFIG,SCRIPT FLUSH,SCRIPT KILL,FUNCTION KILL", func(c *class) { c.writes = true })
+	t.update("MIGRATE,FT.CONFIG,SCRIPT KILL,FUNCTION KILL,FT.CURSOR,FT.CURSOR READ", func(c *class) { c.policy = replayNever })
 	t.update("XREAD,XREADGROUP,TS.READ", func(c *class) { c.blockOpt = true })
 	t.update("ROLE,LASTSAVE,CONFIG GET,CLIENT LIST,CLIENT NO-EVICT,SLOWLOG GET,SLOWLOG LEN,LATENCY LATEST,LATENCY HISTOGRAM,"+
 		"LATENCY HISTORY,MODULE LIST,ACL LIST,ACL USERS,ACL GETUSER", func(c *class) { c.policy, c.writes = replayAlways, false })
@@ -118,7 +121,7 @@ func (t classTable) classify(args [][]byte) class {
 	}
 	switch {
 	case !known:
-		return class{policy: replayWithProof}
+		return class{policy: replayWithProof, writes: true, unknown: true, runsCode: true}
 	case c.blockOpt && optionIndex(args, "BLOCK") < 0,
 		c.kind == kindPassthrough && len(args) == 3 && resp.Is(args[1], "REPLY") && resp.Is(args[2], "ON"):
 		c.kind = kindPlain

@@ -8,6 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
+const causeNotMaster = "the server is not a master"
+
 const (
 	errCluster    = "ERR The proxy does not support Redis Cluster. Connect with a cluster client"
 	errLooksLocal = "DENIED The data server would treat this remote client as local, because the proxy reaches it " +
@@ -141,7 +143,7 @@ func (s *Session) checkServer(hello resp.Value) bool {
 	case mode.Text() == "cluster":
 		s.fail(errCluster, ServerClosed)
 	case code == "" && role.Text() != "master" && !s.cfg.ReadOnly:
-		s.reject("the server is not a master")
+		s.reject(causeNotMaster)
 	case !s.link.Reconfigured && (s.closedBy == s.link.Server || s.closedBy == s.link.Server+role.Text()):
 		s.Close(ServerClosed)
 	case code == "NOAUTH" && s.origin != origin{}:

@@ -85,6 +85,10 @@ func (s *Session) streamReply(r *replyReader, part []byte) int {
 		if len(part) <= resume.MaxReplyBytes || len(s.link.internal) > 0 {
 			return 0
 		}
+		if s.link.refusals > 0 {
+			s.reject(causeNotMaster)
+			return 0
+		}
 		r.prefix = bytes.Clone(part[:prefixBytes])
 	}
 	s.ToClient.Append(part)
@@ -136,6 +140,14 @@ func (s *Session) dispatch(start, rest []byte) {
 		handle(v)
 		return
 	}
+	if s.link.refusals > 0 {
+		s.discardRefusal(start)
+		return
+	}
+	if !s.answerable() && s.phase == Handshaking {
+		s.Close(UnknownOutcome) // more stored replies than requests in flight
+		return
+	}
 	if !s.answerable() { // such as "max number of clients reached", or a protocol error
 		s.ToClient.Append(rest)
 		s.Close(ServerClosed)
@@ -164,16 +176,30 @@ func (s *Session) takeBack(r *request, reply []byte) bool {
 		r.interrupted, s.exposed, s.link.numbering = false, 0, false
 		s.rewind()
 		return true
-	case s.link.resumable || r.kind == kindEval || r.kind == kindEvalSHA: // a script can return any text
+	case s.link.resumable || r.runsCode:
 		return false
-	case s.cfg.ReadOnly && (hasPrefix(reply, "-LOADING") || hasPrefix(reply, "-MASTERDOWN")), !s.cfg.ReadOnly && isDemotionError(reply):
-		if !s.inDoubt(replayNever) {
-			s.exposed = 0 // the server refuses the later writes, too
-		}
+	case s.cfg.ReadOnly && (hasPrefix(reply, "-LOADING") || hasPrefix(reply, "-MASTERDOWN")):
 		s.reject(string(bytes.TrimSpace(reply[1:])))
+		return true
+	case !s.cfg.ReadOnly && isDemotionError(reply):
+		s.discardRefusal(reply)
 		return true
 	}
 	return false
+}
+
+// discardRefusal handles a reply of a demoted server without a session table. The server may be promoted
+// again at any time, so the requests in flight are taken back only if it has refused every write.
+func (s *Session) discardRefusal(reply []byte) {
+	r := s.pending()[s.link.refusals]
+	refused := !r.runsCode && (isDemotionError(reply) || hasPrefix(reply, "-EXECABORT") || hasPrefix(reply, "+QUEUED"))
+	switch s.link.refusals++; {
+	case r.policy != replayAlways && !refused:
+		s.Close(UnknownOutcome)
+	case s.link.refusals == s.sent:
+		s.exposed = 0
+		s.reject(causeNotMaster)
+	}
 }
 
 func isDemotionError(reply []byte) bool {

@@ -13,8 +13,10 @@ const (
 	// unverifiedWindow replaces window until a server has accepted the client's credentials.
 	unverifiedWindow = 128 << 10
 	// minStreamedBytes is the size from which an incomplete request is forwarded as it arrives, so that
-	// the server enforces its own limits.
-	minStreamedBytes = 16 << 10
+	// the server enforces its own limits. A streamed request cannot be rewritten.
+	minStreamedBytes = window / 2
+	// minUnverifiedStreamedBytes replaces minStreamedBytes before authentication, where the limits are lower.
+	minUnverifiedStreamedBytes = 16 << 10
 	// maxRetainedBytes is how much a session keeps for a resend. Beyond that it becomes a passthrough.
 	maxRetainedBytes = 64 << 20
 	// requestBytes is the size of a request struct.
@@ -39,11 +41,12 @@ func (r request) endsMulti() bool {
 //
 // Invariants: sent <= exposed <= len(pending()), and sentBytes <= parsed <= in.Len().
 type requests struct {
-	in     Buffer // the bytes of all pending requests, and of an incomplete one
-	parser resp.Parser
-	parsed int  // length of the parsed part of in
-	gap    int  // parsed bytes after the last request
-	opaque bool // parsing has stopped at a kindPassthrough request
+	in       Buffer // the bytes of all pending requests, and of an incomplete one
+	parser   resp.Parser
+	parsed   int   // length of the parsed part of in
+	gap      int   // parsed bytes after the last request
+	opaque   bool  // parsing has stopped at a kindPassthrough request
+	parseErr error // set if that request is malformed
 
 	queue     []request
 	head      int    // index in queue of the oldest pending request
@@ -57,7 +60,12 @@ type requests struct {
 func (q *requests) pending() []request { return q.queue[q.head:] }
 
 // rewind marks all pending requests as unsent.
-func (q *requests) rewind() { q.sent, q.sentBytes, q.streamed = 0, 0, 0 }
+func (q *requests) rewind() {
+	if q.sent > 0 {
+		q.pending()[0].aborted = false // a stored reply would be that of the real EXEC
+	}
+	q.sent, q.sentBytes, q.streamed = 0, 0, 0
+}
 
 // bytesOf returns the encoding of r, which starts at offset in q.in.
 func (q *requests) bytesOf(r *request, offset int) []byte {
@@ -74,6 +82,10 @@ func (q *requests) pop() {
 	}
 	if q.head++; q.head > len(q.queue)/2 {
 		q.queue, q.head = append(q.queue[:0], q.pending()...), 0
+	}
+	if q.gap > 0 && len(q.pending()) == 0 { // or trailing empty lines could fill the window permanently
+		q.in.Discard(q.gap)
+		q.parsed, q.gap = 0, 0
 	}
 }
 
@@ -116,7 +128,7 @@ func (s *Session) ClientEOF() {
 
 // Shed frees the retained requests. The session becomes a passthrough if possible, and closes otherwise.
 func (s *Session) Shed() {
-	if s.phase == Active && len(s.link.internal) == 0 && !s.cfg.ReadOnly {
+	if s.phase == Active && len(s.link.internal) == 0 && s.link.refusals == 0 && !s.cfg.ReadOnly {
 		s.passThrough()
 	} else {
 		s.Close(BufferLimit)
@@ -129,7 +141,7 @@ func (s *Session) parse() {
 		r := request{gap: int32(s.gap), size: int32(n)}
 		switch s.parsed += n; {
 		case err != nil:
-			r.kind = kindPassthrough // the server reports the error
+			r.kind, s.parseErr = kindPassthrough, err // the server reports the error
 		case n == 0:
 			return
 		case len(args) == 0 && len(s.pending()) == 0:
@@ -168,7 +180,7 @@ func (s *Session) exclusive(r *request) bool {
 // admit reports whether r may be sent now. It starts the handshake if that is what r waits for.
 func (s *Session) admit(r *request) bool {
 	switch {
-	case s.phase != Active && s.phase != Connected:
+	case s.phase != Active && s.phase != Connected, s.link.refusals > 0:
 		return false
 	case s.streamed > 0:
 		return true
@@ -197,8 +209,11 @@ func (s *Session) send(r *request) bool {
 
 // streamIncomplete forwards the start of a large request.
 func (s *Session) streamIncomplete() {
-	partial := s.in.Bytes()[s.parsed:]
-	if partial[0] != '*' || max(len(partial), s.parser.Need()) < minStreamedBytes || !s.admit(&request{}) {
+	partial, threshold := s.in.Bytes()[s.parsed:], minStreamedBytes
+	if s.phase != Active {
+		threshold = minUnverifiedStreamedBytes
+	}
+	if partial[0] != '*' || s.streamed == 0 && max(len(partial), s.parser.Need()) < threshold || !s.admit(&request{}) {
 		return
 	}
 	s.write(partial)
@@ -220,8 +235,8 @@ func (s *Session) write(encoded []byte) {
 
 // passThrough stops tracking requests and replies for the rest of the session.
 func (s *Session) passThrough() {
-	if s.state.watchLost {
-		s.Close(StateLost) // the next EXEC could no longer be aborted
+	if s.state.watchLost || s.writes.inDoubt {
+		s.Close(StateLost) // the next EXEC or WAIT could no longer be intercepted
 		return
 	}
 	s.endResumption()

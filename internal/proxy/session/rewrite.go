@@ -14,7 +14,9 @@ func (s *Session) prepare(r *request, encoded []byte) []byte {
 	inMulti := s.state.multi != nil
 	untracked := r.kind == kindPassthrough || r.kind == kindSubscribe && (inMulti || s.sent > 0)
 	switch {
-	case s.cfg.ReadOnly && r.size > 0 && (untracked || r.writes && s.streamed > 0):
+	case s.cfg.ReadOnly && r.size == 0 && s.sent == 0: // a server with higher limits might accept it
+		s.fail("ERR "+s.parseErr.Error(), ServerClosed)
+	case s.cfg.ReadOnly && (untracked || r.writes && s.streamed > 0):
 		s.Close(ServerClosed) // the connection may lead to the master, which would execute writes
 	case s.cfg.ReadOnly && r.writes:
 		return resp.AppendCommandString(nil, "ECHO") // an arity error, which also fails an open MULTI
@@ -44,6 +46,8 @@ func (s *Session) prepare(r *request, encoded []byte) []byte {
 // translate returns the reply that the client expects to a request that prepare has rewritten.
 func (s *Session) translate(r *request, start, rest []byte) []byte {
 	switch {
+	case s.cfg.ReadOnly && r.unknown:
+		return []byte("-ERR unknown command or subcommand. The proxy's read port allows only built-in read commands\r\n")
 	case s.cfg.ReadOnly && r.writes:
 		return []byte("-READONLY You can't write on the proxy's read port.\r\n")
 	case r.aborted && isError(start):

@@ -109,6 +109,7 @@ type link struct {
 	resumable bool                     // the server records receipts for this session
 	numbering bool                     // the server knows the number of the next request
 	acked     uint64                   // the last acknowledgment that was sent
+	refusals  int                      // replies discarded since the server turned out to be demoted
 	needsAuth bool                     // the handshake got NOAUTH, so the next request is sent without one
 }
 

@@ -19,6 +19,7 @@ type connState struct {
 	caching     []byte                      // a CLIENT CACHING that applies to the next request
 	// subs holds channels, patterns and shard channels, in the order of subscribeCommands.
 	subs      [len(subscribeCommands)]ordered.Map[string, struct{}]
+	subBytes  int // estimated size of subs
 	multi     *transaction
 	watching  bool
 	watchLost bool // the WATCH was on an earlier connection, so the next EXEC must abort
@@ -39,9 +40,9 @@ type transaction struct {
 
 func (c *connState) bytes() int {
 	if c.multi == nil {
-		return 0
+		return c.subBytes
 	}
-	return len(c.multi.encoded) + len(c.multi.queued)*requestBytes
+	return c.subBytes + len(c.multi.encoded) + len(c.multi.queued)*requestBytes
 }
 
 func (c *connState) subscribed() bool { return c.subs[0].Len()+c.subs[1].Len()+c.subs[2].Len() > 0 }
@@ -176,15 +177,21 @@ func (c *connState) hello(args [][]byte) {
 
 func (c *connState) subscribe(args [][]byte) {
 	set, adds := c.subscriptionsOf(args[0])
+	const overheadBytes = 96
 	if len(args) == 1 {
+		for name := range set.All() {
+			c.subBytes -= len(name) + overheadBytes
+		}
 		*set = ordered.Map[string, struct{}]{}
 	}
 	for _, name := range args[1:] {
+		before := set.Len()
 		if adds {
 			set.Set(string(name), struct{}{})
 		} else {
 			set.Delete(string(name))
 		}
+		c.subBytes += (set.Len() - before) * (len(name) + overheadBytes)
 		c.pinned = c.pinned || string(name) == "__redis__:invalidate" // the target of a REDIRECT
 	}
 }
