@@ -106,7 +106,8 @@ func (c *session) streamed(p []byte, isCommand bool) {
 	case c.replica != nil && !isCommand:
 		s.repl.Heard(c.replica, s.loop.Now())
 	case c == s.master:
-		framing := !isCommand || c.lastCmd != nil && (c.lastCmd.Name == "PING" && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
+		// A queued PING is a receipt, which the AOF needs. It has not run, so ctx.Args is not its own.
+		framing := !isCommand || c.lastCmd != nil && (c.lastCmd.Name == "PING" && c.multi == nil && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
 		framing = framing || c.lastCmd != nil && c.lastCmd.Parent != nil && c.lastCmd.Parent.Name == "CLUSTER" && !c.lastCmd.Has(command.Write)
 		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // an unknown command would make the AOF unloadable
 		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing || unknown)
