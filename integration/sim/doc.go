@@ -12,6 +12,7 @@
 //
 // members_test.go makes sentinels lose their disks, addresses and identities. shards_test.go migrates
 // slots in a supervised Redis Cluster. pods_test.go restarts servers and sentinels as Kubernetes does.
+// proxy_test.go checks that clients of the proxy get each write executed exactly once.
 //
 // A failed run prints its faults as a script that can be replayed:
 //

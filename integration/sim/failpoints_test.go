@@ -37,3 +37,24 @@ func TestFailpointsOfMovesAreFound(t *testing.T) {
 		})
 	}
 }
+
+// The simulator detects the seeded bugs of session resumption. Two of them cannot corrupt data. A trimmed
+// reply is reported as missing, which disconnects the client. A stale attach carries no requests, so it
+// only costs the session its current connection.
+func TestFailpointsOfProxyAreFound(t *testing.T) {
+	for m, tt := range map[failpoint.Bug]struct{ schedule, symptom string }{
+		failpoint.NoReceipts:             {"lost-replies", "wrong reply"},
+		failpoint.ReadsNotRecorded:       {"lost-replies", "wrong reply"},
+		failpoint.TrimWhenSent:           {"lost-replies", "a was disconnected"},
+		failpoint.ReceiptNotAtomic:       {"truncated-stream", "wrong reply"},
+		failpoint.ResumeNotHeld:          {"unreplicated-receipt", "wrong reply"},
+		failpoint.OldConnectionNotClosed: {"late-request", "wrong reply"},
+		failpoint.GenerationNotChecked:   {"late-attach", "displaced"},
+	} {
+		t.Run(string(m), func(t *testing.T) {
+			if out := m.Output("^TestProxyResumption$/" + tt.schedule); !strings.Contains(out, tt.symptom) {
+				t.Errorf("seeded bug not detected: %s", out)
+			}
+		})
+	}
+}
