@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"context"
 	"math"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -33,7 +36,11 @@ down. Several proxies can serve one master. Redis Cluster is not supported.
     vedette cli -p 6380 set greeting hello
 
 Clients authenticate with their own credentials. The proxy uses --user and --password-file
-for the sentinels, and --data-user and --data-password-file only for health checks.
+for the sentinels, and --data-user and --data-password-file only for /readyz and to measure
+the lag behind --read-port (PING, HELLO and INFO).
+
+The --tls-*-file flags configure TLS for clients. --tls, --cacert and --cert configure it for
+data servers and sentinels. With --cert, the proxy must require client certificates too.
 
 On SIGTERM, the proxy stops listening and closes each connection as soon as it is idle.`
 
@@ -44,15 +51,17 @@ func proxyFlags() []cli.Flag {
 			f.Usage = "master `NAME` (required)"
 		}
 	}
-	return append([]cli.Flag{
+	return slices.Concat([]cli.Flag{
 		&cli.IntFlag{Name: "port", Value: 6380, Usage: "`PORT` for clients"},
 		&cli.StringSliceFlag{Name: "bind", Usage: "listen on `ADDRESS,...`; 0.0.0.0 accepts remote clients (default: loopback only)"},
+		&cli.IntFlag{Name: "read-port", DefaultText: "none", Usage: "`PORT` for reads from replicas, or from the master if no replica is eligible"},
+		&cli.DurationFlag{Name: "max-lag", Value: proxy.DefaultMaxLag, Usage: "`TIME` by which a replica behind --read-port may lag"},
 		&cli.IntFlag{Name: "http-port", DefaultText: "none", Usage: "`PORT` for /healthz, /readyz and /metrics"},
 		&cli.DurationFlag{Name: "hold-timeout", Value: proxy.DefaultHoldTimeout, Usage: "`TIME` that a client waits for a master before it is disconnected; at most " + proxy.MaxHoldTimeout.String()},
 		&cli.DurationFlag{Name: "drain-timeout", Value: proxy.DefaultDrainTimeout, Usage: "`TIME` that a shutdown waits for requests and transactions"},
 		&cli.IntFlag{Name: "maxclients", Value: proxy.DefaultMaxClients, Usage: "maximum `NUMBER` of clients per port; each needs two file descriptors"},
 		&cli.BoolFlag{Name: "close-subscribers", DisableDefaultText: true, Usage: "disconnect subscribers that may have missed messages, instead of resubscribing them"},
-	}, shared...)
+	}, proxyTLSFlags(), shared)
 }
 
 func runProxy(c *cli.Context, std Streams) error {
@@ -65,6 +74,12 @@ func runProxy(c *cli.Context, std Streams) error {
 		return err
 	}
 	o.Log = log.Logger
+	reloading, stop := context.WithCancel(c.Context)
+	defer stop()
+	if err := secureProxyPorts(reloading, c, &o); err != nil {
+		return err
+	}
+	secureProxyUpstream(reloading, c, &o)
 	o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())
 	var alive heartbeat
 	sup := supervisorOf("auto", os.Getenv)
@@ -94,6 +109,7 @@ func proxyOptions(c *cli.Context) (proxy.Options, error) {
 		Master: a.Master, Sentinels: a.Sentinels, Sentinel: a.Sentinel, Timeout: a.Timeout,
 		ServerUser: a.Node.Username, ServerPassword: a.Node.Password,
 		Bind: strings.Fields(strings.Join(c.StringSlice("bind"), " ")), Port: c.Int("port"), HTTPPort: c.Int("http-port"),
+		ReadPort: c.Int("read-port"), MaxLag: c.Duration("max-lag"), Version: buildVersion(),
 		HoldTimeout: c.Duration("hold-timeout"), DrainTimeout: c.Duration("drain-timeout"),
 		MaxClients: c.Int("maxclients"), CloseSubscribers: c.Bool("close-subscribers"),
 	}
@@ -118,6 +134,8 @@ func invalidProxyOption(o *proxy.Options) string {
 		return "--hold-timeout must be positive and at most " + proxy.MaxHoldTimeout.String()
 	case o.DrainTimeout <= 0:
 		return "--drain-timeout must be positive"
+	case o.MaxLag < 100*time.Millisecond || o.MaxLag > 10*time.Minute:
+		return "--max-lag must be between 100ms and 10m"
 	case o.Timeout <= 0:
 		return "--timeout must be positive"
 	case o.MaxClients < 1:

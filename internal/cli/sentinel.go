@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -88,7 +87,7 @@ func (p *process) sentinel(ctx context.Context) int {
 			}
 			o.Greet = id.Greet
 			if plain.TLS.Replication {
-				o.Dial = id.Dialer((&net.Dialer{KeepAlive: 15 * time.Second}).DialContext)
+				o.Dial = id.Dialer(dialTLSTransport)
 			}
 			o.CertificateExpires = id.Expires
 			go reloadCertificates(ctx, id, &p.log.Logger)

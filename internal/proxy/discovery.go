@@ -2,6 +2,8 @@ package proxy
 
 import (
 	"context"
+	"crypto/rand"
+	"slices"
 	"sync"
 	"time"
 )
@@ -10,18 +12,23 @@ import (
 // delays nothing. Other goroutines use only call.
 type discovery struct {
 	opts  *Options
+	id    string // see [Heartbeat.ID]
 	ports []*port
 	fail  func(error) // stops the proxy
 	inbox chan func()
 
 	topology *topology
 	links    map[string]context.CancelFunc // by sentinel address
+	pool     replicaPool
+	readers  []string                      // the replicas that serve the read port
+	samplers map[string]context.CancelFunc // by data server address
 	running  sync.WaitGroup
 }
 
 func newDiscovery(opts *Options, ports []*port, fail func(error)) *discovery {
-	return &discovery{opts: opts, ports: ports, fail: fail, inbox: make(chan func()),
-		topology: newTopology(opts.Sentinels), links: map[string]context.CancelFunc{}}
+	return &discovery{opts: opts, id: rand.Text(), ports: ports, fail: fail, inbox: make(chan func()),
+		topology: newTopology(opts.Sentinels), links: map[string]context.CancelFunc{}, samplers: map[string]context.CancelFunc{},
+		pool: replicaPool{maxLag: opts.MaxLag, replicas: map[string]*replica{}}}
 }
 
 // run follows the sentinels until ctx is canceled.
@@ -49,18 +56,32 @@ func (d *discovery) call(ctx context.Context, do func()) {
 }
 
 func (d *discovery) updateLinks(ctx context.Context) {
-	for addr, stop := range d.links {
-		if d.topology.source(addr) == nil {
+	t := d.topology
+	var sentinels []string
+	for _, s := range t.sources {
+		sentinels = append(sentinels, s.addr)
+	}
+	d.reconcile(ctx, d.links, sentinels, func(ctx context.Context, addr string) {
+		(&sentinelLink{d: d, opts: d.opts, addr: addr, wake: make(chan struct{}, 1)}).run(ctx)
+	})
+	if d.opts.ReadPort != 0 && t.master.addr != "" {
+		d.reconcile(ctx, d.samplers, append(t.replicas(), t.master.addr), d.sampleServer)
+	}
+}
+
+// reconcile starts and stops goroutines, so that running has one for each of addrs.
+func (d *discovery) reconcile(ctx context.Context, running map[string]context.CancelFunc, addrs []string, run func(context.Context, string)) {
+	for addr, stop := range running {
+		if !slices.Contains(addrs, addr) {
 			stop()
-			delete(d.links, addr)
+			delete(running, addr)
 		}
 	}
-	for _, s := range d.topology.sources {
-		if d.links[s.addr] == nil {
+	for _, addr := range addrs {
+		if running[addr] == nil {
 			ctx, stop := context.WithCancel(ctx)
-			d.links[s.addr] = stop
-			l := &sentinelLink{d: d, opts: d.opts, addr: s.addr, wake: make(chan struct{}, 1)}
-			d.running.Go(func() { l.run(ctx) })
+			running[addr] = stop
+			d.running.Go(func() { run(ctx, addr) })
 		}
 	}
 }
@@ -83,13 +104,38 @@ func (d *discovery) observe(addr string, r report) {
 		log.Warn().Str("sentinel", addr).Str("cause", r.problem).Msg("The proxy cannot use a sentinel")
 	}
 	if t.master != oldMaster {
-		log.Info().Str("master", d.opts.Master).Str("addr", t.master.addr).Int64("epoch", t.master.epoch).Msg("Routing clients to the master")
+		log.Info().Str("master", d.opts.Master).Str("addr", t.master.addr).Uint64("epoch", t.master.epoch).Msg("Routing clients to the master")
 	}
+}
+
+func (d *discovery) observeServer(addr string, s sample) {
+	if addr == d.topology.master.addr {
+		d.pool.observeMaster(s)
+	} else {
+		d.pool.observeReplica(addr, s)
+	}
+	d.publish()
+}
+
+// readRoute derives the read port's route from the main one. The read port is never drained.
+func (d *discovery) readRoute(r route) route {
+	readers := d.pool.choose(time.Now(), d.topology.replicas())
+	if !slices.Equal(readers, d.readers) {
+		d.opts.Log.Info().Strs("replicas", readers).Msg("The replicas of the read port have changed")
+	}
+	if d.readers = readers; len(readers) > 0 {
+		r.servers = readers
+	}
+	r.draining, r.lossless = false, false
+	return r
 }
 
 func (d *discovery) publish() {
 	for _, p := range d.ports {
 		r := d.topology.route()
+		if p.readOnly {
+			r = d.readRoute(r)
+		}
 		p.post(func() { p.setRoute(r) })
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/proxy/session"
@@ -57,7 +56,7 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 		}
 	}
 	switch {
-	case slices.Contains([]string{"NOAUTH", "WRONGPASS", "NOPERM"}, errorPrefix(err)):
+	case isDenied(err):
 	case err != nil:
 		return fmt.Errorf("master %s: %s", r.master, describe(err))
 	case field(hello, "mode") == "cluster":
@@ -74,6 +73,10 @@ func (x *Proxy) gather(ctx context.Context, out *web.Samples) error {
 		responsive, known := t.count()
 		out.Put(web.Gauge("vedette_proxy_known_sentinels", "Sentinels that the proxy knows.", "master"), float64(known), name)
 		out.Put(web.Gauge("vedette_proxy_responsive_sentinels", "Sentinels that report the master to the proxy.", "master"), float64(responsive), name)
+		out.Flag(web.Gauge("vedette_proxy_draining", "Whether requests are held for a planned failover.", "master"), t.draining(), name)
+		if x.opts.ReadPort != 0 {
+			out.Put(web.Gauge("vedette_proxy_read_replicas", "Replicas that serve the read port.", "master"), float64(len(x.discovery.readers)), name)
+		}
 		if t.master.addr != "" {
 			out.Put(web.Gauge("vedette_proxy_master_info", "The master to which clients are routed.", "master", "addr"), 1, name, t.master.addr)
 		}

@@ -4,8 +4,8 @@
 // keep their meaning. Package session decides what happens to a connection; this package does the I/O.
 // The proxy keeps no state on disk, and several can serve the same replica set.
 //
-// Reading order: proxy.go, discovery.go (following the sentinels), route.go, port.go (the event loop),
-// conn.go, dialer.go.
+// Reading order: proxy.go, discovery.go, topology.go and sentinel_link.go (following the sentinels),
+// route.go, port.go (the event loop), conn.go, dialer.go, heartbeat.go (drains), replicas.go (read port).
 package proxy
 
 import (
@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -29,6 +30,7 @@ const (
 	DefaultHoldTimeout  = time.Minute // twice the default of down-after-milliseconds
 	DefaultDrainTimeout = 10 * time.Second
 	DefaultMaxClients   = 10_000
+	DefaultMaxLag       = 10 * time.Second
 	DefaultTimeout      = time.Second
 )
 
@@ -40,6 +42,10 @@ const aliveInterval = 100 * time.Millisecond
 
 // listenBacklog is the accept queue length, which the kernel may reduce.
 const listenBacklog = 4096
+
+// maxQueuedClients limits the accepted connections that wait for the event loop. The rest wait in the
+// accept queue, where they use no file descriptor.
+const maxQueuedClients = 32
 
 // Options configure a [Proxy].
 type Options struct {
@@ -54,10 +60,13 @@ type Options struct {
 
 	Bind     []string
 	Port     int
-	ReadPort int // 0 disables the read port
-	HTTPPort int // 0 disables probes and metrics
+	ReadPort int           // 0 disables the read port
+	MaxLag   time.Duration // how stale a replica behind the read port may be
+	HTTPPort int           // 0 disables probes and metrics
 	// TLSHandshake, if set, makes both ports use TLS. It closes the connection on failure.
 	TLSHandshake func(ctx context.Context, nc net.Conn) (net.Conn, error)
+	// Admit, if set, returns an error for a client that must be refused.
+	Admit func(nc net.Conn) error
 	// Listen replaces TCP with an in-memory network, for tests.
 	Listen func(ctx context.Context, host string, port, backlog int) (net.Listener, error)
 
@@ -66,9 +75,10 @@ type Options struct {
 	MaxClients       int           // per port
 	CloseSubscribers bool          // disconnect subscribers that may have missed messages
 
-	Log   zerolog.Logger
-	Ready func() // if set, called once all ports are listening
-	Alive func() // if set, called periodically while the event loops make progress
+	Version string // reported to the sentinels
+	Log     zerolog.Logger
+	Ready   func() // if set, called once all ports are listening
+	Alive   func() // if set, called periodically while the event loops make progress
 }
 
 // serverOptions returns the connection options of health checks.
@@ -88,6 +98,7 @@ func New(o Options) *Proxy {
 	o.HoldTimeout = cmp.Or(o.HoldTimeout, DefaultHoldTimeout)
 	o.DrainTimeout = cmp.Or(o.DrainTimeout, DefaultDrainTimeout)
 	o.MaxClients = cmp.Or(o.MaxClients, DefaultMaxClients)
+	o.MaxLag = cmp.Or(o.MaxLag, DefaultMaxLag)
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	o.Sentinel.Limits = controlLimits()
 	if o.DialServer == nil {
@@ -142,7 +153,7 @@ func (x *Proxy) openPort(ctx context.Context, number int, readOnly bool, serving
 	x.ports = append(x.ports, p)
 	serving.Go(func() { fail(p.run(context.WithoutCancel(ctx))) })
 	listeners := frontend.NewListeners(&x.opts.Log)
-	listeners.TLSHandshake, listeners.OnAccept, listeners.Listen = x.opts.TLSHandshake, p.accept, x.opts.Listen
+	listeners.TLSHandshake, listeners.OnAccept, listeners.Listen = limitHandshakes(&x.opts), p.admit, x.opts.Listen
 	cfg := frontend.ListenConfig{Port: number, Bind: x.opts.Bind, Backlog: listenBacklog}
 	if x.opts.TLSHandshake != nil {
 		cfg.Port, cfg.TLSPort = 0, number
@@ -154,6 +165,36 @@ func (x *Proxy) openPort(ctx context.Context, number int, readOnly bool, serving
 		p.post(p.shutdown)
 	})
 	return err
+}
+
+// admit passes a client to the event loop, unless [Options.Admit] refuses it.
+func (p *port) admit(nc net.Conn) {
+	if p.opts.Admit != nil {
+		if err := p.opts.Admit(nc); err != nil {
+			frontend.Refuse(nc, err)
+			return
+		}
+	}
+	if p.accept(nc); len(p.inbox) >= maxQueuedClients {
+		p.call(func() {})
+	}
+}
+
+// limitHandshakes returns o.TLSHandshake, limited to MaxClients pending handshakes. They use file
+// descriptors before they count as clients.
+func limitHandshakes(o *Options) web.HandshakeFunc {
+	if o.TLSHandshake == nil {
+		return nil
+	}
+	var pending atomic.Int64
+	return func(ctx context.Context, nc net.Conn) (net.Conn, error) {
+		defer pending.Add(-1)
+		if pending.Add(1) > int64(o.MaxClients) {
+			nc.Close()
+			return nil, frontend.ErrTooMany
+		}
+		return o.TLSHandshake(ctx, nc)
+	}
 }
 
 func (x *Proxy) newHTTPPort(stopping <-chan struct{}) *web.Port {

@@ -23,6 +23,8 @@ const (
 	pollInterval = 500 * time.Millisecond
 	// redialInterval is the time between attempts to connect or subscribe to a sentinel.
 	redialInterval = 250 * time.Millisecond
+	// deniedInterval is the time between attempts to authenticate, which servers count and throttle.
+	deniedInterval = 2 * time.Second
 )
 
 // ErrCluster means that the proxy was pointed at a Redis Cluster.
@@ -39,6 +41,9 @@ type sentinelLink struct {
 	opts *Options
 	addr string
 	wake chan struct{} // holds one pending poll; never closed
+
+	order      DrainOrder // the latest one that the ports have received
+	rejectedAt time.Time  // when the sentinel last rejected a heartbeat on this connection
 }
 
 func (l *sentinelLink) run(ctx context.Context) {
@@ -52,8 +57,19 @@ func (l *sentinelLink) run(ctx context.Context) {
 				l.d.refuse(err)
 			}
 		})
-		sleep(ctx, redialInterval, nil)
+		sleep(ctx, retryDelay(err, redialInterval), nil)
 	}
+}
+
+func retryDelay(err error, usual time.Duration) time.Duration {
+	if isDenied(err) {
+		return deniedInterval
+	}
+	return usual
+}
+
+func isDenied(err error) bool {
+	return slices.Contains([]string{"NOAUTH", "WRONGPASS", "NOPERM"}, errorPrefix(err))
 }
 
 // sleep waits for d or for wake, which may be nil. It returns false if ctx is canceled.
@@ -84,6 +100,7 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 	defer subscriber.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	l.order, l.rejectedAt = DrainOrder{}, time.Time{}
 	for first := true; ; first = false {
 		r, err := l.poll(ctx, c)
 		if err != nil {
@@ -97,7 +114,13 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 				}
 			})
 		}
-		if !sleep(ctx, pollInterval, l.wake) {
+		interval := pollInterval
+		if r.order != l.order {
+			interval = 0 // acknowledge it
+		} else if r.order.Active {
+			interval = drainPollInterval
+		}
+		if l.order = r.order; !sleep(ctx, interval, l.wake) {
 			return ctx.Err()
 		}
 	}
@@ -113,7 +136,7 @@ func (l *sentinelLink) subscribe(ctx context.Context) {
 	defer c.Close()
 	// The Redis Sentinel that leads a failover publishes +switch-master only after it has reconfigured
 	// the replicas. Channels are requested separately because an ACL may deny some.
-	for _, channel := range []string{"+switch-master", "+promoted-slave"} {
+	for _, channel := range []string{"+switch-master", "+promoted-slave", DrainChannel} {
 		_ = c.Send("SUBSCRIBE", channel) // Flush reports a broken connection
 	}
 	for ok := c.Flush(ctx) == nil; ok; {
@@ -131,30 +154,46 @@ func (l *sentinelLink) subscribe(ctx context.Context) {
 
 // poll queries the sentinel in one round trip.
 func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err error) {
-	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
-	defer cancel()
 	// The epoch is read before the address, so that a new epoch is never paired with an old address.
 	// During a failover, Redis Sentinel's reply to MASTER is such a pair.
 	name := l.opts.Master
-	replies, err := pipeline(ctx, c, [][]any{
+	commands := [][]any{
+		{"PING"},
 		{"SENTINEL", "MASTER", name},
 		{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name},
 		{"SENTINEL", "SENTINELS", name},
 		{"SENTINEL", "MYID"},
-	})
+	}
+	// The heartbeat comes first, so that a drain never ends with the old master's address.
+	registers := time.Since(l.rejectedAt) >= heartbeatRetryInterval
+	if registers {
+		commands[0] = l.heartbeat()
+	}
+	if l.opts.ReadPort != 0 {
+		commands = append(commands, []any{"SENTINEL", "REPLICAS", name})
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
+	defer cancel()
+	replies, err := pipeline(ctx, c, commands)
 	if err != nil {
 		return r, err
 	}
-	master, addr, peers, id := replies[0], replies[1], replies[2], replies[3]
+	master, addr, peers, id := replies[1], replies[2], replies[3], replies[4]
 	if err := cmp.Or(master.Err(), addr.Err()); err != nil {
 		return r, l.diagnose(ctx, c, err)
 	}
-	epoch, err := strconv.ParseInt(field(master, "config-epoch"), 10, 64)
+	epoch, err := strconv.ParseUint(field(master, "config-epoch"), 10, 64)
 	if err != nil || len(addr.Array) != 2 {
 		return r, errors.New("its reply has no master address or config epoch")
 	}
 	r.master = masterConfig{net.JoinHostPort(addr.Array[0].Text(), addr.Array[1].Text()), epoch}
 	r.peers = addresses(peers, maxSentinels)
+	if registers {
+		r.order = l.parseOrder(replies[0])
+	}
+	if l.opts.ReadPort != 0 {
+		r.replicas = addresses(replies[5], maxReplicas)
+	}
 	if id.Err() == nil {
 		r.id = id.Text()
 	}

@@ -20,15 +20,17 @@ const (
 // masterConfig is a master's address together with its config epoch.
 type masterConfig struct {
 	addr  string
-	epoch int64
+	epoch uint64
 }
 
 // report is the result of one poll of a sentinel.
 type report struct {
-	problem string // why the poll failed; the other fields are then unset
-	id      string // identifies a sentinel that is known under several addresses; may be empty
-	master  masterConfig
-	peers   []string
+	problem  string // why the poll failed; the other fields are then unset
+	id       string // identifies a sentinel that is known under several addresses; may be empty
+	master   masterConfig
+	peers    []string
+	replicas []string // requested only for a read port
+	order    DrainOrder
 }
 
 // source is what the proxy knows about one sentinel address.
@@ -46,6 +48,9 @@ type topology struct {
 	sources        []*source
 	master         masterConfig
 	contradictedAt time.Time // see epochResetDelay; zero unless a majority contradicts master
+
+	drainedFrom masterConfig // master at the start of the current drain
+	lossless    bool         // the latest report ended a drain, and proved its failover lossless
 }
 
 func newTopology(seeds []string) *topology {
@@ -72,6 +77,10 @@ func (t *topology) observe(now time.Time, addr string, r report) {
 	if s == nil {
 		return
 	}
+	wasDraining, previous := t.draining(), s.order
+	if !wasDraining {
+		t.drainedFrom = t.master
+	}
 	if s.problem = r.problem; r.problem == "" {
 		if t.master.addr == "" || r.master.epoch > t.master.epoch || r.master.epoch == t.master.epoch && s.master == t.master {
 			t.master = r.master
@@ -80,6 +89,26 @@ func (t *topology) observe(now time.Time, addr string, r report) {
 	}
 	t.updateSources(now)
 	t.resetEpoch(now)
+	o := r.order
+	t.lossless = wasDraining && !t.draining() && o.Lossless && o.ID == previous.ID &&
+		o.FromEpoch == t.drainedFrom.epoch && o.ToEpoch == t.master.epoch
+}
+
+// draining reports whether a sentinel orders a drain. An order ends when its sentinel stops responding.
+func (t *topology) draining() bool {
+	return slices.ContainsFunc(t.sources, func(s *source) bool { return s.responsive() && s.order.Active })
+}
+
+// replicas returns the addresses at which the sentinels last knew replicas.
+func (t *topology) replicas() (addrs []string) {
+	for _, s := range t.sources {
+		for _, addr := range s.replicas {
+			if s.master == t.master && addr != t.master.addr && !slices.Contains(addrs, addr) && len(addrs) < maxReplicas {
+				addrs = append(addrs, addr)
+			}
+		}
+	}
+	return addrs
 }
 
 // resetEpoch abandons a configuration that no sentinel confirms and a majority contradicts. That happens
@@ -141,7 +170,7 @@ func (t *topology) updateSources(now time.Time) {
 // route returns the route of the main port.
 func (t *topology) route() route {
 	if t.master.addr != "" {
-		return route{master: t.master.addr, servers: []string{t.master.addr}}
+		return route{master: t.master.addr, servers: []string{t.master.addr}, draining: t.draining(), lossless: t.lossless}
 	}
 	var problems []string
 	for _, s := range t.sources {

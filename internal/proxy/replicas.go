@@ -1,0 +1,145 @@
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+const (
+	// maxReplicas limits how many replicas the read port considers.
+	maxReplicas = 64
+	// rejoinDelay is how long a replica that was removed must stay within half the lag limit before it
+	// gets clients again.
+	rejoinDelay = 5 * time.Second
+	// maxSampleInterval is the longest time between two INFO requests to a data server.
+	maxSampleInterval = 250 * time.Millisecond
+)
+
+// sample is a data server's replication state. Only at is set if the server did not respond.
+type sample struct {
+	at              time.Time // when INFO was sent
+	master          bool
+	linkUp, syncing bool
+	replID, replID2 string
+	offset          int64
+}
+
+func parseSample(at time.Time, text string) sample {
+	f := info.Map(text)
+	return sample{at: at, master: f["role"] == "master", linkUp: f["master_link_status"] == "up", syncing: f["master_sync_in_progress"] == "1",
+		replID: f["master_replid"], replID2: f["master_replid2"], offset: info.Int(cmp.Or(f["slave_repl_offset"], f["master_repl_offset"]), -1)}
+}
+
+// replicaPool decides which replicas serve the read port. It does no I/O.
+//
+// A connected replica that has reached an offset which the master reported at time t has every write up
+// to t. That evidence lasts until t + maxLag, so reads continue during a short failover.
+type replicaPool struct {
+	maxLag   time.Duration
+	history  []sample // the master's samples of the last maxLag, oldest first
+	replicas map[string]*replica
+}
+
+type replica struct {
+	currentAt time.Time // it has every write up to this time
+	offset    int64
+	eligible  bool
+	notBefore time.Time // see rejoinDelay; zero if it was never removed
+}
+
+func (p *replicaPool) observeMaster(s sample) {
+	p.history = slices.DeleteFunc(p.history, func(old sample) bool { return s.at.Sub(old.at) > p.maxLag })
+	if s.master && s.replID != "" && s.offset >= 0 {
+		p.history = append(p.history, s)
+	}
+}
+
+func (p *replicaPool) observeReplica(addr string, s sample) {
+	r := p.replicas[addr]
+	if r == nil {
+		r = &replica{}
+		p.replicas[addr] = r
+	}
+	related := slices.ContainsFunc(p.history, func(m sample) bool { return m.replID == s.replID || m.replID == s.replID2 })
+	if !related || s.syncing || s.offset < r.offset { // the earlier evidence was about another dataset
+		r.currentAt = time.Time{}
+	}
+	r.offset = s.offset
+	for _, m := range p.history {
+		if s.linkUp && m.replID == s.replID && m.offset <= s.offset {
+			r.currentAt = m.at
+		}
+	}
+}
+
+// choose returns the eligible candidates, and forgets replicas that are not candidates.
+func (p *replicaPool) choose(now time.Time, candidates []string) (eligible []string) {
+	maps.DeleteFunc(p.replicas, func(addr string, _ *replica) bool { return !slices.Contains(candidates, addr) })
+	for addr, r := range p.replicas {
+		switch lag := now.Sub(r.currentAt); {
+		case lag <= p.maxLag/2 && !now.Before(r.notBefore), r.eligible && lag <= p.maxLag:
+			r.eligible, eligible = true, append(eligible, addr)
+		case r.eligible, lag > p.maxLag/2 && !r.notBefore.IsZero():
+			r.eligible, r.notBefore = false, now.Add(rejoinDelay)
+		}
+	}
+	slices.Sort(eligible)
+	return eligible
+}
+
+// sampleServer reports a data server's replication state until ctx is canceled.
+func (d *discovery) sampleServer(ctx context.Context, addr string) {
+	s := sampler{opts: d.opts, addr: addr}
+	defer s.close()
+	for failing := false; ; {
+		at, reused := time.Now(), s.conn != nil
+		text, err := s.info(ctx)
+		if err != nil && reused { // sentinels disconnect the clients of a server that they reconfigure
+			text, err = s.info(ctx)
+		}
+		if err != nil && !failing && ctx.Err() == nil {
+			d.opts.Log.Warn().Str("server", addr).Str("cause", describe(err)).Msg("The read port cannot measure the replication lag")
+		}
+		failing = err != nil
+		d.call(ctx, func() { d.observeServer(addr, parseSample(at, text)) })
+		if !sleep(ctx, retryDelay(err, min(d.opts.MaxLag/10, maxSampleInterval)), nil) {
+			return
+		}
+	}
+}
+
+// sampler is a connection to a data server that is reopened on demand.
+type sampler struct {
+	opts *Options
+	addr string
+	conn *client.Conn
+}
+
+func (s *sampler) info(ctx context.Context) (text string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	defer cancel()
+	if s.conn == nil {
+		if s.conn, err = client.Dial(ctx, "tcp", s.addr, s.opts.serverOptions()); err != nil {
+			return "", err
+		}
+	}
+	v, err := s.conn.Do(ctx, "INFO", "replication")
+	if err != nil {
+		s.close()
+		return "", err
+	}
+	return v.Text(), nil
+}
+
+func (s *sampler) close() {
+	if s.conn != nil {
+		s.conn.Close()
+		s.conn = nil
+	}
+}
