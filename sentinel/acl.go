@@ -45,6 +45,9 @@ func (c *session) needsAuth() bool {
 // counts as authenticated, even if a password is set later.
 func (c *session) resetUser() {
 	u := c.s.users.Default()
+	if _, embedded := c.conn.(embeddedConn); embedded {
+		u = acl.New(frontend.RoleSentinel.ACL()).Default() // unrestricted, whatever the operator's rules
+	}
 	c.setUser(u, u.OpenToAll())
 }
 

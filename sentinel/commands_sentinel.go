@@ -26,6 +26,8 @@ func sentinelCommands() []commandEntry {
 		{Name: "SENTINEL PENDING-SCRIPTS", Run: sentinelPendingScripts},
 		{Name: "SENTINEL PRIMARIES", Run: sentinelMasters},
 		{Name: "SENTINEL PRIMARY", Run: sentinelMaster},
+		{Name: "SENTINEL PROXIES", Run: sentinelProxies},
+		{Name: "SENTINEL PROXY", Run: sentinelProxy},
 		{Name: "SENTINEL RAFT", Run: sentinelRaft},
 		{Name: "SENTINEL REMOVE", Run: sentinelRemove},
 		{Name: "SENTINEL REPLICAS", Run: sentinelReplicas},
@@ -87,6 +89,10 @@ PAUSE <master-name> [FOR <seconds>]
     Pause automatic failover of the master on all Sentinels.
 PENDING-SCRIPTS
     Show running and queued scripts.
+PROXIES <master-name>
+    Show the master's proxies that are connected to this Sentinel.
+PROXY <master-name> <json>
+    Register a proxy and tell it whether to drain. Sent by proxies.
 RAFT STATUS
     Show the state and members of the Sentinel cluster.
 RAFT REMOVE <id>

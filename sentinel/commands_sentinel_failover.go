@@ -119,6 +119,11 @@ func (s *Sentinel) failOver(ctx context.Context, name string, request failover.F
 	if err := s.awaitQuorum(ctx); err != nil {
 		return err
 	}
+	return s.withDrainedProxies(ctx, name, func() error { return s.requestFailover(ctx, name, request) })
+}
+
+// requestFailover passes a request to the state machine and waits for its reply.
+func (s *Sentinel) requestFailover(ctx context.Context, name string, request failover.FailoverRequest) error {
 	caller := ctx
 	ctx, cancel := context.WithTimeoutCause(ctx, failoverTimeout+2*s.quorum.Slack(), quorum.ErrNoQuorum)
 	defer cancel()

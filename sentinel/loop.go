@@ -43,6 +43,7 @@ type loop struct {
 	expiryUrgency   int                      // last published urgency of the TLS certificate's expiry
 	quorum          failover.Quorum          // last value passed to the state machine
 	peers           map[string]failover.Peer // last values passed to the state machine
+	proxies         map[string]*proxyGroup   // by master name
 	onAnswer        map[uint64]func(string)  // callbacks for failover.Answer, by request token
 	onRenew         map[uint64]func(bool)    // callbacks for failover.AnswerRenew, by request token
 	renewals        renewals

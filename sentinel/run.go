@@ -70,6 +70,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	if err := s.openHTTP(ctx); err != nil {
 		s.log.Error().Err(err).Msg("the HTTP port cannot be opened") // not fatal: failover must keep working
 	}
+	s.startProxies(ctx, &wg)
 	if s.opts.Ready != nil {
 		s.opts.Ready()
 	}
@@ -154,7 +155,7 @@ func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 			Logged: s.quorum.LoggedSwitches(), Filed: s.configuredAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
 		unseenPeers: slices.Clone(s.opts.Config.Known),
 		links:       map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
-		pendingPings: map[*link.Link]*pendingPing{}, peers: map[string]failover.Peer{},
+		pendingPings: map[*link.Link]*pendingPing{}, peers: map[string]failover.Peer{}, proxies: map[string]*proxyGroup{},
 		onAnswer: map[uint64]func(string){}, onRenew: map[uint64]func(bool){}, clusterJobs: map[string]bool{}, clusterErrors: map[string]string{},
 	}
 }

@@ -164,7 +164,8 @@ func New(o Options) (*Sentinel, error) {
 	if s.users, err = newUsers(&o.Config); err != nil {
 		return nil, err
 	}
-	s.clients = newClients(frontend.LimitClients(o.Config.MaxClients, &o.Log), s.users)
+	files, _ := clientLimits(&o.Config, frontend.MaxClientsForFileLimit())
+	s.clients = newClients(min(frontend.LimitClients(o.Config.MaxClients, &o.Log), files), s.users)
 	s.resolver = link.Names{Lookup: o.Lookup, News: func(ctx context.Context, host, ip string) {
 		s.enqueueReport(ctx, resolved{host, ip})
 	}}

@@ -42,6 +42,18 @@ type Facts struct {
 	// first. The sentinels continue without them after AwaitedFor; 0: only when an operator decides.
 	Awaited    []string
 	AwaitedFor time.Duration
+	Proxies    []Proxy `json:",omitempty"`
+}
+
+// Proxy is a proxy that sends heartbeats to the reporting sentinel.
+type Proxy struct {
+	ID       string `json:"id"`
+	Addr     string `json:"addr"`
+	ReadPort int    `json:"read_port"` // 0 if it has none
+	Version  string `json:"version"`
+	Master   string `json:"master"` // host:port to which it routes clients; empty if unknown
+	Clients  int    `json:"clients"`
+	Waiting  int    `json:"waiting"` // clients without a usable connection to a data server
 }
 
 // Reason explains why no failover takes place. Code is one of the constants below.

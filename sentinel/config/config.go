@@ -73,6 +73,12 @@ type Config struct {
 	HTTPUser         string
 	HTTPPasswordFile string
 
+	// ProxyPorts maps master names to the ports of embedded proxies. They listen on the Bind addresses,
+	// with TLS if TLSPort is set.
+	ProxyPorts map[string]int
+	// ProxyLendCertificate admits proxy clients without a certificate even if TLSLinks is set.
+	ProxyLendCertificate bool
+
 	LogLevel string // debug, verbose, notice (default), warning or nothing
 
 	MyID string // 40 hex digits; if empty, read from the Raft store or generated

@@ -48,6 +48,10 @@ func ignoreConditions() map[string]func(c *Config, m *failover.Master, args []st
 		}, "it requires auth-pass"),
 		"http-user":          when(noHTTP, "it requires http-port"),
 		"http-password-file": when(noHTTP, "it requires http-port"),
+		"proxy-port":         when(func(_ *Config, m *failover.Master, _ []string) bool { return m == nil }, "its master is not monitored"),
+		"proxy-lend-certificate": when(func(c *Config, _ *failover.Master, _ []string) bool {
+			return len(c.ProxyPorts) == 0 || !c.TLSLinks
+		}, "it requires proxy-port and tls-replication yes"),
 		"announce-hostnames": when(func(c *Config, _ *failover.Master, _ []string) bool {
 			return c.AnnounceHostnames && !c.ResolveHostnames
 		},

@@ -51,6 +51,8 @@ type Master struct {
 	DownSince *time.Time `json:"down_since,omitempty"`
 	Sentinels Sentinels  `json:"sentinels"`
 	Replicas  []Replica  `json:"replicas"`
+	// Proxies lists the proxies that are registered with this sentinel.
+	Proxies []diagnosis.Proxy `json:"proxies,omitempty"`
 	// Next is the replica that would be promoted now, empty if none could be.
 	Next string `json:"next,omitempty"`
 	// Health is the worst severity in Findings, which lists the replica set's problems, most important

@@ -136,11 +136,14 @@ func (r *report) compose(nodes map[string]nodeReply) Master {
 		Failover: f["failover-state"], Paused: f["failover-paused-for"] != "" || f.flag("failover_paused"), PausedFor: f.ms("failover-paused-for"),
 		Replaceable: r.ckquorum.Err() == nil, Verdict: r.ckquorum.Text(),
 		DownAfter: f.ms("down-after-milliseconds"), Timeout: f.ms("failover-timeout"),
-		Replicas: []Replica{}, Why: []string{},
+		Replicas: []Replica{}, Why: []string{}, Proxies: []diagnosis.Proxy{},
 		Last: lastFailover(records(r.history, sentinelAddrs(r.source.raft))),
 	}
 	if r.err != nil {
 		m.Replaceable, m.Verdict = false, "no sentinel replied to the failover readiness check: "+client.Reason(r.err)
+	}
+	if r.facts != nil {
+		m.Proxies = append(m.Proxies, r.facts.Proxies...)
 	}
 	for _, line := range r.why.Array {
 		m.Why = append(m.Why, line.Text())

@@ -122,6 +122,8 @@ type Master struct {
 	Timeout     Span      `json:"failover_timeout_ms"`
 	// RecentLoss sums up the losses of the last hour. It does not affect Health.
 	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
+	// Proxies lists the proxies that are registered with Source.
+	Proxies []diagnosis.Proxy `json:"proxies"`
 }
 
 // Replica describes one replica of a [Master].

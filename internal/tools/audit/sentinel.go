@@ -15,7 +15,7 @@ import (
 func Sentinel(ds []conf.Directive) (findings []Finding) {
 	f := file(ds)
 	for _, rule := range []func(file) []Finding{
-		checkOverridden, checkSentinelPorts, checkNoMonitor, checkQuorum, checkSentinelReachable, checkClusterSecret, checkDownAfter, checkStateWritable, checkWorldReadable,
+		checkOverridden, checkSentinelPorts, checkNoMonitor, checkProxyMasters, checkQuorum, checkSentinelReachable, checkClusterSecret, checkDownAfter, checkStateWritable, checkWorldReadable,
 		checkMonitorAddrs, checkDuplicateMonitor, checkHighQuorum, checkSentinelAnnounce, checkMillisecondUnits, checkFailoverTimeout, checkSentinelAuth, checkServerOnlyDirectives, checkSentinelPeering, checkBindCommas,
 	} {
 		findings = append(findings, rule(f)...)
@@ -40,6 +40,17 @@ func checkNoMonitor(f file) []Finding {
 	}
 	return []Finding{findingIn(f, conf.Directive{}, Warning, "there is no \"sentinel monitor\" directive: this sentinel monitors no master",
 		"sentinel monitor mymaster 10.0.0.1 6379 2, with the master's address.").ifMissing("sentinel monitor")}
+}
+
+func checkProxyMasters(f file) (findings []Finding) {
+	for _, d := range f.sentinelLines("proxy-port") {
+		monitors := func(m conf.Directive) bool { return len(m.Args) > 0 && m.Args[0] == d.Args[0] }
+		if len(d.Args) == 2 && !slices.ContainsFunc(f.sentinelLines("monitor"), monitors) {
+			findings = append(findings, findingAt(d, Warning, "no master named "+d.Args[0]+" is monitored: the proxy cannot serve its clients",
+				"Use the name from a \"sentinel monitor\" directive."))
+		}
+	}
+	return findings
 }
 
 func checkQuorum(f file) (findings []Finding) {

@@ -133,11 +133,29 @@ func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 	for i := range m.Replicas {
 		table = append(table, replicaRow(&m.Replicas[i]))
 	}
+	for i := range m.Proxies {
+		table = append(table, proxyRow(&m.Proxies[i], m.Addr))
+	}
 	lines = append(lines, s.rows(gap, table)...)
 	if text := lastFailover(p.At, m, s); text != "" {
 		lines = append(lines, s.rows(gap, [][]cell{{{"last failover", dim}, {text, plain}}})...)
 	}
 	return append(lines, "")
+}
+
+func proxyRow(p *diagnosis.Proxy, master string) []cell {
+	state := cell{"up", green}
+	text := fmt.Sprintf("%s %s", formatCount(int64(p.Clients)), plural.Form(p.Clients, "client", "clients"))
+	if p.Waiting > 0 {
+		state.color, text = yellow, text+", "+formatCount(int64(p.Waiting))+" waiting"
+	}
+	if p.Master != master {
+		state.color, text = yellow, text+", routes to "+admin.Printable(cmp.Or(p.Master, "no master"))
+	}
+	if p.ReadPort != 0 {
+		text += fmt.Sprintf(", read port %d", p.ReadPort)
+	}
+	return []cell{{"proxy", plain}, {admin.Printable(p.Addr), plain}, state, {text, plain}}
 }
 
 func masterState(m *admin.Master) cell {

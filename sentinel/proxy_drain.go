@@ -1,0 +1,205 @@
+package sentinel
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/proxy"
+	"github.com/vedette-ha/vedette/sentinel/link"
+)
+
+// A planned failover first drains the proxies: they hold new requests until the new master is ready, so
+// no write is in flight when the old master disconnects its clients. The failover's safety does not
+// depend on this, so every wait is bounded and the state machine is not involved.
+
+const (
+	// drainWait limits the wait for requests in flight, and the wait for subscribers after the switch.
+	drainWait = 250 * time.Millisecond
+	// drainSwitchWait limits the wait for the switch. It is twice the default catch-up timeout.
+	drainSwitchWait   = 10 * time.Second
+	drainPollInterval = time.Millisecond
+)
+
+// proxyDrain is one drain of a master's proxies.
+type proxyDrain struct {
+	s    *Sentinel
+	name string
+
+	// Set by begin, on the event loop.
+	group         *proxyGroup
+	order         proxy.DrainOrder
+	old           failover.Addr
+	links         *nodeLinks // of the old master
+	clientCommand string     // the name of CLIENT there
+
+	conn *client.Conn // to the old master; opened by unblock
+}
+
+// withDrainedProxies calls start, which starts a failover, once the master's proxies are drained. The
+// drain continues in the background, regardless of what happens to the caller.
+func (s *Sentinel) withDrainedProxies(ctx context.Context, name string, start func() error) error {
+	drained, started := make(chan struct{}), make(chan bool, 1)
+	defer close(started)
+	if err := s.do(ctx, func(lp *loop) {
+		if len(lp.liveProxies(name)) == 0 {
+			close(drained)
+			return
+		}
+		s.wg.Go(func() { (&proxyDrain{s: s, name: name}).run(lp.ctx, drained, started) })
+	}); err != nil {
+		return err
+	}
+	<-drained
+	err := start()
+	started <- err == nil
+	return err
+}
+
+// run closes drained when the failover may start, and learns from started whether it has.
+func (d *proxyDrain) run(ctx context.Context, drained chan<- struct{}, started <-chan bool) {
+	if !d.await(ctx, failoverTimeout, d.begin) || d.group == nil {
+		close(drained)
+		return
+	}
+	began := time.Now()
+	d.s.subscribers.publish(proxy.DrainChannel, d.name)
+	quiet := d.awaitQuiet(ctx)
+	close(drained)
+	if <-started && d.await(ctx, drainSwitchWait, d.decided) {
+		d.await(ctx, drainWait, d.followed)
+	}
+	_ = d.s.do(ctx, d.end) // during a shutdown, the proxies end the drain themselves
+	d.s.log.Info().Str("master", d.name).Bool("complete", quiet).Int64("ms", time.Since(began).Milliseconds()).Msg("proxy drain ended")
+}
+
+// await polls done on the event loop. It returns false after limit, or if the master has been removed.
+func (d *proxyDrain) await(ctx context.Context, limit time.Duration, done func(*loop, *failover.Master) bool) bool {
+	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(drainPollInterval) {
+		ok := false
+		if d.s.withMaster(ctx, d.name, func(lp *loop, m *failover.Master) { ok = done(lp, m) }) != nil {
+			return false
+		}
+		if ok {
+			return true
+		}
+	}
+	return false
+}
+
+// begin orders the drain, unless it would be useless. It returns false while another drain is active.
+func (d *proxyDrain) begin(lp *loop, m *failover.Master) bool {
+	view, _ := lp.m.Master(time.Now(), m.Name)
+	g, links := lp.proxies[m.Name], lp.links[view.Node]
+	switch {
+	case g == nil || m.Claim != nil || view.SDown || links == nil || !links.responsive:
+		return true
+	case g.order.Active:
+		return false
+	}
+	lp.token++
+	g.order = proxy.DrainOrder{ID: d.s.runID + "-" + strconv.FormatUint(lp.token, 10), Active: true, FromEpoch: m.ConfigEpoch}
+	d.group, d.order, d.old, d.links, d.clientCommand = g, g.order, m.Addr, links, m.Settings.Command("CLIENT")
+	return true
+}
+
+// awaitQuiet interrupts blocking commands until no proxy has a request in flight. It returns false after
+// drainWait.
+func (d *proxyDrain) awaitQuiet(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, drainWait)
+	defer cancel()
+	defer func() {
+		if d.conn != nil {
+			d.conn.Close()
+		}
+	}()
+	for canUnblock := true; ctx.Err() == nil; time.Sleep(drainPollInterval) {
+		var quiet bool
+		var blocked []int64
+		switch err := d.s.withMaster(ctx, d.name, func(lp *loop, m *failover.Master) { quiet, blocked = d.progress(lp, m) }); {
+		case err != nil || quiet:
+			return err == nil
+		case len(blocked) > 0 && canUnblock:
+			if err := d.unblock(ctx, blocked); err != nil {
+				canUnblock = false
+				d.s.log.Warn().Err(err).Str("master", d.name).Msg("cannot interrupt the blocking commands of proxy clients")
+			}
+		}
+	}
+	return false
+}
+
+// progress reports whether all proxies are drained, and takes the client IDs that they have reported.
+func (d *proxyDrain) progress(lp *loop, m *failover.Master) (quiet bool, blocked []int64) {
+	quiet = true
+	for _, r := range lp.liveProxies(d.name) {
+		quiet = quiet && r.Drain == d.order.ID && r.Busy == 0
+		if r.Drain == d.order.ID && m.Addr == d.old && lp.routesTo(r, d.old) { // on another server, an ID means another client
+			blocked, r.Blocked = append(blocked, r.Blocked...), nil
+		}
+	}
+	return quiet, blocked
+}
+
+func (lp *loop) routesTo(r *registration, addr failover.Addr) bool {
+	return r.Master == addr.String() || r.Master == lp.m.Shown(addr).String()
+}
+
+// unblock interrupts blocking commands on the old master. It uses its own connection, because thousands
+// of commands would crowd out the PINGs on the monitoring link.
+func (d *proxyDrain) unblock(ctx context.Context, ids []int64) (err error) {
+	if d.conn == nil {
+		auth := d.s.handshake(d.links.command, d.links.settings)
+		d.conn, err = client.Dial(ctx, "tcp", d.links.command.Address(), client.Options{Dial: d.s.dialNode, Limits: link.ReaderLimits(), Hurry: true})
+		if err != nil {
+			return err
+		}
+		for _, step := range auth {
+			_, _ = d.conn.Do(ctx, step.Args...) // a failure that matters also fails the commands below
+		}
+	}
+	for _, id := range ids {
+		_ = d.conn.Send(d.clientCommand, "UNBLOCK", id, "ERROR") // Flush reports a broken connection
+	}
+	err = d.conn.Flush(ctx)
+	for i := 0; i < len(ids) && err == nil; i++ {
+		_, err = d.conn.Receive(ctx)
+	}
+	return err
+}
+
+// decided reports whether the failover has switched the master or was aborted.
+func (d *proxyDrain) decided(_ *loop, m *failover.Master) bool {
+	return m.Addr != d.old || m.Claim == nil
+}
+
+// followed reports whether publishers can continue without a subscriber missing their messages.
+func (d *proxyDrain) followed(lp *loop, m *failover.Master) bool {
+	if m.Addr == d.old {
+		return true
+	}
+	for _, r := range lp.liveProxies(d.name) {
+		// A proxy that has not even acknowledged the drain has used up its wait.
+		if r.Drain == d.order.ID && (!lp.routesTo(r, m.Addr) || r.Subscribers > 0) {
+			return false
+		}
+	}
+	return true
+}
+
+func (d *proxyDrain) end(lp *loop) {
+	order, state := &d.group.order, lp.m.Agreed()
+	order.Active = false
+	m := state.Master(d.name)
+	if m == nil || m.Addr == d.old {
+		return
+	}
+	proves := func(a *failover.Attempt) bool {
+		return a != nil && a.Manual && a.Epoch == m.ConfigEpoch && a.Old == d.old && a.Target == m.Addr && !a.Switched.IsZero() && a.Loss == 0
+	}
+	order.ToEpoch = m.ConfigEpoch
+	order.Lossless = proves(m.Claim) || slices.ContainsFunc(state.History, func(r failover.Record) bool { return r.Name == d.name && proves(&r.Attempt) })
+}

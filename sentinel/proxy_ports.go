@@ -1,0 +1,102 @@
+package sentinel
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/proxy"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// This file runs the proxies of "sentinel proxy-port". Each has its own event loop and is an ordinary
+// client of the sentinels, so its traffic never reaches the sentinel's event loop.
+
+const (
+	// localSentinel is the address under which an embedded proxy knows its own sentinel.
+	localSentinel = "local"
+	// proxyShutdownTimeout leaves time to close the remaining clients within shutdownTimeout.
+	proxyShutdownTimeout = shutdownTimeout - time.Second
+	// filesPerProxyClient counts its two connections, and a pending TLS handshake.
+	filesPerProxyClient = 3
+)
+
+var errNoClientCertificate = resp.NewError("DENIED The proxy requires a client certificate, because it presents its own to the data servers")
+
+// clientLimits divides the available file descriptors. The proxies get at most half.
+func clientLimits(c *Config, files int) (sentinel, perProxy int) {
+	n := len(c.ProxyPorts) * filesPerProxyClient
+	if n > 0 {
+		perProxy = max(min(c.MaxClients, files/2/n), 1)
+	}
+	return max(files-perProxy*n, 1), perProxy
+}
+
+// startProxies runs the embedded proxies in wg, and returns once each is listening or has failed.
+func (s *Sentinel) startProxies(ctx context.Context, wg *sync.WaitGroup) {
+	for name, port := range s.opts.Config.ProxyPorts {
+		settled := make(chan struct{}, 1)
+		o := s.proxyOptions(name, port)
+		o.Ready = func() {
+			o.Log.Info().Int("port", port).Int("maxclients", o.MaxClients).Msg("the proxy is ready to accept connections")
+			signal(settled)
+		}
+		o.Sentinel.Dial = func(dialCtx context.Context, network, addr string) (net.Conn, error) {
+			if addr != localSentinel {
+				return s.dialPeerForProxy(dialCtx, network, addr)
+			}
+			ours, theirs := net.Pipe()
+			wg.Go(func() { s.serve(ctx, embeddedConn{ours}) })
+			return theirs, nil
+		}
+		wg.Go(func() {
+			defer signal(settled)
+			if err := proxy.New(o).Run(ctx); err != nil {
+				o.Log.Error().Err(err).Int("port", port).Msg("the proxy cannot run") // not fatal: failover must keep working
+			}
+		})
+		<-settled
+	}
+}
+
+func (s *Sentinel) proxyOptions(name string, port int) proxy.Options {
+	c := &s.opts.Config
+	o := proxy.Options{
+		Master: name, Sentinels: []string{localSentinel}, Sentinel: client.Options{Hurry: true}, DialServer: s.dialNode,
+		Bind: c.Bind, Port: port, Listen: s.listeners.Listen, Admit: s.admitProxyClient, DrainTimeout: proxyShutdownTimeout,
+		Version: s.opts.Version, Log: s.log.With().Str("proxy", name).Logger(),
+	}
+	_, o.MaxClients = clientLimits(c, frontend.MaxClientsForFileLimit())
+	if c.TLSPort > 0 {
+		o.TLSHandshake = s.opts.Greet
+	}
+	return o
+}
+
+// embeddedConn is the in-memory connection from an embedded proxy, which needs no credentials. It never
+// carries the commands of the proxy's clients.
+type embeddedConn struct{ net.Conn }
+
+// dialPeerForProxy authenticates with the current peer credentials, which can change at run time.
+func (s *Sentinel) dialPeerForProxy(ctx context.Context, network, addr string) (net.Conn, error) {
+	c, err := client.Dial(ctx, network, addr, s.peerOptions())
+	if err != nil {
+		return nil, err
+	}
+	return c.NetConn(), nil
+}
+
+func (s *Sentinel) admitProxyClient(nc net.Conn) error {
+	secured, _ := nc.(*tls.Conn)
+	switch c := &s.opts.Config; {
+	case s.protected() && !frontend.IsLocal(nc):
+		return frontend.ErrProtected
+	case c.TLSLinks && !c.ProxyLendCertificate && (secured == nil || len(secured.ConnectionState().VerifiedChains) == 0):
+		return errNoClientCertificate
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package sentinel
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/proxy"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/parse"
+)
+
+// Proxies send heartbeats to every sentinel, so registrations are neither replicated nor persisted.
+
+const (
+	maxProxies        = 1024 // per master
+	proxyTTL          = 3 * time.Second
+	maxHeartbeatBytes = 32 << 10
+	maxHeartbeatText  = 300 // fits host:port
+)
+
+var (
+	errBadHeartbeat   = resp.NewError("ERR Invalid proxy heartbeat")
+	errTooManyProxies = resp.NewError("ERR Too many proxies are registered for this master")
+)
+
+// proxyGroup holds the proxies of one master. It belongs to the event loop.
+type proxyGroup struct {
+	members map[string]*registration // by proxy ID
+	order   proxy.DrainOrder
+}
+
+type registration struct {
+	proxy.Heartbeat
+	at      time.Time
+	session int64 // CLIENT ID of the heartbeat's connection
+}
+
+// liveProxies returns a master's proxies, after dropping those that have disconnected or expired.
+func (lp *loop) liveProxies(name string) map[string]*registration {
+	g, now := lp.proxies[name], time.Now()
+	if g == nil {
+		return nil
+	}
+	maps.DeleteFunc(g.members, func(_ string, r *registration) bool {
+		_, connected := lp.s.clients.get(r.session)
+		return !connected || now.Sub(r.at) > proxyTTL
+	})
+	return g.members
+}
+
+func (lp *loop) registerProxy(name string, r *registration) (proxy.DrainOrder, error) {
+	g := lp.proxies[name]
+	if g == nil {
+		maps.DeleteFunc(lp.proxies, func(name string, _ *proxyGroup) bool { return lp.m.Agreed().Master(name) == nil })
+		g = &proxyGroup{members: map[string]*registration{}}
+		lp.proxies[name] = g
+	}
+	if g.members[r.ID] == nil && len(lp.liveProxies(name)) >= maxProxies {
+		return proxy.DrainOrder{}, errTooManyProxies
+	}
+	if !g.order.Active {
+		r.Blocked = nil
+	}
+	g.members[r.ID] = r
+	return g.order, nil
+}
+
+// proxyFacts describes a master's proxies, sorted by address.
+func (lp *loop) proxyFacts(name string) (list []diagnosis.Proxy) {
+	for _, r := range lp.liveProxies(name) {
+		list = append(list, diagnosis.Proxy{ID: r.ID, Addr: net.JoinHostPort(r.Host, strconv.Itoa(r.Port)), ReadPort: r.ReadPort,
+			Version: r.Version, Master: r.Master, Clients: r.Clients, Waiting: r.Waiting})
+	}
+	slices.SortFunc(list, func(a, b diagnosis.Proxy) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.ID, b.ID)) })
+	return list
+}
+
+func parseHeartbeat(text []byte) (h proxy.Heartbeat, err error) {
+	invalid := func(s string) bool { return len(s) > maxHeartbeatText || resp.Printable(s) != s }
+	switch {
+	case len(text) > maxHeartbeatBytes || json.Unmarshal(text, &h) != nil,
+		!parse.IsWord(h.ID) || slices.ContainsFunc([]string{h.ID, h.Host, h.Version, h.Master, h.Drain}, invalid),
+		min(h.Port, h.ReadPort, h.Clients, h.Waiting) < 0 || max(h.Port, h.ReadPort) > math.MaxUint16,
+		len(h.Blocked) > proxy.MaxBlocked:
+		return h, errBadHeartbeat
+	}
+	return h, nil
+}
+
+// SENTINEL PROXY name json
+func sentinelProxy(ctx context.Context, c *session, args [][]byte) error {
+	h, err := parseHeartbeat(args[3])
+	if err != nil {
+		return err
+	}
+	from, _, _ := net.SplitHostPort(c.s.announcedAddr())
+	if ip := c.remoteIP(); ip.IsValid() && (!ip.IsLoopback() || from == "") {
+		from = ip.String()
+	}
+	h.Host = cmp.Or(h.Host, from)
+	var order proxy.DrainOrder
+	var refusal error
+	if err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) {
+		order, refusal = lp.registerProxy(m.Name, &registration{Heartbeat: h, at: time.Now(), session: c.id})
+	}); err != nil {
+		return err
+	}
+	text, err := json.Marshal(order)
+	if err = cmp.Or(refusal, err); err == nil {
+		c.w.BulkString(string(text))
+	}
+	return err
+}
+
+// SENTINEL PROXIES name
+func sentinelProxies(ctx context.Context, c *session, args [][]byte) error {
+	var list []diagnosis.Proxy
+	if err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) { list = lp.proxyFacts(m.Name) }); err != nil {
+		return err
+	}
+	c.w.Array(len(list))
+	for _, p := range list {
+		host, port, _ := net.SplitHostPort(p.Addr)
+		f := fields{"id", p.ID, "ip", host, "port", port}
+		f.num("read-port", int64(p.ReadPort))
+		f.text("version", p.Version)
+		f.text("master-addr", p.Master)
+		f.num("connected-clients", int64(p.Clients))
+		f.num("waiting-clients", int64(p.Waiting))
+		f.write(&c.w)
+	}
+	return nil
+}
