@@ -37,7 +37,7 @@ type options struct {
 
 // mixed reports whether one sentinel of that seed runs the older version.
 func (o options) mixed(mode schedule.Mode, seed uint64) bool {
-	return o.old != "" && !mode.Sharded() && seed%8 == 0
+	return o.old != "" && !mode.Sharded() && mode != schedule.Proxy && seed%8 == 0
 }
 
 func main() {

@@ -30,7 +30,7 @@ const (
 	shutdownTimeout = 40 * time.Second
 )
 
-// A node is a server or a sentinel with its host and directory.
+// A node is a server, sentinel or proxy with its host and directory.
 type node struct {
 	index      int
 	sentinel   bool

@@ -32,9 +32,7 @@ func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
 	var previous judge.Probe
 	for i, streak := 0, 0; ctx.Err() == nil; i++ {
 		// A sentinel that is still starting misses the first attempt.
-		for _, n := range w.sentinels() {
-			_, _ = n.query(ctx, "SENTINEL", "DEBUG", "tilt-period", tiltPeriod.Milliseconds()) // the probe reports an unresponsive sentinel
-		}
+		w.shortenTilt(ctx)
 		p, keys := w.topology.probe(ctx, i%probesPerStatus == 0)
 		w.locked(func() { w.round.Probes = append(w.round.Probes, p) })
 		if p.Pending != "" {
@@ -53,6 +51,12 @@ func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
 			return
 		}
 		previous = p
+	}
+}
+
+func (w *world) shortenTilt(ctx context.Context) {
+	for _, n := range w.sentinels() {
+		_, _ = n.query(ctx, "SENTINEL", "DEBUG", "tilt-period", tiltPeriod.Milliseconds()) // the probe reports an unresponsive sentinel
 	}
 }
 
@@ -92,13 +96,17 @@ func (w *replicaSet) probe(ctx context.Context, withStatus bool) (p judge.Probe,
 func (w *replicaSet) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+	// Ignore the exit status, which only repeats the health status in the output.
+	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--master", masterName, "--sentinel", w.sentinelAddrs())
+	return out
+}
+
+func (w *world) sentinelAddrs() string {
 	var addrs []string
 	for _, n := range w.sentinels() {
 		addrs = append(addrs, net.JoinHostPort(n.ip(), n.port))
 	}
-	// Ignore the exit status, which only repeats the health status in the output.
-	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--master", masterName, "--sentinel", strings.Join(addrs, ","))
-	return out
+	return strings.Join(addrs, ",")
 }
 
 func compareDigests(ctx context.Context, servers []*node) error {

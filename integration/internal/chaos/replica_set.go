@@ -49,9 +49,15 @@ func (w *replicaSet) masterIP(ctx context.Context) string {
 	return w.master.ip()
 }
 
-func (w *replicaSet) beginRound(ctx context.Context) []*node {
+// roles returns the nodes indexed by schedule.Target.
+func (w *replicaSet) roles() []*node {
 	roles := slices.Clone(w.nodes)
 	roles[schedule.Master], roles[w.master.index] = w.master, roles[schedule.Master]
+	return roles
+}
+
+func (w *replicaSet) beginRound(ctx context.Context) []*node {
+	roles := w.roles()
 	w.logf("ROUND %d: master, replica1, replica2 = %v", w.result.rounds, roles[:schedule.Servers])
 	w.changeSetting(ctx)
 	return roles

@@ -24,6 +24,11 @@ type counters struct {
 	migrations, migrated         int           // slot migrations that a source accepted, and that it reported as successful
 	healthy                      int           // HEALTHY results of vedette status that were verified
 	slowest                      time.Duration // longest time from healing to recovery
+
+	// Mode Proxy only.
+	failovers             int           // changes of the server that acknowledges writes
+	operations, recovered int           // client operations, and replies recovered from receipts
+	longestWait           time.Duration // for a reply
 }
 
 // result is the outcome of one world.
@@ -66,6 +71,10 @@ func (t *totals) add(plan schedule.Plan, r result) {
 	t.lost += r.lost
 	t.migrations += r.migrations
 	t.migrated += r.migrated
+	t.failovers += r.failovers
+	t.operations += r.operations
+	t.recovered += r.recovered
+	t.longestWait = max(t.longestWait, r.longestWait)
 	t.healthy += r.healthy
 	t.slowest = max(t.slowest, r.slowest)
 	if r.failed() {
@@ -82,6 +91,10 @@ func (t *totals) print(mode schedule.Mode) {
 	specific := fmt.Sprintf("%d HEALTHY results checked", t.healthy)
 	if mode.Sharded() {
 		specific = fmt.Sprintf("%d migrations started, %d succeeded", t.migrations, t.migrated)
+	}
+	if mode == schedule.Proxy {
+		specific = fmt.Sprintf("%d master changes; %d operations through proxies, %d replies recovered from receipts, slowest reply %.1fs",
+			t.failovers, t.operations, t.recovered, t.longestWait.Seconds())
 	}
 	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %s; slowest recovery %.1fs\n",
 		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, specific, t.slowest.Seconds())

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,8 @@ const (
 type topology interface {
 	// deploy starts the nodes and connects them.
 	deploy(ctx context.Context)
+	// runRound injects the faults of a round under load, and checks the outcome.
+	runRound(ctx context.Context, round schedule.Round)
 	// beginRound returns the nodes by their current roles, indexed by schedule.Target.
 	beginRound(ctx context.Context) (roles []*node)
 	// writeLoop is a client that writes unique keys until ctx ends.
@@ -67,6 +70,7 @@ type world struct {
 	dir        string
 	network    *sandbox.Network
 	nodes      []*node // servers, then sentinels
+	proxies    []*node
 	numServers int
 	warmUp     time.Duration
 	lastKey    atomic.Int64
@@ -111,6 +115,9 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 	if plan.Mode.Sharded() {
 		w.topology, w.numServers, w.warmUp = &cluster{world: w}, schedule.ClusterServers, clusterWarmUp
 	}
+	if plan.Mode == schedule.Proxy {
+		w.topology = &proxiedSet{replicaSet: replicaSet{world: w}}
+	}
 	hosts := w.numServers
 	if plan.Mode != schedule.Cluster {
 		hosts += schedule.Sentinels
@@ -131,14 +138,14 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 	w.checkRound(ctx)
 	for _, round := range plan.Rounds {
 		if ctx.Err() == nil && !w.result.failed() {
-			w.runRound(ctx, round)
+			w.topology.runRound(ctx, round)
 		}
 	}
 	keep := ctx.Err() == nil && (o.keep || w.result.failed())
 	if keep {
 		w.writeReport(ctx)
 	}
-	for _, n := range w.nodes {
+	for _, n := range slices.Concat(w.nodes, w.proxies) {
 		if n.running {
 			n.process.Kill()
 		}

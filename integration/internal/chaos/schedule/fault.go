@@ -48,7 +48,7 @@ func (t Target) String() string {
 // Kind is a kind of fault.
 type Kind string
 
-// The kinds of faults. All but Pause, Partition, OneWay and SlowFsync stop their targets for Fault.For.
+// The kinds of faults. All but Pause, Partition, OneWay, SlowFsync and Planned stop their targets for Fault.For.
 const (
 	Kill      Kind = "kill"
 	Term      Kind = "term"
@@ -68,10 +68,16 @@ const (
 	Corrupt      Kind = "corrupt"    // damages raft.db
 	WipeMajority Kind = "wipe-majority"
 	Takeover     Kind = "takeover" // WipeMajority, then SENTINEL RAFT TAKEOVER on the survivor
+
+	// For mode Proxy only.
+	Planned Kind = "planned" // SENTINEL FAILOVER
 )
 
 // Kinds lists all kinds.
-func Kinds() []Kind {
+func Kinds() []Kind { return append(overlappingKinds(), Planned) }
+
+// overlappingKinds lists the kinds of all modes but Proxy.
+func overlappingKinds() []Kind {
 	return []Kind{Kill, Term, Restart, Pause, Partition, OneWay, SlowFsync, Wipe, Rollback, Move, Swap, FullStop, CrashLoop, Corrupt, WipeMajority, Takeover}
 }
 
@@ -88,6 +94,7 @@ type Fault struct {
 	Peers   []Target // the other side of a partition, or the surviving sentinel
 
 	Graceful       bool          // stop with SIGTERM instead of SIGKILL
+	Early          bool          // mode Proxy: begins as soon as there is a master, before redundancy is restored
 	OriginalConfig bool          // discard the rewritten configuration file
 	Stagger        time.Duration // delay between starting consecutive targets
 	FsyncDelay     time.Duration
@@ -109,7 +116,8 @@ func (f Fault) String() string {
 		}
 	}
 	add(f.Peers != nil, " | ", f.Peers)
-	add(true, " for ", f.For)
+	add(f.For > 0, " for ", f.For)
+	add(f.Early, ", early")
 	add(f.Graceful, ", graceful")
 	add(f.OriginalConfig, ", original configuration")
 	add(f.Stagger > 0, ", one start every ", f.Stagger)

@@ -17,10 +17,11 @@ const (
 	NoLoss     Mode = "no-loss"
 	Cluster    Mode = "cluster"    // without sentinels
 	Supervised Mode = "supervised" // a cluster with sentinels; odd seeds are in no-loss mode
+	Proxy      Mode = "proxy"      // no-loss mode, with clients behind proxies
 )
 
 // Modes lists all modes.
-func Modes() []Mode { return []Mode{Default, NoLoss, Cluster, Supervised} }
+func Modes() []Mode { return []Mode{Default, NoLoss, Cluster, Supervised, Proxy} }
 
 // Sharded reports whether m runs a Redis Cluster rather than a replica set.
 func (m Mode) Sharded() bool { return m == Cluster || m == Supervised }
@@ -87,6 +88,9 @@ func (s source) millis(low, high int) time.Duration {
 
 // Generate returns the plan for a seed.
 func Generate(seed uint64, mode Mode, filter Filter) Plan {
+	if mode == Proxy {
+		return generateProxy(seed, filter)
+	}
 	if mode.Sharded() {
 		return generateCluster(seed, mode, filter)
 	}
@@ -178,7 +182,7 @@ func count(faults []Fault, server bool, kinds ...Kind) (n int) {
 }
 
 func (s source) fault() Fault {
-	kinds := Kinds()
+	kinds := overlappingKinds()
 	t := s.weighted[s.IntN(len(s.weighted))]
 	f := Fault{Kind: kinds[s.IntN(len(kinds))], Targets: []Target{t}, For: s.millis(1000, 6000)}
 	if s.oneIn(40) {

@@ -1,0 +1,153 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+	"github.com/vedette-ha/vedette/internal/tools/child"
+)
+
+const (
+	proxyPort     = "6380"
+	proxyHTTPPort = "9380"
+	pollInterval  = 200 * time.Millisecond
+)
+
+// A proxiedSet is the topology of a replica set whose clients connect through proxies.
+type proxiedSet struct {
+	replicaSet
+	observed    judge.History // guarded by world.mu
+	burst       atomic.Pointer[burst]
+	lastElement atomic.Int64
+}
+
+func (w *proxiedSet) deploy(ctx context.Context) {
+	w.replicaSet.deploy(ctx)
+	for i, s := range w.sentinels()[:schedule.Proxies] {
+		n := &node{name: fmt.Sprint("proxy", i), port: proxyPort, host: s.host, holds: 1, endOutage: func() {}}
+		n.address.Store(s.ip())
+		n.process = child.Process{Program: w.options.binary, Dir: filepath.Join(w.dir, n.name), Args: []string{
+			"proxy", "--master", masterName, "--sentinel", w.sentinelAddrs(), "--bind", s.ip(), "--port", proxyPort, "--http-port", proxyHTTPPort,
+		}}
+		w.check(os.MkdirAll(n.process.Dir, 0o700))
+		w.proxies = append(w.proxies, n)
+		w.release(n)
+	}
+}
+
+// runRound injects the faults one after another. Each client keeps one connection throughout.
+func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
+	w.resetEvidence()
+	w.result.rounds++
+	stopClients := w.startClients(ctx)
+	for i, f := range round.Faults {
+		w.result.faults++
+		w.beginBurst(f.At + burstTail)
+		if f.Kind == schedule.Planned {
+			w.failOver(ctx, f)
+		} else {
+			w.inject(ctx, f, w.roles())
+		}
+		early := i+1 < len(round.Faults) && round.Faults[i+1].Early
+		if !w.poll(ctx, func() error { return w.trackMaster(ctx, !early) }) {
+			break
+		}
+	}
+	stopClients()
+	w.awaitRecovery(ctx, time.Now())
+	w.readFinalState(ctx)
+	for _, n := range w.proxies {
+		w.detectCrash(n)
+		w.check(w.readMetrics(n))
+	}
+	w.result.operations = len(w.observed.Operations) + len(w.observed.Pushed) + len(w.observed.Popped)
+	w.result.violations = append(w.result.violations, w.observed.Check()...)
+	w.checkRound(ctx)
+}
+
+// poll repeats try until it succeeds or judge.RecoveryLimit has passed. It reports whether the round
+// should continue.
+func (w *proxiedSet) poll(ctx context.Context, try func() error) (ok bool) {
+	for began, previous := time.Now(), ""; ctx.Err() == nil; sleep(ctx, pollInterval) {
+		switch err := try(); {
+		case err == nil:
+			w.locked(func() {
+				w.result.slowest = max(w.result.slowest, time.Since(began))
+				ok = len(w.observed.Errors) == 0 && !w.result.failed()
+			})
+			return ok
+		case time.Since(began) > judge.RecoveryLimit:
+			w.fail(judge.NoRecovery, err.Error())
+			return false
+		case err.Error() != previous:
+			previous = err.Error()
+			w.logf("  waiting: %v", err)
+		}
+	}
+	return false
+}
+
+// trackMaster returns nil if a master acknowledges a write, and counts a change of master. If redundant
+// is set, all other nodes must have recovered too.
+func (w *proxiedSet) trackMaster(ctx context.Context, redundant bool) error {
+	c := writer{session: session{from: w.network.Hub}}
+	defer c.close()
+	if err := w.write(ctx, &c); err != nil {
+		return err
+	}
+	if c.server != w.master {
+		w.logf("the master is now %v", c.server)
+		w.master = c.server
+		w.result.failovers++
+	}
+	if !redundant {
+		return nil
+	}
+	w.shortenTilt(ctx)
+	return w.checkTopology(ctx)
+}
+
+func (w *proxiedSet) failOver(ctx context.Context, f schedule.Fault) {
+	sleep(ctx, f.At)
+	w.logf("%v", f)
+	w.poll(ctx, func() error {
+		_, err := w.sentinels()[w.result.faults%schedule.Sentinels].query(ctx, "SENTINEL", "FAILOVER", masterName)
+		return err
+	})
+	sleep(ctx, pollInterval)
+}
+
+// readMetrics saves a proxy's metrics, and counts the replies that it recovered from receipts.
+func (w *proxiedSet) readMetrics(n *node) error {
+	c := http.Client{Timeout: judge.RecoveryLimit, Transport: &http.Transport{DialContext: w.network.Hub.Dial, DisableKeepAlives: true}}
+	r, err := c.Get("http://" + net.JoinHostPort(n.ip(), proxyHTTPPort) + "/metrics")
+	if err != nil {
+		return err
+	}
+	defer r.Body.Close()
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(string(text)) {
+		if strings.HasPrefix(line, "vedette_proxy_recovered_replies_total{") {
+			count, err := strconv.ParseFloat(strings.Fields(line)[1], 64)
+			w.check(err)
+			w.result.recovered += int(count)
+		}
+	}
+	return os.WriteFile(filepath.Join(n.process.Dir, "metrics.txt"), text, 0o600)
+}

@@ -1,0 +1,42 @@
+package schedule
+
+import "math/rand/v2"
+
+// Proxies is the number of proxies in mode Proxy. They share the hosts of the first sentinels.
+const Proxies = 2
+
+const faultsPerProxyWorld = 20
+
+// generateProxy returns one round of consecutive faults, most of which cause a failover. A fault's At
+// is relative to the end of the previous one, and its targets refer to the roles at that time.
+func generateProxy(seed uint64, filter Filter) Plan {
+	s := source{Rand: rand.New(rand.NewPCG(seed, 3))}
+	var faults []Fault
+	for draws := 0; len(faults) < faultsPerProxyWorld && draws < maxDraws; draws++ {
+		if f := s.proxyFault(); filter.allows(f.Kind, f.Targets[0]) {
+			faults = append(faults, f)
+		}
+	}
+	return Plan{Seed: seed, Mode: Proxy, Persistence: AOFAlways, NoLoss: true, Rounds: []Round{{Faults: faults}}}
+}
+
+func (s source) proxyFault() Fault {
+	kinds := []Kind{Kill, Pause, Partition, Planned, Term}
+	f := Fault{Kind: kinds[s.IntN(len(kinds))], Targets: []Target{Master}, At: s.millis(20, 60), For: s.millis(1800, 2600)}
+	if s.oneIn(12) {
+		f.Kind, f.Targets[0] = Restart, []Target{Master, Master, 1, 3}[s.IntN(4)]
+	}
+	f.Early = f.Kind != Planned && s.oneIn(6)
+	switch f.Kind {
+	case Planned:
+		f.For = 0
+	case Restart, Term:
+		f.Graceful, f.For = f.Kind == Term, s.millis(50, 500)
+	case Partition:
+		if f.Peers = []Target{3, 1, 2, 4, 5}; s.oneIn(2) { // a proxy stays on the master's side
+			f.Targets, f.Peers = []Target{Master, 3}, f.Peers[1:]
+			f.For += s.millis(500, 1500) // the majority may have to elect a Raft leader first
+		}
+	}
+	return f
+}
