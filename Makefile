@@ -61,7 +61,7 @@ test-crash: ## kill a data server CRASHES=300 times at random points under write
 
 FAULTS ?= 200
 MODE   ?= both
-chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 MODE=default|no-loss|both|cluster|supervised SEED= KINDS= BINARY= OLD=
+chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 MODE=default|no-loss|both|cluster|supervised|proxy SEED= KINDS= BINARY= OLD=
 	CGO_ENABLED=0 $(GO) build -pgo=off -o bin/chaos ./integration/internal/chaos
 	bin/chaos -binary '$(or $(BINARY),vedette)' -mode $(MODE) -faults $(FAULTS) -from $(FROM) -seed $(or $(SEED),0) -kinds '$(KINDS)' $(if $(OLD),-old '$(OLD)') $(CHAOSFLAGS)
 
@@ -75,12 +75,14 @@ nightly: ## simulate SEEDS=10000 fault schedules, then run make chaos in all mod
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(GO) test -timeout 24h ./internal/proxy/session -run RandomPrograms -args -programs $(SEEDS)
+	$(ONE_BUILD) -timeout 1h -run '^TestProxy' ./integration -args -proxy.all -random.commands 100000
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
 	$(GO) test -timeout 24h ./sentinel/internal/membership -run Model -args -more-faults 1
 	rm -rf bin/old && mkdir bin/old && git archive e3a198b | tar -x -C bin/old && cd bin/old && $(GO) build -buildvcs=false -o ../vedette-old .
 	rm -rf bin/old
 	$(MAKE) --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
 	$(MAKE) --no-print-directory chaos FAULTS=2000 MODE=cluster,supervised
+	$(MAKE) --no-print-directory chaos FAULTS=1200 MODE=proxy
 
 # Disable cgo so that these checks share the tests' build cache.
 check: export CGO_ENABLED = 0

@@ -23,9 +23,15 @@ type client struct {
 	name       string
 	countsJobs bool         // acked counts completed jobs instead of written keys
 	acked      atomic.Int64 // sequence number of the last acknowledged write
+
+	outOfSequence atomic.Int64 // counts sequence numbers that did not follow the previous one
 }
 
-func (c *client) recordAck(n int) { c.acked.Store(int64(n)) }
+func (c *client) recordAck(n int) {
+	if previous := c.acked.Swap(int64(n)); previous != 0 && int64(n) != previous+1 {
+		c.outOfSequence.Add(1)
+	}
+}
 
 // key returns the unique key for write n.
 func (c *client) key(n int) string { return c.name + ":" + strconv.Itoa(n) }
@@ -82,7 +88,7 @@ func awaitWrites(t *testing.T, clients []*client) {
 	from := lastAcked(clients)
 	eventually(t, func() error {
 		for i, c := range clients {
-			if n := c.acked.Load(); n < from[i]+3 {
+			if n := c.acked.Load(); n < from[i]+3 && !t.Failed() {
 				return fmt.Errorf("%s makes no progress: %d writes, then %d", c.name, from[i], n)
 			}
 		}

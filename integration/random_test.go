@@ -18,12 +18,16 @@ import (
 //	go test ./integration -run TestRandomCommands -random.seed 17
 func TestRandomCommands(t *testing.T) {
 	t.Parallel()
-	seed := testSeed(t)
-	ours, theirs := startVedette(t), startRedis(t)
+	compareRandomCommands(t, startVedette(t), *randomCommands)
+}
+
+// compareRandomCommands runs until a mismatch if count is 0.
+func compareRandomCommands(t *testing.T, ours *process, count int) {
+	seed, theirs := testSeed(t), startRedis(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
 	w := newRandomRun(t, ours, theirs)
 	w.do(w.conn("setup"), "CONFIG", "SET", "list-max-listpack-size", g.listFill(), "list-compress-depth", g.pick("0", "0", "1", "2"))
-	for i := 0; i < *randomCommands || *randomCommands == 0; i++ {
+	for i := 0; i < count || count == 0; i++ {
 		name := strconv.Itoa(1 + g.r.IntN(randomConns))
 		args := g.command()
 		a, b := w.do(w.conn(name), args...)
@@ -205,7 +209,7 @@ func (w *randomRun) compareStats(i int) {
 		case name == "rdb_changes_since_last_save", name == "expired_keys", name == "keyspace_hits",
 			name == "keyspace_misses", name == "total_error_replies", name == "unexpected_error_replies",
 			strings.HasPrefix(name, "errorstat_"):
-		case strings.HasPrefix(name, "cmdstat_"):
+		case strings.HasPrefix(name, "cmdstat_") && name != "cmdstat_hello": // a proxy sends HELLO too
 			got, want = withoutTimes(got), withoutTimes(want)
 		default:
 			continue

@@ -21,6 +21,10 @@ type serverPair struct {
 	conns map[string]*connPair
 	proto string // RESP version of new connections: "2" or "3"
 
+	// If procs[0] is a proxy, upstream is the server behind it.
+	proxy    proxyProcess
+	upstream *process
+
 	flushedAt time.Time // time of the last FLUSHALL, which bounds the age of any key
 
 	placeholders [2]map[string]string // extra argument substitutions, per server
@@ -78,6 +82,7 @@ func (w *serverPair) awaitServerRead(p *connPair) {
 			time.Sleep(100 * time.Microsecond)
 		}
 	}
+	w.awaitProxy(p.peers[0])
 }
 
 // hasUnreadInput reports whether the server's socket for c has data in its receive queue, according to
@@ -112,6 +117,9 @@ func (w *serverPair) expand(arg string, i int) string {
 			return p.id[i]
 		case "addr":
 			return p.peers[i].c.LocalAddr().String()
+		}
+		if i == 0 && w.upstream != nil {
+			return w.upstream.Addr()
 		}
 		return p.peers[i].c.RemoteAddr().String()
 	})
@@ -175,6 +183,7 @@ func (w *serverPair) close(name string, p *connPair) {
 	for _, c := range p.peers {
 		c.c.Close()
 	}
+	w.awaitProxy(p.peers[0])
 	delete(w.conns, name)
 }
 

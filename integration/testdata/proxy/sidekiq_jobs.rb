@@ -1,0 +1,25 @@
+# Checks that a Sidekiq worker runs each job once and in order, and prints the number completed.
+# usage: sidekiq_jobs.rb PORT NAME
+require "sidekiq"
+require "sidekiq/launcher"
+
+Redis.silence_deprecations = true
+Sidekiq.logger.level = Logger::FATAL
+Sidekiq.redis = { url: "redis://127.0.0.1:#{ARGV[0]}", reconnect_attempts: 0, timeout: 90 }
+Sidekiq.error_handlers << proc { |error| warn error.full_message; exit! 1 }
+DONE = Queue.new
+
+class Job
+  include Sidekiq::Worker
+  def perform(n) = DONE << n
+end
+
+Sidekiq::Launcher.new(Sidekiq.options.merge(queues: ["default"], concurrency: 2)).run
+$stdout.sync = true
+1.step do |n|
+  Job.perform_async(n)
+  got = DONE.pop
+  raise "job #{got} ran instead of job #{n}" unless got == n
+  puts n
+  sleep 0.01
+end
