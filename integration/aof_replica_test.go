@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"errors"
 	"strconv"
 	"testing"
 )
@@ -73,4 +74,42 @@ func TestAppendOnlyMasterRestarts(t *testing.T) {
 			t.Errorf("%s full and %s partial synchronizations, want 0 and 1", full, partial)
 		}
 	}
+}
+
+// A master that restarts behind its promoted replica continues its own former stream, which does not
+// repeat the SELECT.
+func TestRestartedMasterResyncsInSelectedDatabase(t *testing.T) {
+	t.Parallel()
+	old := startVedette(t, "--repl-diskless-sync-delay", "0")
+	promoted := startVedette(t, "--replicaof", "127.0.0.1 "+strconv.Itoa(old.Port))
+	o, p := dial(t, old), dial(t, promoted)
+	awaitCaughtUp(t, p, o)
+	o.do("SELECT", "5")
+	o.do("INCR", "n")
+	o.do("SAVE")
+	o.do("INCR", "n")
+	awaitCaughtUp(t, p, o)
+	old.Kill()
+	p.do("REPLICAOF", "NO", "ONE")
+
+	old.Args = append(old.Args, "--startup-gate", "yes")
+	old.restart()
+	o = dial(t, old)
+	equal(t, o.do("CONFIG", "SET", "appendonly", "yes").text, "OK")
+	eventually(t, func() error {
+		if o.info("persistence", "aof_rewrite_in_progress") != "0" {
+			return errors.New("the AOF is not ready")
+		}
+		return nil
+	})
+	o.do("REPLICAOF", "127.0.0.1", strconv.Itoa(promoted.Port))
+	awaitCaughtUp(t, o, p)
+	equal(t, p.info("stats", "sync_full"), "0")
+	want := p.do("DEBUG", "DIGEST").text
+	equal(t, o.do("DEBUG", "DIGEST").text, want)
+
+	old.stop()
+	old.Args = append(old.Args, "--appendonly", "yes")
+	old.restart()
+	equal(t, dial(t, old).do("DEBUG", "DIGEST").text, want)
 }

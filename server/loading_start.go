@@ -132,9 +132,10 @@ func (s *Server) restoreHistory(l *loaded) {
 	default:
 		stream.Restore(replication.ReplID(l.At.ID), replication.Offset(l.At.Offset), asMaster)
 	}
+	// A gated master needs these too: it may be demoted and resync from this position.
+	s.masterDB, s.noMasterDB = l.At.DB, l.StreamDB >= s.usableDatabases()
 	if !asMaster {
 		stream.SetDB(l.At.DB)
-		s.masterDB, s.noMasterDB = l.At.DB, l.StreamDB >= s.usableDatabases()
 		s.restoredHistory = true
 		return
 	}

@@ -224,6 +224,7 @@ func (s *Server) roleChanged(master bool) {
 	s.updateDemotion(master)
 	s.updateProxySessions(master)
 	if !master {
+		s.inheritStreamDB()
 		s.failWaits()
 	} else {
 		s.localExpires = nil // a master's expire cycle covers these keys
