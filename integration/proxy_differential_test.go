@@ -68,6 +68,6 @@ func (w *serverPair) awaitProxy(c *peer) {
 	}
 	for range 3 {
 		w.proxy.awaitForwarded(c)
-		_, _, _ = fetch(w.proxy.url + "/readyz") // a round trip to the server, whatever it replies
+		_, _ = query(w.upstream, "SLOWLOG", "LEN") // a round trip that MONITOR does not show
 	}
 }

@@ -37,6 +37,7 @@ type serverPair struct {
 type connPair struct {
 	peers [2]*peer
 	id    [2]string // CLIENT ID
+	addr  [2]string // as the server sees it
 }
 
 func newServerPair(t *testing.T, ours, theirs *process, proto string) *serverPair {
@@ -53,6 +54,11 @@ func (w *serverPair) conn(name string) *connPair {
 		c := dial(w.t, proc)
 		if w.proto == "3" {
 			c.do("HELLO", "3")
+		}
+		p.addr[i] = c.c.LocalAddr().String()
+		if i == 0 && w.upstream != nil {
+			_, rest, _ := strings.Cut(c.do("CLIENT", "INFO").text, " addr=")
+			p.addr[i], _, _ = strings.Cut(rest, " ")
 		}
 		p.id[i] = c.do("CLIENT", "ID").text
 		p.peers[i] = c
@@ -116,7 +122,7 @@ func (w *serverPair) expand(arg string, i int) string {
 		case "id":
 			return p.id[i]
 		case "addr":
-			return p.peers[i].c.LocalAddr().String()
+			return p.addr[i]
 		}
 		if i == 0 && w.upstream != nil {
 			return w.upstream.Addr()
