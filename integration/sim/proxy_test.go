@@ -111,6 +111,7 @@ func (c *breakableConn) Write(b []byte) (int, error) {
 	late, lateness := string(b), time.Duration(c.p.lateness.Load())
 	c.p.background.Go(func() {
 		time.Sleep(lateness)
+		_ = c.SetWriteDeadline(time.Time{})
 		_, _ = c.Conn.Write([]byte(late)) // the server may have fenced the connection
 		time.Sleep(time.Second)
 		c.Conn.Close()
