@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,7 +40,8 @@ type fakeNode struct {
 	master         string // IP of this node's master; empty on a master
 	offset         int64
 	clients        map[*fakeClient]bool
-	replicaOfCalls []string // arguments of each SLAVEOF received
+	unblocks       atomic.Int64 // CLIENT UNBLOCK calls
+	replicaOfCalls []string     // arguments of each SLAVEOF received
 	supervision    fakeSupervision
 	// Until readyAt, the node replies LOADING to CLUSTER OBEY.
 	readyAt time.Time
@@ -236,6 +238,9 @@ func (c *fakeClient) run(args []string) []byte {
 		}
 		w.Status("OK")
 	case "CLIENT":
+		if args[1] == "UNBLOCK" {
+			n.unblocks.Add(1)
+		}
 		w.Status("OK")
 	case "CONFIG":
 		w.Error("ERR The server is running without a config file")

@@ -1,0 +1,160 @@
+package proxy_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/proxy"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/vedettetest"
+)
+
+// proxiedSet is a replica set and a proxy that is told of the first sentinel only, in virtual time.
+type proxiedSet struct {
+	*vedettetest.Set
+	t    *testing.T
+	host *memnet.Host
+}
+
+func startProxiedSet(t *testing.T, tune func(*proxy.Options), sentinelRules ...any) *proxiedSet {
+	s := &proxiedSet{vedettetest.StartSet(t, vedettetest.SetOptions{Server: []string{"protected-mode no"}}), t, memnet.New(1).Host("10.9.0.1")}
+	o := proxy.Options{Master: s.Name, Sentinels: s.SentinelAddrs()[:1], Sentinel: client.Options{Dial: s.Dial}, DialServer: s.Dial,
+		Bind: []string{"10.9.0.1"}, Port: 6380, ReadPort: 6381, HTTPPort: 80, Log: zerolog.Nop(),
+		Listen: func(_ context.Context, _ string, port, _ int) (net.Listener, error) {
+			return s.host.Listen(fmt.Sprint(":", port))
+		}}
+	if sentinelRules != nil {
+		s.connect(s.Dial, o.Sentinels[0])(append([]any{"ACL", "SETUSER", "default"}, sentinelRules...)...)
+	}
+	if tune != nil {
+		tune(&o)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		if err := proxy.New(o).Run(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+	time.Sleep(1100 * time.Millisecond)
+	return s
+}
+
+func (s *proxiedSet) connect(dial client.DialFunc, addr string) func(args ...any) resp.Value {
+	c, err := client.Dial(s.t.Context(), "tcp", addr, client.Options{Dial: dial})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { c.Close() })
+	return func(args ...any) resp.Value {
+		v, err := c.Do(s.t.Context(), args...)
+		if err != nil {
+			s.t.Errorf("%v: %v", args, err)
+		}
+		return v
+	}
+}
+
+func (s *proxiedSet) expectHTTP(path string, status int, text string) {
+	s.t.Helper()
+	r, err := (&http.Client{Transport: &http.Transport{DialContext: s.host.Dial, DisableKeepAlives: true}}).Get("http://10.9.0.1" + path)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer r.Body.Close()
+	if body, _ := io.ReadAll(r.Body); r.StatusCode != status || !strings.Contains(string(body), text) {
+		s.t.Errorf("%s = %d %s, want %d %s", path, r.StatusCode, body, status, text)
+	}
+}
+
+func TestDiscoveryOutlivesItsSentinels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, nil)
+		do, old := s.connect(s.host.Dial, "10.9.0.1:6380"), s.Master()
+		s.Sentinels[0].Freeze()
+		old.Kill()
+		s.expectHTTP("/readyz", 503, old.Addr())
+		s.expectHTTP("/healthz", 200, "ok")
+		master := s.WaitForFailover(old)
+		synctest.Wait()
+		s.expectHTTP("/metrics", 200, master.Addr())
+		for _, sentinel := range s.Sentinels {
+			sentinel.Kill()
+		}
+		time.Sleep(time.Minute)
+		do("SET", "k", "v")
+		s.expectHTTP("/readyz", 200, "ok")
+		s.expectHTTP("/metrics", 200, `reason="unknown_outcome"} 0`)
+	})
+}
+
+func TestDiscoveryExplainsMisconfiguration(t *testing.T) {
+	for want, tune := range map[string]func(*proxy.Options){
+		`master named "typo"`:   func(o *proxy.Options) { o.Master, o.Sentinel.Password = "typo", "secret" },
+		"requires a password":   nil,
+		"user name or password": func(o *proxy.Options) { o.Sentinel.Password = "wrong" },
+	} {
+		synctest.Test(t, func(t *testing.T) { startProxiedSet(t, tune, ">secret").expectHTTP("/readyz", 503, want) })
+	}
+}
+
+func TestDiscoveryRefusesACluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, host := vedettetest.StartCluster(t), memnet.New(1).Host("10.9.0.1")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		err := proxy.New(proxy.Options{Master: "m", Sentinels: []string{node.Addr()}, Sentinel: client.Options{Dial: node.Dial}, Bind: []string{"*"}, Port: 1,
+			Log: zerolog.Nop(), Listen: func(context.Context, string, int, int) (net.Listener, error) { return host.Listen(":1") }}).Run(ctx)
+		if !errors.Is(err, proxy.ErrCluster) {
+			t.Errorf("Run = %v", err)
+		}
+	})
+}
+
+func TestReadPortFallsBackToTheMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, nil)
+		do := s.connect(s.host.Dial, "10.9.0.1:6381")
+		for _, role := range []string{"role:slave", "role:master"} {
+			if got := do("INFO", "replication").Text(); !strings.Contains(got, role) {
+				t.Errorf("want %s, got %s", role, got)
+			}
+			s.Servers[1].Kill()
+			s.Servers[2].Freeze()
+			time.Sleep(3 * time.Second)
+		}
+	})
+}
+
+// The blocked client must be interrupted for the drain to complete, and WAIT needs the proof of no loss.
+func TestDrainedFailoverIsBrief(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, nil)
+		do, blocked, old := s.connect(s.host.Dial, "10.9.0.1:6380"), s.connect(s.host.Dial, "10.9.0.1:6380"), s.Master()
+		var popping sync.WaitGroup
+		popping.Go(func() { blocked("BLPOP", "q", 0) })
+		do("SET", "k", "v")
+		synctest.Wait()
+		start := time.Now()
+		s.connect(s.Dial, s.Sentinels[1].Addr())("SENTINEL", "FAILOVER", s.Name)
+		if do("PING"); time.Since(start) > 50*time.Millisecond || s.Master() == old {
+			t.Errorf("after %v the master is %s", time.Since(start), s.Master().Addr())
+		}
+		do("WAIT", 1, 0)
+		do("RPUSH", "q", "x")
+		popping.Wait()
+	})
+}

@@ -1,0 +1,40 @@
+package proxy
+
+import (
+	"testing"
+	"time"
+)
+
+func TestReplicaEligibility(t *testing.T) {
+	// One character per second, with a limit of 4 s: the lag, or a link that is (d)own, no response (x), a
+	// full (s)ync, or a (f)oreign dataset.
+	for _, c := range [][2]string{
+		{"0123455", "yyyyy--"},
+		{"ddd0", "---y"},
+		{"0ddddd", "yyyyy-"},
+		{"0s", "y-"},
+		{"0f", "y-"},
+		{"0x000000", "y-----yy"},
+		{"012345454321000", "yyyyy---------y"},
+	} {
+		p, start, got := replicaPool{maxLag: 4 * time.Second, replicas: map[string]*replica{}}, time.Now(), ""
+		for i, state := range c[0] {
+			now := start.Add(time.Duration(i) * time.Second)
+			p.observeMaster(sample{at: now, master: true, replID: "id", offset: int64(i)})
+			s := sample{at: now, replID: "id", offset: int64(i), linkUp: state != 'd' && state != 's', syncing: state == 's'}
+			switch {
+			case state == 'x':
+				s = parseSample(now, "")
+			case state == 'f':
+				s.replID = "other"
+			case state <= '9':
+				s.offset -= int64(state - '0')
+			}
+			p.observeReplica("r", s)
+			got += string("-y"[len(p.choose(now, []string{"r"}))])
+		}
+		if got != c[1] {
+			t.Errorf("%s: eligible %s, want %s", c[0], got, c[1])
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package sentinel
+
+import (
+	"encoding/json"
+	"io"
+	"net/http/httptest"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/proxy"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/console"
+)
+
+// connectFakeProxy returns a function that sends a heartbeat to the first sentinel.
+func connectFakeProxy(w *testEnv) (*client.Conn, func(proxy.Heartbeat) (proxy.DrainOrder, error)) {
+	c, err := client.Dial(w.t.Context(), "tcp", "10.0.2.1:26379", client.Options{Dial: w.net.Host("10.0.3.9").Dial})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return c, func(h proxy.Heartbeat) (o proxy.DrainOrder, err error) {
+		text, _ := json.Marshal(h)
+		v, err := c.Do(w.t.Context(), "SENTINEL", "PROXY", "m", text)
+		if err == nil {
+			err = json.Unmarshal(v.Bytes(), &o)
+		}
+		return o, err
+	}
+}
+
+func TestProxyRegistryIsBounded(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		c, send := connectFakeProxy(w)
+		empty := func() bool {
+			text, _ := w.sentinels[0].do("SENTINEL PROXIES m")
+			return !strings.Contains(text, "10.0.3.9")
+		}
+		for _, h := range []proxy.Heartbeat{{}, {ID: "x", Host: "\x1b"}, {ID: "x", Port: -1}, {ID: "x", Blocked: make([]int64, proxy.MaxBlocked+1)}} {
+			if _, err := send(h); err == nil {
+				t.Errorf("accepted %+v", h)
+			}
+		}
+		for i := range maxProxies + 1 {
+			if _, err := send(proxy.Heartbeat{ID: strconv.Itoa(i)}); (err != nil) != (i == maxProxies) {
+				t.Fatalf("proxy %d: %v", i, err)
+			}
+		}
+		if time.Sleep(proxyTTL + 1); !empty() {
+			t.Error("the registrations did not expire")
+		}
+		if _, err := send(proxy.Heartbeat{ID: "x"}); err != nil || empty() {
+			t.Errorf("not registered: %v", err)
+		}
+		c.Close()
+		w.await(0, "deregistration", empty)
+	})
+}
+
+// A proxy that stays busy delays a refused failover by drainWait, and is released immediately.
+func TestProxyDrainIsBounded(t *testing.T) {
+	for master, wantUnblock := range map[string]bool{"10.0.1.1:6379": true, "10.0.1.2:6379": false} {
+		withEnv(t, func(w *testEnv) {
+			_, send := connectFakeProxy(w)
+			h := proxy.Heartbeat{ID: "x", Master: master, Busy: 1, Blocked: []int64{7}}
+			order, _ := send(h)
+			var failing sync.WaitGroup
+			defer failing.Wait()
+			failing.Go(func() { _, _ = w.sentinels[0].do("SENTINEL FAILOVER m TO 10.0.1.9 6379") })
+			took := w.await(drainWait+10*time.Millisecond, "the end of the drain", func() bool {
+				h.Drain = order.ID
+				order, _ = send(h)
+				return !order.Active
+			})
+			if n := w.set.nodes[0].unblocks.Load(); took < drainWait || order.Lossless || n > 0 != wantUnblock {
+				t.Errorf("routed to %s: %+v after %v, %d CLIENT UNBLOCK", master, order, took, n)
+			}
+		})
+	}
+}
+
+func TestEmbeddedProxyFollowsTheSentinelsSettings(t *testing.T) {
+	for want, tune := range map[string]func(*Config){
+		"protected mode": func(c *Config) { c.ProtectedMode = true },
+		"client certificate": func(c *Config) {
+			c.TLSLinks, c.Users = true, []User{{Name: "default", Rules: []string{"off", "-@all"}}}
+		},
+	} {
+		withEnv(t, func(w *testEnv) {
+			x := w.sentinels[0]
+			x.kill()
+			x.tune = func(c *Config) { c.ProxyPorts = map[string]int{"m": 6380}; tune(c) }
+			x.start()
+			w.await(time.Second, "the proxy's heartbeat", func() (ok bool) {
+				_ = x.s.do(w.t.Context(), func(lp *loop) {
+					list := lp.proxyFacts("m")
+					ok = len(list) == 1 && list[0].Master == "10.0.1.1:6379"
+				})
+				return ok
+			})
+			nc, err := w.net.Host("10.0.3.1").Dial(w.t.Context(), "tcp", "10.0.2.1:6380")
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = nc.SetDeadline(time.Now().Add(time.Second))
+			if got, _ := io.ReadAll(nc); !strings.Contains(string(got), want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestProxiesLeaveHalfOfTheFiles(t *testing.T) {
+	c := &Config{MaxClients: 10000, ProxyPorts: map[string]int{"a": 1, "b": 2}}
+	if sentinel, perProxy := clientLimits(c, 1200); sentinel != 600 || perProxy != 100 {
+		t.Errorf("clientLimits = %d, %d", sentinel, perProxy)
+	}
+}
+
+func TestStatusAndDashboardListProxies(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		for _, x := range w.sentinels {
+			x.kill()
+			x.tune = func(c *Config) { c.ProxyPorts = map[string]int{"m": 6380} }
+			x.start()
+		}
+		time.Sleep(5 * time.Second)
+		o := client.Options{Dial: w.net.Host("10.0.3.1").Dial}
+		d := admin.Open(admin.Access{Sentinels: []string{"10.0.2.1:26379"}, Sentinel: o, Node: o, Timeout: time.Second})
+		defer d.Close()
+		page := httptest.NewRecorder()
+		w.sentinels[0].s.http.Handler().ServeHTTP(page, httptest.NewRequest("GET", "/masters/m", nil))
+		for _, text := range []string{page.Body.String(), strings.Join(console.Status(d.Inspect(w.t.Context()), console.Style{}), "\n")} {
+			if len(regexp.MustCompile(`10\.0\.2\.\d:6380`).FindAllString(text, -1)) != 3 {
+				t.Errorf("want three proxies in:\n%s", text)
+			}
+		}
+	})
+}
