@@ -3,6 +3,7 @@ package session
 import (
 	"bufio"
 	"bytes"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -57,6 +58,8 @@ func FuzzRequests(f *testing.F) {
 
 // In any chunking, the framer ends a reply where resp.Reader does.
 func FuzzReplies(f *testing.F) {
+	// Unlike the reader, the framer rejects noncanonical lengths, and does not count a nested push.
+	differs := regexp.MustCompile(`[$=!*~%|>](\+|-0|0\d)|\n>`)
 	for _, seed := range []string{"+OK\r\n:1\r\n", "$-1\r\n", "*3\r\n$2\r\n\r\n\r\n*-1\r\n*0\r\n_\r\n", "%1\r\n,1.5\r\n~1\r\n#t\r\n",
 		"|1\r\n+a\r\n(1\r\n=5\r\ntxt:a\r\n", ">2\r\n!1\r\nx\r\n$0\r\n\r\n"} {
 		f.Add([]byte(seed), uint8(0))
@@ -74,8 +77,8 @@ func FuzzReplies(f *testing.F) {
 			t.Fatalf("in chunks: %d, %t; whole: %d, %t", used, done, n, whole)
 		}
 		br := bufio.NewReaderSize(bytes.NewReader(input), len(input))
-		if _, err := resp.NewReader(br, resp.DefaultReaderLimits()).Read(); err != nil || bytes.Contains(input, []byte("\n>")) {
-			return // unlike the reader, the framer does not count a nested push as an element
+		if _, err := resp.NewReader(br, resp.DefaultReaderLimits()).Read(); err != nil || differs.Match(input) {
+			return
 		}
 		if want := len(input) - br.Buffered(); !done || used != want {
 			t.Errorf("got %d, %t, want %d", used, done, want)
