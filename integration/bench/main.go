@@ -5,7 +5,7 @@
 //	go run ./integration/bench [flags] [SUITE ...]
 //
 // The suites are serving, cores, types, scripts, memory, typememory, stalls, snapshot, fullsync, aof,
-// failover, noloss, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
+// failover, noloss, proxy, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
 // of the stored results, and -write inserts them between the markers of a Markdown page.
@@ -65,7 +65,7 @@ type benchCase struct {
 // suites returns all suites in run order.
 func suites() []suite {
 	return []suite{servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), snapshotSuite(), fullSyncSuite(), aofSuite(),
-		failoverSuite(), noLossSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
+		failoverSuite(), noLossSuite(), proxySuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
 }
 
 func main() {
