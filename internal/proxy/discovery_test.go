@@ -139,7 +139,7 @@ func TestReadPortFallsBackToTheMaster(t *testing.T) {
 	})
 }
 
-// The blocked client must be interrupted for the drain to complete, and WAIT needs the proof of no loss.
+// The blocked client must be interrupted for the drain to complete.
 func TestDrainedFailoverIsBrief(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startProxiedSet(t, nil)
@@ -152,6 +152,9 @@ func TestDrainedFailoverIsBrief(t *testing.T) {
 		s.connect(s.Dial, s.Sentinels[1].Addr())("SENTINEL", "FAILOVER", s.Name)
 		if do("PING"); time.Since(start) > 50*time.Millisecond || s.Master() == old {
 			t.Errorf("after %v the master is %s", time.Since(start), s.Master().Addr())
+		}
+		if order := s.connect(s.Dial, s.Sentinels[1].Addr())("SENTINEL", "PROXY", s.Name, `{"id":"x"}`).Text(); !strings.Contains(order, `"lossless":true`) {
+			t.Errorf("the drain ended with %s", order)
 		}
 		do("WAIT", 1, 0)
 		do("RPUSH", "q", "x")
