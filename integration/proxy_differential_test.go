@@ -41,6 +41,16 @@ func TestProxyRandomCommands(t *testing.T) {
 	compareRandomCommands(t, startProxyFor(t, startVedette(t)).process, count)
 }
 
+// The proxy closes the upstream connection of a MONITOR client that has left, although it is never idle.
+func TestProxyReleasesMonitor(t *testing.T) {
+	t.Parallel()
+	server := startVedette(t)
+	monitor := dial(t, startProxyFor(t, server).process)
+	equal(t, monitor.do("MONITOR").text, "OK")
+	monitor.c.Close()
+	awaitNoClients(t, server)
+}
+
 // startProxyFor starts a proxy for a single server. It then kills the sentinel, whose connections and
 // commands would show up in the server's replies.
 func startProxyFor(t *testing.T, server *process) proxyProcess {
@@ -49,6 +59,12 @@ func startProxyFor(t *testing.T, server *process) proxyProcess {
 	sentinel := s.addSentinel(vedette)
 	x := s.addProxy()
 	sentinel.Kill()
+	awaitNoClients(t, server)
+	return x
+}
+
+func awaitNoClients(t *testing.T, server *process) {
+	t.Helper()
 	c := dial(t, server)
 	defer c.c.Close()
 	eventually(t, func() error {
@@ -57,7 +73,6 @@ func startProxyFor(t *testing.T, server *process) proxyProcess {
 		}
 		return nil
 	})
-	return x
 }
 
 // awaitProxy orders the input sent on c, or its end, before later commands on other connections. The
@@ -66,8 +81,9 @@ func (w *serverPair) awaitProxy(c *peer) {
 	if w.upstream == nil {
 		return
 	}
+	w.proxy.awaitForwarded(c)
 	for range 3 {
-		w.proxy.awaitForwarded(c)
+		w.proxy.get("/healthz")                    // waits for the event loop
 		_, _ = query(w.upstream, "SLOWLOG", "LEN") // a round trip that MONITOR does not show
 	}
 }

@@ -390,6 +390,8 @@ func (c *fdConn) SetNoDelay(on bool) {
 	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, v)
 }
 
+func (c *fdConn) TryCloseWrite() { _ = unix.Shutdown(c.fd, unix.SHUT_WR) } // a read reports a broken connection
+
 func (c *fdConn) SetKeepAlive(period time.Duration) {
 	if c.unix {
 		return

@@ -214,6 +214,8 @@ func (c *goConn) LocalAddr() string  { return addrString(c.nc.LocalAddr()) }
 func (c *goConn) FD() int            { return -1 }
 func (c *goConn) Unix() bool         { return c.nc.LocalAddr().Network() == "unix" }
 
+func (c *goConn) TryCloseWrite() {}
+
 func (c *goConn) SetKeepAlive(period time.Duration) { setKeepAlive(c.nc, period) }
 
 func addrString(a net.Addr) string {

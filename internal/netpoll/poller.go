@@ -33,6 +33,9 @@ type Conn interface {
 	WantWrite(on bool)
 	// PauseRead suspends or resumes Readable events, to apply backpressure to a client.
 	PauseRead(on bool)
+	// TryCloseWrite half-closes the connection. It does nothing if output may still be buffered in user
+	// space.
+	TryCloseWrite()
 	// Close ends the connection. Its owner sees no event afterwards.
 	Close()
 	RemoteAddr() string

@@ -52,6 +52,12 @@ func (s *socket) Write(p []byte) (int, error) {
 	return s.native.Write(p)
 }
 
+func (s *socket) TryCloseWrite() {
+	if s.threaded == nil {
+		s.native.TryCloseWrite()
+	}
+}
+
 func (s *socket) Send(p []byte) (int, error) {
 	if n := s.unreportedSent; n > 0 {
 		s.unreportedSent = 0

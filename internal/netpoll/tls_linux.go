@@ -142,6 +142,12 @@ func (c *tlsConn) flushControl() {
 	}
 }
 
+func (c *tlsConn) TryCloseWrite() {
+	if len(c.out) == 0 {
+		c.fdConn.TryCloseWrite()
+	}
+}
+
 // Write encrypts and sends up to tlsBufferSize bytes. Unsent ciphertext is buffered, and later writes
 // return ErrAgain until it is flushed.
 func (c *tlsConn) Write(p []byte) (int, error) {

@@ -147,6 +147,9 @@ func (p *port) update(c *conn) {
 	}
 	c.server.flush(&s.ToServer)
 	c.client.flush(&s.ToClient)
+	if c.eof && s.Phase() == session.Passthrough && s.ToServer.Len() == 0 {
+		c.forwardEOF()
+	}
 	buffered := s.Buffered()
 	p.stats.BufferedBytes, c.buffered = p.stats.BufferedBytes+buffered-c.buffered, buffered
 	switch s.Phase() {
@@ -166,6 +169,16 @@ func (p *port) update(c *conn) {
 	}
 	c.client.pause(!s.WantsInput())
 	c.server.pause(!s.WantsReplies())
+}
+
+// forwardEOF ends a passthrough whose client has sent everything. Only the server knows whether replies
+// are outstanding. If it cannot be told, closeTimeout applies.
+func (c *conn) forwardEOF() {
+	if c.client.Conn == nil {
+		c.session.Close(session.ClientClosed) // the output of MONITOR would keep it from becoming idle
+	} else if c.server.Conn != nil {
+		c.server.TryCloseWrite()
+	}
 }
 
 // leave moves c off a server that is no longer in the route.

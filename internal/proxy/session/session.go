@@ -187,7 +187,9 @@ func (s *Session) Disconnected() {
 	if s.closedBy = ""; !s.link.resumable && (s.phase == Connected || s.phase == Active) {
 		s.closedBy = s.link.Server + s.link.role
 	}
-	if s.phase == Passthrough {
+	if s.phase == Passthrough && s.eof {
+		s.Close(ClientClosed)
+	} else if s.phase == Passthrough {
 		s.Close(ServerClosed)
 	}
 	s.Leave(false)
