@@ -33,6 +33,8 @@ type request struct {
 	resolved    *[][]byte // the arguments of an XREAD, with $ replaced by IDs
 }
 
+func (r request) mayBlock() bool { return r.kind == kindBlocking || r.kind == kindWait }
+
 func (r request) endsMulti() bool {
 	return r.kind == kindExec || r.kind == kindDiscard || r.kind == kindReset
 }
@@ -165,8 +167,8 @@ func (s *Session) forward() {
 	if s.sent == len(s.pending()) && s.in.Len() > s.parsed {
 		s.streamIncomplete()
 	}
-	// A blocking pop must not take an element for a client that is gone.
-	if p := s.pending(); s.eof && s.phase != Passthrough && (len(p) == 0 || p[0].kind == kindBlocking && s.state.multi == nil) {
+	// A blocking pop must not take an element for a client that is gone, and WAIT may never reply.
+	if p := s.pending(); s.eof && s.phase != Passthrough && (len(p) == 0 || p[0].mayBlock() && s.state.multi == nil) {
 		s.Close(ClientClosed)
 	}
 }
