@@ -26,7 +26,6 @@ func outsized() map[string]int {
 		"integration/aof_tools_test.go:TestChecksAgreeWithRedis":              72,
 		"integration/migrate_test.go:TestMigrateReplies":                      79,
 		"integration/noloss_failover_test.go:testNetwork.freezeBeforeReply":   71,
-		"integration/random_test.go":                                          556,
 		"integration/scripting_test.go:TestBusyScript":                        79,
 		"integration/sentinel_directives_test.go:TestSentinelDirectives":      72,
 		"integration/tls_change_test.go:TestChangingToTLSAndBack":             95,
