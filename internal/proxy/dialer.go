@@ -150,7 +150,8 @@ func (p *port) dialed(c *conn, attempt int, nc net.Conn, err error) {
 	}
 	d := &p.dialer
 	p.touch(c)
-	u := session.Upstream{Server: c.addr + "#" + strconv.Itoa(d.restarts[c.addr]), Reconfigured: p.readOnly && p.now() < d.reconfiguredUntil}
+	u := session.Upstream{Addr: c.addr, Server: c.addr + "#" + strconv.Itoa(d.restarts[c.addr]),
+		Reconfigured: p.readOnly && p.now() < d.reconfiguredUntil}
 	if err == nil {
 		from, _ := nc.LocalAddr().(*net.TCPAddr)
 		u.LooksLocal = !c.local && (from == nil || from.IP.IsLoopback() || frontend.IsLocal(nc))

@@ -31,9 +31,13 @@ type sample struct {
 }
 
 func parseSample(at time.Time, text string) sample {
-	f := info.Map(text)
-	return sample{at: at, master: f["role"] == "master", linkUp: f["master_link_status"] == "up", syncing: f["master_sync_in_progress"] == "1",
-		replID: f["master_replid"], replID2: f["master_replid2"], offset: info.Int(cmp.Or(f["slave_repl_offset"], f["master_repl_offset"]), -1)}
+	s := info.ParseServer(text, time.Time{})
+	offset := cmp.Or(s.Offset, s.MasterOffset)
+	if !s.Known() {
+		offset = -1
+	}
+	return sample{at: at, master: s.Role == info.RoleMaster, linkUp: s.MasterLinkUp, syncing: s.Syncing,
+		replID: s.ReplID, replID2: s.ReplID2, offset: offset}
 }
 
 // replicaPool decides which replicas serve the read port. It does no I/O.

@@ -12,6 +12,7 @@ type route struct {
 	master   string   // host:port; empty if unknown
 	servers  []string // the master, or on the read port the eligible replicas
 	problem  string   // why servers is empty
+	busy     bool     // a sentinel reports that master is stuck in a script
 	draining bool     // a planned failover is running, so new requests are held
 	lossless bool     // the planned failover that has just ended is proven to have lost no write
 }
@@ -37,6 +38,9 @@ func (p *port) setRoute(r route) {
 			c.session.WritesSurvived()
 		}
 		c.leaving = c.addr != "" && !slices.Contains(r.servers, c.addr)
+		if c.leaving && c.addr == old.master && old.master != r.master {
+			c.session.ServerHung(old.busy)
+		}
 		c.session.Hold(r.draining || c.leaving)
 		p.touch(c)
 	}

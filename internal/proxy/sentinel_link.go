@@ -187,7 +187,7 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 		return r, errors.New("its reply has no master address or config epoch")
 	}
 	r.master = masterConfig{net.JoinHostPort(addr.Array[0].Text(), addr.Array[1].Text()), epoch}
-	r.peers = addresses(peers, maxSentinels)
+	r.peers, r.busy = addresses(peers, maxSentinels), field(master, "trouble") == "busy"
 	if registers {
 		r.order = l.parseOrder(replies[0])
 	}

@@ -28,6 +28,7 @@ type report struct {
 	problem  string // why the poll failed; the other fields are then unset
 	id       string // identifies a sentinel that is known under several addresses; may be empty
 	master   masterConfig
+	busy     bool // see route.busy
 	peers    []string
 	replicas []string // requested only for a read port
 	order    DrainOrder
@@ -170,7 +171,8 @@ func (t *topology) updateSources(now time.Time) {
 // route returns the route of the main port.
 func (t *topology) route() route {
 	if t.master.addr != "" {
-		return route{master: t.master.addr, servers: []string{t.master.addr}, draining: t.draining(), lossless: t.lossless}
+		busy := slices.ContainsFunc(t.sources, func(s *source) bool { return s.responsive() && s.master == t.master && s.busy })
+		return route{master: t.master.addr, servers: []string{t.master.addr}, busy: busy, draining: t.draining(), lossless: t.lossless}
 	}
 	var problems []string
 	for _, s := range t.sources {

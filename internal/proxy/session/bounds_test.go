@@ -129,3 +129,23 @@ func TestCacheIsBounded(t *testing.T) {
 		}
 	}
 }
+
+// A script that may have hung its server must not take down one master after another.
+func TestHangingScriptIsNotResentForever(t *testing.T) {
+	n := startVedette(t)
+	for _, hangs := range [][]bool{{false}, {false, false}, {true}} {
+		d := drive(t, n, Config{})
+		d.want("PING", "PONG")
+		d.send("EVAL return(7) 0")
+		for _, busy := range hangs {
+			d.ServerHung(busy)
+		}
+		if d.moveTo(n); len(hangs) == 1 && !hangs[0] {
+			if v := d.receive(); v.Int != 7 {
+				t.Errorf("reply after one hang = %v, want 7", v)
+			}
+		} else {
+			d.wantClosed(SuspectScript)
+		}
+	}
+}

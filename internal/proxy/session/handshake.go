@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -109,6 +110,11 @@ func (s *Session) attach(hello, v resp.Value) {
 		s.restore(origin{server: s.link.Server}, 0, false)
 	default:
 		tableID, runID, durable, next, replies := v.Array[0], v.Array[1], v.Array[2], v.Array[3], v.Array[4]
+		if s.writes.durable && durable.Int == 0 && replies.IsNull() && s.link.Addr == s.lastAddr && runID.Text() != s.origin.runID {
+			s.reject("the master has restarted without its data (no-loss mode)") // the sentinels will replace it
+			return
+		}
+		s.lastAddr = s.link.Addr
 		s.link.resumable, s.tableID = true, resume.ID(tableID.Str)
 		before := s.first
 		if s.readReplies(new(replyReader), replies.Str) != len(replies.Str) {
@@ -164,6 +170,9 @@ func (s *Session) checkServer(hello resp.Value) bool {
 func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	if !proven && s.inDoubt(replayWithProof) {
 		s.Close(UnknownOutcome)
+	}
+	if slices.ContainsFunc(s.pending(), func(r request) bool { return r.hangs >= maxHangs }) {
+		s.Close(SuspectScript)
 	}
 	if s.resumed && s.state.pinned {
 		s.Close(StateLost)

@@ -28,6 +28,7 @@ type request struct {
 	class
 	aborted     bool  // an EXEC that was sent as DISCARD, because its WATCH was lost
 	interrupted bool  // see Session.Interrupt
+	hangs       uint8 // see Session.ServerHung
 	gap, size   int32 // in requests.in: bytes without a command, and then the request
 	firstSent   time.Duration
 	resolved    *[][]byte // the arguments of an XREAD, with $ replaced by IDs

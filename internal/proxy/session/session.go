@@ -42,13 +42,14 @@ const (
 	UnknownOutcome Reason = "unknown_outcome" // a write may or may not have been executed
 	StateLost      Reason = "state_lost"      // the connection's state cannot be restored
 	HoldTimeout    Reason = "hold_timeout"    // no server became available in time
+	SuspectScript  Reason = "suspect_script"  // its script may have hung the master
 	BufferLimit    Reason = "buffer_limit"
 	Shutdown       Reason = "shutdown"
 )
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
-	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, HoldTimeout, BufferLimit, Shutdown}
+	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, HoldTimeout, SuspectScript, BufferLimit, Shutdown}
 }
 
 // Config describes a client connection.
@@ -62,6 +63,7 @@ type Config struct {
 
 // Upstream describes a connection to a data server.
 type Upstream struct {
+	Addr string // host:port
 	// Server identifies the server's address and, as far as the caller knows, its process.
 	Server string
 	// LooksLocal is set if the client is remote but the server sees a loopback address.
@@ -88,6 +90,7 @@ type Session struct {
 
 	generation int64     // number of handshakes so far
 	tableID    resume.ID // from the last server that resumed the session
+	lastAddr   string    // the address of that server
 	origin     origin    // the server that produced the latest replies
 	resumed    bool      // an upstream connection has been lost, so the next one must restore state
 	// closedBy is the name and role of the server without session support that ended the last connection. If the next
@@ -208,6 +211,21 @@ func (s *Session) Leave(drained bool) {
 	default:
 		s.phase, s.resumed, s.link, s.ToServer = Detached, true, link{}, Buffer{}
 		s.rewind()
+	}
+}
+
+// maxHangs is the number of unresponsive servers after which a script is not sent again.
+const maxHangs = 2
+
+// ServerHung reports that the server was replaced while it was unresponsive. busy means that it is known
+// to be running a script. An endless script would hang the next master, too.
+func (s *Session) ServerHung(busy bool) {
+	for i, r := range s.pending()[:s.sent] {
+		if r.runsCode || r.kind == kindExec {
+			if s.pending()[i].hangs++; busy {
+				s.pending()[i].hangs = maxHangs
+			}
+		}
 	}
 }
 
