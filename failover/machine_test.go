@@ -214,7 +214,7 @@ func TestForeignSentinels(t *testing.T) {
 	b.commit(formCommand("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1"}})
 	hello := func(id string, epoch uint64) {
-		b.step(Hello{At: b.now, ID: id, Addr: Addr{"10.0.1." + id[1:], 26379}, CurrentEpoch: epoch,
+		b.step(Hello{At: b.now, ID: id, Addr: Addr{Host: "10.0.1." + id[1:], Port: 26379}, CurrentEpoch: epoch,
 			Name: "m", Master: addr2, ConfigEpoch: epoch})
 	}
 	hello("r2", 0)
@@ -364,7 +364,7 @@ func TestSentinelAddresses(t *testing.T) {
 	b := newFixture(t, nil)
 	b.commit(formCommand("m", addr1))
 	hello := func(id, host string) *fixture {
-		return b.step(Hello{At: b.now, ID: id, Addr: Addr{host, 26379}, Name: "m", Master: addr1})
+		return b.step(Hello{At: b.now, ID: id, Addr: Addr{Host: host, Port: 26379}, Name: "m", Master: addr1})
 	}
 	hello("s2", "10.0.1.2")
 	b.published("+sentinel sentinel s2 10.0.1.2 26379 @ m 10.0.0.1 6379")

@@ -36,7 +36,7 @@ func TestCopySet(t *testing.T) {
 	for _, bad := range []CopySet{
 		{Name: "m", Term: 1, Set: []Copy{copyB}},
 		{Name: "m", Term: 1, Set: []Copy{copyA, copyA}},
-		{Name: "m", Term: 1, Set: []Copy{copyA, {addr2, "x y"}}},
+		{Name: "m", Term: 1, Set: []Copy{copyA, {Addr: addr2, ID: "x y"}}},
 		{Name: "m", Term: 1, Set: []Copy{copyA, {Addr: Addr{}, ID: "bb"}}},
 	} {
 		wantReason(t, "a bad set", l.do(bad), BadValue)
