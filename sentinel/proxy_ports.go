@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/proxy"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/web"
 )
 
 // This file runs the proxies of "sentinel proxy-port". Each has its own event loop and is an ordinary
@@ -41,7 +42,9 @@ func (s *Sentinel) startProxies(ctx context.Context, wg *sync.WaitGroup) {
 	for name, port := range s.opts.Config.ProxyPorts {
 		settled := make(chan struct{}, 1)
 		o := s.proxyOptions(name, port)
+		var x *proxy.Proxy
 		o.Ready = func() {
+			s.embeddedProxies.Store(name, x)
 			o.Log.Info().Int("port", port).Int("maxclients", o.MaxClients).Msg("the proxy is ready to accept connections")
 			signal(settled)
 		}
@@ -55,11 +58,20 @@ func (s *Sentinel) startProxies(ctx context.Context, wg *sync.WaitGroup) {
 		}
 		wg.Go(func() {
 			defer signal(settled)
-			if err := proxy.New(o).Run(ctx); err != nil {
+			defer s.embeddedProxies.Delete(name)
+			x = proxy.New(o)
+			if err := x.Run(ctx); err != nil {
 				o.Log.Error().Err(err).Int("port", port).Msg("the proxy cannot run") // not fatal: failover must keep working
 			}
 		})
 		<-settled
+	}
+}
+
+// GatherProxies adds the metrics of the embedded proxies to a scrape of the sentinel.
+func (o *dashboardSource) GatherProxies(ctx context.Context, out *web.Samples) {
+	for _, x := range o.s.embeddedProxies.Range {
+		_ = x.(*proxy.Proxy).Gather(ctx, out) // it fails only if the scrape is canceled
 	}
 }
 

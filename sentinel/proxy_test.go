@@ -139,5 +139,10 @@ func TestStatusAndDashboardListProxies(t *testing.T) {
 				t.Errorf("want three proxies in:\n%s", text)
 			}
 		}
+		metrics := httptest.NewRecorder()
+		w.sentinels[0].s.http.Handler().ServeHTTP(metrics, httptest.NewRequest("GET", "/metrics", nil))
+		if !strings.Contains(metrics.Body.String(), `reason="unknown_outcome"} 0`) {
+			t.Errorf("the proxy's metrics are missing:\n%s", metrics.Body)
+		}
 	})
 }

@@ -103,6 +103,8 @@ type Sentinel struct {
 	diskSpace    diskForecast
 	drills       *store.Store // drill reports; nil with in-memory storage
 
+	embeddedProxies sync.Map // the running *proxy.Proxy of each master with a proxy-port
+
 	reports chan any         // link reports for the event loop; never closed
 	calls   chan func(*loop) // closures to run on the event loop; never closed
 	rewrite chan struct{}    // signaled when sentinel.conf must be rewritten

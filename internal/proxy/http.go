@@ -33,7 +33,7 @@ func (x *Proxy) handler(stopping <-chan struct{}) http.Handler {
 		}
 		web.WriteText(w, http.StatusOK, "ok")
 	})))
-	mux.Handle("GET /metrics", web.Metrics(x.gather))
+	mux.Handle("GET /metrics", web.Metrics(x.Gather))
 	return mux
 }
 
@@ -67,7 +67,8 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 	return nil
 }
 
-func (x *Proxy) gather(ctx context.Context, out *web.Samples) error {
+// Gather adds the proxy's metrics to out. It may be called once [Options.Ready] has been.
+func (x *Proxy) Gather(ctx context.Context, out *web.Samples) error {
 	x.discovery.call(ctx, func() {
 		t, name := x.discovery.topology, x.opts.Master
 		responsive, known := t.count()
@@ -107,7 +108,7 @@ func gatherPort(p *port, out *web.Samples) {
 	gauge("vedette_proxy_buffered_bytes", "Size of buffered requests and replies.", s.BufferedBytes)
 	counter("vedette_proxy_accepted_connections_total", "Client connections accepted.", s.Accepted)
 	counter("vedette_proxy_rejected_connections_total", "Client connections refused at the client limit.", s.Rejected)
-	counter("vedette_proxy_requests_total", "Requests received from clients.", s.Requests)
+	counter("vedette_proxy_requests_total", "Requests that have received a reply.", s.Requests)
 	counter("vedette_proxy_recovered_replies_total", "Replies recovered from a receipt.", s.Recovered)
 	counter("vedette_proxy_resumed_sessions_total", "Sessions that continued on a new upstream connection.", s.Resumed)
 	closed := web.Counter("vedette_proxy_closed_connections_total", "Client connections closed.", "master", "port", "reason")

@@ -83,6 +83,9 @@ func newMetrics() metrics {
 
 // metrics collects the samples for one scrape.
 func (d *dashboard) metrics(ctx context.Context, s *web.Samples) error {
+	if proxies, ok := d.Source.(proxySource); ok {
+		proxies.GatherProxies(ctx, s)
+	}
 	st, err := d.freshState(ctx)
 	if err != nil {
 		return err
@@ -256,4 +259,9 @@ func (c *failoverStats) put(s *web.Samples, masters []overview.Master) {
 		}
 		s.Distribution(c.metrics.steps, d.count, d.sum.Seconds(), below, step)
 	}
+}
+
+// proxySource is an optional extension of [Source], which is released and cannot grow.
+type proxySource interface {
+	GatherProxies(context.Context, *web.Samples)
 }
