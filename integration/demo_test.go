@@ -36,6 +36,23 @@ type demoRound struct {
 	}
 	Writes   struct{ Checked, Lost int }
 	Timeline []struct{ Who, What string }
+	Clients  drillClients
+}
+
+type drillClients struct {
+	Sentinel, Proxy struct {
+		Errors, Disconnects, Duplicates int
+		Pause                           float64 `json:"longest_pause_ms"`
+		Writes                          struct{ Checked int }
+	}
+}
+
+// checkFailoverHidden checks that only the Sentinel-aware clients had to reconnect.
+func (c drillClients) checkFailoverHidden(t *testing.T) {
+	t.Helper()
+	if p := c.Proxy; p.Errors+p.Disconnects+p.Duplicates > 0 || p.Writes.Checked == 0 || p.Pause == 0 || c.Sentinel.Disconnects == 0 {
+		t.Errorf("clients: %+v", c)
+	}
 }
 
 // vedette demo must succeed and leave no files or processes behind.
@@ -74,6 +91,9 @@ func TestDemoNoLoss(t *testing.T) {
 	if err != nil || json.Unmarshal(out, &got) != nil || !got.Passed || len(got.Partitions) != 2 {
 		t.Fatalf("vedette demo --no-loss: %v\n%s", err, out)
 	}
+	for _, r := range got.Rounds {
+		r.Clients.checkFailoverHidden(t)
+	}
 	if usual := got.Partitions[0]; usual.Answered == 0 || usual.Lost < usual.Answered/2 { // may include the last write before the partition
 		t.Errorf("default mode: %+v", usual)
 	}
@@ -91,6 +111,7 @@ func checkDemoRounds(t *testing.T, rounds []demoRound) {
 		if r.New == r.Old || i > 0 && r.Old != rounds[i-1].New {
 			t.Errorf("%s: from %s to %s", r.Scenario, r.Old, r.New)
 		}
+		r.Clients.checkFailoverHidden(t)
 		f := r.Figures
 		for name, figure := range map[string]*float64{"agreed": f.Agreed, "switched": f.Switched, "named": f.Named, "whole": f.Whole, "outage": f.Outage} {
 			if figure == nil {

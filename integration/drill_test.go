@@ -80,6 +80,7 @@ type drillReport struct {
 			Checked int `json:"checked"`
 			Lost    int `json:"lost"`
 		} `json:"writes"`
+		Clients drillClients `json:"clients"`
 	} `json:"rounds"`
 }
 
@@ -161,6 +162,33 @@ func TestDrill(t *testing.T) {
 	}
 }
 
+// A drill refuses a --proxy that does not lead to the master, and finds a registered proxy by itself.
+func TestDrillWithProxy(t *testing.T) {
+	t.Parallel()
+	s := newSet(t, vedette, vedette)
+	s.addSentinels(vedette, 3)
+	s.addProxy()
+	for _, addr := range []string{"no-port", s.data[0].Addr(), s.data[1].Addr(), newSet(t, vedette).data[0].Addr()} {
+		d := s.drill("switchover", "--proxy", addr)
+		if <-d.Done(); !d.refused() {
+			t.Fatalf("--proxy %s was accepted", addr)
+		}
+	}
+	for _, p := range s.sentinels {
+		eventually(t, func() error {
+			r, err := queryAddr(p.Addr(), "SENTINEL", "PROXIES", setName)
+			if err == nil && len(r.elems) == 0 {
+				err = fmt.Errorf("%s lists no proxy", p.Addr())
+			}
+			return err
+		})
+	}
+	s.drill("switchover", "--timeout", "10s").awaitStart().wait(0).Rounds[0].Clients.checkFailoverHidden(t)
+	if left := s.keysLeft(s.data[1]); left != "*0" {
+		t.Errorf("keys are left: %q", left)
+	}
+}
+
 // A manual failover by Redis Sentinel can lose writes, but the switchover drill must not.
 func TestDrillOnRedis(t *testing.T) {
 	redis := need(t, "redis-server")
@@ -205,7 +233,7 @@ func TestLongDrillOfShard(t *testing.T) {
 	before := slots()
 	d := s.drill("move-slots", "--master", setName+"/2").awaitStart()
 	r := d.wait(0)
-	if after := slots(); !r.Passed || r.Rounds[0].New != addr(1) || !slices.Equal(before, after) || !strings.Contains(d.out.String(), "writes again") {
+	if after := slots(); !r.Passed || r.Rounds[0].New != addr(1) || !slices.Equal(before, after) || !strings.Contains(d.out.String(), "writes resumed") {
 		t.Errorf("%v became %v: %+v", before, after, r)
 	}
 	d = s.drill("kill-master", "--restarts", "--master", setName+"/1").awaitStart()

@@ -45,9 +45,10 @@ func demoCommand(std Streams) *cli.Command {
 	}
 }
 
-const demoDescription = `Starts a master, two replicas and three sentinels on free ports of 127.0.0.1.
-Three clients discover the master through the sentinels and write
-continuously. The demo then runs three drills (see vedette drill):
+const demoDescription = `Starts a master, two replicas, three sentinels and a proxy on free ports of
+127.0.0.1. Three clients discover the master through the sentinels, and three
+plain clients connect to the proxy. All write continuously, without retries.
+The demo compares what they observe in three drills (see vedette drill):
 
     kill-master    Kills the master with kill -9. It later restarts empty,
                    and must rejoin as a replica.
@@ -63,7 +64,8 @@ Events are shown with their time in milliseconds since the fault:
     +elected-leader   this sentinel runs the failover
     +promoted-slave   the selected replica has been promoted
     +switch-master    a sentinel announces the new master to clients
-    writes again      a client's first acknowledged write on the new master
+    writes resumed    a client's first acknowledged write on the new master
+    recovered         all nodes are healthy
 
 Afterward, every acknowledged write is verified on the new master.
 Replication is asynchronous, so killing the master may lose each client's
@@ -80,7 +82,7 @@ migrated, and a master is killed, restarted and promoted again. The demo then
 reports each client's downtime, errors and lost writes.
 
 The exit status is 0 if each fault caused exactly one failover, all nodes
-recovered, and no writes were lost unexpectedly.
+recovered, and no write was duplicated or unexpectedly lost.
 
 On exit, the demo stops its processes and removes its temporary directory.
 After a failure, the directory and its log files are kept.

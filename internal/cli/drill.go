@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/user"
 	"strings"
@@ -88,6 +89,7 @@ func drillRunCommand(std Streams) *cli.Command {
 			&cli.StringFlag{Name: "exec-heal", Usage: "shell `COMMAND` that undoes the fault or restarts the node"},
 			&cli.BoolFlag{Name: "restarts", DisableDefaultText: true, Usage: "rely on a service manager to restart stopped processes"},
 			&cli.DurationFlag{Name: "return", Value: 2 * time.Minute, Usage: "`TIME` to wait for a node to recover"},
+			&cli.StringFlag{Name: "proxy", DefaultText: "a reachable registered proxy", Usage: "also write through the proxy at `HOST:PORT`, or none"},
 			&cli.IntFlag{Name: "writers", Value: 3, Usage: "`NUMBER` of test clients"},
 			&cli.DurationFlag{Name: "every", Value: 10 * time.Millisecond, Usage: "`TIME` between each client's writes"},
 			&cli.BoolFlag{Name: "no-color", DisableDefaultText: true, Usage: "disable color (or set NO_COLOR)"},
@@ -137,8 +139,21 @@ func drillOptions(c *cli.Context) (o runner.Options, err error) {
 	if c.Bool("json") && !c.Bool("yes") && !c.Bool("dry-run") {
 		return o, usagef("--json requires --yes or --dry-run")
 	}
+	if o.Proxy = c.String("proxy"); o.Proxy != runner.NoProxy {
+		if err := checkProxyFlag(o.Proxy); err != nil {
+			return o, err
+		}
+	}
 	o.Access, err = parseAccess(c)
 	return o, err
+}
+
+// checkProxyFlag validates the value of --proxy, which may be empty.
+func checkProxyFlag(addr string) error {
+	if host, port, _ := net.SplitHostPort(addr); addr != "" && (host == "" || port == "") {
+		return usagef("--proxy requires host:port, such as 127.0.0.1:6380; got %q", addr)
+	}
+	return nil
 }
 
 func scenarioNames() (names []string) {

@@ -239,7 +239,7 @@ func (d *clusterDemo) printSummary(ctx context.Context) {
 	for _, problem := range r.Problems {
 		lines = append(lines, p.Red("  FAILED  ")+problem)
 	}
-	lines = append(lines, fmt.Sprintf("  %.1f s, nothing left running.", time.Duration(r.Took).Seconds()))
+	lines = append(lines, fmt.Sprintf("  Finished in %.1f s. All processes are stopped.", time.Duration(r.Took).Seconds()))
 	if r.Dir != "" {
 		lines = append(lines, "  Logs and files: "+r.Dir)
 	}

@@ -102,7 +102,7 @@ func (d *clusterDemo) startWriters(ctx context.Context) (stop func()) {
 		w := &shardWriter{name: fmt.Sprintf("client %d", i+1), tags: d.tags[i], client: d.newClient()}
 		w.sum.Name = w.name
 		w.onResume = func(gap time.Duration, at time.Time, node string) {
-			d.recordEvent(at, drill.Line{Who: w.name, Role: "writer", What: "writes again", Text: fmt.Sprintf("to %s, after %v", d.name(node), gap.Round(time.Millisecond))})
+			d.recordEvent(at, drill.Line{Who: w.name, Role: "writer", What: drill.EventWritesResumed, Text: fmt.Sprintf("to %s, after %v", d.name(node), gap.Round(time.Millisecond))})
 		}
 		d.writers = append(d.writers, w)
 		writing.Go(func() { w.run(ctx) })

@@ -1,5 +1,5 @@
-// Package demo starts a master, two replicas and three sentinels on this host, and runs the same
-// failover drills as `vedette drill`. Because it owns the processes, it can also inject faults with
+// Package demo starts a master, two replicas, three sentinels and a proxy on this host, and runs the
+// same failover drills as `vedette drill`. Because it owns the processes, it can also inject faults with
 // signals and simulated network partitions.
 package demo
 
@@ -99,8 +99,9 @@ func (d *demo) run(ctx context.Context) (err error) {
 		data = fmt.Sprintf(" The data servers are %s.", d.o.Data)
 	}
 	d.screen.Print("", d.screen.Paint.Bold(fmt.Sprintf(
-		"  Vedette %s: a master, two replicas, three sentinels, %d writers", d.o.Version, writerCount)),
-		fmt.Sprintf("  down-after %v, quorum %d, all on this host.%s", d.o.DownAfter, quorum, data), "")
+		"  Vedette %s: a master, two replicas, three sentinels and a proxy", d.o.Version)),
+		fmt.Sprintf("  %d writers find the master through the sentinels; %[1]d more know only the proxy.", writerCount),
+		fmt.Sprintf("  The master is down once %d sentinels get no reply for %v.%s", quorum, d.o.DownAfter, data), "")
 	if err := d.start(ctx); err != nil {
 		return err
 	}
@@ -120,7 +121,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 // start starts the replica set and prints its processes.
 func (d *demo) start(ctx context.Context) (err error) {
 	d.screen.Progress("starting processes and waiting for sentinel discovery")
-	c := loopback.Config{Dir: d.dir, Ports: child.NewPorts(), UseProxies: d.o.NoLoss,
+	c := loopback.Config{Dir: d.dir, Ports: child.NewPorts(), UseProxies: d.o.NoLoss, ClientProxy: d.o.Self,
 		Monitor: loopback.MonitorConfig{Name: masterName, Quorum: quorum, DownAfter: d.o.DownAfter}}
 	program := d.o.Data
 	if program == "" {
@@ -149,22 +150,32 @@ func (d *demo) start(ctx context.Context) (err error) {
 		lines = append(lines, fmt.Sprintf("  %-11s %s  pid %d", name, p.Addr(), p.PID()))
 		d.access.Sentinels = append(d.access.Sentinels, p.Addr())
 	}
+	proxy := d.set.ClientProxy
+	lines = append(lines, fmt.Sprintf("  %-11s %s  pid %d", "proxy", proxy.Addr(), proxy.PID()))
 	d.names = strings.NewReplacer(names...)
 	d.screen.Print(append(lines, "",
-		fmt.Sprintf("  Ready after %.1f s: the sentinels have found each other and the replicas.", time.Since(began).Seconds()))...)
+		fmt.Sprintf("  Ready after %.1f s: the sentinels have found each other and the replicas.", time.Since(began).Seconds()),
+		"  Times are relative to each fault. vedette demo --help explains the events.")...)
 	return nil
 }
 
 // runDrill runs one drill and adds its report to the result.
 func (d *demo) runDrill(ctx context.Context, a stage) (*drill.Round, error) {
+	proxy := d.set.ClientProxy.Addr()
+	if d.o.Data != "" {
+		proxy = "" // optional, since the proxy does not support Redis before 6.2
+	}
 	s, err := d.prepare(ctx, runner.Options{Access: d.access, Scenario: a.scenario, FaultHook: a.faultHook, HealHook: a.healHook, RestartTimeout: settleTimeout,
 		MaxOutage: d.o.DownAfter + settleTimeout, MaxLost: a.maxLost, Writers: writerCount, Every: writeInterval, Version: d.o.Version,
-		Names: d.names.Replace, Disposable: true})
+		Names: d.names.Replace, Disposable: true, Proxy: proxy})
 	if err != nil {
 		return nil, err
 	}
 	defer s.Close()
 	r := s.Run(ctx)
+	if a.noLoss && len(r.Rounds) > 0 {
+		r.Rounds[0].Variant = "no-loss"
+	}
 	d.result.add(r)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -248,7 +259,7 @@ func (d *demo) printSummary() {
 			lines[i] = d.names.Replace(lines[i])
 		}
 	}
-	lines = append(lines, fmt.Sprintf("  %.1f s, nothing left running.", time.Duration(r.Took).Seconds()))
+	lines = append(lines, fmt.Sprintf("  Finished in %.1f s. All processes are stopped.", time.Duration(r.Took).Seconds()))
 	if r.Dir != "" {
 		lines = append(lines, "  Logs and files: "+r.Dir)
 	}

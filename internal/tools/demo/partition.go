@@ -29,8 +29,8 @@ type partition struct {
 
 const isolatedClientTimeout = 3 * time.Second
 
-// partition runs a drill with an extra client that bypasses the proxy, and so keeps writing to the old
-// master during the partition.
+// partition runs a drill with an extra client that connects directly to the old master, and so keeps
+// writing to it during the partition.
 func (d *demo) partition(ctx context.Context, a stage) error {
 	set := admin.Open(d.access)
 	defer set.Close()
@@ -57,7 +57,8 @@ func (d *demo) partition(ctx context.Context, a stage) error {
 	missing, _, err := isolated.Verify(ctx, &rec, func(ctx context.Context, args ...any) (resp.Value, error) {
 		return set.Data(ctx, r.New, args...)
 	})
-	p := partition{NoLoss: a.noLoss, Node: r.Old, NewMaster: r.New, Lost: r.Writes.Lost + len(missing), Outage: r.Figures.Outage}
+	_, lost := r.TotalWrites()
+	p := partition{NoLoss: a.noLoss, Node: r.Old, NewMaster: r.New, Lost: lost + len(missing), Outage: r.Figures.Outage}
 	for _, w := range rec.Logs[0].Acks {
 		if w.At.After(d.partitionedAt) {
 			p.Acked++
@@ -98,16 +99,16 @@ func partitionLines(ps []partition, p screen.Painter) []string {
 	if len(ps) == 0 {
 		return nil
 	}
-	lines := []string{"", p.Bold("  no-loss   acked during partition      acked writes lost   others waited")}
+	lines := []string{"", p.Bold("  replication    acknowledged by the isolated master   writes lost   others' outage")}
 	for _, r := range ps {
-		word := "no"
+		mode := "asynchronous"
 		if r.NoLoss {
-			word = "yes"
+			mode = "no-loss"
 		}
-		lines = append(lines, fmt.Sprintf("  %-7s   %22s   %20s   %10s ms", word, report.Thousands(r.Acked), report.Thousands(r.Lost), r.Outage))
+		lines = append(lines, fmt.Sprintf("  %-12s   %35s   %11s   %11s ms", mode, report.Thousands(r.Acked), report.Thousands(r.Lost), r.Outage))
 	}
 	return append(lines, "",
 		"  By default, the old master keeps acknowledging writes from the client on its side.",
 		"  They are lost when it rejoins as a replica. In no-loss mode, it acknowledges only",
-		"  writes that its replicas have received.")
+		"  writes that its replicas have received. The tables below omit the isolated client.")
 }

@@ -75,7 +75,7 @@ func (d *demo) runStage(ctx context.Context, a stage) error {
 		if err := d.enableNoLoss(ctx); err != nil {
 			return fmt.Errorf("enable no-loss mode: %w", err)
 		}
-		d.screen.Print("", d.screen.Paint.Bold("  The same in no-loss mode: SENTINEL SET "+masterName+" no-loss yes"))
+		d.screen.Print("", d.screen.Paint.Bold("  The same partition in no-loss mode: SENTINEL SET "+masterName+" no-loss yes"))
 	}
 	if a.isolatedClient {
 		return d.partition(ctx, a)
@@ -84,11 +84,12 @@ func (d *demo) runStage(ctx context.Context, a stage) error {
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("  %s acknowledged writes checked on %s: ", report.Thousands(r.Writes.Checked), d.names.Replace(r.New))
-	if r.Writes.Lost == 0 {
+	checked, lost := r.TotalWrites()
+	text := fmt.Sprintf("  %s acknowledged writes checked on %s: ", report.Thousands(checked), d.names.Replace(r.New))
+	if lost == 0 {
 		text += d.screen.Paint.Green("none lost")
 	} else {
-		text += d.screen.Paint.Yellow(fmt.Sprintf("%d lost from just before the fault", r.Writes.Lost))
+		text += d.screen.Paint.Yellow(fmt.Sprintf("%d lost from just before the fault", lost))
 	}
 	d.screen.Print("", text)
 	return nil

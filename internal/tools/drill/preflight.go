@@ -37,6 +37,8 @@ type Facts struct {
 	AOFEnabled   bool     // the master has an append-only file
 	OnMasterHost bool     // the drill runs on the master's host
 	Evicts       bool     // the master is near maxmemory and may evict probe keys
+	NoLoss       bool     // no-loss mode is in effect
+	Proxy        ProxyChoice
 }
 
 // Peer is a group of connections to the master with the same client name or host.
@@ -78,6 +80,7 @@ func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, caps Capabil
 	plan.checkFailoverState(s, m)
 	plan.checkReplicas(m)
 	plan.checkMaster(s, m, f, caps)
+	plan.checkProxy(f.Proxy)
 	if s.StopsProcess && caps.HealText == "" && !caps.Restarts {
 		p := Check{Grade: Warning, Text: fmt.Sprintf("No restart method is configured. When prompted, you have %v to restart each stopped process.", caps.RestartTimeout),
 			Advice: "Give --exec-heal, or --restarts if a service manager does it."}
@@ -202,9 +205,11 @@ func (p *Plan) checkMaster(s Scenario, m *admin.Master, f Facts, caps Capabiliti
 		p.Checks = append(p.Checks, Check{Grade: Warning, Text: fmt.Sprintf("If the service manager restarts %s within %v, there is no failover and the drill fails.", m.Addr, m.DownAfter),
 			Advice: "Use freeze-master instead, which lasts long enough for a failover."})
 	}
-	if s.Name == "kill-master" && caps.FaultText != "" && !f.AOFEnabled {
+	// The replica guard refuses such a sync. Redis and Valkey replicas have none.
+	unguarded := slices.ContainsFunc(m.Replicas, func(r admin.Replica) bool { return r.Guard != "on" })
+	if s.Name == "kill-master" && caps.FaultText != "" && !f.AOFEnabled && unguarded {
 		p.add(Warning, fmt.Sprintf("Make sure that nothing restarts it within %v.", m.DownAfter),
-			"%s has no append-only file. If it restarts before the failover, its replicas will sync its stale or empty dataset.", m.Addr)
+			"%s has no append-only file. If it restarts before the failover, replicas without Vedette's replica guard may sync its stale or empty dataset.", m.Addr)
 	}
 }
 
@@ -270,6 +275,9 @@ func (p *Plan) describeImpact(s Scenario, name string, m *admin.Master, snap *ad
 	} else {
 		p.Cost = append(p.Cost, fmt.Sprintf("%s disconnected from %s and must reconnect to the new master%s.", plural.CountForm(clients, "connection is", "connections are"), m.Addr, topClients(f.Clients)))
 	}
+	if clients > 0 && f.Proxy.Addr != "" {
+		p.Cost = append(p.Cost, "A proxy reconnects on behalf of its clients.")
+	}
 	if !s.FailsMaster {
 		p.Cost = append(p.Cost, "Writes pause for a moment. No write is lost.")
 		return
@@ -279,12 +287,14 @@ func (p *Plan) describeImpact(s Scenario, name string, m *admin.Master, snap *ad
 		wait += 2 * time.Duration(m.Timeout)
 	}
 	p.Cost = append(p.Cost, fmt.Sprintf("Writes are unavailable for about %s, plus the election.", admin.Span(wait)))
-	p.Cost = append(p.Cost, expectedLoss(s, m, caps))
+	p.Cost = append(p.Cost, expectedLoss(s, m, f, caps))
 }
 
 // expectedLoss describes which acknowledged writes the scenario may lose.
-func expectedLoss(s Scenario, m *admin.Master, caps Capabilities) string {
+func expectedLoss(s Scenario, m *admin.Master, f Facts, caps Capabilities) string {
 	switch {
+	case f.NoLoss:
+		return "No acknowledged write should be lost: no-loss mode is in effect."
 	case caps.FaultText != "":
 	case s.Name == "kill-master":
 		return "No acknowledged write should be lost: the master shuts down gracefully."

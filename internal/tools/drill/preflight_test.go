@@ -40,6 +40,9 @@ func TestPreflight(t *testing.T) {
 		{"drill on the master's host", "partition-master", func(_ *admin.Snapshot, f *Facts, m *Capabilities) {
 			f.OnMasterHost, m.FaultText, m.HealText = true, "is hit", "is healed"
 		}, Halt, "running on the host of master"},
+		{"unreachable registered proxy", "switchover", func(_ *admin.Snapshot, f *Facts, _ *Capabilities) {
+			f.Proxy = ProxyChoice{Addr: "p:1", Err: errors.New("refused")}
+		}, Warning, "p:1 cannot be used"},
 		{"no fault hook", "partition-master", func(*admin.Snapshot, *Facts, *Capabilities) {}, Halt, "needs external commands"},
 		{"no other shard", "move-slots", func(*admin.Snapshot, *Facts, *Capabilities) {}, Halt, "is not in a cluster"},
 		{"another shard", "move-slots", func(_ *admin.Snapshot, _ *Facts, m *Capabilities) { m.Neighbor = "10.0.1.1:6379" }, Good, "could take over"},
@@ -73,6 +76,20 @@ func TestPlanDescribesImpact(t *testing.T) {
 	for _, want := range []string{"The master 10.0.0.1:6379 is shut down.", "42 connections are disconnected", "web: 40", "Writes are unavailable for about 1 s"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+}
+
+// The warning about a stale sync remains until every replica has the replica guard.
+func TestStaleSyncWarning(t *testing.T) {
+	caps := Capabilities{FaultText: "is hit", HealText: "is healed"}
+	s, _ := ScenarioByName("kill-master")
+	p := newSimDeployment(caps).snapshot()
+	for i, want := range []bool{true, false} {
+		p.Masters[0].Replicas[i].Guard = "on"
+		checks := Preflight(s, "m", p, Facts{}, caps).Checks
+		if slices.ContainsFunc(checks, func(c Check) bool { return c.Grade == Warning }) != want {
+			t.Errorf("%d guarded replicas: %+v", i+1, checks)
 		}
 	}
 }

@@ -90,7 +90,7 @@ type Member struct {
 	Version string `json:"version"`
 }
 
-// Probe summarizes the client traffic generated during the drill.
+// Probe summarizes the Sentinel-aware traffic generated during the drill.
 type Probe struct {
 	Writers int    `json:"writers"`
 	Every   Millis `json:"every_ms"` // delay between a writer's writes
@@ -104,6 +104,7 @@ type Probe struct {
 type Round struct {
 	Scenario   string     `json:"scenario"`
 	Title      string     `json:"title"`
+	Variant    string     `json:"variant,omitempty"` // distinguishes rounds of the same scenario
 	Old        string     `json:"old_master"`
 	New        string     `json:"new_master"`
 	Failure    string     `json:"failure,omitempty"` // why it did not complete
@@ -115,6 +116,8 @@ type Round struct {
 	States     []State    `json:"states"`
 	Samples    []Sample   `json:"samples"`
 	SampleSpan Millis     `json:"sample_span_ms"`
+	// Clients is nil without a proxy. The other measurements cover only the Sentinel-aware writers.
+	Clients *Clients `json:"clients,omitempty"`
 }
 
 // Figures holds a round's timings. Event times are relative to the fault injection, and None if the
@@ -236,6 +239,9 @@ func (r *Round) evaluate(interrupted bool) []string {
 	}
 	if r.Writes.Error != "" {
 		problems = append(problems, "The writes could not be verified: "+r.Writes.Error+".")
+	}
+	if r.Clients != nil {
+		problems = append(problems, r.Clients.evaluate(o)...)
 	}
 	return problems
 }

@@ -17,13 +17,14 @@ import (
 
 // Config describes the replica set to start. All binaries must accept redis-server's command line.
 type Config struct {
-	Dir        string // parent of the per-process directories
-	Ports      *child.Ports
-	Data       []string      // data server binaries; the first starts as the master
-	Sentinels  []string      // sentinel binaries
-	Env        []string      // extra environment variables for the sentinels
-	Monitor    MonitorConfig // its Port is filled in by Start
-	UseProxies bool          // put each data server behind a [Proxy] and announce that address
+	Dir         string // parent of the per-process directories
+	Ports       *child.Ports
+	Data        []string      // data server binaries; the first starts as the master
+	Sentinels   []string      // sentinel binaries
+	Env         []string      // extra environment variables for the sentinels
+	Monitor     MonitorConfig // its Port is filled in by Start
+	UseProxies  bool          // put each data server behind a [Proxy] and announce that address
+	ClientProxy string        // binary that runs `vedette proxy`, or "" for none
 	// OnHost, if set, wraps the start of each sentinel. It must call start.
 	OnHost func(start func() error) error
 }
@@ -67,10 +68,11 @@ func DataArgs(port int, dir string, master int) []string {
 
 // Set is a master, its replicas and the sentinels that monitor them.
 type Set struct {
-	config    Config
-	Data      []*child.Process // the first starts as the master
-	Sentinels []*child.Process
-	Proxies   []*Proxy // parallel to Data; nil unless UseProxies is set
+	config      Config
+	Data        []*child.Process // the first starts as the master
+	Sentinels   []*child.Process
+	Proxies     []*Proxy       // parallel to Data; nil unless UseProxies is set
+	ClientProxy *child.Process // `vedette proxy`; nil unless configured
 }
 
 const (
@@ -116,6 +118,9 @@ func (s *Set) start(ctx context.Context) error {
 		if err := p.Until(ctx, discoveryTimeout, func() error { return s.checkDiscovered(ctx, p) }); err != nil {
 			return err
 		}
+	}
+	if s.config.ClientProxy != "" {
+		return s.addClientProxy(ctx)
 	}
 	return nil
 }
@@ -185,6 +190,38 @@ func (s *Set) addSentinel(program string) error {
 	return nil
 }
 
+// addClientProxy starts `vedette proxy`, and waits until it has registered with all sentinels.
+func (s *Set) addClientProxy(ctx context.Context) error {
+	p, err := s.newProcess("proxy", s.config.ClientProxy, func(port int, _ string) ([]string, error) {
+		args := []string{"proxy", "--bind", child.Host, "--port", strconv.Itoa(port), "--master", s.config.Monitor.Name}
+		for _, sentinel := range s.Sentinels {
+			args = append(args, "--sentinel", sentinel.Addr())
+		}
+		return args, nil
+	})
+	if err != nil {
+		return err
+	}
+	p.Env = []string{"VEDETTE_PASSWORD=", "VEDETTE_DATA_PASSWORD=", "REDISCLI_AUTH="} // meant for another deployment
+	if err := p.Start(); err != nil {
+		return err
+	}
+	s.ClientProxy = p
+	registered := func(ctx context.Context, c *client.Conn) error {
+		v, err := c.Do(ctx, "SENTINEL", "PROXIES", s.config.Monitor.Name)
+		if err == nil && len(v.Array) == 0 {
+			err = errors.New("the proxy has not registered yet")
+		}
+		return err
+	}
+	for _, sentinel := range s.Sentinels {
+		if err := p.Until(ctx, discoveryTimeout, func() error { return withConn(ctx, sentinel, registered) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // port returns the announced port of data server i.
 func (s *Set) port(i int) int {
 	if s.Proxies != nil {
@@ -198,6 +235,9 @@ func (s *Set) Addr(i int) string { return (&child.Process{Port: s.port(i)}).Addr
 
 // Close kills all processes and waits for them to exit.
 func (s *Set) Close() {
+	if s.ClientProxy != nil {
+		s.ClientProxy.Kill()
+	}
 	for _, p := range append(s.Sentinels, s.Data...) {
 		p.Kill()
 	}

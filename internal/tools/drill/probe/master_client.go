@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
@@ -20,6 +21,7 @@ type masterClient struct {
 	sentinels    []string     // the most recently responsive one comes first
 	sentinelConn *client.Conn // connection to sentinels[0], or nil
 	conn         *client.Conn // connection to the master, or nil
+	disconnects  atomic.Int64 // established connections that were lost or abandoned
 
 	mu       sync.Mutex         // guards the fields below; not held during requests
 	node     string             // current master address; empty during discovery
@@ -88,6 +90,7 @@ func (s *masterClient) disconnect() {
 	if s.conn != nil {
 		s.conn.Close()
 		s.conn = nil
+		s.disconnects.Add(1)
 	}
 }
 
@@ -124,6 +127,10 @@ func (s *masterClient) dial(ctx context.Context, addr string) error {
 	conn, err := client.Dial(ctx, "tcp", addr, s.c.Node)
 	if err != nil {
 		return err
+	}
+	if s.c.Plain {
+		s.conn = conn
+		return nil
 	}
 	v, err := conn.Do(ctx, "ROLE")
 	if err == nil && (len(v.Array) == 0 || v.Array[0].Text() != "master") {

@@ -70,6 +70,9 @@ func (f *fakeSet) reply(host string, args []string) string {
 		}
 		return "*1\r\n" + bulk(role)
 	case "SET":
+		if f.data[host][args[1]] != "" && slices.Contains(args, "NX") {
+			return "$-1\r\n"
+		}
 		f.data[host][args[1]] = args[2]
 		return "+OK\r\n"
 	case "GET", "MGET":
@@ -268,5 +271,24 @@ func TestAwaitWrites(t *testing.T) {
 		stop()
 		<-done
 		f.close()
+	})
+}
+
+// A plain client counts duplicates and disconnects, and stops promptly despite a long timeout.
+func TestPlainClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeSet(t)
+		defer f.close()
+		f.data[secondHost]["p:1:7"] = valueOf(7) // as if a proxy had already sent it
+		p := New(Config{FixedAddr: secondHost + ":6379", Plain: true, DetectDuplicates: true, Writers: 1,
+			Node: client.Options{Dial: f.net.Host("10.0.0.8").Dial}, Every: 10 * time.Millisecond, Timeout: time.Hour, Prefix: "p:"})
+		ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
+		defer stop()
+		time.AfterFunc(995*time.Millisecond, func() { f.net.Isolate(secondHost) })
+		began := time.Now()
+		p.Run(ctx)
+		if r := p.Take(); r.Duplicates() != 1 || r.Failed() != 1 || r.Disconnects != 1 || time.Since(began) != 2*time.Second+stopTimeout {
+			t.Errorf("%d duplicates, %d errors, %d disconnects in %v", r.Duplicates(), r.Failed(), r.Disconnects, time.Since(began))
+		}
 	})
 }

@@ -10,10 +10,11 @@ import (
 
 // Write records one write attempt.
 type Write struct {
-	Seq  int
-	At   time.Time     // completion time
-	Took time.Duration // latency, including any master discovery
-	Node string        // target server; empty if no master was found
+	Seq       int
+	At        time.Time     // completion time
+	Took      time.Duration // latency, including any master discovery
+	Node      string        // target server; empty if no master was found
+	Duplicate bool          // executed more than once; see Config.DetectDuplicates
 }
 
 // Log holds one writer's results.
@@ -24,9 +25,10 @@ type Log struct {
 
 // Record holds a probe's results between two calls to Take.
 type Record struct {
-	Logs  []Log // one per writer
-	Reads []time.Time
-	Stale int // reads that did not show the last acknowledged write
+	Logs        []Log // one per writer
+	Reads       []time.Time
+	Stale       int // reads that did not show the last acknowledged write
+	Disconnects int // connections that the writers lost or abandoned
 }
 
 // Take returns and clears the recorded results.
@@ -38,6 +40,7 @@ func (p *Probe) Take() Record {
 		w.log = Log{}
 		w.takes++
 		w.mu.Unlock()
+		r.Disconnects += int(w.client.disconnects.Swap(0))
 	}
 	p.reader.mu.Lock()
 	defer p.reader.mu.Unlock()
@@ -91,6 +94,18 @@ func (r *Record) Acked() (n int) {
 func (r *Record) Failed() (n int) {
 	for _, l := range r.Logs {
 		n += len(l.Failures)
+	}
+	return n
+}
+
+// Duplicates returns the number of acknowledged writes that were executed more than once.
+func (r *Record) Duplicates() (n int) {
+	for _, l := range r.Logs {
+		for _, a := range l.Acks {
+			if a.Duplicate {
+				n++
+			}
+		}
 	}
 	return n
 }

@@ -25,6 +25,11 @@ type Config struct {
 	Prefix    string        // key prefix
 	Slots     []int         // cluster slots, assigned to writers round-robin; may be nil
 	TTL       time.Duration // expires keys that are never cleaned up
+	// Plain makes the writers treat FixedAddr as a standalone server, and disables the reader.
+	Plain bool
+	// DetectDuplicates adds NX to each SET. Keys are unique, so a null reply means that the write had
+	// already been executed.
+	DetectDuplicates bool
 	// OnMasterChange, if set, is called on a writer's first acknowledgment from a different master. gap
 	// is the time since its previous acknowledgment.
 	OnMasterChange func(writer, node string, at time.Time, gap time.Duration)
@@ -74,13 +79,22 @@ func (p *Probe) newClient(i int) *masterClient {
 	return &masterClient{c: &p.config, sentinels: append(sentinels[i:len(sentinels):len(sentinels)], sentinels[:i]...)}
 }
 
+// stopTimeout is how long a stopping probe waits for the replies to writes in flight.
+const stopTimeout = 3 * time.Second
+
 // Run writes until ctx ends.
 func (p *Probe) Run(ctx context.Context) {
+	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
 	var wg sync.WaitGroup
 	for _, w := range p.writers {
-		wg.Go(func() { w.run(ctx) })
+		wg.Go(func() { w.run(ctx, requests) })
 	}
-	wg.Go(func() { p.reader.run(ctx) })
+	if !p.config.Plain {
+		wg.Go(func() { p.reader.run(ctx) })
+	}
+	<-ctx.Done()
+	defer time.AfterFunc(stopTimeout, abort).Stop()
 	wg.Wait()
 }
 
@@ -103,15 +117,19 @@ type writer struct {
 	takes int // number of Take calls; keys from earlier logs may be deleted
 }
 
-func (w *writer) run(ctx context.Context) {
+// run writes until ctx ends. Only the end of requests fails a write in flight.
+func (w *writer) run(ctx, requests context.Context) {
 	defer w.client.close()
 	ttl := max(1, int(w.client.c.TTL/time.Second))
 	var before Write
 	for seq := 1; ctx.Err() == nil; seq++ {
 		began := time.Now()
-		// Ignore cancellation, so that stopping does not fail a write whose reply is in flight.
-		_, node, err := w.client.do(context.WithoutCancel(ctx), "SET", w.prefix+strconv.Itoa(seq), valueOf(seq), "EX", ttl)
-		a := Write{Seq: seq, At: time.Now(), Node: node}
+		args := []any{"SET", w.prefix + strconv.Itoa(seq), valueOf(seq), "EX", ttl}
+		if w.client.c.DetectDuplicates {
+			args = append(args, "NX")
+		}
+		v, node, err := w.client.do(requests, args...)
+		a := Write{Seq: seq, At: time.Now(), Node: node, Duplicate: err == nil && v.Text() != "OK"}
 		a.Took = a.At.Sub(began)
 		w.record(a, err)
 		if err == nil {

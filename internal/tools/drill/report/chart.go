@@ -137,13 +137,14 @@ func lanes(r *drill.Round, s scale) *chart {
 		for _, st := range r.States {
 			if st.Who == who && st.To >= s.from && st.From <= s.to {
 				x := s.x(st.From)
-				l.Bars = append(l.Bars, bar{X: x, W: max(1, s.x(st.To)-x), Class: "is-" + st.Is, Title: who + ": " + st.Is})
+				l.Bars = append(l.Bars, bar{X: x, W: max(1, s.x(st.To)-x), Class: "is-" + st.Is, Title: who + ": " + displayName(st.Is)})
 			}
 		}
 		for _, e := range r.Timeline {
 			class := markClass(e)
 			if e.Who == who && class != "" && s.has(e.MS) {
-				l.Marks = append(l.Marks, mark{X: s.x(e.MS), Class: class, Title: fmt.Sprintf("%s ms  %s  %s", e.MS, e.What, e.Text)})
+				e = displayLine(e)
+				l.Marks = append(l.Marks, mark{X: s.x(e.MS), Class: class, Title: fmt.Sprintf("%s ms: %s", e.MS, strings.TrimSpace(e.What+" "+e.Text))})
 			}
 		}
 		c.Lanes = append(c.Lanes, l)

@@ -53,13 +53,18 @@ func compareRounds(a, b *drill.Round, p screen.Painter) (lines []string) {
 		}
 		lines = append(lines, strings.TrimRight(fmt.Sprintf("  %-24s %18s %18s  %s", name, inMillis(x), inMillis(y), change(x, y, p)), " "))
 	}
-	row("detected after", a.Figures.Detected, b.Figures.Detected)
+	row("failure detected after", a.Figures.Detected, b.Figures.Detected)
 	row("failover started after", a.Figures.Agreed, b.Figures.Agreed)
-	row("clients notified after", a.Figures.Switched, b.Figures.Switched)
+	row("master announced after", a.Figures.Switched, b.Figures.Switched)
 	row("recovered after", a.Figures.Whole, b.Figures.Whole)
 	row("write outage", a.Figures.Outage, b.Figures.Outage)
-	lost := fmt.Sprintf("  %-24s %15d    %15d", "writes lost", a.Writes.Lost, b.Writes.Lost)
-	if b.Writes.Lost > a.Writes.Lost {
+	if a.Clients != nil && b.Clients != nil {
+		row("pause behind the proxy", a.Clients.Proxy.Pause, b.Clients.Proxy.Pause)
+	}
+	_, lostA := a.TotalWrites()
+	_, lostB := b.TotalWrites()
+	lost := fmt.Sprintf("  %-24s %15d    %15d", "writes lost", lostA, lostB)
+	if lostB > lostA {
 		lost += "     " + p.Red("more")
 	}
 	return append(lines, lost)

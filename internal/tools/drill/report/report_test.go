@@ -144,6 +144,7 @@ func TestPage(t *testing.T) {
 func FuzzReport(f *testing.F) {
 	for _, change := range []func(*drill.Report){
 		func(*drill.Report) {},
+		func(r *drill.Report) { r.Rounds[0].Clients = &drill.Clients{ProxyAddr: "\x1b[2J"} },
 		func(r *drill.Report) { r.Rounds[0].Samples, r.Rounds[0].SampleSpan = nil, 0 },
 		func(r *drill.Report) { r.Rounds[0].Samples[0].MS = drill.None },
 		func(r *drill.Report) { r.Rounds[0].Figures.Outage = 1 << 62 },
@@ -196,6 +197,42 @@ func TestTickTimes(t *testing.T) {
 	} {
 		if got := fmt.Sprint(tickTimes(scale{ms(tt.from), ms(tt.to)})); got != tt.want {
 			t.Errorf("%v to %v: %s", tt.from, tt.to, got)
+		}
+	}
+}
+
+// Stored values are translated, and a drill without a proxy does not mention one.
+func TestDisplayOfStoredValues(t *testing.T) {
+	r := sample()
+	r.Plan.Checks[0].Text = "2 replicas could take over, in sync with the master."
+	r.Rounds[0].Timeline = append(r.Rounds[0].Timeline, drill.Line{Role: "drill", What: "whole again"},
+		drill.Line{Who: "10.0.0.1:26379", Role: "drill", What: "failover", Text: "is asked for a failover"})
+	shown := Text(r) + page(t, r)
+	for _, unwanted := range []string{"whole again", "writes again", ": watching", "take over", "is asked", "failover receives", "proxy"} {
+		if strings.Contains(shown, unwanted) {
+			t.Errorf("the report shows %q", unwanted)
+		}
+	}
+}
+
+func TestClientsBehindProxy(t *testing.T) {
+	for _, tt := range []struct {
+		stats            drill.ClientStats
+		explicit, passed bool
+		want             string
+	}{
+		{drill.ClientStats{Errors: 2, Disconnects: 1, Pause: ms(9000)}, false, true, "behind the proxy 0 2 1 0 0 9000 ms"},
+		{drill.ClientStats{Pause: ms(9000)}, true, false, "could not write for 9.00 s"},
+		{drill.ClientStats{Duplicates: 1}, false, false, "1 write was executed twice"},
+		{drill.ClientStats{Writes: drill.Writes{Lost: 1, Missing: []drill.Lost{{Key: "k7"}}}}, false, false, "k7"},
+		{drill.ClientStats{Writes: drill.Writes{Error: "timeout"}}, false, false, "unknown"},
+	} {
+		r := sample()
+		r.Rounds[0].Clients = &drill.Clients{Explicit: tt.explicit, Proxy: tt.stats}
+		r.Judge()
+		text := strings.Join(strings.Fields(Text(r)), " ")
+		if r.Passed != tt.passed || !strings.Contains(text, tt.want) || !strings.Contains(page(t, r), "<td>behind the proxy") {
+			t.Errorf("%+v:\n%s", tt, Text(r))
 		}
 	}
 }

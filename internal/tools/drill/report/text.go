@@ -14,9 +14,9 @@ import (
 func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
 	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Warning: p.Yellow("  warn  "), drill.Halt: p.Red("  STOP  ")}
 	for _, c := range plan.Checks {
-		lines = append(lines, mark[c.Grade]+admin.Printable(c.Text))
+		lines = append(lines, mark[c.Grade]+displayText(c.Text))
 		if c.Advice != "" {
-			lines = append(lines, "        "+p.Dim(admin.Printable(c.Advice)))
+			lines = append(lines, "        "+p.Dim(displayText(c.Advice)))
 		}
 	}
 	if !plan.Ready() {
@@ -24,7 +24,7 @@ func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
 	}
 	lines = append(lines, "", p.Bold("  What will happen"), "")
 	for _, l := range plan.Will {
-		lines = append(lines, "  "+admin.Printable(l))
+		lines = append(lines, "  "+displayText(l))
 	}
 	lines = append(lines, "", p.Bold("  What clients will notice"), "")
 	for _, l := range plan.Cost {
@@ -41,8 +41,9 @@ func Verdict(r *drill.Report, p screen.Painter) []string {
 	} else if len(r.Rounds) > 1 {
 		lines = append(lines, tableLines(r.Rounds, p)...)
 	}
+	lines = append(lines, clientLines(r.Rounds, p)...)
 	for _, problem := range r.Problems {
-		lines = append(lines, p.Red("  FAILED  ")+admin.Printable(problem))
+		lines = append(lines, p.Red("  FAILED  ")+displayText(problem))
 	}
 	if r.Passed {
 		lines = append(lines, p.Green("  PASSED  ")+verdictOf(r))
@@ -53,7 +54,8 @@ func Verdict(r *drill.Report, p screen.Painter) []string {
 func verdictOf(r *drill.Report) string {
 	checked := 0
 	for _, round := range r.Rounds {
-		checked += round.Writes.Checked
+		n, _ := round.TotalWrites()
+		checked += n
 	}
 	return fmt.Sprintf("%s acknowledged writes checked. The deployment is fully restored.", Thousands(checked))
 }
@@ -70,20 +72,20 @@ func roundLines(r *drill.Round, p screen.Painter) []string {
 			lines = append(lines, fmt.Sprintf("  %-26s %8s ms  %s", name, m, p.Dim(text)))
 		}
 	}
-	row("detected after", f.Detected, "the first sentinel marks the master down")
+	row("failure detected after", f.Detected, "the first sentinel marks the master down")
 	row("failover started after", f.Agreed, "a failover leader is elected")
-	row("clients notified after", f.Switched, "by the first sentinel")
-	row("by all sentinels after", f.Named, "")
-	row("recovered after", f.Whole, "")
+	row("new master announced after", f.Switched, "by the first sentinel")
+	row("all sentinels agreed after", f.Named, "the last sentinel announces the new master")
+	row("recovered after", f.Whole, "all nodes are healthy")
 	row("write outage", f.Outage, "longest of any writer; the objective is "+r.Objectives.MaxOutage.Words())
 	lost := fmt.Sprintf("of %s acknowledged; the objective is %d", Thousands(r.Writes.Checked), r.Objectives.MaxLost)
 	lines = append(lines, fmt.Sprintf("  %-26s %8s     %s", "writes lost", Thousands(r.Writes.Lost), p.Dim(lost)))
-	return append(append(lines, missingLines(r, p)...), "")
+	return append(append(lines, missingLines(r.Writes, p)...), "")
 }
 
-// missingLines lists the lost writes recorded in r.
-func missingLines(r *drill.Round, p screen.Painter) (lines []string) {
-	for _, m := range r.Writes.Missing {
+// missingLines lists the lost writes recorded in w.
+func missingLines(w drill.Writes, p screen.Painter) (lines []string) {
+	for _, m := range w.Missing {
 		lines = append(lines, p.Dim(admin.Printable(fmt.Sprintf("    %s, acknowledged by %s at %s ms", m.Key, m.Node, m.MS))))
 	}
 	return lines
@@ -91,14 +93,14 @@ func missingLines(r *drill.Round, p screen.Painter) (lines []string) {
 
 // tableLines formats several rounds as a table, one row each.
 func tableLines(rounds []drill.Round, p screen.Painter) []string {
-	row := func(cells ...any) string { return fmt.Sprintf("  %-24s%8s%8s%8s%8s%10s%9s%6s", cells...) }
-	lines := []string{p.Bold(row("in ms from the fault", "detect", "elect", "notify", "recover", "outage", "writes", "lost"))}
+	row := func(cells ...any) string { return fmt.Sprintf("  %-25s%8s%8s%8s%8s%10s%9s%6s", cells...) }
+	lines := []string{p.Bold(row("ms since the fault", "detect", "elect", "notify", "recover", "outage", "writes", "lost"))}
 	for i := range rounds {
 		r := &rounds[i]
 		f := r.Figures
-		lines = append(lines, row(admin.Printable(r.Scenario), f.Detected, f.Agreed, f.Switched, f.Whole, f.Outage,
+		lines = append(lines, row(withVariant(r.Scenario, r), f.Detected, f.Agreed, f.Switched, f.Whole, f.Outage,
 			Thousands(r.Writes.Checked), Thousands(r.Writes.Lost)))
-		lines = append(lines, missingLines(r, p)...)
+		lines = append(lines, missingLines(r.Writes, p)...)
 	}
 	return append(lines, "",
 		p.Dim("  detect: the first sentinel marks the master down. elect: a failover leader is"),
@@ -109,9 +111,13 @@ func tableLines(rounds []drill.Round, p screen.Painter) []string {
 
 // Text formats the whole report as plain text.
 func Text(r *drill.Report) string {
+	by := ""
+	if r.By != "" {
+		by = ", by " + admin.Printable(r.By)
+	}
 	lines := []string{
 		"Failover drill: " + admin.Printable(r.Master),
-		fmt.Sprintf("%s, by %s, Vedette %s", r.Began.Format("2006-01-02 15:04:05 MST"), admin.Printable(r.By), admin.Printable(r.Version)), "",
+		fmt.Sprintf("%s%s, Vedette %s", r.Began.Format("2006-01-02 15:04:05 MST"), by, admin.Printable(r.Version)), "",
 		"Before the drill", ""}
 	for _, m := range r.Set {
 		lines = append(lines, admin.Printable(strings.TrimRight(fmt.Sprintf("  %-9s %-21s  %s", m.Role, m.Addr, m.Version), " ")))
@@ -121,7 +127,7 @@ func Text(r *drill.Report) string {
 	lines = append(lines, "")
 	for i := range r.Rounds {
 		round := &r.Rounds[i]
-		lines = append(lines, "Timeline: "+admin.Printable(round.Title), "")
+		lines = append(lines, "Timeline: "+withVariant(round.Title, round), "")
 		for _, l := range round.Timeline {
 			lines = append(lines, Line(l, false))
 		}
@@ -136,7 +142,8 @@ const whoWidth = 21
 
 // Line formats one timeline event.
 func Line(l drill.Line, p screen.Painter) string {
-	who, what, text := fmt.Sprintf("%-*s", whoWidth, admin.Printable(l.Who)), fmt.Sprintf("%-18s", admin.Printable(l.What)), admin.Printable(l.Text)
+	l = displayLine(l)
+	who, what, text := fmt.Sprintf("%-*s", whoWidth, l.Who), fmt.Sprintf("%-18s", l.What), l.Text
 	switch l.Role {
 	case "sentinel":
 		who = p.Cyan(who)

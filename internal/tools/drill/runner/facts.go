@@ -16,7 +16,11 @@ const clientName = "vedette-drill"
 
 // facts queries the master for the preflight information that is not in the snapshot.
 func (s *Session) facts(ctx context.Context, m *admin.Master, actions []drill.Action) drill.Facts {
-	f := drill.Facts{AOFEnabled: s.aofEnabled(ctx, m.Addr)}
+	f := drill.Facts{AOFEnabled: s.aofEnabled(ctx, m.Addr), Proxy: s.proxy}
+	if v, err := s.d.Any(ctx, "SENTINEL", "MASTER", s.name); err == nil {
+		state, _ := v.Lookup("no-loss-state")
+		f.NoLoss = state.Text() == "safe" || state.Text() == "degraded"
+	}
 	key := s.trialKey()
 	if _, f.WriteErr = s.d.Data(ctx, m.Addr, "SET", key, "1", "EX", 10); f.WriteErr == nil {
 		_, f.WriteErr = s.d.Data(ctx, m.Addr, "DEL", key)

@@ -52,6 +52,9 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 	if out.Failure == "" { // the outage lasts until clients write again, which may be after recovery
 		s.screen.Progress("waiting for the clients to write")
 		s.probe.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
+		if s.proxied != nil {
+			s.proxied.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
+		}
 	}
 	ended := time.Now()
 	s.screen.Progress("verifying writes")
@@ -152,7 +155,12 @@ func (s *Session) measure(ctx context.Context, r *drill.Round, began, zero, ende
 	r.Figures.Reads = drill.Millis(rec.ReadOutage(zero, ended))
 	span := max(minSampleSpan, (ended.Sub(began) / maxSamples).Round(time.Millisecond))
 	r.SampleSpan, r.Samples = drill.Millis(span), rec.Samples(zero, began, ended, span)
-	s.verifyWrites(ctx, r, &rec, zero)
+	r.Writes = s.verifyWrites(ctx, s.probe, &rec, zero)
+	if s.proxied != nil {
+		plain := s.proxied.Take()
+		r.Clients = &drill.Clients{ProxyAddr: s.proxy.Addr, Explicit: s.proxy.Explicit, Sentinel: clientStats(&rec, r.Writes, zero, ended),
+			Proxy: clientStats(&plain, s.verifyWrites(ctx, s.proxied, &plain, zero), zero, ended)}
+	}
 	p := &s.report.Probe
 	p.Acked += rec.Acked()
 	p.Failed += rec.Failed()
@@ -165,26 +173,26 @@ func (s *Session) measure(ctx context.Context, r *drill.Round, began, zero, ende
 const verifyTimeout = 30 * time.Second
 
 // verifyWrites checks the acknowledged writes against the current master.
-func (s *Session) verifyWrites(ctx context.Context, r *drill.Round, rec *probe.Record, zero time.Time) {
+func (s *Session) verifyWrites(ctx context.Context, p *probe.Probe, rec *probe.Record, zero time.Time) (w drill.Writes) {
 	master, err := s.d.MasterAddr(ctx, s.name)
 	if err != nil {
-		r.Writes.Error = err.Error()
-		return
+		return drill.Writes{Error: err.Error()}
 	}
 	access := s.d.Access()
 	access.Timeout = max(access.Timeout, verifyTimeout)
 	verifier := admin.Open(access)
 	defer verifier.Close()
-	missing, checked, err := s.probe.Verify(ctx, rec, func(ctx context.Context, args ...any) (resp.Value, error) {
+	missing, checked, err := p.Verify(ctx, rec, func(ctx context.Context, args ...any) (resp.Value, error) {
 		return verifier.Data(ctx, master, args...)
 	})
-	r.Writes.Checked, r.Writes.Lost, r.Writes.Missing = checked, len(missing), []drill.Lost{}
+	w.Checked, w.Lost, w.Missing = checked, len(missing), []drill.Lost{}
 	if err != nil {
-		r.Writes.Error = err.Error()
+		w.Error = err.Error()
 	}
 	for _, m := range missing[:min(len(missing), maxListedLost)] {
-		r.Writes.Missing = append(r.Writes.Missing, drill.Lost{Key: m.Key, MS: drill.Millis(m.At.Sub(zero)), Node: m.Node})
+		w.Missing = append(w.Missing, drill.Lost{Key: m.Key, MS: drill.Millis(m.At.Sub(zero)), Node: m.Node})
 	}
+	return w
 }
 
 // takeTimeline clears the recorded events and returns those since began, sorted by time.

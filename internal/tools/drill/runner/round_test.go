@@ -39,7 +39,7 @@ func TestVerifyWaitsForBusyMaster(t *testing.T) {
 				d: admin.Open(admin.Access{Sentinels: []string{"10.0.0.1:26379"}, Sentinel: o, Node: o})}
 			defer s.d.Close()
 			var r drill.Round
-			s.verifyWrites(t.Context(), &r, &probe.Record{Logs: []probe.Log{{Acks: []probe.Write{{Seq: 1}}}}}, time.Now())
+			r.Writes = s.verifyWrites(t.Context(), s.probe, &probe.Record{Logs: []probe.Log{{Acks: []probe.Write{{Seq: 1}}}}}, time.Now())
 			if r.Writes.Checked != want || (r.Writes.Error == "") != (want > 0) {
 				t.Errorf("busy for %v: %+v", busy, r.Writes)
 			}

@@ -28,6 +28,7 @@ type Options struct {
 	HealHook       *Hook         // undoes the fault or restarts the node; may be nil
 	Restarts       bool          // a service manager restarts stopped processes
 	RestartTimeout time.Duration // how long to wait for an external restart
+	Proxy          string        // host:port or NoProxy; "" selects a registered proxy, if any
 	Writers        int
 	Every          time.Duration // delay between a writer's writes
 	By             string        // user@host
@@ -52,10 +53,12 @@ type Session struct {
 	screen    *screen.Screen
 	executor  *executor
 	probe     *probe.Probe
-	name      string // master name
-	prefix    string // prefix of the probe's keys
-	slots     []int  // hash slots of the probe's keys, in a cluster
-	neighbor  string // the master of another shard, or ""
+	proxy     drill.ProxyChoice
+	proxied   *probe.Probe // the writers behind the proxy, or nil
+	name      string       // master name
+	prefix    string       // prefix of the probe's keys
+	slots     []int        // hash slots of the probe's keys, in a cluster
+	neighbor  string       // the master of another shard, or ""
 	scenarios []drill.Scenario
 	start     *admin.Snapshot
 	plan      drill.Plan
@@ -108,6 +111,7 @@ func (s *Session) prepare(ctx context.Context) (err error) {
 		if err := s.chooseSlots(ctx, m); err != nil {
 			return err
 		}
+		s.proxy = s.chooseProxy(ctx, m)
 	}
 	if s.scenarios, err = drill.SelectScenarios(s.o.Scenario, s.capabilities()); err != nil {
 		return err
@@ -180,7 +184,9 @@ func (s *Session) Run(ctx context.Context) *drill.Report {
 	defer wg.Wait()
 	defer stop()
 	s.probe = probe.New(probe.Config{Sentinels: s.sentinelAddrs(), Master: s.name, Sentinel: s.o.Access.Sentinel, Node: s.o.Access.Node,
-		Writers: s.o.Writers, Every: s.o.Every, Timeout: probeTimeout, Prefix: s.prefix, Slots: s.slots, TTL: probeKeyTTL, OnMasterChange: s.onMasterChange})
+		Writers: s.o.Writers, Every: s.o.Every, Timeout: probeTimeout, Prefix: s.prefix, Slots: s.slots, TTL: probeKeyTTL, OnMasterChange: s.onMasterChange,
+		DetectDuplicates: s.proxy.Usable()})
+	s.proxied = s.newProxyProbe()
 	var ready sync.WaitGroup
 	for _, addr := range s.sentinelAddrs() {
 		ready.Add(1)
@@ -189,9 +195,12 @@ func (s *Session) Run(ctx context.Context) *drill.Report {
 	wg.Go(func() { s.screen.Live(work.Done()) })
 	ready.Wait()
 	writing, cancelProbe := context.WithCancel(work)
-	written := make(chan struct{})
-	go func() { defer close(written); s.probe.Run(writing) }()
-	stopProbe := func() { cancelProbe(); <-written }
+	var probes sync.WaitGroup
+	probes.Go(func() { s.probe.Run(writing) })
+	if s.proxied != nil {
+		probes.Go(func() { s.proxied.Run(writing) })
+	}
+	stopProbe := func() { cancelProbe(); probes.Wait() }
 	defer stopProbe()
 
 	for i, sc := range s.scenarios {

@@ -143,7 +143,8 @@ func entryOf(id string, r *drill.Report) *Entry {
 	e := &Entry{ID: id, Master: r.Master, Scenario: r.Scenario, Began: r.Began, By: r.By, Passed: r.Passed, Problems: r.Problems, Outage: drill.None}
 	for _, round := range r.Rounds {
 		e.Outage = max(e.Outage, round.Figures.Outage)
-		e.Lost += round.Writes.Lost
+		_, lost := round.TotalWrites()
+		e.Lost += lost
 	}
 	return e
 }

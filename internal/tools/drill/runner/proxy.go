@@ -1,0 +1,78 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/drill"
+	"github.com/vedette-ha/vedette/internal/tools/drill/probe"
+)
+
+// NoProxy as [Options.Proxy] makes a drill ignore the registered proxies.
+const NoProxy = "none"
+
+const (
+	maxProxyCandidates = 8 // each unreachable one delays the preflight by a timeout
+	// proxyTimeoutMargin is added to the outage objective, so that a plain client outlasts a slow failover.
+	proxyTimeoutMargin = time.Minute
+)
+
+// chooseProxy returns the operator's proxy, or else the first registered one that works.
+func (s *Session) chooseProxy(ctx context.Context, m *admin.Master) (c drill.ProxyChoice) {
+	if s.o.Proxy == NoProxy {
+		return c
+	}
+	if s.o.Proxy != "" {
+		return drill.ProxyChoice{Addr: s.o.Proxy, Explicit: true, Err: s.tryProxy(ctx, s.o.Proxy, m.Addr)}
+	}
+	for _, p := range m.Proxies[:min(len(m.Proxies), maxProxyCandidates)] {
+		if c = (drill.ProxyChoice{Addr: p.Addr, Err: s.tryProxy(ctx, p.Addr, m.Addr)}); c.Usable() {
+			break
+		}
+	}
+	return c
+}
+
+// tryProxy checks that writes to addr reach the master: it creates a key on the master, and deletes it
+// through the proxy. A server of another deployment is left unchanged.
+func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
+	if len(s.slots) > 0 {
+		return errors.New("proxies do not support Redis Cluster")
+	}
+	if addr == master {
+		return errors.New("that is the master's address")
+	}
+	key := s.trialKey() // if it remains, facts deletes it
+	if _, err := s.d.Data(ctx, master, "SET", key, "1", "EX", 60); err != nil {
+		return errors.New("the test write to the master failed")
+	}
+	v, err := s.d.Data(ctx, addr, "DEL", key)
+	if err != nil {
+		return errors.New(client.Reason(err))
+	}
+	if n, _ := v.Int64(); n != 1 {
+		return errors.New("it does not forward to " + master)
+	}
+	return nil
+}
+
+// newProxyProbe returns the plain writers behind the proxy, or nil if there is no proxy.
+func (s *Session) newProxyProbe() *probe.Probe {
+	if !s.proxy.Usable() {
+		return nil
+	}
+	var outage drill.Millis
+	for _, sc := range s.scenarios {
+		outage = max(outage, s.objectives(sc).MaxOutage)
+	}
+	return probe.New(probe.Config{FixedAddr: s.proxy.Addr, Plain: true, DetectDuplicates: true, Node: s.o.Access.Node, Writers: s.o.Writers,
+		Every: s.o.Every, Timeout: time.Duration(outage) + proxyTimeoutMargin, Prefix: s.prefix + "proxy:", TTL: probeKeyTTL})
+}
+
+func clientStats(rec *probe.Record, w drill.Writes, zero, ended time.Time) drill.ClientStats {
+	pause, _ := rec.Outage(zero, ended)
+	return drill.ClientStats{Errors: rec.Failed(), Disconnects: rec.Disconnects, Duplicates: rec.Duplicates(), Pause: drill.Millis(pause), Writes: w}
+}
