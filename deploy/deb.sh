@@ -20,7 +20,9 @@ gzip -9n "$root/usr/share/man/man1/vedette.1"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 # Patch the units to use /etc/vedette and to run as the vedette user, which owns that directory.
 for unit in "$root"/usr/lib/systemd/system/*.service; do
-	sed -i -e '1,/^\[Unit\]/{/^#/d}' -e 's|/var/lib/[a-z-]*/\([a-z]*\.conf\)|/etc/vedette/\1|' \
+	sed -i '1,/^\[Unit\]/{/^#/d}' "$unit"
+	[ "${unit##*/}" != vedette-proxy.service ] || continue # it needs no access to those files
+	sed -i -e 's|/var/lib/[a-z-]*/\([a-z]*\.conf\)|/etc/vedette/\1|' \
 		-e 's|^DynamicUser=yes|User=vedette\nRemoveIPC=yes\nReadWritePaths=/etc/vedette|' "$unit"
 done
 install -m 644 -D -t "$root/usr/share/vedette" "$here/debian/server.conf" "$here/debian/sentinel.conf"
@@ -39,7 +41,7 @@ Priority: optional
 Description: Redis-compatible data server and Raft-based Sentinel
  A single binary that runs as a Redis-compatible data server, or as a
  sentinel that monitors data servers and performs automatic failover.
- Installing the package does not start either service.
+ Installing the package does not start any service.
 END
 mkdir -p "$folder"
 dpkg-deb --root-owner-group --build "$root" "$folder/vedette_${version}_$arch.deb" >&2

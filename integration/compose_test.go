@@ -21,7 +21,8 @@ import (
 const maxImageSize = 42_000_000
 
 // The Compose file starts a healthy replica set, which fails over when the master's container is
-// killed. The old master rejoins when its container is recreated with a new IP address.
+// killed. The old master rejoins when its container is recreated with a new IP address. A connection
+// from the host to the proxy survives all failovers.
 func TestLongCompose(t *testing.T) {
 	needLong(t)
 	t.Parallel()
@@ -30,6 +31,7 @@ func TestLongCompose(t *testing.T) {
 	if err != nil || size > maxImageSize {
 		t.Errorf("the image has %d bytes, at most %d are allowed (%v)", size, maxImageSize, err)
 	}
+	t.Logf("the image has %d bytes", size)
 	for _, more := range []string{"redis.yml", "monitoring.yml"} {
 		d.compose("-f", "docker-compose.yml", "-f", more, "config", "-q")
 	}
@@ -37,12 +39,15 @@ func TestLongCompose(t *testing.T) {
 	d.bringUp()
 	master := "data1"
 	d.awaitMaster(func(now string) bool { return now == master })
-	d.write(master)
+	incr := d.proxyCounter()
+	incr()
+	d.write(master) // also waits until the increment is replicated
 
 	oldAddr := d.address(master)
 	victim := d.container(master)
 	killed := time.Now()
 	d.docker("kill", victim)
+	incr()
 	next := d.awaitMaster(func(now string) bool { return now == "data2" || now == "data3" })
 	t.Logf("%s is the master after %v", next, time.Since(killed))
 	if r, err := queryAddr(d.hostPort(next), "GET", "before"); err != nil || r.text != "kept" {
@@ -61,6 +66,39 @@ func TestLongCompose(t *testing.T) {
 	t.Logf("%s is a replica after %v", master, time.Since(began))
 	d.awaitMaster(func(now string) bool { return now == next })
 	d.drill("partition-master")
+	incr()
+	for service, target := range map[string]string{"watch": "master " + next, "watch-proxy": "proxy  proxy"} {
+		writing := regexp.MustCompile(target + `:\d+ +writes +[1-9]`)
+		eventually(t, func() error {
+			if logs := d.docker("logs", d.container(service)); !writing.MatchString(logs) {
+				return fmt.Errorf("%s is not writing:\n%s", service, logs)
+			}
+			return nil
+		})
+	}
+}
+
+// proxyCounter connects to the proxy's published port. The returned function increments a counter on
+// that connection, and checks its value.
+func (d *deployment) proxyCounter() func() {
+	d.t.Helper()
+	_, addr, _ := strings.Cut(d.docker("port", d.container("proxy")), " -> ")
+	if !strings.HasPrefix(addr, "127.0.0.1:") || strings.Contains(addr, "\n") {
+		d.t.Fatalf("the proxy is published on %q, want one loopback port", addr)
+	}
+	c, err := net.DialTimeout("tcp", addr, waitTimeout)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	d.t.Cleanup(func() { c.Close() })
+	p, want := &peer{d.t, c, bufio.NewReader(c)}, 0
+	return func() {
+		d.t.Helper()
+		want++
+		if r := p.do("INCR", "visits"); r.raw != fmt.Sprintf(":%d\r\n", want) {
+			d.t.Errorf("INCR through the proxy: %q, want %d", r.raw, want)
+		}
+	}
 }
 
 // drill runs deploy/compose/drill.sh, which needs root to join the containers' network.
@@ -72,8 +110,10 @@ func (d *deployment) drill(scenario string) {
 	}
 	cmd := exec.Command("../deploy/compose/drill.sh", scenario, "--yes", "--max-outage", waitTimeout.String())
 	cmd.Env = append(os.Environ(), "COMPOSE_PROJECT_NAME="+d.project, "VEDETTE="+vedette)
-	if out, err := output(d.t, cmd, 2*waitTimeout); err != nil || !strings.Contains(out, "PASSED") {
-		d.t.Errorf("%v: %s", err, out)
+	out, err := output(d.t, cmd, 2*waitTimeout)
+	d.t.Log(out)
+	if err != nil || !strings.Contains(out, "PASSED") || !strings.Contains(out, "behind the proxy") {
+		d.t.Errorf("the drill failed, or did not use the proxy: %v", err)
 	}
 }
 
@@ -164,7 +204,7 @@ func (d *deployment) bringUp() {
 	d.t.Logf("up after %v", time.Since(began))
 	began = time.Now()
 	services := strings.Fields(d.compose("config", "--services"))
-	if len(services) != 7 {
+	if len(services) != 9 {
 		d.t.Errorf("services: %q", services)
 	}
 	eventually(d.t, func() error {

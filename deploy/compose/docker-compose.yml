@@ -1,4 +1,4 @@
-# Three data servers, three sentinels, and a test client that writes continuously. See README.md.
+# Three data servers, three sentinels, a proxy, and two test clients that write continuously. See README.md.
 #
 # Services use hostnames, so a container can rejoin after its IP address changes. Each uses a
 # distinct port, published on the host's loopback interface. The same addresses therefore work
@@ -61,7 +61,18 @@ services:
     command: sentinel /etc/vedette/sentinel.conf --port 26381 --sentinel announce-ip sentinel3 --sentinel http-port 8381
     volumes: ["./sentinel.conf:/etc/vedette/sentinel.conf:ro", "sentinel3:/data"]
 
-  watch:
+  # One address for applications, also on the host: redis-cli -p 6400
+  proxy:
+    image: vedette:latest
+    networks: [vedette]
+    hostname: proxy
+    environment: *environment
+    ports: ["127.0.0.1:6400:6400"]
+    command: proxy --master mymaster --bind 0.0.0.0 --port 6400 --http-port 9400
+    stop_grace_period: 15s
+
+  # A Sentinel-aware client, and a plain client behind the proxy.
+  watch: &watch
     image: vedette:latest
     networks: [vedette]
     environment: *environment
@@ -69,6 +80,10 @@ services:
     healthcheck:
       test: ["CMD", "/vedette", "version"]
       interval: 2s
+  watch-proxy:
+    <<: *watch
+    command: watch --proxy proxy:6400
+    depends_on: [proxy]
 
 networks:
   vedette: {}

@@ -1,4 +1,4 @@
-# Scrapes three sentinels and three data servers on localhost. Substitute your own addresses.
+# Scrapes three sentinels, three data servers and a proxy on localhost. Substitute your own addresses.
 # Each process needs http-port set; see docs/monitoring.md.
 global:
   scrape_interval: 10s
@@ -14,3 +14,6 @@ scrape_configs:
   - job_name: vedette-server
     static_configs:
       - targets: ["127.0.0.1:9379", "127.0.0.1:9380", "127.0.0.1:9381"]
+  - job_name: vedette-proxy # remove this job unless you run `vedette proxy --http-port 9400`
+    static_configs:
+      - targets: ["127.0.0.1:9400"]

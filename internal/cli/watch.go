@@ -27,6 +27,7 @@ func watchCommand(std Streams) *cli.Command {
 		Description:  watchDescription,
 		OnUsageError: badUsage,
 		Flags: append(watchFlags(),
+			&cli.StringFlag{Name: "proxy", Usage: "connect to the proxy at `HOST:PORT` instead of asking the sentinels"},
 			&cli.DurationFlag{Name: "every", Value: time.Second, Usage: "`TIME` between output lines"},
 			&cli.DurationFlag{Name: "for", Usage: "stop after this `TIME`; 0s runs until interrupted"},
 		),
@@ -51,7 +52,14 @@ func watchCommand(std Streams) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return newWatcher(a).run(c.Context, std.Out, c.Duration("every"), c.Duration("for"))
+			w := newWatcher(a)
+			if w.proxy = c.String("proxy"); w.proxy != "" {
+				w.timeout = watchProxyTimeout
+			}
+			if err := checkProxyFlag(w.proxy); err != nil {
+				return err
+			}
+			return w.run(c.Context, std.Out, c.Duration("every"), c.Duration("for"))
 		},
 	}
 }
@@ -78,6 +86,9 @@ const watchWriteInterval = 10 * time.Millisecond
 // watchTimeout is the default for watcher.timeout.
 const watchTimeout = 500 * time.Millisecond
 
+// watchProxyTimeout outlasts a failover, during which the proxy holds requests.
+const watchProxyTimeout = time.Minute
+
 // watcher is a test client that records availability statistics. It follows the Sentinel client
 // protocol: query the sentinels in order, connect to the reported master, verify its role, and start
 // over after any error.
@@ -85,6 +96,7 @@ type watcher struct {
 	access    admin.Access
 	name      string   // master name; "" until discovered
 	sentinels []string // the last one that replied comes first
+	proxy     string   // if set, the address to use instead of discovery
 	key       string
 	timeout   time.Duration // per probe, including discovery and connecting
 	conn      *client.Conn  // connection to the master, or nil
@@ -210,6 +222,9 @@ func (w *watcher) disconnect() {
 
 // connect discovers the master and connects to it. The sentinel that replied is tried first next time.
 func (w *watcher) connect(ctx context.Context) error {
+	if w.proxy != "" {
+		return w.open(ctx, w.proxy)
+	}
 	var last error
 	for i, addr := range w.sentinels {
 		master, err := w.queryMasterAddr(ctx, addr)
@@ -296,8 +311,12 @@ func (w *watcher) open(ctx context.Context, addr string) error {
 // line formats one line of statistics and resets the counters.
 func (w *watcher) line(now time.Time) string {
 	gap := max(w.maxGap.Swap(0), now.UnixMilli()-w.lastOK.Load())
-	text := fmt.Sprintf("%s  master %-24s writes %4d  reads %4d  errors %3d  longest gap %5d ms",
-		now.Format("15:04:05"), w.master.Load(), w.writes.Swap(0), w.reads.Swap(0), w.failed.Swap(0), gap)
+	role := "master"
+	if w.proxy != "" {
+		role = "proxy"
+	}
+	text := fmt.Sprintf("%s  %-6s %-24s writes %4d  reads %4d  errors %3d  longest gap %5d ms",
+		now.Format("15:04:05"), role, w.master.Load(), w.writes.Swap(0), w.reads.Swap(0), w.failed.Swap(0), gap)
 	if lastErr := w.lastErr.Load(); lastErr != "" {
 		text += fmt.Sprintf("  (%s)", lastErr)
 	}

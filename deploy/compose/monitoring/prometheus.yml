@@ -13,3 +13,6 @@ scrape_configs:
   - job_name: vedette-server
     static_configs:
       - targets: ["data1:9379", "data2:9379", "data3:9379"]
+  - job_name: vedette-proxy
+    static_configs:
+      - targets: ["proxy:9400"]
