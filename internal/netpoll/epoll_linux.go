@@ -24,7 +24,24 @@ func NewPoller() (*Poller, error) {
 		return nil, err
 	}
 	p.w.(*epoll).pool = &ioThreadPool{poller: p}
+	growFileTable(p.w.(*epoll).epfd)
 	return p, nil
+}
+
+// fileTableSize is the number of descriptors for which the kernel's table is allocated in advance.
+const fileTableSize = 1 << 14
+
+// growFileTable enlarges the process's descriptor table by duplicating fd to a high number. Otherwise
+// Linux doubles the table on demand and waits for an RCU grace period each time, which stalls a newly
+// promoted master for tens of milliseconds while its clients reconnect.
+func growFileTable(fd int) {
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return
+	}
+	if high, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, int(min(limit.Cur, fileTableSize))-1); err == nil {
+		unix.Close(high)
+	}
 }
 
 func newPoller() (*Poller, error) {
