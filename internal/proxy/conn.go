@@ -14,7 +14,7 @@ import (
 
 const (
 	// lingerTimeout is how long a session that cannot move yet waits for the former master's replies.
-	lingerTimeout = time.Second
+	lingerTimeout = 250 * time.Millisecond
 	// closeTimeout is how long a connection that is ending may make no progress.
 	closeTimeout = 2 * time.Second
 	// maxBufferedBytes is the total buffer size of a port above which sessions that hold more than
