@@ -145,13 +145,13 @@ Redis configuration files and command lines work unchanged: use "vedette redis.c
 --port 7000", "vedette sentinel.conf --sentinel", or a symlink to this binary named
 redis-server or redis-sentinel.`
 
-// badUsage adds a pointer to --help to a flag parsing error.
+// badUsage explains a flag parsing error and points to --help.
 func badUsage(c *cli.Context, err error, _ bool) error {
 	command := "vedette"
 	if c.Command.Name != command { // a subcommand, not the root
 		command = c.Command.HelpName
 	}
-	return usagef("%v (see %s --help)", err, command)
+	return usagef("%s (see %s --help)", describeFlagError(c.Command.Flags, err), command)
 }
 
 // optionsOnly rejects positional arguments, since ignoring them would hide a typo.

@@ -124,11 +124,7 @@ func badClientUsage(c *cli.Context, err error, sub bool) error {
 		"slave":       "use MONITOR to see commands, or --rdb to copy the data",
 		"tls-ciphers": "a secure cipher suite is negotiated automatically", "tls-ciphersuites": "a secure cipher suite is negotiated automatically",
 	}[strings.TrimLeft(name, "-")]
-	dashes := "--"
-	if len(name) == len("-x") {
-		dashes = "-"
-	}
-	name = dashes + strings.TrimLeft(name, "-")
+	name = withDashes(strings.TrimLeft(name, "-"))
 	if instead == "" {
 		return usagef("Unrecognized option or bad number of args for: '%s' (see vedette cli --help)", name)
 	}

@@ -15,7 +15,7 @@ func TestDemoOptions(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
 		{"vedette demo now", "vedette: demo takes no positional arguments; got \"now\" (see vedette demo --help)"},
 		{"vedette demo --down-after 5ms", "vedette: --down-after must be at least 100ms"},
-		{"vedette demo --down-after soon", `vedette: invalid value "soon" for flag -down-after: parse error (see vedette demo --help)`},
+		{"vedette demo --down-after soon", `vedette: --down-after requires a duration with a unit, such as 30s or 5m; got "soon" (see vedette demo --help)`},
 		{"vedette demo --no-loss --binary-data redis-server", "vedette: --no-loss requires Vedette data servers and cannot be combined with --binary-data"},
 		{"vedette demo --binary-data no-such-program",
 			`vedette: --binary-data: exec: "no-such-program": executable file not found in $PATH`},

@@ -75,8 +75,8 @@ func drillRunCommand(std Streams) *cli.Command {
 		Usage:       "run a scenario",
 		UsageText:   "vedette drill run SCENARIO [option ...]",
 		Description: drillRunDescription,
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return notStarted(usagef("%v (see vedette drill run --help)", err), std)
+		OnUsageError: func(c *cli.Context, err error, sub bool) error {
+			return notStarted(badUsage(c, err, sub), std)
 		},
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "run the checks and show the plan, without injecting faults"},

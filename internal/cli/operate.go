@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/console"
@@ -83,7 +84,10 @@ func noMasterError(p *admin.Snapshot, a admin.Access) error {
 	for i := range p.Sentinels {
 		s := &p.Sentinels[i]
 		if s.Answered && a.Master != "" {
-			return fmt.Errorf("the sentinels do not monitor a master named %q; run vedette status to list the masters", a.Master)
+			return diagnosis.UnknownMasterError(a.Master, p.Monitored)
+		}
+		if diagnosis.IsDataServerReply(s.Refusal) {
+			return diagnosis.NotSentinelError(s.Addr)
 		}
 		if s.Up { // reachable, so authentication failed
 			text, help = "no sentinel grants access to this tool", "pass credentials with --user and --password-file"

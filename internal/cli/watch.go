@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
@@ -233,6 +234,9 @@ func (w *watcher) connect(ctx context.Context) error {
 			return w.open(ctx, master)
 		}
 		last = err
+		if diagnosis.IsDataServerReply(err.Error()) {
+			last = diagnosis.NotSentinelError(addr)
+		}
 	}
 	return last
 }
@@ -256,7 +260,8 @@ func (w *watcher) queryMasterAddr(ctx context.Context, sentinel string) (addr st
 		return "", err
 	}
 	if len(v.Array) != 2 {
-		return "", fmt.Errorf("%s does not monitor a master named %q", sentinel, w.name)
+		masters, _ := c.Do(ctx, "SENTINEL", "MASTERS") // on failure, the error omits the known masters
+		return "", diagnosis.UnknownMasterError(w.name, admin.NamesOf(masters))
 	}
 	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
 }
@@ -271,11 +276,7 @@ func onlyMaster(ctx context.Context, c *client.Conn) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var names []string
-	for _, m := range v.Array {
-		name, _ := m.Lookup("name")
-		names = append(names, name.Text())
-	}
+	names := admin.NamesOf(v)
 	switch {
 	case len(names) == 1:
 		return names[0], nil

@@ -72,20 +72,56 @@ func IsAuthError(text string) bool {
 	return slices.ContainsFunc([]string{"NOAUTH", "WRONGPASS", "NOPERM"}, func(code string) bool { return strings.Contains(text, code) })
 }
 
+// IsDataServerReply reports whether errText is a data server's reply to the SENTINEL command.
+func IsDataServerReply(errText string) bool {
+	text := strings.ToLower(strings.ReplaceAll(errText, "`", "'")) // Redis 5 and 6 quote with backticks
+	return strings.Contains(text, "unknown command 'sentinel'")
+}
+
+// NotSentinelError is the error for a data server's address in --sentinel.
+func NotSentinelError(addr string) error {
+	return fmt.Errorf("%s is a data server, not a sentinel; pass a sentinel's address with --sentinel (default port 26379)", addr)
+}
+
+// UnknownMasterError is the error for a master name that is not among the known ones.
+func UnknownMasterError(name string, known []string) error {
+	return fmt.Errorf("the sentinels do not monitor %s", describeUnknownMaster(name, known))
+}
+
+func describeUnknownMaster(name string, known []string) string {
+	switch {
+	case name == "":
+		return "any master"
+	case len(known) == 0:
+		return fmt.Sprintf("a master named %q", name)
+	}
+	return fmt.Sprintf("a master named %q (known masters: %s)", name, strings.Join(known, ", "))
+}
+
 // DiagnoseNoView explains why none of the queried sentinels returned a view of the replica set.
-func DiagnoseNoView(sentinels []Sentinel) []Finding {
+// name is the requested master, if any, and known lists the monitored ones.
+func DiagnoseNoView(sentinels []Sentinel, name string, known []string) []Finding {
 	ck := &checker{f: &Facts{Sentinels: sentinels}}
-	refusing, unreachable := []string{}, []string{}
+	var refusing, unreachable, dataServers []string
 	for i := range sentinels {
 		switch s := &sentinels[i]; {
 		case s.Answer == "":
-			return ck.all(ck.report("no-set", "", "The sentinels do not monitor such a master.").
-				advise("Add one with sentinel monitor in sentinel.conf, or with SENTINEL MONITOR."))
+			advice := "Add one with sentinel monitor in sentinel.conf, or with SENTINEL MONITOR."
+			if len(known) > 0 {
+				advice = "Specify a known master, or add this one with SENTINEL MONITOR."
+			}
+			return ck.all(ck.report("no-set", "", "The sentinels do not monitor "+describeUnknownMaster(name, known)+".").advise(advice))
+		case IsDataServerReply(s.Answer):
+			dataServers = append(dataServers, s.Addr+" is a data server, not a sentinel.")
 		case IsAuthError(s.Answer):
 			refusing = append(refusing, s.Addr+" ("+s.Answer+")")
 		default:
 			unreachable = append(unreachable, s.Addr+" ("+s.Answer+")")
 		}
+	}
+	if len(dataServers) > 0 {
+		return ck.all(ck.report("no-sentinel", "", strings.Join(dataServers, " ")).
+			advise("Pass a sentinel's address with --sentinel (default port 26379)."))
 	}
 	if len(refusing) > 0 {
 		return ck.all(ck.report("no-sentinel", "", "No sentinel grants access to this tool, so the status is unknown: "+joinAnd(refusing)+".").advise(credentialsAdvice))

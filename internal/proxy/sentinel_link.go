@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -207,7 +208,7 @@ func (l *sentinelLink) diagnose(ctx context.Context, c *client.Conn, refusal err
 		if v, _ := c.Do(ctx, "INFO", "cluster"); strings.Contains(v.Text(), "cluster_enabled:1") {
 			return fmt.Errorf("%s is a cluster node: %w", l.addr, ErrCluster)
 		}
-		return errors.New("it is not a sentinel")
+		return diagnosis.NotSentinelError(l.addr)
 	case strings.Contains(refusal.Error(), "No such master"):
 		// The shards of a supervised cluster are named NAME/1, NAME/2 and so on.
 		if v, _ := c.Do(ctx, "SENTINEL", "INFO-CACHE", name+"/1"); containsText(v, "cluster_enabled:1") {

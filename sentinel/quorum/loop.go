@@ -207,7 +207,8 @@ func (q *Quorum) logWait(step membership.BootstrapStep) {
 	q.mu.Unlock()
 	if changed && !step.Bootstrap {
 		q.log.Info().Int("promises", step.Held).Int("need", step.Need).
-			Msg("no cluster yet: waiting " + step.Wait)
+			Msg("no cluster yet: waiting " + step.Wait +
+				" (promises: sentinels that agreed to let this one bootstrap it; need: how many must agree)")
 	}
 }
 

@@ -122,7 +122,7 @@ func openStore(dir string, port int, log zerolog.Logger, onCorrupt func(path str
 		return nil, fmt.Errorf("create the sentinel's store: %w", err)
 	}
 	if reason := volatileStorage(path); reason != "" {
-		log.Warn().Str("path", path).Msg("the Raft store is on " + reason + ": it may not survive a reboot; set dir")
+		log.Warn().Str("path", path).Msg("the Raft store is in " + reason + " and may not survive a reboot; in production, point dir at persistent storage")
 	}
 	lock, err := lockDir(path)
 	if err != nil {

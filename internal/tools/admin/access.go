@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -101,6 +101,9 @@ func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 	var reasons []string
 	for _, addr := range d.access.Sentinels {
 		v, err := d.Sentinel(ctx, addr, args...)
+		if err != nil && diagnosis.IsDataServerReply(err.Error()) {
+			return v, diagnosis.NotSentinelError(addr)
+		}
 		if err == nil || v.Err() != nil {
 			return v, err
 		}
@@ -121,10 +124,7 @@ func (d *Deployment) MasterName(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var names []string
-	for _, m := range v.Array {
-		names = append(names, text(m, "name"))
-	}
+	names := NamesOf(v)
 	switch len(names) {
 	case 0:
 		return "", errors.New("the sentinels monitor no master")
@@ -132,6 +132,20 @@ func (d *Deployment) MasterName(ctx context.Context) (string, error) {
 		return names[0], nil
 	}
 	return "", AmbiguousError{Names: names}
+}
+
+// NamesOf returns the names in a reply to SENTINEL MASTERS.
+func NamesOf(masters resp.Value) (names []string) {
+	for _, m := range masters.Array {
+		names = append(names, text(m, "name"))
+	}
+	return names
+}
+
+// unknownMaster returns the error for a name that the sentinels do not monitor.
+func (d *Deployment) unknownMaster(ctx context.Context, name string) error {
+	v, _ := d.Any(ctx, "SENTINEL", "MASTERS") // on failure, the error omits the known masters
+	return diagnosis.UnknownMasterError(name, NamesOf(v))
 }
 
 // filterMasters selects the masters that match a.Master. Without an exact match, the name is treated as
@@ -159,7 +173,7 @@ func (d *Deployment) MasterAddr(ctx context.Context, name string) (addr string, 
 		return "", err
 	}
 	if len(v.Array) != 2 {
-		return "", fmt.Errorf("the sentinels do not monitor a master named %s", strconv.Quote(name))
+		return "", d.unknownMaster(ctx, name)
 	}
 	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
 }

@@ -100,7 +100,7 @@ func (a *sentinelView) uptimeScore() int {
 func (a *sentinelView) leaderScore() int { return int(a.info.int("raft_leading")) }
 
 // compose builds the snapshot from all replies. It does no I/O.
-func compose(now time.Time, views []*sentinelView, reports []*report, nodes map[string]nodeReply) *Snapshot {
+func compose(now time.Time, requested string, views []*sentinelView, reports []*report, nodes map[string]nodeReply) *Snapshot {
 	p := &Snapshot{At: now, Masters: []Master{}, Warnings: []Warning{}} // non-nil, to encode as [] in JSON
 	p.Sentinels = sentinels(views, reports)
 	for _, r := range reports {
@@ -122,7 +122,12 @@ func compose(now time.Time, views []*sentinelView, reports []*report, nodes map[
 		p.addFindings(found)
 	}
 	if len(reports) == 0 {
-		p.addFindings(diagnosis.DiagnoseNoView(queryResults(views)))
+		for _, a := range views {
+			p.Monitored = append(p.Monitored, a.monitored...)
+		}
+		slices.Sort(p.Monitored)
+		p.Monitored = slices.Compact(p.Monitored)
+		p.addFindings(diagnosis.DiagnoseNoView(queryResults(views), requested, p.Monitored))
 	}
 	return p
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +24,8 @@ type sentinelView struct {
 	process info.Server // parsed INFO, for the fields shared with data servers
 	masters []fields
 	raft    resp.Value // SENTINEL RAFT STATUS; Vedette only
+
+	monitored []string // names of all masters, including those not requested
 }
 
 // report holds the details of one master, from the most up-to-date sentinel.
@@ -51,7 +54,7 @@ func (d *Deployment) Inspect(ctx context.Context) *Snapshot {
 	views := d.fetchViews(ctx, d.access.Sentinels)
 	views = append(views, d.fetchViews(ctx, d.discoverSentinels(ctx, views))...)
 	reports := d.fetchReports(ctx, views)
-	return compose(time.Now(), views, reports, d.fetchNodes(ctx, reports))
+	return compose(time.Now(), d.access.Master, views, reports, d.fetchNodes(ctx, reports))
 }
 
 // forEachParallel calls f concurrently for every element and waits for all calls.
@@ -87,6 +90,7 @@ func (d *Deployment) fetchView(ctx context.Context, addr string) *sentinelView {
 	for _, m := range replies[2].Array {
 		a.masters = append(a.masters, toFields(m))
 	}
+	a.monitored = NamesOf(replies[2])
 	a.masters = d.access.filterMasters(a.masters)
 	if a.isVedette() {
 		if replies, err := d.querySentinel(ctx, addr, []any{"SENTINEL", "RAFT", "STATUS"}); err == nil {
@@ -275,6 +279,9 @@ func (d *Deployment) History(ctx context.Context, name string, count int) ([]Fai
 		args = append(args, name)
 	}
 	v, err := d.Any(ctx, append(args, "COUNT", count)...)
+	if err != nil && strings.Contains(err.Error(), "No such master") {
+		return nil, d.unknownMaster(ctx, name)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,8 @@ type Snapshot struct {
 	Masters   []Master   `json:"masters"`
 	Sentinels []Sentinel `json:"sentinels"`
 	Warnings  []Warning  `json:"warnings"` // most severe first
+	// Monitored lists the names of the monitored masters. It is set only if Masters is empty.
+	Monitored []string `json:"-"`
 
 	electing bool
 }

@@ -66,6 +66,7 @@ func summary(f *admin.Failover) string {
 		return diagnosis.Rollback(f.Outcome, f.Old) + ", " + diagnosis.Loss(f.Lost) + end
 	}
 	var parts []string
+	outcome := admin.Printable(diagnosis.DescribeOutcome(f.Outcome))
 	switch {
 	case f.Succeeded():
 		parts = append(parts, fmt.Sprintf("From %s to %s", f.Old, f.New))
@@ -73,23 +74,29 @@ func summary(f *admin.Failover) string {
 			parts = append(parts, fmt.Sprintf("in %s", admin.Span(f.Switched.Sub(f.Started))))
 		}
 		parts = append(parts, diagnosis.Loss(f.Lost))
+		if f.Outcome != "done" {
+			parts = append(parts, outcome)
+		}
 	case f.Old != "":
-		parts = append(parts, fmt.Sprintf("%s was not failed over", f.Old))
+		parts = append(parts, fmt.Sprintf("Failover of %s: %s", f.Old, outcome))
+	default:
+		parts = append(parts, "Failover: "+outcome)
 	}
-	if f.Outcome != "done" {
-		parts = append(parts, admin.Printable(diagnosis.DescribeOutcome(f.Outcome)))
-	}
+	sentences := []string{strings.Join(parts, ", ")}
 	if fault := f.FaultText(); fault != "" {
-		text := "the old master " + fault
+		text := "The master " + fault
+		if f.Succeeded() {
+			text = "The old master " + fault
+		}
 		if wait := f.Started.Sub(f.DownSince); !f.DownSince.IsZero() && wait >= time.Second {
 			text += fmt.Sprintf(" for %s", admin.Span(wait))
 		}
-		parts = append(parts, text)
+		sentences = append(sentences, text)
 	}
 	if f.Repeats > 0 {
-		parts = append(parts, fmt.Sprintf("repeated %d more times", f.Repeats))
+		sentences = append(sentences, fmt.Sprintf("Repeated %d more times", f.Repeats))
 	}
-	return strings.Join(parts, ", ") + end
+	return strings.Join(sentences, ". ") + end
 }
 
 // steps renders two tables: the failover's steps, timed from its start, and the promotion candidates.

@@ -271,6 +271,8 @@ func (s Style) sentinels(p *admin.Snapshot) []string {
 
 func sentinelState(x *admin.Sentinel) cell {
 	switch {
+	case diagnosis.IsDataServerReply(x.Refusal):
+		return cell{"data server", yellow}
 	case !x.Up:
 		return cell{"down", red}
 	case x.State == "no-quorum":

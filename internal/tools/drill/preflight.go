@@ -73,6 +73,12 @@ func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, caps Capabil
 	var plan Plan
 	m := p.Master(name)
 	if m == nil {
+		for i := range p.Warnings {
+			if w := &p.Warnings[i]; w.Kind == "no-set" || w.Kind == "no-sentinel" {
+				plan.add(Halt, w.Advice, "%s", w.Text)
+				return plan
+			}
+		}
 		plan.add(Halt, "vedette status lists the monitored masters.", "The sentinels do not monitor a master named %q.", name)
 		return plan
 	}
