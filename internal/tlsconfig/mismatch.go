@@ -127,7 +127,8 @@ func ProbeMismatch(ctx context.Context, dial Dial, network, addr string, err err
 		return err
 	}
 	defer nc.Close()
-	// No verification is needed, and even a rejection by TLS alert proves that the server uses TLS.
+	// The probe only detects the protocol, so it skips certificate verification. Even a rejection by
+	// TLS alert proves that the server uses TLS.
 	handshakeErr := tls.Client(nc, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx)
 	var alert *net.OpError
 	if handshakeErr == nil || errors.As(handshakeErr, &alert) && alert.Op == "remote error" {

@@ -24,7 +24,9 @@ func TestSessions(t *testing.T) {
 				f = files(ca, "client")
 				f.SessionTimeout = time.Hour
 				client := open(t, f)
-				for i, addr := range []string{one, other, one, other} { // both are 127.0.0.1
+				// Both servers are named 127.0.0.1, so the client must tell their sessions apart by
+				// port.
+				for i, addr := range []string{one, other, one, other} {
 					if got := resumes(t, client, addr); got != (want && i > 1) {
 						t.Errorf("connection %d: resumed = %v", i, got)
 					}
