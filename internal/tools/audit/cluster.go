@@ -26,7 +26,9 @@ const (
 // checkClusterNode checks the cluster-mode directives.
 func checkClusterNode(f file) (findings []Finding) {
 	if !f.inCluster() {
-		return nil // see [diagnoseServer.Config.Dormant]
+		// The server's Config.Dormant reports cluster directives that are set while cluster mode is
+		// off.
+		return nil
 	}
 	if d, ok := f.last("replicaof", "slaveof"); ok && len(d.Args) == 2 && !strings.EqualFold(d.Args[0], "no") {
 		findings = append(findings, findingAt(d, Fault, "a cluster node cannot start with "+d.Name+": the cluster manages replication",

@@ -102,7 +102,9 @@ func Read(path string) ([]conf.Directive, []Finding, error) {
 			return ds, findings, err
 		}
 		findings = append(findings, parseFinding(bad))
-		if bad.Pos.File != path { // in an included file; drop all includes, as the culprit is unknown
+		// The error is in an included file. We cannot tell which include line led there, so drop them
+		// all.
+		if bad.Pos.File != path {
 			for i, l := range lines {
 				if f := strings.Fields(l); len(f) > 0 && strings.EqualFold(f[0], "include") {
 					lines[i] = ""
@@ -136,7 +138,8 @@ func FilterValid(ds []conf.Directive, load func([]conf.Directive) error) ([]conf
 		}
 		ds = left
 	}
-	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Directive == "sentinel monitor" }) { // suppress follow-on errors
+	// A rejected monitor line makes every other line for that master fail too. Omit those errors.
+	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Directive == "sentinel monitor" }) {
 		findings = slices.DeleteFunc(findings, func(f Finding) bool {
 			return strings.HasPrefix(f.Text, "No such master") && !strings.Contains(f.Text, "did you mean")
 		})

@@ -24,7 +24,7 @@ type Live struct {
 	Dial    client.DialFunc // dials other nodes; nil means plain TCP
 	Timeout time.Duration   // per server
 
-	sentinelRunning bool // if set, the sentinel has already reported unreachable servers
+	sentinelRunning bool // the configured sentinel is running and has already reported unreachable servers
 }
 
 // Server checks the listen address and the master of a redis.conf.
@@ -157,7 +157,8 @@ func (l Live) checkMaster(ctx context.Context, f file, d conf.Directive) []Findi
 	defer conn.Close()
 	reqCtx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	v, err := conn.Do(reqCtx, "INFO") // before checkPermissions, which leaves a transaction open
+	// Send INFO before checkPermissions, which leaves the connection inside MULTI.
+	v, err := conn.Do(reqCtx, "INFO")
 	if isConnError(err) {
 		return []Finding{incompleteCheck(d, "the master", err)}
 	}

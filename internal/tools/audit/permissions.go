@@ -70,7 +70,9 @@ func deniedCommands(ctx context.Context, conn *client.Conn, needed [][]any) (den
 		case isNoPerm(err):
 			denied = append(denied, aclName(command))
 		case err == nil && v.Text() != "QUEUED":
-			return denied, nil // a proxy without transactions would execute the remaining commands
+			// The command ran instead of being queued, as on a proxy without transactions. Stop before
+			// more run.
+			return denied, nil
 		}
 	}
 	return denied, nil

@@ -25,7 +25,9 @@ func checkMasteruserACL(f file) []Finding {
 	}
 	table := frontend.RoleServer.ACL()
 	users, err := acl.NewFrom(table, s)
-	if err != nil || s.File == "" && len(s.Lines) == 0 { // reported by the loader, or users are defined elsewhere
+	// The configuration loader reports invalid ACL rules. If the file defines no users, there is
+	// nothing to check against.
+	if err != nil || s.File == "" && len(s.Lines) == 0 {
 		return nil
 	}
 	name := d.Args[0]

@@ -12,7 +12,7 @@ import (
 // This file holds the rules for values in the wrong unit or inconsistent with each other.
 
 // maxLikelySeconds is the largest failover-timeout that was probably meant as seconds rather than
-// milliseconds. A tenth of it applies to down-after-milliseconds.
+// milliseconds. For down-after-milliseconds, the threshold is maxLikelySeconds/10.
 const maxLikelySeconds = 999
 
 func checkMillisecondUnits(f file) (findings []Finding) {
@@ -53,7 +53,7 @@ func checkFailoverTimeout(f file) (findings []Finding) {
 	return findings
 }
 
-// minMaxmemory, in bytes, is below the memory usage of an empty server.
+// minMaxmemory is the lowest plausible maxmemory, in bytes. Even an empty server uses more.
 const minMaxmemory = 1 << 20
 
 func checkMaxmemory(f file) []Finding {
