@@ -101,7 +101,8 @@ func portRange() (low, high int) {
 		low = fallbackLowestPort
 	}
 	if high < low+minPorts {
-		low, high = lowestPort, ephemeralStart // all ports are ephemeral here
+		// This host's ephemeral range cannot be avoided, so use the default bounds.
+		low, high = lowestPort, ephemeralStart
 	}
 	return low, high
 }
