@@ -20,7 +20,7 @@ import (
 
 const (
 	shardCount    = 3    // each with a master, a replica, and a client that writes to it
-	movedSlots    = 1000 // migrated from the first shard to the last
+	movedSlots    = 1000 // number of slots that the demo migrates from the first shard to the last
 	slotsPerBatch = 25
 )
 

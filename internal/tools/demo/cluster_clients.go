@@ -132,7 +132,9 @@ func (w *shardWriter) run(ctx context.Context) {
 		a.Took = a.At.Sub(began)
 		w.record(a, err)
 		if now := w.client.Stats.Retried; err == nil {
-			if now > tried && a.At.Sub(last) > minReportedOutage { // without a retry, the gap was just a busy host
+			// Report an outage only if the client had to retry. Other gaps between writes come from a
+			// busy host.
+			if now > tried && a.At.Sub(last) > minReportedOutage {
 				w.onResume(a.At.Sub(last), a.At, node)
 			}
 			last, tried = a.At, now

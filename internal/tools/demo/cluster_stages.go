@@ -180,8 +180,8 @@ func (d *clusterDemo) killMaster(ctx context.Context) error {
 	})
 }
 
-// watchFailover records the successor's view of the failover until it is the master and all slots are
-// served.
+// watchFailover records the failover as seen by node successor, the dead master's replica, until that
+// node is the master and all slots are served.
 func (d *clusterDemo) watchFailover(ctx context.Context, dead, successor int) error {
 	reported := map[string]bool{}
 	return waitFor(ctx, nodeName(successor)+" takes over", func() error {

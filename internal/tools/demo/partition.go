@@ -78,7 +78,8 @@ func (d *demo) enableNoLoss(ctx context.Context) error {
 	var setErr error
 	if err := waitFor(ctx, "SENTINEL SET", func() error {
 		_, setErr = set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes")
-		if setErr != nil && strings.Contains(setErr.Error(), "NOTYET") { // committed, but not yet in effect
+		// NOTYET means that the setting is committed, but no-loss mode is not yet in effect.
+		if setErr != nil && strings.Contains(setErr.Error(), "NOTYET") {
 			return nil
 		}
 		return setErr
