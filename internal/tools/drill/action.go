@@ -22,8 +22,8 @@ const (
 	PauseWrites  ActionKind = "hold-writes" // CLIENT PAUSE … WRITE
 	ResumeWrites ActionKind = "free-writes" // CLIENT UNPAUSE
 	ReplicaOf    ActionKind = "follow"      // REPLICAOF To, then disconnect the clients
-	Move         ActionKind = "move"        // migrate the probe's slots to To, with timeout For
-	MoveBack     ActionKind = "move-back"   // migrate them back to the shard's current master
+	Move         ActionKind = "move"        // migrate the test writers' slots to To, with timeout For
+	MoveBack     ActionKind = "move-back"   // undo Move: return the slots to the shard's current master
 	ArmCrash     ActionKind = "arm"         // SENTINEL SIMULATE-FAILURE crash-after-election
 	DisarmCrash  ActionKind = "disarm"      // cancel ArmCrash
 )

@@ -15,7 +15,7 @@ type Capabilities struct {
 	FaultText, HealText string
 	Restarts            bool          // a service manager restarts stopped processes
 	RestartTimeout      time.Duration // how long to wait for an external restart
-	// In a Redis Cluster, Slots lists the slots that the probe writes to, as in "5,7-9". Neighbor is
+	// In a Redis Cluster, Slots lists the slots of the drill's test writes, as in "5,7-9". Neighbor is
 	// the master of another shard to which they can be migrated, or "".
 	Slots, Neighbor string
 }
@@ -38,7 +38,7 @@ type step struct {
 
 // fault is a change that the drill has made and must undo.
 type fault struct {
-	what    string  // "10.0.0.1:6379 is shut down"
+	what    string  // description, such as "10.0.0.1:6379 is shut down"
 	node    string  // node that is unavailable until the repair, if any
 	undo    *Action // nil if the fault clears without an action
 	check   func() string
@@ -55,7 +55,7 @@ type Machine struct {
 	master     *admin.Master    // the master's entry in start
 	oldMaster  string           // master address at the start
 	now        time.Time        // time of the last event
-	seen       *admin.Snapshot  // latest snapshot; nil if none was started after lastAction
+	seen       *admin.Snapshot  // latest deployment snapshot; nil until one is taken after lastAction
 	lastAction time.Time        // when an action was last issued or completed
 	steps      []step           // remaining steps; steps[0] is current
 	stepStart  time.Time        // zero until the current step starts
@@ -145,7 +145,7 @@ func (m *Machine) done(ev Done) {
 	case s.check == nil:
 		m.waitReason = ev.Err.Error()
 		m.giveUp(s)
-	default: // the fault may still clear; keep checking, and retry
+	default: // the repair failed, but the fault may still clear; keep checking and retry the repair
 		s.heals.error = ev.Err.Error()
 		m.retryAt = ev.At.Add(repairRetryInterval)
 	}
@@ -165,8 +165,8 @@ func (m *Machine) advance() (actions []Action) {
 			m.steps = append(m.repairs(), m.steps[1:]...)
 			continue
 		}
-		// Wait for abandoned actions, which all have timeouts. Otherwise a repair could overtake its
-		// fault injection and leave the fault in place.
+		// Wait for actions still running from abandoned steps; all have timeouts. Otherwise a repair
+		// could run before the fault is injected, and leave the fault in place.
 		if m.abandoned > 0 {
 			m.waitReason = "an earlier action is still in progress"
 			return actions

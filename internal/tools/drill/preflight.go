@@ -211,7 +211,8 @@ func (p *Plan) checkMaster(s Scenario, m *admin.Master, f Facts, caps Capabiliti
 		p.Checks = append(p.Checks, Check{Grade: Warning, Text: fmt.Sprintf("If the service manager restarts %s within %v, there is no failover and the drill fails.", m.Addr, m.DownAfter),
 			Advice: "Use freeze-master instead, which lasts long enough for a failover."})
 	}
-	// The replica guard refuses such a sync. Redis and Valkey replicas have none.
+	// Vedette's replica guard refuses to sync from a master that restarted with stale data. Redis and
+	// Valkey replicas lack this protection.
 	unguarded := slices.ContainsFunc(m.Replicas, func(r admin.Replica) bool { return r.Guard != "on" })
 	if s.Name == "kill-master" && caps.FaultText != "" && !f.AOFEnabled && unguarded {
 		p.add(Warning, fmt.Sprintf("Make sure that nothing restarts it within %v.", m.DownAfter),
@@ -258,7 +259,7 @@ const noImpact = "Clients of the master are not affected."
 func (p *Plan) describeImpact(s Scenario, name string, m *admin.Master, snap *admin.Snapshot, f Facts, caps Capabilities) {
 	for _, o := range Preview(s, name, snap, caps) {
 		if o.Kind == DisarmCrash {
-			continue // only matters if the drill is aborted
+			continue // canceling the simulated crash matters only if the drill is aborted
 		}
 		if line := fmt.Sprintf("The %s %s %s.", o.Role, o.Node, o.Text); !slices.Contains(p.Will, line) {
 			p.Will = append(p.Will, line)

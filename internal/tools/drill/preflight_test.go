@@ -80,7 +80,8 @@ func TestPlanDescribesImpact(t *testing.T) {
 	}
 }
 
-// The warning about a stale sync remains until every replica has the replica guard.
+// The preflight warns that replicas may sync from a master that restarted with stale data, unless every
+// replica has the replica guard, which refuses such a sync.
 func TestStaleSyncWarning(t *testing.T) {
 	caps := Capabilities{FaultText: "is hit", HealText: "is healed"}
 	s, _ := ScenarioByName("kill-master")

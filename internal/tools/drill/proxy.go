@@ -6,11 +6,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
-// Clients compares the Sentinel-aware writers with as many plain ones behind a proxy.
+// Clients compares the drill's Sentinel-aware writers with an equal number of writers that connect
+// through a proxy and know nothing of Sentinel.
 type Clients struct {
 	ProxyAddr string `json:"proxy_addr"`
-	// Explicit is set if the operator chose the proxy. Only then does the outage objective apply to
-	// it, because a discovered proxy may run in the sentinel or on the host that the drill stops.
+	// Explicit is set if the operator chose the proxy. Only then is the limit on write outages enforced
+	// behind the proxy, because a discovered proxy may run in the sentinel or on the host that the
+	// drill stops.
 	Explicit bool        `json:"proxy_explicit"`
 	Sentinel ClientStats `json:"sentinel"`
 	Proxy    ClientStats `json:"proxy"`
@@ -59,7 +61,7 @@ func (r *Round) TotalWrites() (checked, lost int) {
 type ProxyChoice struct {
 	Addr     string
 	Explicit bool  // chosen by the operator
-	Err      error // why it cannot be used
+	Err      error // why the proxy cannot be used
 }
 
 // Usable reports whether the drill can write through the proxy.

@@ -18,12 +18,12 @@ const Format = 1
 type Report struct {
 	Format   int       `json:"format"`
 	Passed   bool      `json:"passed"`
-	Problems []string  `json:"problems"` // why it did not pass
+	Problems []string  `json:"problems"` // why the drill did not pass
 	Scenario string    `json:"scenario"` // a name from [Scenarios], or "full"
 	Master   string    `json:"master"`   // master name
 	Began    time.Time `json:"began"`
 	Took     Millis    `json:"took_ms"`
-	By       string    `json:"by"`      // user@host that ran it
+	By       string    `json:"by"`      // user@host that ran the drill
 	Version  string    `json:"version"` // Vedette version
 	Set      []Member  `json:"set"`     // the deployment before the drill
 	Plan     Plan      `json:"preflight"`
@@ -107,9 +107,9 @@ type Round struct {
 	Variant    string     `json:"variant,omitempty"` // distinguishes rounds of the same scenario
 	Old        string     `json:"old_master"`
 	New        string     `json:"new_master"`
-	Failure    string     `json:"failure,omitempty"` // why it did not complete
+	Failure    string     `json:"failure,omitempty"` // why the scenario did not complete
 	Objectives Objectives `json:"objectives"`
-	Problems   []string   `json:"problems"` // why it did not pass
+	Problems   []string   `json:"problems"` // why the round did not pass
 	Figures    Figures    `json:"figures"`
 	Writes     Writes     `json:"writes"`
 	Timeline   []Line     `json:"timeline"`

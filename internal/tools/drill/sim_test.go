@@ -42,7 +42,7 @@ type simDeployment struct {
 	master          *process
 	masterDownSince time.Time
 	refuse          ActionKind // action kind that fails
-	refusals        int        // failures before it succeeds; 0 means it always fails
+	refusals        int        // how often the action in refuse fails before it succeeds; 0 means always
 	neverRestarts   string     // address of a process that stays down
 	log             []string   // executed actions
 	slotsAt         string     // master that currently holds the migrated slots, or ""

@@ -15,7 +15,8 @@ const (
 	catchUpTimeout   = 10 * time.Second // for replicas to catch up with a paused master
 	migrationTimeout = 2 * time.Minute  // for the probe's slots to migrate
 	resyncMargin     = 60 * time.Second // for resyncs, on top of down-after-milliseconds
-	// freezeMargin is how long a master stays frozen beyond the time that the sentinels need.
+	// freezeMargin is how long a master stays frozen beyond the time that the sentinels need to replace
+	// it.
 	freezeMargin = 8 * time.Second
 )
 
@@ -190,8 +191,9 @@ func (m *Machine) sentinelStoppedFault(addr string) *fault {
 }
 
 // killLeader crashes the sentinel that starts the failover. With Vedette, that is the Raft leader. With
-// Redis Sentinel it is unpredictable, so all are armed and the survivors are disarmed after the first
-// crash. There is time for that, because they wait twice failover-timeout before retrying.
+// Redis Sentinel it is unpredictable, so SIMULATE-FAILURE is enabled on all sentinels and disabled on
+// the survivors after the first crash. There is time for that, because they wait twice failover-timeout
+// before retrying.
 func (m *Machine) killLeader() []step {
 	armed, wait := []string{targetSentinel(m.start)}, m.downAfter()
 	if !allVedette(m.start) {
