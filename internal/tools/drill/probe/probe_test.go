@@ -144,7 +144,8 @@ func TestProbeSeesAnOutageAndLosses(t *testing.T) {
 		done := make(chan struct{})
 		go func() { defer close(done); p.Run(ctx) }()
 		began := time.Now()
-		time.Sleep(995 * time.Millisecond) // between writes, since one in flight could still be applied
+		// Wake up between two writes, since a write in flight could still be applied.
+		time.Sleep(995 * time.Millisecond)
 		faultAt := time.Now()
 		f.net.Isolate(firstHost)
 		time.Sleep(time.Second)
@@ -274,12 +275,14 @@ func TestAwaitWrites(t *testing.T) {
 	})
 }
 
-// A plain client counts duplicates and disconnects, and stops promptly despite a long timeout.
+// A probe with Config.Plain (no Sentinel discovery) counts duplicates and disconnects, and stops
+// promptly despite a long timeout.
 func TestPlainClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeSet(t)
 		defer f.close()
-		f.data[secondHost]["p:1:7"] = valueOf(7) // as if a proxy had already sent it
+		// Create the key of write 7 in advance, as if a proxy had sent that write twice.
+		f.data[secondHost]["p:1:7"] = valueOf(7)
 		p := New(Config{FixedAddr: secondHost + ":6379", Plain: true, DetectDuplicates: true, Writers: 1,
 			Node: client.Options{Dial: f.net.Host("10.0.0.8").Dial}, Every: 10 * time.Millisecond, Timeout: time.Hour, Prefix: "p:"})
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)

@@ -146,8 +146,8 @@ func longestGap(times []time.Time, from, to time.Time) (gap time.Duration, began
 	return gap, began
 }
 
-// Samples returns write statistics for [from, to] in buckets of length span. Sample times are relative
-// to zero.
+// Samples returns write statistics for [from, to] in buckets of length span. Sample times are offsets
+// from the parameter zero.
 func (r *Record) Samples(zero, from, to time.Time, span time.Duration) []drill.Sample {
 	samples := make([]drill.Sample, max(0, int((to.Sub(from)+span-1)/span)))
 	took := make([][]time.Duration, len(samples))

@@ -112,12 +112,15 @@ type writer struct {
 	name   string
 	prefix string
 
-	mu    sync.Mutex // guards the rest
-	log   Log
-	takes int // number of Take calls; keys from earlier logs may be deleted
+	mu  sync.Mutex // guards the rest
+	log Log
+	// takes counts the calls to Take. Keys written before the latest call may already have been
+	// verified and deleted.
+	takes int
 }
 
-// run writes until ctx ends. Only the end of requests fails a write in flight.
+// run starts new writes until ctx is done. A write in flight is aborted only when the requests context
+// is done.
 func (w *writer) run(ctx, requests context.Context) {
 	defer w.client.close()
 	ttl := max(1, int(w.client.c.TTL/time.Second))
