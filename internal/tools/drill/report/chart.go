@@ -223,7 +223,7 @@ func formatTick(m drill.Millis) string {
 // drawLatency plots write latency on a logarithmic scale.
 func drawLatency(r *drill.Round, s scale, top int) *latency {
 	l := &latency{Top: top, Bottom: top + latencyHeight}
-	low, high := 0.1, 10.0 // ms
+	low, high := 0.1, 10.0 // initial range of the latency axis, in ms
 	for _, p := range r.Samples {
 		if p.Acked > 0 {
 			high = max(high, float64(p.Worst)/float64(time.Millisecond))

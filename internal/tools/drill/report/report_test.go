@@ -201,7 +201,8 @@ func TestTickTimes(t *testing.T) {
 	}
 }
 
-// Stored values are translated, and a drill without a proxy does not mention one.
+// The older wording stored in reports is translated for display, and the report of a drill without a
+// proxy mentions no proxy.
 func TestDisplayOfStoredValues(t *testing.T) {
 	r := sample()
 	r.Plan.Checks[0].Text = "2 replicas could take over, in sync with the master."

@@ -7,7 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
-// Stored reports keep their released values. These functions translate them for display.
+// For compatibility, report files keep the event names and phrases of earlier releases. These functions
+// translate them to the current wording for display.
 
 // displayName returns the name of a timeline event or a process state.
 func displayName(stored string) string {
@@ -43,12 +44,14 @@ func displayText(stored string) string {
 	return admin.Printable(stored)
 }
 
-// displayLine translates a timeline event. An action's text is a full description, so it has no name.
+// displayLine converts a stored timeline event to its display wording. A drill action is shown without
+// an event name, because its text describes it fully.
 func displayLine(l drill.Line) drill.Line {
 	if l.What == drill.EventRecovered {
 		l.Who = "all nodes"
 	}
-	if l.What == "+odown" { // "host:port, 3/2"
+	// The text of +odown has the form "host:port, votes/quorum".
+	if l.What == "+odown" {
 		l.Text = strings.NewReplacer(", ", ", reported down by ", "/", ", quorum ").Replace(l.Text)
 	}
 	if l.Role == "drill" && l.Text != "" {
