@@ -15,8 +15,9 @@ import (
 const NoProxy = "none"
 
 const (
-	maxProxyCandidates = 8 // each unreachable one delays the preflight by a timeout
-	// proxyTimeoutMargin is added to the outage objective, so that a plain client outlasts a slow failover.
+	maxProxyCandidates = 8 // proxies to try; each unreachable one delays the preflight by a timeout
+	// proxyTimeoutMargin plus the maximum allowed outage is the request timeout of writers behind the
+	// proxy, so that they keep waiting through a slow failover.
 	proxyTimeoutMargin = time.Minute
 )
 
@@ -45,7 +46,7 @@ func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
 	if addr == master {
 		return errors.New("that is the master's address")
 	}
-	key := s.trialKey() // if it remains, facts deletes it
+	key := s.trialKey() // if the DEL below fails, Session.facts deletes the key
 	if _, err := s.d.Data(ctx, master, "SET", key, "1", "EX", 60); err != nil {
 		return errors.New("the test write to the master failed")
 	}
@@ -59,7 +60,7 @@ func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
 	return nil
 }
 
-// newProxyProbe returns the plain writers behind the proxy, or nil if there is no proxy.
+// newProxyProbe returns a traffic generator that writes through the proxy, or nil if there is no proxy.
 func (s *Session) newProxyProbe() *probe.Probe {
 	if !s.proxy.Usable() {
 		return nil

@@ -18,7 +18,8 @@ import (
 func (s *Session) chooseSlots(ctx context.Context, m *admin.Master) error {
 	v, err := s.d.Data(ctx, m.Addr, "CLUSTER", "NODES")
 	if err != nil {
-		return nil // not a cluster node, or the test write will report the error
+		// Either this is not a cluster node, or the preflight's test write will report the same error.
+		return nil
 	}
 	var own []int
 	for _, n := range diagnosis.ParseNodes(v.Text(), m.Addr) {

@@ -81,8 +81,8 @@ func (s *stateHistory) promoted(addr string, at time.Time) {
 	}
 }
 
-// take returns the history as intervals relative to zero, and clears it. Each process's first state
-// starts at began, and its last one ends at ended.
+// take returns the history as intervals measured from the parameter zero, and clears it. Each process's
+// first state starts at began, and its last one ends at ended.
 func (s *stateHistory) take(began, zero, ended time.Time) []drill.State {
 	all := []drill.State{}
 	for i, st := range s.list {
