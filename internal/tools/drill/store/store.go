@@ -52,7 +52,7 @@ type Entry struct {
 	Began    time.Time    `json:"began"`
 	By       string       `json:"by"` // user@host
 	Passed   bool         `json:"passed"`
-	Problems []string     `json:"problems"`  // why it did not pass
+	Problems []string     `json:"problems"`  // why the drill did not pass
 	Outage   drill.Millis `json:"outage_ms"` // longest write outage
 	Lost     int          `json:"lost"`      // acknowledged writes lost
 }
