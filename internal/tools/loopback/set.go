@@ -78,7 +78,7 @@ type Set struct {
 const (
 	startTimeout     = time.Minute // for one process, allowing for a busy host
 	discoveryTimeout = time.Minute // for the sentinels to discover all nodes
-	startTries       = 3           // another process may take a port before ours binds it
+	startTries       = 3           // another process may take a free port before our child binds it
 )
 
 // Start starts a replica set and waits until the sentinels have discovered all nodes and could fail
@@ -202,7 +202,8 @@ func (s *Set) addClientProxy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.Env = []string{"VEDETTE_PASSWORD=", "VEDETTE_DATA_PASSWORD=", "REDISCLI_AUTH="} // meant for another deployment
+	// Clear passwords inherited from the user's environment; they belong to another deployment.
+	p.Env = []string{"VEDETTE_PASSWORD=", "VEDETTE_DATA_PASSWORD=", "REDISCLI_AUTH="}
 	if err := p.Start(); err != nil {
 		return err
 	}
