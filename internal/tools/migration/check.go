@@ -136,10 +136,13 @@ func (c *checker) checkCommands(ctx context.Context) error {
 	for _, f := range info.Parse(v.Text()) {
 		name, ok := strings.CutPrefix(f.Name, "cmdstat_")
 		calls := info.Int(info.Pairs(f.Value)["calls"], 0)
-		if !ok || calls == 0 || name == "ft._list" || name == "client|no-touch" { // we send these two ourselves
+		// This check itself sends FT._LIST and CLIENT NO-TOUCH, so their counts say nothing about the
+		// application.
+		if !ok || calls == 0 || name == "ft._list" || name == "client|no-touch" {
 			continue
 		}
-		if name == "proxy.attach" { // the proxy also works without it
+		// Vedette's proxy also works with servers that lack PROXY.ATTACH.
+		if name == "proxy.attach" {
 			continue
 		}
 		d, known := c.commands[name]
@@ -151,7 +154,9 @@ func (c *checker) checkCommands(ctx context.Context) error {
 				c.add(Warning, "commands", name, "called %d times; it is not built into Vedette, so %s may lack it", calls, c.Target)
 			}
 		case c.toVedette() || c.Target.has(s):
-		case s == since{} || strings.HasPrefix(name, "client|"): // sentinels and client libraries tolerate their absence
+		// Only a warning: sentinels and client libraries cope without Vedette-only commands and CLIENT
+		// subcommands.
+		case s == since{} || strings.HasPrefix(name, "client|"):
 			c.add(Warning, "commands", name, "called %d times; %s", calls, s)
 		default:
 			c.add(Blocker, "commands", name, "called %d times; %s. Once clients have stopped using it, send CONFIG RESETSTAT", calls, s)

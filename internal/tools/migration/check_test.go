@@ -85,7 +85,8 @@ func TestCheckFindsExpiredIdempotencyIDs(t *testing.T) {
 func TestCheckMigrationFromVedette(t *testing.T) {
 	addr := vedettetest.Start(t).Addr()
 	run(t, addr, "SET s v; XADD plain * f v")
-	for range 2 { // the first check must not leave findings for the second
+	// Run twice: the commands that Check itself sends must not become findings of the next run.
+	for range 2 {
 		wantFindings(t, endpoint(addr), "redis-7.0")
 	}
 	run(t, addr, "SELECT 3; HSETEX h EX 1000 FIELDS 1 f v; ARSET a 0 v; JSON.SET j $ 1; XADD i IDMP p 1 * f v; "+
@@ -180,7 +181,9 @@ func TestTargetsAgreeWithServers(t *testing.T) {
 				commands, directives = recordedCommands(t, product), strings.Fields(strings.Join(recording(t, product, "config.tsv"), " "))
 			}
 			target, _ := ParseTarget(product)
-			unlisted := []string{"dir", "port", "bind", "dynamic-hz", "io-threads-do-reads"} // not recorded, or deprecated there
+			// These directives are absent from the recorded configurations, or deprecated on the target
+			// server.
+			unlisted := []string{"dir", "port", "bind", "dynamic-hz", "io-threads-do-reads"}
 			modules := since{"8.0", ""}
 			for _, d := range frontend.RoleServer.Docs() {
 				if s := commandSince(d); !strings.Contains(d.Name, ".") && target.has(s) != slices.Contains(commands, commandName(d)) {

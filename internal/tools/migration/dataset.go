@@ -132,12 +132,12 @@ func lacksDatabase(err error) bool {
 	return errors.As(err, &reply) && (strings.Contains(reply.Error(), "out of range") || strings.Contains(reply.Error(), "cluster mode"))
 }
 
-// freeRounds is the number of round trips that a small key needs. Each further one counts against
-// the rate limit like a key.
+// freeRounds is the number of round trips needed to read a small key. The rate limiter counts each
+// additional round trip as one more key.
 const freeRounds = 2
 
-// runReaders runs jobs as coroutines in lockstep: each round is one pipeline with the next commands
-// of all that have not finished.
+// runReaders runs jobs as coroutines in lockstep: each round sends one pipeline with the next commands
+// of every unfinished job.
 func (s *server) runReaders(ctx context.Context, jobs []func(*keyReader), limit *limiter) error {
 	type reader struct {
 		next    func() ([][]any, bool)

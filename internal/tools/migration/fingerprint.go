@@ -167,8 +167,8 @@ func (r *keyReader) readRanks(width int, command string, options ...any) {
 	}
 }
 
-// readUnordered reads a set, or with a width of 2 a hash. The digests of distinct elements are
-// XORed; they are kept because a scan may return an element twice.
+// readUnordered reads a set, or with a width of 2 a hash. It XORs the elements' digests so that order
+// is irrelevant, and remembers each digest because a scan may return an element twice.
 func (r *keyReader) readUnordered(width int, command string) {
 	seen := map[[16]byte]struct{}{}
 	var total [16]byte
@@ -218,8 +218,8 @@ func (r *keyReader) readIndexed(page func(from uint64) resp.Value, addValue func
 	}
 }
 
-// readStream covers the entries, the last id, the groups and the owners of pending entries. Delivery
-// times and counts are left out: they are not replicated exactly.
+// readStream hashes a stream's entries, last ID, consumer groups and the owners of pending entries.
+// Delivery times and counts are left out: they are not replicated exactly.
 func (r *keyReader) readStream() {
 	pages := func(page func(from string) resp.Value) {
 		for from := "-"; ; {

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// suspect is a key that differed when it was scanned.
+// suspect is a key that differed between the two datasets during the scan, and awaits a recheck.
 type suspect struct {
 	states  [2][]fingerprint // the latest distinct states of each side, newest last
 	changed time.Time        // when a new state was last seen
@@ -17,11 +17,12 @@ type suspect struct {
 
 const (
 	maxStates = 64
-	// maxSettlePeriods is the number of Settle periods for which a changing key is rechecked.
+	// maxSettlePeriods limits how long a changing key is rechecked, in multiples of
+	// VerifyOptions.Settle.
 	maxSettlePeriods = 5
-	// pollsPerSettle is how often an unchanged key is read in one period.
+	// pollsPerSettle is how often an unchanged key is reread within the duration VerifyOptions.Settle.
 	pollsPerSettle = 4
-	// burst is the number of immediate repetitions for keys that keep changing.
+	// burst is how many times a key that keeps changing is reread without a pause.
 	burst = 16
 )
 
@@ -86,14 +87,16 @@ func (v *verifier) offsets() map[string]int64 {
 	return highest
 }
 
-// lags reports whether a connected replica has not yet applied what was written.
+// lags reports whether a connected replica is behind the offsets in written, which is keyed by
+// replication ID.
 func (v *verifier) lags(written map[string]int64) bool {
 	return slices.ContainsFunc(slices.Concat(v.sides[0].servers, v.sides[1].servers), func(s *server) bool {
 		return s.info["master_link_status"] == "up" && info.Int(s.info["master_repl_offset"], 0) < written[s.info["master_replid"]]
 	})
 }
 
-// poll reads suspects from both sides, and clears those that are equal.
+// poll rereads keys that differed between the two datasets, and drops those that now match from
+// v.suspects.
 func (v *verifier) poll(ctx context.Context, db int, keys []string) error {
 	for i := 0; i < burst && len(keys) > 0; i++ {
 		if err := v.limit.wait(ctx, len(keys)); err != nil {
@@ -101,7 +104,8 @@ func (v *verifier) poll(ctx context.Context, db int, keys []string) error {
 		}
 		var now [2][]fingerprint
 		for j := range v.sides {
-			side := (i + j) % 2 // alternate the order, since either side may lag
+			// Alternate which dataset is read first, since either may lag behind the other.
+			side := (i + j) % 2
 			var err error
 			if now[side], err = v.sides[side].read(ctx, db, keys, true, v.limit); err != nil {
 				return err
@@ -134,7 +138,8 @@ func (s *suspect) observe(a, b fingerprint) (changed bool) {
 	return changed
 }
 
-// sameState allows for the jitter of an expiry time that was computed from PTTL.
+// sameState reports whether two fingerprints of a key are equal, tolerating the jitter of an expiry
+// time computed from PTTL.
 func sameState(a, b fingerprint) bool {
 	const jitterMs = 50
 	if max(a.expires-b.expires, b.expires-a.expires) <= jitterMs {
@@ -143,8 +148,9 @@ func sameState(a, b fingerprint) bool {
 	return a == b
 }
 
-// matches reports whether the present states are equal, or both sides are passing through the same
-// states. A side that has not changed may be stuck, so its state must equal the other's present one.
+// matches reports whether a key counts as equal in both datasets: its current fingerprints a and b
+// match, or both sides pass through the same states with a lag. A side that has not changed may be
+// stuck, so it must match the other side's current state.
 func (v *verifier) matches(s *suspect, a, b fingerprint) bool {
 	if v.difference(a, b) == "" {
 		return true
@@ -161,7 +167,8 @@ func (v *verifier) clear(db int, key string) {
 	v.numSuspects--
 }
 
-// decide reports a suspect if it has settled, or if this is the last round.
+// decide records a mismatched key as different or unverified, once it has been unchanged for Settle
+// with no replica lagging, or in the last recheck round.
 func (v *verifier) decide(db int, key string, began time.Time, lagging, last bool) {
 	s := v.suspects[db][key]
 	if s == nil {

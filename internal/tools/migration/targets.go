@@ -133,9 +133,9 @@ func commandSince(d frontend.Doc) since {
 	}
 	version := d.Since[:max(strings.LastIndexByte(d.Since, '.'), 0)]
 	switch {
-	case strings.Contains(name, "."): // Since is the version of a module
+	case strings.Contains(name, "."): // for a module command, d.Since is the module's version
 		return since{"8.0", ""}
-	case d.Since == "7.2.4": // the version that marks our own commands
+	case d.Since == "7.2.4": // Vedette-only commands are documented with this version
 		return since{}
 	case compareVersions(version, "7.2") <= 0:
 		return since{version, "7.2"}

@@ -139,10 +139,11 @@ func (v *verifier) scanSides(ctx context.Context) error {
 	return nil
 }
 
-// maxSuspects bounds the keys that wait for their recheck.
+// maxSuspects limits how many mismatched keys are queued for a recheck.
 const maxSuspects = 50_000
 
-// compare handles a batch of keys that the scan of a side has returned.
+// compare checks a batch of keys scanned from one dataset (side 0 is A, 1 is B) against the other
+// dataset.
 func (v *verifier) compare(ctx context.Context, side, db int, keys []string) error {
 	inA, err := v.sides[0].read(ctx, db, keys, side == 0, v.limit)
 	if err != nil {
