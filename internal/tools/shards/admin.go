@@ -70,7 +70,9 @@ func WithTimeout(o client.Options, d time.Duration) client.Options {
 			return nil, err
 		}
 		c := timeoutConn{nc, d}
-		_ = c.SetDeadline(time.Time{}) // bounds the TLS handshake, which also surfaces any error here
+		// timeoutConn turns the zero deadline into a timeout of d, which bounds the TLS handshake. If
+		// this call fails, so will the handshake.
+		_ = c.SetDeadline(time.Time{})
 		return c, nil
 	}
 	return o

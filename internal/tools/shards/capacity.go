@@ -55,7 +55,8 @@ func CheckCapacity(ctx context.Context, masters []Master, transfers []Transfer, 
 	return checkCapacity(usage, transfers, keys)
 }
 
-// checkCapacity does not count memory that a transfer frees: a source deletes its keys in the background.
+// checkCapacity returns an error if the incoming keys would take a master over its maxmemory. Outgoing
+// keys are not subtracted, because a source deletes them in the background.
 func checkCapacity(usage []memoryUsage, transfers []Transfer, keys []int) error {
 	incoming := make([]int64, len(usage))
 	for i, t := range transfers {

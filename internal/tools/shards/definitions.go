@@ -12,7 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// DefinitionQueries returns the commands whose replies [ReadDefinitions] takes.
+// DefinitionQueries returns the commands that list a node's ACL users, function libraries and other
+// definitions. Pass their replies to [ReadDefinitions].
 func DefinitionQueries() [][]any {
 	return [][]any{{"ACL", "LIST"}, {"FUNCTION", "LIST", "WITHCODE"}, {"FT._LIST"}}
 }
@@ -34,7 +35,7 @@ func ReadDefinitions(i *info.Server, replies []resp.Value) diagnosis.Definitions
 	read(diagnosis.ACLUser, replies[0], func(v resp.Value) (name, rules string) {
 		name, rules, _ = strings.Cut(strings.TrimPrefix(v.Text(), "user "), " ")
 		if !i.Vedette {
-			return name, "" // Redis versions spell the same rules differently
+			return name, "" // compare only names: Redis versions format the same ACL rules differently
 		}
 		return name, strings.Join(slices.Sorted(strings.SplitSeq(rules, " ")), " ")
 	})
@@ -51,7 +52,8 @@ func ReadDefinitions(i *info.Server, replies []resp.Value) diagnosis.Definitions
 	return d
 }
 
-// fixDefinitions copies the definitions that some nodes lack. It never replaces one.
+// fixDefinitions copies ACL users, function libraries, search indexes and modules to the nodes that
+// lack them. It never replaces an existing definition.
 func (a *Admin) fixDefinitions(ctx context.Context, t topology) (repairs []Repair, err error) {
 	var nodes []diagnosis.ClusterNode
 	for _, m := range t.live() {

@@ -10,13 +10,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// settleTime separates two surveys that must give the same plan. A survey is not atomic, and a failover or a
-// migration in progress looks like a fault.
+// settleTime is the pause between two reads of the cluster state that must yield the same repair plan.
+// One read is not atomic, and a failover or migration in progress looks like a fault.
 const settleTime = 500 * time.Millisecond
 
-// Fix assigns uncovered slots, closes open slots and copies missing definitions. It returns the repairs
-// found so far even on error. acceptLoss permits discarding the keys on dead nodes and, of a duplicated
-// key, the version that clients do not see.
+// Fix assigns unowned slots, resolves interrupted slot migrations and copies missing definitions, such
+// as ACL users. It returns the repairs found so far even on error. acceptLoss permits discarding the
+// keys on dead nodes and, if two nodes have the same key, the version that clients do not see.
 func (a *Admin) Fix(ctx context.Context, via string, acceptLoss bool) (repairs []Repair, err error) {
 	t, plan, err := a.stablePlan(ctx, via, acceptLoss)
 	if err != nil {
@@ -33,7 +33,9 @@ func (a *Admin) Fix(ctx context.Context, via string, acceptLoss bool) (repairs [
 			return repairs, err
 		}
 	}
-	if covered { // MIGRATE needs the cluster up, and cover may have opened slots
+	// Unowned slots were assigned first, because MIGRATE needs the cluster up. That may have left slots
+	// importing, so plan again.
+	if covered {
 		if t, plan, err = a.stablePlan(ctx, via, acceptLoss); err != nil {
 			return repairs, err
 		}
@@ -83,7 +85,7 @@ func (a *Admin) CloseSlots(ctx context.Context, via string, slots []int) error {
 	return a.awaitGossip(ctx, func() error { return a.checkAgreement(ctx, via, slots...) })
 }
 
-// stablePlan returns a plan that two consecutive surveys agree on.
+// stablePlan reads the cluster state until two consecutive reads yield the same repair plan.
 func (a *Admin) stablePlan(ctx context.Context, via string, acceptLoss bool) (t topology, plan []slotRepair, err error) {
 	if _, err := inspect(ctx, via, a.ClientOptions()); err != nil {
 		return nil, nil, err
@@ -151,7 +153,8 @@ func (a *Admin) countForeignKeys(ctx context.Context, m *member) error {
 	return err
 }
 
-// checkAgreement returns an error unless these slots, or else all, are closed and have the same live owner in all views.
+// checkAgreement returns an error if one of the slots is migrating or importing, or if the nodes do not
+// agree on a live owner for it. Without slots, it checks all slots.
 func (a *Admin) checkAgreement(ctx context.Context, via string, slots ...int) error {
 	t, err := a.survey(ctx, via)
 	if err != nil {
@@ -172,8 +175,8 @@ func (a *Admin) checkAgreement(ctx context.Context, via string, slots ...int) er
 	return nil
 }
 
-// cover assigns slots. It opens them on the other masters that have keys first, so that a later step, or a second
-// run, collects those keys.
+// cover assigns unowned slots to r.owner. It first marks them as importing on other masters that have
+// keys in them, so that a later step, or a rerun, moves those keys to the owner.
 func (a *Admin) cover(ctx context.Context, r *slotRepair) error {
 	for _, m := range r.holders {
 		var commands [][]any
@@ -191,7 +194,8 @@ func (a *Admin) cover(ctx context.Context, r *slotRepair) error {
 			del = append(del, slot)
 		}
 	}
-	// One transaction, or gossip could restore the former owner before the new claim has a higher epoch.
+	// Use one transaction. Otherwise gossip could restore the slots' former owner before BUMPEPOCH
+	// gives the new owner a higher epoch.
 	if len(del) > 2 {
 		return a.transaction(ctx, r.owner, del, add, []any{"CLUSTER", "BUMPEPOCH"})
 	}
@@ -231,7 +235,8 @@ func (a *Admin) tryCloseSlot(ctx context.Context, r *slotRepair, acceptLoss bool
 		if err := a.collectKeys(ctx, keyMerge{slot: slot, sourceServes: true, acceptLoss: acceptLoss}, r.source, r.owner); err != nil {
 			return err
 		}
-		for _, m := range []*member{r.owner, r.source} { // the new owner first, so that the slot always has one
+		// Update the new owner first, so that the slot is never without an owner.
+		for _, m := range []*member{r.owner, r.source} {
 			if err := setSlot(m, "NODE", r.owner.ID); err != nil {
 				return err
 			}
@@ -242,9 +247,13 @@ func (a *Admin) tryCloseSlot(ctx context.Context, r *slotRepair, acceptLoss bool
 		return err
 	}
 	for _, m := range r.holders {
-		for _, arg := range []string{"IMPORTING", "NODE"} { // MIGRATE needs the slot open, and an owner for it
+		// To MIGRATE its keys away, m must have the slot in the importing state and know the slot's
+		// owner.
+		for _, arg := range []string{"IMPORTING", "NODE"} {
 			if m.supervisorID() != "" {
-				break // a supervised node rejects both, and has opened the slot itself
+				// A node supervised by sentinels rejects both SETSLOT forms, and has opened the slot
+				// itself.
+				break
 			}
 			if err := setSlot(m, arg, r.owner.ID); err != nil {
 				return err

@@ -41,8 +41,9 @@ func (a *Admin) Free(ctx context.Context, via string, force bool) (freed []strin
 	return freed, nil
 }
 
-// planFree returns the nodes to release. Masters come first: a restarted one closes its startup gate when it is
-// released, and only then does a replica with newer data refuse to copy it.
+// planFree returns the nodes to release from sentinel supervision, masters first. Once released, a
+// restarted master blocks writes and full syncs (its startup gate), and only then does a replica with
+// newer data refuse to sync from it.
 func (t topology) planFree(force bool) (topology, error) {
 	if err := t.checkReachable(); err != nil && !force {
 		return nil, fmt.Errorf("%w. It may be in contact with the sentinels; --force releases the other nodes anyway", err)
@@ -55,7 +56,8 @@ func (t topology) planFree(force bool) (topology, error) {
 		return nodes, nil
 	}
 	if confirmed := nodes.filter(func(m *member) bool { return m.Info.Supervision.Confirmed }); len(confirmed) > 0 {
-		// A node that was down during an earlier run still waits for the lost sentinels, while new ones supervise the rest.
+		// Live sentinels supervise the cluster. Release only nodes that missed an earlier Free because
+		// they were down, and so still wait for the lost sentinels.
 		stale := nodes.filter(func(m *member) bool {
 			return m.supervisorID() != "" && !slices.ContainsFunc(confirmed, func(c *member) bool { return c.supervisorID() == m.supervisorID() })
 		})

@@ -9,8 +9,8 @@ import (
 // keyMerge moves the keys of an open slot to a node that may have some of them, too.
 type keyMerge struct {
 	slot         int
-	sourceServes bool // clients see the source's version of a key that both have
-	acceptLoss   bool // the version that clients do not see may be discarded
+	sourceServes bool // if both nodes have a key, clients see the source's version
+	acceptLoss   bool // if both nodes have a key, the version that clients do not see may be discarded
 
 	from, to Node
 	auth     []any

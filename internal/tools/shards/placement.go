@@ -10,7 +10,9 @@ func (p *Plan) placement() []int {
 		host  string
 	}
 	shards, hosts := make([]int, len(p.Nodes)), make([]string, len(p.Nodes))
-	weight := map[place]int{} // a master outweighs any number of replicas
+	// weight scores a shard's nodes on each host. A master counts more than any number of replicas,
+	// since sharing its host is worst.
+	weight := map[place]int{}
 	for i, addr := range p.Nodes {
 		shards[i] = i % p.Masters()
 		hosts[i], _, _ = net.SplitHostPort(addr)

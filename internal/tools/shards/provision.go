@@ -52,7 +52,8 @@ func (p *provisioning) close() {
 	p.to.Close()
 }
 
-// read sends a command to both nodes. If either refuses it, both replies are empty.
+// read sends a command to the source node (reply want) and the new node (reply has). If either refuses
+// it, read adds a warning and both replies are empty.
 func (p *provisioning) read(ctx context.Context, what string, command ...any) (want, has resp.Value, err error) {
 	if want, err = p.from.Do(ctx, command...); err == nil {
 		has, err = p.to.Do(ctx, command...)
@@ -64,7 +65,8 @@ func (p *provisioning) read(ctx context.Context, what string, command ...any) (w
 	return want, has, err
 }
 
-// copyUsers leaves existing users as they are, including the default user.
+// copyUsers copies the wanted ACL users that the new node lacks. Existing users, including the default
+// user, are left unchanged.
 func (p *provisioning) copyUsers(ctx context.Context, wanted func(name string) bool) error {
 	want, has, err := p.read(ctx, "ACL users", "ACL", "LIST")
 	if err != nil {
@@ -110,8 +112,8 @@ func (p *provisioning) copyDefinitions(ctx context.Context, wanted func(command 
 	if err != nil {
 		return err
 	}
-	// The definitions are for this node alone. A node that refuses the command does not fan out either, or tolerates
-	// shards that already have them.
+	// Keep the new node from forwarding the definitions to other shards. An error is harmless: a node
+	// that rejects FANOUT either does not forward them, or tolerates shards that already have them.
 	_, _ = p.to.Do(ctx, "CLUSTER", "FANOUT", "LOCAL")
 	for _, definition := range want.Array {
 		command := argsOf(definition)

@@ -162,7 +162,9 @@ func (a *Admin) removeMember(ctx context.Context, via, id string, resetFirst boo
 		if err := cmp.Or(t.checkReachable(), t.checkRemovable(m), t.checkSlotless(m)); err != nil {
 			return err
 		}
-		if err := a.deleteOutdatedKeys(ctx, m); err != nil { // first, since no-loss mode needs the replicas to accept FLUSHALL
+		// Delete the keys while m still has replicas: in no-loss mode, FLUSHALL needs their
+		// acknowledgment.
+		if err := a.deleteOutdatedKeys(ctx, m); err != nil {
 			return err
 		}
 		return a.reassignReplicas(ctx, t, m)
@@ -194,8 +196,8 @@ func (t topology) checkSlotless(m *member) error {
 	return nil
 }
 
-// deleteOutdatedKeys empties a master without slots. It deletes only keys that the node itself hides because
-// their slots have migrated.
+// deleteOutdatedKeys empties a master without slots. It deletes only keys left over from slots that
+// migrated away, which the node already hides from clients.
 func (a *Admin) deleteOutdatedKeys(ctx context.Context, m *member) error {
 	if !m.up() || !m.isMaster() || !m.hasKeys() {
 		return nil
@@ -252,11 +254,12 @@ func (a *Admin) disconnectSentinels(ctx context.Context, m *member) {
 	}
 }
 
-// reassignReplicas takes one step towards moving the replicas of a leaving master to other masters. It returns nil
-// only if nothing was left to do.
+// reassignReplicas takes one step towards moving the replicas of a leaving master to other masters. It
+// returns nil only if nothing was left to do.
 //
-// A supervised replica cannot change its shard, so it is reset and joins again under a new ID. Until it replicates
-// it looks like any empty master. A script in its cache marks it, so that a second run recognizes it.
+// A replica supervised by sentinels cannot change its shard, so it is reset and rejoins under a new ID.
+// Until it replicates, it looks like any empty master, so a marker script is loaded into its Lua script
+// cache for a rerun to recognize.
 func (a *Admin) reassignReplicas(ctx context.Context, t topology, leaving *member) error {
 	marker := "-- vedette cluster remove " + leaving.ID
 	to := t.masterWithFewestReplicas()

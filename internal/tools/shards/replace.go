@@ -86,7 +86,8 @@ func (a *Admin) Replace(ctx context.Context, r Replacement) (replaced bool, err 
 	a.report("Removing %v.", old)
 	via := next.endpoint
 	if old.up() {
-		via = old.endpoint // the others may have forgotten it already
+		// Read the cluster through the old node, since the other nodes may have forgotten it already.
+		via = old.endpoint
 	}
 	return true, a.removeMember(ctx, via, old.ID, IsNodeID(r.Old))
 }
@@ -195,7 +196,7 @@ func (a *Admin) checkReplacement(ctx context.Context, r *Replacement, t topology
 		return nil
 	}
 	if master.ID == next.ID {
-		return nil // an earlier run has promoted it
+		return nil // an earlier run has already promoted the new node
 	}
 	if err := checkReplicates(next, master); err != nil {
 		return err

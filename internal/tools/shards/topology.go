@@ -113,7 +113,8 @@ type topology []*member
 
 const (
 	maxConcurrent = 32
-	// suspectTimeout replaces Admin.Timeout for a node that its peers suspect, so that it does not delay each survey.
+	// suspectTimeout replaces Admin.Timeout for a node that its peers flag as failing, so that the node
+	// does not delay every read of the cluster state.
 	suspectTimeout = time.Second
 )
 
@@ -148,7 +149,7 @@ func (a *Admin) survey(ctx context.Context, addr string) (topology, error) {
 	return t, context.Cause(ctx)
 }
 
-// contact connects to m and replaces the information from its peer with m's own state.
+// contact connects to m and replaces what other nodes reported about m with m's own state.
 func (a *Admin) contact(ctx context.Context, m *member) {
 	if m.Is("noaddr") {
 		m.err = fmt.Errorf("node %s has no address", m.ID)
@@ -225,7 +226,8 @@ func (t topology) checkReachable() error {
 func (t topology) claims() []topology {
 	claims := make([]topology, SlotCount)
 	for _, m := range t.liveMasters() {
-		sole := topology{m} // shared: it has no spare capacity, so append copies it
+		// All of m's slots can share this slice: it has no spare capacity, so append copies it.
+		sole := topology{m}
 		for _, slot := range expand(m.Slots) {
 			if claims[slot] == nil {
 				claims[slot] = sole

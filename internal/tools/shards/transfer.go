@@ -139,8 +139,9 @@ func Balance(slots [][]int) (transfers []Transfer) {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(slots[b]), len(slots[a])) })
-	deficit := make([]int, len(slots)) // negative for a surplus
-	for rank, i := range order {       // the largest masters keep the remainder
+	deficit := make([]int, len(slots)) // slots that each master must gain; negative for a surplus
+	// If the slots do not divide evenly, the masters with the most slots keep one extra.
+	for rank, i := range order {
 		share := total / len(slots)
 		if rank < total%len(slots) {
 			share++
@@ -181,8 +182,8 @@ func CountKeys(ctx context.Context, n Node, slots []int) (keys []int, err error)
 }
 
 // SplitBatches splits slots into batches of at most maxKeys keys; a single slot may exceed the limit.
-// Batches should be small, because a node cannot send another snapshot, such as a full sync, while it
-// sends one.
+// Batches should be small: each is sent as a snapshot, and meanwhile the source cannot serve a full
+// sync or any other snapshot.
 func SplitBatches(slots, keys []int, maxKeys int) (batches [][]int) {
 	from, n := 0, 0
 	for i := range slots {
@@ -250,7 +251,7 @@ func awaitMigration(ctx context.Context, first int, from, to Node) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", from.Addr, err)
 		}
-		for _, m := range v.Array { // the newest first
+		for _, m := range v.Array { // the reply lists the newest migration first
 			if fieldText(m, "operation") != "EXPORT" || fieldText(m, "target_node") != to.ID || !startsAtSlot(fieldText(m, "slot_ranges"), first) {
 				continue
 			}

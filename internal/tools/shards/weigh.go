@@ -114,12 +114,13 @@ func shed(from int, slots []int, weights, excess []float64) (transfers []Transfe
 	for i := len(slots) - 1; i >= 0 && excess[from] > 0; i-- {
 		w := weights[i]
 		if w == 0 {
-			continue // an empty slot stays with its neighbor
+			continue // an empty slot goes wherever the next lower slot goes, to keep ranges contiguous
 		}
 		if excess[to]+w/2 > 0 {
 			to = slices.Index(excess, slices.Min(excess))
 		}
-		if w/2 <= excess[from] && w < (excess[from]-excess[to])*roundingMargin { // otherwise the imbalance would only shift to the target
+		// Move the slot only if that reduces the imbalance, instead of shifting it to the target.
+		if w/2 <= excess[from] && w < (excess[from]-excess[to])*roundingMargin {
 			moves[to] = append(moves[to], slots[i:end]...)
 			excess[from], excess[to] = excess[from]-w, excess[to]+w
 		}
