@@ -23,7 +23,7 @@ const (
 // typeStats accumulates the sizes of the scanned keys of one type.
 type typeStats struct {
 	name, unit string
-	command    string // returns a key's length
+	command    string // command that returns the length of a key of this type
 	count, sum int64
 	maxSize    int64
 	biggest    string

@@ -55,7 +55,8 @@ func (s *Session) Connect(ctx context.Context) error {
 	if errors.As(err, &refused) && s.Options.Password != "" {
 		fmt.Fprintln(s.Err, "AUTH failed: "+s.printable(refused.Error()))
 		o := s.Options
-		o.Username, o.Password, o.RESP3 = "", "", false // HELLO also requires authentication
+		// Reconnect without credentials, and in RESP2, because HELLO 3 requires authentication.
+		o.Username, o.Password, o.RESP3 = "", "", false
 		conn, err = client.Dial(ctx, s.Network, s.Addr, o)
 	}
 	if err != nil {

@@ -31,7 +31,8 @@ func (s *Session) Snapshot(ctx context.Context, path string, functionsOnly bool)
 		v, err := s.query(ctx, "REPLCONF", r[0], r[1])
 		switch {
 		case v.Err() != nil && r[0] != "capa":
-			return fmt.Errorf("the server does not support REPLCONF %s: %w", r[0], err) // it would go on to send the replication stream
+			// Without this option, the server would send the replication stream after the RDB file.
+			return fmt.Errorf("the server does not support REPLCONF %s: %w", r[0], err)
 		case err != nil && v.Err() == nil:
 			return err
 		}
