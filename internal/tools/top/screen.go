@@ -27,7 +27,8 @@ type Options struct {
 // Run displays the deployment until the user quits, the terminal is closed, or ctx is done. It returns
 // the most recent health status.
 func Run(ctx context.Context, d *admin.Deployment, o Options) (last admin.Health, err error) {
-	ctx, cancel := signal.NotifyContext(ctx, syscall.SIGHUP) // main ignores SIGHUP, for the servers' sake
+	// Exit when the terminal closes. Package main ignores SIGHUP so that servers survive a hangup.
+	ctx, cancel := signal.NotifyContext(ctx, syscall.SIGHUP)
 	defer cancel()
 	s := &screen{ctx: ctx, deployment: d, options: o, rates: map[string][]int64{},
 		collector: &eventCollector{options: d.Access().Sentinel, subscribed: map[string]bool{}}, style: console.Style{Color: o.Color}}
