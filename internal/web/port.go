@@ -41,7 +41,7 @@ type Port struct {
 	handler http.Handler
 	closed  bool
 
-	running sync.RWMutex // each request holds it for reading
+	running sync.RWMutex // read-locked by each request, so that close can wait for them all
 }
 
 // Open closes the current listeners and listens on port, unless it is 0. It serves HTTPS if handshake
