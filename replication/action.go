@@ -39,11 +39,12 @@ type (
 	// RoleChanged signals that this server became a master or a replica.
 	RoleChanged struct{ Master bool }
 
-	// TermChanged signals that this server entered a new no-loss term, or that no-loss mode was enabled
-	// or disabled.
+	// TermChanged signals that no-loss mode (synchronous replication) was enabled or disabled, or that
+	// this server entered a new term, which begins each time the sentinels appoint a master.
 	TermChanged struct{}
 
-	// GateChanged signals that the startup gate closed or opened. See Node.Gated.
+	// GateChanged signals that the startup gate, which blocks writes on a restarted master, closed or
+	// opened. See Node.Gated.
 	GateChanged struct{}
 
 	// Deposed closes the client sessions whose replies are waiting for replica ACKs. This server is no

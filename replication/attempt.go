@@ -37,19 +37,23 @@ type Attempt struct {
 	failover      bool     // send PSYNC FAILOVER to promote the target
 	noLossCommand []string // REPLCONF noloss command; nil outside no-loss mode
 	minTerm       uint64   // lowest no-loss term accepted from a master
-	fenced        bool     // no-loss mode: handshake only, so that sentinels discover this replica
-	term          uint64   // the master's no-loss term; valid after Run returns
-	accepted      bool     // the master accepted PSYNC; valid after Run returns
+	// fenced makes a restarted replica in no-loss mode stop after the handshake, so that sentinels
+	// discover it without it syncing.
+	fenced   bool
+	term     uint64 // the master's no-loss term; valid after Run returns
+	accepted bool   // the master accepted PSYNC; valid after Run returns
 
 	// State for comparing the local dataset with the master's. See compare.go.
 	local           lineage.Dataset
 	master          lineage.Dataset // valid after Run returns
 	ancestryUnknown bool            // the master reported only its replication ID
 	monitored       bool
-	guarded         bool // the replica guard applies; no-loss mode relies on terms instead
-	permit          *atomic.Value
-	refused         atomic.Bool // the replica guard rejected the master
-	verified        atomic.Bool // verifyNode accepted the master
+	// guarded rejects a master that lacks local writes (the replica guard). No-loss mode compares terms
+	// instead.
+	guarded  bool
+	permit   *atomic.Value
+	refused  atomic.Bool // the master was rejected because it lacks local writes
+	verified atomic.Bool // verifyNode accepted the master
 
 	state  atomic.Int32
 	total  atomic.Int64 // snapshot size in bytes; 0 if streamed (unknown), -1 until announced
@@ -111,8 +115,8 @@ type FullSync struct {
 	Offset Offset // offset at which the stream resumes; -1 if the master sent none
 	Path   string // temporary file; the event loop renames or removes it
 	Size   int64
-	// Dataset is the lineage of the snapshot. The event loop overwrites it if the RDB file records a
-	// lineage.
+	// Dataset is the snapshot's lineage (replication history). The event loop overwrites it if the RDB
+	// file records a lineage.
 	Dataset *lineage.Dataset
 
 	discardsWrites bool // the master lacks writes that this server has
@@ -346,9 +350,9 @@ var errStaleTerm = errors.New("the master is not active in the current no-loss t
 
 var errFenced = errors.New("waiting for a sentinel to send the current term")
 
-// exchangeTerms sends this replica's no-loss term and copy IDs to the master and reads the master's
-// term. It returns errStaleTerm if that term is missing or outdated. It is a no-op outside no-loss
-// mode.
+// exchangeTerms sends this replica's no-loss term and dataset IDs (see [Copy]) to the master and reads
+// the master's term. It returns errStaleTerm if that term is missing or outdated. It is a no-op outside
+// no-loss mode.
 func (h *handshake) exchangeTerms() error {
 	if h.noLossCommand == nil {
 		return nil

@@ -32,18 +32,19 @@ func (n *Node) DescribeNode(id string, keys int) string {
 	return id
 }
 
-// RecordLineage enables lineage tracking: every write advances the replication offset, and the
-// persistence files record the lineage.
+// RecordLineage enables tracking of the dataset's replication history (lineage): every write advances
+// the replication offset, and the persistence files record the history.
 func (n *Node) RecordLineage() {
 	n.guard.inShard = true
 	n.stream.Activate()
 }
 
-// ConfirmMaster opens the startup gate permanently.
+// ConfirmMaster lets a restarted master accept writes and serve full syncs, by opening its startup gate
+// permanently.
 func (n *Node) ConfirmMaster() { n.confirmRole() }
 
-// ConfirmProvisionally opens the startup gate although a replica is missing. Until the first write, that replica can
-// still return with newer data and replace this master.
+// ConfirmProvisionally lets a restarted master accept writes although one of its replicas is missing.
+// Until the first write, that replica can still return with newer data and replace this master.
 func (n *Node) ConfirmProvisionally() {
 	n.confirmRole()
 	n.guard.provisional, n.guard.writtenAtStart = true, n.stream.Dataset().Written
@@ -59,7 +60,9 @@ func (n *Node) RefusesMaster() bool {
 // restartedStale reports whether a master that has accepted no write since its restart has older data than a replica.
 func restartedStale(master, replica lineage.Dataset) bool {
 	relation := lineage.Compare(master, replica)
-	if relation == lineage.Diverged { // an AOF tail counts as a separate branch; see Stream.RestoreAtLeast
+	// Writes replayed from the end of an AOF get their own branch of the replication history, and so
+	// look diverged; see Stream.RestoreAtLeast.
+	if relation == lineage.Diverged {
 		return len(master.Chain) > 1 && master.Chain[1].ID == replica.Chain.ID() && master.Written < replica.Written
 	}
 	return relation == lineage.Behind

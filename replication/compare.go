@@ -14,9 +14,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Before a full sync replaces its dataset, a replica compares its lineage with the master's. If the
-// master lacks some of the replica's writes, the replica saves a rescue file. A replica monitored by
-// sentinels also needs permission to proceed (see guard.permit).
+// Before a full sync replaces its dataset, a replica compares its replication history (lineage) with
+// the master's. If the master lacks some of the replica's writes, the replica first backs up its data
+// to a rescue file. A replica monitored by sentinels also needs permission to proceed (see
+// guard.permit).
 
 var errMasterLacksData = errors.New("the master lacks writes that this replica has")
 
@@ -24,8 +25,8 @@ var errMasterLacksData = errors.New("the master lacks writes that this replica h
 // sentinels can discover the replica in that master's INFO.
 const refusalLinger = 2 * time.Second
 
-// queryLineage fetches the master's lineage, which the PSYNC reply does not include. A Vedette master
-// that lacks local writes is rejected here, before it starts a snapshot.
+// queryLineage fetches the master's replication history, which the PSYNC reply does not include. A
+// Vedette master that lacks local writes is rejected here, before it starts a snapshot.
 func (h *handshake) queryLineage() error {
 	if h.local.Empty && !h.guarded && h.noLossCommand == nil || h.failover {
 		return nil
@@ -40,8 +41,8 @@ func (h *handshake) queryLineage() error {
 	return h.queryLineageFromInfo()
 }
 
-// queryLineageFromInfo derives the lineage from INFO, for a master that does not support REPLCONF
-// lineage.
+// queryLineageFromInfo derives the master's replication history from INFO, for a master that does not
+// support REPLCONF lineage.
 func (h *handshake) queryLineageFromInfo() error {
 	s, err := h.request("INFO", "replication")
 	if err != nil {
@@ -59,11 +60,13 @@ func (h *handshake) queryLineageFromInfo() error {
 	f := info.Map(string(text))
 	d := lineage.FromInfo(f["master_replid"], f["master_replid2"],
 		info.Int(f["master_repl_offset"], -1), info.Int(f["second_repl_offset"], -1))
-	h.master = lineage.Parse(d.String()) // validates the IDs, which will be persisted
+	// Round-trip through Parse to validate the replication IDs, which will be persisted.
+	h.master = lineage.Parse(d.String())
 	return nil
 }
 
-// acceptFullSync applies the replica guard to the snapshot that the master has announced.
+// acceptFullSync checks whether the snapshot that the master has announced may replace the local data;
+// see checkReplicaGuard.
 func (h *handshake) acceptFullSync(ctx context.Context, full *FullSync) error {
 	if id := string(full.ReplID); h.master.Chain.ID() != id {
 		h.master.Chain, h.ancestryUnknown = lineage.Root(id), !h.master.Known()

@@ -12,7 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// The replica is at offset 42 of replication ID 5, and a master with ID 7 offers a full sync.
+// A full sync that would discard local writes is refused, or preceded by a backup (rescue file). The
+// replica is at offset 42 of replication ID 5, and the master has ID 7.
 func TestGuardAndRescue(t *testing.T) {
 	vedette := func(parent ReplID, fork int64) string {
 		return "+" + lineage.FromInfo(string(testID(7)), string(parent), 99, fork+1).String() + "\r\n"
@@ -27,9 +28,11 @@ func TestGuardAndRescue(t *testing.T) {
 		"-ERR unknown\r\n-NOPERM no\r\n": 42,
 	} {
 		for _, tt := range []struct {
-			guarded    bool
-			permit     ReplID
-			disk, want error // disk is Rescue's result; want applies if the master lacks writes
+			guarded bool
+			permit  ReplID
+			// disk is the error that Options.Rescue returns. want is the attempt's expected error if
+			// the master lacks local writes.
+			disk, want error
 		}{
 			{},
 			{guarded: true, want: errMasterLacksData},

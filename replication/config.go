@@ -21,8 +21,10 @@ type Config struct {
 	DisklessMaxReplicas int           // repl-diskless-sync-max-replicas; 0 waits for the full delay
 	Output              OutputLimit   // client-output-buffer-limit replica
 
-	Durable     bool          // every write is fsynced to the AOF; requires Options.AOFOffset
-	GateTimeout time.Duration // startup-gate-timeout; 0 disables the gate
+	Durable bool // every write is fsynced to the AOF; requires Options.AOFOffset
+	// GateTimeout is startup-gate-timeout: how long a restarted master blocks writes while its role is
+	// unconfirmed. 0 disables the wait.
+	GateTimeout time.Duration
 
 	MinReplicas int           // min-replicas-to-write
 	MaxLag      time.Duration // min-replicas-max-lag
@@ -63,7 +65,8 @@ type Source interface {
 type Options struct {
 	Source Source
 	NewID  func() ReplID // defaults to NewReplID
-	// NewCopy generates copy IDs for no-loss mode (see [Copy]). It defaults to the function NewCopy.
+	// NewCopy generates the IDs by which no-loss mode identifies this server's dataset (see [Copy]). It
+	// defaults to the function NewCopy.
 	NewCopy func() string
 	Log     Log    // nil disables logging
 	Wake    func() // wakes the event loop when a Transfer has data; called from any goroutine

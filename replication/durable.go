@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// In no-loss mode with appendfsync always, a server keeps its copy ID across a crash. A replica then
-// acknowledges only fsynced data, so that after a power failure every member of the in-sync set has
-// every acknowledged write.
+// In no-loss mode with appendfsync always, a server keeps its copy ID, its identity in the in-sync set,
+// across a crash. A replica then acknowledges only fsynced data, so that after a power failure every
+// member of the set has every acknowledged write.
 
 // durableOffset returns how much of the stream a replica may acknowledge.
 func (n *Node) durableOffset() Offset {
@@ -34,7 +34,7 @@ type recovery struct {
 	// be as stale as the data.
 	fenced    bool
 	connected bool   // the replica has connected to an active master
-	target    Offset // that master's offset at connection time
+	target    Offset // offset to catch up to: the master's offset when the replica connected
 }
 
 // isRecovering reports whether the dataset was recovered from disk and has not yet caught up with an
@@ -44,10 +44,10 @@ func (n *Node) isRecovering() bool {
 	return r.pending && !(r.connected && n.stream.Offset() >= r.target)
 }
 
-// keepsCopyID reports whether the copy ID survives this attempt's full sync. It does with appendfsync
-// always: the old files remain until the new ones are complete, and both contain every write the
-// replica acknowledged. With a new ID, the replica would not count as in sync if power failed before
-// that ID reached the Raft log.
+// keepsCopyID reports whether the replica keeps its identity in the in-sync set (its copy ID) through
+// this attempt's full sync. It does with appendfsync always: the old files remain until the new ones
+// are complete, and both contain every write the replica acknowledged. With a new ID, the replica would
+// not count as in sync if power failed before that ID reached the Raft log.
 func (a *Attempt) keepsCopyID() bool { return a.noLossCommand != nil && a.conf.Durable }
 
 // recordPeers saves the addresses of the other in-sync set members whenever a new address appears.
@@ -64,14 +64,14 @@ func (k *noLossMode) recordPeers() {
 	}
 }
 
-// announceTimeout limits a fenced replica's handshake, so that an unreachable address does not delay
-// the next one.
+// announceTimeout limits the handshake by which a restarted replica makes itself known to former peers,
+// so that an unreachable address does not delay the next one.
 const announceTimeout = 2 * time.Second
 
-// rotateAnnounceTarget makes a fenced replica announce itself to its master and its former replicas,
-// round-robin. A master that restarts at a new address is told to replicate from its old address, where
-// sentinels would never discover it. Without it, they may be unable to verify the remaining in-sync
-// member.
+// rotateAnnounceTarget makes a restarted server that may not sync yet announce itself to its master and
+// its former replicas, round-robin. A master that restarts at a new address is told to replicate from
+// its old address, where sentinels would never discover it. They may need this server to verify the
+// data of the remaining in-sync member.
 func (a *Attempt) rotateAnnounceTarget(peers string, attempt int) {
 	if peers == "" {
 		return

@@ -29,8 +29,8 @@ func TestAcknowledgesAfterFsync(t *testing.T) {
 	}
 }
 
-// A replica that reconnects with the same copy ID replaces its old connection, which might otherwise
-// stay half-open.
+// A replica that reconnects with the same dataset (copy ID) replaces its old connection, which might
+// otherwise stay half-open.
 func TestReconnectReplacesStaleConnection(t *testing.T) {
 	n := NewNode(Config{}, Options{})
 	n.stream.Activate()

@@ -24,7 +24,7 @@ func (m *expectedReplicas) start(hadReplicas bool, now time.Time) {
 
 func (m *expectedReplicas) onDisconnect(r *Replica, now time.Time) {
 	if r.peer.Port == 0 || r.peer.RDBOnly || r.state == WaitStart {
-		return // a tool rather than a replica, or its snapshot had not started
+		return // do not expect r back: it is a tool, or its snapshot had not started
 	}
 	if m.disconnectedAt == nil {
 		m.disconnectedAt = make(map[string]time.Time)

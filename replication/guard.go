@@ -21,21 +21,21 @@ type guard struct {
 	monitored bool
 	inShard   bool      // a cluster node in a shard with replicas
 	confirmed bool      // a sentinel or operator has confirmed the role since startup
-	gateUntil time.Time // when the startup gate times out; zero if it is open
+	gateUntil time.Time // until when a restarted master blocks writes (startup gate); zero if open
 
-	provisional    bool // see [Node.ConfirmProvisionally]
+	provisional    bool // writes were allowed while a replica was missing; see [Node.ConfirmProvisionally]
 	writtenAtStart int64
 
 	// permit holds the ReplID of a master (or anyMaster) that may overwrite the local dataset even
 	// though it lacks some local writes. It is cleared once the link is up. Attempt goroutines read it.
 	permit atomic.Value
 
-	// demoted is the lineage at this server's last demotion. Sentinels use it to compute which writes a
-	// failover lost.
+	// demoted is the replication history and offset at this server's last demotion. Sentinels use it to
+	// compute which writes a failover lost.
 	demoted lineage.Dataset
 
-	// discarded is the lineage of the last dataset that was overwritten despite having writes the
-	// master lacked. INFO reports it until discardedUntil.
+	// discarded is the replication history of the last dataset that was overwritten despite having
+	// writes the master lacked. INFO reports it until discardedUntil.
 	discarded      lineage.Dataset
 	discardedUntil time.Time
 
@@ -45,10 +45,14 @@ type guard struct {
 }
 
 const (
-	anyMaster ReplID = "*" // an operator's REPLICAOF names no replication ID
+	// anyMaster in guard.permit allows a sync from any master, since an operator's REPLICAOF names no
+	// replication ID.
+	anyMaster ReplID = "*"
 
 	maxWaitingReplicas = 32
-	waitingReplicaTTL  = 5 * time.Second // a waiting replica tries again every second
+	// waitingReplicaTTL is how long INFO lists a replica that sent a handshake but did not sync. Such a
+	// replica retries every second.
+	waitingReplicaTTL = 5 * time.Second
 )
 
 var errGuardReplIDMismatch = resp.NewError("ERR REPLICAOF GUARD replication ID does not match this master")
@@ -56,22 +60,25 @@ var errGuardReplIDMismatch = resp.NewError("ERR REPLICAOF GUARD replication ID d
 // Monitored reports whether sentinels monitor this server, now or before its restart.
 func (n *Node) Monitored() bool { return n.guard.monitored }
 
-// Monitor turns the guard on. From then on every write advances the replication offset, even without
-// replicas, so that the offset identifies the dataset.
+// Monitor marks this server as monitored by sentinels, which protects its data from being replaced by
+// an older dataset. From then on every write advances the replication offset, even without replicas, so
+// that the offset identifies the dataset.
 func (n *Node) Monitor() {
 	n.guard.monitored = true
 	n.stream.Activate()
 }
 
-// RecordsLineage reports whether the server's files must include the lineage of their dataset.
+// RecordsLineage reports whether the persistence files must include the dataset's replication history.
 func (n *Node) RecordsLineage() bool {
 	return n.guard.monitored || n.guard.inShard || n.noLoss.enabled || n.stream.skipped
 }
 
-// Gated reports whether the startup gate is closed.
+// Gated reports whether the startup gate is closed: this restarted master accepts no writes and starts
+// no full sync until its role is confirmed.
 func (n *Node) Gated() bool { return !n.guard.gateUntil.IsZero() }
 
-// CloseGate closes the startup gate of an unconfirmed master until the given time.
+// CloseGate blocks writes and full syncs on a master whose role has not been confirmed since startup.
+// until is when this startup gate times out.
 func (n *Node) CloseGate(until time.Time) {
 	if n.guard.confirmed || !n.IsMaster() || n.conf.GateTimeout == 0 {
 		return
@@ -89,13 +96,15 @@ func (n *Node) openGate() {
 	}
 }
 
-// confirmRole opens the gate permanently.
+// confirmRole marks this server's role as confirmed, which permanently lifts the block on writes after
+// a restart (the startup gate).
 func (n *Node) confirmRole() {
 	n.guard.confirmed, n.guard.provisional = true, false
 	n.openGate()
 }
 
-// expireGate opens the gate if no sentinel has responded in time. No-loss mode waits without a limit.
+// expireGate lets a restarted master accept writes if no sentinel has confirmed its role in time.
+// No-loss mode waits without a limit.
 func (n *Node) expireGate(now time.Time) {
 	if !n.Gated() || now.Before(n.guard.gateUntil) || n.noLoss.enabled {
 		return
@@ -150,7 +159,8 @@ func (n *Node) permitSync(id ReplID, now time.Time) {
 	}
 }
 
-// refusing reports whether the replica guard has rejected our master.
+// refusing reports whether this replica has rejected its master for lacking some of the replica's
+// writes.
 func (n *Node) refusing() bool {
 	if a := n.link.attempt; a != nil {
 		return a.refused.Load() || n.link.refused && a.State() != LinkTransfer
@@ -158,7 +168,7 @@ func (n *Node) refusing() bool {
 	return n.link.refused
 }
 
-// Dataset returns the lineage and offsets that identify the writes this server has.
+// Dataset returns the replication history and offsets that identify the writes this server has.
 func (n *Node) Dataset() lineage.Dataset {
 	d := n.stream.Dataset()
 	d.Empty = n.opt.Alone == nil
@@ -180,8 +190,8 @@ func (n *Node) Introduced(p *Peer, from string, now time.Time) {
 	}
 }
 
-// recordDiscard reports the current dataset in INFO as discarded. An estimated branch is left out, because the master
-// may have those writes: see [Stream.RestoreAtLeast].
+// recordDiscard makes INFO report the current dataset as discarded. It omits writes whose offsets were
+// only estimated at startup (see [Stream.RestoreAtLeast]), because the master may have them.
 func (n *Node) recordDiscard(now time.Time) {
 	d := n.stream.Dataset()
 	if n.stream.id == n.stream.estimated && len(d.Chain) > 1 {
@@ -190,7 +200,8 @@ func (n *Node) recordDiscard(now time.Time) {
 	n.guard.discarded, n.guard.discardedUntil = d, now.Add(lineage.DiscardReportTime)
 }
 
-// expireReports removes the expired discarded lineage and waiting replicas from INFO.
+// expireReports clears g.discarded and the entries of g.waiting once they expire, so that INFO stops
+// listing them.
 func (g *guard) expireReports(now time.Time) {
 	if now.After(g.discardedUntil) {
 		g.discarded = lineage.Dataset{}
@@ -233,7 +244,8 @@ func (n *Node) guardState() lineage.Guard {
 	return lineage.GuardOn
 }
 
-// AppendGuardInfo appends the guard fields of INFO replication.
+// AppendGuardInfo appends the INFO replication fields about the protection against syncing from stale
+// data; see [guard].
 func (n *Node) AppendGuardInfo(b []byte) []byte {
 	b = fmt.Appendf(b, "vedette_guard:%s\r\n", n.guardState())
 	if n.guard.demoted.Known() {

@@ -22,12 +22,13 @@ const (
 
 // lease is the read lease that the in-sync replicas grant to the master.
 type lease struct {
-	requestedAt time.Time // just before the last marker was sent
-	markerEnd   Offset    // stream offset after that marker; 0 once all members have acknowledged it
+	requestedAt time.Time // time just before the last lease marker was sent
+	markerEnd   Offset    // offset after the last lease marker; 0 once all in-sync replicas have acknowledged it
 	expiresAt   time.Time // no other server can become master before this time
 }
 
-// LeasedReads reports whether reads are confirmed by a lease.
+// LeasedReads reports whether the master serves reads under a lease from its replicas, instead of
+// confirming each read with them.
 func (n *Node) LeasedReads() bool { return n.noLoss.leasedReads }
 
 // Leased reports whether the read lease is valid at now. The caller must sample now after reading the
@@ -43,7 +44,8 @@ func (n *Node) Leased(now time.Time) bool {
 	return now.Before(l.expiresAt)
 }
 
-// RenewLease sends a lease marker if a renewal is due, and reports whether it did.
+// RenewLease asks the replicas to extend the master's read lease if a renewal is due, and reports
+// whether it did.
 func (n *Node) RenewLease(now time.Time) bool {
 	l := &n.noLoss.lease
 	if l.markerEnd != 0 && now.Sub(l.requestedAt) < leaseDuration || now.Sub(l.requestedAt) < leaseRenewInterval {

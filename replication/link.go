@@ -41,7 +41,7 @@ type link struct {
 	failedSyncs    int       // consecutive snapshots that could not be received or loaded
 	failedAttempts int       // consecutive failed attempts; counted only in no-loss mode
 	lastError      linkError
-	refused        bool // the replica guard rejected the master in the last attempt
+	refused        bool // the last attempt rejected the master for lacking local writes
 
 	cached         bool      // a partial resync can be requested (Redis's "cached master")
 	legacySync     bool      // the master supports only SYNC, so no ACKs are sent
@@ -163,10 +163,12 @@ func (n *Node) setMaster(host string, port int, now time.Time) {
 	}
 	if n.Gated() {
 		n.stream.unshift()  // revert to the replication ID that the new master knows
-		n.dropReplicas(now) // they are waiting for a snapshot of unconfirmed data
+		n.dropReplicas(now) // our replicas are waiting for a snapshot of possibly stale data
 	}
 	n.confirmRole()
-	n.guard.permit.Store(anyMaster) // a sentinel restricts this to one ID in the same transaction
+	// Allow the sync to discard local writes. A sentinel narrows this to one replication ID with
+	// REPLICAOF GUARD in the same transaction.
+	n.guard.permit.Store(anyMaster)
 	if n.link.state == LinkConnected {
 		n.emit(CloseMaster{})
 		n.logf(Notice, "Connection with master lost.")
@@ -269,7 +271,8 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	// In no-loss mode writes may wait for this replica, so a broken transfer is repeated without delay.
 	broken := err != nil && a.State() == LinkTransfer && !n.noLoss.enabled
 	switch {
-	case broken, errors.Is(err, errUnusableSnapshot), errors.Is(err, errRescueFailed), n.link.refused && a.accepted: // each costs the master a snapshot
+	// Back off, because each of these failures made the master produce a snapshot.
+	case broken, errors.Is(err, errUnusableSnapshot), errors.Is(err, errRescueFailed), n.link.refused && a.accepted:
 		n.link.failedSyncs++
 		n.retryLater(now)
 	case err != nil:
@@ -308,7 +311,8 @@ func (n *Node) continueStream(o Outcome, master lineage.Dataset, now time.Time) 
 		n.logf(Notice, "Master replication ID changed to %s", o.NewID)
 		before := n.stream.chain
 		n.stream.switchID(o.NewID)
-		if master.Chain.ID() == string(o.NewID) { // the master's lineage has the exact fork offset
+		// Prefer the master's replication history, which has the exact offset at which its ID changed.
+		if master.Chain.ID() == string(o.NewID) {
 			n.stream.chain = master.Chain.Graft(before).Newest(lineage.MaxBranches)
 		}
 		n.dropReplicas(now) // sub-replicas must reconnect to learn the new ID
@@ -355,7 +359,9 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		n.stream.Adopt(n.opt.NewID(), n.stream.Offset())
 	case f.Dataset != nil && f.Dataset.Chain.ID() == string(f.ReplID) && f.Dataset.Offset == int64(f.Offset):
 		n.stream.RestoreDataset(*f.Dataset, false)
-		n.stream.skipped = false // a diverged master disconnects us when it has synchronized again
+		// Do not inherit the master's failed-command flag. A master that has diverged disconnects us
+		// once it has resynced.
+		n.stream.skipped = false
 	default:
 		n.stream.Adopt(f.ReplID, f.Offset)
 	}

@@ -62,7 +62,8 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 	}
 	n.eachReplica(func(old *Replica) {
 		if old != r && p.copyID != "" && old.copyID == p.copyID {
-			n.drop(old, now) // a stale connection with the same copy ID would mask the new one's ACKs
+			// Drop the same replica's earlier connection, which would mask the ACKs on the new one.
+			n.drop(old, now)
 		}
 	})
 	return r, nil

@@ -50,7 +50,7 @@ func (m *model) maybeFailOver() {
 		return
 	}
 	phase := func() agreed.Stand { return m.state.Master("m").Claim.Stand("m") }
-	dead := "" // copy ID that the sentinels consider dead, possibly wrongly
+	dead := "" // ID of the in-sync member that the sentinels consider dead, possibly wrongly
 	if m.r.IntN(2) == 0 {
 		dead = m.nodeAt(master.Addr.Host).noLoss.copyID
 	}

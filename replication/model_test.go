@@ -53,7 +53,7 @@ type model struct {
 	pending        []pendingReply
 	ackedWrites    []int // longest sequence of write IDs observed by any reply
 	writes         int
-	leaders        map[uint64]string // the master's copy ID, by term
+	leaders        map[uint64]string // ID of the master's dataset (see Copy), by term
 }
 
 // modelNode is a simulated data server. Its dataset is the list of writes it has applied.
@@ -62,7 +62,7 @@ type modelNode struct {
 	host         string
 	data         []write
 	highestTerm  uint64 // highest term at the last check
-	copyID       string // copy ID at the last check
+	copyID       string // ID of its dataset (see Copy) at the last invariant check
 	master       *modelNode
 	registration *Replica // this node's entry in its master's replica list
 	attempt      *Attempt

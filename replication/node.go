@@ -26,7 +26,7 @@ type Node struct {
 	resync   resync
 
 	lastCron, lastPing time.Time
-	noPingUntil        time.Time // see Hush
+	noPingUntil        time.Time // PINGs to replicas are suppressed until then; see Hush
 	actions            []Action
 }
 

@@ -33,17 +33,18 @@ func (c Copy) String() string { return c.Addr + "=" + c.ID }
 type noLossMode struct {
 	enabled       bool
 	highestTerm   uint64 // highest term seen; never decreases while enabled
-	copyID        string // changes whenever data may have been lost
-	nextCopyID    string // copy ID after the next full sync
+	copyID        string // identifies this dataset in the in-sync set; changes if data may have been lost
+	nextCopyID    string // value that copyID takes after the next full sync
 	restored      bool   // the copy ID survived a restart and no role has been assigned since
 	recovery      recovery
-	peers         string    // see Possession.Peers
+	peers         string    // comma-separated addresses of its in-sync replicas when it was master
 	promisedUntil time.Time // the master's read lease forbids promotion before this time
 
 	masterState // set only on the active master
 }
 
-// masterState is the state of the active master. It is the zero value on any other server.
+// masterState is the state of the active master, the server that the sentinels appointed for the
+// current no-loss term. It is the zero value on any other server.
 type masterState struct {
 	term        uint64 // 0 or highestTerm: a master that sees a higher term steps down
 	version     uint64 // in-sync set version within this term; older versions are ignored
@@ -68,13 +69,15 @@ type masterState struct {
 // member is a current or joining member of the in-sync set, including the master itself.
 type member struct {
 	Copy
-	committed     bool      // in the committed in-sync set; awaited until the Raft log removes it
-	proposed      bool      // proposed and possibly committed already, so it must be awaited too
-	joinOffset    Offset    // end of the writes acknowledged without it; must be reached before it is proposed
+	committed bool // in the committed in-sync set; its ACKs are required until the Raft log removes it
+	proposed  bool // proposed for the set and possibly committed already, so its ACKs are required too
+	// joinOffset is the end of the writes acknowledged without this replica. The replica must reach it
+	// before being proposed for the in-sync set.
+	joinOffset    Offset
 	addrChanged   bool      // its address differs from the one in the Raft log
 	wasConnected  bool      // it has been connected during this term
 	awaitedOffset Offset    // next offset it must acknowledge; never past the end of the stream
-	waitingSince  time.Time // when that wait began; zero if it was caught up at the last check
+	waitingSince  time.Time // when the wait for awaitedOffset began; zero if caught up at the last check
 }
 
 // backoff keeps a slow replica out of the in-sync set for an exponentially growing delay.
@@ -96,9 +99,9 @@ const (
 	// stallThreshold is the gap between two member checks above which the master assumes that its own
 	// event loop stalled.
 	stallThreshold = 250 * time.Millisecond
-	// maxTermJump is how far a replica's term may be ahead of the local one. A larger jump is
-	// implausible and is rejected. The limit allows for about 1,000 generations (see package
-	// generation).
+	// maxTermJump is how far a replica's no-loss term may be ahead of the local one. A larger jump is
+	// implausible and is rejected. Terms jump each time no-loss mode is enabled (see package
+	// generation), and the limit allows for about 1,000 such jumps.
 	maxTermJump = 1 << 40
 	// removalGracePeriod is how long past ackTimeout the master keeps executing commands and holding
 	// their replies for an unresponsive member. By then the sentinels have removed the member, even on
@@ -116,13 +119,14 @@ var (
 	errNotActiveMaster     = resp.NewError("ERR NOLOSS this server is not the active master of that term")
 )
 
-// rotateCopyID assigns a new copy ID. It must be called whenever data may have been lost or may differ
-// from the master's, because the old ID implies that this server has every acknowledged write.
+// rotateCopyID gives this server's dataset a new ID (see [Copy]). It must be called whenever data may
+// have been lost or may differ from the master's, because sentinels take the old ID as proof that this
+// server has every acknowledged write.
 func (n *Node) rotateCopyID() {
 	n.noLoss.copyID, n.noLoss.nextCopyID, n.noLoss.recovery = n.noLoss.nextCopyID, n.opt.NewCopy(), recovery{}
 }
 
-// NewCopy returns a random copy ID.
+// NewCopy returns a random copy ID, which identifies one server's instance of the dataset.
 func NewCopy() string { return string(NewReplID())[:16] }
 
 // RestoreNoLoss re-enables no-loss mode at startup. The server does not serve clients as a master until
@@ -163,8 +167,8 @@ func (k *noLossMode) handshakeCommand(keepsCopy bool) []string {
 }
 
 // Meet executes REPLCONF noloss term copy next, which a replica sends before PSYNC. The arguments are
-// the highest term the replica has seen, its copy ID, and its copy ID after a full sync. Meet returns
-// this server's term, or 0 if it is not the active master.
+// the highest term the replica has seen, the ID of its dataset (see [Copy]), and the ID it will take
+// after a full sync. Meet returns this server's term, or 0 if it is not the appointed master of a term.
 func (n *Node) Meet(p *Peer, args [][]byte) (term uint64, err error) {
 	if len(args) != 3 {
 		return 0, resp.ErrSyntax
@@ -259,7 +263,9 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 	line("noloss_copy", k.copyID)
 	term := k.highestTerm
 	if k.recovery.fenced && !n.IsMaster() && term > 0 {
-		term-- // sentinels of every version send NOLOSS FOLLOW to a replica whose term is behind
+		// This restarted replica may not sync until it receives NOLOSS FOLLOW. Reporting an older term
+		// makes sentinels of every version send that command.
+		term--
 	}
 	line("noloss_term", strconv.FormatUint(term, 10))
 	switch {

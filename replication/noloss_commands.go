@@ -110,7 +110,9 @@ func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now tim
 			n.stream.Renew() // writes were not recorded, so rule out partial resyncs
 			n.stream.Activate()
 		}
-		if !k.restored { // a restored master keeps its IDs so that replicas can partially resync
+		// A master that restarted with all its data keeps its replication IDs, so that replicas can
+		// partially resync.
+		if !k.restored {
 			n.stream.Shift()
 		}
 		n.dropReplicas(now)
@@ -185,8 +187,8 @@ func (n *Node) becomeReplicaInTerm(term uint64, host string, port int, now time.
 }
 
 // isSuperseded reports whether this server has seen a later term. While no-loss mode is disabled, only
-// terms of the same generation are compared, because the server may have moved to another replica set
-// with lower terms.
+// terms from the same activation of the mode (see package generation) are compared, because the server
+// may have moved to another replica set with lower terms.
 func (k *noLossMode) isSuperseded(term uint64) bool {
 	return term < k.highestTerm && (k.enabled || generation.Of(term) == generation.Of(k.highestTerm))
 }
@@ -219,9 +221,9 @@ func (n *Node) disableNoLoss(term uint64, hasTerm bool) error {
 	return nil
 }
 
-// LeaveSet disables no-loss mode on a server that is leaving its replica set. A replica also gives up
-// its copy ID. The term is reset because it would depose the master of the next replica set that the
-// server joins.
+// LeaveSet disables no-loss mode on a server that is leaving its replica set. A replica also changes
+// its copy ID, so that it no longer counts as in sync. The term is reset because it would depose the
+// master of the next replica set that the server joins.
 func (n *Node) LeaveSet() {
 	_ = n.disableNoLoss(0, false) // cannot fail without a term
 	n.noLoss.highestTerm = 0
@@ -231,7 +233,8 @@ func (n *Node) LeaveSet() {
 }
 
 // Spoiled records that a replicated command failed, so this replica has diverged. In no-loss mode the
-// replica takes a new copy ID, disconnects and schedules a full sync.
+// replica changes its copy ID so that it no longer counts as in sync, disconnects and schedules a full
+// sync.
 func (n *Node) Spoiled(now time.Time) {
 	if !n.noLoss.enabled || n.IsMaster() {
 		return

@@ -38,9 +38,9 @@ func (n *Node) Confirmed() Offset {
 	return k.confirmed
 }
 
-// renewAcks requires fresh ACKs from all members when one reconnects. While disconnected, that member
-// may have been used to verify another member that restarted and whose old connection still appears to
-// be up.
+// renewAcks requires fresh ACKs from all in-sync replicas when one of them, r, reconnects. While r was
+// disconnected, sentinels may have used its data to verify another member that restarted, and whose old
+// connection still appears to be up.
 func (n *Node) renewAcks(r *Replica) {
 	if n.noLoss.member(r.copyID) != nil {
 		n.RequestAcks()
@@ -73,7 +73,7 @@ func (l *masterState) member(id string) *member {
 	return nil
 }
 
-// replicaByCopyID returns the online replica with the given copy ID, or nil.
+// replicaByCopyID returns the online replica whose dataset has the given ID (see [Copy]), or nil.
 func (n *Node) replicaByCopyID(id string) *Replica {
 	for _, r := range n.replicas {
 		if r.state == Online && r.copyID == id {
@@ -125,7 +125,9 @@ func (n *Node) trackMemberAcks(now time.Time) {
 			continue
 		}
 		r := n.replicaByCopyID(m.ID)
-		if r != nil && !r.addrChecked { // a durable replica keeps its copy ID when its address changes
+		// A replica with appendfsync always stays a member across a restart, so it may return at a new
+		// address.
+		if r != nil && !r.addrChecked {
 			addr := addrOf(r.Addr())
 			m.Addr, m.addrChanged, r.addrChecked = addr, m.addrChanged || m.Addr != addr, true
 		}
@@ -216,9 +218,11 @@ func (n *Node) updateProposal(now time.Time) {
 		if r := n.replicaByCopyID(m.ID); r != nil && r.ackOffset >= m.joinOffset && !n.isUnresponsive(m, now) {
 			m.proposed = true
 			want = slices.DeleteFunc(want, func(o Copy) bool { return o.Addr == m.Addr && n.replicaByCopyID(o.ID) == nil && o.ID != k.copyID })
-			want = append(want, m.Copy) // replaces any older copy ID of the same server
+			want = append(want, m.Copy) // replaces any entry for the same server's earlier dataset
 		}
-		change = change || m.proposed // only a new committed set resolves an earlier proposal
+		// An earlier proposal of m may still commit, so keep requesting a change until a new in-sync
+		// set is committed.
+		change = change || m.proposed
 	}
 	if !change {
 		want = nil

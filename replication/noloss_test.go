@@ -29,7 +29,8 @@ func newActiveMaster(t *testing.T, minReplicas int) *harness {
 	return w
 }
 
-// connectSyncedReplica connects a replica with the given copy ID and acknowledges the whole stream.
+// connectSyncedReplica connects a replica whose dataset has the given ID, and acknowledges the whole
+// stream.
 func (w *harness) connectSyncedReplica(port int, id string) *Replica {
 	w.t.Helper()
 	var p Peer
@@ -41,7 +42,7 @@ func (w *harness) connectSyncedReplica(port int, id string) *Replica {
 	return r
 }
 
-// proposedSet returns the copy IDs of the in-sync set that the master proposes.
+// proposedSet returns the member IDs of the in-sync set that the master proposes.
 func (w *harness) proposedSet() string {
 	w.Turn(w.now)
 	var ids []string
@@ -118,7 +119,8 @@ func TestReplicaLeavesInSyncSet(t *testing.T) {
 	}
 }
 
-// A full sync switches the replica to the copy ID that it announced in the handshake.
+// After a full sync, the replica's dataset has the new ID (see [Copy]) that the replica announced in
+// the handshake.
 func TestFullSyncChangesCopyID(t *testing.T) {
 	w := newHarness(t, nil)
 	first, next := w.noLoss.copyID, w.noLoss.nextCopyID
@@ -181,7 +183,8 @@ func TestNoLossSyntax(t *testing.T) {
 	}
 }
 
-// A replica that leaves its replica set gets a new copy ID and resets its term.
+// A replica that leaves its replica set resets its term and changes its copy ID, so that it no longer
+// counts as in sync.
 func TestLeaveSet(t *testing.T) {
 	w := newHarness(t, nil)
 	w.execNoLoss("FOLLOW 7 10.0.0.1 6379", "")

@@ -25,7 +25,7 @@ type Peer struct {
 	NoData     bool   // rdb-filter-only without keys
 	NoFunction bool   // rdb-filter-only without functions
 
-	copyID, nextCopyID string // no-loss mode only; see Node.Meet
+	copyID, nextCopyID string // IDs of its dataset now and after a full sync (no-loss mode); see Node.Meet
 }
 
 // maxIPLen limits ip-address to the maximum length of a host name.

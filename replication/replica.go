@@ -53,7 +53,7 @@ type Replica struct {
 	ackAt      time.Time
 	softSince  time.Time // when it exceeded the soft output limit; zero while below it
 
-	copyID      string // "" outside no-loss mode
+	copyID      string // identifies its dataset in the in-sync set; "" outside no-loss mode
 	hasAcked    bool   // it has sent at least one ACK
 	addrChecked bool   // its address has been compared with the one in the in-sync set
 }

@@ -21,13 +21,13 @@ type Stream struct {
 	id              ReplID
 	id2             ReplID        // replication ID before the last promotion; "" if none
 	id2End          Offset        // id2 is valid up to this offset
-	chain           lineage.Chain // id and its ancestors
+	chain           lineage.Chain // the replication ID and the earlier IDs it descends from
 	controlStart    Offset        // start of the trailing PING and GETACK commands; see payloadEnd
 	endsWithControl bool          // the stream ends with a PING or GETACK
 	written         Offset        // offset after the last command that changed data
 	db              int           // database of the last SELECT in the stream; -1 unknown
 
-	estimated ReplID // ID of the branch created by RestoreAtLeast
+	estimated ReplID // replication ID that RestoreAtLeast gave to data with an inexact offset
 
 	skipped   bool // a replicated command failed locally, first at offset skippedAt
 	skippedAt Offset
@@ -48,7 +48,7 @@ func NewStream(backlogSize int64, newID func() ReplID) *Stream {
 	return s
 }
 
-// Dataset returns the lineage of the data that the stream has produced.
+// Dataset returns the replication history and offsets of the data that the stream has produced.
 func (s *Stream) Dataset() lineage.Dataset {
 	return lineage.Dataset{Chain: s.chain, Offset: int64(s.ring.end), Written: int64(s.written),
 		Skipped: s.skipped, SkippedAt: int64(s.skippedAt)}
@@ -198,7 +198,7 @@ func (s *Stream) Restore(id ReplID, at Offset, asMaster bool) {
 	s.RestoreDataset(lineage.FromInfo(string(id), "", int64(at), 0), asMaster)
 }
 
-// RestoreDataset is Restore for files that record their lineage.
+// RestoreDataset is like Restore, for persistence files that record the whole replication history d.
 func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 	own := s.id
 	s.Adopt(ReplID(d.Chain.ID()), Offset(d.Offset))
@@ -208,9 +208,10 @@ func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 	}
 }
 
-// RestoreAtLeast is like RestoreDataset for files that contain d and possibly later writes, of which
-// extra bytes are known. The dataset gets its own lineage branch, so it can be compared with others but
-// cannot be the basis of a partial resync.
+// RestoreAtLeast is like RestoreDataset for files that contain the dataset d plus possibly later
+// writes, at least extra bytes of them. As the exact offset is unknown, the data gets its own branch of
+// the replication history: it can be compared with other datasets, but cannot be the basis of a partial
+// resync.
 func (s *Stream) RestoreAtLeast(d lineage.Dataset, extra int64) {
 	s.RestoreDataset(d, true)
 	s.id2, s.id2End, s.estimated = "", 0, s.id
@@ -227,8 +228,8 @@ func (s *Stream) Shift() {
 	s.db = -1
 }
 
-// branch forks the lineage under id. If a replicated command was skipped, the fork point is that
-// command, and the old ID is invalid for partial resyncs.
+// branch forks the replication history under the new ID id. If a replicated command failed locally, the
+// fork point is that command, and the old ID is invalid for partial resyncs.
 func (s *Stream) branch(id ReplID) {
 	if !s.skipped {
 		s.switchID(id)
