@@ -46,7 +46,8 @@ func (c *session) needsAuth() bool {
 func (c *session) resetUser() {
 	u := c.s.users.Default()
 	if _, embedded := c.conn.(embeddedConn); embedded {
-		u = acl.New(frontend.RoleSentinel.ACL()).Default() // unrestricted, whatever the operator's rules
+		// An embedded proxy gets an unrestricted user, regardless of the configured ACL rules.
+		u = acl.New(frontend.RoleSentinel.ACL()).Default()
 	}
 	c.setUser(u, u.OpenToAll())
 }

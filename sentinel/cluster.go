@@ -30,7 +30,8 @@ import (
 // sentinels. A "change number" is a fencing token that increases each time supervision starts or ends.
 
 const (
-	// promiseTimeout is how long to wait for one more master to accept CLUSTER OBEY before aborting.
+	// promiseTimeout is how long to wait for one more master to accept supervision (CLUSTER OBEY)
+	// before aborting.
 	promiseTimeout        = 5 * time.Second
 	promiseRetryInterval  = 100 * time.Millisecond
 	clusterRequestTimeout = 2 * time.Second // per node
@@ -60,7 +61,9 @@ func (lp *loop) startClusterJob(a failover.TendCluster) {
 					lp.s.log.Warn().Err(err).Str("cluster", a.Name).Msg("cannot start or end supervision of a Redis Cluster yet")
 				}
 				lp.clusterErrors[a.Name] = err.Error()
-			case a.Stage == failover.ClusterBegun || lp.m.Agreed().Master(a.Name) == nil: // otherwise a retry follows, so keep the last error
+			// Supervision has started or ended. After any other stage a retry follows, so the last
+			// error is kept.
+			case a.Stage == failover.ClusterBegun || lp.m.Agreed().Master(a.Name) == nil:
 				delete(lp.clusterErrors, a.Name)
 			}
 		})
@@ -99,7 +102,8 @@ func (c *clusterJob) locate(ctx context.Context) {
 	})
 }
 
-// begin proposes ClusterBegin with an odd change number higher than any the masters have seen.
+// begin proposes ClusterBegin, which starts supervision, with an odd fencing token (change number)
+// higher than any the masters have seen.
 func (c *clusterJob) begin(ctx context.Context) error {
 	nodes, err := c.nodes(ctx, c.Nodes[0])
 	if err != nil {
@@ -176,8 +180,8 @@ func infoUint(text, name string) (n uint64, ok bool) {
 	return 0, false
 }
 
-// takeOver sends CLUSTER OBEY to all masters and then commits the slot map. If any master refuses or
-// times out, the attempt is rolled back.
+// takeOver asks all masters to leave failovers to the sentinels (CLUSTER OBEY), and then commits the
+// slot map. If any master refuses or times out, the attempt is rolled back.
 func (c *clusterJob) takeOver(ctx context.Context) error {
 	p := promiseCollector{c: c, promised: map[string]bool{}, claims: map[slotClaim]bool{}, slotOwners: map[string]diagnosis.ClusterNode{}}
 	var err error
@@ -200,21 +204,22 @@ func (c *clusterJob) takeOver(ctx context.Context) error {
 	return errors.Join(err, c.propose(ctx, failover.ClusterEnd{Name: c.Name, Change: c.Change, Nodes: p.asked, GivesUp: true}))
 }
 
-// promiseCollector tracks which masters have accepted CLUSTER OBEY and merges the slot ownership they
-// reported afterwards.
+// promiseCollector tracks which masters have agreed to leave failovers to the sentinels (CLUSTER OBEY),
+// and merges the slot ownership they reported afterwards.
 type promiseCollector struct {
 	c          *clusterJob
 	mu         sync.Mutex              // guards what follows
-	promised   map[string]bool         // keyed by node ID
-	view       []diagnosis.ClusterNode // CLUSTER NODES of the first master to accept
+	promised   map[string]bool         // masters that have accepted supervision, by node ID
+	view       []diagnosis.ClusterNode // CLUSTER NODES of the first master to accept supervision
 	asked      []failover.Addr
-	claims     map[slotClaim]bool                         // lines already merged
+	claims     map[slotClaim]bool                         // CLUSTER NODES lines already merged
 	owners     [diagnosis.SlotCount]diagnosis.ClusterNode // per slot, the owner with the highest config epoch
-	slotOwners map[string]diagnosis.ClusterNode           // every reported slot owner, by ID; all must accept
+	slotOwners map[string]diagnosis.ClusterNode           // every reported slot owner, by ID; all must accept supervision
 	ownerIDs   []string                                   // keys of slotOwners, in discovery order
 }
 
-// collect sends CLUSTER OBEY to every master that owns a slot in any master's view.
+// collect requests supervision (CLUSTER OBEY) of every master that owns a slot in any master's CLUSTER
+// NODES output.
 func (p *promiseCollector) collect(ctx context.Context) error {
 	first, err := p.c.nodes(ctx, p.c.Nodes[0])
 	if err != nil {
@@ -245,8 +250,8 @@ func (p *promiseCollector) ownerOf(id string) diagnosis.ClusterNode {
 	return p.slotOwners[id]
 }
 
-// requestPromise sends CLUSTER OBEY to n and merges its view, unless n owns no slots or has already
-// accepted.
+// requestPromise asks n to accept supervision (CLUSTER OBEY) and merges its CLUSTER NODES output,
+// unless n owns no slots or has already accepted.
 func (p *promiseCollector) requestPromise(ctx context.Context, n diagnosis.ClusterNode) error {
 	addr, err := failover.ParseAddr(n.Addr)
 	p.mu.Lock()

@@ -100,7 +100,9 @@ func TestStateSurvivesRestart(t *testing.T) {
 		w.set.nodes[0].kill()
 		w.await(5*time.Second, "switch", func() bool { return w.agree("10.0.1.1") })
 		w.await(5*time.Second, "+failover-end", func() bool { return w.count("+failover-end master") == 1 })
-		time.Sleep(time.Second) // let them persist the state that is served until a leader is elected
+		// Let the sentinels persist the state that they serve after a restart, until a leader is
+		// elected.
+		time.Sleep(time.Second)
 		now := w.sentinels[0].master()["ip"]
 		for _, x := range w.sentinels {
 			x.kill()

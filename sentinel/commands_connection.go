@@ -20,7 +20,7 @@ func connectionCommands() []commandEntry {
 	}
 }
 
-// PING [handleMessage]
+// PING [message]
 func cmdPing(_ context.Context, c *session, args [][]byte) error {
 	if len(args) > 2 {
 		return resp.BadArity("ping")

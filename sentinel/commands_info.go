@@ -64,7 +64,8 @@ func cmdInfo(_ context.Context, c *session, args [][]byte) error {
 		b.WriteString("# " + section.name + "\r\n")
 		section.write(c.s, &b)
 	}
-	c.w.BulkString(b.String()) // even in RESP3, where a data server sends a verbatim string
+	// A sentinel replies with a bulk string even in RESP3, where a data server sends a verbatim string.
+	c.w.BulkString(b.String())
 	return nil
 }
 
@@ -237,7 +238,8 @@ func (s *Sentinel) infoSentinel(b *strings.Builder) {
 	field(b, "sentinel_running_scripts", running)
 	field(b, "sentinel_scripts_queue_length", queued)
 	field(b, "sentinel_simulate_failure_flags", s.failures.Load())
-	if paused > 0 { // Redis has no such field
+	// Redis has no field for paused masters, so it appears only while there are any.
+	if paused > 0 {
 		field(b, "sentinel_failovers_paused", paused)
 	}
 	for i, l := range lines {

@@ -117,8 +117,8 @@ func sentinelRemove(ctx context.Context, c *session, args [][]byte) error {
 var errTakingOver = resp.NewError("INPROG The cluster is being taken over by the sentinels, try again in a few seconds")
 
 // releaseCluster ends supervision of a Redis Cluster, returning it to native elections. Unreachable
-// nodes are released when they return; repeating the call with now set abandons them. done is false if
-// the caller should remove an ordinary master of that name instead.
+// nodes are released when they return, unless the call is repeated with now == true, which gives up on
+// them. done is false if the caller should remove an ordinary master of that name instead.
 func (c *session) releaseCluster(ctx context.Context, name string, now bool) (done bool, err error) {
 	var cluster *failover.Cluster
 	monitored, noLossShard := false, ""

@@ -33,7 +33,8 @@ func sentinelHistory(ctx context.Context, c *session, args [][]byte) error {
 			return err
 		}
 	} else if err := c.withMaster(ctx, []byte(name), func(lp *loop, _ *failover.Master) { collect(lp) }); err == errNoSuchMaster {
-		if err := c.s.do(ctx, collect); err != nil { // a removed master may still have history
+		// Do not require that the master exists: a removed master may still have history.
+		if err := c.s.do(ctx, collect); err != nil {
 			return err
 		}
 		if len(records) == 0 {

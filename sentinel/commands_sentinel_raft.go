@@ -31,7 +31,9 @@ func sentinelRaft(ctx context.Context, c *session, args [][]byte) error {
 		return c.replyMembershipChange(c.s.quorum.Remove(ctx, string(words[1])))
 	case resp.Is(args[2], "transfer") && len(args) <= 4:
 		return c.replyMembershipChange(c.s.quorum.Transfer(ctx, string(slices.Concat(words[1:]...))))
-	case resp.Is(args[2], "takeover") && len(args) == 3: // no partition check, since this does not itself replace a master
+	// Unlike FAILOVER … TAKEOVER, this replaces no master, so it does not check whether the lost
+	// peers are merely partitioned.
+	case resp.Is(args[2], "takeover") && len(args) == 3:
 		return c.ok(c.s.takeOver(ctx))
 	case resp.Is(args[2], "drop-former-secrets") && len(args) == 3:
 		return c.ok(c.s.quorum.DropFormerSecrets())

@@ -71,7 +71,7 @@ func sentinelFacts(ctx context.Context, c *session, args [][]byte) error {
 const (
 	refreshTimeout    = 200 * time.Millisecond // how long a client waits for fresh INFO replies
 	refreshPoll       = 10 * time.Millisecond
-	maxRefreshMasters = 20 // above this, skip the refresh to avoid a burst of INFO replies
+	maxRefreshMasters = 20 // with more masters, skip the INFO refresh to avoid a burst of replies
 )
 
 // facts refreshes the INFO of a replica set and returns the input for its diagnosis.

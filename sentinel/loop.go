@@ -23,7 +23,8 @@ const (
 	// statusPeriod is the approximate interval at which the event loop polls the Raft status, even
 	// without a change notification. Polls share a wake-up with a tick when possible.
 	statusPeriod = time.Second
-	// socketRecheckInterval is the pause before an empty socket is checked again.
+	// socketRecheckInterval is how long anyUnread waits before it rechecks a socket that had no unread
+	// PING reply.
 	socketRecheckInterval = 20 * time.Millisecond
 	// maxDrainRounds limits the 1 ms waits in drainSockets.
 	maxDrainRounds = 10
@@ -41,8 +42,8 @@ type loop struct {
 
 	storeFault      string                   // last published Raft store fault
 	expiryUrgency   int                      // last published urgency of the TLS certificate's expiry
-	quorum          failover.Quorum          // last value passed to the state machine
-	peers           map[string]failover.Peer // last values passed to the state machine
+	quorum          failover.Quorum          // Raft status last passed to the state machine
+	peers           map[string]failover.Peer // peer states last passed to the state machine
 	proxies         map[string]*proxyGroup   // by master name
 	onAnswer        map[uint64]func(string)  // callbacks for failover.Answer, by request token
 	onRenew         map[uint64]func(bool)    // callbacks for failover.AnswerRenew, by request token

@@ -24,7 +24,8 @@ const (
 	drainPollInterval = time.Millisecond
 )
 
-// proxyDrain is one drain of a master's proxies.
+// proxyDrain is the state of one drain, in which a master's proxies hold back new requests during a
+// planned failover.
 type proxyDrain struct {
 	s    *Sentinel
 	name string
@@ -33,8 +34,8 @@ type proxyDrain struct {
 	group         *proxyGroup
 	order         proxy.DrainOrder
 	old           failover.Addr
-	links         *nodeLinks // of the old master
-	clientCommand string     // the name of CLIENT there
+	links         *nodeLinks // monitoring links to the old master
+	clientCommand string     // the old master's name for CLIENT, which may be renamed
 
 	conn *client.Conn // to the old master; opened by unblock
 }
@@ -59,7 +60,8 @@ func (s *Sentinel) withDrainedProxies(ctx context.Context, name string, start fu
 	return err
 }
 
-// run closes drained when the failover may start, and learns from started whether it has.
+// run performs the drain. It closes drained when the failover may start, and then receives from started
+// whether the failover did start.
 func (d *proxyDrain) run(ctx context.Context, drained chan<- struct{}, started <-chan bool) {
 	if !d.await(ctx, failoverTimeout, d.begin) || d.group == nil {
 		close(drained)
@@ -90,7 +92,8 @@ func (d *proxyDrain) await(ctx context.Context, limit time.Duration, done func(*
 	return false
 }
 
-// begin orders the drain, unless it would be useless. It returns false while another drain is active.
+// begin tells the proxies to hold new requests. It does nothing if there are no proxies, or the master
+// is unresponsive or already failing over. It returns false while another drain is active.
 func (d *proxyDrain) begin(lp *loop, m *failover.Master) bool {
 	view, _ := lp.m.Master(time.Now(), m.Name)
 	g, links := lp.proxies[m.Name], lp.links[view.Node]
@@ -132,12 +135,15 @@ func (d *proxyDrain) awaitQuiet(ctx context.Context) bool {
 	return false
 }
 
-// progress reports whether all proxies are drained, and takes the client IDs that they have reported.
+// progress reports whether all proxies are drained. It also returns and clears the client IDs of their
+// connections that are in a blocking command on the old master.
 func (d *proxyDrain) progress(lp *loop, m *failover.Master) (quiet bool, blocked []int64) {
 	quiet = true
 	for _, r := range lp.liveProxies(d.name) {
 		quiet = quiet && r.Drain == d.order.ID && r.Busy == 0
-		if r.Drain == d.order.ID && m.Addr == d.old && lp.routesTo(r, d.old) { // on another server, an ID means another client
+		// Client IDs are per server, so accept only those from a proxy that is connected to the old
+		// master.
+		if r.Drain == d.order.ID && m.Addr == d.old && lp.routesTo(r, d.old) {
 			blocked, r.Blocked = append(blocked, r.Blocked...), nil
 		}
 	}
@@ -176,13 +182,14 @@ func (d *proxyDrain) decided(_ *loop, m *failover.Master) bool {
 	return m.Addr != d.old || m.Claim == nil
 }
 
-// followed reports whether publishers can continue without a subscriber missing their messages.
+// followed reports whether the proxies have moved their Pub/Sub subscribers to the new master, so that
+// publishers can resume without messages being missed.
 func (d *proxyDrain) followed(lp *loop, m *failover.Master) bool {
 	if m.Addr == d.old {
 		return true
 	}
 	for _, r := range lp.liveProxies(d.name) {
-		// A proxy that has not even acknowledged the drain has used up its wait.
+		// Skip a proxy that never acknowledged the drain: awaitQuiet has already timed out on it.
 		if r.Drain == d.order.ID && (!lp.routesTo(r, m.Addr) || r.Subscribers > 0) {
 			return false
 		}

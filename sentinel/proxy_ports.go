@@ -22,7 +22,8 @@ const (
 	localSentinel = "local"
 	// proxyShutdownTimeout leaves time to close the remaining clients within shutdownTimeout.
 	proxyShutdownTimeout = shutdownTimeout - time.Second
-	// filesPerProxyClient counts its two connections, and a pending TLS handshake.
+	// filesPerProxyClient is the file descriptor budget per client: its connection to the proxy, the
+	// proxy's connection to the server, and a pending TLS handshake.
 	filesPerProxyClient = 3
 )
 

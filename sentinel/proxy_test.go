@@ -61,7 +61,8 @@ func TestProxyRegistryIsBounded(t *testing.T) {
 	})
 }
 
-// A proxy that stays busy delays a refused failover by drainWait, and is released immediately.
+// A proxy whose requests never finish delays SENTINEL FAILOVER by drainWait. If the failover is then
+// refused, the proxy may resume immediately.
 func TestProxyDrainIsBounded(t *testing.T) {
 	for master, wantUnblock := range map[string]bool{"10.0.1.1:6379": true, "10.0.1.2:6379": false} {
 		withEnv(t, func(w *testEnv) {

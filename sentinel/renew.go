@@ -8,9 +8,9 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// A sentinel that runs a failover renews its failover claim, like a lease, by an RPC to the Raft leader
-// that bypasses the Raft log. Renewals are batched with one request in flight, so a hundred concurrent
-// failovers cost the same as one.
+// A sentinel's failover claim, its exclusive right to run a failover, is renewed like a lease, by an
+// RPC to the Raft leader that bypasses the Raft log. Renewals are batched with one request in flight,
+// so a hundred concurrent failovers cost the same as one.
 
 const (
 	renewTimeout = 400 * time.Millisecond // per request
@@ -18,7 +18,8 @@ const (
 	maxRenewals  = 4096                   // failover claims per request
 )
 
-// renewals batches failover claim renewals.
+// renewals batches the requests that extend this sentinel's right to run its failovers (failover
+// claims).
 type renewals struct {
 	inFlight bool             // a request is awaiting its reply
 	next     []failover.Renew // batch for the next request
@@ -67,7 +68,8 @@ func (lp *loop) renewed(batch []failover.Renew, sent time.Time, reply []byte) {
 	}
 }
 
-// renew asks the Raft leader, which may be this sentinel, to renew a batch of failover claims.
+// renew asks the Raft leader, which may be this sentinel, to extend this sentinel's right to run the
+// failovers in batch.
 func (s *Sentinel) renew(ctx context.Context, batch []failover.Renew) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
@@ -95,8 +97,8 @@ func (s *Sentinel) handlePeerRequest(kind string, body []byte) ([]byte, error) {
 	return s.handleRenewals(body)
 }
 
-// handleRenewals renews the failover claims that the state machine accepts. It fails unless this
-// sentinel can verify its Raft leadership.
+// handleRenewals extends a sentinel's right to run failovers (its failover claims), as far as the state
+// machine accepts. It fails unless this sentinel can verify its Raft leadership.
 func (s *Sentinel) handleRenewals(body []byte) ([]byte, error) {
 	var requests []renewal
 	if err := json.Unmarshal(body, &requests); err != nil {

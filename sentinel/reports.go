@@ -252,7 +252,8 @@ func (lp *loop) handleHello(via failover.Node, h parse.Hello, now time.Time) {
 		return
 	}
 	if !lp.s.usable(h.MasterIP) {
-		h.ConfigEpoch = 0 // keep the state machine from adopting the address
+		// Epoch 0 keeps the state machine from adopting the unusable master address.
+		h.ConfigEpoch = 0
 	}
 	at, all := lp.s.quorum.Heard(h.ID, addr.String(), h.Text(), h.Code)
 	if addr, _ = failover.ParseAddr(at); addr.IsZero() {

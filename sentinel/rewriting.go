@@ -78,7 +78,8 @@ func (s *Sentinel) writeConfig(st State) error {
 	defer s.rewriteMu.Unlock()
 	edits, agreed := s.quorum.Edits(), quorum.DirectivesOf(st.Agreed)
 	for _, edit := range edits {
-		st.Agreed.Apply(0, edit) // uncommitted edits exist only in the file, so preserve them
+		// An operator's edits exist only in sentinel.conf until Raft commits them, so preserve them.
+		st.Agreed.Apply(0, edit)
 	}
 	if !quorum.Removals(edits) {
 		return s.opts.Rewrite(st) // the edits will be detected again after a restart

@@ -28,7 +28,8 @@ func TestLastRewrite(t *testing.T) {
 				written.Store(0)
 				signal(s.rewrite)
 				synctest.Wait()
-				if changed { // while the file is being written
+				// Signal another change while the first rewrite is still in progress.
+				if changed {
 					signal(s.rewrite)
 				}
 				stop()

@@ -75,7 +75,8 @@ func (s *Sentinel) Run(ctx context.Context) error {
 		s.opts.Ready()
 	}
 	s.checkLocalScripts(localScripts(s.opts.Config.Initial))
-	storeCtx, closeStore := context.WithCancel(context.WithoutCancel(ctx)) // the last rewrite needs the store
+	// The Raft store must outlive ctx, because the final sentinel.conf rewrite uses it.
+	storeCtx, closeStore := context.WithCancel(context.WithoutCancel(ctx))
 	defer closeStore()
 	wg.Go(func() { s.fail(s.quorum.Run(storeCtx)) })
 	var rewrites sync.WaitGroup
@@ -112,8 +113,8 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	return nil
 }
 
-// shutdownTimeout bounds the wait for goroutines after the final rewrite. Abandoning a write is as safe
-// as a crash, and the Raft store stays locked until the write returns.
+// shutdownTimeout bounds the wait for goroutines after the final sentinel.conf rewrite. Abandoning a
+// hung disk write is as safe as a crash, and the Raft store stays locked until the write returns.
 const shutdownTimeout = 3 * time.Second
 
 // inBackground runs f and closes the channel when it has returned.

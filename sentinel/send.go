@@ -30,7 +30,8 @@ type pendingSend struct {
 // send passes commands to a data node.
 func (lp *loop) send(a failover.Send) {
 	entry := lp.s.log.Info()
-	if a.Purpose == failover.PurposeShard || a.Purpose == failover.PurposeGuard { // these are routine
+	// CLUSTER LEAD, CLUSTER FOLLOW and SLAVEOF GUARD are sent routinely, so log them at debug level.
+	if a.Purpose == failover.PurposeShard || a.Purpose == failover.PurposeGuard {
 		entry = lp.s.log.Debug()
 	}
 	entry.Stringer("node", a.Node).Str("purpose", string(a.Purpose)).Msg("sending command to data server")

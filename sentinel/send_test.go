@@ -13,7 +13,9 @@ import (
 
 // No command is dropped from a burst of commands that require leadership verification.
 func TestBurstOfVerifiedCommands(t *testing.T) {
-	const perNode = link.MostPending - 10 // the total exceeds maxJobs
+	// Commands per node. Each link can hold this many, but the sum over all nodes exceeds maxJobs, the
+	// limit on background jobs.
+	const perNode = link.MostPending - 10
 	withEnv(t, func(w *testEnv) {
 		var leader *testSentinel
 		w.await(10*time.Second, "leader", func() bool {

@@ -58,7 +58,8 @@ func TestSupervisionRequiresAllMasters(t *testing.T) {
 		}
 		w.await(10*time.Second, "release of all nodes", func() bool { frozen.host.Thaw(); defer frozen.host.Freeze(); return released() })
 		reason := ""
-		for _, x := range w.sentinels { // only the Raft leader has the error
+		// Ask every sentinel, because only the Raft leader knows why supervision failed.
+		for _, x := range w.sentinels {
 			got, err := x.do("SENTINEL WHY orders")
 			reason += fmt.Sprint(got, err)
 		}

@@ -58,7 +58,7 @@ func (c *session) changeSubscriptions(change func(*frontend.Subscribers[*session
 	defer all.mu.Unlock()
 	change(&all.Subscribers)
 	if c.attrs.Reply.Silent() {
-		return nil // execute discards the confirmations
+		return nil // CLIENT REPLY is OFF or SKIP, so execute discards the confirmations
 	}
 	defer c.resetReplyBuffer()
 	if err := c.out.push(c.w.Buf); err != nil {

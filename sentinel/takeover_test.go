@@ -50,7 +50,8 @@ func TestTakeoverWhileAThirdJoins(t *testing.T) {
 		second.start()
 		w.await(time.Minute, "cluster of two", func() bool { return x.voters() == 2 && second.voters() == 2 })
 		for _, y := range w.sentinels[:2] {
-			w.net.Delay(third.host.IP(), y.host.IP(), 50*time.Millisecond, 0) // so that catching up takes a while
+			// Add latency so that the third sentinel takes a while to catch up with the Raft log.
+			w.net.Delay(third.host.IP(), y.host.IP(), 50*time.Millisecond, 0)
 		}
 		third.start()
 		w.await(time.Minute, "non-voting member", func() bool { return len(x.s.quorum.Status().Members) == 3 && x.voters() == 2 })
@@ -82,7 +83,8 @@ func TestFailoverRightAfterALoneStart(t *testing.T) {
 	})
 }
 
-// An error means that the sentinel has not taken over, and a takeover is never reported as an error.
+// SENTINEL FAILOVER … TAKEOVER replies with an error exactly if the sentinel has not taken over, that
+// is, has not continued without its peers.
 func TestTakeoverIsAllOrNothing(t *testing.T) {
 	for _, tt := range []struct {
 		options        string
