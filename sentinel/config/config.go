@@ -76,7 +76,8 @@ type Config struct {
 	// ProxyPorts maps master names to the ports of embedded proxies. They listen on the Bind addresses,
 	// with TLS if TLSPort is set.
 	ProxyPorts map[string]int
-	// ProxyLendCertificate admits proxy clients without a certificate even if TLSLinks is set.
+	// ProxyLendCertificate admits proxy clients that have no certificate, even though with TLSLinks the
+	// proxy presents its own certificate to the data servers on their behalf.
 	ProxyLendCertificate bool
 
 	LogLevel string // debug, verbose, notice (default), warning or nothing

@@ -113,7 +113,7 @@ func (c *Conf) readPlain(d conf.Directive) error {
 		on, err := conf.ParseBool(strings.Join(d.Args, " "))
 		c.Config.TLSLinks = on
 		return err
-	case d.Name == "http-port": // a top-level directive only in redis.conf
+	case d.Name == "http-port": // in sentinel.conf, this must be written as "sentinel http-port"
 		return d.Errorf("in sentinel.conf, use: sentinel %s %s", d.Name, strings.Join(d.Args, " "))
 	case d.Name == "maxclients":
 		return number(&c.Config.MaxClients, 1, 1<<31-1)
