@@ -71,7 +71,9 @@ func (d *dashboard) apiEvents(w http.ResponseWriter, r *http.Request) {
 	count := parseCount(r.FormValue("count"), defaultEventCount)
 	limit := count
 	if r.FormValue("after") != "" {
-		limit = math.MaxInt // Events drops the oldest, which a paging client needs first
+		// With a limit, Events returns the newest events, but a paging client needs the oldest. Fetch
+		// all and truncate below.
+		limit = math.MaxInt
 	}
 	events, _ := d.Events(r.FormValue("master"), after, limit)
 	reply(w, events[:min(count, len(events))], nil)

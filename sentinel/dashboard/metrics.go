@@ -261,7 +261,8 @@ func (c *failoverStats) put(s *web.Samples, masters []overview.Master) {
 	}
 }
 
-// proxySource is an optional extension of [Source], which is released and cannot grow.
+// proxySource is optionally implemented by a [Source] to add proxy metrics. Source is public API, so
+// adding a method to it would break existing implementations.
 type proxySource interface {
 	GatherProxies(context.Context, *web.Samples)
 }
