@@ -111,7 +111,7 @@ func (c *checker) readMeta(id uint64) (meta, error) {
 	return m, nil
 }
 
-// claim records the only reference to a page. This also rules out cycles.
+// claim marks a page as referenced, and fails if it already was. This also rules out cycles.
 func (c *checker) claim(id uint64) error {
 	if id >= c.pages || c.seen[id] {
 		return corrupt("invalid reference to page %d", id)
@@ -120,7 +120,7 @@ func (c *checker) claim(id uint64) error {
 	return nil
 }
 
-// readPage claims and returns a page with its overflow pages.
+// readPage returns a page with its overflow pages, and marks them all as referenced.
 func (c *checker) readPage(id uint64) ([]byte, error) {
 	if err := c.claim(id); err != nil {
 		return nil, err
