@@ -20,7 +20,8 @@ const (
 	// soloBootstrapPeriods is how long a sentinel with quorum 1 waits for peers before it bootstraps a
 	// single-member cluster.
 	soloBootstrapPeriods = 5
-	// promiseExpiryPeriods is how long a candidate may be unresponsive before a promise to it expires.
+	// promiseExpiryPeriods is how long a bootstrap candidate may be unresponsive before a promise to
+	// join its cluster expires.
 	promiseExpiryPeriods = 10
 )
 
@@ -59,16 +60,16 @@ type BootstrapPeer struct {
 	Mutual          bool   // Fresh, and it also reaches this sentinel
 	UnresponsiveFor time.Duration
 	Cluster         string  // "" if it is in no cluster
-	Promise         Promise // a candidate's promise names itself
+	Promise         Promise // whose cluster the peer will join; a candidate names itself
 }
 
 // BootstrapStep is the result of Bootstrap.
 type BootstrapStep struct {
-	Promise   Promise // the promise to persist
+	Promise   Promise // whose cluster this sentinel will join; the caller must persist it
 	Round     uint64
 	Bootstrap bool // bootstrap a cluster now
 	Need      int  // voters required before the cluster is ready
-	Held      int  // promises received, including this sentinel's own
+	Held      int  // sentinels that promised to join this one's cluster, including itself
 	Wait      string
 }
 
@@ -114,7 +115,8 @@ func (v BootstrapView) clusteredPeer() string {
 	return ""
 }
 
-// updatePromise makes, keeps or replaces this sentinel's promise.
+// updatePromise makes, keeps or replaces this sentinel's promise to join a bootstrap candidate's
+// cluster.
 func (s *BootstrapStep) updatePromise(v BootstrapView) {
 	best := v.candidate()
 	switch {
@@ -151,7 +153,7 @@ func (v BootstrapView) promiseExpired(given Promise) bool {
 	for _, p := range v.Peers {
 		if p.Server != given.Candidate {
 			if p.Fresh && strings.HasPrefix(given.Candidate, p.ID) {
-				return true // it has a new server ID after losing its store or leaving a cluster
+				return true // the candidate has a new server ID after losing its store or leaving a cluster
 			}
 			continue
 		}
@@ -162,7 +164,8 @@ func (v BootstrapView) promiseExpired(given Promise) bool {
 	return v.DiscoveringFor >= promiseExpiryPeriods*v.Period
 }
 
-// countPromises counts the promises for this sentinel's candidacy, including its own.
+// countPromises counts the sentinels, including this one, that have promised to join the cluster it
+// would bootstrap.
 func (v BootstrapView) countPromises(own Promise) int {
 	n := 1
 	for _, p := range v.Peers {

@@ -56,7 +56,8 @@ func (v View) supersededBy(p Peer) bool {
 		(p.Cluster.Ready || v.Leaderless > leaderlessTimeout && !p.Legacy)
 }
 
-// outrankedBy reports whether the cluster of p competes with ours, and wins.
+// outrankedBy reports whether p belongs to a competing sentinel cluster that takes precedence over
+// ours.
 func (v View) outrankedBy(p Peer) bool {
 	ours, theirs := v.withMaxLiveVoters(), p.Cluster
 	// A former voter that continues alone on a rolled-back log is effectively a separate cluster with
@@ -74,8 +75,8 @@ func (v View) outrankedBy(p Peer) bool {
 	case ours.HasLeader:
 		return rank(theirs, ours) > 0
 	}
-	// This cluster may still be working behind a partition, so yield only to one at least as large as
-	// its majority.
+	// Our cluster may still be working behind a partition, so leave it only for a cluster with at least
+	// as many live voters as a majority of ours.
 	return v.Leaderless > leaderlessTimeout && theirs.Live >= max(minVoters, majority(ours.Voters)) && !v.configMayBeStale()
 }
 
@@ -117,8 +118,8 @@ func (v View) stranded() bool {
 		return false
 	}
 	lost := v.countVoters(func(m Member) bool { return m.Replaced })
-	// Losing exactly half is conclusive only if all other members respond: an unresponsive one may know
-	// of an added voter.
+	// If exactly half of the voters lost their logs, give up only if all other members respond: an
+	// unresponsive one may know of an added voter, which would make a majority possible.
 	accounted := !slices.ContainsFunc(v.Members, func(m Member) bool { return !m.Replaced && !v.responds(m) })
 	return !v.Merged || 2*lost > voters || 2*lost == voters && accounted
 }

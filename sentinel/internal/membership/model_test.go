@@ -156,7 +156,7 @@ func explore(t *testing.T, size, faults int) {
 		if next := w; w.side != 0 {
 			next.side = 0
 			moves = append(moves, transition{to: next, fault: "heal"})
-		} else if leaders := w.leaders(); len(moves) == 0 && !w.converged() { // one takeover has to suffice
+		} else if leaders := w.leaders(); len(moves) == 0 && !w.converged() { // stuck: a single operator takeover must restore the cluster
 			i := slices.Index(leaders[:size], -1)
 			next.takeOver(max(i, 0))
 			next.undetectableLoss, next.faults = false, faults

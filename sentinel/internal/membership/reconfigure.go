@@ -30,7 +30,8 @@ func (v View) reconfigure() (steps []Step) {
 		}
 	}
 	for _, p := range v.Peers {
-		// If its history conflicts with ours, ours may be the one that was rolled back.
+		// If p's Raft log conflicts with ours, ours may be the one that was rolled back. Do not admit p
+		// then if it has a leader or over twice our voters.
 		suspect := p.Conflicts && (p.Cluster.HasLeader || 2*v.Cluster.Voters < p.Cluster.Voters)
 		eligible := p.Cluster.ID == "" || p.Cluster.ID == v.Cluster.ID && !suspect
 		if eligible && p.Admissible && !v.isMember(p.Server) {
@@ -49,7 +50,7 @@ func (v View) removable(m Member) bool {
 		return m.UnresponsiveFor > FastRemovalTimeout
 	case v.CleanupAfter < 0:
 		return false
-	case !v.canAddVoter() && slices.ContainsFunc(v.Members, v.promotable): // removing it unblocks the promotion of its replacement
+	case !v.canAddVoter() && slices.ContainsFunc(v.Members, v.promotable): // removing m lets a waiting non-voter be promoted in its place
 		return m.UnresponsiveFor > FastRemovalTimeout
 	case voters-1 < max(minVoters, v.Quorum):
 		return false

@@ -85,7 +85,7 @@ type Action int
 
 // Membership actions. Only the Raft leader performs those other than Leave.
 const (
-	Leave   Action = iota // discard the log, and keep the state for the next cluster
+	Leave   Action = iota // leave the cluster: discard the Raft log, but keep the replicated state for the next one
 	Remove                // remove Server from the configuration
 	Admit                 // add Server as a non-voter
 	Promote               // make Server a voter
