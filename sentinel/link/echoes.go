@@ -12,7 +12,8 @@ const (
 	// An identical hello message counts as a duplicate for one to two times dedupWindow. That is less
 	// than HelloPeriod, so the sender's next hello gets through.
 	dedupWindow = HelloPeriod / 4
-	// maxDedupEntries limits each generation. It is enough for 8,000 masters.
+	// maxDedupEntries limits each of the two sets of recent hello messages in [Echoes]. It is enough
+	// for 8,000 masters.
 	maxDedupEntries = 1 << 14
 )
 
@@ -25,8 +26,9 @@ type Echoes struct {
 	rotatedAt         time.Time
 }
 
-// Is records payload and reports whether it is a recent duplicate. A master's in-sync set and handover
-// requests are never duplicates, because the master awaits a response to each.
+// Is records payload and reports whether it is a recent duplicate. Messages in which a master requests
+// an in-sync set change or a failover never count as duplicates, because the master awaits a response
+// to each.
 func (e *Echoes) Is(payload []byte, at time.Time) bool {
 	if string(payload) == parse.WishNote || string(payload) == lineage.NoteHandover {
 		return false
@@ -46,7 +48,7 @@ func (e *Echoes) Is(payload []byte, at time.Time) bool {
 	return false
 }
 
-// rotate starts a new generation and discards expired ones.
+// rotate starts a new set of recently seen payloads and discards the expired sets.
 func (e *Echoes) rotate(at time.Time) {
 	if e.current == nil {
 		e.current, e.previous = map[string]struct{}{}, map[string]struct{}{}

@@ -22,7 +22,7 @@ func TestEchoes(t *testing.T) {
 		{time.Millisecond, "a", true},
 		{0, "b", false},
 		{dedupWindow - 2*time.Millisecond, "a", true},
-		{time.Millisecond, "b", true}, // still found after a rotation
+		{time.Millisecond, "b", true}, // still a duplicate after Echoes.rotate
 		{0, "c", false},
 		{HelloPeriod - dedupWindow, "a", false},
 		{0, "b", false},

@@ -250,7 +250,9 @@ func (l *Link) dial(ctx context.Context) (*client.Conn, error) {
 	defer cancel()
 	return client.Dial(ctx, "tcp", l.Address(), client.Options{
 		Dial: l.env.Dial, Limits: ReaderLimits(), BufferBytes: BufferBytes,
-		Hurry: l.failedAttempts.Add(1) <= maxQuickAttempts, // skip the slow diagnosis: the node may just be restarting
+		// The first attempts skip the slow probe for a TLS mismatch, since the node may just be
+		// restarting.
+		Hurry: l.failedAttempts.Add(1) <= maxQuickAttempts,
 	})
 }
 

@@ -12,7 +12,7 @@ func hasUnread(conn net.Conn) bool {
 	if mem, ok := conn.(unreadReporter); ok {
 		return mem.Unread()
 	}
-	if above, ok := conn.(interface{ NetConn() net.Conn }); ok { // TLS
+	if above, ok := conn.(interface{ NetConn() net.Conn }); ok { // unwrap TLS to reach the socket
 		return hasUnread(above.NetConn())
 	}
 	sc, ok := conn.(syscall.Conn)
