@@ -14,11 +14,11 @@ import (
 // View gives access to the state owned by the sentinel's event loop.
 type View struct {
 	Now     time.Time
-	Wall    func(time.Time) time.Time // see [failover.Config]
+	Wall    func(time.Time) time.Time // maps event time to wall-clock time; see [failover.Config]
 	Machine *failover.Machine
 	// Server returns a node's last INFO reply and when it arrived, or zero values if there is none.
 	Server func(failover.Node) (failover.Info, time.Time)
-	// Info returns the text of that reply. It is used only if Server is nil.
+	// Info returns the text of a node's last INFO reply. It is used only if Server is nil.
 	//
 	// Deprecated: Set Server.
 	Info func(failover.Node) (text string, at time.Time)
