@@ -11,8 +11,8 @@ import (
 
 // activity tracks recent commits, so that non-urgent disk writes can avoid delaying a failover.
 type activity struct {
-	decision   uint64    // index of the last commit other than Progress
-	progressAt time.Time // time of the last Progress commit
+	decision   uint64    // index of the last commit other than an offset update (failover.Progress)
+	progressAt time.Time // when replication offsets (failover.Progress) were last committed
 	stepAt     time.Time // time of the last failover step; zero once the failover has switched or aborted
 }
 
@@ -56,9 +56,9 @@ func (q *Quorum) YieldToFailover(ctx context.Context) {
 
 var errClaimed = errors.New("the failover is already claimed")
 
-// admitClaim rejects an automatic failover claim that is certain to lose, because appending it to the
-// Raft log would delay the winner. All other entries are admitted. Call release once the proposal
-// completes.
+// admitClaim rejects a sentinel's request to run an automatic failover (a claim) if another claim has
+// already won, because appending it to the Raft log would delay the winner. All other entries are
+// admitted. Call release once the proposal completes.
 func (q *Quorum) admitClaim(ctx context.Context, entry []byte) (release func(), err error) {
 	c, _ := failover.DecodeCommand(entry)
 	claim, ok := c.Body.(failover.Claim)
@@ -85,8 +85,9 @@ func (q *Quorum) admitClaim(ctx context.Context, entry []byte) (release func(), 
 	return release, nil
 }
 
-// claimedBefore reports whether the master has a failover claim that has not switched yet. It returns
-// false if id is a retried proposal, which must receive its original result.
+// claimedBefore reports whether a sentinel is already running a failover of the named master and has
+// not yet switched masters. It returns false if id is a retried proposal, which must receive its
+// original result.
 func (r *replicatedState) claimedBefore(name, id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -118,8 +118,8 @@ func (q *Quorum) probeMembers(ctx context.Context, node *raftNode) {
 	}
 }
 
-// reinstate makes the member that sent g the owner of its myid, replacing a duplicate that was seen
-// first.
+// reinstate resolves a duplicate myid in favor of the Raft member that sent handshake g. The server
+// that p described so far is recorded as the duplicate.
 func (q *Quorum) reinstate(p *peer, g handshake, addr string) {
 	q.mu.Lock()
 	p.duplicateID, p.handshake, p.addr = p.handshake.Server, g, addr
@@ -169,12 +169,12 @@ func (q *Quorum) contestedLocked() (names []string) {
 	return slices.Compact(names)
 }
 
-// sendJoin invites an unformed sentinel into this cluster with SENTINEL RAFT JOIN.
+// sendJoin invites a sentinel that has no cluster into this one, with SENTINEL RAFT JOIN.
 func (q *Quorum) sendJoin(ctx context.Context, server, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout+q.Slack())
 	defer cancel()
-	// Refresh the handshake first. If the peer's last one predates this cluster, the peer would leave
-	// again immediately.
+	// Send a new handshake first. If the last one that the peer received predates this cluster, the
+	// peer would leave again immediately after joining.
 	meta := q.readMeta()
 	if g, err := q.exchangeHandshake(ctx, addr); err != nil || g.Server == server && g.Cluster == meta.Cluster {
 		return err

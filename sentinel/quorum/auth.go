@@ -85,7 +85,9 @@ func (q *Quorum) Dialer(dial client.DialFunc) client.DialFunc {
 // password and be counted as a Redis Sentinel. Hello messages are still unsigned while a secret is
 // rolled out, so an address known only from them does not qualify.
 func (q *Quorum) allowsUnauthenticated(addr string) bool {
-	harmless := q.cfg.Options().Password == "" && !q.readMeta().Ready // Redis Sentinels are still being discovered
+	// There is no password to leak, and until the cluster is ready, Redis Sentinels must still be
+	// discovered.
+	harmless := q.cfg.Options().Password == "" && !q.readMeta().Ready
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if harmless || q.keys[0].stored == "" || slices.Contains(q.priorAddrs, addr) {
