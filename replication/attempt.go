@@ -37,23 +37,19 @@ type Attempt struct {
 	failover      bool     // send PSYNC FAILOVER to promote the target
 	noLossCommand []string // REPLCONF noloss command; nil outside no-loss mode
 	minTerm       uint64   // lowest no-loss term accepted from a master
-	// fenced makes a restarted replica in no-loss mode stop after the handshake, so that sentinels
-	// discover it without it syncing.
-	fenced   bool
-	term     uint64 // the master's no-loss term; valid after Run returns
-	accepted bool   // the master accepted PSYNC; valid after Run returns
+	fenced        bool     // restarted in no-loss mode: handshake so that sentinels discover us, but do not sync
+	term          uint64   // the master's no-loss term; valid after Run returns
+	accepted      bool     // the master accepted PSYNC; valid after Run returns
 
 	// State for comparing the local dataset with the master's. See compare.go.
 	local           lineage.Dataset
 	master          lineage.Dataset // valid after Run returns
 	ancestryUnknown bool            // the master reported only its replication ID
 	monitored       bool
-	// guarded rejects a master that lacks local writes (the replica guard). No-loss mode compares terms
-	// instead.
-	guarded  bool
-	permit   *atomic.Value
-	refused  atomic.Bool // the master was rejected because it lacks local writes
-	verified atomic.Bool // verifyNode accepted the master
+	guarded         bool // reject a master that lacks local writes; no-loss mode uses terms instead
+	permit          *atomic.Value
+	refused         atomic.Bool // the master was rejected because it lacks local writes
+	verified        atomic.Bool // verifyNode accepted the master
 
 	state  atomic.Int32
 	total  atomic.Int64 // snapshot size in bytes; 0 if streamed (unknown), -1 until announced
