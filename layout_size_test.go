@@ -10,16 +10,18 @@ import (
 	"testing"
 )
 
-// A file has one job, and a function fits on a screen, its tables aside.
+// Length limits in lines, so that a file has one job and a function fits on a screen. Data tables
+// inside a function do not count.
 const (
 	fileLines = 500
 	funcLines = 70
-	// What is longer gets a new number in outsized when it has shrunk by more than this.
+	// A file or function listed in outsized must have its recorded length updated once it has shrunk by
+	// more than this many lines.
 	shrinkage = 10
 )
 
-// outsized names the files, and the functions as file:name or file:Type.name, that are longer
-// than that, and how long they are. They may only shrink; nothing is added.
+// outsized returns the recorded lengths of the files and functions (file:name or file:Type.name) that
+// exceed fileLines or funcLines. They may only shrink, and no entry may be added.
 func outsized() map[string]int {
 	return map[string]int{
 		"failover/script_test.go:simulation.command":                          80,
@@ -99,7 +101,7 @@ func codeLines(fset *token.FileSet, f *ast.FuncDecl) int {
 	return lines
 }
 
-// funcName is the name of f, after that of its receiver's type if it has one.
+// funcName returns the name of f, or Type.name if f is a method.
 func funcName(f *ast.FuncDecl) string {
 	if f.Recv == nil {
 		return f.Name.Name

@@ -25,7 +25,8 @@ func main() {
 func signalContext() (context.Context, func()) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR1)
 	ctx, cancel := context.WithCancelCause(context.Background())
-	got := make(chan os.Signal, 2) // the shutdown request and a forced exit
+	// Buffer two signals: one that requests the shutdown, and one that forces the exit.
+	got := make(chan os.Signal, 2)
 	signal.Notify(got, syscall.SIGTERM, syscall.SIGINT)
 	later := cli.NewSignalRelay()
 	go func() {
