@@ -35,7 +35,8 @@ type (
 		Node    Node
 		Command string
 		// Patience is the grace period for the reply. Once it expires, the caller must read the socket
-		// before it sends a Tick.
+		// before it sends a Tick, so that a reply that has already arrived is not mistaken for a
+		// timeout.
 		Patience time.Duration
 	}
 	// AskInfo sends INFO if the command link is up.
@@ -144,13 +145,14 @@ type (
 		To            string
 		Reaches, Here int
 	}
-	// TendCluster runs the next step of taking over or releasing a Redis Cluster: the caller queries
-	// the nodes and proposes the result. It is repeated until the transition is complete.
+	// TendCluster runs the next step of transferring control of a Redis Cluster's failovers to the
+	// sentinels, or back to its nodes: the caller queries the nodes and proposes the result. It is
+	// repeated until the transfer is complete.
 	TendCluster struct {
 		Name   string
 		Stage  ClusterStage
 		Log    string // ID of the supervising sentinel cluster
-		Change uint64 // see Cluster.Change; unset for ClusterFound
+		Change uint64 // fencing token (Cluster.Change); unset for ClusterFound
 		Nodes  []Addr // nodes to release for ClusterEnding, otherwise seed nodes
 		Parts  []Part // final shard map for ClusterEnding; empty if none was committed
 		Greeting

@@ -30,7 +30,7 @@ type Agreed struct {
 	Masters []Master `json:"masters"`           // sorted by name
 
 	History    []Record    `json:"history,omitempty"` // oldest first
-	Decided    uint64      `json:"decided,omitempty"` // total failovers that reached the switch
+	Decided    uint64      `json:"decided,omitempty"` // total failovers that committed a new master
 	Records    uint64      `json:"records,omitempty"` // last assigned record ID
 	Tombstones []Tombstone `json:"tombstones,omitempty"`
 	Answers    []Answered  `json:"answers,omitempty"` // deduplication cache, oldest first
@@ -38,7 +38,7 @@ type Agreed struct {
 	Clusters []Cluster `json:"clusters,omitempty"` // supervised Redis Clusters
 
 	FormedAt time.Time `json:"formed_at,omitzero"`
-	Origin   *Origin   `json:"origin,omitempty"` // source of inherited state; immutable
+	Origin   *Origin   `json:"origin,omitempty"` // previous Raft log that state was inherited from; immutable
 }
 
 // Master is one monitored master.
@@ -57,7 +57,8 @@ type Master struct {
 	Claim *Attempt `json:"claim,omitempty"`
 	// Decided is set once this sentinel cluster has failed the master over.
 	Decided bool `json:"decided,omitempty"`
-	// Failed counts aborted attempts since the last switch, for exponential backoff (see retryDelay).
+	// Failed counts aborted failovers since the master last changed, for exponential backoff (see
+	// retryDelay).
 	Failed int `json:"failed,omitempty"`
 	// Abandoned lists former failover targets that may have been promoted anyway. They are demoted if
 	// they report the master role.
@@ -76,10 +77,11 @@ type Master struct {
 	Shard *Shard `json:"shard,omitempty"`
 	// Lineage identifies the authoritative dataset. It is nil until a master is confirmed.
 	Lineage *Lineage `json:"lineage,omitempty"`
-	// Edited is set once an operator has changed its settings or pause in this cluster.
+	// Edited is set once an operator has changed this master's settings or failover pause in this
+	// sentinel cluster.
 	Edited bool `json:"edited,omitempty"`
-	// Former is state from a previous Raft log that the servers have yet to confirm. The value is
-	// immutable.
+	// Former is the in-sync set or shard state inherited from a previous Raft log. It may be stale, so
+	// it is unused until the data servers confirm it. The value is immutable.
 	Former *Former `json:"former,omitempty"`
 }
 
@@ -106,7 +108,8 @@ const (
 	StepSwitched Step = "switched" // the target is the master; replicas are being reconfigured
 )
 
-// Attempt is the replicated state of one failover, starting with its claim.
+// Attempt is the replicated state of one failover, from the time a sentinel is granted the right to run
+// it.
 type Attempt struct {
 	ID       uint64 `json:"id,omitempty"` // sequential record ID
 	Claimant string `json:"claimant"`     // ID of the failover leader; changed by Takeover
@@ -150,7 +153,8 @@ type Wanted struct {
 	Restore    bool          `json:"restore,omitempty"`     // keep the target's data instead of catching up
 }
 
-// Stand returns the precondition for the next command of this failover.
+// Stand returns this failover's identity and phase, which its next Raft command carries as a
+// compare-and-swap precondition.
 func (a *Attempt) Stand(name string) Stand {
 	return Stand{Name: name, Epoch: a.Epoch, Claimant: a.Claimant, Step: a.Step, Target: a.Target}
 }

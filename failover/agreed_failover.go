@@ -84,8 +84,8 @@ type Select struct {
 	Pick       Addr        `json:"pick"`
 	RunID      string      `json:"run_id,omitempty"`
 	Candidates []Candidate `json:"candidates,omitempty"`
-	// In no-loss mode, Copy is the copy ID of Pick. Dead is the old master's copy ID, which leaves the
-	// in-sync set if enough members remain.
+	// In no-loss mode, Copy identifies Pick's copy of the dataset, and Dead the old master's. The old
+	// master leaves the in-sync set if enough members remain.
 	Copy string `json:"copy,omitempty"`
 	Dead string `json:"dead,omitempty"`
 }
@@ -157,9 +157,9 @@ func (b TargetFailed) apply(a *Agreed, e Command) Result {
 type Switch struct {
 	Stand
 	Loss     int64    `json:"loss,omitempty"`
-	Lineage  *Lineage `json:"lineage,omitempty"`    // lineage of the new master
+	Lineage  *Lineage `json:"lineage,omitempty"`    // replication history of the new master
 	OldRunID string   `json:"old_run_id,omitempty"` // see Attempt
-	Failback bool     `json:"failback,omitempty"`   // the target has the writes lost in the previous switch
+	Failback bool     `json:"failback,omitempty"`   // the target has the writes lost in the previous failover
 }
 
 func (Switch) kind() string { return "switch" }
@@ -210,7 +210,7 @@ func (b End) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// Abort cancels a failover before its switch.
+// Abort cancels a failover that has not committed a new master yet.
 type Abort struct {
 	Stand
 	Why        string      `json:"why"` // suffix of the -failover-abort-… event
@@ -302,7 +302,8 @@ func (b Adopt) apply(a *Agreed, e Command) Result {
 		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: unknownBytes},
 	}
 	if b.Addr != m.Addr && b.Why != "moved" {
-		m.Lineage = nil // the master was chosen externally, so its lineage is unknown
+		// The master was chosen outside this sentinel cluster, so its replication history is unknown.
+		m.Lineage = nil
 	}
 	m.moveTo(b.Addr)
 	m.ConfigEpoch = b.ConfigEpoch
@@ -329,7 +330,8 @@ func (a *Agreed) appendHistory(r Record) {
 	a.History = dropOldest(append(a.History, r), maxHistory)
 }
 
-// repeatedBy reports whether next failed as r did, without a target or a takeover.
+// repeatedBy reports whether the failover next failed as r did, without selecting a replica or passing
+// to another sentinel.
 func (r *Record) repeatedBy(next *Record) bool {
 	return r.Outcome == next.Outcome && r.Old == next.Old && r.Manual == next.Manual &&
 		r.Target.IsZero() && next.Target.IsZero() && !strings.HasPrefix(r.Outcome, "adopted") &&

@@ -28,15 +28,16 @@ type Former struct {
 }
 
 const (
-	// inheritWindow is how long after its bootstrap a cluster prefers a survivor's settings to those from
-	// files. A sentinel that returns later must not undo what the operators have set up since.
+	// inheritWindow is how long after its bootstrap a sentinel cluster prefers the settings brought by
+	// a member of the previous cluster to those from config files. A sentinel that returns later must
+	// not undo what the operators have set up since.
 	inheritWindow = 10 * time.Minute
 	// bootstrapWindow is how long after bootstrap a joining sentinel's config file may change the
 	// address of a confirmed master.
 	bootstrapWindow = time.Minute
 )
 
-// CarriesOver reports whether b takes over state from a former log.
+// CarriesOver reports whether b imports state from the Raft log of a previous sentinel cluster.
 func CarriesOver(b Body) bool {
 	switch b.(type) {
 	case Inherit, ReclaimNoLoss, ReclaimShards:
@@ -85,7 +86,8 @@ func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 			b.add(local, in, m, succeeds)
 		}
 		if m != nil && !succeeds && (from != nil || m.Lineage != nil && now.Sub(a.FormedAt) > bootstrapWindow) {
-			in.ConfigEpoch = min(in.ConfigEpoch, m.ConfigEpoch) // a single sentinel must not replace the master
+			// Cap the config epoch, so that one joining sentinel cannot replace the cluster's master.
+			in.ConfigEpoch = min(in.ConfigEpoch, m.ConfigEpoch)
 		}
 		merge.Masters = append(merge.Masters, in)
 	}
@@ -169,7 +171,8 @@ func (Inherit) kind() string   { return "inherit" }
 func (Inherit) master() string { return "" }
 
 func (b Inherit) apply(a *Agreed, e Command) Result {
-	if b.Origin != nil && (a.Origin == nil || a.Origin.Index < b.Origin.Index) { // survivors may join concurrently
+	// Members of the previous cluster may join concurrently. The newest state wins.
+	if b.Origin != nil && (a.Origin == nil || a.Origin.Index < b.Origin.Index) {
 		if a.Origin == nil {
 			a.prependHistory(b.History, b.Records)
 		}
@@ -222,7 +225,7 @@ func (a *Agreed) prependHistory(older []Record, count uint64) {
 func (a *Agreed) recordAdoption(m *Master, old Addr, reason string, e Command) {
 	outcome := "adopted: " + reason
 	if last := a.lastRecord(m.Name); last != nil && last.Outcome == outcome && last.Old == old && e.At.Sub(last.Ended) < time.Minute {
-		return // another sentinel has reported it
+		return // another sentinel has recorded the same change
 	}
 	a.Records++
 	r := Attempt{
@@ -233,7 +236,8 @@ func (a *Agreed) recordAdoption(m *Master, old Addr, reason string, e Command) {
 	a.appendHistory(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: outcome})
 }
 
-// announceOverruled publishes the decisions that were lost.
+// announceOverruled publishes the decisions that were lost when a Raft log was discarded after a split
+// brain.
 func (m *Machine) announceOverruled(b Inherit) {
 	for _, o := range b.Overruled {
 		lost := slices.Clone(o.Options)

@@ -15,22 +15,24 @@ import (
 type Lineage struct {
 	Chain lineage.Chain `json:"chain"`  // the master's replication ID and its ancestors
 	RunID string        `json:"run_id"` // run ID of the confirmed master
-	// Node is the cluster node ID of that process, empty outside cluster mode. Apply never reads it.
+	// Node is the confirmed master's Redis Cluster node ID, empty outside cluster mode. Apply never
+	// reads it.
 	Node string `json:"node,omitempty"`
 	// Provisional is set if the master was chosen while a server with possibly newer data was
 	// unreachable.
 	Provisional bool `json:"provisional,omitempty"`
-	// Presumed is set if the Raft log had no record of a set that had been monitored before. A server with newer
-	// data may be unknown.
+	// Presumed is set if the replica set had been monitored before, but this Raft log had no record of
+	// it. A server unknown to the sentinels may then have newer data.
 	Presumed bool `json:"presumed,omitempty"`
 	Positions
 }
 
-// Positions are offsets on the chain of a [Lineage]. Each marks the end of a write.
+// Positions are offsets in the replication history that a [Lineage] records. Each marks the end of a
+// write.
 type Positions struct {
 	Written int64 `json:"written"` // the master's offset
-	// Settled is Written one sample earlier. A replica that lacks it is stale; one that lacks only what
-	// follows has ordinary replication lag.
+	// Settled is the master's offset at the previous sample. A replica behind Settled is stale; one
+	// between Settled and Written has ordinary replication lag.
 	Settled  int64      `json:"settled"`
 	Keys     int64      `json:"keys,omitempty"`
 	Empty    bool       `json:"empty,omitempty"`
@@ -41,14 +43,14 @@ type Positions struct {
 type Position struct {
 	Addr  Addr   `json:"addr"`
 	RunID string `json:"run_id,omitempty"`
-	Acked int64  `json:"acked"` // lower bound
-	Sent  int64  `json:"sent"`  // upper bound
+	Acked int64  `json:"acked"` // lower bound on the replica's offset
+	Sent  int64  `json:"sent"`  // upper bound on the replica's offset
 }
 
 // maxRecordedBranches is how many failovers and restarts a server may miss and still be recognized.
 const maxRecordedBranches = 32
 
-// at returns the dataset that ends at an offset of the chain.
+// at returns the dataset that holds the recorded replication history up to offset.
 func (l *Lineage) at(offset int64) lineage.Dataset {
 	return lineage.Dataset{Chain: l.Chain, Offset: offset, Written: offset, Empty: l.Empty}
 }
@@ -68,7 +70,7 @@ type Confirm struct {
 	ConfigEpoch uint64  `json:"config_epoch"`
 	Previous    string  `json:"previous,omitempty"` // expected Lineage.RunID
 	Lineage     Lineage `json:"lineage"`
-	Loss        int64   `json:"loss,omitempty"` // as in Attempt
+	Loss        int64   `json:"loss,omitempty"` // lost bytes; see Attempt.Loss
 
 	// The following fields may be set only if all members support Confirm.
 	Outcome string `json:"outcome,omitempty"` // if set, adds a history record

@@ -71,7 +71,8 @@ func (a *Agreed) mergeMaster(in Master) {
 	}
 	if in.ConfigEpoch > m.ConfigEpoch && m.Claim == nil && !m.Decided {
 		m.moveTo(in.Addr)
-		m.Lineage = nil // the master was chosen externally, so its lineage is unknown
+		// The master was chosen outside this sentinel cluster, so its replication history is unknown.
+		m.Lineage = nil
 		m.ConfigEpoch = in.ConfigEpoch
 	}
 	if in.Addr != m.Addr {

@@ -18,7 +18,7 @@ func retryDelay(failed int, s *Settings) time.Duration {
 	return min(minRetryDelay<<(failed-1), limit)
 }
 
-// claimIfDue proposes a failover claim for a master that is ODOWN.
+// claimIfDue asks, through Raft, for the exclusive right to fail over a master that is ODOWN.
 func (m *Machine) claimIfDue(w *watch) {
 	if !w.odown || !m.state.Formed() || m.abstains(w) || !m.outnumbersForeign(w) ||
 		!slices.Contains(m.quorum.Voters, m.id) {
@@ -63,9 +63,9 @@ func (m *Machine) timeoutReliable(due time.Time) bool {
 	return m.tiltSince.IsZero() && !m.now.Before(m.stallGraceEnd(due))
 }
 
-// claimTime returns when this sentinel may propose a claim. The Raft leader goes first if it can reach
-// a replica, because it saves a round trip. Followers are staggered after it. A sentinel that reaches
-// no node waits longest, since it may be partitioned itself.
+// claimTime returns when this sentinel may propose itself as the failover leader. The Raft leader goes
+// first if it can reach a replica, because it saves a round trip. Followers are staggered after it. A
+// sentinel that reaches no node waits longest, since it may be partitioned itself.
 func (m *Machine) claimTime(w *watch) time.Time {
 	since := later(w.odownSince, w.notBefore)
 	if m.isLeader() && w.reachesReplica() {
@@ -75,7 +75,8 @@ func (m *Machine) claimTime(w *watch) time.Time {
 		since = since.Add(allDownDelay)
 	}
 	if m.scripts[w.name].PreFailover != "" {
-		since = since.Add(scriptFollowerDelay) // if possible, only the Raft leader runs the script
+		// Followers wait, so that normally only the Raft leader runs the pre-failover script.
+		since = since.Add(scriptFollowerDelay)
 	}
 	return later(since, m.leaderSince).Add(m.rank() * followerDelay)
 }
@@ -114,8 +115,8 @@ func (w *watch) allDown() bool {
 	return true
 }
 
-// warnIfNotElected publishes -failover-abort-not-elected if no claim could be committed in time,
-// because there is no Raft leader or quorum.
+// warnIfNotElected publishes -failover-abort-not-elected if no failover leader could be committed in
+// time, because there is no Raft leader or quorum.
 func (m *Machine) warnIfNotElected(w *watch) {
 	limit := min(m.timers.ElectionTimeout, w.settings().FailoverTimeout)
 	due := later(w.claimingSince.Add(limit), w.notElectedDue)
@@ -190,7 +191,8 @@ func (m *Machine) takeoverDue(w *watch, c *Attempt) time.Time {
 
 func (m *Machine) proposalTimeout() time.Duration { return baseProposalTimeout + m.quorum.Slack }
 
-// propose submits b to Raft and reports whether it did. Each watch has at most one proposal in flight.
+// propose submits b to Raft and reports whether it did. Each monitored master has at most one proposal
+// in flight.
 func (m *Machine) propose(w *watch, b Body) bool {
 	if w.proposal.id != "" {
 		if due := w.proposal.at.Add(m.proposalTimeout()); m.now.Before(due) {
@@ -233,7 +235,7 @@ func (m *Machine) proposalFailed(ev ProposalFailed) {
 	}
 }
 
-// completeProposal handles the result of the watch's in-flight proposal.
+// completeProposal handles the result of the in-flight Raft proposal for the master of w.
 func (m *Machine) completeProposal(w *watch, id string, r Result) {
 	if w == nil || id == "" || w.proposal.id != id {
 		return

@@ -18,19 +18,20 @@ import (
 // Cluster is a Redis Cluster that the sentinels supervise, or are taking over or releasing.
 type Cluster struct {
 	Name string `json:"name"`
-	// Change counts supervision changes: it is odd under supervision and even under native elections.
-	// Nodes use it as a fencing token and reject commands from another change.
+	// Change counts how often control of failovers has changed hands: it is odd while the sentinels
+	// decide them, and even while the cluster holds its own elections. Nodes use it as a fencing token
+	// and reject commands with another value.
 	Change  uint64 `json:"change"`
-	Given   uint64 `json:"given,omitempty"`   // number of epochs assigned in this change
-	Skipped uint64 `json:"skipped,omitempty"` // assignments up to this count belong to a previous Raft log
+	Given   uint64 `json:"given,omitempty"`   // shard epochs assigned under the current Change
+	Skipped uint64 `json:"skipped,omitempty"` // Given values up to this belong to a previous Raft log
 	Gives   bool   `json:"gives,omitempty"`   // set once ClusterGive or ClusterLeave was applied
 	// During a release, Parts is the final shard map and Nodes lists the nodes that have not confirmed
 	// the release. Between ClusterBegin and ClusterMap, Nodes lists the masters asked to accept
 	// supervision.
 	Parts []Part `json:"parts,omitempty"`
 	Nodes []Addr `json:"nodes,omitempty"`
-	// Settings is an immutable copy of the first shard's settings, used to authenticate during the
-	// release.
+	// Settings is an immutable copy of the first shard's settings, used to authenticate to the nodes
+	// while the sentinels end their supervision.
 	Settings *Settings `json:"settings,omitempty"`
 
 	// First and FirstQuorum are the original arguments of SENTINEL MONITOR.
@@ -51,7 +52,8 @@ type Shard struct {
 	Cluster string `json:"cluster"`
 	Slots   string `json:"slots"`
 	Epoch   uint64 `json:"epoch"` // epoch in which the master owns the slots
-	// Successor is the shard that received slots from this one in this epoch. It is notified first.
+	// Successor is the shard that received slots from this one in this epoch. It learns of the transfer
+	// first, because this shard starts redirecting clients to it immediately.
 	Successor string `json:"heir,omitempty"`
 }
 
@@ -89,10 +91,10 @@ func (a *Agreed) supervisedCluster(name string) *Cluster {
 	return nil
 }
 
-// Ending reports whether the cluster is being released to its native elections.
+// Ending reports whether the sentinels are handing failovers back to the Redis Cluster's own elections.
 func (c *Cluster) Ending() bool { return c.Change%2 == 0 }
 
-// ChangeOf returns the supervision change (see Cluster.Change) in which an epoch was assigned.
+// ChangeOf returns the value that the fencing token Cluster.Change had when a shard epoch was assigned.
 func ChangeOf(epoch uint64) uint64 { return epoch / epochsPerChange }
 
 // nextEpoch allocates an epoch higher than all previous ones.
@@ -200,10 +202,10 @@ func (b ClusterMap) apply(a *Agreed, _ Command) Result {
 // accepted supervision.
 type ClusterEnd struct {
 	Name   string `json:"name"`
-	Change uint64 `json:"change"` // supervision change to end
+	Change uint64 `json:"change"` // expected value of Cluster.Change
 	Nodes  []Addr `json:"nodes,omitempty"`
-	// GivesUp marks a failed takeover attempt. It is rejected if another attempt has succeeded, because
-	// it may come from a former Raft leader.
+	// GivesUp marks a failed attempt to start supervising the cluster. The command is rejected if
+	// another attempt has succeeded, because it may come from a former Raft leader.
 	GivesUp bool `json:"gives_up,omitempty"`
 }
 
@@ -247,7 +249,8 @@ func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// ClusterFreed lists nodes that have confirmed the release or are permanently gone.
+// ClusterFreed lists Redis Cluster nodes that have confirmed the end of sentinel supervision or are
+// permanently gone.
 type ClusterFreed struct {
 	Name   string `json:"name"`
 	Change uint64 `json:"change"`
@@ -267,7 +270,8 @@ func (b ClusterFreed) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// dropReleasedClusters deletes fully released clusters, which allows a new takeover.
+// dropReleasedClusters deletes the Redis Clusters whose nodes have all left sentinel supervision, so
+// that they can be supervised again.
 func (a *Agreed) dropReleasedClusters() {
 	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool {
 		return c.Ending() && (len(c.Nodes) == 0 || failpoint.Enabled(failpoint.ForgetEarly))
@@ -291,8 +295,8 @@ func (m *Master) setShardEpoch(epoch uint64) {
 	}
 }
 
-// fenceTarget gives the master a new shard epoch when a failover ends without a switch, because the
-// selected target may already have been promoted.
+// fenceTarget gives the master a new shard epoch when a failover ends without replacing it. The
+// selected replica may already have been promoted, and the higher epoch overrides that promotion.
 func (a *Agreed) fenceTarget(m *Master) {
 	if c := m.Claim; c.Step != StepSwitched && c.ShardEpoch != 0 {
 		m.setShardEpoch(a.epochForTarget(m))

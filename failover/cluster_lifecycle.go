@@ -15,7 +15,7 @@ const (
 
 const (
 	clusterCheckInterval = time.Second
-	// clusterRetryInterval is the delay before a failed takeover is retried.
+	// clusterRetryInterval is the delay after a failed attempt to start supervising a Redis Cluster.
 	clusterRetryInterval = 10 * time.Second
 )
 
@@ -44,7 +44,8 @@ func (m *Machine) reconcileClusters() {
 	}
 }
 
-// takeOverCluster advances the takeover of the master's Redis Cluster. c is nil before ClusterBegin.
+// takeOverCluster runs the next step of bringing the master's Redis Cluster under sentinel supervision.
+// c is nil before ClusterBegin.
 func (m *Machine) takeOverCluster(w *watch, c *Cluster) {
 	a := TendCluster{Name: w.name, Log: m.state.Cluster, Nodes: []Addr{w.agreed.Addr}, Greeting: w.settings().handshake()}
 	switch {

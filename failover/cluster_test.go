@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Covers the takeover, failover and release of a Redis Cluster. Shard epochs increase strictly, and
-// nodes are tracked until they confirm the release.
+// Covers the start of a Redis Cluster's supervision, a failover, and the end of supervision. Shard
+// epochs increase strictly, and nodes are tracked until they confirm the end.
 func TestApplyCluster(t *testing.T) {
 	l := newTestLog()
 	begin := ClusterBegin{Name: "m", Change: 3}

@@ -14,8 +14,8 @@ type Command struct {
 	ID string
 	// From is the ID of the proposing sentinel.
 	From string
-	// At is the proposer's wall clock, for the history and the 60 s rule of Remove.
-	// No decision about a failover depends on it.
+	// At is the proposer's wall clock, used for the history and to deduplicate Remove commands within
+	// 60 s. No decision about a failover depends on it.
 	At   time.Time
 	Body Body
 }
@@ -56,7 +56,8 @@ type envelope struct {
 	Body    json.RawMessage `json:"body"`
 }
 
-// MaxCommandBytes is the limit for an encoded command: far above a Form of a thousand masters.
+// MaxCommandBytes is the size limit for an encoded command. It is far above the size of a bootstrap
+// command (Form) with a thousand masters.
 const MaxCommandBytes = 16 << 20
 
 // Encode serializes c for the Raft log.

@@ -102,7 +102,7 @@ func (m *Machine) replayDone() {
 	m.reconcileAll()
 }
 
-// afterApply updates the watches after c was applied to the effective state.
+// afterApply updates the per-master monitoring state after c was applied to m.state.
 func (m *Machine) afterApply(c Command, r Result) {
 	if m.state != m.effectiveState() {
 		m.sync(c, false)
@@ -164,8 +164,8 @@ func (m *Machine) dropLocalState(name string) {
 	delete(m.pendingLoss, name)
 }
 
-// sync updates all watches from the effective state. If quiet is set, it publishes only +monitor
-// events.
+// sync updates every master's monitoring state from m.state. If quiet is set, it publishes only
+// +monitor events.
 func (m *Machine) sync(cause Command, quiet bool) {
 	file := m.state == m.local
 	m.state = m.effectiveState()
@@ -199,7 +199,7 @@ func (m *Machine) sync(cause Command, quiet bool) {
 	m.dirty = true
 }
 
-// syncWatch updates one watch from the effective state.
+// syncWatch updates the named master's monitoring state from m.state.
 func (m *Machine) syncWatch(name string, cause Command) {
 	now := m.state.Master(name)
 	if now == nil {
@@ -226,7 +226,9 @@ func (m *Machine) syncWatch(name string, cause Command) {
 		former := w.master
 		m.switchMaster(w, &old, cause)
 		if now.Resets != old.Resets && w.agreed.replica(former.id.Addr) == nil && !m.isLiveReplica(w, former) {
-			m.removeNode(w, former) // we missed a switch and then a reset, which forgot the old master
+			// This sentinel missed a master change and then a SENTINEL RESET, which dropped the old
+			// master.
+			m.removeNode(w, former)
 		}
 	}
 	if w.agreed.Claim == nil && old.Claim != nil {
@@ -337,7 +339,7 @@ func (m *Machine) reset(w *watch) {
 	kept := []*node{w.master}
 	for _, n := range w.nodes {
 		if m.isLiveReplica(w, n) {
-			n.updatedAt = m.now // proposeReplicas must register it again
+			n.updatedAt = m.now // makes proposeReplicas register this replica again
 			kept = append(kept, n)
 		} else if n != w.master {
 			m.emit(Disconnect{Node: n.id})
@@ -392,7 +394,7 @@ func (m *Machine) syncReplicas(w *watch) {
 	}
 }
 
-// syncClaim reacts to a new claim, failover leader or phase.
+// syncClaim reacts when a failover starts, passes to another sentinel or changes phase.
 func (m *Machine) syncClaim(w *watch, old *Master, cause Command) {
 	c, o := w.agreed.Claim, old.Claim
 	if c == nil {
@@ -430,7 +432,8 @@ func (m *Machine) onClaimed(w *watch, cause Command) {
 		m.masterEvent(Warning, "+try-failover", w)
 	}
 	m.publish(Warning, "+vote-for-leader", c.Claimant+" "+strconv.FormatUint(c.Epoch, 10), w)
-	if !ours || m.quiet { // a replayed claim predates our restart; driveFailover resumes it
+	// A failover seen in log replay began before our restart; driveFailover resumes it.
+	if !ours || m.quiet {
 		return
 	}
 	m.masterEvent(Warning, "+elected-leader", w)

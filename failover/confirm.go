@@ -17,8 +17,8 @@ import (
 const (
 	confirmPoll = 25 * time.Millisecond // INFO interval while a restarted master is loading
 	confirmWait = time.Second           // timeout for a connected replica to report its offset
-	// replicaDiscoveryWait is how long replicas get to connect to a master behind its startup gate, if
-	// no lineage is recorded yet.
+	// replicaDiscoveryWait is how long replicas get to connect to a newly started master that awaits
+	// the sentinels' confirmation. It applies if the Raft log records no replication history yet.
 	replicaDiscoveryWait = 2 * time.Second
 	// loadingGrace is how long a master may keep loading while an up-to-date replica is available. A
 	// short load costs less than a failover.
@@ -37,8 +37,8 @@ func (m *Machine) unconfirmed(w *watch) bool {
 	return l.RunID != info.RunID
 }
 
-// presumedServing reports whether the master is unconfirmed only because no lineage is recorded yet.
-// The target of a planned failover can still catch up with it.
+// presumedServing reports whether the master is unconfirmed only because the Raft log records no
+// replication history yet. The target of a planned failover can still catch up with such a master.
 func (w *watch) presumedServing() bool {
 	return w.agreed.Lineage == nil && !w.master.sdown.down && w.master.info.Guard != lineage.GuardWaiting
 }
@@ -192,13 +192,16 @@ func (m *Machine) isOperatorRestore(w *watch) bool {
 	case info.Keys == 0 || w.restartedCleanly(n):
 		return false
 	case info.LastStop == "":
-		// With Redis, a crash and a restore look the same. Unguarded replicas sync from it either way.
+		// Redis does not report how it stopped, so a crash and a restore look the same. Older data
+		// counts as a restore if no replica can refuse a sync, since the replicas copy that data either
+		// way.
 		return !w.dataOf(n).Contains(l.at(l.Written)) &&
 			!slices.ContainsFunc(w.nodes, func(r *node) bool { return r.info.Guard != "" })
 	case info.LastRunID == l.RunID || info.LastRunID != "" && info.LastRunID == n.formerRunID:
 		return info.LastStop == lineage.StopReplaced
 	}
-	return announced // the whole directory was replaced
+	// The whole data directory was replaced, so rely on the master's announcement of a graceful stop.
+	return announced
 }
 
 // AcceptData implements SENTINEL ACCEPT-DATA: it returns the command that makes the master's dataset

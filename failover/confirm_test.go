@@ -6,8 +6,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Until the first confirmation, as just after an upgrade, a serving master is always ahead of its replicas. That
-// must not stop a planned failover, in which they catch up.
+// Until the Raft log first confirms the master's dataset, as just after an upgrade, a serving master
+// always appears newer than its replicas. That must not stop a planned failover, in which they catch
+// up.
 func TestPlannedFailoverBeforeTheFirstConfirmation(t *testing.T) {
 	for guard, wantFit := range map[lineage.Guard]bool{"": true, lineage.GuardOff: true, lineage.GuardWaiting: false} {
 		b := newFixture(t, nil)

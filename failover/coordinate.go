@@ -288,7 +288,7 @@ func (m *Machine) demoteOldMaster(w *watch, c *Attempt) {
 	}
 	old, s := w.node(c.Old), w.settings()
 	if old == nil || !old.up || old.sdown.down || !m.holdsLease(w) {
-		return // repair demotes it when it returns
+		return // repair demotes the old master when it returns
 	}
 	r.oldMasterDemoted = true
 	old.killPubSubAt = m.now.Add(subscribersGrace)
@@ -298,7 +298,8 @@ func (m *Machine) demoteOldMaster(w *watch, c *Attempt) {
 			[]string{s.Command("CONFIG"), "REWRITE"},
 			[]string{s.Command("CLIENT"), "KILL", "TYPE", "normal"},
 			[]string{s.Command("EXEC")})
-		if permit := w.permitCommands(old); permit != nil { // a server that is shutting down waits for the permit
+		// An old master that is shutting down waits for permission to sync from the new one.
+		if permit := w.permitCommands(old); permit != nil {
 			m.send(old, PurposeGuard, false, permit...)
 		}
 		m.send(w.master, PurposeRewrite, false, []string{s.Command("CONFIG"), "REWRITE"})

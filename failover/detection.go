@@ -410,8 +410,8 @@ func (m *Machine) misconfigured(w *watch, n *node) bool {
 	return m.now.Before(until)
 }
 
-// reconcileAfterPeerReply reconciles the watches that considered p down or unreachable. The others keep
-// their schedule.
+// reconcileAfterPeerReply reconciles the masters for which sentinel p was considered down or
+// unreachable. Other masters keep their schedule.
 func (m *Machine) reconcileAfterPeerReply(p *peer) {
 	for _, w := range m.watches {
 		if s := w.peerView(p.id); s != nil && (s.sdown.down || s.contact.lost) {

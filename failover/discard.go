@@ -50,7 +50,8 @@ func (r *Record) recent(now time.Time) bool {
 	return now.Sub(r.updatedAt()) < 2*lineage.DiscardReportTime
 }
 
-// accountsFor reports whether a recent record has at least that loss, or is an operator's choice of older data.
+// accountsFor reports whether a recent history record explains the discarded writes in b: it reports at
+// least as many lost bytes, or an operator's choice of older data.
 func (a *Agreed) accountsFor(b Discard, now time.Time) bool {
 	for i := range a.History {
 		r := &a.History[i]

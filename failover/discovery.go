@@ -104,7 +104,9 @@ func (m *Machine) handleReplicationInfo(ev RollCall) {
 		m.discoverReplica(w, addr)
 	}
 	if ev.Info.ReplID != "" && ev.Info.ReplID != n.info.ReplID || inFailover(&ev.Info) {
-		m.requestInfo(w, n) // a new ID has to be confirmed, and FAILOVER may get stuck
+		// Get the full INFO: a new replication ID must be confirmed, and a running FAILOVER may get
+		// stuck.
+		m.requestInfo(w, n)
 	}
 	m.sample(w, &ev.Info)
 	if len(w.nodes) > known || w.settings().NoLoss {
@@ -113,8 +115,8 @@ func (m *Machine) handleReplicationInfo(ev RollCall) {
 	}
 }
 
-// infoReply processes a data node's INFO. A reply requested before the last switch is stale and only
-// proves liveness.
+// infoReply processes a data node's INFO. A reply requested before the master last changed is stale and
+// only proves liveness.
 func (m *Machine) infoReply(ev InfoReply) {
 	w, n := m.dataNode(ev.Node)
 	if n == nil || len(n.pendingInfos) == 0 {
@@ -275,7 +277,7 @@ func (m *Machine) proposeReplicas(w *watch) {
 	}
 	for _, n := range w.nodes {
 		if !n.isReplica() || n.runID != n.memberRunID || m.leftShard(w, n) {
-			continue // it may belong to another replica set
+			continue // n may belong to another replica set
 		}
 		if r := w.agreed.replica(n.id.Addr); r != nil && (n.runID == "" || r.RunID == n.runID) {
 			continue

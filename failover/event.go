@@ -122,7 +122,8 @@ type (
 		Masters []string // masters it monitors; nil means all (a voter)
 		Foreign bool     // a Redis Sentinel, which is not a Raft member
 		Refusal string   // its error reply to our join request, if any
-		// AtOurAddr: Addr is this sentinel's own, so the peer is its predecessor.
+		// AtOurAddr is set if Addr is this sentinel's own address, which means that this sentinel has
+		// replaced the peer.
 		AtOurAddr bool
 	}
 	// Forget reports that a sentinel is permanently gone: a voter was removed, or RESET dropped a Redis
@@ -166,9 +167,11 @@ type (
 		Full []string
 		// Mixed is set if some member does not support all Raft commands of this version.
 		Mixed bool
-		// PreLineage is set if a member runs a version that ignores [Confirm].
+		// PreLineage is set if a Raft member runs an older version that ignores [Confirm], and so
+		// records no replication history.
 		PreLineage bool
-		// PreInherit is set if a member ignores [Discard] and the commands matched by [CarriesOver].
+		// PreInherit is set if a Raft member runs an older version that ignores [Discard] and the
+		// commands that import state from a previous Raft log ([CarriesOver]).
 		PreInherit bool
 		// Outdated is the address of a member that does not support no-loss mode or has not responded
 		// yet, if any.

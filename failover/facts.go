@@ -87,7 +87,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 		Syncing: n.info.Syncing, Follows: m.displayAddr(n.info.MasterAddr), Silences: n.stalls.count(now),
 	}
 	if m.sameAddr(n.info.MasterAddr, w.agreed.Addr) {
-		s.Follows = m.displayAddr(w.agreed.Addr) // it may know the master by another name
+		s.Follows = m.displayAddr(w.agreed.Addr) // n may know the master by another name
 	}
 	if since, timeout := n.downTimer(w.settings()); !since.IsZero() {
 		s.Silent, s.CountsIn = now.Sub(later(since, n.lastReply)), max(0, since.Add(timeout).Sub(now))

@@ -9,7 +9,8 @@ import (
 
 // historyFacts sets f.Last, f.Failovers and f.Losses.
 func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
-	// Repointing the replicas can take until failover-timeout, but the loss happens at the switch.
+	// Include a failover that is still running: its writes were lost when the master changed, and
+	// repointing the replicas can take until failover-timeout.
 	if c := w.claim(); c != nil && !c.Switched.IsZero() && c.Loss != 0 {
 		f.Losses = append(f.Losses, *m.attemptFacts(c))
 	}
@@ -41,7 +42,8 @@ func (m *Machine) recordFacts(r *Record) *diagnosis.Attempt {
 }
 
 // LostBytes returns a lower bound of the lost bytes of the replication stream, or -1 if the loss is
-// unknown. An adopted switch is never proven lossless, except a redirect, which changes no master.
+// unknown. A master change made outside this sentinel cluster is never proven lossless. A redirect from
+// a configured replica to its master loses nothing.
 func (r *Record) LostBytes() int64 {
 	if r.Loss == 0 && r.adopted() && r.Outcome != "adopted: redirect" {
 		return unknownBytes

@@ -17,7 +17,7 @@ func TestUnresponsiveAcrossReconnects(t *testing.T) {
 	b.step(LinkUp{At: b.now, Node: node})
 	b.runFor(5 * time.Second)
 	b.all = nil
-	advance := func(d time.Duration) { // without any replies
+	advance := func(d time.Duration) { // advances the clock without delivering replies
 		for end := b.now.Add(d); b.now.Before(end); b.step(Tick{At: b.now}) {
 			b.now = b.now.Add(stallThreshold / 2)
 		}

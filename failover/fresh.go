@@ -7,7 +7,8 @@ import "time"
 // claiming sentinel checks all votes itself, which also covers Redis Sentinels and older versions.
 
 const (
-	// minReprobe lets a dial that began in the partition time out, and the next one succeed.
+	// minReprobe is the minimum time to probe the master after a partition heals. It lets a dial that
+	// began during the partition time out, and the next one succeed.
 	minReprobe = 1500 * time.Millisecond
 	// healingTime is how much longer the network path to the master may take to recover than other
 	// paths.
@@ -20,7 +21,7 @@ const (
 type contact struct {
 	lost       bool
 	regainedAt time.Time
-	reconnects int // since the master last replied
+	reconnects int // times contact was regained since the master last replied
 }
 
 // update reports whether contact was regained just now.
@@ -70,7 +71,8 @@ func (m *Machine) freshODown(w *watch) bool {
 	regained := later(w.majorityContact.regainedAt, w.serverContact.regainedAt)
 	reprobe := max(minReprobe, min(s.DownAfter, healingTime))
 	if n.refusedAt.After(regained) && !n.up && n.fault == FaultRefused {
-		reprobe = 0 // the path works, and the process is gone
+		// A refused connection proves that the network works and the master is gone, so do not wait.
+		reprobe = 0
 	}
 	if votes := m.freshVotes(w, regained, reprobe); votes >= s.Quorum && m.isMajority(votes) {
 		return true

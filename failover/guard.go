@@ -38,8 +38,8 @@ func (m *Machine) updateGuards(w *watch) {
 		}
 		if last := n.lastGuard; last.arg != arg || last.runID != n.runID || m.now.Sub(last.at) >= guardRetry {
 			n.lastGuard = sentGuard{arg, n.runID, m.now}
-			// Verify leadership for replicas: only a permit to discard data is harmful if our state is
-			// stale.
+			// Verify Raft leadership only when sending to a replica. There the command permits
+			// discarding data, which is harmful if our state is stale.
 			m.send(n, PurposeGuard, n.info.Role != RoleMaster, w.guardCommand(arg))
 			m.requestInfo(w, n)
 		}
@@ -47,8 +47,8 @@ func (m *Machine) updateGuards(w *watch) {
 	}
 }
 
-// guardArg returns the REPLICAOF GUARD argument for a server that is not in state GuardOn, or "" to
-// send nothing.
+// guardArg returns the REPLICAOF GUARD argument to send to a server that is not in state GuardOn, or ""
+// to send nothing. The argument controls whether a master may serve, or a replica may discard its data.
 func (m *Machine) guardArg(w *watch, n *node) string {
 	head, waiting := w.agreed.Lineage.Chain.ID(), n.info.Guard == lineage.GuardWaiting
 	switch {
@@ -91,8 +91,8 @@ func (m *Machine) mayOverwrite(w *watch, n *node) bool {
 	return m.masterLooksSane(w) && !m.unconfirmed(w) && !m.shouldFailBack(w)
 }
 
-// releaseGuards disables the guards when an operator removes a healthy replica set, so that its servers
-// behave like Redis again.
+// releaseGuards sends REPLICAOF GUARD OFF when an operator removes a healthy replica set, so that its
+// servers start and sync without the sentinels' permission again, like Redis.
 func (m *Machine) releaseGuards(w *watch) {
 	if !m.masterLooksSane(w) || m.unconfirmed(w) || w.observeOnly() {
 		return

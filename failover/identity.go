@@ -39,7 +39,8 @@ func (m *Machine) identify(w *watch, n *node) identity {
 	if w.agreed.Shard != nil && info.Shard.Log == m.state.Cluster {
 		return m.identifyInCluster(w, n)
 	}
-	abandoned := slices.Contains(w.agreed.Abandoned, n.id.Addr) // we may have made it a master
+	// n may have been promoted by a failover that then abandoned it.
+	abandoned := slices.Contains(w.agreed.Abandoned, n.id.Addr)
 	former := abandoned || m.wasMaster(w, n.id.Addr)
 	// An unknown replication ID proves nothing if the server changes it on restart, or was master too
 	// briefly to report it. Compare key counts instead.

@@ -2,7 +2,7 @@ package failover
 
 import "github.com/vedette-ha/vedette/internal/info"
 
-// The description of a data server, which this package shares with diagnosis and the tools.
+// Aliases of the types that describe a data server, which package diagnosis and the CLI tools also use.
 type (
 	// Info is a parsed INFO reply.
 	Info = info.Server
@@ -36,5 +36,6 @@ func ParseAddr(s string) (Addr, error) { return info.ParseAddr(s) }
 // ParseCopy parses host:port=id.
 func ParseCopy(s string) (Copy, bool) { return info.ParseCopy(s) }
 
-// IsCopyID reports whether s is a valid copy ID.
+// IsCopyID reports whether s is a valid copy ID, which identifies one server's copy of the dataset in
+// no-loss mode.
 func IsCopyID(s string) bool { return info.IsCopyID(s) }

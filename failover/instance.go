@@ -5,7 +5,7 @@ import "time"
 // watch is this sentinel's monitoring state for one replica set.
 type watch struct {
 	name   string
-	agreed Master // copy of the effective state, replaced by syncWatch
+	agreed Master // this master's entry in Machine.state, copied by syncWatch
 
 	nodes     []*node // data nodes in discovery order, including the master and probes
 	master    *node   // node at agreed.Addr, regardless of its reported role; never nil
@@ -29,14 +29,14 @@ type watch struct {
 	reportDue  time.Time // next down report to the peers
 	reported   bool      // a down report has been sent
 
-	notBefore     time.Time // earliest time for a claim (backoff after an abort)
+	notBefore     time.Time // earliest start of the next failover (backoff after an abort)
 	lackedReplica bool      // the last abort was no-good-slave; an eligible replica shortens the backoff
-	claimSeen     time.Time // when the claim, its leader or its phase last changed
+	claimSeen     time.Time // when the failover began, or its leader or phase last changed
 	renewedAt     time.Time // Raft leader only: last lease renewal granted
-	voted         string    // failover leader of the last claim
-	votedIn       uint64    // epoch of the last claim
+	voted         string    // ID of the sentinel elected for the last failover
+	votedIn       uint64    // epoch of the last failover
 
-	announcedLoss Left               // see proposeLostWrites
+	announcedLoss Left               // last data loss published by proposeLostWrites
 	ignored       []ignoredDirective // overridden sentinel.conf directives
 
 	paused         bool // +failover-paused has been published
@@ -44,7 +44,7 @@ type watch struct {
 	// lastResort is set if the master was chosen although newer data may exist (see shouldFailBack).
 	lastResort bool
 	replIDs    []string    // the master's observed replication IDs, oldest first
-	refused    string      // refusal reason recorded during the current ODOWN
+	refused    string      // why no failover started, as recorded during the current ODOWN
 	check      scriptCheck // pre-failover script state
 
 	lastAssignment  assignment // Raft leader only: last NOLOSS LEAD or SET
@@ -58,12 +58,12 @@ type watch struct {
 	lastGrant       shardGrant // Raft leader only: last CLUSTER LEAD
 	slotsChangedAt  time.Time
 
-	claimingSince time.Time // when this sentinel began trying to claim
+	claimingSince time.Time // when this sentinel began trying to become failover leader
 	notElectedDue time.Time // rate-limits -failover-abort-not-elected
 
 	proposal proposal       // in-flight proposal; at most one per watch
 	run      *failoverRun   // nil unless this sentinel is the failover leader
-	token    uint64         // token of the FailoverRequest that awaits its claim
+	token    uint64         // token of the FailoverRequest whose proposal is in flight
 	waiting  bool           // token is valid
 	queued   *queuedRequest // FailoverRequest not yet proposed, or nil
 }
@@ -72,7 +72,7 @@ type watch struct {
 type proposal struct {
 	id    string // empty if none is in flight
 	at    time.Time
-	claim bool      // the body is a Claim, so a client may be waiting
+	claim bool      // it starts a failover, so a client may be waiting
 	retry time.Time // earliest time for the next proposal
 }
 
@@ -106,7 +106,7 @@ func (w *watch) wakeAt(t time.Time) {
 // claim returns the running failover, or nil.
 func (w *watch) claim() *Attempt { return w.agreed.Claim }
 
-// claimBeforeSwitch returns the running failover if it has not switched yet, or nil.
+// claimBeforeSwitch returns the running failover if it has not committed a new master yet, or nil.
 func (w *watch) claimBeforeSwitch() *Attempt {
 	if c := w.agreed.Claim; c != nil && c.Step != StepSwitched {
 		return c
@@ -170,7 +170,7 @@ type node struct {
 
 	runID           string        // last reported run ID
 	memberRunID     string        // last run ID known to belong to the replica set
-	memberKeys      int64         // key count of that process
+	memberKeys      int64         // key count of the process with memberRunID
 	wasReplica      bool          // this process has replicated from the current master
 	foreign         foreignMaster // set if another replica set names this node as master
 	reportedReplID  bool          // it reported a replication ID when it was last master
@@ -184,7 +184,7 @@ type node struct {
 	pendingInfos    []time.Time // send times of outstanding INFO requests, oldest first
 	lastInfoRequest time.Time
 	lastReplPoll    time.Time // when INFO replication was last sent
-	skippedHellos   int       // see hellosReplicated
+	skippedHellos   int       // direct hellos skipped because replication delivers them
 	learnDue        time.Time // earliest time for the next LearnReplica
 	updatedAt       time.Time // time of discovery, or of the last run ID or role change
 	reported        Role      // role from INFO; initially the assigned role
@@ -209,8 +209,8 @@ type node struct {
 	termAtStart      uint64    // no-loss term in which a previous process may have been master
 	firstSeenInPause bool      // failovers were paused at firstSeenAt
 	formerRunID      string    // run ID of the previous process
-	stoppedInPause   string    // run ID of a master that announced a graceful stop during a pause
-	handedOver       bool      // the handover that this process requested has been proposed
+	stoppedInPause   string    // run ID of a master that stopped gracefully while failovers were paused
+	handedOver       bool      // the failover that it requested on shutdown has been proposed
 	lastGuard        sentGuard
 }
 
@@ -222,12 +222,12 @@ type peer struct {
 	foreign    bool
 	voter      bool
 	registered bool      // introduced by a Peer event
-	refusal    string    // see Peer
-	masters    []string  // from Peer.Masters; hello messages add peer views directly
+	refusal    string    // its error reply to our join request, if any
+	masters    []string  // masters it monitors, from Peer.Masters; not updated by hellos
 	next       time.Time // when pollPeer is due
 	hellosSent int       // round-robin position in the list of masters
 
-	atOurAddr bool // see Peer
+	atOurAddr bool // this sentinel has taken over the peer's address
 
 	reachable   int       // number of data nodes the peer can reach
 	reachableAt time.Time // when reachable was reported

@@ -8,11 +8,14 @@ import "time"
 // sentinel, so they cannot oscillate.
 
 const (
-	reachabilityInterval  = time.Second
-	reachabilityTTL       = 5 * reachabilityInterval / 2 // lifetime of a peer's count
-	transferDelay         = 5 * reachabilityInterval / 2 // how long the deficit must last; all counts are refreshed by then
-	transferCooldown      = 10 * time.Second             // minimum interval between transfers
-	transferMarginDivisor = 10                           // the deficit must be at least 1/10 of the peer's count
+	reachabilityInterval = time.Second
+	// How long a peer's count of reachable nodes stays valid.
+	reachabilityTTL = 5 * reachabilityInterval / 2
+	// How long the Raft leader must reach fewer nodes than a peer. All counts are refreshed by then.
+	transferDelay    = 5 * reachabilityInterval / 2
+	transferCooldown = 10 * time.Second // minimum interval between transfers
+	// The Raft leader must reach at least 1/10 fewer nodes than the peer.
+	transferMarginDivisor = 10
 )
 
 // checkReachability reports the reachable node count to the Raft leader. On the leader, it transfers

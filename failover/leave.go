@@ -45,7 +45,9 @@ func (m *Machine) leftShard(w *watch, n *node) bool {
 		return false // the master lost its files; a normal failover replaces it
 	case info.Role == RoleSlave:
 		other := m.state.shardAt(shard.Cluster, info.MasterAddr)
-		return info.MasterLinkUp && other != "" && other != w.name && !w.inLineage(datasetOf(info)) // a shared lineage means its master moved to that address
+		// If n shares this shard's replication history, it has not left: its master moved to that
+		// address.
+		return info.MasterLinkUp && other != "" && other != w.name && !w.inLineage(datasetOf(info))
 	case n == w.master:
 		return info.Shard.Alone
 	}

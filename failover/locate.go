@@ -89,7 +89,7 @@ func (m *Machine) forgetVacated(w *watch, members []ClusterMember) {
 	for _, n := range w.nodes {
 		listed := slices.ContainsFunc(members, func(x ClusterMember) bool { return m.sameAddr(x.Addr, n.id.Addr) })
 		if n.isReplica() && n.sdown.down && !n.up && !listed && m.propose(w, ClusterLeave{Name: w.name, Addr: n.id.Addr}) {
-			w.clusterCheckDue = m.now // check for more on the next tick
+			w.clusterCheckDue = m.now // look for more unused addresses on the next tick
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
 	case c.Manual && (step == coordHandingOver || step == coordCaughtUp) && !w.master.sdown.down && !m.unconfirmed(w):
 		return 0 // the old master stopped its writes first
 	case m.inSyncMember(w, n) && !w.run.mayLackData && !c.AcceptLoss:
-		return 0 // a write that it lacks was never acknowledged
+		return 0 // any write that n lacks was never acknowledged
 	case w.agreed.Lineage == nil:
 		return lossOf(c.Candidates, c.Target)
 	}
@@ -90,7 +90,8 @@ func (m *Machine) knownLoss(w *watch, n *node) int64 {
 }
 
 // measureLostWrites compares the current and the pre-demotion dataset of n with the authoritative
-// lineage. On the Raft leader, it queues a correction for the failover at which they diverged.
+// replication history. On the Raft leader, it queues a correction of the loss recorded for the failover
+// at which they diverged.
 func (m *Machine) measureLostWrites(w *watch, n *node) {
 	l := w.agreed.Lineage
 	if l == nil || !m.isLeader() || !n.isReplica() || w.isAlias(n) || n.info.Loading || w.claimBeforeSwitch() != nil || m.unconfirmed(w) {
@@ -107,7 +108,9 @@ func (m *Machine) measureLostWrites(w *watch, n *node) {
 	if bytes := valid.Lacks(data.Dataset); bytes > 0 && !data.anonymous && !m.supersedes(w, n) {
 		c := m.divergedAt(w, data.Chain)
 		if c == nil && n.info.Role == RoleMaster && !n.wasReplica && m.identify(w, n) != identityForeign {
-			c = m.state.lastSwitch(w.name) // it has served clients without being confirmed
+			// n served clients as an unconfirmed master, so attribute its writes to the last master
+			// change.
+			c = m.state.lastSwitch(w.name)
 		}
 		if c != nil && (c.Loss <= 0 || n.info.Role != RoleMaster) { // record only once while n still accepts writes
 			note(c, bytes)
@@ -122,7 +125,8 @@ func (m *Machine) measureLostWrites(w *watch, n *node) {
 	}
 }
 
-// divergedAt returns the failover at which the authoritative lineage forked from chain, or nil.
+// divergedAt returns the failover at which the authoritative replication history forked from chain, or
+// nil.
 func (m *Machine) divergedAt(w *watch, chain lineage.Chain) *Attempt {
 	valid := w.agreed.Lineage.Chain
 	i := slices.IndexFunc(valid, func(b lineage.Branch) bool { return chain.Has(b.ID) })
@@ -132,8 +136,8 @@ func (m *Machine) divergedAt(w *watch, chain lineage.Chain) *Attempt {
 	return m.state.findSwitch(w.name, func(c *Attempt) bool { return c.ReplID == valid[i-1].ID })
 }
 
-// proposeLostWrites proposes the correction queued by measureLostWrites. If older members cannot read
-// it, the loss is only published locally.
+// proposeLostWrites proposes the corrected data loss that measureLostWrites queued. If Raft members on
+// older versions cannot read the command, the loss is only published locally.
 func (m *Machine) proposeLostWrites(w *watch) {
 	b, ok := m.pendingLoss[w.name]
 	if !ok || !m.state.Formed() {

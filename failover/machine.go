@@ -55,14 +55,14 @@ const (
 	takeoverTimeout      = time.Second            // time without a renewal before a failover is reassigned
 	newLeaderWait        = 600 * time.Millisecond // takeover timeout for a new Raft leader; must exceed leaseDuration
 	crashTakeoverTimeout = 200 * time.Millisecond // takeover timeout if the failover leader refuses connections
-	followerDelay        = 60 * time.Millisecond  // how long followers wait for the leader to claim
+	followerDelay        = 60 * time.Millisecond  // head start of the Raft leader in starting a failover
 	allDownDelay         = time.Second            // how long a sentinel that sees all nodes down waits for the others
 	retryPeriod          = 100 * time.Millisecond // delay after a failed proposal
 	baseProposalTimeout  = 3 * time.Second        // extended by Quorum.Slack
 	freshInfoWait        = 250 * time.Millisecond // wait for the replicas' INFO before selecting a target
 	targetTimeout        = 2 * time.Second        // wait for an unresponsive target if there is an alternative
 	promotionPoll        = 50 * time.Millisecond
-	coordinatedPoll      = 5 * time.Millisecond // short, because writes are paused
+	coordinatedPoll      = 5 * time.Millisecond // INFO interval while a failover pauses writes
 	reconfPoll           = 100 * time.Millisecond
 	replPollInterval     = 900 * time.Millisecond // discovers a new replica within a second
 	authRetryInterval    = 2 * time.Second        // reconnect interval after an authentication failure
@@ -73,7 +73,7 @@ const (
 	idleDeadline         = time.Second            // NextDeadline when nothing is due
 	maxPeers             = 1024                   // limit on sentinels discovered through hello messages
 	directHelloPeriods   = 5                      // hello periods per direct message; see hellosReplicated
-	maxHellosPerPeer     = 64                     // per period; data nodes carry the hellos for all masters
+	maxHellosPerPeer     = 64                     // per hello period; data nodes relay the rest
 	maxHostnames         = 4096                   // size of the host name cache
 )
 
@@ -90,7 +90,7 @@ type Config struct {
 	Hostnames bool
 	Scripts   map[string]Scripts // by master name
 	Local     *Agreed            // pre-bootstrap state from sentinel.conf; may be nil
-	Logged    []Master           // switches in the Raft log that Local lacks; see tentative.go
+	Logged    []Master           // master changes in the Raft log that Local lacks; see tentative.go
 	Filed     map[string]Addr    // the masters' addresses in sentinel.conf, by name
 	Asked     map[string]Asked   // settings from sentinel.conf, by master name
 }
@@ -110,8 +110,8 @@ type Machine struct {
 
 	log       *Agreed      // committed state
 	local     *Agreed      // pre-bootstrap state
-	passive   *passiveMode // nil unless in passive mode
-	state     *Agreed      // see effectiveState
+	passive   *passiveMode // set while following Redis Sentinels without a Raft quorum
+	state     *Agreed      // the state in effect: log, local or passive's copy
 	replaying bool         // the Raft log is being replayed at startup
 	synced    bool         // watches have been initialized from state
 
@@ -121,7 +121,7 @@ type Machine struct {
 	names             map[string]string
 	stored            map[string]Master           // masters before Config.Logged was applied
 	configuredAddrs   map[string]Addr             // unverified addresses from sentinel.conf; see tryConfiguredAddr
-	pending           map[string]*pendingSettings // see proposePendingSettings
+	pending           map[string]*pendingSettings // sentinel.conf settings not yet in effect
 	commitTimes       map[string]commitTimes      // by master name
 	locateCount       int                         // round-robin counter for locate
 	pendingLoss       map[string]Left             // uncommitted loss corrections, by master name
@@ -387,7 +387,7 @@ func (m *Machine) reconcile(w *watch) {
 		m.updateODown(w)
 		return
 	}
-	m.confirmMaster(w) // also in tilt mode: the master is waiting, and this relies on offsets
+	m.confirmMaster(w) // safe in tilt mode, as it relies on offsets; the master is waiting
 	m.updateGuards(w)
 	if !m.tiltSince.IsZero() {
 		return // tilt mode only observes

@@ -393,7 +393,7 @@ func TestFormerVotersAreForgotten(t *testing.T) {
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s2", "s8", "s9"}})
 	b.step(Peer{At: b.now, ID: "s8"})
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2"}})
-	if _, known := b.m.Usable("m"); known != 3 { // s8 stays until a Forget event
+	if _, known := b.m.Usable("m"); known != 3 { // s8 was added by a Peer event, so only Forget removes it
 		t.Errorf("%d sentinels are known, want s1, s2 and s8", known)
 	}
 }

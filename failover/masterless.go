@@ -50,7 +50,8 @@ func (n *node) hasLiveInfo() bool {
 func (m *Machine) replicaIsNewer(w *watch) bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
 		data := w.dataOf(n)
-		data.member = true // one of the two replicates from the other
+		// n or the master replicates from the other, so the data belongs to this replica set.
+		data.member = true
 		return n.isReplica() && !w.isAlias(n) && n.hasLiveInfo() && m.identify(w, n) != identityForeign && w.newer(data, w.dataOf(w.master))
 	})
 }
@@ -125,7 +126,8 @@ func (m *Machine) restartedAsReplica(w *watch) bool {
 func (m *Machine) reinstateDue(w *watch) (due time.Time, ok bool) {
 	n := w.master
 	switch {
-	case w.agreed.noLossActive() && m.recovered(w, n): // it needs a new term; see reconcileNoLoss
+	// A master that reloaded its data from disk needs a new no-loss term; see reconcileNoLoss.
+	case w.agreed.noLossActive() && m.recovered(w, n):
 		return due, false
 	case m.unconfirmed(w) && !m.isOperatorRestore(w) && (m.awaitingOffsets(w) || len(m.awaitedRivals(w, n)) > 0):
 		return due, false
@@ -137,7 +139,8 @@ func (m *Machine) reinstateDue(w *watch) (due time.Time, ok bool) {
 	if due, cycle := m.replicationCycle(w); cycle {
 		return due, true
 	}
-	// An operator may have made it follow another server: wait longer, and only if no replica can replace it.
+	// An operator may have made the master replicate from another server. Wait for failover-timeout,
+	// and restore its role only if no replica can replace it.
 	return n.followsAt.Add(w.settings().FailoverTimeout), n.sdown.down && m.nextMaster(w) == nil
 }
 

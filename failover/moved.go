@@ -77,8 +77,8 @@ func (m *Machine) peersMayReachNodes() bool {
 	})
 }
 
-// acceptConfiguredAddr ends the search once the master has the configured address. If the master moved,
-// a Reset drops the replicas' old addresses, which have changed too.
+// acceptConfiguredAddr stops probing the address from sentinel.conf once the master has that address.
+// If the master moved, a Reset drops the replicas' old addresses, which have changed too.
 func (m *Machine) acceptConfiguredAddr(w *watch) {
 	switch {
 	case !w.relocated:
@@ -88,9 +88,9 @@ func (m *Machine) acceptConfiguredAddr(w *watch) {
 	delete(m.configuredAddrs, w.name)
 }
 
-// ignoreConfiguredAddr ends the search because the replica set responds at its known addresses. If addr
-// never belonged to the master, an operator edited the file, and an event explains the correct
-// procedure.
+// ignoreConfiguredAddr stops probing addr, the master's address in sentinel.conf, because the replica
+// set responds at its known addresses. If addr never belonged to the master, an operator edited the
+// file, and an event explains the correct procedure.
 func (m *Machine) ignoreConfiguredAddr(w *watch, addr Addr) {
 	delete(m.configuredAddrs, w.name)
 	n := w.node(m.canonicalAddr(w, addr))

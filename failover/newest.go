@@ -17,11 +17,11 @@ type nodeData struct {
 	keys int64
 	// anonymous marks data without a usable replication ID, as in Redis after loading an AOF.
 	anonymous bool
-	member    bool // the data belongs to this replica set, even if the lineage does not show it
-	served    bool // a master that has accepted writes without confirmation
+	member    bool // belongs to this replica set, even if its replication IDs do not show it
+	served    bool // a master that accepted writes before the sentinels confirmed it
 }
 
-// datasetOf returns the lineage that an INFO reply describes.
+// datasetOf returns the replication history and offset that an INFO reply describes.
 func datasetOf(i *Info) lineage.Dataset {
 	d := i.Dataset
 	if !d.Known() {
@@ -44,12 +44,12 @@ func (w *watch) dataOf(n *node) nodeData {
 	return h
 }
 
-// recordedAt returns the dataset that contains the recorded lineage up to offset.
+// recordedAt returns the dataset that holds the replication history in the Raft log up to offset.
 func (w *watch) recordedAt(offset int64) nodeData {
 	return nodeData{Dataset: w.agreed.Lineage.at(offset), keys: w.agreed.Lineage.Keys}
 }
 
-// inLineage reports whether d shares a branch with the lineage in the Raft log.
+// inLineage reports whether d shares a replication ID with the replication history in the Raft log.
 func (w *watch) inLineage(d lineage.Dataset) bool {
 	if w.agreed.Lineage == nil {
 		return false
@@ -213,7 +213,8 @@ func (m *Machine) checkRival(w *watch, n, other *node) (r rival, ok bool) {
 		return r, true
 	}
 	r.known, r.until = false, n.firstSeenAt.Add(min(absentGrace, timeout))
-	missing := w.newer(w.recordedAt(l.Written), data) // the server with those writes may return at any address
+	// If n lacks writes that the Raft log records, the server that has them may return at any address.
+	missing := w.newer(w.recordedAt(l.Written), data)
 	return r, (missing || at.Sent >= l.Written) && !slices.ContainsFunc(w.nodes, func(x *node) bool { return m.isUpToDateReplica(w, x) })
 }
 
@@ -276,15 +277,16 @@ func (m *Machine) supersedes(w *watch, n *node) bool {
 	return r == lineage.Ahead || r == lineage.Unrelated && farMore(data.keys, master.keys)
 }
 
-// isFailbackCandidate reports whether n must be compared with a last-resort master before its data is
-// overwritten.
+// isFailbackCandidate reports whether n must be compared with the master before its data is
+// overwritten, because the master was chosen although newer data might exist.
 func (m *Machine) isFailbackCandidate(w *watch, n *node) bool {
 	return w.lastResort && !w.agreed.noLossEnforced() && n.isReplica() && n.hasLiveInfo() && !n.info.Loading && !n.info.MasterLinkUp &&
 		n.info.Priority != 0 && !m.unconfirmed(w) && !w.dataOf(n).Chain.Has(w.master.info.ReplID) &&
 		m.identify(w, n) != identityForeign
 }
 
-// shouldFailBack reports whether a returning server has better data than a last-resort master.
+// shouldFailBack reports whether a returning server has better data than a master that was chosen
+// although newer data might exist.
 func (m *Machine) shouldFailBack(w *watch) bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return m.supersedes(w, n) })
 }

@@ -17,7 +17,7 @@ const maxNoLossInfoAge = time.Second
 
 // reconcileNoLoss sends the committed no-loss state to the servers and proposes the master's requested
 // in-sync set. Commands are fenced by term and version, so late or duplicate ones are harmless. It runs
-// only on the Raft leader, and never between a claim and its switch.
+// only on the Raft leader, and never while a failover has yet to commit its new master.
 func (m *Machine) reconcileNoLoss(w *watch) {
 	if !m.state.Formed() || !m.isLeader() || w.claimBeforeSwitch() != nil {
 		return
@@ -44,8 +44,9 @@ func (m *Machine) reconcileNoLoss(w *watch) {
 	switch {
 	case noLoss.Copy == "":
 		m.announceNoLoss(w, "-no-loss-impossible", "#the master does not support no-loss mode")
-	case m.unconfirmed(w), n.info.Loading: // see confirmMaster
-	case !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog): // see reclaim
+	case m.unconfirmed(w), n.info.Loading: // wait for confirmMaster to accept its data
+	// A server has no-loss state that the Raft log has lost. Wait for reclaim to recover it.
+	case !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
 	case failpoint.Enabled(failpoint.ResumeTerm) && s.Leader.ID == noLoss.Copy && noLoss.Term == s.Term && !noLoss.Leads:
 		m.sendAssignment(w, n, true)
 	case !w.agreed.noLossActive() || s.Leader.ID != noLoss.Copy || noLoss.Term > s.Term || noLoss.Term == s.Term && !noLoss.Leads,
@@ -64,8 +65,9 @@ func (m *Machine) reconcileNoLoss(w *watch) {
 	}
 }
 
-// A new master is polled frequently for in-sync set requests, because its replicas may have to rejoin
-// with new copy IDs. It normally sends a notification, but the failover has closed that connection.
+// A new master is polled frequently for requests to change the in-sync set, because its replicas may
+// have to rejoin the set under new IDs. The master normally sends a notification, but the failover has
+// closed that connection.
 const (
 	inSyncPollWindow   = 5 * time.Second
 	inSyncPollInterval = 100 * time.Millisecond
@@ -98,7 +100,7 @@ func (m *Machine) proposeTerm(w *watch, n *node) {
 }
 
 // highestTerm returns the highest no-loss term in the Raft log or on any server. While no-loss mode is
-// active, other generations are ignored.
+// active, it ignores terms outside the range (generation) reserved for this sentinel cluster.
 func (w *watch) highestTerm() uint64 {
 	highest := w.agreed.term()
 	for _, n := range w.nodes {
@@ -119,7 +121,7 @@ func (m *Machine) foreignSupervised(w *watch, n *node) bool {
 	case w.agreed.noLossActive():
 		return generation.Of(noLoss.Term) > generation.Of(w.agreed.term())
 	case w.settings().NoLoss:
-		return false // n will accept the generation that is about to start
+		return false // n will accept the range of terms that we are about to start
 	default:
 		return w.agreed.Safety == nil || noLoss.Term > w.agreed.term()
 	}
@@ -210,7 +212,7 @@ func (m *Machine) sendTermToReplicas(w *watch) {
 			continue
 		}
 		if noLoss.Fenced && w.master.lastValid.Before(n.firstSeenAt) {
-			continue // the master may be down; see inSyncRivals
+			continue // keep n fenced while the master may be down; see inSyncRivals
 		}
 		if w.agreed.Shard != nil && n.info.Shard.Log == "" {
 			continue // until n is supervised, other cluster nodes may reassign it
@@ -302,7 +304,7 @@ func (m *Machine) activeInSelectedTerm(w *watch, n *node) bool {
 	return !w.agreed.noLossActive() || n.info.NoLoss.Copy == "" || n.info.NoLoss.Leads && n.info.NoLoss.Term == w.agreed.term()
 }
 
-// masterCopyID returns the master's copy ID in the in-sync set, or "".
+// masterCopyID returns the ID under which the in-sync set lists the master, or "".
 func (m *Machine) masterCopyID(w *watch) string {
 	if !w.agreed.noLossEnforced() {
 		return ""

@@ -2,10 +2,11 @@ package failover
 
 import "slices"
 
-// In no-loss mode, a server can recover its copy ID from disk after a graceful stop, or with
-// appendfsync always. A rolled-back directory yields the same ID with fewer writes, so the ID alone
-// proves nothing. Assuming at most min-ack-replicas disks are rolled back, the newest of
-// min-ack-replicas+1 members has every acknowledged write.
+// In no-loss mode, the in-sync set lists each server by copy ID, which identifies its copy of the
+// dataset. A server can recover this ID from disk after a graceful stop, or with appendfsync always. A
+// rolled-back directory yields the same ID with fewer writes, so the ID alone proves nothing. Assuming
+// at most min-ack-replicas disks are rolled back, the newest of min-ack-replicas+1 members has every
+// acknowledged write.
 
 // recovered reports whether n loaded its data from disk and has not been master or caught up with one
 // since.
@@ -13,11 +14,11 @@ func (m *Machine) recovered(w *watch, n *node) bool {
 	return n.info.NoLoss.Recovered || n == w.master && w.agreed.Lineage != nil && m.unconfirmed(w)
 }
 
-// inSyncRivals implements rivals for no-loss mode.
+// inSyncRivals returns the servers that may have newer data than n in no-loss mode.
 //
 // A master that is still running may count an acknowledgment that n sent before restarting. Another
-// member's offset is therefore final only if it is that master or can no longer replicate: it is
-// fenced, or the master of its term has stepped down.
+// in-sync member's offset is therefore final only if it is that master or can no longer replicate: it
+// is fenced, or the master of its term has stepped down.
 func (m *Machine) inSyncRivals(w *watch, n *node) []rival {
 	s := w.agreed.Safety
 	if !m.recovered(w, n) || w.restartedCleanly(n) && s.Leader.ID == n.info.NoLoss.Copy {
@@ -40,7 +41,9 @@ func (m *Machine) inSyncRivals(w *watch, n *node) []rival {
 		case !m.hasCurrentInfo(w, other) || other.infoSentAt.Before(since):
 			unverified = append(unverified, rival{node: other})
 		case noLoss.Copy != c.ID:
-			if ahead && (noLoss.Recovered || w.uninterrupted(other)) { // a full sync changed its copy ID
+			// A full sync gave other an ID that the in-sync set does not list, but its newer data still
+			// counts.
+			if ahead && (noLoss.Recovered || w.uninterrupted(other)) {
 				unverified = append(unverified, rival{node: other, known: true})
 			}
 		case ahead:
@@ -67,7 +70,8 @@ func (m *Machine) noActiveMaster(w *watch) bool {
 	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return !m.hasCurrentInfo(w, n) || n.info.NoLoss.Leads })
 }
 
-// serverOf returns the server with the copy ID of c, or else the one at its recorded address, or nil.
+// serverOf returns the server that reports the ID of the in-sync member c, or else the server at c's
+// recorded address, or nil.
 func (m *Machine) serverOf(w *watch, c Copy) *node {
 	if i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.hasLiveInfo() && n.info.NoLoss.Copy == c.ID }); i >= 0 {
 		return w.nodes[i]
@@ -75,7 +79,7 @@ func (m *Machine) serverOf(w *watch, c Copy) *node {
 	return w.node(m.canonicalAddr(w, c.Addr))
 }
 
-// rolledBack reports whether the recovered copy of n lacks writes that the Raft log records as
+// rolledBack reports whether the data that n loaded from disk lacks writes that the Raft log records as
 // acknowledged by every in-sync replica.
 func (m *Machine) rolledBack(w *watch, n *node) bool {
 	l := w.agreed.Lineage

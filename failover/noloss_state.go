@@ -37,7 +37,7 @@ const (
 	maxReasonLen = 100 // length of CopySet.Why in bytes
 )
 
-// has reports whether the in-sync set contains the copy ID.
+// has reports whether the in-sync set has a member with the given ID.
 func (s *Safety) has(id string) bool {
 	return id != "" && slices.ContainsFunc(s.Set, func(c Copy) bool { return c.ID == id })
 }
@@ -59,12 +59,13 @@ func (m *Master) term() uint64 {
 	return m.Safety.Term
 }
 
-// generationSpread bounds the number of generations that newGeneration skips. The number is derived
-// from an ID, so that clusters that start concurrently pick different generations.
+// generationSpread bounds how many generations (ranges of no-loss terms) newGeneration skips. The
+// number is derived from an ID, so that sentinel clusters that start concurrently pick different
+// ranges.
 const generationSpread = 1000
 
-// newGeneration returns the base term of a generation later than that of highestSeen. The first usable
-// term is one higher.
+// newGeneration returns the base term of a generation (a range of no-loss terms reserved for one
+// sentinel cluster) later than that of highestSeen. The first usable term is one higher.
 func newGeneration(id string, highestSeen uint64) uint64 {
 	return (generation.Of(highestSeen) + 1 + spread(id)) * generation.Size
 }
@@ -87,7 +88,8 @@ type Beginning struct {
 // applyNoLossEdit updates m.Safety after the edit e. from may be nil.
 func (m *Master) applyNoLossEdit(e Edit, from *Beginning) {
 	if !strings.EqualFold(e.Option, "no-loss") {
-		if ConcernsNoLoss(e.Option) && m.noLossActive() { // a new version delivers the changed option to the master
+		// A new version of the in-sync set is sent to the master, and carries the changed option.
+		if ConcernsNoLoss(e.Option) && m.noLossActive() {
 			next := *m.Safety
 			next.Version++
 			m.Safety = &next
@@ -232,7 +234,8 @@ type noLossAlert struct {
 	since             time.Time // when an unpublished degradation began, or zero
 }
 
-// noLossAlertDelay debounces alerts: a replica joins or changes its copy ID within milliseconds.
+// noLossAlertDelay debounces alerts, because a replica joins the in-sync set, or rejoins it under a new
+// ID, within milliseconds.
 const noLossAlertDelay = time.Second
 
 // updateNoLossAlert publishes transitions into and out of the degraded and blocked states.

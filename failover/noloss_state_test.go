@@ -26,8 +26,8 @@ func withNoLoss(t *testing.T, set ...Copy) *testLog {
 	return l
 }
 
-// The guarantee takes effect when the in-sync set reaches the required size, and the set never shrinks
-// below that size afterward.
+// The no-loss guarantee takes effect when the in-sync set reaches the required size, and the set never
+// shrinks below that size afterward.
 func TestCopySet(t *testing.T) {
 	l := withNoLoss(t)
 	if s := l.m().Safety; s.Kept || s.Term != 1 || s.Leader != copyA || !slices.Equal(s.Set, []Copy{copyA}) {
@@ -72,8 +72,8 @@ func TestSelectRequiresInSyncMember(t *testing.T) {
 	}
 }
 
-// A master that returns with a different copy ID gets no new term. Disabling and re-enabling no-loss
-// mode starts over in a later term.
+// A master that returns with a different copy ID, and so may have lost data, gets no new no-loss term.
+// Disabling and re-enabling no-loss mode starts over in a later term.
 func TestNewTermForSameMaster(t *testing.T) {
 	l := withNoLoss(t, copyA, copyB)
 	wantReason(t, "different copy ID", l.do(Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 1}), BadValue)

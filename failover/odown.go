@@ -117,7 +117,8 @@ func (m *Machine) peerReport(ev PeerReport) {
 	case ev.Solicited:
 		s.verifiedAt = m.now
 	case !s.reportedDown && w.master.awaitingSince.IsZero():
-		m.requestInfo(w, w.master) // it replies to us, so the reason may be in its INFO
+		// The master replies to us, so its INFO may show why the peer considers it down.
+		m.requestInfo(w, w.master)
 	}
 	s.reportedDown, s.reportedAt, s.reportedAddr, s.reportedEpoch = ev.Down, m.now, ev.Addr, ev.Epoch
 	m.reconcile(w)

@@ -7,14 +7,15 @@ import "time"
 // it enters passive mode: it applies their decisions to a private copy of the replicated state until
 // its quorum returns and catches up.
 
-// passiveMode holds the private copy of the replicated state.
+// passiveMode holds a private copy of the replicated state, to which a sentinel without a Raft quorum
+// applies the decisions of Redis Sentinels.
 type passiveMode struct {
 	state       *Agreed
 	leaderSince time.Time // when a Raft leader became known again; zero if there is none
 }
 
-// effectiveState returns the state in effect: the passive-mode copy, the replicated state or, before
-// bootstrap, the local state.
+// effectiveState returns the state in effect: the private copy kept while following Redis Sentinels
+// (passive mode), the replicated state or, before bootstrap, the local state.
 func (m *Machine) effectiveState() *Agreed {
 	switch {
 	case m.passive != nil:
@@ -37,8 +38,8 @@ func (m *Machine) adoptPassively(b Adopt) {
 }
 
 // maybeExitPassiveMode returns to the replicated state once there is a Raft leader. It proposes the
-// addresses adopted in passive mode, which stay in effect until they are committed or the proposal
-// times out.
+// master addresses adopted from Redis Sentinels meanwhile, which stay in effect until they are
+// committed or the proposal times out.
 func (m *Machine) maybeExitPassiveMode() {
 	a := m.passive
 	if a == nil {

@@ -43,8 +43,8 @@ func TestPassiveModeAdoptsSwitch(t *testing.T) {
 	}
 }
 
-// When the quorum returns, the sentinel proposes the adopted address and leaves passive mode without a
-// second event.
+// When the Raft quorum returns, the sentinel proposes the master address that it adopted from Redis
+// Sentinels, and returns to the replicated state without publishing the change again.
 func TestPassiveModeEndsWithQuorum(t *testing.T) {
 	b := newPassiveFixture(t)
 	b.now = b.now.Add(CutOffAfter + time.Second)
@@ -65,7 +65,8 @@ func TestPassiveModeEndsWithQuorum(t *testing.T) {
 	}
 }
 
-// If the adopted address is not committed in time, the replicated state wins.
+// If a master address adopted from Redis Sentinels is not committed in time, the sentinel reverts to
+// the address in the replicated state.
 func TestPassiveModeRevertsUncommittedSwitch(t *testing.T) {
 	b := newPassiveFixture(t)
 	b.now = b.now.Add(CutOffAfter + time.Second)

@@ -127,7 +127,7 @@ func (m *Machine) overridePending(b Set) {
 func (m *Machine) pendingBlocker(w *watch, a *pendingSettings) string {
 	s := w.settings().Clone()
 	if !m.state.Formed() {
-		s.NoLoss = false // so far enabled only in the config file
+		s.NoLoss = false // before bootstrap, no-loss mode is only requested, not in effect
 	}
 	begins := !s.NoLoss
 	for _, e := range a.Edits {

@@ -11,16 +11,21 @@ import (
 // newest data is still known after a full shutdown. Idle Vedette servers add nothing to the Raft log.
 
 const (
-	samplePeriod    = 800 * time.Millisecond // a little less than replPollInterval
-	samplePerMaster = 10 * time.Millisecond  // with many masters the period grows, to bound the log's rate
+	// Interval between samples of a master's offsets, a little less than replPollInterval.
+	samplePeriod = 800 * time.Millisecond
+	// The sampling interval grows with the number of masters, to bound the Raft log's write rate.
+	samplePerMaster = 10 * time.Millisecond
 	progressPeriod  = 200 * time.Millisecond // minimum interval between batches
-	maxSampleDelay  = 10 * time.Second       // on a slow disk the period grows, to keep the disk free for decisions
+	// On a slow disk, samples are delayed by up to this long, to keep the disk free for failover
+	// decisions.
+	maxSampleDelay = 10 * time.Second
 	// redisNoise is the offset increase, in bytes, that counts as a write on a master that does not
 	// report its last write. Hello messages also advance the offset.
 	redisNoise = 4 << 10
 )
 
-// sampling collects the samples for the next Progress. Lost samples are taken again.
+// sampling collects replication offsets for the next Progress command. If the proposal is lost, the
+// offsets are sampled again.
 type sampling struct {
 	next []Sample
 	due  time.Time
@@ -62,7 +67,8 @@ func (m *Machine) proposeSamples() {
 	}
 }
 
-// onProgress copies committed offsets to the watches. It needs no reconcile or config rewrite.
+// onProgress copies committed replication offsets to each master's monitoring state. It needs no
+// reconcile or config rewrite.
 func (m *Machine) onProgress(b Progress) {
 	for _, s := range b.Samples {
 		if w, now := m.watch(s.Name), m.state.Master(s.Name); w != nil && now != nil {
@@ -71,8 +77,8 @@ func (m *Machine) onProgress(b Progress) {
 	}
 }
 
-// lineageOf returns the lineage with n as master in epoch, or nil if n reports no replication ID. The
-// other servers' offsets are capped where n forks from the recorded lineage.
+// lineageOf returns the replication history to record with n as master in epoch, or nil if n reports no
+// replication ID. The other servers' offsets are capped where n forks from the recorded history.
 func (w *watch) lineageOf(n *node, epoch uint64) *Lineage {
 	d := w.dataOf(n).Dataset
 	if !d.Known() {
@@ -93,7 +99,7 @@ func (w *watch) lineageOf(n *node, epoch uint64) *Lineage {
 	for _, other := range w.nodes {
 		if at, known := w.position(other); known && other != n {
 			if at.Acked = min(at.Acked, shared); at.Sent >= min(old.Written, shared) {
-				at.Sent = d.Written // it was up to date
+				at.Sent = d.Written // other was up to date, so it may have all of n's writes
 			}
 			next.Replicas = append(next.Replicas, at)
 		}

@@ -98,7 +98,8 @@ func (m *Machine) proposeSwitch(w *watch, c *Attempt, n *node) {
 	if b.Lineage != nil {
 		b.Lineage.Provisional = !c.Manual && !b.Failback && (c.AcceptLoss || w.run.mayLackData)
 	}
-	if old := w.agreed.Lineage; old != nil && n.info.Skipped == 0 { // equal offsets prove nothing if n skipped commands
+	// Equal offsets do not prove equal data if n failed to apply some replicated commands.
+	if old := w.agreed.Lineage; old != nil && n.info.Skipped == 0 {
 		b.OldRunID = old.RunID
 	}
 	m.propose(w, b)

@@ -35,8 +35,8 @@ func (w *watch) aheadOfLog(n *node) bool {
 		!w.ofOtherShard(n)
 }
 
-// ofOtherShard reports whether n has another shard's data. Shards share a generation, so its term is
-// meaningless for w.
+// ofOtherShard reports whether n has another shard's data. Its no-loss term is then meaningless for w,
+// although all shards draw their terms from the same range.
 func (w *watch) ofOtherShard(n *node) bool {
 	d := datasetOf(&n.info)
 	return w.agreed.Shard != nil && w.agreed.Lineage != nil && d.Written > 0 && !w.inLineage(d)
@@ -50,7 +50,8 @@ func (n *node) highestKnownTerm() uint64 {
 	return n.info.NoLoss.Term
 }
 
-// reclaimNoLoss returns a [ReclaimNoLoss], or nil if none is needed or the evidence does not suffice.
+// reclaimNoLoss returns a command that recovers the no-loss state from the data servers, or nil if none
+// is needed or their reports do not suffice.
 func (m *Machine) reclaimNoLoss(w *watch) Body {
 	record, f := &w.agreed, w.agreed.Former
 	switch {
@@ -87,7 +88,8 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 	}
 	known := record.Safety.Set
 	b.Addr, b.Safety.Set = w.agreed.Addr, []Copy{b.Safety.Leader}
-	if top != record.term() { // the record says nothing about that term
+	// The recorded in-sync set is not from the servers' highest term, so any server may be a member.
+	if top != record.term() {
 		known, b.Safety.Set = nil, nil
 		for _, n := range w.nodes {
 			known = append(known, n.copy())
@@ -142,8 +144,8 @@ func (m *Machine) allInfoFresh(w *watch) bool {
 	return all
 }
 
-// ReclaimNoLoss resumes no-loss mode in a new generation, with an in-sync set that the servers have
-// confirmed.
+// ReclaimNoLoss resumes no-loss mode with an in-sync set that the servers have confirmed. It starts a
+// new range of terms, which fences the previous Raft log.
 type ReclaimNoLoss struct {
 	Name     string   `json:"name"`
 	Seen     *Safety  `json:"seen,omitempty"` // expected current state
@@ -172,7 +174,8 @@ func (b ReclaimNoLoss) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// supersedeClaim ends a failover that was begun without the reclaimed state.
+// supersedeClaim ends a failover that began before the state missing from the Raft log was recovered
+// from the servers.
 func (a *Agreed) supersedeClaim(m *Master, e Command) {
 	if m.Failed = 0; m.Claim != nil {
 		m.abandon(m.Claim.Target)
@@ -191,17 +194,19 @@ func (a *Agreed) adoptReportedMaster(m *Master, addr Addr, e Command) {
 	}
 }
 
-// shardEpochGap is the minimum number of epochs skipped when shards are reclaimed.
+// shardEpochGap is the minimum number of epochs skipped when shards are recovered from a previous Raft
+// log. The gap fences that log's commands.
 const shardEpochGap = 1000
 
-// awaitsShard reports whether a former log has newer state of this shard.
+// awaitsShard reports whether a previous Raft log has newer state of this shard than the current log.
 func (m *Master) awaitsShard() bool {
 	f := m.Former
 	return f != nil && f.Cluster != nil && f.Master.Shard != nil && (m.Shard == nil || m.Shard.Epoch < f.Master.Shard.Epoch)
 }
 
-// reclaimShards returns a [ReclaimShards], or nil if none is needed or a shard has changed since the record.
-// All shards are reclaimed together, because the log has one ID for them.
+// reclaimShards returns a command that resumes supervising the shards recorded in a previous Raft log,
+// or nil if none is needed or a shard has changed since. It covers all shards together, because they
+// share one sentinel cluster ID.
 func (m *Machine) reclaimShards(w *watch) Body {
 	if !w.agreed.awaitsShard() || m.watches[slices.IndexFunc(m.watches, func(v *watch) bool { return v.agreed.awaitsShard() })] != w {
 		return nil
@@ -249,7 +254,8 @@ func (m *Machine) foreignEpoch(w *watch, n *node) bool {
 	return c != nil && (count > c.Given || count <= c.Skipped)
 }
 
-// ReclaimShards resumes the supervision of Redis Clusters under the ID of a former log.
+// ReclaimShards resumes the supervision of Redis Clusters under the previous sentinel cluster's ID,
+// which their nodes know.
 type ReclaimShards struct {
 	Name   string   `json:"name"` // name of the first shard
 	Log    string   `json:"log"`
@@ -269,7 +275,8 @@ func (b ReclaimShards) apply(a *Agreed, e Command) Result {
 		return Result{Reason: Outdated}
 	}
 	a.Cluster = b.Log
-	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Given == 0 }) // takeovers that the nodes rejected
+	// Drop the clusters with no assigned epoch: their nodes rejected our attempt to supervise them.
+	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Given == 0 })
 	for _, f := range b.Shards {
 		if a.Redis(f.Cluster.Name) == nil {
 			a.Clusters = append(a.Clusters, *f.Cluster)
@@ -280,7 +287,8 @@ func (b ReclaimShards) apply(a *Agreed, e Command) Result {
 		c.Skipped, m.Shard = c.Given, f.Master.Shard
 		a.adoptReportedMaster(m, f.Master.Addr, e)
 	}
-	// Sentinels that started with their original files monitor a cluster under its plain name.
+	// Sentinels that started with their original config files monitor a Redis Cluster as one standalone
+	// master. Drop that entry in favor of the shards.
 	a.Masters = slices.DeleteFunc(a.Masters, func(m Master) bool { return m.Shard == nil && a.supervisedCluster(m.Name) != nil })
 	return Result{}
 }

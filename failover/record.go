@@ -10,11 +10,11 @@ import (
 
 const (
 	maxMoments   = 64 // timeline entries per attempt; typically fewer than ten
-	maxEvidence  = 64 // sentinels or replicas listed per claim
+	maxEvidence  = 64 // sentinels or replicas listed per failover record
 	unknownBytes = -1
 )
 
-// Evidence holds the failover leader's observations at the time of its claim.
+// Evidence holds what the sentinel that started a failover observed at that time.
 type Evidence struct {
 	// Trouble is the master's fault.
 	Trouble Trouble `json:"trouble,omitempty"`
@@ -27,7 +27,7 @@ type Evidence struct {
 	// MasterOffset is the master's last reported offset, or -1 if there is none.
 	MasterOffset   int64     `json:"master_offset"`
 	MasterOffsetAt time.Time `json:"master_offset_at,omitzero"`
-	// Voters are the sentinels whose majority commits the claim.
+	// Voters are the Raft voters at the start of the failover.
 	Voters []string `json:"voters,omitempty"`
 }
 

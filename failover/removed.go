@@ -21,7 +21,7 @@ type removedSet struct {
 	master   Addr
 	replicas []Addr
 	target   Addr      // target of an interrupted failover, if any; may already be a master
-	lostAt   time.Time // see watch.lostAt
+	lostAt   time.Time // start of the master's outage, or zero
 	at       time.Time
 }
 

@@ -3,8 +3,8 @@ package failover
 import "time"
 
 // repair restores each node's assigned role. Only the Raft leader repairs, and it verifies its
-// leadership before each command. Repair is suspended between a claim and its switch, because it would
-// demote the failover target.
+// leadership before each command. Repair is suspended while a failover has yet to commit its new
+// master, because it would demote the replica being promoted.
 func (m *Machine) repair(w *watch) {
 	m.proposeReplicas(w)
 	if !m.state.Formed() || !m.isLeader() || !m.timingReliable() || w.claimBeforeSwitch() != nil || !m.outnumbersForeign(w) {

@@ -22,7 +22,7 @@ type queuedRequest struct {
 	since   time.Time
 }
 
-// failoverRequest proposes a claim for a manual failover. The reply is sent once the claim is applied.
+// failoverRequest proposes a manual failover to Raft. The reply is sent once that entry is applied.
 // Refusals are recorded in the history.
 func (m *Machine) failoverRequest(ev FailoverRequest) {
 	w := m.watch(ev.Master)
@@ -115,7 +115,8 @@ const noQuorum = "NOQUORUM No quorum of sentinels can be reached to decide the f
 // committed.
 const NotAgreed = "NOQUORUM No majority of sentinels answered in time, try again"
 
-// replyToRequest replies to the FailoverRequest that awaits its claim, if any.
+// replyToRequest replies to the SENTINEL FAILOVER request that is waiting for its Raft proposal, if
+// any.
 func (m *Machine) replyToRequest(w *watch, err string) {
 	if w.waiting {
 		w.waiting = false

@@ -14,7 +14,7 @@ type failoverRun struct {
 	leasedAt    time.Time // send time of the last granted renewal
 	renewDue    time.Time
 	mayLackData bool // the target was chosen though another server may have newer data
-	failback    bool // the target supersedes a master that was a last resort
+	failback    bool // the target returned with newer data than a master chosen in its absence
 
 	target        Addr // target that the following StepSelected fields refer to
 	targetSince   time.Time
@@ -26,7 +26,7 @@ type failoverRun struct {
 
 	switchedAt       time.Time // StepSwitched: when this sentinel saw the switch
 	timedOut         bool      // reconfiguration exceeded failover-timeout
-	oldMasterDemoted bool      // see demoteOldMaster
+	oldMasterDemoted bool      // demoteOldMaster has run
 }
 
 // holdsLease reports whether this sentinel's failover lease is valid. The failover leader sends
@@ -35,8 +35,9 @@ func (m *Machine) holdsLease(w *watch) bool {
 	return !w.run.leasedAt.IsZero() && m.now.Sub(w.run.leasedAt) < leaseDuration
 }
 
-// startRun starts executing our claim. leasedAt is when we proposed it, or zero if unknown. It starts
-// the first lease, because the proposal proved to the Raft leader that we were alive.
+// startRun starts executing a failover that Raft has granted to this sentinel. leasedAt is when we
+// proposed the failover, or zero if unknown. The first lease starts then, because the proposal proved
+// to the Raft leader that we were alive.
 func (m *Machine) startRun(w *watch, leasedAt time.Time, resumed bool) {
 	c := w.claim()
 	w.run = &failoverRun{
@@ -96,8 +97,8 @@ func (m *Machine) renewed(ev Renewed) {
 	m.reconcile(w)
 }
 
-// renewRequest grants a lease renewal if this sentinel is the Raft leader and the sender still holds
-// the claim.
+// renewRequest grants a lease renewal if this sentinel is the Raft leader and the sender is still the
+// failover leader.
 func (m *Machine) renewRequest(ev RenewRequest) {
 	w := m.watch(ev.Master)
 	ok := w != nil && m.isLeader() && w.claim() != nil &&
@@ -136,7 +137,9 @@ func (m *Machine) send(n *node, p Purpose, verify bool, commands ...[]string) ui
 // zero. It disconnects clients so that they rediscover the master. A manual failover leaves subscribers
 // to disconnectSubscribers.
 func (m *Machine) roleChangeCommands(w *watch, n *node, addr Addr) [][]string {
-	if w.agreed.Shard != nil { // cluster clients are redirected, and the node persists the change before replying
+	// A Redis Cluster node needs no CLIENT KILL or CONFIG REWRITE: it redirects its clients, and
+	// persists the change before replying.
+	if w.agreed.Shard != nil {
 		cmds := [][]string{m.shardCommand(w, n, addr)}
 		if w.agreed.noLossActive() && n.info.NoLoss.Copy != "" { // set the replication role before the slot ownership
 			cmds = append(m.replicationCommands(w, n, addr), cmds...)
@@ -167,7 +170,8 @@ const subscribersGrace = 2 * time.Second
 // own after the switch, and an immediate disconnect would make them subscribe twice.
 func (m *Machine) disconnectSubscribers(w *watch, n *node) {
 	switch {
-	case n.killPubSubAt.IsZero() || w.agreed.Shard != nil: // all Redis Cluster nodes forward messages
+	// In a Redis Cluster, subscribers can stay connected, because all nodes forward messages.
+	case n.killPubSubAt.IsZero() || w.agreed.Shard != nil:
 	case m.now.Before(n.killPubSubAt):
 		w.wakeAt(n.killPubSubAt)
 	default:

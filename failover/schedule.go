@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// schedule is a min-heap of watches, keyed by their next reconcile time, so finding the earliest is
-// O(1). To preserve the heap order, watch.next must only be changed through the schedule.
+// schedule is a min-heap of monitored masters, keyed by their next reconcile time, so finding the
+// earliest is O(1). To preserve the heap order, watch.next must only be changed through the schedule.
 type schedule struct{ heap watchHeap }
 
 // add inserts w. The caller must have set w.next.

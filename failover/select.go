@@ -59,8 +59,8 @@ func (m *Machine) offsetsFresh(w *watch, c *Attempt) bool {
 	return false
 }
 
-// proposeAbort aborts the failover before its switch. reason is the suffix of the -failover-abort-…
-// event.
+// proposeAbort aborts a failover that has not committed a new master yet. reason is the suffix of the
+// -failover-abort-… event.
 func (m *Machine) proposeAbort(w *watch, c *Attempt, reason string) {
 	m.propose(w, Abort{Stand: c.Stand(w.name), Why: reason})
 }
@@ -150,7 +150,8 @@ func (m *Machine) dataExclusionReason(w *watch, n *node) string {
 		return diagnosis.UnfitDiverged
 	case m.unconfirmed(w) && !w.presumedServing() && m.hasCurrentInfo(w, w.master) && !m.lacksAckedWrites(w, w.master) && w.newer(w.dataOf(w.master), w.dataOf(n)):
 		return diagnosis.UnfitNoNewer
-	case (!recorded || !w.master.sdown.down) && m.linkDownTooLong(w, n): // otherwise its recorded offset decides
+	// Link downtime is ignored if the master is down and the Raft log has an offset to judge n by.
+	case (!recorded || !w.master.sdown.down) && m.linkDownTooLong(w, n):
 		return "master link down too long"
 	}
 	return ""

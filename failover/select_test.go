@@ -123,7 +123,7 @@ func TestSelectionWhenTheMasterIsAReplica(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		linkDown time.Duration
-		offset   int64 // the master's is 1000
+		offset   int64 // the replica's offset; the master's is 1000
 		want     string
 	}{
 		{"since the master was gone", gone, 900, ""},

@@ -42,8 +42,8 @@ type Settings struct {
 	// DownAfter.
 	CrashDownAfter time.Duration `json:"crash_down_after,omitempty"`
 
-	// FailoverMinInterval is the shortest time between a switch and the next automatic failover. 0
-	// is off.
+	// FailoverMinInterval is the shortest time between a master change and the next automatic failover.
+	// 0 is off.
 	FailoverMinInterval time.Duration `json:"failover_min_interval,omitempty"`
 	// PreFailoverScript may veto an automatic failover.
 	PreFailoverScript string `json:"pre_failover_script,omitempty"`
@@ -69,7 +69,7 @@ type Settings struct {
 const (
 	ReadsConfirm = "confirm" // the replicas confirm each read
 	ReadsLease   = "lease"   // the master relies on a lease from the replicas
-	ReadsLocal   = "local"   // no confirmation
+	ReadsLocal   = "local"   // the master serves reads without consulting the replicas
 )
 
 // Default settings for no-loss mode.
@@ -401,7 +401,7 @@ func setRename(s *Settings, v []string) bool {
 	return true
 }
 
-// maxMillis is 100 years: no sum of a few settings overflows.
+// maxMillis caps a duration setting at 100 years, to keep sums of settings from overflowing.
 const maxMillis = 100 * 365 * 24 * 3600 * 1000
 
 func setMillis(d *time.Duration, text string, minimum int64) bool {

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// Passwords may contain arbitrary bytes, but JSON requires UTF-8. Other strings are stored as base64
-// with a reserved prefix.
+// Passwords may contain arbitrary bytes, but JSON requires UTF-8. Strings that are not valid UTF-8 are
+// therefore stored as base64 with a reserved prefix.
 
 const bytesMark = "\x00base64:"
 

@@ -81,15 +81,16 @@ func (m *Machine) mayServe(w *watch) bool {
 	return !m.unconfirmed(w) && !m.displaced(w) && !m.lacksAckedWrites(w, w.master)
 }
 
-// shardGrant is a CLUSTER LEAD sent in response to a shard master's challenge.
+// shardGrant records a CLUSTER LEAD, which authorizes a shard's master to serve its slots. The command
+// quotes a nonce (challenge) from the master, so that a delayed one is rejected.
 type shardGrant struct {
 	challenge, epoch uint64
 	seq              uint64 // sequence number of the Send
 }
 
-// superviseShard keeps a shard's master authorized: the Raft leader verifies its leadership and
-// responds once to each challenge. It also brings replicas that joined after the takeover under
-// supervision.
+// superviseShard keeps a shard's master authorized to serve its slots: for each nonce (challenge) that
+// the master reports, the Raft leader verifies its leadership and sends one CLUSTER LEAD. It also
+// brings newly joined replicas under supervision.
 func (m *Machine) superviseShard(w *watch) {
 	shard := w.agreed.Shard
 	if shard == nil || !m.isLeader() || w.claimBeforeSwitch() != nil {
@@ -98,7 +99,8 @@ func (m *Machine) superviseShard(w *watch) {
 	m.proposeSlotRequest(w)
 	n := w.master
 	state := &n.info.Shard
-	supervised := state.Log == m.state.Cluster || state.Log == "" && shard.Slots == "" // a new master accepts supervision with its first command
+	// The master of a new, empty shard accepts supervision with the first CLUSTER LEAD it receives.
+	supervised := state.Log == m.state.Cluster || state.Log == "" && shard.Slots == ""
 	if grant := (shardGrant{challenge: state.Question, epoch: shard.Epoch}); n.up && !n.infoSentAt.Before(w.changedAt) && supervised &&
 		state.Question != 0 && (grant.challenge != w.lastGrant.challenge || grant.epoch != w.lastGrant.epoch) && m.mayServe(w) && !m.waitsForSuccessor(w) {
 		grant.seq = m.send(n, PurposeShard, true, m.shardCommand(w, n, Addr{}))

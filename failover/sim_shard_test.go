@@ -8,8 +8,8 @@ import (
 
 // This file simulates Redis Cluster nodes.
 
-// superviseCluster commits the takeover of a single-shard cluster. The replicas come under supervision
-// later.
+// superviseCluster commits the entries that put a single-shard Redis Cluster under sentinel
+// supervision. The replicas come under supervision later.
 func (w *simulation) superviseCluster(at string) error {
 	addr, err := ParseAddr(at)
 	master := w.node(addr)
@@ -29,7 +29,7 @@ func (w *simulation) superviseCluster(at string) error {
 	return nil
 }
 
-// maxChallengeAge is how long a challenge is valid for CLUSTER LEAD.
+// maxChallengeAge is how long a node accepts the nonce (challenge) that CLUSTER LEAD must quote.
 const maxChallengeAge = 2 * time.Second
 
 // clusterCommand is a simplified model of CLUSTER LEAD and FOLLOW in package server/cluster.

@@ -137,7 +137,8 @@ func (m *Machine) proposeSlotRequest(w *watch) {
 		b.To = req.Addr
 		if to := m.shardOf(shard.Cluster, req.To); to != nil {
 			b.To = to.agreed.Addr
-			m.emit(CallRoll{Node: to.master.id, Command: to.settings().Command("INFO")}) // CLUSTER LEAD needs a fresh challenge
+			// Poll the target for a fresh nonce (challenge), which CLUSTER LEAD must quote.
+			m.emit(CallRoll{Node: to.master.id, Command: to.settings().Command("INFO")})
 		}
 	}
 	m.propose(w, b)
@@ -193,7 +194,7 @@ func (m *Machine) handleShardReply(w *watch, n *node, ev SendReply) {
 	}
 	n.info.Shard.Epoch = max(n.info.Shard.Epoch, w.lastGrant.epoch)
 	if !m.now.Before(w.slotsChangedAt.Add(successorTimeout)) {
-		return // a routine confirmation: no source shard is waiting
+		return // no recent slot transfer, so no source shard is waiting for this one
 	}
 	for _, other := range m.watches {
 		if s := other.agreed.Shard; s != nil && s.Successor == w.name {

@@ -17,10 +17,11 @@ import (
 // a new master. Standby is recorded in the history so that it survives restarts.
 
 const (
-	// helloReplyDelay lets a newcomer subscribe before the supervising sentinels reply to its hello.
+	// helloReplyDelay gives a sentinel of a newer cluster time to subscribe before the supervising
+	// sentinels reply to its hello message.
 	helloReplyDelay = 100 * time.Millisecond
-	// helloReplyLimit is the deadline for that reply. A later first hello may be from an even newer
-	// cluster.
+	// helloReplyLimit is how soon a sentinel cluster that already supervises the servers must reply to
+	// our hello message. A cluster first heard later may be newer than ours.
 	helloReplyLimit = 500 * time.Millisecond
 	// standbyPeriods is the number of hello periods after which a silent cluster counts as gone.
 	standbyPeriods = 10
@@ -31,10 +32,10 @@ const (
 // supervision tracks other sentinel clusters that monitor the same servers.
 type supervision struct {
 	probation bool
-	since     time.Time // when probation began: the master's first INFO
+	since     time.Time // the master's first INFO, when we began listening for other clusters
 	standby   bool
 	name      string    // the master's name in the cluster that came first; kept after a standby
-	recorded  bool      // name is in the history
+	recorded  bool      // the failover history records the name above
 	sender    string    // ID of a sentinel of the other cluster
 	heardAt   time.Time // its last hello, or when we last could have missed one
 	repliedAt time.Time // when we last replied to a hello
@@ -44,7 +45,7 @@ type supervision struct {
 type OtherHello struct {
 	Hello
 	Node      Node
-	Authentic bool // it proves our cluster secret, or none is required
+	Authentic bool // the sender knows our cluster secret, or none is required
 }
 
 // FromOtherCluster reports whether a hello on a data node is from an unknown sentinel that monitors the
@@ -84,8 +85,8 @@ func (m *Machine) loadSupervision(w *watch) {
 // established reports whether the servers have been failed over, or taken over as a shard, under our name.
 func (w *watch) established() bool { return w.agreed.ConfigEpoch > 0 || w.agreed.Shard != nil }
 
-// observeOnly reports whether this sentinel must not reconfigure the servers: on standby, or during
-// probation if there are signs of another sentinel cluster.
+// observeOnly reports whether this sentinel must not reconfigure the servers: another sentinel cluster
+// supervises them (standby), or there are signs of one during the first hello period (probation).
 func (w *watch) observeOnly() bool {
 	s, info := &w.supervision, &w.master.info
 	return w.claim() == nil && (s.standby || s.probation && !s.since.IsZero() &&
@@ -97,7 +98,8 @@ func (m *Machine) otherHello(ev OtherHello) {
 	if n == nil {
 		return
 	}
-	// Duplicates of a hello are dropped, so this one stands for all watches of these servers.
+	// Duplicates of a hello message are dropped, so apply this one to every monitored replica set that
+	// includes the server.
 	for _, w := range m.watches {
 		if w == via && !n.probe || m.anyOfOurs(w, []Addr{n.id.Addr}) {
 			m.resolvePrecedence(w, ev.Hello)
@@ -109,7 +111,8 @@ func (m *Machine) otherHello(ev OtherHello) {
 	}
 }
 
-// resolvePrecedence enters standby if the sender's cluster monitored the servers first.
+// resolvePrecedence makes this sentinel only observe the servers (standby) if the cluster that sent h
+// monitored them first.
 func (m *Machine) resolvePrecedence(w *watch, h Hello) {
 	s := &w.supervision
 	// A hello that names another master may be meant for a server that has left the sender's set.
@@ -120,7 +123,7 @@ func (m *Machine) resolvePrecedence(w *watch, h Hello) {
 		m.beginStandby(w, h)
 	case !s.probation || !overlaps || s.standby:
 	case w.observeOnly(), s.since.IsZero(), m.now.Sub(s.since) < helloReplyLimit,
-		h.ID == s.sender && m.now.Sub(s.heardAt) > m.timers.PublishPeriod/2: // it has not yielded to our reply
+		h.ID == s.sender && m.now.Sub(s.heardAt) > m.timers.PublishPeriod/2: // the sender ignored our hello
 		m.beginStandby(w, h)
 	case s.sender == "":
 		s.sender, s.heardAt = h.ID, m.now
@@ -138,7 +141,9 @@ func (m *Machine) beginStandby(w *watch, h Hello) {
 	if s.standby {
 		return
 	}
-	for _, n := range w.nodes { // Redis Sentinels would never open a guard that we have turned on
+	// Turn off REPLICAOF GUARD: Redis Sentinels would never send the permission that a guarded server
+	// waits for.
+	for _, n := range w.nodes {
 		if n.up && n.lastGuard.arg != "" && n.info.Guard == lineage.GuardOn {
 			n.lastGuard = sentGuard{}
 			m.send(n, PurposeGuard, false, w.guardCommand(guardOff))
@@ -151,12 +156,15 @@ func (m *Machine) beginStandby(w *watch, h Hello) {
 func (m *Machine) endStandby(w *watch) {
 	if w.supervision.standby {
 		w.supervision.standby = false
-		w.master.reportedAt = m.now // a replica gets time for the redirect before it counts as down
+		// If the monitored server is a replica, allow time to adopt its master before it counts as
+		// down.
+		w.master.reportedAt = m.now
 		m.masterEvent(Warning, "-standby", w)
 	}
 }
 
-// updateSupervision ends probation and standby when they expire.
+// updateSupervision ends the initial wait for other sentinel clusters (probation) and the observe-only
+// mode (standby) when they expire.
 func (m *Machine) updateSupervision(w *watch) {
 	s := &w.supervision
 	if s.standby {
@@ -173,7 +181,7 @@ func (m *Machine) updateSupervision(w *watch) {
 		return
 	}
 	if w.observeOnly() {
-		m.requestInfo(w, w.master) // the reply starts a redirect
+		m.requestInfo(w, w.master) // if INFO shows a replica, redirect adopts its master
 	}
 	s.probation = false
 }
@@ -190,7 +198,7 @@ func (m *Machine) updateStandby(w *watch) {
 		periods += 2 // clusters that start simultaneously yield to each other: one has to resume first
 	}
 	switch {
-	case m.KnowsSentinel(s.sender): // our own cluster has both names
+	case m.KnowsSentinel(s.sender): // the sender is our own peer, not another cluster
 		m.endStandby(w)
 		s.name = ""
 	case m.now.Sub(s.heardAt) >= periods*m.timers.PublishPeriod:
@@ -200,7 +208,8 @@ func (m *Machine) updateStandby(w *watch) {
 	}
 }
 
-// standbyRefusal returns the error for SENTINEL FAILOVER while w is observe-only.
+// standbyRefusal returns the error for SENTINEL FAILOVER while another sentinel cluster supervises, or
+// may supervise, the servers of w.
 func (w *watch) standbyRefusal() string {
 	return "NOQUORUM No failover: " + diagnosis.StandbyText(w.supervisor())
 }

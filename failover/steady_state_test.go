@@ -93,8 +93,8 @@ func TestReplicaPollingRate(t *testing.T) {
 	}
 }
 
-// A Raft leader that gets no reply from any node delays its claim, even before the replicas are SDOWN,
-// because it may be partitioned.
+// A Raft leader that gets no reply from any node delays starting a failover, even before the replicas
+// are SDOWN, because it may be partitioned.
 func TestIsolatedLeaderDelaysClaim(t *testing.T) {
 	silence := func(t *testing.T, responsive ...Addr) *steadyFixture {
 		c := newSteadyFixture(t)

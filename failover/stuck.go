@@ -9,7 +9,8 @@ import (
 // time limit. Meanwhile it rejects REPLICAOF. After stuckAfter such a master is replaced, if a replica has
 // all its writes. Otherwise FAILOVER ABORT gives it its role back.
 
-// abortDelay is how long the failover of a stuck master has to start before the master is restored.
+// abortDelay is how long the sentinels have to start replacing a master that is stuck in FAILOVER,
+// before FAILOVER ABORT restores its role.
 const abortDelay = 2 * time.Second
 
 // handingOver reports whether the server waits for the target of FAILOVER to take over.
@@ -40,14 +41,17 @@ func (m *Machine) stuck(w *watch, limit time.Duration) bool {
 // stuckAfter is how long a handover, normally one round trip, may block writes.
 func (w *watch) stuckAfter() time.Duration { return min(w.settings().DownAfter, maxWritePause) }
 
-// stuckAndReplaceable reports whether the master is stuck, and a failover would lose nothing.
+// stuckAndReplaceable reports whether the master is stuck in the FAILOVER command, and promoting a
+// replica would lose no writes.
 func (m *Machine) stuckAndReplaceable(w *watch) bool {
 	if !handingOver(&w.master.info) || w.claim() != nil && !w.master.sdown.down {
 		return false
 	}
 	limit := w.stuckAfter()
 	if m.votes(w) > 0 {
-		limit = 0 // the Raft leader polls more often, and has waited already
+		// The master is already reported down. The Raft leader polls more often and has waited for the
+		// limit, so do not wait again.
+		limit = 0
 	}
 	return m.stuck(w, limit) && slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return n.isReplica() && !w.isAlias(n) && n.hasLiveInfo() && !n.sdown.down && !n.infoSentAt.Before(w.master.followsAt) &&

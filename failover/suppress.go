@@ -95,7 +95,7 @@ type scriptCheck struct {
 	veto      string    // reason, if the last run vetoed
 }
 
-// mayStart reports whether an automatic failover of w may be claimed now.
+// mayStart reports whether this sentinel may propose an automatic failover of w now.
 func (m *Machine) mayStart(w *watch) bool {
 	if reason, until := m.suppression(w); reason != "" {
 		if !until.IsZero() {

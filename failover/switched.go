@@ -30,11 +30,15 @@ func (m *Machine) switchMaster(w *watch, old *Master, cause Command) {
 		}
 	}
 	if c := w.claim(); c != nil && c.Manual {
-		former.repairDue = m.now.Add(repairRetry)           // leave it to the failover leader; see demoteOldMaster
-		former.helloDue = m.now.Add(m.timers.PublishPeriod) // its writes may still be paused
+		// Delay the repair, so that the failover leader demotes the old master; see demoteOldMaster.
+		former.repairDue = m.now.Add(repairRetry)
+		// Delay the hello message: the old master's writes may still be paused, and PUBLISH would
+		// block.
+		former.helloDue = m.now.Add(m.timers.PublishPeriod)
 	}
 	if former.sdown.down && !m.timedOut(w, &former.health) {
-		former.sdown = sdownState{} // it was unusable as master, but is responsive
+		// Clear SDOWN: the old master responds, and was only unfit to be master.
+		former.sdown = sdownState{}
 	}
 	if former.sdown.down {
 		m.replicaEvent(Warning, "+sdown", w, former.id.Addr)

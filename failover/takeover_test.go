@@ -2,7 +2,8 @@ package failover
 
 import "testing"
 
-// A takeover by s1 is safe unless the unreachable sentinels could be half of the cluster.
+// Sentinel s1 may safely continue without its peers (TAKEOVER) unless the unreachable sentinels could
+// be half of the cluster.
 func TestTakeoverRisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		voters, joining, ended []string

@@ -13,13 +13,16 @@ func (m *Machine) assumeSwitches(logged []Master) {
 			*master = logged[i].clone()
 			master.Settings, m.stored[master.Name] = stored.Settings, stored
 			if m.configuredAddrs[master.Name] == stored.Addr {
-				delete(m.configuredAddrs, master.Name) // the file is outdated, not edited
+				// sentinel.conf merely predates the master change. Do not treat its address as an
+				// operator's edit.
+				delete(m.configuredAddrs, master.Name)
 			}
 		}
 	}
 }
 
-// Certain returns master, or its state before a switch that may be uncommitted.
+// Certain returns master, or its earlier state if its address comes from a Raft entry that may be
+// uncommitted.
 func (m *Machine) Certain(master *Master) *Master {
 	if stored, tentative := m.stored[master.Name]; tentative {
 		return new(stored.clone())

@@ -350,7 +350,8 @@ func (m *Machine) Usable(name string) (usable, known int) {
 }
 
 // MasterDown implements SENTINEL IS-MASTER-DOWN-BY-ADDR: it reports whether the master at addr is
-// SDOWN. It is false in tilt mode and while this sentinel abstains.
+// SDOWN. It is false in tilt mode and while this sentinel cannot judge, for example because its
+// password is wrong (see abstains).
 func (m *Machine) MasterDown(addr Addr) bool {
 	if !m.tiltSince.IsZero() {
 		return false
