@@ -76,8 +76,9 @@ func TestAppendOnlyMasterRestarts(t *testing.T) {
 	}
 }
 
-// A master that restarts behind its promoted replica continues its own former stream, which does not
-// repeat the SELECT.
+// A master that restarts with less data than its promoted replica partially resyncs from its own former
+// replication stream. The stream does not repeat SELECT, so the server must remember the selected
+// database.
 func TestRestartedMasterResyncsInSelectedDatabase(t *testing.T) {
 	t.Parallel()
 	old := startVedette(t, "--repl-diskless-sync-delay", "0")

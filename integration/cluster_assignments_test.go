@@ -105,7 +105,8 @@ func (h *fakeSupervisor) write(value string) {
 // elections cannot do, and rejoin as replicas. After CLUSTER FREE, elections work again.
 func TestClusterAppliesSupervisorCommands(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000") // rules out Redis Cluster elections
+	// The long node timeout keeps the cluster from holding its own elections.
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000")
 	h := &fakeSupervisor{t: t, c: c, change: 1, epochs: make([]int, 6)}
 	for master := range 3 {
 		h.obey(master)

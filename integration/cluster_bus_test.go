@@ -53,7 +53,7 @@ func TestClusterWithRedis(t *testing.T) {
 		put(nodes[2], "without "+master.name)
 		master.restart()
 		eventually(t, func() error { return checkIsReplica(master) })
-		eventually(t, func() error { // a manual failover times out after 5 s in Redis
+		eventually(t, func() error { // retry, because Redis abandons a manual failover after 5 s
 			cli(t, master, "", "CLUSTER", "FAILOVER")
 			var role string
 			for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -128,7 +128,8 @@ func TestClusterLosesSlots(t *testing.T) {
 		return nil
 	})
 	keys(replica, ":1\r\n")
-	cli(t, old, "", "CLIENT", "PAUSE", "1000000", "WRITE") // most keys are not deleted yet
+	// Pause writes while most of the lost slots' keys are not deleted yet.
+	cli(t, old, "", "CLIENT", "PAUSE", "1000000", "WRITE")
 	keys(old, ":1\r\n")
 	awaitKeysDeleted := func(p *process) { // IMPORTING is rejected until the stale keys are deleted
 		t.Helper()

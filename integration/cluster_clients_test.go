@@ -250,7 +250,7 @@ func migrateSomeSlots(t *testing.T, c *loopback.Cluster, nodes []shards.Node, fr
 // promoteReplica promotes n with CLUSTER FAILOVER.
 func promoteReplica(t *testing.T, n shards.Node) {
 	t.Helper()
-	eventually(t, func() error { // a manual failover times out after 5 s in Redis
+	eventually(t, func() error { // retry, because Redis abandons a manual failover after 5 s
 		role, err := queryAddr(n.Addr, "ROLE")
 		if err != nil || role.elems[0].text == "master" {
 			return err

@@ -195,7 +195,8 @@ func TestClusterFix(t *testing.T) {
 	}
 }
 
-// redis-cli gives a half-migrated slot to the node with more of its keys before it moves the rest there.
+// redis-cli --cluster fix repairs a half-migrated slot after a failover. It assigns the slot to the
+// node with more of its keys before it moves the remaining keys there.
 func TestClusterFixAfterFailover(t *testing.T) {
 	t.Parallel()
 	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 2,

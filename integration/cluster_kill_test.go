@@ -105,13 +105,15 @@ func (k *migrationCrashTest) kill(v crashVictim, step string) {
 			k.t.Fatal(err)
 		}
 	} else {
-		eventually(k.t, func() error { // rejected while stale keys or the previous migration remain
+		// Retry: a migration is rejected while stale keys or the previous migration remain.
+		eventually(k.t, func() error {
 			at = ownerOf(k.t, k.c, k.tags[0])
 			return migrateSlots(k.c, at, 1-at, killSlots)
 		})
 	}
 	source, target := k.c.Nodes[at], k.c.Nodes[1-at]
-	for end := time.Now().Add(time.Second); time.Now().Before(end); { // polling may miss the step
+	// Give up after a second, because the migration may pass the step between two polls.
+	for end := time.Now().Add(time.Second); time.Now().Before(end); {
 		all, err := queryAddr(source.Addr(), "CLUSTER", "GETSLOTMIGRATIONS")
 		if err != nil || len(all.elems) > 0 && (pairs(all.elems[0])["state"] == step || pairs(all.elems[0])["state"] == "success") {
 			break

@@ -95,7 +95,8 @@ func checkClusterNameSelectsShards(t *testing.T, sentinel string) {
 func TestSentinelsSuperviseCluster(t *testing.T) {
 	need(t, "redis-cli")
 	t.Parallel()
-	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000") // rules out Redis Cluster elections
+	// The long node timeout keeps the cluster from holding its own elections.
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000")
 	h := &fakeSupervisor{t: t, c: c}
 	addr := func(i int) string { return c.Nodes[i].Addr() }
 	sentinels := startSentinelsFor(t, c.Nodes[0].Port)
@@ -303,8 +304,9 @@ func TestShardsInheritSentinelConfig(t *testing.T) {
 	awaitShards(t, s.addSentinel(vedette), c.Nodes[0].Addr(), c.Nodes[1].Addr())
 }
 
-// A master accepts CLUSTER OBEY and crashes before CLUSTER LEAD. The other masters no longer vote, so
-// the sentinels must fail it over even though its replica is not supervised yet.
+// A master accepts sentinel supervision (CLUSTER OBEY) and crashes before it is granted its slots
+// (CLUSTER LEAD). The other masters no longer vote, so the sentinels must fail it over even though its
+// replica is not supervised yet.
 func TestMasterCrashesWhileSupervisionStarts(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000")
@@ -337,7 +339,8 @@ func TestOnlyMasterCrashesWhileSupervisionStarts(t *testing.T) {
 		}
 		return nil
 	}
-	mustOK(t, master.Addr(), "ACL", "SETUSER", "default", "-cluster|lead") // lasts until restart
+	// Make the master reject the sentinels' CLUSTER LEAD until it restarts.
+	mustOK(t, master.Addr(), "ACL", "SETUSER", "default", "-cluster|lead")
 	mustOK(t, master.Addr(), "SET", "k", "kept")
 	awaitReplica(t, master.Addr())
 	sentinels := startSentinelsFor(t, master.Port)
@@ -368,8 +371,8 @@ func TestOnlyMasterCrashesWhileSupervisionStarts(t *testing.T) {
 	eventually(t, func() error { return serves(replica) })
 }
 
-// A master with an open (migrating) slot rejects CLUSTER OBEY. The sentinels retry, log the reason
-// once, and start supervising when the slot is stable.
+// A master with an open (migrating) slot rejects sentinel supervision (CLUSTER OBEY). The sentinels
+// retry, log the reason once, and start supervising when the slot is stable.
 func TestOpenSlotDelaysSupervision(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, "", "--cluster-node-timeout", "60000")

@@ -17,7 +17,8 @@ import (
 	"time"
 )
 
-// maxImageSize is the size limit of the container image, in bytes. See decision 6.
+// maxImageSize is the size limit of the container image, in bytes. See
+// docs/decisions/0006-single-binary.md.
 const maxImageSize = 42_000_000
 
 // The Compose file starts a healthy replica set, which fails over when the master's container is

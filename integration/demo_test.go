@@ -94,7 +94,9 @@ func TestDemoNoLoss(t *testing.T) {
 	for _, r := range got.Rounds {
 		r.Clients.checkFailoverHidden(t)
 	}
-	if usual := got.Partitions[0]; usual.Answered == 0 || usual.Lost < usual.Answered/2 { // may include the last write before the partition
+	// Not every acknowledged write has to be lost: the count may include the last one before the
+	// partition.
+	if usual := got.Partitions[0]; usual.Answered == 0 || usual.Lost < usual.Answered/2 {
 		t.Errorf("default mode: %+v", usual)
 	}
 	if p := got.Partitions[1]; p.Lost > 0 {

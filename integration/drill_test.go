@@ -206,7 +206,8 @@ func TestDrillOnRedis(t *testing.T) {
 func TestLongDrillOfShard(t *testing.T) {
 	needLong(t)
 	t.Parallel()
-	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000") // rules out Redis Cluster elections
+	// The long node timeout keeps the cluster from holding its own elections.
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000")
 	addr := func(i int) string { return c.Nodes[i].Addr() }
 	s := &replicaSet{t: t, sentinels: startSentinelsFor(t, c.Nodes[0].Port)}
 	awaitShards(t, s.sentinels[0], addr(0), addr(1), addr(2))

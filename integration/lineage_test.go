@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// awaitGuards waits until the sentinels have enabled the replica guard on every Vedette server.
+// awaitGuards waits until the sentinels have enabled the replica guard on every Vedette server. The
+// guard keeps a replica from discarding its data without their permission.
 func (s *replicaSet) awaitGuards() {
 	s.t.Helper()
 	for _, p := range s.data {

@@ -110,7 +110,7 @@ func checkMetrics(t *testing.T, name, text string) {
 	t.Helper()
 	path, err := exec.LookPath("promtool")
 	if err != nil {
-		return // startPrometheus reports the skip
+		return // promtool is missing; startPrometheus reports the test as skipped
 	}
 	cmd := exec.Command(path, "check", "metrics")
 	// Exclude the Prometheus client library's metrics, whose names we do not control.

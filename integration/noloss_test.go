@@ -95,7 +95,8 @@ func TestNoLossPlannedRestart(t *testing.T) {
 		if master, err = s.agreedMaster(); err != nil {
 			return err
 		}
-		if r := dial(t, master).do("GET", "before:0"); strings.HasPrefix(r.raw, "-") { // not confirmed as master yet
+		// A restarted master replies with an error until the sentinels confirm it.
+		if r := dial(t, master).do("GET", "before:0"); strings.HasPrefix(r.raw, "-") {
 			return errors.New(r.raw)
 		}
 		return nil
@@ -308,7 +309,8 @@ func (x *testNetwork) dial(from int) func(context.Context, string, string) (net.
 		}
 		c, err := new(net.Dialer).DialContext(ctx, network, addr)
 		if unix.Setns(int(origNS.Fd()), unix.CLONE_NEWNET) == nil {
-			runtime.UnlockOSThread() // only reusable in the original namespace
+			// Release the thread only once it is back in its original network namespace.
+			runtime.UnlockOSThread()
 		}
 		return c, err
 	}

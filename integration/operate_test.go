@@ -23,7 +23,9 @@ func TestToolsPage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ours := bin == vedette
-			binCopy := copyBinary(t, vedette) // --here queries every local server running the same executable
+			// Use a private copy of the binary, because --here queries every local server that runs the
+			// same executable.
+			binCopy := copyBinary(t, vedette)
 			s := newSet(t, binCopy, binCopy)
 			s.program = binCopy
 			s.addSentinels(need(t, bin), 3)

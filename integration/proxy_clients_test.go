@@ -113,7 +113,7 @@ func (l *proxyLoad) runGoRedis(c *client) error {
 		var counts []*goredis.Cmd
 		for _, p := range []goredis.Pipeliner{r.Pipeline(), r.TxPipeline()} {
 			counts = append(counts, p.Do(ctx, "INCR", c.name), p.Do(ctx, "INCR", c.name))
-			_, _ = p.Exec(ctx) // the commands hold their errors
+			_, _ = p.Exec(ctx) // each command's result carries its own error
 		}
 		for i, cmd := range append(counts, r.EvalSha(ctx, sha, []string{c.name})) {
 			if got, _ := cmd.Int(); got != 5*n-4+i {

@@ -52,7 +52,8 @@ func TestLongProxyWithRedisServers(t *testing.T) {
 }
 
 // Clients of the proxy do not notice a rolling upgrade of the data servers, or its rollback. The old
-// version applies a replication stream with receipts, and loads files that contain them.
+// version accepts a replication stream and files that contain receipts (replies stored for proxy
+// sessions).
 func TestProxyDuringUpgrade(t *testing.T) {
 	if !*allProxyTests {
 		t.Skip("needs -proxy.all")

@@ -75,15 +75,16 @@ func awaitNoClients(t *testing.T, server *process) {
 	})
 }
 
-// awaitProxy orders the input sent on c, or its end, before later commands on other connections. The
-// proxy may need a round trip of its own first, as for XREAD with $.
+// awaitProxy waits until the proxy has forwarded the input sent on c, or its EOF, so that later
+// commands on other connections run after it. The proxy may need a round trip of its own first, as for
+// XREAD with $.
 func (w *serverPair) awaitProxy(c *peer) {
 	if w.upstream == nil {
 		return
 	}
 	w.proxy.awaitForwarded(c)
 	for range 3 {
-		w.proxy.get("/healthz")                    // waits for the event loop
+		w.proxy.get("/healthz")                    // a round trip through the proxy's event loop
 		_, _ = query(w.upstream, "SLOWLOG", "LEN") // a round trip that MONITOR does not show
 	}
 }

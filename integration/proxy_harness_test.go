@@ -14,7 +14,7 @@ var allProxyTests = flag.Bool("proxy.all", false, "run all differential tests an
 // proxyProcess is a running vedette proxy.
 type proxyProcess struct {
 	*process
-	url string // of its HTTP port
+	url string // base URL of the proxy's HTTP port
 }
 
 // addProxy starts a proxy for the replica set, and waits until it has reached the master.
@@ -69,5 +69,5 @@ func (x proxyProcess) awaitForwarded(c *peer) {
 		}
 		return nil
 	})
-	x.get("/healthz") // waits for the event loop
+	x.get("/healthz") // a round trip through the proxy's event loop
 }

@@ -25,8 +25,10 @@ func TestRandomUsers(t *testing.T) {
 		_, commands := w.do(setup, "ACL", "CAT", c)
 		u.commands = append(u.commands, commands.strings()...)
 	}
-	slices.Sort(u.commands)                                          // Redis's order varies between runs, which would defeat the seed
-	u.commands = slices.DeleteFunc(u.commands, func(c string) bool { // changed since 7.0; Redis also overlooks PFMERGE's destination
+	slices.Sort(u.commands) // Redis's order varies between runs, which would defeat the seed
+	// Skip the commands that changed since Redis 7.0, and PFMERGE, whose destination key Redis
+	// overlooks.
+	u.commands = slices.DeleteFunc(u.commands, func(c string) bool {
 		return slices.Contains([]string{"zrank", "zrevrank", "command|getkeys", "command|getkeysandflags", "pfmerge"}, c)
 	})
 	var last []string

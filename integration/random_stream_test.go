@@ -34,14 +34,16 @@ func (g *generator) streamCommand(key string) []string {
 			args = append(args, "COUNT", g.pick("1", "3", "0"))
 		}
 		id := g.streamID()
-		if id == "+" { // known difference xread-plus
+		if id == "+" { // differs from Redis 7.0; see xread-plus in docs/differences-from-7.0.md
 			id = "$"
 		}
 		return append(args, "STREAMS", key, id)
 	case 5:
 		return []string{"XLEN", key}
 	case 6:
-		args := []string{"XSETID", key, "18446744073709551615-18446744073709551615"} // a lower ID hits known difference xsetid-max-deleted
+		// Use the highest ID: with a lower one, Redis 7.0 differs (xsetid-max-deleted in
+		// docs/differences-from-7.0.md).
+		args := []string{"XSETID", key, "18446744073709551615-18446744073709551615"}
 		if !g.oneIn(10) {
 			args[2] = "x"
 		}
@@ -195,7 +197,7 @@ func (w *randomRun) compareCommand(i int, args ...string) {
 	case ok:
 	case args[0] == "DUMP": // timestamps and the two groups' entries-read counters differ
 		ok = max(len(a.text)-len(b.text), len(b.text)-len(a.text)) <= 2*counterBytes
-	case args[0] == "XINFO": // known difference trimmed-lag
+	case args[0] == "XINFO": // see trimmed-lag in docs/differences-from-7.0.md
 		ok = withoutReadCounters(a) == withoutReadCounters(b)
 	}
 	if !ok {

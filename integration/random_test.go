@@ -21,7 +21,7 @@ func TestRandomCommands(t *testing.T) {
 	compareRandomCommands(t, startVedette(t), *randomCommands)
 }
 
-// compareRandomCommands runs until a mismatch if count is 0.
+// compareRandomCommands compares count commands with Redis. A count of 0 runs until a mismatch.
 func compareRandomCommands(t *testing.T, ours *process, count int) {
 	seed, theirs := testSeed(t), startRedis(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
@@ -280,9 +280,9 @@ func (g *generator) command() []string {
 	args := families[g.r.IntN(len(families))]()
 	switch {
 	case args[0] == "SPOP": // nondeterministic without its count
-	case args[0] == "ZRANK", args[0] == "ZREVRANK": // known difference zrank-withscore
-	case args[0] == "XREAD": // known difference unbalanced-streams
-	case args[0] == "BITCOUNT", args[0] == "BITPOS": // known difference bit-range-first
+	case args[0] == "ZRANK", args[0] == "ZREVRANK": // see zrank-withscore in docs/differences-from-7.0.md
+	case args[0] == "XREAD": // see unbalanced-streams in docs/differences-from-7.0.md
+	case args[0] == "BITCOUNT", args[0] == "BITPOS": // see bit-range-first in docs/differences-from-7.0.md
 	case g.oneIn(60) && len(args) > 1:
 		args = args[:len(args)-1]
 	case g.oneIn(60):

@@ -161,7 +161,8 @@ func linesMatch(got, want string) bool {
 	}
 	x, _ := strconv.Atoi(a[1])
 	y, _ := strconv.Atoi(b[1])
-	const maxDrift = 10 // seconds; only TTLs exceed twice this
+	// Tolerated TTL drift in seconds. In the examples, only TTLs exceed 2*maxDrift.
+	const maxDrift = 10
 	return y > 2*maxDrift && x <= y && y-x < maxDrift
 }
 

@@ -61,7 +61,7 @@ func TestLongRemedies(t *testing.T) {
 			fc.test(s, http)
 		})
 		if t.Failed() {
-			return // the replica set may still be unhealthy
+			return // skip the other cases: the shared replica set may still be unhealthy
 		}
 	}
 }
@@ -176,7 +176,8 @@ func faultCases() []faultCase {
 			}
 		}, wantPrefix: "The master MASTER has reached maxmemory"},
 		{name: "a script loops forever", inject: func(s *replicaSet) {
-			s.sentinelCommand(0, "SET", setName, "down-after-milliseconds", "600000") // or the sentinels would kill the script
+			// Raise down-after, or the sentinels would kill the busy script.
+			s.sentinelCommand(0, "SET", setName, "down-after-milliseconds", "600000")
 			s.t.Cleanup(func() {
 				s.sentinelCommand(0, "SET", setName, "down-after-milliseconds", fmt.Sprint(downAfter.Milliseconds()))
 			})
@@ -252,7 +253,8 @@ func TestLongPartitionedSentinel(t *testing.T) {
 		if host == 1 { // a partitioned master may have accepted writes
 			health = "DEGRADED: 1 problem, writes possibly lost "
 		}
-		x.awaitOutput(2, advice, 1, health, "The host "+x.addr(host)+" is unreachable") // after a Raft election
+		// The expected output may appear only after a Raft election.
+		x.awaitOutput(2, advice, 1, health, "The host "+x.addr(host)+" is unreachable")
 		x.heal()
 		x.awaitOutput(host, "vedette status", 0, "HEALTHY")
 	}

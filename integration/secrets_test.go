@@ -85,7 +85,7 @@ func TestSecretsStayHidden(t *testing.T) {
 		}
 	}
 	p.Kill()
-	p.restart() // from the rewritten file
+	p.restart() // loads the rewritten configuration file
 	if r := dial(t, p).do("AUTH", "marker-2"); r.text != "OK" {
 		t.Errorf("after a restart: %s", r.raw)
 	}

@@ -151,7 +151,8 @@ func (s *sentinelPair) checkSimulatedCrash() {
 			if p.exited() {
 				return nil
 			}
-			_, err := query(p, "SENTINEL", "FAILOVER", setName) // rejected until the restarted replica is eligible
+			// The failover is rejected until the restarted replica is eligible for promotion.
+			_, err := query(p, "SENTINEL", "FAILOVER", setName)
 			return fmt.Errorf("the sentinel is still running: %v", err)
 		})
 		if status := p.State().ExitCode(); status != 99 {

@@ -37,7 +37,7 @@ type serverPair struct {
 type connPair struct {
 	peers [2]*peer
 	id    [2]string // CLIENT ID
-	addr  [2]string // as the server sees it
+	addr  [2]string // the client's address, as each server sees it
 }
 
 func newServerPair(t *testing.T, ours, theirs *process, proto string) *serverPair {

@@ -52,7 +52,8 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 		eventually(t, func() error { return checkConfContains(p, "no-loss", false) })
 	}
 	u.swapSentinel(u.sentinels[0], old)
-	eventually(t, func() error { // probe with a no-op until peers detect the downgrade
+	// Repeat a no-op SENTINEL SET until it is rejected, which shows that the downgrade was detected.
+	eventually(t, func() error {
 		_, err := query(u.sentinels[1], "SENTINEL", "SET", setName, "no-loss", "no")
 		if err == nil || !strings.Contains(err.Error(), "upgrade all") {
 			return fmt.Errorf("the downgrade was not detected: %v", err)
@@ -154,7 +155,8 @@ func TestLongUpgradeDuringModuleWrites(t *testing.T) {
 	}
 }
 
-// withoutLineage is the last release whose sentinels record no lineage.
+// withoutLineage is the last release whose sentinels record no replication history (lineage) in the
+// Raft log.
 const withoutLineage = "e3a198b"
 
 // The withoutLineage release and the current build complete failovers together, and load each other's
@@ -232,7 +234,8 @@ func (u *upgrade) swapDataServers(bin string) {
 			u.swapReplica(p, bin)
 		}
 	}
-	u.failOver(u.sentinels[0], "NOGOODSLAVE") // until the restarted replicas have been polled
+	// Retry on NOGOODSLAVE until the sentinel has polled the restarted replicas.
+	u.failOver(u.sentinels[0], "NOGOODSLAVE")
 	u.swapReplica(master, bin)
 	u.writer.awaitMore(u.t, 20)
 }
