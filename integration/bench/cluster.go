@@ -27,7 +27,7 @@ type shardFailure struct {
 	name, title string
 	killed      int
 	timeout     time.Duration
-	supervised  bool // by Vedette sentinels; Redis has no equivalent
+	supervised  bool // Vedette sentinels run the failovers; Redis has no equivalent
 }
 
 func shardFailures() []shardFailure {

@@ -105,7 +105,7 @@ func (j *journal) add(name, side string, pair int, f metrics) error {
 	return nil
 }
 
-// values returns one metric of a case for one side, in run order.
+// values returns one metric of a case for one implementation (side), in run order.
 func (j *journal) values(name, side, metric string) []float64 {
 	var vs []float64
 	for _, e := range j.entries {
@@ -116,12 +116,13 @@ func (j *journal) values(name, side, metric string) []float64 {
 	return vs
 }
 
-// ratios returns the Vedette/Redis ratio of a metric for each complete pair.
+// ratios returns the Vedette/Redis ratio of a metric for each complete pair of back-to-back runs.
 func (j *journal) ratios(name, metric string) []float64 {
 	return j.ratiosBetween(name, vedetteSide, redisSide, metric)
 }
 
-// ratiosBetween returns the side/other ratio of a metric for each complete pair.
+// ratiosBetween returns a metric's ratio between the configurations side and other, for each complete
+// pair of back-to-back runs.
 func (j *journal) ratiosBetween(name, side, other, metric string) []float64 {
 	denominators := map[int]float64{}
 	for _, e := range j.entries {
@@ -139,7 +140,7 @@ func (j *journal) ratiosBetween(name, side, other, metric string) []float64 {
 	return rs
 }
 
-// sampleSizeNote returns a table footnote with the number of pairs behind the medians.
+// sampleSizeNote returns a table footnote that says how many pairs of runs the medians are based on.
 func (j *journal) sampleSizeNote(cases []benchCase) string {
 	minPairs, maxPairs := 0, 0
 	for _, c := range cases {

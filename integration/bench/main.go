@@ -51,14 +51,14 @@ type suite struct {
 	name  string
 	title string
 	cases func(*options) []benchCase // in table order
-	// run measures the cases that are not yet in the journal.
+	// run measures the cases that have no stored result yet.
 	run    func(context.Context, *bench) error
 	report func(*table, *journal, []benchCase)
 }
 
 // benchCase identifies one case of a suite.
 type benchCase struct {
-	name  string // also the key in the journal
+	name  string // also the key of the case's stored results
 	title string
 }
 
@@ -180,7 +180,8 @@ func measureSuite(ctx context.Context, o *options, p suite, only *regexp.Regexp)
 	return errors.Join(err, j.close(), os.RemoveAll(dir))
 }
 
-// pendingCases returns the cases that have no result yet for this pair and side.
+// pendingCases returns the cases that have no result yet for this repetition (pair) and implementation
+// (side).
 func (b *bench) pendingCases(pair int, side string) []benchCase {
 	var todo []benchCase
 	for _, c := range b.cases {

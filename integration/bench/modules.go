@@ -119,7 +119,9 @@ func fillModules(ctx context.Context, p *process) error {
 	c := p.client()
 	defer c.Close()
 	for _, args := range [][]any{{"FLUSHALL"}, {"JSON.SET", "doc", "$", kilobyteOfJSON()}, {"SET", "text", kilobyteOfJSON()},
-		{"SET", "item:" + randPlaceholder, "xxxxxxxxxx"}, // newRequestPool probes with the placeholder unexpanded
+		// newRequestPool sends one trial request with the placeholder unexpanded, so that key must
+		// exist.
+		{"SET", "item:" + randPlaceholder, "xxxxxxxxxx"},
 		{"BF.RESERVE", "seen", "0.01", "1000000"}} {
 		if err := c.Do(ctx, args...).Err(); err != nil {
 			return err

@@ -74,8 +74,8 @@ func runNoLoss(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// noLossSettings returns the three configurations, rotated so that each pair starts with a different
-// one.
+// noLossSettings returns the three benchmarked configurations, rotated so that each repetition (pair)
+// starts with a different one.
 func noLossSettings(pair int) []string {
 	all := []string{vedetteSide, redisSide, withoutNoLoss}
 	return append(all[pair%len(all):], all[:pair%len(all)]...)

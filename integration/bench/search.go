@@ -67,7 +67,9 @@ func (o *options) searchHash(first int) request {
 			title[k] = fmt.Sprintf("w%x", zipf.Uint64()*7919)
 		}
 		city, street, price := fmt.Sprintf("%012d", r.IntN(100)), fmt.Sprintf("%012d", r.IntN(o.searchDocuments()/documentsPerStreet)), r.IntN(1000)
-		if i < 10 { // these match newRequestPool's probe, which leaves the placeholder unexpanded
+		// The first ten documents match newRequestPool's trial query, in which __rand_int__ is not
+		// expanded.
+		if i < 10 {
 			city, street, price = randPlaceholder, randPlaceholder, 200
 		}
 		return appendCommand(out, "HSET", fmt.Sprint("doc:", i), "city", "c"+city, "street", "s"+street, "price", fmt.Sprint(price), "year", fmt.Sprint(1950+r.IntN(70)), "title", strings.Join(title, " "))
@@ -86,7 +88,7 @@ func runSearch(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// searchOnce populates a server and runs the cases that are not yet in the journal.
+// searchOnce populates a server and runs the cases that have no stored result yet.
 func (b *bench) searchOnce(ctx context.Context, pair int) error {
 	p, err := b.startServer(ctx, vedetteSide)
 	if err != nil {

@@ -48,8 +48,8 @@ func runSnapshot(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// snapshotSide runs the snapshot cases of one pair for one side. It uses a new server, so that every
-// run starts with the memory layout of freshly loaded data.
+// snapshotSide runs one repetition (pair) of the snapshot cases on one implementation (side). It uses a
+// new server, so that every run starts with the memory layout of freshly loaded data.
 func snapshotSide(ctx context.Context, b *bench, pair int, side string) error {
 	todo := b.pendingCases(pair, side)
 	if len(todo) == 0 {

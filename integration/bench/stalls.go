@@ -86,8 +86,8 @@ func stallsSuite() suite {
 	}
 }
 
-// runStalls runs all cases on a new server, even those already in the journal, because later cases need
-// their data.
+// runStalls runs all cases on a new server, even those that already have a stored result, because later
+// cases need their data.
 func runStalls(ctx context.Context, b *bench) error {
 	for pair := range b.pairs {
 		for _, side := range sides(pair) {

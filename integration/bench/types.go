@@ -186,7 +186,8 @@ func (l typeLoad) run(ctx context.Context, p *process) (metrics, error) {
 	if err := c.FlushAll(ctx).Err(); err != nil {
 		return nil, err
 	}
-	if l.prepare != nil { // one extra request for newRequestPool's probe
+	// Prepare data for one extra request, which newRequestPool sends to learn the reply's length.
+	if l.prepare != nil {
 		if err := l.prepare(ctx, p.Addr(), l.requests+1); err != nil {
 			return nil, err
 		}

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// A case's name is its key in the journal.
+// Case names must be unique, because results are stored by name.
 func TestCaseNamesAreUnique(t *testing.T) {
 	for _, p := range suites() {
 		seen := map[string]bool{}

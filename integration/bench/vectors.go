@@ -180,7 +180,7 @@ func (r *vectorRun) awaitIndex(ctx context.Context) error {
 // queryFunc runs a batch of queries on one of the implementations under comparison.
 type queryFunc func() (searchResult, error)
 
-// compare runs and records all pairs of a case.
+// compare runs every repetition of a case on both implementations and records the results.
 func (r *vectorRun) compare(name string, our, their queryFunc) error {
 	name = fmt.Sprint(name, "-", r.dim)
 	for pair := range r.pairs {
@@ -200,7 +200,7 @@ func (r *vectorRun) compare(name string, our, their queryFunc) error {
 	return nil
 }
 
-// recordOnce records a single pair for a case that is too slow to repeat.
+// recordOnce records one result per implementation for a case that is too slow to repeat.
 func (r *vectorRun) recordOnce(name string, our, their float64) error {
 	name = fmt.Sprint(name, "-", r.dim)
 	if r.journal.has(name, vedetteSide, 0) {
