@@ -23,8 +23,8 @@ const nodeTimeout = 2 * time.Second
 // always form shard i, because no shard ever gives up its last slot.
 type cluster struct {
 	*world
-	masters [schedule.Shards]*node       // as of the last probe
-	shards  [schedule.Shards]judge.Shard // as of the last recovery
+	masters [schedule.Shards]*node       // each shard's master at the last recovery check
+	shards  [schedule.Shards]judge.Shard // slots and keys after the last round of faults
 }
 
 func (w *cluster) members(s schedule.Shard) []*node {

@@ -118,7 +118,7 @@ func (w *cluster) set(ctx context.Context, s *session, key int) (resp.Value, err
 	return v, err
 }
 
-// operate runs the migrations of a round.
+// operate runs the slot migrations that overlap a round of faults.
 func (w *cluster) operate(ctx context.Context, round schedule.Round) {
 	var group sync.WaitGroup
 	for _, m := range round.Migrations {

@@ -80,7 +80,9 @@ func (w *world) restart(ctx context.Context, f schedule.Fault, nodes []*node, be
 	for _, n := range nodes {
 		stops.Go(func() {
 			w.hold(ctx, n, f.Graceful)
-			if f.OriginalConfig && n.process.Program != w.options.old { // an older sentinel would undo SENTINEL SET
+			// An older sentinel version keeps its rewritten file: with the original one, it would undo
+			// SENTINEL SET.
+			if f.OriginalConfig && n.process.Program != w.options.old {
 				// Use the initial master's current address, as a host name would resolve.
 				n.locked(func() { w.configure(n, w.nodes[0].ip()) })
 			}
@@ -192,7 +194,9 @@ func (w *world) readdress(ctx context.Context, nodes []*node, ips ...string) {
 	for i, n := range nodes {
 		w.setIP(n, ips[i])
 		w.recordReplacement(n)
-		w.beginOutage(n) // never ended: it is unknown when the new address is discovered
+		// The outage lasts for the rest of the round, because it is unknown when peers discover the new
+		// address.
+		w.beginOutage(n)
 		if n.isServer() {
 			n.locked(func() {
 				w.configure(n, masterIP)

@@ -42,7 +42,8 @@ func (w *world) loseMajority(ctx context.Context, f schedule.Fault, lost []*node
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	out, err := survivor.host.Run(ctx, "", w.options.binary, "cli", "-p", sentinelPort, "SENTINEL", "RAFT", "TAKEOVER")
-	w.logf("  %v: TAKEOVER: %q %v", survivor, out, err) // another fault may have stopped it
+	// Only log an error, because another fault may have stopped the surviving sentinel.
+	w.logf("  %v: TAKEOVER: %q %v", survivor, out, err)
 }
 
 // changeSetting sets parallel-syncs at run time, so that checkTopology can verify that the value

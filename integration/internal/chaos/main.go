@@ -132,7 +132,7 @@ func run(ctx context.Context, o options) error {
 	return nil
 }
 
-// runMode returns the number of worlds that failed.
+// runMode runs one isolated deployment per seed in the given mode, and returns how many failed.
 func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 	var plans []schedule.Plan
 	for faults := 0; faults < o.faults; faults += plans[len(plans)-1].Faults() {

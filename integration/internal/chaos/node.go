@@ -36,7 +36,7 @@ type node struct {
 	sentinel   bool
 	name, port string
 	host       *sandbox.Host
-	address    atomic.Value // string
+	address    atomic.Value // the current IP address, as a string
 
 	mu           sync.Mutex // serializes overlapping faults
 	process      child.Process
@@ -136,7 +136,8 @@ func (w *world) hold(ctx context.Context, n *node, graceful bool) {
 		case n.process.State().Success() && w.plan.Persistence != schedule.None:
 			restart.Durable = restart.At
 		case w.plan.Persistence == schedule.AOFEverysec:
-			// Later writes may have been waiting for a slow fsync or a rewrite.
+			// Count only writes from 2 s before the first fault as durable. Later ones may have been
+			// waiting for a slow fsync or an AOF rewrite.
 			restart.Durable = w.round.FirstFault.Add(-2 * time.Second)
 		}
 		w.round.Restarts = append(w.round.Restarts, restart)
@@ -145,7 +146,7 @@ func (w *world) hold(ctx context.Context, n *node, graceful bool) {
 
 func (w *world) terminate(ctx context.Context, n *node) {
 	n.signal(syscall.SIGTERM)
-	n.signal(syscall.SIGCONT) // as systemd does
+	n.signal(syscall.SIGCONT) // wakes a paused process so that it can exit, as systemd does
 	select {
 	case <-n.process.Done():
 		if n.process.State().ExitCode() > 0 {
@@ -159,7 +160,7 @@ func (w *world) terminate(ctx context.Context, n *node) {
 	}
 }
 
-// release undoes one hold, and starts n if no holds remain.
+// release undoes one call to hold, and starts n once no fault keeps it stopped.
 func (w *world) release(n *node) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -52,7 +52,8 @@ func field(v resp.Value, name string) string {
 // observe samples a node until ctx ends.
 func (w *world) observe(ctx context.Context, n *node) {
 	if w.plan.NoLoss {
-		return // no loss is allowed, whichever server held the write
+		// Samples only serve to decide whether a lost write is acceptable, and in no-loss mode none is.
+		return
 	}
 	s := n.local()
 	defer s.close()

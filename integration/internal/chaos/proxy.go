@@ -130,7 +130,8 @@ func (w *proxiedSet) failOver(ctx context.Context, f schedule.Fault) {
 	sleep(ctx, pollInterval)
 }
 
-// readMetrics saves a proxy's metrics, and counts the replies that it recovered from receipts.
+// readMetrics saves a proxy's metrics, and counts the replies that it recovered from receipts (replies
+// that the servers store for proxy sessions).
 func (w *proxiedSet) readMetrics(n *node) error {
 	c := http.Client{Timeout: judge.RecoveryLimit, Transport: &http.Transport{DialContext: w.network.Hub.Dial, DisableKeepAlives: true}}
 	r, err := c.Get("http://" + net.JoinHostPort(n.ip(), proxyHTTPPort) + "/metrics")

@@ -15,16 +15,18 @@ import (
 )
 
 const (
-	// proxyReplyTimeout exceeds the proxy's hold timeout.
+	// proxyReplyTimeout is how long a client waits for a reply. It is longer than the proxy holds
+	// requests while it has no master.
 	proxyReplyTimeout = 70 * time.Second
-	// burstTail is how long a burst continues after its fault is due.
+	// burstTail is how long clients keep sending without pauses after a fault is due.
 	burstTail = 80 * time.Millisecond
-	// proxyDB is not the default database, so that a proxy has to restore it.
+	// proxyDB is the database that clients select. It is not 0, so that a proxy has to restore the
+	// selection when it reconnects.
 	proxyDB = 1
 )
 
 // A burst is a period in which clients do not pause, so that a fault finds requests in flight. At other
-// times they save CPU for the other worlds.
+// times they pause, to leave CPU for the deployments that run in parallel.
 type burst struct {
 	end  time.Time
 	next chan struct{} // closed when the next burst begins
@@ -52,7 +54,7 @@ type proxyClient struct {
 	conn   *client.Conn
 	step   func(*proxyClient, context.Context)
 	sha    string
-	sent   time.Time // of the last pipeline
+	sent   time.Time // when the last pipeline was sent
 	failed bool
 }
 
@@ -168,7 +170,8 @@ func (c *proxyClient) script(ctx context.Context) {
 	c.recordAtomic(c.do(ctx, []any{"EVALSHA", c.sha, 1, "counter"})[0])
 }
 
-// push also reads the counter. That makes it slower than pop, which therefore blocks.
+// push adds an element to the list and also reads the counter. The read makes it slower than pop, which
+// therefore finds the list empty and blocks.
 func (c *proxyClient) push(ctx context.Context) {
 	element := c.w.lastElement.Add(1)
 	c.do(ctx, []any{"RPUSH", "queue", element})

@@ -19,7 +19,7 @@ const (
 	probeInterval = 400 * time.Millisecond
 	// probesPerStatus limits how often a probe runs vedette status, which spawns a process.
 	probesPerStatus = 3
-	// stableProbes consecutive probes must succeed for a round to end.
+	// stableProbes is how many consecutive recovery checks must succeed for a round of faults to end.
 	stableProbes = 2
 	// tiltPeriod is how long a sentinel stays passive after a pause. The default of 30 s would use
 	// up all of judge.RecoveryLimit.
@@ -124,7 +124,8 @@ func compareDigests(ctx context.Context, servers []*node) error {
 	return nil
 }
 
-// checkTopology checks that full redundancy is restored, which the next round's fault budget assumes.
+// checkTopology checks that full redundancy is restored. The next round's faults are only survivable
+// from that state.
 func (w *replicaSet) checkTopology(ctx context.Context) error {
 	for _, s := range w.sentinels() {
 		v, err := s.query(ctx, "SENTINEL", "MASTER", masterName)

@@ -17,7 +17,7 @@ const reportLimit = 12 * time.Second
 // A replicaSet is the topology of one master, two replicas and three sentinels.
 type replicaSet struct {
 	*world
-	master  *node  // as of the last recovery
+	master  *node  // the master after the last round of faults
 	setting string // parallel-syncs, as last acknowledged
 }
 
@@ -25,7 +25,8 @@ func (w *replicaSet) deploy(ctx context.Context) {
 	w.master = w.nodes[0]
 	for _, n := range w.nodes {
 		if n == w.sentinels()[0] {
-			sleep(ctx, 1500*time.Millisecond) // so that the first INFO lists the replicas
+			// Let the replicas connect, so that the sentinels' first INFO of the master lists them.
+			sleep(ctx, 1500*time.Millisecond)
 		}
 		w.configure(n, w.master.ip())
 		w.release(n)

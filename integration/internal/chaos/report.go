@@ -26,12 +26,13 @@ type counters struct {
 	slowest                      time.Duration // longest time from healing to recovery
 
 	// Mode Proxy only.
-	failovers             int           // changes of the server that acknowledges writes
-	operations, recovered int           // client operations, and replies recovered from receipts
-	longestWait           time.Duration // for a reply
+	failovers int // changes of the server that acknowledges writes
+	// Client operations, and replies that a proxy recovered from a server after reconnecting.
+	operations, recovered int
+	longestWait           time.Duration // longest time that a client waited for a reply
 }
 
-// result is the outcome of one world.
+// result is the outcome of running one seed's faults on its own deployment.
 type result struct {
 	counters
 	violations []judge.Violation
@@ -51,7 +52,7 @@ func (r *result) summary() string {
 	return text
 }
 
-// totals sums up the worlds of one mode.
+// totals sums up the results of all seeds in one mode.
 type totals struct {
 	mu sync.Mutex
 	counters
@@ -60,7 +61,7 @@ type totals struct {
 	violations            map[string]int
 }
 
-// add counts a world and prints its progress line.
+// add counts the result of one seed and prints its progress line.
 func (t *totals) add(plan schedule.Plan, r result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -103,7 +104,8 @@ func (t *totals) print(mode schedule.Mode) {
 	}
 }
 
-// writeReport saves the evidence and the state of all processes in the world's directory.
+// writeReport saves the recorded observations and the state of all processes in the deployment's
+// directory.
 func (w *world) writeReport(ctx context.Context) {
 	save := func(name, text string) { w.check(os.WriteFile(filepath.Join(w.dir, name), []byte(text), 0o600)) }
 	header := fmt.Sprintf("  replay: make chaos MODE=%s SEED=%d BINARY=%s", w.plan.Mode, w.plan.Seed, w.options.binary)

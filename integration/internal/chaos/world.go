@@ -200,7 +200,8 @@ func spawn[T any](ctx context.Context, items []T, f func(context.Context, T)) (s
 	return func() { cancel(); group.Wait() }
 }
 
-// resetEvidence begins a round with the writes that survived the previous one.
+// resetEvidence clears the observations for a new round of faults, keeping the writes that survived the
+// previous round.
 func (w *world) resetEvidence() {
 	previous := w.round
 	w.round = judge.Round{
