@@ -21,8 +21,9 @@ const (
 	// TimeFormat is the layout of times in reports.
 	TimeFormat = "15:04:05.000"
 
-	// A failover may be about to begin when status says HEALTHY, and a replication link may
-	// still be in TCP's retransmission backoff.
+	// How soon after vedette status says HEALTHY a write must succeed, and the servers must converge.
+	// The limits allow for a failover that is about to begin, and for a replication link in TCP's
+	// retransmission backoff.
 	healthyWriteLimit    = 5 * time.Second
 	healthyConvergeLimit = 15 * time.Second
 )

@@ -8,8 +8,8 @@ import (
 
 func at(second int) time.Time { return time.Unix(int64(1000+second), 0) }
 
-// overwritten is a round with a reported loss: master m acknowledges key 70 at second 3, and
-// replica h holds it from second 4 to second 14.
+// overwritten returns a round of faults with a reported loss: master m acknowledges key 70 at second 3,
+// and replica h holds it from second 4 to second 14.
 func overwritten() *Round {
 	r := &Round{
 		FailoverTimeout: 15 * time.Second, FirstFault: at(5), Healed: at(20), Final: &Set{},

@@ -13,7 +13,8 @@ const (
 	KnownAfter = 4 * time.Second
 	// reconnectTime extends every outage: the sentinels need time to notice its end.
 	reconnectTime = 2 * time.Second
-	// confirmTime is how long the sentinels must have accepted a master before its writes count.
+	// confirmTime is how long the sentinels must have accepted a master before its writes can be
+	// required to survive.
 	confirmTime = time.Second
 )
 
@@ -83,7 +84,9 @@ func (r *Round) onNewestLineage(w Write, seen time.Time) bool {
 // reportedThroughout reports whether all views spanning [from, to] have runID as the master.
 func reportedThroughout(views []View, runID string, from, to time.Time) bool {
 	first := slices.IndexFunc(views, func(v View) bool { return v.At.After(from) })
-	if first > 0 { // otherwise the interval begins before the round, when the set had recovered
+	// Include the last view before from. If there is none, the interval begins before this round of
+	// faults, when the replica set was healthy.
+	if first > 0 {
 		first--
 	}
 	last := slices.IndexFunc(views, func(v View) bool { return !v.At.Before(to) })
