@@ -35,7 +35,8 @@ type Host struct {
 func startThread() *Host {
 	h := &Host{calls: make(chan func())}
 	go func() {
-		// Never unlocked: the thread ends with the goroutine, and takes its namespace and filter along.
+		// The thread is never unlocked, so it exits with the goroutine, which releases its network
+		// namespace and seccomp filter.
 		runtime.LockOSThread()
 		for call := range h.calls {
 			call()

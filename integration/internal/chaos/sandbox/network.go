@@ -17,7 +17,8 @@ type Network struct {
 	Hub   *Host // holds the bridge; reaches all hosts regardless of partitions
 	Hosts []*Host
 
-	flushing          sync.Mutex // ip fails if an entry that it flushes disappears concurrently
+	// flushing serializes ARP flushes: ip(8) fails if an entry that it flushes disappears concurrently.
+	flushing          sync.Mutex
 	lastIP, lastTable atomic.Int32
 }
 
