@@ -52,19 +52,19 @@ type Kind string
 const (
 	Kill      Kind = "kill"
 	Term      Kind = "term"
-	Restart   Kind = "restart" // shorter than down-after-milliseconds
+	Restart   Kind = "restart" // downtime shorter than down-after-milliseconds
 	Pause     Kind = "pause"   // SIGSTOP
 	Partition Kind = "partition"
 	OneWay    Kind = "one-way" // drops packets from Targets to Peers
 	SlowFsync Kind = "slow-fsync"
 	Wipe      Kind = "wipe"
 	Rollback  Kind = "rollback"
-	Move      Kind = "move" // to a new address
+	Move      Kind = "move" // restarts the process at a new address
 	Swap      Kind = "swap" // two processes exchange addresses
 	FullStop  Kind = "full-stop"
 
 	// For sentinels only.
-	CrashLoop    Kind = "crash-loop" // wiped three times
+	CrashLoop    Kind = "crash-loop" // three restarts, each with an empty disk
 	Corrupt      Kind = "corrupt"    // damages raft.db
 	WipeMajority Kind = "wipe-majority"
 	Takeover     Kind = "takeover" // WipeMajority, then SENTINEL RAFT TAKEOVER on the survivor
@@ -76,7 +76,7 @@ const (
 // Kinds lists all kinds.
 func Kinds() []Kind { return append(overlappingKinds(), Planned) }
 
-// overlappingKinds lists the kinds of all modes but Proxy.
+// overlappingKinds lists the kinds of faults that all modes except Proxy draw from and may overlap.
 func overlappingKinds() []Kind {
 	return []Kind{Kill, Term, Restart, Pause, Partition, OneWay, SlowFsync, Wipe, Rollback, Move, Swap, FullStop, CrashLoop, Corrupt, WipeMajority, Takeover}
 }

@@ -67,7 +67,8 @@ func (p Plan) Faults() (n int) {
 
 const (
 	roundsPerWorld = 4
-	// maxDraws ends a round early if the filter leaves only faults that cannot be combined.
+	// maxDraws limits the attempts to pick random faults for a round, in case the filter leaves only
+	// faults that cannot be combined.
 	maxDraws = 2000
 )
 
@@ -122,7 +123,7 @@ func (s source) saves(p Persistence) (servers []Target) {
 	return servers
 }
 
-// combination appends overlapping faults, as far as the filter and the budget allow them.
+// combination appends random overlapping faults, as far as filter and withinBudget accept them.
 func (s source) combination(faults []Fault, filter Filter, withinBudget func([]Fault) bool) []Fault {
 	var at, end time.Duration
 	for _, f := range faults {

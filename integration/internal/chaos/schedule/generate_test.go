@@ -37,7 +37,8 @@ func TestRoundsOverlapWithinBudget(t *testing.T) {
 }
 
 func TestFilter(t *testing.T) {
-	all := 2*len(overlappingKinds()) - 4 // four are for sentinels only
+	// Each kind can target a server or a sentinel, except for four that target only sentinels.
+	all := 2*len(overlappingKinds()) - 4
 	for list, want := range map[string]int{
 		"": all, "-move,-sentinel:wipe": all - 3, "kill,server:pause": 3, "sentinel:wipe": 1,
 		"kil": 0, "client:kill": 0, "kill,-kill": 0,

@@ -33,7 +33,8 @@ func (s source) proxyFault() Fault {
 	case Restart, Term:
 		f.Graceful, f.For = f.Kind == Term, s.millis(50, 500)
 	case Partition:
-		if f.Peers = []Target{3, 1, 2, 4, 5}; s.oneIn(2) { // a proxy stays on the master's side
+		// Half of the time, host 3, which runs a sentinel and a proxy, stays on the master's side.
+		if f.Peers = []Target{3, 1, 2, 4, 5}; s.oneIn(2) {
 			f.Targets, f.Peers = []Target{Master, 3}, f.Peers[1:]
 			f.For += s.millis(500, 1500) // the majority may have to elect a Raft leader first
 		}
