@@ -59,8 +59,9 @@ func TestPlannedFailoverAcrossAFullStop(t *testing.T) {
 	})
 }
 
-// A server with durable data keeps its copy ID at a new address. The in-sync set must track the change,
-// or offsets recorded by address would be attributed to the wrong server.
+// A server with durable data keeps its identity in the in-sync set (its copy ID) at a new address. The
+// set must track the new address, or offsets recorded by address would be attributed to the wrong
+// server.
 func TestInSyncSetFollowsAddresses(t *testing.T) {
 	withIdleCluster(t, 1, func(c *cluster) {
 		failoverVariant{noLoss: true}.prepare(c)

@@ -106,7 +106,7 @@ func TestWherePasswordsAreSent(t *testing.T) {
 				c.t.Errorf("secret %s: after forged hellos the mock received %.300q", state, got)
 			}
 			if state == "none" {
-				return // the mock may be the master by now
+				return // the forged hellos may have made the mock server the master
 			}
 			c.replyText(master, "PSYNC ? -1")
 			if got := c.mockServer(3 * time.Second); !strings.Contains(got, "for-servers") {

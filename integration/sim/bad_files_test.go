@@ -56,7 +56,8 @@ func TestMissingLinesNeedAMajority(t *testing.T) {
 	})
 }
 
-// Two sentinels with an old secret reach the quorum, but they are a minority of those that monitor the master.
+// Two sentinels with an old cluster-secret must not fail the master over. They reach the configured
+// quorum, but are a minority of the sentinels that monitor it.
 func TestMinorityWithAnotherSecretDecidesNothing(t *testing.T) {
 	withIdleCluster(t, *firstSeed, func(c *cluster) {
 		for _, s := range c.sentinels {

@@ -160,7 +160,7 @@ func (c *cluster) startInTurn(r *rand.Rand, disks [3]disk) (newest int) {
 		}
 	}
 	time.Sleep(oneOf(r, 0, 0, 15*time.Second))
-	for _, i := range r.Perm(len(starts)) { // all within failover-timeout
+	for _, i := range r.Perm(len(starts)) { // all servers start within failover-timeout
 		time.Sleep(oneOf(r, 0, 200*time.Millisecond, 8*time.Second/time.Duration(len(starts))))
 		c.note(starts[i])
 		c.inject(starts[i])
@@ -340,8 +340,8 @@ func TestNoLossCopyIsNotReused(t *testing.T) {
 	})
 }
 
-// The startup gate delays a restarted master only briefly while sentinels run, and by at most
-// startup-gate-timeout when none do.
+// A restarted master waits for the sentinels' confirmation (the startup gate) only briefly while they
+// run, and for at most startup-gate-timeout when none do.
 func TestStartupGateIsBounded(t *testing.T) {
 	withIdleCluster(t, 1, func(c *cluster) {
 		master := c.nodes[0]

@@ -38,9 +38,10 @@ func TestFailpointsOfMovesAreFound(t *testing.T) {
 	}
 }
 
-// The simulator detects the seeded bugs of session resumption. Two of them cannot corrupt data. A trimmed
-// reply is reported as missing, which disconnects the client. A stale attach carries no requests, so it
-// only costs the session its current connection.
+// The simulator detects the seeded bugs in how the proxy resumes a session after reconnecting. Two of
+// them cannot corrupt data. A stored reply that was dropped too early is reported as missing, which
+// disconnects the client. A stale request to attach to a session carries no commands, so it only costs
+// the session its current connection.
 func TestFailpointsOfProxyAreFound(t *testing.T) {
 	for m, tt := range map[failpoint.Bug]struct{ schedule, symptom string }{
 		failpoint.NoReceipts:             {"lost-replies", "wrong reply"},

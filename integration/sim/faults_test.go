@@ -323,7 +323,8 @@ func (c *cluster) cut(how string, some, others []string) {
 	}
 }
 
-// partition separates the named hosts from the rest. Both sides still reach the bridges.
+// partition separates the named hosts from the rest. Both sides still reach the hosts listed in
+// bridges.
 func (c *cluster) partition(names []string, bridges ...string) {
 	c.t.Helper()
 	rest := slices.DeleteFunc(hostNames(), func(n string) bool {

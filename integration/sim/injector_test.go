@@ -93,7 +93,8 @@ func (fi *faultInjector) intercept(s *sentinelNode, addr string, b []byte, write
 	fi.mu.Lock()
 	cut, hit := fi.scan(s, addr, b)
 	if hit && cut == 0 {
-		fi.inject(s) // under the lock, or the same entry could reach another sentinel meanwhile
+		// Inject while holding mu, or the same Raft entry could reach another sentinel meanwhile.
+		fi.inject(s)
 	}
 	fi.mu.Unlock()
 	if !hit {

@@ -193,7 +193,8 @@ func (c *cluster) attachUnknownServers() {
 	if master == nil {
 		return
 	}
-	a := &testClient{host: c.net.Host(observerIP)} // avoids stale connections
+	// Use a new client, because cached connections may be stale.
+	a := &testClient{host: c.net.Host(observerIP)}
 	v, err := a.do(ctx, c.sentinels[0].addr(), "SENTINEL", "REPLICAS", "m")
 	c.must(err)
 	for _, n := range c.nodes {
@@ -211,7 +212,8 @@ func (c *cluster) attachUnknownServers() {
 // sentinel is used.
 func (c *cluster) takeOver() {
 	c.t.Helper()
-	a := &testClient{host: c.net.Host(observerIP)} // avoids stale connections
+	// Use a new client, because cached connections may be stale.
+	a := &testClient{host: c.net.Host(observerIP)}
 	states := map[string]*sentinelNode{}
 	for _, s := range slices.Backward(c.sentinels) {
 		v, err := a.do(context.Background(), s.addr(), "INFO", "raft")

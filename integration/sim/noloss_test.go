@@ -95,7 +95,9 @@ func runNoLoss(t *testing.T, n uint64, faults []fault) *history {
 			p := &historyClient{c: c, h: h, id: i, host: c.net.Host(ip), r: rand.New(rand.NewPCG(n, uint64(i)))}
 			wg.Go(func() { p.run(ctx) })
 		}
-		for i := range faults { // an empty start waits for convergence, which may never happen here
+		// Restart servers with their data: "start ... empty" waits for convergence, which may never
+		// happen here.
+		for i := range faults {
 			faults[i].line = strings.TrimSuffix(faults[i].line, " empty")
 		}
 		c.run(faults)
@@ -122,7 +124,8 @@ func (c *cluster) awaitWritesResume(h *history) {
 	})
 }
 
-// inSyncSetLost reports whether no data server has a copy ID that is in the sentinels' in-sync set.
+// inSyncSetLost reports whether no data server still holds a copy of the dataset that the sentinels
+// list as in sync.
 func (c *cluster) inSyncSetLost() bool {
 	m, err := c.master(c.sentinels[0])
 	if err != nil || m["no-loss-state"] == "" || m["no-loss-state"] == "starting" {

@@ -125,7 +125,8 @@ func (k *kubelet) restartAll(names ...string) {
 func (k *kubelet) killPod(name string) *pod {
 	c := k.c
 	if name == c.expandAlias("m") && k.r.IntN(2) == 0 {
-		a := &testClient{host: c.net.Host(observerIP)} // avoids stale connections
+		// Use a new client, because cached connections may be stale.
+		a := &testClient{host: c.net.Host(observerIP)}
 		_, err := a.doWithin(context.Background(), 3*time.Second, c.leader().addr(), "SENTINEL", "FAILOVER", "m")
 		c.note(fmt.Sprintf("# preStop of %s: %v", name, err))
 		time.Sleep(500 * time.Millisecond)
@@ -197,7 +198,9 @@ func (k *kubelet) startServer(p *pod) bool {
 	if !k.serverVolumes || k.newAddresses {
 		host, port, _ := strings.Cut(masterAddr, ":")
 		role := "replicaof " + host + " " + port + "\n"
-		if masterAddr == n.addr() && k.r.IntN(2) == 0 { // otherwise it is configured as a replica of itself
+		// Half of the time, the reported master starts as a master. Otherwise it starts as a replica of
+		// itself.
+		if masterAddr == n.addr() && k.r.IntN(2) == 0 {
 			role = ""
 		}
 		c.must(os.WriteFile(n.confPath(), []byte(nodeConf+"dir "+n.dir+"\n"+role), 0o644))

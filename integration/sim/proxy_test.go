@@ -286,7 +286,8 @@ func (p *proxyNode) runSeed(n uint64, noLoss bool) {
 	}
 }
 
-// Each schedule needs one rule of session resumption. See TestFailpointsOfProxyAreFound.
+// Each fault sequence is survivable only because of one rule in how the proxy resumes sessions.
+// TestFailpointsOfProxyAreFound breaks those rules.
 func TestProxyResumption(t *testing.T) {
 	for name, schedule := range map[string]func(c *cluster, p *proxyNode, a *application){
 		"lost-replies": func(c *cluster, _ *proxyNode, a *application) {
@@ -298,7 +299,7 @@ func TestProxyResumption(t *testing.T) {
 		"truncated-stream": func(c *cluster, _ *proxyNode, a *application) {
 			c.inject("delay n1 n2 20ms")
 			c.inject("delay n1 n3 20ms")
-			a.send("LI") // the receipt exceeds the socket buffer
+			a.send("LI") // the large reply, replicated with the write, exceeds the socket buffer
 			time.Sleep(10 * time.Millisecond)
 			c.inject("kill n1")
 		},

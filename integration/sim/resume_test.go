@@ -167,7 +167,8 @@ const (
 	restartTime = 100 * time.Millisecond
 )
 
-// runInterrupted runs a failover, applies m at p, and checks that the failover completes.
+// runInterrupted runs a failover, injects the sentinel crash m at point p, and checks that the failover
+// completes.
 func (w failoverVariant) runInterrupted(c *cluster, m interruption, p faultPoint) {
 	w.prepare(c)
 	victim := c.leader()

@@ -151,7 +151,8 @@ func TestMigrationIsSaved(t *testing.T) {
 	}
 }
 
-// Without save points, the source may restart with keys that the target has lost.
+// vedette cluster fix restores a migrated slot after both nodes crash. Without save points, the source
+// may restart with keys that the target has lost.
 func TestToolFixesOpenSlotUnderSupervision(t *testing.T) {
 	withSharded(t, 1, supervised, 0, func(s *sharded) {
 		s.fill(tagOf(0), 5)

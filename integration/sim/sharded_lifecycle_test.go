@@ -52,7 +52,7 @@ func TestLoadingReplicaIsNotAdvertised(t *testing.T) {
 			s.t.Errorf("%d masters list the loading replica", count)
 		}
 		s.until("listing after the load", func() bool { return listedBy() == 3 })
-		loading.crash() // a restart loads from disk, with the bus closed
+		loading.crash() // a restarting node loads from disk with its cluster bus port closed
 		time.Sleep(200 * time.Millisecond)
 		if count := listedBy(); count > 0 {
 			s.t.Errorf("%d masters list the restarting replica", count)

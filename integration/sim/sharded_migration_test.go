@@ -222,7 +222,8 @@ func TestStaleMasterMigratesNothing(t *testing.T) {
 	})
 }
 
-// A replica that lacks the migrated keys could be promoted after the source has deleted them.
+// A slot migration requires all replicas of the target. Otherwise one that lacks the migrated keys
+// could be promoted after the source has deleted them.
 func TestMigrationNeedsAllReplicasOfTheTarget(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
 		withSharded(t, 1, mode, 1, func(s *sharded) {
@@ -240,8 +241,8 @@ func TestMigrationNeedsAllReplicasOfTheTarget(t *testing.T) {
 	}
 }
 
-// The source's replica has deleted the migrated keys, but is promoted before it receives the target's
-// slot claim.
+// The migration source's replica has deleted the migrated keys, but is promoted before it learns that
+// the target owns the slot. It must not claim that slot.
 func TestPromotedReplicaClaimsNoMigratedSlot(t *testing.T) {
 	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, replica := s.nodes[0], s.nodes[3]
@@ -265,7 +266,8 @@ func TestPromotedReplicaClaimsNoMigratedSlot(t *testing.T) {
 	})
 }
 
-// The source's replica learns the slot's new owner, but misses the deletion of the keys.
+// The migration source's replica learns the slot's new owner, but misses the deletion of the keys. It
+// must delete them when it is promoted.
 func TestPromotedReplicaDeletesMigratedKeys(t *testing.T) {
 	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, target, replica := s.nodes[0], s.nodes[1], s.nodes[3]
@@ -285,7 +287,8 @@ func TestPromotedReplicaDeletesMigratedKeys(t *testing.T) {
 	})
 }
 
-// The target becomes unresponsive at each step of the handover, without closing the connection.
+// The migration target becomes unresponsive at each step of the slot handover, without closing the
+// connection. The source must fail the migration and serve the keys again.
 func TestUnresponsiveTargetReleasesHeldSlots(t *testing.T) {
 	for step := range 4 {
 		withSharded(t, 1, unsupervised, 1, func(s *sharded) {

@@ -75,7 +75,8 @@ func TestTemporaryIndexExpiresOnAllShardsTogether(t *testing.T) {
 	})
 }
 
-// The source of a compaction rule moves first, and gets samples while its destination is still on the other node.
+// A time series compaction rule survives a key-by-key migration in which its source key moves first,
+// and gets samples while its destination key is still on the other node.
 func TestKeyByKeyMigrationKeepsCompactionRules(t *testing.T) {
 	withSharded(t, 1, unsupervised, 1, func(s *sharded) {
 		source, target, raw, sum := s.nodes[0], s.nodes[1], tagOf(0)+"raw", tagOf(0)+"sum"

@@ -105,7 +105,8 @@ func TestNodesReturnAtNewAddresses(t *testing.T) {
 	}
 }
 
-// Masters crash and return before any node suspects them.
+// Masters crash and return with old or no data before any node suspects them. No acknowledged key may
+// be lost.
 func TestStaleMasterIsReplaced(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
 		for _, disk := range []string{"empty", "old", "all old", "wiped"} {
@@ -167,7 +168,8 @@ func TestRestartedMasterKeepsItsRole(t *testing.T) {
 	}
 }
 
-// Each replica shares a site with one of the two voters, so simultaneous requests would split the vote.
+// A Redis Cluster election across two distant sites completes promptly. Each candidate replica shares a
+// site with one of the two voting masters, so simultaneous requests would split the vote.
 func TestElectionAcrossSites(t *testing.T) {
 	eachSeed(t, max(*shardSeeds/4, 2), func(t *testing.T, seed uint64) {
 		withSharded(t, seed, unsupervised, 2, func(s *sharded) {

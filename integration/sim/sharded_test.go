@@ -62,7 +62,7 @@ func withSharded(t *testing.T, seed uint64, mode supervision, replicas int, f fu
 		if mode != unsupervised {
 			s.startSentinels(dir)
 			s.awaitInfo("cluster_sentinels")
-			time.Sleep(3 * time.Second) // the Raft log records the masters
+			time.Sleep(3 * time.Second) // let the sentinels record the masters in the Raft log
 		}
 		if mode == supervisedNoLoss {
 			s.command(s.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")

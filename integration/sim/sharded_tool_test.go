@@ -178,7 +178,8 @@ func TestToolRemovesDeadNodes(t *testing.T) {
 		s.until("failover", func() bool { return s.role(s.nodes[3]) == "master" })
 		s.nodes[4].kill()
 		time.Sleep(500 * time.Millisecond)
-		for _, name := range []string{s.nodes[0].addr(), nodeID(4), nodeID(5)} { // the last is alive
+		// Remove two dead nodes, then a live one.
+		for _, name := range []string{s.nodes[0].addr(), nodeID(4), nodeID(5)} {
 			s.interrupting(func(ctx context.Context, a *tool.Admin) error { return s.remove(ctx, a, via, name) })
 		}
 		s.checkMembers(0, s.nodes[5])
@@ -237,13 +238,15 @@ func TestToolReplace(t *testing.T) {
 		}
 		s.fill("key", 30)
 		master, replica := s.startEmpty(), s.startEmpty()
-		s.net.Delay(s.nodes[0].host.IP(), master.host.IP(), 40*time.Millisecond, 0) // a forced failover would lose writes
+		// Add replication lag, so that a forced failover would lose writes.
+		s.net.Delay(s.nodes[0].host.IP(), master.host.IP(), 40*time.Millisecond, 0)
 		s.whileWriting(func() {
 			replace(tool.Replacement{Old: s.nodes[0].addr(), New: master.addr()})
 			_, err := s.tool().Replace(s.t.Context(), tool.Replacement{Old: s.nodes[3].addr(), New: replica.addr()})
 			s.must(err)
 		})
-		for _, sen := range s.sentinels { // before the operator stops the old node
+		// The sentinels must drop the replaced replica while it is still running.
+		for _, sen := range s.sentinels {
 			s.await(2*time.Second, "sentinel that has dropped the old replica", func() string {
 				if v, _ := s.client.do(s.t.Context(), sen.addr(), "SENTINEL", "REPLICAS", "m/1"); strings.Contains(flatten(v), s.nodes[3].addr()) {
 					return flatten(v)
@@ -337,7 +340,7 @@ func TestToolFixesSlots(t *testing.T) {
 			s.t.Fatalf("blocked: %s", blocked)
 		}
 		s.must(s.remove(s.t.Context(), s.tool(), target, source))
-		s.keys = s.keys[:3] // slot 0 had migrated
+		s.keys = s.keys[:3] // only the keys of slot 0, which had migrated, survive
 		s.checkMembers(0)
 	})
 }
@@ -380,7 +383,8 @@ func (s *sharded) free(force bool) error {
 	return err
 }
 
-// The sentinels die one by one. Then a master restarts without its latest writes, and a replica dies.
+// vedette cluster free ends supervision only once all sentinels are dead. It works even after a master
+// has restarted without its latest writes and a replica has died.
 func TestToolFree(t *testing.T) {
 	for _, mode := range []supervision{supervised, supervisedNoLoss} {
 		t.Run(string(mode), func(t *testing.T) {
