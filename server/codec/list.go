@@ -106,8 +106,8 @@ func listOfNodes(nodes []rdb.ListNode, l *Limits) (keyspace.Object, error) {
 	return o, nil
 }
 
-// listOfElements builds a list by pushing a copy of each element. readPlainList handles small lists
-// itself.
+// listOfElements builds a list by pushing a copy of each element. It is not used for small lists, which
+// readPlainList encodes directly.
 func listOfElements(elements [][]byte, l *Limits) (keyspace.Value, error) {
 	o := list.New(l.ListMaxSize)
 	o.Depth = l.ListCompressDepth

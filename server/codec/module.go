@@ -51,7 +51,7 @@ func (r *partsReader) floats(n int64) (all []float64) {
 	return all
 }
 
-// partsWriter collects the parts of a module value.
+// partsWriter collects the numbers and strings (parts) that serialize a module value in an RDB file.
 type partsWriter []rdb.ModulePart
 
 func (w *partsWriter) ints(all ...uint64) {
@@ -88,10 +88,11 @@ type moduleFormat struct {
 	kind    keyspace.Kind
 	rdbKind rdb.Kind
 	version int // encoding version to write
-	oldest  int // versions oldest through newest can be read
-	newest  int
-	write   func(w *partsWriter, v keyspace.Value, key []byte)
-	read    func(r *partsReader, version int) (keyspace.Object, error)
+	// Encoding versions from oldest through newest, inclusive, can be read.
+	oldest int
+	newest int
+	write  func(w *partsWriter, v keyspace.Value, key []byte)
+	read   func(r *partsReader, version int) (keyspace.Object, error)
 }
 
 // moduleFormats lists the formats of the probabilistic types and time series.

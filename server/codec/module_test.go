@@ -35,8 +35,8 @@ func sketches(n int) []keyspace.Object {
 	return []keyspace.Object{b, c, m, top, d, s, plain}
 }
 
-// Each module type survives a DUMP round trip. A payload with a missing part is rejected, except that a
-// t-digest may still decode.
+// Each module type survives a DUMP round trip. A payload that lacks one of its serialized numbers or
+// strings is rejected, except that a t-digest may still decode.
 func TestModuleRoundTrip(t *testing.T) {
 	for _, n := range []int{0, 3, 1000} {
 		for _, o := range sketches(n) {

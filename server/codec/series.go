@@ -9,9 +9,10 @@ import (
 
 // Module encoding versions of time series.
 const (
-	minSeriesVersion   = 7 // without IGNORE
+	minSeriesVersion   = 7 // lacks the thresholds of the IGNORE option
 	seriesWriteVersion = 8 // readable by Redis 8.4 and earlier, and by later versions
-	maxSeriesVersion   = 9 // adds a count of valid samples to each rule
+	// This version adds a count of valid samples to each compaction rule.
+	maxSeriesVersion = 9
 )
 
 const (
@@ -26,7 +27,8 @@ func writeSeries(w *partsWriter, v keyspace.Value, key []byte) {
 	if s.Uncompressed {
 		encoding = seriesUncompressed
 	}
-	if key == nil { // DUMP omits compaction links to other keys
+	// key is nil for DUMP, whose payload omits the compaction links to other keys.
+	if key == nil {
 		unlinked := *s
 		unlinked.Source, unlinked.Rules = "", nil
 		s = &unlinked

@@ -6,7 +6,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// Unlike other collections, a stream is always an Object and may be empty.
+// Unlike other collections, a stream has no small blob form: it is always a keyspace.Object. It may
+// also be empty.
 
 // streamType returns the stream type of the given RDB version, or a newer type if the stream uses
 // features that require one.

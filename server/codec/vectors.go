@@ -15,7 +15,8 @@ const (
 	vectorsAttributes = 2
 )
 
-// writeVectors streams a vector set to w without buffering, since it can have a hundred million parts.
+// writeVectors streams a vector set to w without buffering, since it can serialize to a hundred million
+// numbers and strings.
 func writeVectors(w *rdb.Writer, v keyspace.Value) {
 	s := v.Object.(*vectors.Set)
 	w.PutValue(rdb.Value{Kind: rdb.KindVectors, Type: rdb.TypeModule2, EachPart: func(put func(*rdb.ModulePart)) {
@@ -62,7 +63,7 @@ func writeVectors(w *rdb.Writer, v keyspace.Value) {
 	}})
 }
 
-// vectorsReader reads the parts of a serialized vector set in order.
+// vectorsReader reads the numbers and strings of a serialized vector set in order.
 type vectorsReader struct {
 	parts *rdb.PackedParts
 	bad   bool
