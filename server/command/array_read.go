@@ -164,8 +164,8 @@ func (c *Ctx) replyIndexed(i uint64, value string) {
 
 // ARINFO key [FULL]
 //
-// Slices are a detail of Redis's encoding. The reply describes the occupied index ranges in the
-// same terms: see arraySlices.
+// Redis stores an array in fixed-size index ranges called slices. Vedette does not, but reports its
+// occupied ranges as if it did; see arraySlices.
 func cmdArInfo(c *Ctx, a *array.Array) error {
 	full := len(c.Args) == 3 && resp.Is(c.Args[2], "FULL")
 	if a.Len() == 0 {
@@ -206,10 +206,10 @@ func cmdArInfo(c *Ctx, a *array.Array) error {
 const (
 	sliceSize      = 4096 // indexes in a slice
 	blockSlices    = 2048 // slices in a directory block
-	maxSparseSlice = 10   // elements
+	maxSparseSlice = 10   // most elements that a sparse slice holds
 )
 
-// sliceStats describes the slices that hold an element.
+// sliceStats holds the ARINFO statistics of an array's non-empty slices (ranges of sliceSize indexes).
 type sliceStats struct {
 	count, directory, blocks      int64
 	dense, denseElements          int64 // this and the following fields are set only for FULL
@@ -233,7 +233,8 @@ func arraySlices(a *array.Array, full bool) (s sliceStats) {
 		}
 	}
 	needed, capacity := s.blocks, int64(4)
-	if lastBlock == 0 { // a single-level directory suffices
+	// All slices lie in the first block, so report a single-level slice directory.
+	if lastBlock == 0 {
 		needed, capacity, s.blocks = int64((a.End()-1)/sliceSize+1), 1, 0
 	}
 	for s.directory = capacity; s.directory < needed; {

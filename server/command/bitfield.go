@@ -241,7 +241,7 @@ func (op *fieldOp) result(oldVal int64) (newVal int64, fits bool) {
 	} else {
 		above, below = v > high, v < low
 		if below && (!op.field.signed || op.field.width < 64 && high-v < 0) {
-			above, below = true, false // Redis treats it as a large unsigned value
+			above, below = true, false // Redis treats v as a large unsigned value
 		}
 	}
 	switch {

@@ -157,7 +157,8 @@ func cmdBitCount(c *Ctx) error {
 	switch len(c.Args) {
 	case 2:
 	case 3, 4, 5:
-		if _, ok := resp.ParseInt(c.Args[min(3, len(c.Args)-1)]); !ok { // unlike BITPOS, check end before the unit
+		// Unlike BITPOS, BITCOUNT reports an invalid end argument before an invalid BYTE or BIT unit.
+		if _, ok := resp.ParseInt(c.Args[min(3, len(c.Args)-1)]); !ok {
 			return resp.ErrNotInteger
 		}
 		if err := r.parse(c.Args[2:]); err != nil {
@@ -171,7 +172,8 @@ func cmdBitCount(c *Ctx) error {
 		return err
 	}
 	n := int64(0)
-	backwards := r.start < 0 && r.end < 0 && r.start > r.end // clamping could turn both into 0
+	// Detect an inverted negative range first: span could clamp both ends to 0, which is not empty.
+	backwards := r.start < 0 && r.end < 0 && r.start > r.end
 	if s, ok := r.span(len(val)); ok && !backwards {
 		n = s.count(val)
 	}

@@ -134,7 +134,8 @@ const (
 	bitOr
 	bitXor
 	bitNot
-	bitDiff // this and the following are composed of the above: see combined
+	// bitDiff and the operations after it are built from the basic ones above; see Ctx.combined.
+	bitDiff
 	bitDiff1
 	bitAndOr
 	bitOne

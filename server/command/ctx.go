@@ -34,12 +34,13 @@ type Ctx struct {
 	// longer needs it. A handler takes ownership by setting Given to nil.
 	Given []byte
 
-	// Payload is the pre-parsed form of a large Args[3], or nil. The handler that consumes it sets it
-	// to nil.
+	// Payload is the pre-parsed form of a large JSON.SET or RESTORE value (Args[3]), or nil. The
+	// handler that consumes it sets the field to nil.
 	Payload *Payload
 
-	// Scratch is a temporary buffer for editing blobs, valid until the handler returns. A handler that
-	// grows it should assign it back so that later commands reuse the capacity.
+	// Scratch is a temporary buffer for editing blobs (small encoded collections), valid until the
+	// handler returns. A handler that grows it should assign it back so that later commands reuse the
+	// capacity.
 	Scratch []byte
 
 	prefetchSink byte // keeps the loads in prefetch from being optimized away
@@ -95,18 +96,20 @@ type Answer func(reply func() error)
 // Options are the configuration values that commands read. The server keeps them
 // up to date; they change between commands only.
 type Options struct {
-	ProtoMaxBulkLen   int64 // maximum string length for APPEND, SETRANGE, etc., in bytes
-	LazyUserDel       bool  // lazyfree-lazy-user-del: DEL behaves like UNLINK
-	LazyUserFlush     bool
-	LazyServerDel     bool
-	SkipChecksums     bool // do not verify RESTORE payload checksums
-	LFU               bool // maxmemory-policy is an LFU policy
-	LRM               bool // least recently modified policy: reads do not update access times
-	SharedIntegers    bool // small integer values need no per-key access time
+	ProtoMaxBulkLen int64 // maximum string length for APPEND, SETRANGE, etc., in bytes
+	LazyUserDel     bool  // lazyfree-lazy-user-del: DEL behaves like UNLINK
+	LazyUserFlush   bool
+	LazyServerDel   bool
+	SkipChecksums   bool // do not verify RESTORE payload checksums
+	LFU             bool // maxmemory-policy is an LFU policy
+	LRM             bool // least recently modified policy: reads do not update access times
+	// SharedIntegers is set if Redis would share small integer objects, that is, without LRU or LFU
+	// eviction. It affects only the reported reference count.
+	SharedIntegers    bool
 	Cluster           bool // cluster mode: one database, and other slots may be on other nodes
-	NotifyNew         bool // notify-keyspace-events has n, and K or E
-	NotifyOverwrites  bool // notify-keyspace-events has o or c
-	NotifyFields      bool // notify-keyspace-events has S, T, I or V
+	NotifyNew         bool // notify-keyspace-events has n (new key), and K or E
+	NotifyOverwrites  bool // notify-keyspace-events has o (overwritten) or c (type changed)
+	NotifyFields      bool // notify-keyspace-events has S, T, I or V (hash field events)
 	LazyExpire        bool // lazyfree-lazy-expire: expired keys propagate as UNLINK
 	RDBCompression    bool
 	HLLSparseMaxBytes int

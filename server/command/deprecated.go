@@ -34,7 +34,8 @@ const (
 // Deprecated: Send ACL CAT to a server.
 func ACLCommands() *acl.Commands { return frontend.RoleServer.ACL() }
 
-// Names returns the names of those commands as ACL rules spell them, such as "config|get".
+// Names returns the names of the commands in [ACLCommands] as ACL rules spell them, such as
+// "config|get".
 //
 // Deprecated: Send COMMAND LIST to a server.
 func Names() (names []string) {

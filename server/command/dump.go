@@ -18,8 +18,9 @@ import (
 // DumpVersion is the RDB version of DUMP payloads, unless the value needs a newer one.
 const DumpVersion = rdb.Version
 
-// payloadVersion returns the version of the payload of v. Hashes with field TTLs keep DumpVersion:
-// Redis 7.4 accepts that, and Vedette 0.1 refuses payloads above version 11.
+// payloadVersion returns the RDB version for the DUMP payload of v. Hashes with field TTLs are labeled
+// DumpVersion although their format is newer: Redis 7.4 accepts that, and Vedette 0.1 refuses payloads
+// above version 11.
 func payloadVersion(v keyspace.Value) int {
 	if version := v.RDBVersion(); version > rdb.VersionFieldTTL {
 		return version
@@ -57,11 +58,11 @@ type Dumper struct {
 	body     bytes.Buffer
 	w        *rdb.Writer
 	compress bool
-	key      []byte // see DumpKey
+	key      []byte // name of the key being dumped; set by DumpKey
 }
 
-// maxRetainedDumpBuffer is the largest value or payload, in bytes, after which a Dumper keeps its
-// buffers.
+// maxRetainedDumpBuffer limits the memory that a Dumper keeps: it drops its buffers after a value or
+// payload of more than this many bytes.
 const maxRetainedDumpBuffer = 1 << 20
 
 // Dump returns the DUMP payload of v.
@@ -139,8 +140,8 @@ func cmdRestore(c *Ctx) error {
 	return c.restore(key, val, ttl, &o)
 }
 
-// restore stores the value. If it has expired already, it only removes the value that it would have
-// replaced.
+// restore stores val at key. If the expiry time when has already passed, restore only deletes the key's
+// old value.
 func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOptions) error {
 	oldKind := c.kindBefore(c.DB, key)
 	exists := o.replace && c.Replace(key)
@@ -154,7 +155,8 @@ func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOpti
 	}
 	at := when
 	if when < 0 {
-		at = 1 // a replica may receive a negative timestamp
+		// A replica may receive a negative timestamp, which the keyspace would treat as no expiry.
+		at = 1
 	}
 	isNew := c.isNew(c.DB, key)
 	if err := c.DB.Set(key, val, keyspace.SetOpt{ExpireAt: at, Access: o.access(c.Opt.LFU)}); err != nil {
@@ -181,7 +183,7 @@ func (c *Ctx) propagateRestore(val keyspace.Value, when int64, o *restoreOptions
 	}
 	h, _ := val.Object.(*hash.Hash)
 	switch {
-	case c.Obey: // already in its propagated form
+	case c.Obey: // the master has already rewritten the command
 	case h != nil && h.Expiring() > 0:
 		args[3] = dumpWithoutTTLs(h, c.Opt.RDBCompression)
 		c.Effect(args...)

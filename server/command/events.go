@@ -2,8 +2,8 @@ package command
 
 import "github.com/vedette-ha/vedette/server/keyspace"
 
-// kindBefore returns the type of the value that a write is about to replace, for
-// notifyOverwritten. It returns 0 if the key is missing or those events are disabled.
+// kindBefore returns the type of the value that a write is about to replace, for notifyOverwritten. It
+// returns 0 if the key is missing or the "overwritten" and "type_changed" events are disabled.
 func (c *Ctx) kindBefore(db *keyspace.DB, key []byte) keyspace.Kind {
 	if !c.Opt.NotifyOverwrites {
 		return 0
@@ -37,7 +37,8 @@ func notifyFields(host Host, db int, event string, key []byte, fields [][]byte) 
 	}
 }
 
-// changedFields is Changed for a hash. The fields are every step-th element of args.
+// changedFields is like [Ctx.Changed] for a hash, and also reports which fields changed. The fields are
+// every step-th element of args.
 func (c *Ctx) changedFields(event string, key []byte, args [][]byte, step int) {
 	c.Changed(Hash, event, key)
 	if !c.Opt.NotifyFields {

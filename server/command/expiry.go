@@ -46,7 +46,7 @@ func (c *Ctx) unixMS(arg []byte, f timeFormat, mustBePositive bool) (int64, erro
 // stringOptions holds the options of SET and GETEX.
 type stringOptions struct {
 	nx, xx, get, keepTTL, persist bool
-	expireArg                     []byte // nil: none
+	expireArg                     []byte // argument of EX, PX, EXAT or PXAT; nil if absent
 	form                          timeFormat
 	comparison                    comparison
 }
@@ -67,7 +67,9 @@ func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) 
 		case !isSet && resp.Is(a, "PERSIST") && o.expireArg == nil:
 			o.persist = true
 		case isSet && !o.nx && !o.xx && !o.comparison.given && parseComparison(args[i:]).given:
-			o.comparison = parseComparison(args[i:]) // Redis accepts a later NX, so a master may send one
+			// NX stays allowed after a comparison such as IFEQ: Redis accepts that order, so a master
+			// may send it.
+			o.comparison = parseComparison(args[i:])
 			i++
 		default:
 			f, ok := parseExpireOption(a)

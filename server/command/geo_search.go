@@ -26,7 +26,7 @@ type geoQuery struct {
 	source    zset.View
 	exists    bool
 	shape     geohash.Shape
-	unit      float64 // in meters
+	unit      float64 // length of the query's distance unit in meters
 	hasFrom   bool
 	hasMember bool
 	hasShape  bool
@@ -34,7 +34,7 @@ type geoQuery struct {
 	withDist, withHash, withCoord bool
 
 	sort  int   // 1: nearest first, -1: farthest first, 0: unsorted
-	count int64 // 0: all
+	count int64 // COUNT limit; 0 returns all matches
 	any   bool  // ANY: stop after count matches, even if nearer ones exist
 
 	isStore   bool

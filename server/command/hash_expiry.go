@@ -36,13 +36,14 @@ func fieldExpiryCommands() []Row {
 const (
 	fieldMissing         = -2
 	fieldNoTTL           = -1
-	fieldConditionNotMet = 0 // NX, XX, GT or LT
+	fieldConditionNotMet = 0 // the NX, XX, GT or LT condition failed
 	fieldUpdated         = 1
 	fieldDeleted         = 2 // the expiry time is in the past
 )
 
-// The latest time at which a field may expire, in Unix milliseconds. Relative times have Redis's
-// limit. Valkey masters send later absolute times; the margin lets HTTL round up to seconds.
+// The latest time at which a hash field may expire, in Unix milliseconds. Relative times have Redis's
+// limit. Absolute times have a higher one, because Valkey masters send later times; it leaves a margin
+// so that HTTL can round up to seconds without overflow.
 const (
 	maxRelativeFieldTime = 1<<46 - 1
 	maxAbsoluteFieldTime = math.MaxInt64 - 999
@@ -305,7 +306,8 @@ func (c *Ctx) hashSetWithTTL(key []byte, v hashView, o *fieldOptions) error {
 	if _, err := c.hashSet(key, v, o.fields, o.keepTTL); err != nil {
 		return err
 	}
-	if past := o.hasTime && o.when <= c.Now && c.isMaster(); !past { // otherwise only HDEL is propagated
+	// If the expiry time has passed, skip the HSET: only the resulting HDEL is propagated.
+	if past := o.hasTime && o.when <= c.Now && c.isMaster(); !past {
 		c.Effect(append([][]byte{wordHSET, key}, o.fields...)...)
 	}
 	c.changedFields("hset", key, o.fields, 2)

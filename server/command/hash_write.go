@@ -64,7 +64,7 @@ func (c *Ctx) hashFitsPacked(lp []byte, pairs [][]byte) bool {
 	return sum+len(pairs)*overhead <= listpack.SizeMax
 }
 
-// packedSet sets a field in a listpack.
+// packedSet sets a field of the listpack-encoded hash lp, and reports whether the field is new.
 func packedSet(lp, field, val []byte) (out []byte, isNew bool) {
 	at := listpack.Find(lp, listpack.First(lp), field, 1)
 	if at >= 0 {

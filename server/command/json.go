@@ -152,8 +152,8 @@ func parseJSONMembers(texts [][]byte) ([]byte, error) {
 	return members, nil
 }
 
-// errJSONPath returns the error for a legacy path with no usable match. errSuffix names the expected
-// type, as in " or not an array".
+// errJSONPath returns the error for a legacy (RedisJSON v1) path with no usable match. errSuffix names
+// the expected type, as in " or not an array".
 func errJSONPath(path []byte, errSuffix string) error {
 	switch {
 	case bytes.HasPrefix(path, []byte{'.'}), bytes.HasPrefix(path, []byte{'['}):
@@ -164,8 +164,8 @@ func errJSONPath(path []byte, errSuffix string) error {
 	return resp.Errorf("ERR Path '$.%s' does not exist%s", path, errSuffix)
 }
 
-// jsonCopyCost is the work charged per byte copied to each additional match, where scanning a byte
-// costs 1. It limits a command to copying 64 MB.
+// jsonCopyCost is charged to the command's work budget per byte that a JSON write copies to each path
+// match after the first; scanning a byte costs 1. It limits a command to copying 64 MB.
 const jsonCopyCost = 8
 
 // checkJSONGrowth returns an error if inserting text the given number of levels below every match would
@@ -202,7 +202,7 @@ func (c *Ctx) chargeJSONScan(nth int, p *json.Path, root json.Value) error {
 type jsonChange struct {
 	path        *json.Path
 	pathText    []byte // the path as the client sent it
-	errSuffix   string // passed to errJSONPath
+	errSuffix   string // names the expected type in errors; see errJSONPath
 	event       string
 	added       []byte // JSON text added inside each match
 	acceptsType func(json.Type) bool
@@ -276,8 +276,8 @@ func (ch *jsonChange) find(root json.Value) (all []bool, wanted *json.Matches, e
 	return all, wanted, err
 }
 
-// writeReply replies with the last result for a legacy path, and with an array of all results
-// otherwise.
+// writeReply replies with the last match's result for a legacy (RedisJSON v1) path, and with an array
+// of all results for a JSONPath.
 func (ch *jsonChange) writeReply(c *Ctx, all []bool) {
 	n := 0
 	if !ch.path.Legacy {
@@ -302,14 +302,14 @@ func (ch *jsonChange) writeReply(c *Ctx, all []bool) {
 	}
 }
 
-// jsonRead describes a read-only command that returns one result per path match. A legacy path uses
-// only the first match.
+// jsonRead describes a read-only command that returns one result per path match. A legacy (RedisJSON
+// v1) path uses only the first match.
 type jsonRead struct {
 	path *json.Path
 	// each writes the result for a match, or returns a type error. The error is sent to the client for
 	// a legacy path and becomes a null otherwise.
 	each func(v json.Value) error
-	// missing produces the reply for a legacy path with no match.
+	// missing produces the reply for a legacy (RedisJSON v1) path with no match.
 	missing func() error
 }
 

@@ -56,7 +56,8 @@ func parseJSONGet(c *Ctx) (o jsonGetOptions, err error) {
 }
 
 func jsonFormat(c *Ctx, word []byte) (byte, error) {
-	if !c.Out.RESP3 && !c.Obey { // older masters propagate the option
+	// Accept FORMAT from the master even in RESP2, because older masters propagate the option.
+	if !c.Out.RESP3 && !c.Obey {
 		return 0, resp.Errorf("ERR FORMAT argument is not supported on RESP2")
 	}
 	switch {

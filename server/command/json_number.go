@@ -22,7 +22,8 @@ func cmdJSONNumMultBy(c *Ctx) error {
 
 // JSON.NUMPOWBY key path value
 func cmdJSONNumPowBy(c *Ctx) error {
-	if bytes.HasPrefix(c.Args[3], []byte{'-'}) { // the result is not an integer
+	// A negative exponent gives a fraction, so use floating point even for integer operands.
+	if bytes.HasPrefix(c.Args[3], []byte{'-'}) {
 		return c.jsonArithmetic("json.numpowby", nil, math.Pow)
 	}
 	return c.jsonArithmetic("json.numpowby", power, math.Pow)

@@ -23,7 +23,7 @@ func (c *Ctx) valueLimit() int64 {
 
 // checkFits refuses a new object that exceeds valueLimit. o may be nil.
 func (c *Ctx) checkFits(o keyspace.Object) error {
-	const samples = 5 // same sample count as the keyspace's memory accounting
+	const samples = 5 // elements sampled, as in the keyspace's memory accounting
 	if limit := c.valueLimit(); o != nil && limit < math.MaxInt64 && o.MemoryUsage(samples) > limit {
 		return errValueExceedsMaxmemory
 	}
@@ -33,7 +33,8 @@ func (c *Ctx) checkFits(o keyspace.Object) error {
 // workBudget is the work that one command may do, in units of one byte scanned: a few tenths of a second.
 const workBudget = 512 << 20
 
-// spend charges work to the command before it is done, and reports whether the budget covers it.
+// spend charges work, in bytes scanned, to the command and reports whether the total is still within
+// workBudget. Call it before doing the work.
 func (c *Ctx) spend(work int) bool {
 	c.workSpent += work
 	return c.workSpent <= workBudget || c.Obey

@@ -93,7 +93,9 @@ func (c *Ctx) growList(l *openList, bytes, elements int) {
 func (c *Ctx) storeList(l *openList) error {
 	limit := maxListBlobBytes
 	if !l.inScratch && l.oldEncoding != keyspace.Raw {
-		limit /= 2 // so that a list near the limit is not converted back and forth
+		// Return to the blob form only at half the limit, so that a list near the limit is not
+		// converted back and forth.
+		limit /= 2
 	}
 	switch {
 	case l.Packed() && l.Bytes() <= limit:

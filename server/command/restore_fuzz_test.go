@@ -227,7 +227,7 @@ func FuzzRestore(f *testing.F) {
 		}
 		e, ok := w.ctx.DB.Peek([]byte("k"))
 		if !ok || e.Kind() == keyspace.Hash && rdb.Type(typ) >= rdb.TypeHashMetadataPre {
-			return // its fields may have expired
+			return // the key, or fields of a hash with TTLs, may have expired
 		}
 		if got := w.digest("k"); got != want {
 			t.Fatal("read commands changed the value")

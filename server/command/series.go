@@ -226,7 +226,8 @@ func isJSONNumber(text []byte) bool {
 	if len(text) > 1 && text[0] == '0' && '0' <= text[1] && text[1] <= '9' {
 		return false
 	}
-	prev := byte('.') // forces the first character to be a digit
+	// A digit must follow '.', so this initial value forces the first character to be a digit.
+	prev := byte('.')
 	for _, c := range text {
 		digit := '0' <= c && c <= '9'
 		if !digit && (prev == '.' || bytes.IndexByte([]byte(".eE+-"), c) < 0) {
@@ -395,7 +396,8 @@ func (c *Ctx) seriesIncrement(sign float64, event string) error {
 		return resp.Errorf("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
 	}
 	x := series.Sample{Time: t, Value: last.Value + sign*by}
-	if s.Ignores(x) && !c.Obey { // the master propagates only samples that it accepted
+	// Do not apply IGNORE to commands from the master, which propagates only samples that it accepted.
+	if s.Ignores(x) && !c.Obey {
 		c.Out.Int(last.Time)
 		return nil
 	}

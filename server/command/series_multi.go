@@ -62,7 +62,8 @@ type namedSeries struct {
 	key string
 	*series.Series
 
-	// For LATEST: the series that is compacted into this one, if any, and its rule.
+	// source is the series that is compacted into this one, if any, and rule is its compaction rule.
+	// The LATEST option reads the incomplete bucket from them.
 	source *series.Series
 	rule   series.Rule
 
@@ -96,7 +97,8 @@ func (c *Ctx) checkReadAllKeys() error {
 	return nil
 }
 
-// candidateKeys returns the keys that match the most selective positive filter.
+// candidateKeys returns the keys that match the most selective of the filters that require specific
+// label values.
 func (c *Ctx) candidateKeys(filters []labelFilter) map[string]bool {
 	var best *labelFilter
 	minCount := math.MaxInt

@@ -12,7 +12,7 @@ import (
 // seriesRange is a parsed query of TS.RANGE or one of its variants.
 type seriesRange struct {
 	series.Query
-	count   int64 // -1: all
+	count   int64 // COUNT limit; -1 returns all points
 	latest  bool
 	reverse bool // newest first
 
@@ -191,7 +191,8 @@ func (q *seriesRange) points(s *namedSeries, remaining *int) ([]series.Point, er
 	return all, nil
 }
 
-// latestPoint returns the point that LATEST adds.
+// latestPoint returns the point that the LATEST option adds: the incomplete compaction bucket of s, if
+// it is within the query's range.
 func (q *seriesRange) latestPoint(s *namedSeries) (series.Point, bool) {
 	if s.source == nil || len(q.Aggregators) > 0 {
 		return series.Point{}, false

@@ -13,7 +13,7 @@ import (
 // tsReadOptions holds the arguments of TS.READ.
 type tsReadOptions struct {
 	from         int64
-	maxCount     int64 // -1: all
+	maxCount     int64 // MAX_COUNT; -1 returns all samples
 	blocks       bool
 	timeout      time.Duration
 	minCount     int64 // block until this many samples are available

@@ -28,12 +28,14 @@ func (c *Ctx) inEffect(key []byte, r *series.Rule) bool {
 	return to != nil && to.Source == string(key) && r.To != string(key)
 }
 
-// rulesOf returns a copy of the rules of the series at key that are in effect.
+// rulesOf returns a copy of the compaction rules of the series at key, omitting those whose destination
+// is missing or has another source.
 func (c *Ctx) rulesOf(key []byte, s *series.Series) []series.Rule {
 	return slices.DeleteFunc(slices.Clone(s.Rules), func(r series.Rule) bool { return !c.inEffect(key, &r) })
 }
 
-// sourceOf returns the series and the rule that write to the series at key; nil if none is in effect.
+// sourceOf returns the source series and the compaction rule that write to the series at key, or nil
+// unless the two series still refer to each other.
 func (c *Ctx) sourceOf(key string, s *series.Series) (*series.Series, *series.Rule) {
 	if s.Source == "" || s.Source == key {
 		return nil, nil
@@ -46,8 +48,8 @@ func (c *Ctx) sourceOf(key string, s *series.Series) (*series.Series, *series.Ru
 	return nil, nil
 }
 
-// ruleDestination returns the destination series of rule r for modification, or nil if the rule is not
-// in effect. key is the source.
+// ruleDestination returns the destination series of compaction rule r for modification, or nil if it is
+// missing or its source is no longer key.
 func (c *Ctx) ruleDestination(key []byte, r *series.Rule) *series.Series {
 	if !c.inEffect(key, r) {
 		return nil
@@ -69,7 +71,9 @@ func (c *Ctx) compact(key []byte, s *series.Series, times ...int64) {
 		}
 		to := c.ruleDestination(key, r)
 		if to == nil && c.Opt.Cluster && c.peekSeries(r.To) == nil {
-			r.Open = open // the destination may be on the other node of a key-by-key migration
+			// Keep the rule and leave its bucket open: during a key-by-key slot migration, the
+			// destination may be on the other node.
+			r.Open = open
 			continue
 		}
 		if to == nil {
@@ -298,7 +302,9 @@ func cmdTSDeleteRule(c *Ctx) error {
 	}
 	i := slices.IndexFunc(source.Rules, func(r series.Rule) bool { return r.To == string(c.Args[2]) })
 	if i < 0 || !c.inEffect(c.Args[1], &source.Rules[i]) {
-		if c.Obey { // an older master deletes rules that are no longer in effect
+		// Not an error on a replica: a master of an older version also propagates the deletion of stale
+		// rules.
+		if c.Obey {
 			c.Out.Status("OK")
 			return nil
 		}

@@ -17,7 +17,8 @@ import (
 // pointBytes is the encoded size of an exported point: an 8-byte timestamp and an 8-byte value.
 const pointBytes = 16
 
-// exportMembers replies with the key, the group and the points of each series that is in a group.
+// exportMembers writes a shard's reply to TS.MRANGE GROUPBY: the key, the group and the points of each
+// series that is in a group.
 func (c *Ctx) exportMembers(found []namedSeries, g *seriesGroup, q *seriesRange, remaining *int) error {
 	found = slices.DeleteFunc(found, func(s namedSeries) bool { _, has := s.Value(g.label); return !has })
 	c.Out.Array(3 * len(found))
@@ -37,7 +38,8 @@ func (c *Ctx) exportMembers(found []namedSeries, g *seriesGroup, q *seriesRange,
 	return nil
 }
 
-// mergeGroups replies with the groups of the series that the shards have exported.
+// mergeGroups writes the coordinator's reply to TS.MRANGE GROUPBY, reducing the series that the shards
+// sent with exportMembers.
 func (c *Ctx) mergeGroups(replies []fanout.Reply, g *seriesGroup, q *seriesRange, selected *labelSelection) error {
 	return c.replyInBackground(func(c *Ctx) error {
 		var found []namedSeries

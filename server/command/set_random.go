@@ -108,7 +108,8 @@ func (c *Ctx) popMembers() error {
 	return c.finishSetRemoval(key, &v, "spop", n)
 }
 
-// popAll is SPOP of all members: it counts as a read, and deletes the key.
+// popAll implements SPOP of all members. It counts a keyspace hit, as a read command does, and deletes
+// the key.
 func (c *Ctx) popAll(key []byte) error {
 	v, _, err := c.readSet(key)
 	if err != nil {

@@ -436,7 +436,7 @@ func TestSAddConvertsEncodingByArgCount(t *testing.T) {
 	}
 }
 
-// A negative count that would exceed the reply size limit is rejected.
+// SRANDMEMBER rejects a negative count whose reply would exceed the size limit.
 func TestRepeatedMembersAreBounded(t *testing.T) {
 	w := newSetHarness(t, smallSets())
 	w.table = NewTable(SetCommands(), GenericCommands(), HashCommands())

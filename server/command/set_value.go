@@ -26,8 +26,8 @@ func integer(m member) (int64, bool) {
 // from setOf aliases keyspace memory; call [Ctx.makeMutable] before modifying it.
 type setValue struct {
 	enc    keyspace.Encoding // Intset, Listpack or Hashtable
-	blob   []byte            // unless Hashtable
-	big    *set.Set          // if Hashtable
+	blob   []byte            // the intset or listpack; unused if enc is Hashtable
+	big    *set.Set          // the members if enc is Hashtable
 	stored bool              // big is the object in the keyspace, modified in place
 }
 

@@ -184,7 +184,7 @@ func cmdTDigestMerge(c *Ctx) error {
 
 // checkDigestMerge refuses a merge that overflows or takes too long.
 func (c *Ctx) checkDigestMerge(from []*sketch.Digest) error {
-	const nodeCost = 256 // merging sorts the centroids
+	const nodeCost = 256 // work budget charged per centroid, since merging sorts them
 	weight := 0.0
 	for _, d := range from {
 		if weight += d.Weight(); weight > sketch.WeightMax && !c.Obey {

@@ -27,7 +27,7 @@ type sortQuery struct {
 	gets        [][]byte
 	dst         []byte
 	offset      int64
-	count       int64 // negative: all
+	count       int64 // LIMIT count; negative returns all items
 	desc, alpha bool
 	noSort      bool // the BY pattern has no "*", so sorting is skipped
 	breakTies   bool // order items of equal weight by element
@@ -39,7 +39,7 @@ type sortQuery struct {
 type sortItem struct {
 	elem   []byte
 	number float64
-	text   []byte // with ALPHA and BY; nil if the key is missing
+	text   []byte // sort key with ALPHA and BY; nil if the BY key is missing
 }
 
 // SORT key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]]

@@ -118,7 +118,9 @@ func cmdXAdd(c *Ctx) error {
 		}
 	}
 	c.Changed(Stream, "xadd", key)
-	s.ExpireRecords(min(uint64(c.Now), id.MS)) // the entry's time is the same on replicas
+	// Expire idempotency records only up to the entry's timestamp which, unlike the clock, is the same
+	// on replicas.
+	s.ExpireRecords(min(uint64(c.Now), id.MS))
 	if c.finishAdd(key, s, id, &o) > 0 {
 		c.Host.Notify(Stream, "xtrim", key, c.DBIndex)
 	}

@@ -12,7 +12,7 @@ type pendingOptions struct {
 	from, to stream.ID
 	count    int64
 	minIdle  int64
-	consumer []byte // nil: all
+	consumer []byte // consumer to filter by; nil means all consumers
 }
 
 func (c *Ctx) parsePending() (o pendingOptions, err error) {

@@ -72,7 +72,9 @@ func (c *Ctx) replyDuplicate(s *stream.Stream, o *addOptions) bool {
 	}
 	s.CountDuplicate()
 	if c.Session != nil {
-		c.Session.Wrote() // WAIT must cover the original entry, which another connection may have added
+		// A later WAIT must wait for the replication of the original entry, which another connection
+		// may have added.
+		c.Session.Wrote()
 	}
 	c.replyID(id)
 	return true
@@ -98,7 +100,8 @@ func (c *Ctx) configureIdempotence(key []byte, s *stream.Stream, i stream.Idempo
 	return changed
 }
 
-// recordID records an idempotency id, and propagates it.
+// recordID records that the producer's idempotency ID iid created entry id, so that a retried XADD is
+// detected, and propagates the record.
 func (c *Ctx) recordID(key []byte, s *stream.Stream, producer, iid []byte, id stream.ID) {
 	s.Record(producer, iid, id)
 	c.Effect([]byte("XIDMPRECORD"), key, producer, iid, id.Append(nil))

@@ -133,9 +133,9 @@ func (o *readOptions) parseClaim(arg []byte, group bool) error {
 	return nil
 }
 
-// claimable returns up to count pending entries that are released or have been idle for minIdle ms,
-// longest idle first. wait is the time until the next entry qualifies, or 0. Entries deleted from the
-// stream are skipped but stay pending.
+// claimable returns up to count pending entries that XNACK has released or that have been idle for
+// minIdle ms, longest idle first. wait is the time until the next entry qualifies, or 0. Entries
+// deleted from the stream are skipped but stay pending.
 func (c *Ctx) claimable(s *stream.Stream, g *stream.Group, minIdle int64, count int) (ids []stream.ID, wait time.Duration) {
 	var deleted []stream.ID
 	for id, p := range g.ByIdle() {

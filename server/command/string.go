@@ -145,7 +145,8 @@ func (c *Ctx) touchForOverwrite(key []byte) {
 	}
 }
 
-// setEffect propagates SET with an absolute time, without GET and without a comparison.
+// setEffect propagates SET with an absolute expiry time, omitting the GET option and any comparison
+// such as IFEQ.
 func (c *Ctx) setEffect(key, val []byte, when int64, o *stringOptions) {
 	switch {
 	case o.expireArg != nil || o.comparison.given:

@@ -14,7 +14,7 @@ const (
 	defaultVSimEF        = 100
 	filterEFPerResult    = 100 // the default FILTER-EF is COUNT times this
 	maxFilterEF          = 1 << 30
-	defaultVSimEpsilon   = 2        // accepts any distance
+	defaultVSimEpsilon   = 2        // default EPSILON; accepts any distance
 	maxInlineVectorBytes = 16 << 20 // bytes a query may scan on the event loop, about 1 ms
 	maxVSimCount         = 1 << 30
 	vectorScoreText      = "WITHSCORES"
@@ -79,7 +79,7 @@ func (v *vectorSearch) parseOptions(args [][]byte) error {
 		hasMore := i+1 < len(args)
 		var err error
 		switch arg := args[i]; {
-		case resp.Is(arg, "NOTHREAD"): // ignored; see runVectorQuery
+		case resp.Is(arg, "NOTHREAD"): // ignored; runVectorQuery decides where the query runs
 		case resp.Is(arg, "TRUTH"):
 			v.Exact = true
 		case resp.Is(arg, vectorScoreText):

@@ -132,7 +132,9 @@ func (c *Ctx) zcombine(a zsetOperation) error {
 	if err := a.parse(args[1+n:]); err != nil {
 		return err
 	}
-	if a.op != opDiff { // input order affects floating-point sums
+	// Sort the inputs smallest first. The sort is stable because their order affects floating-point
+	// sums.
+	if a.op != opDiff {
 		slices.SortStableFunc(a.inputs, func(x, y zinput) int { return x.len() - y.len() })
 	}
 	if a.cardinality {

@@ -27,7 +27,7 @@ const (
 // bounds are the ends of a range.
 type bounds struct {
 	by         rangeBy
-	start, end int64 // byRank
+	start, end int64 // indexes of a range by rank
 	min, max   bound
 }
 

@@ -60,7 +60,7 @@ type zrangeOptions struct {
 	store      bool // ZRANGESTORE
 	withScores bool
 	offset     int64
-	limit      int64 // -1: none
+	limit      int64 // LIMIT count; -1 means no limit
 }
 
 // zrange implements:

@@ -122,7 +122,7 @@ func TestZSetSnapshotIsolation(t *testing.T) {
 	}
 }
 
-// A negative count that would exceed the reply size limit is rejected.
+// ZRANDMEMBER rejects a negative count whose reply would exceed the size limit.
 func TestRepeatedZSetMembersAreBounded(t *testing.T) {
 	w := newZSetHarness(t)
 	w.run("ZADD z 1 a")
