@@ -164,12 +164,13 @@ type Config struct {
 	ReplicaIgnoreDiskWriteErrors bool
 	PropagationErrorBehavior     PropagationError
 	StartupGate                  StartupGate
-	StartupGateTimeout           int // ms
-	RescueFiles                  int
-	NoLoss                       bool
-	NoLossTimeout                int // ms
-	MinReplicasToWrite           int
-	MinReplicasMaxLag            int // seconds
+	// StartupGateTimeout is how long, in ms, a starting master waits for a sentinel before serving.
+	StartupGateTimeout int
+	RescueFiles        int
+	NoLoss             bool
+	NoLossTimeout      int // ms
+	MinReplicasToWrite int
+	MinReplicasMaxLag  int // seconds
 
 	// Notifications and monitoring.
 	NotifyKeyspaceEvents                            command.Class
@@ -406,14 +407,15 @@ const (
 	PropagationPanicOnReplicas
 )
 
-// StartupGate selects when a master that has just started waits for a sentinel before serving.
+// StartupGate selects the cases in which a master that has just started waits for a sentinel before
+// serving.
 type StartupGate int
 
-// The values of startup-gate.
+// The values of startup-gate, which makes a starting master wait for a sentinel before serving.
 const (
-	GateAuto StartupGate = iota // if sentinels have monitored it before
-	GateYes                     // always, even with an empty directory
-	GateNo                      // never
+	GateAuto StartupGate = iota // wait if sentinels have monitored this server before
+	GateYes                     // always wait, even with an empty data directory
+	GateNo                      // never wait
 )
 
 // ShutdownOn is the set of SHUTDOWN options applied when a signal arrives.

@@ -32,7 +32,8 @@ func dependencies() []dependency {
 		{"appendfsync no-appendfsync-on-rewrite auto-aof-rewrite-percentage auto-aof-rewrite-min-size aof-timestamp-enabled " +
 			"aof-use-rdb-preamble aof-rewrite-incremental-fsync aof-load-truncated appendfilename appenddirname",
 			func(c *Config) bool { return !c.AppendOnly }, "requires appendonly yes"},
-		{"maxmemory-policy", func(c *Config) bool { return c.MaxMemory == 0 && !c.MaxMemoryPolicy.LFU() }, // OBJECT FREQ needs LFU
+		// An LFU policy has an effect even without maxmemory: it enables OBJECT FREQ.
+		{"maxmemory-policy", func(c *Config) bool { return c.MaxMemory == 0 && !c.MaxMemoryPolicy.LFU() },
 			"requires maxmemory"},
 		{"maxmemory-samples maxmemory-eviction-tenacity lazyfree-lazy-eviction",
 			func(c *Config) bool { return c.MaxMemory == 0 }, "requires maxmemory"},

@@ -44,8 +44,8 @@ func TestRecordedFilesLoad(t *testing.T) {
 	}
 }
 
-// Every recorded directive loads with its default, and every boolean also with the opposite value. Each
-// must be in the directive table or be reported as a no-op.
+// Every directive recorded from Redis or Valkey loads with its default, and every boolean also with the
+// opposite value. Each must be in the directive table or be reported as a no-op.
 func TestRecordedDirectivesLoad(t *testing.T) {
 	for line := range strings.Lines(strings.Join(recordings(t, "config.tsv"), "")) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")

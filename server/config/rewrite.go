@@ -42,7 +42,7 @@ func (c *Config) rewritten(f *conf.File, in *included, all bool) []byte {
 	for i := range c.table {
 		d := &c.table[i]
 		if c.ClusterEnabled && d.name == "replicaof" {
-			f.Drop(d.name) // nodes.conf records the master
+			f.Drop(d.name) // in cluster mode, nodes.conf records the master
 			continue
 		}
 		if in.names[d.name] {
@@ -74,7 +74,8 @@ func (d *directive) overrideLines() []string {
 	case saveValue:
 		args = []string{`""`} // clear first, because save lines accumulate
 		if len(*v.p) > 0 {
-			args = append(args, v.String()) // one line: after an include, Redis keeps only the last
+			// Put all save points on one line: after an include, Redis keeps only the last save line.
+			args = append(args, v.String())
 		}
 	}
 	if len(args) == 0 {

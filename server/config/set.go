@@ -89,7 +89,8 @@ func (c *Config) Set(pairs []Pair, caller SetContext) error {
 		if err := h.apply(); err != nil {
 			rollback()
 			for _, ran := range pending[:i+1] {
-				_ = ran.apply() // reapplies values that worked a moment ago
+				// Errors are ignored: the restored values were in effect a moment ago.
+				_ = ran.apply()
 			}
 			return setFailed(h.arg, err)
 		}

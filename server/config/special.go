@@ -19,7 +19,7 @@ type masterValue struct{ p *Endpoint }
 func masterAddr(p *Endpoint) value { return masterValue{p} }
 
 func (v masterValue) set(args []string) error {
-	if len(args) == 1 && args[0] == "" { // the default, as CONFIG GET shows it
+	if len(args) == 1 && args[0] == "" { // CONFIG GET shows "no one" as ""
 		args = []string{"no", "one"}
 	}
 	if len(args) != 2 {

@@ -112,7 +112,7 @@ type numberValue[T integer] struct {
 	max      uint64
 	unit     unit
 	clampMin T
-	clampMax T // 0: no clamping
+	clampMax T // 0 disables clamping
 }
 
 func number[T integer](p *T, def T, min int64, max uint64) *numberValue[T] {
