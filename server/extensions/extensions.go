@@ -28,7 +28,8 @@ type Host interface {
 	// code must not have written a reply.
 	Begin(ctx *command.Ctx, what Code) error
 	End(ctx *command.Ctx, failed *script.Failure) error
-	// AsFunction runs potentially slow work as if it were a running function. work must call Poll.
+	// AsFunction runs potentially slow work as if it were an FCALL: other clients get BUSY, and
+	// FUNCTION KILL aborts it. work must call Poll.
 	AsFunction(ctx *command.Ctx, work func() error) error
 	// LoadOn is polled while a library from the master or from disk is loading. An error aborts the
 	// load.
@@ -43,7 +44,8 @@ type Host interface {
 	// disconnected.
 	Postpone(ctx *command.Ctx) (retry func())
 
-	// Offer registers all as the commands of owner, replacing its previous commands.
+	// Offer registers the commands in all for owner (a module, or the Lua functions), replacing that
+	// owner's previous commands.
 	Offer(owner string, all []command.Added) error
 	Table() *command.Table
 	// Tell propagates a module change to replicas and the AOF.
@@ -58,7 +60,7 @@ type Host interface {
 type Code struct {
 	Name       string // for FUNCTION STATS and the log
 	IsFunction bool   // terminated by FUNCTION KILL rather than SCRIPT KILL
-	IsModule   bool   // can be killed even after a write; treated as a crash
+	IsModule   bool   // can be killed even after a write; a kill counts as a module crash
 	Flags      script.Flags
 	Keys       [][]byte // declared keys
 }

@@ -19,7 +19,9 @@ func (s *Set) registerFunctionCommands() {
 	var all []command.Added
 	for _, f := range s.Engine.Offered() {
 		d := describeFunction(f)
-		if err := s.validateCommand(d); err != nil { // from the master, or saved by an older version
+		// Clients cannot load an invalid command, but one can come from the master or from a file saved
+		// by an older version.
+		if err := s.validateCommand(d); err != nil {
 			s.log.Warn().Str("function", f.Name).Msgf("Function is callable only through FCALL: %s", strings.TrimPrefix(err.Error(), "ERR "))
 			continue
 		}
@@ -49,7 +51,7 @@ func (s *Set) validateCommand(d *frontend.Doc) error {
 	return nil
 }
 
-// describeFunction describes the command of a function.
+// describeFunction returns the metadata of the top-level command that Lua function f registers.
 func describeFunction(f *script.Function) *frontend.Doc {
 	cmd := f.Command
 	d := &frontend.Doc{Name: strings.ToUpper(cmd.Name), Group: "module", Module: f.Library(), Arity: cmd.Arity,
@@ -88,7 +90,8 @@ func describeFunction(f *script.Function) *frontend.Doc {
 // FCALL does.
 func (s *Set) runFunctionCommand(ctx *command.Ctx, function string) error {
 	f := s.Engine.Function([]byte(function))
-	if f == nil || f.Command == nil || !strings.EqualFold(f.Command.Name, ctx.Cmd.Name) { // changed since it was queued
+	// The function may have been deleted or replaced since the command was queued.
+	if f == nil || f.Command == nil || !strings.EqualFold(f.Command.Name, ctx.Cmd.Name) {
 		return resp.UnknownCommand(ctx.Args)
 	}
 	s.host.Monitor(ctx)

@@ -13,7 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// functionCommands: https://redis.io/docs/latest/develop/programmability/functions-intro/
+// functionCommands returns the FCALL and FUNCTION commands. See
+// https://redis.io/docs/latest/develop/programmability/functions-intro/
 func (s *Set) functionCommands() []command.Row {
 	return []command.Row{
 		{Name: "FCALL", Run: s.cmdFCall},
@@ -228,7 +229,8 @@ func (s *Set) cmdFunctionRestore(ctx *command.Ctx) error {
 	}
 	s.registerFunctionCommands()
 	ctx.AddDirty(1)
-	if rdb.DumpVersion(ctx.Args[2]) > command.DumpVersion { // a replica may reject the payload's RDB version
+	// A replica may reject a newer RDB version, so propagate the payload re-encoded in DumpVersion.
+	if rdb.DumpVersion(ctx.Args[2]) > command.DumpVersion {
 		args := slices.Clone(ctx.Args)
 		args[2] = new(rdb.Appender).AppendFunctionDump(nil, codes, command.DumpVersion)
 		ctx.Effect(args...)

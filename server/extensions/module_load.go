@@ -69,7 +69,8 @@ func (s *Set) dottedCommands() (names []string) {
 	return names
 }
 
-// readModule reads a module binary. builtins is passed to [wasm.Native].
+// readModule reads a module binary. builtins lists commands such as JSON.GET, which the error for a
+// native Redis module may mention; see [wasm.Native].
 func readModule(path string, builtins []string) ([]byte, error) {
 	stat, err := os.Stat(path)
 	if err != nil {

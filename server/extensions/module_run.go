@@ -16,7 +16,7 @@ import (
 
 // runModule runs a command of a module.
 func (s *Set) runModule(ctx *command.Ctx, m *module, number int) error {
-	if m.unloaded { // while the command was queued or blocked
+	if m.unloaded { // m was unloaded while the command was queued or blocked
 		if m, number = s.findReplacement(m, m.Commands[number].Name); number < 0 {
 			return resp.UnknownCommand(ctx.Args)
 		}

@@ -37,7 +37,8 @@ func TestModuleCrashChangesNothing(t *testing.T) {
 	for _, step := range [][2]string{
 		{"BAD.ADDRESS k", "ERR module bad: out of bounds memory access"},
 		{"BAD.MEMORY k", "ERR module bad: unreachable"},
-		{"BAD.STACK k", "ERR module bad: out of bounds memory access"}, // the C stack is at the start of linear memory
+		// The C stack is at the start of linear memory, so a stack overflow is an out-of-bounds access.
+		{"BAD.STACK k", "ERR module bad: out of bounds memory access"},
 		{"BAD.SILENT k", "ERR the command ended without a complete reply"},
 	} {
 		n.Want(step[0], step[1])

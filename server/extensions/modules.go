@@ -11,7 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/server/wasm"
 )
 
-// moduleCommands: https://redis.io/docs/latest/commands/?group=server
+// moduleCommands returns the MODULE subcommands. See
+// https://redis.io/docs/latest/commands/?group=server
 func (s *Set) moduleCommands() []command.Row {
 	return []command.Row{
 		{Name: "MODULE LIST", Run: s.cmdModuleList},
@@ -26,7 +27,7 @@ func (s *Set) moduleCommands() []command.Row {
 // modules holds the loaded modules. They are part of the dataset, so they are replicated and persisted.
 type modules struct {
 	all  []*module // in load order
-	used int64     // bytes used by their binaries and linear memories
+	used int64     // bytes in the modules' binaries and linear memories
 }
 
 // module is a loaded WebAssembly module.

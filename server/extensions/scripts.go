@@ -7,7 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// scriptCommands: https://redis.io/docs/latest/commands/?group=scripting
+// scriptCommands returns the EVAL and SCRIPT commands. See
+// https://redis.io/docs/latest/commands/?group=scripting
 func (s *Set) scriptCommands() []command.Row {
 	return []command.Row{
 		{Name: "EVAL", Run: s.cmdEval},

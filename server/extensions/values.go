@@ -21,13 +21,14 @@ import (
 type Values struct {
 	Host ValueHost
 
-	opened        []*customValue
-	index         map[dbKey]*customValue // indexes opened once it reaches minIndexedValues
-	pool          []*customValue         // reused by later calls
-	bytes         int                    // total size of the buffered changes
-	args          [][]byte               // reusable argument slice for MODULE APPLY
-	lastValidType own.Type               // avoids revalidating the same type
-	scratch       [64]byte               // backs the 9-byte type name and three numbers in args
+	opened []*customValue
+	// index speeds up lookups in the opened slice once that has minIndexedValues entries.
+	index         map[dbKey]*customValue
+	pool          []*customValue // reused by later calls
+	bytes         int            // total size of the buffered changes
+	args          [][]byte       // reusable argument slice for MODULE APPLY
+	lastValidType own.Type       // avoids revalidating the same type
+	scratch       [64]byte       // backs the 9-byte type name and three numbers in args
 }
 
 // ValueHost is the interface that [Values] needs from the server.
@@ -49,7 +50,8 @@ const (
 	maxPendingBytes = 256 << 20
 	// valueOverhead is the approximate memory cost of an open value, in bytes.
 	valueOverhead = 256
-	// maxFieldsPerApply limits the size of one MODULE APPLY, and is the number of fields between polls.
+	// maxFieldsPerApply limits the fields in one MODULE APPLY. It is also the number of fields applied
+	// between calls to ValueHost.Poll.
 	maxFieldsPerApply = 4096
 )
 
@@ -234,7 +236,9 @@ func (o *Values) CarryOut() error {
 		if len(all) == 0 {
 			continue
 		}
-		if len(all) > maxFieldsPerApply { // deletes go last: a briefly empty value would lose its TTL
+		// With several batches, apply field deletions last: a value that is empty between batches would
+		// be deleted and lose its TTL.
+		if len(all) > maxFieldsPerApply {
 			slices.SortStableFunc(all, func(a, b own.Pending) int { return bit.Of(a.Goes) - bit.Of(b.Goes) })
 		}
 		for len(all) > 0 {
