@@ -39,8 +39,8 @@ func (s *Set) scanKeys(ix *index, more func() bool, visit func(key []byte)) {
 			ix.keyScan = keyScan{}
 			return
 		}
-		// Collect keys in the filter callback, which also sees importing slots and does not trigger
-		// lazy expiry.
+		// Collect keys in ScanMatch's filter callback: unlike the visit callback, it also sees keys in
+		// slots being imported and does not trigger lazy expiry.
 		ix.cursor = s.space.DB(DB).ScanMatch(ix.cursor, scanBatch, func(e keyspace.Entry) bool {
 			if ix.scanned++; ix.covers(e) {
 				ix.queued.add(e.Key())

@@ -92,7 +92,7 @@ func TestBuildIsReported(t *testing.T) {
 	}
 }
 
-// After FT.ALTER only the queries that depend on a new field wait.
+// After FT.ALTER, only the queries that use a new field wait for it to be indexed.
 func TestAlterKeepsTheIndex(t *testing.T) {
 	n := start(t, "search-timeout 0")
 	n.run("FT.CREATE i " + schema)

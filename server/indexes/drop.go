@@ -50,7 +50,9 @@ func (s *Set) beginDrop(ix *index) {
 	pending := s.changed
 	for pending.next < len(pending.ends) {
 		if key, _ := pending.pop(); ix.Wants(key) {
-			ix.Delete(key) // the indexed version is stale; recheck the current value
+			// The indexed version of this key is stale, so queue the key to have its current value
+			// checked.
+			ix.Delete(key)
 			ix.queued.add(key)
 			ix.wrapped, ix.scanning = ix.wrapped || !ix.scanning, true
 		}

@@ -53,7 +53,8 @@ func shardRanking(ctx *command.Ctx, r *search.Request, found *search.Search) *fa
 	return ranking
 }
 
-// recordRank saves a written hit's sort key for the coordinator.
+// recordRank saves the sort key of a search result in this shard's reply, so that the coordinating node
+// can merge the shards' results.
 func (a *searchReply) recordRank(h *search.Hit) {
 	if a.ranking != nil {
 		by, distance := a.found.Rank(h)
@@ -61,7 +62,8 @@ func (a *searchReply) recordRank(h *search.Hit) {
 	}
 }
 
-// distributed is an aggregation whose steps can be divided between the shards and the coordinator.
+// distributed is an aggregation whose steps can be divided between the shards and the coordinator (the
+// node that received the command).
 type distributed interface {
 	AsShard() (rows func() [][]byte)
 	AsCoordinator(rows [][]byte)

@@ -20,7 +20,8 @@ func TestExpiredFieldsDoNotMatch(t *testing.T) {
 	})
 }
 
-// Pattern expansion is not truncated in RESP2, whose replies cannot carry a warning.
+// In RESP2, a pattern such as a prefix expands to all matching terms, because the reply could not warn
+// about truncation.
 func TestPatternsAreCompleteInRESP2(t *testing.T) {
 	n := start(t, "search-timeout 0")
 	n.run("FT.CREATE i SCHEMA g TAG", `EVAL "for i=1,500 do redis.call('HSET', i, 'g', 'tag'..i) end" 0`)

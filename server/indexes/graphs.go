@@ -34,7 +34,8 @@ func (s *Set) Graphs() (all []persist.Aux) {
 	return all
 }
 
-// loadGraph handles a graphCommand. An unusable graph is rebuilt.
+// loadGraph loads a chunk of a saved HNSW vector graph (see graphCommand). An unusable graph is
+// rebuilt.
 func (s *Set) loadGraph(args [][]byte) {
 	if ix := s.byName[string(args[1])]; ix != nil && len(args) == 4 {
 		if i := ix.Field(string(args[2])); i >= 0 {
@@ -43,14 +44,15 @@ func (s *Set) loadGraph(args [][]byte) {
 	}
 }
 
-// canLink reports whether the index has pending graph work that may run now. After a load the keyspace
-// scan goes first, because queries wait for it and a saved graph needs all vectors.
+// canLink reports whether vectors are waiting to be inserted into the index's HNSW graphs and may be
+// inserted now. After a load the keyspace scan goes first, because queries wait for the scan and
+// restoring a saved graph needs all its vectors.
 func (ix *index) canLink() bool {
 	return ix.Unlinked() && !(ix.scanning && (ix.recovering || ix.Restoring()))
 }
 
-// LinkOne inserts one pending vector into each graph. It runs on every write as backpressure, so that
-// writers cannot outpace graph construction.
+// LinkOne inserts one pending vector into each HNSW graph. It runs on every write as backpressure, so
+// that writers cannot outpace graph construction.
 func (s *Set) LinkOne() {
 	if s.host.Loading() {
 		return

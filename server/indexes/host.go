@@ -40,22 +40,25 @@ type Host interface {
 	Send(*command.Ctx, *Pieces)
 }
 
-// fullHost adds the methods that the server has beyond [Host], which is released and cannot grow.
+// fullHost adds the server methods that [Host] lacks. Host is a released interface, so adding methods
+// to it would break its implementations.
 type fullHost interface {
 	Host
 	// IsReplica reports whether the server has a master.
 	IsReplica() bool
 	// Room returns the headroom below maxmemory in bytes; it is negative when over the limit.
 	Room() int64
-	// IdleOnShards asynchronously passes the minimum [Set.Idle] across all shards to the callback. If
-	// indexes are local to this server, it returns false and never invokes the callback.
+	// IdleOnShards asynchronously passes the named index's shortest idle time on any shard (see
+	// [Set.Idle]) to the callback. If indexes are local to this server, it returns false and never
+	// invokes the callback.
 	IdleOnShards(name string, then func(idle time.Duration)) bool
 	// Finally calls do when InSlices ends, either before the reply or on client disconnect. It calls do
 	// immediately if the command is not suspended.
 	Finally(ctx *command.Ctx, do func())
 }
 
-// standaloneHost completes a plain [Host] as a standalone master without a memory limit.
+// standaloneHost adapts a plain [Host] to fullHost by acting as a standalone master without a memory
+// limit.
 type standaloneHost struct{ Host }
 
 func (standaloneHost) IsReplica() bool                               { return false }
@@ -63,7 +66,8 @@ func (standaloneHost) Room() int64                                   { return ma
 func (standaloneHost) IdleOnShards(string, func(time.Duration)) bool { return false }
 func (standaloneHost) Finally(_ *command.Ctx, do func())             { do() }
 
-// InSlices runs the command without yielding, so that Finally never has to wait.
+// InSlices runs the command to completion without yielding, so Finally can always call its callback
+// immediately.
 func (h standaloneHost) InSlices(ctx *command.Ctx, step func(more func() bool) bool, reply func() error) {
 	for !step(func() bool { return true }) {
 	}

@@ -76,7 +76,7 @@ func (s *Set) writeInfo(o *resp.Writer, ix *index) {
 		"hash_indexing_failures", ix.Failures.Count, "total_indexing_time", float64(ix.indexingTime.Microseconds())/1000,
 		"indexing", bit.Of(ix.scanning || ix.Unlinked()), "percent_indexed", s.fractionIndexed(ix), "number_of_uses", ix.uses, "cleaning", bit.Of(ix.Dirty()))
 	o.BulkString("gc_stats")
-	o.Map(8) // clients read the first seven by position
+	o.Map(8) // keep the order: clients read the first seven fields by position
 	writePairs(o, "bytes_collected", ix.Collected.Bytes, "total_ms_run", ix.gcTime.total.Milliseconds(), "total_cycles", ix.Collected.Cycles,
 		"average_cycle_time_ms", average(int(ix.gcTime.total.Microseconds()), ix.Collected.Cycles)/1000,
 		"last_run_time_ms", ix.gcTime.lastCycle.Milliseconds(),

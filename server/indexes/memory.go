@@ -30,8 +30,8 @@ func (s *Set) Footprint() (mapped, heap int64) {
 	return mapped, heap
 }
 
-// Above maxmemory, garbage collection gets gcFactor times the time spent indexing, so that writers
-// cannot outpace it.
+// Above maxmemory, index garbage collection runs for gcFactor times the time spent indexing, so that
+// writers cannot outpace it. maxGCDebt caps one such run.
 const gcFactor, maxGCDebt = 4, 8 * time.Millisecond
 
 // Reclaim is called while memory exceeds maxmemory. A deleted document's postings remain until garbage

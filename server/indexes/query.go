@@ -118,7 +118,7 @@ func (a *searchReply) write(more func() bool) (done bool) {
 	return true
 }
 
-// reply sends what step has written.
+// reply sends the FT.SEARCH results that searchReply.step has buffered.
 func (a *searchReply) reply() error {
 	if a.size > maxReplyBytes {
 		return errReplyTooLarge

@@ -126,7 +126,7 @@ func (w *rowsReply) finish(remaining bool) {
 	}
 }
 
-// reply sends what step has written.
+// reply sends the rows that rowsReply.step has buffered.
 func (w *rowsReply) reply() error {
 	o, cur := w.ctx.Out, w.cursor
 	w.profile.begin(o)
@@ -175,7 +175,8 @@ func beginResults(o *resp.Writer, total, n int, warnings []string, format string
 	o.Array(n)
 }
 
-// wrapsRows reports whether each row is inside another map.
+// wrapsRows reports whether each row is nested under "extra_attributes" in an outer map, as in RESP3
+// replies other than FT.HYBRID's.
 func (w *rowsReply) wrapsRows() bool { return w.out.RESP3 && w.hybrid == nil }
 
 func (w *rowsReply) beginRow(row []search.Cell) {

@@ -9,14 +9,15 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// Every command that reads the contents of an index runs as a query. That enforces one invariant: a reply is
-// complete, carries a warning, or is an error.
+// Every command that reads the contents of an index runs through the query type, which enforces one
+// invariant: a reply is complete, warns that it is partial, or is an error.
 
 const (
 	// minBuildWait is how long a query waits for an index that is being built, unless its timeout is longer.
 	// It is below the default read timeout of common clients.
 	minBuildWait = 2 * time.Second
-	// atomicBuildWait is the limit inside a transaction or script, which blocks all other clients.
+	// atomicBuildWait is how long a query inside a transaction or script waits for an index build. It
+	// is short because all other clients are blocked meanwhile.
 	atomicBuildWait = 5 * time.Millisecond
 )
 
@@ -31,19 +32,19 @@ type query struct {
 	ctx      *command.Ctx
 	ix       *index
 	snapshot *search.Snapshot
-	searches []*search.Search // if nil, the command may depend on every field
+	searches []*search.Search // if nil, the command may read any field of the index
 	timeout  time.Duration
 	arrived  int64 // Unix ms
 	canWarn  bool  // the reply format can carry warnings
 
-	started       bool          // the wait for the index has ended
+	started       bool          // the wait for the index to be ready has ended
 	deadline      time.Duration // applies first to the wait for the index, then to the search
 	timedOut      bool          // the search was stopped at the deadline
-	ownedByCursor bool          // a cursor has taken over the snapshot and the memory
+	ownedByCursor bool          // a cursor will release the query's snapshot and memory
 	memory        int64         // counted in Set.queryBytes
 	err           error
 
-	shardWarnings []string // see distribute
+	shardWarnings []string // warnings from the shards' replies; see distribute
 }
 
 // newQuery begins a query. The caller defers [query.finally]. timeout is in milliseconds.
@@ -51,7 +52,8 @@ func (s *Set) newQuery(ctx *command.Ctx, ix *index, timeout int64) *query {
 	return &query{s: s, ctx: ctx, ix: ix, snapshot: ix.Snapshot(), timeout: s.timeLimit(timeout), canWarn: ctx.Out.RESP3, arrived: ctx.Now}
 }
 
-// order returns the options that every search of the query has.
+// order returns the options shared by all searches of the query: the current time, profiling and the
+// index snapshot.
 func (q *query) order(p *profile) search.Order {
 	return search.Order{Now: q.ctx.Now, Profile: p != nil, Snapshot: q.snapshot}
 }

@@ -33,7 +33,7 @@ type Set struct {
 
 	queryBytes  int64 // memory held by the rows of running aggregations and cursors
 	counts      struct{ queries, timedOut, refused int64 }
-	gcDebt      time.Duration // see Reclaim
+	gcDebt      time.Duration // time that the next Reclaim may spend on index GC
 	passive     bool          // the server may not delete keys; see trackRole
 	activeSince time.Duration
 

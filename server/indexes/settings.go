@@ -14,8 +14,8 @@ import (
 
 var errSearchTimeout = resp.NewError("Timeout limit was reached")
 
-// searchSettings returns the query defaults. Pattern expansion is truncated only if the reply can carry
-// a warning or the operator has changed the limit.
+// searchSettings returns the query defaults. search-max-prefix-expansions truncates the terms that a
+// pattern matches only if the reply can carry a warning or the operator has changed that limit.
 func (s *Set) searchSettings(canWarn bool) *search.Settings {
 	c := s.cfg.Search
 	if !canWarn && c.MaxExpansions == config.DefaultMaxExpansions {

@@ -12,8 +12,9 @@ func (s *Set) scheduleExpiry(ix *index) {
 	ix.stopTimer = s.host.After(timeout, func() { s.expireIfIdle(ix, timeout) })
 }
 
-// trackRole keeps resetting the idle time of temporary indexes until this server may delete keys again.
-// A replica does not see its master's queries, and a paused server may receive none.
+// trackRole keeps temporary indexes from expiring by resetting their idle time while this server is a
+// replica or paused. An index in use could look idle then: a replica does not see its master's queries,
+// and a paused server may receive no queries.
 func (s *Set) trackRole() {
 	passive := !s.host.MayDelete()
 	if passive || s.passive {
