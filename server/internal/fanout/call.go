@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Shard is a master that takes part in a call.
+// Shard is a cluster master that a fan-out command is sent to.
 type Shard struct {
 	ID, Addr string
 	Slots    []byte // expected slot bitmap; nil if the command does not depend on slots
@@ -24,11 +24,12 @@ type Call struct {
 	User    string // ACL user that the command runs as
 	Args    [][]byte
 	Options client.Options
-	Timeout time.Duration // for connecting and for BEGIN; the command itself may take longer
+	// Timeout limits connecting and CLUSTER FANOUT BEGIN. The command itself may take longer.
+	Timeout time.Duration
 }
 
-// Unchanged prefixes the reply of a shard that already has the requested definition. The rest of the
-// reply is the error that a standalone node would return.
+// Unchanged prefixes a shard's reply to a command such as FT.CREATE whose change the shard has already
+// applied. The rest of the reply is the error that a standalone node would return.
 const Unchanged = "UNCHANGED "
 
 // Query runs a read-only command on all shards concurrently. The first failure cancels the rest.
@@ -132,7 +133,7 @@ func parallel(n int, do func(i int)) {
 	wg.Wait()
 }
 
-// begin returns a connection on which BEGIN has succeeded.
+// begin returns a connection to shard on which CLUSTER FANOUT BEGIN has succeeded.
 func (p *Pool) begin(ctx context.Context, call *Call, shard *Shard) (*conn, error) {
 	timed, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
@@ -161,7 +162,7 @@ func (p *Pool) begin(ctx context.Context, call *Call, shard *Shard) (*conn, erro
 	}
 }
 
-// finish sends the command and END, then returns the connection to the pool.
+// finish sends the client's command and CLUSTER FANOUT END, then returns the connection to the pool.
 func (p *Pool) finish(ctx context.Context, c *conn, call *Call) (r Reply, err error) {
 	args := make([]any, len(call.Args))
 	for i := range args {

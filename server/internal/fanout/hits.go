@@ -27,7 +27,7 @@ type Rank struct {
 }
 
 const (
-	rankingHeader = 4 // values before the hits
+	rankingHeader = 4 // values that precede the hits in an exported Ranking
 	rankValues    = 4
 )
 
@@ -126,7 +126,8 @@ func (r *Ranking) page(all []hit) []hit {
 // ProfiledResults returns the results within a reply to FT.PROFILE.
 func ProfiledResults(v resp.Value) *resp.Value { return &v.Array[bit.Of(v.Kind == resp.KindMap)] }
 
-// SplitProfiles separates replies to FT.PROFILE into the results, which become the Value, and the Profile.
+// SplitProfiles splits each shard's FT.PROFILE reply: the query results go in Reply.Value and the
+// profile in Reply.Profile.
 func SplitProfiles(replies []Reply) {
 	for i := range replies {
 		r := &replies[i]

@@ -18,7 +18,8 @@ import "github.com/vedette-ha/vedette/internal/resp"
 
 // Part is a command's role in a fan-out: shard or coordinator. Only the event loop may access it.
 type Part struct {
-	// On a shard: Export is set by the command. It writes the reply to END.
+	// Export is set by the command on a shard. It writes the extra data for merging, as the reply to
+	// CLUSTER FANOUT END.
 	Export func(*resp.Writer)
 
 	// On the coordinator: Gathered has the replies of the shards. The command runs again to merge them.
@@ -28,8 +29,8 @@ type Part struct {
 // Reply is what one shard returned.
 type Reply struct {
 	Value    resp.Value // the reply to the command
-	Exported resp.Value // the reply to END
-	Profile  resp.Value // see SplitProfiles
+	Exported resp.Value // extra data for merging: the reply to CLUSTER FANOUT END
+	Profile  resp.Value // the profile part of an FT.PROFILE reply; see SplitProfiles
 }
 
 // PartOf returns the fan-out role of a session's current command, or nil outside a fan-out.

@@ -21,7 +21,7 @@ const (
 
 // Pool holds the connections to the shards. Safe for concurrent use.
 type Pool struct {
-	calls chan struct{} // a semaphore
+	calls chan struct{} // semaphore that limits concurrent fan-outs to maxCalls
 
 	mu     sync.Mutex // guards idle and closed
 	idle   map[poolKey][]*conn
