@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	maxCounters = 4096 // for each metric
+	maxCounters = 4096 // keys tracked per metric
 	maxKeyBytes = 1024 // longer keys are truncated
 )
 
@@ -57,15 +57,15 @@ type totals struct {
 
 func (t *totals) add(took time.Duration, bytes int64) { t.cpu, t.bytes = t.cpu+took, t.bytes+bytes }
 
-// session is one period of tracking.
+// session is one period of hot key tracking, begun by HOTKEYS START.
 type session struct {
 	options
-	began, ended           int64 // Unix ms; ended is 0 while it is active
+	began, ended           int64 // Unix ms; ended is 0 while the session is active
 	usage                  process.Usage
 	all, selected, sampled totals
 }
 
-// Tracker holds the current or last session. The zero value has none.
+// Tracker holds the current or last HOTKEYS tracking session. The zero value has no session.
 type Tracker struct{ s *session }
 
 // Active reports whether commands are being tracked.
