@@ -24,7 +24,7 @@ const (
 	fieldGeoShape = 32
 )
 
-// versionIndexAll is the first layout with INDEXALL.
+// versionIndexAll is the first RediSearch encoding version that stores the INDEXALL option.
 const versionIndexAll = 24
 
 // index converts one index definition. Its output is valid only if failed is false.
@@ -55,7 +55,8 @@ func (x *index) read() {
 	if flags&hasSynonyms != 0 {
 		x.synonyms()
 	}
-	if x.uint() != 0 { // omit TEMPORARY: expiring too early would delete the documents
+	// Make a TEMPORARY index permanent: if it expired too early, its documents would be deleted.
+	if x.uint() != 0 {
 		x.dropf("TEMPORARY of the search index %.64q: it is permanent now", x.name)
 	}
 	if flags&storesAll != storesAll {
@@ -150,7 +151,7 @@ var fieldOptions = [...]struct {
 	words      []string
 }{
 	{0x2, fieldText, []string{"NOSTEM"}},
-	{0x8, fieldText, []string{"PHONETIC", "dm:en"}}, // all phonetic matchers behave the same
+	{0x8, fieldText, []string{"PHONETIC", "dm:en"}}, // Vedette treats all phonetic matchers alike
 	{0x40, fieldText | fieldTag, []string{"WITHSUFFIXTRIE"}},
 	{0x100, fieldText | fieldTag, []string{"INDEXEMPTY"}},
 	{0x200, anyField, []string{"INDEXMISSING"}},
@@ -179,7 +180,7 @@ func (x *index) vector() {
 	}
 	args := []string{"TYPE", x.oneOf("FLOAT32", "FLOAT64", "BFLOAT16", "FLOAT16", "INT8", "UINT8"),
 		"DIM", x.number(), "DISTANCE_METRIC", x.oneOf("L2", "IP", "COSINE")}
-	x.uint() // skip the multi-value flag, which the path implies
+	x.uint() // skip the multi-value flag, which the field's JSONPath implies
 	if algorithm == "HNSW" {
 		args = append(args, "M", x.number(), "EF_CONSTRUCTION", x.number(), "EF_RUNTIME", x.number(), "EPSILON", x.float())
 	}
