@@ -40,13 +40,13 @@ type env struct {
 
 	countSlots bool
 
-	onPerishable func()      // may be nil
-	onLarge      func(n int) // may be nil
+	onPerishable func()      // Options.OnPerishable; may be nil
+	onLarge      func(n int) // set by Space.OnLarge; may be nil
 }
 
 func (v *env) minutes() uint32 { return uint32(v.now/60000) & minuteMask }
 
-// newMark returns the access mark for a new key.
+// newMark returns the 24-bit LRU/LFU state for a new key.
 func (v *env) newMark() uint32 {
 	if v.access.Frequency {
 		return v.minutes()<<8 | lfuInitial
@@ -54,7 +54,8 @@ func (v *env) newMark() uint32 {
 	return uint32(v.now/1000) & lruMask
 }
 
-// markAfterAccess returns mark updated for one access at the current time.
+// markAfterAccess returns mark, a key's 24-bit LRU/LFU state, updated for one access at the current
+// time.
 func (v *env) markAfterAccess(mark uint32) uint32 {
 	if !v.access.Frequency {
 		return uint32(v.now/1000) & lruMask
@@ -95,7 +96,7 @@ type AccessMark struct {
 	Freq        uint8 // used in LFU mode
 }
 
-// encodeMark converts m to a 24-bit access mark.
+// encodeMark converts m to the 24-bit LRU/LFU state that is stored with a key.
 func (v *env) encodeMark(m AccessMark) uint32 {
 	if v.access.Frequency {
 		return v.minutes()<<8 | uint32(m.Freq)

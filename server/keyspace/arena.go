@@ -30,17 +30,17 @@ type arena struct {
 	side       sideTable
 
 	allocated  int // units bump-allocated in all chunks, live or free
-	used       int // units in live cells
+	used       int // 16-byte units in live cells
 	mapped     int // number of non-nil chunks
 	evacuation evacuation
 }
 
 type chunkInfo struct {
-	top  int // bump pointer, in units
-	used int // units in live cells
+	top  int // offset of the next allocation, in 16-byte units
+	used int // 16-byte units in live cells
 }
 
-// cell returns the cell at ref. The slice extends to the end of the chunk.
+// cell returns the cell (encoded entry) at ref. The slice extends to the end of the arena chunk.
 func (a *arena) cell(ref uint32) cell {
 	return a.chunks[ref>>chunkShift][(ref&unitMask)*unitBytes:]
 }
@@ -93,7 +93,7 @@ func (a *arena) alloc(units int) (uint32, error) {
 }
 
 // pop takes a cell from the free list for the given size, or returns zero. It unlinks and skips cells
-// in the chunk being evacuated.
+// in the chunk that compaction is emptying.
 func (a *arena) pop(units int) uint32 {
 	for {
 		ref := a.freeLists[units]
@@ -161,7 +161,8 @@ func (a *arena) retireBump() {
 	a.push(ref, rest)
 }
 
-// release frees the cell at ref, but not its key and value in the side table.
+// release frees the cell at ref, but not a key or value that it keeps on the Go heap (in the side
+// table).
 func (a *arena) release(ref uint32, units int) {
 	chunk := ref >> chunkShift
 	info := &a.info[chunk]
@@ -175,8 +176,8 @@ func (a *arena) release(ref uint32, units int) {
 	a.push(ref, units)
 }
 
-// push marks a cell as free and adds it to the free list for its size. Cells in the chunk being
-// evacuated stay off the lists so that they are not reused.
+// push marks a cell as free and adds it to the free list for its size. Cells in the chunk that
+// compaction is emptying stay off the lists so that they are not reused.
 func (a *arena) push(ref uint32, units int) {
 	c := a.cell(ref)
 	c.setFree(units)

@@ -22,8 +22,8 @@ type cell []byte
 // Flags of a cell.
 const (
 	hasExpire     = 1 << iota
-	keyExternal   // the key is in the side table
-	valueExternal // the value is in the side table
+	keyExternal   // the key is on the Go heap; see sideTable
+	valueExternal // the value is on the Go heap; see sideTable
 
 	highEncoding = 1 << 7 // not a flag: the fourth bit of the encoding
 )

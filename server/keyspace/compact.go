@@ -4,18 +4,18 @@ package keyspace
 type evacuation struct {
 	active bool
 	chunk  uint32
-	at     int // scan position in the chunk, in units
+	at     int // scan position in the chunk, in 16-byte units
 }
 
 func (e *evacuation) has(ref uint32) bool { return e.active && ref>>chunkShift == e.chunk }
 
 const (
-	// Compaction starts when 1/8 of the allocated units are free. Below that, the copying is not worth
-	// the memory saved.
+	// Compaction starts when 1/8 of the arena's allocated space is free. Below that, the copying is not
+	// worth the memory saved.
 	wasteShift = 3
 	// Arenas with fewer chunks than this are not compacted.
 	minCompactChunks = 4
-	// A chunk is evacuated only if at least 1/8 of it is free.
+	// Compaction empties a chunk only if at least 1/8 of the chunk is free.
 	victimShift = 3
 	// budgetCheckInterval is the number of work items between checks of the time budget.
 	budgetCheckInterval = 16
@@ -38,7 +38,9 @@ func (ds *dataset) compact(more func() bool) bool {
 				return true
 			}
 			if !ds.evacuateNext() {
-				a.evacuation = evacuation{} // arena full; unlinked free cells are unusable until a retry
+				// The arena is full, so give up on this chunk. Its free cells that were already taken
+				// off the free lists stay unusable until compaction retries it.
+				a.evacuation = evacuation{}
 				return false
 			}
 		}

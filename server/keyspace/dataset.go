@@ -11,7 +11,7 @@ type dataset struct {
 	labels      labelIndex
 	slots       *slotCounts  // nil if slots are not counted, or before the first key
 	slotLists   *slotLists   // built on demand; otherwise nil
-	hiddenSlots *hiddenSlots // nil if no slot is hidden
+	hiddenSlots *hiddenSlots // slots omitted from key listings; nil if there are none
 
 	epochs       epochs
 	snapshotPart *snapshotPart // nil unless an open snapshot still has to scan this dataset
@@ -43,7 +43,7 @@ func (ds *dataset) expired(c cell) bool {
 	return c.has(hasExpire) && ds.env.now > c.expireAt()
 }
 
-// hidden reports whether c has expired and the policy treats it as missing.
+// hidden reports whether c has expired and the current [ExpirePolicy] treats it as missing.
 func (ds *dataset) hidden(c cell) bool {
 	return ds.expired(c) && ds.env.policy() != ExpireKeep
 }
@@ -60,7 +60,7 @@ type content struct {
 
 	pad      int    // number of zero bytes appended to bytes
 	tail     []byte // appended after the padding
-	external bool   // force the value into the side table
+	external bool   // store the value on the Go heap even if it fits in a cell
 }
 
 func (ct *content) layout() layout {
@@ -125,7 +125,8 @@ func (ds *dataset) fillValue(c cell, l layout, ct *content, big *bigValue) {
 	putSideIndex(c.inCellValue(l), ds.arena.side.put(*big))
 }
 
-// freeCell frees the cell at ref and its side table entries. It returns the value if it was external.
+// freeCell frees the cell at ref and its side table entries. It returns the value if that was stored
+// outside the cell, on the Go heap.
 func (ds *dataset) freeCell(ref uint32) (v bigValue) {
 	c := ds.arena.cell(ref)
 	l := c.layout()
@@ -149,8 +150,8 @@ func (ds *dataset) insert(h uint64, ref uint32) {
 	}
 }
 
-// replace points position k of b at the cell to and frees the old cell. It returns the old value if it
-// was external.
+// replace points position k of bucket b at the cell with reference to, and frees the old cell. It
+// returns the old value if that was stored on the Go heap.
 func (ds *dataset) replace(h uint64, b *bucket, k int, to uint32) bigValue {
 	from := b.refs[k]
 	b.refs[k] = to
@@ -171,7 +172,8 @@ func (ds *dataset) dropVolatile(h uint64, ref uint32) {
 	ds.volatile.remove(h, b, k)
 }
 
-// remove deletes the entry at position k of b. It returns the value if it was external.
+// remove deletes the entry at position k of bucket b. It returns the value if that was stored on the Go
+// heap.
 func (ds *dataset) remove(h uint64, b *bucket, k int) bigValue {
 	ref := b.refs[k]
 	c := ds.arena.cell(ref)

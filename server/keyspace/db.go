@@ -30,8 +30,8 @@ func (db *DB) Get(key []byte) (Entry, bool) {
 	return e, ok
 }
 
-// touch records an access. It skips the write if the mark is unchanged, to avoid dirtying the cache
-// line.
+// touch updates the entry's LRU/LFU state. It skips the write if the state is unchanged, to avoid
+// dirtying the cache line.
 func (e Entry) touch() {
 	before := e.cell.access()
 	if now := e.ds.env.markAfterAccess(before); now != before {
@@ -197,11 +197,12 @@ func (db *DB) Move(key []byte, to *DB) (bool, error) {
 	return true, db.transfer(h, b.refs[k], to, key)
 }
 
-// transfer moves the entry at ref to key in the database to, which may be db. An external value is
+// transfer moves the entry at ref to key in the database to, which may be db. A value on the Go heap is
 // moved without copying.
 func (db *DB) transfer(h uint64, ref uint32, to *DB, key []byte) error {
 	c := db.ds.arena.cell(ref)
-	db.ds.preserve(c) // a value shared with a snapshot must be frozen before it moves
+	// An open snapshot must record the value and make it copy-on-write before it moves.
+	db.ds.preserve(c)
 	ct, big := db.ds.contentOf(c)
 	ct.key = key
 	if err := to.store(to.space.hash.sum(key), &ct, big); err != nil {

@@ -110,7 +110,7 @@ func isInt64(b []byte) bool {
 	if b[0] == '0' {
 		return len(b) == 1 && !neg
 	}
-	var n uint64 // 19 digits cannot overflow it
+	var n uint64 // 19 digits cannot overflow a uint64
 	for _, c := range b {
 		if c < '0' || c > '9' {
 			return false
@@ -209,7 +209,7 @@ func (e Entry) MutableObject() (Object, bool) {
 func (e Entry) Expired() bool { return e.ds.expired(e.cell) }
 
 // Hidden reports whether commands that list keys must skip the entry, because the expire policy treats
-// it as missing or its hash slot is hidden.
+// it as missing, or its hash slot is being imported or has moved to another node.
 func (e Entry) Hidden() bool { return e.ds.hidden(e.cell) || e.ds.slotStateOf(e.cell) != visible }
 
 // IdleSeconds returns the time since the last access, as OBJECT IDLETIME does. It is meaningless in LFU

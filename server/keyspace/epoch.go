@@ -10,7 +10,7 @@ package keyspace
 type epochs struct {
 	now    uint64      // epoch of the open or last snapshot
 	oldest uint64      // lower bound on the epoch of every cell
-	pass   restampPass // progress of restamping
+	pass   restampPass // progress of updating all cells to the current epoch
 }
 
 type restampPass struct {
@@ -21,22 +21,24 @@ type restampPass struct {
 
 const (
 	maxEpochSpread   = 255 // largest value of now-oldest that one byte can represent
-	restampThreshold = 128 // value of now-oldest at which Maintain starts restamping
+	restampThreshold = 128 // value of now-oldest at which Maintain updates all cells' epochs
 )
 
 func (e *epochs) current() uint8 { return uint8(e.now) }
 
-// begin opens the next epoch, which must not be more than maxEpochSpread from oldest.
+// begin advances the epoch (snapshot number) for a new snapshot. The result must be within
+// maxEpochSpread of e.oldest, because cells store only its low byte.
 func (e *epochs) begin() { e.now++ }
 
-// complete records that every cell has the current epoch.
+// complete records that every cell is stamped with the current epoch (snapshot number).
 func (e *epochs) complete() {
 	e.oldest = e.now
 	e.pass = restampPass{}
 }
 
-// restamp sets all cells to the current epoch if some may be far behind, and reports whether work
-// remains. It does nothing while a snapshot is open.
+// restamp stamps all cells with the current epoch (snapshot number) if their one-byte stamps are in
+// danger of wrapping around, and reports whether work remains. It does nothing while a snapshot is
+// open.
 func (ds *dataset) restamp(more func() bool) bool {
 	e := &ds.epochs
 	if ds.snapshotPart != nil || (!e.pass.active && e.now-e.oldest < restampThreshold) {

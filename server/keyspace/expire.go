@@ -36,8 +36,8 @@ func (db *DB) expire(h uint64, b *bucket, k int) {
 	db.space.env.expired++
 }
 
-// addExpire rebuilds the entry at position k of b with an expiry field. The caller must call preserve
-// first.
+// addExpire rebuilds the entry at position k of bucket b with an expiry field. The caller must call
+// preserve first, so that an open snapshot gets the old entry.
 func (ds *dataset) addExpire(h uint64, b *bucket, k int, ms int64) error {
 	ct, big := ds.contentOf(ds.arena.cell(b.refs[k]))
 	ct.expireAt = ms
@@ -49,8 +49,8 @@ func (ds *dataset) addExpire(h uint64, b *bucket, k int, ms int64) error {
 	return nil
 }
 
-// dropExpire removes the expiry field from the cell at ref in place, and frees any unit that is no
-// longer needed.
+// dropExpire removes the expiry field from the cell at ref in place, and frees any 16-byte allocation
+// unit that is no longer needed.
 func (ds *dataset) dropExpire(h uint64, ref uint32) {
 	ds.dropVolatile(h, ref)
 	c := ds.arena.cell(ref)
@@ -65,7 +65,7 @@ func (ds *dataset) dropExpire(h uint64, ref uint32) {
 // ExpireResult summarizes an active expire cycle.
 type ExpireResult struct {
 	Sampled, Expired int
-	TimeUp           bool // stopped because more returned false
+	TimeUp           bool // the cycle ran out of time
 }
 
 // Active expiration uses Redis's parameters: a higher effort samples more keys per round and tolerates
@@ -133,7 +133,7 @@ func (db *DB) expireSampled(n int) (sampled, expired int) {
 		sampled += len(refs)
 		for _, ref := range refs {
 			if ds.slotStateOf(ds.arena.cell(ref)) == staged {
-				continue // the node that still owns the slot expires its keys
+				continue // the slot is being imported; its current owner expires the keys
 			}
 			if db.expireIfNeeded(ref) {
 				expired++

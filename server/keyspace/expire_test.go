@@ -143,7 +143,7 @@ func TestFrequency(t *testing.T) {
 		db.Get([]byte("k"))
 	}
 	hot := freq()
-	if hot < 10 || hot > 30 { // the Redis documentation gives 18
+	if hot < 10 || hot > 30 { // the Redis documentation gives 18 for 1000 accesses
 		t.Errorf("after 1000 accesses: %d", hot)
 	}
 	mustSet(t, db, "k", "other", SetOpt{})

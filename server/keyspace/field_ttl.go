@@ -11,7 +11,7 @@ type Perishable interface {
 	NextExpire() int64
 }
 
-// fieldTTLIndex is the set of keys that hold a Perishable with field TTLs. Stale keys are removed
+// fieldTTLIndex is the set of keys that hold a hash with field TTLs. Keys that no longer do are removed
 // lazily when they are visited.
 type fieldTTLIndex struct {
 	keys   *dict.Dict // allocated on first use
@@ -95,8 +95,8 @@ func (db *DB) Perished(dst [][]byte, n int) (due [][]byte, scanned int) {
 	return dst, scanned
 }
 
-// nextFieldExpiry returns NextExpire of the value at key, or NoExpire if the key does not hold a
-// Perishable.
+// nextFieldExpiry returns a lower bound on the earliest field expiry of the hash at key, or NoExpire if
+// the key does not hold a hash with field TTLs.
 func (db *DB) nextFieldExpiry(key []byte) int64 {
 	b, k := db.ds.keys.find(db.space.hash.sum(key), key)
 	if b == nil {

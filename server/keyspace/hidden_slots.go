@@ -24,7 +24,8 @@ const (
 	staged
 )
 
-// OutdateSlot marks the keys in slot n as stale and hides the slot until they are all deleted.
+// OutdateSlot marks the keys in slot n as stale because another node has taken over the slot. Key
+// listings and snapshots omit the slot until all its keys are deleted.
 func (db *DB) OutdateSlot(n int) {
 	if db.SlotLen(n) == 0 {
 		db.ds.setSlotState(n, visible)
@@ -37,23 +38,26 @@ func (db *DB) OutdateSlot(n int) {
 // is called.
 func (db *DB) StageSlot(n int) { db.ds.setSlotState(n, staged) }
 
-// ShowSlot undoes StageSlot.
+// ShowSlot makes the keys of slot n visible again after StageSlot hid them for an import.
 func (db *DB) ShowSlot(n int) {
 	if db.IsStaged(n) {
 		db.ds.setSlotState(n, visible)
 	}
 }
 
-// IsOutdated reports whether slot n has keys hidden by OutdateSlot.
+// IsOutdated reports whether slot n has moved to another node but still has stale keys here; see
+// OutdateSlot.
 func (db *DB) IsOutdated(n int) bool { return db.ds.hiddenSlots.is(n, outdated) }
 
-// IsStaged reports whether slot n is hidden by StageSlot.
+// IsStaged reports whether the keys of slot n are hidden because it is being imported; see StageSlot.
 func (db *DB) IsStaged(n int) bool { return db.ds.hiddenSlots.is(n, staged) }
 
-// OutdatedSlots returns the slots hidden by OutdateSlot, in ascending order.
+// OutdatedSlots returns, in ascending order, the slots that have moved to another node but still have
+// stale keys here; see OutdateSlot.
 func (db *DB) OutdatedSlots() []int { return db.ds.hiddenSlots.list(outdated) }
 
-// StagedSlots returns the slots hidden by StageSlot, in ascending order.
+// StagedSlots returns, in ascending order, the slots whose keys are hidden during an import; see
+// StageSlot.
 func (db *DB) StagedSlots() []int { return db.ds.hiddenSlots.list(staged) }
 
 func (u *hiddenSlots) is(n int, state slotState) bool { return u != nil && u.state[n] == state }
@@ -93,7 +97,8 @@ func (ds *dataset) setSlotState(n int, state slotState) {
 }
 
 // updateHiddenCount applies a change in the key count of slot n to the number of hidden keys. left is
-// the slot's new count; an outdated slot becomes visible when it reaches zero.
+// the slot's new count. A slot that was hidden because it moved to another node becomes visible when
+// left reaches zero.
 func (ds *dataset) updateHiddenCount(n, by int, left uint32) {
 	u := ds.hiddenSlots
 	if u.state[n] == visible {
@@ -112,8 +117,9 @@ func (ds *dataset) slotStateOf(c cell) slotState {
 	return ds.hiddenSlots.state[slot.Of(ds.arena.keyOf(c, c.layout()))]
 }
 
-// HiddenKeys returns a function that reports whether a key is in an outdated or staged slot; nil if no slot
-// is. The function does not follow later changes.
+// HiddenKeys returns a function that reports whether a key's slot is hidden, because the slot is being
+// imported or has moved to another node. It returns nil if no slot is hidden. The function does not
+// reflect later changes.
 func (db *DB) HiddenKeys() func(key []byte) bool {
 	u := db.ds.hiddenSlots
 	if u == nil {

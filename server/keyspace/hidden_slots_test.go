@@ -7,8 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// Keys in an outdated slot are hidden from Len, scans and snapshots, but can be deleted. Deleting the
-// last one makes the slot visible again.
+// The stale keys of a slot that has moved to another node (OutdateSlot) are hidden from Len, scans and
+// snapshots, but can be deleted. Deleting the last one makes the slot visible again.
 func TestOutdatedSlots(t *testing.T) {
 	s := New(Options{Seed: 7, CountSlots: true})
 	s.SetNow(1)

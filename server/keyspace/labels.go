@@ -5,8 +5,8 @@ import (
 	"maps"
 )
 
-// Labelled is an [Object] that the keyspace indexes by terms. The terms are immutable: to change them,
-// store a new object.
+// Labelled is an [Object] that the keyspace indexes by terms, such as the "name=value" labels of a time
+// series. The terms are immutable: to change them, store a new object.
 type Labelled interface {
 	Object
 	Terms(visit func(term string))
@@ -55,7 +55,7 @@ func (ds *dataset) updateLabelIndex(key []byte, o Object, n int) {
 	}
 	ds.arena.side.objects += int64(size)
 	if len(ds.labels) == 0 {
-		ds.labels = nil // maps do not shrink
+		ds.labels = nil // release the memory, since Go maps never shrink
 	}
 }
 
@@ -72,5 +72,5 @@ func (db *DB) LabelledBy(term string) (int, iter.Seq[string]) {
 	}
 }
 
-// Terms returns all indexed terms in unspecified order.
+// Terms returns all terms in the label index (see [Labelled]), in unspecified order.
 func (db *DB) Terms() iter.Seq[string] { return maps.Keys(db.ds.labels) }

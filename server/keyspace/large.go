@@ -27,8 +27,8 @@ func (v *env) expectLarge(n int) {
 	}
 }
 
-// resizeLarge handles resizeExternal for a large value that must be reallocated. A growing value gets
-// 1/8 extra capacity.
+// resizeLarge resizes a large value on the Go heap when resizeExternal must reallocate it. A growing
+// value gets 1/8 extra capacity.
 func (ds *dataset) resizeLarge(number uint32, n int, tail []byte) {
 	old := ds.arena.side.at(number).bytes
 	capacity := n

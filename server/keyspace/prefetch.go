@@ -88,8 +88,8 @@ type DrawWarmer interface {
 // be cached already.
 const minPrefetchLen = 1 << 10
 
-// FarWarmer is a Warmer whose Far method reports whether prefetching is worthwhile, overriding the
-// length threshold.
+// FarWarmer is a Warmer whose Far method reports whether prefetching is worthwhile. Far replaces the
+// default test of the element count against minPrefetchLen.
 type FarWarmer interface {
 	Warmer
 	Far() bool

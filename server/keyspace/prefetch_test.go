@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Warm has no side effects, even with missing keys or more than WarmMax keys.
+// Prefetching with Warm has no side effects, even with missing keys or more than WarmMax keys.
 func TestWarmChangesNothing(t *testing.T) {
 	sp := New(Options{Databases: 1})
 	db := sp.DB(0)

@@ -106,7 +106,8 @@ func (db *DB) Each(fn func(Entry) bool) {
 const (
 	// randomTries is the number of attempts RandomKey makes to find an unexpired key.
 	randomTries = 100
-	// maxHiddenTries limits the attempts that land on keys in hidden slots.
+	// maxHiddenTries limits how often RandomKey retries after picking a key whose slot is being
+	// imported or has moved to another node.
 	maxHiddenTries = 10_000
 )
 

@@ -5,7 +5,7 @@ type bigValue struct {
 	bytes   []byte
 	object  Object
 	frozen  bool  // bytes[:len] may be shared and must not be modified in place
-	stale   bool  // the Object may have changed since it was measured
+	stale   bool  // the Object may have changed since size and version were computed
 	version uint8 // the Object's RDB version minus baseVersion, as last measured
 	size    int64 // the Object's size in bytes, as last measured
 }
@@ -29,8 +29,8 @@ type sideTable struct {
 }
 
 const (
-	// maxStale is the number of modified Objects that triggers remeasuring. It bounds the stale list
-	// when memory usage is never queried.
+	// maxStale is the number of modified Objects at which their sizes are recomputed. It bounds
+	// sideTable.stale when memory usage is never queried.
 	maxStale = 32
 	// measureSamples is the number of elements sampled to estimate an Object's size, as in MEMORY
 	// USAGE.
@@ -93,7 +93,8 @@ func (t *sideTable) countFreed(b []byte) {
 	}
 }
 
-// markStale schedules Object n, which is about to be modified, for remeasuring.
+// markStale schedules the size of Object n to be recomputed, because the Object is about to be
+// modified.
 func (t *sideTable) markStale(n uint32) {
 	v := t.at(n)
 	if v.stale {
@@ -106,7 +107,8 @@ func (t *sideTable) markStale(n uint32) {
 	t.stale = append(t.stale, n)
 }
 
-// measure updates the recorded size and RDB version of all stale Objects.
+// measure updates the recorded size and RDB version of all Objects modified since they were last
+// measured.
 func (t *sideTable) measure() {
 	for _, n := range t.stale {
 		v := t.at(n)

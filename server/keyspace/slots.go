@@ -23,9 +23,10 @@ type slotLists struct {
 }
 
 const (
-	// minSlotListsBudget is added to the key count to give the initial slotLists.budget.
+	// minSlotListsBudget plus the key count is how many key hashes may be added to the per-slot lists
+	// before they are dropped; see slotLists.budget.
 	minSlotListsBudget = 1 << 16
-	// slotListsIdleMs is how long unused lists are kept, in milliseconds.
+	// slotListsIdleMs is how long the per-slot key lists are kept while unused, in milliseconds.
 	slotListsIdleMs = 60_000
 )
 
@@ -50,9 +51,9 @@ func (db *DB) SlotLen(n int) int {
 	return int(db.ds.slots[n])
 }
 
-// ListSlots incrementally builds the index for [DB.SlotKeys] and reports whether it is complete.
-// SlotKeys must be called before the Space is next modified. ListSlots runs while more returns true;
-// nil means no limit.
+// ListSlots incrementally builds the per-slot key index for [DB.SlotKeys] and reports whether it is
+// complete. Call SlotKeys before the next write to the Space, which may drop the index. ListSlots runs
+// while more returns true; nil means no limit.
 func (db *DB) ListSlots(more func() bool) (done bool) {
 	ds := db.ds
 	if ds.slotLists == nil {
@@ -105,8 +106,8 @@ func (l *slotLists) add(key []byte, h uint64) {
 	*to = append(*to, uint32(h))
 }
 
-// addToSlotLists indexes the key of a new cell. When the budget runs out it drops the lists, and the
-// next ListSlots rebuilds them.
+// addToSlotLists adds the key of a new cell to the per-slot key lists. To bound their growth, it drops
+// the lists when slotLists.budget runs out, and the next ListSlots rebuilds them.
 func (ds *dataset) addToSlotLists(key []byte) {
 	ds.slotLists.add(key, ds.arena.hash.sum(key))
 	if ds.slotLists.budget--; ds.slotLists.budget < 0 {

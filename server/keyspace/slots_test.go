@@ -75,7 +75,7 @@ func checkSlotKeys(t *testing.T, db *DB, number int, keys map[string]bool) {
 	}
 }
 
-// Slot lists are dropped when they are idle or have grown too much.
+// The per-slot key lists behind SlotKeys are freed when they are unused or have grown too much.
 func TestSlotListsAreDropped(t *testing.T) {
 	s := New(Options{CountSlots: true})
 	db := s.DB(0)

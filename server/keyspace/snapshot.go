@@ -29,7 +29,7 @@ type Record struct {
 type Snapshot struct {
 	space *Space // nil when closed
 	sink  func(Record)
-	parts []*snapshotPart // unfinished parts, in database order
+	parts []*snapshotPart // progress in each unfinished database, in order
 	sizes []DBSize
 	only  *[slot.Count]bool // slots to include; nil means all
 }
@@ -61,10 +61,10 @@ type snapshotPart struct {
 	cursor   uint64
 
 	detached bool
-	async    bool // whether the flush that detached it was asynchronous
-	keys     int  // key count when the dataset was detached
+	async    bool // the dataset was flushed with ASYNC
+	keys     int  // key count when the dataset was flushed
 	chunk    int  // chunk being scanned
-	at       int  // scan position in the chunk, in units
+	at       int  // scan position in the chunk, in 16-byte units
 }
 
 // BeginSnapshot opens a snapshot. sink is called from Step, and just before any write that modifies or
@@ -130,7 +130,7 @@ func (sn *Snapshot) Abort() {
 	sn.space = nil
 }
 
-// step continues the scan and reports whether the part is complete.
+// step continues the snapshot's scan of one dataset and reports whether that scan is complete.
 func (u *snapshotPart) step(more func() bool) bool {
 	if u.detached {
 		return u.stepChunks(more)
@@ -178,7 +178,8 @@ func (ds *dataset) preserve(c cell) {
 	}
 }
 
-// record passes c to the sink, unless c is already recorded or is newer than the snapshot.
+// record passes the entry in c to the snapshot's sink callback, unless it was already passed or was
+// created after the snapshot began.
 func (u *snapshotPart) record(c cell) {
 	ds := u.ds
 	if c.epoch() == ds.epochs.current() {
@@ -200,7 +201,8 @@ func (u *snapshotPart) record(c cell) {
 	u.snapshot.sink(r)
 }
 
-// freeze makes an external value copy-on-write, so that the receiver of r can retain it.
+// freeze makes a value on the Go heap copy-on-write, so that the receiver of snapshot record r can
+// retain it.
 func (ds *dataset) freeze(c cell, l layout, r *Record) {
 	if r.Object != nil {
 		r.Object = r.Object.Freeze()
@@ -211,8 +213,8 @@ func (ds *dataset) freeze(c cell, l layout, r *Record) {
 	r.Keep = true
 }
 
-// share freezes an external byte value so that two entries can share it. It clips the capacity, so
-// neither can append in place.
+// share marks a byte value on the Go heap as immutable so that two entries can share it. It clips the
+// capacity, so neither can append in place.
 func (ds *dataset) share(c cell) {
 	l := c.layout()
 	if l.flags&valueExternal == 0 {
@@ -236,7 +238,7 @@ func (u *snapshotPart) detach(async bool) {
 	})
 }
 
-// stepChunks continues the arena scan of a detached dataset.
+// stepChunks continues the arena scan of a dataset that was flushed during the snapshot.
 func (u *snapshotPart) stepChunks(more func() bool) bool {
 	a := &u.ds.arena
 	for ; u.chunk < len(a.chunks); u.chunk++ {
@@ -260,8 +262,8 @@ func (u *snapshotPart) stepChunks(more func() bool) bool {
 	return true
 }
 
-// recordNext advances the arena scan by one cell. If the cell is live, it records it and frees its
-// external value.
+// recordNext advances the arena scan of a flushed dataset by one cell. A live cell is recorded in the
+// snapshot, and any value it has on the Go heap is freed.
 func (u *snapshotPart) recordNext() {
 	a := &u.ds.arena
 	ref := uint32(u.chunk)<<chunkShift | uint32(u.at)
@@ -277,10 +279,10 @@ func (u *snapshotPart) recordNext() {
 	}
 }
 
-// discard frees the remainder of a detached dataset.
+// discard frees the remainder of a dataset that was flushed during the snapshot.
 func (u *snapshotPart) discard() { u.snapshot.space.discard(u.ds, u.keys, u.async) }
 
-// addDetached adds the memory of detached datasets to st.
+// addDetached adds to st the memory of flushed datasets that the snapshot still holds.
 func (sn *Snapshot) addDetached(st *Stats) {
 	for _, u := range sn.parts {
 		if u.detached {

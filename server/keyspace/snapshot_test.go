@@ -97,7 +97,8 @@ func TestDetachedDatasetIsFreedIncrementally(t *testing.T) {
 	}
 }
 
-// A snapshot records all keys even after enough aborted snapshots to wrap the one-byte epoch.
+// A snapshot records all keys even after enough aborted snapshots to wrap the one-byte snapshot number
+// (epoch) stored in each entry.
 func TestEpochsWrapAround(t *testing.T) {
 	for _, maintained := range []bool{false, true} {
 		s := newTestSpace(t, Options{})
@@ -107,7 +108,7 @@ func TestEpochsWrapAround(t *testing.T) {
 		for round := range 700 {
 			sn, _ := collect(t, s)
 			for range round % 3 {
-				sn.Step(func() bool { return false }) // stamps some entries
+				sn.Step(func() bool { return false }) // gives only some entries the new epoch
 			}
 			mustSet(t, s.DB(0), fmt.Sprint("k", round%500), "v", SetOpt{})
 			sn.Abort()
@@ -136,7 +137,8 @@ func TestEpochsWrapAround(t *testing.T) {
 	}
 }
 
-// A value recorded with Keep is unaffected by later writes to the key, and appending does not copy it.
+// A value that a snapshot's consumer may retain (Record.Keep) is unaffected by later writes to the key,
+// and appending does not copy it.
 func TestKeptValuesDoNotChange(t *testing.T) {
 	s := newTestSpace(t, Options{})
 	db := s.DB(0)

@@ -107,8 +107,8 @@ func (s *Space) Now() int64 { return s.env.now }
 // ExpirePolicy returns the current expire policy; see [Options].
 func (s *Space) ExpirePolicy() ExpirePolicy { return s.env.policy() }
 
-// SetAccess configures LRU or LFU tracking. Existing access marks are reinterpreted, not converted, as
-// in Redis after a change of maxmemory-policy.
+// SetAccess configures LRU or LFU tracking. Each key's existing LRU/LFU bits are reinterpreted, not
+// converted, as in Redis after a change of maxmemory-policy.
 func (s *Space) SetAccess(a Access) { s.env.access = a }
 
 // SwapDB swaps the contents of databases i and j. An open snapshot keeps using the original database
@@ -213,9 +213,9 @@ func (s *Space) Fill(on bool) {
 	}
 }
 
-// Maintain runs one time slice of table resizing, arena compaction and epoch restamping, and reports
-// whether work remains. The owner calls it periodically. more is polled to check whether time remains;
-// nil means no limit.
+// Maintain runs one time slice of table resizing, arena compaction and refreshing of the entries'
+// snapshot numbers (see epochs), and reports whether work remains. The event loop calls it
+// periodically. more is polled to check whether time remains; nil means no limit.
 func (s *Space) Maintain(more func() bool) (busy bool) {
 	more = orAlways(more)
 	for _, db := range s.dbs {
@@ -242,7 +242,8 @@ func (ds *dataset) maintain(more func() bool) (busy bool) {
 		}
 	}
 	if ds.dropIdleSlotLists(); ds.slotLists != nil && !ds.slotLists.done {
-		return ds.restamp(more) // cells must not move while the slot lists are being built
+		// Skip compaction: cells must not move while an arena scan builds the per-slot key lists.
+		return ds.restamp(more)
 	}
 	return ds.restamp(more) || ds.compact(more)
 }

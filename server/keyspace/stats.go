@@ -14,7 +14,7 @@ type Stats struct {
 	Chunks         int   // number of mapped chunks
 	ChunksMax      int   // chunk limit per database
 	Rehashing      bool  // a table is growing or shrinking
-	Compacting     bool  // a chunk is being evacuated
+	Compacting     bool  // compaction is emptying an arena chunk
 	LazyPending    int64 // keys waiting to be freed in the background
 	LazyFreed      int64 // total keys freed in the background
 	ExpiredTotal   int64 // total keys deleted by expiration

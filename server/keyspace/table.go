@@ -55,7 +55,8 @@ type entryRef struct {
 	tag uint8
 }
 
-// tagOf returns the tag of a hash; never zero, which means empty.
+// tagOf returns the hash byte that a bucket stores for an entry. It is never zero, which marks an empty
+// position.
 func tagOf(h uint64) uint8 {
 	t := uint8(h >> 56)
 	if t == 0 {
@@ -214,8 +215,8 @@ func (t *table) fillGap(head, b *bucket, k int) {
 	}
 }
 
-// splitNext splits one bucket. Growth stops when the level is complete, unless the load is still above
-// maxLoad.
+// splitNext splits one bucket. Growth stops when the bucket count reaches a power of two, unless the
+// load is still above maxLoad.
 func (t *table) splitNext() {
 	from := t.split
 	to := uint64(1)<<t.level + from

@@ -77,8 +77,8 @@ func (ds *dataset) resizeValue(h uint64, b *bucket, k, n int, tail []byte) (cell
 	return ds.arena.cell(ref), nil
 }
 
-// resizeExternal implements resizeValue for a value in the side table. A frozen value is copied unless
-// the change is a pure append.
+// resizeExternal implements resizeValue for a value on the Go heap. A value shared with a snapshot or
+// another key is copied unless the change is a pure append.
 func (ds *dataset) resizeExternal(number uint32, n int, tail []byte) {
 	v := ds.arena.side.at(number)
 	if v.object != nil {

@@ -36,7 +36,7 @@ func (s *Space) RDBVersion() int {
 	return baseVersion + newest
 }
 
-// setVersion records that v needs baseVersion+above.
+// setVersion records that v needs RDB version baseVersion+above, and updates the per-version counts.
 func (t *sideTable) setVersion(v *bigValue, above uint8) {
 	t.byVersion[v.version]--
 	t.byVersion[above]++

@@ -36,7 +36,7 @@ func (v *env) markFor(m *AccessMark) uint32 {
 	return v.newMark()
 }
 
-// put stores ct, taking its expiry and access mark from o or from the overwritten entry.
+// put stores the entry ct, taking its expiry and LRU/LFU state from o or from the overwritten entry.
 func (db *DB) put(ct *content, big *bigValue, o SetOpt) error {
 	env := &db.space.env
 	h := db.space.hash.sum(ct.key)
@@ -59,7 +59,7 @@ func (db *DB) put(ct *content, big *bigValue, o SetOpt) error {
 	return db.overwrite(h, b, k, ct, big)
 }
 
-// store is like put but keeps the expiry and access mark in ct.
+// store is like put but keeps the expiry and LRU/LFU state given in ct.
 func (db *DB) store(h uint64, ct *content, big *bigValue) error {
 	b, k := db.locate(h, ct.key)
 	if b == nil {
@@ -110,8 +110,8 @@ func (db *DB) overwrite(h uint64, b *bucket, k int, ct *content, big *bigValue) 
 	return nil
 }
 
-// reuse overwrites an external byte value in place if its buffer is unshared and of similar size. It
-// reports whether it did.
+// reuse overwrites a byte value on the Go heap in place if its buffer is unshared and close to the new
+// value in size. It reports whether it did.
 func (ds *dataset) reuse(c cell, l layout, ct *content) bool {
 	n := sideIndex(c.inCellValue(l))
 	v := ds.arena.side.at(n)
