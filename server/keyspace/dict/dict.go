@@ -52,7 +52,7 @@ func tagOf(h uint64) byte { return byte(h >> 56) }
 // size returns the number of pages.
 func (d *Dict) size() uint64 { return 1<<d.level + d.split }
 
-// home returns the number of the page a hash belongs to.
+// home returns the index of the page (hash bucket) for hash h.
 func (d *Dict) home(h uint64) uint64 {
 	mask := uint64(1)<<d.level - 1
 	i := h & mask
@@ -128,7 +128,7 @@ func (d *Dict) Set(key, val []byte) (isNew bool) {
 	i := d.home(h)
 	e, index, ok := d.pages.at(i).find(tagOf(h), key)
 	if ok && len(val) == 0 && len(d.pages.at(i).val(e)) == 0 {
-		return false // re-adding a set member changes nothing
+		return false // both values are empty, as when a set member is re-added
 	}
 	before := d.pages.at(i).bytes()
 	p := d.pages.mutablePage(i)
@@ -192,7 +192,7 @@ func (d *Dict) Delete(key []byte) bool {
 	return true
 }
 
-// splitNext splits the page at the split pointer and advances the pointer.
+// splitNext grows the table by one linear hashing step: it splits page d.split and advances that index.
 func (d *Dict) splitNext() {
 	from := d.pages.at(d.split)
 	bit := uint64(1) << d.level

@@ -256,7 +256,7 @@ func TestScanMissesNothing(t *testing.T) {
 	})
 }
 
-// Random is uniform, with and without lookahead.
+// Random is uniform, whether or not its random values were peeked in advance for prefetching.
 func TestRandomIsUniform(t *testing.T) {
 	d := New()
 	const entries, each = 300, 200

@@ -26,9 +26,9 @@ type directory struct {
 	ownsSegmentList bool        // the segments slice is not shared
 	own             []ownership // parallel to segments
 
-	// maxGroupCount is an upper bound on the number of entries in any group. An incremental sweep
-	// tightens it: sweepMax is the largest count among the groups before sweepPos and the groups
-	// modified during the sweep.
+	// maxGroupCount is an upper bound on the entries in any group of groupPages pages, for Random's
+	// rejection sampling. An incremental sweep tightens it: sweepMax is the largest count among the
+	// groups before sweepPos and the groups modified during the sweep.
 	maxGroupCount, sweepMax int
 	sweepPos                uint64
 }
@@ -43,7 +43,7 @@ func (s *directory) at(i uint64) *page {
 	return &s.segments[i>>segmentShift].pages[i&segmentMask]
 }
 
-// group returns the counts of pages i*groupPages and following.
+// group returns the entry counts of the groupPages pages that start at page i*groupPages.
 func (s *directory) group(i uint64) group {
 	i *= groupPages
 	return s.segments[i>>segmentShift].counts[i&segmentMask/groupPages]
@@ -65,8 +65,8 @@ func (s *directory) updateCount(i uint64) {
 	s.maxGroupCount, s.sweepMax = max(s.maxGroupCount, n), max(s.sweepMax, n)
 }
 
-// refineMaxGroupCount advances the sweep by one group, and updates maxGroupCount when the sweep
-// completes.
+// refineMaxGroupCount examines one more page group in an incremental search for the fullest one, and
+// updates maxGroupCount after the last group.
 func (s *directory) refineMaxGroupCount() {
 	if s.sweepPos < s.groups() {
 		s.sweepMax = max(s.sweepMax, s.group(s.sweepPos).sum())
@@ -76,7 +76,7 @@ func (s *directory) refineMaxGroupCount() {
 	s.maxGroupCount, s.sweepMax, s.sweepPos = s.sweepMax, 0, 0
 }
 
-// share marks everything as shared, so that later writes copy first.
+// share marks all segments and pages as shared with a snapshot, so that later writes copy them first.
 func (s *directory) share() {
 	s.shared, s.ownsSegmentList, s.own = true, false, nil
 }

@@ -52,7 +52,8 @@ func (d *Dict) Random(r rand.Source) (key, val []byte) {
 
 // randomPosition performs one round of rejection sampling: it maps the random value x to a page group
 // and a position in it, and reports whether that position holds an entry. The mapping barely depends on
-// the page count, so a peeked value usually selects the same page when it is consumed.
+// the page count, so the page that WarmDraws prefetched for x is usually still the one selected after
+// the table has changed.
 func (d *Dict) randomPosition(x uint64) (page uint64, pos int, taken bool) {
 	groups := d.pages.groups()
 	i := x & (1<<bits.Len64(groups-1) - 1)

@@ -1,6 +1,6 @@
 package dict
 
-// groupPages is the number of pages per group.
+// groupPages is the number of pages whose one-byte entry counts are packed into one uint64 (a group).
 const groupPages = 8
 
 // group packs the entry counts of consecutive pages, one byte per page. Counts saturate at

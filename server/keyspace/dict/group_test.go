@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A group behaves like an array of counts.
+// A group, which packs per-page entry counts into a uint64, behaves like an array of those counts.
 func TestGroup(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var g group

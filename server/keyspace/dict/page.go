@@ -76,7 +76,7 @@ const (
 // find returns the offsets and the index of the entry for key.
 func (p *page) find(tag byte, key []byte) (e entry, index int, ok bool) {
 	n, tags := p.count(), p.tagsAt()
-	passed, at := 0, 0 // the number of entries before at
+	passed, at := 0, 0 // passed counts the entries before byte offset at
 	for from := 0; from < n; from += wordBytes {
 		diff := p.word(tags+from) ^ uint64(tag)*lowBits
 		// Compare eight tags at a time: a zero byte in diff, which is a match, gets its high bit set.
@@ -285,7 +285,8 @@ func (p *page) remove(e entry, index int) {
 	}
 }
 
-// removeExternal removes blob n by moving the last blob into its position.
+// removeExternal removes the n-th of the long entries stored outside the page, by moving the last one
+// into its position.
 func (p *page) removeExternal(n int) {
 	last := len(p.external.blobs) - 1
 	if last == 0 {
@@ -312,7 +313,8 @@ func (p *page) trim() {
 	}
 }
 
-// clone returns a copy of p that shares only the external blobs, which are copied on write.
+// clone returns a copy of p that shares only the long entries stored outside the page, which are copied
+// on write.
 func (p *page) clone() page {
 	c := page{data: append(makeData(len(p.data)), p.data...)}
 	if p.external != nil {
