@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
 
-// fieldExpiries holds the expiry times of a hash's fields.
+// times holds the expiry times of a hash's fields.
 type times struct {
 	at *dict.Dict // field -> 8-byte Unix milliseconds; allocated on first use
 	// next is a lower bound on the earliest expiry, or math.MaxInt64 if there is none. Each complete
