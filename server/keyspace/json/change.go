@@ -28,8 +28,8 @@ func (d *Doc) Change(m *Matches, edit Edit) bool {
 	return keep
 }
 
-// Replace is a fast path that replaces the match of a static path in a flat document with v. In other
-// cases it returns false; use [Doc.Change] then.
+// Replace is a fast path that replaces the match with v if the path can match only once (Path.Static)
+// and the document is stored as flat text. In other cases it returns false; use [Doc.Change] then.
 func (d *Doc) Replace(m *Matches, v Value) bool {
 	if m.to == 0 {
 		return false
@@ -81,7 +81,8 @@ func (e *editor) text(v Value, matches []int, depth int) Value {
 	return buildValue(append(out, v.text[len(v.text)-1]), e.owner)
 }
 
-// oneMember is the single-match fast path of members. It copies the surrounding text in bulk.
+// oneMember is the fast path of editor.members for a single path match. It copies the text around the
+// edited member in bulk.
 func (e *editor) oneMember(dst, members []byte, isObject bool, matches []int, depth int) []byte {
 	begin := memberOffset(members, isObject, int(e.matches.At(matches[0])[depth]))
 	from := begin

@@ -34,7 +34,7 @@ func Of(text []byte) Value {
 	if len(text) <= TextMax {
 		return Text(text)
 	}
-	// A fresh owner token forces every user to copy the value before modifying it.
+	// No document holds this new copy-on-write token, so each must copy the value before modifying it.
 	return buildValue(text, new(owner))
 }
 

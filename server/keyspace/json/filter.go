@@ -93,7 +93,7 @@ func (w *walker) eachOf(t *term, v Value, visit func(Value) bool) {
 		inner.budget = w.budget
 		return more
 	}
-	_ = inner.walk(v, t.path) // an exhausted budget is propagated below
+	_ = inner.walk(v, t.path) // the work limit error is passed on through w.budget
 	w.budget = inner.budget
 }
 
@@ -172,7 +172,7 @@ type regex struct {
 const (
 	maxPatternBytes  = 1000
 	maxPatternStates = 10_000
-	compileWork      = 200 // budget charged per state for compiling
+	compileWork      = 200 // work budget charged per NFA state to compile a regex
 )
 
 // compileRegex compiles prefix+pattern+suffix. An oversized pattern gives a regex that matches nothing

@@ -64,14 +64,15 @@ func (p *Path) First(root Value) (v Value, ok bool, err error) {
 	return v, ok, err
 }
 
-// follow returns the match of a static path.
+// follow returns the value that steps select in v. The path must be static: it can match at most once.
 func follow(v Value, steps []step) (Value, bool) {
 	var scratch [8]int32
 	v, _, ok := locate(v, steps, scratch[:0])
 	return v, ok
 }
 
-// locate resolves a static path and appends the position of the match to pos.
+// locate resolves a static path (one with at most one match) and appends the position of the match to
+// pos.
 func locate(v Value, steps []step, pos Place) (Value, Place, bool) {
 	for i := range steps {
 		s, at, ok := &steps[i], -1, true
@@ -79,7 +80,7 @@ func locate(v Value, steps []step, pos Place) (Value, Place, bool) {
 		case t == Object && len(s.names) == 1:
 			at, v = v.Member(s.names[0])
 		case t == Array && len(s.indexes) == 1:
-			if at = s.indexes[0]; at < 0 { // from the end
+			if at = s.indexes[0]; at < 0 { // a negative index counts from the end
 				at += v.Len()
 			}
 			if at >= 0 {
@@ -187,8 +188,8 @@ func (w *walker) applySelector(v Value, s *step, rest []step) error {
 	return nil
 }
 
-// chargeLookup charges the budget for the n-th key or index lookup of one step in v. Lookup 0 is
-// already charged by walk.
+// chargeLookup charges the work budget for the n-th key or index that one path segment, such as
+// [1,2,3], looks up in v. walk has already charged for lookup 0.
 func (w *walker) chargeLookup(n int, v Value) error {
 	if n > 0 {
 		w.budget -= min(v.ownSize(), TextMax)
@@ -245,7 +246,8 @@ func (p *Path) FindIf(root Value, wanted func(Value) bool) (*Matches, error) {
 			return m, nil
 		}
 		m.indexes, m.ends = pos, append(m.inline.end[:0], len(pos))
-		if root.node == nil { // v.text is a subslice of root.text
+		// v.text is a subslice of root.text, so the difference in capacity is its offset.
+		if root.node == nil {
 			m.from = cap(root.text) - cap(v.text)
 			m.to = m.from + len(v.text)
 		}

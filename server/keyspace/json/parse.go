@@ -367,7 +367,7 @@ func (p *parser) unicode() error {
 	return nil
 }
 
-// hex4 reads the letter u and four digits.
+// hex4 parses the uXXXX part of a Unicode escape.
 func (p *parser) hex4() (rune, error) {
 	p.at++
 	if p.at+4 > len(p.src) {

@@ -66,7 +66,8 @@ func ParsePath(text []byte) (*Path, error) {
 // ParseQuery is like ParsePath but also accepts expressions such as "$.a + 1" or "$.list.length()".
 // Read-only commands use it.
 func ParseQuery(text []byte) (*Path, error) {
-	// These expressions would otherwise parse as legacy member names.
+	// Detect expressions such as -$.a and $~, which would otherwise parse as member names in the legacy
+	// (RedisJSON v1) path syntax.
 	calculates := bytes.HasPrefix(text, []byte("-$")) || bytes.HasPrefix(text, []byte("+$")) || string(text) == "$~"
 	p, err := parsePath(text)
 	if err == nil && !calculates {
@@ -117,8 +118,8 @@ func parsePath(text []byte) (*Path, error) {
 // Root reports whether the path selects the whole document.
 func (p *Path) Root() bool { return len(p.steps) == 0 && p.result == nil }
 
-// Parent splits a static, non-root path into its parent and the quoted key of its last step. name is
-// nil if that step is an array index.
+// Parent splits a non-root path with at most one match (Static) into its parent and the quoted key of
+// its last step. name is nil if that step is an array index.
 func (p *Path) Parent() (parent *Path, name []byte) {
 	last := len(p.steps) - 1
 	if names := p.steps[last].names; len(names) > 0 {

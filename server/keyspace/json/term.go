@@ -123,7 +123,7 @@ func (s *pathScanner) operator(level int, err error) string {
 		if op[0] < 'a' || op[0] > 'z' || !unquoted[s.peek()] {
 			return op
 		}
-		s.at = from // only a prefix of a longer word
+		s.at = from // backtrack: op is only a prefix of a longer word
 	}
 	return ""
 }
