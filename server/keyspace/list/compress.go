@@ -64,7 +64,7 @@ func (l *List) compressAt(i int) {
 }
 
 // nearEnd reports whether the node holding elements [first, first+count) is among the first or last
-// Depth nodes.
+// l.Depth nodes, which stay uncompressed.
 func (l *List) nearEnd(first, count int) bool {
 	after := first + count
 	for range l.Depth {

@@ -282,8 +282,8 @@ func (l *List) Delete(i, n int) {
 	l.compressAt(i)
 }
 
-// deleteFirst removes elements from the front of n. If n is in the front buffer, the freed bytes become
-// headroom.
+// deleteFirst removes elements from the front of node n. If n is backed by the list's frontBuffer, the
+// freed bytes become space for later prepends.
 func (l *List) deleteFirst(n *node, deleted int) {
 	inFrontBuffer := l.front.holds(n)
 	size := len(n.data)

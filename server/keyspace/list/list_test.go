@@ -252,7 +252,8 @@ func TestSnapshotConcurrentRead(t *testing.T) {
 	}
 }
 
-// A list keeps the listpack encoding up to the fill limit, and converts back at half the limit.
+// A list keeps the listpack encoding up to list-max-listpack-size, and a quicklist converts back at
+// half that limit.
 func TestGrowAndShrink(t *testing.T) {
 	l := Of(listpack.New())
 	for range 4 {

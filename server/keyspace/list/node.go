@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// sizeSafetyLimit caps the bytes in a node when fill limits the element count.
+	// sizeSafetyLimit caps the bytes in a node when list-max-listpack-size is an element count.
 	sizeSafetyLimit = 8192
 	// overhead is the estimated listpack overhead per element, in bytes.
 	overhead = 8
@@ -22,7 +22,7 @@ func limits(fill int) (bytes, elements int) {
 	return 2048 << level, math.MaxInt
 }
 
-// exceeds reports whether a node of the given size would exceed the fill limit.
+// exceeds reports whether a node of the given size would exceed a list-max-listpack-size of fill.
 func exceeds(fill, bytes, elements int) bool {
 	maxBytes, maxElements := limits(fill)
 	if fill < 0 {
@@ -105,6 +105,6 @@ func withCapacity(b []byte, to int) []byte {
 	return g[:copy(g, b)]
 }
 
-// Fits reports whether a list of the given size is within the fill limit and can keep the listpack
-// encoding.
+// Fits reports whether a list of the given size can keep the listpack encoding under a
+// list-max-listpack-size of fill.
 func Fits(fill, bytes, elements int) bool { return !exceeds(fill, bytes, elements) }

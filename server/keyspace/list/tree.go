@@ -41,7 +41,7 @@ func (l *List) seek(i int, p *path) (offset int) {
 				k++
 			}
 		} else {
-			back := total - i // from the end, at least 1
+			back := total - i // position counted from the end; 1 is the last element
 			k = len(b.children) - 1
 			for back > b.children[k].count {
 				back -= b.children[k].count
@@ -148,7 +148,7 @@ func (l *List) addNode(at int, n *node) {
 	}
 }
 
-// add adjusts the element counts on p at heights from through to.
+// add adjusts the element count of each subtree on p whose height is in [from, to] by the given amount.
 func (p *path) add(from, to, by int) {
 	for h := from; h <= to; h++ {
 		p.branch[h].children[p.child[h]].count += by
