@@ -77,7 +77,7 @@ func compareDraft(t *testing.T, d *Draft, v View, want map[string]string) {
 	}
 }
 
-// A scan misses no field when the draft is committed partway through.
+// A scan misses no field when the buffered changes of a Draft are committed partway through.
 func TestScanResumesAfterCommit(t *testing.T) {
 	for n := range 100 {
 		var d Draft

@@ -77,7 +77,7 @@ type View struct {
 	large *Map
 }
 
-// ViewOf returns the view of a value of the kind Own.
+// ViewOf returns a read-only view of v, which must be a custom-type value (keyspace.Own).
 func ViewOf(v keyspace.Value) View {
 	if v.Object != nil {
 		return View{large: v.Object.(*Map)}
