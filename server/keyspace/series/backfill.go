@@ -13,12 +13,13 @@ type Backfill struct {
 	changed  map[int][]Sample // decoded, modified chunks by index
 	buffered int              // samples in changed
 
-	// The last decoded chunk, cached when its sample was rejected.
+	// unchanged caches the last chunk that was decoded for a sample that Add then rejected, to avoid
+	// decoding it again. unchangedAt is the chunk's index.
 	unchanged   []Sample
 	unchangedAt int
 }
 
-// Backfill begins a backfill.
+// Backfill starts a batch of out-of-order insertions into s.
 func (s *Series) Backfill() *Backfill { return &Backfill{s: s, changed: make(map[int][]Sample)} }
 
 // Late reports whether t is before the newest sample.
@@ -56,7 +57,7 @@ func (b *Backfill) Add(new Sample, p Policy) error {
 // Held returns the number of decoded samples buffered until Flush.
 func (b *Backfill) Held() int { return b.buffered }
 
-// Flush stores the samples. The backfill can continue afterwards.
+// Flush writes the buffered out-of-order samples to the series. More samples may be added afterwards.
 func (b *Backfill) Flush() {
 	if b.unchanged = nil; b.buffered == 0 {
 		return

@@ -101,7 +101,7 @@ type window struct{ leading, trailing uint8 }
 // length returns the number of meaningful bits.
 func (w window) length() int { return 64 - int(w.leading) - int(w.trailing) }
 
-// noWindow is the initial, empty window.
+// noWindow is the initial state of Gorilla XOR encoding: a range with no meaningful bits.
 var noWindow = window{32, 32}
 
 const (

@@ -70,7 +70,7 @@ type summary struct {
 
 func (m *summary) count() int { return m.values.n + m.values.nan }
 
-// extend adds the interval up to x to the integral and makes x the tail.
+// extend adds the interval from the last sample to x to the integral, and makes x the last sample.
 func (m *summary) extend(x Sample) {
 	if m.count() == 0 {
 		m.head = x
@@ -99,7 +99,9 @@ func (s *Series) summaryOf(c *chunk) *summary {
 	if m != nil && m.count() == int(c.n) && math.Float64bits(m.tail.Value) == math.Float64bits(c.last.Value) {
 		return m
 	}
-	if s.summaries == nil || len(s.summaries) > len(s.chunks) { // drop entries orphaned by copy-on-write
+	// Reset the cache when it outgrows the series: it then has entries for chunks that copy-on-write
+	// replaced.
+	if s.summaries == nil || len(s.summaries) > len(s.chunks) {
 		s.summaries = make(map[*chunk]*summary)
 	}
 	m = new(summary)

@@ -70,7 +70,7 @@ type Series struct {
 	Labels []Label
 	Source string // source key of the compaction rule that feeds this series, if any
 
-	summaries map[*chunk]*summary // see Rebucket
+	summaries map[*chunk]*summary // cached aggregates per chunk; see Rebucket
 
 	_ [8]byte // pads the struct to three CPU cache lines
 }
@@ -230,7 +230,7 @@ func (s *Series) dropExpiredChunks() {
 			begin = min(begin, r.Open)
 		}
 		if r.Aggregator == AggTWA {
-			spare = 1 // TWA needs the sample before the bucket
+			spare = 1 // a time-weighted average needs the sample before the bucket
 		}
 	}
 	for expired < len(s.chunks)-1 && s.chunks[expired].last.Time < begin {
@@ -328,7 +328,9 @@ func (s *Series) Cost(q *Query) int64 {
 func (s *Series) Near(q *Query, chunks int) int64 {
 	first := min(s.chunkOf(q.To), len(s.chunks)-1) + 1 - chunks
 	if first <= 0 || slices.Contains(q.Aggregators, AggTWA) && (q.ByValue || q.Times != nil) {
-		return q.From // a filtered TWA needs the previous matching sample
+		// Do not narrow. A filtered time-weighted average needs the previous matching sample, which may
+		// be in any earlier chunk.
+		return q.From
 	}
 	t := s.chunks[first].first.Time
 	if len(q.Aggregators) > 0 {
@@ -398,7 +400,8 @@ func (s *Series) Value(name string) (string, bool) {
 // the end of that chunk's data.
 func (s *Series) WarmEnd(step int) byte {
 	if step == 0 || len(s.chunks) == 0 {
-		return byte(len(s.chunks)) ^ byte(len(s.Rules)) // load both ends of the hot fields
+		// Read both ends of the fields that an append uses, to load their cache lines.
+		return byte(len(s.chunks)) ^ byte(len(s.Rules))
 	}
 	c := s.chunks[len(s.chunks)-1]
 	if n := len(c.bits.data); step == 2 && n > 0 {
