@@ -90,7 +90,7 @@ func hashBloom(item []byte) bloomHash {
 // faster than dividing.
 func (l *bloomSubFilter) bitIndex(h bloomHash, i uint64) uint64 {
 	sum := h.a + i*h.b
-	quotient, _ := bits.Mul64(sum, l.inverse) // may be slightly too small
+	quotient, _ := bits.Mul64(sum, l.inverse) // sum/n, possibly too small; corrected below
 	rest := sum - quotient*l.n
 	for rest >= l.n {
 		rest -= l.n
@@ -133,7 +133,8 @@ func (b *Bloom) has(h bloomHash) bool {
 // cached, and the CPU already loads them in parallel.
 const minPrefetchBytes = 8 << 20
 
-// Far implements [keyspace.FarWarmer].
+// Far implements [keyspace.FarWarmer]: it reports whether the newest sub-filter is large enough for
+// prefetching to help.
 func (b *Bloom) Far() bool { return b.subFilters[len(b.subFilters)-1].bits.size >= minPrefetchBytes }
 
 // Warm implements [keyspace.Warmer].
@@ -168,7 +169,8 @@ func (b *Bloom) AddWithin(item []byte, limit int64) (bool, error) {
 	return true, nil
 }
 
-// grow appends a sub-filter. It creates only sub-filters that AddLink can load.
+// grow appends a sub-filter. It stays within the limits that AddLink checks, so the filter can be
+// loaded again after it is saved.
 func (b *Bloom) grow(limit int64) error {
 	last := &b.subFilters[len(b.subFilters)-1]
 	if b.expansion == 0 || last.capacity > BloomCapacityMax*BloomExpansionMax/uint64(b.expansion) {
@@ -327,8 +329,8 @@ type BloomLink struct {
 	Data                          [][]byte // the bit array: pages when saving, a single slice when loading
 }
 
-// Each sub-filter halves the error rate and adds a hash function, and a float64 can be halved about
-// 1075 times.
+// Limits that a valid Bloom filter cannot reach: each sub-filter halves the error rate and adds a hash
+// function, and a float64 can be halved only about 1075 times.
 const (
 	maxSubFilters = 1100
 	maxHashes     = 1100

@@ -56,7 +56,8 @@ func (d *Digest) Weight() float64 { return d.mergedWeight + d.unmergedWeight }
 
 // Add adds an observation with the given weight.
 func (d *Digest) Add(value, weight float64) {
-	// If compression has left the digest full, compressing again for each number would be quadratic.
+	// Compress when the digest is full. If the last compression left it full, wait until the centroids
+	// have doubled: compressing on every Add would take quadratic time.
 	if n := len(d.centroids); n >= d.capacity() && (d.merged < d.capacity() || n >= 2*d.merged) {
 		d.compress()
 	}
@@ -310,8 +311,8 @@ func ReadDigest(p *DigestParts) (*Digest, error) {
 			return nil, errData
 		}
 		d.centroids[i] = centroid{p.Means[i], p.Weights[i]}
-		// Files from older versions may contain overflowed means. The previous centroid is the best
-		// estimate.
+		// Files from older versions may contain means that overflowed. Replace such a mean with the
+		// previous centroid's, which is the best estimate.
 		if !isFinite(p.Means[i]) {
 			if d.centroids[i].mean = p.Min; i > 0 {
 				d.centroids[i].mean = d.centroids[i-1].mean

@@ -72,7 +72,7 @@ func TestSameBytesAsRedis(t *testing.T) {
 	}
 }
 
-// Neither filter has false negatives, and the Bloom filter has few false positives.
+// Neither Bloom nor cuckoo filters have false negatives, and the Bloom filter has few false positives.
 func TestFilters(t *testing.T) {
 	b, c := NewBloom(0.01, 100, 2), NewCuckoo(1024, 2, 20, 1)
 	const n = 20_000
