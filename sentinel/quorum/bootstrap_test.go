@@ -178,8 +178,8 @@ func TestBootstrapExpect(t *testing.T) {
 	})
 }
 
-// A bootstrap promise survives kill -9 and does not move to another candidate while the first may still
-// rely on it.
+// A sentinel's promise to join a bootstrap candidate survives kill -9. It does not move to another
+// candidate while the first may still rely on it.
 func TestPromiseIsDurable(t *testing.T) {
 	simulate(t, 3, 3, func(t *testing.T, b *testCluster) {
 		b.nodes[0].start()
@@ -267,8 +267,8 @@ func TestHighestConfigEpochWins(t *testing.T) {
 	})
 }
 
-// Changes made on an unformed sentinel are durable and are merged into the replicated state at
-// bootstrap.
+// Changes made on a sentinel before it is in a cluster are durable, and are merged into the replicated
+// state at bootstrap.
 func TestUnformedChangesAreMerged(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[2]
@@ -406,7 +406,7 @@ func TestForeignSentinels(t *testing.T) {
 		if kinds != "122" {
 			t.Errorf("kinds of peers = %s", kinds)
 		}
-		// Replace the third with a Vedette sentinel.
+		// Replace the third Redis Sentinel with a Vedette sentinel.
 		b.nodes[2].host.Kill()
 		b.nodes[2].start()
 		for _, n := range b.nodes[:3] {

@@ -135,7 +135,8 @@ func TestTwoTakeoversConverge(t *testing.T) {
 	})
 }
 
-// Two of five lose their disks behind a partition, and bootstrap a cluster of their own.
+// Two of five sentinels lose their disks behind a partition and bootstrap a cluster of their own. They
+// must give it up when the partition heals.
 func TestMinorityClusterYields(t *testing.T) {
 	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
 		cluster := b.formAll()
@@ -175,7 +176,8 @@ func TestRolledBackVoter(t *testing.T) {
 					}
 					b.partition(stale)
 					propose(witness, entries[0])
-					b.runFor(time.Duration(entries[0]) * 50 * time.Millisecond) // long logs are compacted
+					// Allow time for a long Raft log to be compacted.
+					b.runFor(time.Duration(entries[0]) * 50 * time.Millisecond)
 					restored.kill()
 					restored.disk = snapshot
 					b.partition(witness)
@@ -188,7 +190,9 @@ func TestRolledBackVoter(t *testing.T) {
 	}
 }
 
-// The founder is restored to the time when it was the only voter, and elects itself.
+// The sentinel that bootstrapped the cluster is restored to a disk snapshot in which it is the only
+// voter, and elects itself. The cluster must converge without a healthy sentinel discarding its Raft
+// log.
 func TestRolledBackToSoleVoter(t *testing.T) {
 	simulate(t, 3, 1, func(t *testing.T, b *testCluster) {
 		founder := b.nodes[0]
@@ -204,7 +208,7 @@ func TestRolledBackToSoleVoter(t *testing.T) {
 		b.partition(founder)
 		founder.kill()
 		founder.disk = snapshot
-		for range 5 { // each start raises its term
+		for range 5 { // each start raises the founder's Raft term
 			founder.kill()
 			founder.start()
 			b.runFor(2 * time.Second)

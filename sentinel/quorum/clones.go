@@ -14,7 +14,7 @@ import (
 // peerProcess is one process that has claimed a peer's myid.
 type peerProcess struct {
 	bootID    string
-	server    string // its latest server ID
+	server    string // latest Raft server ID that the process announced
 	firstSeen time.Time
 	// Times of the last two handshakes. One handshake from a dead process may arrive late, but not two.
 	lastSeen, previouslySeen time.Time

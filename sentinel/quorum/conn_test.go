@@ -133,7 +133,7 @@ func FuzzPeerCommands(f *testing.F) {
 			t.Fatal(err)
 		}
 		if len(again) > maxHandshakeBytes {
-			return // JSON escaping can push it over the limit
+			return // JSON escaping can push the re-encoded handshake over the limit
 		}
 		back, err := decodeHandshake(again)
 		if err != nil {

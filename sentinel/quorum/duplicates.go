@@ -46,7 +46,8 @@ func (q *Quorum) Twins() map[string]string {
 			delete(q.duplicates, id)
 			continue
 		}
-		if p := q.peers[id]; p == nil || p.addr != s.addr { // otherwise it has replaced its predecessor
+		// If the peer itself is now at this address, the duplicate has replaced the original.
+		if p := q.peers[id]; p == nil || p.addr != s.addr {
 			addrs[id] = s.addr
 		}
 	}

@@ -156,7 +156,9 @@ func (q *Quorum) markFileApplied(now [][]string) error {
 	return q.updateDirectives(func(m *storeMeta) {
 		if !q.cfg.Acquainted {
 			m.Template = now
-		} else if m.Template == nil { // any setting in a rewritten file may come from SENTINEL SET
+			// Keep only the monitor lines as the template, because any setting in a rewritten file may come
+			// from SENTINEL SET.
+		} else if m.Template == nil {
 			m.Template = slices.DeleteFunc(slices.Clone(now), func(d []string) bool { return d[0] != "monitor" })
 		}
 		switch {
@@ -178,7 +180,8 @@ func (q *Quorum) SaveDirectives(lines [][]string) error {
 		if sameLines(m.LastRead, lines) {
 			return
 		}
-		if m.ReadBefore == nil { // otherwise the previous rewrite failed and the file is unchanged
+		// If ReadBefore is already set, the previous rewrite failed, so it still describes the file.
+		if m.ReadBefore == nil {
 			if m.ReadBefore = m.LastRead; m.ReadBefore == nil {
 				m.ReadBefore = DirectivesOf(q.cfg.Initial)
 			}

@@ -346,8 +346,8 @@ func TestStoreIsNotBehindTheFile(t *testing.T) {
 	})
 }
 
-// A store that has seen only rewritten files has no template to compare with, so a setting missing from
-// the first template is not reset.
+// A template is a sentinel.conf that no sentinel has rewritten. The first one that a Raft store sees
+// has no predecessor to compare with, so a setting missing from it is not reset.
 func TestFirstTemplateResetsNothing(t *testing.T) {
 	disk, rewritten := NewMemoryDisk(), fileState("m", 2, 0)
 	rewritten.Masters[0].Settings.ParallelSyncs = 7

@@ -19,14 +19,15 @@ import (
 
 // election is the state from which the Raft timeouts are computed.
 type election struct {
-	mu          sync.Mutex // guards the fields below and Raft's ReloadableConfig
-	leaderGone  bool       // the leader is unresponsive and a peer closed a connection
-	checkLeader bool       // requests an immediate heartbeat timeout check
-	starting    int        // recently granted pre-votes; the candidate may be about to persist its term
-	outstanding int        // RequestVote RPCs in flight
-	denied      bool       // a vote was denied in term
-	term        uint64     // term of this server's last campaign
-	campaigns   int        // campaigns since a leader was last known
+	mu sync.Mutex // guards the fields below and Raft's ReloadableConfig
+	// The leader's process has probably exited: its heartbeats stopped and a peer closed a connection.
+	leaderGone  bool
+	checkLeader bool   // requests an immediate heartbeat timeout check
+	starting    int    // recently granted pre-votes; the candidate may be about to persist its term
+	outstanding int    // RequestVote RPCs in flight
+	denied      bool   // a vote was denied in term
+	term        uint64 // term of this server's last campaign
+	campaigns   int    // campaigns since a leader was last known
 	roundTrip   time.Duration
 	rivals      map[string]time.Time // time of each other candidate's last pre-vote request, by server ID
 }
@@ -36,7 +37,8 @@ func (e *election) timeout(t timing) time.Duration {
 	backoff := min(max(e.campaigns-1, 0), maxBackoff)
 	switch {
 	case e.starting > 0:
-		return time.Hour // reset as soon as Raft finishes its disk writes
+		// Suspend the timeout. It is restored as soon as Raft finishes its disk writes.
+		return time.Hour
 	case e.outstanding == 0:
 		return t.election + 2*e.roundTrip.Truncate(campaignStagger)
 	case e.denied:
@@ -60,13 +62,14 @@ func (t *raftTransport) updateTimeouts(change func(e *election)) {
 	if lease := t.timing.scaled(leaderLease); t.isLeader() {
 		heartbeat = max(leaderHeartbeatTimeout, lease)
 	} else if e.leaderGone {
-		heartbeat = lease // the library's minimum
+		heartbeat = lease // hashicorp/raft allows no timeout below the leader lease
 	}
 	c := r.ReloadableConfig()
 	c.ElectionTimeout = max(e.timeout(t.timing), heartbeat) + 1
 	steps := []time.Duration{heartbeat}
 	if e.checkLeader || r.State() == raft.Candidate {
-		e.checkLeader, steps = false, []time.Duration{heartbeat + 1, heartbeat} // only a decrease wakes the library
+		// Raise the heartbeat timeout and lower it again, because only a decrease wakes hashicorp/raft.
+		e.checkLeader, steps = false, []time.Duration{heartbeat + 1, heartbeat}
 	}
 	for _, c.HeartbeatTimeout = range steps {
 		if err := r.ReloadConfig(c); err != nil {
@@ -99,7 +102,8 @@ func (n *raftNode) watchLeader(onLeaderChange func()) {
 		case <-changed:
 			n.leaderChanged()
 			onLeaderChange()
-			check.Reset(leaderLease) // LastContact is not set yet
+			// Check later, because Raft has not set LastContact for the new leader yet.
+			check.Reset(leaderLease)
 			continue
 		case <-n.r.LeaderCh():
 			n.leaderChanged()
@@ -188,7 +192,8 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 func (t *raftTransport) suspendTimeout(roundTrip time.Duration) {
 	t.updateTimeouts(func(e *election) { e.starting, e.roundTrip = e.starting+1, min(roundTrip, t.timing.scaled(rpcTimeout)) })
 	time.AfterFunc(campaignStagger, func() { t.updateTimeouts(func(e *election) { e.starting-- }) })
-	time.Sleep(time.Millisecond) // the library must see the timeout before the pre-vote
+	// Let hashicorp/raft pick up the new timeout before it gets the pre-vote reply.
+	time.Sleep(time.Millisecond)
 }
 
 func (e *election) recordRival(id string) {
@@ -210,7 +215,8 @@ func (t *raftTransport) rivalCampaigns(req *raft.RequestPreVoteRequest) bool {
 	maps.DeleteFunc(rivals, func(_ string, at time.Time) bool { return time.Since(at) > t.timing.withDisk(rivalTimeout) })
 	for i, id := range slices.Sorted(maps.Keys(rivals)) {
 		if i == 0 && id < string(req.ID) {
-			time.Sleep(campaignStagger - time.Since(rivals[id])) // if both asked concurrently, the lower id wins
+			// If two candidates request pre-votes concurrently, the one with the lower ID goes first.
+			time.Sleep(campaignStagger - time.Since(rivals[id]))
 		}
 		var resp raft.RequestPreVoteResponse
 		err := t.NetworkTransport.RequestPreVote(raft.ServerID(id), target(id, ""), &raft.RequestPreVoteRequest{RPCHeader: req.RPCHeader}, &resp)
@@ -218,7 +224,8 @@ func (t *raftTransport) rivalCampaigns(req *raft.RequestPreVoteRequest) bool {
 			return true
 		}
 		if err == nil && resp.Term >= req.Term {
-			time.Sleep(campaignStagger) // its RequestVote is on the way, unless that campaign is over
+			// Wait for the rival's RequestVote, which is on the way unless its campaign is over.
+			time.Sleep(campaignStagger)
 			return !t.campaigning(req.Term - 1)
 		}
 	}

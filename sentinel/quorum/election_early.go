@@ -103,7 +103,8 @@ func (n *raftNode) winsPreVote(term uint64, oldLeader string) bool {
 	others = slices.DeleteFunc(others, func(m member) bool { return m.ID == oldLeader })
 	req := &raft.RequestPreVoteRequest{RPCHeader: n.appendRequest(term).RPCHeader, Term: term, LastLogIndex: last.Index, LastLogTerm: last.Term}
 	return atLeast(voters/2, others, func(m member) bool {
-		for delay := time.Millisecond; delay < 2*campaignStagger; delay *= 2 { // retry until the peer has cleared its leader too
+		// A peer denies pre-votes while it knows a leader, so retry until it has noticed the crash too.
+		for delay := time.Millisecond; delay < 2*campaignStagger; delay *= 2 {
 			var resp raft.RequestPreVoteResponse
 			if err := n.t.NetworkTransport.RequestPreVote(raft.ServerID(m.ID), target(m.ID, m.Addr), req, &resp); err != nil || resp.Granted {
 				return err == nil

@@ -56,8 +56,8 @@ type handshake struct {
 	Supersedes []string `json:"supersedes,omitempty"`
 	// Reach lists the myids of the peers that recently replied to the sender.
 	Reach []string `json:"reach,omitempty"`
-	// Outside maps myid to address for the unformed sentinels in contact with the sender. The Raft
-	// leader may not have discovered them.
+	// Outside maps myid to address for the sentinels that are in contact with the sender but in no
+	// cluster yet. The Raft leader may not have discovered them.
 	Outside map[string]string `json:"outside,omitempty"`
 	// Masters lists the monitored master names, to detect overlap between clusters.
 	Masters []string `json:"masters,omitempty"`
@@ -87,12 +87,12 @@ func (g *handshake) cluster() membership.Cluster {
 	}
 }
 
-// joinRequest invites an unformed sentinel into a cluster. Without a cluster-secret, any client with
-// access to the port can send one.
+// joinRequest invites a sentinel that is in no cluster yet to join one. Without a cluster-secret, any
+// client with access to the port can send the request.
 type joinRequest struct {
 	Cluster string `json:"cluster"`
 	Key     []byte `json:"key"`
-	Founder string `json:"founder"` // myid
+	Founder string `json:"founder"` // myid of the sentinel that bootstrapped the cluster
 	Need    int    `json:"need"`
 	Ready   bool   `json:"ready"`
 	Server  string `json:"server"` // server ID of the intended recipient

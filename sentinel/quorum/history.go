@@ -19,7 +19,8 @@ import (
 // leader truncates entries that others have applied. In the second case Raft notices nothing, because
 // different entries have the same index and term. So members also compare what they have applied.
 
-// maxCheckpoints is how many commands a peer may be behind and still be compared.
+// maxCheckpoints is how many commands a peer may lag behind while its applied history can still be
+// compared with ours.
 const maxCheckpoints = 1024
 
 // checkpoint identifies the commands that were applied up to an index.
@@ -78,7 +79,8 @@ type truncationDetector struct {
 }
 
 func (l truncationDetector) DeleteRange(from, to uint64) error {
-	if first, err := l.FirstIndex(); err == nil && first < from && from <= l.history.committed.Load() { // compaction starts at first
+	// Log compaction deletes from the first index. A deletion that starts later is a truncation.
+	if first, err := l.FirstIndex(); err == nil && first < from && from <= l.history.committed.Load() {
 		l.history.truncated.Store(true)
 	}
 	return l.LogStore.DeleteRange(from, to)

@@ -182,8 +182,8 @@ func (q *Quorum) createCluster(need int, edit func(m *storeMeta) error) error {
 	return q.openNode()
 }
 
-// inheritedSupersedes returns the superseded clusters reported by the peers that promised to join this
-// sentinel.
+// inheritedSupersedes returns the IDs of the clusters that an operator declared lost, as reported by
+// the peers that promised to join this sentinel's new cluster.
 func (q *Quorum) inheritedSupersedes(own membership.Promise) (clusters []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -76,8 +76,9 @@ func (q *Quorum) tick(ctx context.Context) error {
 	return err
 }
 
-// progressSaveDelay is how long the Raft log must be idle before the local state is saved for Progress
-// entries alone. Those entries stop when a master dies, so an earlier save would delay its failover.
+// progressSaveDelay is how long the Raft log must be idle before the local state is saved only for
+// Progress entries, which record replication offsets. Those entries stop when a master dies, so an
+// earlier save would delay its failover.
 const progressSaveDelay = time.Minute
 
 // localSaveDue reports whether to save the local copy of the state now. A new master address is saved
@@ -121,7 +122,7 @@ func (q *Quorum) saveSwitches() {
 // errStateChanged means that a concurrent change invalidated an operation's precondition.
 var errStateChanged = errors.New("the state changed concurrently")
 
-// advanceBootstrap executes the next bootstrap step of an unformed sentinel.
+// advanceBootstrap executes the next bootstrap step of a sentinel that is in no cluster yet.
 func (q *Quorum) advanceBootstrap() error {
 	v := q.bootstrapView()
 	step := membership.Bootstrap(v)
@@ -167,7 +168,8 @@ func (q *Quorum) bootstrapView() membership.BootstrapView {
 	return v
 }
 
-// savePromise persists a new bootstrap promise and announces it to all peers.
+// savePromise persists which bootstrap candidate this sentinel has promised to join, and announces that
+// to all peers.
 func (q *Quorum) savePromise(v membership.BootstrapView, step membership.BootstrapStep) error {
 	if !q.lockStore() {
 		return nil

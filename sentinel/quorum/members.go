@@ -29,8 +29,9 @@ func (q *Quorum) Transfer(ctx context.Context, id string) error {
 	return err
 }
 
-// RemoveAbsent asks the Raft leader to remove all unresponsive sentinels; they rejoin if they return.
-// An unformed sentinel forgets them locally instead. It returns the same errors as [Quorum.Ask].
+// RemoveAbsent asks the Raft leader to remove all unresponsive sentinels; they rejoin if they return. A
+// sentinel that is in no cluster forgets them locally instead. It returns the same errors as
+// [Quorum.Ask].
 func (q *Quorum) RemoveAbsent(ctx context.Context) error {
 	if node, _ := q.cluster(); node == nil {
 		q.forgetUnresponsive()

@@ -96,9 +96,9 @@ func (q *Quorum) awaitsHandshakes() bool {
 	return q.memberBelowLevelLocked(levelReasons) != "" && time.Since(q.openedAt) < q.cfg.HelloPeriod
 }
 
-// compact takes a snapshot and deletes the first entry, so that new members begin with the snapshot. Older
-// versions cannot apply the commands of levelInherit, but they can read the resulting state. So they can
-// still join, and a downgrade still works.
+// compact takes a snapshot and deletes the first Raft log entry, so that new members begin with the
+// snapshot. Versions below feature level levelInherit cannot apply that level's commands, but they can
+// read the resulting state. So they can still join, and a downgrade still works.
 func (q *Quorum) compact(node *raftNode, state *replicatedState) error {
 	index := state.uncompacted.Load()
 	if err := node.awaitFuture(func() raft.Future { return node.r.Snapshot() }); err != nil {

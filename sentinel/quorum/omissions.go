@@ -7,12 +7,13 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 )
 
-// A truncated sentinel.conf looks like a template from which settings were removed. So such a setting returns to
-// its default only when the files of a majority lack it, as with a monitor line.
+// A truncated sentinel.conf looks like one from which the operator removed settings. A missing setting
+// therefore returns to its default only when the files of a majority of the sentinels lack it. The same
+// rule applies to a missing monitor line.
 
 // omission is a setting that was removed from the sentinel.conf template.
 type omission struct {
-	line  []string // as in DirectivesOf
+	line  []string // the removed directive, in the format of DirectivesOf
 	reset failover.Command
 }
 

@@ -171,9 +171,10 @@ func (q *Quorum) localHandshake() handshake {
 
 // peer is the locally known state of another sentinel. It is guarded by Quorum.mu.
 type peer struct {
-	id              string
-	addr            string // last announced address; "" if another sentinel took it over
-	altAddr         string // announced while addr was still responsive; tried once
+	id   string
+	addr string // last announced address; "" if another sentinel took it over
+	// altAddr is a new address that the peer announced while addr still responded. It is tried once.
+	altAddr         string
 	kind            PeerKind
 	refusal         string        // its error reply to the last handshake, if any
 	handshake       handshake     // last one received; Version is 0 if none
@@ -184,11 +185,11 @@ type peer struct {
 	downSince       time.Time     // when it stopped replying; zero if responsive or not yet contacted
 	replacedBy      replacement   // the sentinel that now replies at its address
 	duplicateID     string        // another server ID that claims the same myid
-	processes       []peerProcess // see clones.go
+	processes       []peerProcess // processes that have claimed this myid; see clones.go
 	nextHandshake   time.Time     // zero means immediately
 	inFlight        bool          // a handshake is in progress
 	member          bool          // it has been seen in the Raft configuration
-	tooOld          bool          // see tooOldLocked
+	tooOld          bool          // its version is too old to join; see tooOldLocked
 
 	announced   bool          // listed in sentinel.conf or in a hello message for a monitored master
 	clockOffset time.Duration // how far its clock is ahead of the local one
@@ -257,7 +258,8 @@ func (q *Quorum) isDuplicate(p *peer, g handshake) bool {
 		return false
 	}
 	if p.handshake.Server != g.Server && p.duplicateID == "" && g.Addr != "" && g.Addr == p.addr {
-		return false // same address, so the old incarnation is gone
+		// The address is the same, so the process with the old server ID is gone.
+		return false
 	}
 	if p.handshake.Server != g.Server {
 		p.duplicateID = g.Server
@@ -285,8 +287,8 @@ func (q *Quorum) notifyMembers() {
 	}
 }
 
-// addGossipedPeers adds the unformed sentinels reported by another member, which this sentinel may not
-// discover by itself. The caller holds mu.
+// addGossipedPeers adds the sentinels that another member reports as being in no cluster yet. This
+// sentinel may not discover them by itself. The caller holds mu.
 func (q *Quorum) addGossipedPeers(outside map[string]string) {
 	for id, addr := range outside {
 		if !IsSentinelID(id) || !isAddr(addr) || id == q.meta.MyID {
@@ -367,7 +369,8 @@ func (q *Quorum) applyHandshake(g handshake, fromReply bool) {
 	p.kind, p.handshake, p.lastMessage, p.refusal = PeerOurs, g, now, ""
 	if g.Clock == 0 { // older versions do not send their time
 		p.clockOffset = 0
-	} else if fromReply { // requests may be delayed by a partition, so only replies are used
+		// Measure the clock offset only from replies, because a partition may have delayed a request.
+	} else if fromReply {
 		p.clockOffset = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
 	}
 	if g.key != "" {
@@ -394,7 +397,9 @@ func (q *Quorum) applyHandshake(g handshake, fromReply bool) {
 			q.notifyMembers()
 		}
 		if !fromReply || mustNotify {
-			p.nextHandshake = time.Time{} // check outbound connectivity, or notify the peer
+			// Send a handshake immediately, to check that the peer is reachable from here or to tell it
+			// so.
+			p.nextHandshake = time.Time{}
 		}
 		signal(q.wake)
 		signal(q.changed)

@@ -37,8 +37,8 @@ func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Resu
 	return p.Result, err
 }
 
-// ProposeAll is like Propose for several commands. An unformed sentinel persists its state once for the
-// whole batch.
+// ProposeAll is like Propose for several commands. A sentinel that is in no cluster yet persists its
+// state once for the whole batch.
 func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results []failover.Result, err error) {
 	for i := range cs {
 		q.stamp(&cs[i])
@@ -105,8 +105,8 @@ func retryUntilLeader[T any](ctx context.Context, q *Quorum, try func() (T, erro
 	}
 }
 
-// applyLocally applies commands to the local state of an unformed sentinel. It returns nil results if
-// the commands must go through Raft.
+// applyLocally applies commands to the local state of a sentinel that is in no cluster yet. It returns
+// nil results if the commands must go through Raft.
 func (q *Quorum) applyLocally(ctx context.Context, cs ...failover.Command) (results []failover.Result, err error) {
 	if _, state := q.cluster(); state != nil && state.released.Load() {
 		return nil, nil
@@ -135,8 +135,8 @@ func (q *Quorum) applyLocally(ctx context.Context, cs ...failover.Command) (resu
 	return results, nil
 }
 
-// storeLocal persists and installs next as the state of an unformed sentinel. The caller holds
-// storeLock.
+// storeLocal persists and installs next as the state of a sentinel that is in no cluster yet. The
+// caller holds storeLock.
 func (q *Quorum) storeLocal(next *failover.Agreed) error {
 	b, err := next.Snapshot()
 	if err != nil {

@@ -47,8 +47,8 @@ type Config struct {
 	// with their TLS certificates.
 	Secret       string
 	Certificates bool
-	// Acquainted is true if a sentinel has used this sentinel.conf before, so peers without the secret
-	// may exist.
+	// Acquainted is true if a sentinel has run with this sentinel.conf before, so it may have peers
+	// that lack the cluster-secret.
 	Acquainted bool
 	// KnownAddrs are the addresses of the known-sentinel lines.
 	KnownAddrs []string
@@ -95,14 +95,16 @@ type Quorum struct {
 	pool            connPool
 	started         time.Time
 	diskSpace       diskSpace
-	tasks           sync.WaitGroup    // goroutines of Run, HandleCommand and Propose
-	claims          sync.Map          // master name to a channel that is closed when its pending failover claim completes
-	lastReadAtStart [][]string        // storeMeta.LastRead at startup
-	loggedSwitches  []failover.Master // see readSwitches
-	asked           map[string]failover.Asked
+	tasks           sync.WaitGroup // goroutines of Run, HandleCommand and Propose
+	claims          sync.Map       // master name to a channel that is closed when its pending failover claim completes
+	lastReadAtStart [][]string     // sentinel.conf directives recorded before this start
+	// loggedSwitches holds the masters whose address at startup was newer in the Raft log than in the
+	// saved state.
+	loggedSwitches []failover.Master
+	asked          map[string]failover.Asked
 
 	bootID          string       // random ID of this process
-	electionTimeout atomic.Int64 // see SetElectionTimeout
+	electionTimeout atomic.Int64 // raft-election-timeout; see SetElectionTimeout
 
 	mu              sync.Mutex // guards the fields below; never held during I/O
 	meta            *storeMeta // persisted metadata; copy-on-write
@@ -116,22 +118,26 @@ type Quorum struct {
 	waitsFor        string             // last logged reason why bootstrap is waiting
 	lastLeader      string             // myid of the last logged Raft leader
 	leaderChangedAt time.Time
-	openedAt        time.Time        // when node was started
-	warned          bool             // the current leaderless period has been logged
-	busy            bool             // a goroutine is running [Quorum.backgroundTasks]
-	pending         bool             // more tasks became due while busy
-	replayIndex     uint64           // index of the last command in the Raft log when node was started
-	lastDecision    uint64           // activity.decision at the last tick
-	savedState      *replicatedState // state machine from which meta.Local was last saved
-	savedIndex      uint64           // its applied index at that save
-	savedEpochSum   uint64           // its epochSum at that save
-	nextSave        time.Time        // earliest time of the next save
-	activity        activity
-	joined          map[string]joinReply
-	probationEnd    time.Time // until then, a cluster bootstrapped here may prove to be a minority
-	lostPeers       lostPeers
-	closed          bool            // no new tasks may start
-	loggedOnce      map[string]bool // keys already passed to logOnce
+	openedAt        time.Time // when node was started
+	warned          bool      // the current leaderless period has been logged
+	busy            bool      // a goroutine is running [Quorum.backgroundTasks]
+	pending         bool      // more tasks became due while busy
+	replayIndex     uint64    // index of the last command in the Raft log when node was started
+	// lastDecision is the index of the last commit other than failover.Progress, as of the previous
+	// tick.
+	lastDecision  uint64
+	savedState    *replicatedState // state machine from which meta.Local was last saved
+	savedIndex    uint64           // applied index of savedState when it was saved
+	savedEpochSum uint64           // epochSum of savedState when it was saved
+	nextSave      time.Time        // earliest time of the next save
+	activity      activity
+	joined        map[string]joinReply
+	// Until probationEnd, newly discovered peers may show that the cluster bootstrapped here has only a
+	// minority of the sentinels.
+	probationEnd time.Time
+	lostPeers    lostPeers
+	closed       bool            // no new tasks may start
+	loggedOnce   map[string]bool // keys already passed to logOnce
 
 	keys             []*authKey // accepted keys, the configured one first; copy-on-write
 	keysChangedAt    time.Time
@@ -145,7 +151,7 @@ type Quorum struct {
 
 // Commit is one change to the replicated state. All sentinels receive commits in the same order.
 type Commit struct {
-	Index   uint64 // Raft log index; 0 while unformed
+	Index   uint64 // Raft log index; 0 before a cluster is formed
 	Command failover.Command
 	Result  failover.Result
 	// State is set instead of Command when the whole state is replaced: after log replay at startup,
@@ -256,12 +262,13 @@ func (q *Quorum) readStore() error {
 	return nil
 }
 
-// readSwitches returns the masters whose address in the Raft log is newer than in the stored copy.
-// A switch is in the log before it is published, and in the copy only afterwards.
+// readSwitches returns the masters whose address in the Raft log is newer than in the saved copy of the
+// state. A new address is in the Raft log before it is published to clients, and in the saved copy only
+// afterward.
 func (q *Quorum) readSwitches() []failover.Master {
 	logged, err := q.cfg.Store.replayLog()
 	if err != nil {
-		return nil // resume handles an unreadable log
+		return nil // Quorum.resume handles an unreadable Raft log later
 	}
 	return slices.DeleteFunc(logged.agreed.Masters, func(m failover.Master) bool {
 		copied := q.local.Master(m.Name)

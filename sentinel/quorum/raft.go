@@ -34,8 +34,8 @@ type raftNode struct {
 	stream   *peerStream
 	logs     raft.LogStore
 	stable   raft.StableStore
-	commits  broadcaster   // for sendCommit
-	eager    broadcaster   // for sendEagerly
+	commits  broadcaster   // sends commit notifications; see sendCommit
+	eager    broadcaster   // sends entries during the leader's own write; see sendEagerly
 	shutdown chan struct{} // closed by close; also stops write retries
 
 	watching sync.WaitGroup // for watchLeader, electEarly and forwardRequests
@@ -73,7 +73,7 @@ func openRaft(p raftOptions) (*raftNode, error) {
 		Logger:                logger,
 		Stream:                streamLayer{p.stream, p.id, p.addr, t.rpcSlack},
 		MaxPool:               3,
-		MaxRPCsInFlight:       1, // no pipeline: it would bypass our AppendEntries
+		MaxRPCsInFlight:       1, // pipelining would bypass raftTransport.AppendEntries
 		Timeout:               p.timing.scaled(rpcTimeout),
 	})
 	// The cache also avoids reads from a file that was corrupted while open; the library panics if it
@@ -135,7 +135,7 @@ func (n *raftNode) awaitFuture(call func() raft.Future) error {
 	n.mu.Lock()
 	if n.closing {
 		n.mu.Unlock()
-		return errNotLeader // Raft may be restarting
+		return errNotLeader // retryable, because Raft may only be restarting
 	}
 	n.futures.Add(1)
 	n.mu.Unlock()
@@ -144,7 +144,8 @@ func (n *raftNode) awaitFuture(call func() raft.Future) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil && n.closing {
-		return errLostLeader // our write was abandoned, but the followers may have the entry
+		// The local disk write was abandoned, but the followers may have the entry and still commit it.
+		return errLostLeader
 	}
 	return err
 }

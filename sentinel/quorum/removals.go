@@ -128,12 +128,12 @@ func (q *Quorum) Reason(reason string) string {
 // Feature levels version the Raft log format for rolling upgrades. A feature is used only after every
 // member has announced support for its level.
 const (
-	levelReasons = 1 // failover.Remove.Why
+	levelReasons = 1 // adds the field failover.Remove.Why
 	levelNoLoss  = 2 // failover.Lead, CopySet, the copy IDs in Select, and no-loss settings
-	levelLeft    = 3 // failover.Left
+	levelLeft    = 3 // adds failover.Left, which records writes lost in a failover
 	levelCluster = 4 // failover.ClusterBegin and the other Redis Cluster commands
-	levelGive    = 5 // failover.ClusterGive and ClusterLeave
-	levelLineage = 6 // failover.Confirm and Progress
+	levelGive    = 5 // adds the commands failover.ClusterGive and ClusterLeave
+	levelLineage = 6 // adds the commands failover.Confirm and Progress
 	levelInherit = 7 // the commands of failover.CarriesOver, failover.Discard, and handshake.Last
 	currentLevel = levelInherit
 )
@@ -168,7 +168,8 @@ func (q *Quorum) unsupportedReason(c failover.Command) string {
 // level than p supports. The caller holds mu.
 func (q *Quorum) tooOldLocked(p *peer) bool {
 	if q.state != nil && q.state.uncompacted.Load() > 0 && p.handshake.Level < levelInherit {
-		return true // only until the log is compacted
+		// p can join once the entries that it cannot apply are compacted into a snapshot.
+		return true
 	}
 	if q.state == nil || int64(p.handshake.Level) >= q.state.level.Load() {
 		return false

@@ -63,7 +63,8 @@ func (n *raftNode) sendEagerly(entries []*raft.Log) {
 	race := &writeRace{start: time.Now(), missing: n.voters()/2 + 1}
 	n.t.race.Store(race)
 	n.eager.broadcast(n.otherVoters(), first.Index, func(to member) {
-		// A follower applies nothing while it writes, so it first learns what is committed.
+		// Send the commit index first, because a follower applies nothing while it writes new entries
+		// to disk.
 		if resp, err := n.send(to, &commitOnly); err != nil || !resp.Success {
 			return
 		}
@@ -79,7 +80,7 @@ type writeRace struct {
 
 	mu      sync.Mutex
 	missing int           // follower writes still needed for a majority without the leader
-	took    time.Duration // time until missing reached 0
+	took    time.Duration // time until a majority without the leader had written
 }
 
 func (r *writeRace) followerDone() {
@@ -90,8 +91,8 @@ func (r *writeRace) followerDone() {
 	}
 }
 
-// lostBy reports whether the leader is slower than a majority by more than margin, even if its
-// write was queued behind another one.
+// lostBy reports whether the leader's disk write has taken more than margin plus twice the time that a
+// majority needed without it. The factor of two allows for a write that was queued behind another one.
 func (r *writeRace) lostBy(margin time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,8 +130,9 @@ func (n *raftNode) sendCommit(index, term uint64) {
 	})
 }
 
-// verify returns nil if a majority accepts a heartbeat sent after the call. The library's
-// VerifyLeader waits for the leader's writes, so a claim's lease would expire on a busy, slow disk.
+// verify returns nil if a majority accepts a heartbeat sent after the call. VerifyLeader in
+// hashicorp/raft waits for the leader's disk writes, so on a busy, slow disk a sentinel that runs a
+// failover could not renew its lease in time.
 func (n *raftNode) verify() error {
 	term := n.term()
 	if !n.isLeaderInTerm(term) || n.t.shouldYieldLeadership() {

@@ -27,8 +27,8 @@ type Status struct {
 	// Store is the fault of the local Raft store, if any. A sentinel that cannot write takes no part in
 	// consensus and may have stale state.
 	Store StoreTrouble
-	// Minority is true if the Raft voters are not a majority of all live sentinels, including Foreign.
-	// No failover may be claimed then.
+	// Minority is true if the Raft voters are not a majority of all live sentinels, including Redis and
+	// Valkey Sentinels. No failover may start then.
 	Minority bool
 	// Mixed is true if a member does not support all Raft commands in use, or has not responded yet.
 	Mixed bool
@@ -154,7 +154,8 @@ func (q *Quorum) Status() Status {
 		s.Leader = myIDOf(q.node.leader())
 		s.Leading = q.node.isLeader()
 		if s.Leading && (s.Store.Kind == StoreFailing || q.node.t.shouldYieldLeadership()) {
-			s.Leader, s.Leading = "", false // Raft has not stepped down yet, but will
+			// Report no leader: the disk fault will make this server step down shortly.
+			s.Leader, s.Leading = "", false
 		}
 		s.Term, s.Commit = q.node.term(), q.node.commitIndex()
 		if s.LastContact = q.node.lastContact(); s.Leading {

@@ -55,7 +55,8 @@ type storeMeta struct {
 	Promise membership.Promise `json:"promise,omitzero"`
 	Round   uint64             `json:"round,omitempty"` // number of bootstrap candidacies so far
 
-	// Local is the state of an unformed sentinel, or a member's saved copy of the replicated state.
+	// Local is a member's saved copy of the replicated state, or the local state of a sentinel that is
+	// in no cluster yet.
 	Local json.RawMessage `json:"local,omitempty"`
 	// LastRead holds the sentinel.conf directives as last read or written. While a rewrite is pending
 	// or has failed, ReadBefore holds the file's previous directives.

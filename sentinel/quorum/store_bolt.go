@@ -20,7 +20,8 @@ const (
 	stableBucket = "conf"
 )
 
-// initialFileBytes is the size of a new, sparse file. Growing it costs a third fsync.
+// initialFileBytes is the size of a new, sparse raft.db. A write that must grow the file costs three
+// fsyncs instead of two.
 const initialFileBytes = 4 << 20
 
 // errKeyNotFound has the text by which the Raft library recognizes it.
@@ -81,7 +82,9 @@ func (s *boltStore) corruption() error {
 
 func (s *boltStore) close() error {
 	if s.corruption() != nil {
-		go s.db.Close() // never returns if a panic has left a mutex of bbolt locked
+		// Close in the background, because Close never returns if a panic has left a bbolt mutex
+		// locked.
+		go s.db.Close()
 		return nil
 	}
 	return s.db.Close()

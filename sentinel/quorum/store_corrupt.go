@@ -75,15 +75,16 @@ func (s *boltStore) verifyValues() error {
 				return fmt.Errorf("%w: the Raft log has no owner or no term", errCorrupt)
 			}
 			if e.Type == raft.LogConfiguration {
-				raft.DecodeConfiguration(e.Data) // panics if it is invalid; see guard
+				// This panics on an invalid configuration, which boltStore.guard turns into errCorrupt.
+				raft.DecodeConfiguration(e.Data)
 			}
 			return nil
 		})
 	})
 }
 
-// verifyKeys detects a value that is lost because its key is damaged. A new key therefore requires
-// a new storeVersion.
+// verifyKeys rejects unknown keys in the bucket, to detect a value that is lost because its key is
+// damaged. Adding a key therefore requires a new storeVersion.
 func verifyKeys(b *bbolt.Bucket) error {
 	return b.ForEach(func(key, _ []byte) error {
 		if !slices.Contains([]string{storeKey, keyCurrentTerm, keyLastVoteTerm, keyLastVoteCand}, string(key)) {

@@ -98,7 +98,8 @@ func TestStorePersistsAndClears(t *testing.T) {
 	}
 }
 
-// A sentinel that caught up by snapshot and then saw an election has a gap before its last entry.
+// lastCommand must not read past the latest snapshot. A sentinel that caught up by snapshot and then
+// saw an election has a gap in its Raft log before the last entry.
 func TestLastCommandStopsAtTheSnapshot(t *testing.T) {
 	s := NewMemoryDisk().Open()
 	check(t, s.logs.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogCommand}))

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Bounds of raft-election-timeout. The default is the minimum: a shorter one would expire between
-// the heartbeats of a leader that has the default.
+// Bounds of raft-election-timeout. The default is also the minimum: a shorter timeout would expire
+// between the heartbeats of a leader that uses the default.
 const (
 	DefaultElectionTimeout = electionTimeout
 	MaxElectionTimeout     = time.Minute
@@ -22,7 +22,8 @@ const (
 	// maxLeaderSilence is the longest a follower waits for its leader before campaigning. The library
 	// alone checks at random intervals and may take three election timeouts.
 	maxLeaderSilence = 3 * electionTimeout / 2
-	// voteTimeout is how long a candidate waits for votes if none was denied. A voter writes twice.
+	// voteTimeout is how long a candidate waits for votes if none was denied. It allows for a voter's
+	// two disk writes, of the term and of the vote.
 	voteTimeout = 5 * time.Second
 	// rivalTimeout is how long a candidate defers to another one that does not reply.
 	rivalTimeout = 4 * time.Second
@@ -44,8 +45,8 @@ const (
 	// leaderHeartbeatTimeout is the leader's HeartbeatTimeout. The library sends a heartbeat every tenth to
 	// fifth of it, and each one wakes two idle processes.
 	leaderHeartbeatTimeout = time.Second
-	// commitTimeout is how late a follower may learn of a commit, up to twice that, if
-	// [raftNode.sendCommit] has failed.
+	// commitTimeout is Raft's CommitTimeout. If [raftNode.sendCommit] fails, a follower learns of a
+	// commit after at most twice this time.
 	commitTimeout = 500 * time.Millisecond
 )
 

@@ -13,7 +13,7 @@ func (b *testCluster) awaitCommit(n *testNode, limit time.Duration) time.Duratio
 	b.t.Helper()
 	start := time.Now()
 	b.await(limit, "committed", func() bool {
-		_, _ = n.monitor("new") // it may be committed after an error
+		_, _ = n.monitor("new") // the proposal may be committed despite an error
 		return slices.Contains(n.names(), "new")
 	})
 	return time.Since(start)
@@ -33,7 +33,9 @@ func TestElectionOnSlowDisks(t *testing.T) {
 						n.disk.SetDelay(write >> (seed & 1 * r.IntN(6)))
 					}
 					if seed&4 != 0 {
-						b.net.Isolate(old.host.IP()) // its port does not refuse connections
+						// Drop packets, so that followers cannot detect the crash from refused
+						// connections.
+						b.net.Isolate(old.host.IP())
 					}
 					old.kill()
 					t.Logf("%.1f writes", float64(b.awaitCommit(survivor, 60*write))/float64(write))
@@ -61,7 +63,8 @@ func TestLeaderAndFollowersWriteInParallel(t *testing.T) {
 	})
 }
 
-// The followers have an entry that the leader loses in a crash.
+// The leader crashes before writing an entry that the followers have already stored. All sentinels must
+// end up with that entry.
 func TestLeaderCrashesBeforeItsWrite(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formAll()

@@ -72,7 +72,7 @@ type raftTransport struct {
 	*raft.NetworkTransport
 	timing            timing
 	election          election
-	requests          chan raft.RPC             // see Consumer
+	requests          chan raft.RPC             // incoming and self-injected RPCs; see Consumer
 	race              atomic.Pointer[writeRace] // tracks the leader's write in progress; nil if none
 	onMissedHeartbeat func(server string)       // must not block
 	server            atomic.Pointer[raft.Raft] // nil until Raft has started
@@ -80,7 +80,7 @@ type raftTransport struct {
 
 	mu          sync.Mutex                      // guards the fields below
 	reachable   map[raft.ServerID]chan struct{} // closed on the peer's next heartbeat reply
-	backoff     map[raft.ServerID]time.Duration // see rpcSlack
+	backoff     map[raft.ServerID]time.Duration // extra RPC timeout; see rpcSlack
 	heartbeatAt map[raft.ServerID]time.Time     // time of the last heartbeat reply
 	stopped     bool
 }

@@ -33,7 +33,8 @@ func (q *Quorum) view(node *raftNode, state *replicatedState) membership.View {
 	if time.Now().Before(q.probationEnd) {
 		v.UnreachableAtBootstrap = q.otherSecretsLocked()
 	}
-	soleVoter := v.Leading && v.Cluster.Voters == 1 // its log has every committed entry, unless it was rolled back
+	// A sole voter's Raft log has every committed entry, unless its disk was rolled back.
+	soleVoter := v.Leading && v.Cluster.Voters == 1
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
 		p := q.peers[id]
 		if !q.responds(p) {
@@ -86,9 +87,12 @@ func (q *Quorum) memberLocked(m member, members []member, leading bool) membersh
 	case p == nil:
 		status.UnresponsiveFor = time.Since(q.openedAt)
 	case q.repliedRecently(p) && p.handshake.Server != m.ID:
-		status.Replaced = leading || p.duplicateID != m.ID // the leader probes the member before removing it
+		// The other server ID may belong to a duplicate sentinel. The leader can ignore that, because
+		// it probes a member before removing it.
+		status.Replaced = leading || p.duplicateID != m.ID
 	case q.responds(p):
-		status.Replaced = p.handshake.Cluster != q.meta.Cluster // its disk was rolled back to before it joined
+		// A member that does not report our cluster had its disk rolled back to before it joined.
+		status.Replaced = p.handshake.Cluster != q.meta.Cluster
 	default:
 		// Members that merely swapped addresses do not count as replaced.
 		status.Replaced = p.replacedBy != (replacement{}) &&
@@ -111,8 +115,8 @@ func (q *Quorum) monitorsSameMastersLocked(p *peer) bool {
 }
 
 // ForgetAbsent forgets a non-member peer that has not replied for peer-cleanup-after, and reports
-// whether it did. A hello message adds the peer again. An unformed sentinel forgets no peers, so that
-// the two sides of a partition cannot both bootstrap a cluster.
+// whether it did. A hello message adds the peer again. A sentinel that is in no cluster yet forgets no
+// peers, so that the two sides of a partition cannot both bootstrap a cluster.
 func (q *Quorum) ForgetAbsent(id string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

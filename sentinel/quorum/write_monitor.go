@@ -25,7 +25,7 @@ type writeMonitor struct {
 	last      uint64
 	inFlight  map[uint64]time.Time // start times of writes in progress
 	lastErr   [2]error             // result of the last write, indexed by raftWrites and metaWrites
-	lossErr   error                // see dataLossError
+	lossErr   error                // error of a write that may have lost data
 	latencies histogram            // covers completed writes
 
 	recent   [3]time.Duration // latencies of the last successful writes, newest first
@@ -75,7 +75,8 @@ func (w *writeMonitor) attempt(kind int, write func() error) error {
 	return nil
 }
 
-// maxLatency bounds how far a disk that hung once stretches the timeouts.
+// maxLatency caps the expected write latency, so that one hung write does not stretch the Raft timeouts
+// without limit.
 const maxLatency = 15 * time.Second
 
 // latency is how long the next write is expected to take.

@@ -89,7 +89,7 @@ func TestShutdownWithFullDisk(t *testing.T) {
 	})
 }
 
-// An unformed sentinel with a full disk returns ENOSPC and keeps running.
+// A sentinel that is in no cluster yet and has a full disk returns ENOSPC and keeps running.
 func TestFullDiskUnformed(t *testing.T) {
 	simulate(t, 1, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[0]
