@@ -53,7 +53,8 @@ func (h aofHost) Flushed(fsyncID int) (repeated int) {
 
 func (h aofHost) DropWaiting() {
 	s := h.s
-	for _, c := range s.pendingOut { // replies from this iteration that are not held yet
+	// First hold the replies of this event-loop iteration, so that their clients are disconnected too.
+	for _, c := range s.pendingOut {
 		if !c.closed && c.isClient() {
 			s.hold(c)
 		}
@@ -91,7 +92,7 @@ func (s *Server) inheritStreamDB() {
 		return
 	}
 	stream.SetDB(s.masterDB)
-	if s.masterDB != 0 && s.aof.Follows() { // the current file may have no SELECT yet
+	if s.masterDB != 0 && s.aof.Follows() { // the current AOF file may have no SELECT yet
 		s.aof.Insert(aof.AppendSelect(nil, s.masterDB))
 	}
 }

@@ -187,7 +187,9 @@ func TestFailingDisk(t *testing.T) {
 	}{"full": {"write", syscall.ENOSPC}, "broken": {"write", syscall.EIO}, "fsync fails once": {"sync", syscall.EIO}} {
 		for _, run := range []struct {
 			policy config.AppendFsync
-			writes int // before the failure; after enough, the event loop fsyncs inline
+			// writes is the number of writes before the disk fails. After enough of them, the event
+			// loop fsyncs inline.
+			writes int
 		}{{config.FsyncAlways, 3}, {config.FsyncAlways, 2 * appendonly.FirstDoubts}, {config.FsyncEverySec, 3}} {
 			t.Run(fmt.Sprint(name, run), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {

@@ -13,10 +13,12 @@ import (
 // one for the event loop, and at least one slot.
 func newWorkerSemaphore() chan struct{} { return make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)) }
 
-// Aside implements command.Host.
+// Aside implements command.Host. It blocks the client while work builds the reply on a background
+// goroutine, or returns false if the client cannot block.
 func (s *Server) Aside(ctx *command.Ctx, work func(*resp.Writer)) bool {
 	c := sessionOf(ctx)
-	if !c.MayWait() || c.isBlocked() { // isBlocked: called while completing an earlier wait
+	// The session is still blocked if Aside is called while an earlier wait is being completed.
+	if !c.MayWait() || c.isBlocked() {
 		return false
 	}
 	var canceled atomic.Bool

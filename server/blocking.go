@@ -45,12 +45,13 @@ func (c *session) isBlocked() bool { return c.blocked != nil }
 // awaitsReply reports whether the session is blocked in a command that has started but not yet replied.
 func (c *session) awaitsReply() bool { return c.blocked != nil && c.blocked.kind != blockedPaused }
 
-// MayWait implements command.Client.
+// MayWait implements command.Client. It reports whether the current command may defer its reply.
 func (c *session) MayWait() bool {
 	return !c.inExec && !c.deniesBlocking() && c.class != classMaster && c.class != classReplica
 }
 
-// Wrote implements command.Client.
+// Wrote implements command.Client. It records the current replication offset as the client's last
+// write, for WAIT.
 func (c *session) Wrote() { c.written.At = c.srv.repl.Stream().Offset() }
 
 // block suspends command execution for this session until unblock is called.
@@ -103,7 +104,7 @@ func (c *session) cancelBlock() {
 	}
 }
 
-// Later implements command.Client.
+// Later implements command.Client. It blocks the client until the returned function is called.
 func (c *session) Later(onDone func()) command.Answer {
 	b := &blocked{kind: blockedDeferred, onCancel: onDone}
 	c.blockFor(b, 0)
@@ -169,7 +170,8 @@ func (s *Server) failWaits() {
 		switch {
 		case !c.awaitsReply(), c.blocked.kind == blockedShutdown && s.shutdown.wantsSuccessor():
 		case c.attrs.Redirect && s.cluster == nil && c.blocked.kind == blockedKeys:
-			if !isFailover { // a failover redirects only after the target is promoted
+			// During a failover, clients are redirected only after the target replica is promoted.
+			if !isFailover {
 				c.failWait(s.errRedirect())
 			}
 		case isFailover:
@@ -334,7 +336,7 @@ func (s *Server) serveReady() {
 			}
 		}
 	}
-	k.ready = held // retried when the pause ends
+	k.ready = held // these keys are retried when the client pause ends
 	k.serving = false
 }
 

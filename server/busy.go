@@ -82,7 +82,8 @@ func (h scriptHost) Poll() error {
 	return nil
 }
 
-// LoadOn implements extensions.Host.
+// LoadOn implements extensions.Host. It is polled while a function library from the master or from disk
+// loads. An error aborts the load.
 func (h scriptHost) LoadOn() error {
 	h.loop.Answer()
 	return h.checkShutdownSignal()
@@ -224,7 +225,8 @@ func (h scriptHost) Running() (*extensions.Running, error) {
 	}
 }
 
-// AsFunction implements extensions.Host.
+// AsFunction implements extensions.Host. It runs potentially slow work as if it were a running Redis
+// function.
 func (h scriptHost) AsFunction(ctx *command.Ctx, work func() error) error {
 	run := &h.scripts.run
 	*run = scriptRun{client: sessionOf(ctx), args: ctx.Args, name: ctx.Cmd.Name, isFunction: true, began: h.cmdMono}

@@ -29,7 +29,9 @@ func (s *Server) clientCommands() []command.Row {
 			return s.clients().List(ctx.Out, sessionOf(ctx), ctx.Args)
 		}},
 		{Name: "CLIENT KILL", Run: func(ctx *command.Ctx) error {
-			if sessionOf(ctx).sentinel { // CLIENT KILL is a sentinel's last failover step
+			// CLIENT KILL is a sentinel's last failover step, so writes need not stay paused any
+			// longer.
+			if sessionOf(ctx).sentinel {
 				s.endGrace()
 			}
 			return s.clients().Kill(ctx.Out, sessionOf(ctx), ctx.Args)

@@ -155,7 +155,8 @@ func (s *Server) expireFields(more func() bool) {
 		for db.Perishing() > 0 {
 			listed := db.Perishing()
 			due, sampled := db.Perished(nil, fieldSampleSize)
-			// Obsolete entries that were just dropped also count, because they dilute the sample.
+			// Also count the obsolete entries that Perished just dropped from the field TTL index,
+			// because they dilute the sample.
 			stale := len(due) + listed - db.Perishing()
 			for _, key := range due {
 				command.ReapHash(s, db, key, s.space.Now(), fieldScanLimit)

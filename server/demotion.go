@@ -50,7 +50,7 @@ func (s *Server) checkFormerMaster(c *session, cmd *command.Command) error {
 	redirects := c.attrs.Redirect && (writes || stale || flags&command.ReadOnly != 0 && !c.cluster.ReadsReplica)
 	switch {
 	case redirects && s.repl.FailoverState() != replication.NoFailover:
-		return errHoldWrite // the target might still redirect back here
+		return errHoldWrite // the failover target may still be a replica and redirect back here
 	case redirects:
 		return s.errRedirect()
 	case stale && s.demotion.holding:
@@ -110,6 +110,7 @@ func (s *Server) endGrace() {
 	if s.demotion.grace {
 		s.demotion.grace = false
 		s.paused.failover = frontend.Pause{}
-		s.loop.After(0, s.endPauses) // deferred until the sentinel's transaction completes
+		// Resume clients from a timer, so that the sentinel's transaction completes first.
+		s.loop.After(0, s.endPauses)
 	}
 }

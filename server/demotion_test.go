@@ -132,7 +132,8 @@ func TestShutdownFailoverPromotesAReplica(t *testing.T) {
 	replica.want("GET last", "1")
 }
 
-// Sentinels that cannot be asked for a handover would not know which replica was promoted.
+// SHUTDOWN FAILOVER promotes no replica by itself on a master that sentinels monitor, even if it cannot
+// ask them for a failover. They would not know which replica was promoted.
 func TestShutdownFailoverDoesNotBypassSentinels(t *testing.T) {
 	master, replica := replicatedPair(t)
 	master.do("PUBLISH __sentinel__:hello x")

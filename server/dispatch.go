@@ -35,7 +35,8 @@ func (c *session) run(args [][]byte) {
 		return
 	}
 	c.runOnce(cmd, args, err)
-	if len(s.keyWaits.ready) > 0 && c.class != classMaster { // for the master link, streamed does this
+	// For the master link, session.streamed serves the blocked clients instead.
+	if len(s.keyWaits.ready) > 0 && c.class != classMaster {
 		s.serveReady()
 	}
 }
@@ -351,7 +352,8 @@ func (s *Server) reject(c *session, cmd *command.Command, err error) {
 			break
 		}
 		err = resp.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(err.Error(), "ERR "))
-	case c.multi != nil && c.class != classMaster: // the master has already committed its transaction
+	// Never abort a transaction from the master, which has already committed it.
+	case c.multi != nil && c.class != classMaster:
 		c.multi.dirty = true
 	}
 	s.replyError(c, err)

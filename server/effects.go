@@ -16,11 +16,13 @@ type effects struct {
 	changes  bool           // at least one command modifies data
 	stream   commandBuffer  // for replicas, and for the AOF if aofOnly is nil
 	aofOnly  *commandBuffer // set when the AOF gets different commands than replicas
-	dropped  bool           // see drop
+	dropped  bool           // further effects are ignored; see drop
 	excluded propagationTarget
 
-	owner *session // the resumable session whose receipt is flushed with the effects, if any
-	wrote bool     // owner has changed data, even if there is no replica or AOF
+	// owner is the proxied session, if any, whose replies are replicated with the effects as a receipt.
+	// See package resume.
+	owner *session
+	wrote bool // owner has changed data, even if there is no replica or AOF
 }
 
 // propagationTarget is a bit set of the destinations of a write. Scripts choose it with redis.set_repl.

@@ -161,7 +161,7 @@ func TestEvictionIsPropagated(t *testing.T) {
 			w, replica, listener := v.newClient(), v.newClient(), v.newClient()
 			replica.startSync()
 			w.fill("a", 100, "")
-			for range 101 { // SELECT, and the writes
+			for range 101 { // skip the SELECT and the 100 writes in the replication stream
 				replica.nextCommand()
 			}
 			w.do("CONFIG SET notify-keyspace-events Ee")

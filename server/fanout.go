@@ -23,8 +23,10 @@ import (
 type fanoutPlan struct {
 	defines bool         // the command changes a definition, such as an index schema
 	merge   fanout.Merge // merges shard replies; if nil, the command is rerun to merge them
-	counts  bool         // the reply has counters, which cannot exclude migrating keys
-	profile bool         // the reply includes a profile
+	// counts is set if the reply has counters, from which the keys of migrating slots cannot be
+	// excluded.
+	counts  bool
+	profile bool // the reply includes a profile
 }
 
 // fanoutPlanOf returns a command's plan, or false if the command is local to this node.
@@ -97,8 +99,8 @@ func (s *Server) runClusterWide(ctx *command.Ctx, local func(*command.Ctx) error
 	return nil
 }
 
-// fanoutShards returns the target masters in slot order. Definitions also go to masters without slots,
-// which may be assigned slots later.
+// fanoutShards returns the masters to send a command to, in slot order. A change of a definition, such
+// as an index schema, also goes to masters without slots, which may be assigned slots later.
 func (s *Server) fanoutShards(plan fanoutPlan) (shards []fanout.Shard, err error) {
 	bitmaps, covered := make(map[*cluster.Node][]byte), 0
 	for _, r := range s.cluster.Ranges() {

@@ -23,7 +23,8 @@ type fanoutState struct {
 	slots []byte // bitmap of slots the coordinator expects here; empty means any
 }
 
-// FanoutPart is called by fanout.PartOf.
+// FanoutPart returns the role of the session's current command in a cluster-wide fan-out, or nil
+// outside one. fanout.PartOf calls it.
 func (c *session) FanoutPart() *fanout.Part { return c.fanout.part }
 
 // permits reports whether check passes for both the session's user and the fan-out user, if any.

@@ -195,7 +195,7 @@ func (s *shardedTest) definitions() {
 			s.checkSameReply(local, query)
 		}
 	}
-	// A definition that only one shard has is completed by repeating it.
+	// If only one shard has an index, repeating FT.CREATE creates it on the others.
 	s.local(0).want("FT.CREATE half PREFIX 1 h: SCHEMA t TEXT", "OK")
 	s.nodes[0].wantPrefix("FT.SEARCH half *", "half: no such index")
 	s.nodes[0].want("FT.CREATE half PREFIX 1 h: SCHEMA t TEXT", "OK")

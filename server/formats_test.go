@@ -187,7 +187,8 @@ func TestSlotCommandsInACluster(t *testing.T) {
 	n.want("CLUSTER FLUSHSLOT 16384", errInvalidSlot.Error())
 }
 
-// A master in a Valkey cluster may have several databases.
+// A replica in cluster mode stops replicating at a SELECT of a database other than 0, which a master in
+// a Valkey cluster may send.
 func TestClusterReplicaHaltsAtSelect(t *testing.T) {
 	var first *Server
 	n := newShardedTest(t, func(i int, s *Server) { first = cmp.Or(first, s) }).nodes[0]

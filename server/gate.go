@@ -14,20 +14,22 @@ import (
 type gate struct {
 	grace   time.Duration // see Options.StartupGrace
 	refuses bool
-	timer   *loop.Timer // sets refuses
+	timer   *loop.Timer // sets the refuses field after gateWriteTimeout
 }
 
 // DefaultStartupGrace is the [Options.StartupGrace] of the vedette command: twice the interval at which
 // sentinels dial a server that is down.
 const DefaultStartupGrace = 200 * time.Millisecond
 
-// gateWriteTimeout is how long writes wait for the gate to open before they are refused.
+// gateWriteTimeout is how long writes wait for a restarted master's role to be confirmed before they
+// are refused.
 const gateWriteTimeout = time.Second
 
 // errGated uses the LOADING prefix, which clients expect after a restart and treat as retryable.
 var errGated = resp.NewError("LOADING This master has restarted and is waiting for its role to be confirmed")
 
-// closeGateAtStart closes the startup gate, if required, once the dataset is loaded.
+// closeGateAtStart closes the startup gate, if required, which blocks writes until this master's role
+// is confirmed. It runs once the dataset is loaded.
 func (s *Server) closeGateAtStart() {
 	if s.cluster != nil {
 		s.cluster.CloseGate()
@@ -48,7 +50,8 @@ func (s *Server) closeGateAtStart() {
 	s.applyReplActions()
 }
 
-// gateChanged pauses or resumes writes, and expiry and eviction with them.
+// gateChanged pauses writes, expiry and eviction when the startup gate closes, and resumes them when it
+// opens.
 func (s *Server) gateChanged() {
 	s.loop.Cancel(s.gate.timer)
 	s.gate.refuses, s.gate.timer = false, nil

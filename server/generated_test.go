@@ -119,7 +119,9 @@ func typeCommands() map[string][]frontend.Doc {
 	for _, d := range frontend.RoleServer.Docs() {
 		onKeys := slices.Contains(d.Flags, "WRITE") || slices.Contains(d.Flags, "READONLY")
 		waits := slices.Contains(d.Flags, "BLOCKING") || strings.Contains(string(d.Arguments), `"BLOCK"`)
-		random := strings.Contains(d.Name, "RAND") // a negative count asks for any number of elements
+		// Commands such as SRANDMEMBER are excluded, because a negative count makes the reply
+		// arbitrarily large.
+		random := strings.Contains(d.Name, "RAND")
 		expires := strings.Contains(string(d.Arguments), "seconds\"")
 		if onKeys && !waits && !random && !expires && !slices.Contains([]string{"generic", "server", "scripting", "search"}, d.Group) {
 			groups[d.Group] = append(groups[d.Group], d)
@@ -157,7 +159,7 @@ func (n *testServer) try(argv []string) {
 	}
 	ttl := "0"
 	if left, _ := n.send("PTTL", argv[1]); left.Int > 0 {
-		ttl = "100000000" // the digest says whether a key expires
+		ttl = "100000000" // the digest covers whether a key has a TTL, but not its value
 	}
 	_, restored := n.send("RESTORE", "restored", ttl, dump.Text(), "REPLACE")
 	digests, _ := n.send("DEBUG", "DIGEST-VALUE", argv[1], "restored")

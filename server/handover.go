@@ -61,7 +61,8 @@ func (s *Server) beginFailover(opt config.ShutdownOn) bool {
 	return true
 }
 
-// wantsSuccessor reports whether becoming a replica is a step of the shutdown. end may be nil.
+// wantsSuccessor reports whether the shutdown includes a failover, which demotes this server first. end
+// may be nil.
 func (end *shutdown) wantsSuccessor() bool {
 	return end != nil && (end.handover != nil || end.opt&config.ShutdownFailover != 0)
 }
@@ -79,7 +80,8 @@ func (s *Server) expectsSuccessor() bool {
 	case !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone:
 		return false
 	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
-		h.giveUpAt = now + handoverTimeout // the target is catching up
+		// Extend the deadline while the target replica catches up.
+		h.giveUpAt = now + handoverTimeout
 	}
 	return now < h.giveUpAt
 }

@@ -39,7 +39,7 @@ func (s *Server) Touch(db int, key []byte) {
 	}
 }
 
-// Ready implements command.Host.
+// Ready implements command.Host. It signals the clients blocked on key, without invalidating WATCHes.
 func (s *Server) Ready(db int, key []byte) {
 	if len(s.keyWaits.keys[db]) > 0 {
 		s.signal(db, key)
@@ -98,7 +98,8 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 	return true
 }
 
-// ReadsAll implements command.Host.
+// ReadsAll implements command.Host. It reports whether the client's ACL user may read all keys with
+// this command.
 func (s *Server) ReadsAll(ctx *command.Ctx) bool {
 	return sessionOf(ctx).permits(func(u *acl.User) bool { return u.ReadsAll(ctx.Cmd.ID, ctx.DBIndex) })
 }

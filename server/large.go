@@ -19,7 +19,8 @@ func (c *session) offerInput(buf []byte, used, n int) {
 	if end == len(buf) {
 		c.ctx.Given = buf[used:end]
 	} else {
-		c.ctx.Given = buf[used:end:end] // more commands follow
+		// Limit the capacity, so that the value cannot grow into the commands that follow.
+		c.ctx.Given = buf[used:end:end]
 	}
 	c.inputOffered = true
 }

@@ -85,7 +85,8 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 	if o.staged {
 		l.into = s.space.Beside()
 	}
-	l.into.Fill(!o.serve) // see loader.Settings.Served
+	// Allocate in huge pages unless clients are served during the load; see loader.Settings.Served.
+	l.into.Fill(!o.serve)
 	l.Load = loader.New(o.Source, loader.Settings{
 		Limits:       s.valueLimits(),
 		Policy:       s.cfg.MaxMemoryPolicy,

@@ -11,7 +11,8 @@ import (
 // verifySnapshot validates a received RDB file before the current dataset is discarded. It runs on the
 // goroutine of a replication attempt.
 func (s *Server) verifySnapshot(ctx context.Context, path string) error {
-	return loader.Verify(ctx, path, s.usableDatabases()) // immutable, so safe to read here
+	// The number of databases never changes, so it is safe to read outside the event loop.
+	return loader.Verify(ctx, path, s.usableDatabases())
 }
 
 // loadReplica loads the master's verified snapshot and calls done. By default it flushes the dataset

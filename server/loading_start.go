@@ -89,7 +89,8 @@ func (s *Server) logTruncation(cut *aof.Error, parts []loader.Part) {
 
 // loadSnapshotAtStart loads the RDB file, if it exists, and then calls ready.
 func (s *Server) loadSnapshotAtStart(ready func()) {
-	// A gated master may turn out to be a replica, so it expires nothing before it is confirmed.
+	// A restarted master that awaits confirmation of its role (the startup gate) may turn out to be a
+	// replica, so it expires nothing until then.
 	gated := s.marker.found || s.cluster != nil && s.cluster.StartsGated()
 	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || gated}
 	if !o.KeepExpired {
@@ -132,7 +133,8 @@ func (s *Server) restoreHistory(l *loaded) {
 	default:
 		stream.Restore(replication.ReplID(l.At.ID), replication.Offset(l.At.Offset), asMaster)
 	}
-	// A gated master needs these too: it may be demoted and resync from this position.
+	// A restarted master whose role is unconfirmed also needs the stream's selected database: it may be
+	// demoted and resync from this position.
 	s.masterDB, s.noMasterDB = l.At.DB, l.StreamDB >= s.usableDatabases()
 	if !asMaster {
 		stream.SetDB(l.At.DB)

@@ -63,12 +63,14 @@ func (s *Server) finishIteration() {
 	s.stepSnapshot()    // after commands, so that this iteration's requests share a snapshot
 	s.stepEviction()    // the last step that modifies keys
 	s.sendBroadcasts()  // after eviction, so that invalidations cover every change
-	s.noLoss.step()     // after the last read: requests the ACKs that confirm reads
-	s.aof.Step()        // before output: writes reach the AOF before their replies are sent
-	s.closeScheduled()  // before output: these sessions are sent nothing
-	s.flushOutputs()    // holds replies whose writes are not durable yet
-	s.release()         // after flushOutputs, so that replicas apply new writes in parallel
-	s.evictSessions()   // after output, so that sent bytes are not counted
+	// After the last read command: requests the replica ACKs that prove this server was still the
+	// master.
+	s.noLoss.step()
+	s.aof.Step()       // before output: writes reach the AOF before their replies are sent
+	s.closeScheduled() // before output: sessions about to close are sent nothing
+	s.flushOutputs()   // holds replies whose writes are not durable yet
+	s.release()        // after flushOutputs, so that replicas apply new writes in parallel
+	s.evictSessions()  // after output, so that sent bytes are not counted
 }
 
 // adjustIOThreads sets the number of I/O threads from io-threads or, in automatic mode, from the
@@ -159,7 +161,9 @@ func (s *Server) handle(ev *netpoll.Event) {
 	if !ok || c.closed {
 		return
 	}
-	if ev.Writable && (c.held || !c.outQueued) { // queued output may need holding; see heldSessions
+	// Leave newly queued output to flushOutputs, because it may have to wait until its writes are
+	// durable. See heldSessions.
+	if ev.Writable && (c.held || !c.outQueued) {
 		c.flush()
 	}
 	switch {

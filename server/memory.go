@@ -10,7 +10,8 @@ import (
 
 // measureMemory sums the memory counters. It does not iterate over sessions or keys.
 func (s *Server) measureMemory() *memory.Use {
-	aof, links := int64(s.aof.Buffered()), int64(0) // not counted toward maxmemory: eviction cannot free them
+	// These buffers do not count toward maxmemory, because eviction cannot free them.
+	aof, links := int64(s.aof.Buffered()), int64(0)
 	if s.cluster != nil {
 		links = s.cluster.Unsent()
 	}

@@ -22,11 +22,13 @@ import (
 const (
 	markerSuffix = ".monitored"
 	markerText   = "Sentinels monitor this server: at startup it waits for them to confirm its role. REPLICAOF GUARD OFF disables this.\n"
-	// stopFormat: run ID, lineage, stamp of the RDB file, and whether the AOF held the dataset.
+	// stopFormat is the line that a graceful shutdown adds to the marker file: run ID, lineage
+	// (replication history), fileStamp of the RDB file, and whether the AOF held the dataset.
 	stopFormat = "stopped %s %s %s %t\n"
 )
 
-// marker holds the marker file's location and its contents at startup.
+// marker holds the location and startup contents of the marker file, which records that sentinels
+// monitor this server.
 type marker struct {
 	found     bool   // the server was monitored before this start
 	path      string // file written by this process, or ""
@@ -35,18 +37,20 @@ type marker struct {
 	stopLine  string
 }
 
-// readMarker reads the marker file. It is called before the dataset is loaded.
+// readMarker reads the marker file, which records that sentinels monitored this server. It is called
+// before the dataset is loaded.
 func (s *Server) readMarker() {
 	text, err := os.ReadFile(s.rdbPath() + markerSuffix)
 	_, s.marker.stopLine, _ = strings.Cut(string(text), "\n")
 	s.marker.found = !s.cfg.ClusterEnabled && (err == nil || s.cfg.StartupGate == config.GateYes)
 	if s.marker.lastStop = lineage.StopUnknown; err == nil {
-		s.marker.lastStop = lineage.StopCrashed // unless resumeMonitored finds a stop line
+		// Assume a crash, unless resumeMonitored finds the record of a graceful shutdown.
+		s.marker.lastStop = lineage.StopCrashed
 	}
 }
 
-// resumeMonitored re-enables the replica guard after loading, and uses the stop line to classify the
-// previous shutdown.
+// resumeMonitored runs after loading. It re-enables the replica guard (the refusal to sync from an
+// unconfirmed master with older data), and classifies the previous shutdown from the marker file.
 func (s *Server) resumeMonitored() {
 	m := &s.marker
 	if !m.found {
@@ -65,7 +69,7 @@ func (s *Server) resumeMonitored() {
 		m.lastStop = lineage.StopClean
 	case hadAOF && s.cfg.AppendOnly, stamp != fileStamp(s.rdbPath()):
 		m.lastStop = lineage.StopReplaced
-		s.proxies.table.Clear() // sessions must not resume on a restored backup
+		s.proxies.table.Clear() // proxy sessions must not resume on a restored backup
 	default:
 		m.lastStop = lineage.StopUnsaved
 	}
@@ -80,7 +84,8 @@ func fileStamp(path string) string {
 	return fmt.Sprintf("%d-%d", st.Size(), st.ModTime().UnixNano())
 }
 
-// updateMarker creates, moves or removes the file when the guard, dir or dbfilename has changed.
+// updateMarker creates, moves or removes the file that marks this server as monitored by sentinels,
+// after a change of the replica guard, dir or dbfilename.
 func (s *Server) updateMarker() {
 	path := ""
 	if s.repl.Monitored() {

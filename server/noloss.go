@@ -26,14 +26,16 @@ type noLoss struct {
 	// another server.
 	plannedFailover bool
 
-	lastRead   replication.Offset     // replication offset at the last read; 0 if none
-	proposedAt time.Duration          // when an in-sync set change was last requested
-	diverged   bool                   // a replicated command failed
-	markerPath string                 // file written by writeMarker, or ""
-	loaded     replPosition           // position of the data loaded at startup
-	loadedAOF  bool                   // that data came from an AOF with a lineage
-	durable    replication.Possession // the AOF's state according to the marker file
-	waits      command.Stats          // how long replies were held
+	lastRead   replication.Offset // replication offset at the last read; 0 if none
+	proposedAt time.Duration      // when an in-sync set change was last requested
+	diverged   bool               // a replicated command failed
+	markerPath string             // file written by writeMarker, or ""
+	loaded     replPosition       // position of the data loaded at startup
+	// loadedAOF is set if the startup data came from an AOF that records its replication history
+	// (lineage).
+	loadedAOF bool
+	durable   replication.Possession // no-loss state that the marker file records for the AOF
+	waits     command.Stats          // how long replies were held
 }
 
 const (
@@ -57,7 +59,8 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 		return resp.ErrLoading
 	}
 	if !resp.Is(ctx.Args[1], "OFF") {
-		if s.cluster != nil && s.cluster.Outside() { // the command was in flight when the node left
+		// The command was still in flight when this node left the Redis Cluster.
+		if s.cluster != nil && s.cluster.Outside() {
 			return resp.Errorf("ERR NOLOSS this node is not in a cluster")
 		}
 		if s.cluster != nil && s.cluster.Released() {
@@ -78,8 +81,9 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 	return nil
 }
 
-// cmdNoLossHandshake handles "REPLCONF noloss term copy next", with which a replica identifies itself.
-// It replies with this server's no-loss term.
+// cmdNoLossHandshake handles "REPLCONF noloss term copy next". The replica sends the highest no-loss
+// term (a master's fencing token) that it has seen, and its in-sync set member IDs now and after a full
+// sync. The reply is this server's no-loss term.
 func (s *Server) cmdNoLossHandshake(ctx *command.Ctx, c *session) error {
 	term, err := s.repl.Meet(&c.peer, ctx.Args[2:])
 	s.applyReplActions()
@@ -125,8 +129,9 @@ func (n *noLoss) setRejecting(reason string) {
 	}
 }
 
-// step runs once per event-loop iteration, before output is flushed. On a master it requests the ACKs
-// that confirm reads, and any pending in-sync set change.
+// step runs once per event-loop iteration, before output is flushed. On a master it requests the
+// replica ACKs that prove it was still the master when it served reads. It also requests any pending
+// change of the in-sync set.
 func (n *noLoss) step() {
 	s := n.srv
 	if n.diverged {
@@ -148,7 +153,8 @@ func (n *noLoss) step() {
 		n.useLease()
 	}
 	if n.needsReadBarrier(s.repl.Stream().Offset()) {
-		s.repl.RequestAcks() // read barrier: these ACKs are sent after the reads
+		// Read barrier: ACKs sent after the reads prove that this server was still the master.
+		s.repl.RequestAcks()
 		s.wakeReplicas()
 	}
 	if s.repl.Wishes() && s.loop.TurnMono-n.proposedAt >= proposalInterval {
@@ -157,8 +163,9 @@ func (n *noLoss) step() {
 	}
 }
 
-// useLease skips the read barrier for this iteration's reads if the read lease is valid. The clock is
-// checked after the reads executed, which proves that no other server was master at the time.
+// useLease lets this iteration's reads skip the wait for replica ACKs if the read lease granted by the
+// replicas is valid. The clock is checked after the reads executed, which proves that no other server
+// was master at the time.
 func (n *noLoss) useLease() {
 	now := n.srv.loop.Started.Add(n.srv.loop.Mono())
 	leased := n.srv.repl.Leased(now)
@@ -170,8 +177,8 @@ func (n *noLoss) useLease() {
 	}
 }
 
-// executed records whether c's reply depends on key data and so needs confirmation. wrote says whether
-// the command appended to the replication stream.
+// executed records whether c's reply depends on key data and so must wait for ACKs from the in-sync
+// replicas. wrote says whether the command appended to the replication stream.
 func (n *noLoss) executed(c *session, cmd *command.Command, wrote bool) {
 	if !c.accessesKeys(cmd) && !(cmd.Name == "EXEC" && c.execAccessedKeys) {
 		return

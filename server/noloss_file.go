@@ -29,7 +29,8 @@ type replPosition struct {
 
 func (n *noLoss) path() string { return n.srv.rdbPath() + noLossSuffix }
 
-// writeMarker writes the marker file, unless it was already written at the current path.
+// writeMarker writes the file that tells the next start that no-loss mode is on, unless it was already
+// written at the current path.
 func (n *noLoss) writeMarker() error {
 	path := n.path()
 	if n.markerPath == path {
@@ -80,8 +81,8 @@ func (n *noLoss) restore() {
 	n.refresh()
 }
 
-// recordCleanShutdown writes the copy ID and replication position to the marker file after the final
-// save. The next start checks them against the loaded data.
+// recordCleanShutdown writes this server's ID in the in-sync set (its copy ID) and its replication
+// position to the marker file after the final save. The next start checks them against the loaded data.
 func (n *noLoss) recordCleanShutdown() {
 	repl := n.srv.repl
 	if !repl.Keeping() {
@@ -94,10 +95,13 @@ func (n *noLoss) recordCleanShutdown() {
 	}
 }
 
-// durableFormat: copy ID, promised term, and whether a read lease may be running.
+// durableFormat is the marker file line that stays valid after a crash. It holds this server's ID in
+// the in-sync set, the highest no-loss term seen, and whether a read lease that it granted may still be
+// active.
 const durableFormat = "durable %s %d %t\n"
 
-// peersPrefix begins the last line of the file.
+// peersPrefix begins the last line of the marker file, which lists the addresses of this server's
+// in-sync replicas when it was master.
 const peersPrefix = "peers "
 
 func durableLine(p replication.Possession) string {
@@ -107,8 +111,8 @@ func durableLine(p replication.Possession) string {
 	return fmt.Sprintf(durableFormat, p.Copy, p.Promised, p.Bound)
 }
 
-// readDurable parses the marker file's "durable" line. The line is ignored unless the dataset was
-// loaded from the AOF.
+// readDurable parses the marker file's "durable" line, the no-loss state that stays valid after a
+// crash. The line is ignored unless the dataset was loaded from the AOF.
 func (n *noLoss) readDurable(text string) (p replication.Possession) {
 	i := strings.Index(text, "\ndurable ")
 	if i < 0 || !n.loadedAOF {
@@ -120,8 +124,9 @@ func (n *noLoss) readDurable(text string) (p replication.Possession) {
 	return p
 }
 
-// updateDurable keeps the marker file's "durable" line accurate. It runs before replies and ACKs are
-// sent, and writes only when the copy ID, term or configuration has changed.
+// updateDurable keeps the marker file's "durable" line, the no-loss state to restore after a crash, up
+// to date. It runs before replies and ACKs are sent. It writes only when this server's ID in the
+// in-sync set, the no-loss term or the configuration has changed.
 func (n *noLoss) updateDurable() {
 	s := n.srv
 	var state replication.Possession
@@ -129,7 +134,9 @@ func (n *noLoss) updateDurable() {
 	case !s.repl.Config().Durable:
 	case s.aof.Complete() && !s.repl.Loads():
 		state = s.repl.Possession()
-	case n.durable.Copy != "": // until the new AOF is complete, the old one remains and no ACKs are sent
+	// Keep the recorded ID. Until the new AOF is complete, the old AOF remains on disk and no ACKs are
+	// sent.
+	case n.durable.Copy != "":
 		state = s.repl.Possession()
 		state.Copy = n.durable.Copy
 	}

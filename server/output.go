@@ -168,7 +168,7 @@ func (c *session) Grow(buf []byte, n int) []byte {
 		n = max(n, len(buf)) // grow geometrically to avoid one copy per string
 	}
 	larger := append(c.srv.allocBuffer(len(buf)+n), buf...)
-	if !c.wantWrite { // otherwise an I/O thread may still be sending buf
+	if !c.wantWrite { // while wantWrite is set, an I/O thread may still be sending buf
 		c.srv.recycle(buf)
 	}
 	return larger

@@ -1,7 +1,7 @@
 package server
 
 import (
-	stdbytes "bytes" // the name is taken in this package
+	stdbytes "bytes" // aliased because this package declares its own "bytes"
 	"errors"
 	"fmt"
 	"io"

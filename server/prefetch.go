@@ -24,7 +24,8 @@ func (c *session) prefetch(buf []byte) (n int) {
 	switch {
 	case isLarge:
 		n = c.prefetchElements(large, buf)
-	case many && sameKey && large == nil: // the first command loads a small collection anyway
+	// A small collection needs no element prefetch: the first command brings it into the CPU cache.
+	case many && sameKey && large == nil:
 		n = c.prefetchKeys(buf)
 	}
 	return n

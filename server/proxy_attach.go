@@ -21,8 +21,8 @@ type proxySessions struct {
 	attached map[resume.ID]*session
 	// terminated holds the sessions that this server closed on purpose, and when. It is not replicated.
 	terminated map[resume.ID]time.Duration
-	message    []byte        // reused to encode receipts
-	sweptAt    time.Duration // time of the last sweep
+	message    []byte        // scratch buffer for replicated replies (receipts)
+	sweptAt    time.Duration // when sweepProxySessions last expired receipts
 	promotedAt time.Duration // time of the last promotion; 0 if none
 }
 
@@ -52,7 +52,8 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 	if err != nil || len(ctx.Args) != 2 && len(ctx.Args) != 6 || c.resumable != nil || c.class != classNormal {
 		return resp.ErrSyntax
 	}
-	// The address is not verified, so it can only take privileges away.
+	// The client address from the proxy is not verified, so it may mark a session as remote but never
+	// as local.
 	c.proxiedRemote = c.proxiedRemote || !client.Addr().IsLoopback()
 	switch {
 	case s.cluster != nil:
@@ -78,7 +79,8 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 	return nil
 }
 
-// attach makes c the only connection of a session, which fences requests on the previous one.
+// attach makes c the only connection of a proxy session, so that requests still in flight on the
+// previous connection are not executed.
 func (s *Server) attach(c *session, id resume.ID, generation int64) error {
 	p := &s.proxies
 	if _, ok := p.terminated[id]; ok {
@@ -114,7 +116,8 @@ func (s *Server) attachObstacle() string {
 	return s.notPrimaryReason()
 }
 
-// writeResumption writes the reply to PROXY.ATTACH. The reply reveals data, so it is held like a read.
+// writeResumption writes the reply to PROXY.ATTACH. The reply reveals data, so in no-loss mode it waits
+// for replica ACKs, like the reply to a read.
 func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64) {
 	table := &s.proxies.table
 	replies, next, known := table.Replies(c.resumable.id, tableID, c.user.Name(), first)
@@ -137,16 +140,19 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64) {
 	}
 	c.accessedKeys = s.noLoss.isMaster && !failpoint.Enabled(failpoint.ResumeNotHeld)
 	if c.accessedKeys && c.resumable.generation > 1 {
-		s.noLoss.lastRead = s.repl.Stream().Offset() // a deposed master must not claim that a request was not executed
+		// Treat this as a read that replicas must confirm: a deposed master must not tell the proxy
+		// that a request was not executed.
+		s.noLoss.lastRead = s.repl.Stream().Offset()
 	}
 }
 
-// beginTable assigns the table ID and announces it to the replicas. That is not a write: it must not
-// make a stale master's lineage diverge. The AOF gets the ID with the first receipt.
+// beginTable assigns an ID to the proxy session table and announces it to the replicas. The
+// announcement does not count as a write, or a stale master would appear to have diverged. The AOF gets
+// the ID with the first proxied write.
 func (s *Server) beginTable() {
 	message := s.proxies.table.Begin(newTableID())
 	if s.paused.kind(s.loop.TurnWall) != frontend.PauseNone || s.scripts.busy.on {
-		return // the stream must not grow now
+		return // the replication stream must not grow during a pause or a busy script
 	}
 	changes := s.effects.changes
 	s.propagate(toReplicas, max(s.streamDB(), 0), pingName, message)
@@ -169,13 +175,15 @@ func (s *Server) detach(c *session, reason closeReason) {
 		p.table.End(id)
 		return
 	}
-	bySentinel := s.running != nil && s.running.sentinel // it disconnects all clients with a role change
+	// A sentinel disconnects all clients on a role change, which must not end their proxy sessions.
+	bySentinel := s.running != nil && s.running.sentinel
 	if reason.endsSession() && !bySentinel && len(p.terminated) < maxTerminated {
 		p.terminated[id] = s.loop.TurnMono
 	}
 }
 
-// endsSession reports whether a close is aimed at the client, so that a proxy must not hide it.
+// endsSession reports whether the server meant to disconnect the client itself. A proxy must then pass
+// on the disconnect instead of resuming the session.
 func (r closeReason) endsSession() bool {
 	switch r {
 	case closePeerHangup, closeDemoted, closeDeposed, closeUnconfirmed, closeShutdown:
@@ -202,7 +210,7 @@ func (s *Server) updateProxySessions(master bool) {
 	})
 }
 
-// sweepProxySessions expires old receipts. It is called by cron.
+// sweepProxySessions expires old receipts, the stored replies to proxied writes. It is called by cron.
 func (s *Server) sweepProxySessions() {
 	p, now := &s.proxies, s.loop.TurnMono
 	if now-p.sweptAt < proxySweepInterval {

@@ -14,16 +14,19 @@ import (
 type resumableSession struct {
 	id         resume.ID
 	generation int64
-	numbering  bool       // requests come from the proxy's client; see [resume.Suspend]
-	acked      uint64     // the proxy has the replies to the requests before this one
-	unrecorded resume.Log // replies that are neither acknowledged nor in a receipt
+	// numbering is set while requests come from the proxy's client, and so get sequence numbers. See
+	// [resume.Suspend].
+	numbering  bool
+	acked      uint64     // the proxy has the replies to all requests below this number
+	unrecorded resume.Log // replies neither acknowledged by the proxy nor replicated yet
 
 	logged     bool // the reply to the current request is already in unrecorded
 	fullBytes  int  // session.full.bytes at the start of the current reply
 	pipelining bool // session.execute is running, and flushes the effects when it returns
 }
 
-// memory returns the size of the unrecorded replies in bytes. r may be nil.
+// memory returns the size in bytes of the replies that are neither acknowledged by the proxy nor
+// replicated yet. r may be nil.
 func (r *resumableSession) memory() int {
 	if r == nil {
 		return 0
@@ -33,10 +36,12 @@ func (r *resumableSession) memory() int {
 
 var pingName = []byte("PING")
 
-// maxSharedReceiptBytes limits the effects of a pipeline that share one receipt.
+// maxSharedReceiptBytes limits the size of the pipelined writes that are propagated with a single
+// receipt, the replicated record of their replies.
 const maxSharedReceiptBytes = 32 << 10
 
-// applyMarker handles a line without a command from a proxy.
+// applyMarker handles a control line that a proxy sends between commands, for example to acknowledge
+// replies or to set the next request number.
 func (c *session) applyMarker(line []byte) {
 	r, p := c.resumable, &c.srv.proxies
 	marker, n, ok := resume.ParseMarker(line)
@@ -71,7 +76,8 @@ func (c *session) startReply() (mark int) {
 	return len(c.out.Buf)
 }
 
-// logReply adds the reply that starts at mark to the session's unrecorded replies, once per request.
+// logReply saves the reply that starts at output position mark, so that it can be replicated with the
+// session's next write. It does so once per request.
 func (c *session) logReply(mark int) {
 	r := c.resumable
 	switch {
@@ -84,11 +90,13 @@ func (c *session) logReply(mark int) {
 	r.logged = true
 }
 
-// callResumable executes a command of a resumable session and logs its reply before the effects are
-// flushed. It reports whether the flush may wait, so that a pipeline of writes shares one receipt.
+// callResumable executes a command of a proxy session and saves its reply before its writes are
+// propagated. It reports whether propagation may wait, so that the replies to pipelined writes are
+// replicated in one message (a receipt).
 func (s *Server) callResumable(c *session, cmd *command.Command, args [][]byte, mark int) (deferFlush bool) {
 	r, e := c.resumable, &s.effects
-	if !r.numbering || e.depth > 0 { // while a script is busy, no other command can write
+	// depth > 0 means that a script is busy. No other command can write then, so no reply is saved.
+	if !r.numbering || e.depth > 0 {
 		s.call(c, cmd, args)
 		return false
 	}
@@ -105,7 +113,8 @@ func (s *Server) callResumable(c *session, cmd *command.Command, args [][]byte, 
 	case !c.awaitsReply():
 		c.logReply(mark)
 	case c.blocked.kind != blockedKeys && cmd.Has(command.Write):
-		// The command writes in several steps, as MIGRATE does. A missing reply prevents a resend.
+		// The command writes in several steps, as MIGRATE does. Record its reply as missing, so that
+		// the proxy does not resend it after a failover.
 		c.logReply(mark)
 		e.wrote = true
 	}
@@ -119,8 +128,8 @@ func isPlainWrite(cmd *command.Command) bool {
 		(cmd.Has(command.Fast) || cmd.Name == "SET" || cmd.Name == "DEL" || cmd.Name == "SETEX" || cmd.Name == "MSET")
 }
 
-// flushWithReceipt flushes the effects of a resumable session. If they change data, the session's
-// receipt joins them in one transaction.
+// flushWithReceipt propagates the pending commands of a proxy session. If they change data, the
+// session's unacknowledged replies (its receipt) are propagated in the same transaction.
 func (s *Server) flushWithReceipt() bool {
 	e, p := &s.effects, &s.proxies
 	c, wrote := e.owner, e.wrote
@@ -143,7 +152,8 @@ func (s *Server) flushWithReceipt() bool {
 	return grew
 }
 
-// handleStreamMessage handles the argument of a PING from the master, the AOF or an RDB file.
+// handleStreamMessage handles an internal message, which is carried as the argument of a PING from the
+// master, the AOF or an RDB file.
 func (s *Server) handleStreamMessage(message []byte) {
 	if resume.IsMessage(message) {
 		s.proxies.table.Apply(message, s.loop.TurnMono)
@@ -152,12 +162,13 @@ func (s *Server) handleStreamMessage(message []byte) {
 	}
 }
 
-// ranTableMessage reports whether the session's last command only updated the session table.
+// ranTableMessage reports whether the session's last command only updated the table of proxy sessions.
 func (c *session) ranTableMessage() bool {
 	return c.lastCmd.Name == "PING" && len(c.ctx.Args) == 2 && resume.IsMessage(c.ctx.Args[1])
 }
 
-// datasetAux returns the RDB aux fields that belong to the dataset: definitions and the session table.
+// datasetAux returns the RDB aux fields that belong to the dataset: those of indexAux, and the table of
+// proxy sessions.
 func (s *Server) datasetAux() []persist.Aux {
 	aux := s.indexAux()
 	for message := range s.proxies.table.Snapshot() {

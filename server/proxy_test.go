@@ -202,12 +202,13 @@ func TestAttachFencesAndAuthorizes(t *testing.T) {
 		c.Want("AUTH ann pw", "OK")
 		ann := attachSession(t, c, "ann")
 		ann.Want("INCR k", "2")
-		ann.wantStored(m, "unknown") // as the default user
+		ann.wantStored(m, "unknown") // the default user must not see ann's stored replies
 
 		m.Want("CONFIG SET timeout 1", "OK")
 		time.Sleep(5 * time.Second)
 		r.wantStored(m, resume.TerminatedPrefix)
-		r.wantStored(m, resume.TerminatedPrefix) // the first reply may have been lost
+		// A second attempt gets the same error, because the proxy may have lost the first reply.
+		r.wantStored(m, resume.TerminatedPrefix)
 		m.NewClient().Want("CONFIG SET requirepass pw", "OK")
 		w.wantStored(m, "NOAUTH")
 	})
@@ -219,7 +220,7 @@ func TestAttachIsNotAWrite(t *testing.T) {
 		m, replica := start(withSyncedAOF), start(nil)
 		replica.ReplicaOf(m)
 		m.Want("REPLICAOF GUARD "+m.Info("master_replid"), "OK")
-		m.Want("SET k v", "OK") // the AOF now records the lineage
+		m.Want("SET k v", "OK") // the AOF now records the replication history
 		m.Want("DEL k", "1")
 		dataset := func(n *servertest.Server) lineage.Dataset { return lineage.Parse(n.Info(lineage.InfoField)) }
 		before := dataset(m)
@@ -255,14 +256,14 @@ func TestReceiptsAroundABusyScript(t *testing.T) {
 func TestRestoredBackupHasNoReceipts(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, start startFunc) {
 		m := start(func(c *config.Config) { c.StartupGate = config.GateYes })
-		time.Sleep(10 * time.Minute) // the startup gate times out
+		time.Sleep(10 * time.Minute) // the restarted master stops waiting for sentinels
 		start(nil).ReplicaOf(m)
 		w, r := writerAndReader(t, m)
 		m.Want("SAVE", "OK")
 		path := filepath.Join(m.Dir, "dump.rdb")
 		noError(t, os.Rename(path, path+".backup"))
 		r.Want("INCR other", "1")
-		_, _ = m.Conn.Do(t.Context(), "SHUTDOWN", "SAVE", "NOW") // it has no reply
+		_, _ = m.Conn.Do(t.Context(), "SHUTDOWN", "SAVE", "NOW") // a successful SHUTDOWN has no reply
 		time.Sleep(time.Minute)
 		noError(t, os.Rename(path+".backup", path))
 		n := start(copyOf(t, m, false))

@@ -85,7 +85,9 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 		}
 	}
 	n := s.publish(ctx.Args[1], ctx.Args[2])
-	if !hello || s.paused.kind(s.loop.TurnWall) == frontend.PauseNone { // the offset must not advance during a pause
+	// Do not replicate sentinel hello messages during a pause, when the replication offset must not
+	// advance.
+	if !hello || s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
 		s.forwardPublish(ctx, false)
 	}
 	ctx.Out.Int(int64(n))

@@ -20,7 +20,7 @@ import (
 // replicationState connects the event loop to replication.Node. The Node is a state machine that emits
 // actions, and this file executes them.
 type replicationState struct {
-	formatProbes map[probeKey]error         // cached probe results; nil means the replica is accepted
+	formatProbes map[probeKey]error         // cached RDB version probes; nil accepts the replica
 	foreign      map[string]*foreignReplica // non-Vedette replicas, by address
 	repl         *replication.Node
 	attempts     map[*replication.Attempt]context.CancelFunc
@@ -46,8 +46,8 @@ type replicationState struct {
 	marker marker
 }
 
-// replicaVersion is announced with REPLCONF version. Only Valkey acts on it: it sends its own RDB format,
-// without which it cannot send field TTLs, to replicas from 9.0.0 on.
+// replicaVersion is announced with REPLCONF version. Only a Valkey master acts on it: replicas from
+// 9.0.0 on get Valkey's own RDB format, which it needs to send field TTLs.
 const replicaVersion = "9.0.0"
 
 func (s *Server) initReplication() {

@@ -111,7 +111,9 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		return nil
 	}
 	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "cluster-node") && s.cluster != nil {
-		if s.loading != nil { // the startup gate is not closed yet
+		// The reply would be misleading: only after loading does a restarted master mark its role as
+		// unconfirmed (the startup gate).
+		if s.loading != nil {
 			return resp.ErrLoading
 		}
 		ctx.Out.Status(s.repl.DescribeNode(s.cluster.Myself().ID, s.space.DB(0).Len()))

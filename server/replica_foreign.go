@@ -61,7 +61,8 @@ func (s *Server) checkForeign(cmd *command.Command) {
 		f.pending++
 		name := cmd.Name
 		s.loop.Go(func() {
-			reply, _ := s.sendProbe(f.addr, name) // an unreachable replica is assumed to support it
+			// An unreachable replica is assumed to support the command.
+			reply, _ := s.sendProbe(f.addr, name)
 			s.loop.Post(func() { s.foreignReplied(f, name, reply) })
 		})
 	}

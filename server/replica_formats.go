@@ -48,9 +48,9 @@ func probeCommand(version int) string {
 // newerWrites records which parts of the replication stream need more than the base RDB version. Even
 // if the values have since been deleted, an older replica would skip the commands that wrote them.
 type newerWrites struct {
-	inIteration int                                       // highest version needed in this iteration
+	inIteration int                                       // highest RDB version that this iteration's writes need
 	checked     replication.Offset                        // offset at the last check
-	until       [rdb.VersionArrays + 1]replication.Offset // last offset that needs each version
+	until       [rdb.VersionArrays + 1]replication.Offset // last offset that needs each RDB version
 }
 
 // neededFrom returns the RDB version required to apply the stream starting at offset.
@@ -117,7 +117,8 @@ func (s *Server) dropOutdatedReplicas() {
 // listeningAddr returns the address at which to probe a replica.
 func (c *session) listeningAddr() string {
 	own := c.peer
-	own.IP = "" // ignore REPLCONF ip-address, which would let a client pick the target
+	// Ignore REPLCONF ip-address, which would let a client make this server connect to any host.
+	own.IP = ""
 	return own.Addr(c.addr())
 }
 

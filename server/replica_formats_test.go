@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// The backlog has commands that Redis 7.0 would skip, although the dataset no longer needs a newer version.
+// A Redis 7.0 replica misses no write if the backlog has commands that it would skip, even though the
+// dataset no longer needs a newer RDB version.
 func TestOlderReplicaSkipsNoCommand(t *testing.T) {
 	for name, lines := range map[string][]string{
 		"field TTL":   {"HSETEX k EX 900 FIELDS 1 f v", "HPERSIST k FIELDS 1 f"},

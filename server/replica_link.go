@@ -29,7 +29,8 @@ func (s *Server) runAttempt(a *replication.Attempt) {
 		if !s.loop.Post(func() { s.attempted(a, o, err) }) {
 			o.Discard()
 		}
-		if err != nil && inHandshake && !s.secureLinks.Load() { // may take a second, so it runs after the result is posted
+		// The TLS diagnosis may take a second, so it runs after the result is posted.
+		if err != nil && inHandshake && !s.secureLinks.Load() {
 			s.diagnoseTLSMismatch(ctx, net.JoinHostPort(host, strconv.Itoa(port)), err)
 		}
 	})
@@ -106,13 +107,15 @@ func (c *session) streamed(p []byte, isCommand bool) {
 	case c.replica != nil && !isCommand:
 		s.repl.Heard(c.replica, s.loop.Now())
 	case c == s.master:
-		// A queued PING is a receipt, which the AOF needs. It has not run, so ctx.Args is not its own.
+		// A PING queued in a transaction carries the replies of a proxy session, which the AOF needs.
+		// It has not run yet, so ctx.Args still belongs to an earlier command.
 		framing := !isCommand || c.lastCmd != nil && (c.lastCmd.Name == "PING" && c.multi == nil && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
 		framing = framing || c.lastCmd != nil && c.lastCmd.Parent != nil && c.lastCmd.Parent.Name == "CLUSTER" && !c.lastCmd.Has(command.Write)
 		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // an unknown command would make the AOF unloadable
 		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing || unknown)
 		s.applied(p, framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT" || c.ranTableMessage()))
-		s.serveReady() // only now, so that unblocked writes follow this one in the AOF
+		// Serve blocked clients last, so that their writes follow the master's command in the AOF.
+		s.serveReady()
 	}
 }
 

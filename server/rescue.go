@@ -17,8 +17,8 @@ import (
 // rescueInfix separates the RDB file name from the timestamp in a rescue file name.
 const rescueInfix = ".alone-"
 
-// rescue saves a rescue file and blocks until it is on disk. It runs on the goroutine of a replication
-// attempt.
+// rescue saves the dataset to a rescue file before a full sync discards it, and blocks until the file
+// is on disk. It runs on the goroutine that connects to the master.
 func (s *Server) rescue(ctx context.Context, bytes replication.Offset) error {
 	done := make(chan error, 1)
 	s.loop.Post(func() { s.beginRescue(int64(bytes), done) })
@@ -62,7 +62,8 @@ func rescuePath(rdb string, now time.Time) string {
 	}
 }
 
-// rescueEnded lets the full synchronization continue, or fails it.
+// rescueEnded is called after the old dataset was saved to a rescue file. It lets the waiting full sync
+// continue, or fails it if the save failed.
 func (s *Server) rescueEnded(j *snapshotJob, err error) {
 	j.rescueDone <- err
 	if err != nil {

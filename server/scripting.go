@@ -21,9 +21,11 @@ type scripting struct {
 	nested       *session // spare internal session for nested module calls
 	run          scriptRun
 	customValues extensions.Values
-	read, apply  *command.Command // TYPE and MODULE APPLY; stand-ins when checking custom value access
-	checkArgs    [3][]byte        // scratch arguments for that check
-	busy         busy
+	// read and apply are TYPE and MODULE APPLY. Access to a custom-type value is checked as if it were
+	// one of these commands.
+	read, apply *command.Command
+	checkArgs   [3][]byte // scratch arguments for the access check in RefusalOfKey
+	busy        busy
 
 	shutdownSignaled atomic.Bool // lets a long script notice a shutdown signal
 	faults           uint64      // number of recovered panics

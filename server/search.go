@@ -89,7 +89,8 @@ func (h indexHost) Extend(p *indexes.Pieces) {
 
 func (h indexHost) Send(ctx *command.Ctx, p *indexes.Pieces) {
 	c := sessionOf(ctx)
-	if len(p.Full) == 0 || c == h.s.running || c.wantsNoReply() { // c.out.Buf must not be replaced, so copy
+	// Copy the pieces into the output if there is only one, or if c.out.Buf must not be replaced now.
+	if len(p.Full) == 0 || c == h.s.running || c.wantsNoReply() {
 		for _, buf := range append(p.Full, p.Buf) {
 			c.out.Raw(buf)
 			h.s.recycle(buf)
@@ -104,8 +105,8 @@ func (h indexHost) Send(ctx *command.Ctx, p *indexes.Pieces) {
 	c.out.Buf = p.Buf
 }
 
-// indexAux returns the RDB aux fields that recreate modules, staged slots, search indexes, dictionaries
-// and vector graphs.
+// indexAux returns the RDB aux fields that recreate modules, slot migration state, search indexes,
+// dictionaries and vector graphs.
 func (s *Server) indexAux() []persist.Aux {
 	all := s.code.Definitions()
 	if s.cluster != nil {
@@ -121,7 +122,8 @@ func (s *Server) defineIndexes(commands [][]byte, merge bool) {
 	if !merge {
 		s.indexes.Clear()
 	}
-	s.proxies.table.Clear() // commands also restores the session table
+	// The loop below also restores the table of proxy sessions from the snapshot.
+	s.proxies.table.Clear()
 	for _, d := range commands {
 		args, _, err := new(resp.Parser).Next(d, &s.limits)
 		if err == nil && len(args) == 2 && resp.Is(args[0], "PING") {

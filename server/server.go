@@ -67,8 +67,9 @@ type Options struct {
 	Turn func()
 	// Wall, if set, maps time.Now to the server's wall-clock time, to simulate clock jumps.
 	Wall func(time.Time) time.Time
-	// StartupGrace is how long a master without a marker file delays writes after startup. It may have
-	// lost its disk, and its sentinels need time to connect and close the startup gate.
+	// StartupGrace is how long a master delays writes after startup if no marker file says that
+	// sentinels monitor it. It may have lost its disk, and its sentinels need time to connect and block
+	// writes until its role is confirmed.
 	StartupGrace time.Duration
 }
 
@@ -98,14 +99,14 @@ type Server struct {
 	// Event loop and background work.
 	loop         loop.Loop
 	accepted     chan net.Conn // connections waiting to become sessions
-	workerSem    chan struct{} // see newWorkerSemaphore
+	workerSem    chan struct{} // limits concurrent background work
 	shardPool    *fanout.Pool  // nil before the first fan-out
 	sleeper      pace.Rest
 	threadScaler pace.Threads
 	threads      int // number of I/O threads
 	cronCursor   int // where sessionsCron resumes
 
-	disk diskSpace // see pollDiskSpace
+	disk diskSpace // cached free space; see pollDiskSpace
 
 	// Cached clocks.
 	cmdMono       time.Duration // start of the next command, as server uptime
@@ -144,7 +145,7 @@ type Server struct {
 	keyWaits        keyWaits
 	watched         []watchers
 	buffers         buffers
-	httpWarnedAt    time.Duration // as server uptime
+	httpWarnedAt    time.Duration // last warning about an HTTP request, as server uptime
 
 	// Commands.
 	table        *command.Table
@@ -165,7 +166,7 @@ type Server struct {
 
 	// Reusable buffers.
 	rbuf         []byte
-	ahead        []byte                   // see readAhead
+	ahead        []byte                   // input read from a batch of clients; see readAhead
 	batch        []netpoll.Event          // events whose input is in ahead
 	prefetchSink byte                     // keeps prefetch loads from being optimized away
 	elements     [keyspace.WarmMax][]byte // scratch for session.prefetchElements

@@ -40,11 +40,11 @@ type session struct {
 	in           []byte // bytes received and not yet executed; nil when there are none
 	ahead        []byte // input buffered by readAhead in this iteration; only set if in is empty
 	inputOffered bool   // the current command may take ownership of its input
-	inputAdopted bool   // a command took ownership, so in must not be modified
+	inputAdopted bool   // a command took over the buffer c.in, which must not be modified
 	sharedBytes  int    // bytes being executed from the shared read buffer
 	fetched      int    // an I/O thread may be reading a large argument into in[:fetched]
 	resuming     bool
-	yielded      bool // the session is in Server.yielded; see yield
+	yielded      bool // suspended to let other clients run; see yield
 	ctx          command.Ctx
 	payload      *command.Payload // pre-parsed for the next command; see parsesInBackground
 	lastCmd      *command.Command

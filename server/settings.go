@@ -21,7 +21,8 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 		Policy:   s.expirePolicy,
 		OnExpire: s.onExpire,
 		OnPerishable: func() {
-			s.repl.DropWithoutFieldTTL(s.loop.Now()) // they would diverge from this master
+			// Replicas without field TTL support would diverge from this master.
+			s.repl.DropWithoutFieldTTL(s.loop.Now())
 		},
 		Background: func(work func()) {
 			s.loop.Go(work)
@@ -34,7 +35,8 @@ func (s *Server) onExpire(db int, key []byte) {
 	s.stats.expired++
 	changes, wrote := s.effects.changes, s.effects.wrote
 	s.propagate(toAll, db, s.expireCommand(), key)
-	s.effects.changes, s.effects.wrote = changes, wrote // expiry does not make the dataset newer: any server would delete this key
+	// Do not count the expiry as a data change, because any server would delete this key.
+	s.effects.changes, s.effects.wrote = changes, wrote
 	s.touchExpired(db, key)
 	s.Notify(command.Expired, "expired", key, db)
 	s.flushEffects() // no-op while a command is running

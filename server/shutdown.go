@@ -323,8 +323,8 @@ func (s *Server) logLagging() {
 	}
 }
 
-// shutdownTarget returns the offset at which a replica counts as in sync: the offset when writes were
-// paused or, without a pause, all.
+// shutdownTarget returns the offset at which a replica counts as in sync. That is the offset at which
+// the shutdown paused writes or, without such a pause, the argument all.
 func (s *Server) shutdownTarget(all replication.Offset) replication.Offset {
 	if s.shutdown != nil {
 		return s.shutdown.target

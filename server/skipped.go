@@ -19,7 +19,8 @@ type skipped struct {
 // names.
 const maxSkippedNames = 128
 
-// skippedCommands is slave_skipped_commands. The count does not survive a restart, but the divergence does.
+// skippedCommands returns the INFO field slave_skipped_commands. It is at least 1 on a diverged
+// replica, because the divergence survives a restart and the count does not.
 func (s *Server) skippedCommands() uint64 {
 	if !s.repl.Stream().Dataset().Skipped {
 		return 0

@@ -48,7 +48,7 @@ type snapshotJob struct {
 	sizes         []persist.Size
 	functions     [][]byte         // function library sources
 	indexes       []persist.Aux    // index definitions; see indexAux
-	encoder       *persist.Encoder // nil until the job is sealed
+	encoder       *persist.Encoder // nil until seal starts the encoder goroutine
 	batch         *persist.Batch   // the batch being filled
 	scanDone      bool             // all records were sent to the encoder
 	throttled     bool             // backpressure: the scan waits for the encoder to wake the loop
@@ -110,7 +110,8 @@ func (j *snapshotJob) seal() {
 		o.RDB.Version = rdb.VersionValkey
 	}
 	if j.migrationOut != nil {
-		o.RDB = rdb.Options{NoChecksum: true} // decoded again immediately, in this process
+		// A slot migration decodes this RDB immediately and in this process, so it needs no checksum.
+		o.RDB = rdb.Options{NoChecksum: true}
 	}
 	j.encoder = persist.NewEncoder(j.header(), o)
 	ctx, stop := context.WithCancel(s.loop.Context())

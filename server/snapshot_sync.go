@@ -69,7 +69,7 @@ func (s *Server) syncWithoutData(sy *replication.Sync) {
 func (s *Server) syncEnded(sy *replication.Sync, file *os.File, err error) {
 	switch {
 	case sy.Target == replication.ToSockets:
-		// sy.Transfer has already reported the result.
+		// For a diskless sync, sy.Transfer has already reported the result.
 	case err != nil:
 		s.repl.SyncFailed(sy, err)
 	default:

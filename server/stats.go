@@ -31,7 +31,7 @@ type stats struct {
 	unexpectedErrors              uint64
 	refusedFrom                   netip.Addr // source of the last authentication failure
 	errorKinds                    map[string]uint64
-	lazyFreedBefore               int64 // baseline at the last CONFIG RESETSTAT
+	lazyFreedBefore               int64 // lazy-free count at the last CONFIG RESETSTAT
 	expiredPartsBefore            int64 // baseline at the last CONFIG RESETSTAT
 	relocatedBefore               int64 // baseline at the last CONFIG RESETSTAT
 	evictedScriptsBefore          int   // baseline at the last CONFIG RESETSTAT

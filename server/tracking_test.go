@@ -11,7 +11,7 @@ import (
 func (w *wireClient) resp3() {
 	w.t.Helper()
 	w.send("HELLO 3\r\n")
-	w.skipUntil("search\r\n") // the last module
+	w.skipUntil("search\r\n") // the last module listed in the HELLO reply
 	w.skipUntil("args\r\n*0\r\n")
 }
 

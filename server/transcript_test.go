@@ -187,7 +187,7 @@ func (e *transcriptLine) check(t *testing.T, server string, c, listener *rawConn
 	if got != want {
 		t.Errorf("%s: %.200q\n got %.900q\nwant %.900q", server, request, got, want)
 	}
-	// The servers disagree on the events for a time in the past.
+	// Redis and Valkey publish different keyspace events for an expiry time in the past.
 	past := strings.Contains(request+" ", "PXAT 1 ") || strings.HasSuffix(request, " -1") || strings.Contains(request, " 1 FIELDS")
 	slices.Sort(events)
 	if got := listener.events(); !slices.Equal(got, events) && !past && !slices.Contains(e.Varies, "events") {
@@ -235,7 +235,8 @@ func TestReportedVersionIsComplete(t *testing.T) {
 			t.Errorf("%s of Redis %s is missing", theirs.Name, theirs.Since)
 			continue
 		}
-		if theirs.Name == "cluster|syncslots" { // only Redis nodes send it, and its arguments are ignored
+		// Only Redis nodes send CLUSTER SYNCSLOTS, and Vedette ignores its arguments.
+		if theirs.Name == "cluster|syncslots" {
 			continue
 		}
 		c := described[theirs.Name]
