@@ -50,7 +50,7 @@ type File struct {
 	retryAt     time.Duration // time of the next retry, relative to server start
 	rewrites    history
 	sealedSize  int64 // total size of the files that are no longer appended to
-	wasComplete bool  // active has been non-nil since startup
+	wasComplete bool  // the AOF has held the whole dataset at some time since startup
 	throttled   bool  // everysec: the disk is so slow that replies to writes are held
 }
 
@@ -77,8 +77,11 @@ type appender struct {
 	annotatedID   replication.ReplID // ID in the last offset annotation, or ""
 	offsetDirty   bool               // an offset annotation is due; see annotateOffset
 
-	lineageID replication.ReplID // replication ID at the last lineage annotation, or ""
-	skipped   bool               // the last lineage annotation recorded a skipped command
+	// lineageID is the replication ID at the last annotation of the replication history (lineage), or
+	// "".
+	lineageID replication.ReplID
+	// skipped is set if the last lineage annotation recorded that a replicated command had failed here.
+	skipped bool
 }
 
 // skipRange is a range of the replication stream that is omitted from the AOF, either because it
@@ -347,7 +350,8 @@ func (a *File) startSync() {
 
 // Hasten fsyncs ahead of schedule, repeatedly, until the replication offset end is durable.
 func (a *File) Hasten(end replication.Offset) {
-	if a.active == nil || a.err != nil || a.synced >= end || a.syncAlways() || !a.Flushes() { // always: fsync is already due
+	// With appendfsync always, an fsync is already due.
+	if a.active == nil || a.err != nil || a.synced >= end || a.syncAlways() || !a.Flushes() {
 		return
 	}
 	a.startSync()

@@ -105,7 +105,8 @@ func (a *File) await(t *appender) {
 	for t != nil && (t.writing || t.syncing) {
 		a.finishJob(<-a.result)
 	}
-	a.host.Release() // this may be the last event-loop iteration
+	// Send the durable replies now, because this may be the last event-loop iteration.
+	a.host.Release()
 }
 
 // finishJob processes the result of a job.
@@ -145,7 +146,9 @@ func (a *File) finishJob(r result) {
 	if j.sync && t.synced.Before(j.end) {
 		t.synced = j.end
 	}
-	if t.releasable.Before(j.end) && (t != a.active || !a.publishing()) { // a new manifest may obsolete the active file
+	// While the manifest is being replaced, a write to the old file releases no replies: a restart
+	// might not load that file.
+	if t.releasable.Before(j.end) && (t != a.active || !a.publishing()) {
 		t.releasable = j.end
 	}
 	if t == a.active {

@@ -5,7 +5,7 @@ import (
 )
 
 // needsOffsets reports whether the AOF must record replication offsets: the server is a replica, has
-// replicas, or records its lineage.
+// replicas, or records its replication history (lineage).
 func (a *File) needsOffsets() bool {
 	return !a.repl.IsMaster() || len(a.repl.Replicas()) > 0 || a.repl.RecordsLineage()
 }

@@ -41,7 +41,8 @@ func (a *File) Resume(changed bool) {
 	}
 	r := &Rewrite{form: aof.RDB}
 	a.startRewrite(r, nil)
-	a.BaseEnded(r, nil) // if the link is missing, this rewrite fails and Cron starts another
+	// If the hard link to the received RDB is missing, this rewrite fails and Cron starts another.
+	a.BaseEnded(r, nil)
 }
 
 // Applied is called with bytes from the master that will be stored at offset at in the local

@@ -26,10 +26,10 @@ type Rewrite struct {
 	publishing chan error // receives the result of the manifest update; nil until that starts
 }
 
-// rewriteStats holds the rewrite statistics for INFO.
+// history holds the AOF rewrite statistics for INFO.
 type history struct {
 	count     int
-	failures  int // consecutive
+	failures  int // consecutive failed rewrites
 	began     time.Duration
 	took      int64 // duration of the last rewrite in seconds, or -1
 	failed    bool
@@ -194,7 +194,7 @@ func (a *File) BaseWriter(r *Rewrite) func(encode func(io.Writer) error) error {
 // BaseEnded continues the rewrite after its base file is written, or fails it if err is not nil.
 func (a *File) BaseEnded(r *Rewrite, err error) {
 	if a.rewrite != r {
-		return // canceled
+		return // the rewrite was canceled
 	}
 	if err != nil {
 		a.rewriteFailed(r, err)
