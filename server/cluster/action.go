@@ -27,7 +27,8 @@ type (
 	Lead struct{}
 
 	// DeleteKeys requests incremental deletion of the keys in slots that were lost to another master.
-	// The event loop calls Deleted for each emptied slot, and skips slots that are no longer Outdated.
+	// The event loop calls Deleted for each emptied slot, and skips slots for which [State.Outdated]
+	// has become false.
 	DeleteKeys struct{ Slots []int }
 
 	// PauseWrites pauses client writes and freezes the replication offset until ResumeWrites is issued

@@ -21,14 +21,17 @@ import (
 // nodes.
 type authority struct {
 	supervisor string // ID of the supervising sentinel cluster; empty if unsupervised
-	change     uint64 // last accepted change number; 0 if none
+	// change numbers the last accepted switch between elections and supervision; 0 if none.
+	change uint64
 
 	// A supervised master holds a lease that sentinels must renew, because they may have promoted
 	// another node in the meantime.
-	confirmedAt time.Time // issue time of the latest challenge that a sentinel echoed; zero if none
-	rivalEpoch  uint64    // highest epoch in which another master claimed our slots; 0 if none
+	// confirmedAt is the start of the lease: the latest timestamp from [State.Question] that a sentinel
+	// echoed, or zero.
+	confirmedAt time.Time
+	rivalEpoch  uint64 // highest epoch in which another master claimed our slots; 0 if none
 	contested   wire.Slots
-	rivalSeenAt time.Time // when that claim was received
+	rivalSeenAt time.Time // when the claim in rivalEpoch was received
 
 	// decisionEpoch is the config epoch in which this node began waiting for the sentinels to commit or
 	// abort a slot migration, or 0 if it is not waiting. A restart loses the migration state, so the
@@ -40,7 +43,7 @@ type authority struct {
 
 const (
 	epochsPerAssignment = 1 << 16 // spacing of the epochs that sentinels assign
-	epochsPerChange     = 1 << 40 // size of the epoch range of one change number
+	epochsPerChange     = 1 << 40 // epochs reserved for one period of supervision or of elections
 	maxChange           = maxEpoch/epochsPerChange - 2
 )
 
@@ -48,8 +51,8 @@ const (
 func isSupervisedEpoch(epoch uint64) bool { return epoch/epochsPerChange%2 == 1 }
 
 // VotesDecide reports whether this node may take part in elections and bump its own epoch. It may not
-// while it is supervised, or once it has seen a supervised epoch, which means that a sentinel has yet
-// to contact it.
+// while sentinels supervise it. Nor may it after seeing an epoch that sentinels assigned, which means
+// that they supervise the cluster and have yet to contact this node.
 func (s *State) VotesDecide() bool {
 	return s.authority.supervisor == "" && (!isSupervisedEpoch(s.currentEpoch) || failpoint.Enabled(failpoint.CountOn))
 }
@@ -64,14 +67,14 @@ func (s *State) Led() error {
 	return errors.New("Sentinels lead this cluster. Use SENTINEL FAILOVER to change a master, or SENTINEL REMOVE to end supervision")
 }
 
-// Authority returns the ID of the supervising sentinel cluster (empty if none) and the last accepted
-// change number.
+// Authority returns the ID of the supervising sentinel cluster (empty if none) and the number of the
+// last accepted switch between elections and supervision.
 func (s *State) Authority() (supervisor string, change uint64) {
 	return s.authority.supervisor, s.authority.change
 }
 
-// hasAssignment reports whether the sentinels have assigned slots and an epoch to this node's shard
-// under the current change number.
+// hasAssignment reports whether the sentinels have assigned slots and an epoch to this node's shard in
+// the current period of supervision.
 func (s *State) hasAssignment() bool {
 	return s.authority.supervisor != "" && s.self.shardMaster().ConfigEpoch/epochsPerChange == s.authority.change
 }
@@ -86,7 +89,9 @@ func (s *State) mayServe() bool {
 	case a.rivalEpoch > s.self.ConfigEpoch:
 		return false
 	case !s.hasAssignment():
-		return true // no master is assigned until all masters have accepted supervision
+		// The sentinels cannot have replaced this node: they assign no master until all masters have
+		// accepted supervision.
+		return true
 	case a.confirmedAt.IsZero(), s.MustRenew():
 		return false
 	}
@@ -96,8 +101,8 @@ func (s *State) mayServe() bool {
 // minLease is the shortest master lease. It spans more than two polls by the sentinels.
 const minLease = 3 * time.Second
 
-// leaseDuration returns how long a sentinel's confirmation is valid, measured from the time the
-// challenge was issued.
+// leaseDuration returns how long a master may serve after a sentinel confirms its role. It counts from
+// the timestamp that [State.Question] issued and the sentinel echoed.
 func (s *State) leaseDuration() time.Duration { return max(s.conf.NodeTimeout, minLease) }
 
 // Question issues a lease challenge: a timestamp that a sentinel must echo as the asked argument of
@@ -118,9 +123,9 @@ func (s *State) confirmedByReplicas() bool {
 	return true
 }
 
-// fenceForRival stops serving clients because another master has a newer claim to our slots. No keys
-// are deleted. The fence lasts until a sentinel echoes a later challenge, demotes this node, or assigns
-// the contested slots to the other master.
+// fenceForRival stops serving clients because another master claims our slots with a higher epoch. No
+// keys are deleted. The fence lasts until a sentinel confirms this master with a lease that starts
+// later, demotes it, or assigns the contested slots to the other master.
 func (s *State) fenceForRival(rival uint64, claims *wire.Slots) {
 	if rival > s.authority.rivalEpoch {
 		s.authority.rivalEpoch, s.authority.contested, s.authority.rivalSeenAt, s.health.dirty = rival, *claims, s.now, true

@@ -30,8 +30,9 @@ func (s *State) handleUpdate(c *wire.Claim) {
 	s.applyUpdate(&rest)
 }
 
-// filterClaim returns the slots that a claim is allowed to win. On a supervised master that excludes
-// its own slots. A newer claim to those fences this node, since the sentinels may have replaced it.
+// filterClaim returns the slots that another master's claim is allowed to win. A master supervised by
+// sentinels excludes its own slots. If those are claimed with a higher epoch, it stops serving, since
+// the sentinels may have replaced it.
 func (s *State) filterClaim(epoch uint64, claims *wire.Slots) *wire.Slots {
 	if s.authority.supervisor == "" || !s.self.IsMaster() || failpoint.Enabled(failpoint.BusTakes) {
 		return claims
@@ -40,7 +41,9 @@ func (s *State) filterClaim(epoch uint64, claims *wire.Slots) *wire.Slots {
 	for slot, owner := range s.slots.owner {
 		if owner == s.self && claims.Has(slot) {
 			rest.Remove(slot)
-			if !s.Holds(slot) || s.authority.decisionEpoch == 0 { // otherwise this is the expected result of our migration
+			// A claim to a slot that we are handing over is the expected result of the migration, not a
+			// conflict.
+			if !s.Holds(slot) || s.authority.decisionEpoch == 0 {
 				ours.Add(slot)
 			}
 		}

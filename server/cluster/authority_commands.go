@@ -14,7 +14,7 @@ import (
 // only after nodes.conf is persisted.
 
 // Order is the fencing token in every sentinel command: the sentinel cluster's ID (Log) and the change
-// number.
+// number, which increases whenever supervision starts or ends.
 type Order struct {
 	Log    string
 	Change uint64
@@ -29,7 +29,8 @@ func notYet(format string, args ...any) error {
 
 var errStaleCommand = errors.New("This sentinel command is stale")
 
-// checkFencingToken returns an error unless o matches this node's supervisor and change number.
+// checkFencingToken returns an error unless o names the sentinel cluster that supervises this node and
+// the current period of supervision.
 func (s *State) checkFencingToken(o Order) error {
 	a := &s.authority
 	switch {
@@ -98,7 +99,8 @@ func (s *State) LeadBy(o Order, epoch uint64, asked time.Time, slots []int) erro
 	if asked.After(a.confirmedAt) {
 		a.confirmedAt, s.health.dirty = asked, true
 	}
-	if asked.After(a.rivalSeenAt) { // confirmed after the rival claim arrived, so that claim was stale
+	// A sentinel confirmed this master after another one claimed its slots, so that claim was stale.
+	if asked.After(a.rivalSeenAt) {
 		a.rivalEpoch, a.contested = 0, wire.Slots{}
 	}
 	if epoch == s.self.ConfigEpoch {
@@ -177,7 +179,9 @@ func (s *State) FollowBy(o Order, epoch uint64, id string) error {
 		}
 		s.setOwner(slot, n)
 		if s.authority.rivalEpoch != epoch || !s.authority.contested.Has(slot) {
-			s.slots.disown(slot) // the slot may have migrated since, so let any claim win
+			// The slot may have migrated away from n since the failover, so let any master's claim to
+			// it win.
+			s.slots.disown(slot)
 		}
 	}
 	s.authority = authority{supervisor: o.Log, change: o.Change}
@@ -186,8 +190,8 @@ func (s *State) FollowBy(o Order, epoch uint64, id string) error {
 	return nil
 }
 
-// joinAsMaster adds a new master without slots to an existing supervision. The node must already have
-// seen an epoch of that change on the cluster bus.
+// joinAsMaster puts a new master without slots under the sentinels that already supervise the cluster.
+// The node must already have seen an epoch from this period of supervision on the cluster bus.
 func (s *State) joinAsMaster(o Order, epoch uint64) error {
 	switch {
 	case !isSupervisorID(o.Log) || !isSupervisedEpoch(epoch) || epoch/epochsPerChange != o.Change:
@@ -210,10 +214,10 @@ func (s *State) acceptSupervision(o Order) {
 	s.logf("Sentinel cluster %s supervises this cluster (change %d)", o.Log, o.Change)
 }
 
-// joinAsReplica adds this node to an existing supervision. Each change has only one slot map, so the
-// sender is the real supervisor if epoch matches the one that n advertises on the cluster bus. An
-// existing replica of n accepts any epoch of that change as proof, since n may have failed before
-// receiving its own.
+// joinAsReplica puts this node under the sentinels that already supervise the cluster. Each period of
+// supervision has only one slot map, so the sender is the real supervisor if epoch matches the one that
+// master n advertises on the cluster bus. An existing replica of n accepts any epoch of that period as
+// proof, since n may have failed before receiving its own epoch.
 func (s *State) joinAsReplica(o Order, epoch uint64, n *Node) error {
 	stays := s.self.Master == n && s.highestEpoch()/epochsPerChange == o.Change
 	switch {
@@ -230,7 +234,8 @@ func (s *State) joinAsReplica(o Order, epoch uint64, n *Node) error {
 	return nil
 }
 
-// Last is a node's final assignment at the end of supervision.
+// Last is the final role, epoch and slots that the sentinels assign to a node when they stop
+// supervising the cluster.
 type Last struct {
 	Decided bool   // whether the sentinels had committed a slot map
 	Epoch   uint64 // epoch in which this node is a master; 0 if it is not one
@@ -245,7 +250,9 @@ func (s *State) Free(o Order, last Last) error {
 	case isSupervisedEpoch(o.Change*epochsPerChange) || o.Change > maxChange:
 		return errors.New("Invalid change number")
 	case a.supervisor == "":
-		if o.Change > a.change { // not supervised, but a delayed Obey must be rejected
+		// Record the change number even though this node is unsupervised, so that a delayed Obey is
+		// rejected.
+		if o.Change > a.change {
 			a.change = o.Change
 			s.persist.dirty, s.persist.urgent = true, true
 		}
@@ -270,7 +277,8 @@ func (s *State) FreeByHand() error {
 		return errors.New("No sentinels lead this cluster")
 	}
 	last := max(s.authority.change, s.highestEpoch()/epochsPerChange)
-	s.endSupervision(last+2-last%2, !failpoint.Enabled(failpoint.FreeByHand)) // next even change number
+	// Advance to the next even change number; even numbers mean that elections choose the masters.
+	s.endSupervision(last+2-last%2, !failpoint.Enabled(failpoint.FreeByHand))
 	return nil
 }
 

@@ -30,7 +30,8 @@ func (s *State) AskLog() {
 	s.persist.dirty, s.persist.urgent = true, true
 }
 
-// WithdrawQuestion undoes AskLog, if the request was never sent or the sentinels rejected it.
+// WithdrawQuestion ends the wait, begun by AskLog, for the sentinels to commit a slot migration. Call
+// it if the request was never sent or they rejected it.
 func (s *State) WithdrawQuestion() {
 	if !s.authority.restarted {
 		s.authority.decisionEpoch, s.persist.dirty = 0, true
@@ -42,8 +43,8 @@ func (s *State) AwaitsLog() bool {
 	return s.authority.decisionEpoch != 0 && (s.HearsLog() || !failpoint.Enabled(failpoint.GiveUpHold))
 }
 
-// MayAskLog reports whether the effect of AskLog is persisted in nodes.conf, so that the request may be
-// sent to the sentinels.
+// MayAskLog reports whether nodes.conf records the pending slot migration decision (see AskLog), so
+// that the sentinels may be asked to commit the migration.
 func (s *State) MayAskLog() bool {
 	return s.authority.decisionEpoch != 0 && s.persist.saved.decisionEpoch == s.authority.decisionEpoch
 }

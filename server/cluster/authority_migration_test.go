@@ -7,8 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// A supervised source learns that its migration was committed from its next epoch assignment. The
-// target's claim may arrive earlier and must not fence the source.
+// Under sentinel supervision, the source of a slot migration learns of the commit when it is assigned
+// its next epoch. The target may claim the slots earlier, which must not stop the source from serving.
 func TestSentinelsReassignMigratedSlots(t *testing.T) {
 	startHandover := func(m *testNode) string {
 		m.HoldSlots([]int{5, 6}, id(2))

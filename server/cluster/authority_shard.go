@@ -15,7 +15,8 @@ func (s *State) inOtherShard(n *Node) bool {
 // staged reports whether a migration has already copied a slot's keys to this node.
 func (s *State) CheckLead(slots []int, staged func(slot int) bool) error {
 	if !s.hasAssignment() {
-		return nil // the first slot map may differ from this node's view
+		// The sentinels' initial slot map may legitimately differ from this node's view.
+		return nil
 	}
 	held := s.withoutDisowned(*s.Held())
 	hasSlots := held != wire.Slots{}

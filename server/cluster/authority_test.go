@@ -102,8 +102,8 @@ func restart(m *testNode) string {
 	return s.authority.text()
 }
 
-// Obey is idempotent and persistent, and makes the node reject older change numbers and other sentinel
-// clusters.
+// Obey, which starts sentinel supervision, is idempotent and persistent. The node then rejects commands
+// from earlier periods of supervision and from other sentinel clusters.
 func TestObey(t *testing.T) {
 	script{
 		{obey(2), "Invalid sentinel cluster ID or change number"},
@@ -115,7 +115,9 @@ func TestObey(t *testing.T) {
 		{commandStep(func(m *testNode) error { return m.Obey(Order{"other", 7}) }), "This node is supervised by another sentinel cluster"},
 		{restart, "c0ffee:5"},
 	}.run(t)
-	script{ // the node has seen an epoch of change 3, so other sentinels have used that number
+	// The node has seen an epoch from supervision period 3, so other sentinels have already used that
+	// number.
+	script{
 		{claims(2, epochOf(3, 1)), "02 closed delete [5]"},
 		{obey(3), staleCommand},
 		{func(m *testNode) string { return fmt.Sprint(m.VotesDecide()) }, "false"},
@@ -126,8 +128,9 @@ func TestObey(t *testing.T) {
 	}.run(t)
 }
 
-// A supervised master does not vote or lose slots to claims on the bus. Before its first assignment any
-// newer claim fences it; afterward only a claim with a sentinel-assigned epoch does.
+// A master supervised by sentinels does not vote or lose slots to claims on the bus. Before the
+// sentinels first assign it slots, any claim to its slots with a higher epoch stops it from serving.
+// Afterward only a claim with a sentinel-assigned epoch does.
 func TestSupervisedMaster(t *testing.T) {
 	request := func(m *testNode) string {
 		m.receive(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil)
@@ -269,8 +272,8 @@ func TestPublishIsNotASlotClaim(t *testing.T) {
 	}
 }
 
-// A conflicting claim fences a master only until a sentinel echoes a challenge issued after the claim
-// arrived.
+// A master stops serving when another one claims its slots, but only until a sentinel grants it a lease
+// that starts after the claim arrived.
 func TestFreshConfirmationLiftsFence(t *testing.T) {
 	script{
 		{obey(1), ""}, {leadBy(1, 1, 0), ""}, {claims(2, epochOf(1, 2)), "01 closed"},
@@ -351,8 +354,8 @@ func TestLateNodeJoinsSupervision(t *testing.T) {
 	}.run(t)
 }
 
-// If a master fails before receiving its epoch, its replica can still join supervision once it has seen
-// any epoch of that change on the bus.
+// If a master fails before the sentinels assign it an epoch, its replica can still accept their
+// supervision once it has seen any epoch from that period of supervision on the bus.
 func TestReplicaOfDeadMasterJoinsSupervision(t *testing.T) {
 	for _, master := range []string{id(3), ""} {
 		m := newTestNode(t)

@@ -9,7 +9,8 @@ import (
 // Supervision starts and ends repeatedly under host and network faults. The nodes must converge in both
 // modes, and keys may be lost only through asynchronous replication at a failover.
 func TestWorldChangesAuthority(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // packets are short-lived
+	// Collect garbage less often: the simulation allocates many short-lived packets.
+	defer debug.SetGCPercent(debug.SetGCPercent(1000))
 	for seed := *from; seed < *from+uint64(*seeds)/2; seed++ {
 		w := newSimulation(t, seed, 7)
 		w.bootstrap(3)

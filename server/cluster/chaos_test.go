@@ -15,7 +15,8 @@ var (
 // After random faults during slot migrations, fixing each open slot once makes the nodes converge, with
 // every key on the right node.
 func TestWorldUnderFaults(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // packets are short-lived
+	// Collect garbage less often: the simulation allocates many short-lived packets.
+	defer debug.SetGCPercent(debug.SetGCPercent(1000))
 	for seed := *from; seed < *from+uint64(*seeds); seed++ {
 		w := newSimulation(t, seed, 7)
 		w.bootstrap(3)

@@ -58,7 +58,7 @@ func (s *State) sendUpdateIfStale(l *Link, n *Node, p *wire.Packet) {
 		c := &wire.Claim{Owner: owner.ID, ConfigEpoch: owner.ConfigEpoch, Slots: s.withoutDisowned(owner.claims)}
 		if owner == s.self {
 			if s.persist.saved.master != "" {
-				return // our promotion is not on disk yet
+				return // a node advertises its promotion only once it is in nodes.conf
 			}
 			c.ConfigEpoch, c.Slots = s.persist.saved.epoch, s.persist.saved.slots
 		}
@@ -94,8 +94,9 @@ func (s *State) applyUpdate(c *wire.Claim) {
 	s.applyClaim(n, c.ConfigEpoch, &c.Slots)
 }
 
-// takesForOtherShard reports whether a claim would move slots of this master to another shard. An UPDATE is not
-// enough for that: its slots may be older than its epoch, and include some that have migrated here since.
+// takesForOtherShard reports whether claim c would move slots of this master to another shard. An
+// UPDATE packet is not trusted to do that: its slot bitmap may be older than its epoch, and include
+// slots that have since migrated to this node.
 func (s *State) takesForOtherShard(n *Node, c *wire.Claim) bool {
 	if n.Master == s.self || n.Shard == "" || s.self.Shard == "" || n.Shard == s.self.Shard {
 		return false
@@ -123,7 +124,8 @@ func (s *State) applyClaim(n *Node, epoch uint64, claims *wire.Slots) {
 			s.slots.reown(slot)
 			continue
 		}
-		if s.slots.importing[slot] != nil && owner != nil { // the resharding tool decides the owner
+		// The resharding tool sets the owner of an importing slot, with CLUSTER SETSLOT.
+		if s.slots.importing[slot] != nil && owner != nil {
 			continue
 		}
 		if owner != nil && !s.slots.disowned.Has(slot) && owner.ConfigEpoch >= epoch && !failpoint.Enabled(failpoint.OldClaim) {
@@ -149,8 +151,8 @@ func (s *State) applyClaim(n *Node, epoch uint64, claims *wire.Slots) {
 	}
 }
 
-// halfMigrated reports whether this node still has keys of a slot that it is migrating to n. They exist nowhere
-// else, so n's claim does not make them outdated.
+// halfMigrated reports whether this node still has keys of a slot that it is migrating to n. They exist
+// nowhere else, so they must not be deleted when n claims the slot.
 func (s *State) halfMigrated(slot int, n *Node) bool {
 	return s.slots.migrating[slot] == n && s.opt.HasKeys != nil && s.opt.HasKeys(slot)
 }
@@ -163,7 +165,8 @@ func (s *State) handleLostSlots(slots []int, n *Node, total int) {
 	if s.hasAssignment() { // a supervised shard may be empty, so replicate only a new master of the same shard
 		follows = n.Shard != "" && n.Shard == s.self.Shard
 	}
-	// Slots that our successor does not claim have migrated away since it was elected.
+	// If our own replica was just elected, follow it even if it claims only some of our slots. The
+	// others have migrated away since its election.
 	replaced := s.VotesDecide() && n.promotedFrom == s.self && n.promotedAt.Equal(s.now)
 	if (master.slots == 0 && follows || replaced) && !s.holdsKeysOf(n) {
 		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)
@@ -176,7 +179,8 @@ func (s *State) handleLostSlots(slots []int, n *Node, total int) {
 	}
 }
 
-// holdsKeysOf reports whether this node has keys of an open slot that n owns. Replicating n would discard them.
+// holdsKeysOf reports whether this node has keys of a migrating or importing slot that n owns.
+// Replicating n would discard them.
 func (s *State) holdsKeysOf(n *Node) bool {
 	for slot := range s.slots.importing {
 		if s.slots.owner[slot] == n && n.Shard != s.self.Shard && s.opt.HasKeys != nil && s.opt.HasKeys(slot) {

@@ -147,7 +147,7 @@ func (s *State) SetOwner(slot int, id string, keys int) error {
 	if from := s.slots.importing[slot]; n == s.self && from != nil {
 		delete(s.slots.importing, slot)
 		s.slots.importedFrom[slot] = from
-		s.BumpEpoch() // so that our claim is newer than the former owner's
+		s.BumpEpoch() // so that our claim to the slot beats the former owner's
 		s.persistImportedSlot(slot)
 	}
 	if wasOurs && n != s.self && s.self.slots == 0 && s.conf.ReplicaMigration {

@@ -91,7 +91,9 @@ func (s *State) electionDelay(master *Node) (d time.Duration) {
 		if r != s.self && r.Flags&(Failed|Suspect|NoFailover) == 0 && (r.Offset > offset || r.Offset == offset && r.ID < s.self.ID) {
 			d += rankDelay + min(2*r.roundTrip, siblingDelay) // r's vote request must reach us and the voters first
 			if r.Offset > offset && s.masterStale() {
-				d += siblingDelay // r notices a stale master only when it next reconnects
+				// Give r more time: it notices that the master restarted with older data only when it
+				// next reconnects.
+				d += siblingDelay
 			}
 		}
 	}
@@ -111,7 +113,9 @@ func (s *State) requestVotes() {
 		return
 	}
 	p := s.packet(wire.AuthRequest)
-	for _, epoch := range s.slots.staged { // the voters may know our master by this epoch already
+	// Our master may have claimed imported slots with a higher epoch. Voters that know that epoch would
+	// reject a lower one.
+	for _, epoch := range s.slots.staged {
 		p.ConfigEpoch = max(p.ConfigEpoch, epoch)
 	}
 	if m.Flags&Failed != 0 {
@@ -146,7 +150,9 @@ func (s *State) handleVoteRequest(r *Node, p *wire.Packet) {
 		s.election.since = s.now.Add(siblingDelay)
 	}
 	if e := &s.election; e.epoch != 0 && m != s.self.Master && p.CurrentEpoch >= e.epoch && s.masterStale() {
-		e.retryAt = s.now.Add(s.backoff()) // masters that restart together cause elections in the same epoch
+		// Retry after a random delay. Masters that restart together cause elections in the same epoch,
+		// which split the vote.
+		e.retryAt = s.now.Add(s.backoff())
 	}
 	if !s.self.IsMaster() || s.self.slots == 0 {
 		return

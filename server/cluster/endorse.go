@@ -13,9 +13,11 @@ import (
 // the sender knows of a conflicting claim.
 
 const (
-	// endorsementTTL is how long a PONG endorses a claim, counted from the PING.
+	// endorsementTTL is how long another master's PONG counts as confirmation that this node owns its
+	// slots, measured from the PING.
 	endorsementTTL = time.Second
-	// endorsementRetry is the minimum time between two requests to one node for the same epoch.
+	// endorsementRetry is the minimum time between two PINGs that ask one node to confirm our slots for
+	// the same epoch.
 	endorsementRetry = 50 * time.Millisecond
 )
 
@@ -26,8 +28,9 @@ type endorsement struct {
 	disputed bool // the peer objected with an UPDATE or a Disputed PONG
 }
 
-// Endorsed reports whether this master may raise its config epoch or hand over slots. It sends the PINGs that are
-// missing, so a caller that gets false can ask again a round trip later.
+// Endorsed reports whether a majority of the masters recently confirmed this master's slots, so that it
+// may raise its config epoch or hand over slots. It sends PINGs for the missing confirmations, so a
+// caller that gets false can ask again a round trip later.
 func (s *State) Endorsed() bool {
 	if s.self.slots == 0 || !s.VotesDecide() {
 		return true
@@ -55,7 +58,8 @@ func (s *State) challenged(master *Node) bool {
 	return master.ConfigEpoch < master.votedEpoch && s.since(master.votedAt) <= s.voteTimeout()
 }
 
-// disputes reports whether this node withholds its endorsement of the claim in a PING from n.
+// disputes reports whether this node refuses to confirm that n owns the slots that it advertises in the
+// PING p.
 func (s *State) disputes(n *Node, p *wire.Packet) bool {
 	if n == nil || !n.IsMaster() || !s.VotesDecide() {
 		return false
@@ -74,8 +78,9 @@ func (s *State) disputes(n *Node, p *wire.Packet) bool {
 	return false
 }
 
-// resolveCollision gives this master a new epoch if n has the same. Normally the lower ID takes it. Of two masters
-// that claim the same slots, only one may be endorsed.
+// resolveCollision gives this master a new config epoch if n has the same one. Normally the master with
+// the lower ID does so. If both claim the same slots, either may try, because a majority may confirm
+// only one of them (see Endorsed).
 func (s *State) resolveCollision(n *Node, p *wire.Packet) {
 	if !n.IsMaster() || !s.self.IsMaster() || n.ConfigEpoch != s.self.ConfigEpoch {
 		return

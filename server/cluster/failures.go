@@ -146,7 +146,7 @@ func (s *State) quorum() int {
 // clusterHealth tracks cluster_state (ok or fail) as seen by this node.
 type clusterHealth struct {
 	up         bool
-	dirty      bool      // up must be recomputed
+	dirty      bool      // the field up must be recomputed
 	since      time.Time // time of the first evaluation after startup
 	minorityAt time.Time // when this node was last in a minority partition
 }

@@ -40,7 +40,7 @@ func (s *State) File() []byte {
 const (
 	appendedPrefix   = "vars "
 	takenSlotsPrefix = appendedPrefix + "taken-slots " // slots migrated to this node
-	openSlotPrefix   = appendedPrefix + "open-slot "   // see appendOpenSlot
+	openSlotPrefix   = appendedPrefix + "open-slot "   // a slot's migration state
 )
 
 // trimTornAppend removes a final appended line that was only partially written, as after a power loss.

@@ -55,7 +55,7 @@ func (s *State) gossipEntries(to *Node) []wire.Gossip {
 }
 
 // gossipEntry builds the gossip entry for n. PingSent is set only if the PONG is overdue, because it
-// switches the receiver to the active ping rate.
+// makes the receiver ping all nodes more frequently.
 func (s *State) gossipEntry(n *Node) wire.Gossip {
 	var pingSent time.Time
 	if s.overdue(n) {

@@ -135,7 +135,8 @@ func (s *State) tickLinks() {
 		case !n.outbound.open:
 		case s.mayBeBroken(n):
 			s.closeLink(n.outbound)
-		case s.manualFailover.replica == n: // n is waiting for our offset
+		// n is the replica in a manual failover, and is waiting for our replication offset.
+		case s.manualFailover.replica == n:
 			s.ping(n)
 		case n.PingSent.IsZero() && s.pingDue(n):
 			s.ping(n)

@@ -35,19 +35,22 @@ type Node struct {
 	roundTrip         time.Duration // round-trip time of the last PING
 	lastPacketAt      time.Time
 
-	requested   endorsement // the outstanding PING
-	endorsement endorsement // the last PING that received a PONG
+	// requested records the outstanding PING, which asks this node to confirm our slots. See
+	// [State.Endorsed].
+	requested   endorsement
+	endorsement endorsement // like requested, for the last PING that got a PONG
 
-	reports            []failureReport // from masters that cannot reach this node
-	failedAt           time.Time       // when the Failed flag was set
-	promotedAt         time.Time       // when this replica became a master
-	promotedFrom       *Node           // its master before the promotion
-	replacedIn         uint64          // the epoch in which its replica last took its slots
-	replicaConfirmedAt time.Time       // send time of the last PING it replied to as our replica
-	votedAt            time.Time       // when we voted for a replica of this master
-	votedFor           *Node           // the replica that we voted for
-	votedEpoch         uint64          // the epoch of that vote
-	orphanedAt         time.Time       // when this master lost its last healthy replica; zero if not orphaned
+	reports      []failureReport // from masters that cannot reach this node
+	failedAt     time.Time       // when the Failed flag was set
+	promotedAt   time.Time       // when this replica became a master
+	promotedFrom *Node           // its master before the promotion
+	replacedIn   uint64          // the epoch in which its replica last took its slots
+	// replicaConfirmedAt is the send time of the last PING to which this node replied as our replica.
+	replicaConfirmedAt time.Time
+	votedAt            time.Time // when we voted for a replica of this master
+	votedFor           *Node     // the replica that we voted for
+	votedEpoch         uint64    // the epoch of that vote
+	orphanedAt         time.Time // when this master lost its last healthy replica; zero if not orphaned
 }
 
 // Address holds the network endpoints of a node.

@@ -24,11 +24,11 @@ type persistState struct {
 
 	appending []int // migrated slots in the append that is in flight
 
-	next     deferredSends // sent when the next save completes
-	inFlight deferredSends // sent when the current save completes
+	next     deferredSends // packets to send when the next save completes
+	inFlight deferredSends // packets to send when the current save completes
 
-	saved   claim // last persisted claim, which outgoing packets advertise
-	writing claim // claim in the save that is in flight
+	saved   claim // last persisted role, epoch and slots, which packets advertise
+	writing claim // role, epoch and slots being written to nodes.conf
 }
 
 // deferredSends lists the packets that are held back until nodes.conf is durable.
@@ -44,8 +44,10 @@ type claim struct {
 	epoch  uint64
 	slots  wire.Slots // slots of our shard
 
-	outdated      wire.Slots // persisted but not advertised
-	decisionEpoch uint64     // persisted but not advertised; see AskLog
+	outdated wire.Slots // slots with stale keys to delete; persisted but not advertised
+	// decisionEpoch is the epoch in which the sentinels were asked to commit a slot migration; see
+	// AskLog. It is persisted but not advertised.
+	decisionEpoch uint64
 }
 
 func (s *State) claim() (c claim) {

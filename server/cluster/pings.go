@@ -9,9 +9,11 @@ import "time"
 //     an overdue PONG. Gossip about the overdue node makes the others switch too.
 
 const (
-	// smallCluster is the number of nodes up to which the bus can afford the active rate.
+	// smallCluster is the largest cluster in which the bus can afford frequent PINGs between all nodes
+	// (the active rate).
 	smallCluster = 50
-	// activeIntervals is how many ping intervals the active rate lasts after its latest trigger.
+	// activeIntervals is for how many ping intervals all nodes are pinged frequently after a
+	// configuration change or an overdue PONG.
 	activeIntervals = 10
 	// overdueSlack is added to twice the round-trip time before a PONG counts as overdue.
 	overdueSlack = 50 * time.Millisecond
@@ -24,7 +26,8 @@ type pings struct {
 	hadOffset                bool
 }
 
-// pingInterval is the time between two PINGs to a node at the active rate.
+// pingInterval is the time between two PINGs to a node at the active rate, which applies after a
+// configuration change or an overdue PONG.
 func (s *State) pingInterval() time.Duration {
 	switch {
 	case s.conf.PingInterval > 0:
@@ -39,7 +42,8 @@ func (s *State) hasTwoRates() bool { return s.conf.PingInterval == 0 && len(s.no
 
 func (s *State) idle() bool { return s.hasTwoRates() && s.now.After(s.pings.activeUntil) }
 
-// useActiveRate switches to the active rate, beginning with a PING to every node, or prolongs it.
+// useActiveRate starts or prolongs a period of frequent PINGs to all nodes. The period begins with a
+// PING to every node.
 func (s *State) useActiveRate() {
 	if s.idle() {
 		s.pings.activeSince = s.now
@@ -53,8 +57,9 @@ func (s *State) overdue(n *Node) bool {
 		s.since(n.PingSent) > 2*n.roundTrip+overdueSlack
 }
 
-// tickRate switches to the active rate if a PONG is overdue or our offset changes to or from zero.
-// Peers need the latter promptly, because they hide replicas with offset 0 from clients.
+// tickRate switches to frequent PINGs if a PONG is overdue or our replication offset changes to or from
+// zero. Peers must learn of that change promptly, because they hide replicas with offset 0 from
+// clients.
 func (s *State) tickRate() {
 	if has := s.opt.Offset() != 0; has != s.pings.hadOffset {
 		s.pings.hadOffset = has
@@ -75,7 +80,8 @@ func (s *State) pingDue(n *Node) bool {
 	case !s.idle():
 		return sincePong >= s.pingInterval() || n.PongAt.Before(s.pings.activeSince)
 	case n.shardMaster() == s.self.shardMaster():
-		return sincePacket >= s.pingInterval()/2 || sincePong >= timeout/2 // see confirmedByReplicas
+		// PONGs from replicas renew a supervised master's lease; see confirmedByReplicas.
+		return sincePacket >= s.pingInterval()/2 || sincePong >= timeout/2
 	default:
 		return sincePacket >= timeout/2 || sincePong >= timeout
 	}

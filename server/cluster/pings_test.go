@@ -33,7 +33,8 @@ func TestIdleClusterSendsFewPackets(t *testing.T) {
 	}
 	before := sent()
 	w.run(time.Minute)
-	if rate := float64(sent()-before) / 20 / 60; rate > 6 { // 38 at the active rate
+	// A node that pinged all others frequently would send 38 packets per second.
+	if rate := float64(sent()-before) / 20 / 60; rate > 6 {
 		t.Errorf("a node sends %.1f packets per second", rate)
 	}
 }

@@ -37,7 +37,9 @@ func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 	case wire.Fail:
 		s.handleFail(s.Node(p.Failed), sender)
 	case wire.Update:
-		sender.requested.disputed = sender.requested.disputed || l.Outbound // the UPDATE precedes the PONG
+		// An UPDATE on the outbound link precedes the PONG, and objects to the slots advertised in our
+		// PING.
+		sender.requested.disputed = sender.requested.disputed || l.Outbound
 		s.handleUpdate(p.Claim)
 	case wire.AuthRequest:
 		if s.VotesDecide() {
@@ -50,7 +52,8 @@ func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 		case !s.VotesDecide():
 		case sender == s.self.Master && p.Master == "":
 			s.handleMasterShutdown()
-		case s.self.IsMaster(): // otherwise this is a stale request from before the sender's promotion
+		// A replica ignores the MFSTART, which must be from before the sender's promotion.
+		case s.self.IsMaster():
 			s.learnRole(sender, p) // the sender may have only just become our replica
 			s.handleManualStart(sender)
 		}
@@ -67,7 +70,9 @@ func (s *State) processHeader(n *Node, p *wire.Packet) {
 		s.currentEpoch = p.CurrentEpoch
 		s.persist.dirty = true
 	}
-	claims := p.Type == wire.Ping || p.Type == wire.Pong || p.Type == wire.Meet || !s.hasAssignment() // slots are read only from heartbeats
+	// Slots are read only from heartbeats. Under sentinel supervision so is the config epoch, so that
+	// the two stay consistent.
+	claims := p.Type == wire.Ping || p.Type == wire.Pong || p.Type == wire.Meet || !s.hasAssignment()
 	if p.Master == "" && p.ConfigEpoch > n.ConfigEpoch && claims {
 		n.ConfigEpoch = p.ConfigEpoch
 		s.persist.dirty = true
@@ -209,7 +214,9 @@ func (s *State) applyHeartbeat(l *Link, n *Node, p *wire.Packet) {
 	const advertised = NoFailover | Extends
 	n.Flags = n.Flags&^advertised | Flags(p.Flags)&advertised
 	if n.Flags&Failed != 0 && n.slots == 0 && p.Master == "" && p.Slots != (wire.Slots{}) {
-		s.clearFailure(n) // n was promoted after failing; once it owns slots, FAIL would take long to clear
+		// n was promoted after it failed. Clear FAIL now, because a master with slots keeps the flag
+		// for twice the node timeout.
+		s.clearFailure(n)
 	}
 	s.learnRole(n, p)
 	if s.VotesDecide() {

@@ -223,8 +223,8 @@ func TestRegainedSlotWaitsForDeletion(t *testing.T) {
 	}
 }
 
-// On a config epoch collision, the master with the lower ID bumps its epoch once a majority endorses
-// its claim.
+// On a config epoch collision, the master with the lower ID bumps its epoch once a majority of the
+// masters confirms its slots.
 func TestEpochsCollide(t *testing.T) {
 	m := newTestNode(t)
 	m.self.ConfigEpoch = 2

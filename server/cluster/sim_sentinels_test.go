@@ -13,7 +13,7 @@ type simSentinels struct {
 	w           *simulation
 	change      uint64
 	phase       phase
-	assignments uint64 // number of epochs assigned under this change number
+	assignments uint64 // epochs assigned in this period of supervision
 	slotViews   map[*simNode][]simClaim
 	shards      []*simShard
 	free        map[*simNode]bool // nodes that acknowledged the end of supervision
@@ -57,7 +57,7 @@ func (c *simSentinels) logf(format string, args ...any) {
 	c.w.log = append(c.w.log, fmt.Sprintf("%7.3f sentinels: %s", c.w.now.Sub(start).Seconds(), fmt.Sprintf(format, args...)))
 }
 
-// startSupervision begins supervising under the next odd change number.
+// startSupervision begins a new period of supervision. Such periods have odd change numbers.
 func (c *simSentinels) startSupervision() {
 	for _, m := range c.w.nodes {
 		if m.State != nil {
@@ -117,7 +117,7 @@ func (c *simSentinels) await(m *simNode, incarnation int, done func()) {
 	})
 }
 
-// supervises reports whether m has accepted supervision under the current change number.
+// supervises reports whether m has accepted the current period of supervision.
 func (c *simSentinels) supervises(m *simNode) bool {
 	return m.State != nil && m.authority.supervisor == simSentinelsID && m.authority.change == c.change
 }
@@ -256,7 +256,7 @@ func (c *simSentinels) checkFencing() {
 		if c.violations[m]++; !wrong {
 			c.violations[m] = 0
 		}
-		if c.violations[m] > 3 { // allow a stalled node time to read the clock
+		if c.violations[m] > 3 { // allow a stalled node time to notice that its lease expired
 			c.w.failf("m%d serves slots that the sentinels assigned to another master", m.n)
 		}
 	}

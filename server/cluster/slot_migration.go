@@ -59,7 +59,9 @@ func (s *State) CanReceive(slots []int, from string) error {
 			return fmt.Errorf("Slot %d does not belong to the source node", slot)
 		case s.slots.importing[slot] != nil:
 			return fmt.Errorf("Slot %d is already being migrated key by key", slot)
-		case s.Outdated(slot) || s.persist.saved.outdated.Has(slot): // a restart would delete the imported keys too
+		// While nodes.conf marks the slot's keys as stale, a restart would delete the imported keys
+		// too.
+		case s.Outdated(slot) || s.persist.saved.outdated.Has(slot):
 			return notYet("stale keys of slot %d are still being deleted on the target", slot)
 		}
 		return nil
@@ -123,8 +125,8 @@ func (s *State) YieldSlots(slots []int, to string, epoch uint64) {
 	s.applyClaim(n, epoch, &claims)
 }
 
-// KeepSlots overrides the claim that the target of a failed migration may have made with this epoch. The caller
-// must have checked [State.Endorsed].
+// KeepSlots raises this master's config epoch above epoch, with which the target of a failed migration
+// may have claimed the slots. The caller must have checked [State.Endorsed].
 func (s *State) KeepSlots(epoch uint64) {
 	if s.VotesDecide() {
 		s.currentEpoch = max(s.currentEpoch, epoch)
@@ -161,8 +163,8 @@ func (s *State) MasterYielded(slots []int, to string, epoch uint64) {
 	}
 }
 
-// claimStagedSlots, called on promotion, takes the slots recorded by Promise unless another node has a
-// newer claim.
+// claimStagedSlots is called on promotion. It takes the slots that the former master had imported (see
+// Promise), unless another node claims them with a higher epoch.
 func (s *State) claimStagedSlots() {
 	if s.VotesDecide() && !failpoint.Enabled(failpoint.BreakPromise) {
 		for slot, epoch := range s.slots.staged {

@@ -43,10 +43,10 @@ type slotTable struct {
 	disowned    wire.Slots
 	numDisowned int
 
-	outdated  wire.Slots // see Outdated
-	paused    wire.Slots // see HoldSlots
+	outdated  wire.Slots // lost slots whose keys are being deleted; see Outdated
+	paused    wire.Slots // slots paused at the end of a migration; see HoldSlots
 	pausedFor string
-	staged    map[int]uint64 // see Promise
+	staged    map[int]uint64 // epoch of each slot that our master imported; see Promise
 }
 
 func (t *slotTable) init() {
@@ -137,8 +137,8 @@ func (s *State) Outdated(slot int) bool { return s.slots.outdated.Has(slot) }
 // OwnsSlots reports whether this node is a master with at least one slot.
 func (s *State) OwnsSlots() bool { return s.self.slots > 0 }
 
-// OutdatedSlots returns the Outdated slots in ascending order. A replica has none, since its master
-// drives the deletion.
+// OutdatedSlots returns, in ascending order, the slots whose local keys are being deleted because
+// another master took the slot. A replica has none, since its master drives the deletion.
 func (s *State) OutdatedSlots() []int { return s.slots.outdated.Without(&wire.Slots{}) }
 
 // Outdate marks the local keys of slots as stale without emitting DeleteKeys. A promoted replica uses

@@ -34,7 +34,7 @@ type State struct {
 
 	authority authority
 
-	addressChecked bool // see learnAddress
+	addressChecked bool // our own IP was checked since startup; see learnAddress
 
 	actions []Action
 }
