@@ -126,8 +126,8 @@ func (d *Digest) mixStream(s *stream.Stream) {
 	d.mixStreamState(s)
 }
 
-// mixStreamState adds released entries and idempotence state to the digest. A stream with neither has
-// the same digest as in Redis. Statistics counters are excluded.
+// mixStreamState adds the entries released by XNACK and the idempotency IDs to the digest. A stream
+// with neither has the same digest as in Redis. Statistics counters are excluded.
 func (d *Digest) mixStreamState(s *stream.Stream) {
 	for _, g := range s.Groups() {
 		for id := range g.Released() {
