@@ -37,11 +37,14 @@ const (
 )
 
 const (
-	minColumnarRows   = 8       // smaller nodes do not benefit
-	maxCells          = 8 << 10 // limits values plus ID parts, to bound the scratch buffers
-	maxDictSize       = 16      // a column with more distinct values uses kindText
-	minCompressedText = 64      // shorter text is not compressed
-	maxDecimals       = 18      // 10^18 is the largest power of ten that an int64 holds
+	// Nodes with fewer entries do not benefit from the columnar encoding.
+	minColumnarRows = 8
+	// maxCells limits a node's field values plus ID parts (two per entry), to bound the scratch
+	// buffers.
+	maxCells          = 8 << 10
+	maxDictSize       = 16 // a column with more distinct values uses kindText
+	minCompressedText = 64 // shorter text is not compressed
+	maxDecimals       = 18 // 10^18 is the largest power of ten that an int64 holds
 )
 
 // columnCodec converts nodes between listpacks and the columnar encoding. Its fields are reusable
@@ -62,7 +65,7 @@ type columnCodec struct {
 type cell struct {
 	n        int64
 	at       uint32 // offset in the listpack
-	decimals int8   // text if negative
+	decimals int8   // decimal places; negative if the value is text
 }
 
 // pack appends the columnar encoding of lp to dst. It returns false if the node is not eligible.

@@ -83,10 +83,13 @@ func decodeSeqResiduals(ms, seq []int64, reset int64) {
 
 // column is the decoding state of one column.
 type column struct {
-	kind  byte
-	run   []int64 // by kind: scaled numbers, dictionary indexes or value lengths
-	scale []int64 // by kind: decimal places or dictionary string lengths
-	text  []byte  // text not yet consumed
+	kind byte
+	// run holds scaled numbers (numeric column), dictionary indexes (kindDict) or value lengths
+	// (kindText).
+	run []int64
+	// scale holds decimal places (numeric column) or dictionary string lengths (kindDict).
+	scale []int64
+	text  []byte // text not yet consumed
 	dict  [maxDictSize][]byte
 }
 
@@ -153,7 +156,7 @@ func addDecimal(dst []byte, n int64, decimals int) []byte {
 // reader decodes a columnar node sequentially.
 type reader struct {
 	src  []byte
-	nums []int64 // backing array for decoded runs
+	nums []int64 // backing array for the decoded integer arrays
 }
 
 func (r *reader) uvarint() int {

@@ -32,7 +32,7 @@ type Pending struct {
 	DeliveredAt int64 // Unix ms
 	Deliveries  uint64
 	slot        uint32 // the owning consumer's index in Group.consumers
-	serial      uint32 // see idleIndex
+	serial      uint32 // orders deliveries within one millisecond; see idleIndex
 }
 
 // Consumer is a member of a consumer group. Use [Group.Consumer] to read one and [Group.EditConsumer]
@@ -64,7 +64,7 @@ func (s *Stream) Group(name []byte) *Group {
 func (s *Stream) GroupIndex(name []byte) (int, bool) { return s.group(name) }
 
 // EditGroup returns the named group, or nil if it does not exist. The result may be modified until the
-// next Freeze.
+// next Freeze, which shares it with a snapshot.
 func (s *Stream) EditGroup(name []byte) *Group {
 	i, ok := s.group(name)
 	if !ok {

@@ -19,7 +19,7 @@ const (
 type Idempotence struct {
 	Seconds    uint64 // lifetime of an idempotency ID, from its entry's timestamp
 	MaxSize    uint64 // maximum number of ids for each producer
-	Added      uint64 // ids ever recorded
+	Added      uint64 // idempotency IDs ever recorded
 	Duplicates uint64 // duplicates ever detected
 }
 
@@ -40,10 +40,10 @@ type Producer struct {
 	byIID   tree[uint64] // nameKey of the idempotency id → serial number
 }
 
-// Len returns the number of ids.
+// Len returns the number of the producer's idempotency IDs.
 func (p *Producer) Len() int { return p.records.count }
 
-// Records returns the ids, oldest first.
+// Records returns the producer's idempotency IDs, oldest first.
 func (p *Producer) Records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for _, r := range p.records.from(ID{}) {
@@ -88,7 +88,7 @@ func (t *producerTable) remove(o *token, key ID, serial uint64) {
 	}
 }
 
-// Idempotence returns the settings and counters.
+// Idempotence returns the stream's XADD IDMP settings and counters.
 func (s *Stream) Idempotence() Idempotence { return s.idempotence }
 
 // UsesIdempotence reports whether the stream has any non-default XADD IDMP state.
@@ -96,10 +96,12 @@ func (s *Stream) UsesIdempotence() bool {
 	return s.idempotence != defaultIdempotence() || s.ProducerCount() > 0
 }
 
-// IdempotenceConfigured reports whether the stream has its own settings.
+// IdempotenceConfigured reports whether XADD IDMP was explicitly configured for the stream or has
+// non-default state.
 func (s *Stream) IdempotenceConfigured() bool { return s.configured || s.UsesIdempotence() }
 
-// ConfigureIdempotence changes the settings. If they differ, it forgets all ids and returns true.
+// ConfigureIdempotence sets the XADD IDMP limits. If they differ from the current ones, it drops all
+// idempotency IDs and returns true.
 func (s *Stream) ConfigureIdempotence(seconds, maxSize uint64) bool {
 	s.configured = true
 	if s.idempotence.Seconds == seconds && s.idempotence.MaxSize == maxSize {
@@ -150,7 +152,8 @@ func (s *Stream) Tracked(now uint64) (producers, ids int) {
 	return producers, ids
 }
 
-// Recorded returns the entry of an idempotency id that has not expired at now.
+// Recorded returns the ID of the entry that producer added with idempotency ID iid, unless iid has
+// expired at now.
 func (s *Stream) Recorded(producer, iid []byte, now uint64) (ID, bool) {
 	p, ok := s.iids.producers.get(nameKey(producer))
 	if !ok {
@@ -195,7 +198,8 @@ func (s *Stream) record(producer, iid []byte, entry ID) bool {
 	return isNew
 }
 
-// expireBatch bounds the work of ExpireRecords. It exceeds the one id that an XADD records.
+// expireBatch limits the idempotency IDs that one ExpireRecords call frees. An XADD records only one,
+// so expiry keeps up.
 const expireBatch = 64
 
 // ExpireRecords frees some of the ids that have expired at now.
@@ -211,7 +215,7 @@ func (s *Stream) ExpireRecords(now uint64) {
 
 var errIdempotence = errors.New("the idempotency settings of a stream are out of range")
 
-// LoadIdempotence sets the settings and counters. Call it before LoadRecord.
+// LoadIdempotence restores the XADD IDMP settings and counters. Call it before LoadRecord.
 func (s *Stream) LoadIdempotence(i Idempotence) error {
 	if i.Seconds < 1 || i.Seconds > MaxIdempotenceSeconds || i.MaxSize < 1 || i.MaxSize > MaxIdempotenceSize {
 		return errIdempotence

@@ -29,8 +29,9 @@ func (x *idleIndex) remove(o *token, p *Pending) {
 // TracksIdle reports whether the group has been read with ByIdle.
 func (g *Group) TracksIdle() bool { return g.idle.built }
 
-// ByIdle returns the pending entries in the order in which they are claimed: released entries
-// first, then the others by delivery time. g must be editable, and must not change meanwhile.
+// ByIdle returns the pending entries in the order in which XREADGROUP CLAIM takes them: those released
+// by XNACK first, then the others by delivery time. g must be modifiable (see EditGroup), and must not
+// change during the iteration.
 func (g *Group) ByIdle() iter.Seq2[ID, Pending] {
 	if !g.idle.built {
 		g.idle.built = true

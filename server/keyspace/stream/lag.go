@@ -50,7 +50,7 @@ func (s *Stream) readUpTo(id ID) int64 {
 	case s.last.Less(id):
 		return ReadUnknown
 	case !s.maxDeleted.IsZero() && !s.maxDeleted.Less(s.first):
-		return ReadUnknown // there may be gaps
+		return ReadUnknown // XDEL may have left gaps, so the count cannot be derived
 	case id.Less(s.first):
 		return int64(s.added - s.length)
 	case id == s.first:

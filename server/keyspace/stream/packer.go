@@ -45,9 +45,10 @@ type Packer struct {
 }
 
 const (
-	minPackBytes   = 128      // smaller listpacks are not compressed
-	maxPackBytes   = 64 << 10 // larger ones would be too slow to decompress for one entry
-	maxCachedBytes = 1 << 20  // largest decompression buffer that is reused
+	minPackBytes = 128 // smaller listpacks are not compressed
+	// Larger listpacks are not compressed: reading one entry would be too slow.
+	maxPackBytes   = 64 << 10
+	maxCachedBytes = 1 << 20 // largest decompression buffer that is reused
 )
 
 // read returns the listpack of n, valid until the next call, or the next change of

@@ -5,10 +5,10 @@ import "iter"
 // A released entry (XNACK) is pending, but has no consumer and delivery time 0. Released entries
 // are claimed in the order of their release.
 
-// releasedSlot is the consumer slot of a released entry.
+// releasedSlot is the Pending.slot value of an entry that XNACK has released from its consumer.
 const releasedSlot = unassignedSlot - 1
 
-// releaseQueue orders the released entries of a group.
+// releaseQueue orders a group's pending entries that XNACK has released from their consumers.
 type releaseQueue struct {
 	order     tree[ID] // position → entry
 	positions tree[ID] // entry → position
@@ -49,11 +49,11 @@ func (g *Group) unassign(id ID, slot uint32) {
 	g.edit(slot).pel.remove(g.owner, id)
 }
 
-// ReleasedCount returns the number of released entries.
+// ReleasedCount returns the number of pending entries that XNACK has left without a consumer.
 func (g *Group) ReleasedCount() int { return g.released.order.count }
 
-// Released returns the released entries in the order of their release. The group must not change
-// meanwhile.
+// Released returns the entries released by XNACK, in the order of their release. The group must not
+// change during the iteration.
 func (g *Group) Released() iter.Seq[ID] {
 	return func(yield func(ID) bool) {
 		for _, id := range g.released.order.from(ID{}) {
@@ -64,7 +64,8 @@ func (g *Group) Released() iter.Seq[ID] {
 	}
 }
 
-// LoadReleased marks an entry of LoadPending as released. Call it in the order of release.
+// LoadReleased marks an entry added by LoadPending as released by XNACK. Call it in the order of
+// release.
 func (g *Group) LoadReleased(id ID) error {
 	p, ok := g.pel.edit(g.owner, id)
 	if !ok || p.slot != unassignedSlot {

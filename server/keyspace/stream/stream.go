@@ -51,8 +51,8 @@ func (s *Stream) scanStart(lp []byte, m *masterEntry, first ID) int {
 // New returns an empty stream.
 func New() *Stream { return &Stream{owner: new(token), idempotence: defaultIdempotence()} }
 
-// RDBVersion returns the oldest RDB version that can hold the stream, 0 if all can. The counters of
-// XADD IDMP are statistics, and need none.
+// RDBVersion returns the oldest RDB version that can hold the stream, or 0 if any version can. The XADD
+// IDMP counters are only statistics, so they do not raise the version.
 func (s *Stream) RDBVersion() int {
 	for _, g := range s.groups {
 		if g.ReleasedCount() > 0 {

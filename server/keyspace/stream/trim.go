@@ -54,7 +54,8 @@ func (s *Stream) trimNode(p *Packer, first ID, t *Trim) (deleted int) {
 		if e.deleted() {
 			continue
 		}
-		lp = listpack.ReplaceInt(lp, e.at, e.flags|flagDeleted) // same size, so offsets stay valid
+		// The new flags have the same encoded size, so listpack offsets stay valid.
+		lp = listpack.ReplaceInt(lp, e.at, e.flags|flagDeleted)
 		s.length--
 		deleted++
 	}
