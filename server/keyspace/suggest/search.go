@@ -10,7 +10,7 @@ import (
 
 // Search is an incremental search for the highest-scoring completions of a prefix.
 type Search struct {
-	runs   []run // runs not yet scanned
+	runs   []run // chunks of sorted entries not yet scanned
 	prefix string
 	limit  int
 	fuzzy  []rune // the prefix for fuzzy matching; nil for exact matching
@@ -31,7 +31,8 @@ func (s *Set) Search(prefix string, fuzzy bool, limit int) *Search {
 		f.rows = make([]int, len(f.fuzzy)+1)
 		return f
 	}
-	// Start one run before the first run whose first text is >= the prefix.
+	// Matches may begin in the run (chunk of sorted entries) before the first one that starts at or
+	// after the prefix.
 	at, _ := slices.BinarySearchFunc(s.runs, f.prefix, func(r run, p string) int { return cmp.Compare(fold(r.first().Text), p) })
 	f.runs = s.runs[max(at-1, 0):]
 	return f

@@ -78,7 +78,7 @@ func compare(a, b string) int {
 	return cmp.Or(strings.Compare(fold(a), fold(b)), strings.Compare(a, b))
 }
 
-// runOf returns the number of the run that a text belongs to.
+// runOf returns the index of the run (chunk of sorted entries) that text belongs to.
 func (s *Set) runOf(text string) int {
 	at, ok := slices.BinarySearchFunc(s.runs, text, func(r run, t string) int { return compare(r.first().Text, t) })
 	if !ok && at > 0 {
