@@ -9,7 +9,9 @@ import (
 
 // Query holds the parameters of a similarity search.
 type Query struct {
-	Vector  []byte // Dim or Input components; nil to use the element at index Place
+	// Vector is the query, with Options.Dim or Options.Input components. If it is nil, the element at
+	// index Place is the query.
+	Vector  []byte
 	Place   uint32
 	Count   int
 	EF      int     // size of the HNSW candidate list
@@ -62,7 +64,9 @@ func (s *Set) Effort(q *Query) int {
 		step       = 512  // fixed cost of ranking one vector
 		attributes = 2000 // cost of evaluating the filter once
 	)
-	visits := min(q.EF*s.graph.Room(1), s.Len()) // about half of each candidate's neighbors are unvisited
+	// About half of each candidate's layer-0 neighbors are unvisited; Room(1) is half the layer-0 link
+	// limit.
+	visits := min(q.EF*s.graph.Room(1), s.Len())
 	each := s.graph.Width() + step
 	if q.Exact {
 		visits = s.Len()
