@@ -54,7 +54,7 @@ func lower(entries []uint64, v uint64, shared int) int {
 	return i
 }
 
-// candidates returns the entries of hash; usually there is one or none.
+// candidates returns the index entries with the given hash; usually there is at most one.
 func (x *index) candidates(hash uint32) []uint64 {
 	if x.pages.n == 0 {
 		return nil

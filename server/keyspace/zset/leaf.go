@@ -58,7 +58,7 @@ func (l leaf) member(n, i int) []byte {
 	return l[from:to:to]
 }
 
-// find returns the index of member, whose hash tag is tag, or -1.
+// find returns the index of member, or -1. tag is one byte of the member's hash.
 func (l leaf) find(member []byte, tag byte) int {
 	n := l.len()
 	tags := l.tags(n)
@@ -106,8 +106,8 @@ func (l leaf) sizeOf(n, from, to int) int {
 // numerous and the allocator rounds up further.
 const leafSlack = 64
 
-// inserted returns l with k inserted at index i. It works in place if l has generation gen and enough
-// capacity.
+// inserted returns l with k inserted at index i. It works in place if l is unshared (has copy-on-write
+// generation gen) and has enough capacity.
 func (l leaf) inserted(i int, k *key, tag byte, gen uint64) leaf {
 	n, size := l.len(), len(l)+entryHead+len(k.member)
 	var to leaf
@@ -122,7 +122,8 @@ func (l leaf) inserted(i int, k *key, tag byte, gen uint64) leaf {
 	}
 	oldBody, newBody := bodyAt(n), bodyAt(n+1)
 	cut := l.end(n, i-1)
-	src := l // columns are copied last to first, so to may alias l
+	// The columns are copied last to first, so the destination may alias l.
+	src := l
 	copy(to[newBody+cut+len(k.member):], src[oldBody+cut:])
 	copy(to[newBody:newBody+cut], src[oldBody:oldBody+cut])
 	copy(to[newBody+cut:], k.member)
@@ -175,8 +176,8 @@ func (l leaf) appended(src leaf, from, to int) leaf {
 	return out
 }
 
-// removed returns l without entries [from, to). It works in place if l has generation gen and stays at
-// least half full.
+// removed returns l without entries [from, to). It works in place if l is unshared (has copy-on-write
+// generation gen) and stays at least half full.
 func (l leaf) removed(from, to int, gen uint64) leaf {
 	n := l.len()
 	if l.gen() != gen || len(l)-l.sizeOf(n, from, to) < cap(l)/2 {

@@ -5,7 +5,7 @@ const pageSlots = 128
 
 // paged is an array of slices with page-level copy-on-write. The zero value is empty.
 type paged[T any] struct {
-	gen uint64 // generation that owns the dir slice
+	gen uint64 // copy-on-write generation that may modify dir in place
 	dir []*page[T]
 	n   int
 }
@@ -18,7 +18,7 @@ type page[T any] struct {
 // get returns element i.
 func (p *paged[T]) get(i int) []T { return p.dir[uint(i)/pageSlots].at[uint(i)%pageSlots] }
 
-// set replaces element i, for the Set of generation gen.
+// set replaces element i, first copying its page unless copy-on-write generation gen owns it.
 func (p *paged[T]) set(i int, v []T, gen uint64) {
 	p.mutable(i/pageSlots, gen).at[uint(i)%pageSlots] = v
 }

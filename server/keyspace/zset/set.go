@@ -18,8 +18,10 @@ type Set struct {
 	leaves paged[byte]
 	index  index
 
-	free    []uint32 // unused leaf IDs
-	freeGen uint64   // generation that owns free; others must copy it before appending
+	free []uint32 // unused leaf IDs
+	// freeGen is the copy-on-write generation that owns free. Other generations must copy free before
+	// appending.
+	freeGen uint64
 
 	leafBytes int64 // capacity of all leaves
 	inners    int
@@ -90,8 +92,8 @@ func (z *Set) Locate(member []byte) Place {
 	return p
 }
 
-// Warm implements [keyspace.Warmer]. It prefetches in stages across all members: index pages, then leaf
-// headers, then tags.
+// Warm implements [keyspace.Warmer]. It loads what lookups of members will read into the CPU cache, in
+// stages: index pages, then leaf headers, then the one-byte member hashes.
 func (z *Set) Warm(members [][]byte) (sink byte) {
 	var (
 		hashes [keyspace.WarmMax]uint32

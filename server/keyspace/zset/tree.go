@@ -90,7 +90,7 @@ func (z *Set) first(nd *inner, i int) []byte {
 
 // findChild returns the index of the child whose range contains k.
 func (z *Set) findChild(nd *inner, k *key) int {
-	lo, hi := 1, nd.n // the answer is lo-1
+	lo, hi := 1, nd.n // when the search ends, the child is lo-1
 	for lo < hi {
 		mid := int(uint(lo+hi) / 2)
 		if z.startsAfter(nd, mid, k) {
@@ -145,7 +145,8 @@ const (
 	bothEdges = leftEdge | rightEdge
 )
 
-// of returns the edges of child i of nd.
+// of returns whether child i of nd is the leftmost or rightmost node of its level, given the same flags
+// e for nd.
 func (e edges) of(nd *inner, i int) edges {
 	if i > 0 {
 		e &^= leftEdge
