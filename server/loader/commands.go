@@ -28,7 +28,7 @@ type replay struct {
 	startsFile bool  // these are the file's first commands
 	cmds       []replayCommand
 	args       [][]byte    // arguments of all commands, concatenated
-	runs       []insertRun // bulk-insert runs within cmds, in order
+	runs       []insertRun // sequences of cmds that fill one collection, in order
 	nextRun    int         // index of the next run to consider
 	played     int         // number of commands already executed
 }
@@ -91,7 +91,8 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 	if _, err := f.Seek(from, io.SeekStart); err != nil {
 		return err
 	}
-	d.send(ctx) // commands come after records
+	// Send the preamble's keys first: they must be loaded before the commands run.
+	d.send(ctx)
 	d.cur.replay.part, d.cur.replay.startsFile = p, true
 	in := aof.NewReader(f, p.Path, from)
 	pause := pacer{delay: d.settings.KeyDelay}
@@ -106,7 +107,9 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 		case errors.As(err, &bad) && bad.CutOff && p.Last && d.settings.Truncated:
 			d.cur.replay.dropOpenTransaction(mark, in.InTransaction())
 			d.cut = bad
-			d.trail.Extra = 0 // a torn write was never acknowledged as durable
+			// Do not count the writes after the last annotation toward the dataset's replication
+			// history: a torn write was never acknowledged as durable.
+			d.trail.Extra = 0
 			d.facts.At.Forget()
 			d.send(ctx)
 			return context.Cause(ctx)

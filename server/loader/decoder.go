@@ -98,13 +98,13 @@ type decoder struct {
 	free      chan *batch
 	progress  atomic.Pointer[fileProgress] // nil until a file is open
 
-	usedMemory atomic.Int64 // used-mem, for INFO
+	usedMemory atomic.Int64 // the RDB's used-mem field, for INFO
 
 	cur       *batch
 	db        int // currently selected database
 	facts     Facts
 	trail     aof.Trail
-	cut       *aof.Error // see Result
+	cut       *aof.Error // start of the AOF's truncated tail, or nil
 	dropped   map[string]int
 	expired   int
 	dels      []ExpiredKey
@@ -321,7 +321,7 @@ func accessOf(m *rdb.Meta, policy config.MaxMemoryPolicy) (keyspace.AccessMark, 
 func (d *decoder) skip(r *rdb.Record) {
 	d.expired++
 	if d.delBudget -= len(r.Key) + delOverhead; d.delBudget < 0 {
-		d.dels = nil // too many to send all, so none are sent
+		d.dels = nil // the DELs exceed their byte budget, so propagate none
 		return
 	}
 	d.dels = append(d.dels, ExpiredKey{r.DB, append([]byte(nil), r.Key...)})

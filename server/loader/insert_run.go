@@ -11,8 +11,8 @@ import (
 )
 
 // insertRun is a sequence of commands that add elements to one collection, as an AOF rewrite emits
-// them. The resulting value is prebuilt on another goroutine, assuming that the key does not exist. The
-// commands are executed only if it does.
+// them. The resulting value is prebuilt on another goroutine, assuming that the key is new. The
+// commands are executed instead if the key already exists.
 type insertRun struct {
 	from, to int // range in replay.cmds
 	kind     rdb.Kind
@@ -69,7 +69,8 @@ func runKind(args [][]byte) (kind rdb.Kind, ok bool) {
 	return 0, false
 }
 
-// runRDBType returns the RDB type that stores such a collection as a plain sequence of elements.
+// runRDBType returns the RDB type that stores a collection of the given kind as a plain sequence of
+// elements.
 func runRDBType(kind rdb.Kind) rdb.Type {
 	switch kind {
 	case rdb.KindList:
@@ -105,8 +106,9 @@ func (r *replay) buildRuns(limits *codec.Limits) {
 	clear(elements)
 }
 
-// gather appends a run's elements, and their scores for a sorted set. Sorted sets are reversed, because
-// the file has the highest scores last. It returns nil if a score is not a number.
+// gather appends the elements that f's commands add, and their scores for a sorted set. Sorted sets are
+// reversed, because the AOF has the highest scores last and descending order builds fastest. It returns
+// nil if a score is not a number.
 func (r *replay) gather(f *insertRun, elements [][]byte, scores []float64) ([][]byte, []float64) {
 	for i := f.from; i < f.to; i++ {
 		args := r.command(i)[2:]

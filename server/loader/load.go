@@ -80,7 +80,9 @@ type Load struct {
 // Result summarizes a finished load.
 type Result struct {
 	Facts
-	Trail         aof.Trail // the lineage that a monitored server has recorded in its files
+	// Trail is the dataset's replication history, which a server monitored by sentinels records in its
+	// files.
+	Trail         aof.Trail
 	Keys, Expired int
 	Dels          []ExpiredKey   // expired keys, if they all fit within Source.CollectDels
 	Cut           *aof.Error     // start of the AOF's truncated tail, or nil
@@ -89,11 +91,13 @@ type Result struct {
 
 // Facts holds the metadata from RDB aux fields and AOF annotations.
 type Facts struct {
-	Version    string        // redis-ver
-	Created    int64         // ctime in Unix seconds; 0 if absent
-	UsedMemory int64         // used-mem in bytes; 0 if absent
-	At         aof.StreamPos // repl-id, repl-offset and repl-stream-db, or the end of an append-only file
-	StreamDB   int           // repl-stream-db, even if this server has no such database
+	Version    string // redis-ver
+	Created    int64  // ctime in Unix seconds; 0 if absent
+	UsedMemory int64  // used-mem in bytes; 0 if absent
+	// At is the replication position: from the RDB's repl-id, repl-offset and repl-stream-db, or as of
+	// the end of the AOF.
+	At       aof.StreamPos
+	StreamDB int // repl-stream-db, even if this server has no such database
 }
 
 // deadlineCheckInterval is the number of records inserted between checks of the time budget.
@@ -247,7 +251,7 @@ type Progress struct {
 	UsedMemory   int64 // the RDB's used-mem field; 0 if absent
 }
 
-// Progress may be called at any time.
+// Progress returns how much of the input has been read. It may be called at any time.
 func (l *Load) Progress() Progress {
 	out := Progress{UsedMemory: l.decoder.usedMemory.Load()}
 	if p := l.decoder.progress.Load(); p != nil {

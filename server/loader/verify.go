@@ -14,7 +14,7 @@ import (
 // Verify checks that an RDB file can be loaded, without retaining its data.
 func Verify(ctx context.Context, path string, databases int) error {
 	limits := codec.Limits{HashMaxEntries: 512, HashMaxValue: 64, ListMaxSize: -2, SetMaxIntset: 512,
-		SetMaxEntries: 512, SetMaxValue: 64, ZSetMaxEntries: 512, ZSetMaxValue: 64} // arbitrary: validity does not depend on them
+		SetMaxEntries: 512, SetMaxValue: 64, ZSetMaxEntries: 512, ZSetMaxValue: 64} // the limits do not affect validity
 	return persist.Load(path, rdb.ReaderOptions{}, func(ev rdb.Event) error {
 		switch ev := ev.(type) {
 		case *rdb.Record:
