@@ -102,7 +102,8 @@ func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 		ints("overhead.hashtable.slot-to-keys", 0)
 	}
 	ints("overhead.db.hashtable.lut", ks.TableBytes)
-	ints("overhead.db.hashtable.rehashing", 0) // tables grow in place
+	// Always 0: hash tables grow in place, without a second table.
+	ints("overhead.db.hashtable.rehashing", 0)
 	ints("overhead.total", m.overhead)
 	ints("db.dict.rehashing.count", 0)
 	ints("keys.count", int64(ks.Keys))
