@@ -24,7 +24,8 @@ func (m *migration) identify(ctx context.Context) error {
 		return nil
 	}
 	if auth := m.auth(); auth != nil {
-		if _, err := m.roundTrip(ctx, auth); err != nil { // a wrong password is reported by the next AUTH
+		// Ignore an error reply: the AUTH sent with the keys reports a wrong password.
+		if _, err := m.roundTrip(ctx, auth); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/servertest"
 )
 
-// migrate is the start of a MIGRATE command for the target of a pair.
+// migrate is the start of a MIGRATE command addressed to the test's target server.
 const migrate = "MIGRATE 10.0.0.2 6379 "
 
 // pair is two servers on an in-memory network. The source starts with a=1 and b=2.
