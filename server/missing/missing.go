@@ -45,14 +45,16 @@ type Notes struct {
 
 // aofMarkerState tracks updates to the AOF's marker file.
 type aofMarkerState struct {
-	last     marker        // last marker recorded; name is "" if there is none
-	at       time.Duration // when it was recorded, relative to server start
-	expedite bool          // the dataset was changed deliberately, so update sooner
+	last marker        // last marker recorded; name is "" if there is none
+	at   time.Duration // when it was recorded, relative to server start
+	// expedite updates the marker before the usual interval has passed, because the dataset was changed
+	// deliberately.
+	expedite bool
 	newest   atomic.Pointer[marker]
 	writeMu  sync.Mutex // serializes writes to the marker file
 }
 
-// New returns the Notes for the given keyspace.
+// New returns a Notes, which maintains the marker files that record whether the keyspace had data.
 func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space) *Notes {
 	return &Notes{cfg: cfg, log: log, loop: l, space: space}
 }
@@ -68,7 +70,7 @@ func (m *marker) timestamp() string { return time.Unix(m.at, 0).UTC().Format(tim
 // writeMarker writes m to file. It blocks on disk I/O, so it runs on a background goroutine.
 func writeMarker(file string, m marker) error {
 	if old, ok := readMarker(file); ok && old.name == m.name && similarCounts(old.keys, m.keys) {
-		return nil // the existing marker is close enough
+		return nil // same data file, and the key count is within a factor of two
 	}
 	return persist.ReplaceFile(file, fmt.Appendf(nil, "%d %d %s\n", m.keys, m.at, m.name))
 }
@@ -164,7 +166,8 @@ func (s *Notes) countKeys() (keys int64) {
 	return keys
 }
 
-// Saved updates the RDB marker after a successful save.
+// Saved records in the marker file that an RDB file was saved, so that a later startup can detect its
+// loss.
 func (s *Notes) Saved() {
 	s.Accepted()
 	file, log := filepath.Join(s.cfg.Dir, rdbMarkerName), *s.log
@@ -189,7 +192,8 @@ func (s *Notes) Appended(complete, wasComplete, shuttingDown bool) {
 	switch {
 	case m.last.name != "" && !shuttingDown && s.loop.TurnMono-m.at < interval:
 		return
-	case s.File != "": // preserve the record of the missing data
+	// A data file was missing at startup. Keep the marker, which is the record of that.
+	case s.File != "":
 		return
 	}
 	now := marker{0, s.loop.TurnWall / 1000, s.manifestName()}
@@ -215,7 +219,8 @@ func (s *Notes) Appended(complete, wasComplete, shuttingDown bool) {
 	})
 }
 
-// Accepted clears the warning, accepting the current dataset as the intended one.
+// Accepted clears the warning about a data file that was missing at startup, accepting the current
+// dataset as the intended one.
 func (s *Notes) Accepted() {
 	s.File = ""
 	s.aof.expedite = true
