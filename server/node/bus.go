@@ -159,7 +159,7 @@ func (n *Node) closeLink(l *cluster.Link) {
 		cancel()
 	}
 	if b, ok := l.Conn.(*busLink); ok && !b.closed {
-		b.flush() // pending packets may tell the peer why
+		b.flush() // queued packets may tell the peer why the link closes
 		if !b.closed {
 			b.close()
 		}

@@ -44,7 +44,8 @@ func (n *Node) Commands() []command.Row {
 		}
 	}
 	n.withReplicated(rows)
-	// Outside a cluster these two apply to clients that have sent CLIENT CAPA redirect.
+	// Outside cluster mode, READONLY and READWRITE apply to clients that have sent CLIENT CAPA
+	// redirect.
 	return append(rows, command.Row{Name: "READONLY", Run: cmdReadonly}, command.Row{Name: "READWRITE", Run: cmdReadwrite})
 }
 
@@ -177,7 +178,8 @@ func slotRanges(ctx *command.Ctx) (slots []int, err error) {
 		}
 		for n := ends[i]; n <= ends[i+1]; n++ {
 			if slots = append(slots, n); len(slots) > slot.Count {
-				return slots, nil // the list has duplicates, which the caller reports
+				// More slots than exist means duplicates, which the caller reports.
+				return slots, nil
 			}
 		}
 	}
@@ -245,7 +247,9 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	case resp.Is(word, "MIGRATING") && id != "":
 		return replyOK(ctx, n.SetMigrating(number, id))
 	case resp.Is(word, "IMPORTING") && id != "":
-		if n.Outdated(number) && clientOf(ctx).MayWait() { // delete stale keys now, since redis-cli does not retry
+		// Keys left from when this node lost the slot block the import. Delete them now, since
+		// redis-cli does not retry.
+		if n.Outdated(number) && clientOf(ctx).MayWait() {
 			n.deleteOutdated()
 		}
 		return replyOK(ctx, n.SetImporting(number, id))
@@ -258,7 +262,8 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 		n.releaseSlots()
 		if err == nil && imported {
 			n.step()
-			return n.replyWhenSaved(ctx, func() bool { // the source gives up the slot after our OK
+			// Persist the ownership first, because the migration source gives up the slot after our OK.
+			return n.replyWhenSaved(ctx, func() bool {
 				return n.Keeps(number) || n.Owner(number) != n.Myself()
 			})
 		}

@@ -31,7 +31,8 @@ func (n *Node) cmdDefinitions(ctx *command.Ctx) error {
 	return nil
 }
 
-// definitionSource is an optional extension of [Host], which is released and cannot grow.
+// definitionSource is an optional extension of [Host]. Host is a public API, so adding a method would
+// break its implementers.
 type definitionSource interface {
 	// Definitions returns the commands that create the modules and search indexes.
 	Definitions() []persist.Aux

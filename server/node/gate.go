@@ -14,14 +14,16 @@ import (
 // has newer data. It allows for three elections.
 const electionTimeouts = 5
 
-// StartsGated reports whether this node starts with the startup gate closed.
+// StartsGated reports whether this node starts with the startup gate closed, refusing writes and full
+// syncs because a replica may have newer data.
 func (n *Node) StartsGated() bool {
 	me := n.Myself()
 	return n.repl.Config().GateTimeout > 0 && me.SlotCount() > 0 && len(n.Replicas(me)) > 0
 }
 
-// CloseGate closes the startup gate, if needed, once the dataset is loaded. No-loss mode uses its terms
-// for fencing instead.
+// CloseGate makes a restarted master refuse writes and full syncs if a replica may have newer data.
+// Call it once the dataset is loaded. No-loss mode (synchronous replication) fences such a master with
+// its own terms instead.
 func (n *Node) CloseGate() {
 	if n.StartsGated() && !n.repl.Keeping() {
 		n.log.Info().Msg("Writes are blocked until this master's dataset has been compared with its replicas")
@@ -41,8 +43,9 @@ func (n *Node) recordLineage() {
 	}
 }
 
-// updateGate opens the gate once a sentinel has confirmed this master or, without sentinels, all reachable replicas
-// have accepted it. The timeout runs only while the cluster is up: no replica could be elected otherwise.
+// updateGate opens the startup gate, letting a restarted master accept writes, once a sentinel has
+// confirmed the master or, without sentinels, all reachable replicas have accepted it. The timeout runs
+// only while the cluster is up: no replica could be elected otherwise.
 func (n *Node) updateGate() {
 	if !n.repl.Gated() {
 		return

@@ -63,7 +63,8 @@ type Client interface {
 	CameByTLS() bool
 	InExec() bool
 	HangUp()
-	// AwaitCopies, in no-loss mode, delays the reply until all in-sync replicas have the data.
+	// AwaitCopies delays the reply until all in-sync replicas have the data, if no-loss mode
+	// (synchronous replication) is on.
 	AwaitCopies()
 	// AwaitDisk replies like WAITAOF once the client's writes are fsynced. It replies OK if there is no
 	// AOF that is fsynced.

@@ -24,8 +24,10 @@ type migrationState struct {
 	discarding   int  // failed incoming migrations whose keys are about to be deleted
 	pauseExpired bool // the pause exceeded maxSlotPause, so commands on the slots now fail
 
-	request          *assignRequest // pending request to the sentinels, or nil
-	stagedUnresolved bool           // keys staged before a restart await the sentinels' decision
+	request *assignRequest // pending request that the sentinels reassign slots, or nil
+	// stagedUnresolved is set while keys imported before a restart stay hidden until the sentinels
+	// decide who owns their slots.
+	stagedUnresolved bool
 }
 
 // maxMigrationHistory is the number of migrations that CLUSTER GETSLOTMIGRATIONS retains.
@@ -191,8 +193,8 @@ const (
 	maxSlotPause = 2 * time.Second
 	// takeReplyTimeout is how long the source waits for the reply to RECEIVESLOTS TAKE.
 	takeReplyTimeout = 5 * time.Second
-	// takeWindow is how long after its last STATE reply the target accepts TAKE. This keeps it from
-	// claiming the slots after the source has timed out.
+	// takeWindow is how long after its last reply to RECEIVESLOTS STATE a migration target accepts
+	// RECEIVESLOTS TAKE. This keeps the target from claiming the slots after the source has timed out.
 	takeWindow = 2 * time.Second
 )
 

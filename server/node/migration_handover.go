@@ -12,16 +12,18 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 )
 
-// This file implements the migration handover in an unsupervised cluster. The source chooses an epoch,
-// the target replicates it, and the target claims the slots in that epoch. From then on the source may
-// serve them again only in a newer epoch, which it takes only while a majority of the masters endorses
-// its claim.
+// This file transfers slot ownership at the end of a migration in a cluster without sentinels. The
+// source chooses a config epoch, and the target sends it to its replicas and claims the slots in that
+// epoch. From then on the source may serve the slots again only in a newer epoch, which it takes only
+// while a majority of the masters confirms its slot ownership.
 
 const (
-	// maxTakeAttempts is how many times the source offers the slots during one pause.
+	// maxTakeAttempts is how many times a migration source asks the target to take ownership of the
+	// slots while their clients are paused.
 	maxTakeAttempts = 8
-	// minClaimPolls is how many times the source checks for the target's claim on the bus after a
-	// timeout. It counts polls rather than time, because the source itself may have stalled.
+	// minClaimPolls is how many times, after a handover times out, the source checks whether the target
+	// has claimed the slots on the cluster bus. It counts polls rather than time, because the source
+	// itself may have stalled.
 	minClaimPolls = 100
 	// maxMigrationAttempts limits the attempts of a migration that conflicts with others.
 	maxMigrationAttempts = 5
@@ -34,9 +36,9 @@ var (
 	errSourceReplica  = errors.New("a replica of the source did not acknowledge the migration in time")
 )
 
-// prepareHandover tells the replicas which slots are being exported, so that a promoted replica deletes
-// their keys. In an unsupervised cluster it then waits for their acknowledgments and for endorsement by
-// a majority of the masters.
+// prepareHandover tells the replicas which slots are migrating away, so that a promoted replica deletes
+// the keys in them. In a cluster without sentinels, it then waits for the replicas to acknowledge and
+// for a majority of the masters to confirm this node's slot ownership.
 func (m *outgoingMigration) prepareHandover(ctx context.Context) error {
 	n := m.node
 	var exportOffset replication.Offset
@@ -72,8 +74,8 @@ func (m *outgoingMigration) prepareHandover(ctx context.Context) error {
 	return err
 }
 
-// handOverByEpoch offers the paused slots until the target takes them. highest is the highest epoch
-// known to the target.
+// handOverByEpoch asks the target to claim the paused slots in a new config epoch, retrying until it
+// does. highest is the highest epoch known to the target.
 func (m *outgoingMigration) handOverByEpoch(ctx context.Context, t *targetConn, highest uint64, replicas int) error {
 	for round := 1; ; round++ {
 		err := m.offer(ctx, t, highest, replicas)
@@ -90,8 +92,8 @@ func (m *outgoingMigration) handOverByEpoch(ctx context.Context, t *targetConn, 
 // staleEpoch reports whether the target rejected the offered epoch as already used.
 func staleEpoch(err error) bool { return strings.Contains(err.Error(), " is not newer than ") }
 
-// offer runs one PROMISE and TAKE exchange with a new epoch. It returns nil if the target took the
-// slots.
+// offer asks the target to replicate a new config epoch (RECEIVESLOTS PROMISE) and to claim the slots
+// in it (TAKE). It returns nil if the target took the slots.
 func (m *outgoingMigration) offer(ctx context.Context, t *targetConn, highest uint64, replicas int) error {
 	n := m.node
 	if err := m.retryOnLoop(ctx, func() error {

@@ -22,7 +22,7 @@ type importTask struct {
 	cancel chan struct{} // buffers one cancellation request
 }
 
-// importPollInterval is how often the source is asked for the state.
+// importPollInterval is how often the target polls the source for the state of a migration.
 const importPollInterval = 100 * time.Millisecond
 
 // CLUSTER MIGRATION IMPORT start-slot end-slot [...] | STATUS ID id | STATUS ALL | CANCEL ID id | CANCEL ALL
@@ -149,7 +149,7 @@ func (n *Node) cancelMigrations(match func(*migrationRecord) bool) (count int64)
 		if match(&t.migrationRecord) && !t.finished() {
 			select {
 			case t.cancel <- struct{}{}:
-			default: // requested already
+			default: // cancellation was already requested
 			}
 			count++
 		}
@@ -166,7 +166,8 @@ func (n *Node) listMigrations() (all []*migrationRecord) {
 		i := slices.IndexFunc(all, func(other *migrationRecord) bool { return other.name == r.name })
 		if i < 0 {
 			all = append(all, r)
-		} else if r.state == stateSuccess && all[i].state == stateFailed { // only polling the source failed
+			// The migration succeeded; only this node's polling of the source failed.
+		} else if r.state == stateSuccess && all[i].state == stateFailed {
 			all[i] = r
 		}
 	}

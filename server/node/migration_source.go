@@ -37,8 +37,8 @@ type outgoingMigration struct {
 	cancelSnapshot func()                  // nil until the snapshot starts; harmless after it ends
 	snapshotDone   <-chan error            // receives the snapshot's result
 	capturing      bool                    // writes to the slots are appended to tail
-	supervised     bool                    // the sentinels commit the handover
-	prepared       bool                    // prepareCommit has marked a decision as pending
+	supervised     bool                    // the sentinels commit the change of slot owner
+	prepared       bool                    // prepareCommit recorded that the sentinels will decide
 	pauseTimer     *loop.Timer             // non-nil while the slots are paused
 	offeredEpoch   uint64                  // epoch in which the target may claim the slots; 0 if none was offered
 	committing     bool                    // the handover was requested and can no longer be aborted
@@ -224,7 +224,8 @@ func (m *outgoingMigration) retryOnLoop(ctx context.Context, fn func() error) er
 func (m *outgoingMigration) beginSnapshot(t *targetConn) error {
 	n := m.node
 	if slices.ContainsFunc(m.slots, n.space.DB(0).IsStaged) {
-		return errNotReady // just imported, and hidden until nodes.conf is saved
+		// A slot was just imported, and its keys are hidden until nodes.conf is saved.
+		return errNotReady
 	}
 	if _, err := n.replicasToAwait(sourceReplicaDown); err != nil && !m.supervised {
 		return err
@@ -358,7 +359,9 @@ func (m *outgoingMigration) finish(err error) {
 	n.releaseSlots()
 	m.unpause()
 	if m.supervised && n.AwaitsLog() && n.migration.request == nil {
-		n.submitRequest(&assignRequest{decided: make(chan struct{})}) // force a new epoch, since the target may be awaiting a decision
+		// The target may be waiting for the outcome. An empty request gets this node a new epoch from
+		// the sentinels, which shows the target that the migration was aborted.
+		n.submitRequest(&assignRequest{decided: make(chan struct{})})
 	}
 	n.migration.queue = slices.DeleteFunc(n.migration.queue, func(other *outgoingMigration) bool { return other == m })
 	switch log := n.log.Info().Str("slots", m.record.slots).Str("target", m.to); {
@@ -441,7 +444,8 @@ func (t *targetConn) awaitDurable(ctx context.Context, replicas int, timeout tim
 	defer cancel()
 	v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "FLUSH", timeout.Milliseconds())
 	switch {
-	case err != nil && v.Err() == nil: // ignore error replies, since older targets lack FLUSH
+	// Ignore error replies, since older targets lack RECEIVESLOTS FLUSH.
+	case err != nil && v.Err() == nil:
 		return err
 	case len(v.Array) > 0 && v.Array[0].Int == 0:
 		return errTargetFsyncTimeout

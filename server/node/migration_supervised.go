@@ -26,7 +26,7 @@ type assignRequest struct {
 	epoch     uint64 // the target's config epoch
 	slots     []int
 	migration *outgoingMigration // the migration that is paused awaiting the decision, or nil
-	// decided is closed when this node learns the decision.
+	// decided is closed when this node learns whether the sentinels committed or rejected the request.
 	decided chan struct{}
 }
 
@@ -53,7 +53,7 @@ func (n *Node) pendingRequest() string {
 	case n.MustRenew():
 		return fmt.Sprint(n.Myself().ConfigEpoch)
 	case q == nil:
-		return "" // only the source submits the request
+		return "" // in a migration, only the source asks the sentinels to reassign slots
 	case q.target == nil:
 		return fmt.Sprint(n.Myself().ConfigEpoch)
 	}
@@ -72,7 +72,8 @@ func (n *Node) alertSentinels() {
 	n.host.Publish([]byte(frontend.HelloChannel), []byte("noloss"), false)
 }
 
-// submitRequest exposes q to the sentinels as soon as nodes.conf records that a decision is pending.
+// submitRequest publishes q in INFO for the sentinels, as soon as nodes.conf records that this node
+// awaits their decision.
 func (n *Node) submitRequest(q *assignRequest) {
 	n.migration.request = q
 	n.step()
@@ -80,8 +81,8 @@ func (n *Node) submitRequest(q *assignRequest) {
 	n.file.wait(n.file.idle, func(error) { n.alertIfRequestPending() })
 }
 
-// preflight submits an empty request before any keys are sent. This verifies that the sentinels can
-// commit, and registers the target as a shard.
+// preflight sends the sentinels a reassignment request without slots before any keys are sent. This
+// verifies that they can commit to their Raft log, and registers the target as a shard.
 func (m *outgoingMigration) preflight(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, preflightTimeout, errSentinelTimeout)
 	defer cancel()
@@ -106,8 +107,8 @@ func (m *outgoingMigration) preflight(ctx context.Context) error {
 	}
 }
 
-// prepareCommit makes the source and the target persist that a decision is pending, before clients are
-// paused. It returns the target's config epoch.
+// prepareCommit makes the source and the target persist that the sentinels are about to decide who owns
+// the slots. It runs before clients are paused, and returns the target's config epoch.
 func (m *outgoingMigration) prepareCommit(ctx context.Context, t *targetConn) (targetEpoch uint64, err error) {
 	var epoch uint64
 	if err := m.retryOnLoop(ctx, func() error {
@@ -128,9 +129,9 @@ func (m *outgoingMigration) prepareCommit(ctx context.Context, t *targetConn) (t
 	return targetEpoch, nil
 }
 
-// await sends RECEIVESLOTS AWAIT and returns the epoch during which the target will keep the staged
-// keys. An older version may reply with a later epoch, in which it has already dropped them, so the
-// reply must match the target's epoch before the request.
+// await sends RECEIVESLOTS AWAIT and returns the config epoch during which the target will keep the
+// imported keys. A target running an older Vedette may reply with a later epoch, in which it has
+// already dropped the keys, so the reply must match the target's epoch before the request.
 func (t *targetConn) await(ctx context.Context, sourceEpoch uint64) (uint64, error) {
 	before, err := t.Do(ctx, "CLUSTER", "INFO")
 	if err != nil && before.Err() == nil { // ignore error replies, since an ACL may deny CLUSTER INFO
@@ -181,9 +182,9 @@ func (m *outgoingMigration) handOverBySentinels(ctx context.Context, t *targetCo
 	})
 }
 
-// awaitSlots handles RECEIVESLOTS AWAIT. It replies with this node's epoch and guarantees to keep the
-// staged keys while that epoch is current. The sentinels reassign the slots only in that epoch, so a
-// commit proves that the source may delete its keys.
+// awaitSlots handles RECEIVESLOTS AWAIT on a migration target. It replies with this node's config epoch
+// and guarantees to keep the imported keys while that epoch is current. The sentinels reassign the
+// slots only in that epoch, so their commit proves that the source may delete its keys.
 func (n *Node) awaitSlots(o *resp.Writer, c Client, epoch uint64) error {
 	r := c.InCluster().Receives
 	if err := n.CanReceive(r.slots, r.from); err != nil {
@@ -196,7 +197,8 @@ func (n *Node) awaitSlots(o *resp.Writer, c Client, epoch uint64) error {
 	n.setState(r.record, stateHandover, "")
 	n.AskLog()
 	n.step()
-	promised := n.Myself().ConfigEpoch // another migration may change it before the reply is sent
+	// Read the epoch now: another migration may change it before the reply is sent.
+	promised := n.Myself().ConfigEpoch
 	n.file.replyToSource(c, func() { o.Int(int64(promised)) })
 	return nil
 }
@@ -211,7 +213,9 @@ func (n *Node) applySentinelDecision() {
 			n.removeIncoming(r)
 			n.revealWhenSaved(r)
 		case n.AwaitsLog():
-			if n.migration.request == nil && n.Overruled(r.slots[0], r.sourceEpoch) { // confirm with the sentinels before deleting keys
+			// Another node claims the slot in a newer epoch, so the migration seems aborted. Confirm
+			// that with the sentinels before deleting the imported keys.
+			if n.migration.request == nil && n.Overruled(r.slots[0], r.sourceEpoch) {
 				n.submitRequest(&assignRequest{decided: make(chan struct{})})
 			}
 		default:
@@ -235,7 +239,8 @@ func (n *Node) applySentinelDecision() {
 	}
 }
 
-// orphanedStagedSlots returns the staged slots that belong to no active incoming migration.
+// orphanedStagedSlots returns the slots that hold imported, still hidden keys but belong to no active
+// incoming migration.
 func (n *Node) orphanedStagedSlots() []int {
 	return slices.DeleteFunc(n.space.DB(0).StagedSlots(), func(slot int) bool {
 		return slices.ContainsFunc(n.migration.incoming, func(r *Arrival) bool { return r.slotSet[slot] })

@@ -24,11 +24,11 @@ type Arrival struct {
 	slots       []int
 	slotSet     [cluster.Slots]bool // slots as a lookup table
 	from        string              // source node ID
-	lastStateAt time.Duration       // monotonic time of the last STATE reply
-	err         error               // first error; if set, the staged keys are incomplete
+	lastStateAt time.Duration       // monotonic time of the last RECEIVESLOTS STATE reply
+	err         error               // first error; if set, the imported keys are incomplete
 	taken       bool
-	promised    bool   // PROMISE was propagated to the replicas
-	sourceEpoch uint64 // the source's epoch from AWAIT; 0 before AWAIT
+	promised    bool   // the replicas were told the epoch for claiming the slots
+	sourceEpoch uint64 // from RECEIVESLOTS AWAIT; 0 before that command
 }
 
 // CLUSTER RECEIVESLOTS BEGIN name source-id slots | STATE | FLUSH milliseconds | PROMISE epoch | TAKE
@@ -55,7 +55,9 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 		if err != nil {
 			return asErrorReply(err)
 		}
-		n.Endorsed() // renews the endorsements that TAKE needs
+		// Ping the other masters now: RECEIVESLOTS TAKE needs a recent confirmation from a majority of
+		// them.
+		n.Endorsed()
 		r.lastStateAt = n.loop.Mono()
 		c.AwaitCopies() // all in-sync replicas need the keys before the handover
 		ctx.Out.Array(2)
@@ -82,7 +84,9 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 			return nil
 		case resp.Is(subcommand, "TAKE"):
 			if err := n.takeSlots(ctx.Out, c, epoch); err != nil {
-				ctx.Out.Error(err.Error()) // a returned error would fail the migration, but the source may offer again
+				// Reply with the error instead of returning it, which would fail the migration: the
+				// source may retry the handover.
+				ctx.Out.Error(err.Error())
 			}
 			return nil
 		case resp.Is(subcommand, "AWAIT"):
@@ -99,8 +103,8 @@ const (
 )
 
 // replicasToAwait returns how many replicas must acknowledge a migration. A disconnected replica
-// counts, because it could be promoted. In no-loss mode only in-sync replicas are promoted, and STATE
-// already waits for those.
+// counts, because it could be promoted. In no-loss mode (synchronous replication) only in-sync replicas
+// are promoted, and RECEIVESLOTS STATE already waits for those.
 func (n *Node) replicasToAwait(downFormat string) (int, error) {
 	online := n.repl.AckedBy(0)
 	known := slices.DeleteFunc(n.Replicas(n.Myself()), func(r *cluster.Node) bool { return r.Flags&cluster.NoFailover != 0 })
@@ -217,14 +221,15 @@ func (n *Node) takeSlots(o *resp.Writer, c Client, epoch uint64) error {
 	return nil
 }
 
-// overridesExport reports whether adopting an epoch would win back slots that this node is handing over. It claims
-// them until their target replies, and that target would delete the writes that it has acknowledged since.
+// overridesExport reports whether adopting epoch would win back slots that this node is migrating away.
+// This node still claims those slots until the target replies. On losing them, the target would delete
+// the writes that it has acknowledged since the handover.
 func (n *Node) overridesExport(epoch uint64) bool {
 	return slices.ContainsFunc(n.migration.queue, func(m *outgoingMigration) bool { return m.offeredEpoch != 0 && epoch >= m.offeredEpoch })
 }
 
-// revealWhenSaved makes the staged keys visible once nodes.conf records the new ownership. After a
-// crash before that point, the source still owns the slots.
+// revealWhenSaved makes the imported keys visible to clients once nodes.conf records the new ownership.
+// After a crash before that point, the source still owns the slots.
 func (n *Node) revealWhenSaved(r *Arrival) {
 	n.file.wait(n.file.idle, func(err error) {
 		if err != nil {
@@ -240,7 +245,7 @@ func (n *Node) revealWhenSaved(r *Arrival) {
 // SourceLeft must be called when the source's connection closes. It aborts an unfinished import.
 func (n *Node) SourceLeft(r *Arrival) {
 	if r.sourceEpoch != 0 {
-		return // keep the keys until the sentinels decide
+		return // keep the imported keys until the sentinels decide who owns the slots
 	}
 	n.removeIncoming(r)
 	if !r.taken && !n.loop.Stopped && !r.record.finished() {
@@ -265,8 +270,9 @@ var errTargetDisputed = resp.Errorf("NOTYET A majority of the masters has not co
 
 var errTargetFull = errors.New("the target has reached maxmemory, and evicts no keys for a migration. Raise maxmemory, or migrate fewer slots")
 
-// FreeMemory is called before keys are evicted. It fails the incoming migrations whose handover has not begun, and
-// reports whether hidden keys are being deleted, which eviction should wait for.
+// FreeMemory is called before keys are evicted. It fails the incoming migrations whose handover has not
+// begun. It reports whether keys of failed imports or lost slots are being deleted, in which case
+// eviction should wait.
 func (n *Node) FreeMemory() bool {
 	for _, r := range slices.Clone(n.migration.incoming) {
 		if r.sourceEpoch == 0 && !r.promised && !r.taken {
@@ -286,8 +292,8 @@ func (n *Node) removeIncoming(r *Arrival) {
 	n.migration.incoming = slices.DeleteFunc(n.migration.incoming, func(other *Arrival) bool { return other == r })
 }
 
-// resolveStaged reveals the staged keys of the slots that this node owns, and deletes the others. A
-// replica leaves the deletion to its master.
+// resolveStaged makes the imported, still hidden keys visible in the slots that this node owns, and
+// deletes them in the other slots. A replica leaves the deletion to its master.
 func (n *Node) resolveStaged(slots []int) {
 	db := n.space.DB(0)
 	var ours, others []int
@@ -308,8 +314,8 @@ func (n *Node) resolveStaged(slots []int) {
 	}
 }
 
-// Staged returns the RDB aux fields that record staged and MIGRATING slots. On load, their messages are
-// passed to [Node.Hear].
+// Staged returns the RDB aux fields that record which slots are MIGRATING or staged (being imported,
+// with their keys hidden). On load, the field values are passed to [Node.Hear].
 func (n *Node) Staged() (all []persist.Aux) {
 	add := func(message string) {
 		all = append(all, persist.Aux{Key: rdb.AuxIndex, Value: string(resp.AppendCommandString(nil, "PING", message))})

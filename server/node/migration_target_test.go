@@ -27,8 +27,8 @@ func (h *fakeHost) advance(d time.Duration) {
 	}
 }
 
-// Every kind of import failure deletes the staged keys on the target and its replicas, and allows a new
-// attempt.
+// Every kind of import failure deletes the imported keys on the target and its replicas, and allows a
+// new attempt.
 func TestFailedImportLeavesNoKeys(t *testing.T) {
 	for name, fail := range map[string]func(*fakeHost, *fakeClient){
 		"source disconnects": func(h *fakeHost, c *fakeClient) { h.n.SourceLeft(c.state.Receives) },
@@ -53,7 +53,8 @@ func TestFailedImportLeavesNoKeys(t *testing.T) {
 	}
 }
 
-// After AWAIT, only the sentinels' decision may delete or reveal the staged keys.
+// After RECEIVESLOTS AWAIT, the target keeps the imported keys hidden until the sentinels commit or
+// reject the migration.
 func TestPromisedKeysOutliveTheSource(t *testing.T) {
 	inMigration(t, func(h *fakeHost, source *fakeClient) {
 		source.want(fmt.Sprint("RECEIVESLOTS AWAIT ", assignedEpoch(2)), ":")

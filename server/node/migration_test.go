@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 )
 
-// The sentinels assign slots to a target only in the epoch that it returned from AWAIT. The target must
-// keep the keys while that epoch is current, no matter at which step a concurrent migration changes its
-// epoch.
+// The sentinels assign slots to a migration target only in the config epoch that it returned from
+// RECEIVESLOTS AWAIT. The target must keep the imported keys while that epoch is current, no matter at
+// which step a concurrent migration changes its epoch.
 func TestTargetHoldsKeysInPromisedEpoch(t *testing.T) {
 	for at := range 4 {
 		synctest.Test(t, func(t *testing.T) {

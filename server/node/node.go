@@ -31,11 +31,12 @@ type Node struct {
 	bus  bus
 	// shardSlots holds our shard's slots as of the last call to releaseSlots.
 	shardSlots buswire.Slots
-	// outdated lists the slots whose stale keys are being deleted. unpropagated is the subset not yet
-	// announced to the replicas. See deleteSlots.
+	// outdated lists the slots that another master took and whose local keys are being deleted.
+	// unpropagated is the subset not yet announced to the replicas. See deleteSlots.
 	outdated, unpropagated []int
-	wasStaged              map[int]bool // previous state of each unpropagated slot; see undoUnpropagated
-	migration              migrationState
+	// wasStaged records whether each slot in unpropagated was being imported, for undoUnpropagated.
+	wasStaged map[int]bool
+	migration migrationState
 	// exported holds the slots that our master has started to hand over but whose keys it has not yet
 	// deleted.
 	exported buswire.Slots
@@ -45,14 +46,15 @@ type Node struct {
 	// migrating maps each MIGRATING slot to its target's ID, as last recorded in the replication
 	// stream.
 	migrating map[int]string
-	// gateSince is when the timeout of the startup gate began.
+	// gateSince is when startup-gate-timeout began to run. It limits how long a restarted master
+	// refuses writes.
 	gateSince time.Time
-	demotion  *followCommand // see retryDemotion
+	demotion  *followCommand // CLUSTER FOLLOW to retry, or nil; see retryDemotion
 	// sentinels lists the senders of hello messages, most recent last.
 	sentinels []knownSentinel
 	// promotions counts how many times this node was promoted to master of its shard.
 	promotions int
-	// rolePending is set while replication lags behind the role in State; see deferRole.
+	// rolePending is set while a role change in State waits for a snapshot load to end; see deferRole.
 	rolePending bool
 	former      formerSlots
 	resave      resave
@@ -94,8 +96,8 @@ func (n *Node) Open() error {
 	return nil
 }
 
-// usableOffset is the replication offset for the bus. It is 0 during a full synchronization, which hides a replica
-// from CLUSTER SLOTS.
+// usableOffset returns the replication offset to advertise on the cluster bus. It is 0 during a full
+// sync, because CLUSTER SLOTS omits replicas with offset 0.
 func (n *Node) usableOffset() int64 {
 	if n.repl.Loads() || n.repl.LinkState() == replication.LinkTransfer {
 		return 0

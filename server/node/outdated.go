@@ -18,7 +18,8 @@ import (
 // Both steps are propagated, so that a promoted replica or a restarted master can finish the deletion.
 
 const (
-	// deleteTimeSlice is the time budget for deleting stale keys in one event-loop iteration.
+	// deleteTimeSlice is the time budget for deleting the keys of lost slots in one event-loop
+	// iteration.
 	deleteTimeSlice = time.Millisecond
 	// deleteBatchSize is the number of keys deleted between clock checks.
 	deleteBatchSize = 32
@@ -54,9 +55,9 @@ const (
 	ownerPrefix    = "slots owned by "                   // followed by a node ID, an epoch and slots
 )
 
-// propagateOutdated tells the replicas to hide the stale keys; keys written later in the stream are
-// valid. It sends the new owners first, so that a replica promoted before it learns them from the bus
-// does not claim the empty slots.
+// propagateOutdated tells the replicas to hide the existing keys of slots lost to another master; keys
+// written later in the stream are valid. It sends the new owners first, so that a replica promoted
+// before it learns them from the bus does not claim the empty slots.
 func (n *Node) propagateOutdated() {
 	byOwner := map[string][]int{}
 	for _, slot := range n.unpropagated {
@@ -85,8 +86,8 @@ func (n *Node) undoUnpropagated() {
 	clear(n.wasStaged)
 }
 
-// leftoverSlots returns the slots with stale keys that the previous master did not get to delete: slots
-// that it exported, and imports that the source reclaimed.
+// leftoverSlots returns the slots whose keys the previous master should have deleted but did not: slots
+// that it migrated away, and imported slots that the migration source took back.
 func (n *Node) leftoverSlots() (slots []int) {
 	for slot := range cluster.Slots {
 		if owner := n.Owner(slot); (n.exported.Has(slot) || n.imported.Has(slot)) && owner != nil && owner != n.Myself() && n.slotLen(slot) > 0 {
@@ -154,7 +155,7 @@ func (n *Node) Hear(message string) {
 	}
 }
 
-// deleteStep runs deleteOutdated and reschedules itself until no stale keys remain.
+// deleteStep runs deleteOutdated and reschedules itself until all keys of lost slots are deleted.
 func (n *Node) deleteStep() {
 	n.deleteOutdated()
 	switch {
@@ -169,8 +170,8 @@ func (n *Node) deleteStep() {
 // mayWrite reports whether the node may change the dataset and append to the replication stream.
 func (n *Node) mayWrite() bool { return !n.host.Paused() && !n.rolePending }
 
-// deleteOutdated deletes stale keys for one time slice and propagates the deletions. It does nothing
-// while writes are paused.
+// deleteOutdated deletes keys of lost slots for up to deleteTimeSlice and propagates the deletions. It
+// does nothing while writes are paused.
 func (n *Node) deleteOutdated() {
 	db := n.space.DB(0)
 	if !n.mayWrite() {
@@ -194,7 +195,8 @@ func (n *Node) deleteOutdated() {
 	}
 }
 
-// slotLen returns the number of visible keys in slot, which is 0 for a stale or staged slot.
+// slotLen returns the number of keys in slot that clients can see. It is 0 while the slot is being
+// imported atomically, or emptied after another master took it.
 func (n *Node) slotLen(slot int) int {
 	if n.Outdated(slot) || n.space.DB(0).IsStaged(slot) {
 		return 0

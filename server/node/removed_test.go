@@ -40,7 +40,8 @@ func TestRemovedNodeRedirects(t *testing.T) {
 	}
 }
 
-// A master that is reset with its slots has not been removed: the cluster is being dismantled.
+// A master that is reset while it owns slots does not redirect clients afterward: such a reset means
+// that the whole cluster is being dismantled.
 func TestResetOwnerDoesNotRedirect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newFakeHost(t, idA, false).client()

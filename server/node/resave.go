@@ -5,7 +5,8 @@ import "time"
 // Without an append-only file, migrated keys are on disk only in the source's RDB file. A crash would lose them at
 // the target, and bring stale copies back at the source. So both shards save after a migration, the target first.
 
-// resaveDelay is how long a shard that has lost slots waits for further migrations, and for the target's save.
+// resaveDelay is how long a shard that has lost slots delays its RDB save, to cover further migrations
+// and to let the target save first.
 const resaveDelay = 2 * time.Second
 
 // resave tracks the slot changes that make the RDB file out of date.

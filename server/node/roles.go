@@ -24,7 +24,9 @@ func (n *Node) masterAddr(m *cluster.Node) config.Endpoint {
 // becomeReplicaOf starts replicating from m at its current address.
 func (n *Node) becomeReplicaOf(m *cluster.Node) {
 	n.undoUnpropagated()
-	if !n.deferRole() && m.IP != "" { // Follow is issued again once the address is known
+	// If m's address is unknown, the state machine repeats its Follow action once it learns the
+	// address.
+	if !n.deferRole() && m.IP != "" {
 		at := n.masterAddr(m)
 		n.setMaster(at.Host, strconv.Itoa(at.Port))
 	}
@@ -56,7 +58,7 @@ func (n *Node) deferRole() bool {
 	return n.rolePending
 }
 
-// applyPendingRole applies the current role once the load has ended.
+// applyPendingRole applies a role change that was deferred while a master's snapshot was loading.
 func (n *Node) applyPendingRole() {
 	switch me := n.Myself(); {
 	case !n.rolePending:

@@ -42,7 +42,7 @@ func (n *Node) checkRecipient(arity int, run func(*command.Ctx) error) func(*com
 var errNotSentinel = resp.Errorf("ERR Only sentinels may send this command")
 
 // parseFencingToken checks that the client is a sentinel, and parses the sentinel cluster ID and change
-// number that start each sentinel command.
+// number that start each sentinel command. They let the node reject foreign or stale commands.
 func parseFencingToken(ctx *command.Ctx) (o cluster.Order, err error) {
 	if !strings.HasPrefix(clientOf(ctx).Name(), frontend.SentinelName) {
 		return o, errNotSentinel
@@ -156,9 +156,9 @@ func (n *Node) tryFollow(o *followCommand) error {
 	return n.FollowBy(o.Order, o.epoch, o.master)
 }
 
-// retryDemotion retries a CLUSTER FOLLOW that arrived before this master learned of its successor from
-// the bus. In no-loss mode the sentinels do not resend it, because NOLOSS FOLLOW has already changed
-// the role that INFO reports.
+// retryDemotion retries a CLUSTER FOLLOW (a sentinel's command to become a replica) that arrived before
+// this master learned of its successor from the bus. In no-loss mode the sentinels do not resend it,
+// because NOLOSS FOLLOW has already changed the role that INFO reports.
 func (n *Node) retryDemotion() {
 	if o := n.demotion; o != nil && n.Myself().IsMaster() && n.LogDecides() && n.Myself().SlotCount() > 0 {
 		_ = n.tryFollow(o) // a stale command has no effect
@@ -194,13 +194,15 @@ func (n *Node) cmdFree(ctx *command.Ctx) error {
 		}
 	}
 	if n.CheckLead(last.Slots, n.space.DB(0).IsStaged) != nil {
-		last.Epoch, last.Slots = 0, nil // the assignment is for the previous node at this address
+		// Ignore the epoch and slots: they were meant for the previous node at this address.
+		last.Epoch, last.Slots = 0, nil
 	}
 	return n.replyToSentinel(ctx, n.Free(o, last))
 }
 
-// AppendInfo appends the INFO fields that sentinels read: the node ID and change number and, under
-// supervision, the supervisor ID, shard epoch, lease challenge and pending migration request.
+// AppendInfo appends the INFO fields that sentinels read: the node ID and the change number (fencing
+// token) of their commands. Under supervision it adds the sentinel cluster's ID, the shard's epoch, a
+// timestamp that a sentinel echoes to renew the master's lease, and any pending migration request.
 func (n *Node) AppendInfo(b []byte) []byte {
 	supervisor, change := n.Authority()
 	b = info.Append(b, "cluster_node", n.Myself().ID, "cluster_change", change, "cluster_named_orders", 1)
@@ -254,7 +256,7 @@ func (n *Node) allowedUnderSupervision(name string, ctx *command.Ctx) bool {
 		return supervisor == ""
 	case "SETSLOT":
 		return len(ctx.Args) == 4 && resp.Is(ctx.Args[3], "STABLE")
-	case "RESET": // HARD gives the node a new ID
+	case "RESET": // only HARD is allowed, because it gives the node a new ID
 		return n.Myself().SlotCount() == 0 && len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
 	}
 	return false

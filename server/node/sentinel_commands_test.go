@@ -33,7 +33,8 @@ func TestMisdirectedSentinelCommandsAreRejected(t *testing.T) {
 	}
 }
 
-// After a restart a master knows the shard of its successor only once that node has sent a PING.
+// A restarted master retries a refused CLUSTER FOLLOW, because it learns that the new master is in its
+// shard only from that node's first PING.
 func TestRefusedDemotionIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeHost(t, idA, true)

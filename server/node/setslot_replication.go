@@ -41,7 +41,9 @@ func (n *Node) replicateAllMigrating() {
 }
 
 func (n *Node) setMigrating(slot int, target string) {
-	n.exported.Remove(slot) // keys that remain here may be the only copies
+	// A promoted replica must not delete this slot's keys: in a key-by-key migration they may be the
+	// only copies.
+	n.exported.Remove(slot)
 	n.imported.Remove(slot)
 	if target == "" {
 		delete(n.migrating, slot)
@@ -58,7 +60,8 @@ func (n *Node) applyMigratingMessage(text string) {
 	}
 }
 
-// ResetMigrating must be called before a master's snapshot is loaded, which carries the current state.
+// ResetMigrating forgets which slots are MIGRATING. Call it before loading a master's snapshot, which
+// carries the current list.
 func (n *Node) ResetMigrating() {
 	clear(n.migrating)
 	n.exported, n.imported = buswire.Slots{}, buswire.Slots{}

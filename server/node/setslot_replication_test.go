@@ -5,7 +5,8 @@ import (
 	"testing/synctest"
 )
 
-// A promoted replica deletes the keys of an exported slot, unless a key-by-key migration has begun since.
+// A promoted replica deletes the keys of a slot that its master migrated away atomically, unless a
+// key-by-key migration of that slot has begun since.
 func TestKeyByKeyMigrationClearsExportMark(t *testing.T) {
 	for name, open := range map[string]func(*Node){
 		"Vedette master": func(n *Node) { n.Hear(migratingMessage(15495, idB)) },

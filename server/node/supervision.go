@@ -96,13 +96,14 @@ func (n *Node) freeByOperator(ctx *command.Ctx) error {
 	return n.replyToSentinel(ctx, err)
 }
 
-// endNoLoss ends no-loss mode, which blocks writes and role changes without sentinels.
+// endNoLoss turns off no-loss mode (synchronous replication). With the sentinels gone, that mode would
+// block writes and role changes.
 func (n *Node) endNoLoss() {
 	if !n.repl.Keeping() {
 		return
 	}
 	hadTerm := n.repl.Leads()
-	_ = n.repl.NoLoss([][]byte{[]byte("OFF")}, n.loop.Now()) // can fail only if a term is passed
+	_ = n.repl.NoLoss([][]byte{[]byte("OFF")}, n.loop.Now()) // NOLOSS OFF without arguments cannot fail
 	n.host.Replicate()
 	switch me := n.Myself(); { // apply the cluster role, which no-loss mode overrode
 	case me.Master != nil:
@@ -110,6 +111,7 @@ func (n *Node) endNoLoss() {
 	case me.IsMaster() && !n.repl.IsMaster():
 		n.becomeMaster()
 	case me.IsMaster() && !hadTerm:
-		n.CloseGate() // this master restarted, perhaps with older data than its replicas
+		// Refuse writes for now: this master restarted, perhaps with older data than its replicas.
+		n.CloseGate()
 	}
 }

@@ -43,8 +43,8 @@ func (n *Node) readOnlyCommands() []command.Row {
 	}
 }
 
-// otherPort reports whether to advertise Address.OtherPort to c, because only one of c and the bus uses
-// TLS.
+// otherPort reports whether to advertise Address.OtherPort to c. That is the case if c uses TLS and the
+// cluster bus does not, or vice versa.
 func (n *Node) otherPort(c Client) bool { return c.CameByTLS() != n.cfg.TLS.Cluster }
 
 // CLUSTER NODES
