@@ -50,7 +50,8 @@ func (g *Flushes) WorthWaiting(waiting int, since time.Duration) bool {
 // Next returns the sequence number of the next fsync, starting at 1.
 func (g *Flushes) Next() int { return g.seq + 1 }
 
-// Begin records the start of an fsync for n clients, repeat of which were also in the previous one.
+// Begin records the start of an fsync that covers n clients. repeat is how many of them the previous
+// fsync also covered.
 func (g *Flushes) Begin(n, repeat int) {
 	g.seq++
 	g.expectedClients = n + g.lastClients - repeat

@@ -30,7 +30,7 @@ func TestGroupCommitWaitsForClients(t *testing.T) {
 				t.Fatal("the wait does not time out")
 			}
 		}
-		c.Begin(40, 40) // but the expected group stays large
+		c.Begin(40, 40) // each fsync still covers 40 clients, so that many stay expected
 	}
 	if waits < 2 || waits > 10 {
 		t.Errorf("%d of %d fsyncs waited for clients that never arrive in time", waits, tries)

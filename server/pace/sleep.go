@@ -6,8 +6,9 @@ const (
 	// minSleep is the shortest sleep requested to let requests accumulate. maxExtraSleep is the most by
 	// which it is extended.
 	minSleep, maxExtraSleep = 20 * time.Microsecond, 40 * time.Microsecond
-	// maxSleepCycle bounds an extended sleep plus the iteration that follows it. The minimum sleep
-	// yields the same cycle time at the highest load that still allows sleeping.
+	// maxSleepCycle limits a sleep longer than minSleep plus the event-loop iteration that follows it.
+	// The value is what minSleep plus its iteration take at the highest load at which the loop still
+	// sleeps.
 	maxSleepCycle = 250 * time.Microsecond
 	// sleepCostDivisor limits the latency that sleeping adds to 1/sleepCostDivisor of a client's
 	// request interval.
@@ -27,9 +28,11 @@ const (
 // Sleeping does not help with a few synchronous clients, or when the event loop is mostly idle or
 // saturated.
 type Rest struct {
-	baseSleep      time.Duration // measured duration of the minimum sleep
-	extra          time.Duration // current extension of the sleep
-	windows        int           // remaining windows with sleeping, including this one
+	baseSleep time.Duration // measured duration of the minimum sleep
+	extra     time.Duration // time currently added to minSleep
+	// windows counts the measurement windows left in which the event loop sleeps, including the current
+	// one.
+	windows        int
 	since          time.Duration // start of the window, on the server's clock
 	idle           time.Duration // event-loop idle time in this window
 	reads          int
@@ -77,14 +80,17 @@ func (g *Rest) Turned(idle, now time.Duration) {
 	case g.worthSleeping(elapsed):
 		g.windows, g.extra = sleepWindows, g.extraSleep(elapsed)
 	default:
-		g.baseSleep -= g.baseSleep / 64 // decay the estimate so that sleeping is retried
+		// Lower the estimated sleep duration, so that a period of oversleeping does not disable
+		// sleeping permanently.
+		g.baseSleep -= g.baseSleep / 64
 	}
 	*g = Rest{baseSleep: max(g.baseSleep, minSleep), extra: g.extra, windows: g.windows, since: now}
 }
 
 // worthSleeping reports whether sleeping would have helped in the window that just ended.
 func (g *Rest) worthSleeping(elapsed time.Duration) bool {
-	// The poll calls alone take 10% of the time when each returns a single request.
+	// Require 1/7 to 1/2 idle time. Even a saturated event loop spends 10% of its time in poll calls
+	// when each returns a single request.
 	return elapsed/7 <= g.idle && g.idle <= elapsed/2 &&
 		elapsed <= 2*g.baseSleep*time.Duration(g.reads) && // otherwise too few requests arrive to batch
 		g.sensitiveToMin <= g.reads/4

@@ -13,7 +13,8 @@ const (
 	minGainPercent = 10
 	// minCores is the number of CPUs needed for I/O threads. With fewer, the threads only compete.
 	minCores = 4
-	// Failed trials are retried with exponential backoff between these bounds.
+	// If trying I/O threads does not raise throughput, the next attempt is delayed with exponential
+	// backoff between these bounds.
 	minTrialBackoff, maxTrialBackoff = time.Second, time.Minute
 	// threadIdleTimeout is how long the event loop must be nearly idle before I/O threads are disabled.
 	threadIdleTimeout = 10 * time.Second
@@ -33,10 +34,10 @@ type Threads struct {
 
 	busyWindows   int           // consecutive busy windows
 	baseline      float64       // throughput without threads, in commands per window
-	trialEnd      time.Duration // 0 if no trial is running
+	trialEnd      time.Duration // end of the I/O thread trial; 0 if none is running
 	measureServed uint64        // command count at measureStart
 	measureStart  time.Duration // start of the trial's measurement, after warm-up
-	nextTrial     time.Duration // earliest time for the next trial
+	nextTrial     time.Duration // earliest time to try I/O threads again
 	backoff       time.Duration // delay applied after the last failed trial
 	idleSince     time.Duration // when utilization fell below idlePercent; 0 if it is above
 }
@@ -72,8 +73,8 @@ func (g *Threads) Decide(now time.Duration, served uint64, cores int) int {
 	return g.threads
 }
 
-// evaluateTrial ends a trial once it is over. The first window is ignored as warm-up, while sockets
-// move to the threads.
+// evaluateTrial decides, at the end of a trial period, whether the I/O threads raised throughput enough
+// to keep them. The first measurement window is ignored as warm-up, while sockets move to the threads.
 func (g *Threads) evaluateTrial(now time.Duration, served uint64) {
 	if g.measureStart == 0 {
 		g.measureStart, g.measureServed = now, served
