@@ -88,8 +88,10 @@ type EncoderOptions struct {
 const (
 	DefaultSoft = 8 << 20  // bytes; half of this keeps a disk busy for a few milliseconds
 	DefaultHard = 64 << 20 // bytes
-	queueLength = 4096     // batches; reached before Hard only if they are tiny
-	freeLength  = 64       // free list size; equals the batches queued under backpressure
+	// queueLength is in batches. It is reached before the Hard byte limit only if the batches are tiny.
+	queueLength = 4096
+	// freeLength is the number of batches kept for reuse: as many as are queued when Ready turns false.
+	freeLength = 64
 )
 
 // Errors that end a snapshot.
@@ -119,7 +121,7 @@ type Encoder struct {
 
 	done     chan struct{} // closed when the snapshot has ended
 	doneOnce sync.Once
-	err      error // reason; set before done is closed
+	err      error // why the snapshot ended; set before done is closed
 }
 
 // NewEncoder returns an Encoder for a single snapshot.
