@@ -215,7 +215,9 @@ func (w *commandWriter) fieldExpiries(key []byte, v *rdb.Value) {
 }
 
 func (w *commandWriter) stream(key []byte, v *rdb.Value) {
-	if v.Type >= rdb.TypeStreamIdempotent { // no command can restore its counters or deleted entries' IDs
+	// Use RESTORE: no other command can recreate the XADD IDMP counters or the idempotency IDs of
+	// deleted entries.
+	if v.Type >= rdb.TypeStreamIdempotent {
 		w.restore(key, v)
 		return
 	}
@@ -228,7 +230,8 @@ func (w *commandWriter) stream(key []byte, v *rdb.Value) {
 	var p stream.Packer
 	last := stream.ID{MS: math.MaxUint64, Seq: math.MaxUint64}
 	dangling := danglingIDs(s, &p)
-	rest, trimmed := dangling, len(dangling) // trimmed: how many precede the first entry
+	// trimmed counts the dangling IDs that precede the stream's first entry.
+	rest, trimmed := dangling, len(dangling)
 	placehold := func(upTo stream.ID) {
 		for ; len(rest) > 0 && !upTo.Less(rest[0]); rest = rest[1:] {
 			w.command("XADD", k, rest[0].String(), "x", "y")
@@ -280,8 +283,9 @@ func danglingIDs(s *stream.Stream, p *stream.Packer) (ids []stream.ID) {
 	return slices.Compact(ids)
 }
 
-// removePlaceholders deletes the placeholders after the first real entry and trims those before it.
-// XDEL on the latter would raise max-deleted-entry-id, which XSETID cannot reset to zero.
+// removePlaceholders removes the dummy entries that were added so that XCLAIM accepts pending IDs
+// without an entry. It deletes those after the first real entry and trims those before it. XDEL on the
+// latter would raise max-deleted-entry-id, which XSETID cannot reset to zero.
 func (w *commandWriter) removePlaceholders(key string, s *stream.Stream, deleted []stream.ID) {
 	for _, id := range deleted {
 		w.command("XDEL", key, id.String())

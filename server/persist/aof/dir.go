@@ -94,7 +94,8 @@ func (f *Folder) acquireLock() error {
 	}
 	path := f.Path(f.name + lockSuffix)
 	file, err := f.disk.OpenFile(path, os.O_RDWR|os.O_CREATE)
-	if errors.Is(err, fs.ErrPermission) { // root may have created it by running check-aof
+	// Root may have created the lock file by running check-aof.
+	if errors.Is(err, fs.ErrPermission) {
 		if made, readErr := f.disk.OpenFile(path, os.O_RDONLY); readErr == nil {
 			file, err = made, nil
 		}
@@ -158,7 +159,7 @@ func (f *Folder) openWithoutManifest() error {
 	if text, err := f.readAll(tempPrefix + f.name + manifestSuffix); err == nil {
 		m, err := ParseManifest(text)
 		if err != nil {
-			return nil // partially written, so no file has been renamed yet
+			return nil // the temporary manifest is incomplete, so no file was renamed yet
 		}
 		for _, e := range m.Files() {
 			if _, ok := names[e.Name]; !ok {
@@ -314,7 +315,8 @@ func (f *Folder) begin(prefix string) (*Log, error) {
 func (f *Folder) Discard(log *Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.closed { // otherwise the file may belong to another server by now
+	// After Close releases the directory lock, the file may belong to another server.
+	if !f.closed {
 		_ = f.disk.Remove(f.Path(tempPrefix + log.Entry.Name))
 	}
 }

@@ -18,7 +18,7 @@ type StreamPos struct {
 	Offset int64  // replication offset, or -1 if unknown
 	DB     int    // selected database
 
-	impliedID string // replication ID implied by short annotations, or ""
+	impliedID string // ID for annotations that omit the replication ID, or ""
 }
 
 // Prefixes of the position annotations. The final form is written at a graceful shutdown, when

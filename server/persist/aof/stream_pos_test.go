@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A position is valid only if no command follows it and, unless it is final, the host has not rebooted.
+// An AOF's replication position is valid only if no command follows it and, unless it was written at a
+// graceful shutdown, the host has not rebooted.
 func TestStreamPos(t *testing.T) {
 	one, two := strings.Repeat("1", ReplIDLength), strings.Repeat("2", ReplIDLength)
 	boot := bootID()

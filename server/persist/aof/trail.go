@@ -10,7 +10,7 @@ import (
 // writes one at the start of each file and whenever its replication ID changes.
 const lineagePrefix = "LINEAGE "
 
-// AppendLineage appends d as an annotation.
+// AppendLineage appends d, the dataset's replication history, as an AOF annotation.
 func AppendLineage(b []byte, d lineage.Dataset) []byte {
 	return append(b, "#"+lineagePrefix+d.String()+"\r\n"...)
 }
@@ -36,7 +36,8 @@ func (t *Trail) Remark(annotation []byte) {
 	at, _, ok := parsePosition(annotation)
 	switch {
 	case !ok:
-	case at.ID != "" && at.ID != d.Chain.ID(), at.Offset < d.Offset: // an older Vedette version appended to the file
+	// The position contradicts the recorded history: an older Vedette version appended to the file.
+	case at.ID != "" && at.ID != d.Chain.ID(), at.Offset < d.Offset:
 		*t = Trail{}
 	case t.Extra > 0:
 		d.Offset, d.Written, t.Extra = at.Offset, at.Offset, 0
