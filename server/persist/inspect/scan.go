@@ -87,7 +87,8 @@ func elements(v *rdb.Value) (n int64) {
 		return int64(len(v.String))
 	case v.Kind == rdb.KindStream:
 		return int64(v.Stream.Length)
-	case v.Packed != nil: // the count is the first part, or the second in a vector set
+	// The element count is the first item of the packed value, or the second for a vector set.
+	case v.Packed != nil:
 		parts := *v.Packed
 		if v.Kind == rdb.KindVectors {
 			_, _ = parts.Next()
@@ -127,7 +128,7 @@ type Entry struct {
 // Largest tracks the N keys with the largest encoded size.
 type Largest struct {
 	N      int
-	keys   []Entry // up to 2N
+	keys   []Entry // candidates for the N largest; at most 2N
 	sorted bool    // keys is in descending order of size
 }
 
