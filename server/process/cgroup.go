@@ -51,7 +51,7 @@ func readLimit(root fs.FS, name string) (int64, bool) {
 	if err != nil {
 		return 0, false
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // or "max"
+	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // fails on "max", which means no limit
 	return n, err == nil && n > 0
 }
 

@@ -33,8 +33,8 @@ type Collector struct {
 	percent  int          // current [debug.SetGCPercent] value
 	peakData int64        // peak on-heap dataset bytes since the last forced GC
 	busy     atomic.Bool  // a background adjustment is in progress
-	freed    int64        // BigFreed as last seen by Tune
-	cleared  int64        // BigFreed at MakeRoom's last GC
+	freed    int64        // keyspace.Stats.BigFreed as last seen by Tune
+	cleared  int64        // keyspace.Stats.BigFreed at MakeRoom's last GC
 	dropped  int64        // bytes of large buffers and values freed since the last forced GC
 	nextAt   atomic.Int64 // earliest time of the next forced GC, in ns since began
 	idle     idleDetector
@@ -102,7 +102,8 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 	if time.Since(g.began) < time.Duration(g.nextAt.Load()) {
 		return
 	}
-	live := min(MeasureHeap().Objects, data+data/4+headroom/4) // more than that is garbage
+	// Estimate the live heap: objects beyond the dataset size plus a margin are assumed to be garbage.
+	live := min(MeasureHeap().Objects, data+data/4+headroom/4)
 	percent, action := g.decide(data, live, headroom)
 	limit := g.limit
 	if g.cgroup > 0 {
@@ -150,7 +151,8 @@ func (g *Collector) decide(data, live, headroom int64) (percent int, action gcAc
 		percent = max(int(100*headroom/live), 25)
 	}
 	if d := percent - g.percent; max(d, -d) <= g.percent/8 {
-		percent = g.percent // close enough; SetGCPercent stops the world
+		// Skip a small change, because SetGCPercent stops the world.
+		percent = g.percent
 	}
 	return percent, action
 }
