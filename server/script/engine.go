@@ -51,7 +51,7 @@ type Engine struct {
 	buf  []byte
 
 	handles valueHandles
-	argBufs [3][]byte // see bytesArg
+	argBufs [3][]byte // reusable buffers for bytesArg, one per argument
 }
 
 // limits returns the resource limits that keep scripts from exhausting the host.
@@ -60,7 +60,7 @@ func limits() lua.Limits { return lua.Limits{} }
 // Failure is the error reply of a failed script.
 type Failure struct {
 	Text    string
-	Counted bool // the failed command already counted it in the error stats
+	Counted bool // the failed command already added this error to the error stats
 }
 
 func (f *Failure) Error() string { return f.Text }

@@ -150,7 +150,8 @@ func (e *Engine) register(lib *Library, body string, poll func() error) error {
 	}
 	lib.vm = l.vm
 	vm := l.vm
-	vm.SetHook(0, func() error { return e.callHost(poll) }) // e.poll requires a running function
+	// Use the caller's poll, because e.poll works only while a function is running.
+	vm.SetHook(0, func() error { return e.callHost(poll) })
 	defer vm.SetHook(0, e.poll)
 	redis, env := l.vm.NewTable(0, 8), l.vm.NewTable(0, 40)
 	e.addCommonAPI(l.vm, redis)
@@ -173,7 +174,8 @@ func (e *Engine) register(lib *Library, body string, poll func() error) error {
 		return resp.Errorf("ERR No functions registered")
 	}
 	slices.SortFunc(lib.Functions, func(a, b *Function) int { return strings.Compare(a.Name, b.Name) })
-	each(l.vm.Globals(), func(name, v lua.Value) { env.Set(name, v) }) // its functions get all globals
+	// Loading is over, so give the library's functions access to all globals.
+	each(l.vm.Globals(), func(name, v lua.Value) { env.Set(name, v) })
 	return nil
 }
 
@@ -241,9 +243,9 @@ type Policy int
 
 // The policies of FUNCTION RESTORE.
 const (
-	Append  Policy = iota // keep them; a name conflict is an error
+	Append  Policy = iota // keep existing libraries; a name conflict is an error
 	Replace               // overwrite on a name conflict
-	Clear                 // delete them first
+	Clear                 // delete all existing libraries first
 )
 
 // Restore loads several libraries atomically. poll is as for Load.
@@ -265,7 +267,7 @@ func (e *Engine) Restore(codes [][]byte, policy Policy, poll func() error) error
 		}
 		if err != nil {
 			if policy != Clear {
-				before.vm = e.libraries.vm // a panic may have discarded the old one
+				before.vm = e.libraries.vm // a panic may have discarded the old interpreter
 			}
 			e.libraries = before
 			return err
