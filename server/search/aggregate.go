@@ -16,7 +16,7 @@ type Aggregation struct {
 	Cursor     bool
 	ReadCount  int   // rows per cursor read
 	MaxIdle    int64 // cursor idle timeout in ms
-	// Budget limits the bytes of buffered rows if it is below the fixed maximum. The caller may change
+	// Budget limits the bytes of buffered rows if it is below maxBufferedBytes. The caller may change
 	// it between calls to Step.
 	Budget int64
 
@@ -43,7 +43,8 @@ type Aggregation struct {
 type step interface {
 	// push consumes a row. If it reports true, the returned row goes straight to the next step.
 	push(row []Cell) ([]Cell, bool)
-	// flush produces the buffered output. It reports false if it yielded and must be called again.
+	// flush produces the buffered output. It reports false if it ran out of time and must be called
+	// again.
 	flush(more func() bool) (rows paged[[]Cell], done bool)
 }
 

@@ -13,7 +13,7 @@ var ErrFull = errors.New("the index is full")
 
 const (
 	unitBytes  = 8
-	unitsShift = 17 // 2^17 units per page
+	unitsShift = 17 // a page holds 2^17 units of 8 bytes
 	unitMask   = 1<<unitsShift - 1
 	maxUnits   = 8192
 	// pageUnits reserves one unit of padding at the end of each page, so that an 8-byte load at any
@@ -39,8 +39,8 @@ type arena struct {
 	positions, positionBits int // word positions, and the bits encoding them and their counts
 }
 
-// classOf returns the size class for n units and that class's size in units: 1 to 16, then 18, 20, …,
-// 32, 36, …
+// classOf returns the size class for n 8-byte units and that class's size in units: 1 to 16, then 18,
+// 20, …, 32, 36, …
 func classOf(n int) (class, units int) {
 	b := max(bits.Len(uint(n-1))-4, 0) // eight sizes for each power of two
 	steps := (n + 1<<b - 1) >> b
@@ -95,7 +95,7 @@ func (m *arena) newPage() {
 	m.top, m.end = m.addPage()
 }
 
-// addPage maps a page and returns its usable units as [first, end).
+// addPage maps a page and returns its usable address range [first, end), in 8-byte units.
 func (m *arena) addPage() (first, end uint32) {
 	first = uint32(len(m.pages)) << unitsShift
 	m.pages = append(m.pages, offheap.New())

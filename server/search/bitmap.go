@@ -191,7 +191,8 @@ func (s *Search) runBitmap(more func() bool, visit func(n uint32, m matcher)) (d
 	if first, rest := s.selectiveDriver(m); first != nil && s.plan.window() >= candidateBatch/8 {
 		return s.runSelective(first, rest, more, visit)
 	}
-	light := !s.hasTextTerms && s.plan.filterCost < maxLightCost // windows are too cheap to check the clock after each
+	// For a cheap query, checking the clock after every bitmap window would cost too much.
+	light := !s.hasTextTerms && s.plan.filterCost < maxLightCost
 	for windows := 1; s.cursor < s.plan.until; windows++ {
 		if s.cursor = lowerBound(m, s.cursor, s.plan.until); s.cursor >= s.plan.until {
 			break
@@ -215,7 +216,8 @@ func (s *Search) onlyCounts() bool {
 	return s.hits.presorted && s.hits.n == s.hits.limit && s.q.nearest == nil && !s.restricted()
 }
 
-// visitWindow calls visit for each eligible document in w. It returns false if it yielded.
+// visitWindow calls visit for each document in w that the search may return. It returns false if the
+// time slice ended first.
 func (s *Search) visitWindow(w *bitmapWindow, m matcher, more func() bool, visit func(n uint32, m matcher)) bool {
 	for i, rest := range w.bits {
 		for ; rest != 0; rest &= rest - 1 {

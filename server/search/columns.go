@@ -22,7 +22,7 @@ type column struct {
 	digits      uint8  // decimal places
 	hasMissing  bool   // some documents have no value
 	multiValued bool   // some documents may have multiple values
-	maxCode     uint32 // largest offset from base
+	maxCode     uint32 // largest stored value, as an offset from base
 	base        int64  // minimum value, scaled by 10^digits
 }
 
@@ -184,7 +184,7 @@ func (c *columns) clearValue(n uint32) {
 }
 
 // unset frees the value array of a removed document. A single inline value is left in place, because
-// queries ignore dead documents.
+// queries ignore removed documents.
 func (c *columns) unset(n uint32) {
 	if ref, ok := multiValueRef(c.get(n)); ok {
 		count := binary.LittleEndian.Uint32(c.mem.bytes(ref, 4))
@@ -193,7 +193,7 @@ func (c *columns) unset(n uint32) {
 	}
 }
 
-// dropPage frees page i, whose documents are all dead.
+// dropPage frees page i, whose documents have all been deleted or replaced.
 func (c *columns) dropPage(i int) {
 	if i < len(c.pages) && c.pages[i].ref != 0 {
 		c.mem.release(c.pages[i].ref, c.pages[i].size())

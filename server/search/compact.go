@@ -11,8 +11,8 @@ type compaction struct {
 	next, until uint32 // range of document IDs left to copy
 }
 
-// Minimum number of used and mapped bytes, respectively, that a compaction must save. An index maps up
-// to two pages ahead.
+// A compaction must save at least minWaste used bytes or minWasteMapped mapped bytes. The latter is
+// larger because an index maps up to two pages before it needs them.
 const minWaste, minWasteMapped = 512 << 10, 3 << 20
 
 // fragmented reports whether compaction is worthwhile: it would return two thirds of the memory to the
@@ -56,7 +56,7 @@ func (ix *Index) Compact(more func() bool, read func(key []byte) *Document) {
 	for c.next = ix.docs.nextLive(c.next, c.until); c.next < c.until; {
 		if key := bytes.Clone(ix.docs.key(c.next)); ix.current(c.next) {
 			if doc := read(key); doc != nil {
-				_ = c.target.Put(key, doc) // the old index already accepted this document
+				_ = c.target.Put(key, doc) // ignore the error: the old index already accepted doc
 			}
 		}
 		c.target.Link(more)

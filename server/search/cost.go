@@ -14,11 +14,13 @@ const (
 	// minFilterWindow is the smallest window for which bitmap filtering beats document-at-a-time
 	// iteration.
 	minFilterWindow = 128
-	// maxLists limits the posting lists per query, because all are opened in one step.
+	// maxLists limits the posting lists per query, because all are opened without yielding to other
+	// clients.
 	maxLists = 1 << 15
 	// maxCost limits the cost of matching one document.
 	maxCost = 1 << 21
-	// A geo radius, and a node that needs a bitmap of all documents, count as this many posting lists.
+	// Toward maxLists, a geo radius counts as geoRadiusLists posting lists, and a query node that needs
+	// a bitmap of all documents as bitmapLists.
 	geoRadiusLists, bitmapLists = 16, 64
 )
 
@@ -74,16 +76,17 @@ func (p *plan) filterCostOf(n *node) int {
 	return cost
 }
 
-// window returns how many documents may be matched between yield checks.
+// window returns how many documents may be matched between checks of the time budget.
 func (p *plan) window() uint32 { return uint32(min(max(windowCost/p.cost, 1), windowDocs)) }
 
-// filterWindow is like window for bitmap filtering.
+// filterWindow returns how many documents may be filtered as a bitmap between checks of the time
+// budget.
 func (p *plan) filterWindow() uint32 {
 	return uint32(min(windowDocs*maxFilterCost/int64(max(p.filterCost, 1)), windowDocs))
 }
 
-// ensureReady completes all preparation that precedes matching. It returns false if it yielded or
-// failed.
+// ensureReady completes all preparation that precedes matching. It returns false on an error, or if the
+// time slice ended first.
 func (p *plan) ensureReady() bool {
 	if p.cost > 0 {
 		return true

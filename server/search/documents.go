@@ -34,11 +34,12 @@ type documents struct {
 	lengths     columns  // weighted word count of each document, for scoring
 	next        uint32   // next ID to assign
 	live        int
-	pagesInUse  int     // pages with live documents
-	dead        int     // dead IDs that may remain in posting lists
-	length      float64 // total length of live documents
+	pagesInUse  int // pages with live documents
+	// dead counts the IDs of deleted or replaced documents that may remain in posting lists.
+	dead   int
+	length float64 // total length of live documents
 
-	deadLength float64 // total length of dead documents
+	deadLength float64 // total length of deleted or replaced documents
 }
 
 func newDocuments(m *arena, seed maphash.Seed) *documents {
@@ -112,7 +113,7 @@ func (d *documents) add(key []byte, hash uint32) uint32 {
 	return n
 }
 
-// unlink removes the mapping from key to version n. The version stays live until remove is called.
+// unlink removes the mapping from a key to document ID n. The ID stays live until remove is called.
 func (d *documents) unlink(n uint32) {
 	d.byKey.remove(n + 1)
 	d.length -= d.lengths.get(n)
@@ -121,7 +122,8 @@ func (d *documents) unlink(n uint32) {
 	}
 }
 
-// remove marks an unlinked version as dead. Removing a page's last live document frees the page.
+// remove marks document ID n as dead, after unlink has detached it from its key. Removing a page's last
+// live document frees the page.
 func (d *documents) remove(n uint32) {
 	word := &d.bitmapFor(n)[n&(liveBitmapDocs-1)>>6]
 	*word &^= 1 << (n & 63)

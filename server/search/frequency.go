@@ -7,10 +7,10 @@ import "slices"
 // for long lists are cached and updated from a log of the documents removed since.
 
 const (
-	minCachedList = 256  // postings
-	maxCached     = 1024 // lists
-	maxRemovalLog = 8192 // entries
-	countBatch    = 4096 // postings between yield checks
+	minCachedList = 256  // shortest posting list whose count is cached
+	maxCached     = 1024 // maximum number of cached counts
+	maxRemovalLog = 8192 // maximum entries in the log of removed documents
+	countBatch    = 4096 // postings counted between checks of the time budget
 )
 
 // docFreqCache caches document frequencies by term reference.
@@ -24,10 +24,11 @@ type docFreqCache struct {
 type docFreq struct {
 	live   int
 	upTo   uint32 // first document that has not been counted
-	logPos int    // position in the removal log up to which live is accurate
+	logPos int    // the live count reflects the removal log up to this position
 }
 
-// logRemoval records that version n is no longer current.
+// logRemoval records that document n was deleted or replaced, so that cached frequencies can be
+// corrected.
 func (f *docFreqCache) logRemoval(n uint32) {
 	if len(f.byTerm) == 0 {
 		return
@@ -66,7 +67,8 @@ func (ix *Index) seeker(ref uint32) func(n uint32) uint32 {
 	return r.seek
 }
 
-// updateDocFreq brings c up to date. It returns false if it yielded.
+// updateDocFreq updates c, the number of live documents that contain term ref. It returns false if the
+// time slice ended first.
 func (ix *Index) updateDocFreq(c *docFreq, ref uint32, more func() bool) (done bool) {
 	f := &ix.frequencies
 	if removed := f.removals[max(c.logPos-f.logOffset, 0):]; len(removed) > 0 {
@@ -78,7 +80,7 @@ func (ix *Index) updateDocFreq(c *docFreq, ref uint32, more func() bool) (done b
 		}
 	}
 	if c.logPos < f.logOffset && f.byTerm[ref] == c {
-		delete(f.byTerm, ref) // the log was trimmed while counting was suspended
+		delete(f.byTerm, ref) // the removal log was trimmed while counting was suspended
 	}
 	if c.logPos = f.logOffset + len(f.removals); c.upTo > ix.terms.at(ref).lastDoc {
 		return true

@@ -46,7 +46,7 @@ type fusion struct {
 	byKey  map[string]*fusedHit
 	all    []*fusedHit // in order of first appearance
 	best   fusedHeap
-	pushed int // entries of all pushed onto best so far
+	pushed int // number of hits pushed onto the heap so far
 }
 
 // fusedHit is a document found by one or both searches.
@@ -58,7 +58,7 @@ type fusedHit struct {
 }
 
 // fuse pushes rows to the given pipeline step in descending order of combined score. It returns false
-// if it yielded.
+// if the time slice ended first.
 func (f *fusion) fuse(more func() bool, step int) (done bool) {
 	for i := range f.lists {
 		for f.rank[i] < len(f.lists[i]) {

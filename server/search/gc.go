@@ -9,10 +9,10 @@ import (
 // posting lists.
 type gcState struct {
 	active      bool
-	dead        int     // dead documents at the start of the cycle
-	deadLength  float64 // total length of those documents
+	dead        int     // deleted or replaced documents at the start of the cycle
+	deadLength  float64 // total length of the documents counted in dead
 	freed       int64   // bytes freed so far
-	work        int     // lists and blocks processed since the last yield check
+	work        int     // lists and blocks processed since the last time check
 	bucket      uint32  // current bucket of the term hash table
 	slot        int     // current slot in that bucket
 	term        uint32  // reference of the term in that slot
@@ -27,14 +27,15 @@ type Collected struct {
 }
 
 const (
-	// GC starts when this fraction of the index is dead. Below maxmemory a low threshold would waste
-	// CPU; at maxmemory a high one would evict keys to make room for garbage.
+	// GC starts when this fraction of the index belongs to deleted or replaced documents. Below
+	// maxmemory a low threshold would waste CPU; at maxmemory a high one would evict keys to make room
+	// for garbage.
 	gcDeadRatio, gcDeadRatioUnderPressure = 1.0 / 3, 1.0 / 8
 	// minGarbage is the garbage size in bytes that justifies a GC cycle even with few dead documents.
 	minGarbage = 256 << 10
 )
 
-// deadRatio estimates the fraction of posting data that belongs to dead documents.
+// deadRatio estimates the fraction of posting data that belongs to deleted or replaced documents.
 func (ix *Index) deadRatio() float64 {
 	d := ix.docs
 	if d.dead == 0 {
@@ -62,7 +63,8 @@ func (ix *Index) Reclaim(all bool) (pending int64) {
 	if ix.compaction.target == nil && ix.fragmented(true) {
 		ix.beginCompaction()
 	}
-	if into := ix.compaction.target; into != nil { // count the temporary second index, fragmentation and garbage
+	// A running compaction will free its temporary second index, fragmented space and garbage.
+	if into := ix.compaction.target; into != nil {
 		return into.Memory() + ix.mem.used - ix.mem.payload + ix.garbage()
 	}
 	if ratio := ix.deadRatio(); !ix.gc.active && (ratio > gcDeadRatioUnderPressure || all && ratio > 0) {
@@ -104,8 +106,8 @@ func (ix *Index) Sparse() bool {
 // A page with at most maxSparsePageDocs live documents counts as sparse.
 const maxSparsePageDocs = pageDocs / 4
 
-// Lonely visits the keys in the next sparse page. The caller reindexes them, which gives them
-// consecutive new IDs and frees the page.
+// Lonely visits the keys in the next page of document IDs that has few live documents. The caller
+// reindexes them, which gives them consecutive new IDs and frees the page.
 func (ix *Index) Lonely(visit func(key []byte)) {
 	for examined := 0; examined < len(ix.docs.keys.pages); examined++ {
 		if ix.sparseCursor++; ix.sparseCursor >= len(ix.docs.keys.pages)-1 {
@@ -179,7 +181,7 @@ func (ix *Index) cleanNext() bool {
 // is unused.
 func (ix *Index) cleanTerm(ref uint32) {
 	c, e := &ix.gc, ix.terms.at(ref)
-	if c.term != ref { // the slot now holds a different term
+	if c.term != ref { // the hash bucket entry now holds a different term
 		c.term, c.from = ref, 0
 	}
 	k := termKind(e.fieldKind & 3)
@@ -192,7 +194,7 @@ func (ix *Index) cleanTerm(ref uint32) {
 		return
 	}
 	s := e.stem
-	ix.terms.remove(ref) // another term moves into this slot
+	ix.terms.remove(ref) // another term takes its position in the hash bucket
 	if s == 0 {
 		return
 	}
@@ -201,7 +203,8 @@ func (ix *Index) cleanTerm(ref uint32) {
 	}
 	if *ix.terms.stemRefCount(s)--; *ix.terms.stemRefCount(s) == 0 && ix.terms.at(s).docs == 0 {
 		ix.terms.remove(s)
-		c.slot = 0 // the stem may have been in this bucket, so rescan it
+		// Removing the stem may have reordered this hash bucket, so rescan the bucket.
+		c.slot = 0
 	}
 }
 

@@ -40,7 +40,8 @@ func TestScoresIgnoreDeadDocuments(t *testing.T) {
 	text := func() string {
 		return strings.Repeat("red ", rnd.IntN(3)) + []string{"shoe", "hat", "shoe hat"}[rnd.IntN(3)]
 	}
-	for i := range 10 { // dead terms that sort first in the expansion of sh*
+	// Create terms that occur only in deleted documents and sort first in the expansion of sh*.
+	for i := range 10 {
 		mustPut(t, ix, "gone", fmt.Sprint("sha", i), "-")
 	}
 	ix.Delete([]byte("gone"))

@@ -5,7 +5,7 @@ import "iter"
 // Put only stores vectors. [Index.Link] later inserts them into the field's HNSW graph, which is much
 // slower. Results stay complete in the meantime, because searches scan unlinked vectors by brute force.
 
-// Unlinked reports whether there is work for [Index.Link].
+// Unlinked reports whether [Index.Link] has pending HNSW graph updates to apply.
 func (ix *Index) Unlinked() bool {
 	for _, v := range ix.vectors {
 		if v != nil && (v.Unlinked() > 0 || len(v.dead) > 0 || v.Restoring()) {
@@ -42,7 +42,7 @@ func (ix *Index) LoadGraph(field int, chunk []byte) {
 	}
 }
 
-// Restoring reports whether a loaded graph has not been applied yet.
+// Restoring reports whether an HNSW graph from [Index.LoadGraph] has not been applied yet.
 func (ix *Index) Restoring() bool {
 	for _, v := range ix.vectors {
 		if v != nil && v.Restoring() {

@@ -28,8 +28,10 @@ type Hybrid struct {
 
 	ix       *Index
 	searches []*Search
-	searched int                           // number of completed searches
-	export   func(search int, c candidate) // replaces the fusion on a shard
+	searched int // number of completed searches
+	// export is set on a shard. It receives each hit for the coordinator, which combines the two
+	// searches.
+	export func(search int, c candidate)
 }
 
 // Names of the default columns.

@@ -30,17 +30,18 @@ type Document struct {
 // Index is a search index over a set of documents. It is not safe for concurrent use.
 type Index struct {
 	*Definition
-	mem          *arena
-	docs         *documents
-	terms        *termDict
-	numbers      []*numericIndex // per field; nil unless NUMERIC or GEO
-	vectors      []*vectorField  // per field; nil unless VECTOR
-	shapes       []*shapeStore   // per field; nil unless GEOSHAPE
-	starts       []*numericIndex // per field, see fieldStart; nil if always 0
-	scores       *numericIndex   // document scores other than 1; nil if there are none
-	expiry       *numericIndex   // expiry times in Unix ms; nil if there are none
+	mem     *arena
+	docs    *documents
+	terms   *termDict
+	numbers []*numericIndex // per field; nil unless NUMERIC or GEO
+	vectors []*vectorField  // per field; nil unless VECTOR
+	shapes  []*shapeStore   // per field; nil unless GEOSHAPE
+	// starts holds, per field, the field's first word position in each document; nil if always 0.
+	starts       []*numericIndex
+	scores       *numericIndex // document scores other than 1; nil if there are none
+	expiry       *numericIndex // expiry times in Unix ms; nil if there are none
 	gc           gcState
-	sparseCursor int // page last visited by Lonely
+	sparseCursor int // where Lonely's search for sparse pages resumes
 	epoch        int // incremented when the contents are discarded, to invalidate searches
 
 	compaction   compaction
@@ -62,7 +63,7 @@ type Index struct {
 	positions       []uint32
 	prefetchSink    byte
 	parsed          [][]float64
-	detachedVectors [][]uint32 // per field, vector IDs of the previous version
+	detachedVectors [][]uint32 // per field, vector IDs of the document being replaced
 	language        string
 	position        uint64 // word positions used by the preceding TEXT fields
 }
@@ -167,13 +168,13 @@ func (ix *Index) Delete(key []byte) {
 	}
 }
 
-// unlink marks version n as no longer current.
+// unlink records that ID n is no longer the current version of its document.
 func (ix *Index) unlink(n uint32) {
 	ix.docs.unlink(n)
 	ix.frequencies.logRemoval(n)
 }
 
-// remove frees an unlinked version.
+// remove frees the data of document ID n, which must have been passed to unlink.
 func (ix *Index) remove(n uint32) {
 	ix.changes++
 	for _, c := range ix.numbers {
@@ -197,7 +198,7 @@ func (ix *Index) remove(n uint32) {
 	}
 }
 
-// dropDetachedVectors deletes the vectors left over from a removed version.
+// dropDetachedVectors deletes the vectors left over from a deleted or replaced document.
 func (ix *Index) dropDetachedVectors() {
 	for i, v := range ix.vectors {
 		if v != nil {
@@ -207,7 +208,7 @@ func (ix *Index) dropDetachedVectors() {
 	}
 }
 
-// dropColumns frees a page in every column once all its documents are dead.
+// dropColumns frees a page in every column once all the page's documents are deleted or replaced.
 func (ix *Index) dropColumns(page int) {
 	for _, c := range slices.Concat([]*numericIndex{ix.scores, ix.expiry}, ix.numbers, ix.starts) {
 		if c != nil {
@@ -229,7 +230,7 @@ func (ix *Index) dropColumns(page int) {
 // Put indexes doc under key, replacing any earlier version. After an error, key is no longer indexed.
 func (ix *Index) Put(key []byte, doc *Document) error {
 	if target := ix.compaction.target; target != nil {
-		_ = target.Put(key, doc) // the same error is detected and returned below
+		_ = target.Put(key, doc) // ix detects and returns the same error below
 	}
 	old, hash, ok := ix.docs.find(key)
 	field, err := ix.parse(doc)

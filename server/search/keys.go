@@ -210,7 +210,8 @@ func (k *keyStore) remove(n uint32, live int) {
 	}
 	k.heap -= int64(len(k.long[n]))
 	delete(k.long, n)
-	if live&(live-1) == 0 { // repack only at zero and powers of two, to amortize the cost
+	// To amortize the cost, re-encode the group only when its live count is zero or a power of two.
+	if live&(live-1) == 0 {
 		k.pack(n - n%groupDocs)
 	}
 }
@@ -255,7 +256,7 @@ func (k *keyStore) pack(first uint32) {
 	}
 }
 
-// dropPage frees page i, whose documents are all dead.
+// dropPage frees page i, whose documents have all been deleted or replaced.
 func (k *keyStore) dropPage(i int) {
 	k.mem.release(k.pages[i], keyPageBytes)
 	k.pages[i] = 0

@@ -54,8 +54,8 @@ const (
 	fullScanRatio = 3
 	// vectorLookupBatch is the number of vectors looked up per batch.
 	vectorLookupBatch = 32
-	// maxSortedResults limits the results sorted in one step. Larger result sets are ordered through a
-	// bitmap.
+	// maxSortedResults limits the KNN results that are sorted without yielding to other clients. Larger
+	// result sets are ordered through a bitmap.
 	maxSortedResults = 4096
 )
 
@@ -81,7 +81,7 @@ func (s *Search) nearestRequest() vector.Request {
 	near, v := s.q.nearest, s.ix.vectors[s.q.nearest.field]
 	r := near.request(s.ix)
 	r.Owner = func(id uint32) (uint32, bool) {
-		n := v.docs[id] // a live ID or noDoc
+		n := v.docs[id] // the vector's document, or noDoc if that was removed
 		if s.allowed != nil {
 			return n, n < s.plan.until && s.allowed[n>>6]>>(n&63)&1 != 0
 		}

@@ -36,8 +36,8 @@ type clauseGenerator struct {
 	forms   map[string][2]string // stem and phonetic code of each word
 }
 
-// wordClause returns a clause that matches the words in fields for which times is positive. Its score
-// is the sum of those values.
+// wordClause returns a clause that matches each word in fields for which times(field, word) is
+// positive. The clause's score is the sum of those results.
 func wordClause(text string, fields []int, times func(field int, word string) int) clause {
 	return clause{text, func(doc []string) (o outcome) {
 		at := 0

@@ -10,7 +10,7 @@ import (
 // posting is stored inline, without blocks, unless the word occurs more than once in the document.
 type postingList struct {
 	first, last uint32 // block references; for an inline posting, last is the word's position
-	docs        uint32 // number of postings, including dead documents
+	docs        uint32 // number of postings, including deleted documents until GC
 	lastDoc     uint32 // ID of the last posting
 }
 
@@ -87,7 +87,8 @@ func (m *arena) addBlock(l *postingList, doc uint32, p codeParams) {
 	l.last = ref
 }
 
-// extendBlock appends data to the last block, replacing the block's final overwrite bytes.
+// extendBlock appends data to the last block. overwrite is the number of existing trailing bytes that
+// data replaces.
 func (m *arena) extendBlock(l *postingList, overwrite int, data []byte) {
 	b := m.block(l.last)
 	oldSize := blockHeaderSize + int(b.used)

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
-// matcher iterates over the documents that match a query node, including dead ones. Callers must pass
-// non-decreasing IDs.
+// matcher iterates over the documents that match a query node, including deleted ones that GC has not
+// yet removed. Callers must pass non-decreasing IDs.
 type matcher interface {
 	// next returns the first match in [n, until), or until if there is none.
 	next(n, until uint32) uint32
@@ -25,7 +25,8 @@ type unscored struct{}
 
 func (unscored) score(uint32) float64 { return 0 }
 
-// matchAll matches all live documents. has returns true for dead ones, too: the search checks that itself.
+// matchAll matches all live documents. Its has method also accepts deleted ones, because the search
+// filters those out itself.
 type matchAll struct {
 	unscored
 	docs *documents

@@ -35,7 +35,7 @@ func scaledLowerBound(v, power float64) int64 {
 		return -maxPackedInt
 	case !(x < maxPackedInt):
 		return maxPackedInt
-	case (x-1)/power >= v: // the product was rounded
+	case (x-1)/power >= v: // correct for rounding in v*power
 		x--
 	case x/power < v:
 		x++
@@ -43,8 +43,8 @@ func scaledLowerBound(v, power float64) int64 {
 	return int64(x)
 }
 
-// codeRange translates the query range to the codes [low, low+span] of a packed column. It reports
-// false if no code is in range.
+// codeRange translates the query range to [low, low+span] in a packed column's codes (offsets from the
+// column's minimum). It reports false if no code is in range.
 func (m *matchNumbers) codeRange(p *column) (low, span uint32, ok bool) {
 	first, last := max(m.first[p.digits]-p.base, 0), min(m.last[p.digits]-p.base, int64(p.maxCode))
 	return uint32(first), uint32(last - first), first <= last
@@ -146,8 +146,8 @@ func (m *matchNumbers) filterIDs(docs []uint32) []uint32 {
 // pageRange holds a column page's data and the query range in that page's encoding.
 type pageRange struct {
 	values unsafe.Pointer
-	low    uint32 // lowest code in range
-	span   int64  // highest code in range minus low, or -1 if none is in range
+	low    uint32 // lowest packed value in the query range
+	span   int64  // highest packed value in range minus low; -1 if there is none
 }
 
 // maxPageRanges is the number of column pages filtered in one batch.

@@ -140,10 +140,11 @@ func (p *plan) eachBucket(n *node, m *docSet, visit func(l *postingList) bool) (
 	return true
 }
 
-// bitmapBatch is the size of the ID range added to a bitmap between yield checks.
+// bitmapBatch is the size of the ID range added to a bitmap between checks of the time budget.
 const bitmapBatch = 1 << 17
 
-// addToBitmap sets the bits for a posting list, resuming at m.doc. It returns false if it yielded.
+// addToBitmap sets the bits for a posting list, resuming at m.doc. It returns false if the time slice
+// ended first.
 func (p *plan) addToBitmap(m *docSet, l *postingList) bool {
 	r := p.ix.mem.readDocs(l)
 	for r.seek(m.doc); r.doc < p.until; {

@@ -117,8 +117,9 @@ func (c *numericIndex) split(i int) {
 	c.buckets = slices.Insert(c.buckets, i+1, up)
 }
 
-// splitPoint returns where to split the bucket [low, high), given its sorted values. A value that fills
-// a bucket is isolated over two splits, so that its list is never rescanned.
+// splitPoint returns where to split the bucket [low, high), given its sorted values. If one value fills
+// the bucket, two successive splits give that value its own bucket, which is never rescanned for
+// splitting.
 func splitPoint(values []float64, low, high float64) float64 {
 	if len(values) == 0 {
 		return low

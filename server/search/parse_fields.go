@@ -153,8 +153,8 @@ func (p *parser) peekInBrackets() byte {
 	return p.text[p.pos]
 }
 
-// bound parses a range bound. An exclusive bound, prefixed with "(", is converted to the adjacent
-// float64 in the direction of inward.
+// bound parses a range bound. An exclusive bound, prefixed with "(", is made inclusive by moving it to
+// the adjacent float64 toward the value inward.
 func (p *parser) bound(inward float64) float64 {
 	if p.peekInBrackets() == '(' {
 		p.pos++

@@ -13,7 +13,7 @@ type expansion struct {
 	field    int    // current index into the pattern's fields
 	from     string // term at which to resume
 	seen     map[string]bool
-	wildcard wildcard // progress of the wildcard match against that term
+	wildcard wildcard // progress of the wildcard match against the term in from
 	text     []rune   // the query term, for fuzzy matching
 	rows     []int
 }
@@ -63,7 +63,8 @@ func (p *plan) expand(n *node) (done bool) {
 	return true
 }
 
-// matches tests a term against n's pattern. If done is false, it yielded and must be called again.
+// matches tests a term against n's pattern. If done is false, the time slice ended and matches must be
+// called again.
 func (p *plan) matches(n *node, name string) (ok, done bool) {
 	x := n.expansion
 	switch n.op {
@@ -89,10 +90,10 @@ type wildcard struct {
 	name string
 	i, j int // positions in the pattern and the name
 	star int // pattern position after the last *, or 0 if none
-	mark int // name position where the match of that * ends
+	mark int // position in the name where the last *'s match ends
 }
 
-// wildcardSteps is the number of matching steps between yield checks.
+// wildcardSteps is the number of matching steps between checks of the time budget.
 const wildcardSteps = 1 << 12
 
 // match reports whether name matches a pattern with ? and * wildcards. If it yields, the next call with
@@ -141,7 +142,8 @@ func withinEditDistance(rows []int, text []rune, name string, limit int) bool {
 		row++
 		first, end := max(row-limit-1, 0), min(row+limit, len(text))
 		if row+limit <= len(text) {
-			rows[end] = limit + 1 // this cell enters the band
+			// The previous row did not compute this cell, so treat it as over the limit.
+			rows[end] = limit + 1
 		}
 		diagonal := rows[first]
 		rows[first] = min(row, limit+1)

@@ -18,16 +18,16 @@ type plan struct {
 	work   int
 
 	scored     bool  // scoring needs each term's live document frequency
-	allText    []int // see textFields
+	allText    []int // all indexed TEXT fields; cached by textFields
 	listCount  int   // posting lists used by the nodes prepared so far
 	cost       int   // cost of matching one document; 0 until the plan is ready
 	filterCost int   // cost of filtering one bitmap window
 	err        error
-	truncated  bool // see Search.Truncated
+	truncated  bool // a pattern matched more than MaxExpansions terms
 	profile    bool // count calls to the matchers
 }
 
-// mayContinue records one unit of work; see spend.
+// mayContinue records one unit of work and reports whether the search has time left.
 func (p *plan) mayContinue() bool { return p.spend(1) }
 
 // spend records n units of work and reports whether the search may continue. It polls p.more every 256
@@ -38,8 +38,8 @@ func (p *plan) spend(n int) bool {
 	return p.work/256 == before || p.more()
 }
 
-// prepare resolves a node's terms and estimates its cardinality. It returns false if it yielded, and
-// must then be called again.
+// prepare resolves a node's terms and estimates its cardinality. It returns false if the time slice
+// ended first, and must then be called again.
 func (p *plan) prepare(n *node) bool {
 	if n.ready {
 		return true
@@ -180,7 +180,8 @@ type resolvedTerm struct {
 
 func (p *plan) termOf(f *resolvedTerm) uint32 { return p.ix.terms.find(f.fieldKind, []byte(f.name)) }
 
-// tagOf returns the term reference for a tag or marker node, or 0 if the term does not exist.
+// tagOf returns the reference of the term that n searches for: a tag, or the pseudo-term for a missing
+// or empty field. It returns 0 if the term does not exist.
 func (p *plan) tagOf(n *node) uint32 {
 	k := kindTag
 	if n.op == opMarker {
@@ -316,7 +317,7 @@ func (p *plan) residualFilter(n *node) func(uint32) bool {
 	return p.openNumbers(n).has
 }
 
-// openList returns the matcher for a tag or marker term.
+// openList returns the matcher for a tag, or for the pseudo-term of a missing or empty field.
 func (p *plan) openList(ref uint32) *matchList {
 	l := &p.ix.terms.at(ref).postingList
 	return &matchList{r: p.ix.mem.readDocs(l), docs: l.docs}

@@ -28,7 +28,7 @@ type node struct {
 	area      *geohash.Shape
 	near      *vectorClause
 	shape     *shape.Shape
-	relation  shape.Relation // required relation of a document's shape to shape
+	relation  shape.Relation // required relation of a document's shape to the query shape
 
 	// State computed by plan.prepare.
 	ready     bool
@@ -39,7 +39,7 @@ type node struct {
 	lists     []resolvedTerm // the terms of a word or pattern
 	resolved  int            // number of words already resolved into lists
 	counted   int            // number of lists whose document frequency is known
-	counting  *docFreq       // partial count for the next list
+	counting  *docFreq       // partial document frequency of lists[counted]
 	calls     int            // matcher calls, counted if Order.Profile is set
 }
 

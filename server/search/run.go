@@ -36,7 +36,7 @@ type Hit struct {
 	id    uint32
 }
 
-// Sort is the sort key of a hit. There is false if the document has none.
+// Sort is the sort key of a hit. Its There field is false if the document has no sort key.
 type Sort struct {
 	There  bool
 	Number float64
@@ -63,8 +63,8 @@ type Search struct {
 	// KNN state.
 	allowed       []uint64 // bitmap of documents that pass the filter; nil for all
 	passed        int
-	filtered      bool   // allowed is complete
-	ranked        bool   // nearest is complete
+	filtered      bool   // the allowed bitmap is complete
+	ranked        bool   // all nearest neighbors have been found
 	nearestCursor uint32 // ID at which collectNearest resumes
 	nearest       docSet
 }
@@ -193,7 +193,7 @@ func (s *Search) collect(n uint32, m matcher) {
 		h.Sort.Text, h.Sort.There = s.o.Text(s.ix.docs.key(n))
 	}
 	if s.o.Each != nil {
-		escaped := h // a copy for the heap, so that h can stay on the stack
+		escaped := h // only this copy escapes, so h can stay on the stack
 		s.o.Each(s.ix.docs.key(n), &escaped)
 		return
 	}

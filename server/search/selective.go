@@ -16,8 +16,8 @@ type driver interface {
 	appendDocs(docs []uint32, from uint32) []uint32
 }
 
-// selectiveDriver splits m into a driver and the remaining matchers that candidates must satisfy. The
-// driver is nil if m is not selective enough.
+// selectiveDriver splits m into a matcher with few matches, which supplies the candidates, and the
+// remaining matchers that candidates must satisfy. first is nil if m is not selective enough.
 func (s *Search) selectiveDriver(m matcher) (first driver, rest []matcher) {
 	switch m := m.(type) {
 	case *matchIDs:
@@ -38,7 +38,8 @@ func (s *Search) selectiveDriver(m matcher) (first driver, rest []matcher) {
 	return nil, nil
 }
 
-// runSelective is the alternative to runBitmap for a query with a selective driver.
+// runSelective evaluates the query by reading candidates from first, which has few matches, and testing
+// them against rest. It is the alternative to runBitmap.
 func (s *Search) runSelective(first driver, rest []matcher, more func() bool, visit func(n uint32, m matcher)) (done bool) {
 	var buf [candidateBatch]uint32
 	for s.cursor < s.plan.until {
@@ -66,7 +67,8 @@ func (s *Search) runSelective(first driver, rest []matcher, more func() bool, vi
 	return s.cursor >= s.plan.until
 }
 
-// visitAll calls visit for each eligible document. It returns false if it yielded.
+// visitAll calls visit for each of docs that the search may return. It returns false if the time slice
+// ended first.
 func (s *Search) visitAll(docs []uint32, more func() bool, visit func(n uint32, m matcher)) bool {
 	for _, n := range docs {
 		if !s.eligible(n) {

@@ -69,7 +69,9 @@ func (a *Aggregation) AsShard() (rows func() [][]byte) {
 			take(key, h)
 		}
 	} else if n < len(a.steps) {
-		switch next := a.steps[n].(type) { // the coordinator applies this step again after merging
+		// Sort or limit on the shard to send fewer rows. The coordinator repeats the step after
+		// merging.
+		switch next := a.steps[n].(type) {
 		case *sortStep:
 			steps = append(steps, next)
 		case *limitStep:

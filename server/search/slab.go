@@ -14,10 +14,10 @@ type slabAllocator struct {
 // slab is a slab header. The chunks follow it in memory.
 type slab struct {
 	next, prev uint32 // links in the size class's partial list
-	free       uint16 // offset in units of the first free-list chunk, or 0
-	top        uint16 // first never-allocated unit
+	free       uint16 // offset of the first free chunk in 8-byte units, or 0
+	top        uint16 // start of the never-allocated space, in 8-byte units
 	allocated  uint16 // chunks in use
-	units      uint16 // chunk size
+	units      uint16 // chunk size in 8-byte units
 }
 
 const (
@@ -79,8 +79,8 @@ func (m *arena) freeSmall(chunk uint32) {
 	}
 }
 
-// linkPartial pushes a slab onto the front of its partial list. That slab is usually the fullest, so
-// allocating from it lets the others drain.
+// linkPartial pushes a slab onto the front of its size class's list of slabs with free chunks. That
+// slab is usually the fullest, so allocating from it lets the others drain.
 func (m *arena) linkPartial(ref uint32, class int) {
 	first := &m.small.partial[class]
 	f := m.slab(ref)
@@ -90,7 +90,7 @@ func (m *arena) linkPartial(ref uint32, class int) {
 	*first = ref
 }
 
-// unlinkPartial removes a slab from its partial list.
+// unlinkPartial removes a slab from its size class's list of slabs with free chunks.
 func (m *arena) unlinkPartial(f *slab, class int) {
 	if f.next != 0 {
 		m.slab(f.next).prev = f.prev

@@ -16,14 +16,16 @@ type Snapshot struct {
 	epoch    int
 	open     bool
 	until    uint32   // first ID not visible to the snapshot
-	retained []uint32 // superseded versions that this snapshot owns
+	retained []uint32 // IDs of old document versions kept for this snapshot
 }
 
 // versions tracks an index's open snapshots and the old versions they retain.
 type versions struct {
 	snapshots []*Snapshot
 	successor map[uint32]uint32 // maps each retained ID to the ID that replaced it
-	orphans   [][]uint32        // versions owned by closed snapshots; Clean reassigns or removes them
+	// orphans holds old document versions from closed snapshots. Clean passes them to another snapshot
+	// or removes them.
+	orphans [][]uint32
 }
 
 func (v *versions) memory() int64 { return int64(len(v.successor)) * 24 }
@@ -52,7 +54,7 @@ func (s *Snapshot) Close() {
 // Retains reports whether the snapshot keeps superseded versions in memory.
 func (s *Snapshot) Retains() bool { return len(s.retained) > 0 }
 
-// RetainedMemory estimates the bytes of superseded versions.
+// RetainedMemory estimates the bytes of old document versions that are kept for snapshots.
 func (ix *Index) RetainedMemory() int64 {
 	n := len(ix.versions.successor)
 	if n == 0 {
@@ -61,7 +63,7 @@ func (ix *Index) RetainedMemory() int64 {
 	return ix.Memory() / int64(n+ix.docs.live) * int64(n)
 }
 
-// limit returns the first version that a search must ignore. s may be nil.
+// limit returns the first document ID that is too new for a search to see. s may be nil.
 func (s *Snapshot) limit(ix *Index) uint32 {
 	if s == nil {
 		return ix.docs.next
@@ -72,8 +74,8 @@ func (s *Snapshot) limit(ix *Index) uint32 {
 	return s.until
 }
 
-// retain reports whether a snapshot can see version n. If so, that snapshot becomes the version's
-// owner.
+// retain reports whether an open snapshot can see document ID n, which successor replaces. If so, n is
+// kept until that snapshot is closed.
 func (v *versions) retain(n, successor uint32) bool {
 	for _, s := range v.snapshots {
 		if n < s.until && s.until <= successor {
@@ -113,12 +115,13 @@ func (ix *Index) current(n uint32) bool {
 	return ix.docs.alive(n) && (ix.versions.successor == nil || ix.versions.successor[n] == 0)
 }
 
-// restricted reports whether live matches need a per-document eligibility check.
+// restricted reports whether the search may have to exclude live documents that match the query, so
+// that each match must be checked individually.
 func (s *Search) restricted() bool {
 	return s.ix.expiry != nil || s.o.Keys != nil || s.ix.versions.successor != nil || s.o.Snapshot != nil && s.o.Snapshot.Hidden != nil
 }
 
-// visible reports whether live version n is visible in the search's snapshot.
+// visible reports whether live document ID n is visible in the search's snapshot.
 func (s *Search) visible(n uint32) bool {
 	if all := s.ix.versions.successor; all != nil {
 		if next := all[n]; next != 0 && (next < s.plan.until || !s.ix.Has(bytes.Clone(s.ix.docs.key(n)))) {

@@ -81,9 +81,9 @@ type Speller struct {
 	epoch    int     // Index.epoch when the check started
 	pending  []*node // words left to check
 
-	// State for pending[0].
+	// State for the word being checked, pending[0].
 	stage  spellingStage
-	search *Search // counts documents
+	search *Search // counts the documents that contain a word
 	text   []rune
 	rows   []int
 	docs   map[string]int // candidate corrections and their estimated document frequencies
@@ -219,7 +219,7 @@ func (s *Speller) count(word string, fields []int, more func() bool) (docs int, 
 	return docs, true
 }
 
-// spellBatchCost is the work between yield checks, in the units of compareCost.
+// spellBatchCost is the work between checks of the time budget, in the units of compareCost.
 const spellBatchCost = 256
 
 // scanTerms scans the index's words for candidates within the edit distance.

@@ -11,7 +11,7 @@ import (
 type Stats struct {
 	Documents int // live documents
 	Versions  int // document IDs assigned so far
-	Dead      int // dead IDs that may remain in posting lists
+	Dead      int // deleted or replaced documents that may remain in posting lists
 	Terms     int
 	Postings  int
 	Lists     int64

@@ -12,7 +12,9 @@ import (
 // text follows it in memory.
 type term struct {
 	postingList
-	stem      uint32 // for a word, its stem term (0 if none); for a stem, its first word
+	// stem is, for a word, its stem's term (0 if none); for a stem, the first word indexed with that
+	// stem.
+	stem      uint32
 	fieldKind uint16 // field index and termKind; see fieldKindOf
 	size      uint16 // length of the text in bytes
 }
@@ -32,7 +34,7 @@ const (
 	kindMarker // pseudo-term that lists documents whose field is missing or empty
 )
 
-// Names of the marker terms.
+// Names of the pseudo-terms that list the documents whose field is missing or empty.
 var (
 	markerMissing = []byte("missing")
 	markerEmpty   = []byte("empty")

@@ -52,7 +52,8 @@ func (v *vectorField) detach(n uint32) (ids []uint32) {
 // maxSyncVectorDeletes is how many vectors of a document are removed from a graph immediately.
 const maxSyncVectorDeletes = 2
 
-// drop deletes detached vectors. In a graph, it defers all but the first few to purge.
+// drop deletes vectors that no longer belong to a document. Removal from an HNSW graph is slow, so all
+// but the first few are left for purge.
 func (v *vectorField) drop(ids []uint32) {
 	for i, id := range ids {
 		if i == maxSyncVectorDeletes && !v.Options().Flat {
