@@ -64,8 +64,8 @@ func (d *Dense) distances(w *scratch, row []byte, slots []uint32) []float32 {
 // prefetchDistance is how many rows ahead to prefetch.
 const prefetchDistance = 2
 
-// finishBatch converts the kernel's sums over the block-aligned prefix into distances, adding the
-// remaining bytes.
+// finishBatch converts the batch kernel's partial sums in out, which cover only bytes [0, aligned) of
+// each vector, into distances over the whole vectors.
 func (d *Dense) finishBatch(row []byte, aligned int, slots []uint32, out []float32) {
 	n := d.size
 	switch {

@@ -5,8 +5,10 @@ import (
 )
 
 const (
-	rowPage  = 256 << 10 // page size in bytes
-	linkPage = 16 << 10  // small, because an update may copy one page per neighbor
+	rowPage = 256 << 10 // page size in bytes
+	// linkPage is the page size for links. It is small because, with copy-on-write, an update may copy
+	// one page per neighbor.
+	linkPage = 16 << 10
 )
 
 // updateBudget bounds the cost of one graph update, counted as vector bytes compared plus compareBytes
@@ -37,7 +39,7 @@ type Dense struct {
 	top     int    // top layer of the entry point
 	scratch *scratch
 	// changes counts the mutations that a suspended [Query] must handle. swaps counts those that can
-	// move a vector to a higher slot.
+	// move a vector to a higher slot, where the query's downward scan would miss it.
 	changes, swaps int
 }
 
@@ -89,16 +91,17 @@ func (d *Dense) beginUpdate() {
 	d.changes++
 }
 
-// budgetedDistances is like distances, but charges the current update's budget.
+// budgetedDistances is like distances, but counts the work against the current graph update's
+// updateBudget.
 func (d *Dense) budgetedDistances(row []byte, slots []uint32) []float32 {
 	d.scratch.budget -= len(slots) * (d.width + compareBytes)
 	return d.distances(d.scratch, row, slots)
 }
 
-// overBudget reports whether the current update has exhausted its budget.
+// overBudget reports whether the current graph update has done more work than updateBudget allows.
 func (d *Dense) overBudget() bool { return d.scratch.budget < 0 }
 
-// addNode allocates empty adjacency lists for the first unlinked vector.
+// addNode allocates empty adjacency lists for the first vector that is not in the graph yet.
 func (d *Dense) addNode(layer int) {
 	p := uint32(d.linked)
 	d.linked++

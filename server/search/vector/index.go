@@ -80,7 +80,7 @@ func (x *Index) Link(more func() bool) (done bool) {
 	return x.Unlinked() == 0
 }
 
-// swap exchanges two unlinked vectors.
+// swap exchanges the slots of two vectors that are not in the graph yet.
 func (x *Index) swap(p, q uint32) {
 	d := x.d
 	row, a, b := slices.Clone(d.bytes.at(p)), *x.ids.first(p), *x.ids.first(q)

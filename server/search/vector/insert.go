@@ -70,8 +70,8 @@ func (d *Dense) dominated(n candidate, others []candidate) bool {
 	return false
 }
 
-// link links p and other, and reports whether it did. If other's list is full, it evicts its farthest
-// redundant link. That may be the new link, unless force is set.
+// link links p and other, and reports whether it did. If other's adjacency list is full, its farthest
+// redundant link is evicted. The evicted link may be the new one, unless force is set.
 func (d *Dense) link(p uint32, other candidate, layer int, force bool) bool {
 	q := other.slot()
 	links := d.links(q, layer)

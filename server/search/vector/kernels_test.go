@@ -32,7 +32,8 @@ func compareKernels[T int32 | float32 | float64](t *testing.T, r *rand.Rand, n i
 	}
 	a, b = a[n%7:], b[n%5:]
 	got, want := float64(fast(a, b)), float64(plain(a, b))
-	if math.Abs(got-want) > 1e-2*float64(n) { // each term is in the thousands
+	// The tolerance is wide because each summed term is in the thousands.
+	if math.Abs(got-want) > 1e-2*float64(n) {
 		t.Errorf("%d components of type %d: got %v, want %v", n, kind, got, want)
 	}
 }

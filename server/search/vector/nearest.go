@@ -10,7 +10,8 @@ type Search struct {
 	K     int
 	EF    int  // candidate list size, at least K; larger values improve recall
 	Exact bool // use brute force
-	// Allow, if not nil, filters results by slot. Most, if not 0, limits the nodes visited in layer 0.
+	// Allow, if not nil, filters results by slot. The Most field, if not 0, limits the nodes visited in
+	// layer 0.
 	Allow func(p uint32) bool
 	Most  int
 }
@@ -30,7 +31,8 @@ func (d *Dense) nearest(row []byte, s Search) []Match {
 	return q.matches()
 }
 
-// ownerIf adapts an optional filter to Request.Owner, with each vector as its own owner.
+// ownerIf converts an optional filter to a Request.Owner function that reports each accepted vector
+// under its own ID.
 func ownerIf(allow func(id uint32) bool) func(uint32) (uint32, bool) {
 	if allow == nil {
 		return nil

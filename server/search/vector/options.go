@@ -46,7 +46,7 @@ const (
 	LinksMax  = 4096
 	Links     = 16
 	BuildEF   = 200
-	LayersMax = 16 // above layer 0
+	LayersMax = 16 // maximum number of HNSW layers above layer 0
 )
 
 // Options configure an index and cannot be changed later.

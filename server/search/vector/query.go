@@ -10,12 +10,13 @@ type Request struct {
 	Epsilon float64 // a range search explores the graph up to Radius*(1+Epsilon)
 	EF      int     // candidate list size of a graph search, at least K
 	Exact   bool    // compare with every vector
-	Shared  bool    // an owner may have several vectors
+	Shared  bool    // an owner (such as a document) may have several vectors
 	// AllOwned promises that Owner accepts every vector present when the search starts. A graph search
 	// then calls Owner only for its results.
 	AllOwned bool
 
-	// Owner returns the owner of a vector, and false if it must not be returned.
+	// Owner maps a vector to the ID to report for it, such as its document's. It returns false to
+	// exclude the vector.
 	Owner func(id uint32) (owner uint32, ok bool)
 	// Only, if not nil, restricts the search to the vector IDs it supplies. Each call appends a batch;
 	// an empty batch marks the end.
@@ -33,13 +34,15 @@ type Query struct {
 	w         *scratch // borrowed from d until the search ends
 	row       []byte
 	phase     phase
-	cursor    int  // scans run downward; slots >= cursor are done
-	maxVisits int  // limit on visited graph nodes; 0 for unlimited
-	inRange   int  // vectors found within the radius
-	spent     int  // bytes compared since more was last called
-	bySlot    bool // the beam holds slots instead of owners; see Request.AllOwned
-	changes   int  // d.changes when the search last ran
-	swaps     int
+	cursor    int // scans run downward; slots >= cursor are done
+	maxVisits int // limit on visited graph nodes; 0 for unlimited
+	inRange   int // vectors found within the radius
+	spent     int // bytes compared since the last check of the time budget
+	// bySlot is set while graph search candidates are identified by vector slot, not yet by
+	// Request.Owner's IDs; see Request.AllOwned.
+	bySlot  bool
+	changes int // d.changes when the search last ran
+	swaps   int
 }
 
 type phase uint8
@@ -55,12 +58,12 @@ const (
 )
 
 const (
-	// yieldBytes is the vector data compared between yield checks: about 50 µs of work.
+	// yieldBytes is the vector data compared between checks of the time budget: about 50 µs of work.
 	yieldBytes = 1 << 20
 	// scanRows is the maximum batch size of a scan.
 	scanRows = 1024
-	// maxResumeResults limits the results that resume must index by owner in one step. Larger searches
-	// maintain that index from the start.
+	// maxResumeResults limits the results for which resume builds a deduplication map in one
+	// uninterruptible step. Larger searches maintain that map from the start.
 	maxResumeResults = 1 << 14
 	// comparesPerCandidate estimates a graph search's comparisons per unit of EF. If the graph has
 	// fewer vectors than it would compare, a scan is both faster and exact.
@@ -85,7 +88,8 @@ func (d *Dense) search(row []byte, r Request) *Query {
 	q.w.results.reset(r.K)
 	if r.K == 0 {
 		q.w.results.bound = float32(r.Radius)
-		if d.Metric == Cosine && r.Radius >= 2 { // see clamp
+		// Accept every vector: rounding can put a cosine distance above its maximum of 2.
+		if d.Metric == Cosine && r.Radius >= 2 {
 			q.w.results.bound = float32(math.Inf(1))
 		}
 	}
@@ -236,7 +240,9 @@ func (q *Query) beginWalk() {
 	if w.beam.reset(q.r.EF); q.r.Shared {
 		w.beam.allowRepeats()
 	}
-	q.bySlot = q.r.AllOwned && !q.r.Shared && q.r.K > 0 && q.r.EF <= scanRows // EF is bounded because resolveOwners cannot yield
+	// Defer the Owner calls only for a small EF, because resolveOwners makes them all without yielding
+	// to other clients.
+	q.bySlot = q.r.AllOwned && !q.r.Shared && q.r.K > 0 && q.r.EF <= scanRows
 	if q.d.linked > 0 {
 		start := q.d.descend(w, q.row, 0)
 		w.markVisited(start.slot())
@@ -293,7 +299,8 @@ func (q *Query) admit(dist float32, p uint32) {
 	}
 	e, beam := rankAt(distance, owner), &q.w.beam
 	if q.r.K > 0 && dist == beam.bound && beam.len() == beam.limit && e.before(beam.heap[0]) == 0 {
-		return // otherwise the search would visit all copies of a vector
+		// Skip a tie with the worst candidate, or the search would visit all duplicates of a vector.
+		return
 	}
 	if q.w.next.push(makeCandidate(dist, p)); q.w.next[0].slot() == p {
 		prefetchLinks(q.d.base.at(p))
@@ -301,7 +308,8 @@ func (q *Query) admit(dist float32, p uint32) {
 	beam.offer(e)
 }
 
-// resolveOwners replaces the slots in the beam with their owners.
+// resolveOwners converts the graph search's candidates from vector slots to the IDs that Request.Owner
+// returns.
 func (q *Query) resolveOwners() {
 	if !q.bySlot {
 		return
@@ -317,8 +325,8 @@ func (q *Query) resolveOwners() {
 	}
 }
 
-// endWalk falls back to a scan if the search ran out of candidates before finding EF owners. Part of
-// the graph may be unreachable, as happens with many duplicate vectors.
+// endWalk falls back to a full scan if the graph search ran out of candidates before finding EF
+// distinct results. Part of the graph may be unreachable, as happens with many duplicate vectors.
 func (q *Query) endWalk() {
 	switch {
 	case q.w.beam.len() < q.r.EF && (q.maxVisits == 0 || len(q.w.visited) < q.maxVisits):
@@ -330,13 +338,16 @@ func (q *Query) endWalk() {
 	}
 }
 
-// rankBytes is the cost of ranking or reporting one result, in bytes compared.
+// rankBytes is the cost of ranking or reporting one result, expressed as the vector bytes that could be
+// compared in the same time.
 const rankBytes = 4096
 
 func (q *Query) merge() {
 	beam := &q.w.beam
 	for ; len(beam.heap) > 0 && q.spent < yieldBytes; q.spent += rankBytes {
-		last := len(beam.heap) - 1 // offer discards stale entries in favor of current ones
+		// The heap may hold superseded distances for a result. They are harmless: offer keeps only the
+		// smallest.
+		last := len(beam.heap) - 1
 		e, ok := beam.heap[last], true
 		if beam.heap = beam.heap[:last]; float32(e.distance()) > q.w.results.bound {
 			continue

@@ -5,7 +5,8 @@ import (
 	"math/bits"
 )
 
-// ranked is an owner and its distance, encoded as an order-preserving integer. NaN sorts last.
+// ranked is a result's ID (see Request.Owner) and its distance, encoded as an order-preserving integer.
+// NaN sorts last.
 type ranked struct {
 	key   uint64
 	owner uint32
@@ -30,12 +31,13 @@ func (r ranked) before(o ranked) int {
 	return int(borrow)
 }
 
-// ranking is a bounded top-k heap of the nearest owners.
+// ranking is a bounded top-k heap of the nearest results.
 type ranking struct {
 	limit int
 	heap  []ranked // max-heap by distance
-	// keys maps each owner to its current key. Heap entries with another key are stale and are deleted
-	// lazily; the root is never stale. keys is nil while owners cannot repeat.
+	// keys maps each result ID (owner) to its current encoded distance. Heap entries with another
+	// distance are stale and are deleted lazily; the root is never stale. keys is nil while IDs cannot
+	// repeat.
 	keys map[uint32]uint64
 	// bound is the largest distance that can still be admitted, rounded to float32. It is +Inf until
 	// the ranking is full.
@@ -46,7 +48,7 @@ func (r *ranking) reset(limit int) {
 	*r = ranking{limit: limit, heap: r.heap[:0], bound: float32(math.Inf(1))}
 }
 
-// allowRepeats enables deduplication, keeping each owner's smallest distance.
+// allowRepeats lets a result ID be offered more than once, keeping only its smallest distance.
 func (r *ranking) allowRepeats() {
 	if r.keys == nil {
 		r.keys = make(map[uint32]uint64, len(r.heap))
@@ -87,7 +89,7 @@ func (r *ranking) offer(e ranked) {
 	}
 }
 
-// pop removes the farthest owner.
+// pop removes and returns the farthest result.
 func (r *ranking) pop() ranked {
 	first := r.heap[0]
 	r.dropFirst()

@@ -19,7 +19,8 @@ const (
 	chunkBytes   = 64 << 10
 )
 
-// fingerprint identifies a row across processes. A collision only costs recall.
+// fingerprint hashes a stored vector, to match it to its saved graph node in another process. A
+// collision only lowers search recall.
 func fingerprint(row []byte) uint64 {
 	return uint64(checksum(row))<<32 | uint64(crc32.ChecksumIEEE(row))
 }
@@ -66,10 +67,12 @@ type savedGraph struct {
 	bytes   int64
 	decoded int // number of chunks decoded
 	nodes   []savedNode
-	first   map[uint64]uint32 // fingerprint → 1 + index of the first unmatched node
-	limit   int               // slots >= limit have no saved node; -1 until restoring starts
-	adopted int               // number of nodes matched to a vector
-	checked int               // number of nodes examined by repair
+	// first maps a vector's fingerprint to 1 + the index of its first saved node that is not yet
+	// matched to a vector.
+	first   map[uint64]uint32
+	limit   int // slots >= limit have no saved node; -1 until restoring starts
+	adopted int // number of nodes matched to a vector
+	checked int // number of nodes examined by repair
 }
 
 type savedNode struct {
@@ -217,7 +220,8 @@ func (x *Index) adopt() {
 	s.adopted++
 }
 
-// slotOf returns the current slot of a matched node's vector. Only a deletion can have moved it.
+// slotOf returns the current slot of the vector that was matched to a saved node. Only a deletion can
+// have moved the vector since.
 func (x *Index) slotOf(node *savedNode) (p uint32, ok bool) {
 	if int(node.slot) < x.d.n && *x.ids.first(node.slot) == node.id {
 		return node.slot, true
