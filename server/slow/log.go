@@ -19,7 +19,7 @@ const (
 type Log struct {
 	cfg *config.Config
 	entries
-	requests, replies entries // see AddSizes
+	requests, replies entries // COMMANDLOG's large-request and large-reply logs
 }
 
 // entries is one bounded log.
@@ -35,7 +35,7 @@ type Entry struct {
 	Args       [][]byte // copied and truncated when logged
 	Addr, Name string   // client address and name
 	id         int64
-	value      int64 // microseconds or bytes
+	value      int64 // microseconds in the slow log, bytes in the other logs
 }
 
 // NewLog returns an empty Log that follows later changes to cfg.
