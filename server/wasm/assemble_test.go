@@ -32,7 +32,7 @@ func imported(name string) uint32 {
 	return uint32(slices.IndexFunc(hostFuncs(), func(f hostFunc) bool { return f.name == name }))
 }
 
-func localFunc(n int) uint32 { return uint32(len(hostFuncs())-1) + uint32(n) } // $poll is not imported
+func localFunc(n int) uint32 { return uint32(len(hostFuncs())-1) + uint32(n) } // all imports but $poll
 
 func (s source) file() []byte {
 	var types, imports, funcs, exports, code []byte

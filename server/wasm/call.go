@@ -19,7 +19,7 @@ type call struct {
 
 	hostErr      error // first error from the host; the command fails with it
 	hostErrCount int
-	bytesCopied  int          // since the last copy-triggered poll
+	bytesCopied  int          // by host functions, since copying last triggered a poll
 	output       replyBuilder // the module's reply
 	reply        []byte       // reply of the module's last nested command
 	callArgs     [][]byte

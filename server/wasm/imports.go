@@ -220,10 +220,12 @@ func (p *Program) put(m memory, s []uint64) {
 	p.copied(len(data))
 }
 
-// copyBytesPerPoll is the number of bytes that host functions may copy between polls.
+// copyBytesPerPoll is how many bytes host functions may copy before asking the server whether the
+// module may continue.
 const copyBytesPerPoll = 4 << 20
 
-// copied accounts for n bytes copied by a host function, which take time but consume no fuel.
+// copied counts n bytes copied by a host function toward the next poll of the server. Copying takes
+// time that the module's fuel (instruction) counter does not see.
 func (p *Program) copied(n int) {
 	if p.call.bytesCopied += n; p.call.bytesCopied >= copyBytesPerPoll {
 		p.call.bytesCopied = 0
@@ -309,8 +311,8 @@ func (p *Program) command(m memory, s []uint64) {
 
 // The kinds of replies.
 const (
-	replyInt    = 'i' // eight bytes
-	replyDouble = 'd' // eight bytes
+	replyInt    = 'i' // data is an 8-byte integer
+	replyDouble = 'd' // data is an 8-byte float
 	replyString = '$'
 	replyStatus = '+'
 	replyError  = '-'
@@ -375,7 +377,8 @@ func (p *Program) reply(m memory, s []uint64) {
 // block(ms) blocks the command on its keys. It is re-executed when one of them changes.
 func (p *Program) block(_ memory, s []uint64) {
 	p.host()
-	if p.call.wait = int64(s[0]); p.call.wait < 0 { // a deadline that has passed
+	// A negative timeout has already expired. Wait 1 ms, since 0 would mean forever.
+	if p.call.wait = int64(s[0]); p.call.wait < 0 {
 		p.call.wait = 1
 	}
 }
@@ -409,8 +412,8 @@ func (p *Program) log(level int, text string) {
 	}
 }
 
-// poll is called with the current call depth whenever the fuel runs out. It polls the server at most
-// once per millisecond.
+// poll is called with the current call depth whenever the module's injected fuel counter reaches zero.
+// At most once per millisecond, it asks the server whether the module may continue.
 func (p *Program) poll(depth uint32) {
 	if depth > maxCallDepth {
 		trap(errors.New("stack overflow"))

@@ -60,7 +60,7 @@ func (p *Program) start(check func() error) (in instance, err error) {
 	return in, nil
 }
 
-// use makes in the current instance.
+// use installs the given instance as the current one.
 func (p *Program) use(in instance) {
 	p.instance, p.memoryBytes = in, 0
 	if in.Module != nil {
@@ -86,7 +86,7 @@ type renewal struct {
 	err   error
 }
 
-// The states of a renewal.
+// States of the background replacement of a crashed instance.
 const (
 	idle     int32 = iota
 	renewing       // an instance is being created

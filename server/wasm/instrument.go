@@ -88,7 +88,8 @@ func instrument(file []byte, all []section, memory int) ([]byte, error) {
 		if s == nil && id != typeSection && id != importSection && id != globalSection {
 			continue
 		}
-		if s == nil { // needed for $poll and $fuel
+		// Create the missing section: the injected $poll import and $fuel global need it.
+		if s == nil {
 			s = &section{id: id, body: []byte{0}}
 		}
 		body, fault := c.section(s)
@@ -195,7 +196,8 @@ func (c *instrumenter) functionTypes(r *reader) []byte {
 // noResult is the type of a block without results.
 const noResult = 0x40
 
-// remapFunc returns a function's index after $poll has been inserted.
+// remapFunc returns a function's new index, given that the injected $poll import shifts the module's
+// own functions by one.
 func (c *instrumenter) remapFunc(function uint32) uint32 {
 	if function < c.imported {
 		return function

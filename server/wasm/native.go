@@ -41,7 +41,8 @@ func familiesIn(file []byte, builtins []string) map[string]int {
 			return counts
 		}
 		at += next
-		// Names may be adjacent, with no separator.
+		// Command names in the binary may be adjacent, with no separator, so examine a fixed span on
+		// each side of the dot.
 		const longest = 32
 		before := bytes.ToUpper(file[max(at-longest, 0):at])
 		after := bytes.ToUpper(file[at+1 : min(at+1+longest, len(file))])

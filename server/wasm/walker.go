@@ -65,7 +65,8 @@ func (w *walker) function(block []byte) {
 	if w.r.err == nil && w.r.left() > 0 {
 		w.r.fail("trailing bytes after a function body")
 	}
-	if w.calls { // leaf functions cannot recurse, so they need no prologue
+	// A function without calls cannot recurse, so it needs no fuel check or depth tracking on entry.
+	if w.calls {
 		w.head = append(append(append(w.head, w.fuelCheck...), w.enter...), block...)
 		w.out = append(w.out, w.leave...)
 	}
