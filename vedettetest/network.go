@@ -43,7 +43,8 @@ func newNetwork(t testing.TB) *network {
 	return w
 }
 
-// inBubble reports whether t runs in a testing/synctest bubble, where t.Deadline panics.
+// inBubble reports whether t runs in a testing/synctest bubble. It relies on t.Deadline panicking
+// there.
 func inBubble(t testing.TB) (yes bool) {
 	defer func() { yes = recover() != nil }()
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
@@ -112,8 +113,8 @@ func (w *network) dial(from dialFunc) dialFunc {
 	}
 }
 
-// dialExternal connects a simulated host to a real address. It proxies through the clients host, so
-// that injected faults still apply.
+// dialExternal connects a simulated host to a real address. It proxies through the simulated host
+// w.clients, so that injected faults still apply.
 func (w *network) dialExternal(ctx context.Context, network, addr string, from dialFunc) (net.Conn, error) {
 	other, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {

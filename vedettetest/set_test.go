@@ -17,7 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
-// withSet runs f with a set in virtual time.
+// withSet runs f in virtual time with a master, its replicas and their sentinels.
 func withSet(t *testing.T, o vedettetest.SetOptions, f func(t *testing.T, set *vedettetest.Set)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(t, vedettetest.StartSet(t, o)) })
