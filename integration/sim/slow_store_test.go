@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// slowFsyncs sets the duration of an fsync on all sentinels. A write is two fsyncs.
+// slowFsyncs sets the duration of an fsync on all sentinels. One Raft store write takes two fsyncs.
 func (c *cluster) slowFsyncs(d time.Duration) {
 	for _, s := range c.sentinels {
 		s.disk.SetDelay(2 * d)
@@ -90,7 +90,8 @@ func TestRestartAloneAfterSwitch(t *testing.T) {
 			s.kill()
 		}
 		c.slowFsyncs(0)
-		for _, s := range append(c.sentinels[:3:3], c.sentinels[0]) { // also after it has rewritten sentinel.conf
+		// The first sentinel restarts twice, to check it again after it has rewritten sentinel.conf.
+		for _, s := range append(c.sentinels[:3:3], c.sentinels[0]) {
 			s.start()
 			c.client.drop(s.addr())
 			time.Sleep(time.Second)
@@ -108,7 +109,7 @@ func TestShutdownWithHungDisk(t *testing.T) {
 		time.Sleep(quietPeriod)
 		s := c.leader()
 		s.disk.SetDelay(hungDiskDelay)
-		time.Sleep(2 * time.Second) // let it block while storing replication progress
+		time.Sleep(2 * time.Second) // let the leader block while storing replication progress
 		s.proc.cancel(nil)
 		select {
 		case <-s.proc.done:

@@ -114,7 +114,9 @@ func TestStaleSDownDeposesNoMaster(t *testing.T) {
 			t.Parallel()
 			withUncheckedCluster(t, uint64(i), func(c *cluster) {
 				c.throttle(s)
-				extra := c.extraSentinels(4, 2, fmt.Sprintf(sentinelConf, "10.0.1.2")) // monitor a replica's address under the same master name
+				// The extra sentinels are configured with a replica's address, under the same master
+				// name.
+				extra := c.extraSentinels(4, 2, fmt.Sprintf(sentinelConf, "10.0.1.2"))
 				defer killSentinels(extra)
 				c.awaitReply(settleTime, extra[1].addr(), "INFO raft", "raft_voters:5")
 				c.awaitReply(s, c.sentinels[0].addr(), fmt.Sprint("SENTINEL SET m quorum ", o.quorum), "OK")
@@ -123,7 +125,9 @@ func TestStaleSDownDeposesNoMaster(t *testing.T) {
 				if time.Sleep(6 * s); c.events.count(0, "+switch-master") > 0 {
 					c.t.Fatal("a healthy master was deposed")
 				}
-				if o.how != "servers" { // in that case, aborted attempts delay the next failover
+				// A real master failure must still cause a prompt failover. The "servers" outage is
+				// exempt, because its aborted failover attempts delay the next one.
+				if o.how != "servers" {
 					c.net.Isolate("10.0.1.1")
 					c.awaitEvent("failover", 3*s/2, c.events.expect("+switch-master"))
 				}

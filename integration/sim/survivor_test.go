@@ -17,8 +17,8 @@ func (s *sentinelNode) wipe() {
 	s.configure()
 }
 
-// loseMajority wipes all sentinels but one and recovers in a randomly chosen way. meanwhile runs while
-// there is no quorum.
+// loseMajority wipes all sentinels but one, then recovers the sentinel cluster in a randomly chosen
+// way. It calls the meanwhile function while there is no quorum.
 func (c *cluster) loseMajority(r *rand.Rand, meanwhile func()) {
 	i := r.IntN(3)
 	survivor, lost := c.sentinels[i], slices.Delete(slices.Clone(c.sentinels), i, i+1)
