@@ -124,7 +124,7 @@ func TestCheck(t *testing.T) {
 		{"+get %W~a", "get r:a", "key a"},
 		{"+getset %R~a", "getset b:a", "key a"},
 		{"+getset %R~a %W~a", "getset b:a", allowed},
-		{"+getset %R~a* %W~*a", "getset b:a", "key a"}, // one pattern has to allow both
+		{"+getset %R~a* %W~*a", "getset b:a", "key a"}, // one pattern must allow both read and write
 		{"+get ~a*", "get r:ab r:b", "key b"},
 		{"+publish", "publish c:x", "channel x"},
 		{"+publish &x*", "publish c:xy", allowed},
@@ -133,7 +133,7 @@ func TestCheck(t *testing.T) {
 		{"(+get ~a) (+set ~b)", "get r:a", allowed},
 		{"(+get ~a) (+set ~b)", "set w:b", allowed},
 		{"(+get ~a) (+set ~b)", "set w:a", "key a"},
-		{"+get ~a (+get ~b)", "get r:b r:c", "key c"}, // the closest match is reported
+		{"+get ~a (+get ~b)", "get r:b r:c", "key c"}, // the denial comes from the selector that matched the most keys
 		{"+@all ~* &*", "publish c:x", allowed},
 	} {
 		us := New(table)
@@ -154,7 +154,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// request reads "name arg r:key w:key b:key c:channel p:pattern".
+// request builds a Request from a command line in which prefixes mark keys (r: read, w: written, b:
+// both), channels (c:) and channel patterns (p:).
 func request(table *Commands, text string) *Request {
 	words := strings.Fields(text)
 	r := &Request{ID: table.ID(words[0])}

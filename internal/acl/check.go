@@ -36,7 +36,8 @@ type Channel struct {
 // Reason says what was denied.
 type Reason int
 
-// Denial reasons. If selectors fail for different reasons, the highest is reported.
+// Denial reasons. If a user's selectors deny a request for different reasons, the reason with the
+// highest value is reported.
 const (
 	Allowed Reason = iota
 	DeniedCommand

@@ -60,7 +60,7 @@ func (d *databases) allows(index int) bool {
 	return found
 }
 
-// rule returns the rule that sets d.
+// rule formats d as an ACL rule.
 func (d *databases) rule() string {
 	switch {
 	case !d.restricted:

@@ -272,7 +272,7 @@ func (e *Env) setUser(args [][]byte) error {
 	case err != nil:
 		return resp.NewError("ERR Error in ACL SETUSER modifier " + err.Error())
 	}
-	if known { // a new user has no connections
+	if known { // a newly created user has no connections to recheck
 		e.Changed(u)
 	}
 	e.Out.Status("OK")

@@ -25,7 +25,8 @@ type Line struct {
 	Rules []string
 }
 
-// The text matches Redis.
+// errUsersAndACLFile rejects a configuration with both user directives and an aclfile. The text matches
+// Redis.
 var errUsersAndACLFile = errors.New("Configuring Redis with users defined in redis.conf and at the same setting " +
 	"an ACL file path is invalid. This setup is very likely to lead to configuration errors and " +
 	"security holes, please define either an ACL file or declare users directly in your redis.conf, " +

@@ -26,7 +26,7 @@ type permissions struct {
 	external                      []*externalPassword
 	root                          *selector
 	others                        []*selector
-	unlimited                     bool // root allows everything
+	unlimited                     bool // the root selector allows everything
 }
 
 // Name returns the user's name.
@@ -184,7 +184,8 @@ func (p *permissions) flags() []string {
 	return append(words, "sanitize-payload")
 }
 
-// describe is the line of ACL LIST, without "user" and the name. alldbs is included only on request.
+// describe returns the user's ACL LIST line, without "user" and the name. It includes the "alldbs" rule
+// only if alldbs is true.
 func (p *permissions) describe(alldbs bool) string {
 	words := p.words(alldbs)
 	for _, s := range p.others {
@@ -200,7 +201,8 @@ func (p *permissions) fileText() string {
 		plain := strings.Join(s.words(false), " ")
 		inner := quoteAll(s.words(false))
 		if inner != plain || strings.ContainsAny(plain, "()") {
-			text += " " + conf.Quote("("+inner+")") // selector contents are split again, so quote twice
+			// Loading splits the line and then the selector's contents, so both levels need quoting.
+			text += " " + conf.Quote("("+inner+")")
 			continue
 		}
 		text += " (" + inner + ")"
