@@ -18,11 +18,11 @@ const (
 	SearchIndex     DefinitionKind = "search index"
 )
 
-// Definitions holds the content of a node's definitions, by kind and name. A kind that could not be read is absent.
-// An empty content is not compared.
+// Definitions holds the content of a node's ACL users and other state that is not propagated between
+// shards, by kind and name. A kind that could not be read is absent. An empty content is not compared.
 type Definitions map[DefinitionKind]map[string]string
 
-// Difference is a definition that is not the same on all nodes.
+// Difference is a definition, such as an ACL user, that is not the same on all cluster nodes.
 type Difference struct {
 	Kind    DefinitionKind
 	Name    string
@@ -95,7 +95,8 @@ func compareDefinition(nodes []*ClusterNode, kind DefinitionKind, name string) D
 	return d
 }
 
-// checkDefinitions reports definitions that are missing on some nodes or differ between nodes.
+// checkDefinitions reports definitions, such as ACL users, that are missing on some nodes or differ
+// between nodes.
 func (ck *clusterChecker) checkDefinitions() {
 	for _, d := range CompareDefinitions(ck.c.Nodes) {
 		switch {

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// Sentinels drop a dead peer after a minute by default, if minSentinels remain.
+	// peerCleanup is the default time after which sentinels drop a dead peer, provided that at least
+	// minSentinels remain.
 	peerCleanup  = time.Minute
 	minSentinels = 3
 )

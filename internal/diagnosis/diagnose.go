@@ -80,8 +80,8 @@ func (ck *checker) report(kind, about, cause string) *Finding {
 	return found
 }
 
-// findingFor returns the first finding about addr that is not a hint. It falls back to explainedBy, and
-// may return nil.
+// findingFor returns the first finding about addr that affects the health status. It falls back to the
+// root cause in explainedBy, and may return nil.
 func (ck *checker) findingFor(addr string) *Finding {
 	i := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.About == addr && addr != "" && f.Health > Healthy })
 	if i < 0 {

@@ -36,10 +36,12 @@ type Facts struct {
 	Last       *Attempt // the most recent finished failover, or nil
 	Failovers  int      // number of automatic failovers in the last hour
 	Unrecorded bool     // the sentinels keep no failover history
-	// Losses are the records of the last [LossWindow] that lost writes or may have, newest first.
+	// Losses are the failovers and other history records within the last [LossWindow] in which writes
+	// were or may have been lost, newest first.
 	Losses []Attempt
-	// Awaited are the servers that have, or may have, newer data than any that could be master now, best
-	// first. The sentinels continue without them after AwaitedFor; 0: only when an operator decides.
+	// Awaited lists the servers that the sentinels wait for, best first, because they may have newer
+	// data than any server that could be master now. The wait ends after AwaitedFor or, if that is 0,
+	// when an operator decides.
 	Awaited    []string
 	AwaitedFor time.Duration
 	Proxies    []Proxy `json:",omitempty"`
@@ -49,7 +51,7 @@ type Facts struct {
 type Proxy struct {
 	ID       string `json:"id"`
 	Addr     string `json:"addr"`
-	ReadPort int    `json:"read_port"` // 0 if it has none
+	ReadPort int    `json:"read_port"` // port for read-only clients; 0 if disabled
 	Version  string `json:"version"`
 	Master   string `json:"master"` // host:port to which it routes clients; empty if unknown
 	Clients  int    `json:"clients"`
@@ -70,7 +72,9 @@ const (
 	Forming    = "forming"     // the sentinel cluster is not formed yet; Text says what it waits for
 	NoMajority = "no-majority" // a majority of the sentinels is unreachable
 	Outvoted   = "outvoted"    // passive mode: at least half of the sentinels are Redis Sentinels
-	Standby    = "standby"     // another sentinel cluster supervises the servers as Text (empty while checking)
+	// Another sentinel cluster supervises the servers. Reason.Text is the master's name there, or empty
+	// while this is being checked.
+	Standby    = "standby"
 	HighQuorum = "high-quorum" // the quorum exceeds the number of sentinels
 )
 
@@ -103,8 +107,8 @@ type Server struct {
 	OtherSet      string        // another replica set whose master is at this address
 	Newer         string        // whichever of Facts.Name and OtherSet was added later
 	Raised        time.Duration // time until a manually promoted replica is demoted again
-	Copy          string        // why the server is not in the in-sync set: a Copy* code
-	HadAll        bool          // the server was in the in-sync set
+	Copy          string        // a Copy* code: why the server is not an in-sync replica
+	HadAll        bool          // the server was in the in-sync set, so it had all acknowledged writes
 	LinkUp        bool          // the replica's link to its master is up
 	LinkDown      time.Duration // how long that link has been down; negative if never up
 	Syncing       bool
@@ -118,7 +122,7 @@ type Server struct {
 	Refusal string
 }
 
-// Codes of [Server.Copy].
+// Codes of [Server.Copy]: why a server is not an in-sync replica in no-loss mode.
 const (
 	CopyUnavailable  = "away"    // the server is faulty or unresponsive
 	CopyUnsupported  = "old"     // its version does not support no-loss mode
@@ -134,10 +138,11 @@ type Copies struct {
 	State   string // starting, safe, degraded, blocked or superseded, as in SENTINEL MASTER
 	Need    int    // servers that must acknowledge a write, including the master
 	Have    int
-	Prefer  bool // no-loss-prefer availability
+	Prefer  bool // no-loss-prefer is set to "availability"
 	Pending bool // the master has not entered no-loss mode yet
-	// In the superseded state, NeverLed means that no sentinel has ever activated the master, and Led
-	// means that these sentinels were in control until others took over.
+	// NeverLed and Led apply if State is "superseded": this sentinel cluster does not control no-loss
+	// mode. NeverLed means that no sentinel has ever activated the master. Led means that this cluster
+	// was in control until another took over.
 	NeverLed, Led bool
 }
 
@@ -145,12 +150,12 @@ type Copies struct {
 type Attempt struct {
 	ID         uint64
 	Old, New   string
-	By         string // the failover leader
-	Step       string // claimed, selected or switched
+	By         string // the sentinel that runs the failover
+	Step       string // failover phase: claimed, selected or switched
 	Manual     bool
 	Outcome    string
 	Since      time.Duration // time since the start, or since the end if finished
-	Lost       int64         // bytes of the replication stream, at least; 0: proven lossless; -1: unknown
+	Lost       int64         // lower bound on lost replication bytes; 0: proven lossless; -1: unknown
 	Repeats    int
 	EndedAt    time.Time
 	SwitchedAt time.Time // when New took over; zero if it did not

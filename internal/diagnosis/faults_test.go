@@ -271,7 +271,8 @@ func replicaFaults() []faultCase {
 			kind: "cluster", cause: "The master 10.0.0.1:6379 is a node of a Redis Cluster", advice: "run vedette cluster free"},
 		{name: "diverged replica in a Redis Cluster", edit: func(f *Facts) {
 			f.Name, f.Cluster, f.Replicas[0].Info.SkippedCommands = "m/1", "m", 3
-			f.Master.Info.Cluster, f.Replicas[0].Info.Cluster = true, true // just joined, so not supervised yet
+			// Info.Supervised stays false, as on nodes that have just joined the cluster.
+			f.Master.Info.Cluster, f.Replicas[0].Info.Cluster = true, true
 		}, kind: "differs", cause: "The replica 10.0.0.2:6379 could not execute 3 commands",
 			advice: "full sync: vedette cluster remove 10.0.0.2:6379; vedette cluster add --replica 10.0.0.1:6379 10.0.0.2:6379"},
 		{name: "pointed to another master", edit: func(f *Facts) {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Health is a health status. Its numeric value is the exit status of `vedette status`.
+// Health is the status of a replica set or cluster, and the severity of a finding. Its numeric value is
+// the exit status of `vedette status`.
 type Health int
 
 // Values of [Health], in order of increasing severity.
@@ -100,7 +101,8 @@ func Merge(found []Finding) []Finding {
 			covered[addr] = true
 		}
 	}
-	// A replica set with no server on the host reports only the sentinel there.
+	// Drop findings about an unresponsive sentinel if its whole host is already reported. They come
+	// from replica sets with no data server on that host.
 	merged = slices.DeleteFunc(merged, func(f Finding) bool { return f.Kind == "sentinel-silent" && covered[f.About] })
 	Sort(merged)
 	return merged

@@ -10,7 +10,8 @@ import (
 
 // Findings about servers whose data is older or newer than the set's, or has diverged from it.
 
-// Values of [Info.Guard] that need attention. The others are "off" and "on".
+// Values of [Info.Guard], a server's protection against data loss after a master restart, that need
+// attention. The others are "off" and "on".
 const (
 	GuardWaiting     = "waiting"     // a master accepts no writes until a sentinel confirms it
 	GuardUnconfirmed = "unconfirmed" // a master accepts writes because confirmation timed out
@@ -44,15 +45,15 @@ func (ck *checker) acceptDataCommand(addr string) string {
 	return ck.sentinelCommand("ACCEPT-DATA %s %s %s", ck.name(), ShellQuote(hostOf(addr)), portOf(addr))
 }
 
-// keepMasterAdvice explains how to keep a rolled-back master. Commands that choose between datasets
-// appear only in the advice text, because [Finding.Commands] are steps to run in order, not
-// alternatives.
+// keepMasterAdvice explains how to keep a master that restarted with older data. Commands that choose
+// between datasets appear only in the advice text, because [Finding.Commands] are steps to run in
+// order, not alternatives.
 func (ck *checker) keepMasterAdvice() string {
 	return "To keep the master's data and discard newer writes: " + ck.acceptDataCommand(ck.f.Master.Addr) + "."
 }
 
-// checkAwaited reports the servers that the sentinels are waiting for, unless the master's finding
-// already lists them.
+// checkAwaited reports the servers whose possibly newer data the sentinels are waiting for, unless the
+// master's finding already lists them.
 func (ck *checker) checkAwaited() {
 	if len(ck.f.Awaited) == 0 {
 		return
@@ -73,7 +74,7 @@ func (ck *checker) awaitedText() string {
 	switch {
 	case ck.f.AwaitedFor <= 0:
 		return text + " They continue only when that data is available or an operator decides."
-	case ck.f.suppressed() || ck.f.Undecided.Code != "": // the timeout alone would not end the wait
+	case ck.f.suppressed() || ck.f.Undecided.Code != "": // no countdown: failover is blocked anyway
 		return text
 	}
 	return text + " In " + FormatDuration(ck.f.AwaitedFor) + " they continue without that data."
@@ -87,7 +88,8 @@ func (ck *checker) awaitedAdvice() string {
 	return advice + "choose the server whose data to keep: " + ck.acceptDataCommand("HOST:PORT")
 }
 
-// recoveryAdvice says how to make the data of an awaited server available.
+// recoveryAdvice says how to recover the server at addr, whose possibly newer data the sentinels are
+// waiting for.
 func (ck *checker) recoveryAdvice(addr string) string {
 	servers := append([]Server{ck.f.Master}, ck.f.Replicas...)
 	var s Server // a server that is no longer listed counts as unreachable
@@ -109,7 +111,8 @@ func (ck *checker) recoveryAdvice(addr string) string {
 	return "Check the log file of " + addr + "."
 }
 
-// checkGuard reports the state of a master's startup gate or a replica's guard.
+// checkGuard reports a master that no sentinel has confirmed since it started, or a replica that
+// refuses to sync because its master lacks some of its data.
 func (ck *checker) checkGuard(s *Server, subject string) {
 	switch s.Info.Guard {
 	case GuardWaiting:

@@ -59,7 +59,7 @@ func TestLineageFindings(t *testing.T) {
 func TestResynchronizedVedetteIsHealthy(t *testing.T) {
 	f := healthyFacts()
 	f.Replicas[0].setInfo("vedette_version:1\r\nvedette_guard:on\r\nunexpected_error_replies:2")
-	f.Master.setInfo("unexpected_error_replies:2") // from its time as a replica
+	f.Master.setInfo("unexpected_error_replies:2") // left over from when the master was a replica
 	if found := Diagnose(f); len(found) > 0 {
 		t.Errorf("%+v", found)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// LossWindow is how long a loss is reported after it was recorded or measured.
+// LossWindow is how long lost writes are reported after the loss was recorded or measured.
 const LossWindow = time.Hour
 
 // Outcomes of history records in which the master kept its role. They are not failovers.
@@ -17,14 +17,14 @@ const (
 )
 
 // Kinds of findings about past data loss. Their severity is Healthy, because the health status
-// describes current service and scripts wait on it. Unlike hints, they are shown next to the health
-// status.
+// describes current service and scripts wait on it. Unlike other Healthy findings, they are shown next
+// to the health status.
 const (
 	kindWritesLost  = "writes-lost"
 	kindLossUnknown = "loss-unknown"
 )
 
-const maxLossesListed = 3 // per finding
+const maxLossesListed = 3 // data loss events listed in one finding
 
 // RescueAdvice says where lost writes may still be found.
 const RescueAdvice = "Vedette servers save a rescue file before discarding writes: look for dump.rdb.alone-* in the data directory of every server, including the replicas, and read it with vedette rdb json FILE."
@@ -48,7 +48,8 @@ func Loss(bytes int64) string {
 	return "at least " + FormatSize(bytes) + " lost"
 }
 
-// Rollback describes a record for which [KeepsMaster] is true, as a sentence without the final period.
+// Rollback describes a history record in which writes may have been lost without a failover (see
+// [KeepsMaster]), as a sentence without the final period.
 func Rollback(outcome, server string) string {
 	switch outcome {
 	case Restored:
@@ -59,7 +60,7 @@ func Rollback(outcome, server string) string {
 	return "The master " + server + " restarted"
 }
 
-// LossTotal sums up history records that are not proven lossless.
+// LossTotal sums up the data loss of failovers and other history records that are not proven lossless.
 type LossTotal struct {
 	Bytes   int64 `json:"bytes"`   // lower bound, in bytes of the replication stream
 	Unknown int   `json:"unknown"` // number of records whose loss is unknown

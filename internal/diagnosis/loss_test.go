@@ -7,7 +7,7 @@ import (
 
 func TestLossListedAfterHealthStatus(t *testing.T) {
 	f := healthyFacts()
-	f.Held.Code = Interval // another hint, which must not come first
+	f.Held.Code = Interval // adds a hint, which must be listed after the data loss
 	f.Losses = []Attempt{{ID: 4, Old: "10.0.0.3:6379", New: "10.0.0.1:6379", Lost: 2048, SwitchedAt: f.At}}
 	lines := Lines(f)
 	if !strings.HasPrefix(lines[0], "m is healthy") || !strings.Contains(lines[1], "at least 2.0 KB") || !strings.Contains(lines[1], "dump.rdb.alone-*") {

@@ -92,7 +92,9 @@ func (ck *checker) reportNoQuorum() {
 	if found.Code = NoQuorum; kind == HighQuorum && f.Undecided.Code == Forming {
 		found.advise("Start the remaining sentinels. If there are none, lower the quorum on each", ck.broadcastCommands(fmt.Sprintf("SENTINEL SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1))...)
 	}
-	if kind == Forming && f.Master.Trend.BadLogins >= authFailuresWarn { // sentinels discover each other through the master
+	// Sentinels discover each other through the master, so a wrong auth-pass keeps them from forming a
+	// cluster.
+	if kind == Forming && f.Master.Trend.BadLogins >= authFailuresWarn {
 		found.Cause += " The master reports repeated authentication failures, possibly from other sentinels."
 		host := cmp.Or(f.Master.authFailureHost(), "HOST")
 		addr := net.JoinHostPort(host, ck.sentinelPort())
@@ -267,7 +269,7 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 	switch r.Unfit {
 	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette":
 		if ck.f.Next != "" {
-			return nil // transient or harmless, and another replica is eligible
+			return nil // the reason is transient or harmless, and another replica can be promoted
 		}
 	}
 	f := ck.report("unfit", r.Addr, "The replica "+r.Addr+" cannot be promoted: "+r.WhyUnfit()+".")

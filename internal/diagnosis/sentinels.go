@@ -97,7 +97,9 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 		ck.report("sentinel-silent", s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.Joining:
 		ck.report("sentinel-joins", s.Addr, subject+" has just started and is joining the sentinel cluster.")
-	case s.State == "no-quorum" && ck.f.majorityStopped(): // a symptom of the stopped peers, not a partition
+	// Not a partition: the quorum is lost because the peers are stopped, so this sentinel gets no
+	// finding.
+	case s.State == "no-quorum" && ck.f.majorityStopped():
 	case s.Asked && s.State == "no-quorum":
 		ck.report("sentinel-cut-off", s.Addr, subject+" cannot reach a majority of the sentinels: it takes no action, and its view may be stale.").
 			advise("Check that the other sentinels are running, and its network connection to them.")
@@ -159,7 +161,8 @@ func (ck *checker) reportPeerRejection(s *Sentinel) {
 	}
 }
 
-// StandbyText explains [Standby], given the master's name in the other cluster.
+// StandbyText explains that another sentinel cluster supervises the servers ([Standby]). name is the
+// master's name in that cluster.
 func StandbyText(name string) string {
 	if name == "" {
 		return "this sentinel is checking whether another sentinel cluster supervises these servers."

@@ -91,7 +91,8 @@ func (ck *checker) reportUnsupervised(s *Server, subject string, supervised bool
 
 // checkPasswordChanged reports a password that was changed while the sentinels were connected.
 func (ck *checker) checkPasswordChanged(s *Server, subject string) {
-	if s.LockedOut == "" || s.Role == "slave" && ck.f.Master.LockedOut != "" { // the master's finding covers it: one auth-pass serves all
+	// All servers share one auth-pass, so a finding about the master also covers its replicas.
+	if s.LockedOut == "" || s.Role == "slave" && ck.f.Master.LockedOut != "" {
 		return
 	}
 	cause := subject + " no longer accepts the sentinels' password."
@@ -113,7 +114,8 @@ func (ck *checker) checkMemory(s *Server, subject string) {
 	// Only the allkeys-* policies evict keys without a TTL.
 	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.VolatileKeys > 0
 	switch {
-	case i.Role == info.RoleSlave && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax: // maxmemory only applies after promotion
+	// A replica ignores maxmemory until it is promoted.
+	case i.Role == info.RoleSlave && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax:
 		ck.checkReplicaMaxmemory(s, subject, evicts)
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && i.MemoryCounted >= i.MemoryMax*99/100:
 		reason := "maxmemory-policy " + i.Policy + " prevents eviction"
@@ -138,7 +140,7 @@ func (ck *checker) checkMemory(s *Server, subject string) {
 func (ck *checker) checkReplicaMaxmemory(s *Server, subject string, evicts bool) {
 	i := &s.Info
 	if masterLimit := ck.f.Master.Info.MemoryMax; masterLimit > 0 && masterLimit <= i.MemoryMax {
-		return // the master's limit is no higher, so it gets the finding
+		return // the master's maxmemory is at least as tight, so the master is reported instead
 	}
 	impact := "If promoted, it will reject writes with OOM."
 	if evicts {
@@ -195,7 +197,8 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 			advise("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog",
 				cliCommand(s.Addr, "CONFIG SET client-output-buffer-limit 'replica 1gb 512mb 120'"), cliCommand(s.Addr, "CONFIG SET repl-backlog-size 256mb"))
 	}
-	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearLimitRatio*float64(i.ClientsMax) { // otherwise clients-full covers it
+	// A server that is still near maxclients gets the clients-full finding instead.
+	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearLimitRatio*float64(i.ClientsMax) {
 		ck.report("rejected", s.Addr, fmt.Sprintf("%s has rejected %s in the last few minutes.", subject, plural.Count(int(t.Rejected), "connection"))).
 			advise("Raise maxclients, or look for clients that connect too often", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", max(10000, 2*s.Info.ClientsMax))))
 	}
@@ -335,7 +338,8 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 	case s.Follows != "" && s.Follows != m.Addr && s.Role == "slave" && (!s.LinkUp || s.Unfit == "follows another history") && ck.isForeign(s.Follows):
 		ck.reportWrongMaster(s, subject)
 	case s.Info.Guard == GuardRefusing: // checkGuard reports why the link is down
-	case !s.LinkUp && ck.checkIncompatible(s.Addr, s.Info.LinkError, subject): // takes precedence over Syncing during retries
+	// Checked before Syncing, because an incompatible replica keeps retrying the full sync.
+	case !s.LinkUp && ck.checkIncompatible(s.Addr, s.Info.LinkError, subject):
 	case s.Syncing:
 		ck.report("syncing", s.Addr, subject+" is performing a full sync.").advise("Wait for the sync to complete.")
 	case !s.LinkUp && listed && !link.Online && s.Info.LinkError == "" && m.Up:

@@ -11,8 +11,8 @@ import (
 // interval.
 const unresponsiveAfter = time.Second
 
-// OtherProtocol is the [Server.Text] of a server whose replies are not RESP. Other versions compare
-// this text.
+// OtherProtocol is the [Server.Text] of a server whose replies are not RESP. It must not change,
+// because other Vedette versions match on it.
 const OtherProtocol = "it does not speak Redis's protocol"
 
 // checkAvailability reports why a server is unavailable, or returns nil if it is available. It adds at

@@ -10,7 +10,9 @@ import (
 
 // checkReplicaSet checks each sentinel and server, then derives the impact on the replica set.
 func (ck *checker) checkReplicaSet() {
-	if ck.f.Undecided.Code == Standby { // any other advice would interfere with the supervising cluster
+	// Another sentinel cluster supervises these servers. Report only that, since other advice would
+	// interfere with it.
+	if ck.f.Undecided.Code == Standby {
 		ck.reportStandby()
 		return
 	}
@@ -68,7 +70,9 @@ func (ck *checker) checkReplicaSet() {
 func (ck *checker) reportTwoNames(m *Server) *Server {
 	stripped := *m
 	stripped.OtherSet = ""
-	if m.OtherSet == ck.f.Cluster { // the name under which it was monitored before supervision began
+	// The other name is that of the whole Redis Cluster, under which the master was monitored before
+	// the sentinels began to supervise its shards.
+	if m.OtherSet == ck.f.Cluster {
 		ck.report("two-names", m.Addr, "A sentinel treats the cluster "+ck.f.Cluster+" as a single master: its version cannot supervise a Redis Cluster.").
 			impact("It cannot give clients the masters of the shards.").advise("Upgrade all sentinels to this version, and restart the outdated one.")
 		return &stripped
@@ -103,7 +107,7 @@ func (ck *checker) checkPartitioned() bool {
 				ck.keepOnly("sentinel-disk")
 				return true
 			}
-		case s.Answers(), s.Asked && s.Answer == "": // it reports its own state
+		case s.Answers(), s.Asked && s.Answer == "": // a reachable peer reports its own state
 		case s.Refused:
 			refused = append(refused, s.Addr)
 		default:
@@ -111,7 +115,9 @@ func (ck *checker) checkPartitioned() bool {
 		}
 	}
 	if f.Undecided.Code == NoMajority && len(unresponsive) < len(f.Sentinels)/2+1 {
-		return false // the unreachable peers are not a majority either; see reportNoQuorum
+		// The unreachable peers cannot form a majority without this sentinel either. reportNoQuorum
+		// covers that case.
+		return false
 	}
 	slices.Sort(unresponsive)
 	for _, addr := range slices.Concat(unresponsive, refused, []string{self}) {
@@ -167,7 +173,8 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		found.impact("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
 	case f.Held.Code == Rejected || f.Held.Code == NeverReached && found.Kind != "master-down":
 		found.impact("It is still responding, so no failover is started.")
-		if !slices.Contains([]string{"certificate", "tls"}, found.Kind) { // clients may have valid credentials
+		// Only the sentinel may be locked out: clients with valid credentials are still served.
+		if !slices.Contains([]string{"certificate", "tls"}, found.Kind) {
 			found.Health = Degraded
 		}
 	case f.Running != nil:
@@ -195,7 +202,8 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		}
 	case len(f.Awaited) > 0 && f.Next == "" && f.Votes >= f.Quorum && !f.lacksVoters():
 		found.impact(ck.awaitedText()).advise(ck.awaitedAdvice()).Code = NoGoodReplica
-	case f.Votes < f.Quorum && (m.rolledBack() || m.Trouble == "loading"): // it responds: the network is not the cause
+	// The master responds, so a network fault does not explain the missing down votes.
+	case f.Votes < f.Quorum && (m.rolledBack() || m.Trouble == "loading"):
 		found.impact(fmt.Sprintf("Failover has not started. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
 			advise("If this persists, check that the other sentinels run the same version and can reach all servers of the replica set.")
 	case f.Votes < f.Quorum && len(alive) > 0:

@@ -20,9 +20,9 @@ type Trend struct {
 }
 
 const (
-	longWindow  = 5 * time.Minute  // a window covers one to two times its nominal length
-	shortWindow = 30 * time.Second // for errors that can stop at any moment
-	quietPeriod = 5 * time.Second  // such errors are considered resolved after this long without one
+	longWindow  = 5 * time.Minute  // window length for most counters; the span covered is up to twice this
+	shortWindow = 30 * time.Second // window length for error replies, which can stop at any moment
+	quietPeriod = 5 * time.Second  // error replies count as resolved after this long without a new one
 )
 
 // TrendTracker keeps the INFO samples needed to compute a server's [Trend]. The zero value is ready to
@@ -105,7 +105,8 @@ func (p *TrendTracker) Trend(at time.Time, i *Info) (t Trend) {
 	t.FullSyncs, t.Cuts, t.Rejected = i.FullSyncs-base.fullSyncs, i.BufferDisconnects-base.bufferDisconnects, i.Rejected-base.rejected
 	t.Resumed, t.SlowFlushes = i.PartialSyncs-base.resumed, i.DelayedFsyncs-base.slowFsyncs
 	for k, n := range [...]*int64{&t.FullSyncs, &t.Cuts, &t.Rejected, &t.Resumed, &t.SlowFlushes} {
-		// Consider the problem resolved after a gap of more than twice its mean interval.
+		// Stop reporting a counter once it has not grown for quietPeriod plus twice the mean interval
+		// between its increments.
 		if *n > 0 && at.Sub(p.longGrewAt[k]) > quietPeriod+2*at.Sub(p.long.older.at)/time.Duration(*n) {
 			*n = 0
 		}
@@ -114,7 +115,7 @@ func (p *TrendTracker) Trend(at time.Time, i *Info) (t Trend) {
 	t.BadLogins, t.Misled, t.Lonely = i.AuthFailures-base.authFailures, i.ReadOnlyErrors-base.readOnlyErrors, i.NoReplicasErrors-base.noReplicasErrors
 	for i, n := range [...]*int64{&t.BadLogins, &t.Misled, &t.Lonely} {
 		if at.Sub(p.shortGrewAt[i]) > quietPeriod {
-			*n = 0 // resolved
+			*n = 0 // the errors have stopped, so do not report them
 		}
 	}
 	t.DiskFullIn = p.disk.FullIn(at, i.DiskFree)
