@@ -64,8 +64,8 @@ func eachRun(b []byte, f func(at int, r run)) error {
 }
 
 // cursor remembers where to resume a search in a sparse sketch: an opcode, its first register, and the
-// preceding opcode. The zero value is the start of the sketch. It lets updates in ascending register
-// order share about one pass.
+// preceding opcode. The zero value is the start of the sketch. With it, a series of updates in
+// ascending register order scans the sketch only about once.
 type cursor struct {
 	at, before int // byte offsets, or 0 if unset
 	register   int
