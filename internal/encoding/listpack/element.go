@@ -158,7 +158,7 @@ func parseInt(s []byte) (int64, bool) {
 	if len(digits) == 0 || len(digits) == longestInt || digits[0] == '0' && len(s) > 1 {
 		return 0, false
 	}
-	var n uint64 // 19 digits cannot overflow it
+	var n uint64 // 19 decimal digits cannot overflow a uint64
 	for _, c := range digits {
 		if c < '0' || c > '9' {
 			return 0, false
