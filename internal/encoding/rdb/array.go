@@ -47,7 +47,9 @@ func (in *input) arrayElement() []byte {
 		return strconv.AppendInt(nil, int64(in.uint64()), 10)
 	case arrayFloat:
 		text := resp.AppendDouble(nil, math.Float64frombits(in.uint64()))
-		if !bytes.ContainsAny(text, ".en") { // the original text had a fraction, or it would be tagged arrayInt
+		// Restore the ".0" of a whole number. The original text had a decimal point, or it would be
+		// tagged arrayInt.
+		if !bytes.ContainsAny(text, ".en") {
 			text = append(text, ".0"...)
 		}
 		return text

@@ -23,7 +23,8 @@ const AuxIndex = "vedette-index"
 // rebuilt.
 const AuxGraph = "vedette-graph"
 
-// AuxSessions is the aux field that holds a part of the table of resumable proxy sessions.
+// AuxSessions is the key of an Aux field that holds a chunk of the session table: the stored replies
+// that let proxied clients resume after a failover.
 const AuxSessions = "vedette-sessions"
 
 // SelectDB selects the database for the following records. Record.DB carries the same number.

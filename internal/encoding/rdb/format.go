@@ -32,7 +32,7 @@ const (
 	TypeHashMetadata     Type = 24
 	TypeHashListpackEx   Type = 25
 	TypeStreamIdempotent Type = 26 // Redis 8.6: a stream with idempotency ids
-	TypeStreamReleased   Type = 27 // Redis 8.8: the same, with released pending entries
+	TypeStreamReleased   Type = 27 // Redis 8.8: also has pending entries without a consumer
 	TypeArray            Type = 28 // Redis 8.8
 
 	// TypeValkeyHash is a hash with field TTLs in Valkey 9. Redis and Valkey assign different meanings

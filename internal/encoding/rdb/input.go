@@ -33,8 +33,8 @@ type input struct {
 
 	version int // RDB version, or 0 until the header is read
 
-	trustLengths bool   // ReaderOptions.Own
-	chunkSize    uint64 // ReaderOptions.Pieces
+	trustLengths bool   // this process wrote the input; see ReaderOptions.Own
+	chunkSize    uint64 // maximum collection elements per Record; 0 means no limit
 	remaining    collectionState
 	computeCRC   bool
 	crc          uint64 // checksum of all input before buf[crcPos]

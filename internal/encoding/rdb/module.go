@@ -48,7 +48,7 @@ func (in *input) moduleValue(start int64, t Type, v *Value) {
 		return
 	}
 	var text []byte
-	if v.Kind >= KindVectors { // these kinds can have very many parts
+	if v.Kind >= KindVectors { // these kinds can have millions of parts, so store them compactly
 		v.Packed = new(PackedParts)
 	}
 	var fields customLayout
@@ -156,7 +156,7 @@ func (w *Writer) putModule(v *Value) {
 func (in *input) moduleAux() *ModuleAux {
 	id := in.count()
 	in.count() // opcode of the next number, always ModuleUint
-	in.count() // whether it was stored before or after the keys
+	in.count() // skip the flag that says whether the data precedes or follows the keys
 	return &ModuleAux{Name: moduleName(id), Version: int(id & (1<<10 - 1)), Parts: in.moduleParts()}
 }
 

@@ -79,7 +79,7 @@ func canonicalStream(s *rdb.Stream) string {
 		g := &c.Groups[i]
 		g.Consumers = slices.Clone(g.Consumers)
 		for j := range g.Consumers {
-			g.Consumers[j].ActiveAt = 0 // Redis 7.0 does not store this
+			g.Consumers[j].ActiveAt = 0 // Redis 7.0 does not store a consumer's active time
 		}
 	}
 	entries := entriesOf(s)

@@ -171,7 +171,7 @@ func (r *Reader) versionedOpcode(at int64, op byte) Event {
 	in := &r.in
 	switch {
 	case op == opSlotImport && in.valkey():
-		in.string(nil) // name
+		in.string(nil) // skip the name of the slot import
 		for n := in.count(); n > 0 && in.err == nil; n-- {
 			in.count() // first slot
 			in.count() // last slot
@@ -179,7 +179,7 @@ func (r *Reader) versionedOpcode(at int64, op byte) Event {
 		return &Skipped{"the state of a Valkey slot import in progress (its keys are kept)"}
 	case op == opKeyMeta && in.version >= VersionIdempotence:
 		for n := in.count(); n > 0 && in.err == nil; n-- {
-			in.take(4) // class
+			in.take(4) // skip the metadata class
 			in.moduleParts()
 		}
 		return &Skipped{"metadata that a module attached to a key (the key is kept)"}

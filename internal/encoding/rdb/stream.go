@@ -36,7 +36,7 @@ func (in *input) stream(t Type) *Stream {
 	s.LastID = in.streamID()
 	s.EntriesAdded = s.Length
 	if t >= TypeStreamListpacks2 {
-		in.streamID() // first ID; recomputed from the nodes instead
+		in.streamID() // skip the stream's first ID, which is recomputed from the nodes
 		s.MaxDeletedID = in.streamID()
 		s.EntriesAdded = in.count()
 	}
@@ -202,7 +202,7 @@ func (in *input) streamGroup(t Type) StreamGroup {
 	if t >= TypeStreamListpacks2 {
 		g.EntriesRead = int64(in.count())
 	}
-	pending := make(map[StreamID]bool) // true once the entry is assigned to a consumer or released
+	pending := make(map[StreamID]bool) // true once the entry is listed under a consumer, or as having none
 	n := in.count()
 	g.Pending = preallocIfTrusted[StreamPending](in, n)
 	for ; n > 0 && in.err == nil; n-- {
@@ -242,8 +242,8 @@ func (in *input) streamConsumer(t Type, pending map[StreamID]bool) StreamConsume
 	return c
 }
 
-// claimPending reads a list of IDs (a consumer's PEL, or the released entries) and marks them as
-// assigned in the group's pending map.
+// claimPending reads a list of IDs (a consumer's PEL, or the pending entries without a consumer) and
+// marks them as assigned in the group's pending map.
 func (in *input) claimPending(pending map[StreamID]bool) []StreamID {
 	n := in.count()
 	ids := preallocIfTrusted[StreamID](in, n)

@@ -18,7 +18,7 @@ const (
 
 	VersionFieldTTL    = 12 // Redis 7.4
 	VersionIdempotence = 13 // Redis 8.6
-	VersionArrays      = 14 // Redis 8.8; also released stream entries
+	VersionArrays      = 14 // Redis 8.8; also adds pending stream entries without a consumer
 
 	// VersionValkey is the Valkey 9 format. All higher versions also belong to Valkey.
 	VersionValkey = 80
