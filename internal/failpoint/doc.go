@@ -18,10 +18,10 @@ const (
 	NoUnion    Bug = "no-union"    // the master does not wait for a replica that it proposed for the in-sync set
 	OldRequest Bug = "old-request" // sentinels accept a proposal based on an older in-sync set or term
 	ResumeTerm Bug = "resume-term" // a restarted master resumes its old term
-	KeepCopy   Bug = "keep-copy"   // a process that lost data keeps its copy ID
+	KeepCopy   Bug = "keep-copy"   // a server that lost data keeps its identity as an in-sync replica
 	KeepTail   Bug = "keep-tail"   // the old master keeps its unacknowledged writes
 	SameTerm   Bug = "same-term"   // choosing a second replica within one failover starts no new term
-	SeenOnly   Bug = "seen-only"   // a read waits only for the writes it observed to be acknowledged
+	SeenOnly   Bug = "seen-only"   // a read waits for ACKs of earlier writes, but not to confirm the master's role
 
 	ShortPromise  Bug = "short-promise"  // a replica grants a shorter lease than its master assumes
 	LateCount     Bug = "late-count"     // a lease is measured from the reply instead of the request
@@ -38,29 +38,29 @@ const (
 
 	PromiseInMemory Bug = "promise-in-memory" // a node does not persist that it is supervised
 	LateVotes       Bug = "late-votes"        // a supervised replica still counts votes
-	BusTakes        Bug = "bus-takes"         // a supervised master loses slots to claims on the bus
+	BusTakes        Bug = "bus-takes"         // gossip takes slots away from a sentinel-supervised master
 	CountOn         Bug = "count-on"          // a node not yet supervised bumps its epoch past a sentinel-assigned one
-	AnyChange       Bug = "any-change"        // a command with an older change number is executed
-	FreeForgets     Bug = "free-forgets"      // a node ignores its final assignment when supervision ends
+	AnyChange       Bug = "any-change"        // a node executes a command from an earlier period of supervision
+	FreeForgets     Bug = "free-forgets"      // a node ignores the sentinels' final epoch and slots when supervision ends
 	AnySet          Bug = "any-set"           // a supervised node accepts a second sentinel cluster
 	OldOrder        Bug = "old-order"         // a command with an older epoch is executed
 	FreeByHand      Bug = "free-by-hand"      // a manual CLUSTER FREE does not raise the epoch
 	TellAll         Bug = "tell-all"          // replicas are repointed before the new master is promoted
 	MostMasters     Bug = "most-masters"      // supervision starts once a majority of the masters accepts it, instead of all
-	SameNumbers     Bug = "same-numbers"      // a second supervision reuses the epochs of the first
+	SameNumbers     Bug = "same-numbers"      // sentinels that supervise a cluster again reuse their earlier epochs
 	ForgetEarly     Bug = "forget-early"      // sentinels forget a cluster before releasing every node
 	OldGive         Bug = "old-give"          // sentinels commit a migration after its source or target failed over
-	GiveUpHold      Bug = "give-up-hold"      // a migration source resumes serving while the decision is pending
+	GiveUpHold      Bug = "give-up-hold"      // a migration source resumes serving before the sentinels decide the outcome
 	OpenHold        Bug = "open-hold"         // a migration source does not pause the slots during the handover
 	BareTarget      Bug = "bare-target"       // slots are handed over before the target's replicas have the keys
 	KeepGiven       Bug = "keep-given"        // a promoted replica keeps the keys of slots that its master migrated away
 	ResumeMove      Bug = "resume-move"       // a node that restarts with a migration decision pending serves in its old epoch
 
 	NoReceipts             Bug = "no-receipts"               // the master records no replies for proxy sessions
-	ReceiptNotAtomic       Bug = "receipt-not-atomic"        // a receipt is propagated after its effects
-	ReadsNotRecorded       Bug = "reads-not-recorded"        // a receipt omits the replies to earlier reads
+	ReceiptNotAtomic       Bug = "receipt-not-atomic"        // a write's stored reply is replicated after the write, not atomically
+	ReadsNotRecorded       Bug = "reads-not-recorded"        // a write's reply is stored without the replies to earlier reads
 	ResumeNotHeld          Bug = "resume-not-held"           // stored replies are sent before the in-sync replicas have them
 	OldConnectionNotClosed Bug = "old-connection-not-closed" // a resumed session's previous connection stays open
-	GenerationNotChecked   Bug = "generation-not-checked"    // a delayed attach displaces a newer one
+	GenerationNotChecked   Bug = "generation-not-checked"    // a delayed PROXY.ATTACH takes the session from a newer connection
 	TrimWhenSent           Bug = "trim-when-sent"            // replies are dropped before the proxy acknowledges them
 )
