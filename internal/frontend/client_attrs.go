@@ -37,8 +37,8 @@ func (r Reply) Next() Reply {
 	return r
 }
 
-// Reset applies RESET. It keeps the library name and version, and a preceding CLIENT REPLY SKIP still
-// suppresses RESET's reply.
+// Reset applies the RESET command to the attributes. It keeps the library name and version, and a
+// preceding CLIENT REPLY SKIP still suppresses RESET's reply.
 func (s *ClientAttrs) Reset() {
 	s.Name, s.NoEvict = "", false
 	if s.Reply != ReplySkip {

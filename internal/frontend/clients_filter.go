@@ -68,7 +68,7 @@ func (cs *Clients[C]) parseFilters(args [][]byte, kill bool) (s selection[C], er
 	return s, nil
 }
 
-// maxFilters bounds the work for each session.
+// maxFilters limits the filters in one CLIENT LIST or KILL, since each is evaluated for every session.
 const maxFilters = 64
 
 // parseClientIDs parses one or more client IDs from the start of args.

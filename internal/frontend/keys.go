@@ -68,7 +68,8 @@ func (s *Spec) Keys(args [][]byte) (refs []KeyRef, ok bool) {
 			continue
 		}
 		first, found := spec.begin(args)
-		if !found || first == len(args) && len(refs) > 0 { // a trailing STORE has no key; keep the others
+		// A keyword such as STORE in the last position has no key after it. Keep the keys found so far.
+		if !found || first == len(args) && len(refs) > 0 {
 			continue
 		}
 		var fit bool

@@ -78,7 +78,8 @@ type portListener struct {
 // Open starts accepting connections, until Close. Canceling ctx aborts TLS handshakes.
 func (l *Listeners) Open(ctx context.Context, cfg ListenConfig) error {
 	fresh, err := l.listen(ctx, cfg)
-	// Open the Unix socket last: if the port is in use, the socket file may belong to that process.
+	// Open the Unix socket last: if another server already has the TCP port, its socket file must not
+	// be replaced.
 	if err == nil && cfg.UnixSocket != "" {
 		if l.unix, err = netpoll.ListenUnix(cfg.UnixSocket, cfg.UnixSocketPerm); err != nil {
 			err = fmt.Errorf("Failed opening Unix socket: bind: %w", errno.Error(err))

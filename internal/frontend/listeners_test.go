@@ -105,8 +105,8 @@ func TestReconfigurePorts(t *testing.T) {
 	}
 }
 
-// An idle client on a mixed TLS/plaintext port does not delay Close. The bug would cost three seconds
-// every time, so retries distinguish it from a slow host.
+// An idle client on a mixed TLS/plaintext port does not delay Close. A regression would delay every
+// attempt by three seconds, so the test retries to rule out a slow host.
 func TestIdleClientDoesNotDelayClose(t *testing.T) {
 	for range 20 {
 		if timeCloseWithIdleClient(t) < 2*time.Second {

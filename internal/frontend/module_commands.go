@@ -68,7 +68,7 @@ func (t *Table[Run]) AddedACL() (list []*acl.Command) {
 func moduleSpec(d *Doc) Spec {
 	s := specOf(-1, d)
 	s.Flags |= Module
-	s.Script = false // even if the name starts with EVAL or FCALL
+	s.Script = false // a module command is not a script, even if its name starts with EVAL or FCALL
 	s.Added = &acl.Command{Name: s.Full}
 	for _, word := range s.Categories() {
 		s.Added.Categories = append(s.Added.Categories, strings.TrimPrefix(word, "@"))

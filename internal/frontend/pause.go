@@ -6,7 +6,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// PauseKind selects the commands that a pause suspends. Each kind includes the smaller ones.
+// PauseKind selects the commands that a pause suspends. Each kind also suspends everything that the
+// lower values do.
 type PauseKind int
 
 const (

@@ -221,7 +221,8 @@ func (t *Table[Run]) Lookup(name []byte) *Command[Run] {
 	return t.byName[string(tableKey(buf[:0], name))]
 }
 
-// tableKey appends the key of a command's name to dst. Redis 8 propagates FT.X as _FT.X.
+// tableKey appends the lookup key for a command name to dst. It maps _FT.X to FT.X, because Redis 8
+// replicates search commands with that underscore.
 func tableKey(dst, name []byte) []byte {
 	key := upper(dst, name)
 	if len(key) > 4 && string(key[:4]) == "_FT." {
