@@ -9,13 +9,13 @@ import (
 type ShardStanding struct {
 	ID       string    // cluster node ID
 	Log      string    // ID of the supervising sentinel cluster; empty if the nodes elect their masters
-	Change   uint64    // sequence number of the change of supervision that set Log
+	Change   uint64    // sequence number of the latest start or end of supervision
 	Epoch    uint64    // the latest config epoch of its shard that the node knows
-	HasEpoch bool      // the node reports Epoch: supervision is in effect, not only promised
+	HasEpoch bool      // INFO includes Epoch, so supervision is in effect rather than pending
 	Alone    bool      // the node knows no other node and owns no slots
-	Wish     *SlotWish // the master's pending request; nil if there is none
-	// Question is a challenge that a promotion must quote, so that the node can reject a delayed one.
-	// It is 0 if the node requires none.
+	Wish     *SlotWish // the master's pending request for a slot transfer or new epoch, or nil
+	// Question is a token that a sentinel must echo when it promotes the node, so that the node can
+	// reject a delayed command. It is 0 if the node requires no token.
 	Question    uint64
 	NamedOrders bool // the node accepts the NODE option in role assignments
 }
@@ -42,7 +42,8 @@ type Supervisor struct {
 	Age  time.Duration // time since its last hello message
 }
 
-// HelloTimeout is five times the interval between hello messages.
+// HelloTimeout is how long a sentinel may publish no hello message before it counts as unresponsive:
+// five hello intervals.
 const HelloTimeout = 10 * time.Second
 
 // Silent reports whether the sentinel has stopped publishing hello messages.

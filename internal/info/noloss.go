@@ -7,21 +7,23 @@ import "strings"
 // A copy ID identifies one server's copy of the dataset. It changes whenever the server may have lost
 // data, so a server that restarts empty at the same address is not mistaken for an in-sync replica.
 type Standing struct {
-	Copy      string // the server's copy ID; empty if it does not support no-loss mode
+	Copy      string // ID of this copy of the dataset; empty without no-loss support
 	On        bool   // no-loss mode is enabled
 	NoTerm    bool   // no sentinel has assigned the server a role yet
 	Leads     bool   // the server is the master of Term
 	Term      uint64 // the highest no-loss term that the server has seen
-	Version   uint64 // version of Set
+	Version   uint64 // version number of the in-sync set
 	Set       []Copy // the in-sync set, as the master knows it
 	MinCopies int    // the smallest in-sync set with which the master accepts writes
 	Wish      []Copy // the in-sync set that the master proposes; nil for no change
-	Why       string // why Wish removes replicas
+	Why       string // why the master proposes to remove in-sync replicas
 	Stuck     bool   // the master cannot acknowledge writes for lack of in-sync replicas
 	// Recovered is set if the dataset was loaded from disk, until the server has been master or has
 	// caught up with one.
 	Recovered bool
-	Fenced    bool // a recovered server that does not replicate until it learns the current term
+	// Fenced is set if the server loaded its data from disk and does not replicate until it learns the
+	// current no-loss term.
+	Fenced bool
 }
 
 // Copy identifies a member of the in-sync set. A server that loses its data gets a new ID.
@@ -42,7 +44,7 @@ func ParseCopy(s string) (Copy, bool) {
 
 const maxCopyIDBytes = 64
 
-// IsCopyID reports whether s is a valid copy ID.
+// IsCopyID reports whether s is a valid copy ID, the identifier of one server's copy of the dataset.
 func IsCopyID(s string) bool {
 	return s != "" && len(s) <= maxCopyIDBytes && strings.Trim(s, "0123456789abcdef") == ""
 }
@@ -74,7 +76,8 @@ func (n *Standing) parse(f Field) {
 	}
 }
 
-// removalReason turns a value of noloss_wish_reason into the text of the -copy-out event.
+// removalReason explains why a replica leaves the in-sync set. It turns the INFO field
+// noloss_wish_reason into the text of the -copy-out event.
 func removalReason(code string) string {
 	switch code {
 	case "disconnected":

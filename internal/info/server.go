@@ -24,8 +24,8 @@ type Server struct {
 	Modules   []Module      // loaded modules, without the built-in ones
 
 	CertificateExpires time.Time `json:"Expires"` // zero without TLS, or if not reported
-	// Expiring is the urgency of CertificateExpires, set by the sentinel. It rises from 0 at 30, 7 and 1
-	// days before expiry, and daily afterwards.
+	// Expiring is the warning level for CertificateExpires, set by the sentinel. It starts at 0 and
+	// rises 30 days, 7 days and 1 day before expiry, and daily afterwards.
 	Expiring int `json:"-"`
 
 	// Replication stream.
@@ -75,10 +75,10 @@ type Server struct {
 	Indexing       bool            `json:"-"` // a search index is being built
 	StartedWithout bool            `json:"-"` // data files were missing at startup
 	Forgetful      bool            `json:"-"` // a restart keeps the data but not ReplID: AOF, or Redis before 7
-	Dataset        lineage.Dataset `json:"-"` // lineage of the current dataset
-	Discarded      lineage.Dataset `json:"-"` // lineage of the dataset that a recent full sync replaced
-	Demoted        lineage.Dataset `json:"-"` // lineage at the last demotion
-	Guard          lineage.Guard   // state of the startup gate and replica guard; empty if not reported
+	Dataset        lineage.Dataset `json:"-"` // replication history of the current dataset
+	Discarded      lineage.Dataset `json:"-"` // history of the dataset that a recent full sync replaced
+	Demoted        lineage.Dataset `json:"-"` // replication history at the last demotion
+	Guard          lineage.Guard   // protection against data loss on master restart; empty if not reported
 	LastStop       lineage.Stop    `json:"-"` // how the previous process ended
 	LastRunID      string          `json:"-"` // run ID of the previous process, if it stopped gracefully
 
@@ -105,7 +105,7 @@ type Server struct {
 	Paused           time.Duration // time left of a CLIENT PAUSE
 	PausedAll        bool          // the pause includes reads
 	AuthFailures     int64         `json:"BadLogins"`    // estimated from WRONGPASS and NOAUTH replies
-	AuthFailureHost  string        `json:"BadLoginFrom"` // source of the last one; empty if not reported
+	AuthFailureHost  string        `json:"BadLoginFrom"` // host of the last failed AUTH; empty if not reported
 	NoReplicasErrors int64         `json:"Lonely"`       // NOREPLICAS replies
 	ReadOnlyErrors   int64         `json:"Misled"`       // READONLY replies
 	Load             Load          `json:"-"`

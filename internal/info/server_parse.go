@@ -79,7 +79,7 @@ func (p *serverParser) process(f Field) {
 			p.CertificateExpires = time.Unix(unix, 0)
 		}
 	case "module":
-		if pairs := Pairs(value); pairs["state"] != "" { // built-in modules have no state
+		if pairs := Pairs(value); pairs["state"] != "" { // skip built-in modules, which have no state field
 			p.Modules = append(p.Modules, Module{pairs["name"], pairs["ver"]})
 		}
 	}

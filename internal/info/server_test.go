@@ -69,7 +69,8 @@ func TestParseServer(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			tt.want.GoodReplicas, tt.want.Load = -1, Load{Clients: -1, OpsPerSecond: -1} // no case reports them
+			// No test input has these fields, so expect -1 (not reported).
+			tt.want.GoodReplicas, tt.want.Load = -1, Load{Clients: -1, OpsPerSecond: -1}
 			if got := ParseServer(tt.in, time.Time{}); !reflect.DeepEqual(got, tt.want) {
 				t.Errorf("got  %+v\nwant %+v", got, tt.want)
 			}
