@@ -6,11 +6,12 @@ import "time"
 // for servers that have no guard.
 type Guard string
 
-// The states of the guard.
+// The states of the guard, which keeps a master that restarted with older data from overwriting its
+// replicas.
 const (
 	GuardOff         Guard = "off"         // no sentinel has monitored the server
 	GuardOn          Guard = "on"          // a replica, or a master whose role is confirmed
-	GuardWaiting     Guard = "waiting"     // a master that accepts no writes until it is confirmed
+	GuardWaiting     Guard = "waiting"     // a master that accepts no writes until a sentinel confirms its role
 	GuardUnconfirmed Guard = "unconfirmed" // a master that serves because no sentinel reached it in time
 	GuardRefusing    Guard = "refusing"    // a replica that refuses to sync because its master lacks some of its writes
 )
@@ -34,5 +35,6 @@ const (
 	NoteStopped  = "stopped " // followed by the run ID of a process that is shutting down gracefully
 )
 
-// DiscardReportTime is how long INFO shows a dataset whose writes a full synchronization has discarded.
+// DiscardReportTime is how long INFO keeps reporting the replication history of a dataset after a full
+// sync has discarded some of its writes.
 const DiscardReportTime = 5 * time.Minute

@@ -13,14 +13,15 @@ import "slices"
 type Branch struct {
 	ID    string `json:"id"`
 	Start int64  `json:"start,omitempty"` // offset at which the branch forked from its parent
-	Epoch uint64 `json:"epoch,omitempty"` // config-epoch in which it began; only sentinels know it
+	Epoch uint64 `json:"epoch,omitempty"` // config-epoch in which the branch began; only sentinels know it
 }
 
-// Chain is a branch followed by its known ancestors, newest first. Chains are immutable.
+// Chain is a replication history: the current replication ID followed by its known predecessors, newest
+// first. Chains are immutable.
 type Chain []Branch
 
-// MaxBranches is the number of branches that a data server retains. It keeps [Dataset.String] within
-// Redis's 1024-byte limit for an AOF annotation.
+// MaxBranches is the number of replication IDs that a data server keeps in its history. It keeps
+// [Dataset.String] within Redis's 1024-byte limit for an AOF annotation.
 const MaxBranches = 15
 
 // Root returns the chain of a replication ID whose ancestors are unknown.
@@ -34,19 +35,19 @@ func (c Chain) ID() string {
 	return c[0].ID
 }
 
-// Has reports whether id is one of the branches.
+// Has reports whether the replication ID id occurs in c.
 func (c Chain) Has(id string) bool { return c.index(id) >= 0 }
 
 func (c Chain) index(id string) int {
 	return slices.IndexFunc(c, func(b Branch) bool { return b.ID == id })
 }
 
-// Fork returns c with a new branch that starts at an offset.
+// Fork returns c extended by the new replication ID id, which begins at offset start.
 func (c Chain) Fork(id string, start int64) Chain {
 	return slices.Concat(Chain{{ID: id, Start: start}}, c).Newest(MaxBranches)
 }
 
-// Newest returns at most n branches.
+// Newest returns c truncated to its n most recent replication IDs.
 func (c Chain) Newest(n int) Chain { return c[:min(n, len(c))] }
 
 // Graft completes c with the ancestors in known. Where both name the parent of a branch, known wins:
@@ -70,8 +71,8 @@ type Dataset struct {
 	// Empty is set if the dataset holds no data, so that an unrelated dataset can replace it without
 	// loss.
 	Empty bool
-	// Skipped is set if a command of the stream failed on this replica, first at SkippedAt.
-	// Compare ignores both: they say how the stream was applied, not how much of it arrived.
+	// Skipped is set if a replicated command failed on this replica, first at offset SkippedAt. Compare
+	// ignores both fields: they say how the replication stream was applied, not how much of it arrived.
 	Skipped   bool
 	SkippedAt int64
 }
@@ -139,8 +140,8 @@ func (d Dataset) Lacks(other Dataset) int64 {
 	return UnknownAmount
 }
 
-// Shared returns the offset up to which a and b have the same stream, and false if they have no
-// branch in common.
+// Shared returns the offset up to which a and b have the same replication stream, and false if their
+// histories have no replication ID in common.
 func Shared(a, b Dataset) (offset int64, related bool) {
 	for i, branch := range a.Chain {
 		if k := b.Chain.index(branch.ID); k >= 0 {

@@ -21,7 +21,7 @@ func (a model) hasMore(b model) bool {
 	return slices.ContainsFunc(a.writes, func(w int) bool { return !slices.Contains(b.writes, w) })
 }
 
-// drawHistory returns every state of a random tree of branches.
+// drawHistory generates a random, forking replication history and returns every dataset in it.
 func drawHistory(t *rapid.T) []model {
 	states := []model{{Dataset: Dataset{Chain: Root(id(0)), Empty: true}}}
 	for step := 1; step < MaxBranches; step++ {
