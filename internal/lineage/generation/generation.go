@@ -1,4 +1,5 @@
-// Package generation divides no-loss terms into generations, which fence a replaced sentinel cluster.
+// Package generation fences a replaced sentinel cluster. No-loss mode numbers successive masters with
+// terms, and a generation is a fixed-size range of those terms.
 //
 // Each SENTINEL SET no-loss yes starts a generation above every term that a data server has seen, and
 // sentinels never leave their generation on their own. A sentinel cluster that an operator has replaced
