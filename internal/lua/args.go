@@ -90,7 +90,8 @@ func (c Call) optString(i int, def string) string {
 func (c Call) returnAll(first Value, results []Value) int {
 	t := c.s.thread
 	if int(c.base)+len(results)+spare > len(t.stack) {
-		results = slices.Clone(results) // growing may trigger a heap walk, which clears unused slots
+		// results may alias unused stack slots, which memory accounting can clear when the stack grows.
+		results = slices.Clone(results)
 	}
 	t.ensure(int(c.base) + len(results))
 	t.stack[c.base-1] = first

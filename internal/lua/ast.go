@@ -9,12 +9,12 @@ const (
 	eNil exprKind = iota
 	eTrue
 	eFalse
-	eNumber   // num
-	eString   // str
-	eDots     // ...
-	eFunction // function
+	eNumber   // number literal, in expr.num
+	eString   // string literal, in expr.str
+	eDots     // the vararg expression "..."
+	eFunction // function literal, in expr.function
 	eLocal    // a local variable or upvalue
-	eGlobal   // str
+	eGlobal   // global variable named by expr.str
 	eIndex    // left[right]
 	eCall     // left(list)
 	eMethod   // left:str(list)
@@ -76,7 +76,7 @@ type function struct {
 	endLine  int
 	params   int // number of parameters, which are the first locals
 	vararg   bool
-	dots     bool      // the body uses ...
+	dots     bool      // the body uses the vararg expression "..."
 	arg      *variable // the legacy "arg" table, filled if a vararg function does not use ...
 	locals   []*variable
 	upvalues []*variable // captured variables of enclosing functions
@@ -88,15 +88,15 @@ type stmtKind uint8
 const (
 	sLocal         stmtKind = iota // variables = right
 	sAssign                        // left = right
-	sCall                          // left[0]
-	sDo                            // body
+	sCall                          // the call left[0], as a statement
+	sDo                            // do body end
 	sWhile                         // while left[0] do body
 	sRepeat                        // repeat body until left[0]
 	sIf                            // if left[i] then blocks[i] ... else body
 	sNumeric                       // for variables[0] = left... do body
 	sGeneric                       // for variables in left do body
-	sLocalFunction                 // variables[0] = left[0]
-	sReturn                        // left
+	sLocalFunction                 // local function: variables[0] = left[0]
+	sReturn                        // return left
 	sBreak
 )
 

@@ -52,7 +52,7 @@ func (s *State) openLibraries() {
 	s.open("struct", s.library(structLibrary()))
 	s.open("bit", s.library(bitLibrary()))
 	began := time.Now()
-	s.open("os", s.library([]entry{ // as in Redis from 7.4 on
+	s.open("os", s.library([]entry{ // Redis has an os library since 7.4
 		{"clock", func(c Call) int { return c.Return(number(time.Since(began).Seconds())) }},
 	}))
 }

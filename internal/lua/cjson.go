@@ -53,7 +53,7 @@ func (s *State) newJSON(m *jsonModule) *Table {
 	return t
 }
 
-// Settings.
+// Functions that read and change the cjson settings.
 
 func (c Call) atMost(n int) {
 	if c.Len() > n {

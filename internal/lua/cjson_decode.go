@@ -153,7 +153,7 @@ func (d *decoder) array() Value {
 	}
 	items := d.items[from:]
 	size := 0
-	if len(items) > 0 { // match the size that repeated insertion would give
+	if len(items) > 0 { // round up to a power of two, as inserting the items one by one would
 		for size = 1; size < len(items); size *= 2 {
 		}
 	}

@@ -19,12 +19,12 @@ type opcode uint8
 const (
 	opMove          opcode = iota // R[a] = R[b]
 	opConstant                    // R[a] = K[wide]
-	opSimple                      // R[a] = K[wide], for a nil, boolean or number
+	opSimple                      // R[a] = K[wide], where the constant is nil, a boolean or a number
 	opNils                        // d+1 registers from a = nil
 	opGetGlobal                   // R[a] = globals[K[wide]]
 	opSetGlobal                   // globals[K[wide]] = R[a]
-	opGetField                    // R[a] = R[b][K[c]], a string
-	opSetField                    // R[a][K[b]] = R[c], a string
+	opGetField                    // R[a] = R[b][K[c]], where K[c] is a string
+	opSetField                    // R[a][K[b]] = R[c], where K[b] is a string
 	opGetIndex                    // R[a] = R[b][R[c]]
 	opSetIndex                    // R[a][R[b]] = R[c]
 	opMethod                      // R[a], R[a+1] = R[b][K[c]], R[b]
@@ -34,7 +34,7 @@ const (
 	opDivide                      //
 	opModulo                      //
 	opPower                       //
-	opAddK                        // R[a] = R[b] + K[c], a number
+	opAddK                        // R[a] = R[b] + K[c], where K[c] is a number
 	opSubtractK                   //
 	opMultiplyK                   //
 	opDivideK                     //
@@ -63,7 +63,7 @@ const (
 	opTForLoop                    // R[a+3]... = R[a](R[a+1], R[a+2]), d values; unless nil, jump back
 	opTable                       // R[a] = {}, with array size b and hash size c
 	opAppend                      // R[a][wide]... = d values from R[a+1], multRet if d is 0
-	opClosure                     // R[a] = function wide
+	opClosure                     // R[a] = a closure of the nested function with index wide
 	opVararg                      // R[a]... = d-1 varargs, multRet if d is 0
 	opArg                         // R[a] = {..., n = vararg count}
 	opGetUpvalue                  // R[a] = U[b]

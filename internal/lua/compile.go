@@ -87,7 +87,7 @@ func (c *compiler) upvalueIndex(v *variable) int {
 	panic("lua: unresolved variable")
 }
 
-// Emitting.
+// Instruction emission.
 
 // emit emits an instruction with a register and two immediate operands, and returns its index.
 func (c *compiler) emit(op opcode, d, register, b, c2 int) int {
@@ -280,7 +280,7 @@ func (c *compiler) compileInto(e *expr, to int) {
 		c.patchHere(isFalse...)
 		c.compileInto(&expr{kind: eFalse}, to)
 		c.patchHere(done)
-	default: // these write their register early, so they may need a temporary
+	default: // these expressions write their destination early, so they may need a temporary
 		at := to
 		if !c.isTopTemp(to) {
 			at = c.reserve(1)
@@ -425,7 +425,7 @@ func (c *compiler) prepareCall(e *expr) int {
 		c.emit3(opMethod, 0, base, object, k)
 	} else {
 		name := c.push(&expr{kind: eString, str: e.str})
-		c.emit3(opMove, 0, base+1, object, 0) // first, because object may be base
+		c.emit3(opMove, 0, base+1, object, 0) // copy the receiver before opGetIndex can overwrite it
 		c.describe(0, e.left)
 		c.emit3(opGetIndex, 0, base, object, name)
 	}

@@ -8,7 +8,7 @@ type Error struct {
 	Source string // name of the script as given to Load, "" if no script was running
 	Line   int    // line in Source, or -1 if unknown
 
-	cause error // a hook's error or ErrMemory; if set, pcall cannot catch the error
+	cause error // abort reason (ErrMemory or a SetHook error); if set, pcall cannot catch the error
 }
 
 // Error returns the message, or describes the value's type if it is not a string or number.

@@ -6,7 +6,7 @@ type Function struct {
 	upvals []Value // cells for reassigned variables, plain values for the rest
 	env    *Table  // globals
 	native GoFunc
-	mark   uint32 // last heap walk that visited this function
+	mark   uint32 // number of the last memory-accounting pass that visited this function
 }
 
 // A GoFunc is a Go function callable from Lua. It returns its result count: the value of [Call.Return],

@@ -20,8 +20,8 @@ func (s *State) hashOf(key Value) uint32 {
 	return hashString(key.str())
 }
 
-// longString is the length in bytes from which string hashes are cached and hashing counts toward the
-// hook's steps.
+// longString is the length in bytes from which string hashes are cached, and hashing counts as work
+// toward the next call of the [State.SetHook] hook.
 const longString = 512
 
 // A longHash caches the hash of a long string. C Lua hashes each string only once, on creation.

@@ -31,7 +31,7 @@ type memory struct {
 	roots  iter.Seq[*Function]
 	always bool // for tests: walk on every allocation
 
-	stale        bool          // functions have run since the last walk
+	stale        bool          // Lua code has run since the last heap walk
 	lastWalk     time.Time     // start of the last walk
 	walkDuration time.Duration // duration of the last walk
 	overLimit    bool          // the last walk aborted a script, so live may include garbage
@@ -43,15 +43,16 @@ func (m *memory) recountDue() bool {
 	return m.stale && m.live > minRecountBytes && time.Since(m.lastWalk) > 100*m.walkDuration
 }
 
-// unrooted tracks memory held by running Go functions, which a heap walk cannot reach.
+// unrooted tracks memory held by running Go functions. It is not reachable from any Lua value, so
+// memory accounting would otherwise miss it.
 type unrooted struct {
 	buffers  int // bytes of strings that are being built
 	building bool
-	from     int // memory.used at the start of build, or at the latest walk during it
+	from     int // memory.used when State.build began, or at the last heap walk since
 }
 
-// build calls f, which creates tables that a heap walk cannot reach until f returns. f must not call
-// into Lua.
+// build calls f, and counts the tables that f creates against the memory limit although they are not
+// yet reachable from Lua. f must not call into Lua.
 func (s *State) build(f func() Value) Value {
 	before := s.unrooted
 	s.unrooted.building, s.unrooted.from = true, s.memory.used
@@ -67,8 +68,8 @@ func (s *State) Build(f func() Value) Value { return s.build(f) }
 // SetRoots registers the functions that the host retains, as roots for memory accounting.
 func (s *State) SetRoots(roots iter.Seq[*Function]) { s.memory.roots = roots }
 
-// charge accounts for an upcoming allocation of n bytes, against both the memory limit and the hook's
-// step count.
+// charge counts an upcoming allocation of n bytes against the memory limit, and as work toward the next
+// call of the [State.SetHook] hook.
 func (s *State) charge(n int) {
 	s.memory.used += n
 	if s.memory.used > s.memory.threshold || s.memory.always {
@@ -208,8 +209,8 @@ func (s *State) inUse() int {
 	return w.bytes
 }
 
-// minRecountBytes is the allocation volume since the last walk above which Settle walks again, provided
-// it also exceeds a quarter of the live size.
+// minRecountBytes is how many bytes must be allocated since the last heap walk before Settle recounts
+// memory. The amount must also exceed a quarter of the live size.
 const minRecountBytes = 1 << 20
 
 // Settle drops the last call's results, and recounts memory if usage may have changed significantly.

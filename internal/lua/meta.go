@@ -4,7 +4,7 @@ package lua
 type event uint8
 
 const (
-	eventIndex event = iota // the first eight have a bit in Table.absent
+	eventIndex event = iota // Table.absent caches the absence of the first eight metamethods
 	eventNewIndex
 	eventEqual
 	eventLength
@@ -12,7 +12,7 @@ const (
 	eventLess
 	eventLessEqual
 	eventConcat
-	eventAdd // the arithmetic ones, in the order of opAdd and the following
+	eventAdd // arithmetic metamethods, in the same order as their opcodes
 	eventSubtract
 	eventMultiply
 	eventDivide

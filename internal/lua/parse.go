@@ -261,7 +261,7 @@ func (p *parser) repeatStatement(s *stmt) {
 	p.f.loops++
 	s.body = p.statements()
 	p.closeWith(tUntil, tRepeat, s.line)
-	s.left = []*expr{p.condition()} // sees the locals of the body
+	s.left = []*expr{p.condition()} // the until condition can use the loop body's locals
 	p.f.loops--
 	p.f.active = p.f.active[:outside]
 }

@@ -60,7 +60,7 @@ func (m *matcher) matchItems(i, p int) int {
 			}
 		case '%':
 			if p+1 == len(m.pattern) {
-				break // classEnd raises the error
+				break // a trailing % is malformed; classEnd raises the error
 			}
 			switch next := m.pattern[p+1]; {
 			case next == 'b':

@@ -31,7 +31,7 @@ type State struct {
 	memory
 	arrays pool[Value]
 	nodes  pool[node]
-	recent [64]recentString // see shortString
+	recent [64]recentString // cache of interned short strings; see shortString
 	hashes [64]longHash
 }
 
@@ -138,13 +138,15 @@ func (s *State) step() {
 // [State.SetHook].
 func (s *State) Work(n int) { s.steps -= n >> 6 }
 
-// PauseSoon makes the hook run at the next step.
+// PauseSoon makes the [State.SetHook] hook run at the next call or loop iteration.
 func (s *State) PauseSoon() { s.steps = 0 }
 
-// chargeCompare counts the steps for comparing up to n bytes of two strings.
+// chargeCompare counts a comparison of up to n string bytes as work toward the next call of the
+// [State.SetHook] hook.
 func (s *State) chargeCompare(n int) { s.steps -= n >> 10 }
 
-// toNumber is like [Value.ToNumber] but counts steps for parsing a long string.
+// toNumber is like [Value.ToNumber], but counts parsing a long string as work toward the next call of
+// the [State.SetHook] hook.
 func (s *State) toNumber(v Value) (float64, bool) {
 	if v.isString() {
 		s.steps -= v.strLen() >> 6
@@ -152,7 +154,8 @@ func (s *State) toNumber(v Value) (float64, bool) {
 	return v.ToNumber()
 }
 
-// same is like [Equal] but counts steps for comparing long strings.
+// same is like [Equal], but counts comparing long strings as work toward the next call of the
+// [State.SetHook] hook.
 func (s *State) same(v, w Value) bool {
 	if v.n == w.n && v.isString() {
 		s.chargeCompare(v.strLen())

@@ -161,7 +161,7 @@ func stringGmatch(c Call) int {
 		at = len(text) + 1
 		return 0
 	})
-	next.upvals = []Value{String(text), String(pattern)} // for memory accounting
+	next.upvals = []Value{String(text), String(pattern)} // lets memory accounting find both strings
 	c.s.charge(functionBytes + 2*valueBytes)
 	return c.Return(next.Value())
 }

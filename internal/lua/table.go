@@ -18,7 +18,7 @@ type Table struct {
 	iterNode int32   // index of the node most recently returned by iteration
 	meta     *Table
 	s        *State // for memory accounting
-	mark     uint32 // last heap walk that visited this table
+	mark     uint32 // number of the last memory-accounting pass that visited this table
 	absent   uint8  // cache: bit e is set if this metatable has no metamethod for event e
 	readOnly bool
 }
@@ -307,7 +307,7 @@ func (t *Table) mainPosition(key Value, hash uint32) int {
 	case key.isNumber():
 		f := key.float()
 		if f == 0 {
-			return 0 // -0 too
+			return 0 // 0 and -0 must hash to the same node
 		}
 		b := math.Float64bits(f)
 		return int((uint32(b) + uint32(b>>32)) % odd)

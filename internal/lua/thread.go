@@ -49,7 +49,7 @@ type frame struct {
 	want       int            // number of results, -1 for all
 	numVarargs int            // number of extra arguments, below base
 	tailCalls  int            // number of frames replaced by tail calls
-	entry      bool           // execute returns when this frame does
+	entry      bool           // State.execute returns to Go when this frame returns
 }
 
 // ensure grows the stack to hold size values and sets top to size.
@@ -69,7 +69,7 @@ func (t *thread) end() int {
 			end = max(end, f.base+f.fn.proto.registers)
 		}
 	}
-	return min(end, len(t.stack)) // ensure raises top before it grows the stack
+	return min(end, len(t.stack)) // top can exceed the stack's length while thread.ensure grows it
 }
 
 // finish ends a coroutine.
