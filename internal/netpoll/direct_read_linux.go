@@ -3,11 +3,12 @@ package netpoll
 import "slices"
 
 // Direct (zero-copy) reads: an I/O thread reads a large argument straight into the session's buffer, so
-// the event loop neither copies the data nor is the first to touch the memory. Bytes read before the
-// thread sees the request still arrive through the ring. Both sides track the stream offset, so they
-// agree on each byte's position.
+// the event loop neither copies the data nor takes the page faults. Bytes read before the thread sees
+// the request still arrive through its ring buffer. The thread and the event loop both track the stream
+// offset, so they agree on each byte's position.
 
-// maxDirectRead is the maximum size of one direct read, in bytes.
+// maxDirectRead is the maximum number of bytes that an I/O thread reads straight into a session's
+// buffer in one call.
 const maxDirectRead = 4 * maxReadBytes
 
 // directReadRequest asks an I/O thread to read the stream into buf, starting at offset.
@@ -16,11 +17,12 @@ type directReadRequest struct {
 	offset uint64
 }
 
-// directReadState is the event loop's view of a direct read.
+// directReadState is the event loop's view of a direct read, in which an I/O thread fills the session's
+// buffer without copying.
 type directReadState struct {
-	buf       []byte // part of the destination that the owner has not consumed yet
+	buf       []byte // part of the destination that the session has not consumed yet
 	filled    int    // bytes that the I/O thread has written to buf
-	prefixLen int    // bytes of threadConn.in that precede them; buf leaves a gap for these
+	prefixLen int    // length of the gap at the start of buf for earlier input, still in threadConn.in
 }
 
 // add records a direct read of n bytes. unread is the length of the buffered input that precedes them.
@@ -31,7 +33,7 @@ func (f *directReadState) add(n, unread int) {
 	f.filled += n
 }
 
-// hasUnread reports whether l has input that the owner has not consumed.
+// hasUnread reports whether l has input that its session has not consumed.
 func (l *threadConn) hasUnread() bool { return len(l.in) > 0 || l.directRead.filled > 0 }
 
 // next consumes input into p. It skips the copy if a direct read already put the bytes there.
@@ -47,7 +49,7 @@ func (l *threadConn) next(p []byte) (n int) {
 		f.prefixLen -= n
 	default:
 		n = min(len(p), f.filled)
-		if n > 0 && &p[0] != &f.buf[0] { // the owner switched to a different buffer
+		if n > 0 && &p[0] != &f.buf[0] { // the caller switched buffers, so the bytes must be copied
 			copy(p, f.buf[:n])
 		}
 		f.filled -= n
@@ -56,7 +58,8 @@ func (l *threadConn) next(p []byte) (n int) {
 	return n
 }
 
-// receive is like read, but starts a direct read if the unfilled part of p is large.
+// receive is like read, but lets the I/O thread read straight into p if the unfilled part of p is
+// large.
 func (l *threadConn) receive(p []byte) (int, error) {
 	n, err := l.read(p)
 	rest := p[n:]
@@ -78,7 +81,8 @@ func (l *threadConn) finishDirectRead() {
 	l.directRead = directReadState{}
 }
 
-// startDirectRead picks up a direct read request, skipping bytes already delivered through the ring.
+// startDirectRead accepts the event loop's request to read straight into a session's buffer. It skips
+// the bytes already delivered through the ring buffer.
 func (t *ioThread) startDirectRead(l *threadConn) {
 	if w := l.readRequest.Swap(nil); w != nil {
 		l.worker.directBuf = w.buf[min(l.worker.bytesRead-w.offset, uint64(len(w.buf))):]

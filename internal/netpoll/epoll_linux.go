@@ -151,8 +151,8 @@ func (e *epoll) poll(evs []Event, timeout time.Duration) ([]Event, error) {
 }
 
 // epollWait calls epoll_wait. A blocking wait goes through the Go scheduler; a non-blocking poll uses a
-// cheaper raw system call. With I/O threads it always polls first, because sleeping would cost the
-// other side a wakeup.
+// cheaper raw system call. With I/O threads it always polls first, because waking a sleeping thread or
+// event loop costs the sender a system call.
 func (e *epoll) epollWait(timeout time.Duration) (int, error) {
 	noThreads := e.pool != nil && !e.pool.active()
 	if timeout == 0 || !noThreads {
@@ -175,7 +175,8 @@ func (e *epoll) epollWait(timeout time.Duration) (int, error) {
 	return e.sleep(ms)
 }
 
-// sleep blocks in epoll_wait with asleep set, so that the other side of a ring knows to wake it.
+// sleep blocks in epoll_wait with e.asleep set, so that a goroutine that queues work in a ring buffer
+// knows to wake e.
 func (e *epoll) sleep(ms int) (n int, err error) {
 	e.asleep.Store(true)
 	if e.canSleep() {
@@ -201,8 +202,9 @@ func (e *epoll) busyTime() time.Duration {
 // timerSlack replaces the kernel's default timer slack of 50 µs.
 const timerSlack = time.Microsecond
 
-// delay sleeps in a raw system call, since it returns before the scheduler would hand off the P. Timer
-// slack is per OS thread and the goroutine can migrate, so it is set again periodically.
+// delay sleeps for d in a raw system call, since d is too short for the Go scheduler to use the CPU for
+// other goroutines. Timer slack is per OS thread and the goroutine can migrate, so the slack is set
+// again periodically.
 func (e *epoll) delay(d time.Duration) {
 	if e.pool != nil {
 		e.pool.publish()
@@ -407,7 +409,8 @@ func (c *fdConn) SetNoDelay(on bool) {
 	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, v)
 }
 
-func (c *fdConn) TryCloseWrite() { _ = unix.Shutdown(c.fd, unix.SHUT_WR) } // a read reports a broken connection
+// TryCloseWrite ignores errors, because the next read reports a broken connection.
+func (c *fdConn) TryCloseWrite() { _ = unix.Shutdown(c.fd, unix.SHUT_WR) }
 
 func (c *fdConn) SetKeepAlive(period time.Duration) {
 	if c.unix {

@@ -84,12 +84,13 @@ func Serve(ln net.Listener, accept func(net.Conn), failed func(error)) {
 			h := c.NetConn().(*handover)
 			h.taken = true
 			accept(h.Conn)
-			return false // redcon now calls handover.Close, which is a no-op
+			return false // the redcon library now calls handover.Close, which leaves the connection open
 		}, nil)
 	_ = srv.Serve(&listener{Listener: ln, closed: srv.Close, failed: failed})
 }
 
-// handover lets us take a connection away from redcon: once taken is set, Close is a no-op.
+// handover takes a connection away from the accept loop of the redcon library: once taken is set, Close
+// is a no-op.
 type handover struct {
 	net.Conn
 	taken bool

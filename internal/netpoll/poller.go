@@ -64,7 +64,7 @@ type Poller struct {
 	w waiter
 
 	mu    sync.Mutex // guards ready; held for an append or a swap
-	ready []reporter // connections with events that do not come from w
+	ready []reporter // connections with events generated in user space, not by epoll
 	spare []reporter
 }
 

@@ -13,10 +13,10 @@ type socket struct {
 	pool           *ioThreadPool
 	threaded       *threadConn // set while an I/O thread has the socket or its input is still buffered
 	fd             int32       // keeps its value after native is closed
-	unreportedSent int         // bytes of a direct write that were sent but not yet returned by Send
+	unreportedSent int         // bytes sent without copying that Send has not reported yet
 	closed         bool
 
-	pinned bool // see Poller.Retain
+	pinned bool // must stay on the event loop; see Poller.Retain
 }
 
 // native is a plain or TLS socket that can migrate between epoll instances.
@@ -121,7 +121,7 @@ type threadConn struct {
 	wantWrite     bool
 	armed         bool   // listed in ioThreadPool.writeWaiters
 	bytesQueued   uint64 // total output passed to the thread, excluding directLen
-	directLen     int    // bytes of the current direct write not yet returned by Send
+	directLen     int    // bytes of the current zero-copy write that Send has not reported yet
 	cachedSent    uint64 // last loaded value of bytesSent
 
 	_             [64]byte
@@ -153,14 +153,14 @@ func (l *threadConn) read(p []byte) (int, error) {
 	}
 	if l.onLoop {
 		l.socket.threaded = nil
-		// Make the TLS layer report its buffered input again: its last event may have been used to read
-		// l.in.
+		// Re-apply PauseRead so that the TLS layer reports its buffered input again. The session may
+		// have spent the previous Readable event on reading l.in.
 		l.socket.native.PauseRead(l.paused)
 	}
 	return n, nil
 }
 
-// clearReadPending records that the owner has consumed the reported input.
+// clearReadPending records that the session has consumed the input for which it got a Readable event.
 func (l *threadConn) clearReadPending() {
 	if l.readPending {
 		l.readPending = false
@@ -221,7 +221,8 @@ func (l *threadConn) send(p []byte) (int, error) {
 	return 0, ErrAgain
 }
 
-// takeDirectSent returns how many bytes of the direct write were sent since the last call.
+// takeDirectSent returns how many bytes of the current zero-copy write the I/O thread has sent since
+// the last call.
 func (l *threadConn) takeDirectSent() int {
 	if l.directLen == 0 {
 		return 0
@@ -241,7 +242,7 @@ func (l *threadConn) arm() {
 	if l.writeCapacity() == 0 {
 		l.notifyDrained.Store(true)
 		if l.cachedSent = l.bytesSent.Load(); l.cachedSent != l.bytesQueued+uint64(l.directLen) {
-			return // the thread will see notifyDrained
+			return // the I/O thread sends msgDrained once the output is written
 		}
 	}
 	l.armed = true

@@ -24,7 +24,7 @@ type ioThreadPool struct {
 	toReassign      []*socket // sockets to reassign regardless of rebalanceCursor
 
 	numReadPending int           // number of connections with readPending set
-	readPending    []*threadConn // those connections; may contain stale and duplicate entries
+	readPending    []*threadConn // connections with readPending set; may contain stale and duplicate entries
 	writeWaiters   []*threadConn // connections waiting for a Writable event
 }
 
@@ -74,7 +74,8 @@ func (p *Poller) HungUp(c Conn) bool {
 	if !ok || s.closed {
 		return false
 	}
-	if s.threaded == nil && !s.pool.active() { // the last epoll_wait covered every socket
+	// Without I/O threads, the last epoll_wait covered every socket, so no system call is needed.
+	if s.threaded == nil && !s.pool.active() {
 		conn := p.w.(*epoll).conns[s.fd]
 		return conn != nil && conn.hungUp
 	}
@@ -111,7 +112,7 @@ func (c *ioThreadPool) startThread() (*ioThread, error) {
 }
 
 // add registers a new socket. It stays on the event loop until the next Wait, so the caller has time to
-// pin it.
+// keep it there with [Poller.Retain].
 func (c *ioThreadPool) add(s *socket, owner any) error {
 	for int(s.fd) >= len(c.sockets) {
 		c.sockets = append(c.sockets, make([]*socket, max(64, int(s.fd)+1-len(c.sockets)))...)
@@ -124,7 +125,7 @@ func (c *ioThreadPool) add(s *socket, owner any) error {
 	return nil
 }
 
-// scheduleReassign makes the next Wait check whether s should migrate.
+// scheduleReassign makes the next Wait check whether s should move to or from an I/O thread.
 func (c *ioThreadPool) scheduleReassign(s *socket) {
 	if c.size > 0 {
 		c.toReassign = append(c.toReassign, s)
@@ -167,7 +168,7 @@ func (c *ioThreadPool) assign(s *socket, owner any, wantWrite, paused bool) erro
 // maxMigrationsPerWait limits rebalancing work per event-loop iteration, to bound client latency.
 const maxMigrationsPerWait = 64
 
-// rebalance runs one incremental step of socket migration.
+// rebalance moves a limited number of sockets between the event loop and the I/O threads.
 func (c *ioThreadPool) rebalance() {
 	for _, s := range c.toReassign {
 		c.migrate(s)
@@ -245,7 +246,7 @@ func (c *ioThreadPool) reportUnread(evs []Event) []Event {
 	}
 	unread := slices.DeleteFunc(c.readPending, func(l *threadConn) bool {
 		was := l.readPending
-		l.readPending = false // removes duplicate entries
+		l.readPending = false // so that a later duplicate of l is deleted
 		return !was
 	})
 	c.readPending, c.numReadPending = nil, 0
