@@ -40,7 +40,7 @@ func Write(path string, o Options, fill func(*os.File) error) error {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // the first error is the one to report
+		_ = os.Remove(f.Name()) // best effort: report the original error, not a failed cleanup
 		return err
 	}
 	err = syncDir(filepath.Dir(path))
@@ -63,7 +63,7 @@ func createTemp(path string, o Options) (*os.File, error) {
 		return os.OpenFile(o.Temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, o.Perm)
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.tmp")
-	if err != nil || o.Perm == 0o600 { // the mode that CreateTemp uses
+	if err != nil || o.Perm == 0o600 { // os.CreateTemp already uses mode 0600
 		return f, err
 	}
 	if err := f.Chmod(o.Perm); err != nil {
