@@ -33,7 +33,8 @@ func Heap(n int64) (done func()) {
 	at := probeHeap(int(n))
 	advise(at, n, unix.MADV_HUGEPAGE)
 	runtime.GC() // frees the probe allocation
-	// Without this, the kernel would repopulate pages that the Go runtime has released.
+	// Cancel the huge page request afterward, or the kernel would repopulate pages that the Go runtime
+	// has released.
 	return func() { advise(at, n, unix.MADV_NOHUGEPAGE) }
 }
 

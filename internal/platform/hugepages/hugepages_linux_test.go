@@ -1,6 +1,7 @@
 //go:build !race
 
-// The race detector's shadow memory would distort the RSS measurement.
+// This file is excluded from race builds, because the detector's shadow memory would distort the RSS
+// measurement.
 
 package hugepages
 
