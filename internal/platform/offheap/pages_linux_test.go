@@ -1,6 +1,6 @@
 //go:build !race
 
-// The race detector's shadow memory would add page faults.
+// This file is excluded from race builds, because the detector's shadow memory would add page faults.
 
 package offheap
 
