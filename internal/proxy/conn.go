@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// lingerTimeout is how long a session that cannot move yet waits for the former master's replies.
+	// lingerTimeout is how long a session waits for the former master to reply to requests that cannot
+	// safely be resent to the new one.
 	lingerTimeout = 250 * time.Millisecond
 	// closeTimeout is how long a connection that is ending may make no progress.
 	closeTimeout = 2 * time.Second
@@ -32,18 +33,18 @@ type conn struct {
 	addr       string             // the data server that is connected, being dialed, or to be tried first
 	cancelDial context.CancelFunc // set during a dial
 	attempt    int                // identifies the latest dial
-	attempting bool               // the dial and the handshake occupy one of the dialer's slots
+	attempting bool               // a dial or handshake is running and counts toward maxAttempts
 	attemptAt  time.Duration
-	served     bool // it has had a usable upstream connection
+	served     bool // the client has had a usable upstream connection
 
-	waiting    bool // it has no usable upstream connection now
-	subscriber bool // it had subscriptions when it began to wait
+	waiting    bool // the client has no usable upstream connection now
+	subscriber bool // the client had subscriptions when it began to wait
 	waitingAt  time.Duration
-	leaving    bool // addr is no longer in the route
+	leaving    bool // clients are no longer routed to addr
 	eof        bool // the client has sent everything
 
 	updatedAt time.Duration
-	buffered  int // its share of portStats.BufferedBytes
+	buffered  int // this connection's share of portStats.BufferedBytes
 	dirty     bool
 	trimmed   bool
 }
@@ -98,7 +99,8 @@ func (s *socket) pause(on bool) {
 	}
 }
 
-// touch schedules an update of c. Writing at the end of the iteration batches the peers' wakeups.
+// touch schedules port.update for c at the end of the event-loop iteration. Batching the writes there
+// wakes clients and servers less often.
 func (p *port) touch(c *conn) {
 	if !c.dirty {
 		c.dirty, p.dirty = true, append(p.dirty, c)
@@ -129,7 +131,8 @@ func (p *port) handle(s *socket, ev netpoll.Event) {
 	}
 }
 
-// update makes the sockets and the dialer follow the session's state.
+// update flushes c's output, and then closes, pauses or redials its sockets as the session's state
+// requires.
 func (p *port) update(c *conn) {
 	s := c.session
 	c.updatedAt, c.trimmed = p.now(), false
@@ -171,17 +174,20 @@ func (p *port) update(c *conn) {
 	c.server.pause(!s.WantsReplies())
 }
 
-// forwardEOF ends a passthrough whose client has sent everything. Only the server knows whether replies
-// are outstanding. If it cannot be told, closeTimeout applies.
+// forwardEOF passes the client's EOF to the server for a session that forwards raw bytes, where only
+// the server knows whether replies are outstanding. If the half-close is not possible, the session ends
+// after closeTimeout.
 func (c *conn) forwardEOF() {
 	if c.client.Conn == nil {
-		c.session.Close(session.ClientClosed) // the output of MONITOR would keep it from becoming idle
+		// The client is gone. Close now, because MONITOR output could keep the idle timeout from
+		// expiring.
+		c.session.Close(session.ClientClosed)
 	} else if c.server.Conn != nil {
 		c.server.TryCloseWrite()
 	}
 }
 
-// leave moves c off a server that is no longer in the route.
+// leave disconnects c from a server to which clients are no longer routed.
 func (p *port) leave(c *conn) {
 	c.session.Leave(p.route.draining)
 	c.server.close()

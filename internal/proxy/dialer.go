@@ -23,24 +23,25 @@ const (
 	maxAttempts = 128
 	// attemptTimeout limits one dial together with its handshake.
 	attemptTimeout = 5 * time.Second
-	// probeInterval is the time between attempts while they fail. It rises to slowProbeInterval after
-	// fastProbes failures.
+	// probeInterval is the time between connection attempts while the server is unavailable. It rises
+	// to slowProbeInterval after fastProbes failures.
 	probeInterval, slowProbeInterval = 2 * time.Millisecond, 20 * time.Millisecond
 	fastProbes                       = 50
 	// subscriberHeadStart is how long other clients wait for the subscribers to resubscribe.
 	subscriberHeadStart = 500 * time.Millisecond
-	// replicaRedialDelay gives the news of a failover time to arrive after a replica has disconnected us.
+	// replicaRedialDelay is the wait before reconnecting after a replica has closed a connection. If a
+	// failover was the cause, the sentinels can report it meanwhile.
 	replicaRedialDelay = 50 * time.Millisecond
 )
 
 // dialer schedules a port's connection attempts. It is a circuit breaker: after a failure, one session
 // at a time probes the server while the others wait.
 type dialer struct {
-	subscribers, others ordered.Map[*conn, struct{}] // FIFO queues of detached sessions
+	subscribers, others ordered.Map[*conn, struct{}] // FIFO queues of clients without an upstream connection
 	attempts            int
 	running             sync.WaitGroup
 	next                int            // round-robin position in route.servers
-	restarts            map[string]int // per address, grows whenever no process listens there
+	restarts            map[string]int // refused dials per address, each taken as a server restart
 
 	failure   string // why the last attempt failed; empty if it succeeded
 	failures  int    // consecutive failed attempts
@@ -49,7 +50,7 @@ type dialer struct {
 	waitingSubscribers int
 	headStartUntil     time.Duration
 	routedAt           time.Duration // when route.servers last changed
-	reconfiguredUntil  time.Duration // see reconfigureTime
+	reconfiguredUntil  time.Duration // until then, sentinels may disconnect the clients of replicas
 }
 
 func (d *dialer) queued() int { return d.subscribers.Len() + d.others.Len() }
@@ -59,7 +60,7 @@ func (d *dialer) recover(now time.Duration) {
 	d.failure, d.failures, d.notBefore, d.headStartUntil = "", 0, 0, now+subscriberHeadStart
 }
 
-// obstacle explains why sessions are waiting.
+// obstacle explains why sessions have no usable connection to a data server.
 func (p *port) obstacle() string {
 	if len(p.route.servers) == 0 {
 		return cmp.Or(p.route.problem, "no sentinel has responded yet")
@@ -80,7 +81,7 @@ func (p *port) setWaiting(c *conn, on bool) {
 	}
 }
 
-// enqueue schedules a connection attempt for a detached session.
+// enqueue schedules a connection attempt for a session that has no upstream connection.
 func (p *port) enqueue(c *conn) {
 	switch p.setWaiting(c, true); {
 	case c.attempting:
@@ -104,7 +105,7 @@ func (p *port) startDials(ctx context.Context) {
 			queue.Delete(c)
 			p.dial(ctx, c)
 			if d.failure != "" {
-				break // probe with both queues, so that neither can starve the other
+				break // while dials fail, try one client per queue, so that neither queue starves
 			}
 		}
 		if d.waitingSubscribers > 0 && p.now() < d.headStartUntil {

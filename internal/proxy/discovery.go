@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// discovery keeps the ports' routes current. Each sentinel has its own [sentinelLink], so a frozen one
-// delays nothing. Other goroutines use only call.
+// discovery polls the sentinels and tells the proxy's ports which servers to use. Each sentinel has its
+// own [sentinelLink], so a frozen one delays nothing. Other goroutines may use only the call method.
 type discovery struct {
 	opts  *Options
-	id    string // see [Heartbeat.ID]
+	id    string // identifies this proxy process to the sentinels
 	ports []*port
 	fail  func(error) // stops the proxy
 	inbox chan func()
@@ -69,7 +69,8 @@ func (d *discovery) updateLinks(ctx context.Context) {
 	}
 }
 
-// reconcile starts and stops goroutines, so that running has one for each of addrs.
+// reconcile starts and stops goroutines, so that the running map has exactly one for each address in
+// addrs.
 func (d *discovery) reconcile(ctx context.Context, running map[string]context.CancelFunc, addrs []string, run func(context.Context, string)) {
 	for addr, stop := range running {
 		if !slices.Contains(addrs, addr) {
@@ -117,7 +118,8 @@ func (d *discovery) observeServer(addr string, s sample) {
 	d.publish()
 }
 
-// readRoute derives the read port's route from the main one. The read port is never drained.
+// readRoute derives the route of the read-only port from r, that of the main port. Reads are not paused
+// during a planned failover.
 func (d *discovery) readRoute(r route) route {
 	readers := d.pool.choose(time.Now(), d.topology.replicas())
 	if !slices.Equal(readers, d.readers) {
@@ -140,7 +142,8 @@ func (d *discovery) publish() {
 	}
 }
 
-// refuse stops a proxy that has never had a route. One that has keeps serving its clients.
+// refuse stops the proxy with err if it has never learned a master's address. Otherwise the proxy keeps
+// serving its clients.
 func (d *discovery) refuse(err error) {
 	if d.topology.master.addr == "" {
 		d.fail(err)

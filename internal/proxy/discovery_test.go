@@ -139,7 +139,8 @@ func TestReadPortFallsBackToTheMaster(t *testing.T) {
 	})
 }
 
-// The blocked client must be interrupted for the drain to complete.
+// A planned failover waits for the proxy's requests in flight, so it must interrupt a blocked client to
+// finish quickly.
 func TestDrainedFailoverIsBrief(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startProxiedSet(t, nil)

@@ -15,13 +15,15 @@ const (
 	// MaxBlocked limits the length of [Heartbeat.Blocked]. Later heartbeats report the rest.
 	MaxBlocked = 1024
 
-	// drainPollInterval replaces pollInterval during a drain.
+	// drainPollInterval replaces pollInterval while the proxy holds new requests for a planned
+	// failover.
 	drainPollInterval = time.Millisecond
 	// heartbeatRetryInterval is the time between heartbeats to a sentinel that rejects them.
 	heartbeatRetryInterval = time.Minute
 )
 
-// Heartbeat is the JSON argument of SENTINEL PROXY. Versions exchange it, so field names must not change.
+// Heartbeat is the status that a proxy sends to a sentinel, as the JSON argument of SENTINEL PROXY. The
+// two may run different versions, so field names must not change.
 type Heartbeat struct {
 	ID       string `json:"id"`             // changes on every restart
 	Host     string `json:"host,omitempty"` // if empty, the sentinel uses the connection's address
@@ -32,14 +34,16 @@ type Heartbeat struct {
 	Clients  int    `json:"clients"`
 	Waiting  int    `json:"waiting"`
 
-	// Drain acknowledges [DrainOrder.ID]. The remaining fields are then those of drainState.
+	// Drain acknowledges a sentinel's request to hold traffic, by its [DrainOrder.ID]. The fields below
+	// then report the progress; see drainState.
 	Drain       string  `json:"drain,omitempty"`
 	Busy        int     `json:"busy,omitempty"`
 	Blocked     []int64 `json:"blocked,omitempty"`
 	Subscribers int     `json:"subscribers,omitempty"`
 }
 
-// DrainOrder is the JSON reply to a [Heartbeat]. It describes the sentinel's latest drain.
+// DrainOrder is the JSON reply to a [Heartbeat]. It describes the sentinel's latest drain: a request
+// that proxies hold new commands during a planned failover.
 type DrainOrder struct {
 	ID     string `json:"id,omitempty"`
 	Active bool   `json:"active,omitempty"` // the proxy must hold new requests

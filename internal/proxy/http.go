@@ -25,7 +25,8 @@ func (x *Proxy) handler(stopping <-chan struct{}) http.Handler {
 		select {
 		case <-stopping:
 		default:
-			err = x.checkMaster(context.WithoutCancel(r.Context())) // other requests share the result
+			// Other HTTP requests share the result of the check, so this request must not cancel it.
+			err = x.checkMaster(context.WithoutCancel(r.Context()))
 		}
 		if err != nil {
 			web.WriteText(w, http.StatusServiceUnavailable, err.Error())
@@ -51,7 +52,7 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 	c, err := client.Dial(ctx, "tcp", r.master, x.opts.serverOptions())
 	if err == nil {
 		defer c.Close()
-		if _, err = c.Do(ctx, "PING"); err == nil { // unlike HELLO, it fails while the server is loading
+		if _, err = c.Do(ctx, "PING"); err == nil { // unlike HELLO, PING fails while the server is loading
 			hello, err = c.Do(ctx, "HELLO", "2")
 		}
 	}
@@ -67,7 +68,7 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 	return nil
 }
 
-// Gather adds the proxy's metrics to out. It may be called once [Options.Ready] has been.
+// Gather adds the proxy's metrics to out. It must not be called before the [Options.Ready] callback.
 func (x *Proxy) Gather(ctx context.Context, out *web.Samples) error {
 	x.discovery.call(ctx, func() {
 		t, name := x.discovery.topology, x.opts.Master

@@ -26,8 +26,8 @@ const (
 	keepAlive = 15 * time.Second
 )
 
-// port serves the clients of one listening port with one event loop. Other goroutines use only post
-// and call.
+// port serves the clients of one listening port with one event loop. Other goroutines may use only the
+// post and call methods.
 type port struct {
 	opts       *Options
 	sampledLog zerolog.Logger // for events that can affect thousands of clients at once
@@ -35,10 +35,10 @@ type port struct {
 	poller     *netpoll.Poller
 	inbox      chan func()
 	done       chan struct{} // closed when the event loop has ended
-	posting    sync.RWMutex  // held for reading by post, so that the poller outlives it
+	posting    sync.RWMutex  // read-locked by post, so that the poller is not closed meanwhile
 
 	started time.Time
-	shared  *session.Shared // shared.Now is the time since started
+	shared  *session.Shared // state common to all sessions; its clock counts from started
 	conns   ordered.Map[*conn, struct{}]
 	dirty   []*conn // connections to update at the end of this iteration
 	readBuf []byte
@@ -53,12 +53,12 @@ type port struct {
 // portStats are the counters and gauges of a port.
 type portStats struct {
 	Clients       int // open client connections
-	Waiting       int // those without a usable upstream connection
+	Waiting       int // clients without a usable upstream connection
 	BufferedBytes int
 	Accepted      uint64
 	Rejected      uint64 // connections refused at the client limit
 	Requests      uint64
-	Recovered     uint64 // requests answered from a receipt
+	Recovered     uint64 // requests answered from the server's stored replies after a reconnect
 	Resumed       uint64 // sessions that continued on a new upstream connection
 	Closed        map[session.Reason]uint64
 	Problem       string // why clients are waiting; empty if none is

@@ -62,7 +62,8 @@ func TestClientLimit(t *testing.T) {
 	})
 }
 
-// A client that disconnects during a failover has its writes executed, but pops nothing.
+// If a client disconnects during a failover, its pending writes are executed, but its blocking pop
+// takes no element.
 func TestRequestsOfADisconnectedClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startProxiedSet(t, nil)
@@ -77,7 +78,8 @@ func TestRequestsOfADisconnectedClient(t *testing.T) {
 	})
 }
 
-// A wiped master has forgotten no-loss mode, and would acknowledge writes that the failover discards.
+// Sessions must not resume on a master that restarted without its data. It has forgotten no-loss mode,
+// and would acknowledge writes that the coming failover discards.
 func TestWipedMasterIsNotResumedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startProxiedSet(t, nil)

@@ -34,7 +34,8 @@ const (
 	DefaultTimeout      = time.Second
 )
 
-// MaxHoldTimeout ensures that a session resumes before the data servers discard its receipts.
+// MaxHoldTimeout limits [Options.HoldTimeout], so that a waiting session resumes before the data
+// servers discard its stored replies.
 const MaxHoldTimeout = resume.Retention - time.Minute
 
 // aliveInterval is the time between calls of [Options.Alive].
@@ -102,7 +103,7 @@ func New(o Options) *Proxy {
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	o.Sentinel.Limits = controlLimits()
 	if o.DialServer == nil {
-		o.DialServer = (&net.Dialer{KeepAlive: -1}).DialContext // see socket.open
+		o.DialServer = (&net.Dialer{KeepAlive: -1}).DialContext // socket.open enables keepalive instead
 	}
 	return &Proxy{opts: o}
 }
@@ -125,7 +126,8 @@ func (x *Proxy) Run(ctx context.Context) error {
 			fail(x.openPort(ctx, number, i == 1, &serving, fail))
 		}
 	}
-	// Draining clients still need the sentinels and new upstream connections.
+	// The background context outlives ctx, because clients that finish their requests during shutdown
+	// still need the sentinels and new upstream connections.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	x.discovery = newDiscovery(&x.opts, x.ports, fail)
 	httpPort := x.newHTTPPort(ctx.Done())

@@ -14,14 +14,15 @@ import (
 const (
 	// maxReplicas limits how many replicas the read port considers.
 	maxReplicas = 64
-	// rejoinDelay is how long a replica that was removed must stay within half the lag limit before it
-	// gets clients again.
+	// rejoinDelay is how long a replica that was taken off the read-only port must stay within half the
+	// lag limit before it gets clients again.
 	rejoinDelay = 5 * time.Second
 	// maxSampleInterval is the longest time between two INFO requests to a data server.
 	maxSampleInterval = 250 * time.Millisecond
 )
 
-// sample is a data server's replication state. Only at is set if the server did not respond.
+// sample is a data server's replication state. If the server did not respond, only the timestamp is
+// set.
 type sample struct {
 	at              time.Time // when INFO was sent
 	master          bool
@@ -51,10 +52,10 @@ type replicaPool struct {
 }
 
 type replica struct {
-	currentAt time.Time // it has every write up to this time
+	currentAt time.Time // the replica has every write made up to this time
 	offset    int64
 	eligible  bool
-	notBefore time.Time // see rejoinDelay; zero if it was never removed
+	notBefore time.Time // earliest time to serve reads again (see rejoinDelay); zero if never removed
 }
 
 func (p *replicaPool) observeMaster(s sample) {
@@ -71,7 +72,8 @@ func (p *replicaPool) observeReplica(addr string, s sample) {
 		p.replicas[addr] = r
 	}
 	related := slices.ContainsFunc(p.history, func(m sample) bool { return m.replID == s.replID || m.replID == s.replID2 })
-	if !related || s.syncing || s.offset < r.offset { // the earlier evidence was about another dataset
+	// The replica's dataset was replaced, so earlier samples no longer show how current it is.
+	if !related || s.syncing || s.offset < r.offset {
 		r.currentAt = time.Time{}
 	}
 	r.offset = s.offset
@@ -82,7 +84,8 @@ func (p *replicaPool) observeReplica(addr string, s sample) {
 	}
 }
 
-// choose returns the eligible candidates, and forgets replicas that are not candidates.
+// choose returns the candidate replicas that are current enough to serve reads. It discards the state
+// of replicas that are not among the candidates.
 func (p *replicaPool) choose(now time.Time, candidates []string) (eligible []string) {
 	maps.DeleteFunc(p.replicas, func(addr string, _ *replica) bool { return !slices.Contains(candidates, addr) })
 	for addr, r := range p.replicas {
@@ -104,7 +107,9 @@ func (d *discovery) sampleServer(ctx context.Context, addr string) {
 	for failing := false; ; {
 		at, reused := time.Now(), s.conn != nil
 		text, err := s.info(ctx)
-		if err != nil && reused { // sentinels disconnect the clients of a server that they reconfigure
+		// Retry on a new connection, because sentinels disconnect the clients of a server that they
+		// reconfigure.
+		if err != nil && reused {
 			text, err = s.info(ctx)
 		}
 		if err != nil && !failing && ctx.Err() == nil {

@@ -6,8 +6,9 @@ import (
 )
 
 func TestReplicaEligibility(t *testing.T) {
-	// One character per second, with a limit of 4 s: the lag, or a link that is (d)own, no response (x), a
-	// full (s)ync, or a (f)oreign dataset.
+	// Each case has one character per second. The input is the replica's lag in seconds (the limit is
+	// 4), or link (d)own, no response (x), full (s)ync or (f)oreign dataset. In the result, y means
+	// eligible for reads.
 	for _, c := range [][2]string{
 		{"0123455", "yyyyy--"},
 		{"ddd0", "---y"},

@@ -50,7 +50,7 @@ func (p *port) setRoute(r route) {
 type drainState struct {
 	master      string
 	busy        int     // sessions with a request in flight
-	blocked     []int64 // CLIENT IDs of those in a blocking command; they expect CLIENT UNBLOCK … ERROR
+	blocked     []int64 // CLIENT IDs of sessions in a blocking command, for CLIENT UNBLOCK … ERROR
 	subscribers int     // subscribers that have not resubscribed on master yet
 }
 

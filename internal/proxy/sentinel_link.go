@@ -36,14 +36,15 @@ func controlLimits() resp.ReaderLimits {
 	return resp.ReaderLimits{BytesMax: 4 << 20, ElemsMax: 1 << 16, DepthMax: 4}
 }
 
-// sentinelLink polls one sentinel. Events carry no epoch, so they only trigger a poll.
+// sentinelLink polls one sentinel. Its Pub/Sub events carry no config epoch and may be stale, so they
+// only trigger a poll.
 type sentinelLink struct {
 	d    *discovery
 	opts *Options
 	addr string
 	wake chan struct{} // holds one pending poll; never closed
 
-	order      DrainOrder // the latest one that the ports have received
+	order      DrainOrder // the latest heartbeat reply that was passed to the ports
 	rejectedAt time.Time  // when the sentinel last rejected a heartbeat on this connection
 }
 
@@ -89,8 +90,8 @@ func (l *sentinelLink) dial(ctx context.Context) (*client.Conn, error) {
 	return client.Dial(ctx, "tcp", l.addr, l.opts.Sentinel)
 }
 
-// serve polls over one connection until a poll fails. The subscription ends with it, because an idle
-// subscriber cannot detect a dead peer.
+// serve polls the sentinel over one connection until a poll fails. It then also closes the Pub/Sub
+// connection, because an idle subscriber cannot detect a dead peer.
 func (l *sentinelLink) serve(ctx context.Context) error {
 	c, err := l.dial(ctx)
 	if err != nil {
@@ -117,7 +118,7 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 		}
 		interval := pollInterval
 		if r.order != l.order {
-			interval = 0 // acknowledge it
+			interval = 0 // poll again immediately, to acknowledge the changed DrainOrder
 		} else if r.order.Active {
 			interval = drainPollInterval
 		}
@@ -127,16 +128,17 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 	}
 }
 
-// subscribe triggers a poll for each event about the master, until the connection fails. A confirmation
-// triggers one too, since an event may have been missed before it.
+// subscribe triggers a poll for each sentinel event about the master, until the connection fails. A
+// SUBSCRIBE confirmation also triggers a poll, since earlier events may have been missed.
 func (l *sentinelLink) subscribe(ctx context.Context) {
 	c, err := l.dial(ctx)
 	if err != nil {
 		return
 	}
 	defer c.Close()
-	// The Redis Sentinel that leads a failover publishes +switch-master only after it has reconfigured
-	// the replicas. Channels are requested separately because an ACL may deny some.
+	// +promoted-slave is needed because the Redis Sentinel that leads a failover publishes
+	// +switch-master only after it has reconfigured the replicas. Channels are requested separately
+	// because an ACL may deny some.
 	for _, channel := range []string{"+switch-master", "+promoted-slave", DrainChannel} {
 		_ = c.Send("SUBSCRIBE", channel) // Flush reports a broken connection
 	}
@@ -155,8 +157,9 @@ func (l *sentinelLink) subscribe(ctx context.Context) {
 
 // poll queries the sentinel in one round trip.
 func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err error) {
-	// The epoch is read before the address, so that a new epoch is never paired with an old address.
-	// During a failover, Redis Sentinel's reply to MASTER is such a pair.
+	// Read the config epoch first and the master's address separately, so that a new epoch is never
+	// paired with the old address. During a failover, Redis Sentinel's reply to SENTINEL MASTER
+	// contains such a pair.
 	name := l.opts.Master
 	commands := [][]any{
 		{"PING"},
@@ -165,7 +168,8 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 		{"SENTINEL", "SENTINELS", name},
 		{"SENTINEL", "MYID"},
 	}
-	// The heartbeat comes first, so that a drain never ends with the old master's address.
+	// Send the heartbeat before reading the master's address. If its reply ends a planned failover,
+	// held requests are then never released to the old master.
 	registers := time.Since(l.rejectedAt) >= heartbeatRetryInterval
 	if registers {
 		commands[0] = l.heartbeat()

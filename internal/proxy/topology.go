@@ -12,8 +12,9 @@ const (
 	maxSentinels = 32
 	// forgetAfter is how long a learned sentinel is kept after the others have stopped listing it.
 	forgetAfter = 30 * time.Second
-	// epochResetDelay is how long a majority must contradict the current configuration before a lower
-	// epoch is accepted. Redis Sentinel takes two seconds to propagate a configuration.
+	// epochResetDelay is how long a majority of sentinels must disagree with the proxy's master
+	// configuration before the proxy accepts a lower config epoch. Redis Sentinel takes two seconds to
+	// propagate a configuration.
 	epochResetDelay = 5 * time.Second
 )
 
@@ -28,7 +29,7 @@ type report struct {
 	problem  string // why the poll failed; the other fields are then unset
 	id       string // identifies a sentinel that is known under several addresses; may be empty
 	master   masterConfig
-	busy     bool // see route.busy
+	busy     bool // the master is stuck in a script
 	peers    []string
 	replicas []string // requested only for a read port
 	order    DrainOrder
@@ -36,7 +37,7 @@ type report struct {
 
 // source is what the proxy knows about one sentinel address.
 type source struct {
-	report   // the last successful one, with the problem of the latest
+	report   // from the last successful poll, except that problem is from the latest poll
 	addr     string
 	seed     bool // configured by the operator, and therefore never forgotten
 	listedAt time.Time
@@ -48,10 +49,10 @@ func (s *source) responsive() bool { return s.problem == "" && s.master.addr != 
 type topology struct {
 	sources        []*source
 	master         masterConfig
-	contradictedAt time.Time // see epochResetDelay; zero unless a majority contradicts master
+	contradictedAt time.Time // since when a majority of sentinels disagrees with master, or zero
 
-	drainedFrom masterConfig // master at the start of the current drain
-	lossless    bool         // the latest report ended a drain, and proved its failover lossless
+	drainedFrom masterConfig // the master when the current planned failover began
+	lossless    bool         // the latest report ended a planned failover that provably lost no write
 }
 
 func newTopology(seeds []string) *topology {
@@ -71,8 +72,9 @@ func (t *topology) source(addr string) *source {
 	return nil
 }
 
-// observe applies a report from the sentinel at addr. A higher epoch wins immediately. Within an epoch,
-// the proxy follows a sentinel that moves away from the current address, which a stale one never does.
+// observe applies a report from the sentinel at addr. A master with a higher config epoch is adopted
+// immediately. With an equal epoch, a new address is adopted only if that sentinel last reported the
+// current master, which shows that it is not stale.
 func (t *topology) observe(now time.Time, addr string, r report) {
 	s := t.source(addr)
 	if s == nil {
@@ -95,7 +97,8 @@ func (t *topology) observe(now time.Time, addr string, r report) {
 		o.FromEpoch == t.drainedFrom.epoch && o.ToEpoch == t.master.epoch
 }
 
-// draining reports whether a sentinel orders a drain. An order ends when its sentinel stops responding.
+// draining reports whether a responsive sentinel asks the proxy to hold new requests for a planned
+// failover.
 func (t *topology) draining() bool {
 	return slices.ContainsFunc(t.sources, func(s *source) bool { return s.responsive() && s.order.Active })
 }
@@ -112,8 +115,9 @@ func (t *topology) replicas() (addrs []string) {
 	return addrs
 }
 
-// resetEpoch abandons a configuration that no sentinel confirms and a majority contradicts. That happens
-// when the sentinels have lost their state.
+// resetEpoch adopts the sentinels' master, even with a lower config epoch, once a majority has
+// responded for epochResetDelay and none has confirmed the current one. That happens when the sentinels
+// have lost their state.
 func (t *topology) resetEpoch(now time.Time) {
 	var best masterConfig
 	confirmed := false
@@ -136,7 +140,7 @@ func (t *topology) resetEpoch(now time.Time) {
 	}
 }
 
-// count returns the numbers of distinct sentinels.
+// count returns how many distinct sentinels are responsive, and how many are known.
 func (t *topology) count() (responsive, known int) {
 	up, all := map[string]bool{}, map[string]bool{}
 	for _, s := range t.sources {
