@@ -14,7 +14,7 @@ const (
 // Log holds the replies to a range of consecutive requests. The zero value is empty and starts at 0.
 type Log struct {
 	first, next uint64 // the log holds the replies to the requests in [first, next)
-	buf         []byte // from start on: each reply, preceded by its length as a uvarint
+	buf         []byte // buf[start:] holds the replies, each preceded by its length as a uvarint
 	start       int
 }
 
@@ -63,7 +63,8 @@ func (l *Log) Trim(n uint64) {
 
 func (l *Log) encoded() []byte { return l.buf[l.start:] }
 
-// extend appends the replies of other. If they do not follow those of l, they replace them.
+// extend appends the replies of other to l. If their request numbers do not continue l's, they replace
+// l's contents.
 func (l *Log) extend(other *Log) {
 	if other.first != l.next || len(l.encoded())+len(other.encoded()) > maxLogBytes {
 		l.Reset(other.first)

@@ -31,8 +31,8 @@ func appendReceipt(dst []byte, id ID, user string, acked uint64, replies *Log) [
 	return append(binary.AppendUvarint(dst, uint64(len(replies.encoded()))), replies.encoded()...)
 }
 
-// Apply updates the table from a message. A malformed message may have held any receipt, so it clears
-// the table.
+// Apply updates the table from a replicated message. A malformed message clears the table, because any
+// session's replies might now be missing.
 func (t *Table) Apply(message []byte, now time.Duration) {
 	rest, ok := bytes.CutPrefix(message, []byte(messagePrefix))
 	for ok && len(rest) > len(ID{}) {
@@ -78,8 +78,8 @@ func (t *Table) applyReceipt(id ID, b []byte, now time.Duration) (rest []byte, o
 // snapshotMessageBytes is the size at which Snapshot starts a new message.
 const snapshotMessageBytes = 64 << 10
 
-// Snapshot yields the messages that rebuild the table. The table ID comes last, so that a partly
-// restored table never claims to be complete.
+// Snapshot yields the messages that rebuild the table. The table ID, which marks a table as complete,
+// comes last, so that a partly restored table has no ID.
 func (t *Table) Snapshot() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		message := []byte(messagePrefix)

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// Retention is how long replies are kept after a session's last receipt.
+	// Retention is how long a session's replies are kept after its last write.
 	Retention = 5 * time.Minute
 	// maxTableBytes is the table size above which large replies are recorded as missing.
 	maxTableBytes = 64 << 20
@@ -28,14 +28,15 @@ func SessionID(secret []byte) ID {
 	return ID(sum[:])
 }
 
-// Table holds the receipts of all sessions that have written. The zero value is empty and has no ID.
-// Times are readings of the caller's monotonic clock. A Table is not safe for concurrent use.
+// Table holds the stored replies of all proxy sessions that have written. The zero value is empty and
+// has no ID. Times are readings of the caller's monotonic clock. A Table is not safe for concurrent
+// use.
 type Table struct {
 	id      ID
 	entries ordered.Map[ID, *entry]
 	bytes   int64
-	// unsent holds records that the next receipt carries along. Propagated on their own, they would
-	// make an idle or partitioned master look as if it had accepted writes.
+	// unsent holds table updates that are replicated with the next write of any session. Propagated on
+	// their own, they would make an idle or partitioned master look as if it had accepted writes.
 	unsent []byte
 }
 
@@ -60,8 +61,9 @@ func (t *Table) Clear() { *t = Table{} }
 // Demote discards the records that a master has not propagated yet.
 func (t *Table) Demote() { t.unsent = nil }
 
-// Begin assigns the table ID and returns the message to propagate. The first receipt repeats the ID. No
-// later one may: a table that missed a receipt would then claim to be complete.
+// Begin assigns the table ID, which marks the table as complete, and returns the message to propagate.
+// Only the next message from Record repeats the ID. If later ones did, a table that missed a message
+// would appear complete.
 func (t *Table) Begin(id ID) []byte {
 	t.id, t.unsent = id, appendRecord(t.unsent, recordTable, id)
 	return appendRecord([]byte(messagePrefix), recordTable, id)
@@ -110,7 +112,8 @@ func (t *Table) Replies(id, table ID, user string, from uint64) (replies []byte,
 	return replies, e.replies.next, known
 }
 
-// End deletes a session that will not be resumed. Replicas learn of it with the next receipt.
+// End deletes a session that will not be resumed. The deletion is replicated with the next write of any
+// session.
 func (t *Table) End(id ID) {
 	if t.delete(id) {
 		t.unsent = appendRecord(t.unsent, recordDelete, id)
@@ -135,8 +138,9 @@ func (t *Table) Expire(now time.Duration) {
 	}
 }
 
-// Purge deletes the tombstones of sessions without a connection once there are too many, and then
-// replaces the table ID with newID. Only a master calls it.
+// Purge deletes expired sessions without a connection once there are maxOrphans of them. It then
+// replaces the table ID with newID, so that a purged session is not mistaken for one that never wrote.
+// Only a master calls it.
 func (t *Table) Purge(now time.Duration, connected func(ID) bool, newID ID) {
 	var orphans []ID
 	for id, e := range t.entries.All() {

@@ -10,7 +10,7 @@ import (
 
 func sessionNumber(i int) ID { return SessionID([]byte(strconv.Itoa(i))) }
 
-// record stores replies for the requests from first on, and returns the receipt.
+// record stores replies for the requests numbered from first, and returns the message to replicate.
 func record(t *Table, id ID, acked, first uint64, replies ...string) []byte {
 	var l Log
 	l.Reset(first)
