@@ -73,16 +73,17 @@ func TestOversizedReplies(t *testing.T) {
 	d.until(func() bool { return d.ToClient.Len() > 0 })
 	d.ToClient = Buffer{}
 	d.moveTo(a)
-	d.wantClosed(UnknownOutcome) // partly forwarded
+	d.wantClosed(UnknownOutcome) // the client already has part of the reply
 
 	d = drive(t, a, Config{})
 	d.send("GETDEL big")
 	a.await("EXISTS big", "0")
 	d.moveTo(a)
-	d.wantClosed(UnknownOutcome) // recorded as missing
+	d.wantClosed(UnknownOutcome) // the reply was too large for the server to store
 }
 
-// An error tells the client that its write was not executed, so it is only for unsent writes.
+// When no server becomes available in time, only an unsent write gets an error reply, because an error
+// implies that the write was not executed.
 func TestHoldTimeout(t *testing.T) {
 	a := startVedette(t)
 	d := drive(t, a, Config{})

@@ -12,9 +12,9 @@ import (
 type replayPolicy uint8
 
 const (
-	replayAlways    replayPolicy = iota // it changes no data
-	replayWithProof                     // it may write: only if the session table shows that it did not
-	replayNever                         // it acts on one server, as SHUTDOWN and CONFIG SET do
+	replayAlways    replayPolicy = iota // the request changes no data
+	replayWithProof                     // may write: resent only if the server proves that it did not
+	replayNever                         // the request acts on one server, as SHUTDOWN and CONFIG SET do
 )
 
 // kind selects the special handling of a request.
@@ -51,9 +51,9 @@ const (
 type class struct {
 	kind     kind
 	policy   replayPolicy
-	writes   bool // refused on the read port
+	writes   bool // may write, so the read-only port refuses it
 	unknown  bool // not in the command table
-	runsCode bool // a script or a module chooses the reply, so its text proves nothing
+	runsCode bool // runs a script or module, so an error reply does not prove that nothing ran
 	hasSubs  bool // the second argument is part of the name
 	blockOpt bool // it blocks only with a BLOCK option
 }

@@ -169,7 +169,7 @@ func (d *driver) receive() (v resp.Value) {
 	v, err := decode(d.ToClient.Bytes()[:n])
 	must(d.t, err)
 	if d.ToClient.Discard(n); v.Kind == resp.KindPush {
-		v.Kind = resp.KindArray // for InOneLine
+		v.Kind = resp.KindArray // so that redistest.InOneLine can format the push message
 	}
 	return v
 }

@@ -76,7 +76,9 @@ func (f *framer) header(p []byte) (int, error) {
 		f.values = rest + 2*elements
 	case '|': // an attribute precedes the value
 		f.values = rest + 2*elements + 1
-	case '>': // Redis 7.0 can put a push inside the reply to EXEC, where it is not an element
+	// Redis 7.0 can put a push message inside the reply to EXEC. It does not count toward the array's
+	// length.
+	case '>':
 		f.values += elements
 	default:
 		return 0, errMalformedReply

@@ -26,8 +26,8 @@ func commandsIn(b []byte) (commands []string, skipped int) {
 	}
 }
 
-// In any chunking, the server gets exactly the client's commands and no marker from the client. The read
-// port forwards no write.
+// However the input is split, the server gets exactly the client's commands, and the client cannot
+// inject a proxy control message (resume.Marker). A read-only session forwards no write.
 func FuzzRequests(f *testing.F) {
 	for _, seed := range []string{"GET k\r\n\r\n*-7\r\n*0\r\nINCR k\n", "*1\r\n$4\r\nPING\r\n*1\r\n:1\r\nDEL k\n", "MONITOR\nSET 'a b' c\n",
 		"BLMPOP\nSCAN\nEVALSHA\nTS.READ k $ BLOCK 1\nSUBSCRIBE a\nCLIENT TRACKING\nMULTI\nEXEC\n"} {
@@ -56,7 +56,7 @@ func FuzzRequests(f *testing.F) {
 	})
 }
 
-// In any chunking, the framer ends a reply where resp.Reader does.
+// However the input is split, the framer ends a reply where resp.Reader does.
 func FuzzReplies(f *testing.F) {
 	// Unlike the reader, the framer rejects noncanonical lengths, and does not count a nested push.
 	differs := regexp.MustCompile(`[$=!*~%|>](\+|-0|0\d)|\n>`)

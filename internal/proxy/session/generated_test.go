@@ -28,8 +28,8 @@ func randomCommands(r *rand.Rand) (s string) {
 	return s
 }
 
-// randomProgram returns requests whose replies do not depend on faults. Its WATCH is therefore either
-// canceled or violated.
+// randomProgram returns random requests whose replies do not depend on connection failures. A reconnect
+// aborts a watched transaction, so every WATCH is either canceled or has its key modified anyway.
 func randomProgram(r *rand.Rand) []byte {
 	b := encode(`SCRIPT LOAD "` + programScript + `"`)
 	for range 25 {

@@ -43,7 +43,8 @@ func (s *Session) askEncoded(handle func(resp.Value), encoded []byte) {
 	s.link.internal = append(s.link.internal, handle)
 }
 
-// reject leaves a server that cannot serve the session now. The caller connects again.
+// reject abandons the connection to a server that cannot serve the session now. The session's owner
+// then reconnects.
 func (s *Session) reject(cause string) {
 	s.cause, s.closedBy = cause, ""
 	s.Leave(false)
@@ -77,8 +78,8 @@ func (s *Session) checkAuth(v resp.Value) {
 	}
 }
 
-// handshake checks the server's role and attaches the session. It uses HELLO instead of ROLE, which the
-// client's ACL user may not be allowed to run.
+// handshake checks the server's role and registers the session with PROXY.ATTACH. It uses HELLO instead
+// of ROLE, which the client's ACL user may not be allowed to run.
 func (s *Session) handshake() {
 	s.phase = Handshaking
 	if !s.resumed && s.shared.lacksSessions(s.link.Server) {
@@ -111,7 +112,8 @@ func (s *Session) attach(hello, v resp.Value) {
 	default:
 		tableID, runID, durable, next, replies := v.Array[0], v.Array[1], v.Array[2], v.Array[3], v.Array[4]
 		if s.writes.durable && durable.Int == 0 && replies.IsNull() && s.link.Addr == s.lastAddr && runID.Text() != s.origin.runID {
-			s.reject("the master has restarted without its data (no-loss mode)") // the sentinels will replace it
+			// Wait for the sentinels to replace this master.
+			s.reject("the master has restarted without its data (no-loss mode)")
 			return
 		}
 		s.lastAddr = s.link.Addr
@@ -126,7 +128,7 @@ func (s *Session) attach(hello, v resp.Value) {
 	}
 }
 
-// attachPlain continues the handshake with a server that has no session table.
+// attachPlain continues the handshake with a server that does not support PROXY.ATTACH, such as Redis.
 func (s *Session) attachPlain(hello resp.Value) {
 	switch {
 	case s.refused(hello):
@@ -153,7 +155,7 @@ func (s *Session) checkServer(hello resp.Value) bool {
 	case !s.link.Reconfigured && (s.closedBy == s.link.Server || s.closedBy == s.link.Server+role.Text()):
 		s.Close(ServerClosed)
 	case code == "NOAUTH" && s.origin != origin{}:
-		s.Close(StateLost) // the previous server needed no password
+		s.Close(StateLost) // this server requires a password, but the previous one did not
 	case code == "NOAUTH":
 		s.phase, s.link.needsAuth, s.closedBy = Connected, true, ""
 	case code != "":
@@ -165,8 +167,8 @@ func (s *Session) checkServer(hello resp.Value) bool {
 	return false
 }
 
-// restore recreates the connection state. The server has the session's writes before request recorded.
-// If proven is set, it has none of the pending ones.
+// restore recreates the connection state on server o. That server has the session's writes with request
+// numbers below recorded. proven means that no pending request has changed its data.
 func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	if !proven && s.inDoubt(replayWithProof) {
 		s.Close(UnknownOutcome)
@@ -204,7 +206,8 @@ func (s *Session) restoreAttributes() {
 		s.askEncoded(s.checkRestored, encoded)
 	}
 	if c.resp3 && c.tracking != nil {
-		s.ToClient.Append([]byte(">2\r\n$10\r\ninvalidate\r\n_\r\n")) // the new server tracks none of the cached keys
+		// Invalidate the client's whole cache, because the new server tracks none of its keys.
+		s.ToClient.Append([]byte(">2\r\n$10\r\ninvalidate\r\n_\r\n"))
 	}
 	s.link.restoring = true
 	for i, command := range subscribeCommands {
@@ -225,7 +228,8 @@ func (s *Session) restoreTransaction() {
 	}
 	s.ask(s.checkRestored, "MULTI")
 	if tx.dirty {
-		s.ask(func(resp.Value) { s.checkRestored(resp.Value{}) }, "ECHO") // an arity error fails the transaction
+		// The original transaction had an error. ECHO without arguments makes the new one fail too.
+		s.ask(func(resp.Value) { s.checkRestored(resp.Value{}) }, "ECHO")
 		return
 	}
 	encoded := tx.encoded

@@ -12,7 +12,8 @@ import (
 const prefixBytes = 64
 
 // replyReader holds an incomplete reply. A reply is forwarded only when it is complete, so that a
-// failover never leaves the client with half of it. Only a reply too large for a receipt is streamed.
+// failover never leaves the client with half of it. Only a reply too large for the server to store
+// ([resume.MaxReplyBytes]) is forwarded as it arrives.
 type replyReader struct {
 	partial Buffer
 	framer  framer
@@ -101,8 +102,8 @@ func (s *Session) awaits(k kind) bool {
 	return len(s.link.internal) == 0 && s.answerable() && s.pending()[0].kind == k
 }
 
-// answerable reports whether a client request can get a reply. During the handshake, that is a reply
-// from the server's session table.
+// answerable reports whether a client request is awaiting a reply. During the handshake, this covers
+// requests sent on an earlier connection, whose replies the server may have stored.
 func (s *Session) answerable() bool { return s.sent > 0 || s.phase == Handshaking && s.exposed > 0 }
 
 // isPush reports whether a frame is a Pub/Sub message or an invalidation, and not a reply.
@@ -148,7 +149,7 @@ func (s *Session) dispatch(start, rest []byte) {
 		s.Close(UnknownOutcome) // more stored replies than requests in flight
 		return
 	}
-	if !s.answerable() { // such as "max number of clients reached", or a protocol error
+	if !s.answerable() { // an unsolicited error, such as "max number of clients reached" or a protocol error
 		s.ToClient.Append(rest)
 		s.Close(ServerClosed)
 		return
@@ -188,8 +189,9 @@ func (s *Session) takeBack(r *request, reply []byte) bool {
 	return false
 }
 
-// discardRefusal handles a reply of a demoted server without a session table. The server may be promoted
-// again at any time, so the requests in flight are taken back only if it has refused every write.
+// discardRefusal drops a reply from a demoted master that lacks PROXY.ATTACH. The server may be
+// promoted again in mid-pipeline, so the requests in flight are resent only if it has refused every
+// write.
 func (s *Session) discardRefusal(reply []byte) {
 	r := s.pending()[s.link.refusals]
 	refused := !r.runsCode && (isDemotionError(reply) || hasPrefix(reply, "-EXECABORT") || hasPrefix(reply, "+QUEUED"))

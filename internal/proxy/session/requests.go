@@ -10,14 +10,16 @@ import (
 const (
 	// window is the number of bytes in one direction above which the session applies backpressure.
 	window = 1 << 20
-	// unverifiedWindow replaces window until a server has accepted the client's credentials.
+	// unverifiedWindow is the lower backpressure threshold, in bytes, that applies until a server has
+	// accepted the client's credentials.
 	unverifiedWindow = 128 << 10
 	// minStreamedBytes is the size from which an incomplete request is forwarded as it arrives, so that
 	// the server enforces its own limits. A streamed request cannot be rewritten.
 	minStreamedBytes = window / 2
 	// minUnverifiedStreamedBytes replaces minStreamedBytes before authentication, where the limits are lower.
 	minUnverifiedStreamedBytes = 16 << 10
-	// maxRetainedBytes is how much a session keeps for a resend. Beyond that it becomes a passthrough.
+	// maxRetainedBytes is how much a session keeps for resending. Beyond that, it forwards raw bytes
+	// and cannot survive a failover.
 	maxRetainedBytes = 64 << 20
 	// requestBytes is the size of a request struct.
 	requestBytes = 40
@@ -27,9 +29,9 @@ const (
 type request struct {
 	class
 	aborted     bool  // an EXEC that was sent as DISCARD, because its WATCH was lost
-	interrupted bool  // see Session.Interrupt
-	hangs       uint8 // see Session.ServerHung
-	gap, size   int32 // in requests.in: bytes without a command, and then the request
+	interrupted bool  // a planned failover may unblock it; see Session.Interrupt
+	hangs       uint8 // servers that hung with it in flight; see Session.ServerHung
+	gap, size   int32 // bytes to skip before the request (such as empty lines), and its length
 	firstSent   time.Duration
 	resolved    *[][]byte // the arguments of an XREAD, with $ replaced by IDs
 }
@@ -53,9 +55,9 @@ type requests struct {
 
 	queue     []request
 	head      int    // index in queue of the oldest pending request
-	first     uint64 // its number
+	first     uint64 // sequence number of the oldest pending request
 	sent      int    // pending requests sent on the current connection
-	sentBytes int    // their length in in
+	sentBytes int    // total length of those sent requests
 	streamed  int    // bytes of the next request that were sent before it was complete
 	exposed   int    // pending requests sent on any connection
 }
@@ -65,7 +67,9 @@ func (q *requests) pending() []request { return q.queue[q.head:] }
 // rewind marks all pending requests as unsent.
 func (q *requests) rewind() {
 	if q.sent > 0 {
-		q.pending()[0].aborted = false // a stored reply would be that of the real EXEC
+		// An EXEC sent as DISCARD leaves no stored reply. Any reply that the next server has stored is
+		// from the real EXEC, and must not be replaced by an abort.
+		q.pending()[0].aborted = false
 	}
 	q.sent, q.sentBytes, q.streamed = 0, 0, 0
 }
@@ -86,7 +90,9 @@ func (q *requests) pop() {
 	if q.head++; q.head > len(q.queue)/2 {
 		q.queue, q.head = append(q.queue[:0], q.pending()...), 0
 	}
-	if q.gap > 0 && len(q.pending()) == 0 { // or trailing empty lines could fill the window permanently
+	// Discard trailing empty lines, which could otherwise fill the input buffer and block the client
+	// permanently.
+	if q.gap > 0 && len(q.pending()) == 0 {
 		q.in.Discard(q.gap)
 		q.parsed, q.gap = 0, 0
 	}
@@ -104,7 +110,8 @@ func (s *Session) WantsInput() bool {
 	case s.phase != Active:
 		return s.in.Len() < unverifiedWindow
 	}
-	// Many clients write a whole pipeline before they read, so backpressure on both sides would deadlock.
+	// Keep reading from a client whose replies are backed up. Many clients write a whole pipeline
+	// before they read, so backpressure in both directions would deadlock.
 	return s.in.Len()-s.streamed < window || !s.WantsReplies()
 }
 
@@ -129,7 +136,8 @@ func (s *Session) ClientEOF() {
 	s.forward()
 }
 
-// Shed frees the retained requests. The session becomes a passthrough if possible, and closes otherwise.
+// Shed frees the requests kept for resending. If possible, the session continues by forwarding raw
+// bytes ([Passthrough]); otherwise it closes.
 func (s *Session) Shed() {
 	if s.phase == Active && len(s.link.internal) == 0 && s.link.refusals == 0 && !s.cfg.ReadOnly {
 		s.passThrough()
@@ -144,7 +152,7 @@ func (s *Session) parse() {
 		r := request{gap: int32(s.gap), size: int32(n)}
 		switch s.parsed += n; {
 		case err != nil:
-			r.kind, s.parseErr = kindPassthrough, err // the server reports the error
+			r.kind, s.parseErr = kindPassthrough, err // forward the malformed request, so that the server rejects it
 		case n == 0:
 			return
 		case len(args) == 0 && len(s.pending()) == 0:
@@ -168,7 +176,8 @@ func (s *Session) forward() {
 	if s.sent == len(s.pending()) && s.in.Len() > s.parsed {
 		s.streamIncomplete()
 	}
-	// A blocking pop must not take an element for a client that is gone, and WAIT may never reply.
+	// After the client's EOF, close once no request is left or the next one may block. A blocking pop
+	// must not take an element for a client that is gone, and WAIT may never reply.
 	if p := s.pending(); s.eof && s.phase != Passthrough && (len(p) == 0 || p[0].mayBlock() && s.state.multi == nil) {
 		s.Close(ClientClosed)
 	}
@@ -223,7 +232,8 @@ func (s *Session) streamIncomplete() {
 	s.streamed = len(partial)
 }
 
-// write appends the unsent part of a request to the output, after the markers that are due.
+// write appends the unsent part of a request to ToServer. If needed, it first adds a [resume.Marker]
+// that numbers the request or acknowledges earlier replies.
 func (s *Session) write(encoded []byte) {
 	if l := &s.link; l.resumable && s.streamed == 0 {
 		if !l.numbering {
@@ -239,7 +249,9 @@ func (s *Session) write(encoded []byte) {
 // passThrough stops tracking requests and replies for the rest of the session.
 func (s *Session) passThrough() {
 	if s.state.watchLost || s.writes.inDoubt {
-		s.Close(StateLost) // the next EXEC or WAIT could no longer be intercepted
+		// After a lost WATCH or a possibly lost write, the proxy must intercept the next EXEC or WAIT,
+		// which requires tracking requests.
+		s.Close(StateLost)
 		return
 	}
 	s.endResumption()

@@ -14,18 +14,23 @@ func (s *Session) prepare(r *request, encoded []byte) []byte {
 	inMulti := s.state.multi != nil
 	untracked := r.kind == kindPassthrough || r.kind == kindSubscribe && (inMulti || s.sent > 0)
 	switch {
-	case s.cfg.ReadOnly && r.size == 0 && s.sent == 0: // a server with higher limits might accept it
+	// The request could not be parsed. Do not forward it: it may be a write that a server with higher
+	// limits would accept.
+	case s.cfg.ReadOnly && r.size == 0 && s.sent == 0:
 		s.fail("ERR "+s.parseErr.Error(), ServerClosed)
 	case s.cfg.ReadOnly && (untracked || r.writes && s.streamed > 0):
-		s.Close(ServerClosed) // the connection may lead to the master, which would execute writes
+		s.Close(ServerClosed) // a read-only session may be connected to the master, which would execute writes
 	case s.cfg.ReadOnly && r.writes:
-		return resp.AppendCommandString(nil, "ECHO") // an arity error, which also fails an open MULTI
+		// Replace the write with a command that causes an arity error, so that an open MULTI fails too.
+		return resp.AppendCommandString(nil, "ECHO")
 	case untracked:
 		s.passThrough()
-	case r.kind == kindWait && s.writes.inDoubt && s.sent > 0: // the earlier replies may end the doubt
+	// A failover may have lost a write. Delay WAIT until the replies in flight arrive, since they may
+	// clear writes.inDoubt.
+	case r.kind == kindWait && s.writes.inDoubt && s.sent > 0:
 	case r.kind == kindWait && s.writes.inDoubt:
 		s.Close(UnknownOutcome)
-	case s.streamed > 0: // too late to rewrite it
+	case s.streamed > 0: // part of the request is already sent, so it cannot be rewritten
 		if r.kind == kindBlocking {
 			r.policy = replayNever
 		}
@@ -137,7 +142,7 @@ func (s *Session) resolveLastIDs(r *request, args [][]byte) bool {
 			continue
 		}
 		s.ask(func(v resp.Value) {
-			r := &s.pending()[0] // the queue may have moved
+			r := &s.pending()[0] // look r up again: the queue may have been reallocated
 			switch {
 			case v.Err() != nil:
 				r.policy = replayNever
@@ -154,7 +159,8 @@ func (s *Session) resolveLastIDs(r *request, args [][]byte) bool {
 	return len(s.link.internal) > 0
 }
 
-// minTimeoutMillis is the shortest timeout of a resend. Less could be rounded to 0, which means forever.
+// minTimeoutMillis is the shortest timeout of a resent blocking command. Less could be rounded to 0,
+// which means forever.
 const minTimeoutMillis = 2
 
 func shortenTimeout(r *request, args [][]byte, elapsed time.Duration) {

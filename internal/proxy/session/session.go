@@ -28,7 +28,7 @@ const (
 	Connected                // only authentication is forwarded; any other request starts the handshake
 	Handshaking              // checking the server, resuming and restoring state
 	Active                   // forwarding requests
-	Passthrough              // forwarding bytes without tracking them; the session cannot move
+	Passthrough              // forwarding untracked bytes; the session cannot switch servers
 	Closed                   // the caller flushes both buffers and closes both connections
 )
 
@@ -42,7 +42,7 @@ const (
 	UnknownOutcome Reason = "unknown_outcome" // a write may or may not have been executed
 	StateLost      Reason = "state_lost"      // the connection's state cannot be restored
 	HoldTimeout    Reason = "hold_timeout"    // no server became available in time
-	SuspectScript  Reason = "suspect_script"  // its script may have hung the master
+	SuspectScript  Reason = "suspect_script"  // the client's script may have hung the master
 	BufferLimit    Reason = "buffer_limit"
 	Shutdown       Reason = "shutdown"
 )
@@ -81,7 +81,7 @@ type Session struct {
 	phase  Phase
 	reason Reason
 	cause  string // why the last upstream connection was unusable
-	held   bool   // see Hold
+	held   bool   // new requests are not forwarded; see Hold
 	eof    bool   // the client will send nothing more
 
 	requests
@@ -89,12 +89,13 @@ type Session struct {
 	link  link
 
 	generation int64     // number of handshakes so far
-	tableID    resume.ID // from the last server that resumed the session
+	tableID    resume.ID // ID of the stored-reply table on the last server that resumed the session
 	lastAddr   string    // the address of that server
 	origin     origin    // the server that produced the latest replies
 	resumed    bool      // an upstream connection has been lost, so the next one must restore state
-	// closedBy is the name and role of the server without session support that ended the last connection. If the next
-	// connection finds it unchanged, it closed the client on purpose.
+	// closedBy is the identity and role of the server that closed the last connection, if it does not
+	// support session resumption. If both are unchanged on reconnecting, there was no restart or
+	// failover, so the server closed the client on purpose.
 	closedBy string
 	writes   writeHistory
 	cursor   cursorKey // the last SCAN cursor that this session received
@@ -106,14 +107,14 @@ type link struct {
 	Upstream
 	replyReader
 	internal  []func(reply resp.Value) // handlers of the proxy's own pending requests, in order
-	restoring bool                     // those include SUBSCRIBE
+	restoring bool                     // the proxy's own pending requests may include SUBSCRIBE
 	role      string                   // from HELLO; empty before the handshake
 	clientID  int64                    // CLIENT ID on the server
-	resumable bool                     // the server records receipts for this session
-	numbering bool                     // the server knows the number of the next request
-	acked     uint64                   // the last acknowledgment that was sent
+	resumable bool                     // the server stores this session's replies for resumption
+	numbering bool                     // the server knows the next request's sequence number
+	acked     uint64                   // replies before this request number were acknowledged to the server
 	refusals  int                      // replies discarded since the server turned out to be demoted
-	needsAuth bool                     // the handshake got NOAUTH, so the next request is sent without one
+	needsAuth bool                     // after NOAUTH: forward the next request without a handshake
 }
 
 // New returns a detached session.
@@ -149,8 +150,9 @@ func (s *Session) Hold(on bool) {
 	s.forward()
 }
 
-// Interrupt returns the upstream CLIENT ID of a held session that waits in a blocking command, or 0.
-// If the caller arranges a CLIENT UNBLOCK … ERROR for it, the session takes the command back.
+// Interrupt returns the upstream CLIENT ID if the session is paused by [Session.Hold] and waits in a
+// blocking command, or else 0. If the caller arranges a CLIENT UNBLOCK … ERROR for that ID, the
+// session hides the error and resends the command later.
 func (s *Session) Interrupt() int64 {
 	if !s.held || !s.blocked() {
 		return 0
@@ -171,12 +173,13 @@ func (s *Session) CanMove() bool {
 	return s.link.prefix == nil && !s.inDoubt(replayWithProof)
 }
 
-// inDoubt reports whether a request with at least the given policy may have been executed.
+// inDoubt reports whether an unanswered request may have been executed whose replay policy is at least
+// as strict as policy.
 func (s *Session) inDoubt(policy replayPolicy) bool {
 	exposed := s.pending()[:s.exposed]
 	if tx := s.state.multi; tx != nil {
 		if !slices.ContainsFunc(exposed, request.endsMulti) {
-			return false // they were only queued
+			return false // no EXEC was sent, so the requests were only queued
 		}
 		exposed = slices.Concat(tx.queued, exposed)
 	}
@@ -214,11 +217,13 @@ func (s *Session) Leave(drained bool) {
 	}
 }
 
-// maxHangs is the number of unresponsive servers after which a script is not sent again.
+// maxHangs is how many servers may hang with a script in flight before the proxy stops resending that
+// script.
 const maxHangs = 2
 
-// ServerHung reports that the server was replaced while it was unresponsive. busy means that it is known
-// to be running a script. An endless script would hang the next master, too.
+// ServerHung tells the session that its server was replaced while unresponsive. This limits the
+// resending of scripts in flight, since an endless script would hang the next master too. busy means
+// that the server is known to be running a script.
 func (s *Session) ServerHung(busy bool) {
 	for i, r := range s.pending()[:s.sent] {
 		if r.runsCode || r.kind == kindExec {
@@ -252,7 +257,7 @@ func (s *Session) Close(reason Reason) {
 	}
 }
 
-// endResumption lets the server delete the session's receipts.
+// endResumption tells the server that it may delete the replies stored for resuming this session.
 func (s *Session) endResumption() {
 	if s.link.resumable && s.streamed == 0 {
 		s.mark(resume.End, 0)

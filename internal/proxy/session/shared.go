@@ -16,7 +16,8 @@ const (
 	maxServers     = 1000
 	// probeInterval is how long new sessions assume that a server still lacks PROXY.ATTACH.
 	probeInterval = 10 * time.Second
-	// foreignCursorTime is how long after a switch a cursor from another proxy counts as stale.
+	// foreignCursorTime is how long after a change of server an unknown SCAN cursor, such as one
+	// obtained through another proxy, is assumed to come from the old server.
 	foreignCursorTime = 10 * time.Second
 )
 
@@ -25,7 +26,8 @@ const (
 type Shared struct {
 	// Now is a monotonic clock reading, which the caller keeps current.
 	Now time.Duration
-	// Requests counts answered requests, and Recovered those among them answered from a receipt.
+	// Requests counts the requests that got a reply. Recovered counts those whose reply came from the
+	// server's stored replies after a reconnect.
 	Requests, Recovered uint64
 
 	classes classTable
@@ -36,9 +38,9 @@ type Shared struct {
 	scripts    cache[[sha1.Size]byte, *script]
 	cursors    cache[cursorKey, origin]
 	redirects  cache[clientKey, struct{}]
-	probedAt   cache[string, time.Duration] // servers without PROXY.ATTACH
+	probedAt   cache[string, time.Duration] // when each server was found to lack PROXY.ATTACH
 	origins    cache[origin, struct{}]
-	switchedAt time.Duration // when the latest server after the first one appeared
+	switchedAt time.Duration // when sessions last switched to a previously unseen server process
 }
 
 // origin identifies the server process on which cursors, scripts and client IDs are valid.
@@ -126,7 +128,7 @@ func (sh *Shared) missingScript(sha []byte, o origin) (body string, missing bool
 	return "", false
 }
 
-// decodeSum returns the zero sum for invalid text.
+// decodeSum decodes a script's hexadecimal SHA-1 digest. It returns all zeros for invalid text.
 func decodeSum(text []byte) (sum [sha1.Size]byte) {
 	if len(text) == hex.EncodedLen(sha1.Size) {
 		if _, err := hex.Decode(sum[:], text); err == nil {
@@ -155,14 +157,16 @@ func (sh *Shared) cursorKey(args [][]byte, cursor []byte) cursorKey {
 	return cursorKey(maphash.Bytes(sh.seed, bytes.Join(parts, crlf)))
 }
 
-// scanned records that a scan has used up its cursor and received next.
+// scanned forgets the cursor in the scan request args, and records that server o issued the cursor
+// next. It returns the key of next.
 func (sh *Shared) scanned(args [][]byte, next []byte, o origin) cursorKey {
 	if cursorIndex(args) >= len(args) {
 		return 0
 	}
 	sh.cursors.delete(sh.cursorKey(args, args[cursorIndex(args)]))
 	key := sh.cursorKey(args, next)
-	// An identical scan may still hold the same cursor from the previous server, which must stay stale.
+	// Just after a change of server, keep an existing entry. An identical scan may hold the same cursor
+	// value from the previous server, and must still be restarted.
 	if _, taken := sh.cursors.get(key); string(next) != "0" && !(taken && sh.switchedRecently()) {
 		sh.cursors.put(key, o, 1)
 	}
@@ -181,7 +185,7 @@ func (sh *Shared) staleCursor(key cursorKey, o origin) bool {
 // cache is a bounded map that approximates LRU eviction with two generations.
 type cache[K comparable, V any] struct {
 	recent, old map[K]V
-	cost, limit int // cost is that of recent; limit applies to both generations together
+	cost, limit int // total cost of the entries in recent; cost limit for both maps together
 }
 
 func (c *cache[K, V]) get(key K) (v V, ok bool) {
@@ -203,7 +207,7 @@ func (c *cache[K, V]) put(key K, v V, cost int) {
 	c.recent[key] = v
 }
 
-// delete removes a key whose cost is 1.
+// delete removes key, which must have been added with a cost of 1.
 func (c *cache[K, V]) delete(key K) {
 	if _, ok := c.recent[key]; ok {
 		c.cost--

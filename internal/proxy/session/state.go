@@ -92,7 +92,7 @@ func (s *Session) trackExec(tx *transaction, reply []byte) {
 		r := &tx.queued[i]
 		n, done, _ := new(framer).scan(reply)
 		switch {
-		case !done: // the reply was streamed, so this request's result is unknown
+		case !done: // only the start of a very large EXEC reply was kept, so this result is unknown
 			s.state.pinned = s.state.pinned || r.kind != kindPlain
 			s.writes.add(r, s.first)
 		case reply[0] == '>':
@@ -151,7 +151,8 @@ func (c *connState) setCredentials(args [][]byte) {
 	}
 }
 
-// set records a request whose last argument is the value of the attribute that the others name.
+// set records a request such as SELECT 1, to replay it after a reconnect. The last argument is the
+// value, and the preceding ones identify the setting.
 func (c *connState) set(args [][]byte) {
 	attribute := bytes.ToUpper(bytes.Join(args[:len(args)-1], []byte(" ")))
 	c.settings.Set(string(attribute), resp.AppendCommand(nil, args...))
@@ -161,7 +162,7 @@ func (c *connState) set(args [][]byte) {
 func (c *connState) hello(args [][]byte) {
 	h, err := frontend.ParseHello(args)
 	if err != nil {
-		c.pinned = true // the server knows an option that we do not
+		c.pinned = true // the server accepted a HELLO option that the proxy cannot restore
 		return
 	}
 	if h.Proto != 0 {
@@ -192,13 +193,16 @@ func (c *connState) subscribe(args [][]byte) {
 			set.Delete(string(name))
 		}
 		c.subBytes += (set.Len() - before) * (len(name) + overheadBytes)
-		c.pinned = c.pinned || string(name) == "__redis__:invalidate" // the target of a REDIRECT
+		// A target of CLIENT TRACKING REDIRECT cannot be reconnected, because its client ID would
+		// change.
+		c.pinned = c.pinned || string(name) == "__redis__:invalidate"
 	}
 }
 
 // CLIENT TRACKING ON|OFF [REDIRECT client-id] …
 //
-// A client ID is valid on one server only, so both connections of a REDIRECT are pinned.
+// A client ID is valid on one server only, so neither connection of a REDIRECT can move to another
+// server.
 func (s *Session) setTracking(args [][]byte, encoded []byte) {
 	c := &s.state
 	if len(args) < 3 || resp.Is(args[2], "OFF") {
@@ -222,10 +226,10 @@ func (s *Session) setTracking(args [][]byte, encoded []byte) {
 // writeHistory decides whether WAIT may run after a failover. WAIT on the new master would otherwise
 // confirm acknowledged writes that the failover has lost.
 type writeHistory struct {
-	end     uint64 // the number after the last write that no later server has proven to have; 0 if none
+	end     uint64 // 1 + the request number of the last write that a failover may lose; 0 if none
 	durable bool   // the current server acknowledges only writes that survive a failover
 	waited  bool   // a WAIT has been answered since the last write
-	intact  bool   // the master had all acknowledged writes when the session was last held
+	intact  bool   // the master had all acknowledged writes when Hold last paused the session
 	inDoubt bool   // the current server may lack an acknowledged write
 }
 
@@ -233,14 +237,15 @@ func (w *writeHistory) add(r *request, number uint64) {
 	if r.policy != replayWithProof {
 		return
 	}
-	// Once a WAIT has reported on the doubtful writes, the next one is about newer writes.
+	// Clear inDoubt if a WAIT has already covered the possibly lost writes: the next WAIT concerns only
+	// newer ones.
 	w.inDoubt, w.waited = w.inDoubt && !w.waited, false
 	if !w.durable {
 		w.end = number + 1
 	}
 }
 
-// WritesSurvived reports that the failover for which the session is held has lost no write.
+// WritesSurvived tells the session that the planned failover for which it is paused has lost no write.
 func (s *Session) WritesSurvived() {
 	if w := &s.writes; w.intact {
 		w.end, w.inDoubt = 0, false

@@ -200,7 +200,7 @@ func TestClientMustAuthenticate(t *testing.T) {
 
 func TestRemoteClientNeverLooksLocal(t *testing.T) {
 	remote := func(n *node, readOnly bool) *driver {
-		d := drive(t, n, Config{ClientAddr: "192.0.2.1:1", ReadOnly: readOnly}) // only a label
+		d := drive(t, n, Config{ClientAddr: "192.0.2.1:1", ReadOnly: readOnly}) // this address is never dialed
 		d.looksLocal = true
 		return d
 	}
