@@ -137,7 +137,8 @@ func (r *Reader) scalar(kind Kind, text []byte) (v Value, err error) {
 	switch kind {
 	case KindStatus, KindError:
 	case KindInt:
-		if v.Int, ok = parseWireInt(text); !ok { // indexes of the array data type are unsigned 64-bit
+		// Accept a uint64 as a big number, because indexes of Redis's array data type can exceed int64.
+		if v.Int, ok = parseWireInt(text); !ok {
 			_, err := strconv.ParseUint(string(text), 10, 64)
 			v.Kind, ok = KindBigNumber, err == nil
 		}
@@ -235,7 +236,7 @@ func (r *Reader) elements(kind Kind, n int64, ok bool, depth int) ([]Value, erro
 		return nil, tooBig("elements", int64(r.lim.ElemsMax))
 	}
 	r.elemsLeft -= int(n)
-	const maxPrealloc = 64 // elements
+	const maxPrealloc = 64 // elements allocated up front, since the declared count is untrusted
 	elems := make([]Value, 0, min(n, maxPrealloc))
 	for range n {
 		v, err := r.value(depth - 1)
