@@ -16,9 +16,10 @@ const (
 	// linearRatio is the cost ratio accepted outright for a tenfold input. It exceeds 10 because larger
 	// inputs cause more cache misses.
 	linearRatio = 15
-	// A higher ratio is remeasured with twice the input, up to maxTries times. Quadratic work then
-	// exceeds quadraticRatio, which cache contention alone does not (35 has been observed). Failing
-	// early takes two such results in a row, because a busy host can distort one.
+	// If the cost ratio exceeds linearRatio, it is remeasured with twice the input, up to maxTries
+	// times. Quadratic work then exceeds quadraticRatio, which cache contention alone does not (35 has
+	// been observed). Failing early takes two such results in a row, because a busy host can distort
+	// one.
 	quadraticRatio, maxTries = 50, 4
 	// minCost is the shortest duration that can be measured reliably.
 	minCost = 300 * time.Microsecond
