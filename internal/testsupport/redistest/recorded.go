@@ -28,7 +28,7 @@ type Script struct {
 type Line struct {
 	Number int
 	Args   []string
-	mode   string // "", "~", "?", "!", or the name of a known difference
+	mode   string // how replies are compared: "", "~", "?", "!", or the name of a known difference
 	text   string
 }
 
