@@ -68,7 +68,7 @@ func (f *Files) load() (*loadedConfig, error) {
 		}
 	}
 	base := &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: f.SessionTimeout <= 0,
-		DynamicRecordSizingDisabled: true} // small records help browsers, but a partial reply is useless
+		DynamicRecordSizingDisabled: true} // small TLS records help browsers, but Redis clients need the whole reply
 	ignored, level, err := f.applyProtocolSettings(base)
 	if err != nil {
 		return nil, err

@@ -19,10 +19,10 @@ type Identity struct {
 
 	mu        sync.Mutex // guards the fields below, which suppress duplicate log lines
 	lastError string     // last reload error logged
-	urgency   int        // Urgency at the last expiry check
+	urgency   int        // certificate expiry warning level at the last check
 }
 
-// Open reads the files.
+// Open loads the certificates, keys and CAs that f names.
 func Open(f Files) (*Identity, error) {
 	m, err := f.load()
 	if err != nil {
