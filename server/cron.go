@@ -117,7 +117,7 @@ func (s *Server) expireCycle() {
 	if s.activeExpire && len(s.localExpires) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
 		s.expireLocal(s.loop.Within(maintenanceBudget))
 	}
-	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete {
+	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete || s.proxies.resubscribing(s.loop.TurnMono) {
 		return
 	}
 	start := s.loop.Mono()

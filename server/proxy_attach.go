@@ -32,6 +32,8 @@ const (
 	maxTerminated = 100_000
 	// replicaGrace is how long a new master makes proxies wait for min-replicas-to-write to be met.
 	replicaGrace = 5 * time.Second
+	// resubscribeTime is how long after a promotion proxies may still be restoring subscriptions.
+	resubscribeTime = 2 * time.Second
 )
 
 var (
@@ -208,6 +210,12 @@ func (s *Server) updateProxySessions(master bool) {
 			c.close(closeDemoted)
 		}
 	})
+}
+
+// resubscribing reports whether active expiry must wait, so that subscribers behind a proxy miss no
+// keyspace notification. Expired keys are still invisible to commands.
+func (p *proxySessions) resubscribing(now time.Duration) bool {
+	return p.promotedAt != 0 && now-p.promotedAt < resubscribeTime && p.table.ID() != resume.ID{}
 }
 
 // sweepProxySessions expires old receipts, the stored replies to proxied writes. It is called by cron.

@@ -55,6 +55,7 @@ func (c *session) applyMarker(line []byte) {
 	case resume.Ack:
 		r.acked = n
 		r.unrecorded.Trim(n)
+		p.table.Acknowledge(r.id, n)
 	case resume.Next:
 		r.acked, r.numbering = n, true
 		r.unrecorded.Reset(n)
@@ -144,6 +145,9 @@ func (s *Server) flushWithReceipt() bool {
 		}
 		p.message = p.table.Record(p.message[:0], r.id, c.user.Name(), r.acked, &r.unrecorded, s.loop.TurnMono)
 		s.propagate(toAll, max(e.stream.db, 0), pingName, p.message)
+		if cap(p.message) > maxRetainedScratch {
+			p.message = nil
+		}
 	}
 	grew := s.flushEffects()
 	if grew {

@@ -161,6 +161,7 @@ type Server struct {
 	// Derived from the configuration: see applyConfig.
 	opt          command.Options
 	limits       resp.Limits
+	limitsStream resp.Limits // for the master link and RDB aux fields, where receipts may exceed limits
 	limitsNoAuth resp.Limits
 	notify       command.Class // notify-keyspace-events
 

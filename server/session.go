@@ -349,6 +349,9 @@ func (c *session) execute(buf []byte) (used int) {
 
 // limits returns the protocol limits, which are stricter for unauthenticated clients.
 func (c *session) limits() *resp.Limits {
+	if c.class == classMaster {
+		return &c.srv.limitsStream
+	}
 	if c.authSatisfied() {
 		return &c.srv.limits
 	}

@@ -56,6 +56,8 @@ func (s *Server) applyConfig() {
 	c := s.cfg
 	s.limits = resp.DefaultLimits()
 	s.limits.BulkMax = c.ProtoMaxBulkLen
+	s.limitsStream = s.limits
+	s.limitsStream.BulkMax = max(c.ProtoMaxBulkLen, resp.DefaultBulkMax)
 	s.limitsNoAuth = s.limits
 	s.limitsNoAuth.Unauthenticated = true
 	s.notify = c.NotifyKeyspaceEvents

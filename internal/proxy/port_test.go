@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"context"
 	"io"
 	"net"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/proxy"
 )
 
@@ -93,6 +95,65 @@ func TestWipedMasterIsNotResumedOn(t *testing.T) {
 		synctest.Wait()
 		if n := do("INCR", "n").Int; n != 2 {
 			t.Errorf("INCR = %d, want 2", n)
+		}
+	})
+}
+
+// Keys that expire during a failover are announced after the subscribers have resubscribed.
+func TestExpiryEventsSurviveAFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, func(o *proxy.Options) {
+			dial := o.DialServer
+			o.DialServer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				select {
+				case <-time.After(200 * time.Millisecond):
+				case <-ctx.Done():
+				}
+				return dial(ctx, network, addr)
+			}
+		})
+		for _, server := range s.Servers {
+			s.connect(s.Dial, server.Addr())("CONFIG", "SET", "notify-keyspace-events", "Ex")
+		}
+		subscriber := s.send("SUBSCRIBE __keyevent@0__:expired\r\n")
+		s.connect(s.host.Dial, mainPort)("SET", "short-lived", "v", "PX", 100)
+		synctest.Wait()
+		s.Master().Kill()
+		if got, _ := io.ReadAll(subscriber); !strings.Contains(string(got), "short-lived") {
+			t.Errorf("the subscriber got %q, want the expired key", got)
+		}
+	})
+}
+
+func TestScriptLoadedElsewhereSurvivesAFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, nil)
+		do := s.connect(s.host.Dial, mainPort)
+		sha := s.connect(s.Dial, s.Master().Addr())("SCRIPT", "LOAD", "return 7").Text()
+		do("EVALSHA", sha, 0)
+		synctest.Wait()
+		if s.Master().Kill(); do("EVALSHA", sha, 0).Int != 7 {
+			t.Error("the script did not run on the new master")
+		}
+	})
+}
+
+// A receipt may be longer than the arguments that clients may send, and the master frees it promptly.
+func TestLargeReceipt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, nil)
+		for _, server := range s.Servers {
+			s.connect(s.Dial, server.Addr())("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+		}
+		do, value := s.connect(s.host.Dial, mainPort), strings.Repeat("x", 700<<10)
+		do("RPUSH", "list", value, value, value)
+		do("LPOP", "list", 3)
+		time.Sleep(time.Second)
+		for i, server := range s.Servers {
+			fields := info.Map(s.connect(s.Dial, server.Addr())("INFO", "replication").Text())
+			if size := info.Int(fields["proxy_sessions_bytes"], 0); size > 2<<20 != (i > 0) {
+				t.Errorf("server %d has %d bytes of receipts; only the replicas should keep the reply", i, size)
+			}
 		}
 	})
 }

@@ -4,9 +4,9 @@ import "encoding/binary"
 
 const (
 	// MaxReplyBytes is the size of the largest reply that is recorded.
-	MaxReplyBytes = 1 << 20
+	MaxReplyBytes = 4 << 20
 	// maxLogBytes limits the unacknowledged replies that are kept for one session.
-	maxLogBytes = 4 << 20
+	maxLogBytes = 16 << 20
 	// maxIdleCapacity is the largest buffer that an empty Log keeps.
 	maxIdleCapacity = 1 << 10
 )

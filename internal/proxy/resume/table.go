@@ -1,7 +1,9 @@
 package resume
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/ordered"
@@ -10,7 +12,7 @@ import (
 const (
 	// Retention is how long a session's replies are kept after its last write.
 	Retention = 5 * time.Minute
-	// maxTableBytes is the table size above which large replies are recorded as missing.
+	// maxTableBytes is the table size above which the oldest large replies are dropped.
 	maxTableBytes = 64 << 20
 	// maxOrphans is the number of expired sessions without a connection at which a master purges them.
 	maxOrphans = 10_000
@@ -89,12 +91,38 @@ func (t *Table) store(id ID, acked uint64, replies *Log, now time.Duration) *ent
 	t.bytes -= int64(e.replies.Memory())
 	e.replies.Trim(acked)
 	e.replies.extend(replies)
-	if t.bytes > maxTableBytes && e.replies.Memory() > maxIdleCapacity {
-		e.replies.Reset(e.replies.next)
-	}
 	t.bytes += int64(e.replies.Memory())
-	e.updated = now
+	if e.updated = now; t.bytes > maxTableBytes && e.replies.Memory() > maxIdleCapacity {
+		t.evict()
+	}
 	return e
+}
+
+// evict frees a quarter of the table. The oldest replies have most likely reached their clients.
+func (t *Table) evict() {
+	var large []*entry
+	for _, e := range t.entries.All() {
+		if e.replies.Memory() > maxIdleCapacity {
+			large = append(large, e)
+		}
+	}
+	slices.SortStableFunc(large, func(a, b *entry) int { return cmp.Compare(a.updated, b.updated) })
+	for ; len(large) > 0 && t.bytes > maxTableBytes*3/4; large = large[1:] {
+		t.trim(large[0], large[0].replies.next)
+	}
+}
+
+// Acknowledge drops a session's replies before request n. Replicas do so with its next receipt.
+func (t *Table) Acknowledge(id ID, n uint64) {
+	if e := t.entries.Get(id); e != nil {
+		t.trim(e, n)
+	}
+}
+
+func (t *Table) trim(e *entry, n uint64) {
+	t.bytes -= int64(e.replies.Memory())
+	e.replies.Trim(n)
+	t.bytes += int64(e.replies.Memory())
 }
 
 // Replies returns the stored replies of a session from request from on, concatenated. table is the

@@ -79,10 +79,11 @@ func TestSizeLimits(t *testing.T) {
 	for _, id := range []ID{{1}, {2}, {3}} {
 		wantReplies(t, &table, id, 0, "unknown")
 	}
-	for i := range 80 {
+	for i := range 20 {
 		record(&table, sessionNumber(i), 0, 0, large)
 	}
-	if wantReplies(t, &table, sessionNumber(79), 0, "unknown"); table.Memory() > maxTableBytes+maxLogBytes {
+	wantReplies(t, &table, sessionNumber(19), 0, large)
+	if wantReplies(t, &table, sessionNumber(0), 0, "unknown"); table.Memory() > maxTableBytes+maxLogBytes {
 		t.Errorf("the table holds %d bytes", table.Memory())
 	}
 }

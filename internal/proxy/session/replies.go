@@ -165,6 +165,7 @@ func (s *Session) dispatch(start, rest []byte) {
 	s.track(r, s.bytesOf(r, 0), start)
 	s.pop()
 	s.shared.Requests++
+	s.link.unackedBytes += len(rest)
 }
 
 // takeBack handles the errors which show that a request was not executed because of a failover. It

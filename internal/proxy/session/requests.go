@@ -21,6 +21,9 @@ const (
 	// maxRetainedBytes is how much a session keeps for resending. Beyond that, it forwards raw bytes
 	// and cannot survive a failover.
 	maxRetainedBytes = 64 << 20
+	// maxUnackedBytes is the amount of replies after which an acknowledgment is sent without waiting for
+	// the next request, so that the server does not keep them for an idle client.
+	maxUnackedBytes = 64 << 10
 	// requestBytes is the size of a request struct.
 	requestBytes = 40
 )
@@ -171,10 +174,16 @@ func (s *Session) parse() {
 
 // forward sends as many requests as the session's state allows.
 func (s *Session) forward() {
+	if s.unknownScript != "" {
+		s.fetchScript()
+	}
 	for s.sent < len(s.pending()) && s.admit(&s.pending()[s.sent]) && s.send(&s.pending()[s.sent]) {
 	}
 	if s.sent == len(s.pending()) && s.in.Len() > s.parsed {
 		s.streamIncomplete()
+	}
+	if s.link.unackedBytes >= maxUnackedBytes && s.link.numbering && s.streamed == 0 {
+		s.write(nil)
 	}
 	// After the client's EOF, close once no request is left or the next one may block. A blocking pop
 	// must not take an element for a client that is gone, and WAIT may never reply.
@@ -241,7 +250,7 @@ func (s *Session) write(encoded []byte) {
 		} else if l.acked != s.first {
 			s.mark(resume.Ack, s.first)
 		}
-		l.numbering, l.acked = true, s.first
+		l.numbering, l.acked, l.unackedBytes = true, s.first, 0
 	}
 	s.ToServer.Append(encoded[s.streamed:])
 }

@@ -90,6 +90,25 @@ func (s *Session) adapt(k kind, encoded []byte) []byte {
 	return resp.AppendCommand(nil, args...)
 }
 
+// fetchScript caches a script that was loaded before this proxy started, or through another one. It waits
+// until the connection is idle, and asks only once per script, because the user may lack the permission.
+func (s *Session) fetchScript() {
+	c, sha := &s.state, s.unknownScript
+	if s.phase != Active || !s.link.resumable || !s.Quiet() || len(s.link.internal) > 0 || c.multi != nil || c.caching != nil {
+		return
+	}
+	s.unknownScript = ""
+	if _, asked := s.shared.fetched.get(sha); asked {
+		return
+	}
+	s.shared.fetched.put(sha, struct{}{}, 1)
+	s.ask(func(v resp.Value) {
+		if v.Err() == nil {
+			s.shared.trackScript(kindScriptLoad, [][]byte{2: v.Str}, s.origin)
+		}
+	}, "SCRIPT", "SHOW", sha)
+}
+
 func (s *Session) staleCursor(args [][]byte) bool {
 	i := cursorIndex(args)
 	if i >= len(args) || string(args[i]) == "0" {

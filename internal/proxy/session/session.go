@@ -96,25 +96,27 @@ type Session struct {
 	// closedBy is the identity and role of the server that closed the last connection, if it does not
 	// support session resumption. If both are unchanged on reconnecting, there was no restart or
 	// failover, so the server closed the client on purpose.
-	closedBy string
-	writes   writeHistory
-	cursor   cursorKey // the last SCAN cursor that this session received
-	cursorAt origin
+	closedBy      string
+	writes        writeHistory
+	cursor        cursorKey // the last SCAN cursor that this session received
+	unknownScript string    // SHA1 of a script that has run, but is not in the cache
+	cursorAt      origin
 }
 
 // link is the state of the current upstream connection.
 type link struct {
 	Upstream
 	replyReader
-	internal  []func(reply resp.Value) // handlers of the proxy's own pending requests, in order
-	restoring bool                     // the proxy's own pending requests may include SUBSCRIBE
-	role      string                   // from HELLO; empty before the handshake
-	clientID  int64                    // CLIENT ID on the server
-	resumable bool                     // the server stores this session's replies for resumption
-	numbering bool                     // the server knows the next request's sequence number
-	acked     uint64                   // replies before this request number were acknowledged to the server
-	refusals  int                      // replies discarded since the server turned out to be demoted
-	needsAuth bool                     // after NOAUTH: forward the next request without a handshake
+	internal     []func(reply resp.Value) // handlers of the proxy's own pending requests, in order
+	restoring    bool                     // the proxy's own pending requests may include SUBSCRIBE
+	role         string                   // from HELLO; empty before the handshake
+	clientID     int64                    // CLIENT ID on the server
+	resumable    bool                     // the server stores this session's replies for resumption
+	numbering    bool                     // the server knows the next request's sequence number
+	unackedBytes int                      // size of the replies since the last acknowledgment
+	acked        uint64                   // replies before this request number were acknowledged to the server
+	refusals     int                      // replies discarded since the server turned out to be demoted
+	needsAuth    bool                     // after NOAUTH: forward the next request without a handshake
 }
 
 // New returns a detached session.

@@ -39,6 +39,7 @@ type Shared struct {
 	cursors    cache[cursorKey, origin]
 	redirects  cache[clientKey, struct{}]
 	probedAt   cache[string, time.Duration] // when each server was found to lack PROXY.ATTACH
+	fetched    cache[string, struct{}]      // scripts for which SCRIPT SHOW has been sent
 	origins    cache[origin, struct{}]
 	switchedAt time.Duration // when sessions last switched to a previously unseen server process
 }
@@ -64,6 +65,7 @@ func NewShared() *Shared {
 	sh := &Shared{classes: newClassTable(), limits: resp.DefaultLimits(), seed: maphash.MakeSeed(), switchedAt: -foreignCursorTime}
 	sh.scripts.limit, sh.cursors.limit, sh.redirects.limit = maxScriptBytes, maxCursors, maxCursors
 	sh.probedAt.limit, sh.origins.limit = maxServers, maxServers
+	sh.fetched.limit = maxCursors
 	return sh
 }
 
@@ -96,6 +98,7 @@ func (sh *Shared) isRedirectTarget(o origin, id int64) bool {
 func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
 	if k == kindScriptFlush {
 		sh.scripts = cache[[sha1.Size]byte, *script]{limit: maxScriptBytes}
+		sh.fetched = cache[string, struct{}]{limit: sh.fetched.limit}
 	}
 	if k == kindScriptFlush || len(args) < 3 {
 		return
@@ -118,6 +121,11 @@ func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
 	const overheadBytes = 128
 	sc.loadedOn = o
 	sh.scripts.put(sum, sc, len(sc.body)+overheadBytes)
+}
+
+func (sh *Shared) hasScript(sha []byte) bool {
+	_, ok := sh.scripts.get(decodeSum(sha))
+	return ok
 }
 
 // missingScript returns the body of a cached script that the server may not have.

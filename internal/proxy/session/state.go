@@ -141,6 +141,9 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 		s.cursor, s.cursorAt = s.shared.scanned(args, firstString(reply), s.origin), s.origin
 	case kindEval, kindEvalSHA, kindScriptLoad, kindScriptFlush:
 		s.shared.trackScript(r.kind, args, s.origin)
+		if r.kind == kindEvalSHA && len(args) > 1 && !s.shared.hasScript(args[1]) {
+			s.unknownScript = string(args[1])
+		}
 	}
 }
 
