@@ -212,10 +212,10 @@ type promiseCollector struct {
 	promised   map[string]bool         // masters that have accepted supervision, by node ID
 	view       []diagnosis.ClusterNode // CLUSTER NODES of the first master to accept supervision
 	asked      []failover.Addr
-	claims     map[slotClaim]bool                         // CLUSTER NODES lines already merged
-	owners     [diagnosis.SlotCount]diagnosis.ClusterNode // per slot, the owner with the highest config epoch
-	slotOwners map[string]diagnosis.ClusterNode           // every reported slot owner, by ID; all must accept supervision
-	ownerIDs   []string                                   // keys of slotOwners, in discovery order
+	claims     map[slotClaim]bool                          // CLUSTER NODES lines already merged
+	owners     [diagnosis.SlotCount]*diagnosis.ClusterNode // per slot, the owner with the highest config epoch, or nil
+	slotOwners map[string]diagnosis.ClusterNode            // every reported slot owner, by ID; all must accept supervision
+	ownerIDs   []string                                    // keys of slotOwners, in discovery order
 }
 
 // collect requests supervision (CLUSTER OBEY) of every master that owns a slot in any master's CLUSTER
@@ -319,8 +319,8 @@ func (p *promiseCollector) mergeClaim(n diagnosis.ClusterNode) {
 	}
 	for _, r := range n.Slots {
 		for slot := r.First; slot <= r.Last; slot++ {
-			if o := &p.owners[slot]; o.ID == "" || n.Epoch > o.Epoch {
-				*o = n
+			if o := p.owners[slot]; o == nil || n.Epoch > o.Epoch {
+				p.owners[slot] = &n
 			}
 		}
 	}
@@ -330,14 +330,14 @@ func (p *promiseCollector) mergeClaim(n diagnosis.ClusterNode) {
 // config epoch.
 func (p *promiseCollector) parts() (parts []failover.Part) {
 	slots := map[string][]string{}
-	var order []diagnosis.ClusterNode
+	var order []*diagnosis.ClusterNode
 	for slot := 0; slot < diagnosis.SlotCount; {
 		first, owner := slot, p.owners[slot]
-		for slot < diagnosis.SlotCount && p.owners[slot].ID == owner.ID {
-			slot++
-		}
-		if owner.ID == "" {
+		if slot++; owner == nil {
 			continue
+		}
+		for slot < diagnosis.SlotCount && p.owners[slot] != nil && p.owners[slot].ID == owner.ID {
+			slot++
 		}
 		if slots[owner.ID] == nil {
 			order = append(order, owner)
