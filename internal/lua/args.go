@@ -89,7 +89,7 @@ func (c Call) optString(i int, def string) string {
 // returnAll sets the function's results to first followed by results, which may alias the stack.
 func (c Call) returnAll(first Value, results []Value) int {
 	t := c.s.thread
-	if int(c.base)+len(results)+spare > len(t.stack) {
+	if int(c.base)+len(results)+extraSlots > len(t.stack) {
 		// results may alias unused stack slots, which memory accounting can clear when the stack grows.
 		results = slices.Clone(results)
 	}

@@ -349,7 +349,7 @@ func (t *Table) insert(key Value, hash uint32) *Value {
 	at := t.mainPosition(key, hash)
 	n := &t.nodes[at]
 	if !n.val.IsNil() {
-		spare := t.extraSlots()
+		spare := t.freeNode()
 		if spare < 0 {
 			return t.rehash(key, hash)
 		}
@@ -373,7 +373,7 @@ func (t *Table) insert(key Value, hash uint32) *Value {
 }
 
 // freeNode returns the index of a never-used node, or -1.
-func (t *Table) extraSlots() int {
+func (t *Table) freeNode() int {
 	for t.free > 0 {
 		t.free--
 		if t.nodes[t.free].key.IsNil() {

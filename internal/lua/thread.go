@@ -6,7 +6,7 @@ import "unsafe"
 const maxNested = 199
 
 // extraSlots is the number of stack slots kept free above a frame's registers, for Go functions.
-const spare = 24
+const extraSlots = 24
 
 // A thread is the value stack and call stack of a coroutine or the main thread.
 type thread struct {
@@ -55,7 +55,7 @@ type frame struct {
 // ensure grows the stack to hold size values and sets top to size.
 func (t *thread) ensure(size int) {
 	t.high, t.top = max(t.high, size), size
-	if size+spare > len(t.stack) {
+	if size+extraSlots > len(t.stack) {
 		t.grow(size)
 	}
 }
@@ -76,7 +76,7 @@ func (t *thread) end() int {
 func (t *thread) finish() { t.status, t.stack, t.frames, t.body, t.top = dead, nil, nil, nil, 0 }
 
 func (t *thread) grow(size int) {
-	size = max(2*len(t.stack), size+spare)
+	size = max(2*len(t.stack), size+extraSlots)
 	t.s.charge(size * valueBytes)
 	stack := make([]Value, size)
 	copy(stack, t.stack)

@@ -156,9 +156,9 @@ func (q *Quorum) markFileApplied(now [][]string) error {
 	return q.updateDirectives(func(m *storeMeta) {
 		if !q.cfg.Acquainted {
 			m.Template = now
+		} else if m.Template == nil {
 			// Keep only the monitor lines as the template, because any setting in a rewritten file may come
 			// from SENTINEL SET.
-		} else if m.Template == nil {
 			m.Template = slices.DeleteFunc(slices.Clone(now), func(d []string) bool { return d[0] != "monitor" })
 		}
 		switch {

@@ -369,8 +369,7 @@ func (q *Quorum) applyHandshake(g handshake, fromReply bool) {
 	p.kind, p.handshake, p.lastMessage, p.refusal = PeerOurs, g, now, ""
 	if g.Clock == 0 { // older versions do not send their time
 		p.clockOffset = 0
-		// Measure the clock offset only from replies, because a partition may have delayed a request.
-	} else if fromReply {
+	} else if fromReply { // a request may have been delayed by a partition
 		p.clockOffset = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
 	}
 	if g.key != "" {
@@ -397,8 +396,7 @@ func (q *Quorum) applyHandshake(g handshake, fromReply bool) {
 			q.notifyMembers()
 		}
 		if !fromReply || mustNotify {
-			// Send a handshake immediately, to check that the peer is reachable from here or to tell it
-			// so.
+			// Send a handshake immediately, to check or confirm that the peer is reachable.
 			p.nextHandshake = time.Time{}
 		}
 		signal(q.wake)

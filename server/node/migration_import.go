@@ -166,8 +166,8 @@ func (n *Node) listMigrations() (all []*migrationRecord) {
 		i := slices.IndexFunc(all, func(other *migrationRecord) bool { return other.name == r.name })
 		if i < 0 {
 			all = append(all, r)
-			// The migration succeeded; only this node's polling of the source failed.
 		} else if r.state == stateSuccess && all[i].state == stateFailed {
+			// The migration succeeded; only this node's polling of the source failed.
 			all[i] = r
 		}
 	}

@@ -39,7 +39,7 @@ func interpolate(hash uint64, n, shared int) int {
 }
 
 // lowerBound returns the index of the first entry that is at least v.
-func lower(entries []uint64, v uint64, shared int) int {
+func lowerBound(entries []uint64, v uint64, shared int) int {
 	n := len(entries)
 	if n == 0 {
 		return 0
@@ -61,7 +61,7 @@ func (x *index) candidates(hash uint32) []uint64 {
 	}
 	p, shared := x.pageOf(hash)
 	entries := x.pages.get(p)[1:]
-	i := lower(entries, uint64(hash)<<32, shared)
+	i := lowerBound(entries, uint64(hash)<<32, shared)
 	j := i
 	for j < len(entries) && uint32(entries[j]>>32) == hash {
 		j++
@@ -115,7 +115,7 @@ func (x *index) add(hash, leaf uint32, gen uint64) {
 	p, shared := x.pageOf(hash)
 	page := x.mutable(p, gen)
 	v := uint64(hash)<<32 | uint64(leaf)
-	i := 1 + lower(page[1:], v, shared)
+	i := 1 + lowerBound(page[1:], v, shared)
 	n := len(page)
 	if n == cap(page) {
 		page = x.newPage(page[1:], gen)
@@ -135,7 +135,7 @@ func (x *index) add(hash, leaf uint32, gen uint64) {
 func (x *index) remove(hash, leaf uint32, gen uint64) {
 	p, shared := x.pageOf(hash)
 	page := x.mutable(p, gen)
-	i := 1 + lower(page[1:], uint64(hash)<<32|uint64(leaf), shared)
+	i := 1 + lowerBound(page[1:], uint64(hash)<<32|uint64(leaf), shared)
 	page = page[:i+copy(page[i:], page[i+1:])]
 	if len(page) < cap(page)/2 {
 		page = x.newPage(page[1:], gen)
@@ -151,7 +151,7 @@ func (x *index) remove(hash, leaf uint32, gen uint64) {
 func (x *index) move(hash, from, to uint32, gen uint64) {
 	p, shared := x.pageOf(hash)
 	page := x.mutable(p, gen)
-	i := 1 + lower(page[1:], uint64(hash)<<32|uint64(from), shared)
+	i := 1 + lowerBound(page[1:], uint64(hash)<<32|uint64(from), shared)
 	v := uint64(hash)<<32 | uint64(to)
 	for ; i+1 < len(page) && page[i+1] < v && uint32(page[i+1]>>32) == hash; i++ {
 		page[i] = page[i+1]
@@ -199,7 +199,7 @@ func (x *index) scan(from uint32, count int, visit func(entry uint64)) uint32 {
 	for x.pages.n > 0 {
 		p, shared := x.pageOf(from)
 		entries := x.pages.get(p)[1:]
-		for i := lower(entries, uint64(from)<<32, shared); i < len(entries); i++ {
+		for i := lowerBound(entries, uint64(from)<<32, shared); i < len(entries); i++ {
 			if h := uint32(entries[i] >> 32); count <= 0 && h != from {
 				return h
 			}
