@@ -54,7 +54,7 @@ type commandSpec struct {
 // fuzzableCommands returns the commands that do not block or change connection or server state.
 func fuzzableCommands(p *peer) (all []commandSpec) {
 	excluded := strings.Fields("acl auth bgrewriteaof bgsave client cluster config debug discard eval exec failover flushall flushdb function " +
-		"hello latency migrate module monitor multi psync quit replconf replicaof reset save script select shutdown slaveof swapdb sync wait waitaof")
+		"hello latency migrate module monitor multi proxy.attach psync quit replconf replicaof reset save script select shutdown slaveof swapdb sync wait waitaof")
 	for _, entry := range p.do("COMMAND").elems {
 		flags := entry.elems[2].strings()
 		if name := entry.elems[0].text; !slices.Contains(excluded, name) && !slices.Contains(flags, "blocking") && !slices.Contains(flags, "pubsub") {

@@ -154,7 +154,7 @@ func (v *victim) withoutPermissions(t *testing.T) {
 	if r := p.do("AUTH", "nobody", "of nobody"); r.text != "OK" {
 		t.Fatal(r.raw)
 	}
-	v.checkAllRejected(t, p, "NOPERM")
+	v.checkAllRejected(t, p, "NOPERM", "proxy.attach") // like HELLO, it needs no permission
 }
 
 func (v *victim) asReplica(t *testing.T) {
@@ -162,7 +162,7 @@ func (v *victim) asReplica(t *testing.T) {
 	if r := p.do("AUTH", "replica", "of replicas"); r.text != "OK" {
 		t.Fatal(r.raw)
 	}
-	v.checkAllRejected(t, p, "NOPERM", "psync", "replconf", "ping")
+	v.checkAllRejected(t, p, "NOPERM", "psync", "replconf", "ping", "proxy.attach")
 	for _, c := range [][]string{{"REPLCONF", "listening-port", "6666"}, {"REPLCONF", "capa", "eof", "capa", "psync2"}} {
 		if r := p.do(c...); r.text != "OK" {
 			t.Fatalf("%q: %s", c, r.raw)

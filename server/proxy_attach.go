@@ -51,12 +51,9 @@ var (
 func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
 	client, err := netip.ParseAddrPort(string(ctx.Args[1]))
-	if err != nil || len(ctx.Args) != 2 && len(ctx.Args) != 6 || c.resumable != nil || c.class != classNormal {
-		return resp.ErrSyntax
-	}
 	// The client address from the proxy is not verified, so it may mark a session as remote but never
 	// as local.
-	c.proxiedRemote = c.proxiedRemote || !client.Addr().IsLoopback()
+	c.proxiedRemote = c.proxiedRemote || err == nil && !client.Addr().IsLoopback()
 	switch {
 	case s.cluster != nil:
 		return errProxyCluster
@@ -65,6 +62,8 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 		return frontend.ErrProtected
 	case !c.authSatisfied():
 		return resp.ErrNoAuth
+	case err != nil, len(ctx.Args) != 2 && len(ctx.Args) != 6, c.resumable != nil, c.class != classNormal:
+		return resp.ErrSyntax
 	case len(ctx.Args) == 2:
 		ctx.Out.Status("OK")
 		return nil
