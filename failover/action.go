@@ -153,8 +153,10 @@ type (
 		Stage  ClusterStage
 		Log    string // ID of the supervising sentinel cluster
 		Change uint64 // fencing token (Cluster.Change); unset for ClusterFound
-		Nodes  []Addr // nodes to release for ClusterEnding, otherwise seed nodes
-		Parts  []Part // final shard map for ClusterEnding; empty if none was committed
+		// For ClusterEnding, Nodes lists the nodes to release from sentinel supervision. Otherwise it
+		// lists seed nodes.
+		Nodes []Addr
+		Parts []Part // final shard map for ClusterEnding; empty if none was committed
 		Greeting
 	}
 	// Rewrite requests a rewrite of sentinel.conf. Step returns at most one.

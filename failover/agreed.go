@@ -15,7 +15,8 @@ const (
 	maxCachedResults = 1024 // proposal results kept for deduplication
 	maxTombstones    = 256  // removed master names
 	maxReplicas      = 1024 // replicas per master
-	maxAbandoned     = 64   // abandoned targets per master
+	// Limit per master on the replicas that a failover selected for promotion and then abandoned.
+	maxAbandoned = 64
 )
 
 // removeGrace is how long a Remove repeated through another sentinel is a no-op.
@@ -38,7 +39,9 @@ type Agreed struct {
 	Clusters []Cluster `json:"clusters,omitempty"` // supervised Redis Clusters
 
 	FormedAt time.Time `json:"formed_at,omitzero"`
-	Origin   *Origin   `json:"origin,omitempty"` // previous Raft log that state was inherited from; immutable
+	// Origin identifies the earlier sentinel cluster whose state this one inherited. The value is
+	// immutable.
+	Origin *Origin `json:"origin,omitempty"`
 }
 
 // Master is one monitored master.
@@ -75,13 +78,14 @@ type Master struct {
 	// Shard is the master's Redis Cluster shard, or nil for a standalone master. The value is
 	// immutable.
 	Shard *Shard `json:"shard,omitempty"`
-	// Lineage identifies the authoritative dataset. It is nil until a master is confirmed.
+	// Lineage is the replication history of the authoritative dataset. It is nil until the sentinels
+	// have accepted a master's dataset (see Confirm).
 	Lineage *Lineage `json:"lineage,omitempty"`
 	// Edited is set once an operator has changed this master's settings or failover pause in this
 	// sentinel cluster.
 	Edited bool `json:"edited,omitempty"`
-	// Former is the in-sync set or shard state inherited from a previous Raft log. It may be stale, so
-	// it is unused until the data servers confirm it. The value is immutable.
+	// Former is the in-sync set or shard state inherited from an earlier sentinel cluster. It may be
+	// stale, so it is unused until the data servers confirm it. The value is immutable.
 	Former *Former `json:"former,omitempty"`
 }
 
@@ -122,10 +126,11 @@ type Attempt struct {
 	Step      Step   `json:"step"`
 	Target    Addr   `json:"target,omitzero"` // zero until selected
 	TargetID  string `json:"target_id,omitempty"`
-	Lost      []Addr `json:"lost,omitempty"` // targets that failed
+	Lost      []Addr `json:"lost,omitempty"` // selected replicas whose promotion failed
 	Takeovers int    `json:"takeovers,omitempty"`
 	Restarts  int    `json:"restarts,omitempty"` // times the failover leader restarted and resumed
-	// ShardEpoch is the Redis Cluster epoch assigned to the latest target, or 0 if there is none.
+	// ShardEpoch is the Redis Cluster epoch assigned to the replica last selected for promotion, or 0
+	// if there is none.
 	ShardEpoch uint64 `json:"shard_epoch,omitempty"`
 
 	Started  time.Time `json:"started"`
@@ -136,8 +141,8 @@ type Attempt struct {
 	Evidence   Evidence    `json:"evidence,omitzero"`
 	Candidates []Candidate `json:"candidates,omitempty"` // as of the last Select or Abort
 	Moments    []Moment    `json:"moments,omitempty"`
-	// Loss is a lower bound on the lost bytes of the replication stream, or -1 if unknown. After the
-	// switch, 0 means proven lossless.
+	// Loss is a lower bound on the lost bytes of the replication stream, or -1 if unknown. Once the new
+	// master is committed, 0 means proven lossless.
 	Loss int64 `json:"loss,omitempty"`
 	// ReplID is the new master's replication ID, and OldRunID the old master's run ID. They are used to
 	// correct Loss when a server returns.

@@ -44,7 +44,8 @@ type Claim struct {
 	ConfigEpoch uint64 `json:"config_epoch"` // expected config epoch
 	Claimant    string `json:"claimant"`
 	Manual      bool   `json:"manual,omitempty"`
-	Coordinated bool   `json:"coordinated,omitempty"` // with Manual: abort rather than force
+	// With Manual, Coordinated aborts the failover unless the old master pauses writes.
+	Coordinated bool `json:"coordinated,omitempty"`
 	Wanted
 	Evidence Evidence `json:"evidence,omitzero"`
 }
@@ -112,8 +113,9 @@ func (b Select) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// startTerm starts the target's no-loss term. A target outside the in-sync set starts a new set, which
-// is allowed only if the operator accepts data loss or prefers availability.
+// startTerm starts a no-loss term with the selected replica as master. A replica outside the in-sync
+// set starts a new set, which is allowed only if the operator accepts data loss or prefers
+// availability.
 func (b Select) startTerm(m *Master) {
 	if !m.noLossActive() {
 		return

@@ -11,16 +11,19 @@ import (
 // on them could destroy data, so they stay in Master.Former until the servers confirm them (see
 // reclaim.go).
 
-// Origin names the Raft log that a state was taken from.
+// Origin identifies the sentinel cluster that a sentinel has left, and the Raft index of the state that
+// it took along.
 type Origin struct {
 	Cluster  string    `json:"cluster"`
 	FormedAt time.Time `json:"formed_at,omitzero"`
 	Index    uint64    `json:"index"`
-	// Overruled is set if that log was discarded in favor of a concurrent one after a split brain.
+	// Overruled is set if the origin's Raft log was discarded in favor of another sentinel cluster's
+	// after a split brain.
 	Overruled bool `json:"overruled,omitempty"`
 }
 
-// Former is a previous Raft log's record of a shard or of a master in no-loss mode.
+// Former is what an earlier sentinel cluster recorded about a shard, or about a master in no-loss mode.
+// A sentinel brings this record along when it joins a new cluster.
 type Former struct {
 	Log     string   `json:"log"` // sentinel cluster ID known to the shard's nodes
 	Master  Master   `json:"master"`
@@ -66,7 +69,7 @@ func (a *Agreed) succeeds(o *Origin, now time.Time) bool {
 }
 
 // Join returns the commands that merge a joining sentinel's local state into a. The Inherit is nil
-// unless there is state from a previous Raft log.
+// unless that sentinel brings state from an earlier sentinel cluster.
 func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 	merge, from := Merge{Epoch: local.Epoch}, local.Origin
 	succeeds := a.succeeds(from, now)
@@ -112,10 +115,11 @@ type Inherit struct {
 	Overruled []Overruled `json:"overruled,omitempty"`
 }
 
-// Overruled lists the decisions about a master that were lost with a discarded Raft log.
+// Overruled lists the decisions about a master that were lost when one side's Raft log was discarded
+// after a split brain.
 type Overruled struct {
 	Name    string   `json:"name"`
-	Addr    Addr     `json:"addr,omitzero"`     // master address in that log, if different
+	Addr    Addr     `json:"addr,omitzero"`     // master address in the discarded Raft log, if different
 	Options []string `json:"options,omitempty"` // options whose values differed
 }
 

@@ -14,7 +14,7 @@ import (
 // rolling upgrade.
 type Lineage struct {
 	Chain lineage.Chain `json:"chain"`  // the master's replication ID and its ancestors
-	RunID string        `json:"run_id"` // run ID of the confirmed master
+	RunID string        `json:"run_id"` // run ID of the process accepted as master
 	// Node is the confirmed master's Redis Cluster node ID, empty outside cluster mode. Apply never
 	// reads it.
 	Node string `json:"node,omitempty"`
@@ -63,7 +63,8 @@ func (p *Positions) replica(addr Addr) (Position, bool) {
 	return p.Replicas[i], true
 }
 
-// Confirm accepts the dataset of the process at the master's address as authoritative.
+// Confirm is the Raft command that accepts the dataset of the process at the master's address as
+// authoritative.
 type Confirm struct {
 	Name        string  `json:"name"`
 	Addr        Addr    `json:"addr"`
@@ -72,9 +73,11 @@ type Confirm struct {
 	Lineage     Lineage `json:"lineage"`
 	Loss        int64   `json:"loss,omitempty"` // lost bytes; see Attempt.Loss
 
-	// The following fields may be set only if all members support Confirm.
+	// The following fields may be set only if every Raft member runs a version that supports Confirm.
 	Outcome string `json:"outcome,omitempty"` // if set, adds a history record
-	Copy    string `json:"copy,omitempty"`    // no-loss mode: copy ID that starts a new in-sync set
+	// In no-loss mode, Copy is the ID of the master's copy of the dataset. If set, it starts a new
+	// in-sync set.
+	Copy string `json:"copy,omitempty"`
 }
 
 func (Confirm) kind() string     { return "confirm" }

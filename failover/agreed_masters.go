@@ -226,8 +226,7 @@ func (b Set) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// Reset forgets the replicas of a master and aborts a failover that has not
-// switched yet.
+// Reset forgets the replicas of a master and aborts a failover that has not committed a new master yet.
 type Reset struct {
 	Name string `json:"name"`
 }

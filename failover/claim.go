@@ -51,9 +51,10 @@ func (m *Machine) claimIfDue(w *watch) {
 	})
 }
 
-// stallGraceEnd returns when a local stall can no longer explain a timeout that expired at due. The
-// grace period is capped, because a CPU-starved process is always late. Outside tilt mode, a stall is
-// shorter than TiltTrigger, so twice that is enough to send a request and read the reply.
+// stallGraceEnd returns when a stall of this process can no longer explain a timeout that expired at
+// due. The grace period is capped, because a CPU-starved process is always late. Outside tilt mode, a
+// stall is shorter than TiltTrigger, so twice TiltTrigger is enough to send a request and read the
+// reply.
 func (m *Machine) stallGraceEnd(due time.Time) time.Time {
 	return earlier(m.stallGraceUntil, due.Add(2*m.timers.TiltTrigger))
 }

@@ -21,10 +21,14 @@ type Cluster struct {
 	// Change counts how often control of failovers has changed hands: it is odd while the sentinels
 	// decide them, and even while the cluster holds its own elections. Nodes use it as a fencing token
 	// and reject commands with another value.
-	Change  uint64 `json:"change"`
-	Given   uint64 `json:"given,omitempty"`   // shard epochs assigned under the current Change
-	Skipped uint64 `json:"skipped,omitempty"` // Given values up to this belong to a previous Raft log
-	Gives   bool   `json:"gives,omitempty"`   // set once ClusterGive or ClusterLeave was applied
+	Change uint64 `json:"change"`
+	// Given is the number of shard epochs assigned since the sentinels last took control of this
+	// cluster's failovers.
+	Given uint64 `json:"given,omitempty"`
+	// Skipped is the value of Given when the shards were recovered from an earlier sentinel cluster.
+	// Epochs up to that count were not assigned by the current one.
+	Skipped uint64 `json:"skipped,omitempty"`
+	Gives   bool   `json:"gives,omitempty"` // set once ClusterGive or ClusterLeave was applied
 	// During a release, Parts is the final shard map and Nodes lists the nodes that have not confirmed
 	// the release. Between ClusterBegin and ClusterMap, Nodes lists the masters asked to accept
 	// supervision.
@@ -52,14 +56,14 @@ type Shard struct {
 	Cluster string `json:"cluster"`
 	Slots   string `json:"slots"`
 	Epoch   uint64 `json:"epoch"` // epoch in which the master owns the slots
-	// Successor is the shard that received slots from this one in this epoch. It learns of the transfer
-	// first, because this shard starts redirecting clients to it immediately.
+	// Successor is the shard that received slots from this one in this epoch. The sentinels notify the
+	// successor first, because this shard redirects clients there as soon as it is notified.
 	Successor string `json:"heir,omitempty"`
 }
 
-// A shard epoch packs three counters, from the high bits down: the supervision change, the epochs
-// assigned through Raft, and increments by the nodes themselves. A newly assigned epoch therefore
-// exceeds all known ones.
+// A shard epoch packs three counters. From the high bits down, they count how often control of
+// failovers changed hands (Cluster.Change), the epochs assigned through Raft, and increments by the
+// nodes themselves. A newly assigned epoch therefore exceeds all known ones.
 const (
 	epochsPerAssignment = 1 << 16
 	epochsPerChange     = 1 << 40
@@ -82,8 +86,8 @@ func (a *Agreed) Redis(name string) *Cluster {
 	return &a.Clusters[i]
 }
 
-// supervisedCluster is like [Agreed.Redis], but returns nil for a cluster being released, whose name
-// may be reused.
+// supervisedCluster is like [Agreed.Redis], but returns nil while the sentinels are handing failovers
+// back to the Redis Cluster. The name of such a cluster may be reused.
 func (a *Agreed) supervisedCluster(name string) *Cluster {
 	if c := a.Redis(name); c != nil && !c.Ending() {
 		return c
@@ -103,9 +107,10 @@ func (c *Cluster) nextEpoch() uint64 {
 	return c.Change*epochsPerChange + c.Given*epochsPerAssignment
 }
 
-// ClusterBegin starts taking over the Redis Cluster of a monitored master. Change must exceed the
-// change number of every node and of every epoch the nodes know. A cluster is supervised under one name
-// only; otherwise a shard could be failed over twice, to different replicas.
+// ClusterBegin starts putting the sentinels in control of the failovers of a monitored master's Redis
+// Cluster. Change is a fencing token. It must exceed every token that the nodes hold, including those
+// encoded in their epochs. A cluster is supervised under one name only; otherwise a shard could be
+// failed over twice, to different replicas.
 type ClusterBegin struct {
 	Name    string `json:"name"`
 	Change  uint64 `json:"change"`
@@ -154,8 +159,9 @@ func (a *Agreed) clusterOf(masters []Addr) string {
 	return ""
 }
 
-// ClusterMap commits the shard map after all masters have accepted supervision. It replaces the
-// originally monitored master with one Master per shard, each inheriting its settings.
+// ClusterMap commits the shard map after all masters of a Redis Cluster have agreed to let the
+// sentinels run their failovers. It replaces the originally monitored master with one Master per shard,
+// each inheriting its settings.
 type ClusterMap struct {
 	Name   string `json:"name"`
 	Change uint64 `json:"change"`
@@ -198,8 +204,8 @@ func (b ClusterMap) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// ClusterEnd releases a cluster or aborts its takeover. Nodes lists additional nodes that may have
-// accepted supervision.
+// ClusterEnd hands failovers back to a Redis Cluster's own elections, or aborts the sentinels' attempt
+// to take control of them. Nodes lists additional nodes that may have accepted that control.
 type ClusterEnd struct {
 	Name   string `json:"name"`
 	Change uint64 `json:"change"` // expected value of Cluster.Change
@@ -286,7 +292,7 @@ func (a *Agreed) epochForTarget(m *Master) uint64 {
 	return a.Redis(m.Shard.Cluster).nextEpoch()
 }
 
-// setShardEpoch sets the shard's epoch and clears its successor.
+// setShardEpoch sets the shard's epoch and forgets which shard last received slots from it.
 func (m *Master) setShardEpoch(epoch uint64) {
 	if m.Shard != nil {
 		shard := *m.Shard

@@ -2,13 +2,13 @@ package failover
 
 import "time"
 
-// ClusterStage is the supervision phase of a Redis Cluster.
+// ClusterStage is a phase of the sentinels' control over a Redis Cluster's failovers.
 type ClusterStage int
 
-// Phases that require action. The steady state has no value.
+// Phases in which the sentinels must act on a Redis Cluster. There is no constant for the steady state.
 const (
 	ClusterFound    ClusterStage = iota // a monitored server is a cluster node
-	ClusterBegun                        // the masters are asked to accept supervision
+	ClusterBegun                        // the masters are asked to let the sentinels run their failovers
 	ClusterEnding                       // the nodes are being released to native elections
 	ClusterLocating                     // some of its nodes are down, and may have moved
 )
@@ -19,8 +19,8 @@ const (
 	clusterRetryInterval = 10 * time.Second
 )
 
-// reconcileClusters takes over the Redis Clusters of monitored nodes and releases removed ones. It runs
-// only on the Raft leader.
+// reconcileClusters takes control of failovers in the Redis Clusters of monitored nodes, and hands
+// control back to clusters that are no longer monitored. It runs only on the Raft leader.
 func (m *Machine) reconcileClusters() {
 	if !m.isLeader() || m.now.Before(m.clusterCheckDue) {
 		return

@@ -44,7 +44,8 @@ func TestApplyCluster(t *testing.T) {
 	wantReason(t, "switch", l.do(Switch{Stand: claim()}), "") // assigns epoch 3
 	epoch("m/1", 3)
 	wantReason(t, "end", l.do(End{Stand: l.Master("m/1").Claim.Stand("m/1")}), "")
-	wantReason(t, "abort", l.do(Abort{Stand: claim(), Why: "slave-timeout"}), "") // the target got epoch 4 and must be fenced
+	// The selected replica got epoch 4, so the abort must give the master a higher one.
+	wantReason(t, "abort", l.do(Abort{Stand: claim(), Why: "slave-timeout"}), "")
 	epoch("m/1", 5)
 	wantReason(t, "reset", l.do(Reset{Name: "m/2"}), "")
 	epoch("m/2", 2)

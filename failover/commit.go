@@ -178,7 +178,7 @@ func (m *Machine) sync(cause Command, quiet bool) {
 			continue
 		}
 		m.stopWatching(w)
-		if shard := w.agreed.Shard; shard != nil { // the Redis Cluster was released
+		if shard := w.agreed.Shard; shard != nil { // the sentinels no longer run this Redis Cluster's failovers
 			m.dropLocalState(w.name)
 			m.dropLocalState(shard.Cluster)
 		}
@@ -359,7 +359,9 @@ func (m *Machine) reset(w *watch) {
 	w.odown, w.notBefore = false, time.Time{}
 	m.requestInfo(w, n)
 	m.masterEvent(Warning, "+reset-master", w)
-	for _, s := range w.peerViews { // clients that count +sentinel events restart from zero
+	// Publish +sentinel for each peer again: clients that count these events restart from zero after a
+	// reset.
+	for _, s := range w.peerViews {
 		if !s.peer.addr.IsZero() {
 			m.sentinelEvent(Notice, "+sentinel", w, s.peer)
 		}
@@ -419,8 +421,9 @@ func (m *Machine) syncClaim(w *watch, old *Master, cause Command) {
 	}
 }
 
-// onClaimed publishes the events of a Redis Sentinel election, in which every sentinel votes for the
-// committed claim, and starts the failover if the claim is ours.
+// onClaimed handles a failover that Raft has granted to a sentinel. It publishes the events of a Redis
+// Sentinel election in which every sentinel votes for that one. If that is this sentinel, it starts the
+// failover.
 func (m *Machine) onClaimed(w *watch, cause Command) {
 	c := w.claim()
 	ours := c.Claimant == m.id

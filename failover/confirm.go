@@ -10,9 +10,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// A process at the master's address is the master only once the Raft log confirms it. Until then no replica
-// is pointed to it, and a Vedette server keeps its startup gate closed. If another server has newer data,
-// the process counts as down and is replaced.
+// A process at the master's address is the master only once a Raft entry (Confirm) accepts its dataset.
+// Until then no replica is pointed to it, and a newly started Vedette server waits before it serves
+// clients (the startup gate). If another server has newer data, the process counts as down and is
+// replaced.
 
 const (
 	confirmPoll = 25 * time.Millisecond // INFO interval while a restarted master is loading
@@ -37,8 +38,9 @@ func (m *Machine) unconfirmed(w *watch) bool {
 	return l.RunID != info.RunID
 }
 
-// presumedServing reports whether the master is unconfirmed only because the Raft log records no
-// replication history yet. The target of a planned failover can still catch up with such a master.
+// presumedServing reports whether the sentinels have not accepted the master's dataset only because the
+// Raft log records no replication history yet. In a planned failover, the selected replica can still
+// catch up with such a master.
 func (w *watch) presumedServing() bool {
 	return w.agreed.Lineage == nil && !w.master.sdown.down && w.master.info.Guard != lineage.GuardWaiting
 }
@@ -142,7 +144,8 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 	case l == nil:
 		b.Lineage.Presumed = n.info.Guard == lineage.GuardWaiting || n.info.Guard == lineage.GuardUnconfirmed
 		if stop := n.info.LastStop; b.Lineage.Presumed && stop != lineage.StopClean && stop != lineage.StopUnknown {
-			b.Outcome, b.Loss = diagnosis.Restarted, unknownBytes // the previous offset was never recorded
+			// The loss is unknown, because the master's offset before its restart was never recorded.
+			b.Outcome, b.Loss = diagnosis.Restarted, unknownBytes
 		}
 	case outcome == "":
 		b.Lineage.Provisional, b.Lineage.Presumed = l.Provisional, l.Presumed
@@ -156,7 +159,7 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 	return b
 }
 
-// onConfirm publishes any restore or data loss that b records.
+// onConfirm publishes an event if b records that the master was restored from a backup or lost data.
 func (m *Machine) onConfirm(w *watch, b Confirm) {
 	w.master.termAtStart = w.agreed.term()
 	if b.Outcome == diagnosis.Restored {
@@ -166,7 +169,8 @@ func (m *Machine) onConfirm(w *watch, b Confirm) {
 		m.masterEvent(Warning, "+writes-lost", w, "#"+strconv.FormatInt(b.Loss, 10)+" bytes that the master had before its restart")
 	}
 	if n := w.master; n.info.RunID != b.Lineage.RunID || n.info.ReplID != b.Lineage.Chain.ID() {
-		w.changedAt = m.now // our INFO is older than the proposer's
+		// The sentinel that proposed b has seen a newer INFO of the master, so mark ours as stale.
+		w.changedAt = m.now
 		m.requestAllInfo(w)
 	}
 }

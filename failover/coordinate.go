@@ -32,7 +32,9 @@ const (
 	coordPausing               // CLIENT PAUSE was sent
 	coordCatchingUp            // writes are paused, the target is catching up
 	coordCaughtUp              // the target may be promoted
-	coordUnsupported           // the master rejected both methods; proceed uncoordinated
+	// The master rejected both FAILOVER TO and CLIENT PAUSE, so the failover proceeds without pausing
+	// writes.
+	coordUnsupported
 )
 
 // coordination is the state of a coordinated failover.
@@ -279,8 +281,8 @@ func (m *Machine) unpause(w *watch) {
 	}
 }
 
-// demoteOldMaster runs after the switch of a manual failover. It points the old master at the new one,
-// disconnects its clients so that they rediscover the master, and ends its write pause.
+// demoteOldMaster runs once a manual failover has committed its new master. It points the old master at
+// the new one, disconnects its clients so that they rediscover the master, and ends its write pause.
 func (m *Machine) demoteOldMaster(w *watch, c *Attempt) {
 	r := w.run
 	if r.oldMasterDemoted || !c.Manual {

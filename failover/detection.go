@@ -278,7 +278,7 @@ func (m *Machine) updateSDown(w *watch) {
 			continue
 		}
 		down := m.timedOut(w, &n.health) || n == w.master && m.masterUnusable(w, n) ||
-			m.identify(w, n) == identityForeign // a foreign server has taken over the address
+			m.identify(w, n) == identityForeign // an unrelated server has taken over the address
 		if !m.setSDown(w, &n.sdown, down) {
 			continue
 		}

@@ -32,7 +32,9 @@ func (b Discard) apply(a *Agreed, e Command) Result {
 		return Result{Reason: Outdated}
 	}
 	if r := a.lastRecord(b.Name); r != nil && r.Outcome == diagnosis.Discarded && r.recent(e.At) {
-		r.Old, r.Loss, r.Ended = b.Addr, b.Bytes, e.At // chained replicas discard the same writes
+		// Update the recent record instead of adding one: chained replicas each report the same
+		// discarded writes.
+		r.Old, r.Loss, r.Ended = b.Addr, b.Bytes, e.At
 		return Result{}
 	}
 	a.Records++
@@ -62,8 +64,9 @@ func (a *Agreed) accountsFor(b Discard, now time.Time) bool {
 	return false
 }
 
-// recordDiscards proposes a loss that a replica reports and the history lacks. In no-loss mode, writes that only
-// one server had were never acknowledged.
+// recordDiscards proposes a history record for writes that a replica reports having discarded, unless
+// the failover history explains them. In no-loss mode they are not a loss, because writes that only one
+// server had were never acknowledged.
 func (m *Machine) recordDiscards(w *watch) {
 	l := w.agreed.Lineage
 	if l == nil || !m.isLeader() || m.quorum.PreInherit || w.claim() != nil || w.agreed.noLossEnforced() {

@@ -104,8 +104,8 @@ func (m *Machine) handleReplicationInfo(ev RollCall) {
 		m.discoverReplica(w, addr)
 	}
 	if ev.Info.ReplID != "" && ev.Info.ReplID != n.info.ReplID || inFailover(&ev.Info) {
-		// Get the full INFO: a new replication ID must be confirmed, and a running FAILOVER may get
-		// stuck.
+		// Get the full INFO: a new replication ID must be committed to the Raft log, and a running
+		// FAILOVER may get stuck.
 		m.requestInfo(w, n)
 	}
 	m.sample(w, &ev.Info)

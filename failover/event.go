@@ -74,7 +74,8 @@ type (
 		At   time.Time
 		Node Node
 	}
-	// ClusterView is CLUSTER NODES of a node of a supervised cluster, in response to [ClusterLocating].
+	// ClusterView is a Redis Cluster node's reply to CLUSTER NODES, requested to find nodes whose
+	// address has changed ([ClusterLocating]).
 	ClusterView struct {
 		At      time.Time
 		Name    string

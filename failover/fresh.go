@@ -3,8 +3,9 @@ package failover
 import "time"
 
 // An SDOWN caused by a partition says nothing about the master, and persists until the next PING gets
-// through. ODOWN is therefore published as in Redis, but a failover is claimed only on fresh votes. The
-// claiming sentinel checks all votes itself, which also covers Redis Sentinels and older versions.
+// through. ODOWN is therefore published as in Redis, but a failover starts only on fresh votes: those
+// that no recent partition explains. The sentinel that starts it checks all votes itself, which also
+// covers Redis Sentinels and older versions.
 
 const (
 	// minReprobe is the minimum time to probe the master after a partition heals. It lets a dial that

@@ -62,7 +62,9 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 		}},
 		"forget": {100, func(m *Machine, n int) func() {
 			return func() {
-				for i := range n { // in reverse, to exclude the small cost of shifting the slice
+				// Go in reverse order, to keep the small cost of shifting the slice out of the
+				// measurement.
+				for i := range n {
 					m.Step(Committed{At: baseTime, Index: uint64(2 + i), Command: Command{Body: Remove{Name: name(n - 1 - i)}}})
 				}
 			}

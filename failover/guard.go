@@ -6,14 +6,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Sentinels control the replica guard of Vedette servers with REPLICAOF GUARD <arg>. The confirmed
-// replication ID opens the master's startup gate, or permits a replica to discard its data and sync
-// from that master. HOLD keeps the gate of an unconfirmed master closed. OFF disables the guard.
+// A Vedette server can wait for the sentinels' permission before it serves as master after a start (the
+// startup gate), or discards its data to sync (the replica guard). Sentinels control both with
+// REPLICAOF GUARD <arg>. The replication ID of the master confirmed in the Raft log lets that master
+// serve, or a replica sync from it. HOLD keeps an unconfirmed master waiting. OFF disables the guard.
 
 const (
 	guardHold = "HOLD"
 	guardOff  = "OFF"
-	// guardRetry is the resend interval. It is shorter than the minimum startup-gate-timeout.
+	// guardRetry is the resend interval for REPLICAOF GUARD. It is shorter than the minimum
+	// startup-gate-timeout, which limits how long a newly started master waits for the sentinels.
 	guardRetry = 500 * time.Millisecond
 )
 
@@ -23,7 +25,8 @@ type sentGuard struct {
 	at         time.Time
 }
 
-// updateGuards sends the REPLICAOF GUARD commands that are due.
+// updateGuards sends the REPLICAOF GUARD commands that are due. They tell a master whether it may
+// serve, and a replica whether it may discard its data to sync.
 func (m *Machine) updateGuards(w *watch) {
 	if w.agreed.Lineage == nil {
 		return
@@ -74,8 +77,9 @@ func (w *watch) guardCommand(arg string) []string {
 	return []string{w.settings().Command("SLAVEOF"), "GUARD", arg}
 }
 
-// permitCommands returns the command that restricts SLAVEOF to the confirmed master, if n supports it.
-// Without it, n would sync from whichever process has that address when it connects.
+// permitCommands returns the command that lets n sync only from the master recorded in the Raft log, if
+// n supports that command. Otherwise SLAVEOF makes n sync from whichever process has the master's
+// address when n connects.
 func (w *watch) permitCommands(n *node) [][]string {
 	if n.info.Guard == "" || w.agreed.Lineage == nil {
 		return nil

@@ -18,8 +18,8 @@ const (
 	identityForeign                          // not a member; reported, but never reconfigured
 )
 
-// roleGrace delays the demotion of a master that was promoted manually or may be foreign. It matches
-// the delay in Redis.
+// roleGrace delays the demotion of a master that was promoted manually or may not belong to the replica
+// set. It matches the delay in Redis.
 const roleGrace = 10 * time.Second
 
 // foreignMaster records a hello message that names a node as the master of another replica set.

@@ -16,7 +16,7 @@ type (
 	Standing = info.Standing
 	// Copy identifies a member of the in-sync set.
 	Copy = info.Copy
-	// ShardStanding is the state of a node in a supervised Redis Cluster.
+	// ShardStanding is the state of a Redis Cluster node whose failovers the sentinels run.
 	ShardStanding = info.ShardStanding
 	// SlotWish is a master's request for a slot transfer or a new epoch.
 	SlotWish = info.SlotWish

@@ -7,8 +7,10 @@ type watch struct {
 	name   string
 	agreed Master // this master's entry in Machine.state, copied by syncWatch
 
-	nodes     []*node // data nodes in discovery order, including the master and probes
-	master    *node   // node at agreed.Addr, regardless of its reported role; never nil
+	// Data nodes in discovery order, including the master and servers not yet known to belong to the
+	// replica set.
+	nodes     []*node
+	master    *node // node at agreed.Addr, regardless of its reported role; never nil
 	peerViews []*peerView
 	next      time.Time // next reconcile time; set only by reschedule and wakeAt
 	schedule  *schedule // nil once monitoring has stopped
@@ -47,21 +49,25 @@ type watch struct {
 	refused    string      // why no failover started, as recorded during the current ODOWN
 	check      scriptCheck // pre-failover script state
 
-	lastAssignment  assignment // Raft leader only: last NOLOSS LEAD or SET
-	lastNoLossEvent string     // suppresses duplicate events
+	// Raft leader only: the no-loss term and in-sync set version last sent to the master.
+	lastAssignment  assignment
+	lastNoLossEvent string // suppresses duplicate events
 	alert           noLossAlert
 	safetyAt        time.Time // when the term or the in-sync set last changed
 	inSyncPolledAt  time.Time // when a new master was last polled for in-sync set changes
 
-	sampleDue       time.Time  // earliest time for the next offset sample
-	clusterCheckDue time.Time  // earliest time for the next Redis Cluster takeover or node lookup
-	lastGrant       shardGrant // Raft leader only: last CLUSTER LEAD
-	slotsChangedAt  time.Time
+	sampleDue time.Time // earliest time for the next offset sample
+	// Earliest time for the next attempt to take control of the Redis Cluster's failovers, or to look
+	// up its nodes' addresses.
+	clusterCheckDue time.Time
+	// Raft leader only: the last CLUSTER LEAD sent, which authorizes the master to serve its slots.
+	lastGrant      shardGrant
+	slotsChangedAt time.Time
 
 	claimingSince time.Time // when this sentinel began trying to become failover leader
 	notElectedDue time.Time // rate-limits -failover-abort-not-elected
 
-	proposal proposal       // in-flight proposal; at most one per watch
+	proposal proposal       // in-flight Raft proposal; at most one per master
 	run      *failoverRun   // nil unless this sentinel is the failover leader
 	token    uint64         // token of the FailoverRequest whose proposal is in flight
 	waiting  bool           // token is valid
@@ -72,7 +78,7 @@ type watch struct {
 type proposal struct {
 	id    string // empty if none is in flight
 	at    time.Time
-	claim bool      // it starts a failover, so a client may be waiting
+	claim bool      // the proposal starts a failover, so a client may be waiting
 	retry time.Time // earliest time for the next proposal
 }
 
@@ -205,13 +211,16 @@ type node struct {
 	shardRetryAt    time.Time // earliest time for the next CLUSTER FOLLOW
 	noLossInfoAt    time.Time // when info.NoLoss was received
 
-	firstSeenAt      time.Time // when the process first responded to this sentinel
-	termAtStart      uint64    // no-loss term in which a previous process may have been master
-	firstSeenInPause bool      // failovers were paused at firstSeenAt
-	formerRunID      string    // run ID of the previous process
-	stoppedInPause   string    // run ID of a master that stopped gracefully while failovers were paused
-	handedOver       bool      // the failover that it requested on shutdown has been proposed
-	lastGuard        sentGuard
+	firstSeenAt time.Time // when the process first responded to this sentinel
+	// termAtStart is the no-loss term when the server's current process was first seen. The previous
+	// process may have been master in that term.
+	termAtStart      uint64
+	firstSeenInPause bool   // failovers were paused at firstSeenAt
+	formerRunID      string // run ID of the previous process
+	stoppedInPause   string // run ID of a master that stopped gracefully while failovers were paused
+	// handedOver is set once the failover that this master requested on shutdown has been proposed.
+	handedOver bool
+	lastGuard  sentGuard
 }
 
 // peer is another sentinel.

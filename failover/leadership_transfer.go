@@ -2,19 +2,21 @@ package failover
 
 import "time"
 
-// The Raft leader should be well connected to the data nodes, because only it repairs roles and its
-// claims commit fastest. Followers report how many nodes they can reach. If one consistently reaches
-// significantly more, the leader transfers leadership to it. Transfers only go to a better-connected
-// sentinel, so they cannot oscillate.
+// The Raft leader should be well connected to the data nodes, because only it corrects their roles and
+// it can start a failover fastest. Followers report how many nodes they can reach. If one consistently
+// reaches significantly more, the leader transfers leadership to it. Transfers only go to a
+// better-connected sentinel, so they cannot oscillate.
 
 const (
 	reachabilityInterval = time.Second
 	// How long a peer's count of reachable nodes stays valid.
 	reachabilityTTL = 5 * reachabilityInterval / 2
-	// How long the Raft leader must reach fewer nodes than a peer. All counts are refreshed by then.
+	// How long the Raft leader must reach fewer data nodes than a peer before it transfers leadership.
+	// Every sentinel has reported a new count by then.
 	transferDelay    = 5 * reachabilityInterval / 2
 	transferCooldown = 10 * time.Second // minimum interval between transfers
-	// The Raft leader must reach at least 1/10 fewer nodes than the peer.
+	// Raft leadership is transferred only if the leader reaches at least 1/10 fewer data nodes than the
+	// peer.
 	transferMarginDivisor = 10
 )
 

@@ -74,8 +74,8 @@ func (m *Machine) clusterView(ev ClusterView) {
 	}
 }
 
-// movedMaster reports whether n is the master's node at another address. Like a master that restarts in place, it
-// keeps its role if no server has newer data.
+// movedMaster reports whether n is the shard's master, back at another address. Like a master that
+// restarts in place, it keeps its role if no server has newer data.
 func (w *watch) movedMaster(n *node) bool {
 	return w.agreed.Shard != nil && n.info.Shard.ID != "" && n.info.Shard.ID == w.nodeID(w.master)
 }

@@ -41,7 +41,7 @@ func (b Left) apply(a *Agreed, e Command) Result {
 
 const oldMasterBack = "old master back"
 
-// findSwitch returns the newest matching attempt that reached the switch, or nil.
+// findSwitch returns the newest matching failover that committed a new master, or nil.
 func (a *Agreed) findSwitch(name string, match func(*Attempt) bool) *Attempt {
 	if m := a.Master(name); m != nil && m.Claim != nil && m.Claim.Step == StepSwitched && match(m.Claim) {
 		return m.Claim
@@ -58,7 +58,7 @@ func (a *Agreed) lastSwitch(name string) *Attempt {
 	return a.findSwitch(name, func(*Attempt) bool { return true })
 }
 
-// loss computes [Attempt.Loss] for the switch to the target n.
+// loss returns how many bytes of writes are lost by making n the master, as defined by [Attempt.Loss].
 func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
 	step := w.run.coord.step
 	switch {
@@ -108,11 +108,12 @@ func (m *Machine) measureLostWrites(w *watch, n *node) {
 	if bytes := valid.Lacks(data.Dataset); bytes > 0 && !data.anonymous && !m.supersedes(w, n) {
 		c := m.divergedAt(w, data.Chain)
 		if c == nil && n.info.Role == RoleMaster && !n.wasReplica && m.identify(w, n) != identityForeign {
-			// n served clients as an unconfirmed master, so attribute its writes to the last master
-			// change.
+			// n served clients before the sentinels accepted it as master, so attribute its writes to
+			// the last master change.
 			c = m.state.lastSwitch(w.name)
 		}
-		if c != nil && (c.Loss <= 0 || n.info.Role != RoleMaster) { // record only once while n still accepts writes
+		// While n is still a master, its lost writes may keep growing, so record them only once.
+		if c != nil && (c.Loss <= 0 || n.info.Role != RoleMaster) {
 			note(c, bytes)
 		}
 	}

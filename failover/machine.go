@@ -45,36 +45,46 @@ func DefaultTimers() Timers {
 
 // Fixed timeouts and limits.
 const (
-	minPingInterval      = 50 * time.Millisecond
-	slowPingsPerTimeout  = 4                      // pings per down-after period; see slowPingInterval
-	maxRedialInterval    = 100 * time.Millisecond // short, because a restarted master waits for confirmation
-	stallThreshold       = 50 * time.Millisecond  // shorter delays are scheduler jitter
-	reportExpiry         = 5                      // lifetime of a peer's report, in units of AskPeriod
-	renewPeriod          = 200 * time.Millisecond
-	leaseDuration        = 500 * time.Millisecond // how long a failover leader may send commands after a renewal
-	takeoverTimeout      = time.Second            // time without a renewal before a failover is reassigned
-	newLeaderWait        = 600 * time.Millisecond // takeover timeout for a new Raft leader; must exceed leaseDuration
-	crashTakeoverTimeout = 200 * time.Millisecond // takeover timeout if the failover leader refuses connections
+	minPingInterval     = 50 * time.Millisecond
+	slowPingsPerTimeout = 4 // pings per down-after period; see slowPingInterval
+	// maxRedialInterval is short, because a restarted master waits for the sentinels to accept its
+	// dataset.
+	maxRedialInterval = 100 * time.Millisecond
+	stallThreshold    = 50 * time.Millisecond // shorter delays are scheduler jitter
+	reportExpiry      = 5                     // lifetime of a peer's report, in units of AskPeriod
+	renewPeriod       = 200 * time.Millisecond
+	leaseDuration     = 500 * time.Millisecond // how long a failover leader may send commands after a renewal
+	takeoverTimeout   = time.Second            // time without a renewal before a failover is reassigned
+	// How long a new Raft leader waits before it reassigns a running failover. It must exceed
+	// leaseDuration, so that a lease from the previous leader has expired.
+	newLeaderWait = 600 * time.Millisecond
+	// Delay before a failover is reassigned if the sentinel that runs it refuses connections.
+	crashTakeoverTimeout = 200 * time.Millisecond
 	followerDelay        = 60 * time.Millisecond  // head start of the Raft leader in starting a failover
 	allDownDelay         = time.Second            // how long a sentinel that sees all nodes down waits for the others
 	retryPeriod          = 100 * time.Millisecond // delay after a failed proposal
 	baseProposalTimeout  = 3 * time.Second        // extended by Quorum.Slack
 	freshInfoWait        = 250 * time.Millisecond // wait for the replicas' INFO before selecting a target
-	targetTimeout        = 2 * time.Second        // wait for an unresponsive target if there is an alternative
-	promotionPoll        = 50 * time.Millisecond
-	coordinatedPoll      = 5 * time.Millisecond // INFO interval while a failover pauses writes
-	reconfPoll           = 100 * time.Millisecond
-	replPollInterval     = 900 * time.Millisecond // discovers a new replica within a second
-	authRetryInterval    = 2 * time.Second        // reconnect interval after an authentication failure
-	infoRetryTimeout     = time.Second            // minimum INFO interval while a request is outstanding
-	repairRetry          = time.Second            // SLAVEOF retry interval for a node in the wrong role
-	maxMasterInfoAge     = 20 * time.Second       // replicas are reconfigured only if the master's last INFO is newer than this
-	newLinkPeriod        = 10 * time.Second       // INFO is polled every second for this long after connecting
-	idleDeadline         = time.Second            // NextDeadline when nothing is due
-	maxPeers             = 1024                   // limit on sentinels discovered through hello messages
-	directHelloPeriods   = 5                      // hello periods per direct message; see hellosReplicated
-	maxHellosPerPeer     = 64                     // per hello period; data nodes relay the rest
-	maxHostnames         = 4096                   // size of the host name cache
+	// How long to wait for an unresponsive replica selected for promotion, if another one is eligible.
+	targetTimeout     = 2 * time.Second
+	promotionPoll     = 50 * time.Millisecond
+	coordinatedPoll   = 5 * time.Millisecond // INFO interval while a failover pauses writes
+	reconfPoll        = 100 * time.Millisecond
+	replPollInterval  = 900 * time.Millisecond // discovers a new replica within a second
+	authRetryInterval = 2 * time.Second        // reconnect interval after an authentication failure
+	infoRetryTimeout  = time.Second            // minimum INFO interval while a request is outstanding
+	repairRetry       = time.Second            // SLAVEOF retry interval for a node in the wrong role
+	maxMasterInfoAge  = 20 * time.Second       // replicas are reconfigured only if the master's last INFO is newer than this
+	newLinkPeriod     = 10 * time.Second       // INFO is polled every second for this long after connecting
+	idleDeadline      = time.Second            // NextDeadline when nothing is due
+	maxPeers          = 1024                   // limit on sentinels discovered through hello messages
+	// Number of hello periods between hello messages sent directly to a replica that also gets them
+	// through replication; see hellosReplicated.
+	directHelloPeriods = 5
+	// Limit on the hello messages sent directly to one sentinel per hello period. Data nodes relay the
+	// rest.
+	maxHellosPerPeer = 64
+	maxHostnames     = 4096 // size of the host name cache
 )
 
 // Config is the initial configuration of a Machine.
@@ -108,22 +118,26 @@ type Machine struct {
 	quiet    bool // suppresses events during replay and initialization
 	seq      uint64
 
-	log       *Agreed      // committed state
-	local     *Agreed      // pre-bootstrap state
-	passive   *passiveMode // set while following Redis Sentinels without a Raft quorum
-	state     *Agreed      // the state in effect: log, local or passive's copy
-	replaying bool         // the Raft log is being replayed at startup
-	synced    bool         // watches have been initialized from state
+	log     *Agreed      // committed state
+	local   *Agreed      // pre-bootstrap state
+	passive *passiveMode // set while following Redis Sentinels without a Raft quorum
+	// state is the state in effect: the log field, the local field, or the private copy in the passive
+	// field.
+	state     *Agreed
+	replaying bool // the Raft log is being replayed at startup
+	synced    bool // per-master monitoring has been initialized from state
 
-	watches           []*watch // sorted by name
-	schedule          schedule // the watches, ordered by deadline
-	peers             []*peer  // sorted by ID
-	names             map[string]string
-	stored            map[string]Master           // masters before Config.Logged was applied
+	watches  []*watch // sorted by name
+	schedule schedule // monitored masters, ordered by next deadline
+	peers    []*peer  // sorted by ID
+	names    map[string]string
+	// stored holds the masters as they were before the possibly uncommitted changes in Config.Logged
+	// were applied.
+	stored            map[string]Master
 	configuredAddrs   map[string]Addr             // unverified addresses from sentinel.conf; see tryConfiguredAddr
 	pending           map[string]*pendingSettings // sentinel.conf settings not yet in effect
 	commitTimes       map[string]commitTimes      // by master name
-	locateCount       int                         // round-robin counter for locate
+	locateCount       int                         // round-robin counter that picks the node to ask for CLUSTER NODES
 	pendingLoss       map[string]Left             // uncommitted loss corrections, by master name
 	startedAt         time.Time
 	scripts           map[string]Scripts // by master name
@@ -310,7 +324,9 @@ func (m *Machine) NextDeadline() time.Time {
 		next = earlier(next, p.next)
 	}
 	if m.state.Formed() {
-		next = earlier(next, m.reachabilityDue.Add(reachabilityInterval/4)) // the slack usually lets this share another tick
+		// Let the reachability check run a little late, so that it usually shares a tick with another
+		// timer.
+		next = earlier(next, m.reachabilityDue.Add(reachabilityInterval/4))
 	}
 	if !m.tiltSince.IsZero() {
 		next = earlier(next, m.tiltSince.Add(m.timers.TiltPeriod))
@@ -387,7 +403,9 @@ func (m *Machine) reconcile(w *watch) {
 		m.updateODown(w)
 		return
 	}
-	m.confirmMaster(w) // safe in tilt mode, as it relies on offsets; the master is waiting
+	// A restarted master waits for the sentinels to accept its dataset. That is safe even in tilt mode,
+	// because the decision relies on replication offsets.
+	m.confirmMaster(w)
 	m.updateGuards(w)
 	if !m.tiltSince.IsZero() {
 		return // tilt mode only observes
@@ -471,7 +489,8 @@ func (m *Machine) peerIndex(id string) (int, bool) {
 	})
 }
 
-// dataNode returns a data node and its watch, or nil if the node is unknown.
+// dataNode returns a data node and the monitoring state of its replica set, or nil if the node is
+// unknown.
 func (m *Machine) dataNode(id Node) (*watch, *node) {
 	w := m.watch(id.Master)
 	if w == nil || id.IsSentinel() {

@@ -116,7 +116,7 @@ func TestLiveEntryEndsReplay(t *testing.T) {
 	)
 }
 
-// A switch learned from a snapshot is published too.
+// A master change learned from a Raft snapshot is published, like one learned from a log entry.
 func TestLiveSnapshotIsAnnounced(t *testing.T) {
 	b := newFixture(t, nil)
 	log := failoverLog()
@@ -159,8 +159,8 @@ func TestProposalDecidedInSnapshot(t *testing.T) {
 	}
 }
 
-// Before bootstrap, a sentinel adopts hello messages. At bootstrap, the replicated state takes effect
-// and the links stay open.
+// Before the Raft cluster is bootstrapped, a sentinel adopts master changes from hello messages. At
+// bootstrap, the replicated state takes effect and the links stay open.
 func TestUnformedThenFormed(t *testing.T) {
 	local := &Agreed{}
 	local.Apply(0, Command{Body: Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(2)}})

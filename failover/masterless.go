@@ -33,8 +33,8 @@ func (m *Machine) replicationCycle(w *watch) (due time.Time, ok bool) {
 	return due, true
 }
 
-// replLinkDown reports whether INFO requested after the last switch shows n as a replica whose master
-// link is down.
+// replLinkDown reports whether INFO requested after the last master change shows n as a replica whose
+// master link is down.
 func (m *Machine) replLinkDown(w *watch, n *node) bool {
 	return n.hasLiveInfo() && !n.infoSentAt.Before(w.changedAt) && n.info.Role == RoleSlave &&
 		!n.info.MasterLinkUp && !n.info.Loading
@@ -62,7 +62,8 @@ func (m *Machine) expectsData(w *watch, timeout time.Duration, except *node) boo
 	return !m.dataDue(w, timeout, except).IsZero()
 }
 
-// dataDue returns the deadline for the servers that expectsData waits for, or zero if there are none.
+// dataDue returns how long to wait for servers that may still report newer data (see expectsData), as a
+// deadline. It returns zero if there are no such servers.
 func (m *Machine) dataDue(w *watch, timeout time.Duration, except *node) (until time.Time) {
 	for _, n := range w.nodes {
 		switch {

@@ -51,8 +51,9 @@ func (m *Machine) tryConfiguredAddr(w *watch) {
 	}
 }
 
-// keepConfiguredAddr handles a master from sentinel.conf that the replicated state has replaced. If it
-// never responded, it is dropped as a replica and its address is left to tryConfiguredAddr.
+// keepConfiguredAddr handles former, the master named in sentinel.conf, after the replicated state has
+// replaced it. If former never responded, it is not kept as a replica, and tryConfiguredAddr probes its
+// address instead.
 func (m *Machine) keepConfiguredAddr(w *watch, former *node) {
 	addr := former.id.Addr
 	if former == w.master || former.everUp || w.agreed.replica(addr) != nil || m.wasMaster(w, addr) {

@@ -159,9 +159,9 @@ type rival struct {
 	until time.Time // how long the candidate waits; zero means indefinitely
 }
 
-// absentGrace is how long a restarted candidate waits for a missing server that is not known to be
-// newer. The Raft log lacks the last second of offsets, and servers return one by one after a full
-// shutdown.
+// absentGrace is how long a restarted candidate for master waits for an unreachable server that is not
+// known to have newer data. That server may still have some, because the Raft log lacks the last second
+// of offsets. After a full shutdown, servers return one by one.
 const absentGrace = 10 * time.Second
 
 // rivals returns the servers that may have newer data than n, highest recorded offset first.
@@ -197,7 +197,9 @@ func (m *Machine) checkRival(w *watch, n, other *node) (r rival, ok bool) {
 	}
 	r = rival{node: other, known: true}
 	if m.hasCurrentInfo(w, other) {
-		if n != w.master || other.info.Priority == 0 { // a master waits indefinitely for a promotable replica
+		// Limit the wait, unless n is the master and the server with newer data can be promoted
+		// instead.
+		if n != w.master || other.info.Priority == 0 {
 			r.until = later(since, other.firstSeenAt).Add(timeout)
 		}
 		return r, w.newer(w.dataOf(other), data) && !(n == w.master && m.syncedFromMaster(w, other)) && m.identify(w, other) != identityForeign

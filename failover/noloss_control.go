@@ -44,13 +44,15 @@ func (m *Machine) reconcileNoLoss(w *watch) {
 	switch {
 	case noLoss.Copy == "":
 		m.announceNoLoss(w, "-no-loss-impossible", "#the master does not support no-loss mode")
-	case m.unconfirmed(w), n.info.Loading: // wait for confirmMaster to accept its data
+	case m.unconfirmed(w), n.info.Loading: // wait for confirmMaster to accept the master's data
 	// A server has no-loss state that the Raft log has lost. Wait for reclaim to recover it.
 	case !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
 	case failpoint.Enabled(failpoint.ResumeTerm) && s.Leader.ID == noLoss.Copy && noLoss.Term == s.Term && !noLoss.Leads:
 		m.sendAssignment(w, n, true)
 	case !w.agreed.noLossActive() || s.Leader.ID != noLoss.Copy || noLoss.Term > s.Term || noLoss.Term == s.Term && !noLoss.Leads,
-		noLoss.Recovered && s.Term <= n.termAtStart: // its disk may not record that it was master in this term
+		// The master restarted from disk, which may not record that it was already master in this term.
+		// It needs a new term.
+		noLoss.Recovered && s.Term <= n.termAtStart:
 		m.proposeTerm(w, n)
 	case noLoss.Term < s.Term:
 		m.sendAssignment(w, n, true)
@@ -99,8 +101,9 @@ func (m *Machine) proposeTerm(w *watch, n *node) {
 	m.propose(w, Lead{Name: w.name, Copy: Copy{Addr: w.agreed.Addr, ID: n.info.NoLoss.Copy}, Term: w.agreed.term(), Above: above})
 }
 
-// highestTerm returns the highest no-loss term in the Raft log or on any server. While no-loss mode is
-// active, it ignores terms outside the range (generation) reserved for this sentinel cluster.
+// highestTerm returns the highest no-loss term in the Raft log or on any server. Each sentinel cluster
+// draws its terms from its own range. While no-loss mode is active, terms outside our range are
+// ignored.
 func (w *watch) highestTerm() uint64 {
 	highest := w.agreed.term()
 	for _, n := range w.nodes {
@@ -127,8 +130,8 @@ func (m *Machine) foreignSupervised(w *watch, n *node) bool {
 	}
 }
 
-// foreignActiveMaster returns a server that is active master in a later term than our master's, or nil.
-// Only another sentinel cluster can have promoted it.
+// foreignActiveMaster returns a server that acts as master in a later no-loss term than our master's,
+// or nil. Only another sentinel cluster can have promoted it.
 func (m *Machine) foreignActiveMaster(w *watch) *node {
 	for _, n := range w.nodes {
 		if n != w.master && n.up && !n.sdown.down && n.info.NoLoss.Leads && n.info.NoLoss.Term > w.master.info.NoLoss.Term {
@@ -175,13 +178,14 @@ func (m *Machine) mayWaiveGuarantee(w *watch) bool {
 	})
 }
 
-// inSyncMember reports whether n is in the in-sync set and not known to be rolled back. Data recovered
-// from disk must also pass inSyncRivals.
+// inSyncMember reports whether n is in the in-sync set and its data is not known to be rolled back. If
+// n loaded its data from disk, inSyncRivals must also find no server with newer data.
 func (m *Machine) inSyncMember(w *watch, n *node) bool {
 	return w.agreed.noLossEnforced() && w.agreed.Safety.has(n.info.NoLoss.Copy) && !m.rolledBack(w, n)
 }
 
-// sendAssignment sends the master NOLOSS LEAD if lead is set, and NOLOSS SET otherwise.
+// sendAssignment sends the committed in-sync set to the master n. If lead is set, it uses NOLOSS LEAD,
+// which also makes n the master of the current no-loss term. Otherwise it uses NOLOSS SET.
 func (m *Machine) sendAssignment(w *watch, n *node, lead bool) {
 	s := w.agreed.Safety
 	if due := w.lastAssignment.at.Add(repairRetry); w.lastAssignment.term == s.Term && w.lastAssignment.version == s.Version && m.now.Before(due) {
@@ -212,10 +216,13 @@ func (m *Machine) sendTermToReplicas(w *watch) {
 			continue
 		}
 		if noLoss.Fenced && w.master.lastValid.Before(n.firstSeenAt) {
-			continue // keep n fenced while the master may be down; see inSyncRivals
+			// Keep n from replicating while the master may be down, so that the offset of n stays
+			// final; see inSyncRivals.
+			continue
 		}
 		if w.agreed.Shard != nil && n.info.Shard.Log == "" {
-			continue // until n is supervised, other cluster nodes may reassign it
+			// Until the sentinels control the role of n, other Redis Cluster nodes may reassign it.
+			continue
 		}
 		if m.retryDue(w, &n.noLossRetryAt) {
 			m.send(n, PurposeCopies, noLoss.Fenced, m.replicationCommands(w, n, w.agreed.Addr)...)
@@ -317,7 +324,8 @@ func (m *Machine) masterCopyID(w *watch) string {
 	return ""
 }
 
-// handleChangeRequest polls a node that has announced an in-sync set request or a shard change.
+// handleChangeRequest polls a node that has announced a request to change its in-sync set, or a change
+// in its Redis Cluster shard.
 func (m *Machine) handleChangeRequest(ev Wished) {
 	w, n := m.dataNode(ev.Node)
 	if n == nil || w.agreed.Shard == nil && (n != w.master || !w.settings().NoLoss) || !m.isLeader() || !n.up {
@@ -357,7 +365,9 @@ func (m *Machine) NoLossObjection(name string, s *Settings) string {
 		return fmt.Sprintf("another sentinel cluster promoted %s. Use SENTINEL REMOVE and SENTINEL MONITOR to monitor that master", m.Shown(n.id.Addr))
 	}
 	if w.master.info.NoLoss.On && w.highestTerm() == 0 {
-		return "" // enabled in the server's config: replicas cannot connect until it has a term
+		// The server's own config enables no-loss mode, so replicas cannot connect until the sentinels
+		// assign the master a term.
+		return ""
 	}
 	eligible, details := 0, ""
 	for _, n := range w.nodes {

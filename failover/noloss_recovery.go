@@ -41,8 +41,8 @@ func (m *Machine) inSyncRivals(w *watch, n *node) []rival {
 		case !m.hasCurrentInfo(w, other) || other.infoSentAt.Before(since):
 			unverified = append(unverified, rival{node: other})
 		case noLoss.Copy != c.ID:
-			// A full sync gave other an ID that the in-sync set does not list, but its newer data still
-			// counts.
+			// After a full sync, the other server has a new ID that the in-sync set does not list, but
+			// its newer data still counts.
 			if ahead && (noLoss.Recovered || w.uninterrupted(other)) {
 				unverified = append(unverified, rival{node: other, known: true})
 			}

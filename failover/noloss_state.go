@@ -59,13 +59,13 @@ func (m *Master) term() uint64 {
 	return m.Safety.Term
 }
 
-// generationSpread bounds how many generations (ranges of no-loss terms) newGeneration skips. The
-// number is derived from an ID, so that sentinel clusters that start concurrently pick different
-// ranges.
+// generationSpread bounds how many ranges of no-loss terms newGeneration skips. The number skipped is
+// derived from an ID, so that sentinel clusters that start concurrently pick different ranges.
 const generationSpread = 1000
 
-// newGeneration returns the base term of a generation (a range of no-loss terms reserved for one
-// sentinel cluster) later than that of highestSeen. The first usable term is one higher.
+// newGeneration picks a range of no-loss terms for this sentinel cluster's exclusive use, and returns
+// its base. The range lies above the one that contains the term highestSeen. The first usable term is
+// the base plus one.
 func newGeneration(id string, highestSeen uint64) uint64 {
 	return (generation.Of(highestSeen) + 1 + spread(id)) * generation.Size
 }
@@ -78,8 +78,8 @@ func spread(id string) (n uint64) {
 	return n
 }
 
-// Beginning is the proposer's no-loss state at the time it enables or disables the mode. All members
-// adopt it, because a member that temporarily ran an older version lacks this state.
+// Beginning is the no-loss state of the sentinel that proposes to enable or disable no-loss mode. All
+// sentinels adopt this state, because one that temporarily ran an older version has lost its own.
 type Beginning struct {
 	Heard    uint64 `json:"heard"`              // highest term on any server or in the Raft log, or 0
 	Settings []Edit `json:"settings,omitempty"` // non-default no-loss options, except no-loss itself
@@ -126,9 +126,9 @@ func (s *Settings) resetNoLossOptions(from *Beginning) {
 	s.NoLoss = on
 }
 
-// withoutNoLoss returns s with no-loss mode disabled and its options reset. Every new master starts
-// this way, because it has no in-sync set yet. This also keeps the state identical on older members,
-// which ignore these options.
+// withoutNoLoss returns s with no-loss mode disabled and its options reset. Every newly monitored
+// master starts this way, because it has no in-sync set yet. This also keeps the state identical on
+// sentinels of older versions, which ignore these options.
 func (s Settings) withoutNoLoss() Settings { return s.withNoLossOf(&Settings{}) }
 
 // withNoLossOf returns s with the no-loss options of o.
@@ -305,8 +305,8 @@ const (
 	reasonForeignSupervisor = "obeys other sentinels"
 )
 
-// startTerm makes c the master of term last+1. The in-sync set is kept if the guarantee is in effect
-// and c is a member. Otherwise it is reset to c alone.
+// startTerm makes c the master of no-loss term last+1. The in-sync set is kept if the no-loss guarantee
+// is in effect and c is a member. Otherwise the set is reset to c alone.
 func (m *Master) startTerm(c Copy, last uint64) {
 	next := &Safety{Term: last + 1, Leader: c, Set: []Copy{c}}
 	if m.noLossEnforced() && m.Safety.has(c.ID) {

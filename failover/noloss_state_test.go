@@ -72,8 +72,8 @@ func TestSelectRequiresInSyncMember(t *testing.T) {
 	}
 }
 
-// A master that returns with a different copy ID, and so may have lost data, gets no new no-loss term.
-// Disabling and re-enabling no-loss mode starts over in a later term.
+// A master whose copy of the dataset has a different ID when it returns may have lost data, so it gets
+// no new no-loss term. Disabling and re-enabling no-loss mode starts over in a later term.
 func TestNewTermForSameMaster(t *testing.T) {
 	l := withNoLoss(t, copyA, copyB)
 	wantReason(t, "different copy ID", l.do(Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 1}), BadValue)
@@ -137,8 +137,8 @@ func TestNoLossIsNotMerged(t *testing.T) {
 	}
 }
 
-// For any sequence of entries: terms never decrease, the master is in the in-sync set, and under the
-// guarantee a new master was already a member.
+// For any sequence of Raft entries, no-loss terms never decrease and the master is in the in-sync set.
+// While the no-loss guarantee is in effect, only a member of that set becomes master.
 func TestRandomEntriesOfNoLoss(t *testing.T) {
 	r := rand.New(rand.NewPCG(17, 1))
 	copies := []Copy{copyA, copyB, copyC, {Addr: addr1, ID: "a1"}, {Addr: addr2, ID: "b1"}}

@@ -25,8 +25,8 @@ func (b *fixture) hello(epoch uint64, master Addr) *fixture {
 		Master: master, ConfigEpoch: epoch})
 }
 
-// Without a Raft quorum, a sentinel adopts the switch of a Redis Sentinel majority, although it cannot
-// commit it.
+// Without a Raft quorum, a sentinel adopts the master chosen by a majority of Redis Sentinels, although
+// it cannot commit the change.
 func TestPassiveModeAdoptsSwitch(t *testing.T) {
 	b := newPassiveFixture(t)
 	b.hello(5, addr2)

@@ -41,7 +41,8 @@ func (m *Machine) sample(w *watch, info *Info) {
 	if info.Written < 0 && p.Keys == l.Keys && p.Written-l.Written < redisNoise {
 		p.Written = l.Written
 	}
-	p.Empty = w.dataOf(w.master).Empty && info.Written <= 0 // the key count may be older than the last write
+	// Check info.Written too, because the cached key count may predate the master's last write.
+	p.Empty = w.dataOf(w.master).Empty && info.Written <= 0
 	for _, n := range w.nodes {
 		at, known := l.replica(n.id.Addr)
 		if i := slices.IndexFunc(info.Acks, func(a Ack) bool { return m.sameAddr(a.Addr, n.id.Addr) }); i >= 0 {

@@ -7,9 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// promote runs StepSelected: it promotes the target, polls until it reports the master role, and
-// proposes the switch. A target that has restarted is abandoned, because it may have lost its data and
-// be a master only through its config file.
+// promote promotes the selected replica, polls until it reports the master role, and proposes it to
+// Raft as the new master. A replica that has restarted since its selection is abandoned, because it may
+// have lost its data and be a master only through its config file.
 func (m *Machine) promote(w *watch, c *Attempt) {
 	r := w.run
 	if r.target != c.Target {
@@ -105,9 +105,10 @@ func (m *Machine) proposeSwitch(w *watch, c *Attempt, n *node) {
 	m.propose(w, b)
 }
 
-// sendPromotion sends the promotion once per connection, under a valid lease. After a takeover or
-// restart it waits for INFO, because the target may already be a master whose clients would be
-// disconnected. It also waits after a reconnect, because the process may have changed.
+// sendPromotion sends n the promotion command once per connection, under a valid failover lease. If the
+// failover was taken over or resumed after a restart, it first waits for INFO: n may already be a
+// master, and a second promotion would disconnect its clients. It also waits after a reconnect, because
+// n may have restarted.
 func (m *Machine) sendPromotion(w *watch, n *node) {
 	r := w.run
 	if r.promoteSeq != 0 || !n.up {

@@ -172,7 +172,7 @@ func randomRun(t *testing.T, seed uint64, commands bool) *simulation {
 	return w
 }
 
-// Under random faults, no epoch has two masters or two claims, and the deployment converges on one
+// Under random faults, no epoch has two masters or two failovers, and the deployment converges on one
 // master afterward.
 func TestRandomFaults(t *testing.T) {
 	seeds := 6

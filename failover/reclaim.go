@@ -6,13 +6,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
-// The servers may be acting on decisions that this Raft log lacks, because they came from a previous
-// log or were lost in a disk rollback. The Raft leader then recovers the state from the servers,
-// provided that it is consistent with its own record. A new generation, or a gap in the epochs, fences
-// the previous log.
+// The servers may be acting on decisions that this Raft log lacks, because an earlier sentinel cluster
+// made them or a disk rollback lost them. The Raft leader then recovers the state from the servers,
+// provided that it is consistent with the leader's own record. It skips ahead in the no-loss terms or
+// shard epochs, so that the servers reject commands based on the previous Raft log.
 
-// reclaim proposes the state recovered from the servers. It reports whether a proposal is pending, in
-// which case all other work must wait.
+// reclaim recovers from the data servers any no-loss or shard state that the Raft log lacks, and
+// proposes it. It reports whether a proposal is pending, in which case all other work must wait.
 func (m *Machine) reclaim(w *watch) bool {
 	if !m.isLeader() || m.state != m.log || m.quorum.PreInherit {
 		return false
@@ -27,7 +27,8 @@ func (m *Machine) reclaim(w *watch) bool {
 	return b != nil
 }
 
-// aheadOfLog reports whether n has a term or in-sync set that this Raft log issued and then lost.
+// aheadOfLog reports whether n has a no-loss term or in-sync set that this sentinel cluster issued and
+// then lost from its Raft log, as in a disk rollback.
 func (w *watch) aheadOfLog(n *node) bool {
 	s, noLoss := w.agreed.Safety, &n.info.NoLoss
 	return w.agreed.noLossEnforced() && noLoss.On && generation.Of(noLoss.Term) == generation.Of(s.Term) &&
@@ -42,7 +43,8 @@ func (w *watch) ofOtherShard(n *node) bool {
 	return w.agreed.Shard != nil && w.agreed.Lineage != nil && d.Written > 0 && !w.inLineage(d)
 }
 
-// highestKnownTerm returns the highest no-loss term that n has seen. A fenced replica reports one less.
+// highestKnownTerm returns the highest no-loss term that n has seen. A fenced replica, which refuses to
+// replicate, reports that term minus one in INFO.
 func (n *node) highestKnownTerm() uint64 {
 	if noLoss := &n.info.NoLoss; noLoss.Fenced && n.info.Role == RoleSlave {
 		return noLoss.Term + 1
@@ -69,8 +71,8 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 	}
 	b := ReclaimNoLoss{Name: w.name, Seen: w.agreed.Safety, Settings: record.Settings, Safety: *record.Safety}
 	b.Safety.Term, b.Safety.Version, b.Safety.Why = newGeneration(m.id+m.boot, max(top, record.term()))+1, 0, ""
-	// Every acknowledged write is on at least Copies servers. If fewer are missing, a responding server
-	// has it.
+	// Every acknowledged write is on at least Settings.Copies() servers. If fewer in-sync members than
+	// that are missing, some responding server has each write.
 	enough := func(set []Copy) bool {
 		absent := slices.DeleteFunc(slices.Clone(set), func(c Copy) bool {
 			return slices.ContainsFunc(witnesses, func(n *node) bool { return n.info.NoLoss.Copy == c.ID })
@@ -144,8 +146,9 @@ func (m *Machine) allInfoFresh(w *watch) bool {
 	return all
 }
 
-// ReclaimNoLoss resumes no-loss mode with an in-sync set that the servers have confirmed. It starts a
-// new range of terms, which fences the previous Raft log.
+// ReclaimNoLoss resumes no-loss mode with an in-sync set recovered from the data servers, after the
+// Raft log was replaced or rolled back. It starts a higher range of terms, so that the servers reject
+// commands based on the old log.
 type ReclaimNoLoss struct {
 	Name     string   `json:"name"`
 	Seen     *Safety  `json:"seen,omitempty"` // expected current state
@@ -184,7 +187,8 @@ func (a *Agreed) supersedeClaim(m *Master, e Command) {
 	}
 }
 
-// adoptReportedMaster makes addr the master, repeating a switch that was lost from the Raft log.
+// adoptReportedMaster makes addr the master, repeating a master change that the servers report but the
+// Raft log has lost.
 func (a *Agreed) adoptReportedMaster(m *Master, addr Addr, e Command) {
 	if old := m.Addr; old != addr {
 		a.Epoch++
@@ -194,19 +198,20 @@ func (a *Agreed) adoptReportedMaster(m *Master, addr Addr, e Command) {
 	}
 }
 
-// shardEpochGap is the minimum number of epochs skipped when shards are recovered from a previous Raft
-// log. The gap fences that log's commands.
+// shardEpochGap is the minimum number of epochs skipped when shards are recovered from an earlier
+// sentinel cluster. The gap makes the nodes reject that cluster's commands as stale.
 const shardEpochGap = 1000
 
-// awaitsShard reports whether a previous Raft log has newer state of this shard than the current log.
+// awaitsShard reports whether the state of this shard inherited from an earlier sentinel cluster is
+// newer than the state in effect.
 func (m *Master) awaitsShard() bool {
 	f := m.Former
 	return f != nil && f.Cluster != nil && f.Master.Shard != nil && (m.Shard == nil || m.Shard.Epoch < f.Master.Shard.Epoch)
 }
 
-// reclaimShards returns a command that resumes supervising the shards recorded in a previous Raft log,
-// or nil if none is needed or a shard has changed since. It covers all shards together, because they
-// share one sentinel cluster ID.
+// reclaimShards returns a command that resumes supervising the shards inherited from an earlier
+// sentinel cluster, or nil if none is needed or a shard has changed since. It covers all shards
+// together, because they share one sentinel cluster ID.
 func (m *Machine) reclaimShards(w *watch) Body {
 	if !w.agreed.awaitsShard() || m.watches[slices.IndexFunc(m.watches, func(v *watch) bool { return v.agreed.awaitsShard() })] != w {
 		return nil
@@ -228,8 +233,9 @@ func (m *Machine) reclaimShards(w *watch) Body {
 	return b
 }
 
-// confirmsShard reports whether the newest epoch among the nodes of a shard is the recorded one, or
-// its master has yet to be told that epoch.
+// confirmsShard reports whether a shard's nodes agree with the record inherited from the earlier
+// sentinel cluster whose ID is log. They do if their newest epoch is the recorded one, or if the master
+// has yet to be told that epoch.
 func (m *Machine) confirmsShard(w *watch, log string) bool {
 	newest := uint64(0)
 	for _, n := range w.nodes {

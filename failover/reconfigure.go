@@ -2,8 +2,8 @@ package failover
 
 import "time"
 
-// reconfigure runs StepSwitched: it points the other replicas at the new master, parallel-syncs at a
-// time, and then ends the failover. As in Redis, the events name the old master.
+// reconfigure runs the last phase of a failover: it points the other replicas at the new master,
+// parallel-syncs at a time, and then ends the failover. As in Redis, the events name the old master.
 func (m *Machine) reconfigure(w *watch, c *Attempt) {
 	r := w.run
 	m.demoteOldMaster(w, c)
@@ -106,8 +106,8 @@ func (m *Machine) trackReconf(w *watch, n *node, c *Attempt) {
 	m.publish(Notice, "-slave-reconf-sent-timeout", m.slaveText(w.name, n.id.Addr, c.Old), w)
 }
 
-// followsMaster reports whether INFO requested after the last switch shows n replicating from the
-// current master.
+// followsMaster reports whether INFO requested after the last master change shows n replicating from
+// the current master.
 func (m *Machine) followsMaster(w *watch, n *node) bool {
 	return !n.infoAt.IsZero() && !n.infoSentAt.Before(w.changedAt) &&
 		n.info.Role == RoleSlave && m.sameAddr(n.info.MasterAddr, w.agreed.Addr)

@@ -53,7 +53,7 @@ type Candidate struct {
 	Offset   int64  `json:"offset"`
 	// Lag is the distance in bytes to the master's highest known offset, or -1 if unknown.
 	Lag int64 `json:"lag"`
-	// Why it was not eligible, empty if it was.
+	// Why is the reason the replica could not be promoted, or empty if it was eligible.
 	Why string `json:"why,omitempty"`
 }
 

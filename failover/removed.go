@@ -12,7 +12,7 @@ import (
 
 const (
 	maxRemoved   = 64               // removed masters remembered
-	removedTTL   = time.Hour        // how long they are remembered
+	removedTTL   = time.Hour        // how long a removed master is remembered
 	probeTimeout = 10 * time.Second // how long a probed node has to confirm that it is a replica
 )
 

@@ -37,8 +37,8 @@ func (m *Machine) retryDue(w *watch, due *time.Time) bool {
 	return ready
 }
 
-// masterLooksSane reports whether replicas may be pointed at the master. It must have reported the
-// master role recently, on the current connection and after the last switch.
+// masterLooksSane reports whether replicas may be pointed at the master. The master must have reported
+// its role recently, on the current connection and after the last master change.
 func (m *Machine) masterLooksSane(w *watch) bool {
 	n := w.master
 	return n.up && !n.sdown.down && !n.infoAt.IsZero() && n.info.Role == RoleMaster &&
@@ -82,7 +82,7 @@ func (m *Machine) repairDelay(w *watch, n *node) time.Duration {
 	return w.settings().FailoverTimeout
 }
 
-// handleRepairReply processes the result of a repair.
+// handleRepairReply processes the reply to a command that corrects the role or master of n.
 func (m *Machine) handleRepairReply(w *watch, n *node, err string) {
 	n.repairSeq = 0
 	if err != "" {

@@ -8,15 +8,17 @@ import (
 // failoverRun is the failover leader's in-memory state. It can be reconstructed, and starts empty after
 // a takeover or restart.
 type failoverRun struct {
-	epoch       uint64
-	began       time.Time
-	resumed     bool      // taken over or restarted, so the promotion may have been sent
-	leasedAt    time.Time // send time of the last granted renewal
+	epoch uint64
+	began time.Time
+	// resumed is set if the failover was taken over from another sentinel or resumed after a restart.
+	// The promotion may then have been sent already.
+	resumed     bool
+	leasedAt    time.Time // when the last granted lease renewal was requested
 	renewDue    time.Time
 	mayLackData bool // the target was chosen though another server may have newer data
 	failback    bool // the target returned with newer data than a master chosen in its absence
 
-	target        Addr // target that the following StepSelected fields refer to
+	target        Addr // replica being promoted, which the following fields refer to
 	targetSince   time.Time
 	promoteSeq    uint64    // sequence number of the promotion Send, or 0
 	promoteDue    time.Time // earliest time to resend the promotion
@@ -24,7 +26,7 @@ type failoverRun struct {
 	promoted      bool      // the target has reported the master role
 	coord         coordination
 
-	switchedAt       time.Time // StepSwitched: when this sentinel saw the switch
+	switchedAt       time.Time // when this sentinel saw the new master committed
 	timedOut         bool      // reconfiguration exceeded failover-timeout
 	oldMasterDemoted bool      // demoteOldMaster has run
 }
@@ -46,8 +48,9 @@ func (m *Machine) startRun(w *watch, leasedAt time.Time, resumed bool) {
 	}
 }
 
-// driveFailover advances our failover, or claims one if it is due. A failover interrupted by a restart
-// is resumed through a Takeover, which is recorded and grants a new lease.
+// driveFailover advances this sentinel's failover, or asks through Raft to start one if it is due. A
+// failover interrupted by a restart is resumed through a Takeover command, which is recorded and grants
+// a new lease.
 func (m *Machine) driveFailover(w *watch) {
 	switch c := w.claim(); {
 	case w.run != nil:

@@ -9,7 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// chooseTarget runs StepClaimed: it waits briefly for fresh offsets and proposes the best replica.
+// chooseTarget runs the first phase of a failover: it waits briefly for the replicas' current offsets
+// and proposes the best replica for promotion.
 func (m *Machine) chooseTarget(w *watch, c *Attempt) {
 	if !m.offsetsFresh(w, c) {
 		return
@@ -79,7 +80,8 @@ func (m *Machine) bestReplica(w *watch, c *Attempt) *node {
 	return best
 }
 
-// dataFirst sorts non-empty replicas first under AcceptLoss, which admits otherwise ineligible ones.
+// dataFirst sorts replicas with data before empty ones if the failover accepts data loss (AcceptLoss).
+// Such a failover admits replicas that are otherwise ineligible.
 func (c *Attempt) dataFirst(a, b *node) int {
 	if c == nil || !c.AcceptLoss {
 		return 0

@@ -2,7 +2,8 @@ package failover
 
 import "testing"
 
-// A replica that skipped no commands is preferred, regardless of priority and offset.
+// A replica that applied every replicated command is preferred to one that skipped some, regardless of
+// priority and offset.
 func TestIntactReplicaPreferred(t *testing.T) {
 	intact := &node{info: Info{Priority: 100, Offset: 10}}
 	diverged := &node{info: Info{Priority: 1, Offset: 20, Skipped: 3}}

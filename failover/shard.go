@@ -7,8 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// This file sends commands to the nodes of a supervised Redis Cluster. Commands are fenced by change
-// number and epoch, so late or duplicate ones have no effect.
+// This file sends commands to the nodes of a Redis Cluster whose failovers the sentinels run. Commands
+// carry a fencing token (Cluster.Change) and an epoch, so late or duplicate ones have no effect.
 
 // shardCommand returns the command that makes n a replica of addr, or the shard's master if addr is
 // zero.
@@ -49,8 +49,9 @@ func (m *Machine) displaced(w *watch) bool {
 	return w.agreed.Shard != nil && state.Log == m.state.Cluster && state.ID != w.nodeID(w.master)
 }
 
-// adoptFormerReplica makes the node that has displaced the master the new master, if it belongs to this shard and
-// no replica is eligible for promotion. Promoting a replica requires a new epoch, which is proposed first.
+// adoptFormerReplica handles another cluster node that responds at the master's address. That node
+// becomes the master if it belongs to this shard and no replica is eligible for promotion. Promoting a
+// former replica requires a new shard epoch, which is proposed first.
 func (m *Machine) adoptFormerReplica(w *watch) {
 	n, shard := w.master, w.agreed.Shard
 	switch {
@@ -63,8 +64,9 @@ func (m *Machine) adoptFormerReplica(w *watch) {
 	}
 }
 
-// identifyInCluster identifies a node that these sentinels supervise. Its epoch or its lineage may show that it
-// belongs to another shard.
+// identifyInCluster decides whether n, a Redis Cluster node whose failovers these sentinels run,
+// belongs to the shard of w. Its epoch or replication history may show that it belongs to another
+// shard.
 func (m *Machine) identifyInCluster(w *watch, n *node) identity {
 	data := datasetOf(&n.info)
 	for _, other := range m.watches {
@@ -99,7 +101,8 @@ func (m *Machine) superviseShard(w *watch) {
 	m.proposeSlotRequest(w)
 	n := w.master
 	state := &n.info.Shard
-	// The master of a new, empty shard accepts supervision with the first CLUSTER LEAD it receives.
+	// The master of a new, empty shard comes under the sentinels' control with the first CLUSTER LEAD
+	// it receives.
 	supervised := state.Log == m.state.Cluster || state.Log == "" && shard.Slots == ""
 	if grant := (shardGrant{challenge: state.Question, epoch: shard.Epoch}); n.up && !n.infoSentAt.Before(w.changedAt) && supervised &&
 		state.Question != 0 && (grant.challenge != w.lastGrant.challenge || grant.epoch != w.lastGrant.epoch) && m.mayServe(w) && !m.waitsForSuccessor(w) {
@@ -107,7 +110,9 @@ func (m *Machine) superviseShard(w *watch) {
 		w.lastGrant = grant
 	}
 	if n.info.Shard.Epoch != shard.Epoch && !n.sdown.down && !failpoint.Enabled(failpoint.TellAll) {
-		return // update the master first, unless it is down: only a supervised replica can replace it
+		// Send the master its new epoch before contacting the replicas. Do not wait for a master that
+		// is down: only a replica under the sentinels' control can replace it.
+		return
 	}
 	for _, r := range w.nodes {
 		if !r.isReplica() || !r.up || !m.followsMaster(w, r) || r.info.Shard.Log != "" || r.info.Shard.ID == "" {

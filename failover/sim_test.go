@@ -66,7 +66,7 @@ type simNode struct {
 	offset           int64
 	priority         int
 	runID            string
-	features         string // "failover", "pause", "none"
+	features         string // supported way to stop writes: "failover", "pause" or "none"
 	ignoresPromotion bool   // accepts SLAVEOF NO ONE, but stays a replica
 	refuse           string // error reply to SLAVEOF
 	pausedUntil      time.Time

@@ -55,7 +55,7 @@ func (b ClusterGive) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// switchPending reports whether a failover is running and has not switched yet.
+// switchPending reports whether a failover is running and has not committed a new master yet.
 func (m *Master) switchPending() bool { return m.Claim != nil && m.Claim.Step != StepSwitched }
 
 // shardAt returns the name of the cluster's shard whose master is at addr, or "".
@@ -137,7 +137,8 @@ func (m *Machine) proposeSlotRequest(w *watch) {
 		b.To = req.Addr
 		if to := m.shardOf(shard.Cluster, req.To); to != nil {
 			b.To = to.agreed.Addr
-			// Poll the target for a fresh nonce (challenge), which CLUSTER LEAD must quote.
+			// Poll the master that receives the slots for a fresh nonce. CLUSTER LEAD, which authorizes
+			// it to serve them, must quote that nonce.
 			m.emit(CallRoll{Node: to.master.id, Command: to.settings().Command("INFO")})
 		}
 	}
@@ -187,7 +188,8 @@ func (m *Machine) onSlotTransfer(b ClusterGive, c Command) {
 	}
 }
 
-// handleShardReply records that a master has accepted CLUSTER LEAD.
+// handleShardReply records that a master has accepted CLUSTER LEAD, which authorizes it to serve its
+// slots.
 func (m *Machine) handleShardReply(w *watch, n *node, ev SendReply) {
 	if w.agreed.Shard == nil || w.lastGrant.seq != ev.Seq || ev.Err != "" || n != w.master {
 		return

@@ -23,7 +23,8 @@ const (
 	// helloReplyLimit is how soon a sentinel cluster that already supervises the servers must reply to
 	// our hello message. A cluster first heard later may be newer than ours.
 	helloReplyLimit = 500 * time.Millisecond
-	// standbyPeriods is the number of hello periods after which a silent cluster counts as gone.
+	// standbyPeriods is the number of hello periods without a hello message after which another
+	// sentinel cluster counts as gone.
 	standbyPeriods = 10
 	// supervisedAs precedes the other cluster's name for the master in the reason of a [Refuse].
 	supervisedAs = "supervised by another sentinel cluster as "
@@ -32,12 +33,17 @@ const (
 // supervision tracks other sentinel clusters that monitor the same servers.
 type supervision struct {
 	probation bool
-	since     time.Time // the master's first INFO, when we began listening for other clusters
-	standby   bool
-	name      string    // the master's name in the cluster that came first; kept after a standby
-	recorded  bool      // the failover history records the name above
-	sender    string    // ID of a sentinel of the other cluster
-	heardAt   time.Time // its last hello, or when we last could have missed one
+	// Time of the master's first INFO, when we began listening for other sentinel clusters.
+	since   time.Time
+	standby bool
+	// name is the master's name in the sentinel cluster that monitored it first. It is kept after we
+	// stop deferring to that cluster.
+	name     string
+	recorded bool   // the failover history records the name above
+	sender   string // ID of a sentinel of the other cluster
+	// heardAt is when the other sentinel cluster last sent a hello message, or when we last could have
+	// missed one.
+	heardAt   time.Time
 	repliedAt time.Time // when we last replied to a hello
 }
 
@@ -65,7 +71,8 @@ func (m *Machine) FromOtherCluster(via Node, id, name string) bool {
 	return named == nil || !m.anyOfOurs(named, []Addr{via.Addr})
 }
 
-// loadSupervision derives from the replicated state whether w is new to this cluster.
+// loadSupervision derives from the replicated state whether this sentinel cluster has only just begun
+// to monitor the master of w.
 func (m *Machine) loadSupervision(w *watch) {
 	s := &w.supervision
 	s.recorded = false
@@ -82,11 +89,13 @@ func (m *Machine) loadSupervision(w *watch) {
 	}
 }
 
-// established reports whether the servers have been failed over, or taken over as a shard, under our name.
+// established reports whether the servers have been failed over, or supervised as a Redis Cluster
+// shard, under the master name that this sentinel cluster uses.
 func (w *watch) established() bool { return w.agreed.ConfigEpoch > 0 || w.agreed.Shard != nil }
 
-// observeOnly reports whether this sentinel must not reconfigure the servers: another sentinel cluster
-// supervises them (standby), or there are signs of one during the first hello period (probation).
+// observeOnly reports whether this sentinel must not reconfigure the servers, because another sentinel
+// cluster runs their failovers. During the first hello period of monitoring, signs of such a cluster
+// are enough.
 func (w *watch) observeOnly() bool {
 	s, info := &w.supervision, &w.master.info
 	return w.claim() == nil && (s.standby || s.probation && !s.since.IsZero() &&
@@ -163,8 +172,8 @@ func (m *Machine) endStandby(w *watch) {
 	}
 }
 
-// updateSupervision ends the initial wait for other sentinel clusters (probation) and the observe-only
-// mode (standby) when they expire.
+// updateSupervision ends two states when they expire. In probation, the sentinel initially listens for
+// other sentinel clusters. In standby, it only observes, because another cluster runs the failovers.
 func (m *Machine) updateSupervision(w *watch) {
 	s := &w.supervision
 	if s.standby {
@@ -195,7 +204,9 @@ func (m *Machine) updateStandby(w *watch) {
 	}
 	periods := time.Duration(standbyPeriods)
 	if w.name > s.name {
-		periods += 2 // clusters that start simultaneously yield to each other: one has to resume first
+		// Two sentinel clusters that start simultaneously defer to each other. The one with the greater
+		// master name waits longer, so that the other resumes first.
+		periods += 2
 	}
 	switch {
 	case m.KnowsSentinel(s.sender): // the sender is our own peer, not another cluster
@@ -222,7 +233,8 @@ func (m *Machine) Standby(name string) string {
 	return ""
 }
 
-// supervisor returns the master's name in the cluster that supervises it instead of ours, if there is one.
+// supervisor returns the name under which another sentinel cluster runs this master's failovers, or ""
+// if none does.
 func (w *watch) supervisor() string {
 	if !w.supervision.standby {
 		return ""

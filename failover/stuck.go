@@ -49,8 +49,8 @@ func (m *Machine) stuckAndReplaceable(w *watch) bool {
 	}
 	limit := w.stuckAfter()
 	if m.votes(w) > 0 {
-		// The master is already reported down. The Raft leader polls more often and has waited for the
-		// limit, so do not wait again.
+		// The master is already reported down. The Raft leader polls more often and has already seen
+		// FAILOVER stuck for the full time limit, so do not wait again.
 		limit = 0
 	}
 	return m.stuck(w, limit) && slices.ContainsFunc(w.nodes, func(n *node) bool {

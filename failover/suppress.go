@@ -127,8 +127,8 @@ func (m *Machine) suppression(w *watch) (reason string, until time.Time) {
 
 const vetoPrefix = "pre-failover-script: "
 
-// commitTimes holds the local monotonic times of a master's last pause and switch, which makes elapsed
-// time immune to wall clock changes.
+// commitTimes holds when a master's failovers were last paused and when the master was last replaced.
+// The times are local and monotonic, so wall clock changes do not affect elapsed time.
 type commitTimes struct{ paused, switched time.Time }
 
 // recordCommitTime records the local time of a live (not replayed) Pause or Switch.
@@ -183,8 +183,9 @@ func (m *Machine) minIntervalLeft(w *watch) time.Duration {
 	return max(0, minimum-since)
 }
 
-// recordRefusal proposes a Refuse, once per outage and reason. Only the Raft leader does so, except for
-// a veto, which is known only to the sentinel that ran the script.
+// recordRefusal proposes a history record of why a failover was not started, once per outage and
+// reason. Only the Raft leader does so, except for a veto by the pre-failover script, which is known
+// only to the sentinel that ran it.
 func (m *Machine) recordRefusal(w *watch, reason string) {
 	if w.refused == reason || !m.isLeader() && !strings.HasPrefix(reason, vetoPrefix) {
 		return
@@ -198,7 +199,8 @@ func (m *Machine) refusal(w *watch, c *Attempt, reason string) Refuse {
 	return Refuse{Name: w.name, Addr: w.agreed.Addr, Manual: c.Manual, Why: reason, Evidence: c.Evidence, Candidates: m.candidates(w, c)}
 }
 
-// onRefusal handles a committed Refuse. A veto applies to all sentinels.
+// onRefusal handles a committed record of why a failover was not started. A veto by one sentinel's
+// pre-failover script applies to all sentinels.
 func (m *Machine) onRefusal(w *watch, b *Refuse) {
 	if b.Manual {
 		return

@@ -30,7 +30,8 @@ func (m *Machine) switchMaster(w *watch, old *Master, cause Command) {
 		}
 	}
 	if c := w.claim(); c != nil && c.Manual {
-		// Delay the repair, so that the failover leader demotes the old master; see demoteOldMaster.
+		// Delay the routine role correction, so that the sentinel running the failover demotes the old
+		// master first; see demoteOldMaster.
 		former.repairDue = m.now.Add(repairRetry)
 		// Delay the hello message: the old master's writes may still be paused, and PUBLISH would
 		// block.

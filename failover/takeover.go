@@ -20,7 +20,9 @@ func (m *Machine) TakeoverRisk() string {
 			known++
 		}
 	}
-	if len(unreachable) == 0 || len(unreachable) < known { // at a tie, the other half could take over as well
+	// The unreachable sentinels must be a strict minority. At a tie, they too could continue on their
+	// own.
+	if len(unreachable) == 0 || len(unreachable) < known {
 		return ""
 	}
 	slices.Sort(unreachable)

@@ -1,9 +1,9 @@
 package failover
 
-// After a restart, a sentinel cannot tell which entries of its Raft log are committed until it
-// reaches a leader. It may have published a switch among them, so it gives clients the new address.
-// Hello messages and sentinel.conf keep the old one: a higher config epoch there could be adopted,
-// and would turn an uncommitted entry into a decision.
+// After a restart, a sentinel cannot tell which entries of its Raft log are committed until it reaches
+// a leader. It may already have announced a master change from those entries, so it gives clients the
+// new address. Hello messages and sentinel.conf keep the old address: other sentinels could adopt a
+// higher config epoch from there, which would turn an uncommitted entry into a decision.
 
 func (m *Machine) assumeSwitches(logged []Master) {
 	m.stored = map[string]Master{}

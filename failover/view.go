@@ -152,7 +152,8 @@ func (m *Machine) announceQuorum() {
 }
 
 // masterFlags returns the flags field. It contains only Redis flags, because tools compare the whole
-// field. failover_in_progress is cleared at the switch, because clients reject a master that has it.
+// field. failover_in_progress is cleared as soon as the new master is committed, because clients reject
+// a master with that flag.
 func (w *watch) masterFlags() string {
 	n := w.master
 	f := flags{}
