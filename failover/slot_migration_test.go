@@ -15,7 +15,8 @@ func newTwoShardLog(t *testing.T) *testLog {
 	return l
 }
 
-// Two shards that transfer slots back and forth never wait for each other's notification.
+// After a slot transfer, the source shard waits for the target to be notified. Two shards that transfer
+// a slot back and forth must never both wait for each other.
 func TestMutualSlotTransfer(t *testing.T) {
 	l := newTwoShardLog(t)
 	for _, from := range []string{"m/1", "m/2", "m/1"} {
@@ -28,8 +29,8 @@ func TestMutualSlotTransfer(t *testing.T) {
 	}
 }
 
-// Slots move only if both shard epochs match. The source always gets a new epoch, so a late or
-// duplicate request has no effect.
+// A slot transfer request applies only if it names the current epochs of the source and target shards.
+// The source always gets a new epoch, so a late or duplicate request has no effect.
 func TestApplyGive(t *testing.T) {
 	l := newTwoShardLog(t)
 	epoch := func(given uint64) uint64 { return 3*epochsPerChange + given*epochsPerAssignment }
@@ -79,7 +80,7 @@ func TestNewShardInheritsNoLoss(t *testing.T) {
 	}
 }
 
-// A replica may leave at any time, a master only without slots.
+// A replica may leave the Redis Cluster at any time. A master may leave only if it owns no slots.
 func TestApplyLeave(t *testing.T) {
 	l := newTwoShardLog(t)
 	wantReason(t, "a replica", l.do(ClusterLeave{Name: "m/1", Addr: addr2}), "")

@@ -23,7 +23,8 @@ func newSteadyFixture(t *testing.T) *steadyFixture {
 		c.feed([]Addr{addr1, addr2}, LinkUp{At: c.now, Node: Node{Master: "m", Addr: addr}})
 	}
 	c.feed(nil, LinkUp{At: c.now, Node: Node{Sentinel: "s2"}})
-	c.advance(20*time.Second, addr1, addr2) // get past newLinkPeriod
+	// Get past newLinkPeriod, during which new connections poll INFO every second.
+	c.advance(20*time.Second, addr1, addr2)
 	return c
 }
 

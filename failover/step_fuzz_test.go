@@ -16,7 +16,8 @@ type eventSource struct {
 	b   []byte
 	now time.Time
 	log uint64
-	own []Command // proposals of the machine so far
+	// commands that the state machine under test has proposed so far
+	own []Command
 }
 
 func (f *eventSource) next() byte {
@@ -138,9 +139,9 @@ func (f *eventSource) committed() Event {
 	return ev
 }
 
-// FuzzStep checks, for any event sequence, that Step is deterministic and does not panic, that a Tick
-// advances the deadline, that each master has at most one claim per epoch, and that only the committed
-// target of our own claim is promoted.
+// FuzzStep checks, for any event sequence, that Step is deterministic and does not panic, and that a
+// Tick advances the deadline. Each master must have at most one failover leader per epoch. A sentinel
+// may promote only the replica that the Raft log names for a failover that this sentinel leads.
 func FuzzStep(f *testing.F) {
 	f.Add([]byte("the quick brown fox jumps over the lazy dog"))
 	f.Add([]byte{0, 0, 2, 1, 0, 0, 0, 5, 1, 0, 1, 0, 0, 7, 1, 0, 1, 1, 0, 0, 1, 5, 200, 200, 0, 1, 1, 0})
@@ -223,8 +224,8 @@ func checkClaims(t *testing.T, m *Machine, claims map[string]string) {
 	}
 }
 
-// checkDeadline verifies that no watch is due before NextDeadline, and that ticking moves the deadline
-// into the future. Otherwise the caller would spin.
+// checkDeadline verifies that no monitored master has work due before NextDeadline, and that ticking
+// moves the deadline into the future. Otherwise the caller would spin.
 func checkDeadline(t *testing.T, one, two *Machine, src *eventSource) {
 	due := one.NextDeadline()
 	for _, w := range one.watches {

@@ -9,8 +9,9 @@ import (
 // last switch or now, must not block the failover of a dead master.
 func TestMinIntervalAndWrongClocks(t *testing.T) {
 	for _, c := range []struct {
-		name     string
-		switched time.Duration // switch timestamp relative to the true time
+		name string
+		// recorded time of the last failover, relative to the true time
+		switched time.Duration
 		ours     time.Duration // local clock skew
 		held     bool
 	}{
@@ -40,11 +41,12 @@ func TestMinIntervalAndWrongClocks(t *testing.T) {
 	}
 }
 
-// A pause keeps its duration despite clock skew, clock changes and restarts.
+// A pause of automatic failovers keeps its duration despite clock skew, clock changes and restarts.
 func TestPauseAndWrongClocks(t *testing.T) {
 	for _, c := range []struct {
-		name      string
-		theirs    time.Duration // proposer's clock skew
+		name string
+		// clock skew of the sentinel that proposed the pause
+		theirs    time.Duration
 		ours      time.Duration
 		ahead     time.Duration // local skew as measured by the peers
 		restarted bool
