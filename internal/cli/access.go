@@ -59,7 +59,9 @@ func credentialFlags() []cli.Flag {
 // parseAccess reads deploymentFlags.
 func parseAccess(c *cli.Context) (a admin.Access, err error) {
 	a.Sentinels, a.Master = c.StringSlice("sentinel"), c.String("master")
-	if text := os.Getenv("VEDETTE_SENTINELS"); len(a.Sentinels) == 0 && text != "" { // cli and ping do not bind it to the flag
+	// Read the variable directly, because `vedette cli` and `vedette ping` do not bind it to
+	// --sentinel.
+	if text := os.Getenv("VEDETTE_SENTINELS"); len(a.Sentinels) == 0 && text != "" {
 		a.Sentinels = strings.Split(text, ",")
 	}
 	if len(a.Sentinels) == 0 {

@@ -132,7 +132,9 @@ func checkNodes(path string, text []byte) []audit.Finding {
 
 // confSettings holds the results of loading a file with the server's or sentinel's own loader.
 type confSettings struct {
-	ignored func(names ...string) []string // see [server.Config.Idle]; nil if loading failed
+	// ignored lists the directives that have no effect; see [server.Config.Idle]. It is nil if loading
+	// failed.
+	ignored func(names ...string) []string
 	dormant []server.Dormant
 	inUse   []string // the directives that apply to this role; nil means all
 	scripts []sentinel.MissingScript

@@ -46,7 +46,8 @@ func viaFlag() cli.Flag {
 	return &cli.StringFlag{Name: "via", Usage: "`HOST:PORT` of any live node; required if the target is down or given by node ID"}
 }
 
-// isLocatable reports whether node and --via suffice to find a node.
+// isLocatable reports whether the arguments identify a cluster node. Without --via, node must be a
+// host:port. If --via gives the address of a node to query, node may also be a node ID.
 func isLocatable(c *cli.Context, node string) bool {
 	if via := c.String("via"); via != "" {
 		return isHostPort(via) && isNodeName(node)

@@ -229,7 +229,8 @@ const (
 	// maxBatchKeys limits the keys per migration batch. A node sends one snapshot at a time, so a large
 	// batch would delay its replicas.
 	maxBatchKeys = 100_000
-	// maxOpenSlots limits the slots that are open concurrently during key-by-key migration.
+	// maxOpenSlots limits how many slots are in the migrating state concurrently during key-by-key
+	// migration.
 	maxOpenSlots = 30
 )
 

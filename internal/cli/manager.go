@@ -29,7 +29,8 @@ func translateClusterArgs(app *cli.App, args []string) []string {
 		case arg == "--cluster-replicas":
 			options = append(options, "--replicas", value)
 			i++
-		case arg == "--cluster-yes", arg == "--cluster-use-empty-masters", arg == "--no-auth-warning": // already the default
+		// Drop these redis-cli flags: they ask for what vedette does by default.
+		case arg == "--cluster-yes", arg == "--cluster-use-empty-masters", arg == "--no-auth-warning":
 		case arg == "-a":
 			options = append(options, "--pass", value)
 			i++

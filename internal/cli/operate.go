@@ -18,7 +18,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
-// This file holds why, history, and the helpers that they share with failover, pause and resume.
+// This file holds `vedette why`, `vedette history`, and the helpers that they share with the failover,
+// pause and resume subcommands.
 
 // masterCommand adds the deployment flags and an optional master name argument to c. It opens the
 // deployment and passes it to act.

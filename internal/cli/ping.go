@@ -113,7 +113,9 @@ func pingOne(ctx context.Context, c *cli.Context, std Streams, network, addr str
 		}
 		return 1
 	case c.Bool("here") && errors.Is(err, resp.ErrBadReply):
-		return 0 // an HTTP port; the other ports determine the result
+		// A reply that is not RESP comes from an HTTP port. Ignore it: the process's other ports
+		// determine the exit status.
+		return 0
 	case c.Bool("here") && errors.Is(err, io.EOF):
 		return statusNoReply
 	}

@@ -39,7 +39,8 @@ func TestProxyRejectsBadOptions(t *testing.T) {
 	}
 }
 
-// The proxy's upstream side dials its own client side.
+// The proxy requires client certificates. The test connects to the proxy's TLS listener with the dialer
+// that the proxy uses for data servers.
 func TestProxyRequiresClientCertificates(t *testing.T) {
 	ca := testca.New(t)
 	cert, key := ca.Issue("proxy", time.Hour)

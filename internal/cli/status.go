@@ -51,7 +51,9 @@ func statusCommand(std Streams) *cli.Command {
 			switch {
 			case !c.Bool("watch"):
 				p := admin.AfterElection(c.Context, d.Inspect, (*admin.Snapshot).Electing)
-				if len(p.Masters) == 0 { // the address may belong to a cluster node
+				// No sentinel reported a master. The address may belong to a Redis Cluster node
+				// instead, so try that.
+				if len(p.Masters) == 0 {
 					if _, err := d.Cluster(c.Context, a.Sentinels); err == nil {
 						return clusterStatus(c, std, d, a.Sentinels)
 					}

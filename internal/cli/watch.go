@@ -102,7 +102,8 @@ type watcher struct {
 	timeout   time.Duration // per probe, including discovery and connecting
 	conn      *client.Conn  // connection to the master, or nil
 
-	master                atomic.Value // string
+	// the master's address, as a string
+	master                atomic.Value
 	lastErr               atomic.Value // string: the last error since the last write, "" if none
 	writes, reads, failed atomic.Int64
 	wrote                 atomic.Bool  // at least one write succeeded
@@ -260,7 +261,8 @@ func (w *watcher) queryMasterAddr(ctx context.Context, sentinel string) (addr st
 		return "", err
 	}
 	if len(v.Array) != 2 {
-		masters, _ := c.Do(ctx, "SENTINEL", "MASTERS") // on failure, the error omits the known masters
+		// The list only adds detail to an error message, so a failure to get it is ignored.
+		masters, _ := c.Do(ctx, "SENTINEL", "MASTERS")
 		return "", diagnosis.UnknownMasterError(w.name, admin.NamesOf(masters))
 	}
 	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
