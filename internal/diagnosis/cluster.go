@@ -15,9 +15,10 @@ const SlotCount = 16384
 // Cluster is a snapshot of a Redis Cluster, built from the replies of its nodes rather than of
 // sentinels.
 type Cluster struct {
-	At    time.Time
-	Via   string // host:port of the node that supplied the topology
-	Up    bool   // the Via node reports cluster_state:ok
+	At  time.Time
+	Via string // host:port of the node that supplied the topology
+	// the node that supplied the topology reports cluster_state:ok
+	Up    bool
 	Nodes []ClusterNode
 }
 

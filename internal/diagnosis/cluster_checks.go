@@ -328,7 +328,8 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 		}
 	}
 	info := n.Info
-	info.Cluster = false // cluster mode is expected here: suppress that finding
+	// Hide cluster mode from checkInfo, which would report it as a problem.
+	info.Cluster = false
 	ck.checkInfo(&Server{Addr: n.Addr, Info: info}, subject)
 }
 

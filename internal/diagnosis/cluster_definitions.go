@@ -24,10 +24,12 @@ type Definitions map[DefinitionKind]map[string]string
 
 // Difference is a definition, such as an ACL user, that is not the same on all cluster nodes.
 type Difference struct {
-	Kind    DefinitionKind
-	Name    string
-	Has     []*ClusterNode // nodes with the first version found; never empty
-	Differs []*ClusterNode // nodes with another version
+	Kind DefinitionKind
+	Name string
+	// nodes that have the same content as the first node with this definition; never empty
+	Has []*ClusterNode
+	// nodes on which the definition has different content
+	Differs []*ClusterNode
 	Lacks   []*ClusterNode
 }
 

@@ -16,8 +16,8 @@ const (
 	minSentinels = 3
 )
 
-// checkSupervisors reports supervising sentinels that no node has heard from recently, and the loss of
-// their majority.
+// checkSupervisors checks the sentinels that run the Redis Cluster's failovers. It reports those that
+// no node has heard from recently, and the loss of their majority.
 func (ck *clusterChecker) checkSupervisors() {
 	heard := map[string]info.Supervisor{}
 	masters, confirmed := 0, false

@@ -94,8 +94,8 @@ func TestClusterDownOnOtherMaster(t *testing.T) {
 	}
 }
 
-// In a supervised cluster, findings neither count master votes nor suggest CLUSTER FAILOVER TAKEOVER,
-// which would be rejected.
+// If sentinels run a Redis Cluster's failovers, findings neither count master votes nor suggest CLUSTER
+// FAILOVER TAKEOVER, which would be rejected.
 func TestDiagnoseSupervisedCluster(t *testing.T) {
 	diagnose := func(change ...string) string {
 		c := &Cluster{Via: clusterVia, Up: true, Nodes: ParseNodes(strings.NewReplacer(change...).Replace(sixNodes()), clusterVia)}

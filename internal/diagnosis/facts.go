@@ -26,9 +26,11 @@ type Facts struct {
 	Contested  bool   // another sentinel cluster also monitors the master
 	// NotInForce is a sentence explaining which sentinel.conf settings are not in effect yet, and why.
 	NotInForce string
-	// Cluster is the name of the supervised Redis Cluster, if the replica set is one of its shards.
+	// Cluster is the name of the Redis Cluster of which this replica set is a shard, if the sentinels
+	// run that cluster's failovers.
 	Cluster string
-	// NotLed explains why the sentinels could not start supervising the master's Redis Cluster.
+	// NotLed explains why the sentinels could not take control of failovers in the master's Redis
+	// Cluster.
 	NotLed     string
 	Foreign    []string // sentinels excluded for failing cluster-secret authentication
 	Running    *Attempt // the failover in progress, or nil
@@ -65,20 +67,24 @@ type Reason struct {
 	For  time.Duration // remaining duration; 0 if unknown
 }
 
-// Codes of [Facts.Undecided], from the least to the most serious.
+// Codes of [Facts.Undecided], which says why the sentinels cannot authorize a failover. They are
+// ordered from the least to the most serious.
 const (
 	Tilt       = "tilt"        // the sentinel is in TILT mode
 	Behind     = "behind"      // the sentinel has not caught up with its peers since startup
 	Forming    = "forming"     // the sentinel cluster is not formed yet; Text says what it waits for
 	NoMajority = "no-majority" // a majority of the sentinels is unreachable
-	Outvoted   = "outvoted"    // passive mode: at least half of the sentinels are Redis Sentinels
-	// Another sentinel cluster supervises the servers. Reason.Text is the master's name there, or empty
-	// while this is being checked.
+	// At least half of the sentinels are Redis Sentinels, so Vedette sentinels only follow their
+	// failovers.
+	Outvoted = "outvoted"
+	// Standby means that another sentinel cluster runs the failovers of these servers. Reason.Text is
+	// the master's name in that cluster, or empty while this is being checked.
 	Standby    = "standby"
 	HighQuorum = "high-quorum" // the quorum exceeds the number of sentinels
 )
 
-// Codes of [Facts.Held]. The first three can also apply while the master is healthy.
+// Codes of [Facts.Held], which says why failovers are suppressed. The first three can also apply while
+// the master is healthy.
 const (
 	Paused        = "paused"
 	Interval      = "interval"    // failover-min-interval has not elapsed
@@ -102,21 +108,24 @@ type Server struct {
 	// Trouble is one of the fault kinds in docs/events.md, or empty. Text is the connection error or
 	// error reply, if known.
 	Trouble, Text string
-	LockedOut     string        // auth error that a new connection would get; the current one works
-	Unfit         string        // why the replica is ineligible: a candidate code of SENTINEL HISTORY
-	OtherSet      string        // another replica set whose master is at this address
-	Newer         string        // whichever of Facts.Name and OtherSet was added later
-	Raised        time.Duration // time until a manually promoted replica is demoted again
-	Copy          string        // a Copy* code: why the server is not an in-sync replica
-	HadAll        bool          // the server was in the in-sync set, so it had all acknowledged writes
-	LinkUp        bool          // the replica's link to its master is up
-	LinkDown      time.Duration // how long that link has been down; negative if never up
-	Syncing       bool
-	Follows       string        // address that the replica replicates from
-	MovedTo       string        // the other replica set whose master is at Follows, if any
-	BackIn        time.Duration // time until the sentinels repoint it to the master; 0 means never
-	Info          Info
-	Trend         Trend
+	LockedOut     string // auth error that a new connection would get; the current one works
+	// why the replica cannot be promoted, as a code that SENTINEL HISTORY also uses
+	Unfit    string
+	OtherSet string // another replica set whose master is at this address
+	// If two replica sets (Facts.Name and OtherSet) share this master, Newer names the one that was
+	// added later.
+	Newer    string
+	Raised   time.Duration // time until a manually promoted replica is demoted again
+	Copy     string        // a Copy* code: why the server is not an in-sync replica
+	HadAll   bool          // the server was in the in-sync set, so it had all acknowledged writes
+	LinkUp   bool          // the replica's link to its master is up
+	LinkDown time.Duration // how long that link has been down; negative if never up
+	Syncing  bool
+	Follows  string        // address that the replica replicates from
+	MovedTo  string        // the other replica set whose master is at Follows, if any
+	BackIn   time.Duration // time until the sentinels repoint it to the master; 0 means never
+	Info     Info
+	Trend    Trend
 	// Asked is set if a tool queried the server directly. Refusal is the error, if that query failed.
 	Asked   bool
 	Refusal string
@@ -140,43 +149,46 @@ type Copies struct {
 	Have    int
 	Prefer  bool // no-loss-prefer is set to "availability"
 	Pending bool // the master has not entered no-loss mode yet
-	// NeverLed and Led apply if State is "superseded": this sentinel cluster does not control no-loss
-	// mode. NeverLed means that no sentinel has ever activated the master. Led means that this cluster
-	// was in control until another took over.
+	// NeverLed and Led apply if State is "superseded", which means that this sentinel cluster does not
+	// control no-loss mode (synchronous replication). NeverLed means that no sentinel has ever
+	// authorized the master to serve in that mode. Led means that this cluster was in control until
+	// another took over.
 	NeverLed, Led bool
 }
 
 // Attempt is a history record: a failover, or a restart or restore of the master.
 type Attempt struct {
-	ID         uint64
-	Old, New   string
-	By         string // the sentinel that runs the failover
-	Step       string // failover phase: claimed, selected or switched
-	Manual     bool
-	Outcome    string
-	Since      time.Duration // time since the start, or since the end if finished
-	Lost       int64         // lower bound on lost replication bytes; 0: proven lossless; -1: unknown
-	Repeats    int
-	EndedAt    time.Time
-	SwitchedAt time.Time // when New took over; zero if it did not
+	ID       uint64
+	Old, New string
+	By       string // the sentinel that runs the failover
+	Step     string // failover phase: claimed, selected or switched
+	Manual   bool
+	Outcome  string
+	Since    time.Duration // time since the start, or since the end if finished
+	Lost     int64         // lower bound on lost replication bytes; 0: proven lossless; -1: unknown
+	Repeats  int
+	EndedAt  time.Time
+	// when the new master took over; zero if it did not
+	SwitchedAt time.Time
 }
 
 // Sentinel describes one of the sentinels that monitor the replica set.
 type Sentinel struct {
-	Addr       string
-	ID         string // myid
-	Self       bool   // this is the reporting sentinel
-	Up         bool   // responds to the reporting sentinel
-	Down       bool   // marked down by the reporting sentinel
-	Silent     time.Duration
-	Refused    bool          // TCP connections to it are refused
-	Refusal    string        // error with which it rejects the reporting sentinel
-	Text       string        // TLS certificate error
-	Language   string        // TLS mismatch: says which side uses TLS
-	SaysDown   bool          // it reports the master down
-	Unproven   bool          // it has a different cluster-secret
-	Store      string        // Raft store fault: "full", "failing", "stalled" or empty
-	StoreText  string        // error message for that fault
+	Addr     string
+	ID       string // myid
+	Self     bool   // this is the reporting sentinel
+	Up       bool   // responds to the reporting sentinel
+	Down     bool   // marked down by the reporting sentinel
+	Silent   time.Duration
+	Refused  bool   // TCP connections to it are refused
+	Refusal  string // error with which it rejects the reporting sentinel
+	Text     string // TLS certificate error
+	Language string // TLS mismatch: says which side uses TLS
+	SaysDown bool   // it reports the master down
+	Unproven bool   // it has a different cluster-secret
+	Store    string // Raft store fault: "full", "failing", "stalled" or empty
+	// error message for the Raft store fault
+	StoreText  string
 	SlowWrites time.Duration // recent Raft store write latency; 0 unless slow
 	FullIn     time.Duration // estimated time until its disk is full; 0 unless soon
 	ClockOff   time.Duration // clock skew; positive if its clock is ahead

@@ -51,7 +51,8 @@ type Finding struct {
 	// Code is set if the problem prevents a failover. It is the error prefix of SENTINEL CKQUORUM.
 	Code string `json:"code,omitempty"`
 
-	unresponsive []string // for kind "machine": the affected addresses on the host
+	// in a finding about an unreachable host (kind "machine"), the affected addresses
+	unresponsive []string
 }
 
 // Line returns the whole finding as one line.

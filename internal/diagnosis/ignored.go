@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Line is a per-master sentinel.conf directive that is ignored because the replicated state has a
-// different value.
+// Line is a per-master sentinel.conf directive that is ignored because the configuration that the
+// sentinels share through Raft has a different value.
 type Line struct {
 	Option  string   `json:"option"`
 	Values  []string `json:"values"`  // arguments after the master name, with passwords masked

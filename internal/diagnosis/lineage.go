@@ -74,7 +74,8 @@ func (ck *checker) awaitedText() string {
 	switch {
 	case ck.f.AwaitedFor <= 0:
 		return text + " They continue only when that data is available or an operator decides."
-	case ck.f.suppressed() || ck.f.Undecided.Code != "": // no countdown: failover is blocked anyway
+	// Omit the remaining wait time, because no failover could start when it ends.
+	case ck.f.suppressed() || ck.f.Undecided.Code != "":
 		return text
 	}
 	return text + " In " + FormatDuration(ck.f.AwaitedFor) + " they continue without that data."
@@ -147,7 +148,8 @@ func (ck *checker) reportDiverged(s *Server, subject string) {
 		f.advise("Its log file lists the commands. Do not resynchronize it until the replica set has a working master.")
 	case s.Info.Guard != "":
 		f.advise("It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version.")
-	case s.Info.Vedette || s.Info.SkippedCommands > 0: // a version that does not resynchronize automatically
+	// an older Vedette replica, which does not resynchronize automatically after diverging
+	case s.Info.Vedette || s.Info.SkippedCommands > 0:
 		f.advise("Its log file names the commands. Install the master's version, then force a full sync", ck.resyncCommands(s.Addr)...)
 	default:
 		f.advise("Fix the cause shown in its log file, such as unsupported JSON keys. Then force a full sync and reset unexpected_error_replies",

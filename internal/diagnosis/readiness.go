@@ -107,7 +107,8 @@ func (ck *checker) reportNoQuorum() {
 
 func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
-// noQuorumText explains Facts.Undecided in a sentence that starts in lower case.
+// noQuorumText explains why the sentinels cannot authorize a failover, in a sentence that starts in
+// lower case.
 func (ck *checker) noQuorumText() string {
 	f := ck.f
 	switch f.Undecided.Code {

@@ -21,7 +21,9 @@ func (ck *checker) checkSentinels() {
 		}
 		if s.Twin != "" {
 			text := fmt.Sprintf("The sentinels %s and %s have the same myid: one was cloned from the other.", s.Addr, s.Twin)
-			if s.Addr == s.Twin { // the clone announced itself last, so only its address is known
+			// The clone announced itself last and replaced the original's address, so only the clone
+			// can be named.
+			if s.Addr == s.Twin {
 				text = fmt.Sprintf("The sentinel %s has the same myid as another sentinel: it is a clone.", s.Twin)
 			}
 			ck.report("twins", s.Twin, text).impact("The duplicate cannot vote.").

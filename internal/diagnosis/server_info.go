@@ -14,18 +14,20 @@ import (
 // This file holds the checks based on a responsive server's INFO reply.
 
 const (
-	nearLimitRatio        = 0.95             // fraction of a limit at which to warn
-	maxLagBytes           = 10 << 20         // replication lag tolerated without a finding
-	maxAckAge             = 10 * time.Second // the default of min-replicas-max-lag
-	clockSkewWarn         = 2 * time.Second
-	restartsWarn          = 3
-	syncsWarn             = 4 // full or partial resyncs per replica in the trend window
+	nearLimitRatio = 0.95             // fraction of a limit at which to warn
+	maxLagBytes    = 10 << 20         // replication lag tolerated without a finding
+	maxAckAge      = 10 * time.Second // the default of min-replicas-max-lag
+	clockSkewWarn  = 2 * time.Second
+	restartsWarn   = 3
+	// number of recent full or partial resyncs per replica that triggers a warning
+	syncsWarn             = 4
 	slowFsyncsWarn        = 10
 	flapsWarn             = 8
 	bufferDisconnectsWarn = 5
-	authFailuresWarn      = 20 // per minute; indicates a retry loop
-	readOnlyErrorsWarn    = 20
-	minDiskFree           = 1 << 20 // bytes; a disk with less is considered full
+	// authentication failures per minute that indicate a retry loop
+	authFailuresWarn   = 20
+	readOnlyErrorsWarn = 20
+	minDiskFree        = 1 << 20 // bytes; a disk with less is considered full
 )
 
 // checkInfo runs the INFO-based checks on a responsive server.
@@ -73,7 +75,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 }
 
 // reportUnsupervised reports a master that belongs to a Redis Cluster but is not monitored as a shard.
-// supervised is set if the node has already accepted supervision by some sentinel cluster.
+// supervised is set if the node already lets some sentinel cluster run its failovers.
 func (ck *checker) reportUnsupervised(s *Server, subject string, supervised bool) {
 	f, remove := ck.report("cluster", s.Addr, subject+" is a node of a Redis Cluster."), ck.sentinelCommand("REMOVE %s", ck.name())
 	if supervised {

@@ -70,15 +70,16 @@ func (ck *checker) checkReplicaSet() {
 func (ck *checker) reportTwoNames(m *Server) *Server {
 	stripped := *m
 	stripped.OtherSet = ""
-	// The other name is that of the whole Redis Cluster, under which the master was monitored before
-	// the sentinels began to supervise its shards.
+	// The master's second name is that of its whole Redis Cluster. It was monitored under that name
+	// before the sentinels began to monitor each shard separately.
 	if m.OtherSet == ck.f.Cluster {
 		ck.report("two-names", m.Addr, "A sentinel treats the cluster "+ck.f.Cluster+" as a single master: its version cannot supervise a Redis Cluster.").
 			impact("It cannot give clients the masters of the shards.").advise("Upgrade all sentinels to this version, and restart the outdated one.")
 		return &stripped
 	}
 	names := []string{ck.f.Name, m.OtherSet}
-	slices.Sort(names) // so that both sets have the same finding, with the same remedy
+	// Sort the names, so that diagnosing either replica set yields the same finding and remedy.
+	slices.Sort(names)
 	newer := cmp.Or(m.Newer, names[1])
 	ck.report("two-names", m.Addr, fmt.Sprintf("%s is the master of two replica sets, %s and %s: the same servers are monitored under two names.", m.Addr, names[0], names[1])).
 		impact("Each name is failed over independently.").
@@ -107,7 +108,9 @@ func (ck *checker) checkPartitioned() bool {
 				ck.keepOnly("sentinel-disk")
 				return true
 			}
-		case s.Answers(), s.Asked && s.Answer == "": // a reachable peer reports its own state
+		// A peer that responds to this sentinel or to the command-line tool does not count as
+		// unreachable.
+		case s.Answers(), s.Asked && s.Answer == "":
 		case s.Refused:
 			refused = append(refused, s.Addr)
 		default:
@@ -313,7 +316,9 @@ func hostDownText(host string, addrs []string) string {
 	return fmt.Sprintf("The host %s is unreachable: %s are not responding.", host, joinAnd(addrs))
 }
 
-const repeatsWarn = 3 // automatic failovers per hour, or retries of one failover
+// repeatsWarn is the number of automatic failovers per hour, or of retries of one failover, that
+// triggers a warning.
+const repeatsWarn = 3
 
 // checkStability reports frequent failovers, repeated failed attempts, and having fewer than three
 // sentinels.

@@ -32,9 +32,11 @@ type TrendTracker struct {
 	long, short window[counters]
 	last        counters
 	disk        DiskForecast
-	shortGrewAt [3]time.Time           // last increase of each short-window counter, in Add's order
-	longGrewAt  [5]time.Time           // last increase of each long-window counter, in Add's order
-	restarts    [maxRestarts]time.Time // newest first
+	// when each error counter last increased, in the order in which Add lists them
+	shortGrewAt [3]time.Time
+	// when each counter measured over longWindow last increased, in the order in which Add lists them
+	longGrewAt [5]time.Time
+	restarts   [maxRestarts]time.Time // newest first
 }
 
 const maxRestarts = 5
