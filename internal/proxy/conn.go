@@ -18,8 +18,9 @@ const (
 	lingerTimeout = 250 * time.Millisecond
 	// closeTimeout is how long a connection that is ending may make no progress.
 	closeTimeout = 2 * time.Second
-	// maxBufferedBytes is the total buffer size of a port above which sessions that hold more than
-	// maxFairBytes give up their buffers; see [session.Session.Shed].
+	// maxBufferedBytes limits the total buffer size of a port's sessions. Above it, each session that
+	// holds more than maxFairBytes frees the requests that it keeps for resending; see
+	// [session.Session.Shed].
 	maxBufferedBytes = 1 << 30
 	maxFairBytes     = 4 << 20
 )

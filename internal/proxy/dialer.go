@@ -27,7 +27,8 @@ const (
 	// to slowProbeInterval after fastProbes failures.
 	probeInterval, slowProbeInterval = 2 * time.Millisecond, 20 * time.Millisecond
 	fastProbes                       = 50
-	// subscriberHeadStart is how long other clients wait for the subscribers to resubscribe.
+	// subscriberHeadStart is how long other clients wait after an outage for the subscribers to
+	// resubscribe, so that no message is published before they listen.
 	subscriberHeadStart = 500 * time.Millisecond
 	// replicaRedialDelay is the wait before reconnecting after a replica has closed a connection. If a
 	// failover was the cause, the sentinels can report it meanwhile.
@@ -50,7 +51,8 @@ type dialer struct {
 	waitingSubscribers int
 	headStartUntil     time.Duration
 	routedAt           time.Duration // when route.servers last changed
-	reconfiguredUntil  time.Duration // until then, sentinels may disconnect the clients of replicas
+	// end of the period after a failover in which sentinels may disconnect the clients of replicas
+	reconfiguredUntil time.Duration
 }
 
 func (d *dialer) queued() int { return d.subscribers.Len() + d.others.Len() }

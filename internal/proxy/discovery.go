@@ -18,10 +18,12 @@ type discovery struct {
 	inbox chan func()
 
 	topology *topology
-	links    map[string]context.CancelFunc // by sentinel address
-	pool     replicaPool
-	readers  []string                      // the replicas that serve the read port
-	samplers map[string]context.CancelFunc // by data server address
+	// stops the goroutine that polls each sentinel, by address
+	links   map[string]context.CancelFunc
+	pool    replicaPool
+	readers []string // the replicas that serve the read port
+	// stops the goroutine that polls each data server's INFO, by address
+	samplers map[string]context.CancelFunc
 	running  sync.WaitGroup
 }
 

@@ -47,7 +47,8 @@ type Heartbeat struct {
 type DrainOrder struct {
 	ID     string `json:"id,omitempty"`
 	Active bool   `json:"active,omitempty"` // the proxy must hold new requests
-	// Lossless means that the failover between the two config epochs is proven to have lost no write.
+	// Lossless means that the failover from config epoch FromEpoch to ToEpoch is proven to have lost no
+	// write.
 	Lossless  bool   `json:"lossless,omitempty"`
 	FromEpoch uint64 `json:"from_epoch,omitempty"`
 	ToEpoch   uint64 `json:"to_epoch,omitempty"`

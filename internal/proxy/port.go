@@ -29,8 +29,9 @@ const (
 // port serves the clients of one listening port with one event loop. Other goroutines may use only the
 // post and call methods.
 type port struct {
-	opts       *Options
-	sampledLog zerolog.Logger // for events that can affect thousands of clients at once
+	opts *Options
+	// a sampled logger, for events that can affect thousands of clients simultaneously
+	sampledLog zerolog.Logger
 	readOnly   bool
 	poller     *netpoll.Poller
 	inbox      chan func()
@@ -38,7 +39,8 @@ type port struct {
 	posting    sync.RWMutex  // read-locked by post, so that the poller is not closed meanwhile
 
 	started time.Time
-	shared  *session.Shared // state common to all sessions; its clock counts from started
+	// state common to all sessions; shared.Now is the time since the port started
+	shared  *session.Shared
 	conns   ordered.Map[*conn, struct{}]
 	dirty   []*conn // connections to update at the end of this iteration
 	readBuf []byte

@@ -138,7 +138,8 @@ func TestScriptLoadedElsewhereSurvivesAFailover(t *testing.T) {
 	})
 }
 
-// A receipt may be longer than the arguments that clients may send, and the master frees it promptly.
+// A receipt is the replicated record of a session's replies. It may exceed the size limit for client
+// arguments, and the master frees it promptly.
 func TestLargeReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startProxiedSet(t, nil)

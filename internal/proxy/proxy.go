@@ -34,8 +34,9 @@ const (
 	DefaultTimeout      = time.Second
 )
 
-// MaxHoldTimeout limits [Options.HoldTimeout], so that a waiting session resumes before the data
-// servers discard its stored replies.
+// MaxHoldTimeout limits how long a client may wait for a server ([Options.HoldTimeout]). Its session
+// must reconnect before the data servers discard the replies that they store for its requests in
+// flight.
 const MaxHoldTimeout = resume.Retention - time.Minute
 
 // aliveInterval is the time between calls of [Options.Alive].

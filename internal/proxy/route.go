@@ -48,10 +48,11 @@ func (p *port) setRoute(r route) {
 
 // drainState is a port's progress in a planned failover.
 type drainState struct {
-	master      string
-	busy        int     // sessions with a request in flight
-	blocked     []int64 // CLIENT IDs of sessions in a blocking command, for CLIENT UNBLOCK … ERROR
-	subscribers int     // subscribers that have not resubscribed on master yet
+	master  string
+	busy    int     // sessions with a request in flight
+	blocked []int64 // CLIENT IDs of sessions in a blocking command, for CLIENT UNBLOCK … ERROR
+	// number of subscribers that have not resubscribed on the current master yet
+	subscribers int
 }
 
 // drainProgress returns the port's drainState. Any goroutine may call it.

@@ -44,8 +44,9 @@ type sentinelLink struct {
 	addr string
 	wake chan struct{} // holds one pending poll; never closed
 
-	order      DrainOrder // the latest heartbeat reply that was passed to the ports
-	rejectedAt time.Time  // when the sentinel last rejected a heartbeat on this connection
+	// the sentinel's latest instruction to hold or release requests, as passed to the ports
+	order      DrainOrder
+	rejectedAt time.Time // when the sentinel last rejected a heartbeat on this connection
 }
 
 func (l *sentinelLink) run(ctx context.Context) {
@@ -118,7 +119,9 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 		}
 		interval := pollInterval
 		if r.order != l.order {
-			interval = 0 // poll again immediately, to acknowledge the changed DrainOrder
+			// Poll again immediately, to acknowledge the sentinel's new instruction to hold or release
+			// requests.
+			interval = 0
 		} else if r.order.Active {
 			interval = drainPollInterval
 		}
@@ -214,7 +217,8 @@ func (l *sentinelLink) diagnose(ctx context.Context, c *client.Conn, refusal err
 		}
 		return diagnosis.NotSentinelError(l.addr)
 	case strings.Contains(refusal.Error(), "No such master"):
-		// The shards of a supervised cluster are named NAME/1, NAME/2 and so on.
+		// Check whether name is a Redis Cluster. Sentinels monitor its shards as NAME/1, NAME/2 and so
+		// on.
 		if v, _ := c.Do(ctx, "SENTINEL", "INFO-CACHE", name+"/1"); containsText(v, "cluster_enabled:1") {
 			return fmt.Errorf("%q is a cluster: %w", name, ErrCluster)
 		}

@@ -26,18 +26,20 @@ type masterConfig struct {
 
 // report is the result of one poll of a sentinel.
 type report struct {
-	problem  string // why the poll failed; the other fields are then unset
-	id       string // identifies a sentinel that is known under several addresses; may be empty
-	master   masterConfig
-	busy     bool // the master is stuck in a script
-	peers    []string
-	replicas []string // requested only for a read port
+	problem string // why the poll failed; the other fields are then unset
+	id      string // identifies a sentinel that is known under several addresses; may be empty
+	master  masterConfig
+	busy    bool // the master is stuck in a script
+	peers   []string
+	// replica addresses; requested only if the proxy has a read-only port
+	replicas []string
 	order    DrainOrder
 }
 
 // source is what the proxy knows about one sentinel address.
 type source struct {
-	report   // from the last successful poll, except that problem is from the latest poll
+	// The result of the last successful poll. Only its problem field is updated by a failed poll.
+	report
 	addr     string
 	seed     bool // configured by the operator, and therefore never forgotten
 	listedAt time.Time
@@ -47,9 +49,10 @@ func (s *source) responsive() bool { return s.problem == "" && s.master.addr != 
 
 // topology decides which master to use, given the sentinels' reports. It does no I/O.
 type topology struct {
-	sources        []*source
-	master         masterConfig
-	contradictedAt time.Time // since when a majority of sentinels disagrees with master, or zero
+	sources []*source
+	master  masterConfig
+	// when a majority of sentinels began to disagree with the proxy's choice of master, or zero
+	contradictedAt time.Time
 
 	drainedFrom masterConfig // the master when the current planned failover began
 	lossless    bool         // the latest report ended a planned failover that provably lost no write
