@@ -13,10 +13,12 @@ type Marker uint8
 
 // The markers. Each carries a request number n.
 const (
-	Ack     Marker = iota // the proxy has the replies to all requests before n
-	Next                  // like Ack, and the next request has the number n
-	Suspend               // the requests until the following Next are the proxy's own and have no number
-	End                   // the session will not be resumed
+	Ack  Marker = iota // the proxy has the replies to all requests before n
+	Next               // like Ack, and the next request has the number n
+	// Requests up to the following Next marker come from the proxy, not the client, and are not
+	// numbered.
+	Suspend
+	End // the session will not be resumed
 	numMarkers
 )
 

@@ -14,7 +14,8 @@ const messagePrefix = "resume1:"
 
 // Record types.
 const (
-	recordTable   = 'T' // the ID is the new table ID
+	// the record's ID becomes the ID of the stored-reply table
+	recordTable   = 'T'
 	recordDelete  = 'D' // the session has ended
 	recordReceipt = 'R' // followed by: user, acknowledged requests, first request, replies
 )

@@ -63,9 +63,9 @@ func (t *Table) Clear() { *t = Table{} }
 // Demote discards the records that a master has not propagated yet.
 func (t *Table) Demote() { t.unsent = nil }
 
-// Begin assigns the table ID, which marks the table as complete, and returns the message to propagate.
-// Only the next message from Record repeats the ID. If later ones did, a table that missed a message
-// would appear complete.
+// Begin assigns the table ID and returns the message to propagate. Having an ID means that a table has
+// missed no update. Only the next message from Record repeats the ID. If later ones did, a replica that
+// missed a message would regain the ID and appear complete.
 func (t *Table) Begin(id ID) []byte {
 	t.id, t.unsent = id, appendRecord(t.unsent, recordTable, id)
 	return appendRecord([]byte(messagePrefix), recordTable, id)
@@ -98,7 +98,8 @@ func (t *Table) store(id ID, acked uint64, replies *Log, now time.Duration) *ent
 	return e
 }
 
-// evict frees a quarter of the table. The oldest replies have most likely reached their clients.
+// evict drops large stored replies until the table fits in three quarters of maxTableBytes. It starts
+// with the oldest, which have most likely reached their clients.
 func (t *Table) evict() {
 	var large []*entry
 	for _, e := range t.entries.All() {
@@ -112,7 +113,8 @@ func (t *Table) evict() {
 	}
 }
 
-// Acknowledge drops a session's replies before request n. Replicas do so with its next receipt.
+// Acknowledge drops a session's stored replies before request n. Replicas drop them when the session's
+// next write is replicated.
 func (t *Table) Acknowledge(id ID, n uint64) {
 	if e := t.entries.Get(id); e != nil {
 		t.trim(e, n)
@@ -125,9 +127,12 @@ func (t *Table) trim(e *entry, n uint64) {
 	t.bytes += int64(e.replies.Memory())
 }
 
-// Replies returns the stored replies of a session from request from on, concatenated. table is the
-// table ID that the session was last given. If known is true, no request after these replies has
-// changed the dataset. next is the number after the session's last recorded request, or 0.
+// Replies returns a session's stored replies, concatenated, starting at request number from. If known
+// is true, no request after these replies has changed the dataset. next is the number after the
+// session's last recorded request, or 0.
+//
+// table is the table ID that the session was last given. If it still matches, a session without an
+// entry is known not to have written.
 func (t *Table) Replies(id, table ID, user string, from uint64) (replies []byte, next uint64, known bool) {
 	e := t.entries.Get(id)
 	if e == nil {
@@ -155,8 +160,8 @@ func (t *Table) delete(id ID) bool {
 	return t.entries.Delete(id)
 }
 
-// Expire drops replies that are older than [Retention]. Their entries remain as tombstones, which
-// still say how far the session has written.
+// Expire drops replies that are older than [Retention]. Each session's entry remains as a tombstone,
+// which keeps the request number of its last write.
 func (t *Table) Expire(now time.Duration) {
 	for _, e := range t.entries.All() {
 		if now-e.updated >= Retention {
