@@ -12,9 +12,10 @@ import (
 type replayPolicy uint8
 
 const (
-	replayAlways    replayPolicy = iota // the request changes no data
-	replayWithProof                     // may write: resent only if the server proves that it did not
-	replayNever                         // the request acts on one server, as SHUTDOWN and CONFIG SET do
+	replayAlways replayPolicy = iota // the request changes no data
+	// The request may write, so it is resent only if the server proves that it changed no data.
+	replayWithProof
+	replayNever // the request acts on one server, as SHUTDOWN and CONFIG SET do
 )
 
 // kind selects the special handling of a request.

@@ -58,7 +58,8 @@ func FuzzRequests(f *testing.F) {
 
 // However the input is split, the framer ends a reply where resp.Reader does.
 func FuzzReplies(f *testing.F) {
-	// Unlike the reader, the framer rejects noncanonical lengths, and does not count a nested push.
+	// Skip inputs on which the framer and resp.Reader are meant to differ. The framer rejects
+	// noncanonical lengths, and does not count a push message inside an array as an element.
 	differs := regexp.MustCompile(`[$=!*~%|>](\+|-0|0\d)|\n>`)
 	for _, seed := range []string{"+OK\r\n:1\r\n", "$-1\r\n", "*3\r\n$2\r\n\r\n\r\n*-1\r\n*0\r\n_\r\n", "%1\r\n,1.5\r\n~1\r\n#t\r\n",
 		"|1\r\n+a\r\n(1\r\n=5\r\ntxt:a\r\n", ">2\r\n!1\r\nx\r\n$0\r\n\r\n"} {

@@ -112,7 +112,8 @@ func (s *Session) attach(hello, v resp.Value) {
 	default:
 		tableID, runID, durable, next, replies := v.Array[0], v.Array[1], v.Array[2], v.Array[3], v.Array[4]
 		if s.writes.durable && durable.Int == 0 && replies.IsNull() && s.link.Addr == s.lastAddr && runID.Text() != s.origin.runID {
-			// Wait for the sentinels to replace this master.
+			// The emptied master would acknowledge writes that the coming failover discards. Wait for
+			// the sentinels to replace it.
 			s.reject("the master has restarted without its data (no-loss mode)")
 			return
 		}
@@ -168,7 +169,8 @@ func (s *Session) checkServer(hello resp.Value) bool {
 }
 
 // restore recreates the connection state on server o. That server has the session's writes with request
-// numbers below recorded. proven means that no pending request has changed its data.
+// numbers below recorded. proven means that no pending request has changed the server's data, so
+// pending writes can be resent.
 func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	if !proven && s.inDoubt(replayWithProof) {
 		s.Close(UnknownOutcome)

@@ -190,9 +190,9 @@ func (s *Session) takeBack(r *request, reply []byte) bool {
 	return false
 }
 
-// discardRefusal drops a reply from a demoted master that lacks PROXY.ATTACH. The server may be
-// promoted again in mid-pipeline, so the requests in flight are resent only if it has refused every
-// write.
+// discardRefusal drops a reply from a demoted master that does not support session resumption
+// (PROXY.ATTACH). The server may be promoted again in mid-pipeline, so the requests in flight are
+// resent only if it has refused every write.
 func (s *Session) discardRefusal(reply []byte) {
 	r := s.pending()[s.link.refusals]
 	refused := !r.runsCode && (isDemotionError(reply) || hasPrefix(reply, "-EXECABORT") || hasPrefix(reply, "+QUEUED"))

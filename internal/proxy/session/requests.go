@@ -16,13 +16,16 @@ const (
 	// minStreamedBytes is the size from which an incomplete request is forwarded as it arrives, so that
 	// the server enforces its own limits. A streamed request cannot be rewritten.
 	minStreamedBytes = window / 2
-	// minUnverifiedStreamedBytes replaces minStreamedBytes before authentication, where the limits are lower.
+	// minUnverifiedStreamedBytes is the size from which an unauthenticated client's incomplete request
+	// is forwarded as it arrives. It is below minStreamedBytes because servers limit such clients more
+	// strictly.
 	minUnverifiedStreamedBytes = 16 << 10
 	// maxRetainedBytes is how much a session keeps for resending. Beyond that, it forwards raw bytes
 	// and cannot survive a failover.
 	maxRetainedBytes = 64 << 20
-	// maxUnackedBytes is the amount of replies after which an acknowledgment is sent without waiting for
-	// the next request, so that the server does not keep them for an idle client.
+	// maxUnackedBytes is how many reply bytes the proxy receives before it acknowledges them without
+	// waiting for the next request. The server stores replies until they are acknowledged, even for an
+	// idle client.
 	maxUnackedBytes = 64 << 10
 	// requestBytes is the size of a request struct.
 	requestBytes = 40
@@ -31,12 +34,14 @@ const (
 // request is a complete client request that has no reply yet.
 type request struct {
 	class
-	aborted     bool  // an EXEC that was sent as DISCARD, because its WATCH was lost
-	interrupted bool  // a planned failover may unblock it; see Session.Interrupt
-	hangs       uint8 // servers that hung with it in flight; see Session.ServerHung
-	gap, size   int32 // bytes to skip before the request (such as empty lines), and its length
-	firstSent   time.Duration
-	resolved    *[][]byte // the arguments of an XREAD, with $ replaced by IDs
+	// an EXEC that was sent as DISCARD, because a reconnect lost the client's WATCH
+	aborted     bool
+	interrupted bool // a planned failover may unblock it; see Session.Interrupt
+	// number of servers that hung with this request in flight; see Session.ServerHung
+	hangs     uint8
+	gap, size int32 // bytes to skip before the request (such as empty lines), and its length
+	firstSent time.Duration
+	resolved  *[][]byte // the arguments of an XREAD, with $ replaced by IDs
 }
 
 func (r request) mayBlock() bool { return r.kind == kindBlocking || r.kind == kindWait }
@@ -49,20 +54,26 @@ func (r request) endsMulti() bool {
 //
 // Invariants: sent <= exposed <= len(pending()), and sentBytes <= parsed <= in.Len().
 type requests struct {
-	in       Buffer // the bytes of all pending requests, and of an incomplete one
-	parser   resp.Parser
-	parsed   int   // length of the parsed part of in
-	gap      int   // parsed bytes after the last request
-	opaque   bool  // parsing has stopped at a kindPassthrough request
-	parseErr error // set if that request is malformed
+	in     Buffer // the bytes of all pending requests, and of an incomplete one
+	parser resp.Parser
+	parsed int // length of the parsed part of in
+	gap    int // parsed bytes after the last request
+	// parsing has stopped at a request after which the session must forward raw bytes
+	opaque bool
+	// set if parsing has stopped at a malformed request
+	parseErr error
 
-	queue     []request
-	head      int    // index in queue of the oldest pending request
-	first     uint64 // sequence number of the oldest pending request
-	sent      int    // pending requests sent on the current connection
-	sentBytes int    // total length of those sent requests
-	streamed  int    // bytes of the next request that were sent before it was complete
-	exposed   int    // pending requests sent on any connection
+	queue []request
+	head  int    // index in queue of the oldest pending request
+	first uint64 // sequence number of the oldest pending request
+	// number of pending requests sent on the current upstream connection
+	sent int
+	// total length of the pending requests sent on the current upstream connection
+	sentBytes int
+	streamed  int // bytes of the next request that were sent before it was complete
+	// number of pending requests sent on any upstream connection, which may therefore have been
+	// executed
+	exposed int
 }
 
 func (q *requests) pending() []request { return q.queue[q.head:] }
@@ -70,8 +81,9 @@ func (q *requests) pending() []request { return q.queue[q.head:] }
 // rewind marks all pending requests as unsent.
 func (q *requests) rewind() {
 	if q.sent > 0 {
-		// An EXEC sent as DISCARD leaves no stored reply. Any reply that the next server has stored is
-		// from the real EXEC, and must not be replaced by an abort.
+		// Forget that this EXEC was sent as DISCARD. A DISCARD leaves no stored reply, so any reply
+		// that the next server has stored is from an earlier, real EXEC. The client must get that
+		// reply, not an abort.
 		q.pending()[0].aborted = false
 	}
 	q.sent, q.sentBytes, q.streamed = 0, 0, 0
@@ -258,8 +270,8 @@ func (s *Session) write(encoded []byte) {
 // passThrough stops tracking requests and replies for the rest of the session.
 func (s *Session) passThrough() {
 	if s.state.watchLost || s.writes.inDoubt {
-		// After a lost WATCH or a possibly lost write, the proxy must intercept the next EXEC or WAIT,
-		// which requires tracking requests.
+		// A reconnect has lost a WATCH or possibly a write, so the proxy must intercept the next EXEC
+		// or WAIT. It cannot do that while forwarding raw bytes, so close the session.
 		s.Close(StateLost)
 		return
 	}

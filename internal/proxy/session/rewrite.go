@@ -25,8 +25,8 @@ func (s *Session) prepare(r *request, encoded []byte) []byte {
 		return resp.AppendCommandString(nil, "ECHO")
 	case untracked:
 		s.passThrough()
-	// A failover may have lost a write. Delay WAIT until the replies in flight arrive, since they may
-	// clear writes.inDoubt.
+	// A failover may have lost a write, which WAIT must not confirm. Delay WAIT until the replies in
+	// flight arrive, since they may show that it concerns only newer writes.
 	case r.kind == kindWait && s.writes.inDoubt && s.sent > 0:
 	case r.kind == kindWait && s.writes.inDoubt:
 		s.Close(UnknownOutcome)
@@ -90,8 +90,9 @@ func (s *Session) adapt(k kind, encoded []byte) []byte {
 	return resp.AppendCommand(nil, args...)
 }
 
-// fetchScript caches a script that was loaded before this proxy started, or through another one. It waits
-// until the connection is idle, and asks only once per script, because the user may lack the permission.
+// fetchScript gets a script's body from the server, so that EVALSHA still works after a failover. The
+// proxy lacks scripts loaded before it started or through another proxy. It waits until the connection
+// is idle, and asks only once per script, because the user may not be allowed to run SCRIPT SHOW.
 func (s *Session) fetchScript() {
 	c, sha := &s.state, s.unknownScript
 	if s.phase != Active || !s.link.resumable || !s.Quiet() || len(s.link.internal) > 0 || c.multi != nil || c.caching != nil {

@@ -68,7 +68,8 @@ type Upstream struct {
 	Server string
 	// LooksLocal is set if the client is remote but the server sees a loopback address.
 	LooksLocal bool
-	// Reconfigured is set if sentinels may just have disconnected all clients of this replica.
+	// Reconfigured is set if sentinels may just have disconnected all clients of this replica. The
+	// session then does not treat its last disconnection as aimed at this client.
 	Reconfigured bool
 }
 
@@ -107,16 +108,20 @@ type Session struct {
 type link struct {
 	Upstream
 	replyReader
-	internal     []func(reply resp.Value) // handlers of the proxy's own pending requests, in order
-	restoring    bool                     // the proxy's own pending requests may include SUBSCRIBE
-	role         string                   // from HELLO; empty before the handshake
-	clientID     int64                    // CLIENT ID on the server
-	resumable    bool                     // the server stores this session's replies for resumption
-	numbering    bool                     // the server knows the next request's sequence number
-	unackedBytes int                      // size of the replies since the last acknowledgment
-	acked        uint64                   // replies before this request number were acknowledged to the server
-	refusals     int                      // replies discarded since the server turned out to be demoted
-	needsAuth    bool                     // after NOAUTH: forward the next request without a handshake
+	internal []func(reply resp.Value) // handlers of the proxy's own pending requests, in order
+	// subscriptions are being restored, so SUBSCRIBE confirmations are replies to the proxy's own
+	// requests
+	restoring    bool
+	role         string // from HELLO; empty before the handshake
+	clientID     int64  // CLIENT ID on the server
+	resumable    bool   // the server stores this session's replies for resumption
+	numbering    bool   // the server knows the next request's sequence number
+	unackedBytes int    // size of the replies since the last acknowledgment
+	acked        uint64 // replies before this request number were acknowledged to the server
+	refusals     int    // replies discarded since the server turned out to be demoted
+	// The handshake got NOAUTH, so the client's next request is forwarded without repeating the
+	// handshake.
+	needsAuth bool
 }
 
 // New returns a detached session.
@@ -175,8 +180,8 @@ func (s *Session) CanMove() bool {
 	return s.link.prefix == nil && !s.inDoubt(replayWithProof)
 }
 
-// inDoubt reports whether an unanswered request may have been executed whose replay policy is at least
-// as strict as policy.
+// inDoubt reports whether a server may have executed a request that has no reply yet. It considers only
+// requests whose rule for resending is at least as strict as policy.
 func (s *Session) inDoubt(policy replayPolicy) bool {
 	exposed := s.pending()[:s.exposed]
 	if tx := s.state.multi; tx != nil {
@@ -203,8 +208,9 @@ func (s *Session) Disconnected() {
 	s.Leave(false)
 }
 
-// Leave abandons the upstream connection. drained means that a planned failover has stopped the
-// traffic first, so that subscribers miss nothing.
+// Leave abandons the upstream connection. drained means that a planned failover has stopped the traffic
+// first. A subscriber has then missed no message, and stays connected even if [Config.CloseSubscribers]
+// is set.
 func (s *Session) Leave(drained bool) {
 	switch {
 	case s.phase == Detached || s.phase == Closed:

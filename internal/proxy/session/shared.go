@@ -14,7 +14,8 @@ const (
 	maxScriptBytes = 16 << 20
 	maxCursors     = 100_000
 	maxServers     = 1000
-	// probeInterval is how long new sessions assume that a server still lacks PROXY.ATTACH.
+	// probeInterval is how long new sessions assume that a server still does not support session
+	// resumption (PROXY.ATTACH), after it was found not to.
 	probeInterval = 10 * time.Second
 	// foreignCursorTime is how long after a change of server an unknown SCAN cursor, such as one
 	// obtained through another proxy, is assumed to come from the old server.
@@ -165,8 +166,8 @@ func (sh *Shared) cursorKey(args [][]byte, cursor []byte) cursorKey {
 	return cursorKey(maphash.Bytes(sh.seed, bytes.Join(parts, crlf)))
 }
 
-// scanned forgets the cursor in the scan request args, and records that server o issued the cursor
-// next. It returns the key of next.
+// scanned records that server o replied to the scan request args with the cursor in next, and forgets
+// the request's own cursor. It returns the cache key of the new cursor.
 func (sh *Shared) scanned(args [][]byte, next []byte, o origin) cursorKey {
 	if cursorIndex(args) >= len(args) {
 		return 0
@@ -193,7 +194,9 @@ func (sh *Shared) staleCursor(key cursorKey, o origin) bool {
 // cache is a bounded map that approximates LRU eviction with two generations.
 type cache[K comparable, V any] struct {
 	recent, old map[K]V
-	cost, limit int // total cost of the entries in recent; cost limit for both maps together
+	// cost is the total weight of the entries in the recent map. limit bounds the weight of both maps
+	// together.
+	cost, limit int
 }
 
 func (c *cache[K, V]) get(key K) (v V, ok bool) {

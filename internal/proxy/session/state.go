@@ -232,8 +232,10 @@ type writeHistory struct {
 	end     uint64 // 1 + the request number of the last write that a failover may lose; 0 if none
 	durable bool   // the current server acknowledges only writes that survive a failover
 	waited  bool   // a WAIT has been answered since the last write
-	intact  bool   // the master had all acknowledged writes when Hold last paused the session
-	inDoubt bool   // the current server may lack an acknowledged write
+	// the master had all of the session's acknowledged writes when a planned failover last paused the
+	// session
+	intact  bool
+	inDoubt bool // the current server may lack an acknowledged write
 }
 
 func (w *writeHistory) add(r *request, number uint64) {
