@@ -144,7 +144,8 @@ func NamesOf(masters resp.Value) (names []string) {
 
 // unknownMaster returns the error for a name that the sentinels do not monitor.
 func (d *Deployment) unknownMaster(ctx context.Context, name string) error {
-	v, _ := d.Any(ctx, "SENTINEL", "MASTERS") // on failure, the error omits the known masters
+	// The list only adds detail to an error message, so a failure to get it is ignored.
+	v, _ := d.Any(ctx, "SENTINEL", "MASTERS")
 	return diagnosis.UnknownMasterError(name, NamesOf(v))
 }
 

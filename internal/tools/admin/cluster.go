@@ -18,10 +18,11 @@ import (
 
 // Cluster is a snapshot of a Redis Cluster, as reported by its nodes.
 type Cluster struct {
-	At       time.Time `json:"at"`
-	Health   Health    `json:"health"` // highest severity in Warnings
-	Via      string    `json:"asked"`  // host:port of the node that supplied the topology
-	Up       bool      `json:"up"`     // the Via node reports cluster_state:ok
+	At     time.Time `json:"at"`
+	Health Health    `json:"health"` // highest severity in Warnings
+	Via    string    `json:"asked"`  // host:port of the node that supplied the topology
+	// the node that supplied the topology reports cluster_state:ok
+	Up       bool      `json:"up"`
 	Served   int       `json:"slots_served"`
 	Shards   []Shard   `json:"shards"` // ordered by first slot
 	Warnings []Warning `json:"warnings"`
@@ -78,7 +79,8 @@ func (d *Deployment) Cluster(ctx context.Context, addrs []string) (*Cluster, err
 	return nil, failed
 }
 
-// queryClusterNodes fetches every node's INFO, slot map, cluster state and definitions.
+// queryClusterNodes fetches every node's INFO, slot map and cluster state. It also fetches state that
+// is not propagated between shards, such as ACL users.
 func (d *Deployment) queryClusterNodes(ctx context.Context, f *diagnosis.Cluster) map[string]nodeReply {
 	owners := diagnosis.Owners(f.Nodes)
 	var mu sync.Mutex
@@ -93,7 +95,9 @@ func (d *Deployment) queryClusterNodes(ctx context.Context, f *diagnosis.Cluster
 		defer func() { <-sem }()
 		addr := n.Addr
 		if n.Is("myself") {
-			addr = f.Via // known to be reachable from here
+			// Use the address at which this node has already replied. Its announced address may be
+			// unreachable.
+			addr = f.Via
 		}
 		replies, err := d.queryNode(ctx, addr, []any{"INFO"}, []any{"CLUSTER", "NODES"}, []any{"CLUSTER", "INFO"})
 		if err == nil {
@@ -102,14 +106,16 @@ func (d *Deployment) queryClusterNodes(ctx context.Context, f *diagnosis.Cluster
 		t := nodeReply{err: err}
 		if n.Asked = true; err != nil {
 			n.Refusal = client.Reason(err)
-			if !n.Linked && !n.Is("fail") && !n.Is("fail?") { // peers flag it only after the node timeout
+			// Mark the unreachable node as PFAIL now. Its peers do so only after cluster-node-timeout.
+			if !n.Linked && !n.Is("fail") && !n.Is("fail?") {
 				n.Flags = append(n.Flags, "fail?")
 			}
 		} else {
 			t.info = new(info.ParseServer(replies[0].Text(), time.Now()))
 			n.Info, n.Down = *t.info, infoFields(replies[2].Text())["cluster_state"] == "fail"
 			n.Believe(replies[1].Text(), &owners)
-			if replies, err := d.queryNode(ctx, addr, shards.DefinitionQueries()...); err == nil { // separate request: may be large
+			// Fetch ACL users and other definitions separately, because the replies may be large.
+			if replies, err := d.queryNode(ctx, addr, shards.DefinitionQueries()...); err == nil {
 				n.Definitions = shards.ReadDefinitions(&n.Info, replies)
 			}
 		}

@@ -160,7 +160,8 @@ func (r *report) compose(nodes map[string]nodeReply) Master {
 	return m
 }
 
-// setEligibility sets r.Unfit and r.Diverged from f.
+// setEligibility copies from f why the replica cannot be promoted, and whether its data has diverged
+// from the master's.
 func (r *Replica) setEligibility(f *diagnosis.Facts) {
 	for i := range f.Replicas {
 		if f.Replicas[i].Addr == r.Addr {

@@ -14,7 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// facts merges the source sentinel's view of a replica set with the replies of all other sentinels and
+// facts merges the view of the sentinel that supplied r with the replies of all other sentinels and
 // servers. A Vedette sentinel supplies its own Facts; for Redis Sentinel they are derived from the
 // standard replies.
 func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views []*sentinelView) *diagnosis.Facts {
@@ -24,7 +24,9 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 	}
 	f.At = p.At
 	if s := p.Sentinel(r.source.addr); s != nil && s.Known == "" {
-		s.Known = f.Via // a sentinel learns its own address before its peers do
+		// No peer has reported this sentinel's announced address yet, so use the one that it reports
+		// itself.
+		s.Known = f.Via
 	}
 	if f.Via == "" || !reachedRemotely(views) {
 		f.Via = r.source.addr
@@ -36,7 +38,9 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 		}
 	}
 	for _, peer := range f.Sentinels {
-		for i := range p.Sentinels { // of two with the same myid, the one still forming is the clone
+		// Of two sentinels with the same myid, the clone is the one that has not joined the sentinel
+		// cluster.
+		for i := range p.Sentinels {
 			if s := &p.Sentinels[i]; peer.Twin != "" && s.ID == peer.ID && s.State == diagnosis.Forming {
 				s.Known = peer.Twin
 			}
@@ -79,7 +83,9 @@ func mergeNodeReply(s *diagnosis.Server, nodes map[string]nodeReply) {
 	s.Info = *t.info
 	if s.Role = t.info.RoleName(); s.Role == "slave" {
 		s.LinkUp, s.Syncing = t.info.MasterLinkUp, t.info.Syncing
-		if s.Follows == "" || !s.Up { // otherwise prefer the sentinels' canonical address
+		// Take the master's address from the replica's INFO only if the sentinels have no current
+		// value, since theirs is canonical.
+		if s.Follows == "" || !s.Up {
 			s.Follows = t.info.MasterAddr.String()
 		}
 		if s.LinkUp {
@@ -204,8 +210,8 @@ func (r *report) server(m *Master, x fields) diagnosis.Server {
 // down-after-milliseconds.
 const maxLinkDownFactor = 10
 
-// ineligibleCode applies Redis Sentinel's promotion rules to a replica. It returns a candidate code of
-// SENTINEL HISTORY, or "" if the replica is eligible.
+// ineligibleCode applies Redis Sentinel's promotion rules to a replica. It returns why the replica
+// cannot be promoted, as a code that SENTINEL HISTORY also uses, or "" if it can.
 func ineligibleCode(m *Master, f fields) string {
 	down := f.ms("master-link-down-time")
 	linked := f["master-link-status"] == "ok"

@@ -84,7 +84,8 @@ func (d *Deployment) fetchView(ctx context.Context, addr string) *sentinelView {
 	}
 	a.info, a.id = infoFields(replies[0].Text()), replies[1].Text()
 	a.process = info.ParseServer(replies[0].Text(), time.Time{})
-	if replies[1].Err() != nil { // Redis before 6.2
+	// Redis before 6.2 has no SENTINEL MYID.
+	if replies[1].Err() != nil {
 		a.id = ""
 	}
 	for _, m := range replies[2].Array {

@@ -83,9 +83,10 @@ type Node struct {
 	Answered bool   `json:"answered"` // replied to this tool
 	Refusal  string `json:"refusal"`  // the error, if it did not reply
 
-	Version   string  `json:"version"`         // "Vedette 1.2" or "Redis 7.0.15"
-	Role      string  `json:"role"`            // self-reported: "master" or "slave"
-	Guard     string  `json:"guard,omitempty"` // the INFO field vedette_guard
+	Version string `json:"version"` // "Vedette 1.2" or "Redis 7.0.15"
+	Role    string `json:"role"`    // self-reported: "master" or "slave"
+	// state of the protection against data loss after a master restart (INFO field vedette_guard)
+	Guard     string  `json:"guard,omitempty"`
 	Loading   bool    `json:"loading"`
 	Offset    int64   `json:"offset"` // replication offset; -1 if unknown
 	Clients   int64   `json:"clients"`
@@ -122,9 +123,9 @@ type Master struct {
 	Why         []string  `json:"why"`           // the SENTINEL WHY reply
 	DownAfter   Span      `json:"down_after_ms"`
 	Timeout     Span      `json:"failover_timeout_ms"`
-	// RecentLoss sums up the losses of the last hour. It does not affect Health.
+	// RecentLoss sums up the writes lost in the last hour. It does not affect Health.
 	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
-	// Proxies lists the proxies that are registered with Source.
+	// Proxies lists the proxies that send heartbeats to the sentinel named in the Source field.
 	Proxies []diagnosis.Proxy `json:"proxies"`
 }
 
@@ -144,22 +145,23 @@ type Replica struct {
 
 // Sentinel describes one sentinel of the deployment.
 type Sentinel struct {
-	Addr     string                `json:"addr"`     // the address that was queried
-	Known    string                `json:"known_as"` // the address that its peers use; "" if unknown
-	ID       string                `json:"id"`
-	Version  string                `json:"version"`
-	Ours     bool                  `json:"ours"`
-	Answered bool                  `json:"answered"` // replied to this tool
-	Refusal  string                `json:"refusal"`  // the error, if it did not reply
-	Up       bool                  `json:"up"`       // responds to this tool or to a peer
-	Leader   bool                  `json:"leader"`   // the Raft leader
-	Voter    bool                  `json:"voter"`
-	State    string                `json:"state"` // "ok", "forming" or "no-quorum"; Vedette only
-	Waits    string                `json:"waits"` // what it waits for while forming
-	Store    string                `json:"store"` // "ok" or a Raft store fault; Vedette only
-	Tilt     bool                  `json:"tilt"`
-	Joining  bool                  `json:"joining"` // just started and not yet part of a quorum
-	Masters  map[string]MasterView `json:"masters"` // by master name
+	Addr     string `json:"addr"`     // the address that was queried
+	Known    string `json:"known_as"` // the address that its peers use; "" if unknown
+	ID       string `json:"id"`
+	Version  string `json:"version"`
+	Ours     bool   `json:"ours"`
+	Answered bool   `json:"answered"` // replied to this tool
+	Refusal  string `json:"refusal"`  // the error, if it did not reply
+	Up       bool   `json:"up"`       // responds to this tool or to a peer
+	Leader   bool   `json:"leader"`   // the Raft leader
+	Voter    bool   `json:"voter"`
+	State    string `json:"state"` // "ok", "forming" or "no-quorum"; Vedette only
+	// what the sentinel is waiting for before it can form a cluster with its peers
+	Waits   string                `json:"waits"`
+	Store   string                `json:"store"` // "ok" or a Raft store fault; Vedette only
+	Tilt    bool                  `json:"tilt"`
+	Joining bool                  `json:"joining"` // just started and not yet part of a quorum
+	Masters map[string]MasterView `json:"masters"` // by master name
 
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // zero without TLS, or if not reported
 }

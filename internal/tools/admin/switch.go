@@ -12,8 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// SwitchRequest describes a manual failover. Redis Sentinel supports none of the options after
-// Sentinel.
+// SwitchRequest describes a manual failover. The fields from To onward are Vedette extensions, which
+// Redis Sentinel does not support.
 type SwitchRequest struct {
 	Name        string
 	Sentinel    string        // host:port to send the request to, usually [Master.Source]
@@ -77,10 +77,13 @@ func (d *Deployment) Switch(ctx context.Context, r SwitchRequest, onStep func(St
 	if err != nil {
 		return nil, err
 	}
-	if note, ok := strings.CutPrefix(reply.Text(), "OK "); ok { // a takeover without a failover
+	// The sentinel accepted TAKEOVER, to continue without its peers, but started no failover. Report
+	// its explanation.
+	if note, ok := strings.CutPrefix(reply.Text(), "OK "); ok {
 		return nil, errors.New(Printable(note))
 	}
-	if noHistory != nil { // Redis Sentinel
+	// Redis Sentinel has no SENTINEL HISTORY, so poll the master's address instead.
+	if noHistory != nil {
 		return d.awaitRedisFailover(ctx, r, old)
 	}
 	return d.awaitFailover(ctx, r, before, onStep)
@@ -112,8 +115,8 @@ func (d *Deployment) recent(ctx context.Context, r SwitchRequest) ([]Failover, e
 	return records(v, sentinelAddrs(raft)), nil
 }
 
-// awaitFailover polls the history until a failover newer than before has finished. Query errors are
-// retried.
+// awaitFailover polls SENTINEL HISTORY until it shows a finished failover that is newer than the record
+// given in before. Failed queries are retried.
 func (d *Deployment) awaitFailover(ctx context.Context, r SwitchRequest, before historyMark, onStep func(Step)) (*Failover, error) {
 	seen := 0
 	var last error
@@ -172,7 +175,8 @@ func (d *Deployment) awaitRedisFailover(ctx context.Context, r SwitchRequest, ol
 		}
 		v, err := d.Sentinel(ctx, r.Sentinel, "SENTINEL", "MASTER", r.Name)
 		if err == nil && !toFields(v).flag("failover_in_progress") && addr == old {
-			if addr, err = d.currentMaster(ctx, r); err == nil && addr == old { // recheck: it may have just succeeded
+			// Read the master's address again, since the failover may have just succeeded.
+			if addr, err = d.currentMaster(ctx, r); err == nil && addr == old {
 				return nil, ErrAborted
 			}
 		}
