@@ -47,8 +47,8 @@ type (
 	// opened. See Node.Gated.
 	GateChanged struct{}
 
-	// Deposed closes the client sessions whose replies are waiting for replica ACKs. This server is no
-	// longer the active master, so those replies must never be sent.
+	// Deposed closes the client sessions whose replies are waiting for replica ACKs. Another master may
+	// have replaced this server and may lack those writes, so the replies must never be sent.
 	Deposed struct{}
 )
 

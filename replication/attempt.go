@@ -36,20 +36,31 @@ type Attempt struct {
 	offset        Offset
 	failover      bool     // send PSYNC FAILOVER to promote the target
 	noLossCommand []string // REPLCONF noloss command; nil outside no-loss mode
-	minTerm       uint64   // lowest no-loss term accepted from a master
-	fenced        bool     // restarted in no-loss mode: handshake so that sentinels discover us, but do not sync
-	term          uint64   // the master's no-loss term; valid after Run returns
-	accepted      bool     // the master accepted PSYNC; valid after Run returns
+	// minTerm is the lowest term accepted from a master. In no-loss mode, a term starts each time the
+	// sentinels appoint a master.
+	minTerm uint64
+	// fenced is set if this server restarted in no-loss mode and may not sync yet. It still performs
+	// the handshake, so that sentinels discover it in the master's INFO.
+	fenced bool
+	// term is the term in which the sentinels appointed the master (no-loss mode). It is valid after
+	// Run returns.
+	term     uint64
+	accepted bool // the master accepted PSYNC; valid after Run returns
 
 	// State for comparing the local dataset with the master's. See compare.go.
-	local           lineage.Dataset
-	master          lineage.Dataset // valid after Run returns
-	ancestryUnknown bool            // the master reported only its replication ID
+	local lineage.Dataset
+	// master is the master's replication history. It is valid after Run returns.
+	master          lineage.Dataset
+	ancestryUnknown bool // the master reported only its replication ID
 	monitored       bool
-	guarded         bool // reject a master that lacks local writes; no-loss mode uses terms instead
-	permit          *atomic.Value
-	refused         atomic.Bool // the master was rejected because it lacks local writes
-	verified        atomic.Bool // verifyNode accepted the master
+	// guarded makes the attempt reject a master that lacks some of this server's writes. No-loss mode
+	// detects a stale master by its term instead.
+	guarded bool
+	permit  *atomic.Value
+	refused atomic.Bool // the master was rejected because it lacks local writes
+	// verified is set once the master has passed the cluster node ID and staleness checks of
+	// verifyNode.
+	verified atomic.Bool
 
 	state  atomic.Int32
 	total  atomic.Int64 // snapshot size in bytes; 0 if streamed (unknown), -1 until announced
@@ -341,7 +352,8 @@ func (h *handshake) identify() error {
 	return nil
 }
 
-// errStaleTerm means that the master has no no-loss term, or an outdated one.
+// errStaleTerm means that, in no-loss mode, the sentinels have not appointed this master or have
+// started a later term since.
 var errStaleTerm = errors.New("the master is not active in the current no-loss term")
 
 var errFenced = errors.New("waiting for a sentinel to send the current term")

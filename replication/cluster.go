@@ -10,8 +10,8 @@ import (
 
 // In cluster mode a master is identified by its node ID. Its address may be reused by a node of another
 // shard, or by a new node with a wiped directory, so a replica checks the ID before it syncs. The
-// replica also rejects a master that restarted with older data, as long as that master's startup gate
-// is closed or it has accepted no write.
+// replica also rejects a master that restarted with older data than the replica's, as long as that
+// master still blocks writes or has accepted none.
 
 var errWrongNode = errors.New("another cluster node has the master's address")
 
@@ -60,8 +60,8 @@ func (n *Node) RefusesMaster() bool {
 // restartedStale reports whether a master that has accepted no write since its restart has older data than a replica.
 func restartedStale(master, replica lineage.Dataset) bool {
 	relation := lineage.Compare(master, replica)
-	// Writes replayed from the end of an AOF get their own branch of the replication history, and so
-	// look diverged; see Stream.RestoreAtLeast.
+	// The exact offsets of writes replayed from the end of an AOF are unknown. Those writes get their
+	// own replication ID, which makes the dataset look diverged; see Stream.RestoreAtLeast.
 	if relation == lineage.Diverged {
 		return len(master.Chain) > 1 && master.Chain[1].ID == replica.Chain.ID() && master.Written < replica.Written
 	}
@@ -79,7 +79,8 @@ func (h *handshake) verifyNode() error {
 	}
 	fields := strings.Split(reply, " ")
 	id, flags := fields[0], fields[1:]
-	// In no-loss mode a replica may be pointed to its master's successor before the bus announces that node.
+	// In no-loss mode a replica may be pointed to a new master before the cluster bus announces it. So
+	// accept an unexpected node ID if that node's history includes our replication ID.
 	successor := h.noLossCommand != nil && h.master.Chain.Has(h.local.Chain.ID())
 	if want := h.opt.MasterNode(); id != "" && id != want && !successor {
 		h.logf(Warning, "MASTER %s is cluster node %.40s instead of %q. Keeping the data", h.addr, id, want)

@@ -96,9 +96,9 @@ func (h *handshake) checkReplicaGuard() error {
 	return errMasterLacksData
 }
 
-// needsRescue reports whether the full sync would discard writes that the master lacks. It returns
-// false for an unmonitored server that was told to replace an unrelated dataset, because that is the
-// normal way to join a replica set.
+// needsRescue reports whether to back up the local data because the full sync would discard writes that
+// the master lacks. It returns false if no sentinel monitors this server and its dataset is unrelated
+// to the master's, because that is the normal way to join a replica set.
 func (h *handshake) needsRescue() bool {
 	switch {
 	case h.local.Empty || h.master.Contains(h.local):

@@ -22,8 +22,8 @@ type Config struct {
 	Output              OutputLimit   // client-output-buffer-limit replica
 
 	Durable bool // every write is fsynced to the AOF; requires Options.AOFOffset
-	// GateTimeout is startup-gate-timeout: how long a restarted master blocks writes while its role is
-	// unconfirmed. 0 disables the wait.
+	// GateTimeout is startup-gate-timeout: how long a restarted master blocks writes while it waits for
+	// confirmation that it is still the master. 0 disables the wait.
 	GateTimeout time.Duration
 
 	MinReplicas int           // min-replicas-to-write
@@ -79,8 +79,8 @@ type Options struct {
 	// AOFOffset returns the replication offset up to which the AOF is fsynced, or false if there is no
 	// AOF. It may be nil.
 	AOFOffset func() (Offset, bool)
-	// Empty reports whether the dataset is empty. If nil, the dataset is considered empty unless Alone
-	// is set.
+	// Empty reports whether the dataset is empty. If Empty is nil, the dataset is considered empty only
+	// if the Alone callback is nil too.
 	Empty func() bool
 	// FieldTTLs reports whether the data set holds hashes with field TTLs. It may be nil.
 	FieldTTLs func() bool

@@ -40,8 +40,9 @@ func (n *Node) Skipped(now time.Time) {
 	n.logf(Warning, "This replica has diverged from its master: full synchronization in %s", r.delay)
 }
 
-// Halt closes the link before a command that cannot be skipped, because the following ones would change the
-// wrong data. The next attempt is the full synchronization that Skipped schedules.
+// Halt disconnects from the master at a replicated command that can be neither executed nor skipped.
+// Skipping it would make later commands change the wrong data. The replica reconnects for a full sync,
+// scheduled as by [Node.Skipped].
 func (n *Node) Halt(cause string, now time.Time) {
 	l := &n.link
 	if l.state != LinkConnected {

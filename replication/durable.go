@@ -25,29 +25,32 @@ func (n *Node) durableOffset() Offset {
 	return end // the rest of the stream contains no writes
 }
 
-// recovery is the no-loss state of a dataset that was recovered from disk. The data directory may have
-// been rolled back, so sentinels do not rely on this server alone until it has become the active master
-// or caught up with one.
+// recovery tracks a server that restarted from its disk in no-loss mode. Its data directory may have
+// been rolled back, so sentinels do not trust its data alone until it has become the master or caught
+// up with the master.
 type recovery struct {
 	pending bool
 	// fenced blocks replication until a sentinel sends the current term, because the persisted term may
 	// be as stale as the data.
-	fenced    bool
-	connected bool   // the replica has connected to an active master
+	fenced bool
+	// connected is set once the replica has connected to a master that the sentinels appointed.
+	connected bool
 	target    Offset // offset to catch up to: the master's offset when the replica connected
 }
 
-// isRecovering reports whether the dataset was recovered from disk and has not yet caught up with an
-// active master.
+// isRecovering reports whether the dataset was recovered from disk and has not yet caught up with a
+// master that the sentinels appointed.
 func (n *Node) isRecovering() bool {
 	r := n.noLoss.recovery
 	return r.pending && !(r.connected && n.stream.Offset() >= r.target)
 }
 
-// keepsCopyID reports whether the replica keeps its identity in the in-sync set (its copy ID) through
-// this attempt's full sync. It does with appendfsync always: the old files remain until the new ones
-// are complete, and both contain every write the replica acknowledged. With a new ID, the replica would
-// not count as in sync if power failed before that ID reached the Raft log.
+// keepsCopyID reports whether the replica keeps its copy ID through this attempt's full sync. The
+// sentinels record in-sync replicas by that ID.
+//
+// Keeping it is safe with appendfsync always: the old files remain until the new ones are complete, and
+// both contain every write the replica acknowledged. With a new ID, the replica would not count as in
+// sync if power failed before that ID reached the Raft log.
 func (a *Attempt) keepsCopyID() bool { return a.noLossCommand != nil && a.conf.Durable }
 
 // recordPeers saves the addresses of the other in-sync set members whenever a new address appears.
@@ -68,10 +71,12 @@ func (k *noLossMode) recordPeers() {
 // so that an unreachable address does not delay the next one.
 const announceTimeout = 2 * time.Second
 
-// rotateAnnounceTarget makes a restarted server that may not sync yet announce itself to its master and
-// its former replicas, round-robin. A master that restarts at a new address is told to replicate from
-// its old address, where sentinels would never discover it. They may need this server to verify the
-// data of the remaining in-sync member.
+// rotateAnnounceTarget picks the address that a restarted server contacts while it may not sync yet:
+// its master or one of its former replicas (peers), round-robin. Sentinels then discover it in the INFO
+// of the contacted server. They may need its data to verify that of the remaining in-sync server.
+//
+// Contacting only the master is not enough, because a master that restarts at a new address is told to
+// replicate from its own old address.
 func (a *Attempt) rotateAnnounceTarget(peers string, attempt int) {
 	if peers == "" {
 		return

@@ -5,9 +5,11 @@ import "time"
 // expectedReplicas tracks the replicas that may request a full sync soon. repl-diskless-sync-delay
 // applies only while there are any, so a former master that rejoins alone is synced without delay.
 type expectedReplicas struct {
-	ticked         bool
-	restartedAt    time.Time            // start time, if this master had replicas before the restart; else zero
-	disconnectedAt map[string]time.Time // by replica name; the next cron call fills in zero times
+	ticked      bool
+	restartedAt time.Time // start time, if this master had replicas before the restart; else zero
+	// disconnectedAt maps a replica's name to when it disconnected. The next cron call replaces a zero
+	// time with the current time.
+	disconnectedAt map[string]time.Time
 }
 
 // reconnectWindow is how long a disconnected replica is expected to return. It exceeds a typical
@@ -24,7 +26,9 @@ func (m *expectedReplicas) start(hadReplicas bool, now time.Time) {
 
 func (m *expectedReplicas) onDisconnect(r *Replica, now time.Time) {
 	if r.peer.Port == 0 || r.peer.RDBOnly || r.state == WaitStart {
-		return // do not expect r back: it is a tool, or its snapshot had not started
+		// Do not expect r to reconnect: it is a tool such as redis-cli --rdb, or its snapshot had not
+		// started.
+		return
 	}
 	if m.disconnectedAt == nil {
 		m.disconnectedAt = make(map[string]time.Time)

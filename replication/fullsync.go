@@ -102,7 +102,8 @@ func (n *Node) planSync() *Sync {
 	s.StreamDB = n.stream.db
 	s.Offset = n.stream.Offset()
 	s.Target = ToFile
-	// Filtered and Valkey snapshots are diskless because dump.rdb must remain usable by every reader.
+	// Filtered and Valkey-format snapshots are sent diskless, because they must not overwrite dump.rdb
+	// with a file that is partial or that Redis cannot read.
 	if eof && (n.conf.Diskless || s.NoData || s.NoFunction || s.Valkey) {
 		s.Target = ToSockets
 		s.eofMark = string(n.opt.NewID())

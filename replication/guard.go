@@ -23,7 +23,9 @@ type guard struct {
 	confirmed bool      // a sentinel or operator has confirmed the role since startup
 	gateUntil time.Time // until when a restarted master blocks writes (startup gate); zero if open
 
-	provisional    bool // writes were allowed while a replica was missing; see [Node.ConfirmProvisionally]
+	// provisional is set if this restarted master allowed writes while a replica, which may have newer
+	// data, was missing. See [Node.ConfirmProvisionally].
+	provisional    bool
 	writtenAtStart int64
 
 	// permit holds the ReplID of a master (or anyMaster) that may overwrite the local dataset even
@@ -190,8 +192,9 @@ func (n *Node) Introduced(p *Peer, from string, now time.Time) {
 	}
 }
 
-// recordDiscard makes INFO report the current dataset as discarded. It omits writes whose offsets were
-// only estimated at startup (see [Stream.RestoreAtLeast]), because the master may have them.
+// recordDiscard makes INFO report that a full sync overwrote the current dataset. The report omits
+// writes whose offsets were only estimated at startup (see [Stream.RestoreAtLeast]), because the master
+// may have them.
 func (n *Node) recordDiscard(now time.Time) {
 	d := n.stream.Dataset()
 	if n.stream.id == n.stream.estimated && len(d.Chain) > 1 {

@@ -48,7 +48,9 @@ func (n *Node) appendLinkInfo(b []byte, now time.Time) []byte {
 	}
 	read, applied := l.readOffset, n.stream.Offset()
 	if !l.cached && state != LinkConnected {
-		read, applied = 1, 1 // Redis reports 1 when there is no cached master
+		// Redis reports offset 1 for a replica that has no state for a partial resync (no "cached
+		// master").
+		read, applied = 1, 1
 	}
 	transfer := 0
 	if state == LinkTransfer {

@@ -22,17 +22,21 @@ const (
 
 // lease is the read lease that the in-sync replicas grant to the master.
 type lease struct {
-	requestedAt time.Time // time just before the last lease marker was sent
-	markerEnd   Offset    // offset after the last lease marker; 0 once all in-sync replicas have acknowledged it
-	expiresAt   time.Time // no other server can become master before this time
+	// requestedAt is the time just before the master last asked its replicas to renew the lease.
+	requestedAt time.Time
+	// markerEnd is the stream offset after the last lease renewal request. It is 0 once all in-sync
+	// replicas have acknowledged that request.
+	markerEnd Offset
+	expiresAt time.Time // no other server can become master before this time
 }
 
 // LeasedReads reports whether the master serves reads under a lease from its replicas, instead of
 // confirming each read with them.
 func (n *Node) LeasedReads() bool { return n.noLoss.leasedReads }
 
-// Leased reports whether the read lease is valid at now. The caller must sample now after reading the
-// data for its reply.
+// Leased reports whether the master's read lease is valid at now, so that no other server can be
+// master. The caller must sample now after reading the data for its reply, which proves that the lease
+// covered the read.
 func (n *Node) Leased(now time.Time) bool {
 	l := &n.noLoss.lease
 	if l.markerEnd != 0 && n.Confirmed() >= l.markerEnd {
@@ -72,7 +76,7 @@ func (n *Node) disconnectForPromotion(now time.Time) {
 }
 
 // Promise grants the master's read lease: this replica refuses promotion for promiseDuration. The
-// caller must sample now after reading the lease marker.
+// caller must sample now after receiving the lease request, so that the refusal outlasts the lease.
 func (n *Node) Promise(now time.Time) {
 	n.noLoss.promisedUntil = now.Add(promiseDuration)
 	if failpoint.Enabled(failpoint.ShortPromise) {

@@ -48,15 +48,16 @@ type link struct {
 	readOffset     Offset    // slave_read_repl_offset: received, but not necessarily applied
 	lastIO         time.Time // when data last arrived from the master
 	awaitingStream bool      // no data has arrived since the full sync
-	term           uint64    // the master's no-loss term
-	downSince      time.Time // zero if the link is up or has never been up
+	// term is the term in which the sentinels appointed the master (no-loss mode).
+	term      uint64
+	downSince time.Time // zero if the link is up or has never been up
 }
 
 const (
 	// reconnectDelay is the delay after a failed attempt.
 	reconnectDelay = time.Second
-	// minReconnectDelay is the initial delay in no-loss mode, where the master's replies may be blocked
-	// on this replica. It doubles up to reconnectDelay.
+	// minReconnectDelay is the initial reconnect delay in no-loss mode. It is short because the
+	// master's clients may be waiting for this replica's ACK. The delay doubles up to reconnectDelay.
 	minReconnectDelay = 100 * time.Millisecond
 	// maxBackoffDoublings limits the exponential backoff after unusable snapshots. Backoff is needed
 	// because each attempt costs the master a full sync.
@@ -162,12 +163,13 @@ func (n *Node) setMaster(host string, port int, now time.Time) {
 		n.guard.demoted = n.stream.Dataset()
 	}
 	if n.Gated() {
-		n.stream.unshift()  // revert to the replication ID that the new master knows
+		// Revert to the replication ID from before the restart, which the new master knows.
+		n.stream.unshift()
 		n.dropReplicas(now) // our replicas are waiting for a snapshot of possibly stale data
 	}
 	n.confirmRole()
-	// Allow the sync to discard local writes. A sentinel narrows this to one replication ID with
-	// REPLICAOF GUARD in the same transaction.
+	// Allow a sync from any master to discard local writes. A sentinel restricts this permission to one
+	// master's replication ID by sending REPLICAOF GUARD in the same transaction as REPLICAOF.
 	n.guard.permit.Store(anyMaster)
 	if n.link.state == LinkConnected {
 		n.emit(CloseMaster{})
@@ -268,7 +270,8 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	}
 	n.link.lastError.record(err)
 	n.link.refused = errors.Is(err, errMasterLacksData)
-	// In no-loss mode writes may wait for this replica, so a broken transfer is repeated without delay.
+	// A broken snapshot transfer normally causes a backoff. In no-loss mode it does not, because the
+	// master's writes may be waiting for this replica.
 	broken := err != nil && a.State() == LinkTransfer && !n.noLoss.enabled
 	switch {
 	// Back off, because each of these failures made the master produce a snapshot.
@@ -287,8 +290,8 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	}
 }
 
-// acceptTerm reports whether the master reached by a has a current no-loss term, and if so records that
-// term.
+// acceptTerm reports whether the master that attempt a reached has an up-to-date term, and if so
+// records it. In no-loss mode, a term starts each time the sentinels appoint a master.
 func (n *Node) acceptTerm(a *Attempt) bool {
 	k := &n.noLoss
 	if !k.enabled || failpoint.Enabled(failpoint.OldStream) {
@@ -359,8 +362,8 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		n.stream.Adopt(n.opt.NewID(), n.stream.Offset())
 	case f.Dataset != nil && f.Dataset.Chain.ID() == string(f.ReplID) && f.Dataset.Offset == int64(f.Offset):
 		n.stream.RestoreDataset(*f.Dataset, false)
-		// Do not inherit the master's failed-command flag. A master that has diverged disconnects us
-		// once it has resynced.
+		// The snapshot may record that a replicated command failed on our master, itself a replica. Do
+		// not inherit that flag: the master will resync and then disconnect us.
 		n.stream.skipped = false
 	default:
 		n.stream.Adopt(f.ReplID, f.Offset)

@@ -30,7 +30,7 @@ func (m *model) copyExists(c agreed.Copy) bool {
 	return slices.ContainsFunc(m.nodes, func(n *modelNode) bool { return n.noLoss.copyID == c.ID })
 }
 
-// appoint starts a new no-loss term for the master if it has none.
+// appoint simulates the sentinels appointing the master for a new term, if the master has no term yet.
 func (m *model) appoint() {
 	master := m.state.Master("m")
 	n := m.nodeAt(master.Addr.Host)
@@ -64,7 +64,8 @@ func (m *model) maybeFailOver() {
 			m.commit(agreed.End{Stand: phase()})
 			return
 		}
-		m.sendNoLossCommand(n) // the target may have been promoted anyway
+		// The failover target may have been promoted even though the sentinels consider it failed.
+		m.sendNoLossCommand(n)
 		m.runActions()
 		m.commit(agreed.TargetFailed{Stand: phase(), Why: "silent"})
 	}

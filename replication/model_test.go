@@ -88,7 +88,8 @@ type pendingReply struct {
 func newModel(t *testing.T, seed uint64) *model {
 	m := &model{t: t, r: rand.New(rand.NewPCG(seed, 17)), now: time.Unix(1_700_000_000, 0),
 		terms: map[uint64]agreed.Safety{}, leaders: map[uint64]string{}, reads: "confirm", maxClockStepMs: 400}
-	if seed%2 == 1 { // a slower clock fits more events into one lease
+	// Odd seeds test read leases, with smaller clock steps so that more events fit into one lease.
+	if seed%2 == 1 {
 		m.reads, m.maxClockStepMs = "lease", 40
 	}
 	for i := range 3 {
@@ -170,7 +171,8 @@ func (m *model) step() {
 	m.releaseReplies()
 }
 
-// execCommand executes a client read or write on n if n considers itself the active master.
+// execCommand executes a client read or write on n if n believes that it is the master appointed by the
+// sentinels.
 func (m *model) execCommand(n *modelNode, wrote bool) {
 	if !n.Leads() || n.Obstacle(m.now) != "" {
 		return
@@ -392,26 +394,31 @@ func (m *model) check() {
 	s := m.state.Master("m").Safety
 	for _, n := range m.nodes {
 		k := &n.noLoss
-		if k.term != 0 { // ONE: at most one master per term
+		// Invariant ONE: each term has at most one master.
+		if k.term != 0 {
 			if was, ok := m.leaders[k.term]; ok && was != k.copyID {
 				m.t.Errorf("ONE: %s and %s are both master in term %d", was, k.copyID, k.term)
 			}
 			m.leaders[k.term] = k.copyID
 		}
-		if n.copyID == k.copyID && k.highestTerm < n.highestTerm || k.term != 0 && k.term != k.highestTerm { // PROMISED: terms never decrease
+		// Invariant PROMISED: a server's term never decreases.
+		if n.copyID == k.copyID && k.highestTerm < n.highestTerm || k.term != 0 && k.term != k.highestTerm {
 			m.t.Errorf("PROMISED: %s has seen term %d but is in term %d", n.host, max(n.highestTerm, k.highestTerm), k.term)
 		}
 		n.copyID, n.highestTerm = k.copyID, k.highestTerm
 		if !slices.ContainsFunc(s.Set, func(c agreed.Copy) bool { return c.ID == k.copyID }) || !s.Kept || n.full != nil {
 			continue
 		}
-		for i, id := range m.ackedWrites { // HOLDS: each in-sync member has every acknowledged write
+		// Invariant HOLDS: each member of the in-sync set has every acknowledged write.
+		for i, id := range m.ackedWrites {
 			if i >= len(n.data) || n.data[i].id != id {
 				m.t.Errorf("HOLDS: %s is in the in-sync set %v but lacks write %d of %v", n.host, s.Set, id, m.ackedWrites)
 				break
 			}
 		}
-		if k.term == s.Term { // WIDER: the master waits for at least the committed in-sync set
+		// Invariant WIDER: the master waits for ACKs from at least every member of the committed
+		// in-sync set.
+		if k.term == s.Term {
 			for _, c := range s.Set {
 				if k.member(c.ID) == nil {
 					m.t.Errorf("WIDER: the master does not wait for %s of in-sync set %v", c, s.Set)

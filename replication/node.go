@@ -98,7 +98,9 @@ func (n *Node) Tick(now time.Time) {
 	n.expireGate(now)
 	n.resyncIfDue(now)
 	if n.noLoss.enabled && n.link.state == LinkConnect {
-		n.reconnectIfDue(now) // do not wait for cronPeriod: the master's replies may be blocked on this replica
+		// Retry on every tick rather than once per cronPeriod, because the master's clients may be
+		// waiting for this replica's ACK.
+		n.reconnectIfDue(now)
 	}
 	n.Turn(now)
 }

@@ -31,22 +31,28 @@ func (c Copy) String() string { return c.Addr + "=" + c.ID }
 
 // noLossMode is a server's state for no-loss mode.
 type noLossMode struct {
-	enabled       bool
-	highestTerm   uint64 // highest term seen; never decreases while enabled
-	copyID        string // identifies this dataset in the in-sync set; changes if data may have been lost
-	nextCopyID    string // value that copyID takes after the next full sync
-	restored      bool   // the copy ID survived a restart and no role has been assigned since
+	enabled     bool
+	highestTerm uint64 // highest term seen; never decreases while enabled
+	copyID      string // identifies this dataset in the in-sync set; changes if data may have been lost
+	// nextCopyID will identify this server's dataset in the in-sync set after the next full sync.
+	nextCopyID string
+	// restored is set if the server restarted with all its data, and so kept its copyID, and no
+	// sentinel has assigned it a role since.
+	restored      bool
 	recovery      recovery
 	peers         string    // comma-separated addresses of its in-sync replicas when it was master
 	promisedUntil time.Time // the master's read lease forbids promotion before this time
 
-	masterState // set only on the active master
+	// masterState is set only while this server is the master that the sentinels appointed.
+	masterState
 }
 
 // masterState is the state of the active master, the server that the sentinels appointed for the
 // current no-loss term. It is the zero value on any other server.
 type masterState struct {
-	term        uint64 // 0 or highestTerm: a master that sees a higher term steps down
+	// term is the term in which the sentinels appointed this master, or 0. A nonzero term equals
+	// highestTerm, because a master that sees a higher one steps down.
+	term        uint64
 	version     uint64 // in-sync set version within this term; older versions are ignored
 	minReplicas int    // replicas that must have a write before it is acknowledged
 	ackTimeout  time.Duration
@@ -56,9 +62,11 @@ type masterState struct {
 	// members lists the servers whose ACKs the master waits for: the committed in-sync set plus any
 	// server that may have been added since. A server omitted here could be promoted without having
 	// every acknowledged write.
-	members        []*member
-	confirmed      Offset // offset acknowledged by all members; monotonic within a term
-	barrier        Offset // confirmed is frozen until all members acknowledge this offset; see renewAcks
+	members   []*member
+	confirmed Offset // offset acknowledged by all members; monotonic within a term
+	// barrier is an offset that all in-sync replicas must acknowledge before the confirmed offset
+	// advances again. It is set when one of them reconnects; see renewAcks.
+	barrier        Offset
 	proposal       []Copy // requested in-sync set; nil if no change is needed
 	proposalReason string // why the proposal removes members, shown in INFO
 	lease          lease
@@ -69,8 +77,12 @@ type masterState struct {
 // member is a current or joining member of the in-sync set, including the master itself.
 type member struct {
 	Copy
-	committed bool // in the committed in-sync set; its ACKs are required until the Raft log removes it
-	proposed  bool // proposed for the set and possibly committed already, so its ACKs are required too
+	// committed is set if the sentinels' Raft log lists this server as in sync. The master waits for
+	// its ACKs until its removal is committed.
+	committed bool
+	// proposed is set once the master has asked the sentinels to add this server to the in-sync set.
+	// They may already have done so, so the master waits for its ACKs.
+	proposed bool
 	// joinOffset is the end of the writes acknowledged without this replica. The replica must reach it
 	// before being proposed for the in-sync set.
 	joinOffset    Offset
@@ -99,13 +111,13 @@ const (
 	// stallThreshold is the gap between two member checks above which the master assumes that its own
 	// event loop stalled.
 	stallThreshold = 250 * time.Millisecond
-	// maxTermJump is how far a replica's no-loss term may be ahead of the local one. A larger jump is
-	// implausible and is rejected. Terms jump each time no-loss mode is enabled (see package
-	// generation), and the limit allows for about 1,000 such jumps.
+	// maxTermJump is how far the term that a replica reports may be ahead of this server's. A larger
+	// gap is implausible and is rejected. Each time no-loss mode is enabled, terms skip ahead to a new
+	// range (see package generation); the limit allows for about 1,000 such skips.
 	maxTermJump = 1 << 40
-	// removalGracePeriod is how long past ackTimeout the master keeps executing commands and holding
-	// their replies for an unresponsive member. By then the sentinels have removed the member, even on
-	// a busy host, unless they are unable to.
+	// removalGracePeriod is how long the master keeps executing commands, and holding their replies,
+	// after an in-sync replica has exceeded ackTimeout. It gives the sentinels enough time to remove
+	// that replica from the in-sync set, even on a busy host.
 	removalGracePeriod = time.Second
 )
 
@@ -190,8 +202,8 @@ func (n *Node) Meet(p *Peer, args [][]byte) (term uint64, err error) {
 	return n.noLoss.term, nil
 }
 
-// Keeping reports whether no-loss mode is enabled. Leads reports whether this server is the active
-// master of a no-loss term.
+// Keeping reports whether no-loss mode (synchronous replication) is enabled. Leads reports whether the
+// sentinels have appointed this server as the master in that mode.
 func (n *Node) Keeping() bool { return n.noLoss.enabled }
 func (n *Node) Leads() bool   { return n.noLoss.term != 0 }
 
@@ -200,9 +212,9 @@ func (n *Node) LocalReads() bool {
 	return n.noLoss.localReads || failpoint.Enabled(failpoint.LocalRead)
 }
 
-// Obstacle returns the reason why the active master cannot serve clients, or "" if it can. Either the
-// in-sync set is too small, or a member has been unresponsive for longer than the sentinels need to
-// remove it.
+// Obstacle returns the reason why a master in no-loss mode cannot serve clients, or "" if it can.
+// Either it has too few in-sync replicas, or one has been unresponsive for longer than the sentinels
+// should need to remove it.
 func (n *Node) Obstacle(now time.Time) string {
 	k := &n.noLoss
 	if k.term == 0 {
@@ -241,8 +253,8 @@ func (n *Node) noLossState(now time.Time) string {
 	return "leading"
 }
 
-// appendInSyncStatus appends a replica's in-sync set membership to its INFO line. Only the active
-// master reports it.
+// appendInSyncStatus appends to a replica's INFO line whether it is in the in-sync set. Only the master
+// that the sentinels appointed reports this.
 func (n *Node) appendInSyncStatus(b []byte, r *Replica) []byte {
 	if n.noLoss.term == 0 {
 		return b

@@ -85,8 +85,9 @@ func parseSet(args []string) (l masterState, err error) {
 	return l, nil
 }
 
-// becomeActiveMaster executes NOLOSS LEAD. It forces all replicas to reconnect, because a replication
-// connection is valid for only one term.
+// becomeActiveMaster executes NOLOSS LEAD, with which a sentinel appoints this server master for a
+// term. It forces all replicas to reconnect, because a replication connection is valid for only one
+// term.
 func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now time.Time) error {
 	k := &n.noLoss
 	switch {
@@ -107,7 +108,9 @@ func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now tim
 	}
 	if n.IsMaster() {
 		if !n.stream.Active() {
-			n.stream.Renew() // writes were not recorded, so rule out partial resyncs
+			// Change the replication ID to rule out partial resyncs, which would miss the writes that
+			// no backlog recorded.
+			n.stream.Renew()
 			n.stream.Activate()
 		}
 		// A master that restarted with all its data keeps its replication IDs, so that replicas can
@@ -145,7 +148,8 @@ func (n *Node) applyInSyncSet(term uint64, l masterState, now time.Time) error {
 		if old := k.member(m.ID); old != nil {
 			m.wasConnected, m.awaitedOffset, m.waitingSince = old.wasConnected, old.awaitedOffset, old.waitingSince
 		} else {
-			l.lease = lease{} // the new member has not granted the lease
+			// Drop the read lease, because the new in-sync replica has not granted it.
+			l.lease = lease{}
 		}
 	}
 	for _, m := range k.members {
@@ -186,15 +190,17 @@ func (n *Node) becomeReplicaInTerm(term uint64, host string, port int, now time.
 	return nil
 }
 
-// isSuperseded reports whether this server has seen a later term. While no-loss mode is disabled, only
-// terms from the same activation of the mode (see package generation) are compared, because the server
-// may have moved to another replica set with lower terms.
+// isSuperseded reports whether this server has seen a term later than term.
+//
+// Each activation of no-loss mode uses its own range of terms (see package generation). While the mode
+// is disabled, only terms of the same range are compared, because the server may have moved to another
+// replica set with lower terms.
 func (k *noLossMode) isSuperseded(term uint64) bool {
 	return term < k.highestTerm && (k.enabled || generation.Of(term) == generation.Of(k.highestTerm))
 }
 
-// stepDown records a later term and gives up the active master role. Replies that are waiting for ACKs
-// are never sent.
+// stepDown records a later term, in which this server is no longer the appointed master. Client replies
+// that are waiting for replica ACKs are never sent.
 func (n *Node) stepDown(term uint64) {
 	k := &n.noLoss
 	k.highestTerm = max(k.highestTerm, term)
@@ -221,9 +227,10 @@ func (n *Node) disableNoLoss(term uint64, hasTerm bool) error {
 	return nil
 }
 
-// LeaveSet disables no-loss mode on a server that is leaving its replica set. A replica also changes
-// its copy ID, so that it no longer counts as in sync. The term is reset because it would depose the
-// master of the next replica set that the server joins.
+// LeaveSet disables no-loss mode on a server that is leaving its replica set. A replica also gives its
+// dataset a new ID (see [Copy]), so that it no longer counts as in sync. The highest term seen is
+// reset, because it would make a master with a lower term step down in the next replica set that the
+// server joins.
 func (n *Node) LeaveSet() {
 	_ = n.disableNoLoss(0, false) // cannot fail without a term
 	n.noLoss.highestTerm = 0
@@ -233,8 +240,8 @@ func (n *Node) LeaveSet() {
 }
 
 // Spoiled records that a replicated command failed, so this replica has diverged. In no-loss mode the
-// replica changes its copy ID so that it no longer counts as in sync, disconnects and schedules a full
-// sync.
+// replica disconnects and schedules a full sync. It also gives its dataset a new ID (see [Copy]), so
+// that it no longer counts as in sync.
 func (n *Node) Spoiled(now time.Time) {
 	if !n.noLoss.enabled || n.IsMaster() {
 		return

@@ -16,7 +16,8 @@ import (
 func (n *Node) Confirmed() Offset {
 	k := &n.noLoss
 	if k.committedSize() <= k.minReplicas {
-		return k.confirmed // the in-sync set is too small
+		// There are too few in-sync replicas to confirm any further write.
+		return k.confirmed
 	}
 	at := n.stream.Offset()
 	for _, m := range k.members {
@@ -38,9 +39,9 @@ func (n *Node) Confirmed() Offset {
 	return k.confirmed
 }
 
-// renewAcks requires fresh ACKs from all in-sync replicas when one of them, r, reconnects. While r was
-// disconnected, sentinels may have used its data to verify another member that restarted, and whose old
-// connection still appears to be up.
+// renewAcks requires fresh ACKs from all in-sync replicas when one of them, r, reconnects. Earlier ACKs
+// may be stale: another replica may have restarted although its old connection still appears to be up.
+// While r was disconnected, sentinels may have verified that replica's data against r's alone.
 func (n *Node) renewAcks(r *Replica) {
 	if n.noLoss.member(r.copyID) != nil {
 		n.RequestAcks()
@@ -83,8 +84,8 @@ func (n *Node) replicaByCopyID(id string) *Replica {
 	return nil
 }
 
-// maintainInSyncSet runs once per event-loop iteration. On the active master it detects unresponsive
-// members and updates the proposed in-sync set.
+// maintainInSyncSet runs once per event-loop iteration. On a master in no-loss mode, it detects
+// unresponsive in-sync replicas and updates the in-sync set that it proposes to the sentinels.
 func (n *Node) maintainInSyncSet(now time.Time) {
 	if n.noLoss.term == 0 {
 		return
@@ -125,8 +126,8 @@ func (n *Node) trackMemberAcks(now time.Time) {
 			continue
 		}
 		r := n.replicaByCopyID(m.ID)
-		// A replica with appendfsync always stays a member across a restart, so it may return at a new
-		// address.
+		// A replica with appendfsync always stays in the in-sync set across a restart, so check whether
+		// it has returned at a new address.
 		if r != nil && !r.addrChecked {
 			addr := addrOf(r.Addr())
 			m.Addr, m.addrChanged, r.addrChecked = addr, m.addrChanged || m.Addr != addr, true
@@ -155,7 +156,9 @@ func (n *Node) isUnresponsive(m *member, now time.Time) bool {
 	case m.ID == n.noLoss.copyID || m.waitingSince.IsZero():
 		return false
 	case m.wasConnected && n.replicaByCopyID(m.ID) == nil:
-		return true // skip the timeout: the replica has exited, or will rejoin on reconnect
+		// Do not wait for ackTimeout: a disconnected replica has exited, or will rejoin when it
+		// reconnects.
+		return true
 	}
 	return now.Sub(m.waitingSince) >= n.noLoss.ackTimeout
 }
@@ -184,7 +187,8 @@ func (n *Node) admitReplicas(now time.Time) {
 			end = r.ackOffset
 		}
 		c := Copy{ID: r.copyID, Addr: addrOf(r.Addr())}
-		k.lease = lease{} // the new member has not granted the lease
+		// Drop the read lease, because the joining replica has not granted it.
+		k.lease = lease{}
 		k.members = append(k.members, &member{Copy: c, joinOffset: end, wasConnected: true, awaitedOffset: end, waitingSince: now})
 	}
 }
@@ -220,8 +224,8 @@ func (n *Node) updateProposal(now time.Time) {
 			want = slices.DeleteFunc(want, func(o Copy) bool { return o.Addr == m.Addr && n.replicaByCopyID(o.ID) == nil && o.ID != k.copyID })
 			want = append(want, m.Copy) // replaces any entry for the same server's earlier dataset
 		}
-		// An earlier proposal of m may still commit, so keep requesting a change until a new in-sync
-		// set is committed.
+		// An earlier request to add m may still be committed, so the master must wait for m's ACKs.
+		// Keep requesting a change until the sentinels commit a new in-sync set, which settles that.
 		change = change || m.proposed
 	}
 	if !change {

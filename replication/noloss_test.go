@@ -183,8 +183,8 @@ func TestNoLossSyntax(t *testing.T) {
 	}
 }
 
-// A replica that leaves its replica set resets its term and changes its copy ID, so that it no longer
-// counts as in sync.
+// A replica that leaves its replica set resets its term and gives its dataset a new ID, so that it no
+// longer counts as in sync.
 func TestLeaveSet(t *testing.T) {
 	w := newHarness(t, nil)
 	w.execNoLoss("FOLLOW 7 10.0.0.1 6379", "")

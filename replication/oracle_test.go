@@ -102,7 +102,8 @@ func TestReplicaOfRedis(t *testing.T) {
 		p.do("SET after cut")
 		got := o.Full.Conn.Buffered
 		wait(t, "the write arrives", func() bool {
-			// The ACK counts only once the master has noticed the end of its snapshot.
+			// Use a short deadline so that the ACK can be repeated: Redis ignores an ACK that arrives
+			// before it has noticed the end of its snapshot.
 			o.Full.Conn.Conn.SetDeadline(time.Now().Add(100 * time.Millisecond))
 			o.Full.Conn.Conn.Write(resp.AppendCommandString(nil, "REPLCONF", "ACK", fmt.Sprint(o.Full.Offset)))
 			buf := make([]byte, 1000)

@@ -27,7 +27,9 @@ type Stream struct {
 	written         Offset        // offset after the last command that changed data
 	db              int           // database of the last SELECT in the stream; -1 unknown
 
-	estimated ReplID // replication ID that RestoreAtLeast gave to data with an inexact offset
+	// estimated is the replication ID given to data that was loaded from disk without an exact offset.
+	// See RestoreAtLeast.
+	estimated ReplID
 
 	skipped   bool // a replicated command failed locally, first at offset skippedAt
 	skippedAt Offset
@@ -208,10 +210,10 @@ func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 	}
 }
 
-// RestoreAtLeast is like RestoreDataset for files that contain the dataset d plus possibly later
-// writes, at least extra bytes of them. As the exact offset is unknown, the data gets its own branch of
-// the replication history: it can be compared with other datasets, but cannot be the basis of a partial
-// resync.
+// RestoreAtLeast is like RestoreDataset for persistence files that may contain writes made after d was
+// recorded. Those writes take at least extra bytes of the stream. As the exact offset is unknown, the
+// data gets a new replication ID that descends from d. It can be compared with other datasets, but
+// cannot be the basis of a partial resync.
 func (s *Stream) RestoreAtLeast(d lineage.Dataset, extra int64) {
 	s.RestoreDataset(d, true)
 	s.id2, s.id2End, s.estimated = "", 0, s.id
