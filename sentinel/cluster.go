@@ -30,8 +30,8 @@ import (
 // sentinels. A "change number" is a fencing token that increases each time supervision starts or ends.
 
 const (
-	// promiseTimeout is how long to wait for one more master to accept supervision (CLUSTER OBEY)
-	// before aborting.
+	// promiseTimeout is how long to wait for the next Redis Cluster master to agree to leave failovers
+	// to the sentinels (CLUSTER OBEY), before aborting.
 	promiseTimeout        = 5 * time.Second
 	promiseRetryInterval  = 100 * time.Millisecond
 	clusterRequestTimeout = 2 * time.Second // per node
@@ -39,8 +39,8 @@ const (
 	maxClusterRequests = 16
 )
 
-// clusterJob is a background job that performs one stage of starting or ending supervision of a Redis
-// Cluster.
+// clusterJob is a background job that performs one stage of handing a Redis Cluster's failovers over to
+// the sentinels, or back to the nodes.
 type clusterJob struct {
 	failover.TendCluster
 	s *Sentinel
@@ -61,8 +61,9 @@ func (lp *loop) startClusterJob(a failover.TendCluster) {
 					lp.s.log.Warn().Err(err).Str("cluster", a.Name).Msg("cannot start or end supervision of a Redis Cluster yet")
 				}
 				lp.clusterErrors[a.Name] = err.Error()
-			// Supervision has started or ended. After any other stage a retry follows, so the last
-			// error is kept.
+			// The sentinels have taken over the cluster's failovers or handed them back, so forget the
+			// last logged error. After any other stage a retry follows, which must not log the same
+			// error again.
 			case a.Stage == failover.ClusterBegun || lp.m.Agreed().Master(a.Name) == nil:
 				delete(lp.clusterErrors, a.Name)
 			}
@@ -83,8 +84,8 @@ func (c *clusterJob) run(ctx context.Context) error {
 	return c.release(ctx)
 }
 
-// locate passes one node's CLUSTER NODES view to the state machine, which tries another node if this
-// one does not respond.
+// locate passes one Redis Cluster node's CLUSTER NODES output to the failover state machine. If the
+// node does not respond, the state machine tries another.
 func (c *clusterJob) locate(ctx context.Context) {
 	nodes, err := c.nodes(ctx, c.Nodes[0])
 	if err != nil {
@@ -102,8 +103,9 @@ func (c *clusterJob) locate(ctx context.Context) {
 	})
 }
 
-// begin proposes ClusterBegin, which starts supervision, with an odd fencing token (change number)
-// higher than any the masters have seen.
+// begin proposes ClusterBegin, the Raft entry with which the sentinels start to take over a Redis
+// Cluster's failovers. The entry carries a fencing token: the next odd number above any token that the
+// masters have seen.
 func (c *clusterJob) begin(ctx context.Context) error {
 	nodes, err := c.nodes(ctx, c.Nodes[0])
 	if err != nil {
@@ -126,7 +128,8 @@ func (c *clusterJob) begin(ctx context.Context) error {
 	return c.propose(ctx, failover.ClusterBegin{Name: c.Name, Change: last + 1 + last%2, Masters: addrs})
 }
 
-// lastChange returns the highest change number (the supervision fencing token) that a master has seen.
+// lastChange returns the highest fencing token that a Redis Cluster master has seen. The token
+// increases each time sentinels take over the cluster's failovers or hand them back.
 func (c *clusterJob) lastChange(ctx context.Context, addr failover.Addr) (uint64, error) {
 	replies, err := c.query(ctx, addr, []any{"INFO", "replication"}, []any{"CLUSTER", "INFO"})
 	if err != nil {
@@ -207,19 +210,24 @@ func (c *clusterJob) takeOver(ctx context.Context) error {
 // promiseCollector tracks which masters have agreed to leave failovers to the sentinels (CLUSTER OBEY),
 // and merges the slot ownership they reported afterwards.
 type promiseCollector struct {
-	c          *clusterJob
-	mu         sync.Mutex              // guards what follows
-	promised   map[string]bool         // masters that have accepted supervision, by node ID
-	view       []diagnosis.ClusterNode // CLUSTER NODES of the first master to accept supervision
-	asked      []failover.Addr
-	claims     map[slotClaim]bool                          // CLUSTER NODES lines already merged
-	owners     [diagnosis.SlotCount]*diagnosis.ClusterNode // per slot, the owner with the highest config epoch, or nil
-	slotOwners map[string]diagnosis.ClusterNode            // every reported slot owner, by ID; all must accept supervision
-	ownerIDs   []string                                    // keys of slotOwners, in discovery order
+	c  *clusterJob
+	mu sync.Mutex // guards what follows
+	// promised holds the node IDs of the masters that have agreed to leave failovers to the sentinels.
+	promised map[string]bool
+	// view is the CLUSTER NODES output of the first master that agreed to leave failovers to the
+	// sentinels.
+	view   []diagnosis.ClusterNode
+	asked  []failover.Addr
+	claims map[slotClaim]bool                          // CLUSTER NODES lines already merged
+	owners [diagnosis.SlotCount]*diagnosis.ClusterNode // per slot, the owner with the highest config epoch, or nil
+	// slotOwners holds every reported slot owner by node ID. All must agree to leave failovers to the
+	// sentinels.
+	slotOwners map[string]diagnosis.ClusterNode
+	ownerIDs   []string // keys of slotOwners, in discovery order
 }
 
-// collect requests supervision (CLUSTER OBEY) of every master that owns a slot in any master's CLUSTER
-// NODES output.
+// collect asks masters to leave failovers to the sentinels (CLUSTER OBEY). It asks every master that
+// owns a slot in any master's CLUSTER NODES output.
 func (p *promiseCollector) collect(ctx context.Context) error {
 	first, err := p.c.nodes(ctx, p.c.Nodes[0])
 	if err != nil {
@@ -238,8 +246,8 @@ func (p *promiseCollector) collect(ctx context.Context) error {
 	return nil
 }
 
-// majoritySuffices implements a seeded bug that settles for a majority of masters instead of all. It is
-// false unless the failpoint is enabled.
+// majoritySuffices implements a seeded bug: the sentinels take over failovers once a majority of the
+// masters agree, instead of all. It is false unless the failpoint is enabled.
 func (p *promiseCollector) majoritySuffices() bool {
 	return failpoint.Enabled(failpoint.MostMasters) && len(p.promised) > len(p.slotOwners)/2
 }
@@ -250,8 +258,8 @@ func (p *promiseCollector) ownerOf(id string) diagnosis.ClusterNode {
 	return p.slotOwners[id]
 }
 
-// requestPromise asks n to accept supervision (CLUSTER OBEY) and merges its CLUSTER NODES output,
-// unless n owns no slots or has already accepted.
+// requestPromise asks n to leave failovers to the sentinels (CLUSTER OBEY) and merges its CLUSTER NODES
+// output, unless n owns no slots or has already agreed.
 func (p *promiseCollector) requestPromise(ctx context.Context, n diagnosis.ClusterNode) error {
 	addr, err := failover.ParseAddr(n.Addr)
 	p.mu.Lock()
@@ -382,8 +390,8 @@ func (c *clusterJob) release(ctx context.Context) error {
 	return errors.Join(failed, c.propose(ctx, failover.ClusterFreed{Name: c.Name, Change: c.Change, Nodes: free}))
 }
 
-// releaseCommand builds CLUSTER FREE for a node. If a slot map was committed, the command includes the
-// node's epoch and slots.
+// releaseCommand builds CLUSTER FREE, which returns a node to native Redis Cluster elections. If the
+// Raft log has a slot map, the command includes the node's epoch and slots.
 func (c *clusterJob) releaseCommand(addr failover.Addr) []any {
 	cmd := []any{"CLUSTER", "FREE", c.Log, c.Change}
 	if len(c.Parts) == 0 {
@@ -396,8 +404,8 @@ func (c *clusterJob) releaseCommand(addr failover.Addr) []any {
 	return append(cmd, c.Parts[i].Epoch, c.Parts[i].Slots)
 }
 
-// isAlreadyReleased reports whether CLUSTER FREE was rejected because these sentinels do not supervise
-// the node: it runs Redis, has other supervisors, or was replaced by another server.
+// isAlreadyReleased reports whether a node rejected CLUSTER FREE because these sentinels do not run its
+// failovers anyway: it runs Redis, is managed by other sentinels, or was replaced by another server.
 func isAlreadyReleased(err error) bool {
 	var refused *resp.Error
 	return errors.As(err, &refused) && refused.Prefix() == "ERR" && !strings.Contains(refused.Error(), "error saving")

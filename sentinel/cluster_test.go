@@ -100,8 +100,8 @@ func TestStateSurvivesRestart(t *testing.T) {
 		w.set.nodes[0].kill()
 		w.await(5*time.Second, "switch", func() bool { return w.agree("10.0.1.1") })
 		w.await(5*time.Second, "+failover-end", func() bool { return w.count("+failover-end master") == 1 })
-		// Let the sentinels persist the state that they serve after a restart, until a leader is
-		// elected.
+		// Give the sentinels time to save their local copy of the state. After a restart they serve
+		// that copy until a Raft leader is elected.
 		time.Sleep(time.Second)
 		now := w.sentinels[0].master()["ip"]
 		for _, x := range w.sentinels {
