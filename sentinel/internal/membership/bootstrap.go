@@ -29,14 +29,16 @@ const (
 // made for a candidacy that was since withdrawn.
 type Promise struct {
 	Candidate string `json:"candidate,omitempty"` // server id
-	Round     uint64 `json:"round,omitempty"`     // the candidate's candidacy number
+	// Round counts the times that the candidate has offered to bootstrap a cluster.
+	Round uint64 `json:"round,omitempty"`
 }
 
 // BootstrapView is the input of Bootstrap: the local view of a sentinel that has no cluster.
 type BootstrapView struct {
-	Self    string // myid
-	Server  string // our server id
-	Round   uint64 // number of this sentinel's candidacies so far
+	Self   string // myid
+	Server string // our server id
+	// Round counts the times that this sentinel has offered to bootstrap a cluster.
+	Round   uint64
 	Promise Promise
 
 	Quorum int // highest quorum of any monitored master; 0 if there are none
@@ -54,10 +56,11 @@ type BootstrapView struct {
 
 // BootstrapPeer describes another sentinel during bootstrap.
 type BootstrapPeer struct {
-	ID              string
-	Server          string // server ID; "" if it has never replied
-	Fresh           bool   // it replied recently
-	Mutual          bool   // Fresh, and it also reaches this sentinel
+	ID     string
+	Server string // server ID; "" if it has never replied
+	Fresh  bool   // it replied recently
+	// Mutual is set if the peer replied recently and reports that it reaches this sentinel too.
+	Mutual          bool
 	UnresponsiveFor time.Duration
 	Cluster         string  // "" if it is in no cluster
 	Promise         Promise // whose cluster the peer will join; a candidate names itself
@@ -121,7 +124,9 @@ func (s *BootstrapStep) updatePromise(v BootstrapView) {
 	best := v.candidate()
 	switch {
 	case s.Promise.Candidate == v.Server:
-		if best != nil { // withdraw in favor of a lower ID, which voids the promises received
+		// Let the peer with the lower ID bootstrap the cluster. This voids other sentinels' promises to
+		// join ours.
+		if best != nil {
 			s.Promise = best.Promise
 		}
 	case s.Promise.Candidate != "" && !v.promiseExpired(s.Promise):
@@ -147,8 +152,8 @@ func (v BootstrapView) candidate() *BootstrapPeer {
 	return nil
 }
 
-// promiseExpired reports whether a promise is void because its candidate withdrew, started a new round
-// or is unresponsive.
+// promiseExpired reports whether a promise to join a candidate's cluster is void, because the candidate
+// withdrew, started a new bootstrap round or is unresponsive.
 func (v BootstrapView) promiseExpired(given Promise) bool {
 	for _, p := range v.Peers {
 		if p.Server != given.Candidate {

@@ -11,8 +11,8 @@ import (
 // Reason says why a sentinel leaves its cluster.
 type Reason string
 
-// Reasons to leave. Loss of contact alone is not one, because the other members may still have a
-// quorum.
+// Reasons for a sentinel to leave its Raft cluster. Losing contact with the other members is not
+// enough, because they may still have a quorum.
 const (
 	Diverged   Reason = "it has applied entries that the other sentinels have lost"
 	Superseded Reason = "an operator's takeover superseded the cluster"
@@ -41,8 +41,9 @@ func (v View) reasonToLeave() Reason {
 	return ""
 }
 
-// diverged reports whether the locally applied entries were truncated or conflict with at least half of
-// the voters. This can happen only after a sentinel has voted with a rolled-back disk.
+// diverged reports whether Raft entries that this sentinel has applied were truncated, or conflict with
+// those applied by at least half of the voters. This can happen only after a sentinel has voted with a
+// disk restored to an older state.
 func (v View) diverged() bool {
 	conflicts := v.countVoters(func(m Member) bool {
 		p := v.memberPeer(m.Server)
@@ -75,8 +76,8 @@ func (v View) outrankedBy(p Peer) bool {
 	case ours.HasLeader:
 		return rank(theirs, ours) > 0
 	}
-	// Our cluster may still be working behind a partition, so leave it only for a cluster with at least
-	// as many live voters as a majority of ours.
+	// Our cluster may still be working behind a partition. Leave it only if the other cluster has
+	// enough responsive voters to equal a majority of our voters.
 	return v.Leaderless > leaderlessTimeout && theirs.Live >= max(minVoters, majority(ours.Voters)) && !v.configMayBeStale()
 }
 
@@ -94,8 +95,8 @@ func (v View) withMaxLiveVoters() Cluster {
 	return c
 }
 
-// rank is a total order of clusters; it is positive if a wins. Older versions order clusters with a single
-// voter in the same way.
+// rank compares two competing sentinel clusters and is positive if a takes precedence. The order is
+// total. For single-voter clusters it matches the order used by older Vedette versions.
 func rank(a, b Cluster) int {
 	return cmp.Or(
 		cmp.Compare(a.Live, b.Live),
@@ -118,8 +119,9 @@ func (v View) stranded() bool {
 		return false
 	}
 	lost := v.countVoters(func(m Member) bool { return m.Replaced })
-	// If exactly half of the voters lost their logs, give up only if all other members respond: an
-	// unresponsive one may know of an added voter, which would make a majority possible.
+	// If exactly half of the voters lost their Raft logs, stop waiting for a leader only if all other
+	// members respond. An unresponsive member may know of an added voter, which would make a majority
+	// possible.
 	accounted := !slices.ContainsFunc(v.Members, func(m Member) bool { return !m.Replaced && !v.responds(m) })
 	return !v.Merged || 2*lost > voters || 2*lost == voters && accounted
 }

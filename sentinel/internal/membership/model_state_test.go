@@ -15,11 +15,15 @@ import (
 
 // sentinel is one process and its disk.
 type sentinel struct {
-	incarnation byte   // incremented for each new server ID
-	replacedAt  byte   // incarnations before this one had another address and myid, so they appear unresponsive rather than replaced
-	cluster     byte   // 0: none
-	log         string // two bytes per entry: the Action and the server ID
-	supersedes  string // one byte per cluster ID
+	incarnation byte // incremented for each new server ID
+	// replacedAt is the incarnation at which the sentinel got a new address and myid. Peers see its
+	// earlier server IDs as unresponsive and cannot tell that they are gone.
+	replacedAt byte
+	cluster    byte   // 0: none
+	log        string // two bytes per entry: the Action and the server ID
+	// supersedes holds the IDs, one byte each, of the clusters that an operator replaced with this
+	// sentinel's.
+	supersedes string
 }
 
 // modelState is one state of the model.
@@ -182,7 +186,8 @@ func (w *modelState) replicate(leader int) {
 	}
 }
 
-// bootstrap lets the sentinels that i reaches form a cluster. In the worst case they know of no others.
+// bootstrap lets the sentinels reachable from sentinel i form a cluster. It models the worst case, in
+// which they know of no other sentinels.
 func (w *modelState) bootstrap(i int, handshakes []Peer) {
 	own, founders := Promise{w.server(i), 1}, uint8(1)<<i
 	v := BootstrapView{Self: own.Candidate, Server: own.Candidate, Promise: own, Quorum: 2}
@@ -197,8 +202,8 @@ func (w *modelState) bootstrap(i int, handshakes []Peer) {
 	}
 }
 
-// compact normalizes fully replicated logs to shrink the state space. Only a rollback could observe the
-// lost entry order.
+// compact rewrites fully replicated logs in a canonical order, to shrink the state space. The original
+// order of the entries would matter only to a disk rollback.
 func (w *modelState) compact() {
 	before := w.nodes
 	for i, n := range before {

@@ -136,7 +136,9 @@ func (w modelState) violation(moves []transition) string {
 	case !w.undetectableLoss || w.minorityDamaged() && !w.partitioned:
 		return "the sentinels do not converge on one cluster"
 	}
-	return "" // requires an operator's takeover; see explore
+	// This is not a violation: an operator must force a new cluster here, and explore checks that doing
+	// so works.
+	return ""
 }
 
 // explore visits every state reachable with at most the given number of faults.

@@ -30,8 +30,9 @@ func (v View) reconfigure() (steps []Step) {
 		}
 	}
 	for _, p := range v.Peers {
-		// If p's Raft log conflicts with ours, ours may be the one that was rolled back. Do not admit p
-		// then if it has a leader or over twice our voters.
+		// If p's Raft log conflicts with ours, either log may have been restored from an old disk.
+		// Suspect ours, and do not admit p, if p has a leader or reports more than twice as many voters
+		// as we have.
 		suspect := p.Conflicts && (p.Cluster.HasLeader || 2*v.Cluster.Voters < p.Cluster.Voters)
 		eligible := p.Cluster.ID == "" || p.Cluster.ID == v.Cluster.ID && !suspect
 		if eligible && p.Admissible && !v.isMember(p.Server) {

@@ -38,13 +38,15 @@ type View struct {
 
 // Cluster describes a cluster as one of its members sees it. The zero value is no cluster.
 type Cluster struct {
-	ID         string
-	Ready      bool // it has reached the number of voters required at bootstrap
-	Decided    bool // it has committed a failover
-	HasLeader  bool
-	Voters     int
-	Live       int      // number of responsive voters
-	Supersedes []string // clusters that this one replaced in an operator's takeover
+	ID        string
+	Ready     bool // it has reached the number of voters required at bootstrap
+	Decided   bool // it has committed a failover
+	HasLeader bool
+	Voters    int
+	Live      int // number of responsive voters
+	// Supersedes lists the IDs of the clusters that an operator declared lost and replaced with this
+	// one.
+	Supersedes []string
 }
 
 // Position identifies an entry of a Raft log.
@@ -72,9 +74,11 @@ type Peer struct {
 	Server  string
 	Cluster Cluster
 	Last    Position
-	// Legacy is set for a version that reports neither Last, nor Cluster.HasLeader and Cluster.Live.
-	Legacy      bool
-	Admissible  bool // it has the cluster-secret and supports the required feature level
+	// Legacy is set if the peer runs an older Vedette version that does not report the fields Last,
+	// Cluster.HasLeader and Cluster.Live.
+	Legacy bool
+	// Admissible is set if the peer has the cluster-secret and supports the Raft log format in use.
+	Admissible  bool
 	Replicates  bool // it has applied entries of its cluster
 	SameMasters bool // it monitors all of our masters
 	Conflicts   bool // its applied entries conflict with the local ones
