@@ -11,9 +11,13 @@ import (
 
 // activity tracks recent commits, so that non-urgent disk writes can avoid delaying a failover.
 type activity struct {
-	decision   uint64    // index of the last commit other than an offset update (failover.Progress)
+	// decision is the Raft index of the last committed command, not counting those that only record
+	// replication offsets (failover.Progress).
+	decision   uint64
 	progressAt time.Time // when replication offsets (failover.Progress) were last committed
-	stepAt     time.Time // time of the last failover step; zero once the failover has switched or aborted
+	// stepAt is when a failover last committed a step. It is zero once the failover has switched
+	// masters or aborted.
+	stepAt time.Time
 }
 
 func (q *Quorum) recordActivity(c Commit) {
@@ -56,9 +60,9 @@ func (q *Quorum) YieldToFailover(ctx context.Context) {
 
 var errClaimed = errors.New("the failover is already claimed")
 
-// admitClaim rejects a sentinel's request to run an automatic failover (a claim) if another claim has
-// already won, because appending it to the Raft log would delay the winner. All other entries are
-// admitted. Call release once the proposal completes.
+// admitClaim filters proposals before they reach the Raft log. It rejects a sentinel's request to run
+// an automatic failover if another sentinel has already won that right, because the extra write would
+// delay the winner. All other entries are admitted. Call release once the proposal completes.
 func (q *Quorum) admitClaim(ctx context.Context, entry []byte) (release func(), err error) {
 	c, _ := failover.DecodeCommand(entry)
 	claim, ok := c.Body.(failover.Claim)

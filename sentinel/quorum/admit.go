@@ -118,8 +118,8 @@ func (q *Quorum) probeMembers(ctx context.Context, node *raftNode) {
 	}
 }
 
-// reinstate resolves a duplicate myid in favor of the Raft member that sent handshake g. The server
-// that p described so far is recorded as the duplicate.
+// reinstate handles two sentinels that use the same myid. It makes p describe the one that is a Raft
+// member and sent handshake g, and records the other as the duplicate.
 func (q *Quorum) reinstate(p *peer, g handshake, addr string) {
 	q.mu.Lock()
 	p.duplicateID, p.handshake, p.addr = p.handshake.Server, g, addr

@@ -81,12 +81,12 @@ func (q *Quorum) Dialer(dial client.DialFunc) client.DialFunc {
 	}
 }
 
-// allowsUnauthenticated reports whether an unauthenticated peer at addr may receive this sentinel's
-// password and be counted as a Redis Sentinel. Hello messages are still unsigned while a secret is
-// rolled out, so an address known only from them does not qualify.
+// allowsUnauthenticated reports whether a peer at addr that has not proved the cluster-secret may
+// receive this sentinel's password and be counted as a Redis Sentinel. An address known only from hello
+// messages does not qualify: while a secret is rolled out, those are unsigned and could be forged.
 func (q *Quorum) allowsUnauthenticated(addr string) bool {
-	// There is no password to leak, and until the cluster is ready, Redis Sentinels must still be
-	// discovered.
+	// Allow any peer if this sentinel has no password to leak and its cluster is still bootstrapping,
+	// because bootstrap must discover Redis Sentinels too.
 	harmless := q.cfg.Options().Password == "" && !q.readMeta().Ready
 	q.mu.Lock()
 	defer q.mu.Unlock()

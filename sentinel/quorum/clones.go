@@ -16,7 +16,8 @@ type peerProcess struct {
 	bootID    string
 	server    string // latest Raft server ID that the process announced
 	firstSeen time.Time
-	// Times of the last two handshakes. One handshake from a dead process may arrive late, but not two.
+	// Times of the last two handshakes. Both are needed to show that the process is alive, because one
+	// handshake may arrive after it has died, but not two.
 	lastSeen, previouslySeen time.Time
 }
 
@@ -32,7 +33,8 @@ var errCloned = errors.New("this host is a clone: another sentinel has the same 
 // caller holds mu.
 func (q *Quorum) isClone(p *peer, g handshake) bool {
 	if g.Boot == "" {
-		return false // older versions send no boot ID
+		// Older Vedette versions send no per-process ID, so their clones cannot be detected.
+		return false
 	}
 	now := time.Now()
 	i := p.processIndex(g)
@@ -57,8 +59,9 @@ func (p *peer) processIndex(g handshake) int {
 	return slices.IndexFunc(p.processes, func(l peerProcess) bool { return l.bootID == g.Boot })
 }
 
-// olderLiveProcess returns a process that predates p.processes[i] and kept sending handshakes well
-// after that process appeared, or nil. The caller holds mu.
+// olderLiveProcess looks for evidence that p.processes[i] is a clone. It returns an older process with
+// the same myid that kept sending handshakes well after p.processes[i] appeared, or nil. The caller
+// holds mu.
 func (q *Quorum) olderLiveProcess(p *peer, i int) *peerProcess {
 	for k := range p.processes[:i] {
 		if l := &p.processes[k]; time.Since(l.lastSeen) < processExpiry && l.previouslySeen.Sub(p.processes[i].firstSeen) >= 2*q.cfg.HelloPeriod {

@@ -51,9 +51,9 @@ func fileEdits(before, now [][]string, file *failover.Agreed, at time.Time) []fa
 	return cs
 }
 
-// changedInTemplate keeps only the setting edits that also differ between the old and new config
-// template. A container that always starts from the same template must not undo SENTINEL SET for all
-// sentinels.
+// changedInTemplate keeps only the setting edits that also differ between the old and new template. The
+// template is sentinel.conf as deployed, before the sentinel rewrites it. A container that always
+// starts from the same template must not undo SENTINEL SET for all sentinels.
 func changedInTemplate(edits []failover.Command, before, now [][]string) []failover.Command {
 	old, current := byMaster(before), byMaster(now)
 	return slices.DeleteFunc(edits, func(c failover.Command) bool {
@@ -146,8 +146,9 @@ func resetEdit(d []string) failover.Edit {
 	return failover.Edit{Option: d[0], Values: []string{""}}
 }
 
-// newerInFile returns Adopt commands for masters whose config epoch is higher in the file than in the
-// known state. This happens if Redis Sentinel used the file in the meantime.
+// newerInFile returns commands that adopt a master from sentinel.conf if its config epoch is higher
+// there than in the known state. This happens if Redis Sentinel ran with the file while this sentinel
+// was stopped.
 func newerInFile(file, known *failover.Agreed, at time.Time) []failover.Command {
 	var cs []failover.Command
 	for i := range file.Masters {

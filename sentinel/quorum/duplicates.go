@@ -9,12 +9,12 @@ type duplicate struct {
 	at   time.Time
 }
 
-// duplicateTTL is how long a duplicate is remembered. It exceeds the handshake interval of a sentinel
-// that was not admitted.
+// duplicateTTL is how long a second sentinel with an already known myid is remembered. It exceeds that
+// sentinel's handshake interval, so the record lasts while it runs.
 const duplicateTTL = time.Minute
 
-// recordDuplicateLocked records a duplicate of the local myid or a peer's, so the map is bounded by the
-// number of peers. The caller holds mu.
+// recordDuplicateLocked records that a second sentinel, at addr, uses the myid id. Only the local myid
+// and those of known peers are recorded, which bounds memory. The caller holds mu.
 func (q *Quorum) recordDuplicateLocked(id, addr string) {
 	if q.duplicates == nil {
 		q.duplicates = map[string]duplicate{}

@@ -39,12 +39,13 @@ func (q *Quorum) findEdits() []failover.Command {
 	return edits
 }
 
-// Asked returns, by master name, the sentinel.conf settings that are left to the failover state
-// machine. See [failover.Asked].
+// Asked returns, by master name, the sentinel.conf settings that the failover state machine applies
+// instead of this package, such as those of no-loss mode. See [failover.Asked].
 func (q *Quorum) Asked() map[string]failover.Asked { return q.asked }
 
-// requestedSettings returns the file's no-loss settings. On the first read of a file it returns all
-// replicated settings, because the cluster may already have other values.
+// requestedSettings returns the sentinel.conf settings for the failover state machine to apply.
+// Normally these are the settings of no-loss mode. On the first read of a file they are all replicated
+// settings, because the cluster may already have other values.
 func requestedSettings(lines [][]string, first bool) map[string]failover.Asked {
 	asked := map[string]failover.Asked{}
 	set := byMaster(lines)
@@ -157,8 +158,9 @@ func (q *Quorum) markFileApplied(now [][]string) error {
 		if !q.cfg.Acquainted {
 			m.Template = now
 		} else if m.Template == nil {
-			// Keep only the monitor lines as the template, because any setting in a rewritten file may come
-			// from SENTINEL SET.
+			// Template should hold the file as the operator wrote it, but a sentinel has already
+			// rewritten this file. Keep only the monitor lines, because any setting may come from
+			// SENTINEL SET.
 			m.Template = slices.DeleteFunc(slices.Clone(now), func(d []string) bool { return d[0] != "monitor" })
 		}
 		switch {
@@ -180,7 +182,8 @@ func (q *Quorum) SaveDirectives(lines [][]string) error {
 		if sameLines(m.LastRead, lines) {
 			return
 		}
-		// If ReadBefore is already set, the previous rewrite failed, so it still describes the file.
+		// ReadBefore holds the file's directives from before a rewrite. If it is already set, the
+		// previous rewrite failed and the file still has those directives.
 		if m.ReadBefore == nil {
 			if m.ReadBefore = m.LastRead; m.ReadBefore == nil {
 				m.ReadBefore = DirectivesOf(q.cfg.Initial)
@@ -196,8 +199,8 @@ func (q *Quorum) FileWritten() error {
 	return q.updateDirectives(func(m *storeMeta) { m.ReadBefore = nil })
 }
 
-// updateDirectives applies edit to LastRead, ReadBefore and Template, and persists them if they
-// changed.
+// updateDirectives applies edit to the store's records of sentinel.conf (LastRead, ReadBefore and
+// Template), and persists them if they changed.
 func (q *Quorum) updateDirectives(edit func(m *storeMeta)) error {
 	if !q.lockStore() {
 		return ErrStopping

@@ -22,14 +22,17 @@ type election struct {
 	mu sync.Mutex // guards the fields below and Raft's ReloadableConfig
 	// The leader's process has probably exited: its heartbeats stopped and a peer closed a connection.
 	leaderGone  bool
-	checkLeader bool   // requests an immediate heartbeat timeout check
-	starting    int    // recently granted pre-votes; the candidate may be about to persist its term
-	outstanding int    // RequestVote RPCs in flight
-	denied      bool   // a vote was denied in term
-	term        uint64 // term of this server's last campaign
-	campaigns   int    // campaigns since a leader was last known
-	roundTrip   time.Duration
-	rivals      map[string]time.Time // time of each other candidate's last pre-vote request, by server ID
+	checkLeader bool // requests an immediate heartbeat timeout check
+	// starting counts the pre-votes that this server has just received. While it is positive, the
+	// server may be writing its new term to disk, so the election timeout is suspended.
+	starting    int
+	outstanding int // RequestVote RPCs in flight
+	// denied is set if a peer denied this server its vote in the last campaign.
+	denied    bool
+	term      uint64 // term of this server's last campaign
+	campaigns int    // campaigns since a leader was last known
+	roundTrip time.Duration
+	rivals    map[string]time.Time // time of each other candidate's last pre-vote request, by server ID
 }
 
 // timeout returns the election timeout for the current phase of a campaign.
@@ -134,7 +137,9 @@ func (n *raftNode) leaderChanged() {
 func (n *raftNode) updateCampaignRank() {
 	leader := n.leader()
 	if leader == "" {
-		return // the failed leader is no longer known; keep the previous rank
+		// Raft no longer knows the failed leader, so keep this server's previous position in the
+		// campaign order.
+		return
 	}
 	rank := 0
 	for _, m := range n.configuration() {
@@ -162,9 +167,9 @@ func (n *raftNode) checkLeaderTimeout(hangUp time.Time) time.Duration {
 	return n.t.timing.scaled(leaderLease)
 }
 
-// RequestPreVote delays the request by this server's rank, because followers that time out
-// simultaneously would split the vote. Servers with slow disks go last. A denied request is retried,
-// since the peer's own heartbeat timeout may be about to expire.
+// RequestPreVote delays the request according to this server's position among the voters, because
+// followers that campaign simultaneously would split the vote. Servers with slow disks go last. A
+// denied request is retried, since the peer's own heartbeat timeout may be about to expire.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	slowness := min(t.timing.writes.latency(), electionTimeout/4).Truncate(electionTimeout / 4)
@@ -187,8 +192,8 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	}
 }
 
-// suspendTimeout keeps the candidate's own writes, which follow the deciding pre-vote, from
-// counting against its election timeout.
+// suspendTimeout pauses the election timeout after a pre-vote is granted. A candidate that wins the
+// pre-vote writes its term and vote to disk, and that time must not count against the election.
 func (t *raftTransport) suspendTimeout(roundTrip time.Duration) {
 	t.updateTimeouts(func(e *election) { e.starting, e.roundTrip = e.starting+1, min(roundTrip, t.timing.scaled(rpcTimeout)) })
 	time.AfterFunc(campaignStagger, func() { t.updateTimeouts(func(e *election) { e.starting-- }) })
@@ -232,8 +237,8 @@ func (t *raftTransport) rivalCampaigns(req *raft.RequestPreVoteRequest) bool {
 	return false
 }
 
-// RequestVote repeats a request that timed out: the voter may still be writing, and a new term
-// would make it start over.
+// RequestVote repeats a request that timed out. The voter may still be writing its vote to disk, and a
+// new term would force it to write again.
 func (t *raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	var deadline time.Time
@@ -260,7 +265,8 @@ func (t *raftTransport) campaigning(term uint64) bool {
 	return r != nil && r.State() == raft.Candidate && r.CurrentTerm() == term
 }
 
-// isTimeout also looks into errors of the library's decoder, which have no Unwrap method.
+// isTimeout reports whether err is a timeout. It also looks inside the errors of hashicorp/raft's
+// decoder, which have no Unwrap method.
 func isTimeout(err error) bool {
 	if wrapper, ok := err.(interface{ Cause() error }); ok {
 		err = wrapper.Cause()

@@ -65,7 +65,8 @@ type handshake struct {
 	Dropped []string `json:"dropped,omitempty"`
 	// Store is the kind of fault in the sender's Raft store, if any. See [StoreTrouble].
 	Store string `json:"store,omitempty"`
-	// Level is the highest feature level that the sender supports. See [currentLevel].
+	// Level is the newest version of the Raft log format (feature level) that the sender supports. See
+	// [currentLevel].
 	Level int `json:"level,omitempty"`
 	// Clock is the sender's wall-clock time in Unix milliseconds.
 	Clock int64 `json:"clock,omitempty"`
@@ -74,7 +75,8 @@ type handshake struct {
 
 	// Boot is a random ID of the sender's process.
 	Boot string `json:"boot,omitempty"`
-	// Copy, in a reply, is the requester's server ID if the requester is a clone. See clones.go.
+	// Copy is set in a reply to tell the requester that it runs on a clone of another sentinel's Raft
+	// store. It holds the server ID that the two share. See clones.go.
 	Copy string `json:"copy,omitempty"`
 
 	key string // fingerprint of the key that authenticated the connection
@@ -105,7 +107,9 @@ type joinReply struct {
 	Greeting handshake         `json:"greeting"`
 	Epoch    uint64            `json:"epoch,omitempty"`
 	Masters  []failover.Master `json:"masters,omitempty"`
-	Survivor bool              `json:"survivor,omitempty"` // the state comes from a previous cluster
+	// Survivor is set if the state comes from a Raft cluster that the sentinel has left, rather than
+	// from sentinel.conf.
+	Survivor bool `json:"survivor,omitempty"`
 }
 
 var errBadHandshake = errors.New("malformed handshake")

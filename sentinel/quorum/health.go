@@ -33,8 +33,10 @@ func (q *Quorum) StoreHealth() StoreHealth {
 }
 
 const (
-	slowWrite  = 200 * time.Millisecond // one write includes two fsyncs
-	slowExpiry = time.Hour              // old samples expire, since an idle sentinel collects no new ones
+	slowWrite = 200 * time.Millisecond // one write includes two fsyncs
+	// slowExpiry is how long a slow write is remembered. An idle sentinel makes no new writes that
+	// would replace it.
+	slowExpiry = time.Hour
 )
 
 // SlowWrites returns the shortest of the last three writes if all were slow, and otherwise 0.

@@ -38,8 +38,9 @@ type history struct {
 	recent []checkpoint // one for each command, without gaps, oldest first
 }
 
-// record notes the state after a command, or after a snapshot was restored. The digest covers the IDs of
-// the last commands, which every version keeps in its snapshots.
+// record adds a checkpoint of the state, for comparison with peers, after a command is applied or a
+// snapshot restored. Its digest covers the IDs of the most recent commands, which every Vedette version
+// keeps in its snapshots.
 func (h *history) record(a *failover.Agreed, restored bool) {
 	digest := fnv.New64a()
 	for i := range a.Answers {
@@ -63,8 +64,8 @@ func (h *history) last() checkpoint {
 	return h.recent[len(h.recent)-1]
 }
 
-// conflicts reports whether a peer's checkpoint is within the retained index range but matches no local
-// checkpoint.
+// conflicts reports whether a peer has applied different commands than this sentinel: its checkpoint c
+// is within the retained index range but matches no local checkpoint.
 func (h *history) conflicts(c checkpoint) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -86,9 +87,10 @@ func (l truncationDetector) DeleteRange(from, to uint64) error {
 	return l.LogStore.DeleteRange(from, to)
 }
 
-// leaderCheck returns a function that checks the reply to a subsequent handshake: the leader's log must
-// contain every entry committed so far. This detects lost entries that are compacted locally, which
-// truncationDetector cannot see.
+// leaderCheck notes the current commit index and returns a function to call with the reply to a later
+// handshake. If the reply shows that the leader's Raft log ends before that index, the function records
+// that committed entries were lost. Unlike truncationDetector, this also works for entries that were
+// compacted locally.
 func (q *Quorum) leaderCheck() func(handshake) {
 	node, state := q.cluster()
 	if node == nil {

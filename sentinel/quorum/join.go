@@ -35,7 +35,8 @@ func (q *Quorum) resume() error {
 	}
 	defer q.unlockStore()
 	if node, _ := q.cluster(); node != nil {
-		return nil // a JOIN already started Raft: the port may open before Run
+		// Raft is already running, because a peer's SENTINEL RAFT JOIN can arrive before Run is called.
+		return nil
 	}
 	if err := q.cfg.Store.checkReplayable(); err != nil {
 		return q.discardLog(err)

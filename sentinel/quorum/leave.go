@@ -15,7 +15,8 @@ func (q *Quorum) leave(reason membership.Reason) error {
 	defer q.unlockStore()
 	q.log.Warn().Str("cluster", q.readMeta().Cluster).Str("why", string(reason)).Msg("this sentinel leaves its cluster")
 	if err := q.depart(departure{reason: reason}); err != nil {
-		return fmt.Errorf("leave a cluster: %v", err) // partially done; the next start completes it
+		// The sentinel has only partly left its cluster. It finishes leaving at its next start.
+		return fmt.Errorf("leave a cluster: %v", err)
 	}
 	return nil
 }

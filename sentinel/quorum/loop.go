@@ -76,9 +76,9 @@ func (q *Quorum) tick(ctx context.Context) error {
 	return err
 }
 
-// progressSaveDelay is how long the Raft log must be idle before the local state is saved only for
-// Progress entries, which record replication offsets. Those entries stop when a master dies, so an
-// earlier save would delay its failover.
+// progressSaveDelay is how long the Raft log must be idle before the state is saved locally, if only
+// replication offsets (failover.Progress) have changed. Offset updates stop when a master dies, so
+// saving as soon as they stop would compete with the failover for the disk.
 const progressSaveDelay = time.Minute
 
 // localSaveDue reports whether to save the local copy of the state now. A new master address is saved
@@ -374,9 +374,9 @@ func (q *Quorum) handleRefusal(p *peer, text string) {
 	p.lastReply = time.Now()
 }
 
-// After a save of the local state, the next one waits saveDelayFactor times its duration, up to
-// maxSaveDelay. The cap keeps a single disk stall from delaying the save of a new master address for
-// long.
+// After the local state is saved, the next save waits saveDelayFactor times as long as that save took,
+// up to maxSaveDelay. The cap keeps a single disk stall from delaying the save of a new master address
+// for long.
 const (
 	saveDelayFactor = 9
 	maxSaveDelay    = 2 * time.Second
@@ -420,7 +420,8 @@ func (q *Quorum) saveLocalStateLocked() {
 	if !bytes.Equal(local, meta.Local) || !maps.Equal(addrs, meta.Peers) {
 		err := q.updateMeta(func(m *storeMeta) error { m.Local, m.Peers = local, addrs; return nil })
 		if err != nil {
-			q.log.Debug().Err(err).Msg("cannot save the replicated state") // the event loop reports store faults once
+			// Log at debug level only, because the event loop already reports faults of the Raft store.
+			q.log.Debug().Err(err).Msg("cannot save the replicated state")
 			return
 		}
 	}

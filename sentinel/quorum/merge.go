@@ -35,8 +35,8 @@ func newJoinReply(local *failover.Agreed) joinReply {
 	return joinReply{Epoch: local.Epoch, Masters: local.Masters, Survivor: local.Origin != nil}
 }
 
-// merge commits the local state from before this sentinel joined. Afterward only the Raft log is
-// authoritative. Concurrent proposals block on storeLock.
+// merge commits to the Raft log the state that this sentinel had before it joined the cluster.
+// Afterward only the Raft log is authoritative. Concurrent proposals block on storeLock.
 func (q *Quorum) merge(ctx context.Context, state *replicatedState) error {
 	if !q.lockStore() {
 		return ErrStopping
@@ -88,8 +88,8 @@ func (q *Quorum) serversContradict(ctx context.Context, name string, agreed, inF
 	return true
 }
 
-// awaitsHandshakes reports whether Raft has just started and a member has yet to announce its feature
-// level.
+// awaitsHandshakes reports whether Raft has just started and a member has yet to announce which version
+// of the Raft log format it supports.
 func (q *Quorum) awaitsHandshakes() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -97,8 +97,8 @@ func (q *Quorum) awaitsHandshakes() bool {
 }
 
 // compact takes a snapshot and deletes the first Raft log entry, so that new members begin with the
-// snapshot. Versions below feature level levelInherit cannot apply that level's commands, but they can
-// read the resulting state. So they can still join, and a downgrade still works.
+// snapshot. Older Vedette versions cannot apply the commands added in log format levelInherit, but can
+// read a snapshot of the resulting state. So they can still join, and a downgrade still works.
 func (q *Quorum) compact(node *raftNode, state *replicatedState) error {
 	index := state.uncompacted.Load()
 	if err := node.awaitFuture(func() raft.Future { return node.r.Snapshot() }); err != nil {
@@ -109,7 +109,8 @@ func (q *Quorum) compact(node *raftNode, state *replicatedState) error {
 	}
 	defer q.unlockStore()
 	if current, _ := q.cluster(); current != node {
-		return errStateChanged // the store now holds another Raft log
+		// This sentinel has left the cluster in the meantime, and its Raft log was replaced.
+		return errStateChanged
 	}
 	if err := node.logs.DeleteRange(1, 1); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 // therefore returns to its default only when the files of a majority of the sentinels lack it. The same
 // rule applies to a missing monitor line.
 
-// omission is a setting that was removed from the sentinel.conf template.
+// omission is a setting whose line has disappeared from the sentinel.conf that the operator deploys.
 type omission struct {
 	line  []string // the removed directive, in the format of DirectivesOf
 	reset failover.Command

@@ -60,9 +60,10 @@ func (q *Quorum) handle(ctx context.Context, key string, args [][]byte) ([]byte,
 	return nil, errors.New("unknown subcommand or wrong number of arguments for 'sentinel|raft' command")
 }
 
-// isAuthorized reports whether sub is allowed on a connection authenticated with key. Requests carry
-// their own HMAC under the cluster key, except JOIN, which delivers that key and is therefore checked
-// more strictly.
+// isAuthorized reports whether subcommand sub is allowed on a connection. key identifies the
+// cluster-secret that authenticated the connection, or is "". JOIN is checked more strictly than the
+// other requests: they are signed with a separate key that the members share, whereas JOIN delivers
+// that key.
 func (q *Quorum) isAuthorized(key, sub string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -174,11 +175,12 @@ type peer struct {
 	id   string
 	addr string // last announced address; "" if another sentinel took it over
 	// altAddr is a new address that the peer announced while addr still responded. It is tried once.
-	altAddr         string
-	kind            PeerKind
-	refusal         string        // its error reply to the last handshake, if any
-	handshake       handshake     // last one received; Version is 0 if none
-	discoveredAt    time.Time     // zero if it was loaded from the store
+	altAddr   string
+	kind      PeerKind
+	refusal   string    // its error reply to the last handshake, if any
+	handshake handshake // last one received; Version is 0 if none
+	// discoveredAt is zero if the peer was loaded from the Raft store at startup.
+	discoveredAt    time.Time
 	lastReply       time.Time     // when it last replied to a handshake
 	lastMessage     time.Time     // when its last handshake arrived, as a request or a reply
 	authenticatedAt time.Time     // when it last authenticated with a cluster-secret
@@ -189,7 +191,9 @@ type peer struct {
 	nextHandshake   time.Time     // zero means immediately
 	inFlight        bool          // a handshake is in progress
 	member          bool          // it has been seen in the Raft configuration
-	tooOld          bool          // its version is too old to join; see tooOldLocked
+	// tooOld is set if the peer's Vedette version cannot read the cluster's Raft log, so it cannot
+	// join; see tooOldLocked.
+	tooOld bool
 
 	announced   bool          // listed in sentinel.conf or in a hello message for a monitored master
 	clockOffset time.Duration // how far its clock is ahead of the local one
@@ -226,7 +230,8 @@ func (q *Quorum) SawSentinel(id, addr string) {
 		return
 	}
 	if q.repliedRecently(p) {
-		p.altAddr = addr // either it moved or its myid is duplicated; probe the new address
+		// Either the peer moved or a second sentinel uses its myid. Probe the new address to find out.
+		p.altAddr = addr
 	} else {
 		q.setPeerAddr(p, addr)
 	}
@@ -369,7 +374,7 @@ func (q *Quorum) applyHandshake(g handshake, fromReply bool) {
 	p.kind, p.handshake, p.lastMessage, p.refusal = PeerOurs, g, now, ""
 	if g.Clock == 0 { // older versions do not send their time
 		p.clockOffset = 0
-	} else if fromReply { // a request may have been delayed by a partition
+	} else if fromReply { // only replies are timely: a partition may have delayed a request
 		p.clockOffset = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
 	}
 	if g.key != "" {

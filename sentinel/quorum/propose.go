@@ -17,8 +17,9 @@ import (
 const proposeRetryDelay = 20 * time.Millisecond
 
 // Propose commits c to the replicated state and returns the result of applying it. It assigns c an ID
-// if it has none. It fails with ErrNoQuorum within two seconds plus Slack, or with ctx's error. The
-// goroutine that reads Commits must not call it.
+// if it has none. It fails with ErrNoQuorum within two seconds plus [Quorum.Slack], or with ctx's
+// error. The goroutine that reads Commits must not call it, because applying c may block until that
+// channel is drained.
 func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Result, error) {
 	q.stamp(&c)
 	ctx, cancel := q.proposalContext(ctx)
@@ -58,7 +59,7 @@ func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results
 	return results, nil
 }
 
-// stamp fills in c's ID and proposer, and converts its timestamp to cluster time.
+// stamp fills in c's ID and proposer, and converts its timestamp to the median clock of the sentinels.
 func (q *Quorum) stamp(c *failover.Command) {
 	if c.ID == "" {
 		c.ID = q.random(12)

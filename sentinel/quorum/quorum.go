@@ -84,20 +84,22 @@ type Config struct {
 // Until a cluster exists, Propose applies commands to a durable local state, which is later merged into
 // the replicated state.
 type Quorum struct {
-	cfg             Config
-	log             zerolog.Logger
-	commits         chan Commit   // never closed
-	changed         chan struct{} // signaled when Status may have changed
-	wake            chan struct{} // wakes the membership loop
-	takeovers       chan chan error
-	done            chan struct{} // closed when Run ends; stops proposals and commit delivery
-	storeLock       chan struct{} // semaphore that serializes changes to the store and the Raft node
-	pool            connPool
-	started         time.Time
-	diskSpace       diskSpace
-	tasks           sync.WaitGroup // goroutines of Run, HandleCommand and Propose
-	claims          sync.Map       // master name to a channel that is closed when its pending failover claim completes
-	lastReadAtStart [][]string     // sentinel.conf directives recorded before this start
+	cfg       Config
+	log       zerolog.Logger
+	commits   chan Commit   // never closed
+	changed   chan struct{} // signaled when Status may have changed
+	wake      chan struct{} // wakes the membership loop
+	takeovers chan chan error
+	done      chan struct{} // closed when Run ends; stops proposals and commit delivery
+	storeLock chan struct{} // semaphore that serializes changes to the store and the Raft node
+	pool      connPool
+	started   time.Time
+	diskSpace diskSpace
+	tasks     sync.WaitGroup // goroutines of Run, HandleCommand and Propose
+	// claims tracks the requests to run a failover that are being committed. It maps a master name to a
+	// channel that is closed when the proposal completes.
+	claims          sync.Map
+	lastReadAtStart [][]string // sentinel.conf directives recorded before this start
 	// loggedSwitches holds the masters whose address at startup was newer in the Raft log than in the
 	// saved state.
 	loggedSwitches []failover.Master
@@ -123,25 +125,29 @@ type Quorum struct {
 	busy            bool      // a goroutine is running [Quorum.backgroundTasks]
 	pending         bool      // more tasks became due while busy
 	replayIndex     uint64    // index of the last command in the Raft log when node was started
-	// lastDecision is the index of the last commit other than failover.Progress, as of the previous
-	// tick.
-	lastDecision  uint64
-	savedState    *replicatedState // state machine from which meta.Local was last saved
-	savedIndex    uint64           // applied index of savedState when it was saved
-	savedEpochSum uint64           // epochSum of savedState when it was saved
-	nextSave      time.Time        // earliest time of the next save
+	// lastDecision is the Raft index of the last committed command as of the previous tick, and is used
+	// to detect an idle log. Commands that only record replication offsets (failover.Progress) do not
+	// count.
+	lastDecision uint64
+	savedState   *replicatedState // state machine from which meta.Local was last saved
+	savedIndex   uint64           // applied index of savedState when it was saved
+	// savedEpochSum is the sum of all masters' config epochs at the last save. A different sum means
+	// that a master's address has changed.
+	savedEpochSum uint64
+	nextSave      time.Time // earliest time of the next save
 	activity      activity
 	joined        map[string]joinReply
-	// Until probationEnd, newly discovered peers may show that the cluster bootstrapped here has only a
-	// minority of the sentinels.
+	// probationEnd ends a short period after this sentinel bootstraps a cluster. During that period,
+	// newly discovered peers may show that the cluster includes only a minority of the sentinels.
 	probationEnd time.Time
 	lostPeers    lostPeers
 	closed       bool            // no new tasks may start
 	loggedOnce   map[string]bool // keys already passed to logOnce
 
-	keys             []*authKey // accepted keys, the configured one first; copy-on-write
-	keysChangedAt    time.Time
-	peerKeyChangedAt time.Time      // when any peer last announced a different key
+	keys          []*authKey // accepted keys, the configured one first; copy-on-write
+	keysChangedAt time.Time
+	// peerKeyChangedAt is when any peer last announced a change of its cluster-secret.
+	peerKeyChangedAt time.Time
 	priorAddrs       []string       // peer addresses known before the cluster-secret was set
 	rejected         []rejectedPeer // sentinels that recently failed to authenticate
 	duplicates       map[string]duplicate
@@ -283,9 +289,9 @@ func (q *Quorum) MyID() string { return q.cfg.MyID }
 // format of [DirectivesOf]. It returns nil on the first start.
 func (q *Quorum) ReadBefore() [][]string { return q.lastReadAtStart }
 
-// Local returns a copy of the startup state: the last saved state, or else that of sentinel.conf. For a
-// cluster member, Cluster is set even if the saved state predates the cluster. This prevents the
-// sentinel from acting alone before it has replayed the Raft log.
+// Local returns a copy of the startup state: the last saved state, or else that of sentinel.conf. If
+// this sentinel belongs to a cluster, the state's Cluster field is set even if the state was saved
+// before it joined. This prevents the sentinel from acting alone before it has replayed the Raft log.
 func (q *Quorum) Local() *failover.Agreed {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -296,8 +302,8 @@ func (q *Quorum) Local() *failover.Agreed {
 	return a
 }
 
-// LoggedSwitches returns the masters that had a newer address in the Raft log than in Local at the
-// start. The entries may be uncommitted.
+// LoggedSwitches returns the masters whose address at startup was newer in the Raft log than in the
+// saved state ([Quorum.Local]). The Raft entries with those addresses may be uncommitted.
 func (q *Quorum) LoggedSwitches() []failover.Master { return q.loggedSwitches }
 
 // signal does a non-blocking send on c.

@@ -28,14 +28,16 @@ const (
 // raftNode is this sentinel's Raft server. Its methods are safe for concurrent
 // use.
 type raftNode struct {
-	id       string
-	r        *raft.Raft
-	t        *raftTransport
-	stream   *peerStream
-	logs     raft.LogStore
-	stable   raft.StableStore
-	commits  broadcaster   // sends commit notifications; see sendCommit
-	eager    broadcaster   // sends entries during the leader's own write; see sendEagerly
+	id      string
+	r       *raft.Raft
+	t       *raftTransport
+	stream  *peerStream
+	logs    raft.LogStore
+	stable  raft.StableStore
+	commits broadcaster // sends commit notifications; see sendCommit
+	// eager sends new entries to the followers while the leader is still writing them to its own disk;
+	// see sendEagerly.
+	eager    broadcaster
 	shutdown chan struct{} // closed by close; also stops write retries
 
 	watching sync.WaitGroup // for watchLeader, electEarly and forwardRequests
@@ -76,9 +78,9 @@ func openRaft(p raftOptions) (*raftNode, error) {
 		MaxRPCsInFlight:       1, // pipelining would bypass raftTransport.AppendEntries
 		Timeout:               p.timing.scaled(rpcTimeout),
 	})
-	// The cache also avoids reads from a file that was corrupted while open; the library panics if it
-	// cannot read a committed entry. The cache does not wrap errors, so the retry layer must sit below
-	// it.
+	// Cache recent entries. This also avoids reads from a file that was corrupted while open;
+	// hashicorp/raft panics if it cannot read a committed entry. retryingLogStore must sit below the
+	// cache, because the cache's errors cannot be unwrapped.
 	logs, _ := raft.NewLogCache(trailingLogs, retryingLogStore{truncationDetector{p.stores.logs, &p.state.history}, retry}) // fails only for a size of 0
 	n := &raftNode{id: p.id, t: t, stream: p.stream, logs: logs, shutdown: stop, addrOf: p.addrOf,
 		stable: &retryingStableStore{StableStore: p.stores.stable, retry: retry, setVote: p.stores.setVote}}
@@ -111,10 +113,10 @@ func raftConfig(id string, t timing, logger hclog.Logger) *raft.Config {
 	return c
 }
 
-// close stops the Raft server and waits for its goroutines, except those of the library's transport,
-// which exit shortly after. It first waits for outstanding futures, because the library abandons some
-// at shutdown and their callers would block forever. Without a majority this takes as long as the
-// leader lease.
+// close stops the Raft server and waits for its goroutines, except those of hashicorp/raft's transport,
+// which exit shortly after. It first waits for outstanding futures, because hashicorp/raft abandons
+// some at shutdown and their callers would block forever. Without a majority that wait takes as long as
+// the leader lease.
 func (n *raftNode) close() error {
 	n.mu.Lock()
 	n.closing = true
@@ -180,8 +182,8 @@ func (n *raftNode) propose(entry []byte, timeout time.Duration) (index uint64, r
 }
 
 // barrierDelay is how long a configuration change may be pending before a barrier entry is appended.
-// This works around a race in the library: if a new voter stores the change before the leader tracks it
-// as a voter, its acknowledgment counts only with the next entry.
+// This works around a race in hashicorp/raft: if a new voter stores the change before the leader tracks
+// it as a voter, its acknowledgment counts only with the next entry.
 const barrierDelay = 50 * time.Millisecond
 
 // reconfigure commits a configuration change and notifies the followers of the commit.

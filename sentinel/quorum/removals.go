@@ -13,7 +13,7 @@ import (
 // monitoring the master and only reports the missing line in its handshakes. The master is removed once
 // a majority of the files omit it.
 
-// maxDropped limits the length of handshake.Dropped.
+// maxDropped limits how many masters and settings a handshake reports as removed from sentinel.conf.
 const maxDropped = 256
 
 // removedMaster returns the name of the master that c removes, or "".
@@ -44,7 +44,7 @@ func Removals(edits []failover.Command) bool {
 }
 
 // droppedByMajority reports whether a majority of the voters have removed name from their
-// sentinel.conf. For an unformed sentinel the local file suffices.
+// sentinel.conf. If this sentinel is in no cluster yet, its own file suffices.
 func (q *Quorum) droppedByMajority(name string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -65,7 +65,8 @@ func (q *Quorum) droppedByMajority(name string) bool {
 	return 2*dropped > voters
 }
 
-// monitored reports whether the master is in the replicated state. During log replay it returns true.
+// monitored reports whether the master is in the replicated state. While the Raft log is being
+// replayed, that state is incomplete, so it returns true.
 func (q *Quorum) monitored(name string) bool {
 	_, state := q.cluster()
 	if state == nil {
@@ -91,7 +92,8 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 		for _, c := range q.Edits() {
 			name := removedMaster(c)
 			if q.monitored(name) {
-				justStarted := time.Since(q.started) < freshPeriods*q.cfg.HelloPeriod // peers may not have announced their feature level yet
+				// Right after startup, peers may not have announced which Raft log format they support.
+				justStarted := time.Since(q.started) < freshPeriods*q.cfg.HelloPeriod
 				if !q.droppedByMajority(name) || justStarted && !q.allSupport(levelReasons) {
 					continue
 				}
@@ -117,7 +119,8 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 }
 
 // Reason returns reason, for use in a command's Why field, if all members support that field. Otherwise
-// it returns "", because their recorded histories would diverge.
+// it returns "", because older members would ignore the field and record a different history than the
+// rest.
 func (q *Quorum) Reason(reason string) string {
 	if q.allSupport(levelReasons) {
 		return reason
@@ -129,17 +132,22 @@ func (q *Quorum) Reason(reason string) string {
 // member has announced support for its level.
 const (
 	levelReasons = 1 // adds the field failover.Remove.Why
-	levelNoLoss  = 2 // failover.Lead, CopySet, the copy IDs in Select, and no-loss settings
+	// levelNoLoss adds no-loss mode: its settings, the commands failover.Lead and CopySet, and the
+	// dataset IDs in Select.
+	levelNoLoss  = 2
 	levelLeft    = 3 // adds failover.Left, which records writes lost in a failover
 	levelCluster = 4 // failover.ClusterBegin and the other Redis Cluster commands
 	levelGive    = 5 // adds the commands failover.ClusterGive and ClusterLeave
 	levelLineage = 6 // adds the commands failover.Confirm and Progress
-	levelInherit = 7 // the commands of failover.CarriesOver, failover.Discard, and handshake.Last
+	// levelInherit adds the commands for which failover.CarriesOver is true, as well as
+	// failover.Discard and the field handshake.Last.
+	levelInherit = 7
 	currentLevel = levelInherit
 )
 
-// unsupportedReason returns why c cannot be proposed yet, or "" if it can. A command is rejected if
-// some member lacks its feature level and the replicated state does not already require that level.
+// unsupportedReason returns why c cannot be proposed yet, or "" if it can. Each command needs a certain
+// version of the Raft log format (feature level). It is rejected if a member does not support that
+// version, unless the replicated state already requires it.
 func (q *Quorum) unsupportedReason(c failover.Command) string {
 	if _, begins := c.Body.(failover.ClusterBegin); begins && !q.allSupport(levelCluster) {
 		return "the sentinel at " + q.memberBelowLevel(levelCluster) + " cannot supervise a Redis Cluster, or has not responded yet: upgrade all sentinels first"
@@ -164,8 +172,8 @@ func (q *Quorum) unsupportedReason(c failover.Command) string {
 	return "the sentinel at " + q.memberBelowLevel(levelNoLoss) + " does not support no-loss mode, or has not responded yet: upgrade all sentinels first"
 }
 
-// tooOldLocked reports whether p cannot join because the replicated state requires a higher feature
-// level than p supports. The caller holds mu.
+// tooOldLocked reports whether p cannot join because the replicated state requires a newer Raft log
+// format (feature level) than p supports. The caller holds mu.
 func (q *Quorum) tooOldLocked(p *peer) bool {
 	if q.state != nil && q.state.uncompacted.Load() > 0 && p.handshake.Level < levelInherit {
 		// p can join once the entries that it cannot apply are compacted into a snapshot.
@@ -182,11 +190,12 @@ func (q *Quorum) tooOldLocked(p *peer) bool {
 	return true
 }
 
-// allSupport reports whether every member has announced support for the feature level.
+// allSupport reports whether every member has announced support for level, a version of the Raft log
+// format.
 func (q *Quorum) allSupport(level int) bool { return q.memberBelowLevel(level) == "" }
 
-// memberBelowLevel returns the address of a member that has not announced support for the feature
-// level, or "" if all have.
+// memberBelowLevel returns the address of a member that has not announced support for level, a version
+// of the Raft log format. It returns "" if all have.
 func (q *Quorum) memberBelowLevel(level int) string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -218,8 +227,8 @@ func (q *Quorum) memberBelowLevelLocked(level int) string {
 	return ""
 }
 
-// knownBelowLevelLocked reports whether a member has announced a feature level below level. The caller
-// holds mu.
+// knownBelowLevelLocked reports whether a member has announced that it supports only Raft log formats
+// older than level. The caller holds mu.
 func (q *Quorum) knownBelowLevelLocked(level int) bool {
 	return q.node != nil && slices.ContainsFunc(q.node.configuration(), func(m member) bool {
 		p := q.peers[myIDOf(m.ID)]

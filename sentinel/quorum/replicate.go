@@ -8,8 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file contains the AppendEntries RPCs that the leader sends in addition to the library's. Raft
-// permits the leader of a term to send each of them, and their replies never count toward a commit.
+// This file contains the AppendEntries RPCs that the leader sends in addition to those of
+// hashicorp/raft. They are safe: Raft permits the leader of a term to send each of them, and their
+// replies never count toward a commit.
 
 func (n *raftNode) appendRequest(term uint64) *raft.AppendEntriesRequest {
 	addr := n.t.EncodePeer(raft.ServerID(n.id), n.t.LocalAddr())
@@ -24,17 +25,18 @@ func (n *raftNode) send(to member, req *raft.AppendEntriesRequest) (resp raft.Ap
 	return resp, err
 }
 
-// isLeaderInTerm reports whether this server is the leader of term, which the caller read earlier. The
-// check is safe because the library leaves the leader state before it raises the term.
+// isLeaderInTerm reports whether this server is the leader of term, which the caller read earlier.
+// Reading the role and the term separately is safe, because hashicorp/raft leaves the leader state
+// before it raises the term.
 func (n *raftNode) isLeaderInTerm(term uint64) bool { return n.isLeader() && n.term() == term }
 
 func (n *raftNode) otherVoters() []member {
 	return slices.DeleteFunc(n.others(), func(m member) bool { return !m.Voter })
 }
 
-// eagerLogs makes the followers write new entries in parallel with the leader (section 10.2.1 of
-// the Raft dissertation). The library sends them again after its own write, and the followers
-// acknowledge them without writing. If that write fails or the leader crashes, it never leads in
+// eagerLogs makes the followers write new entries in parallel with the leader (section 10.2.1 of the
+// Raft dissertation). hashicorp/raft sends the entries again after the leader's write, and the
+// followers acknowledge them without writing. A leader that crashes or fails that write never leads in
 // the same term again, so no other entry gets the same index and term.
 type eagerLogs struct {
 	raft.LogStore
@@ -91,8 +93,9 @@ func (r *writeRace) followerDone() {
 	}
 }
 
-// lostBy reports whether the leader's disk write has taken more than margin plus twice the time that a
-// majority needed without it. The factor of two allows for a write that was queued behind another one.
+// lostBy reports whether the leader's disk write has taken longer than margin + 2*r.took. r.took is the
+// time until enough followers to form a majority had written the same entries. The factor of two allows
+// for a write that was queued behind another one.
 func (r *writeRace) lostBy(margin time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,7 +117,7 @@ func (t *raftTransport) shouldYieldLeadership() bool {
 // sendCommitRetryDelay is the initial retry delay for a follower that has not stored the entry yet.
 const sendCommitRetryDelay = time.Millisecond
 
-// sendCommit immediately tells the followers that the entry at index is committed; the library would
+// sendCommit immediately tells the followers that the entry at index is committed; hashicorp/raft would
 // wait for commitTimeout. This server must have proposed the entry as the leader of term. The RPC is
 // retried for followers that have not stored the entry yet.
 func (n *raftNode) sendCommit(index, term uint64) {
@@ -130,9 +133,9 @@ func (n *raftNode) sendCommit(index, term uint64) {
 	})
 }
 
-// verify returns nil if a majority accepts a heartbeat sent after the call. VerifyLeader in
-// hashicorp/raft waits for the leader's disk writes, so on a busy, slow disk a sentinel that runs a
-// failover could not renew its lease in time.
+// verify confirms Raft leadership: it returns nil if a majority accepts a heartbeat sent after the
+// call. It replaces hashicorp/raft's VerifyLeader, which waits for the leader's disk writes. On a busy,
+// slow disk that wait would keep a sentinel from renewing its lease on a running failover in time.
 func (n *raftNode) verify() error {
 	term := n.term()
 	if !n.isLeaderInTerm(term) || n.t.shouldYieldLeadership() {

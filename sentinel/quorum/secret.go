@@ -54,12 +54,14 @@ const (
 type authKey struct {
 	stored      string // persisted form: 64 hex digits, certificateKey or ""
 	fingerprint string // public identifier that reveals nothing about the key
-	helloKey    []byte // HMAC key for hello messages; nil, like tls, without a secret
-	tls         *tls.Config
+	// helloKey is the HMAC key for hello messages. It and the tls field are nil if there is no
+	// cluster-secret.
+	helloKey []byte
+	tls      *tls.Config
 }
 
-// deriveKey returns the persisted form of the key for secret. certificates applies only if secret is
-// empty.
+// deriveKey returns the persisted form of the key for secret. If secret is empty, certificates selects
+// authentication with TLS certificates instead of none.
 func deriveKey(secret string, certificates bool) (string, error) {
 	switch {
 	case secret == "" && certificates:
@@ -146,8 +148,8 @@ func (q *Quorum) readKeys() error {
 	return nil
 }
 
-// withKey returns the key list with key at the front. Without any secret it returns nil, as stored by
-// older versions.
+// withKey returns the list of accepted keys with key at the front. If no secret is in use it returns
+// nil, which is what older Vedette versions store.
 func withKey(stored []string, key string) []string {
 	keys := append([]string{key}, slices.DeleteFunc(slices.Clone(stored), func(k string) bool { return k == key })...)
 	if keys = keys[:min(len(keys), maxKeys)]; len(keys) == 1 && key == "" {

@@ -47,12 +47,15 @@ type replicatedState struct {
 	index    atomic.Uint64 // index of the last applied command or configuration
 	formed   atomic.Bool   // agreed.Formed()
 	decided  atomic.Bool   // at least one failover has been committed
-	level    atomic.Int64  // feature level required of members; see currentLevel
+	// level is the version of the Raft log format that members must support; see currentLevel.
+	level    atomic.Int64
 	epochSum atomic.Uint64 // sum of all masters' config epochs; grows with every address change
 	quorum   atomic.Int64  // highest quorum of any master
 
-	history     history
-	uncompacted atomic.Uint64 // index of an entry that requires [Quorum.compact]; 0 if none
+	history history
+	// uncompacted is the index of an entry that older Vedette versions cannot apply, or 0.
+	// [Quorum.compact] must cover it with a snapshot.
+	uncompacted atomic.Uint64
 }
 
 func newReplicatedState(log zerolog.Logger, deliver func(Commit), notify func()) *replicatedState {
@@ -169,7 +172,8 @@ func (r *replicatedState) decode(state []byte) error {
 	return nil
 }
 
-// release delivers the whole state and enables the delivery of all later commits.
+// release ends the catch-up phase, in which commits are withheld from the sentinel's event loop. It
+// delivers the whole state and enables the delivery of all later commits.
 func (r *replicatedState) release(replayed bool) {
 	<-r.applyLock
 	defer func() { r.applyLock <- struct{}{} }()
