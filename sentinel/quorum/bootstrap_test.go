@@ -214,7 +214,9 @@ func TestFounderComesBackLate(t *testing.T) {
 		b.addLatency()
 		b.startAll()
 		b.announceAll()
-		i := -1 // the founder usually has the lowest ID, but another may collect promises first
+		// i is the index of the sentinel that bootstraps the cluster. That is usually the one with the
+		// lowest ID, but the peers may agree to join another one first.
+		i := -1
 		b.await(2*time.Second, "founded", func() bool {
 			i = slices.IndexFunc(b.nodes, func(n *testNode) bool { return n.q.readMeta().Founder == n.id })
 			return i >= 0

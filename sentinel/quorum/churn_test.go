@@ -84,7 +84,9 @@ func TestCrashLoop(t *testing.T) {
 					b.runFor(time.Duration(r.Int64N(int64(4 * time.Second))))
 				}
 				if size == 4 {
-					b.runFor(DefaultCleanupAfter) // an unresponsive fifth voter is kept this long
+					// Wait for the cleanup period, during which an unresponsive fifth voter stays in
+					// the Raft configuration.
+					b.runFor(DefaultCleanupAfter)
 				}
 				b.wantConverged(cluster)
 			})
@@ -154,8 +156,9 @@ func TestMinorityClusterYields(t *testing.T) {
 	})
 }
 
-// A sentinel acknowledges entries, is restored from a disk snapshot, and helps elect a leader that
-// lacks them. If the partitioned sentinel is the old leader, one term has two leaders.
+// A sentinel acknowledges Raft entries, loses them when its disk is restored from a snapshot, and then
+// votes for a peer that missed them during a partition. If that peer is the old leader, one term has
+// two leaders. The cluster must still converge.
 func TestRolledBackVoter(t *testing.T) {
 	for away := range 3 {
 		for _, entries := range [][2]int{{1, 0}, {5, 2}, {2, 5}, {1400, 1}} {
@@ -250,8 +253,8 @@ func (b *testCluster) bootstrapInPartition(some []*testNode) {
 	b.await(10*time.Second, "a second cluster", func() bool { return formed(some...) })
 }
 
-// ForgetAbsent must keep a newly discovered peer. On a single CPU it is always called before the first
-// handshake starts.
+// ForgetAbsent must keep a newly discovered peer. On a single CPU, ForgetAbsent always runs before the
+// first handshake with that peer starts.
 func TestNewPeerIsNotAbsent(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()

@@ -34,7 +34,9 @@ func TestCloneDiscardsRaftLog(t *testing.T) {
 			return b.nodes[0].q.Twins()[first.id] == second.addr() && b.nodes[2].q.Twins()[first.id] == second.addr() &&
 				second.q.Status().Cluster == ""
 		})
-		time.Sleep(processExpiry) // until then the clone's address may be attributed to the original
+		// Wait until the clone's process is presumed dead. Until then its address may be attributed to
+		// the original sentinel.
+		time.Sleep(processExpiry)
 		for range 60 {
 			time.Sleep(time.Second)
 			b.nodes[0].q.Heard(first.id, first.addr(), "", "")

@@ -153,8 +153,9 @@ func TestFileEdits(t *testing.T) {
 	}
 }
 
-// No-loss directives are not proposed as normal edits. They are passed to the failover state machine,
-// which applies them when possible, including those still pending at the last shutdown.
+// Edits to the sentinel.conf directives for no-loss mode (synchronous replication) are not proposed to
+// Raft directly. The failover state machine applies them when it can, including edits still pending at
+// the last shutdown.
 func TestNoLossEditsAreDeferred(t *testing.T) {
 	disk := NewMemoryDisk()
 	open := func(edit func(s *failover.Settings)) *Quorum {
@@ -221,8 +222,8 @@ func TestOperatorEditsReachAll(t *testing.T) {
 	})
 }
 
-// If a master added to one file is already monitored at another address, its other directives still
-// apply.
+// An operator adds a master to one sentinel.conf, but the cluster already monitors that name at another
+// address. The file's other directives for the master still apply.
 func TestNewMasterIsKnownElsewhere(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()

@@ -49,8 +49,8 @@ func TestElectionAfterCommit(t *testing.T) {
 	})
 }
 
-// In a large cluster, the last-ranked voter may be the only one with an up-to-date log. Its staggered
-// pre-vote must complete within the election timeout.
+// Voters campaign one after another in rank order. In a large cluster, the last one may be the only
+// voter with an up-to-date log, so its pre-vote must still complete within the election timeout.
 func TestLastRankedCandidateBeatsTimeout(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()

@@ -52,7 +52,7 @@ type testNode struct {
 	disk *MemoryDisk
 
 	secret     string
-	acquainted bool // see Config.Acquainted
+	acquainted bool // a sentinel has run with this sentinel.conf before
 	quorum     int  // quorum of the master in its sentinel.conf
 	expect     int
 	cleanup    time.Duration
@@ -63,9 +63,11 @@ type testNode struct {
 	stop context.CancelFunc
 	done chan struct{}
 
-	mu        sync.Mutex
-	commits   []Commit
-	learnedAt map[string]time.Time // when each master's Monitor commit was delivered
+	mu      sync.Mutex
+	commits []Commit
+	// learnedAt records, per master, when this sentinel received the committed Raft entry that starts
+	// monitoring it.
+	learnedAt map[string]time.Time
 	conns     sync.WaitGroup
 
 	rejectedConns atomic.Int32 // Raft connections rejected with errNotMember

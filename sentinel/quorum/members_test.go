@@ -260,8 +260,9 @@ func TestLostStore(t *testing.T) {
 	})
 }
 
-// The founder loses its store, receives a JOIN for its old cluster, and is then partitioned. It must
-// not bootstrap again, because its new Raft log would overwrite the others'.
+// The sentinel that bootstrapped the cluster loses its store, is asked to join that cluster again, and
+// is then partitioned. It must not bootstrap again, because its new Raft log would overwrite those of
+// the other members.
 func TestFounderLosesItsStore(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.startAll()

@@ -47,8 +47,8 @@ func loseMajority(t *testing.T, b *testCluster) {
 	}
 }
 
-// After Forget(true), the surviving sentinel forms a single-member cluster with its state, and new
-// sentinels join it.
+// After an offline recovery with alone set (Forget(true)), the surviving sentinel forms a single-member
+// cluster with its state, and new sentinels join it.
 func TestRecoverAlone(t *testing.T) {
 	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
 		loseMajority(t, b)
@@ -86,7 +86,8 @@ func TestRecoverAlone(t *testing.T) {
 	})
 }
 
-// After Forget(false), the surviving sentinel waits for new peers and bootstraps normally.
+// After an offline recovery without alone (Forget(false)), the surviving sentinel waits for new peers
+// and bootstraps normally.
 func TestRecoverWithOthers(t *testing.T) {
 	simulate(t, 5, 2, func(t *testing.T, b *testCluster) {
 		loseMajority(t, b)

@@ -240,8 +240,9 @@ func TestRelayLearnsNothing(t *testing.T) {
 	})
 }
 
-// Redis Sentinels are replaced one at a time by Vedette sentinels with a secret. They are counted until
-// the Vedette sentinels are a majority, and ignored afterward.
+// Redis Sentinels are replaced one at a time by Vedette sentinels with a cluster-secret. The Redis
+// Sentinels count toward the total number of sentinels until the Vedette sentinels are a majority, and
+// are ignored afterward.
 func TestSecretDuringMigrationFromRedis(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.setSecret(theSecret, b.nodes...)

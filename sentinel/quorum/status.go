@@ -11,7 +11,9 @@ import (
 // Status is a snapshot of the cluster status for SENTINEL commands, INFO and the failover state
 // machine.
 type Status struct {
-	Formed  bool   // this sentinel uses the replicated state rather than a local one
+	// Formed is true if this sentinel uses the state replicated through Raft, rather than the local
+	// state that it keeps before it is in a cluster.
+	Formed  bool
 	Behind  bool   // the cluster is bootstrapped, but this sentinel has not caught up since startup
 	Cluster string // cluster ID, also set during bootstrap
 	Leader  string // myid of the Raft leader, "" if none is known
@@ -32,9 +34,11 @@ type Status struct {
 	Minority bool
 	// Mixed is true if a member does not support all Raft commands in use, or has not responded yet.
 	Mixed bool
-	// PreLineage is true if a member is known not to support failover.Confirm.
+	// PreLineage is true if a member is known not to support failover.Confirm, the Raft command that
+	// accepts a master's dataset as authoritative.
 	PreLineage bool
-	// PreInherit is true if a member is known not to support failover.Inherit.
+	// PreInherit is true if a member is known not to support failover.Inherit, the Raft command that
+	// imports state from a joining sentinel's previous cluster.
 	PreInherit bool
 	// LeaderElsewhere is the address of a member that sees a Raft leader while this sentinel does not.
 	LeaderElsewhere string
@@ -59,8 +63,10 @@ type Status struct {
 
 // Enforcement states of the cluster-secret.
 const (
-	SecretNone     = "none"     // no secret; all peers are accepted
-	SecretChanging = "changing" // rotation: previous secrets, or members without one, are still accepted
+	SecretNone = "none" // no secret; all peers are accepted
+	// SecretChanging means that the cluster-secret is being rotated. Previous secrets, or members with
+	// no secret, are still accepted.
+	SecretChanging = "changing"
 	SecretRequired = "required"
 )
 
@@ -134,7 +140,7 @@ type PeerInfo struct {
 	ID     string // myid
 	Addr   string // last announced address
 	Kind   PeerKind
-	Member bool // it is in the Raft configuration
+	Member bool // the peer is in the Raft configuration
 	Seen   time.Time
 	// Refusal is the peer's error reply to the last handshake, or "" if it succeeded.
 	Refusal string
@@ -229,7 +235,9 @@ func (q *Quorum) Peers() []PeerInfo {
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
 		p := q.peers[id]
 		if q.authRequiredLocked() && !members[id] && p.handshake.key == "" {
-			continue // known from a hello message, but not authenticated yet
+			// Skip a peer that is known from a hello message but has not proved that it has the
+			// cluster-secret.
+			continue
 		}
 		infos = append(infos, PeerInfo{id, p.addr, p.kind, members[id], p.lastReply, p.refusal, p.handshake.Secret + own})
 	}

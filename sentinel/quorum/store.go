@@ -45,15 +45,20 @@ type storeMeta struct {
 	// secret.
 	Keys    []string `json:"keys,omitempty"`
 	Founder string   `json:"founder,omitempty"` // myid of the sentinel that bootstrapped Cluster
-	Joined  bool     `json:"joined,omitempty"`  // this sentinel entered Cluster through JOIN
-	Need    int      `json:"need,omitempty"`    // voters required to complete the bootstrap
-	Ready   bool     `json:"ready,omitempty"`   // Cluster has reached Need voters at least once
-	Merged  bool     `json:"merged,omitempty"`  // the local state has been merged into the Raft log
+	// Joined is true if this sentinel entered Cluster through a peer's JOIN request, rather than by
+	// bootstrapping it.
+	Joined bool `json:"joined,omitempty"`
+	Need   int  `json:"need,omitempty"`  // voters required to complete the bootstrap
+	Ready  bool `json:"ready,omitempty"` // Cluster has reached Need voters at least once
+	// Merged is true once the state that this sentinel kept before it joined Cluster has been merged
+	// into the Raft log.
+	Merged bool `json:"merged,omitempty"`
 	// Supersedes lists the clusters that an operator has declared lost, newest last.
 	Supersedes []string `json:"supersedes,omitempty"`
 
 	Promise membership.Promise `json:"promise,omitzero"`
-	Round   uint64             `json:"round,omitempty"` // number of bootstrap candidacies so far
+	// Round counts how many times this sentinel has been a candidate to bootstrap a cluster.
+	Round uint64 `json:"round,omitempty"`
 
 	// Local is a member's saved copy of the replicated state, or the local state of a sentinel that is
 	// in no cluster yet.
@@ -62,7 +67,8 @@ type storeMeta struct {
 	// or has failed, ReadBefore holds the file's previous directives.
 	LastRead   [][]string `json:"lastRead,omitempty"`
 	ReadBefore [][]string `json:"readBefore,omitempty"`
-	// Template holds the directives of the last sentinel.conf that no sentinel had rewritten.
+	// Template holds the directives of the last operator-supplied sentinel.conf, as it was before any
+	// sentinel rewrote it.
 	Template [][]string `json:"template,omitempty"`
 	// Peers maps myid to the last known address, so that peers can be found even if all data nodes are
 	// down and sentinel.conf lists none.
@@ -73,7 +79,8 @@ type storeMeta struct {
 // vote twice in a term.
 func (m *storeMeta) serverID() string { return m.MyID + "-" + m.Incarnation }
 
-// superseded returns Supersedes without the current cluster, which older versions may have included.
+// superseded returns the IDs of the clusters that an operator has declared lost. It omits the current
+// cluster, which older versions may have stored in that list.
 func (m *storeMeta) superseded() []string {
 	return slices.DeleteFunc(slices.Clone(m.Supersedes), func(id string) bool { return id == m.Cluster })
 }
@@ -89,9 +96,12 @@ type Store struct {
 	stable raft.StableStore
 	snaps  raft.SnapshotStore
 	writes writeMonitor
-	bolt   *boltStore // implements logs and stable; nil for a MemoryDisk
+	// bolt backs the Raft log store and the stable store. It is nil for an in-memory store
+	// (MemoryDisk).
+	bolt *boltStore
 
-	setVote       func(term uint64, candidate []byte) error // one atomic write
+	// setVote persists the term and the candidate of a Raft vote in one atomic write.
+	setVote       func(term uint64, candidate []byte) error
 	dropSnapshots func() error
 	recreate      func() error // replaces a file that lost data with an empty one
 	close         func() error

@@ -31,8 +31,9 @@ var errKeyNotFound = errors.New("not found")
 // addition it stores a vote in one transaction, and appends a checksum to entries and terms, which
 // those releases ignore. Safe for concurrent use.
 type boltStore struct {
-	db     *bbolt.DB
-	damage atomic.Pointer[error] // once set, every operation fails
+	db *bbolt.DB
+	// damage holds the error for detected file corruption. Once it is set, every operation fails.
+	damage atomic.Pointer[error]
 }
 
 // openBolt opens or creates a file, and verifies all of it.

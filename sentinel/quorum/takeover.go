@@ -13,7 +13,7 @@ import (
 // bootstraps a new cluster that supersedes the old one, and all remaining or returning members join it
 // (see [membership.Superseded]).
 
-// errStoreFault rejects a takeover on a sentinel that cannot persist it.
+// errStoreFault is returned by [Quorum.TakeOver] if this sentinel cannot persist the new cluster.
 var errStoreFault = errors.New("this sentinel cannot write its store")
 
 // Await blocks until the cluster is formed and has a Raft leader. It returns false if ctx is done
@@ -106,7 +106,8 @@ func (q *Quorum) forgetUnresponsive() {
 	signal(q.changed)
 }
 
-// clustersSeen returns the cluster IDs of responsive peers that a takeover supersedes.
+// clustersSeen returns the IDs of the sentinel clusters that responsive peers belong to. A new cluster
+// forced by [Quorum.TakeOver] replaces those clusters.
 func (q *Quorum) clustersSeen() (ids []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -119,11 +120,13 @@ func (q *Quorum) clustersSeen() (ids []string) {
 	return ids
 }
 
-// lostPeerProbeDuration is how long the addresses of lost sentinels are probed after a takeover. Their
-// replacements receive no hello messages if their config files name a dead master.
+// lostPeerProbeDuration is how long the addresses of lost sentinels are probed after an operator forces
+// a new cluster (see [Quorum.TakeOver]). Probing finds replacement sentinels at those addresses, which
+// receive no hello messages if their config files name a dead master.
 const lostPeerProbeDuration = 10 * time.Minute
 
-// lostPeers holds the addresses to probe after a takeover, and the probe schedule.
+// lostPeers holds the addresses of the sentinels that were unresponsive when an operator forced a new
+// cluster, and the schedule for probing them.
 type lostPeers struct {
 	addrs       []string
 	next, until time.Time

@@ -25,7 +25,8 @@ const (
 	// voteTimeout is how long a candidate waits for votes if none was denied. It allows for a voter's
 	// two disk writes, of the term and of the vote.
 	voteTimeout = 5 * time.Second
-	// rivalTimeout is how long a candidate defers to another one that does not reply.
+	// rivalTimeout is how long a Raft candidate postpones its campaign for a competing candidate that
+	// does not reply.
 	rivalTimeout = 4 * time.Second
 	// rpcTimeout is how long a peer may take to reply.
 	rpcTimeout = time.Second
@@ -40,7 +41,8 @@ const (
 
 // Intervals that do not scale with raft-election-timeout.
 const (
-	// campaignStagger is the delay between the campaigns of consecutively ranked candidates.
+	// campaignStagger is the delay between one voter's Raft campaign and the next voter's. Voters
+	// campaign in rank order to avoid split votes.
 	campaignStagger = 50 * time.Millisecond
 	// leaderHeartbeatTimeout is the leader's HeartbeatTimeout. The library sends a heartbeat every tenth to
 	// fifth of it, and each one wakes two idle processes.

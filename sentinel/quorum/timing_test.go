@@ -110,7 +110,8 @@ func TestConfiguredElectionTimeout(t *testing.T) {
 	})
 }
 
-// Connections that are closed or refused for one follower only do not depose the leader.
+// The Raft leader keeps its role if only one follower finds its connections to the leader closed or
+// refused.
 func TestOneFollowerCannotElectEarly(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formAll()

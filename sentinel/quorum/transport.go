@@ -46,7 +46,8 @@ func (s streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	return rpcConn{conn, func() time.Duration { return s.slack(raft.ServerID(id)) }}, nil
 }
 
-// rpcConn extends the library's fixed RPC deadline.
+// rpcConn is a connection that adds slack to the Raft library's fixed RPC deadline, to allow for slow
+// disks.
 type rpcConn struct {
 	net.Conn
 	slack func() time.Duration
@@ -70,11 +71,14 @@ func (a raftAddr) String() string { return string(a) }
 //   - it caps the commit index of an AppendEntries RPC at the RPC's last entry.
 type raftTransport struct {
 	*raft.NetworkTransport
-	timing            timing
-	election          election
-	requests          chan raft.RPC             // incoming and self-injected RPCs; see Consumer
-	race              atomic.Pointer[writeRace] // tracks the leader's write in progress; nil if none
-	onMissedHeartbeat func(server string)       // must not block
+	timing   timing
+	election election
+	requests chan raft.RPC // incoming and self-injected RPCs; see Consumer
+	// race compares the Raft leader's disk write in progress with the followers' writes of the same
+	// entries. It is nil if there is no such write.
+	race atomic.Pointer[writeRace]
+	// onMissedHeartbeat is called when a server misses a heartbeat. It must not block.
+	onMissedHeartbeat func(server string)
 	server            atomic.Pointer[raft.Raft] // nil until Raft has started
 	campaignRank      atomic.Int64              // number of voters that campaign before this one
 

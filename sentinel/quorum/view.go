@@ -14,7 +14,8 @@ import (
 // of a host reboot.
 const DefaultCleanupAfter = time.Minute
 
-// view builds the input for membership.Decide.
+// view collects what this sentinel knows about its cluster and peers. membership.Decide uses it to
+// choose the next membership change.
 func (q *Quorum) view(node *raftNode, state *replicatedState) membership.View {
 	members, last := node.configuration(), node.lastPosition()
 	q.mu.Lock()
@@ -87,14 +88,16 @@ func (q *Quorum) memberLocked(m member, members []member, leading bool) membersh
 	case p == nil:
 		status.UnresponsiveFor = time.Since(q.openedAt)
 	case q.repliedRecently(p) && p.handshake.Server != m.ID:
-		// The other server ID may belong to a duplicate sentinel. The leader can ignore that, because
-		// it probes a member before removing it.
+		// A sentinel replied with m's myid but a different Raft server ID. It has either replaced m or
+		// is a duplicate running alongside m. The leader may assume a replacement, because it probes a
+		// member before removing it.
 		status.Replaced = leading || p.duplicateID != m.ID
 	case q.responds(p):
 		// A member that does not report our cluster had its disk rolled back to before it joined.
 		status.Replaced = p.handshake.Cluster != q.meta.Cluster
 	default:
-		// Members that merely swapped addresses do not count as replaced.
+		// m counts as replaced if another sentinel now replies at its address, unless members merely
+		// swapped addresses.
 		status.Replaced = p.replacedBy != (replacement{}) &&
 			!slices.ContainsFunc(members, func(o member) bool { return o.ID == p.replacedBy.server && o.Addr != p.replacedBy.addr })
 		if p.lastReply.IsZero() || !p.downSince.IsZero() {

@@ -26,7 +26,7 @@ type writeMonitor struct {
 	inFlight  map[uint64]time.Time // start times of writes in progress
 	lastErr   [2]error             // result of the last write, indexed by raftWrites and metaWrites
 	lossErr   error                // error of a write that may have lost data
-	latencies histogram            // covers completed writes
+	latencies histogram            // latencies of completed writes
 
 	recent   [3]time.Duration // latencies of the last successful writes, newest first
 	recentAt time.Time        // when the last successful write completed
