@@ -20,8 +20,11 @@ import (
 // claims. Sentinels assign only multiples of 65536, which leaves the epochs in between to unsupervised
 // nodes.
 type authority struct {
-	supervisor string // ID of the supervising sentinel cluster; empty if unsupervised
-	// change numbers the last accepted switch between elections and supervision; 0 if none.
+	// supervisor is the ID of the sentinel cluster that runs this node's failovers. It is empty if
+	// there is none.
+	supervisor string
+	// change is the sequence number of the last accepted switch between failover by election and
+	// failover by sentinels, or 0 if there was no switch.
 	change uint64
 
 	// A supervised master holds a lease that sentinels must renew, because they may have promoted
@@ -38,16 +41,21 @@ type authority struct {
 	// node then serves only after it is assigned a newer epoch, which implies that the migration was
 	// decided.
 	decisionEpoch uint64
-	restarted     bool // whether the node restarted after setting decisionEpoch
+	// restarted is true if the node restarted while it waited for the sentinels to commit or abort a
+	// slot migration.
+	restarted bool
 }
 
 const (
 	epochsPerAssignment = 1 << 16 // spacing of the epochs that sentinels assign
-	epochsPerChange     = 1 << 40 // epochs reserved for one period of supervision or of elections
-	maxChange           = maxEpoch/epochsPerChange - 2
+	// epochsPerChange is the number of epochs reserved for each period between two switches of failover
+	// mode (by election or by sentinels).
+	epochsPerChange = 1 << 40
+	maxChange       = maxEpoch/epochsPerChange - 2
 )
 
-// isSupervisedEpoch reports whether epoch belongs to a period of sentinel supervision.
+// isSupervisedEpoch reports whether epoch belongs to a period in which sentinels, rather than
+// elections, choose the masters.
 func isSupervisedEpoch(epoch uint64) bool { return epoch/epochsPerChange%2 == 1 }
 
 // VotesDecide reports whether this node may take part in elections and bump its own epoch. It may not
@@ -63,7 +71,8 @@ func (s *State) Led() error {
 	if s.VotesDecide() {
 		return nil
 	}
-	// Released versions of vedette cluster remove match on "Sentinels lead".
+	// Keep the words "Sentinels lead": released versions of the "vedette cluster remove" command match
+	// on them.
 	return errors.New("Sentinels lead this cluster. Use SENTINEL FAILOVER to change a master, or SENTINEL REMOVE to end supervision")
 }
 
@@ -73,8 +82,8 @@ func (s *State) Authority() (supervisor string, change uint64) {
 	return s.authority.supervisor, s.authority.change
 }
 
-// hasAssignment reports whether the sentinels have assigned slots and an epoch to this node's shard in
-// the current period of supervision.
+// hasAssignment reports whether the sentinels have assigned slots and an epoch to this node's shard
+// since they last took control of its failovers.
 func (s *State) hasAssignment() bool {
 	return s.authority.supervisor != "" && s.self.shardMaster().ConfigEpoch/epochsPerChange == s.authority.change
 }
@@ -98,15 +107,17 @@ func (s *State) mayServe() bool {
 	return s.since(a.confirmedAt) <= s.leaseDuration() || s.confirmedByReplicas()
 }
 
-// minLease is the shortest master lease. It spans more than two polls by the sentinels.
+// minLease is the minimum time for which a master may serve after a sentinel confirms its role. It
+// spans more than two polls by the sentinels.
 const minLease = 3 * time.Second
 
 // leaseDuration returns how long a master may serve after a sentinel confirms its role. It counts from
 // the timestamp that [State.Question] issued and the sentinel echoed.
 func (s *State) leaseDuration() time.Duration { return max(s.conf.NodeTimeout, minLease) }
 
-// Question issues a lease challenge: a timestamp that a sentinel must echo as the asked argument of
-// [State.LeadBy]. wanted is false for a master whose lease was renewed recently.
+// Question returns a timestamp that a sentinel must echo to [State.LeadBy] to renew this master's
+// lease, its time-limited permission to serve clients. wanted is false for a master whose lease was
+// renewed recently.
 func (s *State) Question() (asked time.Time, wanted bool) {
 	a := &s.authority
 	return s.now, !s.self.IsMaster() || !s.hasAssignment() || a.decisionEpoch != 0 || a.rivalEpoch > s.self.ConfigEpoch || s.since(a.confirmedAt) > s.leaseDuration()/3
@@ -124,8 +135,8 @@ func (s *State) confirmedByReplicas() bool {
 }
 
 // fenceForRival stops serving clients because another master claims our slots with a higher epoch. No
-// keys are deleted. The fence lasts until a sentinel confirms this master with a lease that starts
-// later, demotes it, or assigns the contested slots to the other master.
+// keys are deleted. The fence lasts until a sentinel demotes this master, assigns the contested slots
+// to the other master, or grants this master a lease that starts after the claim arrived.
 func (s *State) fenceForRival(rival uint64, claims *wire.Slots) {
 	if rival > s.authority.rivalEpoch {
 		s.authority.rivalEpoch, s.authority.contested, s.authority.rivalSeenAt, s.health.dirty = rival, *claims, s.now, true

@@ -8,8 +8,8 @@ import (
 // This file handles slot claims on the cluster bus under sentinel supervision. The bus still propagates
 // slot ownership, but only a sentinel command can take slots away from a supervised master.
 
-// learnSlotsSupervised replaces learnSlots under supervision. It never bumps this node's epoch, even on
-// an epoch collision.
+// learnSlotsSupervised updates the slot map from the slots that n advertises, while sentinels run the
+// failovers. Unlike learnSlots, it never bumps this node's epoch, even on an epoch collision.
 func (s *State) learnSlotsSupervised(l *Link, n *Node, p *wire.Packet) {
 	if n.shardMaster().claims == p.Slots && s.slots.numDisowned == 0 {
 		return

@@ -72,10 +72,10 @@ func (s *State) Obey(o Order) error {
 	return nil
 }
 
-// LeadBy makes this node the master of slots in a sentinel-assigned epoch, or renews its lease if it
-// already has that epoch. asked is the latest challenge (see Question) that the sentinel read before
-// verifying the assignment against the Raft log. This prevents a delayed command from creating a second
-// master.
+// LeadBy makes this node the master of slots in a sentinel-assigned epoch, or renews its lease to serve
+// them if it already has that epoch. asked is a timestamp from [State.Question], which the sentinel
+// read before verifying the assignment against the Raft log. The lease runs from that time, so a
+// delayed command cannot create a second master.
 func (s *State) LeadBy(o Order, epoch uint64, asked time.Time, slots []int) error {
 	a := &s.authority
 	if a.supervisor == "" && len(slots) == 0 && s.self.IsMaster() {
@@ -190,8 +190,9 @@ func (s *State) FollowBy(o Order, epoch uint64, id string) error {
 	return nil
 }
 
-// joinAsMaster puts a new master without slots under the sentinels that already supervise the cluster.
-// The node must already have seen an epoch from this period of supervision on the cluster bus.
+// joinAsMaster puts a new master without slots under the sentinels that already run the cluster's
+// failovers. The node must have seen, on the cluster bus, an epoch that those sentinels assigned since
+// they took control.
 func (s *State) joinAsMaster(o Order, epoch uint64) error {
 	switch {
 	case !isSupervisorID(o.Log) || !isSupervisedEpoch(epoch) || epoch/epochsPerChange != o.Change:
@@ -214,10 +215,10 @@ func (s *State) acceptSupervision(o Order) {
 	s.logf("Sentinel cluster %s supervises this cluster (change %d)", o.Log, o.Change)
 }
 
-// joinAsReplica puts this node under the sentinels that already supervise the cluster. Each period of
-// supervision has only one slot map, so the sender is the real supervisor if epoch matches the one that
-// master n advertises on the cluster bus. An existing replica of n accepts any epoch of that period as
-// proof, since n may have failed before receiving its own epoch.
+// joinAsReplica puts this node, as a replica of n, under the sentinels that already run the cluster's
+// failovers. Only one slot map is committed each time sentinels take control, so the command is genuine
+// if epoch matches the one that n advertises on the cluster bus. An existing replica of n accepts any
+// epoch assigned since they took control as proof, because n may have failed before receiving its own.
 func (s *State) joinAsReplica(o Order, epoch uint64, n *Node) error {
 	stays := s.self.Master == n && s.highestEpoch()/epochsPerChange == o.Change
 	switch {
@@ -239,19 +240,20 @@ func (s *State) joinAsReplica(o Order, epoch uint64, n *Node) error {
 type Last struct {
 	Decided bool   // whether the sentinels had committed a slot map
 	Epoch   uint64 // epoch in which this node is a master; 0 if it is not one
-	Slots   []int  // slots that it owns in that epoch
+	Slots   []int  // slots that this node owns in Epoch
 }
 
-// Free ends supervision. Elections resume, using epochs above all those that the sentinels assigned.
-// o.Change is the new, even change number. A master that missed its final assignment applies it now.
+// Free ends the sentinels' control of failovers. Elections resume, using epochs above all those that
+// the sentinels assigned. o.Change is the sequence number of this switch, which is even for a switch to
+// elections. A master that missed its final epoch and slots takes them from last.
 func (s *State) Free(o Order, last Last) error {
 	a := &s.authority
 	switch {
 	case isSupervisedEpoch(o.Change*epochsPerChange) || o.Change > maxChange:
 		return errors.New("Invalid change number")
 	case a.supervisor == "":
-		// Record the change number even though this node is unsupervised, so that a delayed Obey is
-		// rejected.
+		// No sentinels supervise this node, but record the command's sequence number anyway, so that a
+		// delayed command to start supervision (Obey) is rejected.
 		if o.Change > a.change {
 			a.change = o.Change
 			s.persist.dirty, s.persist.urgent = true, true
@@ -277,7 +279,8 @@ func (s *State) FreeByHand() error {
 		return errors.New("No sentinels lead this cluster")
 	}
 	last := max(s.authority.change, s.highestEpoch()/epochsPerChange)
-	// Advance to the next even change number; even numbers mean that elections choose the masters.
+	// Switches of failover mode are numbered, and even numbers mean that elections choose the masters.
+	// Advance to the next even number.
 	s.endSupervision(last+2-last%2, !failpoint.Enabled(failpoint.FreeByHand))
 	return nil
 }

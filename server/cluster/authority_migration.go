@@ -11,8 +11,8 @@ import (
 // from their next epoch assignment. Both persist that a decision is pending, so that a restart cannot
 // restore ownership of slots that were reassigned.
 
-// checkAuthorityStable returns a retryable error if slots cannot migrate because supervision is
-// starting or ending.
+// checkAuthorityStable returns a retryable error if slots cannot migrate because sentinels are taking
+// or giving up control of failovers.
 func (s *State) checkAuthorityStable() error {
 	if s.VotesDecide() || s.hasAssignment() && s.self.IsMaster() {
 		return nil
@@ -38,7 +38,8 @@ func (s *State) WithdrawQuestion() {
 	}
 }
 
-// AwaitsLog reports whether the migration decision recorded by AskLog is still pending.
+// AwaitsLog reports whether this node is still waiting for the sentinels to commit or abort a slot
+// migration in their Raft log; see AskLog.
 func (s *State) AwaitsLog() bool {
 	return s.authority.decisionEpoch != 0 && (s.HearsLog() || !failpoint.Enabled(failpoint.GiveUpHold))
 }
@@ -49,8 +50,8 @@ func (s *State) MayAskLog() bool {
 	return s.authority.decisionEpoch != 0 && s.persist.saved.decisionEpoch == s.authority.decisionEpoch
 }
 
-// MustRenew reports whether this node needs a new epoch from the sentinels because it restarted while a
-// migration decision was pending.
+// MustRenew reports whether this node needs a new epoch from the sentinels, because it restarted while
+// waiting for them to commit or abort a slot migration.
 func (s *State) MustRenew() bool {
 	a := &s.authority
 	return a.restarted && a.decisionEpoch == s.self.ConfigEpoch && !failpoint.Enabled(failpoint.ResumeMove)
@@ -60,8 +61,9 @@ func (s *State) MustRenew() bool {
 // slots while no sentinel is available to commit it.
 func (s *State) HearsLog() bool { return s.since(s.authority.confirmedAt) <= s.leaseDuration() }
 
-// Overruled reports whether a supervised migration of slot to this node was aborted: another node
-// claims the slot in an epoch newer than asked, the epoch in which the commit was requested.
+// Overruled reports whether the sentinels aborted the migration of slot to this node. asked is the
+// epoch in which they were asked to commit it. The migration was aborted if another node claims the
+// slot in a newer epoch.
 func (s *State) Overruled(slot int, asked uint64) bool {
 	owner := s.slots.owner[slot]
 	return owner != nil && owner != s.self && owner.ConfigEpoch > asked && !s.slots.disowned.Has(slot)

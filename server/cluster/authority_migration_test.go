@@ -23,7 +23,8 @@ func TestSentinelsReassignMigratedSlots(t *testing.T) {
 		{obey(1), ""}, {leadBy(1, 1, 0), ""},
 		{startHandover, "true"},
 		{func(m *testNode) string { return fmt.Sprint(m.Route(7)&Serve, m.Route(5)&Serve) }, "1 0"},
-		{claims(2, epochOf(1, 2)), "01 closed"}, // claims slot 5, which is paused
+		// Node 2 claims slot 5, which this node has paused for the migration.
+		{claims(2, epochOf(1, 2)), "01 closed"},
 		{func(m *testNode) string { return fmt.Sprint(m.Route(7) & Serve) }, "1"},
 		{assign(3, ownSlots()[7:]), "delete [0 1 2 3 4 5 6]"},
 		{serves, "02 closed"},
@@ -31,8 +32,8 @@ func TestSentinelsReassignMigratedSlots(t *testing.T) {
 	}.run(t)
 }
 
-// A master that restarts while a migration decision is pending serves only after it is assigned a newer
-// epoch.
+// A master restarts while waiting for the sentinels to commit or abort a slot migration. It serves
+// again only after they assign it a newer epoch.
 func TestRestartWithPendingMigrationDecision(t *testing.T) {
 	m := newTestNode(t)
 	for _, command := range []func(*testNode) string{obey(1), leadBy(1, 1, 0)} {

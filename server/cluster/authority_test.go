@@ -93,7 +93,8 @@ func wait(d time.Duration) func(*testNode) string {
 
 const staleCommand = "This sentinel command is stale"
 
-// restart reloads nodes.conf and returns the restored supervisor ID and change number.
+// restart reloads nodes.conf. It returns the restored ID of the supervising sentinel cluster, and the
+// sequence number of the last start or end of supervision.
 func restart(m *testNode) string {
 	s, err := Load(m.File(), m.conf, m.opt, m.now)
 	if err != nil {
@@ -115,8 +116,8 @@ func TestObey(t *testing.T) {
 		{commandStep(func(m *testNode) error { return m.Obey(Order{"other", 7}) }), "This node is supervised by another sentinel cluster"},
 		{restart, "c0ffee:5"},
 	}.run(t)
-	// The node has seen an epoch from supervision period 3, so other sentinels have already used that
-	// number.
+	// Each start of sentinel supervision needs an unused sequence number. The node has seen an epoch
+	// that encodes number 3, so other sentinels have already used it.
 	script{
 		{claims(2, epochOf(3, 1)), "02 closed delete [5]"},
 		{obey(3), staleCommand},
@@ -195,20 +196,24 @@ func TestMasterLease(t *testing.T) {
 		{obey(1), ""},
 		{leadBy(1, 1, -16*time.Second), "not yet: the lease challenge has expired"},
 		{leadBy(1, 1, 0), ""},
-		{wait(time.Hour), "01 served"}, // there is no replica to promote
+		// The master keeps serving, because it has no replica that the sentinels could have promoted.
+		{wait(time.Hour), "01 served"},
 		{replica, ""},
 		{wait(0), "01 closed"},
 		{leadBy(1, 1, 0), ""},
 		{wait(15 * time.Second), "01 served"},
 		{wait(1), "01 closed"},
-		{pongAfter(16*time.Second, 0), "01 closed"}, // the replica may have been promoted since the PING
+		// A late PONG does not let the master serve, because the replica may have been promoted since
+		// the PING.
+		{pongAfter(16*time.Second, 0), "01 closed"},
 		{pongAfter(0, wire.LeadsAlready), "01 closed"},
 		{pongAfter(0, 0), "01 served"},
 	}.run(t)
 }
 
 // A promoted replica serves before its new role is persisted. Until then its packets still name the old
-// master, so they must carry LeadsAlready to avoid renewing that master's lease.
+// master. They must carry the LeadsAlready flag, or the old master would conclude that no failover
+// happened and keep serving.
 func TestPromotionIsFlaggedUntilSaved(t *testing.T) {
 	m := newTestNode(t)
 	if err := errors.Join(m.DelSlots(ownSlots()), m.Replicate(id(3), 0)); err != nil {
@@ -227,8 +232,9 @@ func TestPromotionIsFlaggedUntilSaved(t *testing.T) {
 	}
 }
 
-// A returning master is demoted under a successor that has since migrated slots away. It must not
-// advertise those slots for the successor, because that would fence their real owner.
+// A failed master returns and becomes a replica of its successor, which has since migrated slots away.
+// The old master must not advertise those slots as the successor's, because their real owner would then
+// stop serving.
 func TestSuccessorHasFewerSlots(t *testing.T) {
 	m := newTestNode(t)
 	obey(1)(m)
@@ -354,8 +360,9 @@ func TestLateNodeJoinsSupervision(t *testing.T) {
 	}.run(t)
 }
 
-// If a master fails before the sentinels assign it an epoch, its replica can still accept their
-// supervision once it has seen any epoch from that period of supervision on the bus.
+// A master fails before the sentinels assign it an epoch. Its replica can still put itself under their
+// control, once it has seen on the bus any epoch that they assigned since taking over the cluster's
+// failovers.
 func TestReplicaOfDeadMasterJoinsSupervision(t *testing.T) {
 	for _, master := range []string{id(3), ""} {
 		m := newTestNode(t)

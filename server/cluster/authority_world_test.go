@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Supervision starts and ends repeatedly under host and network faults. The nodes must converge in both
-// modes, and keys may be lost only through asynchronous replication at a failover.
+// Sentinels repeatedly take and give up control of failovers, under host and network faults. The nodes
+// must converge with and without them, and keys may be lost only through asynchronous replication at a
+// failover.
 func TestWorldChangesAuthority(t *testing.T) {
 	// Collect garbage less often: the simulation allocates many short-lived packets.
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))

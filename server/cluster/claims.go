@@ -58,7 +58,9 @@ func (s *State) sendUpdateIfStale(l *Link, n *Node, p *wire.Packet) {
 		c := &wire.Claim{Owner: owner.ID, ConfigEpoch: owner.ConfigEpoch, Slots: s.withoutDisowned(owner.claims)}
 		if owner == s.self {
 			if s.persist.saved.master != "" {
-				return // a node advertises its promotion only once it is in nodes.conf
+				// This node is still a replica in nodes.conf. It must not advertise a promotion that a
+				// crash could undo.
+				return
 			}
 			c.ConfigEpoch, c.Slots = s.persist.saved.epoch, s.persist.saved.slots
 		}
@@ -107,7 +109,9 @@ func (s *State) takesForOtherShard(n *Node, c *wire.Claim) bool {
 // applyClaim assigns to master n each claimed slot for which no equal or newer claim is known.
 func (s *State) applyClaim(n *Node, epoch uint64, claims *wire.Slots) {
 	if epoch < n.replacedIn && s.VotesDecide() {
-		return // n is about to be demoted and would discard the keys of any slot it wins
+		// n's replica replaced it in a later epoch. n is about to be demoted, and would discard the
+		// keys of any slot that it wins.
+		return
 	}
 	master := s.self.shardMaster()
 	var lost []int // slots lost by our shard
@@ -162,11 +166,13 @@ func (s *State) halfMigrated(slot int, n *Node) bool {
 func (s *State) handleLostSlots(slots []int, n *Node, total int) {
 	master := s.self.shardMaster()
 	follows := s.conf.ReplicaMigration || total == len(slots)
-	if s.hasAssignment() { // a supervised shard may be empty, so replicate only a new master of the same shard
+	// Sentinels allow a shard to have no slots, so replicate n only if it is the new master of our own
+	// shard.
+	if s.hasAssignment() {
 		follows = n.Shard != "" && n.Shard == s.self.Shard
 	}
-	// If our own replica was just elected, follow it even if it claims only some of our slots. The
-	// others have migrated away since its election.
+	// If our own replica was just elected, replicate it even if it claims only some of our slots. The
+	// remaining slots have migrated away since its election.
 	replaced := s.VotesDecide() && n.promotedFrom == s.self && n.promotedAt.Equal(s.now)
 	if (master.slots == 0 && follows || replaced) && !s.holdsKeysOf(n) {
 		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)

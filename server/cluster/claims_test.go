@@ -72,8 +72,9 @@ func TestNoUpdateBeforePromotionIsSaved(t *testing.T) {
 	}
 }
 
-// Slot 5 migrated to this node from node 3, which was partitioned before the reply and bumped its epoch
-// to keep the slot. Once replaced by its replica, node 3 must not win the slot back.
+// Slot 5 migrated to this node from node 3. A partition kept node 3 from receiving the final reply, so
+// it bumped its epoch to keep the slot. Once replaced by its replica, node 3 must not win the slot
+// back.
 func TestReplacedMasterWinsNoSlotBack(t *testing.T) {
 	m := newTestNode(t)
 	old := m.Node(id(3)).claims

@@ -225,7 +225,8 @@ func (s *State) Forget(id string) error {
 	}
 	s.forgotten[id] = s.now.Add(forgetTTL)
 	s.remove(n)
-	for _, other := range s.nodes { // propagate to nodes that support extensions
+	// Tell the other nodes to forget the node too, if they support cluster bus extensions.
+	for _, other := range s.nodes {
 		if other.Flags&Extends != 0 && other.Flags&Handshake == 0 {
 			p := s.gossip(wire.Pong, other)
 			p.Extensions = append(p.Extensions, wire.NewForgotten(id, uint64(forgetTTL/time.Second)))

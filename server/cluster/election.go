@@ -17,7 +17,8 @@ type election struct {
 	requestedAt time.Time
 	retryAt     time.Time // when to restart the election if no majority is reached
 	voters      []*Node
-	warned      bool // whether the stale-data warning was logged
+	// warned is true once this replica has logged that its data is too old for a failover.
+	warned bool
 }
 
 const (
@@ -89,15 +90,19 @@ func (s *State) electionDelay(master *Node) (d time.Duration) {
 	offset := s.opt.Offset()
 	for _, r := range s.Replicas(master) {
 		if r != s.self && r.Flags&(Failed|Suspect|NoFailover) == 0 && (r.Offset > offset || r.Offset == offset && r.ID < s.self.ID) {
-			d += rankDelay + min(2*r.roundTrip, siblingDelay) // r's vote request must reach us and the voters first
+			// Replica r ranks ahead of this one. Allow time for its vote request to reach this node and
+			// the voters.
+			d += rankDelay + min(2*r.roundTrip, siblingDelay)
 			if r.Offset > offset && s.masterStale() {
-				// Give r more time: it notices that the master restarted with older data only when it
-				// next reconnects.
+				// Give replica r more time to start its election. It notices only on its next reconnect
+				// that the master restarted with older data than its replicas.
 				d += siblingDelay
 			}
 		}
 	}
-	first := map[*Node]bool{} // failed masters with a lower ID and a healthy replica
+	// first holds the failed masters whose shards hold their elections before ours: those with a lower
+	// node ID than our master and a healthy replica.
+	first := map[*Node]bool{}
 	for _, r := range s.nodes {
 		if m := r.Master; m != nil && m.ID < master.ID && m.slots > 0 && m.Flags&Failed != 0 && r.Flags&(Failed|Suspect) == 0 {
 			first[m] = true

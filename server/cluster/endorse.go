@@ -23,9 +23,11 @@ const (
 
 // endorsement records a PING that asked another master to confirm this node's slot claim.
 type endorsement struct {
-	at       time.Time
-	epoch    uint64
-	disputed bool // the peer objected with an UPDATE or a Disputed PONG
+	at    time.Time
+	epoch uint64
+	// disputed is true if the peer objected to our slot claim, with an UPDATE or with a PONG flagged
+	// Disputed.
+	disputed bool
 }
 
 // Endorsed reports whether a majority of the masters recently confirmed this master's slots, so that it
@@ -86,7 +88,9 @@ func (s *State) resolveCollision(n *Node, p *wire.Packet) {
 		return
 	}
 	if s.slots.pausedFor != "" {
-		return // a new epoch would win back the slots that are being handed over
+		// Keep the current epoch. A higher one would win back the slots that are being handed over to a
+		// migration target.
+		return
 	}
 	rival := p.ConfigEpoch == s.self.ConfigEpoch && len(s.self.claims.Without(&p.Slots)) < s.self.slots
 	if (s.self.ID < n.ID || rival) && s.Endorsed() {

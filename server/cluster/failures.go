@@ -23,7 +23,9 @@ func (s *State) unresponsiveFor(n *Node) time.Duration {
 func (s *State) tickFailures() {
 	for _, n := range s.nodes {
 		if n.Flags&NoAddress != 0 && n.PingSent.IsZero() {
-			n.PingSent = s.now // n cannot be pinged but must still time out
+			// n has no address and cannot be pinged. Start its node timeout anyway, so that it is
+			// marked PFAIL.
+			n.PingSent = s.now
 		}
 		if n.Flags&(Myself|Handshake) != 0 || n.PingSent.IsZero() {
 			continue
@@ -146,8 +148,8 @@ func (s *State) quorum() int {
 // clusterHealth tracks cluster_state (ok or fail) as seen by this node.
 type clusterHealth struct {
 	up         bool
-	dirty      bool      // the field up must be recomputed
-	since      time.Time // time of the first evaluation after startup
+	dirty      bool      // the cluster state (up) must be recomputed
+	since      time.Time // when the cluster state was first computed after startup
 	minorityAt time.Time // when this node was last in a minority partition
 }
 

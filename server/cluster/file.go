@@ -178,7 +178,9 @@ func (s *State) loadVars(fields []string) (err error) {
 			}
 		case "authority":
 			s.authority, err = parseAuthority(value)
-		case "asked-epoch": // must follow "authority", which resets these fields
+		// In nodes.conf this variable must come after "authority", because loading "authority" resets
+		// the fields set here.
+		case "asked-epoch":
 			s.authority.decisionEpoch, err = strconv.ParseUint(value, 10, 64)
 			s.authority.restarted = true
 		case "taken-slots":

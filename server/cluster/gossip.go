@@ -106,7 +106,9 @@ func (s *State) addFromGossip(g *wire.Gossip) {
 		return
 	}
 	if g.IP == s.self.IP && int(g.BusPort) == s.self.BusPort {
-		return // our own ID from before a reset; adding it would undo CLUSTER FORGET on the other nodes
+		// The entry has this node's own ID from before CLUSTER RESET. Adding it would undo CLUSTER
+		// FORGET on the other nodes.
+		return
 	}
 	s.add(&Node{ID: string([]byte(g.ID)), Address: address(g), Flags: flags & (Master | Replica)})
 }

@@ -12,10 +12,10 @@ import (
 type manualFailover struct {
 	deadline time.Time // zero if no manual failover is in progress
 
-	// On the master.
+	// State used on the master during a manual failover.
 	replica *Node // the replica to be promoted
 
-	// On the replica.
+	// State used on the replica during a manual failover.
 	paused bool  // the master has paused writes
 	offset int64 // the master's replication offset at the pause
 	ready  bool  // the election may start even though the master is up
@@ -51,7 +51,9 @@ func (s *State) Failover(mode Failover) error {
 		return errors.New("Master is down or failed, please use CLUSTER FAILOVER FORCE")
 	}
 	if !s.manualFailover.deadline.IsZero() && (mode == Coordinated || mode == Force && s.manualFailover.ready) {
-		return nil // keep the current attempt, since votes in flight would not be granted again
+		// Keep the current election. If it restarted, masters whose votes are in flight would not vote
+		// again.
+		return nil
 	}
 	s.resetManualFailover()
 	s.election = election{}
@@ -77,7 +79,9 @@ func (s *State) handleManualStart(r *Node) {
 	if !s.self.IsMaster() || r.Master != s.self {
 		return
 	}
-	if s.manualFailover.replica != r { // on a repeated request keep the pause, since r may rely on the earlier offset
+	// On a repeated request from replica r, keep the existing write pause, since r may rely on the
+	// offset already sent to it.
+	if s.manualFailover.replica != r {
 		s.resetManualFailover()
 		s.logf("Manual failover requested by replica %s.", r)
 	}

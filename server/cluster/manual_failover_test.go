@@ -25,7 +25,8 @@ func TestWorldManualFailover(t *testing.T) {
 			for again := w.now; !successor.self.IsMaster(); w.run(time.Millisecond) {
 				if !w.now.Before(again) {
 					_ = successor.Failover(Coordinated)
-					successor.send(successor.self.Master.outbound, successor.packet(wire.ManualStart)) // Redis resends MFSTART each time
+					// Redis resends its manual failover request (MFSTART) on every CLUSTER FAILOVER.
+					successor.send(successor.self.Master.outbound, successor.packet(wire.ManualStart))
 					successor.runActions()
 					again = w.now.Add(w.ms(50, 200))
 				}

@@ -35,16 +35,19 @@ type Node struct {
 	roundTrip         time.Duration // round-trip time of the last PING
 	lastPacketAt      time.Time
 
-	// requested records the outstanding PING, which asks this node to confirm our slots. See
-	// [State.Endorsed].
-	requested   endorsement
-	endorsement endorsement // like requested, for the last PING that got a PONG
+	// requested records the outstanding PING to this peer, which asks it to confirm that the local node
+	// still owns its slots. See [State.Endorsed].
+	requested endorsement
+	// endorsement records the last PING that asked this peer to confirm our slots and got a PONG.
+	endorsement endorsement
 
-	reports      []failureReport // from masters that cannot reach this node
-	failedAt     time.Time       // when the Failed flag was set
-	promotedAt   time.Time       // when this replica became a master
-	promotedFrom *Node           // its master before the promotion
-	replacedIn   uint64          // the epoch in which its replica last took its slots
+	// reports holds the failure reports from masters that cannot reach this node.
+	reports      []failureReport
+	failedAt     time.Time // when the Failed flag was set
+	promotedAt   time.Time // when this replica became a master
+	promotedFrom *Node     // the master that this node replicated before its promotion
+	// replacedIn is the epoch in which a promoted replica last took over this master's slots.
+	replacedIn uint64
 	// replicaConfirmedAt is the send time of the last PING to which this node replied as our replica.
 	replicaConfirmedAt time.Time
 	votedAt            time.Time // when we voted for a replica of this master

@@ -12,20 +12,23 @@ import (
 // votes, vote requests and slot claims are sent only once they are durable. Other traffic continues
 // meanwhile: a slow disk does not make this node look dead, and a full disk keeps it from voting.
 type persistState struct {
-	dirty     bool // there are unsaved changes
-	urgent    bool // a packet or a reply is waiting for the save
-	busy      bool // a Save or Note is in flight
+	dirty bool // there are unsaved changes
+	// urgent is true if a packet or a client reply is waiting for nodes.conf to be saved.
+	urgent    bool
+	busy      bool // a rewrite of nodes.conf or an append to it is in flight
 	failed    bool
 	notBefore time.Time // earliest time for a non-urgent save or a retry
 
-	// Changes waiting to be appended to the file.
+	// Slot changes waiting to be appended to nodes.conf.
 	taken  []int        // slots migrated to this node
 	opened map[int]bool // slots whose migrating or importing state was changed by CLUSTER SETSLOT
 
-	appending []int // migrated slots in the append that is in flight
+	appending []int // imported slots now being appended to nodes.conf
 
-	next     deferredSends // packets to send when the next save completes
-	inFlight deferredSends // packets to send when the current save completes
+	// next holds the packets to send once the next save of nodes.conf completes.
+	next deferredSends
+	// inFlight holds the packets to send once the current save of nodes.conf completes.
+	inFlight deferredSends
 
 	saved   claim // last persisted role, epoch and slots, which packets advertise
 	writing claim // role, epoch and slots being written to nodes.conf
@@ -44,7 +47,9 @@ type claim struct {
 	epoch  uint64
 	slots  wire.Slots // slots of our shard
 
-	outdated wire.Slots // slots with stale keys to delete; persisted but not advertised
+	// outdated holds the slots lost to another master whose local keys must be deleted. It is persisted
+	// but not advertised.
+	outdated wire.Slots
 	// decisionEpoch is the epoch in which the sentinels were asked to commit a slot migration; see
 	// AskLog. It is persisted but not advertised.
 	decisionEpoch uint64
@@ -143,7 +148,9 @@ func (s *State) persistImportedSlot(slot int) {
 		return
 	}
 	f.taken = append(f.taken, slot)
-	delete(f.opened, slot) // a taken-slots line also clears the importing state
+	// The line in nodes.conf that records ownership of the slot also clears its importing state, so no
+	// separate line is needed.
+	delete(f.opened, slot)
 }
 
 // persistOpenSlot persists a change of a slot's migrating or importing state, which the node needs to
@@ -162,8 +169,8 @@ func (s *State) persistOpenSlot(slot int) {
 	f.opened[slot] = true
 }
 
-// appendChanges emits a Note with the imported slots that this node still owns and with the changed
-// migrating and importing states.
+// appendChanges asks the event loop to append two kinds of change to nodes.conf: imported slots that
+// this node still owns, and changed migrating and importing states.
 func (s *State) appendChanges() {
 	f := &s.persist
 	f.appending = slices.DeleteFunc(f.taken, func(slot int) bool { return s.slots.owner[slot] != s.self })
@@ -181,14 +188,15 @@ func (s *State) appendChanges() {
 	}
 }
 
-// Noted must be called with the result of each Note.
+// Noted must be called with the result of each append to nodes.conf that a [Note] action requested.
 func (s *State) Noted(err error, now time.Time) {
 	s.now = now
 	f := &s.persist
 	appended := f.appending
 	f.busy, f.appending = false, nil
 	if err != nil {
-		f.dirty, f.urgent = true, true // a full rewrite removes any partial line
+		// The failed append may have left a partial line in nodes.conf, so rewrite the whole file.
+		f.dirty, f.urgent = true, true
 		return
 	}
 	for _, slot := range appended {

@@ -19,7 +19,8 @@ const (
 	overdueSlack = 50 * time.Millisecond
 )
 
-// pings tracks whether the idle or the active ping rate applies.
+// pings tracks whether this node pings all nodes frequently (the active rate) or only those of its own
+// shard (the idle rate).
 type pings struct {
 	activeSince, activeUntil time.Time
 	roundRobinAt             time.Time // time of the last round-robin PING
@@ -72,23 +73,24 @@ func (s *State) tickRate() {
 	}
 }
 
-// pingDue reports whether it is time to ping n, which has no PING outstanding. At the idle rate, any
-// packet from n postpones the PING.
+// pingDue reports whether it is time to ping n, which has no PING outstanding. While the cluster is
+// idle (no recent configuration change or overdue PONG), any packet from n postpones the PING.
 func (s *State) pingDue(n *Node) bool {
 	sincePacket, sincePong := s.since(n.lastPacketAt), s.since(n.PongAt)
 	switch timeout := s.conf.NodeTimeout; {
 	case !s.idle():
 		return sincePong >= s.pingInterval() || n.PongAt.Before(s.pings.activeSince)
 	case n.shardMaster() == s.self.shardMaster():
-		// PONGs from replicas renew a supervised master's lease; see confirmedByReplicas.
+		// When sentinels run the failovers, a master may keep serving while PONGs from its replicas
+		// show that none was promoted; see confirmedByReplicas.
 		return sincePacket >= s.pingInterval()/2 || sincePong >= timeout/2
 	default:
 		return sincePacket >= timeout/2 || sincePong >= timeout
 	}
 }
 
-// pingRoundRobin pings the least recently heard node, once per interval. This detects a fault that the
-// affected shard misses well before half the node timeout.
+// pingRoundRobin pings the least recently heard node, once per interval. If a node's own shard misses
+// its failure, this still detects it well before half the node timeout.
 func (s *State) pingRoundRobin() {
 	if !s.idle() || s.since(s.pings.roundRobinAt) < s.pingInterval() {
 		return

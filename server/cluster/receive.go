@@ -52,7 +52,8 @@ func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 		case !s.VotesDecide():
 		case sender == s.self.Master && p.Master == "":
 			s.handleMasterShutdown()
-		// A replica ignores the MFSTART, which must be from before the sender's promotion.
+		// Only a master handles a manual failover request (MFSTART). One that reaches a replica is
+		// stale: it was sent before the sender's promotion.
 		case s.self.IsMaster():
 			s.learnRole(sender, p) // the sender may have only just become our replica
 			s.handleManualStart(sender)
@@ -70,8 +71,8 @@ func (s *State) processHeader(n *Node, p *wire.Packet) {
 		s.currentEpoch = p.CurrentEpoch
 		s.persist.dirty = true
 	}
-	// Slots are read only from heartbeats. Under sentinel supervision so is the config epoch, so that
-	// the two stay consistent.
+	// The sender's slots are read only from PING, PONG and MEET. When sentinels run the failovers, its
+	// config epoch is also read only from those packets, so that the epoch matches the slots.
 	claims := p.Type == wire.Ping || p.Type == wire.Pong || p.Type == wire.Meet || !s.hasAssignment()
 	if p.Master == "" && p.ConfigEpoch > n.ConfigEpoch && claims {
 		n.ConfigEpoch = p.ConfigEpoch
@@ -237,7 +238,9 @@ func (s *State) learnRole(n *Node, p *wire.Packet) {
 	m := s.Node(p.Master)
 	if n.IsMaster() {
 		if n.slots > 0 && p.ConfigEpoch < n.ConfigEpoch && s.since(n.promotedAt) < s.conf.NodeTimeout {
-			return // stale packet from before n's promotion, overtaken on the other link
+			// Ignore a packet sent before n's promotion. A newer packet overtook it on the other of the
+			// two links to n.
+			return
 		}
 		// n's slots now belong to its new master, whose own claim may not have arrived yet.
 		s.handleUpdate(&wire.Claim{Owner: p.Master, ConfigEpoch: p.ConfigEpoch, Slots: p.Slots})

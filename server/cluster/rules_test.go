@@ -197,8 +197,8 @@ func TestClaims(t *testing.T) {
 	}
 }
 
-// A slot that is regained while its stale keys are being deleted is not served until the deletion
-// finishes.
+// A master regains a lost slot while it is still deleting that slot's old keys. It does not serve the
+// slot until the deletion finishes.
 func TestRegainedSlotWaitsForDeletion(t *testing.T) {
 	m := newTestNode(t)
 	m.health.up = true
@@ -437,7 +437,8 @@ func TestOpenSlotIsAppended(t *testing.T) {
 	}
 }
 
-// An imported slot that is lost again before the append is not written to nodes.conf.
+// If an imported slot is lost again before its ownership is appended to nodes.conf, the slot is not
+// written.
 func TestLostSlotIsNotAppended(t *testing.T) {
 	m := newTestNode(t)
 	m.saveAndAnnounce()
@@ -455,7 +456,8 @@ func TestLostSlotIsNotAppended(t *testing.T) {
 	}
 }
 
-// Hurry triggers a second save only if the state changed after the save in flight began.
+// Hurry, which makes a save of nodes.conf urgent, triggers a second save only if the state changed
+// after the current save began.
 func TestHurryWritesNothingTwice(t *testing.T) {
 	m := newTestNode(t)
 	saves := func() (n int) {

@@ -7,8 +7,8 @@ import (
 )
 
 // shutdownState tracks a graceful shutdown. A master first asks its best replica to fail over, so that
-// its slots stay available. Redis replicas do not support that request. They do accept a FAIL message
-// from the master about itself, and then fail over without waiting for the node timeout.
+// its slots stay available. Replicas that run Redis do not support that request. They do accept a FAIL
+// message from the master about itself, and then fail over without waiting for the node timeout.
 type shutdownState struct {
 	active   bool
 	deadline time.Time // the chosen replica must start the failover by this time

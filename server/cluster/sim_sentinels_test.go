@@ -10,10 +10,12 @@ import (
 // simSentinels simulates a supervising sentinel cluster: its replicated state, and commands that may be
 // delayed, duplicated or reordered.
 type simSentinels struct {
-	w           *simulation
-	change      uint64
-	phase       phase
-	assignments uint64 // epochs assigned in this period of supervision
+	w      *simulation
+	change uint64
+	phase  phase
+	// assignments counts the epochs that the sentinels have assigned since they last took control of
+	// failovers.
+	assignments uint64
 	slotViews   map[*simNode][]simClaim
 	shards      []*simShard
 	free        map[*simNode]bool // nodes that acknowledged the end of supervision
@@ -29,7 +31,8 @@ const (
 	ending           // nodes are being released from supervision
 )
 
-// simClaim is a slot's owner and epoch, as seen by a node when it accepted supervision.
+// simClaim is a slot's owner and epoch, as a node saw them when it gave the sentinels control of
+// failovers.
 type simClaim struct {
 	owner string
 	epoch uint64
@@ -57,7 +60,8 @@ func (c *simSentinels) logf(format string, args ...any) {
 	c.w.log = append(c.w.log, fmt.Sprintf("%7.3f sentinels: %s", c.w.now.Sub(start).Seconds(), fmt.Sprintf(format, args...)))
 }
 
-// startSupervision begins a new period of supervision. Such periods have odd change numbers.
+// startSupervision makes the sentinels take control of failovers. Each switch of control has a sequence
+// number, which is odd for a switch to the sentinels.
 func (c *simSentinels) startSupervision() {
 	for _, m := range c.w.nodes {
 		if m.State != nil {
@@ -117,7 +121,7 @@ func (c *simSentinels) await(m *simNode, incarnation int, done func()) {
 	})
 }
 
-// supervises reports whether m has accepted the current period of supervision.
+// supervises reports whether m has accepted the sentinels' latest request to control its failovers.
 func (c *simSentinels) supervises(m *simNode) bool {
 	return m.State != nil && m.authority.supervisor == simSentinelsID && m.authority.change == c.change
 }
@@ -262,7 +266,8 @@ func (c *simSentinels) checkFencing() {
 	}
 }
 
-// last returns m's final assignment for the end of supervision.
+// last returns the final epoch and slots that the sentinels assign to m when they give up control of
+// failovers.
 func (c *simSentinels) last(m *simNode) Last {
 	last := Last{Decided: len(c.shards) > 0}
 	for _, s := range c.shards {

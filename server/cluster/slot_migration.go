@@ -59,8 +59,8 @@ func (s *State) CanReceive(slots []int, from string) error {
 			return fmt.Errorf("Slot %d does not belong to the source node", slot)
 		case s.slots.importing[slot] != nil:
 			return fmt.Errorf("Slot %d is already being migrated key by key", slot)
-		// While nodes.conf marks the slot's keys as stale, a restart would delete the imported keys
-		// too.
+		// nodes.conf may still mark the slot's keys for deletion, from when this node lost the slot. A
+		// restart would then delete the imported keys too.
 		case s.Outdated(slot) || s.persist.saved.outdated.Has(slot):
 			return notYet("stale keys of slot %d are still being deleted on the target", slot)
 		}
@@ -108,8 +108,9 @@ func (s *State) ReceiveSlots(slots []int, from string, epoch uint64) error {
 	return nil
 }
 
-// YieldSlots records that the target now owns slots in the given epoch, as if its claim had arrived on
-// the bus. It does nothing under supervision, where the sentinels reassign the slots.
+// YieldSlots records that the migration target now owns slots in the given epoch, as if its claim had
+// arrived on the bus. It does nothing if sentinels run the failovers, because they then reassign the
+// slots too.
 func (s *State) YieldSlots(slots []int, to string, epoch uint64) {
 	n := s.Node(to)
 	if n == nil || !s.VotesDecide() {
@@ -125,8 +126,9 @@ func (s *State) YieldSlots(slots []int, to string, epoch uint64) {
 	s.applyClaim(n, epoch, &claims)
 }
 
-// KeepSlots raises this master's config epoch above epoch, with which the target of a failed migration
-// may have claimed the slots. The caller must have checked [State.Endorsed].
+// KeepSlots keeps this master's slots after a failed migration. The target may have claimed them in
+// epoch, so it raises the config epoch above that. A majority of the masters must first have confirmed
+// this master's slots; see [State.Endorsed].
 func (s *State) KeepSlots(epoch uint64) {
 	if s.VotesDecide() {
 		s.currentEpoch = max(s.currentEpoch, epoch)

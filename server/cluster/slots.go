@@ -46,7 +46,9 @@ type slotTable struct {
 	outdated  wire.Slots // lost slots whose keys are being deleted; see Outdated
 	paused    wire.Slots // slots paused at the end of a migration; see HoldSlots
 	pausedFor string
-	staged    map[int]uint64 // epoch of each slot that our master imported; see Promise
+	// staged maps each slot that our master imported to the epoch in which the master may claim it; see
+	// Promise.
+	staged map[int]uint64
 }
 
 func (t *slotTable) init() {
@@ -104,7 +106,7 @@ func (t *slotTable) disown(slot int) {
 	}
 }
 
-// reown reverses disown.
+// reown records that the owner of slot advertises it again.
 func (t *slotTable) reown(slot int) {
 	if t.disowned.Has(slot) {
 		t.disowned.Remove(slot)
@@ -141,8 +143,8 @@ func (s *State) OwnsSlots() bool { return s.self.slots > 0 }
 // another master took the slot. A replica has none, since its master drives the deletion.
 func (s *State) OutdatedSlots() []int { return s.slots.outdated.Without(&wire.Slots{}) }
 
-// Outdate marks the local keys of slots as stale without emitting DeleteKeys. A promoted replica uses
-// it to resume a deletion that its master started.
+// Outdate marks the local keys of slots for deletion because another master took the slots. It emits no
+// DeleteKeys action. A promoted replica uses it to resume a deletion that its master started.
 func (s *State) Outdate(slots []int) {
 	for _, slot := range slots {
 		s.slots.outdated.Add(slot)
@@ -150,7 +152,8 @@ func (s *State) Outdate(slots []int) {
 	}
 }
 
-// Deleted must be called once all stale keys of slot have been deleted.
+// Deleted must be called once all local keys of a slot that was lost to another master have been
+// deleted.
 func (s *State) Deleted(slot int) {
 	s.slots.outdated.Remove(slot)
 	s.changedSlot(slot)

@@ -48,7 +48,9 @@ type simNode struct {
 	offset      int64
 	paused      time.Time
 	conns       []*conn
-	redis       *redisView // nil unless watchAsRedis was called
+	// redis models the slot map that a Redis node would derive from the same packets. It is nil unless
+	// watchAsRedis was called.
+	redis *redisView
 }
 
 // conn is one end of a connection. Packets arrive in order.
@@ -58,8 +60,10 @@ type conn struct {
 	link        *Link
 	peer        *conn
 	queue       []*wire.Packet
-	ahead       int // number of queued packets that the redisView has already read
-	closed      bool
+	// ahead is the number of queued packets that the model of a Redis node (redisView) has already
+	// read.
+	ahead  int
+	closed bool
 }
 
 // simKey identifies the n-th key of a slot.
@@ -288,8 +292,8 @@ func (m *simNode) recordDivergedKeys() {
 	}
 }
 
-// finishDeleting reports the stale slots as deleted after a random delay. The simulation removes the
-// keys earlier, since clients cannot see them anyway.
+// finishDeleting reports, after a random delay, that the keys of slots lost to another master are
+// deleted. The simulation removes the keys earlier, since clients cannot see them anyway.
 func (m *simNode) finishDeleting() {
 	m.schedule(m.w.ms(0, 3000), func() {
 		for _, slot := range m.OutdatedSlots() {
