@@ -236,7 +236,9 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	if clientOf(ctx).MayWait() { // in a transaction, the next tick replicates the change
+	// Send the slot's MIGRATING state to the replicas on return. In a transaction, the next tick sends
+	// it instead.
+	if clientOf(ctx).MayWait() {
 		defer n.replicateMigrating(number)
 	}
 	id := ""
@@ -247,8 +249,8 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	case resp.Is(word, "MIGRATING") && id != "":
 		return replyOK(ctx, n.SetMigrating(number, id))
 	case resp.Is(word, "IMPORTING") && id != "":
-		// Keys left from when this node lost the slot block the import. Delete them now, since
-		// redis-cli does not retry.
+		// This node lost the slot earlier and still has old keys in it, which block the import. Delete
+		// them now, since redis-cli does not retry.
 		if n.Outdated(number) && clientOf(ctx).MayWait() {
 			n.deleteOutdated()
 		}

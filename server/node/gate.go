@@ -10,8 +10,9 @@ import (
 // gate closed: it accepts no writes and serves no full synchronization. A replica with newer data refuses to
 // synchronize, and is elected or promoted by the sentinels.
 
-// electionTimeouts extends startup-gate-timeout, in multiples of cluster-node-timeout, while a replica
-// has newer data. It allows for three elections.
+// electionTimeouts extends the time for which a restarted master refuses writes (startup-gate-timeout)
+// while a replica has newer data. It is in multiples of cluster-node-timeout, and allows for three
+// elections.
 const electionTimeouts = 5
 
 // StartsGated reports whether this node starts with the startup gate closed, refusing writes and full
@@ -22,8 +23,8 @@ func (n *Node) StartsGated() bool {
 }
 
 // CloseGate makes a restarted master refuse writes and full syncs if a replica may have newer data.
-// Call it once the dataset is loaded. No-loss mode (synchronous replication) fences such a master with
-// its own terms instead.
+// Call it once the dataset is loaded. No-loss mode (synchronous replication) instead fences such a
+// master with term numbers.
 func (n *Node) CloseGate() {
 	if n.StartsGated() && !n.repl.Keeping() {
 		n.log.Info().Msg("Writes are blocked until this master's dataset has been compared with its replicas")
@@ -35,17 +36,17 @@ func (n *Node) CloseGate() {
 	}
 }
 
-// recordLineage starts tracking replication history once the shard has a replica, so that its datasets
-// can be compared.
+// recordLineage starts tracking replication history once the shard has a replica. The history shows
+// whether the master or a replica has the newer dataset.
 func (n *Node) recordLineage() {
 	if me := n.Myself(); !n.repl.RecordsLineage() && (!me.IsMaster() || len(n.Replicas(me)) > 0) {
 		n.repl.RecordLineage()
 	}
 }
 
-// updateGate opens the startup gate, letting a restarted master accept writes, once a sentinel has
-// confirmed the master or, without sentinels, all reachable replicas have accepted it. The timeout runs
-// only while the cluster is up: no replica could be elected otherwise.
+// updateGate lets a restarted master accept writes once a sentinel has confirmed its role. Without
+// sentinels, all reachable replicas must have accepted it as their master. startup-gate-timeout limits
+// the wait. It runs only while the cluster is up, since no replica could be elected otherwise.
 func (n *Node) updateGate() {
 	if !n.repl.Gated() {
 		return

@@ -46,7 +46,8 @@ type Host interface {
 	Paused() bool
 	PauseWrites(until time.Time)
 	ResumeWrites()
-	// Released retries the commands that were blocked with [ErrHeld].
+	// Released retries the commands that were blocked with [ErrHeld] while their slot was paused for a
+	// migration.
 	Released()
 	// Publish delivers a message to the subscribers of this server.
 	Publish(channel, message []byte, sharded bool)

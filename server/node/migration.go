@@ -17,12 +17,15 @@ import (
 
 // migrationState tracks this node's incoming and outgoing slot migrations.
 type migrationState struct {
-	history      []*migrationRecord   // oldest first
-	queue        []*outgoingMigration // outgoing migrations; only the first is running
-	imports      []*importTask        // oldest first
-	incoming     []*Arrival
-	discarding   int  // failed incoming migrations whose keys are about to be deleted
-	pauseExpired bool // the pause exceeded maxSlotPause, so commands on the slots now fail
+	history  []*migrationRecord   // oldest first
+	queue    []*outgoingMigration // outgoing migrations; only the first is running
+	imports  []*importTask        // oldest first
+	incoming []*Arrival
+	// discarding is the number of failed incoming migrations whose keys are about to be deleted.
+	discarding int
+	// pauseExpired is true once migrating slots have been paused for longer than maxSlotPause. Commands
+	// on them then fail instead of blocking.
+	pauseExpired bool
 
 	request *assignRequest // pending request that the sentinels reassign slots, or nil
 	// stagedUnresolved is set while keys imported before a restart stay hidden until the sentinels
@@ -191,10 +194,12 @@ const (
 	// maxSlotPause is how long commands block on slots that are being handed over. After that they fail
 	// with TRYAGAIN.
 	maxSlotPause = 2 * time.Second
-	// takeReplyTimeout is how long the source waits for the reply to RECEIVESLOTS TAKE.
+	// takeReplyTimeout is how long a migration source waits for a reply after asking the target to take
+	// ownership of the slots (RECEIVESLOTS TAKE).
 	takeReplyTimeout = 5 * time.Second
-	// takeWindow is how long after its last reply to RECEIVESLOTS STATE a migration target accepts
-	// RECEIVESLOTS TAKE. This keeps the target from claiming the slots after the source has timed out.
+	// takeWindow is how long a migration target accepts a request to take ownership of the slots
+	// (RECEIVESLOTS TAKE). It runs from the target's last reply to RECEIVESLOTS STATE. This keeps the
+	// target from claiming the slots after the source has timed out.
 	takeWindow = 2 * time.Second
 )
 
@@ -215,8 +220,8 @@ func (n *Node) pauseSlots(slots []int, to string) *loop.Timer {
 	})
 }
 
-// AppendHeldSlots appends cluster_held_slots to INFO cluster if a stalled handover has made slots
-// unavailable.
+// AppendHeldSlots appends cluster_held_slots to INFO cluster if slots are unavailable because a
+// migration stalled while transferring their ownership.
 func (n *Node) AppendHeldSlots(b []byte) []byte {
 	if q := n.migration.queue; n.migration.pauseExpired && len(q) > 0 && q[0].pauseTimer != nil {
 		b = info.Append(b, "cluster_held_slots", len(q[0].slots))

@@ -150,9 +150,9 @@ func (m *outgoingMigration) slotsReassigned() bool {
 	return !slices.ContainsFunc(m.slots, func(slot int) bool { return m.node.Owner(slot) == m.node.Myself() })
 }
 
-// reclaim resolves a failed handover in which the target, or its promoted replica, may have claimed the
-// slots. They stay paused until that claim arrives or this node is allowed to override it. It returns
-// nil if the slots did migrate.
+// reclaim resolves a failed transfer of slot ownership. The target, or its promoted replica, may still
+// have claimed the slots. The slots stay paused until that claim arrives, or until this node may
+// override it with a higher epoch. It returns nil if the slots did migrate.
 func (m *outgoingMigration) reclaim(failure error) error {
 	for n := m.node; ; {
 		if m.poll(func() bool {

@@ -188,7 +188,8 @@ func (n *Node) writeMigrations(o *resp.Writer, match func(*migrationRecord) bool
 		}
 		fields := []string{"id", r.name, "slots", r.slots, "source", r.source, "dest", r.target, "operation", operation,
 			"state", states.Replace(r.state), "last_error", r.message}
-		numbers := []int64{-1, 1000 * r.created, 1000 * r.created, 1000 * ended, -1} // -1: not measured
+		// The retries and write_pause_ms fields are not measured, so they are reported as -1.
+		numbers := []int64{-1, 1000 * r.created, 1000 * r.created, 1000 * ended, -1}
 		o.Map(len(fields)/2 + len(numbers))
 		for _, w := range fields {
 			o.BulkString(w)

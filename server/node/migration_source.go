@@ -30,19 +30,26 @@ type outgoingMigration struct {
 	to     string // target node ID
 
 	attempt   int  // number of earlier failed attempts
-	abandoned bool // aborted, so it must not be retried
+	abandoned bool // the migration was aborted and must not be retried
 
-	stop           context.CancelCauseFunc // nil until the migration starts
-	slotSet        [cluster.Slots]bool     // slots as a lookup table
-	cancelSnapshot func()                  // nil until the snapshot starts; harmless after it ends
-	snapshotDone   <-chan error            // receives the snapshot's result
-	capturing      bool                    // writes to the slots are appended to tail
-	supervised     bool                    // the sentinels commit the change of slot owner
-	prepared       bool                    // prepareCommit recorded that the sentinels will decide
-	pauseTimer     *loop.Timer             // non-nil while the slots are paused
-	offeredEpoch   uint64                  // epoch in which the target may claim the slots; 0 if none was offered
-	committing     bool                    // the handover was requested and can no longer be aborted
-	tail           tailBuffer
+	stop    context.CancelCauseFunc // nil until the migration starts
+	slotSet [cluster.Slots]bool     // slots as a lookup table
+	// cancelSnapshot cancels the snapshot of the slots. It is nil until the snapshot starts, and safe
+	// to call after it ends.
+	cancelSnapshot func()
+	snapshotDone   <-chan error // receives the snapshot's result
+	// capturing is true while writes to the migrating slots are buffered in tail for the target.
+	capturing  bool
+	supervised bool // the sentinels commit the change of slot owner
+	// prepared is true once prepareCommit has recorded that the sentinels will decide who owns the
+	// slots.
+	prepared     bool
+	pauseTimer   *loop.Timer // non-nil while the slots are paused
+	offeredEpoch uint64      // epoch in which the target may claim the slots; 0 if none was offered
+	// committing is true once the transfer of slot ownership was requested. The migration can then no
+	// longer be aborted.
+	committing bool
+	tail       tailBuffer
 }
 
 // tailBuffer holds the RESP-encoded writes that have not yet been sent to the target.
@@ -52,12 +59,14 @@ type tailBuffer struct {
 }
 
 const (
-	// maxTailBytes limits the unsent writes. Exceeding it aborts the migration.
+	// maxTailBytes limits the size of the writes buffered for a migration target. Exceeding it aborts
+	// the migration.
 	maxTailBytes = 256 << 20
-	// handoverTailBytes is the backlog at or below which the handover starts. The target applies that
-	// much in about a millisecond.
+	// handoverTailBytes is the size to which the unsent writes must shrink before a migration pauses
+	// the slots and transfers their ownership. The target applies that much in about a millisecond.
 	handoverTailBytes = 64 << 10
-	// maxCatchUpRounds limits the attempts to shrink the backlog to handoverTailBytes.
+	// maxCatchUpRounds limits how many batches of buffered writes a migration sends while trying to
+	// shrink the unsent rest to handoverTailBytes.
 	maxCatchUpRounds = 100
 	// migrationPollInterval is the delay between checks of a condition that a migration waits for.
 	migrationPollInterval = 5 * time.Millisecond
@@ -156,7 +165,7 @@ func (m *outgoingMigration) run(ctx context.Context, addr string, o client.Optio
 	}
 	for round := 0; ; round++ {
 		tail := m.tail.take()
-		if err := t.catchUp(ctx, tail); err != nil { // catch up before pausing clients
+		if err := t.catchUp(ctx, tail); err != nil { // let the target catch up before pausing clients
 			return err
 		}
 		if round > 0 && len(tail) <= handoverTailBytes {
@@ -293,7 +302,8 @@ func (m *outgoingMigration) handOver(ctx context.Context, t *targetConn) error {
 			return err
 		}
 	}
-	if _, _, err := t.sendWrites(prepareCtx, m.tail.take()); err != nil { // drain the backlog first, to keep the pause short
+	// Send the buffered writes before pausing clients, to keep the pause short.
+	if _, _, err := t.sendWrites(prepareCtx, m.tail.take()); err != nil {
 		return err
 	}
 	if err := m.retryOnLoop(prepareCtx, m.pause); err != nil {
@@ -359,8 +369,9 @@ func (m *outgoingMigration) finish(err error) {
 	n.releaseSlots()
 	m.unpause()
 	if m.supervised && n.AwaitsLog() && n.migration.request == nil {
-		// The target may be waiting for the outcome. An empty request gets this node a new epoch from
-		// the sentinels, which shows the target that the migration was aborted.
+		// The target may be waiting for the migration's outcome. Ask the sentinels for a new epoch
+		// without reassigning any slots. Seeing this node keep the slots in that epoch tells the target
+		// that the migration was aborted.
 		n.submitRequest(&assignRequest{decided: make(chan struct{})})
 	}
 	n.migration.queue = slices.DeleteFunc(n.migration.queue, func(other *outgoingMigration) bool { return other == m })
@@ -407,8 +418,8 @@ func (t *targetConn) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// begin sends RECEIVESLOTS BEGIN. It retries on NOTYET, since a new shard may not have its assignment
-// from the sentinels yet.
+// begin asks the target to start importing slots (RECEIVESLOTS BEGIN). It retries on a NOTYET error,
+// since the sentinels may not have assigned an epoch to a new shard yet.
 func (t *targetConn) begin(ctx context.Context, name, from, slots string) error {
 	for {
 		v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "BEGIN", name, from, slots)

@@ -22,10 +22,12 @@ import (
 // assignRequest asks the sentinels to reassign slots to target. A request without slots only gives this
 // node a new epoch, and registers target as a shard if it is not one yet.
 type assignRequest struct {
-	target    *cluster.Node
-	epoch     uint64 // the target's config epoch
-	slots     []int
-	migration *outgoingMigration // the migration that is paused awaiting the decision, or nil
+	target *cluster.Node
+	epoch  uint64 // the target's config epoch
+	slots  []int
+	// migration is the migration that is paused until the sentinels commit or reject this request, or
+	// nil.
+	migration *outgoingMigration
 	// decided is closed when this node learns whether the sentinels committed or rejected the request.
 	decided chan struct{}
 }
@@ -33,7 +35,8 @@ type assignRequest struct {
 const (
 	// preflightTimeout limits the wait for the sentinels at the start of a migration.
 	preflightTimeout = 10 * time.Second
-	// prePauseTimeout limits the handover steps that run before the slots are paused.
+	// prePauseTimeout limits the steps that prepare the transfer of slot ownership, before client
+	// commands on the slots are paused.
 	prePauseTimeout = 30 * time.Second
 )
 
@@ -43,8 +46,8 @@ var (
 	errDemoted           = errors.New("this node is no longer a master. See CLUSTER NODES for the current slot owner")
 )
 
-// pendingRequest encodes the pending assignRequest for the INFO field cluster_wish. It returns "" if
-// there is none.
+// pendingRequest encodes this node's pending request that the sentinels reassign slots. They read it
+// from the INFO field cluster_wish. It returns "" if there is no request.
 func (n *Node) pendingRequest() string {
 	q := n.migration.request
 	switch {
@@ -129,9 +132,10 @@ func (m *outgoingMigration) prepareCommit(ctx context.Context, t *targetConn) (t
 	return targetEpoch, nil
 }
 
-// await sends RECEIVESLOTS AWAIT and returns the config epoch during which the target will keep the
-// imported keys. A target running an older Vedette may reply with a later epoch, in which it has
-// already dropped the keys, so the reply must match the target's epoch before the request.
+// await tells the target to keep the imported keys for the sentinels' decision (RECEIVESLOTS AWAIT). It
+// returns the config epoch during which the target keeps them. An older Vedette may reply with a later
+// epoch, in which it has already dropped the keys. The reply must therefore match the epoch that the
+// target had before the request.
 func (t *targetConn) await(ctx context.Context, sourceEpoch uint64) (uint64, error) {
 	before, err := t.Do(ctx, "CLUSTER", "INFO")
 	if err != nil && before.Err() == nil { // ignore error replies, since an ACL may deny CLUSTER INFO
@@ -166,7 +170,8 @@ func (m *outgoingMigration) handOverBySentinels(ctx context.Context, t *targetCo
 	}); err != nil {
 		return err
 	}
-	select { // no timeout: only the sentinels can determine the owner
+	// Wait without a timeout, because only the sentinels can decide who owns the slots now.
+	select {
 	case <-q.decided:
 	case <-m.node.loop.Context().Done():
 		return context.Canceled

@@ -27,8 +27,12 @@ type Arrival struct {
 	lastStateAt time.Duration       // monotonic time of the last RECEIVESLOTS STATE reply
 	err         error               // first error; if set, the imported keys are incomplete
 	taken       bool
-	promised    bool   // the replicas were told the epoch for claiming the slots
-	sourceEpoch uint64 // from RECEIVESLOTS AWAIT; 0 before that command
+	// promised is true once the replicas were told the epoch in which this node will claim the imported
+	// slots.
+	promised bool
+	// sourceEpoch is the config epoch of the migration source, from RECEIVESLOTS AWAIT. It is 0 before
+	// that command.
+	sourceEpoch uint64
 }
 
 // CLUSTER RECEIVESLOTS BEGIN name source-id slots | STATE | FLUSH milliseconds | PROMISE epoch | TAKE
@@ -55,8 +59,8 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 		if err != nil {
 			return asErrorReply(err)
 		}
-		// Ping the other masters now: RECEIVESLOTS TAKE needs a recent confirmation from a majority of
-		// them.
+		// Ping the other masters now. Before this node takes the imported slots (RECEIVESLOTS TAKE), a
+		// majority of the masters must have recently confirmed the slots that it already owns.
 		n.Endorsed()
 		r.lastStateAt = n.loop.Mono()
 		c.AwaitCopies() // all in-sync replicas need the keys before the handover
@@ -84,8 +88,8 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 			return nil
 		case resp.Is(subcommand, "TAKE"):
 			if err := n.takeSlots(ctx.Out, c, epoch); err != nil {
-				// Reply with the error instead of returning it, which would fail the migration: the
-				// source may retry the handover.
+				// Write the error reply directly, so that the source may retry the transfer of
+				// ownership. Returning the error would fail the whole migration.
 				ctx.Out.Error(err.Error())
 			}
 			return nil
@@ -217,7 +221,8 @@ func (n *Node) takeSlots(o *resp.Writer, c Client, epoch uint64) error {
 	n.step()
 	n.releaseSlots()
 	n.revealWhenSaved(r)
-	n.file.replyToSource(c, func() { o.Status("OK") }) // if the save fails, ownership is undecided until the disk recovers
+	// If nodes.conf cannot be saved, ownership of the slots is undecided until the disk recovers.
+	n.file.replyToSource(c, func() { o.Status("OK") })
 	return nil
 }
 
@@ -270,9 +275,9 @@ var errTargetDisputed = resp.Errorf("NOTYET A majority of the masters has not co
 
 var errTargetFull = errors.New("the target has reached maxmemory, and evicts no keys for a migration. Raise maxmemory, or migrate fewer slots")
 
-// FreeMemory is called before keys are evicted. It fails the incoming migrations whose handover has not
-// begun. It reports whether keys of failed imports or lost slots are being deleted, in which case
-// eviction should wait.
+// FreeMemory is called before keys are evicted. It fails the incoming migrations that have not begun to
+// transfer slot ownership. It reports whether keys of failed imports or lost slots are being deleted,
+// in which case eviction should wait.
 func (n *Node) FreeMemory() bool {
 	for _, r := range slices.Clone(n.migration.incoming) {
 		if r.sourceEpoch == 0 && !r.promised && !r.taken {

@@ -29,12 +29,14 @@ type Node struct {
 
 	file nodesFile
 	bus  bus
-	// shardSlots holds our shard's slots as of the last call to releaseSlots.
+	// shardSlots holds our shard's slots as of the last call to releaseSlots, which uses it to detect
+	// lost slots.
 	shardSlots buswire.Slots
 	// outdated lists the slots that another master took and whose local keys are being deleted.
 	// unpropagated is the subset not yet announced to the replicas. See deleteSlots.
 	outdated, unpropagated []int
-	// wasStaged records whether each slot in unpropagated was being imported, for undoUnpropagated.
+	// wasStaged records, for each lost slot not yet announced to the replicas, whether it was being
+	// imported. undoUnpropagated uses it to restore that state.
 	wasStaged map[int]bool
 	migration migrationState
 	// exported holds the slots that our master has started to hand over but whose keys it has not yet
@@ -49,7 +51,9 @@ type Node struct {
 	// gateSince is when startup-gate-timeout began to run. It limits how long a restarted master
 	// refuses writes.
 	gateSince time.Time
-	demotion  *followCommand // CLUSTER FOLLOW to retry, or nil; see retryDemotion
+	// demotion is a sentinel's command to become a replica (CLUSTER FOLLOW) that must be retried, or
+	// nil; see retryDemotion.
+	demotion *followCommand
 	// sentinels lists the senders of hello messages, most recent last.
 	sentinels []knownSentinel
 	// promotions counts how many times this node was promoted to master of its shard.

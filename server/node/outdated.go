@@ -43,16 +43,18 @@ func (n *Node) deleteSlots(slots []int) {
 	}
 }
 
-// Prefixes of the slot control messages in the replication stream and the AOF. They mark slots as
-// stale, staged for import, revealed after import, and so on. Each is sent as the argument of a PING,
-// which Redis ignores.
+// Prefixes of the slot control messages in the replication stream and the AOF. The messages say that a
+// slot's keys are to be deleted, are hidden during an import, are visible after an import, and so on.
+// Each is sent as the argument of a PING, which Redis ignores.
 const (
 	outdatedPrefix = "outdated slots "
 	stagedPrefix   = "staged slots "
 	revealedPrefix = "shown slots "
 	promisePrefix  = "slots that may be taken by epoch " // followed by an epoch and slots
-	exportPrefix   = "exported slots "                   // the handover of these slots has begun
-	ownerPrefix    = "slots owned by "                   // followed by a node ID, an epoch and slots
+	// exportPrefix is followed by the slots whose ownership the master has begun to transfer to a
+	// migration target.
+	exportPrefix = "exported slots "
+	ownerPrefix  = "slots owned by " // followed by a node ID, an epoch and slots
 )
 
 // propagateOutdated tells the replicas to hide the existing keys of slots lost to another master; keys
@@ -73,8 +75,9 @@ func (n *Node) propagateOutdated() {
 	clear(n.wasStaged)
 }
 
-// undoUnpropagated reverts the effects of deleteSlots that are not yet in the replication stream. A
-// replica's state must match its offset, because it may do a partial resync.
+// undoUnpropagated reverts the hiding of lost slots' keys (see deleteSlots) where that is not yet in
+// the replication stream. A node that becomes a replica may do a partial resync, so its state must
+// match its replication offset.
 func (n *Node) undoUnpropagated() {
 	db := n.space.DB(0)
 	for slot, staged := range n.wasStaged {
@@ -101,7 +104,8 @@ func (n *Node) leftoverSlots() (slots []int) {
 // an imported slot.
 const importGracePeriod = time.Minute
 
-// expireImports clears n.imported once the source can no longer reclaim those slots.
+// expireImports forgets which slots our master imported recently, once the migration source can no
+// longer take them back.
 func (n *Node) expireImports() {
 	switch {
 	case n.importedAt.IsZero():

@@ -10,7 +10,8 @@ func TestReplicaUndoesUnreplicatedDeletion(t *testing.T) {
 		h := newFakeHost(t, idA, false)
 		db := h.n.space.DB(0)
 		db.StageSlot(9000)
-		h.n.resolveStaged([]int{9000}) // as after a restart during a migration
+		// Discard the slot's imported keys, as a node does when it restarts during a migration.
+		h.n.resolveStaged([]int{9000})
 		h.n.becomeReplicaOf(h.n.Node(idA1))
 		h.settle()
 		if !db.IsStaged(9000) || len(h.stream) > 0 {

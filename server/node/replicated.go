@@ -51,7 +51,8 @@ func (n *Node) replicatedSetSlot(args [][]byte) {
 // replicatedFailover handles FORCE REPLICAID id, by which a master that shuts down chooses its successor.
 func (n *Node) replicatedFailover(args [][]byte) {
 	chosen := len(args) == 3 && resp.Is(args[1], "REPLICAID") && string(args[2]) == n.Myself().ID
-	live := n.repl.LinkState() == replication.LinkConnected // false during AOF replay
+	// live is false during AOF replay, when an old command must not start a failover.
+	live := n.repl.LinkState() == replication.LinkConnected
 	if !chosen || !live || !n.VotesDecide() {
 		return
 	}

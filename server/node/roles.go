@@ -32,8 +32,8 @@ func (n *Node) becomeReplicaOf(m *cluster.Node) {
 	}
 }
 
-// becomeMaster promotes this server and resumes the previous master's key deletions and migrations.
-// Without slots, the node has left its shard, which is not counted as a failover.
+// becomeMaster promotes this server and resumes the previous master's key deletions and migrations. If
+// the node has no slots, it has merely left its shard, so the promotion is not counted as a failover.
 func (n *Node) becomeMaster() {
 	if n.deferRole() {
 		return
@@ -51,8 +51,8 @@ func (n *Node) becomeMaster() {
 	n.resumeMigrating()
 }
 
-// deferRole reports whether a role change has to wait, because a master's snapshot is being loaded. REPLICAOF is
-// refused during a load, but a change that comes over the bus cannot be.
+// deferRole reports whether a role change has to wait, because a master's snapshot is being loaded.
+// Unlike REPLICAOF, a role change from the cluster bus cannot be refused during the load.
 func (n *Node) deferRole() bool {
 	n.rolePending = n.repl.Loads()
 	return n.rolePending
@@ -81,7 +81,9 @@ func (n *Node) Retiring() bool { return n.HandingOver(n.now()) }
 
 func (n *Node) setMaster(host, port string) {
 	if n.repl.Keeping() {
-		return // in no-loss mode the sentinels set the master with NOLOSS commands
+		// In no-loss mode (synchronous replication), the sentinels set the master with NOLOSS commands
+		// instead.
+		return
 	}
 	if _, err := n.repl.Replicaof([][]byte{[]byte(host), []byte(port)}, false, "cluster", n.loop.Now()); err != nil {
 		n.log.Warn().Err(err).Msgf("Cannot replicate from %s", net.JoinHostPort(host, port))

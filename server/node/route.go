@@ -43,7 +43,8 @@ type redirection struct {
 type redirectReason int
 
 const (
-	slotElsewhere redirectReason = iota // also for unassigned and partly migrated slots
+	// slotElsewhere means that the slot is on another node, unassigned or partly migrated.
+	slotElsewhere redirectReason = iota
 	crossSlot
 	clusterDown
 	clusterReadOnly

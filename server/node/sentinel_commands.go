@@ -24,8 +24,8 @@ func (n *Node) sentinelCommands() []command.Row {
 	}
 }
 
-// checkRecipient wraps a command to reject it if the optional NODE node-id, after the first arity
-// arguments, names another node.
+// checkRecipient wraps a command so that it fails if it is addressed to another node. The recipient is
+// given by an optional NODE node-id after the first arity arguments.
 func (n *Node) checkRecipient(arity int, run func(*command.Ctx) error) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		switch option := ctx.Args[arity:]; {
@@ -41,8 +41,9 @@ func (n *Node) checkRecipient(arity int, run func(*command.Ctx) error) func(*com
 
 var errNotSentinel = resp.Errorf("ERR Only sentinels may send this command")
 
-// parseFencingToken checks that the client is a sentinel, and parses the sentinel cluster ID and change
-// number that start each sentinel command. They let the node reject foreign or stale commands.
+// parseFencingToken checks that the client is a sentinel, and parses the first two arguments of each
+// sentinel command. They are the sentinel cluster's ID and a number that increases whenever supervision
+// starts or ends. They let the node reject foreign or stale commands.
 func parseFencingToken(ctx *command.Ctx) (o cluster.Order, err error) {
 	if !strings.HasPrefix(clientOf(ctx).Name(), frontend.SentinelName) {
 		return o, errNotSentinel
@@ -156,9 +157,10 @@ func (n *Node) tryFollow(o *followCommand) error {
 	return n.FollowBy(o.Order, o.epoch, o.master)
 }
 
-// retryDemotion retries a CLUSTER FOLLOW (a sentinel's command to become a replica) that arrived before
-// this master learned of its successor from the bus. In no-loss mode the sentinels do not resend it,
-// because NOLOSS FOLLOW has already changed the role that INFO reports.
+// retryDemotion retries a sentinel's command to become a replica (CLUSTER FOLLOW) that arrived before
+// this master learned of its successor from the bus. In no-loss mode (synchronous replication) the
+// sentinels do not resend it, because their NOLOSS FOLLOW command has already made INFO report a
+// replica.
 func (n *Node) retryDemotion() {
 	if o := n.demotion; o != nil && n.Myself().IsMaster() && n.LogDecides() && n.Myself().SlotCount() > 0 {
 		_ = n.tryFollow(o) // a stale command has no effect
@@ -247,8 +249,8 @@ func (n *Node) restrictUnderSupervision(rows []command.Row) {
 	}
 }
 
-// allowedUnderSupervision reports whether a restricted command is safe because it changes no slot
-// owner: it adds or removes a node, or marks a slot stable.
+// allowedUnderSupervision reports whether a CLUSTER subcommand may run although sentinels control the
+// slot map. It may if it changes no slot owner: it adds or removes a node, or marks a slot stable.
 func (n *Node) allowedUnderSupervision(name string, ctx *command.Ctx) bool {
 	supervisor, _ := n.Authority()
 	switch name {
@@ -262,8 +264,8 @@ func (n *Node) allowedUnderSupervision(name string, ctx *command.Ctx) bool {
 	return false
 }
 
-// leaveSentinels is called when this node leaves its cluster. It leaves the no-loss in-sync set and
-// prompts any monitoring sentinels to poll INFO.
+// leaveSentinels is called when this node leaves its cluster. The node stops being an in-sync member
+// for no-loss mode (synchronous replication), and prompts any monitoring sentinels to poll INFO.
 func (n *Node) leaveSentinels() {
 	n.repl.LeaveSet()
 	n.host.Replicate()
@@ -273,8 +275,8 @@ func (n *Node) leaveSentinels() {
 // Outside reports whether this node is in no cluster: it knows no other node, and has no slots.
 func (n *Node) Outside() bool { return len(n.Nodes()) == 1 && n.Myself().SlotCount() == 0 }
 
-// listPredecessors lists former masters as waiting replicas in INFO. Sentinels cannot otherwise find one that has
-// returned at a new address.
+// listPredecessors makes INFO list this shard's former masters as replicas that are waiting to sync.
+// Sentinels cannot otherwise find a former master that has returned at a new address.
 func (n *Node) listPredecessors() {
 	for _, former := range n.Predecessors() {
 		at := n.masterAddr(former)

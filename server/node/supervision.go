@@ -19,8 +19,10 @@ import (
 // knownSentinel is the sender of a hello message. Any client that may publish can forge one, so it is
 // informational only.
 type knownSentinel struct {
-	id, addr   string
-	supervisor string // ID of this node's supervising sentinel cluster at the time
+	id, addr string
+	// supervisor is the ID of the sentinel cluster that ran this node's failovers when the hello
+	// message arrived.
+	supervisor string
 	at         time.Time
 }
 
@@ -105,7 +107,9 @@ func (n *Node) endNoLoss() {
 	hadTerm := n.repl.Leads()
 	_ = n.repl.NoLoss([][]byte{[]byte("OFF")}, n.loop.Now()) // NOLOSS OFF without arguments cannot fail
 	n.host.Replicate()
-	switch me := n.Myself(); { // apply the cluster role, which no-loss mode overrode
+	// Make the replication role match this node's role in the cluster again. In no-loss mode the
+	// sentinels set it directly.
+	switch me := n.Myself(); {
 	case me.Master != nil:
 		n.becomeReplicaOf(me.Master)
 	case me.IsMaster() && !n.repl.IsMaster():

@@ -253,7 +253,9 @@ func (n *Node) cmdGetKeysInSlot(ctx *command.Ctx) error {
 	}
 	disconnected := false
 	respond := c.Later(func() { disconnected = true })
-	var list func() // runs for one time slice per event-loop iteration
+	// list indexes keys by slot for one time slice per event-loop iteration, and replies when the index
+	// is complete.
+	var list func()
 	list = func() {
 		switch {
 		case disconnected:
