@@ -79,7 +79,7 @@ func (w *cluster) checkServers(ctx context.Context) ([]view, error) {
 		}
 	}
 	if covered != slot.Count {
-		return nil, fmt.Errorf("the masters claim %d slots", covered)
+		return nil, fmt.Errorf("the masters claim %d slots, want 16384", covered)
 	}
 	return views, w.compareViews(views)
 }
@@ -102,7 +102,7 @@ func (w *cluster) compareViews(views []view) error {
 			}
 		}
 		if known := len(views[observer.index]); known != w.numServers {
-			return fmt.Errorf("%v knows %d nodes", observer, known)
+			return fmt.Errorf("%v knows an unexpected number of nodes (%d)", observer, known)
 		}
 	}
 	return nil
