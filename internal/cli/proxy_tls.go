@@ -20,7 +20,7 @@ func proxyTLSFlags() []cli.Flag {
 		&cli.StringFlag{Name: "tls-cert-file", Usage: "server certificate `FILE`; clients must then use TLS"},
 		&cli.StringFlag{Name: "tls-key-file", Usage: "private key `FILE` for --tls-cert-file"},
 		&cli.StringFlag{Name: "tls-ca-cert-file", Usage: "require client certificates signed by the CA in `FILE`"},
-		&cli.BoolFlag{Name: "lend-certificate", DisableDefaultText: true, Usage: "let clients without a certificate reach the data servers with --cert"},
+		&cli.BoolFlag{Name: "lend-certificate", DisableDefaultText: true, Usage: "allow clients without a certificate, although the proxy presents its own (--cert) to the data servers"},
 	}
 }
 
