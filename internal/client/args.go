@@ -26,7 +26,7 @@ func appendArgs(dst []byte, args []any) ([]byte, error) {
 		case uint64:
 			out = resp.AppendBulk(out, strconv.FormatUint(a, 10))
 		default:
-			return dst, fmt.Errorf("command argument of type %T", a)
+			return dst, fmt.Errorf("unsupported command argument of type %T", a)
 		}
 	}
 	return out, nil
