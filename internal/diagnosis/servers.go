@@ -244,7 +244,7 @@ func (ck *checker) reportDiskFault(s *Server, subject string) *Finding {
 	autoRetries := file == "append-only file" || file == "nodes.conf"
 	switch {
 	case file == "nodes.conf":
-		f.impact("Until it can, it cannot take part in a failover or accept slots.")
+		f.impact("Until the write succeeds, it cannot take part in a failover or accept slots.")
 	case s.Addr == ck.f.Master.Addr:
 		f.impact("It may reject writes with MISCONF.")
 	}
