@@ -25,13 +25,13 @@ func (in *input) array(at int64, v *Value) {
 	case 1:
 		v.Next = in.count() + 1
 	default:
-		in.fail(at, "an array with an invalid cursor")
+		in.fail(at, "an array has an invalid cursor")
 	}
 	v.Kind, v.Elements, v.Indexes = KindArray, in.elementSlice(n), make([]uint64, 0, in.initialCap(n))
 	for ; n > 0 && in.err == nil; n-- {
 		at, index := in.offset(), in.count()
 		if last := len(v.Indexes) - 1; index == math.MaxUint64 || last >= 0 && index <= v.Indexes[last] {
-			in.fail(at, "an array with an index that is out of order or out of range")
+			in.fail(at, "an array has an index that is out of order or out of range")
 		}
 		v.Indexes, v.Elements = append(v.Indexes, index), append(v.Elements, in.arrayElement())
 	}
@@ -54,7 +54,7 @@ func (in *input) arrayElement() []byte {
 		}
 		return text
 	default:
-		in.failf(at, "an array with an element of unknown kind %d", tag)
+		in.failf(at, "an array has an element of unknown kind %d", tag)
 		return nil
 	}
 }

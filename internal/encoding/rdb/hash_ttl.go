@@ -58,7 +58,7 @@ func (in *input) valkeyPairs(n uint64, v *Value) {
 		v.Elements = append(v.Elements, in.element(), in.element())
 		at, expire := in.offset(), int64(in.uint64())
 		if expire < -1 {
-			in.fail(at, "a field with a negative expiry time")
+			in.fail(at, "a hash field has a negative expiry time")
 		} else if expire == 0 {
 			expire = 1
 		}

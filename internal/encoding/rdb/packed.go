@@ -18,15 +18,15 @@ func (in *input) checkPacked(at int64, k Kind, lp []byte) {
 		stride = 2
 	}
 	if n%stride != 0 {
-		in.failf(at, "a %v with an odd number of elements", k)
+		in.failf(at, "a %v has an odd number of elements", k)
 		return
 	}
 	if k == KindZSet && !validScores(lp) {
-		in.fail(at, "a sorted set with invalid or unordered scores")
+		in.fail(at, "a sorted set has invalid or unordered scores")
 		return
 	}
 	if !in.distinct(lp, n, stride) {
-		in.failf(at, "a %v with the same element twice", k)
+		in.failf(at, "a %v contains the same element twice", k)
 	}
 }
 

@@ -45,7 +45,7 @@ func (in *input) stream(t Type) *Stream {
 		in.failf(at, "a stream has %d entries but declares %d", w.valid, s.Length)
 	}
 	if in.err == nil && s.LastID.less(w.last) {
-		in.fail(at, "a stream whose last id is before its last entry")
+		in.fail(at, "a stream's last id is before its last entry")
 	}
 	for n := in.count(); n > 0 && in.err == nil; n-- {
 		s.Groups = append(s.Groups, in.streamGroup(t))
@@ -88,7 +88,7 @@ func (in *input) streamNode(s *Stream, w *nodeValidator) {
 	at := in.offset()
 	key := in.string(nil)
 	if in.err == nil && len(key) != 16 {
-		in.failf(at, "a node of a stream with a key of %d bytes", len(key))
+		in.failf(at, "a stream node has a key of %d bytes, expected 16", len(key))
 	}
 	lp := in.listpack(nil)
 	if in.err != nil {
@@ -209,7 +209,7 @@ func (in *input) streamGroup(t Type) StreamGroup {
 		at := in.offset()
 		p := StreamPending{ID: in.rawStreamID(), DeliveredAt: int64(in.uint64()), Deliveries: in.count()}
 		if _, duplicate := pending[p.ID]; duplicate {
-			in.fail(at, "a stream group with the same entry pending twice")
+			in.fail(at, "a stream group has the same entry pending twice")
 		}
 		pending[p.ID] = false
 		g.Pending = append(g.Pending, p)

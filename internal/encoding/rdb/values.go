@@ -153,7 +153,7 @@ func (in *input) quicklist(t Type, n uint64) (nodes []ListNode) {
 		case container == nodePlain:
 			node = ListNode{Plain: true, Bytes: in.string(nil)}
 		default:
-			in.failf(at, "a list with a node of unknown kind %d", container)
+			in.failf(at, "a list has a node of unknown kind %d", container)
 		}
 		if in.err == nil && (node.Plain || listpack.Len(node.Bytes) > 0) {
 			nodes = append(nodes, node)
@@ -182,7 +182,7 @@ func (in *input) sortedSet(t Type, n uint64, v *Value) {
 			score = in.textScore(at)
 		}
 		if math.IsNaN(score) {
-			in.fail(at, "a sorted set with a score that is not a number")
+			in.fail(at, "a sorted set has a score that is not a number")
 		}
 		v.Scores = append(v.Scores, score)
 	}
@@ -203,7 +203,7 @@ func (in *input) textScore(at int64) float64 {
 		text := in.take(int(n))
 		score, err := strconv.ParseFloat(string(text), 64)
 		if err != nil {
-			in.failf(at, "a sorted set with the invalid score %.40q", text)
+			in.failf(at, "a sorted set has the invalid score %.40q", text)
 		}
 		return score
 	}
