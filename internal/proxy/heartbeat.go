@@ -90,7 +90,7 @@ func (l *sentinelLink) parseOrder(reply resp.Value) (o DrainOrder) {
 		return o
 	}
 	if l.rejectedAt.IsZero() {
-		l.opts.Log.Warn().Str("sentinel", l.addr).Err(err).Msg("The proxy cannot register with a sentinel, whose planned failovers will not drain it")
+		l.opts.Log.Warn().Str("sentinel", l.addr).Err(err).Msg("The proxy cannot register with a sentinel: that sentinel will not drain the proxy before a planned failover")
 	}
 	l.rejectedAt = time.Now()
 	return DrainOrder{}
