@@ -193,7 +193,7 @@ func (w *Writer) Bool(b bool) {
 // format. It panics unless ext is three bytes long.
 func (w *Writer) Verbatim(ext, s string) {
 	if len(ext) != 3 {
-		panic("resp: verbatim format " + strconv.Quote(ext))
+		panic("resp: verbatim format must be 3 bytes, got " + strconv.Quote(ext))
 	}
 	if !w.RESP3 {
 		w.BulkString(s)
