@@ -207,7 +207,7 @@ func (h *Host) freePort() int {
 			return port
 		}
 	}
-	panic("memnet: " + h.ip + " listens on every port")
+	panic("memnet: " + h.ip + " has no free port")
 }
 
 // ends returns the host's open connection endpoints, in creation order.
