@@ -22,7 +22,7 @@ func checkKeySizes(level int, chain []*x509.Certificate) error {
 			bits, minBits = key.Curve.Params().BitSize, minKeyBits[level].curve
 		}
 		if bits < minBits {
-			return fmt.Errorf("the key of %s has %d bits, and with @SECLEVEL=%d in tls-ciphers it needs %d", c.Subject, bits, level, minBits)
+			return fmt.Errorf("the key of %s has %d bits, but @SECLEVEL=%d in tls-ciphers requires %d", c.Subject, bits, level, minBits)
 		}
 	}
 	return nil
