@@ -153,7 +153,7 @@ func (p *Plan) checkSentinels(s Scenario, m *admin.Master, snap *admin.Snapshot)
 		p.add(Good, "", "Failover is possible: %s", m.Verdict)
 	case m.Paused && strings.HasPrefix(m.Verdict, "PAUSED"): // reported by checkFailoverState
 	default:
-		p.add(Halt, "vedette why explains it.", "Failover is not possible: %s", m.Verdict)
+		p.add(Halt, "Run vedette why for details.", "Failover is not possible: %s", m.Verdict)
 	}
 	if (s.Name == "kill-sentinel" || s.Name == "kill-leader-mid-failover") && responding < 3 {
 		p.add(Halt, "Run three sentinels.", "With only %d sentinels, stopping one leaves no majority.", responding)
