@@ -37,7 +37,7 @@ func CheckExtension(name string) error {
 	case ".json", ".html", ".txt":
 		return nil
 	}
-	return fmt.Errorf("%s: a report is a .json, .html or .txt file", name)
+	return fmt.Errorf("%s: the report must be a .json, .html or .txt file", name)
 }
 
 // Save atomically writes a report to a file, in the format that its extension selects.
