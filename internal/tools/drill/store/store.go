@@ -134,7 +134,7 @@ func (s *Store) List(name string) ([]Entry, error) {
 
 func (s *Store) read(info fs.FileInfo) (*drill.Report, error) {
 	if info.Size() > maxReportBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes", info.Name(), maxReportBytes)
+		return nil, fmt.Errorf("%s exceeds the limit of %d bytes", info.Name(), maxReportBytes)
 	}
 	return report.Load(filepath.Join(s.Dir, info.Name()))
 }
