@@ -149,7 +149,7 @@ func (c *checker) checkCommands(ctx context.Context) error {
 		switch s := commandSince(d); {
 		case !known || d.Summary == "":
 			if c.toVedette() {
-				c.add(Blocker, "commands", name, "called %d times; Vedette does not have it", calls)
+				c.add(Blocker, "commands", name, "called %d times; Vedette does not support it", calls)
 			} else {
 				c.add(Warning, "commands", name, "called %d times; it is not built into Vedette, so %s may lack it", calls, c.Target)
 			}

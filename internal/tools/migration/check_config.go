@@ -48,7 +48,7 @@ func (c *checker) tryDirective(name, value string, known bool) {
 	var refused *conf.Error
 	switch {
 	case errors.As(err, &refused) && !known && strings.HasPrefix(refused.Err.Error(), "Bad directive"):
-		c.add(Warning, "directives", name, "unknown to Vedette, which does not start if the file has it")
+		c.add(Warning, "directives", name, "unknown to Vedette, which refuses to start with this directive in its configuration file")
 	case refused != nil:
 		c.add(Blocker, "directives", name, "%v", refused.Err)
 	case err != nil:

@@ -189,7 +189,7 @@ func (v *verifier) decide(db int, key string, began time.Time, lagging, last boo
 	case lagging:
 		reason += ", but the replica is lagging"
 	case !settled && !absent(0) && !absent(1):
-		reason = "kept changing, and was never seen equal"
+		reason = "kept changing, and never matched between A and B"
 	case reason == differentValue && a.opaque:
 		reason = "type " + a.kind + " is compared by its DUMP payloads, which differ"
 	default:
