@@ -168,7 +168,7 @@ func (a *Admin) checkAgreement(ctx context.Context, via string, slots ...int) er
 		owners := diagnosis.Owners(m.view)
 		for _, slot := range slots {
 			if len(claims[slot]) != 1 || owners[slot] != claims[slot][0].ID || m.hasOpen(slot) {
-				return fmt.Errorf("%v does not agree on the owner of slot %d, or has it open", m, slot)
+				return fmt.Errorf("%v does not agree on the owner of slot %d, or is still migrating or importing it", m, slot)
 			}
 		}
 	}

@@ -143,7 +143,7 @@ func (t topology) planCoverage(claims []topology, acceptLoss bool) (plan []slotR
 	case len(t.liveMasters()) == 0:
 		return append(plan, blocked(kindUncovered, problem, "Start a master."))
 	case t.supervised():
-		return append(plan, blocked(kindUncovered, problem, "Slots cannot be assigned under sentinels: "+endSupervision+", and run fix again."))
+		return append(plan, blocked(kindUncovered, problem, "Slots cannot be assigned while sentinels supervise the cluster: "+endSupervision+", and run fix again."))
 	case len(unchecked) > 0 && !acceptLoss:
 		return append(plan, blocked(kindUncovered, problem,
 			fmt.Sprintf("Their keys may be on %v. Restart or promote that node; or run fix with --accept-data-loss to assign the slots without those keys.", unchecked)))

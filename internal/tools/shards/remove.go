@@ -59,7 +59,7 @@ func (a *Admin) locate(ctx context.Context, via, node string) (t topology, m *me
 		return own, own[0], nil
 	}
 	if lost := t.filter((*member).lostAddress); len(lost) > 0 {
-		return nil, nil, fmt.Errorf("no node has the address %s. If it is one that has lost its address, name it by its ID: %v", node, lost)
+		return nil, nil, fmt.Errorf("no node has the address %s. If you mean a node that has lost its address, specify its ID: %v", node, lost)
 	}
 	return t, nil, nil
 }
@@ -270,7 +270,7 @@ func (a *Admin) reassignReplicas(ctx context.Context, t topology, leaving *membe
 			continue
 		case isReplica && m.lostAddress():
 			if !slices.ContainsFunc(t.live(), func(n *member) bool { return n.Addr == m.Addr }) && a.isMarked(ctx, m, marker) {
-				return fmt.Errorf("%s has not joined again", m.Addr)
+				return fmt.Errorf("%s has not rejoined the cluster", m.Addr)
 			}
 			err = a.forget(ctx, t, m)
 		case !m.up():

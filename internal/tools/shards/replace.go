@@ -164,7 +164,7 @@ func (a *Admin) shardMaster(ctx context.Context, r *Replacement, t topology, old
 		return cmp.Or(masters.byID(next.Master), a.successor(ctx, t, old), t.masterWithFewestReplicas()), nil
 	}
 	if r.Master != "" {
-		return nil, fmt.Errorf("--master is only for a dead master that has been failed over, and the shard of %v is known", old)
+		return nil, fmt.Errorf("--master is only for a dead master that has been failed over; omit it, because the shard of %v is known", old)
 	}
 	return master, nil
 }
@@ -190,7 +190,7 @@ func (a *Admin) successor(ctx context.Context, t topology, old *member) *member 
 func (a *Admin) checkReplacement(ctx context.Context, r *Replacement, t topology, old, next, master *member) error {
 	if master == nil {
 		if !next.isMaster() || len(next.Slots) > 0 {
-			return fmt.Errorf("%s has another role in the cluster", r.New)
+			return fmt.Errorf("%s is already a replica or owns slots in the cluster", r.New)
 		}
 		a.report("%s joins as a master without slots.", r.New)
 		return nil
@@ -363,5 +363,5 @@ func (a *Admin) findShard(ctx context.Context, r *Replacement, master *member) (
 			}
 		}
 	}
-	return "", "", fmt.Errorf("sentinels supervise this cluster, and the failover needs one: %w. Name it with --sentinel", err)
+	return "", "", fmt.Errorf("sentinels supervise this cluster, so the failover requires a sentinel: %w. Specify one with --sentinel", err)
 }
