@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-var errReplyTimeout = errors.New("no reply in time")
+var errReplyTimeout = errors.New("timed out waiting for a reply")
 
 // Pipe implements --pipe. It streams in, which holds RESP or inline commands, to the server and counts
 // the replies. Once all input is sent, it waits up to timeout for each reply; 0 means no limit.
