@@ -104,7 +104,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	s.listeners.Close()
 	s.http.Close()
 	if !closesWithin(inBackground(func() { <-rewritten; s.wg.Wait(); wg.Wait() }), shutdownTimeout) {
-		s.log.Error().Msg("the disk or Raft does not respond: exiting without waiting for it")
+		s.log.Error().Msg("timed out waiting for the disk or Raft during shutdown: exiting anyway")
 	}
 	if !graceful {
 		return err
