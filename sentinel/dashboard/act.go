@@ -53,7 +53,7 @@ func (d *dashboard) act(w http.ResponseWriter, r *http.Request, a action) error 
 		return err
 	}
 	if a.confirmed != a.master {
-		return httpError{http.StatusBadRequest, "not confirmed: confirm must be the master's name, " + a.master}
+		return httpError{http.StatusBadRequest, "not confirmed: the confirm parameter must be the master's name, " + a.master}
 	}
 	switch a.verb {
 	case "failover":

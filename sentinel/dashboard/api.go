@@ -65,7 +65,7 @@ func (d *dashboard) routeState(mux *http.ServeMux, name string, part func(*overv
 func (d *dashboard) apiEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseInt(r.FormValue("after"), 10, 64)
 	if err != nil && r.FormValue("after") != "" {
-		fail(w, http.StatusBadRequest, "after must be an event ID")
+		fail(w, http.StatusBadRequest, "the after parameter must be an event ID")
 		return
 	}
 	count := parseCount(r.FormValue("count"), defaultEventCount)

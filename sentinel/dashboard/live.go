@@ -30,7 +30,7 @@ func (d *dashboard) stream(w http.ResponseWriter, r *http.Request, master string
 		defer func() { <-d.streams }()
 	default:
 		w.Header().Set("Retry-After", "10")
-		web.WriteText(w, http.StatusServiceUnavailable, "too many live pages are open")
+		web.WriteText(w, http.StatusServiceUnavailable, "too many dashboard pages are open for live updates")
 		return
 	}
 	out := web.Stream(w)
