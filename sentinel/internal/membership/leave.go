@@ -18,7 +18,7 @@ const (
 	Superseded Reason = "an operator's takeover superseded the cluster"
 	Outranked  Reason = "a higher-ranked sentinel cluster monitors the same masters"
 	Premature  Reason = "the cluster was bootstrapped without a majority of the sentinels"
-	Stranded   Reason = "the cluster cannot elect a leader again"
+	Stranded   Reason = "the sentinel cluster has permanently lost the ability to elect a Raft leader"
 )
 
 // leaderlessTimeout is how long a cluster may be leaderless before its members check whether it can
