@@ -187,7 +187,7 @@ func (q *Quorum) nonce() string { return q.random(nonceBytes) }
 func (q *Quorum) random(n int) string {
 	text, err := randomHex(q.cfg.Random, n)
 	if err != nil {
-		panic("quorum: no random numbers: " + err.Error())
+		panic("quorum: cannot generate random bytes: " + err.Error())
 	}
 	return text
 }

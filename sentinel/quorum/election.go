@@ -76,7 +76,7 @@ func (t *raftTransport) updateTimeouts(change func(e *election)) {
 	}
 	for _, c.HeartbeatTimeout = range steps {
 		if err := r.ReloadConfig(c); err != nil {
-			panic("quorum: raft timing: " + err.Error())
+			panic("quorum: cannot update the Raft timeouts: " + err.Error())
 		}
 	}
 }

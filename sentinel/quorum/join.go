@@ -76,7 +76,7 @@ func (q *Quorum) replaceStore(reason error) error {
 // discardLog drops the Raft log but keeps the last known state, so that the sentinel rejoins as a new
 // member. The caller holds storeLock.
 func (q *Quorum) discardLog(reason error) error {
-	q.log.Error().Err(reason).Msg("the Raft log is unusable: this sentinel leaves its cluster and rejoins")
+	q.log.Error().Err(reason).Msg("the Raft log is unusable: this sentinel is leaving its cluster and will rejoin")
 	r := q.localRecovery()
 	if err := r.depart(departure{peers: r.meta.Peers}); err != nil {
 		return err

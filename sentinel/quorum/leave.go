@@ -13,10 +13,10 @@ func (q *Quorum) leave(reason membership.Reason) error {
 		return nil
 	}
 	defer q.unlockStore()
-	q.log.Warn().Str("cluster", q.readMeta().Cluster).Str("why", string(reason)).Msg("this sentinel leaves its cluster")
+	q.log.Warn().Str("cluster", q.readMeta().Cluster).Str("why", string(reason)).Msg("this sentinel is leaving its sentinel cluster")
 	if err := q.depart(departure{reason: reason}); err != nil {
 		// The sentinel has only partly left its cluster. It finishes leaving at its next start.
-		return fmt.Errorf("leave a cluster: %v", err)
+		return fmt.Errorf("leave the sentinel cluster: %v", err)
 	}
 	return nil
 }

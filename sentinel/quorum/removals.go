@@ -85,7 +85,7 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 			"monitored until a majority of the sentinels' files omit the line, or SENTINEL REMOVE removes it")
 	}
 	for _, o := range q.omitted {
-		q.log.Warn().Str("master", o.line[1]).Str("setting", o.line[0]).Msg("sentinel.conf lacks a setting that it had: " +
+		q.log.Warn().Str("master", o.line[1]).Str("setting", o.line[0]).Msg("a setting was removed from sentinel.conf: " +
 			"it stays in effect until a majority of the sentinels start without it, or SENTINEL SET changes it")
 	}
 	for {

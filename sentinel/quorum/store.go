@@ -264,7 +264,7 @@ const storeVersion = 1
 func (s *Store) saveMeta(m *storeMeta) error {
 	b, err := json.Marshal(m)
 	if err != nil {
-		panic("quorum: store meta: " + err.Error())
+		panic("quorum: cannot encode the Raft store metadata: " + err.Error())
 	}
 	if err := s.writes.writeOnce(func() error { return s.stable.Set([]byte(storeKey), addMetaChecksum(b)) }); err != nil {
 		return fmt.Errorf("%w: %w", errUnwritable, err)

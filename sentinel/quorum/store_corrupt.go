@@ -72,7 +72,7 @@ func (s *boltStore) verifyValues() error {
 				return err
 			}
 			if meta == nil || term == 0 {
-				return fmt.Errorf("%w: the Raft log has no owner or no term", errCorrupt)
+				return fmt.Errorf("%w: the Raft log has entries, but the store's metadata or current term is missing", errCorrupt)
 			}
 			if e.Type == raft.LogConfiguration {
 				// This panics on an invalid configuration, which boltStore.guard turns into errCorrupt.
@@ -136,7 +136,7 @@ func quarantine(path string, cause error, log zerolog.Logger) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w; it cannot be moved: %w", cause, err)
+		return fmt.Errorf("%w; moving the corrupt store aside failed: %w", cause, err)
 	}
 	log.Error().Err(cause).Str("moved_to", dir(1)).Msg("the Raft store is corrupt: this sentinel rejoins its cluster with an empty one")
 	return nil
