@@ -65,7 +65,7 @@ func (p *player) Run(args [][]byte) error {
 	case cmd == nil || cmd.Run == nil:
 		return loader.UnknownCommand(args[0][:min(len(args[0]), 128)])
 	case !cmd.ArityOK(len(args)):
-		return fmt.Errorf("the command %s with %d arguments", cmd.Name, len(args))
+		return fmt.Errorf("wrong number of arguments: the command %s with %d arguments", cmd.Name, len(args))
 	case cmd.Name == "MULTI" || cmd.Name == "EXEC":
 		return nil
 	}

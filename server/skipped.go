@@ -68,7 +68,7 @@ func (s *Server) haltsStream(cmd *command.Command, args [][]byte, err error) boo
 	case cmd.Name == "SWAPDB":
 		cause = cmp.Or(s.missingDatabase(args[1]), s.missingDatabase(args[2]))
 	case s.noMasterDB && (cmd.Has(command.Write) || cmd.Script):
-		cause = "it continues in a database that does not exist here. " + s.databaseAdvice()
+		cause = "it writes to a database that does not exist on this replica. " + s.databaseAdvice()
 	}
 	if cause == "" {
 		return false
@@ -101,5 +101,5 @@ func (s *Server) databaseAdvice() string {
 	if s.cfg.ClusterEnabled {
 		return "A cluster node has only database 0: move the master's keys there, and set its cluster-databases to 1"
 	}
-	return fmt.Sprintf("This server has %d: increase the databases directive", s.space.Databases())
+	return fmt.Sprintf("This server's database count is %d: increase the databases directive", s.space.Databases())
 }
