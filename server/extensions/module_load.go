@@ -202,7 +202,7 @@ func (s *Set) loadModuleNow(m *module) (err error) {
 		case stored.same(m):
 			return nil
 		case stored.Version > m.Version, stored.Version == m.Version && stored.path != m.path && !bytes.Equal(stored.file, m.file):
-			s.log.Warn().Str("path", m.path).Msgf("loadmodule is ignored: it has version %d of module '%s', and the dataset has version %d from %s. "+
+			s.log.Warn().Str("path", m.path).Msgf("loadmodule is ignored: the file has version %d of module '%s', but the dataset has version %d from %s. "+
 				"Use MODULE LOAD to replace it", m.Version, m.Name, stored.Version, stored.path)
 			return nil
 		}
