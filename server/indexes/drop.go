@@ -17,7 +17,7 @@ const (
 	deleteRetryInterval = 100 * time.Millisecond
 )
 
-var errAbandoned = resp.NewError("The index was dropped, but the dataset or the role changed before all its documents were deleted")
+var errAbandoned = resp.NewError("The index was dropped, but the dataset or the server's replication role changed before all its documents were deleted")
 
 // deletion is the state of an index whose documents are being deleted.
 type deletion struct {
