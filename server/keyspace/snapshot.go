@@ -7,7 +7,7 @@ import (
 )
 
 // ErrSnapshotOpen means that another snapshot is still open.
-var ErrSnapshotOpen = errors.New("keyspace: a snapshot is open")
+var ErrSnapshotOpen = errors.New("keyspace: another snapshot is still open")
 
 // Record is an entry as of the start of the snapshot. Key and Value are valid only during the call to
 // the sink, except that Value may be retained if Keep is set.

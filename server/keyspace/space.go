@@ -10,7 +10,7 @@ import (
 
 // ErrFull means that a database has exhausted its 32-bit cell references, which address 64 GiB. The
 // failed operation has no effect. Clients get an -OOM error.
-var ErrFull = errors.New("keyspace: out of references")
+var ErrFull = errors.New("keyspace: database is full (out of 32-bit cell references)")
 
 // Options configure a Space. The zero value is a Space with one database.
 type Options struct {
