@@ -14,7 +14,7 @@ import (
 func (n *Node) cmdDefinitions(ctx *command.Ctx) error {
 	host, ok := n.host.(definitionSource)
 	if !ok {
-		return resp.Errorf("ERR this server cannot list its definitions")
+		return resp.Errorf("ERR this server cannot list its function libraries, modules, search indexes and ACL users")
 	}
 	var commands []string
 	for _, d := range host.Definitions() {
