@@ -101,7 +101,7 @@ var (
 )
 
 // errFinished is returned by Send after Finish, which indicates a bug in the caller.
-var errFinished = errors.New("persist: the snapshot is finished")
+var errFinished = errors.New("persist: Send called after Finish")
 
 // Encoder turns batches of records into one RDB stream. The event loop calls Batch, Ready, Send, Finish
 // and Abort; another goroutine calls Run once. Progress may be read from any goroutine.

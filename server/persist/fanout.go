@@ -6,7 +6,7 @@ import (
 )
 
 // ErrNoSink is returned when every sink of a Fanout has failed.
-var ErrNoSink = errors.New("persist: no sink is left")
+var ErrNoSink = errors.New("persist: all snapshot sinks have failed")
 
 // Fanout is an io.Writer that duplicates writes to several sinks. It drops a sink that fails, and fails
 // only when none is left.
