@@ -344,7 +344,7 @@ func (f *Folder) stage(m Manifest) error {
 
 // ErrUncertain means that the new manifest was renamed into place but the directory fsync failed. A
 // power loss could leave either manifest, so neither set of files can be relied on alone.
-var ErrUncertain = errors.New("it may not be durable")
+var ErrUncertain = errors.New("the new manifest may not be durable")
 
 // commit renames the staged manifest into place and fsyncs the directory.
 func (f *Folder) commit(m Manifest) error {

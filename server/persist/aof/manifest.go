@@ -152,7 +152,7 @@ func (m *Manifest) add(e Entry) error {
 	switch e.Type {
 	case Base:
 		if m.Base.Name != "" {
-			return entryError{msgDuplicate, "a second base file"}
+			return entryError{msgDuplicate, "the manifest lists a second base file"}
 		}
 		m.Base = e
 	case Increment:
