@@ -299,7 +299,7 @@ func (c *aofCheck) truncate(path, question string, size int64) error {
 	}
 	copied, err := backUp(path)
 	if err != nil {
-		return fmt.Errorf("nothing was changed: copy %s: %w", path, err)
+		return fmt.Errorf("nothing was changed: cannot back up %s: %w", path, err)
 	}
 	fmt.Fprintf(c.out, "The original file was backed up as %s\n", copied)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)

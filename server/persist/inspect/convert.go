@@ -42,7 +42,7 @@ func Convert(from, to, target string) (warnings []string, err error) {
 		return nil, fmt.Errorf("unknown target %q", target)
 	}
 	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s exists, and is not overwritten", to)
+		return nil, fmt.Errorf("%s exists; refusing to overwrite it", to)
 	}
 	c := converter{target: target, warnings: map[string]bool{}}
 	err = persist.SaveFile(to, persist.FileOptions{}, func(out io.Writer) error {
