@@ -48,7 +48,7 @@ func (p *Program) start(check func() error) (in instance, err error) {
 		WithRandSource(rand.Reader).WithSysWalltime().WithSysNanotime().WithStdout(out).WithStderr(out)
 	m, err := p.runtime.InstantiateModule(withMemory(context.Background()), p.code, conf)
 	if p.call.inHost != nil {
-		panic(fmt.Sprintf("%v, while module %s starts\n%s", err, p.Name, p.call.stack))
+		panic(fmt.Sprintf("%v, while starting module %s\n%s", err, p.Name, p.call.stack))
 	}
 	if err != nil {
 		return instance{}, p.failure(err)
