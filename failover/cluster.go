@@ -255,8 +255,8 @@ func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// ClusterFreed lists Redis Cluster nodes that have confirmed the end of sentinel supervision or are
-// permanently gone.
+// ClusterFreed lists Redis Cluster nodes that no longer need to be told to run their own failovers
+// again: they have confirmed it, or are permanently gone.
 type ClusterFreed struct {
 	Name   string `json:"name"`
 	Change uint64 `json:"change"`

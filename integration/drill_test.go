@@ -162,7 +162,8 @@ func TestDrill(t *testing.T) {
 	}
 }
 
-// A drill refuses a --proxy that does not lead to the master, and finds a registered proxy by itself.
+// `vedette drill` refuses a --proxy that does not lead to the master. Without the flag, it asks the
+// sentinels for a proxy.
 func TestDrillWithProxy(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette)

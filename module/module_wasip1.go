@@ -163,8 +163,8 @@ func ReplyBytes(s []byte) { replyText('$', s) }
 // ReplyStatus replies with a simple string such as OK.
 func ReplyStatus(s string) { replyText('+', []byte(s)) }
 
-// ReplyError replies with an error, which starts with an upper-case prefix such as ERR. A top-level
-// error discards the command's uncommitted changes to Values.
+// ReplyError replies with an error, which starts with an upper-case prefix such as ERR. If the error is
+// the whole reply, and not an array element, the command's uncommitted changes to a [Value] are discarded.
 func ReplyError(s string) { replyText('-', []byte(s)) }
 
 // ReplyNull replies with a null.

@@ -212,7 +212,7 @@ type keyWait struct {
 	finalArgs    [][]byte // arguments to use if the key is deleted; nil keeps the original
 	keys         []string
 	elements     []*list.Element // position in each key's queue
-	retry        *loop.Timer     // see command.Wait.Retry
+	retry        *loop.Timer     // re-executes the command after command.Wait.Retry
 }
 
 // add appends w to the queue of each key, ignoring duplicate keys.

@@ -306,8 +306,8 @@ func (q *Quorum) recordRejectedLocked(id, addr string) {
 		"If it belongs to this cluster, run SENTINEL CONFIG SET cluster-secret on it")
 }
 
-// otherSecretsLocked counts the sentinels that monitor our masters under another cluster secret, and that are not
-// among our peers. The caller holds mu.
+// otherSecretsLocked counts the sentinels that monitor our masters but have a different cluster-secret
+// directive, and are not among our peers. The caller holds mu.
 func (q *Quorum) otherSecretsLocked() (count int) {
 	for _, s := range q.rejected {
 		if s.signed && q.peers[s.id] == nil && s.id != q.meta.MyID && time.Since(s.at) <= freshPeriods*q.cfg.HelloPeriod {

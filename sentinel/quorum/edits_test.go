@@ -299,7 +299,7 @@ func TestEmptyFileRemovesNothing(t *testing.T) {
 		b.formThree()
 		time.Sleep(time.Second)
 		n := b.nodes[1]
-		for quorum := 3; quorum > 1; quorum-- { // simulate two rewrites
+		for quorum := 3; quorum > 1; quorum-- { // simulate two rewrites of sentinel.conf
 			if err := n.q.SaveDirectives(DirectivesOf(fileState("m", quorum, 0))); err != nil {
 				t.Fatal(err)
 			}

@@ -33,7 +33,7 @@ func TestIdleClusterSendsFewPackets(t *testing.T) {
 	}
 	before := sent()
 	w.run(time.Minute)
-	// A node that pinged all others frequently would send 38 packets per second.
+	// The packet rate of an idle node must stay low, although it has 19 peers.
 	if rate := float64(sent()-before) / 20 / 60; rate > 6 {
 		t.Errorf("a node sends %.1f packets per second", rate)
 	}

@@ -234,8 +234,8 @@ func (g *Group) Pending(id ID) (Pending, bool) {
 	return *p, true
 }
 
-// Holder returns the consumer that owns p, for reading. For an entry released by XNACK it returns a
-// placeholder with an empty name.
+// Holder returns the consumer that owns p. The caller must not modify it. For an entry released by
+// XNACK it returns a placeholder with an empty name.
 func (g *Group) Holder(p Pending) *Consumer {
 	if p.Released() {
 		return &Consumer{slot: releasedSlot}
