@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // withoutReceipts is the commit of a version whose data servers do not know proxy sessions.
@@ -93,8 +95,7 @@ func checkOldVersionReadsReceipts(t *testing.T, master, replica *process) {
 	})
 	equal(t, c.do("CLIENT", "PAUSE", "90000", "WRITE").text, "OK")
 	equal(t, c.do("SAVE").text, "OK")
-	digest, dir := c.do("DEBUG", "DIGEST").text, t.TempDir()
-	must(t, os.CopyFS(dir, os.DirFS(master.Dir)))
+	digest, dir := c.do("DEBUG", "DIGEST").text, redistest.CopyLiveDir(t, master.Dir)
 	eventually(t, func() error {
 		if got := r.do("DEBUG", "DIGEST").text; got != digest {
 			return fmt.Errorf("the replica's digest is %s, want %s", got, digest)

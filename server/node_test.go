@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -230,15 +229,4 @@ func (n *testServer) doFlat(line string) string {
 		return err.Error()
 	}
 	return flat(v)
-}
-
-// copyLiveDir copies a running server's directory to simulate a crash. It retries if a file is renamed
-// or deleted during the copy.
-func copyLiveDir(t *testing.T, dir string) (copied string) {
-	t.Helper()
-	eventually(t, "the directory is copied", func() bool {
-		copied = t.TempDir()
-		return os.CopyFS(copied, os.DirFS(dir)) == nil
-	})
-	return copied
 }

@@ -96,7 +96,7 @@ func withSyncedAOF(c *config.Config) { c.AppendOnly, c.AppendFsync = true, confi
 func copyOf(t *testing.T, n *servertest.Server, aof bool) func(*config.Config) {
 	return func(c *config.Config) {
 		c.AppendOnly = aof
-		noError(t, os.CopyFS(c.Dir, os.DirFS(n.Dir)))
+		noError(t, os.CopyFS(c.Dir, os.DirFS(redistest.CopyLiveDir(t, n.Dir))))
 	}
 }
 
@@ -300,8 +300,7 @@ func TestRedisIgnoresReceipts(t *testing.T) {
 	r.wantStored(n, "unknown")
 
 	m.Want("SAVE", "OK")
-	dir := t.TempDir()
-	noError(t, os.CopyFS(dir, os.DirFS(m.Dir)))
+	dir := redistest.CopyLiveDir(t, m.Dir)
 	noError(t, inspect.CheckRDB(io.Discard, dir+"/dump.rdb", nil))
 	if warnings, err := inspect.Convert(dir+"/dump.rdb", dir+"/converted.rdb", "redis-7.0"); err != nil || len(warnings) > 0 {
 		t.Errorf("Convert = %q, %v", warnings, err)

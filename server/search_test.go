@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/loop"
 )
@@ -52,7 +53,7 @@ func TestIndexesReplicateAndPersist(t *testing.T) {
 		n.doQuoted("BGREWRITEAOF")
 		eventually(t, "rewritten", func() bool { return n.info("aof_rewrite_in_progress") == "0" && n.info("aof_rewrites") != "0" })
 		n.doQuoted(`HSET "red hat" t "red hat"`)
-		aofDir = copyLiveDir(t, aofDir) // the first server has locked the original
+		aofDir = redistest.CopyLiveDir(t, aofDir) // the first server has locked the original
 		same(startServer(t, open), "search after loading the AOF")
 	}
 }

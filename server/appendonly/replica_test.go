@@ -74,22 +74,11 @@ func TestReplicaAOFHasLocalWrites(t *testing.T) {
 	}
 }
 
-// copyLiveDir copies a running server's directory to simulate a crash. It retries if a file is renamed
-// or deleted during the copy.
-func copyLiveDir(t *testing.T, dir string) (copied string) {
-	t.Helper()
-	redistest.Eventually(t, "the directory is copied", func() bool {
-		copied = t.TempDir()
-		return os.CopyFS(copied, os.DirFS(dir)) == nil
-	})
-	return copied
-}
-
 // checkCrashRecovery starts a replica on a copy of dir. It must resync partially and have the digest
 // want.
 func checkCrashRecovery(t *testing.T, dir string, master *servertest.Server, want string) {
 	t.Helper()
-	copied := copyLiveDir(t, dir)
+	copied := redistest.CopyLiveDir(t, dir)
 	full := master.Info("sync_full")
 	restarted := servertest.Start(t, func(c *config.Config) {
 		c.Dir, c.AppendOnly, c.EnableDebugCommand = copied, true, config.ActionYes
