@@ -11,23 +11,23 @@ import (
 func TestKubernetesOverlays(t *testing.T) {
 	t.Parallel()
 	kubectl := need(t, "kubectl")
-	for folder, differs := range map[string]struct{ with, without string }{
+	for overlay, differs := range map[string]struct{ with, without string }{
 		"base":       {"podAntiAffinity:", "emptyDir:"},
 		"addresses":  {"- announce-hostnames\n        - \"no\"\n", "emptyDir:"},
 		"no-volumes": {"emptyDir: {}", "storage: 10Gi"},
 		"one-node":   {"storage: 10Gi", "podAntiAffinity:"},
 	} {
-		out, err := exec.Command(kubectl, "kustomize", "../deploy/kubernetes/"+folder).CombinedOutput()
+		out, err := exec.Command(kubectl, "kustomize", "../deploy/kubernetes/"+overlay).CombinedOutput()
 		text := string(out)
 		switch {
 		case err != nil:
-			t.Errorf("%s: %v: %s", folder, err, text)
+			t.Errorf("%s: %v: %s", overlay, err, text)
 		case strings.Count(text, "\nkind: StatefulSet\n") != 2 || strings.Count(text, "\nkind: PodDisruptionBudget\n") != 2:
-			t.Errorf("%s: want two StatefulSets and two PodDisruptionBudgets:\n%s", folder, text)
+			t.Errorf("%s: want two StatefulSets and two PodDisruptionBudgets:\n%s", overlay, text)
 		case strings.Count(text, "publishNotReadyAddresses: true") != 2 || strings.Count(text, "podManagementPolicy: Parallel") != 2:
-			t.Errorf("%s can deadlock: pods must start and resolve each other before they are ready:\n%s", folder, text)
+			t.Errorf("%s can deadlock: pods must start and resolve each other before they are ready:\n%s", overlay, text)
 		case !strings.Contains(text, differs.with) || strings.Contains(text, differs.without):
-			t.Errorf("%s must have %q and not %q:\n%s", folder, differs.with, differs.without, text)
+			t.Errorf("%s must have %q and not %q:\n%s", overlay, differs.with, differs.without, text)
 		}
 	}
 }

@@ -63,7 +63,6 @@ type portStats struct {
 	Recovered     uint64 // requests answered from the server's stored replies after a reconnect
 	Resumed       uint64 // sessions that continued on a new upstream connection
 	Closed        map[session.Reason]uint64
-	Problem       string // why clients are waiting; empty if none is
 }
 
 func newPort(opts *Options, readOnly bool) (*port, error) {
@@ -230,9 +229,6 @@ func (p *port) snapshot() (s portStats) {
 	p.call(func() {
 		s = p.stats
 		s.Clients, s.Requests, s.Recovered, s.Closed = p.conns.Len(), p.shared.Requests, p.shared.Recovered, maps.Clone(s.Closed)
-		if s.Waiting > 0 && (p.dialer.failure != "" || len(p.route.servers) == 0) {
-			s.Problem = p.obstacle()
-		}
 	})
 	return s
 }
