@@ -167,6 +167,9 @@ func allowedImports() map[string][]string {
 		"sentinel/parse":    {"failover", "internal/info", "internal/lineage"},
 		"sentinel/journal":  {"failover"},
 
+		// Backup and restore.
+		"internal/backup/objects": {"internal/platform/atomicfile"},
+
 		// The chaos harness.
 		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
 		"integration/internal/chaos/judge":    {"internal/slot"},
@@ -354,6 +357,9 @@ func TestDependenciesAreConfined(t *testing.T) {
 		"golang.org/x/term":               {"internal/cli", "internal/tools/shell"},
 		"github.com/tetratelabs/wazero":   {"server/wasm"},
 		"mvdan.cc/sh":                     {"internal/tools/sh"},
+		"github.com/minio":                {"internal/backup/objects"},
+		"filippo.io/age":                  {"internal/backup/archive"},
+		"github.com/klauspost/compress":   {"internal/backup/archive"},
 	}
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")
