@@ -6,7 +6,8 @@
 //   - the [Stream]: the replication backlog with its IDs and offsets. Each consumer (a replica, the
 //     AOF) reads it through a [Cursor];
 //   - a [Replica] for each connected replica, which supplies the next bytes to send in every sync
-//     phase;
+//     phase. An observer (REPLCONF observer 1), such as a backup tool, is served in the same way but
+//     never counts as a replica;
 //   - the link to this server's master, if any;
 //   - the coordinated FAILOVER in progress, if any.
 //

@@ -64,7 +64,7 @@ func (n *Node) startDueSync(now time.Time) {
 func (n *Node) syncDue(now time.Time) bool {
 	waiting := 0
 	due := !n.expected.shouldWait(n.conf.DisklessDelay, now)
-	for _, r := range n.replicas {
+	for _, r := range n.consumers {
 		if r.state == WaitStart {
 			waiting++
 			due = due || !r.peer.EOF || now.Sub(r.waitingSince) >= n.conf.DisklessDelay
@@ -80,7 +80,7 @@ func (n *Node) planSync() *Sync {
 	s := &Sync{ReplID: n.stream.id, StreamDB: -1}
 	first := true
 	eof := true
-	for _, r := range n.replicas {
+	for _, r := range n.consumers {
 		if r.state != WaitStart {
 			continue
 		}
@@ -229,7 +229,7 @@ func (t *Transfer) isFinished() bool {
 // finishTransfers puts replicas online once their whole snapshot is sent, and disconnects those whose
 // snapshot failed.
 func (n *Node) finishTransfers(now time.Time) {
-	n.eachReplica(func(r *Replica) {
+	n.eachConsumer(func(r *Replica) {
 		if r.transfer == nil {
 			return
 		}

@@ -187,7 +187,7 @@ func (n *Node) Introduced(p *Peer, from string, now time.Time) {
 	if g.waiting == nil {
 		g.waiting = map[string]time.Time{}
 	}
-	if p.Port > 0 && len(g.waiting) < maxWaitingReplicas {
+	if p.Port > 0 && !p.Observer && len(g.waiting) < maxWaitingReplicas {
 		g.waiting[p.Addr(from)] = now
 	}
 }

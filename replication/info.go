@@ -24,6 +24,7 @@ func (n *Node) AppendInfo(b []byte, now time.Time) []byte {
 	for i, r := range n.replicas {
 		b = append(n.appendInSyncStatus(r.appendInfo(b, i, now), r), "\r\n"...)
 	}
+	b = fmt.Appendf(b, "connected_observers:%d\r\n", len(n.consumers)-len(n.replicas))
 	b = fmt.Appendf(b, "master_failover_state:%s\r\n", n.failover.state)
 	b = n.stream.appendInfo(b)
 	return n.appendNoLossInfo(b, now)

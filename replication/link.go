@@ -217,7 +217,7 @@ func (n *Node) promote(now time.Time) {
 	n.logf(Notice, "Setting secondary replication ID to %s, valid up to offset: %d. New replication ID is %s",
 		n.stream.id2, n.stream.secondOffset(), n.stream.id)
 	n.dropReplicas(now) // replicas learn the new ID through a partial resync
-	n.noReplicasSince = now
+	n.noConsumersSince = now
 	n.emit(RoleChanged{Master: true})
 }
 

@@ -47,8 +47,6 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 		return nil, errSyncFiltered
 	}
 	r := &Replica{Owner: c.Owner, peer: p, host: hostOf(c.Addr), legacySync: q.Old, progressAt: now}
-	n.expected.onConnect(r)
-	delete(n.guard.waiting, p.Addr(c.Addr))
 	n.logf(Notice, "Replica %s asks for synchronization", r.Name())
 	if err != nil {
 		n.logf(Warning, "Replica %s asks for synchronization but with a wrong offset", r.Name())
@@ -60,13 +58,24 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 	} else {
 		n.startPartial(r, q, now)
 	}
-	n.eachReplica(func(old *Replica) {
-		if old != r && p.copyID != "" && old.copyID == p.copyID {
+	return r, nil
+}
+
+// register adds r to the consumers and, unless it is an observer, to the replicas.
+func (n *Node) register(r *Replica, now time.Time) {
+	n.consumers = append(n.consumers, r)
+	if r.peer.Observer {
+		return
+	}
+	for _, old := range slices.Clone(n.replicas) {
+		if r.peer.copyID != "" && old.copyID == r.peer.copyID {
 			// Drop the same replica's earlier connection, which would mask the ACKs on the new one.
 			n.drop(old, now)
 		}
-	})
-	return r, nil
+	}
+	n.replicas = append(n.replicas, r)
+	n.expected.onConnect(r)
+	delete(n.guard.waiting, addrOf(r.Addr()))
 }
 
 // startPartial registers a replica for a partial resync.
@@ -83,7 +92,7 @@ func (n *Node) startPartial(r *Replica, q Request, now time.Time) {
 	} else {
 		r.preamble = []byte("+CONTINUE\r\n")
 	}
-	n.replicas = append(n.replicas, r)
+	n.register(r, now)
 	n.logf(Notice, "Partial resynchronization request from %s accepted. "+
 		"Sending %d bytes of backlog starting from offset %d.", r.Name(), c.Lag(), q.Offset)
 	n.renewAcks(r)
@@ -96,7 +105,7 @@ func (n *Node) startFull(r *Replica, q Request, now time.Time) {
 	}
 	n.stats.FullSyncs++
 	r.state, r.waitingSince, r.copyID = WaitStart, now, r.peer.nextCopyID
-	n.replicas = append(n.replicas, r)
+	n.register(r, now)
 	if !n.stream.Active() {
 		// Writes were not recorded while there was no backlog, so a new replication ID is needed.
 		// Otherwise a replica with the old ID could partially resync and miss those writes.
@@ -146,22 +155,25 @@ func (n *Node) drop(r *Replica, now time.Time) {
 }
 
 func (n *Node) remove(r *Replica, now time.Time) bool {
-	i := slices.Index(n.replicas, r)
+	i := slices.Index(n.consumers, r)
 	if i < 0 {
 		return false
 	}
-	n.replicas = slices.Delete(n.replicas, i, i+1)
-	n.expected.onDisconnect(r, now)
+	n.consumers = slices.Delete(n.consumers, i, i+1)
+	if i := slices.Index(n.replicas, r); i >= 0 {
+		n.replicas = slices.Delete(n.replicas, i, i+1)
+		n.expected.onDisconnect(r, now)
+	}
 	r.release()
-	if len(n.replicas) == 0 {
-		n.noReplicasSince = now
+	if len(n.consumers) == 0 {
+		n.noConsumersSince = now
 	}
 	return true
 }
 
-// dropReplicas disconnects all replicas, which will reconnect and resync.
+// dropReplicas disconnects all replicas and observers, which will reconnect and resync.
 func (n *Node) dropReplicas(now time.Time) {
-	n.eachReplica(func(r *Replica) { n.drop(r, now) })
+	n.eachConsumer(func(r *Replica) { n.drop(r, now) })
 }
 
 // DropWithoutFieldTTL disconnects the replicas that do not support hash field TTLs. Call it when the
@@ -171,7 +183,7 @@ func (n *Node) DropWithoutFieldTTL(now time.Time) { n.DropBelow(rdb.VersionField
 
 // DropBelow disconnects the replicas not known to support the given RDB version. See [Peer.RDBVersion].
 func (n *Node) DropBelow(version int, now time.Time) {
-	n.eachReplica(func(r *Replica) {
+	n.eachConsumer(func(r *Replica) {
 		if r.peer.RDBVersion() < version {
 			n.logf(Warning, "Replica %s is disconnected until it is known to support the data set, which now holds %s",
 				r.Name(), rdb.Requirement(version))
@@ -180,12 +192,12 @@ func (n *Node) DropBelow(version int, now time.Time) {
 	})
 }
 
-// eachReplica calls fn for every replica; fn may drop the one it is called for.
-func (n *Node) eachReplica(fn func(*Replica)) {
-	for i := 0; i < len(n.replicas); {
-		r := n.replicas[i]
+// eachConsumer calls fn for every replica and observer; fn may drop the one it is called for.
+func (n *Node) eachConsumer(fn func(*Replica)) {
+	for i := 0; i < len(n.consumers); {
+		r := n.consumers[i]
 		fn(r)
-		if i < len(n.replicas) && n.replicas[i] == r {
+		if i < len(n.consumers) && n.consumers[i] == r {
 			i++
 		}
 	}
@@ -258,7 +270,7 @@ func (n *Node) replicasCron(now time.Time) {
 	n.expected.cron(now)
 	n.guard.expireReports(now)
 	n.ping(now)
-	n.eachReplica(func(r *Replica) {
+	n.eachConsumer(func(r *Replica) {
 		if r.state == WaitStart || (r.state == WaitEnd && r.sync.Target == ToFile) {
 			r.preamble = append(r.preamble, '\n') // keepalive while the replica waits for the snapshot
 		}
@@ -273,7 +285,7 @@ func (n *Node) Hush(until time.Time) { n.noPingUntil = until }
 
 // ping appends a periodic PING to the stream so that replicas do not time out.
 func (n *Node) ping(now time.Time) {
-	if len(n.replicas) == 0 || n.lastPing.IsZero() {
+	if len(n.consumers) == 0 || n.lastPing.IsZero() {
 		n.lastPing = now
 	}
 	due := now.Sub(n.lastPing) >= n.conf.PingPeriod ||
@@ -303,7 +315,7 @@ func (n *Node) dropTimedOut(r *Replica, now time.Time) {
 
 // enforceOutputLimits disconnects replicas that exceed client-output-buffer-limit.
 func (n *Node) enforceOutputLimits(now time.Time) {
-	n.eachReplica(func(r *Replica) {
+	n.eachConsumer(func(r *Replica) {
 		if n.exceedsOutputLimit(r, now) {
 			n.logf(Warning, "Client %s closed for overcoming of output buffer limits.", r.Name())
 			n.stats.Overruns++
@@ -331,14 +343,14 @@ func (n *Node) exceedsOutputLimit(r *Replica, now time.Time) bool {
 // expireBacklog frees the backlog after repl-backlog-ttl without replicas. It also changes the
 // replication ID, because later writes are not recorded.
 func (n *Node) expireBacklog(now time.Time) {
-	if !n.IsMaster() || len(n.replicas) > 0 || n.conf.BacklogTTL == 0 || n.RecordsLineage() ||
+	if !n.IsMaster() || len(n.consumers) > 0 || n.conf.BacklogTTL == 0 || n.RecordsLineage() ||
 		!n.stream.Active() || len(n.stream.cursors) > 0 {
 		return
 	}
-	if n.noReplicasSince.IsZero() {
-		n.noReplicasSince = now
+	if n.noConsumersSince.IsZero() {
+		n.noConsumersSince = now
 	}
-	if now.Sub(n.noReplicasSince) <= n.conf.BacklogTTL {
+	if now.Sub(n.noConsumersSince) <= n.conf.BacklogTTL {
 		return
 	}
 	n.stream.Renew()

@@ -14,10 +14,15 @@ type Node struct {
 	stream *Stream
 	stats  Stats
 
-	replicas        []*Replica // in connection order, as numbered in INFO
-	noReplicasSince time.Time
-	sync            *Sync // the full sync that replicas can still attach to, or nil
-	expected        expectedReplicas
+	// consumers holds every connection that sent SYNC or PSYNC, and is used only to deliver snapshots
+	// and the stream. replicas is the subset that excludes observers, and is used for everything else.
+	// Both are in connection order, and only register and remove modify them.
+	consumers []*Replica
+	replicas  []*Replica
+
+	noConsumersSince time.Time
+	sync             *Sync // the full sync that replicas can still attach to, or nil
+	expected         expectedReplicas
 
 	link     link
 	failover failover
@@ -67,8 +72,12 @@ func (n *Node) Configure(c Config) {
 func (n *Node) Stats() Stats { return n.stats }
 func (n *Node) ResetStats()  { n.stats = Stats{} }
 
-// Replicas returns the replicas in connection order. The caller must not modify the slice.
+// Replicas returns the replicas in connection order, without observers. The caller must not modify the
+// slice.
 func (n *Node) Replicas() []*Replica { return n.replicas }
+
+// Consumers is like Replicas but includes observers. Use it only to deliver snapshots and the stream.
+func (n *Node) Consumers() []*Replica { return n.consumers }
 
 // Take returns the pending actions in order and clears the queue.
 func (n *Node) Take() []Action {
@@ -120,7 +129,7 @@ func (n *Node) KeepAlive(now time.Time) (ack []byte) {
 // Turn must be called once per event-loop iteration, after handling events and before writing to
 // replicas. It is cheap when idle.
 func (n *Node) Turn(now time.Time) {
-	if len(n.replicas) > 0 {
+	if len(n.consumers) > 0 {
 		n.finishTransfers(now)
 		n.enforceOutputLimits(now)
 		n.startDueSync(now)
@@ -163,9 +172,9 @@ func (n *Node) Shutdown() {
 	if n.link.attempt != nil {
 		n.emit(Cancel{n.link.attempt})
 	}
-	for _, r := range n.replicas {
+	for _, r := range n.consumers {
 		r.release()
 		n.emit(CloseReplica{r})
 	}
-	n.replicas = nil
+	n.consumers, n.replicas = nil, nil
 }

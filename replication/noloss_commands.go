@@ -119,7 +119,7 @@ func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now tim
 			n.stream.Shift()
 		}
 		n.dropReplicas(now)
-		n.noReplicasSince = now
+		n.noConsumersSince = now
 	} else {
 		n.promote(now)
 	}

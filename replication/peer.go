@@ -22,6 +22,7 @@ type Peer struct {
 	MaxRDB     int    // newest Redis RDB version it is known to support; if 0, see RDBVersion
 	Version    string // the replica's server version; Redis does not send one
 	RDBOnly    bool   // rdb-only: wants the snapshot but not the stream
+	Observer   bool   // observer: reads the snapshot or the stream but is not a replica
 	NoData     bool   // rdb-filter-only without keys
 	NoFunction bool   // rdb-filter-only without functions
 
@@ -56,7 +57,9 @@ func (p *Peer) set(option, value string) error {
 	case "version":
 		p.Version = value
 	case "rdb-only":
-		return p.setRDBOnly(value)
+		return parseFlag(&p.RDBOnly, value)
+	case "observer":
+		return parseFlag(&p.Observer, value)
 	case "rdb-filter-only":
 		return p.setFilter(value)
 	default:
@@ -97,11 +100,11 @@ func (p *Peer) isValkey9() bool {
 	return p.IsValkey() && n >= 9
 }
 
-// RDBVersion returns the newest Redis RDB version whose data types the peer is known to support. A peer
-// that only downloads an RDB file accepts every version.
+// RDBVersion returns the newest Redis RDB version whose data types the peer is known to support. An
+// observer, or a peer that only downloads an RDB file, accepts every version.
 func (p *Peer) RDBVersion() int {
 	switch {
-	case p.RDBOnly || p.NoData:
+	case p.RDBOnly || p.NoData || p.Observer:
 		return rdb.VersionArrays
 	case p.FieldTTL || p.isValkey9():
 		return max(p.MaxRDB, rdb.VersionFieldTTL)
@@ -112,7 +115,8 @@ func (p *Peer) RDBVersion() int {
 // KnowsFieldTTL reports whether the peer supports hash field TTLs or only downloads an RDB file.
 func (p *Peer) KnowsFieldTTL() bool { return p.RDBVersion() >= rdb.VersionFieldTTL }
 
-func (p *Peer) setRDBOnly(value string) error {
+// parseFlag parses the value of a boolean REPLCONF option.
+func parseFlag(flag *bool, value string) error {
 	n, ok := resp.ParseInt([]byte(value))
 	if !ok {
 		return resp.ErrNotInteger
@@ -120,7 +124,7 @@ func (p *Peer) setRDBOnly(value string) error {
 	if n < 0 || n > 1 {
 		return resp.Errorf("ERR value is out of range, value must between 0 and 1")
 	}
-	p.RDBOnly = n == 1
+	*flag = n == 1
 	return nil
 }
 

@@ -21,7 +21,7 @@ func (s *Server) measureMemory() *memory.Use {
 	m.Peak, m.NotCounted, m.Stream = int64(s.stats.peakMemory), s.notCounted()+aof+links, s.repl.Stream().Memory()
 	m.Replicas, m.Backlog = s.replicationMemory()
 	m.Clients, m.Sessions = s.buffers.clients, s.sessions.Len()
-	m.ReplicaBuffers = s.buffers.replicas / int64(max(len(s.repl.Replicas()), 1))
+	m.ReplicaBuffers = s.buffers.replicas / int64(max(len(s.repl.Consumers()), 1))
 	m.Lua, m.Indexes, m.LazyFreedBefore = s.code.Engine.Memory(), s.indexes.Memory(), s.stats.lazyFreedBefore
 	return m
 }
@@ -52,7 +52,7 @@ func (s *Server) notCounted() int64 {
 func (s *Server) replicationMemory() (replicas, backlog int64) {
 	stream := s.repl.Stream()
 	beyond := stream.Memory() - stream.Size()
-	if beyond <= 0 || len(s.repl.Replicas()) == 0 {
+	if beyond <= 0 || len(s.repl.Consumers()) == 0 {
 		return s.buffers.replicas, stream.Memory()
 	}
 	return s.buffers.replicas + beyond, stream.Size()

@@ -303,9 +303,9 @@ func (s *Server) wakeFromTransfer() {
 	s.loop.Poller.Wake()
 }
 
-// wakeReplicas schedules a flush of all replicas at the end of this event-loop iteration.
+// wakeReplicas schedules a flush of all replicas and observers at the end of this event-loop iteration.
 func (s *Server) wakeReplicas() {
-	for _, r := range s.repl.Replicas() {
+	for _, r := range s.repl.Consumers() {
 		if c := r.Owner.(*session); !c.outQueued && !c.wantWrite {
 			c.outQueued = true
 			s.pendingOut = append(s.pendingOut, c)
@@ -315,7 +315,7 @@ func (s *Server) wakeReplicas() {
 
 // wakePending calls wakeReplicas if any replica has unsent data.
 func (s *Server) wakePending() {
-	for _, r := range s.repl.Replicas() {
+	for _, r := range s.repl.Consumers() {
 		if len(r.Next()) > 0 {
 			s.wakeReplicas()
 			return

@@ -49,7 +49,7 @@ func (s *Server) dropUnwantedSnapshot() {
 	if j == nil || !j.forSync || j.sync == nil || j.sync.Target != replication.ToFile || len(s.cfg.SavePoints) > 0 {
 		return
 	}
-	for _, r := range s.repl.Replicas() {
+	for _, r := range s.repl.Consumers() {
 		if r.State() <= replication.WaitEnd {
 			return
 		}

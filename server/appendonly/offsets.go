@@ -5,9 +5,9 @@ import (
 )
 
 // needsOffsets reports whether the AOF must record replication offsets: the server is a replica, has
-// replicas, or records its replication history (lineage).
+// replicas or observers, or records its replication history (lineage).
 func (a *File) needsOffsets() bool {
-	return !a.repl.IsMaster() || len(a.repl.Replicas()) > 0 || a.repl.RecordsLineage()
+	return !a.repl.IsMaster() || len(a.repl.Consumers()) > 0 || a.repl.RecordsLineage()
 }
 
 // annotateOffset appends an annotation with the replication ID and offset to t.buf. A replica that has
