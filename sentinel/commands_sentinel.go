@@ -3,6 +3,7 @@ package sentinel
 // sentinelCommands: https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/#sentinel-api
 func sentinelCommands() []commandEntry {
 	return []commandEntry{
+		{Name: "SENTINEL BACKUP", Run: sentinelBackup},
 		{Name: "SENTINEL CKQUORUM", Run: sentinelCkquorum},
 		{Name: "SENTINEL CONFIG", Run: sentinelConfig},
 		{Name: "SENTINEL DEBUG", Run: sentinelDebug},
@@ -44,6 +45,8 @@ func sentinelCommands() []commandEntry {
 
 const sentinelHelp = `ACCEPT-DATA <master-name> <ip> <port>
     Make that server's dataset authoritative, even if others have newer data.
+BACKUP <master-name> (REPORT <json> | GET | FORGET)
+    Record, show or forget what the backup tool has reported to this Sentinel.
 CKQUORUM <master-name>
     Check whether a failover could succeed now: the quorum and a majority of
     Sentinels are reachable, and a replica is eligible for promotion.

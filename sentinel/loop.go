@@ -198,6 +198,7 @@ func (lp *loop) commit(c quorum.Commit) {
 		lp.step(failover.Committed{At: now, Index: c.Index, Command: c.Command})
 	}
 	lp.forgetUnseenPeers(c.Command)
+	lp.forgetRemovedBackups(c)
 	lp.s.onCommit(c)
 }
 

@@ -82,6 +82,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	var rewrites sync.WaitGroup
 	rewrites.Go(func() { s.rewriteLoop(ctx) })
 	wg.Go(func() { s.scripts.Run(ctx) })
+	wg.Go(func() { s.backups.Run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
 	wg.Go(func() { s.authCheckLoop(ctx) })
 	for _, k := range s.opts.Config.Known {

@@ -20,6 +20,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/internal/web"
+	"github.com/vedette-ha/vedette/sentinel/internal/backupstate"
 	"github.com/vedette-ha/vedette/sentinel/journal"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -102,6 +103,7 @@ type Sentinel struct {
 	listeners    *frontend.Listeners
 	diskSpace    diskForecast
 	drills       *store.Store // drill reports; nil with in-memory storage
+	backups      *backupstate.Store
 
 	embeddedProxies sync.Map // the running *proxy.Proxy of each master with a proxy-port
 
@@ -180,7 +182,7 @@ func New(o Options) (*Sentinel, error) {
 	if err := s.openQuorum(); err != nil {
 		return nil, err
 	}
-	s.http, s.drills = s.httpPort(), s.drillStore()
+	s.http, s.drills, s.backups = s.httpPort(), s.drillStore(), s.openBackupState()
 	return s, nil
 }
 

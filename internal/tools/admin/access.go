@@ -32,8 +32,9 @@ const defaultTimeout = time.Second
 type Deployment struct {
 	access Access
 
-	mu    sync.Mutex // guards conns; not held during I/O
+	mu    sync.Mutex // guards what follows; not held during I/O
 	conns map[string]*lazyConn
+	peers []string // sentinels discovered by ReportBackup
 }
 
 // lazyConn is a connection that is dialed on first use and redialed after a failure.

@@ -1,0 +1,116 @@
+package diagnosis
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	// maxUnscheduledBackupAge suits a daily cron job.
+	maxUnscheduledBackupAge = 26 * time.Hour
+	// A scheduled backup may be late by a twelfth of its interval, and by at least minBackupGrace.
+	minBackupGrace      = 15 * time.Minute
+	maxRecoveryPointAge = time.Minute
+	// A `backup run` counts as replaced once another has reported for this long without it. That must
+	// happen before its recovery point is stale.
+	backupReplacedAfter = maxRecoveryPointAge / 2
+)
+
+// Values of [BackupStatus.Stale].
+const (
+	BackupOverdue       = "overdue"        // the last good backup is too old
+	BackupStreamStalled = "stream-stalled" // the recovery point of a continuous backup is too old
+	BackupFailing       = "failing"        // attempts fail, and there is no good backup
+)
+
+// BackupStatus summarizes [Backups] for display. Location, ID, Taken, Bytes and RecoveryPoint describe
+// the location with the latest recovery point. EveryMs and Streaming describe the current `backup run`.
+type BackupStatus struct {
+	BackupReport
+	Stale string `json:"stale,omitempty"` // why the backups need attention; empty if they do not
+}
+
+// Status returns the summary at time now, or nil if no backup was reported.
+func (b *Backups) Status(now time.Time) *BackupStatus {
+	if b == nil || len(b.Records) == 0 {
+		return nil
+	}
+	s := &BackupStatus{BackupReport: BackupReport{Location: b.Records[b.latest(recoveryPointOf)].Location}}
+	for i := range b.Records {
+		if r := &b.Records[i]; r.Location == s.Location {
+			s.keepNewest(&r.BackupReport)
+		}
+	}
+	var judged BackupRecord
+	judged, s.Stale = b.judge(now)
+	s.EveryMs, s.Streaming, s.Error = judged.EveryMs, judged.Streaming, judged.Error
+	return s
+}
+
+// judge decides whether the backups are stale, for the finding, the metric and thereby the alert. It
+// returns the record that the decision rests on.
+//
+// Once `backup run` has reported, only the current runs count, and each must be up to date. Otherwise a
+// recent one-off backup to any location is enough.
+func (b *Backups) judge(now time.Time) (judged BackupRecord, stale string) {
+	if !b.AsOf.IsZero() {
+		now = b.AsOf
+	}
+	runs := b.currentRuns()
+	if len(runs) == 0 {
+		judged = b.Records[b.latest(takenOf)]
+		judged.Error = b.Records[0].Error
+		return judged, judged.staleness(now)
+	}
+	for _, r := range runs {
+		if stale = r.staleness(now); stale != "" {
+			return r, stale
+		}
+		// Concurrent runs report in turn, so the choice must not depend on their order.
+		if judged.Location == "" || cmp.Or(cmp.Compare(r.Error, judged.Error), cmp.Compare(judged.Location, r.Location)) > 0 {
+			judged = r
+		}
+	}
+	return judged, ""
+}
+
+// currentRuns returns the records of the `backup run` that reported last, and of any that ran
+// concurrently with it.
+func (b *Backups) currentRuns() (runs []BackupRecord) {
+	for _, r := range b.Records {
+		if r.scheduled() && (len(runs) == 0 || runs[0].LastReported.Sub(r.LastReported) < backupReplacedAfter) {
+			runs = append(runs, r)
+		}
+	}
+	return runs
+}
+
+// staleness returns a value for [BackupStatus.Stale].
+func (r *BackupRecord) staleness(now time.Time) string {
+	taken, point := r.Taken, r.RecoveryPoint
+	if r.ID == "" {
+		if r.Error != "" {
+			return BackupFailing
+		}
+		// The first backup is in progress. It must finish in time, and its process must stay alive.
+		taken, point = r.FirstReported, r.LastReported
+	}
+	switch {
+	case now.Sub(taken) > r.maxAge():
+		return BackupOverdue
+	case r.Streaming && now.Sub(point) > maxRecoveryPointAge:
+		return BackupStreamStalled
+	}
+	return ""
+}
+
+// Every returns the interval between scheduled backups, or 0 if no schedule is known.
+func (r *BackupReport) Every() time.Duration { return time.Duration(r.EveryMs) * time.Millisecond }
+
+// maxAge returns the age at which a backup is overdue.
+func (r *BackupReport) maxAge() time.Duration {
+	if r.EveryMs == 0 {
+		return maxUnscheduledBackupAge
+	}
+	return r.Every() + max(r.Every()/12, minBackupGrace)
+}

@@ -1,0 +1,125 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// maxBackupRecipients limits the sentinels that one report is sent to.
+const maxBackupRecipients = 64
+
+// ReportBackup sends r concurrently to the seed sentinels and their peers. name is a master or a
+// supervised Redis Cluster. Sentinels that do not know the command are ignored. It returns an error if
+// no sentinel accepted the report, unless all that replied are such sentinels.
+func (d *Deployment) ReportBackup(ctx context.Context, name string, r diagnosis.BackupReport) error {
+	text, err := json.Marshal(r.Normalized())
+	if err != nil {
+		return fmt.Errorf("report the backup: %w", err)
+	}
+	var (
+		wg      sync.WaitGroup
+		mu      sync.Mutex // guards results and members
+		results = map[string]error{}
+		members []string
+		send    func(addrs []string) // the caller holds mu
+	)
+	send = func(addrs []string) {
+		for _, addr := range addrs {
+			if _, sent := results[addr]; sent || len(results) >= maxBackupRecipients {
+				continue
+			}
+			results[addr] = nil
+			wg.Go(func() {
+				peers, err := d.sendBackupReport(ctx, addr, name, text)
+				mu.Lock()
+				defer mu.Unlock()
+				results[addr], members = err, append(members, peers...)
+				send(peers)
+			})
+		}
+	}
+	mu.Lock()
+	send(slices.Concat(d.access.Sentinels, d.knownPeers()))
+	mu.Unlock()
+	wg.Wait()
+	d.rememberPeers(members)
+	return backupReportError(results)
+}
+
+// sendBackupReport sends a report to one sentinel. It returns the addresses of that sentinel's peers,
+// even if the report was rejected.
+func (d *Deployment) sendBackupReport(ctx context.Context, addr, name string, report []byte) (peers []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*d.access.Timeout) // to connect, and for the replies
+	defer cancel()
+	replies, err := d.querySentinel(ctx, addr, []any{"SENTINEL", "BACKUP", name, "REPORT", report},
+		[]any{"SENTINEL", "SENTINELS", name}, []any{"SENTINEL", "RAFT", "STATUS"})
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range toFieldsList(replies[1]) {
+		peers = append(peers, f.addr())
+	}
+	if replies[1].Err() != nil { // SENTINEL SENTINELS does not accept the name of a cluster
+		for _, member := range sentinelAddrs(replies[2]) {
+			peers = append(peers, member)
+		}
+	}
+	return slices.DeleteFunc(peers, func(peer string) bool { return peer == "" }), replies[0].Err()
+}
+
+func (d *Deployment) knownPeers() []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.peers
+}
+
+// rememberPeers keeps the discovered sentinels, so that reports still reach them while the seeds are
+// down.
+func (d *Deployment) rememberPeers(addrs []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(addrs) > 0 {
+		d.peers = slices.Compact(slices.Sorted(slices.Values(addrs)))
+	}
+}
+
+// backupReportError combines the sentinels' results, by address.
+func backupReportError(results map[string]error) error {
+	var reasons []string
+	unsupported, rejected := false, false
+	for addr, err := range results {
+		var reply *resp.Error
+		switch isReply := errors.As(err, &reply); {
+		case err == nil:
+			return nil
+		case isReply && isUnknownSubcommand(reply.Error()):
+			unsupported = true
+		default:
+			rejected = rejected || isReply
+			reasons = append(reasons, Printable(addr+": "+client.Reason(err)))
+		}
+	}
+	switch {
+	case unsupported && !rejected:
+		return nil
+	case len(reasons) == 0:
+		return errors.New("no sentinel address specified")
+	}
+	slices.Sort(reasons)
+	return fmt.Errorf("no sentinel accepted the backup report (%s)", strings.Join(reasons, "; "))
+}
+
+// isUnknownSubcommand recognizes the error of any version of Redis Sentinel and Vedette.
+func isUnknownSubcommand(reply string) bool {
+	reply = strings.ToLower(reply)
+	return strings.HasPrefix(reply, "err unknown subcommand") || strings.HasPrefix(reply, "err unknown sentinel subcommand")
+}
