@@ -4,8 +4,11 @@ package objects
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"slices"
 	"strings"
 	"time"
 )
@@ -51,8 +54,72 @@ func Open(location string, o Options) (Store, error) {
 	case location == "":
 		return nil, fmt.Errorf("the backup location is empty")
 	case !isURL:
-		return directory(location), nil
+		return openDirectory(location)
+	case scheme == "s3":
+		return openS3(location, o, defaultS3Limits())
 	default:
 		return nil, fmt.Errorf("unsupported backup location %s://: use a directory or s3://bucket/prefix", scheme)
 	}
+}
+
+var errInvalidName = errors.New("invalid object name")
+
+// validName reports whether name can be the name of an object. Names come from manifests, which must
+// not reach anything outside the store. Hidden files are reserved for unfinished objects.
+func validName(name string) bool {
+	return fs.ValidPath(name) && !strings.Contains("/"+name, "/.")
+}
+
+// checkCall returns an error if an operation on the object name must not start.
+func checkCall(ctx context.Context, name string) error {
+	if !validName(name) {
+		return errInvalidName
+	}
+	return context.Cause(ctx)
+}
+
+// dirPrefix returns the prefix of all names below dir. The root is "" or ".".
+func dirPrefix(dir string) (string, error) {
+	if dir == "" || dir == "." {
+		return "", nil
+	}
+	if dir = strings.TrimSuffix(dir, "/"); !validName(dir) {
+		return "", errInvalidName
+	}
+	return dir + "/", nil
+}
+
+func sortByName(all []Object) {
+	slices.SortFunc(all, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// annotate adds the operation, the store and the object's name to *err, unless it is nil.
+func annotate(err *error, op string, s Store, name string) {
+	if *err != nil {
+		*err = fmt.Errorf("%s %s/%s: %w", op, strings.TrimSuffix(s.String(), "/"), name, *err)
+	}
+}
+
+// copyBufferBytes bounds the memory of a copy, and the work between two checks for cancellation.
+const copyBufferBytes = 512 << 10
+
+// copySection writes the size bytes of content that start at offset to w.
+func copySection(ctx context.Context, w io.Writer, content io.ReaderAt, offset, size int64) error {
+	if size < 0 {
+		return fmt.Errorf("invalid size %d", size)
+	}
+	buf := make([]byte, min(size, copyBufferBytes))
+	for end := offset + size; offset < end && ctx.Err() == nil; offset += int64(len(buf)) {
+		buf = buf[:min(int64(len(buf)), end-offset)]
+		if n, err := content.ReadAt(buf, offset); n < len(buf) {
+			if errors.Is(err, io.EOF) {
+				err = io.ErrUnexpectedEOF
+			}
+			return fmt.Errorf("read the content at offset %d: %w", offset+int64(n), err)
+		}
+		if _, err := w.Write(buf); err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
 }

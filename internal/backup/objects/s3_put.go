@@ -1,0 +1,137 @@
+package objects
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	maxParts        = 10000 // S3's limit
+	concurrentParts = 4     // one connection to AWS carries less than 100 MB/s
+	// assemblyBytesPerSecond is the lowest rate at which a server is expected to concatenate parts.
+	// Some servers send nothing until they are done.
+	assemblyBytesPerSecond = 20 << 20
+)
+
+func (s *s3Store) Put(ctx context.Context, name string, content io.ReaderAt, size int64) (err error) {
+	defer annotate(&err, "write", s, name)
+	if err := checkCall(ctx, name); err != nil {
+		return err
+	}
+	borrowed := &revocableReader{content: content}
+	defer borrowed.revoke()
+	if size > s.limits.partBytes {
+		return s.putMultipart(ctx, s.prefix+name, borrowed, size)
+	}
+	return s.send(ctx, borrowed, 0, size, func(body io.Reader, sum string) error {
+		o := minio.PutObjectOptions{DisableContentSha256: true}
+		_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, body, size, sum, "", o)
+		return err
+	})
+}
+
+// send calls request with a section of content and its Content-MD5, and retries on failure. It reads
+// the section twice instead of buffering it. MD5 is the one checksum that all S3 services verify, and
+// the request's signature covers it.
+func (s *s3Store) send(ctx context.Context, content io.ReaderAt, offset, size int64, request func(body io.Reader, sum string) error) error {
+	h := md5.New()
+	if err := copySection(ctx, h, content, offset, size); err != nil {
+		return err
+	}
+	sum := base64.StdEncoding.EncodeToString(h.Sum(nil))
+	return s.retry(ctx, func() error { return request(io.NewSectionReader(content, offset, size), sum) })
+}
+
+func (s *s3Store) putMultipart(ctx context.Context, key string, content io.ReaderAt, size int64) error {
+	var id string
+	err := s.retry(ctx, func() (err error) {
+		id, err = s.client.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	parts, err := s.putParts(ctx, key, id, content, size)
+	if err == nil {
+		patient := withExtraStall(ctx, time.Duration(size/assemblyBytesPerSecond)*time.Second)
+		err = s.retry(ctx, func() error {
+			_, err := s.client.CompleteMultipartUpload(patient, s.bucket, key, id, parts, minio.PutObjectOptions{})
+			return err
+		})
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.limits.abort)
+		defer cancel()
+		_ = s.abortUpload(ctx, key, id) // if this fails too, Clean removes the upload later
+	}
+	return err
+}
+
+func (s *s3Store) putParts(ctx context.Context, key, id string, content io.ReaderAt, size int64) ([]minio.CompletePart, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	partBytes := max(s.limits.partBytes, (size+maxParts-1)/maxParts)
+	parts := make([]minio.CompletePart, (size+partBytes-1)/partBytes)
+	putPart := func(i int) error {
+		offset := int64(i) * partBytes
+		n := min(partBytes, size-offset)
+		return s.send(ctx, content, offset, n, func(body io.Reader, sum string) error {
+			o := minio.PutObjectPartOptions{Md5Base64: sum, DisableContentSha256: true}
+			part, err := s.client.PutObjectPart(ctx, s.bucket, key, id, i+1, body, n, o)
+			parts[i] = minio.CompletePart{PartNumber: i + 1, ETag: part.ETag}
+			return err
+		})
+	}
+	var started atomic.Int32
+	var wg sync.WaitGroup
+	for range concurrentParts {
+		wg.Go(func() {
+			for i := int(started.Add(1)); i <= len(parts) && ctx.Err() == nil; i = int(started.Add(1)) {
+				if err := putPart(i - 1); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return parts, context.Cause(ctx)
+}
+
+func (s *s3Store) abortUpload(ctx context.Context, key, id string) error {
+	return s.retry(ctx, func() error {
+		if err := s.client.AbortMultipartUpload(ctx, s.bucket, key, id); minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
+			return err
+		}
+		return nil
+	})
+}
+
+// revocableReader lets the caller of Put reuse the content as soon as Put returns. net/http may
+// otherwise still read the body of a failed request.
+type revocableReader struct {
+	mu      sync.RWMutex // guards content; read-locked during ReadAt
+	content io.ReaderAt  // nil once revoked
+}
+
+func (r *revocableReader) ReadAt(p []byte, offset int64) (int, error) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if r.content == nil {
+		return 0, os.ErrClosed
+	}
+	return r.content.ReadAt(p, offset)
+}
+
+func (r *revocableReader) revoke() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.content = nil
+}
