@@ -146,6 +146,7 @@ func allowedImports() map[string][]string {
 		"internal/testsupport/testca":    {},                                                              // tests only
 		"internal/testsupport/growth":    {},                                                              // tests only
 		"internal/testsupport/redistest": {"internal/tools/child", "internal/text/conf", "internal/resp"}, // tests only
+		"internal/testsupport/s3test":    {"internal/tools/child", "internal/testsupport/redistest"},      // tests only
 		"integration/sim":                {"server", "sentinel", "internal/"},                             // tests only
 		"integration/bench":              {"integration/internal/chaos/sandbox", "internal/"},
 		"integration/pauses":             {},
