@@ -36,12 +36,21 @@ test-long: build ## run the slow tests: race detector, more seeds, crashes, upgr
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
 	try 'race detector' $(GO) test -pgo=off -vet=off -timeout 15m $(RACE_TESTS); \
 	try 'failpoints' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover ./sentinel ./server/cluster; \
+	try 'versitygw' $(MAKE) --no-print-directory bin/versitygw; \
+	try 'object stores' env $(ONE_BUILD) ./internal/backup/objects -run '^TestLong' -args -long; \
 	try 'integration' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
 	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
 	  -args -long -from 31 -seeds 430 -noloss-seeds 430 -member-seeds 30 -pod-seeds 20 -comeback-seeds 150; \
 	try 'random I/O thread counts' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
+
+# The S3 server for the long tests has its own module, to keep its dependencies out of go.mod. It is
+# compiled without optimization, except for the packages that share the tests' build cache.
+bin/versitygw: integration/tools/go.mod integration/tools/go.sum
+	CGO_ENABLED=0 $(GO) -C integration/tools build -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -gcflags='all=-dwarf=false -N -l' \
+	  $(foreach p,std golang.org/x/... github.com/klauspost/...,-gcflags=$(p)=-dwarf=false) -o $(CURDIR)/bin/ tool
+	@touch $@
 
 RUNS     ?= 100
 PACKAGES ?= ./...

@@ -136,7 +136,7 @@ func (s *s3Store) classifyResponse(e minio.ErrorResponse) (message string, retry
 	switch status := e.StatusCode; {
 	case code == "NoSuchBucket":
 		return fmt.Sprintf("the bucket %s does not exist at %s", s.bucket, s.endpoint), 0
-	case code == "InvalidAccessKeyId":
+	case code == "InvalidAccessKeyId" || code == "XAdminUserNotFound": // the latter is versitygw's
 		return fmt.Sprintf("%s does not know the access key ID from %s (%s)", s.endpoint, s.keys.source, code), 0
 	case code == "SignatureDoesNotMatch":
 		return fmt.Sprintf("%s rejected the secret access key from %s (%s)", s.endpoint, s.keys.source, code), 0
