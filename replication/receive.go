@@ -1,23 +1,19 @@
 package replication
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/platform/errno"
-	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // fsyncIntervalBytes limits the dirty page cache data of a received snapshot, so that the final fsync
@@ -65,27 +61,22 @@ func (h *handshake) payload() (io.Reader, error) {
 		h.logf(Warning, "MASTER aborted replication with an error: %s", s[1:])
 		return nil, fmt.Errorf("sync: %s", s)
 	}
-	head, ok := strings.CutPrefix(s, "$")
-	if !ok {
+	if !strings.HasPrefix(s, "$") {
 		h.logf(Warning, "Bad protocol from MASTER, the first byte is not '$' (we received '%s'), "+
 			"are you sure the host and port are right?", s)
 		return nil, fmt.Errorf("sync: bad protocol %q", s)
 	}
-	if mark, ok := strings.CutPrefix(head, "EOF:"); ok {
-		if len(mark) != replIDLen {
-			return nil, fmt.Errorf("sync: invalid EOF mark of %d bytes", len(mark))
-		}
+	payload, size, err := client.SnapshotPayload(h.br, s)
+	if err != nil {
+		return nil, fmt.Errorf("sync: %w", err)
+	}
+	h.total.Store(max(size, 0))
+	if size < 0 {
 		h.logf(Notice, "MASTER <-> REPLICA sync: receiving streamed RDB from master with EOF to disk")
-		h.total.Store(0)
-		return &eofMarkReader{br: h.br, mark: []byte(mark)}, nil
+	} else {
+		h.logf(Notice, "MASTER <-> REPLICA sync: receiving %d bytes from master to disk", size)
 	}
-	size, ok := resp.ParseInt([]byte(head))
-	if !ok || size < 0 {
-		return nil, fmt.Errorf("sync: invalid length %q", head)
-	}
-	h.total.Store(size)
-	h.logf(Notice, "MASTER <-> REPLICA sync: receiving %s bytes from master to disk", strconv.FormatInt(size, 10))
-	return &sizedReader{r: h.br, left: size}, nil
+	return payload, nil
 }
 
 // syncWriter is the subset of *os.File needed to store a snapshot.
@@ -96,7 +87,7 @@ type syncWriter interface {
 
 // store copies the payload to f and verifies its checksum in the same pass.
 func (h *handshake) store(f syncWriter, payload io.Reader) (int64, error) {
-	var sum checksum
+	var sum rdb.Checksum
 	buf := make([]byte, readBufferSize)
 	unsynced := 0
 	for {
@@ -107,7 +98,7 @@ func (h *handshake) store(f syncWriter, payload io.Reader) (int64, error) {
 					"needed for MASTER <-> REPLICA synchronization: %s", err)
 				return 0, err
 			}
-			sum.add(buf[:n])
+			sum.Add(buf[:n])
 			h.read.Add(int64(n))
 			if unsynced += n; unsynced >= fsyncIntervalBytes {
 				unsynced = 0
@@ -124,7 +115,7 @@ func (h *handshake) store(f syncWriter, payload io.Reader) (int64, error) {
 			return 0, err
 		}
 	}
-	if err := sum.check(); err != nil {
+	if err := sum.Check(); err != nil {
 		h.logf(Warning, "Failed trying to load the MASTER synchronization DB from disk: %s", err)
 		return 0, unusableSnapshot(err)
 	}
@@ -181,107 +172,4 @@ func unusableSnapshot(err error) error {
 		return fmt.Errorf("%w: %s", errUnusableSnapshot, e.Reason)
 	}
 	return fmt.Errorf("%w: %w", errUnusableSnapshot, err)
-}
-
-// sizedReader reads a snapshot of known length. A premature EOF is an error.
-type sizedReader struct {
-	r    io.Reader
-	left int64
-}
-
-func (s *sizedReader) Read(p []byte) (int, error) {
-	if s.left == 0 {
-		return 0, io.EOF
-	}
-	n, err := s.r.Read(p[:min(int64(len(p)), s.left)])
-	s.left -= int64(n)
-	if err == io.EOF && s.left > 0 {
-		err = io.ErrUnexpectedEOF
-	}
-	if s.left == 0 {
-		err = nil
-	}
-	return n, err
-}
-
-// eofMarkReader reads a snapshot terminated by an EOF mark. EOF before the mark is an error.
-type eofMarkReader struct {
-	br   *bufio.Reader
-	mark []byte
-	done bool
-}
-
-func (m *eofMarkReader) Read(p []byte) (int, error) {
-	if m.done {
-		return 0, io.EOF
-	}
-	if _, err := m.br.Peek(len(m.mark)); err != nil {
-		if err == io.EOF {
-			err = io.ErrUnexpectedEOF
-		}
-		return 0, err
-	}
-	b, _ := m.br.Peek(m.br.Buffered())
-	i := bytes.Index(b, m.mark)
-	switch {
-	case i == 0:
-		m.done = true
-		_, _ = m.br.Discard(len(m.mark))
-		return 0, io.EOF
-	case i > 0:
-		b = b[:i]
-	default:
-		b = b[:len(b)-len(m.mark)+1] // the rest may be the beginning of the mark
-	}
-	n := copy(p, b)
-	_, _ = m.br.Discard(n)
-	return n, nil
-}
-
-const (
-	rdbSumLen     = 8
-	rdbSumVersion = 5 // first RDB version with a trailing checksum
-)
-
-// checksum verifies an RDB checksum incrementally. The zero value is ready to use.
-type checksum struct {
-	head []byte
-	tail []byte // the last bytes, not yet summed: they may be the checksum itself
-	crc  uint64
-}
-
-func (c *checksum) add(p []byte) {
-	if len(c.head) < rdb.HeaderLen {
-		c.head = append(c.head, p[:min(len(p), rdb.HeaderLen-len(c.head))]...)
-	}
-	if len(p) >= rdbSumLen {
-		c.crc = rdb.CRC64(c.crc, c.tail)
-		c.crc = rdb.CRC64(c.crc, p[:len(p)-rdbSumLen])
-		c.tail = append(c.tail[:0], p[len(p)-rdbSumLen:]...)
-		return
-	}
-	c.tail = append(c.tail, p...)
-	if over := len(c.tail) - rdbSumLen; over > 0 {
-		c.crc = rdb.CRC64(c.crc, c.tail[:over])
-		c.tail = append(c.tail[:0], c.tail[over:]...)
-	}
-}
-
-// check returns an error if the checksum is wrong. It is called after the last byte.
-func (c *checksum) check() error {
-	version, err := rdb.ParseHeader(c.head)
-	if err != nil {
-		return err
-	}
-	if version < rdbSumVersion {
-		return nil
-	}
-	if len(c.tail) < rdbSumLen {
-		return errors.New("snapshot is truncated")
-	}
-	want := binary.LittleEndian.Uint64(c.tail)
-	if want != 0 && want != c.crc {
-		return fmt.Errorf("snapshot checksum mismatch: expected %016x, got %016x", want, c.crc)
-	}
-	return nil
 }

@@ -64,6 +64,11 @@ type Record struct {
 	// caller calls [Reader.Keep].
 	Value Value
 
+	// StoredType and ValueOffset locate the encoded value, which ends at [Reader.Offset] after its last
+	// record. They let a caller copy it verbatim.
+	StoredType  Type
+	ValueOffset int64
+
 	// More is true if the value continues in the next record. See ReaderOptions.Pieces.
 	More bool
 }

@@ -58,6 +58,9 @@ func NewReader(r io.Reader, o ReaderOptions) *Reader {
 // where the commands start in an AOF with an RDB preamble.
 func (r *Reader) Offset() int64 { return r.in.offset() }
 
+// Version returns the snapshot's RDB version, or 0 before the first call to Next.
+func (r *Reader) Version() int { return r.in.version }
+
 // Next returns the next event, or io.EOF at the end of a snapshot with a valid checksum. Any other
 // error is final; invalid input yields an *Error.
 func (r *Reader) Next() (ev Event, err error) {
@@ -234,6 +237,7 @@ func (r *Reader) readRecord(at int64, t Type) Event {
 	r.reuse()
 	r.key = r.in.string(r.key)
 	keyRead := r.in.err == nil
+	r.record.StoredType, r.record.ValueOffset = t, r.in.offset()
 	r.record.Key, r.record.Meta = r.key, r.meta
 	r.meta = NoMeta()
 	r.record.Value = Value{}
