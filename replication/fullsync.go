@@ -42,7 +42,7 @@ type Sync struct {
 
 // startDueSync starts the next full sync if one is due.
 func (n *Node) startDueSync(now time.Time) {
-	if n.Gated() || !n.syncDue(now) || n.opt.Source.SyncBusy() {
+	if n.Gated() || n.restore.running || !n.syncDue(now) || n.opt.Source.SyncBusy() {
 		return
 	}
 	s := n.planSync()

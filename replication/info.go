@@ -27,6 +27,9 @@ func (n *Node) AppendInfo(b []byte, now time.Time) []byte {
 	b = fmt.Appendf(b, "connected_observers:%d\r\n", len(n.consumers)-len(n.replicas))
 	b = fmt.Appendf(b, "master_failover_state:%s\r\n", n.failover.state)
 	b = n.stream.appendInfo(b)
+	if n.IsMaster() && n.restore.id == n.stream.id {
+		b = append(b, "vedette_restored:1\r\n"...)
+	}
 	return n.appendNoLossInfo(b, now)
 }
 

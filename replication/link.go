@@ -67,9 +67,9 @@ const (
 // IsMaster reports whether this server has no master.
 func (n *Node) IsMaster() bool { return n.link.state == LinkNone }
 
-// Loads reports whether a snapshot from the master is being loaded or is about to be. The role must not
-// change until the load ends.
-func (n *Node) Loads() bool { return n.link.loading != nil }
+// Loads reports whether the dataset is being replaced, by a snapshot from the master or by a restore.
+// The role must not change until that ends.
+func (n *Node) Loads() bool { return n.link.loading != nil || n.restore.running }
 
 // Master returns the master's address, or zero values if this server is a master.
 func (n *Node) Master() (host string, port int) { return n.link.host, n.link.port }

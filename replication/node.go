@@ -29,6 +29,7 @@ type Node struct {
 	noLoss   noLossMode
 	guard    guard
 	resync   resync
+	restore  restore
 
 	lastCron, lastPing time.Time
 	noPingUntil        time.Time // PINGs to replicas are suppressed until then; see Hush

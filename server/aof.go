@@ -17,7 +17,7 @@ import (
 type aofHost struct{ s *Server }
 
 func (h aofHost) StreamDB() int                      { return h.s.streamDB() }
-func (h aofHost) Loading() bool                      { return h.s.loading != nil }
+func (h aofHost) Loading() bool                      { return h.s.hasPartialData() }
 func (h aofHost) Saving() bool                       { return h.s.snap.saving() }
 func (h aofHost) Waiting() int                       { return len(h.s.held.sessions) + len(h.s.pendingOut) }
 func (h aofHost) Release()                           { h.s.release() }
@@ -135,7 +135,7 @@ func (j *snapshotJob) baseProducer() func(ctx context.Context) (*os.File, error)
 // updateAOFMarker updates the marker that lets the next start detect a missing AOF. See package
 // missing.
 func (s *Server) updateAOFMarker(atShutdown bool) {
-	if s.loading == nil { // during a load, keep the previous run's marker
+	if !s.hasPartialData() { // during a load, keep the previous run's marker
 		s.missing.Appended(s.aof.Complete(), s.aof.Was(), atShutdown)
 	}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"time"
@@ -86,7 +87,7 @@ func (h scriptHost) Poll() error {
 // loads. An error aborts the load.
 func (h scriptHost) LoadOn() error {
 	h.loop.Answer()
-	return h.checkShutdownSignal()
+	return cmp.Or(h.checkShutdownSignal(), h.restore.checkCodeTime())
 }
 
 // checkShutdownSignal returns an error once a signal has requested shutdown.

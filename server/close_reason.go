@@ -88,6 +88,7 @@ func (c *session) close(reason closeReason) {
 	s.removeMonitor(c)
 	s.replicationClosed(c)
 	c.endMigrationImport()
+	s.discardUpload(c, "the client disconnected")
 	if c.resumable != nil {
 		s.detach(c, reason)
 	}

@@ -23,6 +23,9 @@ func (s *Server) debugCommands() []command.Row {
 
 // DEBUG subcommand [argument ...]
 func (s *Server) cmdDebug(ctx *command.Ctx) error {
+	if s.restore != nil { // several subcommands replace the dataset or its replication ID
+		return errRestoring
+	}
 	for _, r := range slices.Concat(s.debugCommands(), debugging.Commands(s.cfg, &s.log), s.node.DebugCommands(), s.debugSwitches(), s.crashCommands()) {
 		if resp.Is(ctx.Args[1], r.Name) {
 			return r.Run(ctx)

@@ -13,7 +13,7 @@ const fieldEventClasses = command.Subkeyspace | command.Subkeyevent | command.Su
 // NotifyFields publishes field-level keyspace notifications for a hash.
 func (s *Server) NotifyFields(event string, key []byte, fields [][]byte, db int) {
 	on := s.notify
-	if on&command.Hash == 0 || on&fieldEventClasses == 0 || s.cluster != nil && s.cluster.Arriving(key) {
+	if on&command.Hash == 0 || on&fieldEventClasses == 0 || s.replaying && s.restore != nil || s.cluster != nil && s.cluster.Arriving(key) {
 		return
 	}
 	var list []byte

@@ -99,7 +99,7 @@ func (s *Server) releaseSession(c *session) {
 
 // endHold clears the held state and flushes all output.
 func (c *session) endHold() {
-	c.held, c.outQueued, c.accessedKeys = false, false, false
+	c.held, c.outQueued, c.accessedKeys, c.awaitsFullSync = false, false, false, false
 	c.flush()
 }
 

@@ -50,7 +50,7 @@ func (s *Server) Ready(db int, key []byte) {
 // enables its class.
 func (s *Server) Notify(class command.Class, event string, key []byte, db int) {
 	on := s.notify
-	if on&class == 0 || s.cluster != nil && s.cluster.Arriving(key) {
+	if on&class == 0 || s.replaying && s.restore != nil || s.cluster != nil && s.cluster.Arriving(key) {
 		return
 	}
 	var buf [64]byte

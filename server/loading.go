@@ -35,6 +35,9 @@ type loadOptions struct {
 	loader.Source
 	staged bool // load into a separate keyspace, then swap it in
 	serve  bool // with staged: keep serving the old dataset during the load
+
+	player *restorePlayer // replaces the default player; may be nil
+	check  func() error   // called after each time slice to abort the load; may be nil
 }
 
 // loaded is the result of a load.
@@ -81,7 +84,14 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 		panic("server: a load is already in progress")
 	}
 	ctx, stop := context.WithCancel(s.loop.Context())
-	l := &loading{o: o, into: s.space, player: s.newPlayer(o), began: s.loop.Mono(), started: s.loop.TurnWall / 1000, stop: stop, done: done}
+	l := &loading{o: o, into: s.space, began: s.loop.Mono(), started: s.loop.TurnWall / 1000, stop: stop, done: done}
+	var play loader.Player
+	if o.player != nil {
+		l.player, play = o.player.player, o.player
+	} else {
+		l.player = s.newPlayer(o)
+		play = l.player
+	}
 	if o.staged {
 		l.into = s.space.Beside()
 	}
@@ -95,7 +105,7 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 		Truncated:    s.cfg.AOFLoadTruncated,
 		KeyDelay:     keyDelay(s.cfg.KeyLoadDelay),
 		Served:       o.serve,
-	}, l.into, l.player, wake)
+	}, l.into, play, wake)
 	s.loop.Go(func() { l.Decode(ctx) })
 	s.loading = l
 	return l
@@ -103,9 +113,15 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 
 // stepLoading inserts decoded data for one time slice.
 func (s *Server) stepLoading() {
-	if l := s.loading; l != nil {
-		s.endLoading(l.Step(s.loop.Within(loadSlice)))
+	l := s.loading
+	if l == nil {
+		return
 	}
+	err := l.Step(s.loop.Within(loadSlice))
+	if err == nil && l.o.check != nil {
+		err = l.o.check()
+	}
+	s.endLoading(err)
 }
 
 // loadNow loads synchronously, blocking the event loop.

@@ -43,6 +43,7 @@ func (p *player) Libraries(sources [][]byte) error {
 
 func (p *player) Indexes(commands [][]byte) {
 	merge := p.policy == script.Replace
+	p.s.proxies.table.Clear() // commands also restores the table of proxy sessions
 	p.s.defineIndexes(p.s.code.DefineModules(commands, merge), merge)
 }
 
@@ -56,24 +57,45 @@ func (p *player) Spared(commands, elements int) {
 }
 
 func (p *player) Run(args [][]byte) error {
-	s, ctx := p.s, &p.c.ctx
-	cmd := s.table.Original(args[0])
+	cmd, err := p.find(args)
+	if err != nil || cmd.Name == "MULTI" || cmd.Name == "EXEC" {
+		return err
+	}
+	if err = p.execute(cmd, args); err == nil {
+		return nil
+	}
+	var replyErr *resp.Error
+	if cmd.Name == "SELECT" || cmd.Name == "SWAPDB" || !errors.As(err, &replyErr) {
+		return fmt.Errorf("%s: %w", cmd.Name, err)
+	}
+	if p.failed++; p.failed <= 10 {
+		p.s.log.Warn().Str("command", cmd.Name).Str("error", err.Error()).Msg("A command failed during AOF replay")
+	}
+	return nil
+}
+
+// find looks up a command by its original name and checks its arity.
+func (p *player) find(args [][]byte) (*command.Command, error) {
+	cmd := p.s.table.Original(args[0])
 	if cmd != nil && cmd.IsContainer() && len(args) > 1 {
 		cmd = cmd.Sub(args[1])
 	}
 	switch {
 	case cmd == nil || cmd.Run == nil:
-		return loader.UnknownCommand(args[0][:min(len(args[0]), 128)])
+		return nil, loader.UnknownCommand(args[0][:min(len(args[0]), 128)])
 	case !cmd.ArityOK(len(args)):
-		return fmt.Errorf("wrong number of arguments: the command %s with %d arguments", cmd.Name, len(args))
-	case cmd.Name == "MULTI" || cmd.Name == "EXEC":
-		return nil
+		return nil, fmt.Errorf("wrong number of arguments: the command %s with %d arguments", cmd.Name, len(args))
 	}
+	return cmd, nil
+}
+
+// execute runs a command without propagating it, and returns its error, if any.
+func (p *player) execute(cmd *command.Command, args [][]byte) error {
+	s, ctx := p.s, &p.c.ctx
 	p.ran++
 	ctx.Begin(cmd, args)
 	ctx.Now, ctx.Obey, ctx.Scratch = s.loop.TurnWall, true, s.scratch[:0]
-	out := p.c.out.Buf[:0]
-	p.c.out.Buf = out
+	p.c.out.Buf = p.c.out.Buf[:0]
 	s.replaying = true
 	err := cmd.Run(ctx)
 	s.replaying = false
@@ -82,15 +104,5 @@ func (p *player) Run(args [][]byte) error {
 	if err == nil && len(p.c.out.Buf) > 0 && p.c.out.Buf[0] == '-' {
 		err = errors.New(strings.TrimSpace(string(p.c.out.Buf)))
 	}
-	if err == nil {
-		return nil
-	}
-	var replyErr *resp.Error
-	if cmd.Name == "SELECT" || cmd.Name == "SWAPDB" || !errors.As(err, &replyErr) {
-		return fmt.Errorf("%s: %w", cmd.Name, err)
-	}
-	if p.failed++; p.failed <= 10 {
-		s.log.Warn().Str("command", cmd.Name).Str("error", err.Error()).Msg("A command failed during AOF replay")
-	}
-	return nil
+	return err
 }

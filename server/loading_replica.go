@@ -49,8 +49,13 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 
 // dropData empties all databases before another dataset is loaded.
 func (s *Server) dropData() {
-	s.indexes.Clear()
 	s.proxies.table.Clear()
+	s.dropKeysAndIndexes()
+}
+
+// dropKeysAndIndexes is like dropData, but keeps the table of proxy sessions.
+func (s *Server) dropKeysAndIndexes() {
+	s.indexes.Clear()
 	for i := range s.space.Databases() {
 		s.touchAll(i, nil)
 	}

@@ -111,7 +111,7 @@ func (s *Server) writeMarker(stopLine string) {
 // recordGracefulStop records a graceful shutdown in the marker file. It also notifies the sentinels
 // directly, because restoring a backup may overwrite that file.
 func (s *Server) recordGracefulStop() {
-	if s.marker.path == "" || s.loading != nil {
+	if s.marker.path == "" || s.hasPartialData() {
 		return
 	}
 	s.writeMarker(fmt.Sprintf(stopFormat, s.runID, s.repl.Dataset(), fileStamp(s.rdbPath()), s.cfg.AppendOnly))

@@ -206,7 +206,7 @@ func (n *noLoss) mustHold(c *session) bool {
 		return false
 	}
 	if n.alone || n.srv.repl.Confirmed() >= n.srv.requiredOffset() {
-		c.accessedKeys = false
+		c.accessedKeys, c.awaitsFullSync = false, false
 		return false
 	}
 	return true
@@ -248,7 +248,7 @@ func (n *noLoss) closeOverdue() {
 		if s.loop.TurnMono-c.heldAt < limit {
 			break
 		}
-		if !c.closed && c.awaitOffset.At > safe {
+		if !c.closed && !c.awaitsFullSync && c.awaitOffset.At > safe {
 			c.close(closeUnconfirmed)
 			closed++
 		}

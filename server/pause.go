@@ -11,19 +11,19 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// pauses holds the independent client pauses set by CLIENT PAUSE, FAILOVER, SHUTDOWN, MIGRATE and the
-// startup gate. The strictest active pause applies.
+// pauses holds the independent client pauses set by CLIENT PAUSE, FAILOVER, SHUTDOWN, MIGRATE, a restore
+// and the startup gate. The strictest active pause applies.
 type pauses struct {
-	client, failover, shutdown, migrate, gate frontend.Pause
-	waiting                                   ordered.Map[*session, struct{}] // sessions postponed by a pause
-	forSlots                                  ordered.Map[*session, struct{}] // sessions awaiting a slot transfer
-	timer                                     *loop.Timer
+	client, failover, shutdown, migrate, gate, restore frontend.Pause
+	waiting                                            ordered.Map[*session, struct{}] // sessions postponed by a pause
+	forSlots                                           ordered.Map[*session, struct{}] // sessions awaiting a slot transfer
+	timer                                              *loop.Timer
 }
 
 // kind returns the strictest pause active at now.
 func (p *pauses) kind(now int64) frontend.PauseKind {
 	k := frontend.PauseNone
-	for _, one := range []frontend.Pause{p.client, p.failover, p.shutdown, p.migrate, p.gate} {
+	for _, one := range []frontend.Pause{p.client, p.failover, p.shutdown, p.migrate, p.gate, p.restore} {
 		k = max(k, one.Now(now))
 	}
 	return k
@@ -31,7 +31,7 @@ func (p *pauses) kind(now int64) frontend.PauseKind {
 
 // until returns the end of the last pause, in Unix ms.
 func (p *pauses) until() int64 {
-	return max(p.client.Until, p.failover.Until, p.shutdown.Until, p.migrate.Until, p.gate.Until)
+	return max(p.client.Until, p.failover.Until, p.shutdown.Until, p.migrate.Until, p.gate.Until, p.restore.Until)
 }
 
 // appendInfo appends the INFO fields that describe an active CLIENT PAUSE.
@@ -58,7 +58,7 @@ func (s *Server) exemptFromPause(c *session, cmd *command.Command, args [][]byte
 // pausedFor reports whether this command must wait for the end of a pause.
 func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 	if p := &s.paused; p.client.Kind == frontend.PauseNone && p.failover.Kind == frontend.PauseNone && p.shutdown.Kind == frontend.PauseNone &&
-		p.migrate.Kind == frontend.PauseNone && p.gate.Kind == frontend.PauseNone {
+		p.migrate.Kind == frontend.PauseNone && p.gate.Kind == frontend.PauseNone && p.restore.Kind == frontend.PauseNone {
 		return false
 	}
 	kind := s.paused.kind(s.loop.TurnWall)
@@ -102,7 +102,7 @@ func (s *Server) armPauses() {
 
 // endPauses clears expired pauses and retries the postponed sessions.
 func (s *Server) endPauses() {
-	for _, p := range []*frontend.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate, &s.paused.gate} {
+	for _, p := range []*frontend.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate, &s.paused.gate, &s.paused.restore} {
 		if p.Until <= s.loop.TurnWall {
 			*p = frontend.Pause{}
 		}

@@ -173,7 +173,7 @@ func (s *Server) saved(j *snapshotJob, err error) {
 
 // saveCron starts a background save if one is scheduled or a save point is reached.
 func (s *Server) saveCron() {
-	if s.snap.saving() || s.loading != nil {
+	if s.snap.saving() || s.loading != nil || s.restore != nil {
 		return
 	}
 	now := s.loop.TurnWall / 1000

@@ -36,6 +36,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"module_fork_in_progress", 0,
 		"module_fork_last_cow_size", 0,
 	)
+	b = info.Append(b, "vedette_restore_state", string(s.restoreState()))
 	if s.missing.File != "" {
 		b = info.Append(b, "vedette_started_without", s.missing.File)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // Before a full sync discards writes that the new master lacks, the server saves its dataset to a
-// rescue file, from which an operator can recover them.
+// rescue file, from which an operator can recover them. A restore does the same; see [restore].
 
 // rescueInfix separates the RDB file name from the timestamp in a rescue file name.
 const rescueInfix = ".alone-"
@@ -36,11 +36,7 @@ func (s *Server) beginRescue(bytes int64, done chan<- error) {
 		done <- nil
 		return
 	}
-	s.postponeRewrite()
-	if j := s.snap.job; j != nil { // a snapshot of the outgoing dataset is obsolete
-		j.abort()
-		s.snap.job = nil
-	}
+	s.abortSnapshot() // a snapshot of the outgoing dataset is obsolete
 	j, err := s.beginSnapshot()
 	if err != nil {
 		done <- err

@@ -122,8 +122,6 @@ func (s *Server) defineIndexes(commands [][]byte, merge bool) {
 	if !merge {
 		s.indexes.Clear()
 	}
-	// The loop below also restores the table of proxy sessions from the snapshot.
-	s.proxies.table.Clear()
 	for _, d := range commands {
 		args, _, err := new(resp.Parser).Next(d, &s.limitsStream)
 		if err == nil && len(args) == 2 && resp.Is(args[0], "PING") {

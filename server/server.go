@@ -190,7 +190,9 @@ type Server struct {
 	snap         snapshots
 	aof          *appendonly.File
 	missing      *missing.Notes
-	replaying    bool // an AOF command is being replayed
+	upload       *upload  // non-nil between DATASET BEGIN and COMMIT
+	restore      *restore // non-nil while DATASET COMMIT runs
+	replaying    bool     // an AOF command is being replayed
 	migrate      *migrate.Sender
 	replicationState
 	noLoss  noLoss
@@ -322,6 +324,7 @@ func (s *Server) families() [][]command.Row {
 		s.hotkeys.Commands(),
 		{{Name: "CLUSTER FANOUT", Run: s.cmdClusterFanout}},
 		s.persistenceCommands(),
+		s.datasetCommands(),
 		s.migrate.Commands(),
 		s.replicationCommands(),
 		s.node.Commands(),

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -62,6 +63,9 @@ type session struct {
 	lastFsync     int // sequence number of the last fsync a reply waited for
 	wantWrite     bool
 	accessedKeys  bool // pending replies depend on key data; see noLoss
+	// awaitsFullSync exempts held output from timeouts, because the in-sync replicas need a full sync
+	// before they can acknowledge it.
+	awaitsFullSync bool
 
 	// Held output; see heldSessions. Output up to releasedEnd may be sent. Output up to heldEnd is
 	// released once awaitOffset is durable. While held is set, the session is in Server.held exactly
@@ -196,6 +200,11 @@ func (c *session) addr() string {
 		return c.srv.cfg.UnixSocket + ":0"
 	}
 	return c.conn.RemoteAddr()
+}
+
+// identity describes the client for log messages about its actions.
+func (c *session) identity() string {
+	return fmt.Sprintf("id=%d addr=%s name=%s user=%s", c.id, c.addr(), c.attrs.Name, c.user.Name())
 }
 
 // readBuffer returns the buffer for the next read. If the session has no pending input, that is the

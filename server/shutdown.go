@@ -251,7 +251,7 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 	if opt&config.ShutdownFailover != 0 && !s.isReplica() {
 		s.log.Warn().Msg("Shutting down without a failover: no replica has taken over.")
 	}
-	if s.loading != nil {
+	if s.hasPartialData() {
 		opt = opt&^config.ShutdownSave | config.ShutdownNoSave // never overwrite the file with a partial dataset
 	}
 	s.logLagging()

@@ -36,13 +36,14 @@ type snapshotJob struct {
 	began         time.Duration // as server uptime
 	dirty         int           // Server.dirty when the snapshot started
 	offset        replication.Offset
-	path          string              // output file, or ""
-	sync          *replication.Sync   // full sync to feed, or nil
-	aof           *appendonly.Rewrite // AOF rewrite that uses this as its base, or nil
-	migrationOut  io.Writer           // receives migrating slots as commands, or nil
-	migrationDone chan error          // receives the result of a slot snapshot
-	rescueDone    chan<- error        // receives the result of a rescue file save
-	forSync       bool                // started for replicas rather than by a save
+	path          string                    // output file, or ""
+	sync          *replication.Sync         // full sync to feed, or nil
+	aof           *appendonly.Rewrite       // AOF rewrite that uses this as its base, or nil
+	migrationOut  io.Writer                 // receives migrating slots as commands, or nil
+	migrationDone chan error                // receives the result of a slot snapshot
+	rescueDone    chan<- error              // receives the result of a rescue file save
+	restoreDone   func(*snapshotJob, error) // receives the result of a restore's snapshot
+	forSync       bool                      // started for replicas rather than by a save
 	scan          *keyspace.Snapshot
 	version       int // the oldest RDB version that can hold the data
 	sizes         []persist.Size
@@ -283,6 +284,15 @@ func (j *snapshotJob) abort() {
 	<-j.ended
 }
 
+// abortSnapshot aborts the running snapshot, if any, so that another can start.
+func (s *Server) abortSnapshot() {
+	s.postponeRewrite()
+	if j := s.snap.job; j != nil {
+		j.abort()
+		s.snap.job = nil
+	}
+}
+
 // producer returns the function run by the job's goroutine. For a disk-based full sync, that function
 // returns the open file to send to the replicas.
 func (j *snapshotJob) producer() func(ctx context.Context) (*os.File, error) {
@@ -395,6 +405,10 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 	}
 	if j.rescueDone != nil {
 		s.rescueEnded(j, err)
+		return
+	}
+	if j.restoreDone != nil {
+		j.restoreDone(j, err)
 		return
 	}
 	if j.migrationDone != nil {

@@ -44,7 +44,7 @@ type File struct {
 	groupTimer      *loop.Timer // bounds the group commit delay; see pace.Flushes
 
 	synced    replication.Offset // replication offset that is durable
-	suspended bool               // a full sync from the master is in progress
+	suspended bool               // the dataset is being replaced; see Suspend
 
 	err         error         // last write or fsync error; cleared on recovery
 	retryAt     time.Duration // time of the next retry, relative to server start

@@ -4,11 +4,12 @@ import (
 	"errors"
 
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/persist"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// This file handles a replica's AOF during a full sync. The old files stay untouched, so a crash
-// recovers the old dataset. The received RDB becomes the new base file.
+// This file handles the AOF while the dataset is replaced, by a full sync or a restore. The old files stay
+// untouched, so a crash recovers the old dataset. An RDB of the new dataset becomes the new base file.
 
 // Suspend fsyncs the AOF and stops appending until Resume. The returned function, which is safe to call
 // from any goroutine, hard-links the received RDB at path as the next base file. No rewrite may be in
@@ -43,6 +44,49 @@ func (a *File) Resume(changed bool) {
 	a.startRewrite(r, nil)
 	// If the hard link to the received RDB is missing, this rewrite fails and Cron starts another.
 	a.BaseEnded(r, nil)
+}
+
+// Rebuild is like Resume for a master, and calls done once the new AOF is on disk or has failed. linked
+// is true if the function returned by Suspend was given an RDB of the current dataset. After a failure,
+// [File.Err] is set until a later rewrite succeeds. No snapshot may be in progress.
+func (a *File) Rebuild(linked bool, done func(error)) {
+	a.suspended = false
+	if a.dir == nil {
+		done(nil)
+		return
+	}
+	b := &rebuild{linked: linked && a.form() == aof.RDB, done: done}
+	if b.linked {
+		r := &Rewrite{form: aof.RDB, rebuild: b}
+		a.startRewrite(r, nil)
+		a.BaseEnded(r, nil)
+		return
+	}
+	if err := a.beginRewrite(nil); err != nil {
+		a.endRebuild(b, err)
+		return
+	}
+	a.rewrite.rebuild = b
+}
+
+// rebuild holds the arguments of Rebuild.
+type rebuild struct {
+	linked bool
+	done   func(error)
+}
+
+// endRebuild handles the outcome of b's rewrite. b may be nil.
+func (a *File) endRebuild(b *rebuild, err error) {
+	switch {
+	case b == nil:
+	case err == nil:
+		b.done(nil)
+	case b.linked && !errors.Is(err, persist.ErrAborted):
+		a.Rebuild(false, b.done) // the file system may not support hard links
+	default:
+		a.fail(err)
+		b.done(err)
+	}
 }
 
 // Applied is called with bytes from the master that will be stored at offset at in the local

@@ -24,6 +24,7 @@ type Rewrite struct {
 	size       int64      // size of the base file in bytes
 	complete   bool       // the base file has been written
 	publishing chan error // receives the result of the manifest update; nil until that starts
+	rebuild    *rebuild   // set if Rebuild started this rewrite
 }
 
 // history holds the AOF rewrite statistics for INFO.
@@ -270,6 +271,7 @@ func (a *File) published(r *Rewrite, err error) {
 	if !a.cfg.AppendOnly {
 		a.stop()
 	}
+	a.endRebuild(r.rebuild, nil)
 }
 
 // rewriteFailed cleans up after a failed rewrite and backs off. The old files, if any, stay in use.
@@ -289,6 +291,7 @@ func (a *File) rewriteFailed(r *Rewrite, err error) {
 	if !a.cfg.AppendOnly && a.active == nil {
 		a.stop()
 	}
+	a.endRebuild(r.rebuild, err)
 }
 
 // discard deletes the incremental file of a failed rewrite, since it may be large and the disk full.
@@ -311,11 +314,20 @@ func (a *File) dropHistory() {
 	})
 }
 
-// Postpone aborts the rewrite in progress and schedules it to start again.
+// Postpone aborts the rewrite in progress and schedules it to start again. If its manifest is already
+// being written, Postpone waits for that instead, because a restart may load the new files.
 func (a *File) Postpone() {
+	a.awaitPublishing()
 	if a.rewrite != nil {
 		a.cancelRewrite(persist.ErrAborted)
 		a.rewrites.scheduled = true
+	}
+}
+
+// awaitPublishing blocks the event loop until the manifest is not being replaced.
+func (a *File) awaitPublishing() {
+	if a.publishing() {
+		a.published(a.rewrite, <-a.rewrite.publishing)
 	}
 }
 

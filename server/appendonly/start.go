@@ -227,12 +227,15 @@ func (a *File) syncAppender(t *appender) {
 // Finish makes the AOF durable before shutdown, writing a new one synchronously if it is incomplete. It
 // returns false if that failed and force is not set; the server must then keep running.
 func (a *File) Finish(force bool) bool {
-	if a.dir == nil || a.suspended || a.host.Loading() {
+	if a.dir == nil || a.suspended && !a.repl.IsMaster() || a.host.Loading() {
 		return true
 	}
 	if !a.cfg.AppendOnly { // only a one-off BGREWRITEAOF is in progress
 		a.stop()
 		return true
+	}
+	if a.active == nil {
+		a.awaitPublishing()
 	}
 	a.log.Info().Msg("Calling fsync() on the AOF file.")
 	ends := []*appender{a.active}

@@ -51,6 +51,12 @@ func (s *Set) DefineModules(commands [][]byte, merge bool) (others [][]byte) {
 	return others
 }
 
+// HasModule reports whether the module that the MODULE RESTORE command argv defines is already loaded,
+// with the same binary and arguments.
+func (s *Set) HasModule(argv [][]byte) bool {
+	return len(argv) >= 4 && slices.ContainsFunc(s.modules.all, (&module{file: argv[2], args: argv[4:]}).same)
+}
+
 // restoreModule applies a MODULE RESTORE from the master or from disk, and retains argv. The module's
 // commands are registered immediately and block until it is compiled. Errors are logged rather than
 // fatal, because the data is useful without the module.

@@ -238,9 +238,10 @@ func (l *Load) loadLibraries() error {
 // End finishes a load that ended with err (io.EOF on success) and returns its summary. The caller must
 // already have installed the keyspace.
 func (l *Load) End(err error) (Result, error) {
-	if errors.Is(err, io.EOF) {
-		err = l.loadLibraries()
+	if !errors.Is(err, io.EOF) {
+		return Result{Keys: l.keys}, err // the decoder may still be running
 	}
+	err = l.loadLibraries()
 	d := l.decoder
 	return Result{Facts: d.facts, Trail: d.trail, Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut, Dropped: d.dropped}, err
 }

@@ -236,6 +236,21 @@ func (n *Node) unpauseSlots(t *loop.Timer) {
 	n.host.Released()
 }
 
+// SlotsInTransit reports whether a slot is open or being migrated to or from this node, or whether keys
+// of an earlier migration are still hidden.
+func (n *Node) SlotsInTransit() bool {
+	m, db := &n.migration, n.space.DB(0)
+	if len(m.queue)+len(m.incoming)+m.discarding+len(n.outdated)+len(db.StagedSlots()) > 0 || m.request != nil {
+		return true
+	}
+	for slot := range cluster.Slots {
+		if n.Migrating(slot) != nil || n.Importing(slot) != nil {
+			return true
+		}
+	}
+	return slices.ContainsFunc(m.imports, func(t *importTask) bool { return !t.finished() })
+}
+
 // Changed must be called with every propagated command. It forwards writes on migrating slots to the
 // target. FLUSHALL and FLUSHDB abort all migrations.
 func (n *Node) Changed(args [][]byte) {

@@ -103,7 +103,7 @@ func (n *Node) Open() error {
 // usableOffset returns the replication offset to advertise on the cluster bus. It is 0 during a full
 // sync, because CLUSTER SLOTS omits replicas with offset 0.
 func (n *Node) usableOffset() int64 {
-	if n.repl.Loads() || n.repl.LinkState() == replication.LinkTransfer {
+	if n.repl.Loads() && !n.repl.IsMaster() || n.repl.LinkState() == replication.LinkTransfer {
 		return 0
 	}
 	return int64(n.repl.Stream().Offset())

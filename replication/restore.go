@@ -1,0 +1,42 @@
+package replication
+
+import "time"
+
+// A restore replaces the dataset of a running master. In the replication history it is a write that the
+// stream does not contain, so every replica needs a full sync to get it.
+
+// restore is the Node's view of restores.
+type restore struct {
+	running bool
+	id      ReplID // replication ID that the last restore created, or ""
+}
+
+// BeginRestore prevents role changes (see [Node.Loads]) and full syncs until EndRestore.
+func (n *Node) BeginRestore() { n.restore.running = true }
+
+// EndRestore ends the restore, whether it succeeded or not.
+func (n *Node) EndRestore() { n.restore.running = false }
+
+// CommitRestore records that the dataset has been replaced, and disconnects all replicas and observers.
+// The new dataset is ahead of every earlier one (see lineage.Compare), but none of them can reach it by
+// a partial resync. The caller must have closed its own cursors.
+func (n *Node) CommitRestore(now time.Time) {
+	// The next snapshot waits only for the replicas that are disconnected now.
+	n.expected = expectedReplicas{ticked: true}
+	n.dropReplicas(now)
+	n.sync = nil
+	n.stream.forkWithWrite()
+	n.restore.id = n.stream.id
+}
+
+// forkWithWrite starts a new replication ID whose first byte stands for a write that is not in the
+// stream. It clears the backlog and the secondary ID.
+func (s *Stream) forkWithWrite() {
+	if len(s.cursors) > 0 {
+		panic("replication: history forked while a cursor is open")
+	}
+	s.Shift()
+	s.id2, s.id2End = "", 0
+	s.written, s.endsWithControl = s.ring.end+1, false
+	s.ring.reset(s.written)
+}
