@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,11 +101,16 @@ func (s *s3Store) List(ctx context.Context, dir string) (all []Object, err error
 	}
 	o := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true, FetchOwner: new(false)}
 	var r retrier
+	var firstKey string
 	err = s.retryWith(ctx, &r, func() error {
 		for info := range s.client.ListObjectsIter(ctx, s.bucket, o) {
 			if info.Err != nil {
 				return info.Err
 			}
+			if info.Key == firstKey { // the server ignores the position, and would repeat the page forever
+				return permanentError("the listing does not advance")
+			}
+			firstKey = cmp.Or(firstKey, info.Key)
 			o.StartAfter, r = info.Key, retrier{} // a retry continues from here
 			// Invalid names include the directory markers that web consoles create.
 			if name, ok := strings.CutPrefix(info.Key, s.prefix); ok && strings.HasPrefix(name, prefix) && validName(name) {

@@ -132,6 +132,21 @@ func TestS3WebPageIsNotAnEmptyListing(t *testing.T) {
 	wantError(t, err, "web page")
 }
 
+func TestS3ListingMustAdvance(t *testing.T) {
+	t.Parallel()
+	f := newFakeS3(t)
+	s := f.open(t, testLimits())
+	for i := range fakePageSize + 1 {
+		put(t, s, fmt.Sprint(i), nil)
+	}
+	f.inject(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+		r.URL.RawQuery = "prefix=p/"
+		next(w, r)
+	})
+	_, err := s.List(t.Context(), "")
+	wantError(t, err, "does not advance")
+}
+
 func TestS3EndpointDown(t *testing.T) {
 	t.Parallel()
 	l := testLimits()
