@@ -1,0 +1,197 @@
+// Package catalog decides what an archive can restore and what it may delete. It performs no I/O and
+// reads no clock.
+//
+// An archive holds backups and stream segments. A [Backup] has one [Snapshot] per shard. A [Segment] is
+// a range of one shard's replication stream, with the time at which each transaction was received.
+// Nothing but replication IDs and offsets connects them: a time is restorable if a snapshot and an
+// unbroken sequence of segments lie on the same replication history. Missing objects, duplicates and
+// concurrent writers can therefore shorten the restorable ranges, but never yield a wrong dataset.
+//
+// Reading order: catalog.go (the stored descriptions), runs.go (how they connect), ranges.go, plan.go
+// and prune.go.
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// Format is the version of the manifests and segment headers that this build writes and reads. Adding
+// a field that older builds may ignore does not change it.
+const Format = 1
+
+// Backup is the manifest of one backup.
+type Backup struct {
+	Format  int       `json:"format"`
+	ID      string    `json:"id"`
+	Time    time.Time `json:"time"`    // when its last snapshot was taken
+	Source  string    `json:"source"`  // the name that the sentinels monitor; empty without sentinels
+	Servers []string  `json:"servers"` // host:port of all masters and replicas
+	Writer  string    `json:"writer"`  // the Vedette version that took it
+	// Encrypted is set if the snapshots are encrypted with age.
+	Encrypted bool       `json:"encrypted"`
+	Shards    []Snapshot `json:"shards"`
+}
+
+// Snapshot describes the RDB file of one shard. A replica set has one shard.
+type Snapshot struct {
+	Object string `json:"object"`
+	Size   int64  `json:"size"`   // of the stored object
+	SHA256 string `json:"sha256"` // of the stored object
+	Contents
+
+	Time    time.Time     `json:"time"`
+	Server  string        `json:"server"`  // host:port of the server that sent it
+	Version string        `json:"version"` // that server's product and version
+	Lineage lineage.Chain `json:"lineage"`
+	Offset  int64         `json:"offset"`
+	Ownership
+}
+
+// Contents summarizes an RDB file.
+type Contents struct {
+	RDBSize    int64 `json:"rdb_size"`
+	RDBVersion int   `json:"rdb_version"`
+	// Keys includes expired keys that had not been deleted. It is -1 if the file has a valid checksum
+	// but holds a type that this build cannot read.
+	Keys      int64 `json:"keys"`
+	Databases int   `json:"databases"` // the highest database that has keys, plus one
+	StreamDB  int   `json:"stream_db"` // the database that the stream has selected
+}
+
+// Ownership is a shard's part of the slot map. It is the zero value outside Redis Cluster.
+type Ownership struct {
+	Slots    string `json:"slots,omitempty"`          // in the form of slot.Set.String
+	Assigned int    `json:"assigned_slots,omitempty"` // slots that have an owner in the whole cluster
+}
+
+// Segment is the header of a stored range of a replication stream. The range consists of whole
+// transactions, and may be empty: it then records that nothing was written.
+type Segment struct {
+	Format  int           `json:"format"`
+	Lineage lineage.Chain `json:"lineage"`
+	Start   int64         `json:"start"`
+	End     int64         `json:"end"`
+	Written int64         `json:"written,omitempty"` // the end of its last write; 0 if it has none
+	From    time.Time     `json:"from"`              // the time of its first record
+	To      time.Time     `json:"to"`                // the time of its last record
+	// Gap says why the segment does not continue an earlier one. It is empty if it does.
+	Gap     string  `json:"gap,omitempty"`
+	Flushes []Flush `json:"flushes,omitempty"`
+
+	Ownership
+	// Migrating is set if the shard's slots were changing or could not be checked. A restore can replay
+	// such a segment, but cannot stop in it.
+	Migrating bool     `json:"migrating,omitempty"`
+	Nodes     []string `json:"nodes,omitempty"` // cluster node IDs of the shard
+
+	Encrypted bool    `json:"encrypted"`
+	Parts     []int64 `json:"parts"`  // sizes of the payload's parts, each compressed on its own
+	SHA256    string  `json:"sha256"` // of the payload
+
+	Object string `json:"-"`
+	Size   int64  `json:"-"` // of the object, with its header
+}
+
+// Flush is a FLUSHALL or FLUSHDB in the stream.
+type Flush struct {
+	Time    time.Time `json:"time"`
+	Command string    `json:"command"`
+	DB      int       `json:"db"` // -1 for FLUSHALL, or if unknown
+}
+
+// Resolution is the granularity of all times in an archive.
+const Resolution = time.Millisecond
+
+// Before returns the last time that excludes f.
+func (f Flush) Before() time.Time { return f.Time.Add(-Resolution) }
+
+// FormatTime formats t in the form that `vedette restore --at` accepts without rounding.
+func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+// Stamp rounds t up to [Resolution], so that an event is never dated before it happened.
+func Stamp(t time.Time) time.Time { return t.Add(Resolution - 1).Truncate(Resolution).UTC() }
+
+// Size returns the stored size of all snapshots.
+func (b *Backup) Size() (n int64) {
+	for i := range b.Shards {
+		n += b.Shards[i].Size
+	}
+	return n
+}
+
+// Keys returns the number of keys in all snapshots, or -1 if it is unknown.
+func (b *Backup) Keys() (n int64) {
+	for i := range b.Shards {
+		if b.Shards[i].Keys < 0 {
+			return -1
+		}
+		n += b.Shards[i].Keys
+	}
+	return n
+}
+
+// Dataset returns the position of s in its replication history.
+func (s *Snapshot) Dataset() lineage.Dataset {
+	return lineage.Dataset{Chain: s.Lineage, Offset: s.Offset, Written: s.Offset}
+}
+
+// Dataset returns the position of the end of s in its replication history.
+func (s *Segment) Dataset() lineage.Dataset {
+	return lineage.Dataset{Chain: s.Lineage, Offset: s.End, Written: s.Written}
+}
+
+// PayloadSize returns the size of the object without its header.
+func (s *Segment) PayloadSize() (n int64) {
+	for _, size := range s.Parts {
+		n += size
+	}
+	return n
+}
+
+// covers reports whether s holds everything that other does.
+func (s *Segment) covers(other *Segment) bool {
+	return s.Lineage.ID() == other.Lineage.ID() && s.Start <= other.Start && other.End <= s.End &&
+		!s.From.After(other.From) && !other.To.After(s.To)
+}
+
+// Catalog is the immutable contents of an archive.
+type Catalog struct {
+	Backups  []*Backup  // oldest first
+	Segments []*Segment // oldest first
+
+	runs      []*run     // oldest first
+	redundant []*Segment // covered by another segment
+}
+
+// New returns the catalog of the given intact backups and segments, which may be in any order.
+func New(backups []*Backup, segments []*Segment) *Catalog {
+	c := &Catalog{Backups: slices.Clone(backups), Segments: slices.Clone(segments)}
+	slices.SortFunc(c.Backups, func(a, b *Backup) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(c.Segments, func(a, b *Segment) int {
+		return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Start, b.Start), b.To.Compare(a.To), cmp.Compare(b.End, a.End),
+			cmp.Compare(a.Object, b.Object))
+	})
+	c.connect()
+	return c
+}
+
+// Newest returns the most recent backup, or nil.
+func (c *Catalog) Newest() *Backup {
+	if len(c.Backups) == 0 {
+		return nil
+	}
+	return c.Backups[len(c.Backups)-1]
+}
+
+// Without returns the catalog without the segment or backup that object belongs to.
+func (c *Catalog) Without(object string) *Catalog {
+	return New(
+		slices.DeleteFunc(slices.Clone(c.Backups), func(b *Backup) bool {
+			return slices.ContainsFunc(b.Shards, func(s Snapshot) bool { return s.Object == object })
+		}),
+		slices.DeleteFunc(slices.Clone(c.Segments), func(s *Segment) bool { return s.Object == object }))
+}

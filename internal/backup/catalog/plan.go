@@ -1,0 +1,166 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Plan lists the objects that restore one time.
+type Plan struct {
+	At     time.Time
+	Shards []ShardPlan
+}
+
+// ShardPlan restores one shard: load the snapshot, replay the steps, and keep the keys of the owned
+// slots.
+type ShardPlan struct {
+	Backup   *Backup
+	Snapshot *Snapshot
+	Steps    []Step
+	Ownership
+	// Abandoned, if not nil, is the end of the last step's branch, which later data lacks.
+	Abandoned *Branch
+}
+
+// Step is a range of offsets in a segment. Each step starts where the previous one ended, and the first
+// at the snapshot. The last step stops at its first record after [Plan.At].
+type Step struct {
+	*Segment
+	First, Limit int64
+}
+
+// ErrEmpty means that an archive has no intact backup.
+var ErrEmpty = errors.New("there is no backup")
+
+// Latest returns the most recent restorable time.
+func (c *Catalog) Latest() (time.Time, error) {
+	ends := c.ends()
+	if len(ends) == 0 {
+		return time.Time{}, ErrEmpty
+	}
+	return ends[len(ends)-1], nil
+}
+
+// LatestUpTo returns the last backup or end of a range that is not after t.
+func (c *Catalog) LatestUpTo(t time.Time) (time.Time, bool) {
+	for _, end := range slices.Backward(c.ends()) {
+		if !end.After(t) {
+			return end, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// ends returns the times of all backups and both ends of all ranges, in order.
+func (c *Catalog) ends() (ends []time.Time) {
+	for _, r := range c.Ranges() {
+		ends = append(ends, r.From, r.To)
+	}
+	for _, b := range c.Backups {
+		ends = append(ends, b.Time)
+	}
+	slices.SortFunc(ends, time.Time.Compare)
+	return ends
+}
+
+// PlanLatest plans a restore of the most recent data. It fails if the archive has later writes that it
+// cannot restore, because the operator must know about that loss.
+func (c *Catalog) PlanLatest() (Plan, error) {
+	t, err := c.Latest()
+	if err != nil {
+		return Plan{}, err
+	}
+	if s := c.unusableAfter(t); s != nil {
+		return Plan{}, fmt.Errorf("the stream up to %s is not restorable: %s. To restore the latest complete data, use --at %s",
+			FormatTime(s.To), c.gapReason(Range{t, s.To}), FormatTime(t))
+	}
+	return c.PlanAt(t)
+}
+
+// Plan plans a restore of b without the stream.
+func (b *Backup) Plan() Plan {
+	p := Plan{At: b.Time}
+	for i := range b.Shards {
+		p.Shards = append(p.Shards, ShardPlan{Backup: b, Snapshot: &b.Shards[i], Ownership: b.Shards[i].Ownership})
+	}
+	return p
+}
+
+// PlanAt plans a restore of the data as of t. The plan never includes a later write. In an archive
+// without a stream it selects the last backup up to t; otherwise t must be restorable, or at most
+// [MaxPause] after the end of the archive.
+func (c *Catalog) PlanAt(t time.Time) (Plan, error) {
+	latest, err := c.Latest()
+	if err != nil {
+		return Plan{}, err
+	}
+	if t = t.Truncate(Resolution); t.After(latest) && t.Sub(latest) <= MaxPause && c.unusableAfter(latest) == nil {
+		t = latest
+	}
+	if shards := shardsAt(c.spans(), t); shards != nil {
+		return c.planStream(shards, t), nil
+	}
+	for _, b := range slices.Backward(c.Backups) {
+		if b.Time.Equal(t) || len(c.Segments) == 0 && b.Time.Before(t) {
+			return b.Plan(), nil
+		}
+	}
+	return Plan{}, c.notRestorable(t)
+}
+
+func (c *Catalog) planStream(shards []span, t time.Time) Plan {
+	p := Plan{At: t}
+	for _, s := range shards {
+		shard := s.run.plan(t, s.Ownership)
+		if b, ok := c.abandoned(slices.Index(c.runs, s.run)); ok {
+			shard.Abandoned = &b
+		}
+		p.Shards = append(p.Shards, shard)
+	}
+	return p
+}
+
+// plan returns the plan for the time t, which lies in a span of r with the ownership o.
+func (r *run) plan(t time.Time, o Ownership) ShardPlan {
+	last := 0
+	for i, s := range r.segments {
+		if from, ok := r.restorableFrom(s); ok && !from.After(t) && s.Ownership == o {
+			last = i
+		}
+	}
+	stop := r.segments[last]
+	var from base
+	for _, b := range r.bases {
+		// A snapshot from after stop may lie beyond a slot migration, or on an abandoned branch.
+		if b.Offset <= stop.End && !b.Time.After(t) {
+			from = b
+		}
+	}
+	steps := []Step{{stop, max(stop.Start, from.Offset), stop.End}}
+	for earlier := r.segments[:last]; steps[0].First > from.Offset; earlier = earlier[:len(earlier)-1] {
+		if len(earlier) == 0 {
+			r = r.parent
+			earlier = r.segments
+		}
+		if s, limit := earlier[len(earlier)-1], steps[0].First; s.Start < limit && limit <= s.End {
+			steps = slices.Insert(steps, 0, Step{s, max(s.Start, from.Offset), limit})
+		}
+	}
+	return ShardPlan{Backup: from.backup, Snapshot: from.Snapshot, Steps: steps, Ownership: o}
+}
+
+// notRestorable returns the error for t, with the nearest restorable times.
+func (c *Catalog) notRestorable(t time.Time) error {
+	ends := c.ends()
+	i, _ := slices.BinarySearchFunc(ends, t, time.Time.Compare)
+	switch {
+	case i == 0:
+		return fmt.Errorf("%s is not restorable: the oldest backup is from %s", FormatTime(t), FormatTime(ends[0]))
+	case i == len(ends):
+		return fmt.Errorf("%s is not restorable: the latest restorable time is %s", FormatTime(t), FormatTime(ends[i-1]))
+	}
+	return fmt.Errorf("%s is not restorable: %s. The nearest restorable times are %s and %s",
+		FormatTime(t), c.gapReason(Range{ends[i-1], ends[i]}), FormatTime(ends[i-1]), FormatTime(ends[i]))
+}

@@ -1,0 +1,228 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/slot"
+)
+
+// MaxPause is the longest interruption of an unbroken stream that does not end a restorable range. A
+// restore to a time within it returns the data from before the interruption.
+const MaxPause = 15 * time.Second
+
+// Range is a period, including both ends.
+type Range struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Contains reports whether t lies in r.
+func (r Range) Contains(t time.Time) bool { return !t.Before(r.From) && !t.After(r.To) }
+
+// span is a period in which one shard is restorable from one run, and keeps its slots.
+type span struct {
+	Range
+	Ownership
+	run *run
+}
+
+// spans returns all spans, in the order of their runs.
+func (c *Catalog) spans() (all []span) {
+	latest := map[*run]int{} // index of each run's last span
+	for _, r := range c.runs {
+		if i, ok := latest[r.parent]; ok {
+			latest[r] = i
+		}
+		for _, s := range r.segments {
+			from, ok := r.restorableFrom(s)
+			if !ok {
+				continue
+			}
+			i, ok := latest[r]
+			continued := ok && all[i].Ownership == s.Ownership && from.Sub(all[i].To) <= MaxPause
+			if continued && all[i].run == r {
+				all[i].To = later(all[i].To, s.To)
+				continue
+			}
+			if continued {
+				all[i].To = later(all[i].To, from.Add(-Resolution))
+			}
+			latest[r], all = len(all), append(all, span{Range{from, s.To}, s.Ownership, r})
+		}
+	}
+	return all
+}
+
+// restorableFrom returns the first time at which a restore can stop in s, and false if there is none.
+func (r *run) restorableFrom(s *Segment) (time.Time, bool) {
+	i := slices.IndexFunc(r.bases, func(b base) bool { return b.Offset <= s.End })
+	if i < 0 || s.Migrating || r.bases[i].Time.After(s.To) {
+		return time.Time{}, false
+	}
+	return later(s.From, r.bases[i].Time), true
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// shardsAt returns one span per shard that contains t, or nil unless they hold all data exactly once.
+func shardsAt(spans []span, t time.Time) (shards []span) {
+	var owners []Ownership
+	for _, s := range slices.Backward(spans) {
+		if s.Contains(t) && !slices.Contains(owners, s.Ownership) {
+			shards, owners = append(shards, s), append(owners, s.Ownership)
+		}
+	}
+	if !Complete(owners) {
+		return nil
+	}
+	return shards
+}
+
+// Complete reports whether the shards own each of the cluster's assigned slots exactly once, or are a
+// single replica set. Shards that were observed on different sides of a slot migration are not complete.
+func Complete(shards []Ownership) bool {
+	if len(shards) == 1 && shards[0] == (Ownership{}) {
+		return true
+	}
+	var owned slot.Set
+	count, assigned := 0, 0
+	for _, s := range shards {
+		slots, err := slot.ParseSet(s.Slots)
+		if err != nil || s.Slots == "" {
+			return false
+		}
+		for n, has := range slots {
+			if has && owned[n] {
+				return false
+			}
+			if has {
+				owned[n], count = true, count+1
+			}
+		}
+		assigned = max(assigned, s.Assigned)
+	}
+	return count > 0 && count == assigned
+}
+
+// Ranges returns the periods in which any time is restorable, oldest first. Each backup can also be
+// restored on its own.
+func (c *Catalog) Ranges() (ranges []Range) {
+	spans := c.spans()
+	var changes []time.Time
+	for _, s := range spans {
+		changes = append(changes, s.From, s.To.Add(Resolution))
+	}
+	slices.SortFunc(changes, time.Time.Compare)
+	changes = slices.CompactFunc(changes, time.Time.Equal)
+	for i, t := range changes {
+		if shardsAt(spans, t) == nil {
+			continue
+		}
+		to := changes[i+1].Add(-Resolution) // no span contains the last change
+		if n := len(ranges); n > 0 && ranges[n-1].To.Add(Resolution).Equal(t) {
+			ranges[n-1].To = to
+		} else {
+			ranges = append(ranges, Range{t, to})
+		}
+	}
+	return ranges
+}
+
+// Gap is a period that is not restorable, although the stream was recorded before it. It excludes both
+// ends.
+type Gap struct {
+	Range
+	Reason string `json:"reason"`
+}
+
+// Gaps returns the periods between the ranges, and after the last one if later segments are unusable.
+func (c *Catalog) Gaps() (gaps []Gap) {
+	ranges := c.Ranges()
+	for i, r := range ranges {
+		if i+1 < len(ranges) {
+			period := Range{r.To, ranges[i+1].From}
+			gaps = append(gaps, Gap{period, c.gapReason(period)})
+		} else if s := c.unusableAfter(r.To); s != nil {
+			period := Range{r.To, s.To}
+			gaps = append(gaps, Gap{period, c.gapReason(period)})
+		}
+	}
+	return gaps
+}
+
+// unusableAfter returns the last segment after t that continues no snapshot, or nil.
+func (c *Catalog) unusableAfter(t time.Time) *Segment {
+	for _, r := range slices.Backward(c.runs) {
+		if len(r.bases) == 0 && r.last().To.After(t) {
+			return r.last()
+		}
+	}
+	return nil
+}
+
+func (c *Catalog) gapReason(period Range) string {
+	for _, r := range c.runs {
+		switch s := r.first(); {
+		case r.parent != nil || !period.Contains(s.From):
+		case s.Gap != "":
+			return s.Gap
+		default:
+			return "a stream segment is missing or damaged"
+		}
+	}
+	if slices.ContainsFunc(c.Segments, func(s *Segment) bool { return s.Migrating && period.Contains(s.To) }) {
+		return "slots were migrating, or a master was unreachable"
+	}
+	return "the stream was not being received"
+}
+
+// Branch is a part of the stream that a failover or restart has abandoned: later data lacks its writes.
+type Branch struct {
+	ReplID string    `json:"replid"`
+	Fork   int64     `json:"fork_offset"`
+	Bytes  int64     `json:"bytes"`
+	Until  time.Time `json:"until"` // the time of its last record
+}
+
+// Abandoned returns the abandoned branches, oldest first.
+func (c *Catalog) Abandoned() (branches []Branch) {
+	for i := range c.runs {
+		if b, ok := c.abandoned(i); ok {
+			branches = append(branches, b)
+		}
+	}
+	return branches
+}
+
+// abandoned returns the writes of the i-th run that its most recent relative lacks.
+func (c *Catalog) abandoned(i int) (b Branch, ok bool) {
+	r, written := c.runs[i], int64(0)
+	for _, s := range r.segments {
+		written = max(written, s.Written)
+	}
+	for _, newer := range slices.Backward(c.runs[i+1:]) {
+		if fork, related := lineage.Shared(r.upTo(written), newer.upTo(written)); related {
+			fork = max(fork, r.first().Start)
+			return Branch{ReplID: r.first().Lineage.ID(), Fork: fork, Bytes: written - fork, Until: r.last().To}, written > fork
+		}
+	}
+	return b, false
+}
+
+// Flushes returns the recorded FLUSHALL and FLUSHDB commands, oldest first.
+func (c *Catalog) Flushes() (all []Flush) {
+	for _, r := range c.runs {
+		for _, s := range r.segments {
+			all = append(all, s.Flushes...)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Flush) int { return a.Time.Compare(b.Time) })
+	return all
+}
