@@ -170,6 +170,12 @@ func allowedImports() map[string][]string {
 		"sentinel/journal":  {"failover"},
 
 		// Backup and restore.
+		"internal/backup":         {"internal/backup/", "internal/diagnosis", "internal/lineage", "internal/resp"},
+		"internal/backup/archive": {"internal/backup/catalog", "internal/backup/objects", "internal/backup/stream", "internal/encoding/rdb", "internal/lineage", "internal/resp"},
+		"internal/backup/catalog": {"internal/lineage", "internal/slot"},
+		"internal/backup/restore": {"server", "internal/"},
+		"internal/backup/source":  {"internal/backup/catalog", "internal/client", "internal/diagnosis", "internal/info", "internal/lineage", "internal/resp", "internal/slot", "internal/tools/admin"},
+		"internal/backup/stream":  {"internal/backup/catalog", "internal/resp"},
 		"internal/backup/objects": {"internal/platform/atomicfile"},
 
 		// The chaos harness.
@@ -383,7 +389,7 @@ func TestDecisionsArePure(t *testing.T) {
 		module + "/internal/lineage", module + "/internal/text/plural", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
-		if !slices.Contains([]string{"failover", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership"}, name) {
+		if !slices.Contains([]string{"failover", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
 			continue
 		}
 		for _, imp := range p.Imports {

@@ -67,6 +67,11 @@ func DumpVersion(payload []byte) int {
 	return int(binary.LittleEndian.Uint16(payload[len(payload)-dumpTrailer:]))
 }
 
+// DumpValue returns the type and the encoded value in a payload that has a trailer.
+func DumpValue(payload []byte) (Type, []byte) {
+	return Type(payload[0]), payload[min(1, len(payload)-dumpTrailer) : len(payload)-dumpTrailer]
+}
+
 // Relabel returns a copy of a valid payload with its version set to [Version]. It returns false if that
 // version does not support the value's type.
 func Relabel(payload []byte) ([]byte, bool) {

@@ -1,0 +1,42 @@
+package backup
+
+import (
+	"fmt"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// resumption says where the recording of a stream continues.
+type resumption struct {
+	chain  lineage.Chain
+	offset int64
+	gap    string // why it continues nothing that was recorded; empty if it does
+}
+
+// maxTips is how many earlier branches a stream can continue from.
+const maxTips = 16
+
+// resumeFrom returns the latest offset up to which the recorded tips hold the stream of master, whose
+// backlog starts at oldest. After a failover that may be before the end of a tip, whose remainder is then
+// abandoned. Without such an offset, recording starts anew at the master's current one.
+func resumeFrom(tips []lineage.Dataset, master lineage.Dataset, oldest int64) resumption {
+	best := resumption{offset: -1}
+	for _, tip := range tips {
+		if shared, related := lineage.Shared(tip, master); related && shared > best.offset {
+			best = resumption{chain: master.Chain.Graft(tip.Chain).Newest(lineage.MaxBranches), offset: shared}
+		}
+	}
+	// A new start claims no ancestors, so that it can only ever continue a snapshot of its own.
+	fresh := resumption{chain: lineage.Root(master.Chain.ID()), offset: master.Offset}
+	switch {
+	case len(tips) == 0:
+		fresh.gap = "recording started"
+	case best.offset < 0:
+		fresh.gap = "the master was restarted or restored, and its replication history does not continue the recorded one"
+	case best.offset < oldest:
+		fresh.gap = fmt.Sprintf("the replication backlog no longer held the last %d bytes (raise repl-backlog-size)", master.Offset-best.offset)
+	default:
+		return best
+	}
+	return fresh
+}

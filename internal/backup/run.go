@@ -1,0 +1,298 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/backup/archive"
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/source"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// Schedule configures continuous backup.
+type Schedule struct {
+	Every  time.Duration // between backups
+	Keep   catalog.Retention
+	Stream bool // record the replication stream between backups
+}
+
+const (
+	pollPeriod   = 200 * time.Millisecond
+	reportPeriod = 5 * time.Second
+	startupWait  = 15 * time.Second
+	// streamWait is how long the first backup waits for the stream. A snapshot taken before recording has
+	// started cannot be continued.
+	streamWait = 10 * time.Second
+	// The delay after a failed backup doubles from minRetryDelay to maxRetryDelay.
+	minRetryDelay = time.Second
+	maxRetryDelay = 10 * time.Minute
+	// restFactor limits the share of time that servers spend on snapshots if gaps keep occurring.
+	restFactor = 4
+	// drainTimeout is how long stopping waits for the store to take the rest of the stream.
+	drainTimeout = 8 * time.Second
+)
+
+// runner is the state of [Job.Run].
+type runner struct {
+	*Job
+	Schedule
+
+	mu        sync.Mutex // guards the fields below; not held during I/O
+	backups   []*catalog.Backup
+	segments  []*catalog.Segment
+	catalog   *catalog.Catalog // of backups and segments; nil if they have changed
+	followers []*follower
+	failures  [activities]error // of the last attempt at each activity
+}
+
+// activity is something that Run keeps retrying.
+type activity int
+
+const (
+	storing activity = iota
+	backingUp
+	locating
+	pruning
+	merging
+	renewing
+	reporting
+	activities
+)
+
+func (a activity) String() string {
+	return [...]string{"store the stream", "take a backup", "locate the masters", "prune", "merge stream segments",
+		"renew the lease", "report to the sentinels"}[a]
+}
+
+// Run takes backups on a schedule, records the stream between them and applies the retention policy,
+// until ctx is done. Once it has started, it retries after every failure. It returns an error only if
+// another process takes over the archive, or if it had to stop with a part of the stream not stored.
+func (j *Job) Run(ctx context.Context, s Schedule) error {
+	j.awaitMasters(ctx)
+	if err := j.checkArchive(ctx); err != nil {
+		return err
+	}
+	lease, err := j.Archive.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	// The store is still needed for a while after ctx is done.
+	storeCtx, stopStoring := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopStoring()
+	defer lease.Release(storeCtx)
+	index, err := j.Archive.Load(ctx) // the previous holder may have stored more
+	if err != nil {
+		return err
+	}
+	r := &runner{Job: j, Schedule: s, backups: slices.Clone(index.Backups), segments: slices.Clone(index.Segments)}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, stopStoring) })
+
+	var wg sync.WaitGroup
+	wg.Go(func() { stop(r.renew(ctx, lease)) })
+	wg.Go(func() { r.schedule(ctx) })
+	wg.Go(func() { r.reportRegularly(ctx) })
+	if s.Stream {
+		err = r.record(ctx, storeCtx)
+	}
+	wg.Wait()
+	_ = r.report(storeCtx, r.status()) // the regular reports have logged any failure
+	if cause := context.Cause(ctx); errors.As(cause, new(*archive.BusyError)) {
+		return cause
+	}
+	return err
+}
+
+// awaitMasters waits for a while until all masters respond, in case a failover is in progress.
+func (j *Job) awaitMasters(ctx context.Context) {
+	for began := time.Now(); time.Since(began) < startupWait; {
+		if _, err := j.Source.Masters(ctx); err == nil || errors.As(err, new(*resp.Error)) || !source.Sleep(ctx, pollPeriod) {
+			return
+		}
+	}
+}
+
+// outcome records the result of an attempt, and logs it if it differs from the last one.
+func (r *runner) outcome(ctx context.Context, a activity, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	r.mu.Lock()
+	last := r.failures[a]
+	r.failures[a] = err
+	r.mu.Unlock()
+	switch {
+	case err != nil && (last == nil || a == backingUp || a == pruning):
+		r.Log.Error().Err(err).Msgf("Cannot %s; will try again", a)
+	case err == nil && last != nil:
+		r.Log.Info().Msgf("Able to %s again", a)
+	}
+}
+
+// current returns the catalog of everything that is known to be stored.
+func (r *runner) current() *catalog.Catalog {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.catalog == nil {
+		r.catalog = catalog.New(r.backups, r.segments)
+	}
+	return r.catalog
+}
+
+// update changes the backups or the segments.
+func (r *runner) update(change func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change()
+	r.catalog = nil
+}
+
+// renew keeps the lease until ctx is done or another process takes it.
+func (r *runner) renew(ctx context.Context, lease *archive.Lease) error {
+	for source.Sleep(ctx, archive.RenewalPeriod) {
+		err := lease.Renew(ctx)
+		if errors.As(err, new(*archive.BusyError)) {
+			return err
+		}
+		r.outcome(ctx, renewing, err)
+	}
+	return nil
+}
+
+// schedule takes a backup whenever one is due.
+func (r *runner) schedule(ctx context.Context) {
+	for began := time.Now(); r.Stream && !r.recordsAll() && time.Since(began) < streamWait && source.Sleep(ctx, reconnectDelay); {
+	}
+	r.prune(ctx)
+	for rest, retryDelay := time.Duration(0), minRetryDelay; source.Sleep(ctx, rest); {
+		reason := r.backupReason(time.Now())
+		if rest = pollPeriod; reason == "" {
+			continue
+		}
+		began := time.Now()
+		err := r.backUp(ctx, reason)
+		if r.outcome(ctx, backingUp, err); err != nil {
+			rest, retryDelay = max(retryDelay, time.Since(began)), min(2*retryDelay, maxRetryDelay, r.Every)
+			continue
+		}
+		rest, retryDelay = min(restFactor*time.Since(began), r.Every/2), minRetryDelay
+		r.prune(ctx)
+	}
+}
+
+// recordedIDs returns the replication ID that each shard is being recorded under, or "".
+func (r *runner) recordedIDs() (ids []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range r.followers {
+		_, id, _ := f.status()
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// recordsAll reports whether every shard's stream is being recorded.
+func (r *runner) recordsAll() bool {
+	ids := r.recordedIDs()
+	return len(ids) > 0 && !slices.Contains(ids, "")
+}
+
+// backupReason returns why a backup is due, or "" if none is.
+func (r *runner) backupReason(now time.Time) string {
+	c := r.current()
+	switch newest := c.Newest(); {
+	case newest == nil:
+		return "there is none yet"
+	case now.Sub(newest.Time) >= r.Every, newest.Time.Sub(now) > r.Every:
+		return "scheduled"
+	case slices.ContainsFunc(r.recordedIDs(), c.LacksSnapshot) && now.Sub(newest.Time) >= gapDelay(c.Backups, now):
+		return "the recorded stream does not continue a backup"
+	}
+	return ""
+}
+
+// gapDelay returns the minimum interval between backups that gaps cause. It doubles with each backup in
+// the last hour, so that recurring gaps do not fill the store.
+func gapDelay(backups []*catalog.Backup, now time.Time) time.Duration {
+	delay := pollPeriod
+	for _, b := range slices.Backward(backups) {
+		if now.Sub(b.Time) > time.Hour || delay >= maxRetryDelay {
+			break
+		}
+		delay *= 2
+	}
+	return min(delay, maxRetryDelay)
+}
+
+// backUp takes a backup and reads it back.
+func (r *runner) backUp(ctx context.Context, reason string) error {
+	r.Log.Info().Str("reason", reason).Msg("Taking a backup")
+	began := time.Now()
+	b, err := r.create(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.Archive.CheckBackup(ctx, b); err != nil {
+		return fmt.Errorf("read the backup back: %w", err)
+	}
+	r.update(func() { r.backups = append(r.backups, b) })
+	r.Log.Info().Str("id", b.ID).Int64("keys", b.Keys()).Int64("bytes", b.Size()).Int64("ms", time.Since(began).Milliseconds()).
+		Msg("Backup stored and verified")
+	return nil
+}
+
+func (r *runner) prune(ctx context.Context) {
+	if r.current().Newest() == nil {
+		return
+	}
+	p, err := r.Archive.Prune(ctx, r.Keep, time.Now(), false)
+	if r.outcome(ctx, pruning, err); err != nil {
+		return
+	}
+	for _, d := range p.Damaged {
+		r.Log.Error().Err(d).Msg("A backup failed verification, so an older one is kept")
+	}
+	r.update(func() {
+		r.backups = slices.DeleteFunc(r.backups, func(b *catalog.Backup) bool { return !slices.Contains(p.Kept, b.ID) })
+		r.segments = slices.DeleteFunc(r.segments, func(s *catalog.Segment) bool { return p.Deleted(s.Object) })
+	})
+	if p.Bytes > 0 {
+		r.Log.Info().Int("backups", len(p.Backups)).Int("segments", p.Segments).Int64("bytes", p.Bytes).Msg("Pruned")
+	}
+}
+
+// reportRegularly reports to the sentinels periodically, and as soon as there is a new backup.
+func (r *runner) reportRegularly(ctx context.Context) {
+	var last time.Time
+	var reported *catalog.Backup
+	for source.Sleep(ctx, pollPeriod) {
+		if newest := r.current().Newest(); newest != reported || time.Since(last) >= reportPeriod {
+			last, reported = time.Now(), newest
+			r.outcome(ctx, reporting, r.report(ctx, r.status()))
+		}
+	}
+}
+
+// status returns the report for the sentinels.
+func (r *runner) status() diagnosis.BackupReport {
+	c := r.current()
+	r.mu.Lock()
+	failure := cmp.Or(r.failures[storing], r.failures[backingUp], r.failures[pruning])
+	for _, f := range r.followers {
+		_, _, err := f.status()
+		failure = cmp.Or(failure, err)
+	}
+	r.mu.Unlock()
+	report := r.describe(c.Newest(), failure)
+	report.RecoveryPoint, _ = c.Latest() // zero if there is no backup
+	report.EveryMs, report.Streaming = r.Every.Milliseconds(), r.Stream
+	return report
+}

@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/backup"
+	"github.com/vedette-ha/vedette/internal/backup/archive"
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/plural"
+)
+
+func keyCount(n int64) string {
+	if n < 0 {
+		return "an unknown number of keys"
+	}
+	return plural.Count(int(n), "key")
+}
+
+func createdText(b *catalog.Backup, location string, took time.Duration) []string {
+	lines := []string{fmt.Sprintf("Stored backup %s in %s: %s, %s, in %s.", b.ID, location, keyCount(b.Keys()),
+		diagnosis.FormatSize(b.Size()), diagnosis.FormatDuration(took))}
+	for i := range b.Shards {
+		s := &b.Shards[i]
+		lines = append(lines, fmt.Sprintf("  %s from %s (%s), as of %s", keyCount(s.Keys), s.Server, s.Version, catalog.FormatTime(s.Time)))
+	}
+	return lines
+}
+
+// listing is the result of `vedette backup list`.
+type listing struct {
+	Location    string            `json:"location"`
+	Backups     []*catalog.Backup `json:"backups"`
+	Ranges      []catalog.Range   `json:"ranges"`
+	Gaps        []catalog.Gap     `json:"gaps"`
+	Abandoned   []catalog.Branch  `json:"abandoned"`
+	Flushes     []listedFlush     `json:"flushes"`
+	Segments    int               `json:"segments"`
+	StreamBytes int64             `json:"stream_bytes"`
+	Damaged     []*archive.Damage `json:"damaged"`
+}
+
+type listedFlush struct {
+	catalog.Flush
+	// Before is the last restorable time without the flush; zero if there is none.
+	Before time.Time `json:"before,omitzero"`
+}
+
+func newListing(location string, x *archive.Index) listing {
+	l := listing{Location: location, Backups: nonNil(x.Backups), Ranges: nonNil(x.Ranges()), Gaps: nonNil(x.Gaps()),
+		Abandoned: nonNil(x.Abandoned()), Flushes: []listedFlush{}, Segments: len(x.Segments), Damaged: nonNil(x.Damaged)}
+	for _, s := range x.Segments {
+		l.StreamBytes += s.Size
+	}
+	for _, f := range x.Flushes() {
+		listed := listedFlush{f, f.Before()}
+		if !slices.ContainsFunc(l.Ranges, func(r catalog.Range) bool { return r.Contains(f.Before()) }) {
+			listed.Before, _ = x.LatestUpTo(f.Before())
+		}
+		l.Flushes = append(l.Flushes, listed)
+	}
+	return l
+}
+
+// nonNil makes an empty list appear as [] in JSON.
+func nonNil[T any](list []T) []T { return append([]T{}, list...) }
+
+// table aligns tab-separated rows under a title. It returns nothing if there are no rows.
+func table(title string, rows []string) []string {
+	if len(rows) == 0 {
+		return nil
+	}
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(w, "  "+row)
+	}
+	_ = w.Flush() // a Builder cannot fail
+	return append([]string{"", title}, strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")...)
+}
+
+func (l listing) text(now time.Time) []string {
+	head := "There is no backup in " + l.Location + "."
+	if n := len(l.Backups); n > 0 {
+		head = fmt.Sprintf("%s: %s of %s", l.Location, plural.Count(n, "backup"), resp.Printable(backup.DescribeSource(l.Backups[n-1])))
+	}
+	if l.Segments > 0 {
+		head += fmt.Sprintf(", and %s of stream", diagnosis.FormatSize(l.StreamBytes))
+	}
+	var abandoned []string
+	for _, b := range l.Abandoned {
+		abandoned = append(abandoned, fmt.Sprintf("up to %s\t%s of replication ID %.8s after offset %d", catalog.FormatTime(b.Until),
+			diagnosis.FormatSize(b.Bytes), b.ReplID, b.Fork))
+	}
+	return slices.Concat([]string{head},
+		table("Backups", l.backupRows(now)),
+		table("Restorable to any time", l.rangeRows(now)),
+		table("Abandoned branches: writes that a failover or restart discarded", abandoned),
+		table("Flushes", l.flushRows()),
+		table("Damaged", damageRows(l.Damaged)))
+}
+
+func (l listing) backupRows(now time.Time) (rows []string) {
+	for _, b := range l.Backups {
+		row := fmt.Sprintf("%s\t%s\t%s ago\t%s\t%s", b.ID, catalog.FormatTime(b.Time), diagnosis.FormatDuration(now.Sub(b.Time)),
+			keyCount(b.Keys()), diagnosis.FormatSize(b.Size()))
+		if b.Shards[0].Slots != "" {
+			row += "\t" + plural.Count(len(b.Shards), "shard")
+		}
+		if b.Encrypted {
+			row += "\tencrypted"
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func (l listing) rangeRows(now time.Time) (rows []string) {
+	for i, r := range l.Ranges {
+		rows = append(rows, fmt.Sprintf("%s to %s (%s ago)", catalog.FormatTime(r.From), catalog.FormatTime(r.To), diagnosis.FormatDuration(now.Sub(r.To))))
+		if i < len(l.Gaps) {
+			rows = append(rows, fmt.Sprintf("  gap of %s: %s", diagnosis.FormatDuration(l.Gaps[i].To.Sub(l.Gaps[i].From)), resp.Printable(l.Gaps[i].Reason)))
+		}
+	}
+	return rows
+}
+
+// listedFlushes is how many flushes are shown without --json.
+const listedFlushes = 50
+
+func (l listing) flushRows() (rows []string) {
+	omitted := max(0, len(l.Flushes)-listedFlushes)
+	if omitted > 0 {
+		rows = append(rows, fmt.Sprintf("%d earlier ones are listed by --json", omitted))
+	}
+	for _, f := range l.Flushes[omitted:] {
+		command, advice := resp.Printable(f.Command), "nothing before it is restorable"
+		if f.DB >= 0 {
+			command += " of database " + strconv.Itoa(f.DB)
+		}
+		if !f.Before.IsZero() {
+			advice = "to undo: vedette restore --at " + catalog.FormatTime(f.Before)
+		}
+		rows = append(rows, catalog.FormatTime(f.Time)+"\t"+command+"\t"+advice)
+	}
+	return rows
+}
+
+func damageRows(damaged []*archive.Damage) (rows []string) {
+	for _, d := range damaged {
+		rows = append(rows, resp.Printable(d.Object+": "+d.Reason))
+	}
+	return rows
+}
+
+func verifiedText(v *archive.Verification) []string {
+	what := fmt.Sprintf("%s and %s (%s)", plural.Count(v.Backups, "backup"), plural.Count(v.Segments, "stream segment"), diagnosis.FormatSize(v.Bytes))
+	lines := []string{"Verified " + what + ": all intact."}
+	if len(v.Damaged) > 0 {
+		lines = append([]string{fmt.Sprintf("DAMAGED: %s. Read %s.", plural.Count(len(v.Damaged), "problem"), what)}, table("Damaged", damageRows(v.Damaged))...)
+	}
+	if v.NotDecoded > 0 {
+		lines = append(lines, fmt.Sprintf("Only the checksums of %s were verified: pass --identity to decrypt and decode them.", plural.Count(v.NotDecoded, "encrypted object")))
+	}
+	return lines
+}
+
+func prunedText(p *archive.Pruned, dryRun bool) []string {
+	verb := "Deleted"
+	if dryRun {
+		verb = "Would delete"
+	}
+	head := fmt.Sprintf("%s %s, %s and %s (%s).", verb, plural.Count(len(p.Backups), "backup"), plural.Count(p.Segments, "stream segment"),
+		plural.Count(p.Leftovers, "leftover object"), diagnosis.FormatSize(p.Bytes))
+	return slices.Concat([]string{head}, table(verb, p.Backups), table("Kept", p.Kept), table("Damaged, and not counted as kept", damageRows(p.Damaged)))
+}

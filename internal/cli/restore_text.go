@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/backup"
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/restore"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/plural"
+)
+
+// noticeableAge is how much older than the requested time the data may be without a warning.
+const noticeableAge = 2 * time.Second
+
+// pointText describes the verified data of a restore.
+func pointText(location string, s restore.Summary, p restore.Point, now time.Time) []string {
+	asOf := fmt.Sprintf("%s (%s ago)", catalog.FormatTime(s.Time), diagnosis.FormatDuration(now.Sub(s.Time)))
+	if s.Backup == nil {
+		return []string{fmt.Sprintf("Verified %s: %s, last modified %s.", location, keyCount(s.Keys), asOf)}
+	}
+	lines := []string{
+		fmt.Sprintf("Verified the data as of %s in %s:", asOf, location),
+		fmt.Sprintf("  backup %s of %s, with %s", s.ID, resp.Printable(backup.DescribeSource(s.Backup)), keyCount(s.Keys)),
+	}
+	if s.Backup.Shards[0].Slots != "" {
+		lines[1] += " in " + plural.Count(s.Shards, "shard")
+	}
+	if s.Writes > 0 {
+		lines = append(lines, "  and "+plural.Count(int(s.Writes), "later write"))
+	}
+	if age := p.At.Sub(s.Time); !p.At.IsZero() && age > noticeableAge {
+		lines = append(lines, fmt.Sprintf("! That is %s before the requested time: nothing later was recorded by then.", diagnosis.FormatDuration(age)))
+	}
+	if n := len(s.Flushes); n > 0 {
+		f := s.Flushes[n-1]
+		lines = append(lines, fmt.Sprintf("! The writes include %s at %s. To stop before a flush, see vedette backup list and use --at.",
+			f.Command, catalog.FormatTime(f.Time)))
+	}
+	if s.Abandoned {
+		lines = append(lines, "! The last writes are on an abandoned branch: a later failover or restart discarded them.")
+	}
+	for _, d := range s.Bypassed {
+		lines = append(lines, "! "+resp.Printable(d.Error())+". Other objects hold the same data.")
+	}
+	return lines
+}
+
+func targetName(t *restore.Target) string {
+	switch {
+	case t.Source.Cluster && t.Source.Name == "":
+		return "the cluster"
+	case t.Source.Name == "":
+		return t.Masters[0].Addr
+	}
+	return resp.Printable(t.Source.Name)
+}
+
+// replacementText describes what a complete restore will replace.
+func replacementText(s restore.Summary, t *restore.Target) []string {
+	var rows []string
+	for _, m := range t.Masters {
+		rows = append(rows, fmt.Sprintf("master %s\t%s now\t%s", m.Addr, keyCount(m.Keys), plural.Count(len(m.OnlineReplicas()), "replica")))
+	}
+	lines := table("This replaces all keys, functions and indexes of "+targetName(t)+":", rows)
+	if s.Backup != nil && !backup.SameDeployment(s.Backup, nil, t.Source.Name, t.Masters) {
+		lines = append(lines, "! The backup seems to be of another deployment.")
+	}
+	return append(lines,
+		"Each master first saves its data to a rescue file, while writes wait. Clients then get -LOADING",
+		"until it has loaded the backup, and its replicas do a full sync. Keys whose TTL has passed expire.")
+}
+
+func replacedText(r restore.Replaced, took time.Duration) []string {
+	var keys int64
+	var rows []string
+	for _, m := range r.Masters {
+		rescue := "it was empty, or rescue-files is 0"
+		if keys += m.Keys; m.RescueFile != "" {
+			rescue = "its former data is in " + resp.Printable(m.RescueFile)
+		}
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", m.Master, keyCount(m.Keys), rescue))
+	}
+	lines := table(fmt.Sprintf("Restored %s in %s:", keyCount(keys), diagnosis.FormatDuration(took)), rows)
+	if r.Replicas > 0 {
+		lines = append(lines, plural.CountForm(r.Replicas, "replica has", "replicas have")+" the restored data.")
+	}
+	if r.Recorded {
+		lines = append(lines, "The sentinels have recorded the restore: see vedette history.")
+	}
+	return lines
+}
+
+func expiredText(s *restore.Selection) string {
+	if s.Expired == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", apart from %s whose TTL has passed", keyCount(s.Expired))
+}
+
+// selectionText describes what a partial restore will write.
+func selectionText(s *restore.Selection, t *restore.Target) []string {
+	names := strings.Join(s.Examples, ", ")
+	if s.Keys > int64(len(s.Examples)) {
+		names += ", …"
+	}
+	return []string{"",
+		fmt.Sprintf("This writes %s into %s%s:", keyCount(s.Keys), targetName(t), expiredText(s)),
+		"  " + names,
+		fmt.Sprintf("It replaces %s, after saving them to a rescue file. All other keys stay as they are.", plural.Count(int(s.Existing), "existing key")),
+	}
+}
+
+func mergedText(m restore.Merged) string {
+	text := "Restored " + keyCount(m.Restored) + "."
+	if m.OnlineReplicas > 0 {
+		text += fmt.Sprintf(" %d of %s acknowledged them.", m.Replicas, plural.Count(m.OnlineReplicas, "replica"))
+	}
+	return text
+}
