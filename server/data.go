@@ -40,6 +40,7 @@ func (s *Server) cmdFlushDB(ctx *command.Ctx) error {
 	}
 	s.touchAll(ctx.DBIndex, nil)
 	s.indexes.Clear()
+	s.logFlush(ctx, s.space.DB(ctx.DBIndex).Len())
 	ctx.AddDirty(s.space.Flush(ctx.DBIndex, async))
 	s.invalidateAll()
 	s.signalAll(ctx.DBIndex)
@@ -54,12 +55,55 @@ func (s *Server) cmdFlushAll(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
+	s.logFlush(ctx, s.keyCount())
 	s.deleteAll(async)
 	ctx.Effect(ctx.Args...)
 	s.missing.Accepted()
 	s.saveFlushed()
 	ctx.Out.Status("OK")
 	return nil
+}
+
+// flushLog limits the log lines about FLUSHALL and FLUSHDB to maxFlushLines per flushLogPeriod.
+type flushLog struct {
+	lines      int // lines logged in this period
+	suppressed int // commands not logged in this period
+	keys       int // keys that those commands removed
+}
+
+const (
+	maxFlushLines  = 10
+	flushLogPeriod = time.Minute
+)
+
+// logFlush logs a client's FLUSHALL or FLUSHDB, which removes the given number of keys.
+func (s *Server) logFlush(ctx *command.Ctx, keys int) {
+	c, l := sessionOf(ctx), &s.flushLog
+	if c == s.scripts.caller {
+		c = s.scripts.run.client
+	}
+	switch {
+	case c.class == classMaster:
+		return
+	case l.lines == maxFlushLines:
+		l.suppressed, l.keys = l.suppressed+1, l.keys+keys
+		return
+	case l.lines == 0:
+		s.loop.After(flushLogPeriod, s.endFlushLogPeriod)
+	}
+	l.lines++
+	e := s.log.Warn().Str("client", c.identity()).Int("keys", keys)
+	if ctx.Cmd.Name == "FLUSHDB" {
+		e = e.Int("db", ctx.DBIndex)
+	}
+	e.Msg(ctx.Cmd.Name + " executed")
+}
+
+func (s *Server) endFlushLogPeriod() {
+	if l := s.flushLog; l.suppressed > 0 {
+		s.log.Warn().Int("commands", l.suppressed).Int("keys", l.keys).Msg("More FLUSHALL or FLUSHDB commands were executed in the last minute")
+	}
+	s.flushLog = flushLog{}
 }
 
 // deleteAll empties all databases. The caller is responsible for propagation.

@@ -204,6 +204,7 @@ type Server struct {
 	// Statistics and process memory management.
 	stats     stats
 	hotkeys   hotkeys.Tracker
+	flushLog  flushLog
 	slowlog   *slow.Log
 	latency   *slow.Monitor
 	collector *process.Collector
