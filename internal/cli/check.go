@@ -77,6 +77,8 @@ Recover to a point in time, if the AOF was written with aof-timestamp-enabled ye
 
     vedette check-aof --truncate-to-timestamp 1797565631 appendonlydir
 
+A time before the last AOF rewrite is refused, because the base file has later writes.
+
 A file is backed up before it is truncated. A directory that a server is using is never
 modified. This command also runs when the binary is invoked as redis-check-aof.
 

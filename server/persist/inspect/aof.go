@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/platform/errno"
@@ -173,6 +175,9 @@ func (c *aofCheck) file(kind, path, name string, last bool) error {
 		fmt.Fprintf(c.out, "%sAOF %s is empty\n", kind, name)
 		return nil
 	}
+	if err := c.checkUntil(f, name); err != nil {
+		return err
+	}
 	from := int64(0)
 	if hasPreamble(path) {
 		fmt.Fprintf(c.out, "[offset 0] Checking RDB file %s\n", name)
@@ -262,6 +267,37 @@ func checkMultiNesting(cmd aof.Command, name string, open bool) *aof.Error {
 			Reason: "Unexpected " + word + " in AOF " + name}
 	}
 	return nil
+}
+
+// checkUntil refuses an AOFOptions.Until before the creation of f's RDB preamble, which already contains
+// later writes. A base file of commands starts with an annotation, which truncateToTimestamp checks.
+func (c *aofCheck) checkUntil(f io.ReaderAt, name string) error {
+	if c.Until == 0 {
+		return nil
+	}
+	created := creationTime(io.NewSectionReader(f, 0, math.MaxInt64))
+	if created <= c.Until {
+		return nil
+	}
+	fmt.Fprintf(c.out, "Cannot truncate to timestamp %d: the base file %s was created at %d (%s) and already contains later writes.\n"+
+		"Nothing was changed. Restore an older backup instead.\n", c.Until, name, created, time.Unix(created, 0).UTC().Format(time.RFC3339))
+	return ErrBad
+}
+
+// creationTime returns the ctime field of an RDB file in Unix seconds, or 0 if there is none.
+func creationTime(file io.Reader) int64 {
+	in := rdb.NewReader(file, rdb.ReaderOptions{})
+	for {
+		ev, err := in.Next()
+		aux, ok := ev.(*rdb.Aux)
+		if err != nil || !ok {
+			return 0
+		}
+		if string(aux.Key) == "ctime" {
+			created, _ := strconv.ParseInt(string(aux.Value), 10, 64)
+			return created
+		}
+	}
 }
 
 // truncateToTimestamp truncates the file at offset keep, for AOFOptions.Until.
