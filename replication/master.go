@@ -78,13 +78,22 @@ func (n *Node) register(r *Replica, now time.Time) {
 	delete(n.guard.waiting, addrOf(r.Addr()))
 }
 
+// statsOf returns the counters for r's syncs. An observer's syncs are not counted, because frequent
+// backups would look like a replica in a sync loop.
+func (n *Node) statsOf(r *Replica) *Stats {
+	if r.peer.Observer {
+		return new(Stats)
+	}
+	return &n.stats
+}
+
 // startPartial registers a replica for a partial resync.
 func (n *Node) startPartial(r *Replica, q Request, now time.Time) {
 	c, ok := n.stream.Open(Offset(q.Offset - 1))
 	if !ok {
 		panic("replication: accepted an offset outside the backlog")
 	}
-	n.stats.PartialOK++
+	n.statsOf(r).PartialOK++
 	r.cursor, r.streaming, r.state, r.ackAt = c, true, Online, now
 	r.copyID = r.peer.copyID
 	if r.peer.PSYNC2 {
@@ -101,9 +110,9 @@ func (n *Node) startPartial(r *Replica, q Request, now time.Time) {
 // startFull registers a replica that waits for a snapshot.
 func (n *Node) startFull(r *Replica, q Request, now time.Time) {
 	if !q.wantsFullSync() {
-		n.stats.PartialFailed++
+		n.statsOf(r).PartialFailed++
 	}
-	n.stats.FullSyncs++
+	n.statsOf(r).FullSyncs++
 	r.state, r.waitingSince, r.copyID = WaitStart, now, r.peer.nextCopyID
 	n.register(r, now)
 	if !n.stream.Active() {

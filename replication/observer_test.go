@@ -41,7 +41,7 @@ func TestObserverIsNotAReplica(t *testing.T) {
 	if w.WriteRole(&role); !strings.HasSuffix(string(role.Buf), "*0\r\n") {
 		t.Errorf("ROLE: %q", role.Buf)
 	}
-	if len(w.Replicas()) != 0 || w.AckedBy(0) != 0 || w.AOFAckedBy(0) != 0 || w.EnoughReplicas(w.now) {
+	if len(w.Replicas()) != 0 || w.AckedBy(0) != 0 || w.AOFAckedBy(0) != 0 || w.EnoughReplicas(w.now) || w.Stats().FullSyncs != 0 {
 		t.Error("the observer counts as a replica")
 	}
 	if w.Failover(nil, w.now) == nil {
