@@ -36,6 +36,7 @@ type Attempt struct {
 	offset        Offset
 	failover      bool     // send PSYNC FAILOVER to promote the target
 	noLossCommand []string // REPLCONF noloss command; nil outside no-loss mode
+	behind        bool     // the master's dataset extends this replica's; see keepCopyIDIfBehind
 	// minTerm is the lowest term accepted from a master. In no-loss mode, a term starts each time the
 	// sentinels appoint a master.
 	minTerm uint64
@@ -249,6 +250,9 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if err := h.verifyNode(); err != nil {
+		return Outcome{}, err
+	}
+	if err := h.keepCopyIDIfBehind(); err != nil {
 		return Outcome{}, err
 	}
 	h.verified.Store(true)

@@ -19,7 +19,10 @@ import (
 // to a rescue file. A replica monitored by sentinels also needs permission to proceed (see
 // guard.permit).
 
-var errMasterLacksData = errors.New("the master lacks writes that this replica has")
+var (
+	errMasterLacksData = errors.New("the master lacks writes that this replica has")
+	errHistoryChanged  = errors.New("the master's replication ID changed during the handshake")
+)
 
 // refusalLinger is how long a replica stays connected to a Redis master that it has rejected, so that
 // sentinels can discover the replica in that master's INFO.
@@ -73,6 +76,9 @@ func (h *handshake) acceptFullSync(ctx context.Context, full *FullSync) error {
 	}
 	h.master.Offset, h.master.Written = int64(full.Offset), int64(full.Offset)
 	full.Dataset = new(h.master)
+	if h.behind && !h.master.Contains(h.local) {
+		return errHistoryChanged
+	}
 	if h.checkReplicaGuard() == nil {
 		return nil
 	}

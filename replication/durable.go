@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // In no-loss mode with appendfsync always, a server keeps its copy ID, its identity in the in-sync set,
@@ -51,7 +53,23 @@ func (n *Node) isRecovering() bool {
 // Keeping it is safe with appendfsync always: the old files remain until the new ones are complete, and
 // both contain every write the replica acknowledged. With a new ID, the replica would not count as in
 // sync if power failed before that ID reached the Raft log.
-func (a *Attempt) keepsCopyID() bool { return a.noLossCommand != nil && a.conf.Durable }
+func (a *Attempt) keepsCopyID() bool { return a.noLossCommand != nil && (a.conf.Durable || a.behind) }
+
+// keepCopyIDIfBehind tells the master that this replica will keep its copy ID through a full sync, if the
+// master's replication history extends the replica's under a newer ID. Such a sync only adds writes, like
+// a partial resync, and the replica cannot be promoted while it loads.
+//
+// After a restore, all replicas need such a sync concurrently. If they all took new IDs, the master would
+// be the only in-sync server until the sentinels commit them, and its crash would need an operator.
+func (h *handshake) keepCopyIDIfBehind() error {
+	id := h.local.Chain.ID()
+	if h.noLossCommand == nil || h.keepsCopyID() || h.local.Skipped || h.master.Chain.ID() == id ||
+		!h.master.Chain.Has(id) || lineage.Compare(h.local, h.master) != lineage.Behind {
+		return nil
+	}
+	h.behind, h.noLossCommand = true, withSameNextCopyID(h.noLossCommand)
+	return h.exchangeTerms()
+}
 
 // recordPeers saves the addresses of the other in-sync set members whenever a new address appears.
 func (k *noLossMode) recordPeers() {

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -176,6 +177,11 @@ func (k *noLossMode) handshakeCommand(keepsCopy bool) []string {
 		next = k.copyID
 	}
 	return []string{"REPLCONF", "noloss", strconv.FormatUint(k.highestTerm, 10), k.copyID, next}
+}
+
+// withSameNextCopyID returns a result of handshakeCommand as if keepsCopy had been set.
+func withSameNextCopyID(command []string) []string {
+	return append(slices.Clone(command[:4]), command[3])
 }
 
 // Meet executes REPLCONF noloss term copy next, which a replica sends before PSYNC. The arguments are
