@@ -101,6 +101,7 @@ func (m *Machine) confirmMaster(w *watch) {
 	switch {
 	case m.displaced(w):
 		m.adoptFormerReplica(w)
+	case renamed && n.info.SavingRestore: // a crash would still undo the restore
 	case renamed:
 		m.propose(w, m.confirmation(w, ""))
 	case m.isOperatorRestore(w):
@@ -131,7 +132,7 @@ func (m *Machine) mayConfirm(w *watch) bool {
 }
 
 // confirmation builds the Confirm for the master's current dataset. A non-empty outcome adds a history
-// record, except for a restart known to be lossless.
+// record, except for a restart known to be lossless. So does a replication ID that a restore created.
 func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 	n, l := w.master, w.agreed.Lineage
 	b := Confirm{Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch, Lineage: *w.lineageOf(n, w.agreed.ConfigEpoch)}
@@ -147,6 +148,10 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 			// The loss is unknown, because the master's offset before its restart was never recorded.
 			b.Outcome, b.Loss = diagnosis.Restarted, unknownBytes
 		}
+	case outcome == "" && n.info.Restored && !l.Chain.Has(n.info.ReplID):
+		// The running master has restored a backup. That is a write like any other: it extends the
+		// replication history, so nothing is lost, and the in-sync set remains valid.
+		b.Outcome = diagnosis.Restored
 	case outcome == "":
 		b.Lineage.Provisional, b.Lineage.Presumed = l.Provisional, l.Presumed
 	case w.restartedCleanly(n), m.inSyncMember(w, n) && len(m.rivals(w, n)) == 0:

@@ -48,6 +48,8 @@ type Server struct {
 	PartialSyncs      int64                  `json:"Resumed"` // sync_partial_ok
 	BufferDisconnects int64                  `json:"Cuts"`    // connections closed at their output buffer limit
 	Handover          bool                   `json:"-"`       // shutting down, and waiting for a failover
+	Restored          bool                   `json:"-"`       // DATASET COMMIT created the replication ID
+	SavingRestore     bool                   `json:"-"`       // the restored dataset is not on disk yet
 
 	// A replica's view of its master.
 	MasterAddr       Addr          `json:"-"`

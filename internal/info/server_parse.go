@@ -115,6 +115,8 @@ func (p *serverParser) replication(f Field) {
 		p.BufferDisconnects = count(value)
 	case "vedette_handover":
 		p.Handover = value == "1"
+	case "vedette_restored":
+		p.Restored = value == "1"
 	case "vedette_waiting_replicas":
 		for entry := range strings.SplitSeq(value, ",") {
 			if addr, err := ParseAddr(entry); err == nil && IsToken(addr.Host) && len(p.Replicas) < maxReplicas {
@@ -182,6 +184,8 @@ func (p *serverParser) dataset(f Field) {
 	switch value := f.Value; f.Name {
 	case "number_of_libraries", "vedette_has_data":
 		p.HasData = p.HasData || count(value) > 0
+	case "vedette_restore_state":
+		p.SavingRestore = value == "saving"
 	case "rdb_last_load_keys_loaded":
 		p.Loaded = clamp(value, 0, maxKeys)
 	case "loading":
