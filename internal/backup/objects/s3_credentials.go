@@ -71,7 +71,7 @@ func newKeyCache(c awsConfig, t *transport, instanceMetadata bool) (*keyCache, e
 		k.source, k.fetch = "the instance metadata service", metadataService(t)
 	default:
 		err = errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, add them to ~/.aws/credentials " +
-			"or AWS_SHARED_CREDENTIALS_FILE, set AWS_WEB_IDENTITY_TOKEN_FILE, or enable instance metadata")
+			"or AWS_SHARED_CREDENTIALS_FILE, set AWS_WEB_IDENTITY_TOKEN_FILE, or pass --s3-instance-metadata")
 	}
 	return k, err
 }

@@ -109,7 +109,7 @@ func (s *s3Store) classify(err error) (message string, retryFor time.Duration) {
 		return fmt.Sprintf("cannot connect to %s: %v", subject, e.Err), s.limits.reconnectFor
 	}
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return fmt.Sprintf("cannot verify the certificate of %s (for a private CA, set AWS_CA_BUNDLE): %v", subject, e.Err), 0
+		return fmt.Sprintf("cannot verify the certificate of %s (install CA certificates or set AWS_CA_BUNDLE): %v", subject, e.Err), 0
 	}
 	message = fmt.Sprintf("request to %s failed: %v", subject, err)
 	_, isFile := errors.AsType[*fs.PathError](err)
