@@ -75,7 +75,7 @@ func interrupted(ctx context.Context, err error, std Streams) error {
 func jobFlags() []cli.Flag {
 	return append([]cli.Flag{
 		&cli.GenericFlag{Name: "encrypt-to", Value: new(repeated), EnvVars: []string{"VEDETTE_BACKUP_ENCRYPT_TO"},
-			Usage: "encrypt for this age public `KEY` (age1…), or for those in a file; may be repeated"},
+			Usage: "encrypt for this age public `KEY`, or for those in a file; may be repeated"},
 		workDirFlag(),
 		&cli.DurationFlag{Name: "wait", Value: 5 * time.Minute, Usage: "`TIME` to wait for a slot migration to end"},
 		&cli.BoolFlag{Name: "new-source", DisableDefaultText: true, Usage: "add to a location whose backups are of a deployment that this one has replaced"},
@@ -95,7 +95,7 @@ func backupCreateCommand(std Streams) *cli.Command {
 replica, or else from the master. A backup exists only once it is complete.
 
     vedette backup create /var/backups/vedette --sentinel 10.0.0.1:26379
-    vedette backup create s3://backups/orders --cluster 10.0.0.1:7001 --encrypt-to age1…`,
+    vedette backup create s3://backups/orders --cluster 10.0.0.1:7001 --encrypt-to backup.pub`,
 		Flags: append([]cli.Flag{jsonFlag()}, jobFlags()...),
 	}, std, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
 		return withSource(c, func(src *source.Source) error {

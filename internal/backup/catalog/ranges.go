@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -30,26 +31,30 @@ type span struct {
 
 // spans returns all spans, in the order of their runs.
 func (c *Catalog) spans() (all []span) {
-	latest := map[*run]int{} // index of each run's last span
+	open := map[*run]int{} // the index of the span that has the run's last segment so far, if any
 	for _, r := range c.runs {
-		if i, ok := latest[r.parent]; ok {
-			latest[r] = i
-		}
+		i, ok := open[r.parent]
+		maps.DeleteFunc(open, func(earlier *run, _ int) bool {
+			_, superseded := lineage.Shared(earlier.upTo(0), r.upTo(0))
+			return superseded
+		})
 		for _, s := range r.segments {
-			from, ok := r.restorableFrom(s)
-			if !ok {
-				continue
+			// The data stays as it is until the next record.
+			if ok = ok && s.From.Sub(all[i].To) <= MaxPause; ok {
+				all[i].To = later(all[i].To, s.From.Add(-Resolution))
 			}
-			i, ok := latest[r]
-			continued := ok && all[i].Ownership == s.Ownership && from.Sub(all[i].To) <= MaxPause
-			if continued && all[i].run == r {
+			from, restorable := r.restorableFrom(s)
+			switch {
+			case !restorable:
+			case ok && all[i].run == r && all[i].Ownership == s.Ownership:
 				all[i].To = later(all[i].To, s.To)
-				continue
+			default:
+				i, all = len(all), append(all, span{Range{from, s.To}, s.Ownership, r})
 			}
-			if continued {
-				all[i].To = later(all[i].To, from.Add(-Resolution))
-			}
-			latest[r], all = len(all), append(all, span{Range{from, s.To}, s.Ownership, r})
+			ok = restorable
+		}
+		if ok {
+			open[r] = i
 		}
 	}
 	return all

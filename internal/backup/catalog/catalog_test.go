@@ -1,0 +1,153 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// segment returns a segment with one byte for each second after from, up to to.
+func segment(chain lineage.Chain, start int64, from, to int) *Segment {
+	end := start + int64(to-from)
+	return &Segment{Lineage: chain, Start: start, End: end, Written: end, From: at(from).Add(Resolution), To: at(to), Object: fmt.Sprint(chain.ID(), start)}
+}
+
+func backupAt(second int, shards ...Snapshot) *Backup {
+	for i := range shards {
+		shards[i].Time, shards[i].Object = at(second), fmt.Sprint("snapshot", second, i)
+	}
+	return &Backup{ID: fmt.Sprint(second), Time: at(second), Shards: shards}
+}
+
+func wantError(t *testing.T, err error, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if err == nil || !strings.Contains(err.Error(), part) {
+			t.Errorf("error %v, want one with %q", err, part)
+		}
+	}
+}
+
+func TestGapIsListedAndRefused(t *testing.T) {
+	a := lineage.Root(replID(1))
+	afterGap := segment(a, 500, 25, 40)
+	afterGap.Gap = "the backlog was too small"
+	segments := []*Segment{segment(a, 0, 0, 20), afterGap}
+	c := New([]*Backup{backupAt(5, Snapshot{Lineage: a, Offset: 5})}, segments)
+
+	_, err := c.PlanLatest()
+	wantError(t, err, "the backlog was too small", "--at "+FormatTime(at(20)))
+	if !c.LacksSnapshot(a.ID()) || len(c.Missing()) > 0 {
+		t.Errorf("LacksSnapshot = %v, Missing = %v", c.LacksSnapshot(a.ID()), c.Missing())
+	}
+
+	c = New(append(c.Backups, backupAt(30, Snapshot{Lineage: a, Offset: 505})), segments)
+	if got, want := c.Gaps(), []Gap{{Range{at(20), at(30)}, afterGap.Gap}}; !slices.Equal(got, want) {
+		t.Errorf("gaps %v, want %v", got, want)
+	}
+	_, err = c.PlanAt(at(22))
+	wantError(t, err, FormatTime(at(20)), FormatTime(at(30)))
+	_, err = c.PlanAt(at(4))
+	wantError(t, err, "oldest backup")
+	_, err = c.PlanAt(at(41).Add(MaxPause))
+	wantError(t, err, "latest restorable time is "+FormatTime(at(40)))
+	if p, err := c.PlanAt(at(42)); err != nil || !p.At.Equal(at(40)) {
+		t.Errorf("just after the end: %v, %v", p.At, err)
+	}
+}
+
+func TestMissingSegmentIsFound(t *testing.T) {
+	a := lineage.Root(replID(1))
+	segments := []*Segment{segment(a, 0, 0, 10), segment(a, 10, 10, 20), segment(a, 20, 20, 30)}
+	segments[0].Gap = "recording started"
+	c := New([]*Backup{backupAt(5, Snapshot{Lineage: a, Offset: 5})}, segments)
+	for i, s := range segments[:2] {
+		if got := c.Without(s.Object).Missing(); !slices.Equal(got, segments[i+1:i+2]) {
+			t.Errorf("without segment %d: Missing = %v", i, got)
+		}
+	}
+}
+
+func TestAbandonedBranch(t *testing.T) {
+	a := lineage.Root(replID(1))
+	b := a.Fork(replID(2), 17)
+	c := New([]*Backup{backupAt(5, Snapshot{Lineage: a, Offset: 5})}, []*Segment{segment(a, 0, 0, 20), segment(b, 17, 22, 30)})
+	if got, want := c.Abandoned(), []Branch{{a.ID(), 17, 3, at(20)}}; !slices.Equal(got, want) {
+		t.Errorf("abandoned %v, want %v", got, want)
+	}
+	if p, _ := c.PlanAt(at(20)); p.Shards[0].Abandoned == nil {
+		t.Error("a plan on the abandoned branch does not say so")
+	}
+	// Trailing PINGs are no loss.
+	c.Segments[0].Written = 17
+	if got := New(c.Backups, c.Segments).Abandoned(); got != nil {
+		t.Errorf("abandoned %v, want none", got)
+	}
+}
+
+func TestWithoutStreamTheLastBackupIsChosen(t *testing.T) {
+	a := lineage.Root(replID(1))
+	c := New([]*Backup{backupAt(100, Snapshot{Lineage: a}), backupAt(900, Snapshot{Lineage: a})}, nil)
+	for asked, want := range map[int]int{100: 100, 899: 100, 900: 900, 5000: 900} {
+		if p, err := c.PlanAt(at(asked)); err != nil || !p.At.Equal(at(want)) {
+			t.Errorf("second %d: %v, %v; want second %d", asked, p.At, err, want)
+		}
+	}
+}
+
+// The shards learn of a slot's new owner at different times. Only times at which every slot has exactly
+// one owner are restorable, and a migration needs no new snapshot.
+func TestClusterIsRestorableAroundAMigration(t *testing.T) {
+	a, b := lineage.Root(replID(1)), lineage.Root(replID(2))
+	own := func(s *Segment, slots string) *Segment {
+		if s.Migrating = slots == ""; slots != "" {
+			s.Ownership = Ownership{slots, 16384}
+		}
+		return s
+	}
+	c := New([]*Backup{backupAt(5, Snapshot{Lineage: a, Offset: 5}, Snapshot{Lineage: b, Offset: 5})}, []*Segment{
+		own(segment(a, 0, 0, 12), "0-8191"), own(segment(a, 12, 12, 13), ""), own(segment(a, 13, 13, 30), "0-99"),
+		own(segment(b, 0, 0, 10), "8192-16383"), own(segment(b, 10, 10, 11), ""), own(segment(b, 11, 11, 29), "100-16383"),
+	})
+	if got, want := c.Ranges(), []Range{{at(5), at(10)}, {at(13).Add(Resolution), at(29)}}; !slices.Equal(got, want) {
+		t.Errorf("ranges %v, want %v", got, want)
+	}
+	_, err := c.PlanAt(at(12))
+	wantError(t, err, "slots were migrating")
+	p, err := c.PlanLatest()
+	if err != nil || len(p.Shards) != 2 || p.Shards[0].Slots != "100-16383" || p.Shards[1].Slots != "0-99" || len(p.Shards[0].Steps) != 3 {
+		t.Errorf("latest: %+v, %v", p, err)
+	}
+}
+
+func TestComplete(t *testing.T) {
+	for _, c := range []struct {
+		shards []Ownership
+		want   bool
+	}{
+		{nil, false},
+		{[]Ownership{{}}, true},
+		{[]Ownership{{"0-99", 16384}, {"100-16383", 16384}}, true},
+		{[]Ownership{{"0-99", 200}, {"100-199", 200}}, true},
+		{[]Ownership{{"0-98", 16384}, {"100-16383", 16384}}, false},
+		{[]Ownership{{"0-100", 16384}, {"100-16382", 16384}}, false},
+		{[]Ownership{{}, {"0-16383", 16384}}, false},
+	} {
+		if got := Complete(c.shards); got != c.want {
+			t.Errorf("Complete(%v) = %v", c.shards, got)
+		}
+	}
+}
+
+// A clock that jumps ahead must not prune the last backup.
+func TestNewestBackupIsAlwaysKept(t *testing.T) {
+	w := newWorld(3, 100)
+	c := New(w.backups, nil)
+	if p := c.Prune(Retention{For: time.Hour}, at(1e9)); !slices.Equal(p.Kept, []*Backup{c.Newest()}) {
+		t.Errorf("kept %v", p.Kept)
+	}
+}
