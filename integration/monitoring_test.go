@@ -69,6 +69,10 @@ func TestMonitoring(t *testing.T) {
 	c := dial(t, master)
 	c.do("SET", "k", "v")
 	c.do("nonsense")
+	report := fmt.Sprintf(`{"location":"/backups","id":"b","taken":%q}`, time.Now().Format(time.RFC3339))
+	if r, err := query(sentinel, "SENTINEL", "BACKUP", setName, "REPORT", report); err != nil || r.text != "OK" {
+		t.Fatalf("SENTINEL BACKUP: %q, %v", r.raw, err)
+	}
 	texts := ""
 	for p := range m.ports {
 		status, text, err := fetch(m.url(p, "/metrics"))

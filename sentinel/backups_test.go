@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"encoding/json"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/console"
+	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
 // openAdmin returns a client whose only seed is the first sentinel.
@@ -115,5 +118,106 @@ func TestInvalidBackupReportsAreRejected(t *testing.T) {
 		if heldBackup(w, w.sentinels[0], "m") != "" {
 			t.Error("a rejected report was recorded")
 		}
+	})
+}
+
+func httpBody(x *testSentinel, path string) (int, string) {
+	r := httptest.NewRecorder()
+	x.s.http.Handler().ServeHTTP(r, httptest.NewRequest("GET", path, nil))
+	return r.Code, r.Body.String()
+}
+
+func wantAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("want %q in:\n%s", part, text)
+		}
+	}
+}
+
+func statusText(p *admin.Snapshot) string {
+	return strings.Join(console.Status(p, console.Style{Width: 200}), "\n")
+}
+
+// Whichever sentinel has the latest report, status and why use it.
+func TestStatusUsesTheFreshestBackupReport(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		d := openAdmin(w)
+		defer d.Close()
+		wantAll(t, statusText(d.Inspect(w.t.Context())), "HEALTHY", "no backup reported")
+		r := goodBackup("b")
+		r.Taken, r.EveryMs, r.Streaming = r.Taken.Add(-3*time.Hour), 86_400_000, true
+		for _, informed := range w.sentinels {
+			for _, x := range w.sentinels {
+				x.s.backups.Forget("m")
+				if r.RecoveryPoint = time.Now().Add(-time.Hour); x == informed {
+					r.RecoveryPoint = time.Now().Add(-time.Second)
+				}
+				x.s.backups.Report("m", r)
+			}
+			p := d.Inspect(w.t.Context())
+			live := console.Live{Snapshot: p, Height: 30}
+			for _, text := range []string{statusText(p), strings.Join(live.Lines(console.Style{}), "\n")} {
+				wantAll(t, text, "HEALTHY", "last backup  3 h 0 min ago, restorable to 1 s ago, s3://bucket/m")
+			}
+			wantAll(t, p.Masters[0].Why[0], "m is healthy")
+		}
+	})
+}
+
+func TestStaleBackupsDegradeButBlockNothing(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		d := openAdmin(w)
+		defer d.Close()
+		r := goodBackup("<i>")
+		r.Taken, r.EveryMs, r.Error = time.Unix(946_000_000, 0), 3_600_000, "<script>\x1b[2J"
+		if err := d.ReportBackup(w.t.Context(), "m", r); err != nil {
+			t.Fatal(err)
+		}
+		p := d.Inspect(w.t.Context())
+		wantAll(t, statusText(p), "DEGRADED: 1 problem", "The last good backup of m", "<script> [2J")
+		_, metrics := httpBody(w.sentinels[0], "/metrics")
+		wantAll(t, metrics, `backup_stale{master="m"} 1`, `backup_last_attempt_failed{master="m"} 1`, `backup_interval_seconds{master="m"} 3600`,
+			`last_success_timestamp_seconds{master="m"} 9.46e+08`, `recovery_point_timestamp_seconds{master="m"} 9.46e+08`, `failover_possible{master="m"} 1`)
+		_, page := httpBody(w.sentinels[0], "/masters/m")
+		wantAll(t, page, "<dd>&lt;i&gt;</dd>", `"at-risk">&lt;script&gt; [2J`, ", overdue")
+
+		for _, path := range []string{"/readyz", "/primary/m?addr=10.0.1.1:6379"} {
+			if code, text := httpBody(w.sentinels[0], path); code != 200 {
+				t.Errorf("%s: %d %s", path, code, text)
+			}
+		}
+		switchover, _ := drill.ScenarioByName("switchover")
+		if plan := drill.Preflight(switchover, "m", p, drill.Facts{}, drill.Capabilities{}); !plan.Ready() {
+			t.Errorf("preflight: %+v", plan.Checks)
+		}
+		w.set.nodes[0].kill()
+		w.await(5*time.Second, "a failover", func() bool { return w.agree("10.0.1.1") })
+		if heldBackup(w, w.sentinels[0], "m") != r.ID {
+			t.Error("the failover dropped the reports")
+		}
+	})
+}
+
+func TestClusterBackupsCoverAllShards(t *testing.T) {
+	withShards(t, 3, func(w *testEnv, _ *fakeCluster) {
+		d := openAdmin(w)
+		defer d.Close()
+		if err := d.ReportBackup(w.t.Context(), "orders", diagnosis.BackupReport{Location: "/b", Error: "full"}); err != nil {
+			t.Fatal(err)
+		}
+		p := d.Inspect(w.t.Context())
+		if text := statusText(p); strings.Count(text, "No good backup of orders") != 1 || strings.Count(text, "none yet, /b") != 3 {
+			t.Errorf("want one finding and three shards in:\n%s", text)
+		}
+		for _, x := range w.sentinels {
+			_, metrics := httpBody(x, "/metrics")
+			wantAll(t, metrics, `backup_stale{master="orders"} 1`)
+		}
+		if _, err := w.sentinels[0].do("SENTINEL REMOVE orders"); err != nil {
+			t.Fatal(err)
+		}
+		w.await(time.Second, "the reports to be dropped", func() bool { return w.sentinels[1].s.backups.Get("orders") == nil })
 	})
 }

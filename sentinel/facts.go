@@ -35,7 +35,7 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 	if f == nil {
 		return nil
 	}
-	f.Proxies = lp.proxyFacts(name)
+	f.Proxies, f.Backups = lp.proxyFacts(name), lp.backupsOf(name)
 	f.Via, f.NotLed = w.self.Addr, lp.clusterErrors[name]
 	for i := range f.Sentinels {
 		s := &f.Sentinels[i]

@@ -108,6 +108,14 @@ groups:
         annotations:
           summary: 'The replica {{ $labels.replica }} of {{ $labels.master }} is {{ $value | humanizeDuration }} behind'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteReplicaLags.md
+      - alert: VedetteBackupStale # min, because a sentinel may have missed a report
+        expr: 'min by (master) (vedette_sentinel_backup_stale) == 1'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind=\"backup-stale\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}The backups of {{ $labels.master }} are stale{{ end }}
+          runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteBackupStale.md
   - name: vedette-server
     rules:
       - alert: VedetteServerMemoryFull
@@ -190,7 +198,7 @@ groups:
       - alert: VedetteFinding
         expr: |
           max by (master, kind, about) (
-            label_replace(vedette_sentinel_finding{health="degraded", master!=""}, "host", "$1", "about", "(.*):[0-9]+")
+            label_replace(vedette_sentinel_finding{health="degraded", master!="", kind!="backup-stale"}, "host", "$1", "about", "(.*):[0-9]+")
             unless on (master) ALERTS{alertname=~"VedetteMaster.+|VedetteNoQuorum|VedetteFailoversPaused"}
             unless on (about) label_replace(ALERTS{alertname=~"VedetteReplica.+"}, "about", "$1", "replica", "(.+)")
             unless on (host) label_replace(ALERTS{alertname=~"VedetteServer.+"}, "host", "$1", "instance", "(.*):[0-9]+"))

@@ -328,3 +328,32 @@ tests:
             exp_annotations:
               summary: 'The disk of the sentinel s1 is slow: failovers take longer'
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteSentinelDiskSlow.md
+
+  - name: one sentinel misses a backup report, and later the backups stop
+    interval: 1m
+    input_series:
+      - series: vedette_sentinel_backup_stale{master="m", instance="s1"}
+        values: 1x30
+      - series: vedette_sentinel_finding{master="m", kind="backup-stale", health="degraded", about="", instance="s1"}
+        values: 1x30
+      - series: vedette_sentinel_finding_text{master="m", kind="backup-stale", about="", text="The continuous backup of m has stalled.", instance="s1"}
+        values: 1x30
+      - series: vedette_sentinel_backup_stale{master="m", instance="s2"}
+        values: 0x10 1x10 0x10
+      - series: vedette_sentinel_backup_stale{master="orders", instance="s1"}
+        values: 0x10 1x10 0x10
+    alert_rule_test:
+      - {eval_time: 10m, alertname: VedetteBackupStale}
+      - {eval_time: 10m, alertname: VedetteFinding}
+      - eval_time: 18m
+        alertname: VedetteBackupStale
+        exp_alerts:
+          - exp_labels: {severity: warning, master: m}
+            exp_annotations:
+              summary: The continuous backup of m has stalled.
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteBackupStale.md
+          - exp_labels: {severity: warning, master: orders}
+            exp_annotations:
+              summary: The backups of orders are stale
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteBackupStale.md
+      - {eval_time: 25m, alertname: VedetteBackupStale}

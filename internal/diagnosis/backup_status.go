@@ -26,6 +26,7 @@ const (
 // BackupStatus summarizes [Backups] for display. Location, ID, Taken, Bytes and RecoveryPoint describe
 // the location with the latest recovery point. EveryMs and Streaming describe the current `backup run`.
 type BackupStatus struct {
+	Name string `json:"name"` // of the master, or of the cluster if the backups cover all shards
 	BackupReport
 	Stale string `json:"stale,omitempty"` // why the backups need attention; empty if they do not
 }
@@ -35,7 +36,7 @@ func (b *Backups) Status(now time.Time) *BackupStatus {
 	if b == nil || len(b.Records) == 0 {
 		return nil
 	}
-	s := &BackupStatus{BackupReport: BackupReport{Location: b.Records[b.latest(recoveryPointOf)].Location}}
+	s := &BackupStatus{Name: b.Name, BackupReport: BackupReport{Location: b.Records[b.latest(recoveryPointOf)].Location}}
 	for i := range b.Records {
 		if r := &b.Records[i]; r.Location == s.Location {
 			s.keepNewest(&r.BackupReport)

@@ -15,6 +15,7 @@ func Diagnose(f *Facts) []Finding {
 	ck := &checker{f: f, explainedBy: map[string]*Finding{}}
 	ck.checkReplicaSet()
 	ck.checkLosses()
+	ck.checkBackups()
 	return ck.results()
 }
 
@@ -40,7 +41,7 @@ func DiagnoseServer(at time.Time, s Server) []Finding {
 func (ck *checker) results() []Finding {
 	found := make([]Finding, 0, len(ck.found))
 	for _, finding := range ck.found {
-		if !kindInfoOf(finding.Kind).shared && !ck.isSentinel(finding.About) {
+		if finding.Master == "" && !kindInfoOf(finding.Kind).shared && !ck.isSentinel(finding.About) {
 			finding.Master = ck.f.Name
 		}
 		finding.finish()

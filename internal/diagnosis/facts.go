@@ -46,7 +46,8 @@ type Facts struct {
 	// when an operator decides.
 	Awaited    []string
 	AwaitedFor time.Duration
-	Proxies    []Proxy `json:",omitempty"`
+	Proxies    []Proxy  `json:",omitempty"`
+	Backups    *Backups `json:",omitempty"` // nil if no backup was reported
 }
 
 // Proxy is a proxy that sends heartbeats to the reporting sentinel.

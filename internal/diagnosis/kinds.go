@@ -120,6 +120,7 @@ var kinds = [...]KindInfo{
 	{"two-names", "one replica set is monitored under two names", Degraded, true},
 	{"contested", "another sentinel cluster also monitors the master", Degraded, false},
 	{"certificate-soon", "a TLS certificate expires soon", Degraded, true},
+	{KindBackupStale, "the last good backup is overdue, a continuous backup has stalled, or no backup has succeeded", Degraded, false},
 	{"guard-unconfirmed", "a restarted master accepts writes although no sentinel has confirmed its role", Healthy, false},
 	{"writable", "a replica accepts client writes", Healthy, false},
 	{"not-let-in", "a server or sentinel denies access to the tool", Healthy, false},

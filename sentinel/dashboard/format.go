@@ -20,6 +20,7 @@ func templateFuncs() template.FuncMap {
 		"path":      url.PathEscape,
 		"bytes":     bytesText,
 		"seconds":   secondsText,
+		"duration":  diagnosis.FormatDuration,
 		"count":     countText,
 		"health":    healthText,
 		"down":      downText,

@@ -17,6 +17,8 @@ type metrics struct {
 	replicaUp, promotable, linkUp, lagBytes, lagSeconds     web.Metric
 	failovers, steps, finding, text                         web.Metric
 	lostBytes, unknownLosses                                web.Metric
+	backupTaken, backupPoint, backupEvery                   web.Metric
+	backupFailed, backupStale                               web.Metric
 	hasQuorum, leading, term, commit, contact               web.Metric
 	voters, alive                                           web.Metric
 	storeWrites, storeStalled, storeTrouble, storeFreeBytes web.Metric
@@ -24,7 +26,7 @@ type metrics struct {
 
 func newMetrics() metrics {
 	const p = "vedette_sentinel_"
-	return metrics{
+	m := metrics{
 		build:      web.Gauge("vedette_build_info", "Always 1; the version is a label.", "role", "version"),
 		started:    web.Gauge(p+"start_time_seconds", "Start time of the sentinel in Unix seconds."),
 		tilt:       web.Gauge(p+"tilt", "1 while the sentinel is in TILT mode after a stall."),
@@ -79,6 +81,8 @@ func newMetrics() metrics {
 		storeTrouble:   web.Gauge("vedette_raft_store_trouble", "1 if the Raft store cannot be written or its disk is full."),
 		storeFreeBytes: web.Gauge("vedette_raft_store_free_bytes", "Free space on the Raft store's disk."),
 	}
+	m.describeBackups()
+	return m
 }
 
 // metrics collects the samples for one scrape.
@@ -111,6 +115,7 @@ func (d *dashboard) metrics(ctx context.Context, s *web.Samples) error {
 			}
 		}
 	}
+	m.backups(s, st.Masters)
 	m.cluster(s, &st.Cluster)
 	d.stats.add(finished)
 	d.stats.put(s, st.Masters)

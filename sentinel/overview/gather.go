@@ -44,7 +44,7 @@ func (v View) Master(name string) (Master, bool) {
 		Node: v.node(m.InstanceView, masterInfo, at), DownAfter: m.Settings.DownAfter.Seconds(),
 		Sentinels: Sentinels{Known: known, Usable: usable, Quorum: m.Settings.Quorum, Votes: facts.Votes,
 			Spare: usable - max(m.Settings.Quorum, known/2+1)},
-		Next: facts.Next, Proxies: facts.Proxies, Paused: m.Paused, RecentLoss: facts.RecentLoss(),
+		Next: facts.Next, Proxies: facts.Proxies, Paused: m.Paused, RecentLoss: facts.RecentLoss(), Backup: facts.Backups.Status(facts.At),
 		Replicas: []Replica{}, Problems: []Problem{}, Findings: diagnosis.Diagnose(facts),
 	}
 	if m.SDown {

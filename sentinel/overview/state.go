@@ -65,6 +65,8 @@ type Master struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// RecentLoss totals the data loss of the last hour. It affects neither Status nor Health.
 	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
+	// Backup summarizes the backup reports that this sentinel holds. It is nil if there are none.
+	Backup *diagnosis.BackupStatus `json:"backup,omitempty"`
 
 	Paused      bool       `json:"paused"`
 	PausedUntil *time.Time `json:"paused_until,omitempty"` // nil for an indefinite pause

@@ -123,3 +123,38 @@ func isUnknownSubcommand(reply string) bool {
 	reply = strings.ToLower(reply)
 	return strings.HasPrefix(reply, "err unknown subcommand") || strings.HasPrefix(reply, "err unknown sentinel subcommand")
 }
+
+// fetchBackups returns what a Vedette sentinel holds about the backups of its masters, by master name.
+// The value is nil if no backup was reported, and absent if the sentinel did not say.
+func (d *Deployment) fetchBackups(ctx context.Context, a *sentinelView) map[string]*diagnosis.Backups {
+	if len(a.masters) == 0 {
+		return nil
+	}
+	var commands [][]any
+	for _, m := range a.masters {
+		commands = append(commands, []any{"SENTINEL", "BACKUP", m["name"], "GET"})
+	}
+	replies, _ := d.querySentinel(ctx, a.addr, commands...) // after a failure, the other sentinels count
+	held := map[string]*diagnosis.Backups{}
+	for i, v := range replies {
+		var b *diagnosis.Backups
+		if v.IsNull() || v.Err() == nil && json.Unmarshal(v.Bytes(), &b) == nil {
+			held[a.masters[i]["name"]] = b.Checked()
+		}
+	}
+	return held
+}
+
+// mergeBackups adds what the other sentinels hold to the facts from m's source, which may have missed
+// reports, and sets m.Backup. It returns true if that changes the diagnosis.
+func (m *Master) mergeBackups(f *diagnosis.Facts, views []*sentinelView) (changed bool) {
+	f.Backups = f.Backups.Checked()
+	before := f.Backups.Status(f.At)
+	for _, a := range views {
+		b, replied := a.backups[m.Name]
+		f.Backups = diagnosis.MergeBackups(f.Backups, b)
+		m.TracksBackups = m.TracksBackups || replied
+	}
+	m.Backup = f.Backups.Status(f.At)
+	return m.Backup != nil && (before == nil && m.Backup.Stale != "" || before != nil && before.Stale != m.Backup.Stale)
+}

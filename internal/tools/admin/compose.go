@@ -111,11 +111,12 @@ func compose(now time.Time, requested string, views []*sentinelView, reports []*
 		}
 		m.RecentLoss = f.RecentLoss()
 		p.electing = p.electing || f.Leaderless()
+		whyOutdated := m.mergeBackups(f, views)
 		found := diagnosis.Diagnose(f)
 		for i := range found {
 			m.Health = max(m.Health, found[i].Health)
 		}
-		if len(m.Why) == 0 { // Redis Sentinel has no SENTINEL WHY
+		if len(m.Why) == 0 || whyOutdated { // Redis Sentinel has no SENTINEL WHY
 			m.Why = diagnosis.Lines(f)
 		}
 		p.Masters = append(p.Masters, m)
@@ -182,11 +183,14 @@ func queryResults(views []*sentinelView) (list []diagnosis.Sentinel) {
 	return list
 }
 
-// addFindings adds findings to p.Warnings. Findings about sentinels recur for every master, and are
-// deduplicated.
+// addFindings adds findings to p.Warnings. Findings about sentinels recur for every master, and those
+// about a cluster's backups for every shard. Both are deduplicated.
 func (p *Snapshot) addFindings(found []diagnosis.Finding) {
 	for _, f := range found {
 		if !slices.ContainsFunc(p.Warnings, func(w Warning) bool {
+			if f.Kind == diagnosis.KindBackupStale {
+				return w.Kind == f.Kind && w.Master == f.Master
+			}
 			return f.Master == "" && w.Kind == f.Kind && w.About == f.About && w.Cause == f.Cause
 		}) {
 			p.Warnings = append(p.Warnings, f)

@@ -23,7 +23,8 @@ type sentinelView struct {
 	info    fields      // raw INFO, for the sentinel-specific fields
 	process info.Server // parsed INFO, for the fields shared with data servers
 	masters []fields
-	raft    resp.Value // SENTINEL RAFT STATUS; Vedette only
+	raft    resp.Value                    // SENTINEL RAFT STATUS; Vedette only
+	backups map[string]*diagnosis.Backups // see fetchBackups
 
 	monitored []string // names of all masters, including those not requested
 }
@@ -95,7 +96,7 @@ func (d *Deployment) fetchView(ctx context.Context, addr string) *sentinelView {
 	a.masters = d.access.filterMasters(a.masters)
 	if a.isVedette() {
 		if replies, err := d.querySentinel(ctx, addr, []any{"SENTINEL", "RAFT", "STATUS"}); err == nil {
-			a.raft = replies[0]
+			a.raft, a.backups = replies[0], d.fetchBackups(ctx, a)
 		}
 	}
 	return a

@@ -127,6 +127,10 @@ type Master struct {
 	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
 	// Proxies lists the proxies that send heartbeats to the sentinel named in the Source field.
 	Proxies []diagnosis.Proxy `json:"proxies"`
+	// Backup combines the backup reports that the sentinels hold. It is nil if there are none.
+	Backup *diagnosis.BackupStatus `json:"backup"`
+	// TracksBackups is false if no sentinel replied to SENTINEL BACKUP GET.
+	TracksBackups bool `json:"-"`
 }
 
 // Replica describes one replica of a [Master].

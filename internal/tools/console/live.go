@@ -38,11 +38,12 @@ func (v *Live) Lines(s Style) []string {
 	}
 	for i := range p.Masters {
 		if i != v.Focus {
-			lines = append(lines, s.rows("", [][]cell{summaryRow(&p.Masters[i], healthOf(p, &p.Masters[i]))})...)
+			lines = append(lines, s.rows("", [][]cell{summaryRow(p.At, &p.Masters[i], healthOf(p, &p.Masters[i]))})...)
 		}
 	}
 	if v.Focus < len(p.Masters) {
 		lines = append(lines, v.replicaSetLines(s, &p.Masters[v.Focus])...)
+		lines = append(lines, s.backupLines("", p.At, &p.Masters[v.Focus])...)
 	}
 	lines = append(append(lines, ""), s.rows("", [][]cell{{{"sentinels", bold}, {sentinelNames(p), plain}}})...)
 	lines = append(lines, "")

@@ -26,7 +26,7 @@ func Status(p *admin.Snapshot, s Style) []string {
 	for i := range p.Masters {
 		m := &p.Masters[i]
 		if h := healthOf(p, m); len(p.Masters) > maxDetailedMasters && h == admin.Healthy {
-			brief = append(brief, summaryRow(m, h))
+			brief = append(brief, summaryRow(p.At, m, h))
 			continue
 		}
 		lines = append(lines, s.master(p, m)...)
@@ -112,7 +112,7 @@ func healthOf(p *admin.Snapshot, m *admin.Master) (h admin.Health) {
 }
 
 // summaryRow summarizes a replica set in one row.
-func summaryRow(m *admin.Master, h admin.Health) []cell {
+func summaryRow(now time.Time, m *admin.Master, h admin.Health) []cell {
 	eligible := 0
 	for i := range m.Replicas {
 		if m.Replicas[i].Unfit == "" {
@@ -122,6 +122,9 @@ func summaryRow(m *admin.Master, h admin.Health) []cell {
 	replicas := "no replica"
 	if n := len(m.Replicas); n > 0 {
 		replicas = fmt.Sprintf("%d of %d %s eligible for promotion", eligible, n, plural.Form(n, "replica", "replicas"))
+	}
+	if b := m.Backup; b != nil && b.ID != "" {
+		replicas += ", last backup " + diagnosis.FormatDuration(now.Sub(b.Taken)) + " ago"
 	}
 	return []cell{{admin.Printable(m.Name), bold}, healthCell(m, h), {m.Addr, plain}, {replicas, plain}}
 }
@@ -140,7 +143,7 @@ func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 	if text := lastFailover(p.At, m, s); text != "" {
 		lines = append(lines, s.rows(gap, [][]cell{{{"last failover", dim}, {text, plain}}})...)
 	}
-	return append(lines, "")
+	return append(append(lines, s.backupLines(gap, p.At, m)...), "")
 }
 
 func proxyRow(p *diagnosis.Proxy, master string) []cell {

@@ -1,0 +1,82 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+)
+
+// KindBackupStale is the kind of the finding about stale backups. Its Master is the name under which
+// they were reported, so all shards of a cluster yield the same finding. It never has a Code, because
+// it does not affect failover.
+const KindBackupStale = "backup-stale"
+
+// checkBackups reports stale backups. The text has absolute times, so that it stays the same as a metric
+// label.
+func (ck *checker) checkBackups() {
+	b := ck.f.Backups
+	if b == nil || len(b.Records) == 0 {
+		return
+	}
+	r, stale := b.judge(ck.f.At)
+	if stale == "" {
+		return
+	}
+	found := ck.report(KindBackupStale, "", staleBackupCause(b.Name, &r, stale))
+	found.Master = b.Name
+	silent := ck.f.At.Sub(r.LastReported) > backupReplacedAfter && b.AsOf.IsZero()
+	if r.scheduled() && silent {
+		found.impact("vedette backup run has not reported since " + formatTime(r.LastReported) + ".")
+	}
+	if r.Error != "" {
+		found.impact("The last attempt failed: " + strings.TrimRight(r.Error, ".") + ".")
+	}
+	forget := "SENTINEL BACKUP " + ShellQuote(b.Name) + " FORGET"
+	switch {
+	case !r.scheduled():
+		found.advise("If you have stopped taking backups, send "+forget+" to every sentinel. "+
+			"Otherwise take one now, adding your usual encryption and S3 options", ck.createBackupCommand(b.Name, r.Location))
+	case silent:
+		// No command starts it: with the default retention, it could delete backups that must be kept.
+		found.advise("Start it again with its usual options; under systemd, the unit is vedette-backup. "+
+			"Only if you have stopped it permanently, clear this finding", ck.onEverySentinel(forget)...)
+	default:
+		found.advise("Fix the fault that the log of vedette backup run shows; under systemd, see journalctl -u vedette-backup. It retries automatically.")
+	}
+}
+
+func staleBackupCause(name string, r *BackupRecord, stale string) string {
+	switch {
+	case r.ID == "":
+		return fmt.Sprintf("No good backup of %s in %s has been reported.", name, r.Location)
+	case stale == BackupStreamStalled:
+		return fmt.Sprintf("The continuous backup of %s in %s has stalled: writes after %s cannot be restored from it.",
+			name, r.Location, formatTime(r.RecoveryPoint))
+	}
+	return fmt.Sprintf("The last good backup of %s in %s, taken %s, is more than %s old.",
+		name, r.Location, formatTime(r.Taken), FormatDuration(r.maxAge()))
+}
+
+// createBackupCommand returns the shell command that takes a backup. It has a placeholder for a location
+// that depends on the working directory or could be taken for an option.
+func (ck *checker) createBackupCommand(name, location string) string {
+	if !strings.HasPrefix(location, "/") && !strings.HasPrefix(location, "s3://") {
+		location = "DEST"
+	}
+	command := "vedette backup create " + ShellQuote(location) + " --master " + ShellQuote(name)
+	if ck.f.Via != "" {
+		command += " --sentinel " + ck.f.Via
+	}
+	return command
+}
+
+// onEverySentinel returns one shell command per sentinel.
+func (ck *checker) onEverySentinel(command string) (commands []string) {
+	for i := range ck.f.Sentinels {
+		addr := ck.f.Sentinels[i].Addr
+		if addr == "" { // the reporting sentinel does not know its own address yet
+			addr = "127.0.0.1:" + ck.sentinelPort()
+		}
+		commands = append(commands, cliCommand(addr, command))
+	}
+	return commands
+}
