@@ -207,10 +207,14 @@ func TestClusterBackupsCoverAllShards(t *testing.T) {
 		if err := d.ReportBackup(w.t.Context(), "orders", diagnosis.BackupReport{Location: "/b", Error: "full"}); err != nil {
 			t.Fatal(err)
 		}
-		p := d.Inspect(w.t.Context())
-		if text := statusText(p); strings.Count(text, "No good backup of orders") != 1 || strings.Count(text, "none yet, /b") != 3 {
-			t.Errorf("want one finding and three shards in:\n%s", text)
+		if why, err := w.sentinels[0].do("SENTINEL WHY orders"); strings.Count(why, "No good backup of orders") != 1 {
+			t.Errorf("want one finding: %s, %v", why, err)
 		}
+		access := d.Access()
+		access.Master = "orders/2"
+		shard := admin.Open(access)
+		defer shard.Close()
+		wantAll(t, statusText(shard.Inspect(w.t.Context())), "No good backup of orders", "none yet, /b")
 		for _, x := range w.sentinels {
 			_, metrics := httpBody(x, "/metrics")
 			wantAll(t, metrics, `backup_stale{master="orders"} 1`)

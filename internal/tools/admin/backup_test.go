@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -26,5 +27,16 @@ func TestBackupReportFailsOnlyIfItCouldHaveBeenAccepted(t *testing.T) {
 		if err := backupReportError(c.results); (err != nil) != c.fails {
 			t.Errorf("%v: %v", c.results, err)
 		}
+	}
+}
+
+func TestShardsShareOneBackupFinding(t *testing.T) {
+	var p Snapshot
+	for i, name := range []string{"orders", "orders", "users"} {
+		// A report may arrive between the queries about two shards, so their texts can differ.
+		p.addFindings([]Warning{{Kind: diagnosis.KindBackupStale, Master: name, Cause: string(rune('a' + i))}})
+	}
+	if len(p.Warnings) != 2 {
+		t.Errorf("want one finding per name: %+v", p.Warnings)
 	}
 }
