@@ -21,7 +21,7 @@ mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 # Patch the units to use /etc/vedette and to run as the vedette user, which owns that directory.
 for unit in "$root"/usr/lib/systemd/system/*.service; do
 	sed -i '1,/^\[Unit\]/{/^#/d}' "$unit"
-	[ "${unit##*/}" != vedette-proxy.service ] || continue # it needs no access to those files
+	case ${unit##*/} in vedette-proxy.service | vedette-backup.service) continue ;; esac # they need no access to those files
 	sed -i -e 's|/var/lib/[a-z-]*/\([a-z]*\.conf\)|/etc/vedette/\1|' \
 		-e 's|^DynamicUser=yes|User=vedette\nRemoveIPC=yes\nReadWritePaths=/etc/vedette|' "$unit"
 done

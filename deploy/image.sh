@@ -2,6 +2,7 @@
 # Builds the container image from a static binary, without pulling a base image.
 # Usage: deploy/image.sh [name:tag]   (default vedette:latest)
 # Set BUSYBOX to a static busybox binary, such as /bin/busybox, to include the usual shell tools.
+# CA_BUNDLE names the CA certificates for S3; the default is this host's.
 set -eu
 cd "$(dirname "$0")/.."
 tag=${1:-vedette:latest}
@@ -22,6 +23,16 @@ if [ -n "${BUSYBOX:-}" ]; then
 else
   ln -s /vedette "$context/root/bin/sh" # a minimal shell; see internal/tools/sh
   ln -s /vedette "$context/root/bin/bash"
+fi
+bundle=${CA_BUNDLE:-}
+for file in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; do
+  [ ! -f "$file" ] || bundle=${bundle:-$file}
+done
+if [ -n "$bundle" ]; then
+  mkdir -p "$context/root/etc/ssl/certs"
+  install -m 644 "$bundle" "$context/root/etc/ssl/certs/ca-certificates.crt"
+else
+  echo "No CA certificates found: set CA_BUNDLE, or backups to S3 will need AWS_CA_BUNDLE." >&2
 fi
 cp deploy/Dockerfile "$context/"
 docker build -q -t "$tag" "$context"

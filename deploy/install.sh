@@ -15,6 +15,6 @@ install -D -m 755 "$binary" "$to/bin/vedette"
 "$run" completion fish | put share/fish/vendor_completions.d/vedette.fish
 "$run" licences | put share/doc/vedette/copyright
 put share/doc/vedette/sentinel.conf.example < "$here/../sentinel.conf.example"
-for unit in vedette-server vedette-sentinel vedette-proxy; do
+for unit in vedette-server vedette-sentinel vedette-proxy vedette-backup; do
 	sed "s|/usr/local/bin/|$prefix/bin/|" "$here/systemd/$unit.service" | put "lib/systemd/system/$unit.service"
 done

@@ -205,7 +205,7 @@ func (d *deployment) bringUp() {
 	d.t.Logf("up after %v", time.Since(began))
 	began = time.Now()
 	services := strings.Fields(d.compose("config", "--services"))
-	if len(services) != 9 {
+	if len(services) != 10 {
 		d.t.Errorf("services: %q", services)
 	}
 	eventually(d.t, func() error {

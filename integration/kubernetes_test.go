@@ -2,6 +2,7 @@ package integration
 
 import (
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -40,5 +41,27 @@ func TestKubernetesCluster(t *testing.T) {
 	text := string(out)
 	if err != nil || !strings.Contains(text, "\n  replicas: 6\n") || strings.Count(text, ".vedette-cluster:6379\n") != 6 {
 		t.Errorf("%v: %s", err, text)
+	}
+}
+
+// deploy/kubernetes/backup renders a single writer, with the sentinel addresses and passwords of base.
+func TestKubernetesBackup(t *testing.T) {
+	t.Parallel()
+	render := func(dir string) string {
+		out, err := exec.Command(need(t, "kubectl"), "kustomize", "../deploy/kubernetes/"+dir).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v: %s", dir, err, out)
+		}
+		return string(out)
+	}
+	base, backup := render("base"), render("backup")
+	if !strings.Contains(backup, "\n  replicas: 1\n") || !strings.Contains(backup, "type: Recreate") || strings.Contains(base, "vedette-backup") {
+		t.Errorf("want one writer, which base does not include:\n%s", backup)
+	}
+	for _, name := range []string{"VEDETTE_SENTINELS", "VEDETTE_PASSWORD", "VEDETTE_DATA_PASSWORD"} {
+		variable := regexp.MustCompile(`- name: ` + name + `\n( {10}.*\n)+`)
+		if got := variable.FindString(backup); got == "" || got != variable.FindString(base) {
+			t.Errorf("%s differs from base: %q", name, got)
+		}
 	}
 }

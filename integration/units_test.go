@@ -13,7 +13,7 @@ func TestSystemdUnits(t *testing.T) {
 	t.Parallel()
 	analyze := need(t, "systemd-analyze")
 	units, err := filepath.Glob("../deploy/systemd/*.service")
-	if err != nil || len(units) != 3 {
+	if err != nil || len(units) != 4 {
 		t.Fatalf("%q, %v", units, err)
 	}
 	for _, unit := range units {

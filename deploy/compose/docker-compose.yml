@@ -1,4 +1,5 @@
-# Three data servers, three sentinels, a proxy, and two test clients that write continuously. See README.md.
+# Three data servers, three sentinels, a proxy, continuous backups, and two test clients that write
+# continuously. See README.md.
 #
 # Services use hostnames, so a container can rejoin after its IP address changes. Each uses a
 # distinct port, published on the host's loopback interface. The same addresses therefore work
@@ -71,6 +72,22 @@ services:
     command: proxy --master mymaster --bind 0.0.0.0 --port 6400 --http-port 9400
     stop_grace_period: 15s
 
+  # A daily snapshot and the replication stream, in a volume. For S3, set the location and AWS_*.
+  backup:
+    image: vedette:latest
+    networks: [vedette]
+    environment:
+      <<: *environment
+      VEDETTE_MASTER: mymaster
+      VEDETTE_BACKUP_LOCATION: /data/backups
+      VEDETTE_BACKUP_WORK_DIR: /data
+    command: backup run --every 24h --keep 7d
+    volumes: ["backup:/data"]
+    stop_grace_period: 20s
+    healthcheck: # it has no port; `vedette status` reports stale backups
+      test: ["CMD", "/vedette", "version"]
+      interval: 2s
+
   # A Sentinel-aware client, and a plain client behind the proxy.
   watch: &watch
     image: vedette:latest
@@ -95,3 +112,4 @@ volumes:
   sentinel1: {}
   sentinel2: {}
   sentinel3: {}
+  backup: {}

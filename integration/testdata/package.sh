@@ -51,6 +51,10 @@ cmp /tmp/older/usr/share/vedette/server.conf /etc/vedette/server.conf || fail "t
 dpkg --no-triggers --purge vedette
 
 put /tmp/old.deb
+backup=/usr/lib/systemd/system/vedette-backup.service
+grep '^ExecStart=/usr/bin/vedette backup run' $backup || fail "the backup unit is missing"
+grep -x DynamicUser=yes $backup || fail "the backup unit can access the servers' files"
+[ -z "$(find /etc/systemd -name 'vedette*')" ] || fail "the installation enabled a unit"
 start server 6379
 server=$pid
 echo 'sentinel monitor mymaster 127.0.0.1 6379 1' >>/etc/vedette/sentinel.conf
@@ -79,6 +83,8 @@ dpkg --no-triggers --remove vedette
 [ ! -e /usr/bin/vedette ] || fail "the binary still exists after removal"
 [ -s /etc/vedette/server.conf ] && [ -s /var/lib/vedette/dump.rdb ] || fail "the removal deleted configuration or data"
 
+mkdir /var/lib/vedette-backup
 dpkg --no-triggers --purge vedette
+rmdir /var/lib/vedette-backup || fail "the purge deleted the backups"
 [ "$before" = "$(ours || true)" ] || fail "left over after purge: $(ours)"
 [ "$redis" = "$(redis)" ] || fail "Redis's files were modified"
