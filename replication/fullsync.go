@@ -36,6 +36,7 @@ type Sync struct {
 	Transfer *Transfer
 
 	fieldTTLs bool // the dataset contains hashes with field TTLs
+	offered   bool // it runs even without replicas; see OfferSnapshot
 	eofMark   string
 	replicas  []*Replica
 }
@@ -147,7 +148,7 @@ func (n *Node) attachToRunningSync(r *Replica) {
 		if n.conf.Diskless && r.peer.EOF && n.conf.DisklessDelay > 0 && n.expected.shouldWait(n.conf.DisklessDelay, r.waitingSince) {
 			n.logf(Notice, "Delay next BGSAVE for diskless SYNC")
 		}
-	case !s.canServe(&r.peer) || !s.Transfer.joinable():
+	case !s.canServe(&r.peer) || !s.offered && !s.Transfer.joinable():
 		if s.Target == ToSockets {
 			n.logf(Notice, "Current BGSAVE has socket target. Waiting for next BGSAVE for SYNC")
 		} else {

@@ -11,7 +11,8 @@ type restore struct {
 	id      ReplID // replication ID that the last restore created, or ""
 }
 
-// BeginRestore prevents role changes (see [Node.Loads]) and full syncs until EndRestore.
+// BeginRestore prevents role changes (see [Node.Loads]) and new snapshots for full syncs until
+// EndRestore.
 func (n *Node) BeginRestore() { n.restore.running = true }
 
 // EndRestore ends the restore, whether it succeeded or not.
@@ -27,6 +28,24 @@ func (n *Node) CommitRestore(now time.Time) {
 	n.sync = nil
 	n.stream.forkWithWrite()
 	n.restore.id = n.stream.id
+}
+
+// OfferSnapshot lets replicas share a snapshot that the caller starts now and writes to a file, which saves
+// a second pass over a restored dataset. They can attach until the caller reports the result with
+// SyncFile or SyncFailed. It returns nil if the stream is inactive.
+func (n *Node) OfferSnapshot() *Sync {
+	if !n.stream.Active() {
+		return nil
+	}
+	n.stream.SetDB(-1)
+	n.sync = &Sync{Target: ToFile, ReplID: n.stream.id, Offset: n.stream.Offset(), StreamDB: -1, Transfer: newTransfer(n.opt.Wake, nil),
+		fieldTTLs: n.opt.FieldTTLs != nil && n.opt.FieldTTLs(), offered: true}
+	for _, r := range n.consumers {
+		if r.state == WaitStart {
+			n.attachToRunningSync(r)
+		}
+	}
+	return n.sync
 }
 
 // forkWithWrite starts a new replication ID whose first byte stands for a write that is not in the

@@ -28,7 +28,7 @@ import (
 // Writes are paused throughout, no other snapshot starts, and the role does not change. The replication
 // stream, the AOF and the replicas are untouched until the upload is loaded. The data files are then
 // replaced atomically with snapshots that have the new replication history. So a crash leaves the old
-// dataset or the new one, and neither replicas nor writers get the new one before it is on disk.
+// dataset or the new one, and no write runs on the new one before it is on disk.
 type restore struct {
 	srv    *Server
 	state  restoreState
@@ -106,17 +106,20 @@ func (s *Server) beginRestore(u *upload, slots *slot.Set, reply command.Answer) 
 	s.aof.Hasten(s.repl.Stream().Offset())
 	r.log.Warn().Int64("bytes", u.size).Str("file", r.rescuePath).Msg("Restore: writes are paused; saving the current dataset to a rescue file")
 	s.abortSnapshot()
-	r.snapshot(r.rescuePath, func(_ *snapshotJob, err error) { r.rescued(err) })
+	r.snapshot(r.rescuePath, false, func(_ *snapshotJob, err error) { r.rescued(err) })
 }
 
-// snapshot saves the dataset to path and calls done.
-func (r *restore) snapshot(path string, done func(*snapshotJob, error)) {
+// snapshot saves the dataset to path and calls done. If shared is set, replicas may get the file too.
+func (r *restore) snapshot(path string, shared bool, done func(*snapshotJob, error)) {
 	j, err := r.srv.beginSnapshot()
 	if err != nil {
 		done(nil, err)
 		return
 	}
 	j.path, j.restoreDone = path, done
+	if shared {
+		j.sync = r.srv.repl.OfferSnapshot()
+	}
 	j.seal()
 }
 
@@ -308,7 +311,7 @@ func (r *restore) saveRDB(path string, done func(error)) {
 	s := r.srv
 	s.stats.rdbSaves++
 	s.save.lastTry = s.loop.TurnWall / 1000
-	r.snapshot(path, func(j *snapshotJob, err error) {
+	r.snapshot(path, true, func(j *snapshotJob, err error) {
 		s.saved(j, err)
 		done(err)
 	})

@@ -330,7 +330,10 @@ func TestServerDuringRestore(t *testing.T) {
 		if got := <-written; got != "8" {
 			t.Errorf("INCR: %s", got)
 		}
-		r.WaitInSync(m)
+		ended := time.Now()
+		if r.WaitInSync(m); time.Since(ended) > 400*time.Millisecond {
+			t.Error("the replica did not share the restore's snapshot")
+		}
 		r.Want("GET new7", "8")
 	})
 }

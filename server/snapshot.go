@@ -408,6 +408,9 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 		return
 	}
 	if j.restoreDone != nil {
+		if j.sync != nil {
+			s.syncEnded(j.sync, file, err)
+		}
 		j.restoreDone(j, err)
 		return
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-var restoreSeeds = flag.Uint64("restore-seeds", 4, "number of seeds for TestMasterCrashDuringRestore")
+var restoreSeeds = flag.Uint64("restore-seeds", 8, "number of seeds for TestMasterCrashDuringRestore")
 
 // Both datasets have a counter that only grows, so it shows the dataset and its last write.
 const (
@@ -26,16 +26,22 @@ const (
 )
 
 // restoreMode is a configuration under which restores are tested.
-type restoreMode struct{ noLoss, aof bool }
+type restoreMode struct{ noLoss, aof, rdb bool }
 
 func restoreModes() []restoreMode {
-	return []restoreMode{{false, false}, {false, true}, {true, false}, {true, true}}
+	return []restoreMode{
+		{}, {aof: true, rdb: true}, {noLoss: true, rdb: true}, {noLoss: true, aof: true},
+		{rdb: true}, {aof: true}, {noLoss: true}, {noLoss: true, aof: true, rdb: true},
+	}
 }
 
 // prepareRestore writes the old dataset, and makes saving and loading take 1 ms per key.
 func (c *cluster) prepareRestore(mode restoreMode) {
 	if mode.aof {
 		c.enableAOFAlways()
+	}
+	if mode.rdb {
+		c.configureAll("save", "3600 1")
 	}
 	pairs := []any{"MSET", "counter", 0}
 	for i := range oldKeys {
@@ -91,7 +97,7 @@ func (c *cluster) wantWholeDataset(counter int) {
 // The sentinels record a restore once and report no loss. The restored data survives a failover and a
 // restart of all servers.
 func TestRestore(t *testing.T) {
-	for _, mode := range restoreModes() {
+	for _, mode := range restoreModes()[:4] {
 		t.Run(fmt.Sprintf("%+v", mode), func(t *testing.T) {
 			t.Parallel()
 			withIdleCluster(t, *firstSeed, func(c *cluster) {
@@ -145,7 +151,7 @@ func TestRestore(t *testing.T) {
 // by itself with the old dataset or the new one. It keeps every write that the replicas acknowledged.
 func TestMasterCrashDuringRestore(t *testing.T) {
 	eachSeed(t, *restoreSeeds, func(t *testing.T, seed uint64) {
-		r, mode := rand.New(rand.NewPCG(seed, 9)), restoreModes()[seed%4]
+		r, mode := rand.New(rand.NewPCG(seed, 9)), restoreModes()[seed%8]
 		withIdleCluster(t, seed, func(c *cluster) {
 			c.prepareRestore(mode)
 			master := c.nodes[0]
