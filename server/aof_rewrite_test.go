@@ -192,6 +192,27 @@ func TestShutdownWhileRewritePublishes(t *testing.T) {
 	}
 }
 
+// A rewrite that is postponed during the manifest swap has taken effect, so later writes must go to its
+// files.
+func TestSaveWhileRewritePublishes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &blockingSyncDisk{Disk: frail.New("/data"), wait: make(chan struct{})}
+		f := startCrashServer(t, disk, func(c *config.Config) { c.Hz = 1 })
+		c := f.dial()
+		disk.held.Store(true)
+		c.expectReplies(t, []string{"BGREWRITEAOF"}, rewriteStarted)
+		time.Sleep(100 * time.Millisecond)
+		time.AfterFunc(10*time.Millisecond, func() { close(disk.wait) })
+		_, _ = c.do("SAVE") // postpones the rewrite, and then fails because dir does not exist
+		c.expectReplies(t, []string{"SET a 1"}, "+OK")
+		time.Sleep(20 * time.Millisecond)
+		next := startCrashServer(t, disk.Kill(), func(*config.Config) {})
+		if got, err := next.dial().do("GET a"); got != "$1" {
+			t.Errorf("GET a: %q, %v", got, err)
+		}
+	})
+}
+
 // Writes replayed from the incremental AOF are not in the RDB file, so they count toward save points.
 func TestReplayedWritesCountAsDirty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -400,6 +400,18 @@ func TestShutdownDuringRestore(t *testing.T) {
 	}
 }
 
+func TestRestoreNeedsItsRescueFile(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		m := start(nil)
+		fill(m, "old", 5)
+		commit := upload(m, newDataset(t, start, 5))
+		noError(t, os.Remove(m.Dir))
+		wantContains(t, m.Do(commit), "unchanged: write the rescue file")
+		wantFilled(t, m, "old")
+		m.Want("SET a 1", "OK")
+	})
+}
+
 func TestRestoreThatCannotBeSaved(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, start startFunc) {
 		file := newDataset(t, start, 300)

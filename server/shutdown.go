@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"math"
+	"slices"
 	"syscall"
 	"time"
 
@@ -290,10 +291,23 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 		s.stepCluster()
 	}
 	s.recordGracefulStop()
-	s.wakeReplicas() // flush the rest of the replication stream
+	s.flushConsumers()
 	s.log.Warn().Msg("Redis is now ready to exit, bye bye...")
 	s.loop.Stopped = true
 	return true
+}
+
+// flushConsumers sends replicas and observers as much of the remaining stream as their sockets accept
+// without blocking.
+func (s *Server) flushConsumers() {
+	for _, r := range slices.Clone(s.repl.Consumers()) {
+		c := r.Owner.(*session)
+		for progress := r.State() == replication.Online; progress && c.replica != nil; {
+			pending := r.Pending()
+			progress = !c.flushStream() && r.Pending() < pending
+		}
+	}
+	s.wakeReplicas() // for commands that are still being propagated
 }
 
 // unsafeToStop reports whether SAFE forbids the shutdown, and logs why.
