@@ -6,50 +6,85 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
-// The backup and restore commands in docs/backup.md work as written.
+// The commands in docs/backup.md work as written.
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
-	need(t, "redis-cli")
-	root := t.TempDir()
-	data := filepath.Join(root, "data")
-	if err := os.Mkdir(data, 0o755); err != nil {
-		t.Fatal(err)
+	for _, program := range []string{"jq", "zstd", "age"} {
+		need(t, program)
 	}
-	s := startVedette(t, "--dir", data, "--appendonly", "yes")
-	localize := strings.NewReplacer("-p 6379", fmt.Sprint("-p ", s.Port), "/var/lib/vedette-backup", root+"/backup",
-		"/var/lib/vedette", data, "vedette check", vedette+" check")
-	settings := codeOf(t, "backup.md", "", "")
-	run := func(blocks []string) {
+	s := newSetWith(t, "enable-debug-command yes\n", vedette, vedette, vedette)
+	s.addSentinels(vedette, 3)
+	root := t.TempDir()
+	localize := strings.NewReplacer("127.0.0.1:26379", s.sentinels[0].Addr(), "/var/", root+"/")
+	shell := func(blocks ...string) *exec.Cmd {
+		cmd := exec.Command("bash", "-c", localize.Replace("set -eo pipefail\n"+codeOf(t, "backup.md", "", "")[0]+strings.Join(blocks, "")))
+		cmd.Dir, cmd.Env = root, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"))
+		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		return cmd
+	}
+	run := func(blocks ...string) string {
 		t.Helper()
-		script := localize.Replace("set -e\n" + settings[0] + blocks[0])
-		if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s\n%s", err, script, out)
+		out, err := output(t, shell(blocks...), waitTimeout)
+		if err != nil {
+			t.Fatalf("%v\n%s\n%s", err, blocks, out)
+		}
+		return out
+	}
+	master := dial(t, s.data[0])
+	fillAllTypes(master)
+	master.do("MSET", "cart:1", "a", "cart:2", "b")
+	want := master.do("DEBUG", "DIGEST").text
+	wantData := func(step string, servers ...*process) {
+		t.Helper()
+		for _, p := range servers {
+			if got := dial(t, p).do("DEBUG", "DIGEST").text; got != want {
+				t.Fatalf("after %q, %s has the digest %s, want %s", step, p.name, got, want)
+			}
 		}
 	}
-	p := dial(t, s)
-	fillAllTypes(p)
-	want := p.do("DEBUG", "DIGEST").text
-	run(codeOf(t, "backup.md", "AOF backup", ""))
-	run(codeOf(t, "backup.md", "RDB snapshot backup", ""))
-	p.do("FLUSHALL")
-	run(codeOf(t, "backup.md", "Restore", ""))
-	<-s.Done()
-	s.start()
-	s.waitReady()
-	if got := dial(t, s).do("DEBUG", "DIGEST").text; got != want {
-		t.Errorf("restored: %s, want %s", got, want)
-	}
-	rdb := filepath.Join(root, "rdb")
-	if err := os.Mkdir(rdb, 0o755); err != nil {
+	run(codeOf(t, "backup.md", "Taking a backup", "")...)
+	master.do("FLUSHALL")
+	run(codeOf(t, "backup.md", "Restore", "")...)
+	wantData("Restore", s.data...)
+	run(codeOf(t, "backup.md", "Restoring for a new server", "")...)
+	wantData("Restoring for a new server", startVedette(t, "--dir", root+"/lib/vedette-new", "--appendonly", "yes"))
+
+	continuous := shell("exec " + codeOf(t, "backup.md", "Continuous backup", "text")[0])
+	if err := continuous.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Rename(filepath.Join(root, "backup.rdb"), filepath.Join(rdb, "dump.rdb")); err != nil {
-		t.Fatal(err)
+	t.Cleanup(func() { _ = continuous.Process.Kill() })
+	awaitListed := func(text string) {
+		t.Helper()
+		eventually(t, func() error {
+			if out := run("vedette backup list $BACKUPS"); !strings.Contains(out, text) {
+				return fmt.Errorf("no %q in:\n%s", text, out)
+			}
+			return nil
+		})
 	}
-	if got := dial(t, startVedette(t, "--dir", rdb)).do("DEBUG", "DIGEST").text; got != want {
-		t.Errorf("the RDB file: %s, want %s", got, want)
+	awaitListed("Restorable to any time")
+	master.do("SET", "cart:3", "only in the stream")
+	want = master.do("DEBUG", "DIGEST").text
+	master.do("FLUSHALL")
+	awaitListed("to undo")
+	recovery := codeOf(t, "backup.md", "Point-in-time recovery", "")[0]
+	run(recovery)
+	wantData("Point-in-time recovery", s.data...)
+	master.do("DEL", "cart:1", "cart:3")
+	master.do("SET", "cart:2", "overwritten")
+	setBefore, _, _ := strings.Cut(recovery, "\n")
+	run(setBefore+"\n", codeOf(t, "backup.md", "Restoring some keys", "")[0])
+	wantData("Restoring some keys", s.data...)
+	if _ = continuous.Process.Signal(syscall.SIGTERM); continuous.Wait() != nil {
+		t.Errorf("backup run ended with %v", continuous.ProcessState)
 	}
+
+	run(codeOf(t, "backup.md", "Encryption", "")...)
+	run(codeOf(t, "backup.md", "Recovering without Vedette", "")...)
+	wantData("Recovering without Vedette", startVedette(t, "--dir", root))
 }

@@ -24,6 +24,7 @@ const (
 	cycleBytes  = 4 << 20
 	readBuffer  = 256 << 10
 
+	maxClockSkew   = 2 * time.Second
 	reconnectDelay = 50 * time.Millisecond
 	// stallTimeout is how long a connection may deliver nothing although the master has written more.
 	stallTimeout = 5 * time.Second
@@ -129,6 +130,9 @@ func (f *follower) follow(ctx context.Context, addr string) error {
 		event = f.log.Warn().Str("gap", c.gap)
 	}
 	event.Str("server", c.server.Addr).Str("replid", c.chain.ID()).Int64("offset", c.offset).Msg("Recording the replication stream")
+	if skew := c.server.ClockSkew.Abs(); skew > maxClockSkew {
+		f.log.Warn().Int64("ms", skew.Milliseconds()).Msg("The server's clock differs from this host's, by which writes are dated")
+	}
 	// The first cycle is short, so that the store soon knows where the recording starts.
 	for period := reconnectDelay; ; period = cyclePeriod {
 		err := c.read(time.Now().Add(period))
