@@ -23,9 +23,9 @@ func (ck *checker) checkBackups() {
 	}
 	found := ck.report(KindBackupStale, "", staleBackupCause(b.Name, &r, stale))
 	found.Master = b.Name
-	silent := ck.f.At.Sub(r.LastReported) > backupReplacedAfter && b.AsOf.IsZero()
+	silent := b.judgedAt(ck.f.At).Sub(r.LastReported) > backupReplacedAfter
 	if r.scheduled() && silent {
-		found.impact("vedette backup run has not reported since " + formatTime(r.LastReported) + ".")
+		found.impact("The process vedette backup run has stopped reporting (last report: " + formatTime(r.LastReported) + ").")
 	}
 	if r.Error != "" {
 		found.impact("The last attempt failed: " + strings.TrimRight(r.Error, ".") + ".")
@@ -49,11 +49,11 @@ func staleBackupCause(name string, r *BackupRecord, stale string) string {
 	case r.ID == "":
 		return fmt.Sprintf("No good backup of %s in %s has been reported.", name, r.Location)
 	case stale == BackupStreamStalled:
-		return fmt.Sprintf("The continuous backup of %s in %s has stalled: writes after %s cannot be restored from it.",
+		return fmt.Sprintf("The continuous backup of %s in %s has stalled (recovery point: %s). Later writes cannot be restored from it.",
 			name, r.Location, formatTime(r.RecoveryPoint))
 	}
-	return fmt.Sprintf("The last good backup of %s in %s, taken %s, is more than %s old.",
-		name, r.Location, formatTime(r.Taken), FormatDuration(r.maxAge()))
+	return fmt.Sprintf("The last good backup of %s in %s is more than %s old (taken: %s).",
+		name, r.Location, FormatDuration(r.maxAge()), formatTime(r.Taken))
 }
 
 // createBackupCommand returns the shell command that takes a backup. It has a placeholder for a location

@@ -54,9 +54,7 @@ func (b *Backups) Status(now time.Time) *BackupStatus {
 // Once `backup run` has reported, only the current runs count, and each must be up to date. Otherwise a
 // recent one-off backup to any location is enough.
 func (b *Backups) judge(now time.Time) (judged BackupRecord, stale string) {
-	if !b.AsOf.IsZero() {
-		now = b.AsOf
-	}
+	now = b.judgedAt(now)
 	runs := b.currentRuns()
 	if len(runs) == 0 {
 		judged = b.Records[b.latest(takenOf)]
@@ -73,6 +71,14 @@ func (b *Backups) judge(now time.Time) (judged BackupRecord, stale string) {
 		}
 	}
 	return judged, ""
+}
+
+// judgedAt returns the time at which the records are evaluated. See [Backups.AsOf].
+func (b *Backups) judgedAt(now time.Time) time.Time {
+	if b.AsOf.IsZero() {
+		return now
+	}
+	return b.AsOf
 }
 
 // currentRuns returns the records of the `backup run` that reported last, and of any that ran

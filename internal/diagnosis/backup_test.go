@@ -51,7 +51,7 @@ func TestStaleBackups(t *testing.T) {
 		{"old one-off elsewhere", "", "", []pastReport{{ago: 9 * day, taken: 9 * day, location: "/b"}, {taken: hour}}},
 		{"run among bad one-offs", "", "", []pastReport{{ago: 9 * day, taken: 9 * day, location: "/b"}, live, {location: "/c", err: "x"}}},
 		{"dead run", BackupStreamStalled, "-h 10.0.0.3 -p 26379 SENTINEL BACKUP m FORGET", []pastReport{dead}},
-		{"dead run and a one-off", BackupStreamStalled, "has not reported since", []pastReport{dead, {taken: second}}},
+		{"dead run and a one-off", BackupStreamStalled, "has stopped reporting", []pastReport{dead, {taken: second}}},
 		{"dead run and a one-off elsewhere", BackupStreamStalled, "in /a", []pastReport{dead, {taken: second, location: "/b"}}},
 		{"stalled run", BackupStreamStalled, "retries", []pastReport{{taken: hour, point: 61 * second, every: day, streaming: true}}},
 		{"run moved", "", "", []pastReport{dead, {location: "/b", every: day, streaming: true}}},
