@@ -18,22 +18,8 @@ func TestBackupPage(t *testing.T) {
 	}
 	s := newSetWith(t, "enable-debug-command yes\n", vedette, vedette, vedette)
 	s.addSentinels(vedette, 3)
-	root := t.TempDir()
-	localize := strings.NewReplacer("127.0.0.1:26379", s.sentinels[0].Addr(), "/var/", root+"/")
-	shell := func(blocks ...string) *exec.Cmd {
-		cmd := exec.Command("bash", "-c", localize.Replace("set -eo pipefail\n"+codeOf(t, "backup.md", "", "")[0]+strings.Join(blocks, "")))
-		cmd.Dir, cmd.Env = root, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"))
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		return cmd
-	}
-	run := func(blocks ...string) string {
-		t.Helper()
-		out, err := output(t, shell(blocks...), waitTimeout)
-		if err != nil {
-			t.Fatalf("%v\n%s\n%s", err, blocks, out)
-		}
-		return out
-	}
+	page := backupPage{t, t.TempDir(), s.sentinels[0].Addr()}
+	root, shell, run := page.root, page.shell, page.run
 	master := dial(t, s.data[0])
 	fillAllTypes(master)
 	master.do("MSET", "cart:1", "a", "cart:2", "b")
@@ -87,4 +73,27 @@ func TestBackupPage(t *testing.T) {
 	run(codeOf(t, "backup.md", "Encryption", "")...)
 	run(codeOf(t, "backup.md", "Recovering without Vedette", "")...)
 	wantData("Recovering without Vedette", startVedette(t, "--dir", root))
+}
+
+// backupPage runs blocks of docs/backup.md in the directory root.
+type backupPage struct {
+	t              *testing.T
+	root, sentinel string
+}
+
+func (p backupPage) shell(blocks ...string) *exec.Cmd {
+	script := "set -eo pipefail\n" + codeOf(p.t, "backup.md", "", "")[0] + strings.Join(blocks, "")
+	cmd := exec.Command("bash", "-c", strings.NewReplacer("127.0.0.1:26379", p.sentinel, "/var/", p.root+"/").Replace(script))
+	cmd.Dir, cmd.Env = p.root, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
+func (p backupPage) run(blocks ...string) string {
+	p.t.Helper()
+	out, err := output(p.t, p.shell(blocks...), waitTimeout)
+	if err != nil {
+		p.t.Fatalf("%v\n%s\n%s", err, blocks, out)
+	}
+	return out
 }

@@ -156,6 +156,43 @@ func TestAnotherDeploymentIsRefused(t *testing.T) {
 	must(other.Create(t.Context()))
 }
 
+// After the loss of all data, the empty servers must not become the latest backup.
+func TestWipedDeploymentIsNotBackedUp(t *testing.T) {
+	t.Parallel()
+	server := vedettetest.Start(t)
+	f := &fixture{t: t, Job: &Job{Source: open(t, nil, server.Addr()), Log: zerolog.Nop(),
+		Archive: &archive.Archive{Store: must(objects.Open(t.TempDir(), objects.Options{})), WorkDir: t.TempDir()}}}
+	f.do(server, "SET", "k", "precious")
+	must(f.Create(t.Context()))
+	server.RestartEmpty()
+	f.Source = open(t, nil, server.Addr())
+
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		_ = f.Run(ctx, Schedule{Every: time.Millisecond, Keep: catalog.Retention{Last: 1}, Stream: true})
+	})
+	defer running.Wait()
+	defer stop()
+	for len(f.index().Segments) == 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if _, err := f.Create(t.Context()); err == nil || !strings.Contains(err.Error(), "lost its data") {
+		t.Errorf("Create = %v", err)
+	}
+	data := must(restore.Fetch(t.Context(), f.Archive, restore.Point{}))
+	defer data.Close()
+	must(data.Replace(t.Context(), must(restore.Inspect(t.Context(), f.Source)), time.Minute))
+	if got := f.do(server, "GET", "k").Text(); got != "precious" {
+		t.Errorf("restored %q", got)
+	}
+	stop()
+	running.Wait()
+	must(f.Create(t.Context()))
+	f.do(server, "FLUSHALL")
+	must(f.Create(t.Context()))
+}
+
 // The stream continues through a failover that loses writes, a store outage and a restart of the backup
 // process, all without a second snapshot.
 func TestRunNeedsOneSnapshot(t *testing.T) {

@@ -1,8 +1,8 @@
 // Package backup takes backups of a replica set or a Redis Cluster: one with [Job.Create], or continuously
 // with [Job.Run]. Package restore reads them back.
 //
-// Reading order: create.go, run.go (schedule, retention, reporting), follower.go (one shard's stream),
-// resume.go (where a stream continues).
+// Reading order: create.go, run.go (schedule, retention, reporting), record.go (a follower per shard),
+// follower.go (one shard's stream), resume.go (where a stream continues).
 package backup
 
 import (
@@ -28,7 +28,8 @@ type Job struct {
 	Archive *archive.Archive
 	Log     zerolog.Logger
 	Version string // of Vedette, for the manifest
-	// NewSource permits adding to an archive whose backups seem to be of another deployment.
+	// NewSource permits adding to an archive whose backups seem to be of another deployment, or of data
+	// that this one has lost.
 	NewSource bool
 	// Wait limits how long a backup waits for slot migrations to pause.
 	Wait time.Duration
@@ -46,8 +47,9 @@ var errSlotsMoved = errors.New("slots are being migrated")
 
 // Create takes one backup, and reports the result to the sentinels.
 func (j *Job) Create(ctx context.Context) (b *catalog.Backup, err error) {
-	if err = j.checkArchive(ctx); err == nil {
-		b, err = j.create(ctx)
+	c, err := j.checkArchive(ctx)
+	if err == nil {
+		b, err = j.create(ctx, c)
 	}
 	if ctx.Err() == nil && !errors.As(err, new(foreignError)) {
 		if err := j.report(ctx, j.describe(b, err)); err != nil {
@@ -57,84 +59,35 @@ func (j *Job) Create(ctx context.Context) (b *catalog.Backup, err error) {
 	return b, err
 }
 
-// checkArchive returns an error if the archive is unreadable, or belongs to another deployment.
-func (j *Job) checkArchive(ctx context.Context) error {
+// checkArchive returns the archive's catalog, or an error if it belongs to another deployment.
+func (j *Job) checkArchive(ctx context.Context) (*catalog.Catalog, error) {
 	index, err := j.Archive.Load(ctx)
-	if err != nil || index.Newest() == nil {
-		return err
+	if err != nil {
+		return nil, err
 	}
-	if index.Newest().Encrypted && !j.Archive.Keys.Encrypts() {
+	newest := index.Newest()
+	if newest != nil && newest.Encrypted && !j.Archive.Keys.Encrypts() {
 		j.Log.Warn().Msg("The previous backup is encrypted, but this one will not be: --encrypt-to is not set")
 	}
-	if j.NewSource {
-		return nil
+	if newest == nil || j.NewSource {
+		return index.Catalog, nil
 	}
 	masters, err := j.Source.Masters(ctx)
-	if err == nil && !SameDeployment(index.Newest(), index.Tips(), j.Source.Name, masters) {
-		return foreignError{j.Archive.Store.String(), index.Newest()}
+	if err == nil && !SameDeployment(newest, index.Tips(), j.Source.Name, masters) {
+		err = foreignError{j.Archive.Store.String(), newest}
 	}
-	return err
+	return index.Catalog, err
 }
 
-// foreignError means that a location holds the backups of another deployment, which retention would mix
-// up with ours.
-type foreignError struct {
-	location string
-	newest   *catalog.Backup
-}
-
-func (e foreignError) Error() string {
-	return fmt.Sprintf("%s holds the backups of another deployment (%s). Use a location of its own for each, "+
-		"or pass --new-source if this one has replaced the other", e.location, DescribeSource(e.newest))
-}
-
-// DescribeSource names the deployment that b was taken from.
-func DescribeSource(b *catalog.Backup) string {
-	if b.Source == "" {
-		return b.Shards[0].Server
-	}
-	return b.Source + " at " + b.Shards[0].Server
-}
-
-// SameDeployment reports whether the masters share a replication history or an address with a backup, or
-// with later segments. Equal names prove nothing, because most masters are called mymaster.
-func SameDeployment(newest *catalog.Backup, tips []*catalog.Segment, name string, masters []*source.State) bool {
-	var known []lineage.Dataset
-	for i := range newest.Shards {
-		known = append(known, newest.Shards[i].Dataset())
-	}
-	for _, s := range tips {
-		if s.To.After(newest.Time) {
-			known = append(known, s.Dataset())
-		}
-	}
-	for _, m := range masters {
-		for _, d := range known {
-			if _, related := lineage.Shared(d, lineage.Dataset{Chain: m.Lineage()}); related {
-				return true
-			}
-		}
-	}
-	sameName := name == "" || newest.Source == "" || name == newest.Source
-	return sameName && slices.ContainsFunc(servers(masters), func(addr string) bool { return slices.Contains(newest.Servers, addr) })
-}
-
-func servers(masters []*source.State) (addrs []string) {
-	for _, m := range masters {
-		addrs = append(append(addrs, m.Addr), m.OnlineReplicas()...)
-	}
-	return addrs
-}
-
-// create takes a backup, and tries again if slots move meanwhile.
-func (j *Job) create(ctx context.Context) (*catalog.Backup, error) {
+// create adds a backup to the archive with the catalog c, and tries again if slots move meanwhile.
+func (j *Job) create(ctx context.Context, c *catalog.Catalog) (*catalog.Backup, error) {
 	if err := j.Archive.CheckWritable(ctx); err != nil {
 		return nil, err
 	}
 	deadline := time.Now().Add(j.Wait)
 	for logged := false; ; logged = true {
 		began := time.Now()
-		b, err := j.attempt(ctx)
+		b, err := j.attempt(ctx, c)
 		if !errors.Is(err, errSlotsMoved) {
 			return b, err
 		}
@@ -151,9 +104,12 @@ func (j *Job) create(ctx context.Context) (*catalog.Backup, error) {
 	}
 }
 
-func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
+func (j *Job) attempt(ctx context.Context, c *catalog.Catalog) (*catalog.Backup, error) {
 	masters, err := j.Source.Masters(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkNotWiped(c, masters); err != nil && !j.NewSource {
 		return nil, err
 	}
 	if !source.Settled(masters) {
@@ -163,9 +119,9 @@ func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
 		Shards: make([]catalog.Snapshot, len(masters))}
 	captures := make([]*archive.Capture, len(masters))
 	defer func() {
-		for _, c := range captures {
-			if c != nil {
-				c.Close()
+		for _, capture := range captures {
+			if capture != nil {
+				capture.Close()
 			}
 		}
 	}()

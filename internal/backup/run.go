@@ -41,7 +41,7 @@ const (
 
 // runner is the state of [Job.Run].
 type runner struct {
-	*Job
+	Job
 	Schedule
 
 	mu        sync.Mutex // guards the fields below; not held during I/O
@@ -76,7 +76,7 @@ func (a activity) String() string {
 // another process takes over the archive, or if it had to stop with a part of the stream not stored.
 func (j *Job) Run(ctx context.Context, s Schedule) error {
 	j.awaitMasters(ctx)
-	if err := j.checkArchive(ctx); err != nil {
+	if _, err := j.checkArchive(ctx); err != nil {
 		return err
 	}
 	lease, err := j.Archive.Acquire(ctx)
@@ -91,7 +91,7 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	if err != nil {
 		return err
 	}
-	r := &runner{Job: j, Schedule: s, backups: slices.Clone(index.Backups), segments: slices.Clone(index.Segments)}
+	r := &runner{Job: *j, Schedule: s, backups: slices.Clone(index.Backups), segments: slices.Clone(index.Segments)}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, stopStoring) })
@@ -236,10 +236,15 @@ func gapDelay(backups []*catalog.Backup, now time.Time) time.Duration {
 func (r *runner) backUp(ctx context.Context, reason string) error {
 	r.Log.Info().Str("reason", reason).Msg("Taking a backup")
 	began := time.Now()
-	b, err := r.create(ctx)
+	index, err := r.Archive.Load(ctx) // it also has what other processes have stored
 	if err != nil {
 		return err
 	}
+	b, err := r.create(ctx, index.Catalog)
+	if err != nil {
+		return err
+	}
+	r.NewSource = false // the operator's word covers the data at the start, not a later loss
 	if err := r.Archive.CheckBackup(ctx, b); err != nil {
 		return fmt.Errorf("read the backup back: %w", err)
 	}

@@ -78,7 +78,7 @@ func jobFlags() []cli.Flag {
 			Usage: "encrypt for this age public `KEY`, or for those in a file; may be repeated"},
 		workDirFlag(),
 		&cli.DurationFlag{Name: "wait", Value: 5 * time.Minute, Usage: "`TIME` to wait for a slot migration to end"},
-		&cli.BoolFlag{Name: "new-source", DisableDefaultText: true, Usage: "add to a location whose backups are of a deployment that this one has replaced"},
+		&cli.BoolFlag{Name: "new-source", DisableDefaultText: true, Usage: "back up even if the location holds another deployment's backups, or far more data"},
 	}, sourceFlags()...)
 }
 
@@ -132,6 +132,9 @@ not count for WAIT or min-replicas-to-write. Only one may run for each location.
 		schedule := backup.Schedule{Stream: !c.Bool("no-stream")}
 		if schedule.Every, err = parsePeriod("--every", c.String("every")); err != nil {
 			return err
+		}
+		if schedule.Every < time.Second {
+			return usagef("--every must be at least 1s")
 		}
 		if schedule.Keep, err = parseRetention(c, defaultKeep); err != nil {
 			return err

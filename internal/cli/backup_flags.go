@@ -2,10 +2,12 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -148,9 +150,12 @@ func openArchive(c *cli.Context, location string, creates bool) (a *archive.Arch
 	if a.Keys, err = archive.ParseKeys(repeatedValues(c, "encrypt-to"), repeatedValues(c, "identity")); err != nil {
 		return nil, err
 	}
-	if !creates && !strings.Contains(location, "://") {
-		if _, err := os.Stat(location); err != nil {
-			return nil, fmt.Errorf("there is no backup in %s: %w", location, err.(*os.PathError).Err)
+	if !strings.Contains(location, "://") {
+		if location, err = filepath.Abs(location); err != nil {
+			return nil, err
+		}
+		if _, err := os.Stat(location); err != nil && !creates {
+			return nil, fmt.Errorf("there is no backup in %s: %w", location, errors.Unwrap(err))
 		}
 	}
 	a.Store, err = objects.Open(location, objects.Options{Endpoint: c.String("s3-endpoint"), Region: c.String("s3-region"),

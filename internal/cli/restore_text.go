@@ -40,6 +40,10 @@ func pointText(location string, s restore.Summary, p restore.Point, now time.Tim
 		lines = append(lines, fmt.Sprintf("! The writes include %s at %s. To stop before a flush, see vedette backup list and use --at.",
 			f.Command, catalog.FormatTime(f.Time)))
 	}
+	if s.Previous != nil {
+		lines = append(lines, fmt.Sprintf("! The previous backup, %s, has %s. Check that this one is not from after the loss.",
+			s.Previous.ID, keyCount(s.Previous.Keys())))
+	}
 	if s.Abandoned {
 		lines = append(lines, "! The last writes are on an abandoned branch: a later failover or restart discarded them.")
 	}

@@ -162,10 +162,15 @@ func (c *Catalog) Gaps() (gaps []Gap) {
 	return gaps
 }
 
-// unusableAfter returns the last segment after t that continues no snapshot, or nil.
+// unusableAfter returns the last segment after t that continues no snapshot, or nil. It ignores a new
+// history without writes, which is what a deployment that awaits its restore records.
 func (c *Catalog) unusableAfter(t time.Time) *Segment {
-	for _, r := range slices.Backward(c.runs) {
-		if len(r.bases) == 0 && r.last().To.After(t) {
+	for i, r := range slices.Backward(c.runs) {
+		if len(r.bases) > 0 || !r.last().To.After(t) {
+			continue
+		}
+		resumed := slices.ContainsFunc(c.runs[:i], func(earlier *run) bool { return earlier.first().Lineage.ID() == r.first().Lineage.ID() })
+		if resumed || r.first().Gap == "" || r.written() > 0 {
 			return r.last()
 		}
 	}
@@ -208,10 +213,7 @@ func (c *Catalog) Abandoned() (branches []Branch) {
 
 // abandoned returns the writes of the i-th run that its most recent relative lacks.
 func (c *Catalog) abandoned(i int) (b Branch, ok bool) {
-	r, written := c.runs[i], int64(0)
-	for _, s := range r.segments {
-		written = max(written, s.Written)
-	}
+	r, written := c.runs[i], c.runs[i].written()
 	for _, newer := range slices.Backward(c.runs[i+1:]) {
 		if fork, related := lineage.Shared(r.upTo(written), newer.upTo(written)); related {
 			fork = max(fork, r.first().Start)

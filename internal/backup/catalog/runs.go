@@ -23,6 +23,14 @@ type base struct {
 func (r *run) first() *Segment { return r.segments[0] }
 func (r *run) last() *Segment  { return r.segments[len(r.segments)-1] }
 
+// written returns the end of r's last write, or 0 if it has none.
+func (r *run) written() (offset int64) {
+	for _, s := range r.segments {
+		offset = max(offset, s.Written)
+	}
+	return offset
+}
+
 // upTo returns r's replication history up to offset.
 func (r *run) upTo(offset int64) lineage.Dataset {
 	return lineage.Dataset{Chain: r.first().Lineage, Offset: offset}

@@ -44,6 +44,8 @@ type Summary struct {
 	Flushes []catalog.Flush `json:"flushes,omitempty"`
 	// Abandoned is set if the writes include some that a later failover or restart discarded.
 	Abandoned bool `json:"abandoned,omitempty"`
+	// Previous is the backup before that one, if it had more than twice as many keys.
+	Previous *catalog.Backup `json:"-"`
 	// Bypassed lists the damaged objects that the restore does without.
 	Bypassed []*archive.Damage `json:"bypassed,omitempty"`
 }
@@ -73,6 +75,9 @@ func Fetch(ctx context.Context, a *archive.Archive, p Point) (*Data, error) {
 		case err == nil:
 			d := newData(a, shards)
 			d.Backup, d.ID, d.Bypassed = plan.Shards[0].Backup, plan.Shards[0].Backup.ID, bypassed
+			if i := slices.Index(c.Backups, d.Backup); i > 0 && d.Backup.Keys() >= 0 && c.Backups[i-1].Keys() > 2*d.Backup.Keys() {
+				d.Previous = c.Backups[i-1]
+			}
 			return d, nil
 		case !errors.As(err, &damage), p.Backup != "":
 			return nil, err

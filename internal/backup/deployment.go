@@ -1,0 +1,79 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/source"
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// This file decides whether a backup belongs in an archive. One that does not would become what a
+// restore selects by default, and retention would eventually delete the right ones in its favor.
+
+// foreignError means that a location holds the backups of another deployment.
+type foreignError struct {
+	location string
+	newest   *catalog.Backup
+}
+
+func (e foreignError) Error() string {
+	return fmt.Sprintf("%s holds the backups of another deployment (%s). Use a location of its own for each, "+
+		"or pass --new-source if this one has replaced the other", e.location, DescribeSource(e.newest))
+}
+
+// DescribeSource names the deployment that b was taken from.
+func DescribeSource(b *catalog.Backup) string {
+	if b.Source == "" {
+		return b.Shards[0].Server
+	}
+	return b.Source + " at " + b.Shards[0].Server
+}
+
+// SameDeployment reports whether the masters share a replication history or an address with a backup, or
+// with later segments. Equal names prove nothing, because most masters are called mymaster.
+func SameDeployment(newest *catalog.Backup, tips []*catalog.Segment, name string, masters []*source.State) bool {
+	sameName := name == "" || newest.Source == "" || name == newest.Source
+	return slices.ContainsFunc(masters, func(m *source.State) bool { return continues(m, newest, tips) }) ||
+		sameName && slices.ContainsFunc(servers(masters), func(addr string) bool { return slices.Contains(newest.Servers, addr) })
+}
+
+// continues reports whether a master shares a replication history with a backup or with later segments.
+func continues(master *source.State, b *catalog.Backup, tips []*catalog.Segment) bool {
+	related := func(d lineage.Dataset) bool {
+		_, related := lineage.Shared(d, lineage.Dataset{Chain: master.Lineage()})
+		return related
+	}
+	return slices.ContainsFunc(b.Shards, func(s catalog.Snapshot) bool { return related(s.Dataset()) }) ||
+		slices.ContainsFunc(tips, func(s *catalog.Segment) bool { return s.To.After(b.Time) && related(s.Dataset()) })
+}
+
+func servers(masters []*source.State) (addrs []string) {
+	for _, m := range masters {
+		addrs = append(append(addrs, m.Addr), m.OnlineReplicas()...)
+	}
+	return addrs
+}
+
+// checkNotWiped returns an error if the masters seem to have lost the data in c: they have a new history
+// and few keys. A FLUSHALL is a write, and continues the history.
+func checkNotWiped(c *catalog.Catalog, masters []*source.State) error {
+	newest := c.Newest()
+	if newest == nil {
+		return nil
+	}
+	tips := slices.DeleteFunc(c.Tips(), func(s *catalog.Segment) bool { return c.LacksSnapshot(s.Lineage.ID()) })
+	var keys int64
+	for _, m := range masters {
+		if continues(m, newest, tips) {
+			return nil
+		}
+		keys += m.Keys
+	}
+	if 10*keys >= newest.Keys() {
+		return nil
+	}
+	return fmt.Errorf("the deployment seems to have lost its data: it has a new replication history and %d keys, and the last backup has %d. "+
+		"Run vedette restore, or take a backup with --new-source if that is intended", keys, newest.Keys())
+}
