@@ -73,11 +73,17 @@ func (s *Server) rescueEnded(j *snapshotJob, err error) {
 }
 
 // pruneRescueFiles removes the oldest rescue files until keep remain. It spares the one just written,
-// even if the clock was set back.
+// even if the clock was set back. It also removes what earlier rescues left unfinished when they crashed.
 func pruneRescueFiles(rdb, written string, keep int) {
 	entries, _ := os.ReadDir(filepath.Dir(rdb)) // sorted by name, and therefore by time
+	newest, _ := os.Stat(written)
 	var others []string
 	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), "temp-") && strings.Contains(e.Name(), "-"+filepath.Base(rdb)+rescueInfix) {
+			if temp, err := e.Info(); err == nil && newest != nil && temp.ModTime().Before(newest.ModTime()) {
+				_ = os.Remove(filepath.Join(filepath.Dir(rdb), e.Name()))
+			}
+		}
 		if strings.HasPrefix(e.Name(), filepath.Base(rdb)+rescueInfix) && e.Name() != filepath.Base(written) {
 			others = append(others, filepath.Join(filepath.Dir(rdb), e.Name()))
 		}
