@@ -112,6 +112,7 @@ func (d *Data) Replace(ctx context.Context, t *Target, wait time.Duration) (r Re
 	loaded, failures := make([]Loaded, len(uploads)), make([]error, len(uploads))
 	var wg sync.WaitGroup
 	for i, u := range uploads {
+		u.replicaWait = wait
 		wg.Go(func() { loaded[i], failures[i] = u.commit(ctx, t.Masters[i].Layout.Slots, d.archive.Progress) })
 	}
 	wg.Wait()

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/source"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -22,6 +24,8 @@ const (
 	maxUnanswered = 4
 	// replyTimeout is how long a server may be unresponsive during a restore.
 	replyTimeout = time.Minute
+	// obstacleWait covers a server's startup gate, and its noticing that an earlier restore was killed.
+	obstacleWait = 2 * time.Second
 	pollPeriod   = 50 * time.Millisecond
 )
 
@@ -36,6 +40,8 @@ type upload struct {
 	size       int64
 	crc        uint32
 	unanswered int
+	// replicaWait limits how long a master in no-loss mode may hold the reply to commit for its replicas.
+	replicaWait time.Duration
 }
 
 // writerFunc adapts a function to io.Writer.
@@ -49,7 +55,7 @@ func beginUpload(ctx context.Context, src *source.Source, addr string) (*upload,
 	if err != nil {
 		return nil, err
 	}
-	u := &upload{source: src, addr: addr, conn: conn}
+	u := &upload{source: src, addr: addr, conn: conn, replicaWait: replyTimeout}
 	u.Writer = bufio.NewWriterSize(writerFunc(func(p []byte) (n int, err error) {
 		for n < len(p) && err == nil {
 			chunk := p[n:min(len(p), n+chunkSize)]
@@ -58,7 +64,11 @@ func beginUpload(ctx context.Context, src *source.Source, addr string) (*upload,
 		}
 		return n, err
 	}), chunkSize)
-	if err := u.send(ctx, 0, "DATASET", "BEGIN"); err != nil {
+	err = u.send(ctx, 0, "DATASET", "BEGIN")
+	for began := time.Now(); isObstacle(err) && time.Since(began) < obstacleWait && source.Sleep(ctx, pollPeriod); {
+		err = u.send(ctx, 0, "DATASET", "BEGIN")
+	}
+	if err != nil {
 		u.close()
 		if admin.IsUnknownCommand(err) {
 			return nil, fmt.Errorf("%s cannot replace its dataset while it runs: it is Redis, Valkey or an older Vedette. "+
@@ -67,6 +77,12 @@ func beginUpload(ctx context.Context, src *source.Source, addr string) (*upload,
 		return nil, err
 	}
 	return u, nil
+}
+
+// isObstacle reports whether err is a refusal that may pass by itself.
+func isObstacle(err error) bool {
+	var refusal *resp.Error
+	return errors.As(err, &refusal) && (strings.HasPrefix(refusal.Error(), "ERR Cannot restore") || strings.HasPrefix(refusal.Error(), "ERR An upload"))
 }
 
 func (u *upload) close() { u.conn.Close() }
@@ -120,6 +136,8 @@ type Loaded struct {
 // errUnknownOutcome means that a master was asked to restore, and has not reported the result.
 var errUnknownOutcome = errors.New("it has the old or the restored data. Check with vedette status, or run the restore again")
 
+var errUnconfirmed = errors.New("it has finished, but too few replicas have confirmed that within --wait, so a failover could still undo the restore. See vedette status")
+
 // commit makes the master load the finished upload. slots are the master's own in a cluster.
 func (u *upload) commit(ctx context.Context, slots string, progress archive.Progress) (Loaded, error) {
 	args := []any{"DATASET", "COMMIT", u.size, int64(u.crc)}
@@ -136,6 +154,8 @@ func (u *upload) commit(ctx context.Context, slots string, progress archive.Prog
 	stop(nil)
 	<-watched
 	switch {
+	case errors.Is(err, errUnconfirmed):
+		return Loaded{}, fmt.Errorf("%s: %w", u.addr, errUnconfirmed)
 	case err != nil && v.Err() == nil:
 		return Loaded{}, fmt.Errorf("%w; %w", source.ServerError(u.addr, err), errUnknownOutcome)
 	case err != nil:
@@ -149,10 +169,10 @@ func (u *upload) commit(ctx context.Context, slots string, progress archive.Prog
 	return l, nil
 }
 
-// watch reports the master's progress until ctx is done, or the master has stopped responding.
+// watch reports the master's progress until ctx is done, or the reply is overdue.
 func (u *upload) watch(ctx context.Context, progress archive.Progress) error {
 	steps := map[string]string{"rescuing": "Saving the rescue file", "loading": "Loading", "saving": "Saving the restored data"}
-	for responded := time.Now(); time.Since(responded) < replyTimeout; {
+	for responded, worked := time.Now(), time.Now(); time.Since(responded) < replyTimeout; {
 		if !source.Sleep(ctx, 10*pollPeriod) {
 			return nil
 		}
@@ -161,9 +181,16 @@ func (u *upload) watch(ctx context.Context, progress archive.Progress) error {
 		if err != nil {
 			continue
 		}
-		if responded = time.Now(); steps[state.Fields["vedette_restore_state"]] != "" {
-			progress.Report(steps[state.Fields["vedette_restore_state"]],
-				info.Int(state.Fields["loading_loaded_bytes"], 0), info.Int(state.Fields["loading_total_bytes"], 0))
+		responded = time.Now()
+		switch step := steps[state.Fields["vedette_restore_state"]]; {
+		case step != "":
+			worked = responded
+			progress.Report(step, info.Int(state.Fields["loading_loaded_bytes"], 0), info.Int(state.Fields["loading_total_bytes"], 0))
+		case state.Fields["vedette_restore_state"] != "none" || !state.NoLoss.On:
+		case time.Since(worked) > u.replicaWait:
+			return errUnconfirmed
+		default:
+			progress.Report("Waiting for the in-sync replicas", 0, 0)
 		}
 	}
 	return context.DeadlineExceeded
