@@ -28,6 +28,7 @@ type session struct {
 	from     *sandbox.Host
 	ip, port string
 	conn     *client.Conn
+	dialed   time.Time // identifies conn
 }
 
 func (s *session) do(ctx context.Context, args ...any) (v resp.Value, err error) {
@@ -38,6 +39,7 @@ func (s *session) do(ctx context.Context, args ...any) (v resp.Value, err error)
 		if err != nil {
 			return v, err
 		}
+		s.dialed = time.Now()
 	}
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
@@ -113,11 +115,40 @@ func (w *world) write(ctx context.Context, c *writer) error {
 		}
 	}
 	sent := time.Now()
-	if _, err := c.do(ctx, "SET", key, key); err != nil {
+	if _, err := w.store(ctx, &c.session, c.server, key); err != nil {
 		return err
 	}
 	w.acknowledged(judge.Write{Key: key, Sent: sent, Server: c.server.name, RunID: c.runID})
 	return nil
+}
+
+// store writes key to the server that s connects to, and records the attempt.
+func (w *world) store(ctx context.Context, s *session, server *node, key int) (resp.Value, error) {
+	attempt := judge.Attempt{Sent: time.Now(), Server: server.name}
+	v, err := s.write(ctx, key)
+	if err == nil {
+		attempt.Acked, attempt.Connection = time.Now(), s.dialed.UnixNano()
+	}
+	w.locked(func() { w.clients.Attempts[key] = attempt })
+	return v, err
+}
+
+// write writes an even key with SET, and an odd one with a transaction that is not idempotent.
+func (s *session) write(ctx context.Context, key int) (v resp.Value, err error) {
+	if key%2 == 0 {
+		return s.do(ctx, "SET", key, judge.Value(key))
+	}
+	parts := judge.ValueParts(key)
+	for _, args := range [][]any{{"MULTI"}, {"APPEND", key, parts[0]}, {"APPEND", key, parts[1]}, {"EXEC"}} {
+		if v, err = s.do(ctx, args...); err != nil {
+			return v, err
+		}
+	}
+	if len(v.Array) != len(parts) || v.Array[0].Int == 0 || v.Array[1].Int == 0 {
+		s.close()
+		return v, fmt.Errorf("EXEC replied %s", render(v, nil))
+	}
+	return v, nil
 }
 
 func (w *world) acknowledged(write judge.Write) {

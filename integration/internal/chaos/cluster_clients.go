@@ -66,7 +66,7 @@ func (w *cluster) populate(ctx context.Context) error {
 		var commands [][]any
 		for key := range initialKeys {
 			if _, owned := slices.BinarySearch(slots, judge.Slot(key)); owned {
-				commands = append(commands, []any{"SET", key, key})
+				commands = append(commands, []any{"SET", key, judge.Value(key)})
 				writes = append(writes, judge.Write{Key: key, Sent: time.Now(), Server: n.name, Inherited: true})
 			}
 		}
@@ -75,6 +75,9 @@ func (w *cluster) populate(ctx context.Context) error {
 		}
 	}
 	w.round.Writes = writes
+	for _, write := range writes {
+		w.clients.Attempts[write.Key] = judge.Attempt{Sent: write.Sent, Acked: time.Now(), Server: write.Server}
+	}
 	return nil
 }
 
@@ -111,7 +114,7 @@ func (w *cluster) set(ctx context.Context, s *session, key int) (resp.Value, err
 		return resp.Value{}, err
 	}
 	sent := time.Now()
-	v, err := s.do(ctx, "SET", key, key)
+	v, err := w.store(ctx, s, server, key)
 	if err == nil {
 		w.acknowledged(judge.Write{Key: key, Sent: sent, Server: server.name})
 	}

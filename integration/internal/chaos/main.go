@@ -32,6 +32,7 @@ type options struct {
 	filter             schedule.Filter
 	seed, from         uint64
 	faults, parallel   int
+	restores           int
 	keep               bool
 }
 
@@ -67,6 +68,7 @@ func parseFlags() (o options, err error) {
 	flag.Uint64Var(&o.from, "from", 1, "the first seed")
 	flag.IntVar(&o.faults, "faults", 200, "faults to schedule in each mode")
 	flag.IntVar(&o.parallel, "parallel", 10, "number of worlds to run concurrently")
+	flag.IntVar(&o.restores, "restores", 100, "point-in-time restores to check in each mode; 0 runs no backup")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
 	flag.Parse()
 	for name := range strings.SplitSeq(strings.ReplaceAll(*mode, "both", "default,no-loss"), ",") {
@@ -84,6 +86,8 @@ func parseFlags() (o options, err error) {
 		return o, fmt.Errorf("unexpected argument %q", flag.Arg(0))
 	case o.faults < 1 || o.parallel < 1 || o.from < 1:
 		return o, errors.New("-faults, -parallel and -from must be positive")
+	case o.restores < 0:
+		return o, errors.New("-restores must not be negative")
 	case o.seed != 0:
 		o.from, o.faults = o.seed, 1
 	}
@@ -148,9 +152,10 @@ func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 	}
 	fmt.Printf("%s: seeds %d to %d, up to %d concurrently\n", mode, o.from, plans[len(plans)-1].Seed, o.parallel)
 	total := totals{began: time.Now(), planned: len(plans), violations: map[string]int{}}
+	total.backup.gaps = map[string]int{}
 	slots := make(chan struct{}, o.parallel)
 	var worlds sync.WaitGroup
-	for _, plan := range plans {
+	for i, plan := range plans {
 		if o.persistence != "" {
 			plan.Persistence = schedule.Persistence(o.persistence)
 		}
@@ -160,7 +165,7 @@ func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 		}
 		worlds.Go(func() {
 			defer func() { <-slots }()
-			if r := runWorld(ctx, o, plan); ctx.Err() == nil {
+			if r := runWorld(ctx, o, plan, (o.restores+i)/len(plans)); ctx.Err() == nil {
 				total.add(plan, r)
 			}
 		})

@@ -74,7 +74,9 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 		w.check(w.readMetrics(n))
 	}
 	w.result.operations = len(w.observed.Operations) + len(w.observed.Pushed) + len(w.observed.Popped)
-	w.result.violations = append(w.result.violations, w.observed.Check()...)
+	for _, v := range w.observed.Check() {
+		w.fail(v.Name, v.Detail)
+	}
 	w.checkRound(ctx)
 }
 

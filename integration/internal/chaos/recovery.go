@@ -46,6 +46,7 @@ func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
 		} else if streak++; streak == stableProbes {
 			w.locked(func() {
 				w.round.Final = &keys
+				w.clients.Checkpoints = append(w.clients.Checkpoints, judge.Checkpoint{FirstFault: w.round.FirstFault, At: time.Now(), Keys: keys})
 				w.result.slowest = max(w.result.slowest, previous.At.Sub(healed))
 			})
 			return

@@ -25,6 +25,8 @@ type counters struct {
 	healthy                      int           // HEALTHY results of vedette status that were verified
 	slowest                      time.Duration // longest time from healing to recovery
 
+	backup backupStats
+
 	// Mode Proxy only.
 	failovers int // changes of the server that acknowledges writes
 	// Client operations, and replies that a proxy recovered from a server after reconnecting.
@@ -76,6 +78,7 @@ func (t *totals) add(plan schedule.Plan, r result) {
 	t.operations += r.operations
 	t.recovered += r.recovered
 	t.longestWait = max(t.longestWait, r.longestWait)
+	t.backup.add(r.backup)
 	t.healthy += r.healthy
 	t.slowest = max(t.slowest, r.slowest)
 	if r.failed() {
@@ -99,6 +102,7 @@ func (t *totals) print(mode schedule.Mode) {
 	}
 	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %s; slowest recovery %.1fs\n",
 		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, specific, t.slowest.Seconds())
+	t.backup.print()
 	for _, name := range slices.Sorted(maps.Keys(t.violations)) {
 		fmt.Printf("  %d %s\n", t.violations[name], name)
 	}
@@ -117,6 +121,9 @@ func (w *world) writeReport(ctx context.Context) {
 	}
 	if w.options.persistence != "" {
 		header += " CHAOSFLAGS=-persistence=" + w.options.persistence
+	}
+	if w.options.restores == 0 {
+		header += " RESTORES=0"
 	}
 	header += "\n  files: " + w.dir + "\n"
 	w.result.report = header

@@ -77,6 +77,7 @@ type world struct {
 
 	mu       sync.Mutex // guards the following while a round's goroutines run
 	round    judge.Round
+	clients  judge.Timeline
 	timeline []string
 	result   result
 }
@@ -100,6 +101,11 @@ func (w *world) fail(name, detail string) {
 	w.locked(func() { w.result.violations = append(w.result.violations, judge.Violation{Name: name, Detail: detail}) })
 }
 
+func (w *world) failed() (failed bool) {
+	w.locked(func() { failed = w.result.failed() })
+	return failed
+}
+
 // check records a non-nil err as a harness error, and reports whether err is nil.
 func (w *world) check(err error) bool {
 	if err != nil {
@@ -108,9 +114,10 @@ func (w *world) check(err error) bool {
 	return err == nil
 }
 
-// runWorld runs a plan up to the first round that fails.
-func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
+// runWorld runs a plan up to the first round that fails. restores is its share of options.restores.
+func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) result {
 	w := &world{options: o, plan: plan}
+	w.clients = judge.Timeline{NoLoss: plan.NoLoss, Sharded: plan.Mode.Sharded(), Attempts: map[int]judge.Attempt{}}
 	w.topology, w.numServers, w.warmUp = &replicaSet{world: w}, schedule.Servers, setWarmUp
 	if plan.Mode.Sharded() {
 		w.topology, w.numServers, w.warmUp = &cluster{world: w}, schedule.ClusterServers, clusterWarmUp
@@ -136,10 +143,10 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 	w.topology.deploy(ctx)
 	w.awaitRecovery(ctx, time.Now())
 	w.checkRound(ctx)
-	for _, round := range plan.Rounds {
-		if ctx.Err() == nil && !w.result.failed() {
-			w.topology.runRound(ctx, round)
-		}
+	if o.restores > 0 && !w.failed() {
+		w.runWithBackup(ctx, restores, func() { w.runRounds(ctx) })
+	} else {
+		w.runRounds(ctx)
 	}
 	keep := ctx.Err() == nil && (o.keep || w.result.failed())
 	if keep {
@@ -154,6 +161,14 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 		w.check(os.RemoveAll(w.dir))
 	}
 	return w.result
+}
+
+func (w *world) runRounds(ctx context.Context) {
+	for _, round := range w.plan.Rounds {
+		if ctx.Err() == nil && !w.failed() {
+			w.topology.runRound(ctx, round)
+		}
+	}
 }
 
 func (w *world) runRound(ctx context.Context, round schedule.Round) {
@@ -224,5 +239,5 @@ func (w *world) checkRound(ctx context.Context) {
 	lost := len(w.round.Lost())
 	w.logf("checked: %d of %d acknowledged writes lost", lost, len(w.round.Writes))
 	w.result.lost += lost
-	w.result.violations = append(w.result.violations, violations...)
+	w.locked(func() { w.result.violations = append(w.result.violations, violations...) })
 }

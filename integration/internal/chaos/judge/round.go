@@ -23,7 +23,7 @@ type Round struct {
 	HistoryBefore, HistoryAfter []Record
 }
 
-// A Write is an acknowledged SET of a unique key.
+// A Write is an acknowledged write of a unique key.
 type Write struct {
 	Key           int
 	Sent          time.Time
