@@ -5,7 +5,7 @@
 //	go run ./integration/bench [flags] [SUITE ...]
 //
 // The suites are serving, cores, types, scripts, memory, typememory, stalls, snapshot, fullsync, aof,
-// failover, noloss, proxy, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
+// backup, failover, noloss, proxy, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
 // of the stored results, and -write inserts them between the markers of a Markdown page.
@@ -44,6 +44,8 @@ type options struct {
 	out     string // results directory
 	page    string // Markdown page whose tables are replaced
 	only    string // regular expression that selects cases by name
+
+	backupMB []int // dataset sizes of the backup suite
 }
 
 // suite is a group of benchmark cases that produces one table.
@@ -65,7 +67,7 @@ type benchCase struct {
 // suites returns all suites in run order.
 func suites() []suite {
 	return []suite{servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), snapshotSuite(), fullSyncSuite(), aofSuite(),
-		failoverSuite(), noLossSuite(), proxySuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
+		backupSuite(), failoverSuite(), noLossSuite(), proxySuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
 }
 
 func main() {
@@ -79,7 +81,7 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	o := &options{}
+	o := &options{backupMB: []int{500, 5000}}
 	fs := flag.NewFlagSet("bench", flag.ExitOnError)
 	fs.IntVar(&o.pairs, "pairs", 15, "number of interleaved pairs of runs per case")
 	fs.BoolVar(&o.quick, "quick", false, "use small sizes to test the harness; results are meaningless")
@@ -89,6 +91,7 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.out, "out", "bin/bench", "directory for the results")
 	fs.StringVar(&o.page, "write", "", "Markdown file in which to update the tables")
 	fs.StringVar(&o.only, "only", "", "run only the cases that match this regular expression")
+	fs.Func("backup-mb", "comma-separated dataset sizes of the backup suite, in MB (default 500,5000)", o.parseBackupSizes)
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
