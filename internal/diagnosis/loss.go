@@ -37,7 +37,16 @@ func KeepsMaster(outcome string) bool {
 // IsLoss reports whether f is about writes that were lost or may have been.
 func (f *Finding) IsLoss() bool { return f.Kind == kindWritesLost || f.Kind == kindLossUnknown }
 
-// Loss formats [Attempt.Lost] for display.
+// RecordLoss formats the data loss of any history record. A restore discards the later writes on
+// purpose, so its record counts none as lost, which does not mean that they still exist.
+func RecordLoss(outcome string, bytes int64) string {
+	if outcome == Restored && bytes == 0 {
+		return "any later writes discarded"
+	}
+	return Loss(bytes)
+}
+
+// Loss formats [Attempt.Lost] of a failover. For a record that may be none, use [RecordLoss].
 func Loss(bytes int64) string {
 	switch {
 	case bytes < 0:

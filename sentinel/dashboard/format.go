@@ -205,7 +205,7 @@ func outcomeText(f overview.Failover) string {
 		text += ", " + diagnosis.DescribeOutcome(f.Outcome)
 	}
 	if !f.Switched.IsZero() {
-		text += ", " + diagnosis.Loss(f.Lost)
+		text += ", " + diagnosis.RecordLoss(f.Outcome, f.Lost)
 	}
 	return text
 }

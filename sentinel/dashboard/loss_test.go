@@ -60,3 +60,15 @@ func TestStaleMasterAndDivergedReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreDoesNotClaimThatNothingWasLost(t *testing.T) {
+	s := newFakeSource()
+	f := &s.failover
+	f.Kind, f.Outcome, f.Old, f.Lost = "restored", "restored", f.New, 0
+	for _, path := range []string{"/", masterPath()} {
+		_, page := request(t, s, "GET", path, "", nil)
+		if !strings.Contains(page, "restored, any later writes discarded") || strings.Contains(page, "nothing lost") {
+			t.Errorf("%s misdescribes the restore", path)
+		}
+	}
+}

@@ -63,7 +63,7 @@ func summary(f *admin.Failover) string {
 		end += " " + diagnosis.RescueAdvice
 	}
 	if diagnosis.KeepsMaster(f.Outcome) {
-		return diagnosis.Rollback(f.Outcome, f.Old) + ", " + diagnosis.Loss(f.Lost) + end
+		return diagnosis.Rollback(f.Outcome, f.Old) + ", " + diagnosis.RecordLoss(f.Outcome, f.Lost) + end
 	}
 	var parts []string
 	outcome := admin.Printable(diagnosis.DescribeOutcome(f.Outcome))

@@ -46,3 +46,10 @@ func TestGuardedAndDivergedStates(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreDoesNotClaimThatNothingWasLost(t *testing.T) {
+	f := admin.Failover{Kind: "restored", Outcome: "restored", Old: "a:1", New: "a:1", Switched: degradedSnapshot().At}
+	if got, want := summary(&f), "An operator restored older data on a:1, any later writes discarded."; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
