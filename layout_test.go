@@ -201,6 +201,8 @@ func allowedImports() map[string][]string {
 		"internal/tools/shell":        {"internal/platform/atomicfile", "internal/client", "internal/text/conf", "internal/platform/errno", "internal/info", "internal/resp"},
 		"internal/tools/top":          {"internal/tools/admin", "internal/client", "internal/tools/console", "internal/resp", "internal/tools/screen"},
 
+		"internal/tools/drill/recovery": {"internal/backup", "internal/backup/", "internal/client", "internal/diagnosis", "internal/text/plural", "internal/tools/admin", "internal/tools/drill", "internal/tools/drill/runner"},
+
 		"integration/embedded/pair": {"server"}, // public API only
 		"server/persist/aof":        {"server/codec", "server/keyspace/stream", "internal/"},
 		"server/persist/aof/frail":  {"server/persist/aof"}, // tests only
