@@ -328,6 +328,7 @@ func TestDrillsPage(t *testing.T) {
 	m.sentinel = s.sentinels[0].Addr()
 	for _, blocks := range [][]string{
 		codeOf(t, "drills.md", "Running a drill", ""),
+		codeOf(t, "drills.md", "Restore drill", ""),
 		codeOf(t, "drills.md", "Reports", ""),
 		codeOf(t, "drills.md", "Scheduled drills", ""),
 	} {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/user"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ import (
 func drillCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:            "drill",
-		Usage:           "rehearse a failover on a running deployment and report the results",
+		Usage:           "rehearse a failover or a restore, and report the results",
 		UsageText:       "vedette drill list\nvedette drill run SCENARIO [option ...]\nvedette drill report FILE [option ...]\nvedette drill compare FILE FILE",
 		Description:     drillDescription,
 		HideHelpCommand: true,
@@ -45,7 +46,11 @@ whether the objectives were met. The report also appears on the sentinels' dashb
 
     vedette drill run switchover --dry-run
     vedette drill run switchover --output drill.html
-    vedette drill run kill-master --yes --max-outage 5s --output drill.json`
+    vedette drill run kill-master --yes --max-outage 5s --output drill.json
+
+The restore drill instead loads the latest backup into a scratch server, and changes nothing:
+
+    vedette drill run restore /var/backups/vedette --max-recovery-time 10m`
 
 const drillRunDescription = `Connects to the sentinels in --sentinel, by default 127.0.0.1:26379. Run vedette drill list
 to see the scenarios.
@@ -58,6 +63,10 @@ or sentinel), DRILL_MASTER (the master name) and DRILL_SCENARIO in the environme
     vedette drill run kill-master \
         --exec-fault 'ssh $DRILL_HOST sudo systemctl kill -s KILL redis-server' \
         --exec-heal 'ssh $DRILL_HOST sudo systemctl start redis-server'
+
+The restore scenario loads the latest data of a backup into a scratch server in this process,
+which needs memory for one shard. LOCATION defaults to $VEDETTE_BACKUP_LOCATION, and then to
+the location that the sentinels report. Given a location, it needs no sentinel or server.
 
 The exit status is 0 if all objectives were met, 1 if not, 2 if the drill did not start,
 3 if the deployment could not be fully restored, and 130 after Ctrl-C.`
@@ -73,28 +82,22 @@ func drillRunCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:        "run",
 		Usage:       "run a scenario",
-		UsageText:   "vedette drill run SCENARIO [option ...]",
+		UsageText:   "vedette drill run SCENARIO [option ...]\nvedette drill run restore [LOCATION] [option ...]",
 		Description: drillRunDescription,
 		OnUsageError: func(c *cli.Context, err error, sub bool) error {
 			return notStarted(badUsage(c, err, sub), std)
 		},
-		Flags: append([]cli.Flag{
+		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "run the checks and show the plan, without injecting faults"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
-			&cli.DurationFlag{Name: "max-outage", DefaultText: "derived from the sentinels' settings", Usage: "objective: maximum `TIME` without a successful write"},
-			&cli.IntFlag{Name: "max-lost", Usage: "objective: maximum `NUMBER` of lost acknowledged writes"},
 			&cli.StringSliceFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the report to `FILE`.html, .json or .txt; may be repeated"},
-			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print only the report, as JSON; requires --yes or --dry-run"},
-			&cli.StringFlag{Name: "exec-fault", Usage: "shell `COMMAND` that injects the fault"},
-			&cli.StringFlag{Name: "exec-heal", Usage: "shell `COMMAND` that undoes the fault or restarts the node"},
-			&cli.BoolFlag{Name: "restarts", DisableDefaultText: true, Usage: "rely on a service manager to restart stopped processes"},
-			&cli.DurationFlag{Name: "return", Value: 2 * time.Minute, Usage: "`TIME` to wait for a node to recover"},
-			&cli.StringFlag{Name: "proxy", DefaultText: "a reachable registered proxy", Usage: "also write through the proxy at `HOST:PORT`, or none"},
-			&cli.IntFlag{Name: "writers", Value: 3, Usage: "`NUMBER` of test clients"},
-			&cli.DurationFlag{Name: "every", Value: 10 * time.Millisecond, Usage: "`TIME` between each client's writes"},
+			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print only the report, as JSON; except for restore, requires --yes or --dry-run"},
 			&cli.BoolFlag{Name: "no-color", DisableDefaultText: true, Usage: "disable color (or set NO_COLOR)"},
-		}, deploymentFlags()...),
+		}, failoverDrillFlags(), restoreDrillFlags(), deploymentFlags()),
 		Action: func(c *cli.Context) error {
+			if c.Args().First() == drill.RestoreScenario {
+				return notStarted(runRestoreDrill(c, std), std)
+			}
 			o, err := drillOptions(c)
 			if err != nil {
 				return notStarted(err, std)
@@ -102,6 +105,47 @@ func drillRunCommand(std Streams) *cli.Command {
 			return notStarted(runDrill(c, o, std), std)
 		},
 	}
+}
+
+// failoverDrillFlags returns the flags of all scenarios but restore.
+func failoverDrillFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.DurationFlag{Name: "max-outage", DefaultText: "derived from the sentinels' settings", Usage: "objective: maximum `TIME` without a successful write"},
+		&cli.IntFlag{Name: "max-lost", Usage: "objective: maximum `NUMBER` of lost acknowledged writes"},
+		&cli.StringFlag{Name: "exec-fault", Usage: "shell `COMMAND` that injects the fault"},
+		&cli.StringFlag{Name: "exec-heal", Usage: "shell `COMMAND` that undoes the fault or restarts the node"},
+		&cli.BoolFlag{Name: "restarts", DisableDefaultText: true, Usage: "rely on a service manager to restart stopped processes"},
+		&cli.DurationFlag{Name: "return", Value: 2 * time.Minute, Usage: "`TIME` to wait for a node to recover"},
+		&cli.StringFlag{Name: "proxy", DefaultText: "a reachable registered proxy", Usage: "also write through the proxy at `HOST:PORT`, or none"},
+		&cli.IntFlag{Name: "writers", Value: 3, Usage: "`NUMBER` of test clients"},
+		&cli.DurationFlag{Name: "every", Value: 10 * time.Millisecond, Usage: "`TIME` between each client's writes"},
+	}
+}
+
+// refuseFlags returns an error if one of flags is given. Their environment variables may be meant for
+// other commands, and do not count.
+func refuseFlags(c *cli.Context, flags []cli.Flag) error {
+	for _, f := range flags {
+		documented, ok := f.(cli.DocGenerationFlag)
+		inherited := ok && slices.ContainsFunc(documented.GetEnvVars(), func(name string) bool {
+			_, set := os.LookupEnv(name)
+			return set
+		})
+		if name := f.Names()[0]; c.IsSet(name) && !inherited {
+			return usagef("--%s does not apply to the scenario %s (see vedette drill run --help)", name, c.Args().First())
+		}
+	}
+	return nil
+}
+
+// checkOutputs validates the values of --output.
+func checkOutputs(c *cli.Context) error {
+	for _, name := range c.StringSlice("output") {
+		if err := report.CheckExtension(name); err != nil {
+			return usagef("--output: %v", err)
+		}
+	}
+	return nil
 }
 
 // notStarted prints an error that prevented the drill from starting, and returns an exit status
@@ -131,10 +175,8 @@ func drillOptions(c *cli.Context) (o runner.Options, err error) {
 	if o.Writers < 1 || o.Writers > maxWriters || o.Every < time.Millisecond || o.MaxOutage < 0 || o.MaxLost < 0 || o.RestartTimeout <= 0 {
 		return o, usagef("--writers must be 1 to %d, --every at least 1ms, --return positive, and --max-outage and --max-lost non-negative (see vedette drill run --help)", maxWriters)
 	}
-	for _, name := range c.StringSlice("output") {
-		if err := report.CheckExtension(name); err != nil {
-			return o, usagef("--output: %v", err)
-		}
+	if err := cmp.Or(refuseFlags(c, restoreDrillFlags()), checkOutputs(c)); err != nil {
+		return o, err
 	}
 	if c.Bool("json") && !c.Bool("yes") && !c.Bool("dry-run") {
 		return o, usagef("--json requires --yes or --dry-run")
@@ -160,7 +202,7 @@ func scenarioNames() (names []string) {
 	for _, s := range drill.Scenarios() {
 		names = append(names, s.Name)
 	}
-	return append(names, drill.Full)
+	return append(names, drill.Full, drill.RestoreScenario)
 }
 
 // userAtHost identifies the operator as user@host, on a best-effort basis.
@@ -176,14 +218,18 @@ func userAtHost() string {
 	return name + "@" + host
 }
 
-func runDrill(c *cli.Context, o runner.Options, std Streams) error {
-	ctx, cancel := context.WithCancelCause(c.Context)
-	defer cancel(nil)
+func drillScreen(c *cli.Context, std Streams, cancel context.CancelCauseFunc) *screen.Screen {
 	out := std.Out
 	if c.Bool("json") { // keep stdout for the JSON report
 		out = std.Err
 	}
-	scr := screen.New(out, isTerminal(out), !c.Bool("no-color") && os.Getenv("NO_COLOR") == "", cancel)
+	return screen.New(out, isTerminal(out), !c.Bool("no-color") && os.Getenv("NO_COLOR") == "", cancel)
+}
+
+func runDrill(c *cli.Context, o runner.Options, std Streams) error {
+	ctx, cancel := context.WithCancelCause(c.Context)
+	defer cancel(nil)
+	scr := drillScreen(c, std, cancel)
 	s, err := runner.Prepare(ctx, o, scr)
 	if err != nil {
 		return withAuthHint(err)
@@ -219,9 +265,14 @@ func runDrill(c *cli.Context, o runner.Options, std Streams) error {
 	}
 	r := s.Run(ctx)
 	scr.Close()
+	return finishDrill(ctx, c, r, s.Publish, std, scr)
+}
+
+// finishDrill prints, publishes and saves a report, and returns the exit status.
+func finishDrill(ctx context.Context, c *cli.Context, r *drill.Report, publish func(context.Context) (string, error), std Streams, scr *screen.Screen) error {
 	scr.Print(report.Verdict(r, scr.Paint)...)
 	status := drillStatus(r, context.Cause(ctx))
-	page, err := s.Publish(ctx)
+	page, err := publish(ctx)
 	if err != nil {
 		printError(std, err) // not fatal: the drill ran, and --output still works
 	}
@@ -299,6 +350,7 @@ func drillListCommand(std Streams) *cli.Command {
 				fmt.Fprintln(std.Out)
 			}
 			fmt.Fprintf(std.Out, "%s\n%s\n", drill.Full, wrapped("Runs the scenarios above in order, except partition-master. Those that stop a process run only with --exec-heal or --restarts, and move-slots only in a Redis Cluster."))
+			fmt.Fprintf(std.Out, "\n%s\n%s\n", drill.RestoreScenario, wrapped("Loads the latest backup into a scratch server, checks it, and reports the recovery time and the recovery point. The deployment is not changed, and need not be running."))
 			return nil
 		},
 	}

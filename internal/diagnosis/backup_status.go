@@ -111,6 +111,24 @@ func (r *BackupRecord) staleness(now time.Time) string {
 	return ""
 }
 
+// MaxDataAge returns the age at which the newest data in location is stale, according to the current
+// `backup run` that writes there. It returns 0 if there is none.
+func (b *Backups) MaxDataAge(location string) time.Duration {
+	if b == nil {
+		return 0
+	}
+	for _, r := range b.currentRuns() {
+		switch {
+		case r.Location != location:
+		case r.Streaming:
+			return maxRecoveryPointAge
+		default:
+			return r.maxAge()
+		}
+	}
+	return 0
+}
+
 // Every returns the interval between scheduled backups, or 0 if no schedule is known.
 func (r *BackupReport) Every() time.Duration { return time.Duration(r.EveryMs) * time.Millisecond }
 

@@ -19,7 +19,7 @@ type Report struct {
 	Format   int       `json:"format"`
 	Passed   bool      `json:"passed"`
 	Problems []string  `json:"problems"` // why the drill did not pass
-	Scenario string    `json:"scenario"` // a name from [Scenarios], or "full"
+	Scenario string    `json:"scenario"` // a name from [Scenarios], "full" or "restore"
 	Master   string    `json:"master"`   // master name
 	Began    time.Time `json:"began"`
 	Took     Millis    `json:"took_ms"`
@@ -32,6 +32,8 @@ type Report struct {
 	// Interrupted is why the drill ended early, or "".
 	Interrupted string       `json:"interrupted,omitempty"`
 	Unrestored  []Unrestored `json:"unrestored"` // changes that could not be undone
+	// Restore is set for a restore drill, which has no Set, Rounds or Probe.
+	Restore *Restore `json:"restore,omitempty"`
 }
 
 // Objectives are the pass criteria of a round.
@@ -214,13 +216,16 @@ func (r *Report) Judge() {
 			r.Problems = append(r.Problems, p)
 		}
 	}
+	if r.Restore != nil {
+		r.Problems = append(r.Problems, r.Restore.evaluate()...)
+	}
 	if r.Interrupted != "" {
 		r.Problems = append(r.Problems, "The drill was interrupted: "+r.Interrupted+".")
 	}
 	for _, u := range r.Unrestored {
 		r.Problems = append(r.Problems, "Not restored: "+u.What+". "+u.Help)
 	}
-	r.Passed = len(r.Problems) == 0 && len(r.Rounds) > 0
+	r.Passed = len(r.Problems) == 0 && (len(r.Rounds) > 0 || r.Restore != nil && r.Restore.RecoveryTime != None)
 }
 
 func (r *Round) evaluate(interrupted bool) []string {

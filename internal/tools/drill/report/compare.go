@@ -16,6 +16,10 @@ func Compare(a, b *drill.Report, p screen.Painter) []string {
 		fmt.Sprintf("  %-24s %18s %18s", "master", short(a.Master), short(b.Master)),
 		fmt.Sprintf("  %-24s %18s %18s", "verdict", passed(a), passed(b))}
 	common := 0
+	if a.Restore != nil && b.Restore != nil {
+		common++
+		lines = append(append(lines, "", p.Bold("  Restore")), compareRestores(a.Restore, b.Restore, p)...)
+	}
 	for i := range a.Rounds {
 		for j := range b.Rounds {
 			if a.Rounds[i].Scenario == b.Rounds[j].Scenario {

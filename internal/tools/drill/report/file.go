@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -77,16 +78,40 @@ func Load(name string) (*drill.Report, error) {
 	return r, nil
 }
 
-// Read reads a report that [WriteJSON] wrote.
+// envelope hides a restore report from sentinels that predate restore drills. They reject it for its
+// missing format version, also in their directory after a downgrade. A bare report would appear there as
+// a failover drill that lost no writes.
+type envelope struct {
+	Wrapped *drill.Report `json:"restore_drill"`
+}
+
+// ForSentinel encodes r for SENTINEL DRILL-REPORT.
+func ForSentinel(r *drill.Report) ([]byte, error) {
+	if r.Restore != nil {
+		return json.Marshal(envelope{r})
+	}
+	return json.Marshal(r)
+}
+
+// IsEnvelopeRejected reports whether err is the reply of a sentinel that predates restore drills.
+func IsEnvelopeRejected(err error) bool {
+	return strings.Contains(err.Error(), "unsupported format version 0")
+}
+
+// Read reads a report that [WriteJSON] or [ForSentinel] wrote.
 func Read(text []byte) (*drill.Report, error) {
-	var r drill.Report
-	if err := json.Unmarshal(text, &r); err != nil {
+	var file struct {
+		drill.Report
+		envelope
+	}
+	if err := json.Unmarshal(text, &file); err != nil {
 		var at *json.SyntaxError
 		if errors.As(err, &at) {
 			return nil, fmt.Errorf("invalid JSON at byte %d: %w", at.Offset, err)
 		}
 		return nil, err
 	}
+	r := cmp.Or(file.Wrapped, &file.Report)
 	if r.Format != drill.Format {
 		return nil, fmt.Errorf("unsupported format version %d; expected %d", r.Format, drill.Format)
 	}
@@ -95,5 +120,5 @@ func Read(text []byte) (*drill.Report, error) {
 			return nil, err
 		}
 	}
-	return &r, nil
+	return r, nil
 }

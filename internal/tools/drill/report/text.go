@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -11,14 +12,8 @@ import (
 )
 
 // Plan formats a preflight result as lines of text.
-func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
-	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Warning: p.Yellow("  warn  "), drill.Halt: p.Red("  STOP  ")}
-	for _, c := range plan.Checks {
-		lines = append(lines, mark[c.Grade]+displayText(c.Text))
-		if c.Advice != "" {
-			lines = append(lines, "        "+p.Dim(displayText(c.Advice)))
-		}
-	}
+func Plan(plan drill.Plan, p screen.Painter) []string {
+	lines := Checks(plan.Checks, p)
 	if !plan.Ready() {
 		return append(lines, "", p.Red("  The drill cannot start."))
 	}
@@ -33,10 +28,32 @@ func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
 	return lines
 }
 
+// PlanOf formats the plan of a report. A restore drill runs even if a check says STOP, and then fails.
+func PlanOf(r *drill.Report, p screen.Painter) []string {
+	if r.Restore != nil && !r.Plan.Ready() {
+		return Checks(r.Plan.Checks, p)
+	}
+	return Plan(r.Plan, p)
+}
+
+// Checks formats graded checks as lines of text.
+func Checks(checks []drill.Check, p screen.Painter) (lines []string) {
+	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Warning: p.Yellow("  warn  "), drill.Halt: p.Red("  STOP  ")}
+	for _, c := range checks {
+		lines = append(lines, mark[c.Grade]+displayText(c.Text))
+		if c.Advice != "" {
+			lines = append(lines, "        "+p.Dim(displayText(c.Advice)))
+		}
+	}
+	return lines
+}
+
 // Verdict formats a drill's final summary: timings, problems and any manual recovery steps.
 func Verdict(r *drill.Report, p screen.Painter) []string {
 	lines := []string{""}
-	if len(r.Rounds) == 1 {
+	if r.Restore != nil {
+		lines = append(lines, restoreLines(r.Restore, p)...)
+	} else if len(r.Rounds) == 1 {
 		lines = append(lines, roundLines(&r.Rounds[0], p)...)
 	} else if len(r.Rounds) > 1 {
 		lines = append(lines, tableLines(r.Rounds, p)...)
@@ -52,6 +69,9 @@ func Verdict(r *drill.Report, p screen.Painter) []string {
 }
 
 func verdictOf(r *drill.Report) string {
+	if r.Restore != nil {
+		return restoreVerdict(r)
+	}
 	checked := 0
 	for _, round := range r.Rounds {
 		n, _ := round.TotalWrites()
@@ -109,6 +129,14 @@ func tableLines(rounds []drill.Round, p screen.Painter) []string {
 		p.Dim("  was checked afterward."), "")
 }
 
+// Title names the kind of drill and its subject.
+func Title(r *drill.Report) string {
+	if r.Restore != nil {
+		return "Restore drill: " + admin.Printable(cmp.Or(r.Master, r.Restore.Location))
+	}
+	return "Failover drill: " + admin.Printable(r.Master)
+}
+
 // Text formats the whole report as plain text.
 func Text(r *drill.Report) string {
 	by := ""
@@ -116,14 +144,16 @@ func Text(r *drill.Report) string {
 		by = ", by " + admin.Printable(r.By)
 	}
 	lines := []string{
-		"Failover drill: " + admin.Printable(r.Master),
+		Title(r),
 		fmt.Sprintf("%s%s, Vedette %s", r.Began.Format("2006-01-02 15:04:05 MST"), by, admin.Printable(r.Version)), "",
 		"Before the drill", ""}
 	for _, m := range r.Set {
 		lines = append(lines, admin.Printable(strings.TrimRight(fmt.Sprintf("  %-9s %-21s  %s", m.Role, m.Addr, m.Version), " ")))
 	}
-	lines = append(lines, "")
-	lines = append(lines, Plan(r.Plan, false)...)
+	if r.Restore == nil {
+		lines = append(lines, "")
+	}
+	lines = append(lines, PlanOf(r, false)...)
 	lines = append(lines, "")
 	for i := range r.Rounds {
 		round := &r.Rounds[i]

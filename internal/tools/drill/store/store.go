@@ -55,6 +55,13 @@ type Entry struct {
 	Problems []string     `json:"problems"`  // why the drill did not pass
 	Outage   drill.Millis `json:"outage_ms"` // longest write outage
 	Lost     int          `json:"lost"`      // acknowledged writes lost
+	// Restore is set for a restore drill, to which Outage and Lost do not apply.
+	Restore *drill.RestoreFigures `json:"restore,omitempty"`
+}
+
+// concerns reports whether e belongs to the named master. A cluster's restore drill covers all its shards.
+func (e *Entry) concerns(name string) bool {
+	return e.Master == name || e.Restore != nil && e.Restore.Cluster && strings.HasPrefix(name, e.Master+"/")
 }
 
 // Put validates and stores a report, replacing any with the same start time, and returns its ID.
@@ -123,7 +130,7 @@ func (s *Store) List(name string) ([]Entry, error) {
 			}
 		}
 		seen[info.Name()] = f
-		if f.entry != nil && (name == "" || f.entry.Master == name) {
+		if f.entry != nil && (name == "" || f.entry.concerns(name)) {
 			entries = append(entries, *f.entry)
 		}
 	}
@@ -141,6 +148,9 @@ func (s *Store) read(info fs.FileInfo) (*drill.Report, error) {
 
 func entryOf(id string, r *drill.Report) *Entry {
 	e := &Entry{ID: id, Master: r.Master, Scenario: r.Scenario, Began: r.Began, By: r.By, Passed: r.Passed, Problems: r.Problems, Outage: drill.None}
+	if r.Restore != nil {
+		e.Restore = &r.Restore.RestoreFigures
+	}
 	for _, round := range r.Rounds {
 		e.Outage = max(e.Outage, round.Figures.Outage)
 		_, lost := round.TotalWrites()

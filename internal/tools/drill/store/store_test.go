@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -99,5 +100,23 @@ func TestForeignFiles(t *testing.T) {
 	}
 	if entries, _ := s.List("newer"); len(entries) != 1 {
 		t.Errorf("a file that has changed is not read again: %+v", entries)
+	}
+}
+
+func TestRestoreReport(t *testing.T) {
+	r := &drill.Report{Format: drill.Format, Master: "orders", Restore: &drill.Restore{RestoreFigures: drill.RestoreFigures{Cluster: true}}}
+	text, err := report.ForSentinel(r)
+	var old struct{ Format int }
+	if err != nil || json.Unmarshal(text, &old) != nil || old.Format != 0 {
+		t.Fatalf("an older sentinel would show this as a failover drill: %s, %v", text, err)
+	}
+	s := Store{Dir: t.TempDir()}
+	if _, err := s.Put(text); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]int{"orders/2": 1, "orders2": 0} {
+		if entries, _ := s.List(name); len(entries) != want {
+			t.Errorf("%s has %d reports, want %d", name, len(entries), want)
+		}
 	}
 }
