@@ -39,7 +39,7 @@ func TestRestoreDrill(t *testing.T) {
 	expect(drill+"b --max-lost 1", 2, "--max-lost does not apply")
 	expect("vedette drill run switchover --max-age 1h", 2, "--max-age does not apply")
 	expect("vedette backup create b && "+drill+"b", 0, "The restored data is empty", "see the warnings")
-	expect(master+"MSET a 1 b 2 && "+master+"-n 3 SET c 3 && "+drill+"b", 0, "far more keys: 3")
+	expect(master+"SET a 1 && "+master+"-n 3 MSET b 2 c 3 && "+drill+"b", 0, "far more keys: 3")
 	expect("vedette backup create b && "+drill+"-o r.json", 0, "the sentinels report", "Loaded 3 keys", "DUMP: 3 keys", "can be restored.")
 	expect("vedette drill report r.json && vedette drill compare r.json r.json", 0, "Restore drill: ", "age of the data  ")
 	expect(drill+"b --max-age 1us --max-recovery-time 1us"+noSentinel, 1, "No deployment was found", "The recovery took", "old; the objective")
