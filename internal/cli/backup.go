@@ -41,15 +41,14 @@ to bring the data back.
 
 // archiveCommand adds the location argument and the store's flags to c. It passes the archive to act,
 // which must clear the progress line before it prints.
-func archiveCommand(c cli.Command, std Streams, act func(*cli.Context, *archive.Archive, *progressLine) error) *cli.Command {
-	creates := c.Name == "create" || c.Name == "run"
+func archiveCommand(c cli.Command, std Streams, open archiveOpener, act func(*cli.Context, *archive.Archive, *progressLine) error) *cli.Command {
 	c.OnUsageError, c.Flags = badUsage, append(c.Flags, storeFlags()...)
 	c.Action = func(c *cli.Context) error {
 		location, err := backupLocation(c)
 		if err != nil {
 			return err
 		}
-		a, err := openArchive(c, location, creates)
+		a, err := open(c, location)
 		if err != nil {
 			return err
 		}
@@ -97,7 +96,7 @@ replica, or else from the master. A backup exists only once it is complete.
     vedette backup create /var/backups/vedette --sentinel 10.0.0.1:26379
     vedette backup create s3://backups/orders --cluster 10.0.0.1:7001 --encrypt-to backup.pub`,
 		Flags: append([]cli.Flag{jsonFlag()}, jobFlags()...),
-	}, std, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
+	}, std, openArchive, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
 		return withSource(c, func(src *source.Source) error {
 			job, began := newJob(c, src, a), time.Now()
 			job.Log = plainLog(progress)
@@ -128,7 +127,7 @@ not count for WAIT or min-replicas-to-write. Only one may run for each location.
 			&cli.BoolFlag{Name: "no-stream", DisableDefaultText: true, Usage: "take only the scheduled backups"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "log as JSON even on a terminal"},
 		}, retentionFlags(defaultKeep), jobFlags()),
-	}, std, func(c *cli.Context, a *archive.Archive, _ *progressLine) (err error) {
+	}, std, openArchive, func(c *cli.Context, a *archive.Archive, _ *progressLine) (err error) {
 		schedule := backup.Schedule{Stream: !c.Bool("no-stream")}
 		if schedule.Every, err = parsePeriod("--every", c.String("every")); err != nil {
 			return err
@@ -174,7 +173,7 @@ func backupListCommand(std Streams) *cli.Command {
 		Description: `Reads only the descriptions and sizes of the objects, and needs no key or running server.
 All times are in UTC, and can be passed to vedette restore --at.`,
 		Flags: []cli.Flag{jsonFlag()},
-	}, std, func(c *cli.Context, a *archive.Archive, _ *progressLine) error {
+	}, std, openExistingArchive, func(c *cli.Context, a *archive.Archive, _ *progressLine) error {
 		index, err := a.Load(c.Context)
 		if err != nil {
 			return err
@@ -197,7 +196,7 @@ the stream. Without --identity, encrypted objects are checked by their checksums
 
 The exit status is 0 if everything is intact, and 1 otherwise.`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: "backup", Usage: "check only the backup with this `ID`, or the latest"}, identityFlag(), jsonFlag()},
-	}, std, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
+	}, std, openExistingArchive, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
 		v, err := a.Verify(c.Context, c.String("backup"))
 		if progress.clear(); err != nil {
 			return err
@@ -224,7 +223,7 @@ the oldest and the newest remaining backup are read back and verified.
 
     vedette backup prune /var/backups/vedette --keep 30d --keep-last 3 --dry-run`,
 		Flags: append(retentionFlags(""), &cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "show what would be deleted"}, jsonFlag()),
-	}, std, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
+	}, std, openExistingArchive, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
 		keep, err := parseRetention(c, "")
 		if err != nil {
 			return err

@@ -143,10 +143,12 @@ func backupLocation(c *cli.Context) (string, error) {
 	return location, nil
 }
 
-// openArchive reads the flags that concern an archive. Unless the command creates one, a directory must
-// exist.
-func openArchive(c *cli.Context, location string, creates bool) (a *archive.Archive, err error) {
-	a = &archive.Archive{WorkDir: cmp.Or(c.String("work-dir"), defaultWorkDir())}
+// archiveOpener reads the flags that concern the archive at a location.
+type archiveOpener func(c *cli.Context, location string) (*archive.Archive, error)
+
+// openArchive is the archiveOpener for a location that need not exist yet.
+func openArchive(c *cli.Context, location string) (a *archive.Archive, err error) {
+	a = &archive.Archive{WorkDir: workDir(c)}
 	if a.Keys, err = archive.ParseKeys(repeatedValues(c, "encrypt-to"), repeatedValues(c, "identity")); err != nil {
 		return nil, err
 	}
@@ -154,17 +156,25 @@ func openArchive(c *cli.Context, location string, creates bool) (a *archive.Arch
 		if location, err = filepath.Abs(location); err != nil {
 			return nil, err
 		}
-		if _, err := os.Stat(location); err != nil && !creates {
-			return nil, fmt.Errorf("there is no backup in %s: %w", location, errors.Unwrap(err))
-		}
 	}
 	a.Store, err = objects.Open(location, objects.Options{Endpoint: c.String("s3-endpoint"), Region: c.String("s3-region"),
 		InstanceMetadata: c.Bool("s3-instance-metadata")})
 	return a, err
 }
 
-// defaultWorkDir prefers /var/tmp, because /tmp is often in memory.
-func defaultWorkDir() string {
+// openExistingArchive is like openArchive, but a directory must exist.
+func openExistingArchive(c *cli.Context, location string) (*archive.Archive, error) {
+	if _, err := os.Stat(location); err != nil && !strings.Contains(location, "://") {
+		return nil, fmt.Errorf("there is no backup in %s: %w", location, errors.Unwrap(err))
+	}
+	return openArchive(c, location)
+}
+
+// workDir reads workDirFlag. The default prefers /var/tmp, because /tmp is often in memory.
+func workDir(c *cli.Context) string {
+	if dir := c.String("work-dir"); dir != "" {
+		return dir
+	}
 	if os.Getenv("TMPDIR") == "" && unix.Access("/var/tmp", unix.W_OK) == nil {
 		return "/var/tmp"
 	}
@@ -187,8 +197,14 @@ func withSource(c *cli.Context, use func(*source.Source) error) error {
 	d := admin.Open(access)
 	defer d.Close()
 	src, err := source.Open(c.Context, d, server)
+	if err != nil && server == "" {
+		return withAuthHint(err)
+	}
 	if err == nil {
 		err = use(src)
+	}
+	if refused := (*resp.Error)(nil); server == "" && errors.As(err, &refused) && (refused.Prefix() == "NOAUTH" || refused.Prefix() == "WRONGPASS") {
+		return fmt.Errorf("%w (pass the data servers' credentials with --data-user and --data-password-file)", err)
 	}
 	return withAuthHint(err)
 }

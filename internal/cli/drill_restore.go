@@ -65,7 +65,7 @@ func openDrillArchive(c *cli.Context, o *recovery.Options, live *recovery.Deploy
 			return fmt.Errorf("specify a backup location: %w", withAuthHint(err))
 		}
 	}
-	if o.Archive, err = openArchive(c, location, true); err != nil {
+	if o.Archive, err = openArchive(c, location); err != nil {
 		return err
 	}
 	probe, err := o.Archive.TempFile()

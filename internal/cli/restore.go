@@ -46,7 +46,7 @@ passed stay expired.
 			&cli.DurationFlag{Name: "wait", Value: 30 * time.Minute, Usage: "`TIME` to wait for the replicas to sync"},
 			identityFlag(), workDirFlag(), jsonFlag(),
 		}, sourceFlags()),
-	}, std, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
+	}, std, openRestoreSource, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
 		r := &restoration{c: c, std: std, archive: a, progress: progress}
 		if err := r.parse(); err != nil {
 			return err
@@ -56,6 +56,14 @@ passed stay expired.
 		}
 		return withSource(c, r.toDeployment)
 	})
+}
+
+// openRestoreSource is like openExistingArchive, but returns an archive without a store for a file.
+func openRestoreSource(c *cli.Context, location string) (*archive.Archive, error) {
+	if stat, err := os.Stat(location); err == nil && stat.Mode().IsRegular() {
+		return &archive.Archive{WorkDir: workDir(c)}, nil
+	}
+	return openExistingArchive(c, location)
 }
 
 // restoration is one run of `vedette restore`.
@@ -112,23 +120,23 @@ func (r *restoration) parse() (err error) {
 		}
 		r.filter.Databases = append(r.filter.Databases, db)
 	}
+	r.result.DryRun = c.Bool("dry-run")
+	if r.result.Source, _ = backupLocation(c); !r.isFile() {
+		r.result.Source = r.archive.Store.String()
+	}
 	asks := !c.Bool("yes") && !c.Bool("dry-run") && !c.IsSet("to-dir")
 	switch {
 	case c.IsSet("at") && c.IsSet("backup"):
 		return usagef("--at and --backup exclude each other")
 	case r.isFile() && r.point != restore.Point{}:
-		return usagef("--at and --backup need a backup location, but %s is a file", r.archive.Store)
+		return usagef("--at and --backup need a backup location, but %s is a file", r.result.Source)
 	case asks && c.Bool("json"):
 		return usagef("--json requires --yes or --dry-run")
 	}
-	r.result = restoreResult{Source: r.archive.Store.String(), DryRun: c.Bool("dry-run")}
 	return nil
 }
 
-func (r *restoration) isFile() bool {
-	stat, err := os.Stat(r.archive.Store.String())
-	return err == nil && stat.Mode().IsRegular()
-}
+func (r *restoration) isFile() bool { return r.archive.Store == nil }
 
 // print writes text for the operator, unless the output is JSON.
 func (r *restoration) print(lines ...string) {

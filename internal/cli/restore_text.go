@@ -33,7 +33,7 @@ func pointText(location string, s restore.Summary, p restore.Point, now time.Tim
 		lines = append(lines, "  and "+plural.Count(int(s.Writes), "later write"))
 	}
 	if age := p.At.Sub(s.Time); !p.At.IsZero() && age > noticeableAge {
-		lines = append(lines, fmt.Sprintf("! That is %s before the requested time: nothing later was recorded by then.", diagnosis.FormatDuration(age)))
+		lines = append(lines, fmt.Sprintf("! That is %s before the requested time: later writes had not all been recorded by then.", diagnosis.FormatDuration(age)))
 	}
 	if n := len(s.Flushes); n > 0 {
 		f := s.Flushes[n-1]
