@@ -100,6 +100,7 @@ func (d *Deployment) queryNode(ctx context.Context, addr string, commands ...[]a
 // Any tries the seed sentinels in order and returns the first reply, which may be an error reply.
 func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 	var reasons []string
+	var refused error
 	for _, addr := range d.access.Sentinels {
 		v, err := d.Sentinel(ctx, addr, args...)
 		if err != nil && diagnosis.IsDataServerReply(err.Error()) {
@@ -108,7 +109,13 @@ func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 		if err == nil || v.Err() != nil {
 			return v, err
 		}
+		if errors.As(err, new(*resp.Error)) { // the reply to AUTH
+			refused = fmt.Errorf("the sentinel %s: %w", addr, err)
+		}
 		reasons = append(reasons, addr+": "+client.Reason(err))
+	}
+	if refused != nil {
+		return resp.Value{}, refused
 	}
 	if len(reasons) == 0 {
 		return resp.Value{}, errors.New("no sentinel address specified")
