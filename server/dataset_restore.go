@@ -203,11 +203,13 @@ func (r *restore) load(from loader.Source, may codePermissions, check func() err
 	})
 }
 
-// checkMemory returns an error if the server uses more than the given multiple of maxmemory.
+// checkMemory returns an error if the dataset needs more than the given multiple of maxmemory. The backlog
+// and the buffers of waiting clients do not count, because the restore ends their use.
 func (r *restore) checkMemory(multiple float64) error {
 	s := r.srv
-	if limit := s.cfg.MaxMemory; limit > 0 && float64(s.memoryOver()) > (multiple-1)*float64(limit) {
-		return fmt.Errorf("the dataset needs at least %d bytes, and maxmemory is %d", s.usedMemory()-s.notCounted(), limit)
+	needed := s.usedMemory() - s.buffers.total() - s.repl.Stream().Memory()
+	if limit := s.cfg.MaxMemory; limit > 0 && float64(needed) > multiple*float64(limit) {
+		return fmt.Errorf("the dataset needs at least %d bytes, and maxmemory is %d", needed, limit)
 	}
 	return nil
 }
