@@ -33,7 +33,11 @@ const (
 	replicaWait = 10 * time.Second
 )
 
-var errMasterChanged = errors.New("the master has changed")
+var (
+	errMasterChanged = errors.New("the master has changed")
+	// A node without slots may be reset or join another cluster at any time, so it is not recorded.
+	errNoSlots = errors.New("the shard has no slots")
+)
 
 // follower records the replication stream of one shard into a spool. Except for the fields below mu, it
 // belongs to the goroutine that calls run.
@@ -54,6 +58,7 @@ type follower struct {
 
 	mu        sync.Mutex // guards the fields below
 	shard     source.Shard
+	unlisted  bool                    // the cluster's slot map lacks the shard
 	interrupt context.CancelCauseFunc // ends the current connection; may be nil
 	recording string                  // the replication ID being recorded, or ""
 	failure   error                   // why it is not recording
@@ -66,7 +71,22 @@ func (f *follower) setShard(s source.Shard) {
 	if s.Master != f.shard.Master && f.interrupt != nil {
 		f.interrupt(errMasterChanged)
 	}
-	f.shard = s
+	f.shard, f.unlisted = s, false
+}
+
+// unlist keeps f from reconnecting until the next call of setShard.
+func (f *follower) unlist() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unlisted = true
+}
+
+// hasSlots reports whether master owns slots, by its own account and by the cluster's. It is true outside
+// Redis Cluster.
+func (f *follower) hasSlots(master *source.State) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.source.Cluster || master.Layout.Slots != "" && !f.unlisted
 }
 
 // status returns the shard, and either the replication ID that is being recorded or the last failure.
@@ -167,7 +187,9 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 	if err != nil {
 		return nil, err
 	}
-	f.observeLayout(master)
+	if f.observeLayout(master); !f.hasSlots(master) {
+		return nil, errNoSlots
+	}
 	c := &connection{progress: time.Now(), buf: make([]byte, readBuffer)}
 	if c.server, err = f.chooseServer(ctx, master); err != nil {
 		return nil, err
@@ -225,6 +247,8 @@ func (f *follower) check(ctx context.Context, c *connection, master *source.Stat
 	switch {
 	case master == nil:
 		c.progress = asked
+	case !f.hasSlots(master):
+		return errNoSlots
 	case master.ReplID != c.chain.ID():
 		return errMasterChanged
 	case c.Offset() >= master.MasterOffset:

@@ -84,6 +84,8 @@ func (r *runner) retire(recordings []*recording, now time.Time) (remaining []*re
 		}
 		if remaining = append(remaining, rec); rec.seen == now {
 			current = append(current, rec.follower)
+		} else {
+			rec.unlist()
 		}
 	}
 	r.mu.Lock()
