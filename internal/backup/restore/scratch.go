@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 
 	"github.com/rs/zerolog"
@@ -68,11 +67,11 @@ func (d *Data) flatten(ctx context.Context) error {
 }
 
 func (d *Data) withScratch(ctx context.Context, shard *archive.Dataset, use func(Scratch) error) error {
-	dir, err := os.MkdirTemp(d.archive.WorkDir, ".vedette-scratch-")
+	dir, remove, err := d.archive.TempDir()
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer remove()
 	password := rand.Text()
 	addr, stop, err := startScratch(ctx, dir, password, max(scratchDatabases, shard.Databases))
 	if err != nil {
