@@ -1,0 +1,295 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	link "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
+)
+
+// backedUpCluster is a Redis Cluster with clusterKeys counters.
+type backedUpCluster struct {
+	*loopback.Cluster
+	backupTool
+	program string
+}
+
+const clusterKeys = 300
+
+func startBackedUpCluster(t *testing.T, program string, masters, nodes int) backedUpCluster {
+	t.Helper()
+	// The long node timeout prevents elections on a busy host.
+	cluster, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: masters,
+		Nodes: slices.Repeat([]string{program}, nodes), Timeout: time.Minute, ExtraArgs: []string{"--enable-debug-command", "yes"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Close)
+	c := backedUpCluster{cluster, newBackupTool(t, "--cluster", cluster.Nodes[0].Addr()), program}
+	c.increment()
+	return c
+}
+
+func (c backedUpCluster) addr(node int) string { return c.Nodes[node].Addr() }
+
+// masters returns the addresses of the masters that own slots.
+func (c backedUpCluster) masters() (addrs []string) {
+	c.t.Helper()
+	r, err := queryAddr(c.addr(0), "CLUSTER", "SLOTS")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, slots := range r.elems {
+		addrs = append(addrs, "127.0.0.1:"+slots.elems[2].elems[1].text)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+func (c backedUpCluster) contents() dataContents { return contentsOf(c.t, c.masters()...) }
+
+// increment increments every counter.
+func (c backedUpCluster) increment() {
+	client := shards.NewClient([]string{c.addr(0)}, link.Options{})
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	defer cancel()
+	for i := range clusterKeys {
+		key := fmt.Sprint("counter:", i)
+		for _, _, err := client.Do(ctx, key, "INCR", key); err != nil; _, _, err = client.Do(ctx, key, "INCR", key) {
+			if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
+				c.t.Errorf("INCR %s: %v", key, err)
+				return
+			}
+		}
+	}
+}
+
+// tool runs `vedette cluster`. It retries, because that refuses to start while nodes disagree.
+func (c backedUpCluster) tool(args ...string) {
+	c.t.Helper()
+	eventually(c.t, func() error {
+		if out, err := output(c.t, exec.Command(vedette, append([]string{"cluster"}, args...)...), waitTimeout); err != nil {
+			return fmt.Errorf("vedette cluster %q: %w\n%s", args, err, out)
+		}
+		return nil
+	})
+}
+
+// startMigration migrates a few slots with keys, away from the first master and back in turn. The way back
+// is always key by key.
+func (c backedUpCluster) startMigration(round int) *process {
+	redisCLI := need(c.t, "redis-cli")
+	eventually(c.t, func() error { return exec.Command(redisCLI, "--cluster", "check", c.addr(0)).Run() })
+	if round%2 == 0 {
+		return launch(c.t, vedette, 0, c.t.TempDir(), "cluster", "move", "--to", c.addr(1), "39-56")
+	}
+	to, errTo := c.ID(c.t.Context(), 0)
+	from, errFrom := c.ID(c.t.Context(), 1)
+	if err := errors.Join(errTo, errFrom); err != nil {
+		c.t.Fatal(err)
+	}
+	return launch(c.t, redisCLI, 0, c.t.TempDir(), "--cluster", "reshard", c.addr(0), "--cluster-from", from, "--cluster-to", to,
+		"--cluster-slots", "18", "--cluster-yes")
+}
+
+// repeatInBackground calls step until stop is called or the test ends.
+func repeatInBackground(t *testing.T, step func()) (stop func()) {
+	var stopped atomic.Bool
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for !stopped.Load() {
+			step()
+			time.Sleep(20 * time.Millisecond)
+		}
+	})
+	stop = func() { stopped.Store(true); wg.Wait() }
+	t.Cleanup(stop)
+	return stop
+}
+
+// withEachServer runs a parallel subtest for Vedette and one for Redis.
+func withEachServer(t *testing.T, test func(t *testing.T, program string)) {
+	t.Run("vedette", func(t *testing.T) { t.Parallel(); test(t, vedette) })
+	t.Run("redis", func(t *testing.T) { t.Parallel(); test(t, need(t, "redis-server")) })
+}
+
+// While slots migrate, atomically or key by key, every backup and restorable time has each key exactly once.
+func TestLongBackupDuringMigrations(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	withEachServer(t, func(t *testing.T, program string) {
+		c := startBackedUpCluster(t, program, 3, 6)
+		c.record()
+		snapshots := newBackupTool(t, c.source...)
+		var rounds atomic.Int64
+		stopWriting := repeatInBackground(t, func() { c.increment(); rounds.Add(1) })
+		var ids []string
+		var atLeast []int64
+		for round := range *backupRounds {
+			move := c.startMigration(round)
+			for n := 0; n == 0 || !move.exited(); n++ {
+				atLeast, ids = append(atLeast, 1+rounds.Load()), append(ids, snapshots.create())
+			}
+			if !move.State().Success() {
+				t.Fatalf("the migration ended with %v", move.State())
+			}
+			c.awaitRestorable(time.Now())
+		}
+		stopWriting()
+		for i, id := range ids {
+			checkCounters(snapshots, atLeast[i], "--backup", id)
+		}
+		want := c.contents()
+		at := c.mark(c.masters()...)
+		want.check(t, "after the migrations", c.restored(program))
+		for _, r := range c.list().Ranges {
+			checkCounters(c.backupTool, 1, "--at", r.From.Format(time.RFC3339Nano))
+			checkCounters(c.backupTool, 1, "--at", r.To.Format(time.RFC3339Nano))
+		}
+
+		c.increment()
+		move := c.startMigration(*backupRounds)
+		eventually(t, func() error {
+			out, err := output(t, c.command("restore", "--at", at, "--match", "counter:*"), waitTimeout)
+			if err != nil && !strings.Contains(out, "slots are being migrated") {
+				t.Fatalf("--match during a migration: %v\n%s", err, out)
+			}
+			return err
+		})
+		<-move.Done()
+		want.check(t, "--match during a migration", c.contents())
+		c.must("verify")
+	})
+}
+
+// checkCounters checks that a restore has every counter once, with at least the given value.
+func checkCounters(b backupTool, atLeast int64, flags ...string) {
+	b.t.Helper()
+	var result struct {
+		Keys int `json:"file_keys"`
+	}
+	dir := b.t.TempDir()
+	b.on().decode(&result, "restore", append(flags, "--to-dir", dir)...)
+	p := startVedette(b.t, "--dir", dir)
+	defer p.Kill()
+	c := dial(b.t, p)
+	values := c.do(append([]string{"MGET"}, c.do("KEYS", "*").strings()...)...).strings()
+	stale := slices.ContainsFunc(values, func(v string) bool { n, _ := strconv.ParseInt(v, 10, 64); return n < atLeast })
+	if result.Keys != clusterKeys || len(values) != clusterKeys || stale {
+		b.t.Fatalf("%q: the file has %d keys, want %d with at least %d: %v", flags, result.Keys, clusterKeys, atLeast, values)
+	}
+}
+
+// The stream stays restorable when a shard fails over, is added or is removed.
+func TestLongBackupFollowsClusterChanges(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	withEachServer(t, func(t *testing.T, program string) {
+		c := startBackedUpCluster(t, program, 3, 6)
+		c.record()
+		check := func(step string) {
+			t.Helper()
+			c.increment()
+			at := c.mark(c.masters()...)
+			c.contents().check(t, step, c.restored(program, "--at", at))
+		}
+		awaitReplica(t, c.addr(1))
+		eventually(t, func() error {
+			if slices.Contains(c.masters(), c.addr(4)) {
+				return nil
+			}
+			_, err := queryAddr(c.addr(4), "CLUSTER", "FAILOVER")
+			time.Sleep(500 * time.Millisecond)
+			return fmt.Errorf("no failover: %v", err)
+		})
+		check("after a failover")
+		if l := c.list(); len(l.Backups) != 1 {
+			t.Errorf("a failover needed a new backup: %+v", l)
+		}
+		added := startServer(t, program, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePort(t)),
+			"--cluster-node-timeout", "60000", "--repl-diskless-sync-delay", "0", "--cluster-allow-replica-migration", "no")
+		c.tool("add", c.addr(0), added.Addr())
+		c.tool("move", "--to", added.Addr(), "39-56")
+		check("after adding a shard")
+		c.tool("move", "--to", c.addr(0), "39-56")
+		check("after emptying a shard")
+		c.tool("remove", added.Addr())
+		check("after removing a shard")
+		mustOK(t, added.Addr(), "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+		mustOK(t, added.Addr(), "SET", "foreign", "key")
+		check("after the removed node has become another cluster")
+		c.contents().check(t, "the latest data", c.restored(program))
+		c.must("verify")
+	})
+}
+
+// A supervised cluster recovers from FLUSHALL, and its backup fits any number of shards.
+func TestLongRestoreOfSupervisedCluster(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	c := startBackedUpCluster(t, vedette, 3, 6)
+	sentinels := startSentinelsFor(t, c.Nodes[0].Port)
+	awaitShards(t, sentinels[0], c.addr(0), c.addr(1), c.addr(2))
+	c.backupTool = c.on("--sentinel", sentinels[0].Addr(), "--master", setName)
+	for _, addr := range c.masters() {
+		eventually(t, func() error {
+			if replicationField(addr, "cluster_sentinels") == "" {
+				return fmt.Errorf("%s is not supervised", addr)
+			}
+			return nil
+		})
+		if _, err := queryAddr(addr, "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mustOK(t, c.addr(0), "FT.CREATE", "idx", "PREFIX", "1", "{b}", "SCHEMA", "color", "TAG")
+	c.record()
+	if _, err := queryAddr(c.addr(0), "HSET", "{b}doc", "color", "red"); err != nil {
+		t.Fatal(err)
+	}
+	c.increment()
+	want := c.contents()
+	c.mark(c.masters()...)
+	for _, addr := range c.masters() {
+		mustOK(t, addr, "FLUSHALL")
+	}
+	c.mark(c.masters()...)
+	before := c.list().Flushes[0].Before
+	for _, target := range []backedUpCluster{c, startBackedUpCluster(t, vedette, 2, 4), startBackedUpCluster(t, vedette, 4, 8)} {
+		c.on(target.source...).must("restore", "--at", before)
+		want.check(t, "restored cluster", target.contents())
+		var onReplicas int
+		for _, node := range target.Nodes {
+			if !slices.Contains(target.masters(), node.Addr()) {
+				onReplicas += len(keysOf(t, node.Addr()))
+			}
+			if r, err := queryAddr(node.Addr(), "FUNCTION", "LIST"); len(r.elems) != 1 {
+				t.Errorf("FUNCTION LIST: %q, %v", r.raw, err)
+			}
+		}
+		if onReplicas != len(want) {
+			t.Errorf("the replicas have %d keys, want %d", onReplicas, len(want))
+		}
+		eventually(t, func() error {
+			if r, err := queryAddr(target.addr(1), "FT.SEARCH", "idx", "@color:{red}"); !strings.Contains(r.raw, "{b}doc") {
+				return fmt.Errorf("FT.SEARCH: %q, %v", r.raw, err)
+			}
+			return nil
+		})
+	}
+	c.increment()
+	c.mark(c.masters()...)
+	c.contents().check(t, "the stream after a restore", c.restored(vedette))
+}

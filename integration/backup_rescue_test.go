@@ -1,0 +1,36 @@
+package integration
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// Both kinds of rescue file undo a restore.
+func TestRestoreFromRescueFile(t *testing.T) {
+	t.Parallel()
+	p := startVedette(t)
+	c, b := dial(t, p), newBackupTool(t, "--server", p.Addr())
+	c.do("SET", "k", "old")
+	b.create()
+	c.do("SET", "k", "new")
+	want := contentsOf(t, p.Addr())
+	for _, flags := range [][]string{nil, {"--match", "*"}} {
+		type rescue struct {
+			File string `json:"rescue_file"`
+		}
+		var result struct {
+			rescue
+			Replaced struct{ Masters []rescue }
+		}
+		b.decode(&result, "restore", flags...)
+		if got := c.do("GET", "k").text; got != "old" {
+			t.Fatalf("%q restored %q", flags, got)
+		}
+		undo := b
+		if undo.location = result.File; flags == nil {
+			undo.location = filepath.Join(p.Dir, filepath.Base(result.Replaced.Masters[0].File))
+		}
+		undo.must("restore", flags...)
+		want.check(t, undo.location, contentsOf(t, p.Addr()))
+	}
+}
