@@ -29,9 +29,9 @@ const clusterKeys = 300
 
 func startBackedUpCluster(t *testing.T, program string, masters, nodes int) backedUpCluster {
 	t.Helper()
-	// The long node timeout prevents elections on a busy host.
+	// A shorter node timeout causes elections on a busy host, and a longer one slows down gossip.
 	cluster, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: masters,
-		Nodes: slices.Repeat([]string{program}, nodes), Timeout: time.Minute, ExtraArgs: []string{"--enable-debug-command", "yes"}})
+		Nodes: slices.Repeat([]string{program}, nodes), Timeout: 15 * time.Second, ExtraArgs: []string{"--enable-debug-command", "yes"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +219,7 @@ func TestLongBackupFollowsClusterChanges(t *testing.T) {
 			t.Errorf("a failover needed a new backup: %+v", l)
 		}
 		added := startServer(t, program, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePort(t)),
-			"--cluster-node-timeout", "60000", "--repl-diskless-sync-delay", "0", "--cluster-allow-replica-migration", "no")
+			"--cluster-node-timeout", "15000", "--repl-diskless-sync-delay", "0", "--cluster-allow-replica-migration", "no")
 		c.tool("add", c.addr(0), added.Addr())
 		c.tool("move", "--to", added.Addr(), "39-56")
 		check("after adding a shard")
