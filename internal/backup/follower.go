@@ -46,6 +46,8 @@ type follower struct {
 	spool  *archive.Spool
 	log    zerolog.Logger
 	added  chan struct{} // signals that the spool has grown; capacity 1, never closed
+	// storedUntil is the end of the last stored segment. It belongs to the goroutine that stores the spool.
+	storedUntil time.Time
 
 	tips       []lineage.Dataset // how far each branch has been spooled, newest first
 	lastTime   time.Time         // of the last record

@@ -143,10 +143,11 @@ func (r *runner) recordShard(ctx, storeCtx context.Context, f *follower) error {
 // store stores whatever is due in the spool of f.
 func (r *runner) store(ctx context.Context, f *follower, all bool) error {
 	for {
-		s, err := f.spool.Store(ctx, all)
+		s, err := f.spool.Store(ctx, all || r.hasWriteAfter(f.storedUntil))
 		if s == nil {
 			return err
 		}
+		f.storedUntil = s.To
 		r.stored(s, nil)
 		for _, flush := range s.Flushes {
 			f.log.Warn().Str("before", catalog.FormatTime(flush.Before())).Msg(flush.Command + " was executed")
@@ -154,9 +155,20 @@ func (r *runner) store(ctx context.Context, f *follower, all bool) error {
 	}
 }
 
+// hasWriteAfter reports whether any shard has stored a write that may be later than t. That write is not
+// restorable until the idle shards are stored too.
+func (r *runner) hasWriteAfter(t time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lastWrite.After(t)
+}
+
 // stored adds a segment to the catalog, in place of others.
 func (r *runner) stored(s *catalog.Segment, replaced []string) {
 	r.update(func() {
 		r.segments = append(slices.DeleteFunc(r.segments, func(old *catalog.Segment) bool { return slices.Contains(replaced, old.Object) }), s)
+		if s.Written > 0 && s.To.After(r.lastWrite) {
+			r.lastWrite = s.To
+		}
 	})
 }

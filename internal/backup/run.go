@@ -48,6 +48,7 @@ type runner struct {
 	backups   []*catalog.Backup
 	segments  []*catalog.Segment
 	catalog   *catalog.Catalog // of backups and segments; nil if they have changed
+	lastWrite time.Time        // the end of the latest stored segment with a write
 	followers []*follower
 	failures  [activities]error // of the last attempt at each activity
 }
