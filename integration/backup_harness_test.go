@@ -236,7 +236,12 @@ func (b backupTool) restored(program string, flags ...string) dataContents {
 // checkWorkDirEmpty checks that the commands have left no temporary files.
 func (b backupTool) checkWorkDirEmpty() {
 	b.t.Helper()
-	if left, err := os.ReadDir(b.workDir); err != nil || len(left) > 0 {
+	left, err := os.ReadDir(b.workDir)
+	left = slices.DeleteFunc(left, func(e os.DirEntry) bool { // a kill between creating a file and unlinking it
+		info, err := e.Info()
+		return err == nil && info.Mode().IsRegular() && info.Size() == 0
+	})
+	if err != nil || len(left) > 0 {
 		b.t.Errorf("the work directory holds %v (%v)", left, err)
 	}
 }

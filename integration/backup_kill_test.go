@@ -24,7 +24,7 @@ func killRepeatedly(b backupTool, random *rand.Rand, check func(finished bool), 
 		p := b.start(command, flags...)
 		time.Sleep(time.Duration(random.Int64N(int64(took))))
 		p.Kill()
-		if p.State().ExitCode() > 0 && !strings.Contains(p.out.String(), "in progress") {
+		if p.State().ExitCode() > 0 {
 			b.t.Fatalf("%s failed after a kill: %s", command, p.out)
 		}
 		check(p.State().Success())
