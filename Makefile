@@ -77,13 +77,14 @@ chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAU
 
 SEEDS ?= 10000
 FROM  ?= 1
-nightly: ## simulate SEEDS=10000 fault schedules, then run make chaos in all modes
+nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make chaos in all modes
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds|ProxySeeds)$$' -test.timeout 24h -proxy-seeds $(SEEDS) -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags failpoints -run Failpoints ./integration/sim
 	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
+	$(ONE_BUILD) -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' ./integration -args -long -backup.rounds 20 -random.seed 0
 	$(GO) test -timeout 24h ./internal/proxy/session -run RandomPrograms -args -programs $(SEEDS)
 	$(ONE_BUILD) -timeout 1h -run '^TestProxy' ./integration -args -proxy.all -random.commands 100000
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)

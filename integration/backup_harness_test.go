@@ -226,9 +226,13 @@ func (b backupTool) checkUnbroken() {
 // restored restores into a directory, and returns what a server of the given program loads from it.
 func (b backupTool) restored(program string, flags ...string) dataContents {
 	b.t.Helper()
+	appendOnly := "no"
+	if slices.Contains(flags, "--aof") {
+		appendOnly = "yes"
+	}
 	dir := b.t.TempDir()
 	b.on().must("restore", append(flags, "--to-dir", dir)...)
-	p := startServer(b.t, program, "--dir", dir)
+	p := startServer(b.t, program, "--appendonly", appendOnly, "--dir", dir)
 	defer p.Kill()
 	return contentsOf(b.t, p.Addr())
 }

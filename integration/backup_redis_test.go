@@ -76,6 +76,7 @@ func restoreRandomCommands(t *testing.T, master *process) {
 		b.on("--server", target.Addr()).must("restore", "--at", at)
 		want.check(t, "restore", contentsOf(t, target.Addr()))
 		want.check(t, "--to-dir", b.restored(master.Program, "--at", at))
+		want.check(t, "--aof", b.restored(master.Program, "--at", at, "--aof"))
 	}
 	b.checkUnbroken()
 	b.must("verify")

@@ -51,7 +51,8 @@ type follower struct {
 
 	tips       []lineage.Dataset // how far each branch has been spooled, newest first
 	lastTime   time.Time         // of the last record
-	sawReplica time.Time         // when the master last had an online replica
+	lag        lagMeter
+	sawReplica time.Time // when the master last had an online replica
 
 	// layout is the master's at the last observation, if that succeeded. The master has had it since
 	// before the offset layoutSince.
@@ -170,6 +171,9 @@ func (f *follower) follow(ctx context.Context, addr string) error {
 		if spoolErr := f.spoolRecords(c, master); spoolErr != nil {
 			return spoolErr
 		}
+		if master != nil && master.ReplID == c.chain.ID() {
+			f.lag.observe(asked, master.MasterOffset)
+		}
 		if err != nil {
 			return err
 		}
@@ -181,6 +185,7 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 	if f.spool.Full() {
 		return nil, archive.ErrSpoolFull
 	}
+	asked := time.Now()
 	master, err := f.source.ObserveMaster(ctx, addr)
 	if err == nil && !master.HasBacklog() {
 		f.source.StartBacklog(ctx, addr)
@@ -198,11 +203,12 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 	}
 	history := master.History()
 	history.Offset = c.server.MasterOffset
-	c.resumption = resumeFrom(f.tips, history, c.server.BacklogStart())
+	c.resumption = resumeFrom(f.tips, history, c.server.BacklogStart(), c.server.BacklogBytes)
 	c.visible = c.server.IsMaster() && !c.server.HasObservers()
 	if c.Stream, err = f.source.Stream(ctx, c.server.Addr, master.ReplID, c.offset); err != nil {
 		return nil, err
 	}
+	f.lag.restart(asked, master.MasterOffset)
 	c.Recorder = stream.NewRecorder(c.offset, f.lastTime.Add(catalog.Resolution))
 	return c, nil
 }
@@ -293,11 +299,11 @@ func (f *follower) spoolRecords(c *connection, master *source.State) error {
 	if part == nil {
 		return nil
 	}
-	part.Lineage, part.Gap = c.chain, c.gap
+	part.Lineage, part.Gap, part.Behind = c.chain, c.gap, f.lag.behind(part)
 	if f.source.Cluster {
 		// The records are a restore point if the master owned the same slots before and after them, and
 		// they follow the keys that were migrated to those slots.
-		part.Migrating = f.layout == nil || f.layout != before || f.layout.Open || part.Start < f.layoutSince
+		part.Migrating = f.layout == nil || f.layout != before || f.layout.Open || f.layout.Slots == "" || part.Start < f.layoutSince
 		shard, _, _ := f.status()
 		if part.Nodes = shard.Nodes; !part.Migrating {
 			part.Ownership = f.layout.Ownership

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,6 +103,9 @@ func (r *runner) newFollower(shard source.Shard) *follower {
 	}
 	for _, s := range r.current().Tips() {
 		if len(f.tips) < maxTips && sameShard(s.Nodes, shard) {
+			if len(f.tips) == 0 {
+				f.lag.current = cmp.Or(s.Behind, s.To)
+			}
 			f.tips = append(f.tips, s.Dataset())
 		}
 	}

@@ -19,7 +19,7 @@ const maxTips = 16
 // resumeFrom returns the latest offset up to which the recorded tips hold the stream of master, whose
 // backlog starts at oldest. After a failover that may be before the end of a tip, whose remainder is then
 // abandoned. Without such an offset, recording starts anew at the master's current one.
-func resumeFrom(tips []lineage.Dataset, master lineage.Dataset, oldest int64) resumption {
+func resumeFrom(tips []lineage.Dataset, master lineage.Dataset, oldest, backlogSize int64) resumption {
 	best := resumption{offset: -1}
 	for _, tip := range tips {
 		if shared, related := lineage.Shared(tip, master); related && shared > best.offset {
@@ -32,7 +32,9 @@ func resumeFrom(tips []lineage.Dataset, master lineage.Dataset, oldest int64) re
 	case len(tips) == 0:
 		fresh.gap = "recording started"
 	case best.offset < 0:
-		fresh.gap = "the master was restarted or restored, and its replication history does not continue the recorded one"
+		fresh.gap = "after a restore, a restart or several failovers, the master could not continue the recorded stream"
+	case best.offset < oldest && master.Offset-best.offset < backlogSize:
+		fresh.gap = fmt.Sprintf("the master restarted or resynced before the last %d bytes were received", master.Offset-best.offset)
 	case best.offset < oldest:
 		fresh.gap = fmt.Sprintf("the replication backlog no longer held the last %d bytes (raise repl-backlog-size)", master.Offset-best.offset)
 	default:

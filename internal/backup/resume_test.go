@@ -24,10 +24,11 @@ func TestResumeFrom(t *testing.T) {
 		"backlog too small":    {recorded, upTo(a, 500), 101, 500, "repl-backlog-size"},
 		"failover, behind":     {recorded, upTo(a.Fork(id(2), 120), 500), 0, 100, ""},
 		"failover, ahead":      {recorded, upTo(a.Fork(id(2), 80), 500), 0, 80, ""},
-		"unrelated master":     {recorded, upTo(lineage.Root(id(2)), 500), 0, 500, "restarted or restored"},
+		"unrelated master":     {recorded, upTo(lineage.Root(id(2)), 500), 0, 500, "a restart"},
+		"backlog lost":         {recorded, upTo(a, 150), 150, 150, "restarted"},
 		"after a stale master": {append([]lineage.Dataset{upTo(a.Fork(id(2), 50), 60)}, recorded...), upTo(a.Fork(id(3), 100), 500), 90, 100, ""},
 	} {
-		got := resumeFrom(c.tips, c.master, c.oldest)
+		got := resumeFrom(c.tips, c.master, c.oldest, 300)
 		if got.offset != c.offset || !strings.Contains(got.gap, c.gap) || (got.gap == "") != (c.gap == "") || got.chain.ID() != c.master.Chain.ID() {
 			t.Errorf("%s: %+v, want offset %d and gap %q", name, got, c.offset, c.gap)
 		}

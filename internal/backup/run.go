@@ -298,7 +298,7 @@ func (r *runner) status() diagnosis.BackupReport {
 	}
 	r.mu.Unlock()
 	report := r.describe(c.Newest(), failure)
-	report.RecoveryPoint, _ = c.Latest() // zero if there is no backup
+	report.RecoveryPoint = c.RecoveryPoint()
 	report.EveryMs, report.Streaming = r.Every.Milliseconds(), r.Stream
 	return report
 }

@@ -40,6 +40,7 @@ passed stay expired.
 			&cli.GenericFlag{Name: "match", Value: new(repeated), Usage: "restore only keys that match this glob `PATTERN`, and leave the rest; may be repeated"},
 			&cli.GenericFlag{Name: "db", Value: new(repeated), Usage: "restore only the keys of this database `NUMBER`, and leave the rest; may be repeated"},
 			&cli.StringFlag{Name: "to-dir", Usage: "write dump.rdb into this `DIRECTORY` for a new server, and contact none"},
+			&cli.BoolFlag{Name: "aof", DisableDefaultText: true, Usage: "with --to-dir, write appendonlydir instead, for a server with appendonly yes"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "verify the data and show the plan, but change nothing"},
 			&cli.StringFlag{Name: "rescue-dir", Value: ".", Usage: "`DIRECTORY` for the rescue file of --match and --db"},
@@ -128,6 +129,8 @@ func (r *restoration) parse() (err error) {
 	switch {
 	case c.IsSet("at") && c.IsSet("backup"):
 		return usagef("--at and --backup exclude each other")
+	case c.Bool("aof") && !c.IsSet("to-dir"):
+		return usagef("--aof requires --to-dir")
 	case r.isFile() && r.point != restore.Point{}:
 		return usagef("--at and --backup need a backup location, but %s is a file", r.result.Source)
 	case asks && c.Bool("json"):
@@ -183,13 +186,20 @@ func (r *restoration) toDirectory(dir string) error {
 	}
 	defer data.Close()
 	if r.c.Bool("dry-run") {
-		r.print("", "Dry run: "+filepath.Join(dir, "dump.rdb")+" was not written.")
+		r.print("", "Dry run: nothing was written.")
 		return r.finish(nil)
 	}
-	path, keys, err := data.ToDirectory(r.c.Context, dir, r.filter)
+	write, start := data.ToDirectory, "vedette server --dir "+admin.ShellQuote(dir)
+	if r.c.Bool("aof") {
+		write, start = data.ToAOF, start+" --appendonly yes"
+	}
+	path, keys, err := write(r.c.Context, dir, r.filter)
 	if err == nil {
 		r.result.File, r.result.FileKeys = path, &keys
-		r.print("", fmt.Sprintf("Wrote %s with %s. Start a server on it: vedette server --dir %s", path, keyCount(keys), admin.ShellQuote(dir)))
+		if keys >= 0 {
+			path += " with " + keyCount(keys)
+		}
+		r.print("", "Wrote "+path+". Start a server on it: "+start)
 	}
 	return r.finish(err)
 }

@@ -40,7 +40,7 @@ func (a *Archive) capture(r io.Reader, keys Keys) (*Capture, error) {
 	c, sum := &Capture{file: f}, sha256.New()
 	out := bufio.NewWriterSize(io.MultiWriter(tempWriter{f}, sum), 256<<10)
 	err = newSealer(keys, 2).seal(out, func(w io.Writer) (err error) {
-		c.Contents, c.Unreadable, err = inspectRDB(io.TeeReader(r, w))
+		c.Contents, c.Unreadable, err = inspectRDB(io.TeeReader(r, w), keysOnly)
 		return err
 	})
 	if err == nil {
@@ -71,10 +71,18 @@ func (w tempWriter) Write(p []byte) (int, error) {
 // ElementsPerPiece is how much of a large collection is decoded at a time.
 const ElementsPerPiece = 1024
 
+// depth is how much of an RDB file is decoded. The checksum always covers all of it.
+type depth bool
+
+const (
+	keysOnly  depth = false
+	allValues depth = true
+)
+
 // inspectRDB reads an RDB file to its end, and verifies its checksum and structure. A file from a newer
 // server may hold what this build cannot decode. That is no reason to refuse a backup, so it is reported
 // in unreadable.
-func inspectRDB(r io.Reader) (c catalog.Contents, unreadable, err error) {
+func inspectRDB(r io.Reader, decode depth) (c catalog.Contents, unreadable, err error) {
 	var sum rdb.Checksum
 	var readErr error
 	in := readerFunc(func(p []byte) (int, error) {
@@ -85,7 +93,7 @@ func inspectRDB(r io.Reader) (c catalog.Contents, unreadable, err error) {
 		}
 		return n, err
 	})
-	decoder := rdb.NewReader(in, rdb.ReaderOptions{SkipChecksum: true, Pieces: ElementsPerPiece})
+	decoder := rdb.NewReader(in, rdb.ReaderOptions{SkipChecksum: true, Pieces: ElementsPerPiece, SkipValues: decode == keysOnly})
 	unreadable = summarize(decoder, &c)
 	if readErr == nil {
 		_, _ = io.Copy(io.Discard, in) // sets readErr

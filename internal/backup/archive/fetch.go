@@ -83,7 +83,7 @@ func (a *Archive) read(ctx context.Context, p payload, meter Meter, use func(io.
 type Dataset struct {
 	catalog.Contents // of the RDB file
 	catalog.Ownership
-	Time    time.Time       // the data is as of this time
+	Time    time.Time       // the data has every write up to this time
 	Writes  int64           // commands to replay
 	Flushes []catalog.Flush // the first of those that are flushes
 	// Abandoned is set if the commands include writes that a later failover or restart discarded.
@@ -133,14 +133,14 @@ func (a *Archive) fetchShard(ctx context.Context, s catalog.ShardPlan, at time.T
 	if err != nil {
 		return nil, err
 	}
-	d := &Dataset{Contents: s.Snapshot.Contents, Ownership: s.Ownership, Time: s.Snapshot.Time,
+	d := &Dataset{Contents: s.Snapshot.Contents, Ownership: s.Ownership,
 		keys: a.Keys, file: f, size: s.Snapshot.Size, encrypted: s.Backup.Encrypted, steps: s.Steps, until: at}
 	payloads := []payload{snapshotPayload(s.Snapshot)}
 	for _, step := range s.Steps {
 		payloads = append(payloads, segmentPayload(step.Segment))
 	}
 	if err = a.download(ctx, payloads, f, meter); err == nil {
-		err = d.inspect(ctx, s.Abandoned)
+		err = d.inspect(ctx, s)
 	}
 	if err != nil {
 		d.Close()
@@ -168,16 +168,13 @@ func (a *Archive) download(ctx context.Context, payloads []payload, f *os.File, 
 }
 
 // inspect checks that the keys fit, and summarizes the commands.
-func (d *Dataset) inspect(ctx context.Context, abandoned *catalog.Branch) error {
+func (d *Dataset) inspect(ctx context.Context, s catalog.ShardPlan) error {
 	if err := d.ReadRDB(func(io.Reader) error { return nil }); err != nil {
 		return err
 	}
 	replay, err := d.replay(ctx, io.Discard)
 	d.Writes, d.Flushes, d.Databases = replay.Writes, replay.Flushes, max(d.Databases, replay.Databases)
-	d.Abandoned = abandoned != nil && replay.Written > abandoned.Fork
-	if replay.Time.After(d.Time) {
-		d.Time = replay.Time
-	}
+	d.Time, d.Abandoned = s.CompleteUpTo(replay.Time), s.Abandoned != nil && replay.Written > s.Abandoned.Fork
 	return err
 }
 
@@ -259,7 +256,7 @@ func (a *Archive) OpenRDB(ctx context.Context, name string) (*Dataset, error) {
 	if err == nil {
 		var unreadable error
 		d.Time, d.size = stat.ModTime().UTC(), stat.Size()
-		if d.Contents, unreadable, err = inspectRDB(a.Meter(ctx, "Verifying the file", d.size)(f)); err == nil {
+		if d.Contents, unreadable, err = inspectRDB(a.Meter(ctx, "Verifying the file", d.size)(f), allValues); err == nil {
 			err = unreadable
 		}
 	}

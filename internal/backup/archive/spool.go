@@ -125,7 +125,7 @@ func (w *window) accepts(part *catalog.Segment) bool {
 	last := w.parts[len(w.parts)-1]
 	return w.size < windowBytes && part.To.Sub(w.parts[0].From) < windowPeriod && part.From.Sub(last.To) <= catalog.MaxPause &&
 		part.Gap == "" && part.Lineage.ID() == last.Lineage.ID() && part.Start == last.End &&
-		part.Ownership == last.Ownership && part.Migrating == last.Migrating
+		part.Ownership == last.Ownership && part.Migrating == last.Migrating && part.Behind.IsZero() == last.Behind.IsZero()
 }
 
 // Store stores the oldest waiting parts as one segment and returns it, or nil if none are due. Parts

@@ -139,7 +139,7 @@ func snapshotDecoder(s *catalog.Snapshot, encrypted bool) func(*opener, io.Reade
 		if err != nil {
 			return err
 		}
-		contents, _, err := inspectRDB(r)
+		contents, _, err := inspectRDB(r, allValues)
 		if err == nil && (contents.RDBSize != s.RDBSize || s.Keys >= 0 && contents.Keys != s.Keys) {
 			err = fmt.Errorf("it has %d keys in %d bytes, but the manifest lists %d in %d", contents.Keys, contents.RDBSize, s.Keys, s.RDBSize)
 		}

@@ -81,6 +81,9 @@ type Segment struct {
 	// Gap says why the segment does not continue an earlier one. It is empty if it does.
 	Gap     string  `json:"gap,omitempty"`
 	Flushes []Flush `json:"flushes,omitempty"`
+	// Behind is set if the recorder was lagging, so that the records are dated well after their writes. It
+	// is the last time by which all writes are known to precede the segment.
+	Behind time.Time `json:"behind,omitzero"`
 
 	Ownership
 	// Migrating is set if the shard's slots were changing or could not be checked. A restore can replay

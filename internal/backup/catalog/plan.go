@@ -31,6 +31,26 @@ type Step struct {
 	First, Limit int64
 }
 
+// CompleteUpTo returns the time up to which s has every write, given that of its last record.
+func (s *ShardPlan) CompleteUpTo(lastRecord time.Time) time.Time {
+	if n := len(s.Steps); n > 0 && !s.Steps[n-1].Behind.IsZero() {
+		lastRecord = s.Steps[n-1].Behind
+	}
+	return later(s.Snapshot.Time, lastRecord)
+}
+
+// RecoveryPoint returns the time up to which every write is restorable, or zero if there is no backup.
+func (c *Catalog) RecoveryPoint() time.Time {
+	t, _ := c.Latest()
+	plan, _ := c.PlanAt(t)
+	for _, s := range plan.Shards {
+		if complete := s.CompleteUpTo(plan.At); complete.Before(t) {
+			t = complete
+		}
+	}
+	return t
+}
+
 // ErrEmpty means that an archive has no intact backup.
 var ErrEmpty = errors.New("there is no backup")
 

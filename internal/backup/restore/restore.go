@@ -33,7 +33,7 @@ type Data struct {
 
 // Summary describes a restore point.
 type Summary struct {
-	Time time.Time `json:"time"` // the data is as of this time
+	Time time.Time `json:"time"` // the data has every write up to this time
 	// Backup is the backup that the restore starts from; nil for an RDB file.
 	Backup *catalog.Backup `json:"-"`
 	ID     string          `json:"backup,omitempty"`

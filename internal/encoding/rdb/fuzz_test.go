@@ -27,10 +27,15 @@ func FuzzReader(f *testing.F) {
 		w := rdb.NewWriter(&out, rdb.Options{Version: 11})
 		w.Header()
 		var want []string
+		skipping := rdb.NewReader(bytes.NewReader(p), rdb.ReaderOptions{SkipChecksum: true, SkipValues: true})
 		for {
 			ev, err := r.Next()
+			_, skipErr := skipping.Next()
 			if err != nil {
 				break
+			}
+			if skipErr != nil || skipping.Offset() != r.Offset() {
+				t.Fatalf("skipping ends at %d, not at %d: %v", skipping.Offset(), r.Offset(), skipErr)
 			}
 			rec, ok := ev.(*rdb.Record)
 			if !ok {

@@ -21,12 +21,17 @@ type ReaderOptions struct {
 	// Pieces is the maximum number of collection elements per Record; a quicklist yields one node
 	// per Record. Larger collections span several records. 0 means no limit.
 	Pieces int
+
+	// SkipValues lets the Reader pass over values without validating them. Record.Value is then
+	// undefined.
+	SkipValues bool
 }
 
 // Reader decodes a snapshot into events. Not safe for concurrent use.
 type Reader struct {
-	in    input
-	ended bool
+	in         input
+	ended      bool
+	skipValues bool
 
 	key    []byte // reused buffer for an event's key or first string
 	value  []byte // reused buffer for an event's short value or second string
@@ -50,7 +55,8 @@ func NewReader(r io.Reader, o ReaderOptions) *Reader {
 			trustLengths: o.Own,
 			chunkSize:    uint64(o.Pieces),
 		},
-		meta: NoMeta(),
+		meta:       NoMeta(),
+		skipValues: o.SkipValues,
 	}
 }
 
@@ -242,7 +248,9 @@ func (r *Reader) readRecord(at int64, t Type) Event {
 	r.meta = NoMeta()
 	r.record.Value = Value{}
 	v := &r.record.Value
-	r.in.value(at, t, v, r.value)
+	if !r.skipValues || !r.in.skipValue(t) {
+		r.in.value(at, t, v, r.value)
+	}
 	if e, ok := r.in.err.(*Error); ok && e.Err == nil && keyRead {
 		e.Reason += fmt.Sprintf(" (key %.64q in database %d)", r.key, r.record.DB)
 	}
