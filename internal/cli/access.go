@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,7 +59,7 @@ func credentialFlags() []cli.Flag {
 
 // parseAccess reads deploymentFlags.
 func parseAccess(c *cli.Context) (a admin.Access, err error) {
-	a.Sentinels, a.Master = c.StringSlice("sentinel"), c.String("master")
+	a.Sentinels, a.Master = slices.Clone(c.StringSlice("sentinel")), c.String("master")
 	// Read the variable directly, because `vedette cli` and `vedette ping` do not bind it to
 	// --sentinel.
 	if text := os.Getenv("VEDETTE_SENTINELS"); len(a.Sentinels) == 0 && text != "" {
@@ -89,6 +90,26 @@ func parseAccess(c *cli.Context) (a admin.Access, err error) {
 		a.Node.Password = dataPassword
 	}
 	return a, err
+}
+
+// reloadCredentials makes every new connection read the password and certificate files again. If that
+// fails, the connection uses what was read at the start.
+func reloadCredentials(c *cli.Context, a *admin.Access) {
+	for _, name := range []string{"password-file", "data-password-file", "cacert", "cert", "key"} {
+		if stat, err := os.Stat(c.String(name)); err == nil && !stat.Mode().IsRegular() {
+			return // a pipe can be read only once
+		}
+	}
+	reload := func(choose func(admin.Access) client.Options) func(client.Options) client.Options {
+		return func(o client.Options) client.Options {
+			if current, err := parseAccess(c); err == nil {
+				o.Password, o.TLS = choose(current).Password, choose(current).TLS
+			}
+			return o
+		}
+	}
+	a.Sentinel.Reload = reload(func(a admin.Access) client.Options { return a.Sentinel })
+	a.Node.Reload = reload(func(a admin.Access) client.Options { return a.Node })
 }
 
 // credentials reads credentialFlags. --pass takes precedence in commands that have it.

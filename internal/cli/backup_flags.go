@@ -194,6 +194,7 @@ func withSource(c *cli.Context, use func(*source.Source) error) error {
 	if !c.IsSet("timeout") {
 		access.Timeout = sourceTimeout
 	}
+	reloadCredentials(c, &access)
 	d := admin.Open(access)
 	defer d.Close()
 	src, err := source.Open(c.Context, d, server)

@@ -1,8 +1,13 @@
 package cli
 
 import (
+	"flag"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/urfave/cli/v2"
 )
 
 func TestParseTime(t *testing.T) {
@@ -27,5 +32,26 @@ func TestParsePeriod(t *testing.T) {
 		if got, err := parsePeriod("--keep", text); got != want || (err == nil) != (want > 0) {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
+	}
+}
+
+func TestRotatedPasswordIsReloaded(t *testing.T) {
+	file, flags := filepath.Join(t.TempDir(), "password"), flag.NewFlagSet("", flag.ContinueOnError)
+	flags.String("data-password-file", file, "")
+	c := cli.NewContext(nil, flags, nil)
+	write := func(password string) {
+		if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("old")
+	access, err := parseAccess(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reloadCredentials(c, &access)
+	write("new")
+	if got := access.Node.Reload(access.Node).Password; got != "new" {
+		t.Errorf("the password is %q", got)
 	}
 }

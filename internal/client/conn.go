@@ -36,6 +36,9 @@ type Options struct {
 	RESP3 bool
 	// Limits bound each reply; zero means [resp.DefaultReaderLimits].
 	Limits resp.ReaderLimits
+	// Reload, if set, returns the options to use instead of these. Dial calls it for each connection, so
+	// that rotated passwords and certificates take effect.
+	Reload func(Options) Options
 	// Hurry disables TLS detection. By default, if the server closes a plaintext connection
 	// without replying, a second connection checks whether it expects TLS, which can take a second.
 	Hurry bool
@@ -60,6 +63,9 @@ type Conn struct {
 // Dial connects to addr, using TLS if configured, and calls [Conn.Setup], all bounded by ctx. An error
 // reply during setup is returned as a wrapped [*resp.Error].
 func Dial(ctx context.Context, network, addr string, o Options) (*Conn, error) {
+	if o.Reload != nil {
+		o = o.Reload(o)
+	}
 	dial := o.Dial
 	if dial == nil {
 		dial = (&net.Dialer{}).DialContext
