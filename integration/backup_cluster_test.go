@@ -266,7 +266,8 @@ func TestLongRestoreOfSupervisedCluster(t *testing.T) {
 		mustOK(t, addr, "FLUSHALL")
 	}
 	c.mark(c.masters()...)
-	before := c.list().Flushes[0].Before
+	flushes := c.list().Flushes
+	before := flushes[len(flushes)-1].Before // as in docs/backup.md
 	for _, target := range []backedUpCluster{c, startBackedUpCluster(t, vedette, 2, 4), startBackedUpCluster(t, vedette, 4, 8)} {
 		c.on(target.source...).must("restore", "--at", before)
 		want.check(t, "restored cluster", target.contents())

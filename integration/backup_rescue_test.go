@@ -29,6 +29,8 @@ func TestRestoreFromRescueFile(t *testing.T) {
 		undo := b
 		if undo.location = result.File; flags == nil {
 			undo.location = filepath.Join(p.Dir, filepath.Base(result.Replaced.Masters[0].File))
+		} else {
+			undo.fails("--match", "restore") // it would delete all other keys
 		}
 		undo.must("restore", flags...)
 		want.check(t, undo.location, contentsOf(t, p.Addr()))

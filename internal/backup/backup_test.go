@@ -156,8 +156,9 @@ func TestAnotherDeploymentIsRefused(t *testing.T) {
 	must(other.Create(t.Context()))
 }
 
-// After the loss of all data, the empty servers must not become the latest backup.
-func TestWipedDeploymentIsNotBackedUp(t *testing.T) {
+// After the loss of all data, backups of the new data neither replace the old by default nor displace it,
+// however many keys the application writes.
+func TestDataFromBeforeALossIsKept(t *testing.T) {
 	t.Parallel()
 	server := vedettetest.Start(t)
 	f := &fixture{t: t, Job: &Job{Source: open(t, nil, server.Addr()), Log: zerolog.Nop(),
@@ -166,31 +167,28 @@ func TestWipedDeploymentIsNotBackedUp(t *testing.T) {
 	must(f.Create(t.Context()))
 	server.RestartEmpty()
 	f.Source = open(t, nil, server.Addr())
+	must(f.Create(t.Context()))
+	if got := f.valueAt(time.Time{}, "k"); got != "precious" {
+		t.Errorf("while nothing was written, the latest value is %q", got)
+	}
 
-	ctx, stop := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() {
-		_ = f.Run(ctx, Schedule{Every: time.Millisecond, Keep: catalog.Retention{Last: 1}, Stream: true})
-	})
-	defer running.Wait()
-	defer stop()
-	for len(f.index().Segments) == 0 {
-		time.Sleep(10 * time.Millisecond)
+	f.do(server, "MSET", "session1", "v", "session2", "v")
+	must(f.Create(t.Context()))
+	prune := func() []string {
+		return must(f.Archive.Prune(t.Context(), catalog.Retention{Last: 1}, time.Now(), false)).Kept
 	}
-	if _, err := f.Create(t.Context()); err == nil || !strings.Contains(err.Error(), "lost its data") {
-		t.Errorf("Create = %v", err)
+	_, err := restore.Fetch(t.Context(), f.Archive, restore.Point{})
+	if kept := prune(); len(kept) != 3 || err == nil || !strings.Contains(err.Error(), "--at "+catalog.FormatTime(f.index().Backups[0].Time)) {
+		t.Fatalf("kept %v; Fetch = %v", kept, err)
 	}
-	data := must(restore.Fetch(t.Context(), f.Archive, restore.Point{}))
+
+	data := must(restore.Fetch(t.Context(), f.Archive, restore.Point{At: f.index().Loss().Before}))
 	defer data.Close()
 	must(data.Replace(t.Context(), must(restore.Inspect(t.Context(), f.Source)), time.Minute))
-	if got := f.do(server, "GET", "k").Text(); got != "precious" {
-		t.Errorf("restored %q", got)
+	must(f.Create(t.Context()))
+	if kept, got := prune(), f.valueAt(time.Time{}, "k"); len(kept) != 1 || got != "precious" {
+		t.Errorf("after the restore: kept %v, and the latest value is %q", kept, got)
 	}
-	stop()
-	running.Wait()
-	must(f.Create(t.Context()))
-	f.do(server, "FLUSHALL")
-	must(f.Create(t.Context()))
 }
 
 // The stream continues through a failover that loses writes, a store outage and a restart of the backup
@@ -225,7 +223,7 @@ func TestRunNeedsOneSnapshot(t *testing.T) {
 		t.Fatalf("%d backups, ranges %v, abandoned %v, flushes %v", len(x.Backups), x.Ranges(), x.Abandoned(), x.Flushes())
 	}
 	for at, want := range map[time.Time]string{first: "replicated", abandoned: "lost", afterFailover: "replicated", afterOutage: "store down",
-		x.Flushes()[0].Before(): "not running", x.Flushes()[0].Time: ""} {
+		x.Flushes()[0].Before: "not running", x.Flushes()[0].Time: ""} {
 		if got := f.valueAt(at, "k"); got != want {
 			t.Errorf("at %v: %q, want %q", at, got, want)
 		}

@@ -28,8 +28,8 @@ type Job struct {
 	Archive *archive.Archive
 	Log     zerolog.Logger
 	Version string // of Vedette, for the manifest
-	// NewSource permits adding to an archive whose backups seem to be of another deployment, or of data
-	// that this one has lost.
+	// NewSource permits adding to an archive whose backups seem to be of another deployment, and accepts
+	// a [catalog.Loss].
 	NewSource bool
 	// Wait limits how long a backup waits for slot migrations to pause.
 	Wait time.Duration
@@ -49,10 +49,15 @@ var errSlotsMoved = errors.New("slots are being migrated")
 func (j *Job) Create(ctx context.Context) (b *catalog.Backup, err error) {
 	c, err := j.checkArchive(ctx)
 	if err == nil {
-		b, err = j.create(ctx, c)
+		b, err = j.create(ctx)
+	}
+	var loss *catalog.Loss
+	if err == nil {
+		loss = catalog.New(append(c.Backups, b), c.Segments).Loss()
+		j.logLoss(loss)
 	}
 	if ctx.Err() == nil && !errors.As(err, new(foreignError)) {
-		if err := j.report(ctx, j.describe(b, err)); err != nil {
+		if err := j.report(ctx, j.describe(b, loss, err)); err != nil {
 			j.Log.Warn().Err(err).Msg("The sentinels were not told about this backup")
 		}
 	}
@@ -79,15 +84,15 @@ func (j *Job) checkArchive(ctx context.Context) (*catalog.Catalog, error) {
 	return index.Catalog, err
 }
 
-// create adds a backup to the archive with the catalog c, and tries again if slots move meanwhile.
-func (j *Job) create(ctx context.Context, c *catalog.Catalog) (*catalog.Backup, error) {
+// create takes a backup, and tries again if slots move meanwhile.
+func (j *Job) create(ctx context.Context) (*catalog.Backup, error) {
 	if err := j.Archive.CheckWritable(ctx); err != nil {
 		return nil, err
 	}
 	deadline := time.Now().Add(j.Wait)
 	for logged := false; ; logged = true {
 		began := time.Now()
-		b, err := j.attempt(ctx, c)
+		b, err := j.attempt(ctx)
 		if !errors.Is(err, errSlotsMoved) {
 			return b, err
 		}
@@ -104,19 +109,17 @@ func (j *Job) create(ctx context.Context, c *catalog.Catalog) (*catalog.Backup, 
 	}
 }
 
-func (j *Job) attempt(ctx context.Context, c *catalog.Catalog) (*catalog.Backup, error) {
+func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
 	masters, err := j.Source.Masters(ctx)
 	if err != nil {
-		return nil, err
-	}
-	if err := checkNotWiped(c, masters); err != nil && !j.NewSource {
 		return nil, err
 	}
 	if !source.Settled(masters) {
 		return nil, errSlotsMoved
 	}
 	b := &catalog.Backup{ID: archive.NewID(time.Now()), Source: j.Source.Name, Servers: servers(masters), Writer: j.Version,
-		Shards: make([]catalog.Snapshot, len(masters))}
+		Accepted: j.NewSource || slices.ContainsFunc(masters, func(m *source.State) bool { return m.Restored }),
+		Shards:   make([]catalog.Snapshot, len(masters))}
 	captures := make([]*archive.Capture, len(masters))
 	defer func() {
 		for _, capture := range captures {
@@ -197,11 +200,23 @@ func (j *Job) checkLayout(ctx context.Context, master *source.State) error {
 	return err
 }
 
-// describe returns the report for the sentinels. Either argument may be nil.
-func (j *Job) describe(newest *catalog.Backup, failure error) diagnosis.BackupReport {
+// logLoss logs l unless it is nil.
+func (j *Job) logLoss(l *catalog.Loss) {
+	if l != nil {
+		j.Log.Error().Msgf("The deployment seems to have lost its data: it had %d keys, and restarted with %d. Run vedette restore --at %s, "+
+			"or accept the loss with vedette backup create --new-source. Until then, the earlier data is not pruned",
+			l.KeysBefore, l.KeysAfter, catalog.FormatTime(l.Before))
+	}
+}
+
+// describe returns the report for the sentinels. Any argument may be nil.
+func (j *Job) describe(newest *catalog.Backup, loss *catalog.Loss, failure error) diagnosis.BackupReport {
 	r := diagnosis.BackupReport{Location: j.Archive.Store.String()}
 	if newest != nil {
 		r.ID, r.Taken, r.Bytes, r.RecoveryPoint = newest.ID, newest.Time, newest.Size(), newest.Time
+	}
+	if loss != nil {
+		r.BeforeLoss = loss.Before
 	}
 	if failure != nil {
 		r.Error = failure.Error()

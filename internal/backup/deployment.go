@@ -55,25 +55,3 @@ func servers(masters []*source.State) (addrs []string) {
 	}
 	return addrs
 }
-
-// checkNotWiped returns an error if the masters seem to have lost the data in c: they have a new history
-// and few keys. A FLUSHALL is a write, and continues the history.
-func checkNotWiped(c *catalog.Catalog, masters []*source.State) error {
-	newest := c.Newest()
-	if newest == nil {
-		return nil
-	}
-	tips := slices.DeleteFunc(c.Tips(), func(s *catalog.Segment) bool { return c.LacksSnapshot(s.Lineage.ID()) })
-	var keys int64
-	for _, m := range masters {
-		if continues(m, newest, tips) {
-			return nil
-		}
-		keys += m.Keys
-	}
-	if 10*keys >= newest.Keys() {
-		return nil
-	}
-	return fmt.Errorf("the deployment seems to have lost its data: it has a new replication history and %d keys, and the last backup has %d. "+
-		"Run vedette restore, or take a backup with --new-source if that is intended", keys, newest.Keys())
-}

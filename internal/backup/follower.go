@@ -201,9 +201,9 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 	if c.server, err = f.chooseServer(ctx, master); err != nil {
 		return nil, err
 	}
-	history := master.History()
-	history.Offset = c.server.MasterOffset
-	c.resumption = resumeFrom(f.tips, history, c.server.BacklogStart(), c.server.BacklogBytes)
+	o := offer{master.History(), c.server.BacklogStart(), c.server.BacklogBytes, master.Restored}
+	o.Offset = c.server.MasterOffset
+	c.resumption = resumeFrom(f.tips, o)
 	c.visible = c.server.IsMaster() && !c.server.HasObservers()
 	if c.Stream, err = f.source.Stream(ctx, c.server.Addr, master.ReplID, c.offset); err != nil {
 		return nil, err
@@ -300,6 +300,9 @@ func (f *follower) spoolRecords(c *connection, master *source.State) error {
 		return nil
 	}
 	part.Lineage, part.Gap, part.Behind = c.chain, c.gap, f.lag.behind(part)
+	if part.Gap != "" {
+		part.StartKeys = c.server.Keys
+	}
 	if f.source.Cluster {
 		// The records are a restore point if the master owned the same slots before and after them, and
 		// they follow the keys that were migrated to those slots.

@@ -15,7 +15,7 @@ import (
 // A cluster's write is restorable only once every shard is stored up to its time.
 func TestIdleShardDoesNotDelayTheRecoveryPoint(t *testing.T) {
 	a := &archive.Archive{Store: must(objects.Open(t.TempDir(), objects.Options{})), WorkDir: t.TempDir()}
-	r := &runner{Job: Job{Archive: a, Source: &source.Source{}}}
+	r := &runner{Job: &Job{Archive: a, Source: &source.Source{}}}
 	began := time.Now()
 	// newShard returns a function that runs one cycle, and reports whether it has stored a segment.
 	newShard := func(id string) func(second time.Duration, commands string) bool {

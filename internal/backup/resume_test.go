@@ -28,7 +28,7 @@ func TestResumeFrom(t *testing.T) {
 		"backlog lost":         {recorded, upTo(a, 150), 150, 150, "restarted"},
 		"after a stale master": {append([]lineage.Dataset{upTo(a.Fork(id(2), 50), 60)}, recorded...), upTo(a.Fork(id(3), 100), 500), 90, 100, ""},
 	} {
-		got := resumeFrom(c.tips, c.master, c.oldest, 300)
+		got := resumeFrom(c.tips, offer{c.master, c.oldest, 300, false})
 		if got.offset != c.offset || !strings.Contains(got.gap, c.gap) || (got.gap == "") != (c.gap == "") || got.chain.ID() != c.master.Chain.ID() {
 			t.Errorf("%s: %+v, want offset %d and gap %q", name, got, c.offset, c.gap)
 		}

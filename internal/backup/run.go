@@ -41,7 +41,7 @@ const (
 
 // runner is the state of [Job.Run].
 type runner struct {
-	Job
+	*Job
 	Schedule
 
 	mu        sync.Mutex // guards the fields below; not held during I/O
@@ -92,7 +92,7 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	if err != nil {
 		return err
 	}
-	r := &runner{Job: *j, Schedule: s, backups: slices.Clone(index.Backups), segments: slices.Clone(index.Segments)}
+	r := &runner{Job: j, Schedule: s, backups: slices.Clone(index.Backups), segments: slices.Clone(index.Segments)}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, stopStoring) })
@@ -101,6 +101,7 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	wg.Go(func() { stop(r.renew(ctx, lease)) })
 	wg.Go(func() { r.schedule(ctx) })
 	wg.Go(func() { r.reportRegularly(ctx) })
+	wg.Go(func() { r.watchAcceptance(ctx) })
 	if s.Stream {
 		err = r.record(ctx, storeCtx)
 	}
@@ -237,21 +238,17 @@ func gapDelay(backups []*catalog.Backup, now time.Time) time.Duration {
 func (r *runner) backUp(ctx context.Context, reason string) error {
 	r.Log.Info().Str("reason", reason).Msg("Taking a backup")
 	began := time.Now()
-	index, err := r.Archive.Load(ctx) // it also has what other processes have stored
+	b, err := r.create(ctx)
 	if err != nil {
 		return err
 	}
-	b, err := r.create(ctx, index.Catalog)
-	if err != nil {
-		return err
-	}
-	r.NewSource = false // the operator's word covers the data at the start, not a later loss
 	if err := r.Archive.CheckBackup(ctx, b); err != nil {
 		return fmt.Errorf("read the backup back: %w", err)
 	}
 	r.update(func() { r.backups = append(r.backups, b) })
 	r.Log.Info().Str("id", b.ID).Int64("keys", b.Keys()).Int64("bytes", b.Size()).Int64("ms", time.Since(began).Milliseconds()).
 		Msg("Backup stored and verified")
+	r.logLoss(r.current().Loss())
 	return nil
 }
 
@@ -272,6 +269,23 @@ func (r *runner) prune(ctx context.Context) {
 	})
 	if p.Bytes > 0 {
 		r.Log.Info().Int("backups", len(p.Backups)).Int("segments", p.Segments).Int64("bytes", p.Bytes).Msg("Pruned")
+	}
+}
+
+// watchAcceptance looks for a backup with which another process has accepted a loss, while there is one.
+func (r *runner) watchAcceptance(ctx context.Context) {
+	for source.Sleep(ctx, reportPeriod) {
+		if r.current().Loss() == nil {
+			continue
+		}
+		stored, _ := r.Archive.Backups(ctx) // other activities report a failing store
+		for _, b := range stored {
+			r.update(func() {
+				if b.Accepted && !slices.ContainsFunc(r.backups, func(known *catalog.Backup) bool { return known.ID == b.ID }) {
+					r.backups = append(r.backups, b)
+				}
+			})
+		}
 	}
 }
 
@@ -297,7 +311,7 @@ func (r *runner) status() diagnosis.BackupReport {
 		failure = cmp.Or(failure, err)
 	}
 	r.mu.Unlock()
-	report := r.describe(c.Newest(), failure)
+	report := r.describe(c.Newest(), c.Loss(), failure)
 	report.RecoveryPoint = c.RecoveryPoint()
 	report.EveryMs, report.Streaming = r.Every.Milliseconds(), r.Stream
 	return report

@@ -77,7 +77,7 @@ func jobFlags() []cli.Flag {
 			Usage: "encrypt for this age public `KEY`, or for those in a file; may be repeated"},
 		workDirFlag(),
 		&cli.DurationFlag{Name: "wait", Value: 5 * time.Minute, Usage: "`TIME` to wait for a slot migration to end"},
-		&cli.BoolFlag{Name: "new-source", DisableDefaultText: true, Usage: "back up even if the location holds another deployment's backups, or far more data"},
+		&cli.BoolFlag{Name: "new-source", DisableDefaultText: true, Usage: "add to a location that holds another deployment's backups, or accept that this one has lost its data"},
 	}, sourceFlags()...)
 }
 
@@ -235,6 +235,6 @@ the oldest and the newest remaining backup are read back and verified.
 		if c.Bool("json") {
 			return writeJSON(std.Out, p)
 		}
-		return printLines(std.Out, prunedText(p, c.Bool("dry-run")))
+		return printLines(std.Out, prunedText(p, a.Store.String(), c.Bool("dry-run")))
 	})
 }

@@ -35,35 +35,23 @@ func createdText(b *catalog.Backup, location string, took time.Duration) []strin
 
 // listing is the result of `vedette backup list`.
 type listing struct {
-	Location    string            `json:"location"`
-	Backups     []*catalog.Backup `json:"backups"`
-	Ranges      []catalog.Range   `json:"ranges"`
-	Gaps        []catalog.Gap     `json:"gaps"`
-	Abandoned   []catalog.Branch  `json:"abandoned"`
-	Flushes     []listedFlush     `json:"flushes"`
-	Segments    int               `json:"segments"`
-	StreamBytes int64             `json:"stream_bytes"`
-	Damaged     []*archive.Damage `json:"damaged"`
-}
-
-type listedFlush struct {
-	catalog.Flush
-	// Before is the last restorable time without the flush; zero if there is none.
-	Before time.Time `json:"before,omitzero"`
+	Location    string                `json:"location"`
+	Backups     []*catalog.Backup     `json:"backups"`
+	Ranges      []catalog.Range       `json:"ranges"`
+	Gaps        []catalog.Gap         `json:"gaps"`
+	Abandoned   []catalog.Branch      `json:"abandoned"`
+	Flushes     []catalog.ListedFlush `json:"flushes"`
+	Loss        *catalog.Loss         `json:"loss,omitempty"`
+	Segments    int                   `json:"segments"`
+	StreamBytes int64                 `json:"stream_bytes"`
+	Damaged     []*archive.Damage     `json:"damaged"`
 }
 
 func newListing(location string, x *archive.Index) listing {
 	l := listing{Location: location, Backups: nonNil(x.Backups), Ranges: nonNil(x.Ranges()), Gaps: nonNil(x.Gaps()),
-		Abandoned: nonNil(x.Abandoned()), Flushes: []listedFlush{}, Segments: len(x.Segments), Damaged: nonNil(x.Damaged)}
+		Abandoned: nonNil(x.Abandoned()), Flushes: nonNil(x.Flushes()), Loss: x.Loss(), Segments: len(x.Segments), Damaged: nonNil(x.Damaged)}
 	for _, s := range x.Segments {
 		l.StreamBytes += s.Size
-	}
-	for _, f := range x.Flushes() {
-		listed := listedFlush{f, f.Before()}
-		if !slices.ContainsFunc(l.Ranges, func(r catalog.Range) bool { return r.Contains(f.Before()) }) {
-			listed.Before, _ = x.LatestUpTo(f.Before())
-		}
-		l.Flushes = append(l.Flushes, listed)
 	}
 	return l
 }
@@ -103,6 +91,7 @@ func (l listing) text(now time.Time) []string {
 		table("Restorable to any time", l.rangeRows(now)),
 		table("Abandoned branches: writes that a failover or restart discarded", abandoned),
 		table("Flushes", l.flushRows()),
+		table("DATA LOSS", lossRows(l.Loss, l.Location)),
 		table("Damaged", damageRows(l.Damaged)))
 }
 
@@ -141,15 +130,35 @@ func (l listing) flushRows() (rows []string) {
 	}
 	for _, f := range l.Flushes[omitted:] {
 		command, advice := resp.Printable(f.Command), "nothing before it is restorable"
-		if f.DB >= 0 {
-			command += " of database " + strconv.Itoa(f.DB)
-		}
 		if !f.Before.IsZero() {
-			advice = "to undo: vedette restore --at " + catalog.FormatTime(f.Before)
+			advice = "to undo: " + restoreAt(l.Location, f.Before)
+		}
+		switch {
+		case f.Shards > 0:
+			command += " on " + plural.Count(f.Shards, "shard")
+		case f.DB >= 0:
+			if command += " of database " + strconv.Itoa(f.DB); !f.Before.IsZero() {
+				advice += " --db " + strconv.Itoa(f.DB)
+			}
 		}
 		rows = append(rows, catalog.FormatTime(f.Time)+"\t"+command+"\t"+advice)
 	}
 	return rows
+}
+
+func restoreAt(location string, t time.Time) string {
+	return "vedette restore " + diagnosis.ShellQuote(location) + " --at " + catalog.FormatTime(t)
+}
+
+func lossRows(l *catalog.Loss, location string) []string {
+	if l == nil {
+		return nil
+	}
+	return []string{
+		fmt.Sprintf("The deployment had %s, and restarted with %d. The earlier data is not pruned until you decide.", keyCount(l.KeysBefore), l.KeysAfter),
+		"To bring it back: " + restoreAt(location, l.Before),
+		"To accept the loss: vedette backup create " + diagnosis.ShellQuote(location) + " --new-source",
+	}
 }
 
 func damageRows(damaged []*archive.Damage) (rows []string) {
@@ -171,12 +180,13 @@ func verifiedText(v *archive.Verification) []string {
 	return lines
 }
 
-func prunedText(p *archive.Pruned, dryRun bool) []string {
+func prunedText(p *archive.Pruned, location string, dryRun bool) []string {
 	verb := "Deleted"
 	if dryRun {
 		verb = "Would delete"
 	}
 	head := fmt.Sprintf("%s %s, %s and %s (%s).", verb, plural.Count(len(p.Backups), "backup"), plural.Count(p.Segments, "stream segment"),
 		plural.Count(p.Leftovers, "leftover object"), diagnosis.FormatSize(p.Bytes))
-	return slices.Concat([]string{head}, table(verb, p.Backups), table("Kept", p.Kept), table("Damaged, and not counted as kept", damageRows(p.Damaged)))
+	return slices.Concat([]string{head}, table(verb, p.Backups), table("Kept", p.Kept), table("DATA LOSS", lossRows(p.Loss, location)),
+		table("Damaged, and not counted as kept", damageRows(p.Damaged)))
 }

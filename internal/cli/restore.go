@@ -200,6 +200,9 @@ func (r *restoration) toDirectory(dir string) error {
 			path += " with " + keyCount(keys)
 		}
 		r.print("", "Wrote "+path+". Start a server on it: "+start)
+		if !r.c.Bool("aof") {
+			r.print("Redis and Valkey ignore this file with appendonly yes: use --aof for them.")
+		}
 	}
 	return r.finish(err)
 }
@@ -248,6 +251,9 @@ func (r *restoration) proceed(question string) (bool, error) {
 }
 
 func (r *restoration) replace(data *restore.Data, target *restore.Target) error {
+	if data.Partial {
+		return fmt.Errorf("%s holds only the keys that an earlier restore replaced: use --match '*'; %w", r.result.Source, restore.ErrUnchanged)
+	}
 	r.print(replacementText(data.Summary, target)...)
 	if ok, err := r.proceed("Replace all data?"); !ok {
 		return err
@@ -285,7 +291,7 @@ func (r *restoration) merge(data *restore.Data, target *restore.Target) error {
 	}
 	if r.print(""); saved > 0 {
 		r.result.RescueFile = path
-		r.print(fmt.Sprintf("Saved the current values of %s. To bring them back: vedette restore %s --match '*'", keyCount(saved), admin.ShellQuote(path)))
+		r.print(fmt.Sprintf("Saved the current values of %s. To bring those back: vedette restore %s --match '*'", keyCount(saved), admin.ShellQuote(path)))
 	}
 	merged, err := selection.Write(ctx)
 	if r.result.Merged = &merged; err != nil {

@@ -32,16 +32,21 @@ func pointText(location string, s restore.Summary, p restore.Point, now time.Tim
 	if s.Writes > 0 {
 		lines = append(lines, "  and "+plural.Count(int(s.Writes), "later write"))
 	}
+	if p.Backup != "" {
+		lines = append(lines, "  without any later writes from the stream")
+	}
 	if age := p.At.Sub(s.Time); !p.At.IsZero() && age > noticeableAge {
 		lines = append(lines, fmt.Sprintf("! That is %s before the requested time: later writes had not all been recorded by then.", diagnosis.FormatDuration(age)))
 	}
 	if n := len(s.Flushes); n > 0 {
-		f := s.Flushes[n-1]
-		lines = append(lines, fmt.Sprintf("! The writes include %s at %s. To stop before a flush, see vedette backup list and use --at.",
-			f.Command, catalog.FormatTime(f.Time)))
+		text := fmt.Sprintf("! The writes include %s at %s.", s.Flushes[n-1].Command, catalog.FormatTime(s.Flushes[n-1].Time))
+		if !s.BeforeFlush.IsZero() {
+			text += " To stop before it, use --at " + catalog.FormatTime(s.BeforeFlush)
+		}
+		lines = append(lines, text)
 	}
 	if s.Previous != nil {
-		lines = append(lines, fmt.Sprintf("! The previous backup, %s, has %s. Check that this one is not from after the loss.",
+		lines = append(lines, fmt.Sprintf("! The previous backup, %s, has %s. If data was lost in between, see vedette backup list.",
 			s.Previous.ID, keyCount(s.Previous.Keys())))
 	}
 	if s.Abandoned {
@@ -82,7 +87,7 @@ func replacedText(r restore.Replaced, took time.Duration) []string {
 	var keys int64
 	var rows []string
 	for _, m := range r.Masters {
-		rescue := "it was empty, or rescue-files is 0"
+		rescue := "no rescue file: it was empty, or rescue-files is 0"
 		if keys += m.Keys; m.RescueFile != "" {
 			rescue = "its former data is in " + resp.Printable(m.RescueFile)
 		}
@@ -111,11 +116,12 @@ func selectionText(s *restore.Selection, t *restore.Target) []string {
 	if s.Keys > int64(len(s.Examples)) {
 		names += ", …"
 	}
-	return []string{"",
-		fmt.Sprintf("This writes %s into %s%s:", keyCount(s.Keys), targetName(t), expiredText(s)),
-		"  " + names,
-		fmt.Sprintf("It replaces %s, after saving them to a rescue file. All other keys stay as they are.", plural.Count(int(s.Existing), "existing key")),
+	effect := "None of them exists now."
+	if s.Existing > 0 {
+		effect = fmt.Sprintf("It replaces %s, after saving a rescue file.", plural.Count(int(s.Existing), "existing key"))
 	}
+	return []string{"", fmt.Sprintf("This writes %s into %s%s:", keyCount(s.Keys), targetName(t), expiredText(s)), "  " + names,
+		effect + " All other keys stay as they are."}
 }
 
 func mergedText(m restore.Merged) string {

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // KindBackupStale is the kind of the finding about stale backups. Its Master is the name under which
@@ -32,9 +33,12 @@ func (ck *checker) checkBackups() {
 	}
 	forget := "SENTINEL BACKUP " + ShellQuote(b.Name) + " FORGET"
 	switch {
+	case stale == BackupAfterLoss:
+		found.advise("If the loss is acceptable, run vedette backup create with --new-source. Otherwise restore the earlier data, adding your usual key and S3 options",
+			ck.backupCommand("restore", b.Name, r.Location)+" --at "+r.BeforeLoss.UTC().Format(time.RFC3339Nano))
 	case !r.scheduled():
 		found.advise("If you have stopped taking backups, send "+forget+" to every sentinel. "+
-			"Otherwise take one now, adding your usual encryption and S3 options", ck.createBackupCommand(b.Name, r.Location))
+			"Otherwise take one now, adding your usual encryption and S3 options", ck.backupCommand("backup create", b.Name, r.Location))
 	case silent:
 		// No command starts it: with the default retention, it could delete backups that must be kept.
 		found.advise("Start it again with its usual options; under systemd, the unit is vedette-backup. "+
@@ -48,6 +52,8 @@ func staleBackupCause(name string, r *BackupRecord, stale string) string {
 	switch {
 	case r.ID == "":
 		return fmt.Sprintf("No good backup of %s in %s has been reported.", name, r.Location)
+	case stale == BackupAfterLoss:
+		return fmt.Sprintf("The backups in %s show that %s has lost its data: it restarted nearly empty after %s.", r.Location, name, formatTime(r.BeforeLoss))
 	case stale == BackupStreamStalled:
 		return fmt.Sprintf("The continuous backup of %s in %s has stalled (recovery point: %s). Later writes cannot be restored from it.",
 			name, r.Location, formatTime(r.RecoveryPoint))
@@ -56,13 +62,13 @@ func staleBackupCause(name string, r *BackupRecord, stale string) string {
 		name, r.Location, FormatDuration(r.maxAge()), formatTime(r.Taken))
 }
 
-// createBackupCommand returns the shell command that takes a backup. It has a placeholder for a location
+// backupCommand returns a shell command that works on a location. It has a placeholder for a location
 // that depends on the working directory or could be taken for an option.
-func (ck *checker) createBackupCommand(name, location string) string {
+func (ck *checker) backupCommand(subcommand, name, location string) string {
 	if !strings.HasPrefix(location, "/") && !strings.HasPrefix(location, "s3://") {
 		location = "DEST"
 	}
-	command := "vedette backup create " + ShellQuote(location) + " --master " + ShellQuote(name)
+	command := "vedette " + subcommand + " " + ShellQuote(location) + " --master " + ShellQuote(name)
 	if ck.f.Via != "" {
 		command += " --sentinel " + ck.f.Via
 	}

@@ -21,7 +21,10 @@ type BackupReport struct {
 	RecoveryPoint time.Time `json:"recovery_point,omitzero"`
 	EveryMs       int64     `json:"every_ms,omitempty"`  // the schedule of `backup run`; 0 from `backup create`
 	Streaming     bool      `json:"streaming,omitempty"` // `backup run` records the stream, so RecoveryPoint should be seconds old
-	Error         string    `json:"error,omitempty"`     // why the last attempt failed; empty after a success
+	// BeforeLoss is set while the backups show that the deployment has lost its data, and no operator has
+	// decided. It is the last restorable time before that.
+	BeforeLoss time.Time `json:"before_loss,omitzero"`
+	Error      string    `json:"error,omitempty"` // why the last attempt failed; empty after a success
 }
 
 const (
@@ -51,7 +54,7 @@ func (r *BackupReport) Check(now time.Time) error {
 	case r.Bytes < 0 || r.EveryMs < 0 || r.EveryMs > maxBackupEvery.Milliseconds():
 		return errors.New("bytes or every_ms is out of range")
 	}
-	for _, t := range []time.Time{r.Taken, r.RecoveryPoint} {
+	for _, t := range []time.Time{r.Taken, r.RecoveryPoint, r.BeforeLoss} {
 		if t.Sub(now) > maxBackupClockSkew {
 			return fmt.Errorf("%s is in the future: check the clocks", t.UTC().Format(time.RFC3339))
 		}

@@ -20,6 +20,7 @@ const (
 const (
 	BackupOverdue       = "overdue"        // the last good backup is too old
 	BackupStreamStalled = "stream-stalled" // the recovery point of a continuous backup is too old
+	BackupAfterLoss     = "after-loss"     // the latest backups are of a deployment that has lost its data
 	BackupFailing       = "failing"        // attempts fail, and there is no good backup
 )
 
@@ -44,7 +45,7 @@ func (b *Backups) Status(now time.Time) *BackupStatus {
 	}
 	var judged BackupRecord
 	judged, s.Stale = b.judge(now)
-	s.EveryMs, s.Streaming, s.Error = judged.EveryMs, judged.Streaming, judged.Error
+	s.EveryMs, s.Streaming, s.Error, s.BeforeLoss = judged.EveryMs, judged.Streaming, judged.Error, judged.BeforeLoss
 	return s
 }
 
@@ -103,6 +104,8 @@ func (r *BackupRecord) staleness(now time.Time) string {
 		taken, point = r.FirstReported, r.LastReported
 	}
 	switch {
+	case !r.BeforeLoss.IsZero():
+		return BackupAfterLoss
 	case now.Sub(taken) > r.maxAge():
 		return BackupOverdue
 	case r.Streaming && now.Sub(point) > maxRecoveryPointAge:

@@ -80,6 +80,20 @@ func TestStaleBackups(t *testing.T) {
 	}
 }
 
+func TestBackupsAfterALoss(t *testing.T) {
+	f := healthyFacts()
+	before := f.At.Add(-time.Hour).UTC()
+	f.Backups = NewBackups("m", BackupReport{Location: "/a", ID: "1", Taken: f.At, BeforeLoss: before}, f.At)
+	found := Diagnose(f)
+	if len(found) != 1 || !strings.Contains(found[0].Line(), "vedette restore /a --master m --sentinel 10.0.0.1:26379 --at "+before.Format(time.RFC3339Nano)) {
+		t.Errorf("findings: %+v", found)
+	}
+	f.Backups = MergeBackups(f.Backups, NewBackups("m", BackupReport{Location: "/a", ID: "2", Taken: f.At}, f.At))
+	if found := Diagnose(f); len(found) > 0 {
+		t.Errorf("after the restore: %+v", found)
+	}
+}
+
 // Two sentinels each miss some of a random series of reports. Within the limit on records, their merged
 // state equals that of a sentinel that missed none. Beyond it, the newest backup and the schedule stay.
 func TestBackupReportsNeverMoveBack(t *testing.T) {

@@ -121,7 +121,7 @@ func summarize(decoder *rdb.Reader, c *catalog.Contents) error {
 		}
 		switch e := event.(type) {
 		case *rdb.Aux:
-			if string(e.Key) == "repl-stream-db" {
+			if c.Partial = c.Partial || string(e.Key) == catalog.AuxPartial; string(e.Key) == "repl-stream-db" {
 				c.StreamDB, _ = strconv.Atoi(string(e.Value))
 			}
 		case *rdb.Record:

@@ -86,7 +86,7 @@ func (x *Index) Backup(id string) (found *catalog.Backup, err error) {
 func (a *Archive) Load(ctx context.Context) (*Index, error) {
 	l := loader{Archive: a, read: map[objects.Object]any{}}
 	for listing := 1; ; listing++ {
-		x, err := l.load(ctx)
+		x, err := l.load(ctx, backupsDir, streamDir)
 		// A listing is not atomic, so an apparent fault counts only if it is seen again.
 		suspect := err == nil && listing == 1 && (len(x.Damaged) > 0 || len(x.Missing()) > 0)
 		if !suspect && (!errors.Is(err, fs.ErrNotExist) || listing == maxListings) {
@@ -95,28 +95,36 @@ func (a *Archive) Load(ctx context.Context) (*Index, error) {
 	}
 }
 
+// Backups returns the intact backups, without reading the stream's descriptions.
+func (a *Archive) Backups(ctx context.Context) ([]*catalog.Backup, error) {
+	x, err := (&loader{Archive: a, read: map[objects.Object]any{}}).load(ctx, backupsDir)
+	if err != nil {
+		return nil, err
+	}
+	return x.Backups, nil
+}
+
 type loader struct {
 	*Archive
 	mu   sync.Mutex             // guards read
 	read map[objects.Object]any // *catalog.Backup, *catalog.Segment or *Damage
 }
 
-func (l *loader) load(ctx context.Context) (*Index, error) {
-	backupObjects, err := l.Store.List(ctx, backupsDir)
-	if err != nil {
-		return nil, err
+func (l *loader) load(ctx context.Context, dirs ...string) (*Index, error) {
+	x := new(Index)
+	for _, dir := range dirs {
+		listed, err := l.Store.List(ctx, dir)
+		if err != nil {
+			return nil, err
+		}
+		x.objects = append(x.objects, listed...)
 	}
-	streamObjects, err := l.Store.List(ctx, streamDir)
-	if err != nil {
-		return nil, err
-	}
-	x := &Index{objects: slices.Concat(backupObjects, streamObjects)}
 	if err := l.readDescriptions(ctx, x.objects); err != nil {
 		return nil, err
 	}
 	var backups []*catalog.Backup
 	var segments []*catalog.Segment
-	sizes := sizesOf(backupObjects)
+	sizes := sizesOf(x.objects)
 	for _, o := range x.objects {
 		switch v := l.read[o].(type) {
 		case *Damage:

@@ -24,6 +24,8 @@ type Pruned struct {
 	Leftovers int      `json:"leftovers"`
 	Bytes     int64    `json:"bytes"`
 	Kept      []string `json:"kept"` // IDs
+	// Loss, if not nil, has kept the backups from before it.
+	Loss *catalog.Loss `json:"loss,omitempty"`
 	// Damaged lists the backups that failed verification, and so did not count as kept.
 	Damaged []*Damage `json:"damaged"`
 
@@ -78,7 +80,7 @@ func (a *Archive) planPruning(ctx context.Context, x *Index, keep catalog.Retent
 		}
 		var d *Damage
 		if !errors.As(err, &d) {
-			p.Damaged = failed
+			p.Damaged, p.Loss = failed, c.Loss()
 			return p, err
 		}
 		c, failed = c.Without(d.Object), append(failed, d)

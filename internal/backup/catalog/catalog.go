@@ -7,8 +7,8 @@
 // unbroken sequence of segments lie on the same replication history. Missing objects, duplicates and
 // concurrent writers can therefore shorten the restorable ranges, but never yield a wrong dataset.
 //
-// Reading order: catalog.go (the stored descriptions), runs.go (how they connect), ranges.go, plan.go
-// and prune.go.
+// Reading order: catalog.go (the stored descriptions), runs.go (how they connect), ranges.go, plan.go,
+// loss.go and prune.go.
 package catalog
 
 import (
@@ -31,6 +31,8 @@ type Backup struct {
 	Source  string    `json:"source"`  // the name that the sentinels monitor; empty without sentinels
 	Servers []string  `json:"servers"` // host:port of all masters and replicas
 	Writer  string    `json:"writer"`  // the Vedette version that took it
+	// Accepted is set if an operator chose this data, by restoring it or with --new-source. See [Loss].
+	Accepted bool `json:"accepted,omitempty"`
 	// Encrypted is set if the snapshots are encrypted with age.
 	Encrypted bool       `json:"encrypted"`
 	Shards    []Snapshot `json:"shards"`
@@ -60,7 +62,11 @@ type Contents struct {
 	Keys      int64 `json:"keys"`
 	Databases int   `json:"databases"` // the highest database that has keys, plus one
 	StreamDB  int   `json:"stream_db"` // the database that the stream has selected
+	Partial   bool  `json:"-"`         // it has the aux field [AuxPartial]
 }
+
+// AuxPartial is the key of an RDB aux field that marks a file with only some of a dataset's keys.
+const AuxPartial = "vedette-partial"
 
 // Ownership is a shard's part of the slot map. It is the zero value outside Redis Cluster.
 type Ownership struct {
@@ -79,8 +85,9 @@ type Segment struct {
 	From    time.Time     `json:"from"`              // the time of its first record
 	To      time.Time     `json:"to"`                // the time of its last record
 	// Gap says why the segment does not continue an earlier one. It is empty if it does.
-	Gap     string  `json:"gap,omitempty"`
-	Flushes []Flush `json:"flushes,omitempty"`
+	Gap       string  `json:"gap,omitempty"`
+	StartKeys int64   `json:"start_keys,omitempty"` // with Gap, the master's number of keys at Start
+	Flushes   []Flush `json:"flushes,omitempty"`
 	// Behind is set if the recorder was lagging, so that the records are dated well after their writes. It
 	// is the last time by which all writes are known to precede the segment.
 	Behind time.Time `json:"behind,omitzero"`

@@ -151,3 +151,57 @@ func TestNewestBackupIsAlwaysKept(t *testing.T) {
 		t.Errorf("kept %v", p.Kept)
 	}
 }
+
+func TestLoss(t *testing.T) {
+	old, restarted := lineage.Root(replID(1)), lineage.Root(replID(2))
+	snapshot := func(chain lineage.Chain, keys int64) Snapshot {
+		return Snapshot{Lineage: chain, Offset: 5, Contents: Contents{Keys: keys}}
+	}
+	stream := func(startKeys int64) []*Segment {
+		after := segment(restarted, 0, 25, 50)
+		after.Gap, after.StartKeys = "restart", startKeys
+		return []*Segment{segment(old, 0, 0, 20), after}
+	}
+	accepted := backupAt(40, snapshot(restarted, 0))
+	accepted.Accepted = true
+	for name, c := range map[string]struct {
+		later    []*Backup
+		segments []*Segment
+		before   int // 0 if there is no loss
+	}{
+		"restarted empty":            {[]*Backup{backupAt(30, snapshot(restarted, 0))}, nil, 5},
+		"refilled before the backup": {[]*Backup{backupAt(30, snapshot(restarted, 5000))}, stream(0), 20},
+		"failed over since":          {[]*Backup{backupAt(30, snapshot(restarted, 9)), backupAt(40, snapshot(restarted.Fork(replID(3), 5), 5000))}, stream(0), 20},
+		"restarted with its data":    {[]*Backup{backupAt(30, snapshot(restarted, 1000))}, stream(1000), 0},
+		"flushed":                    {[]*Backup{backupAt(30, snapshot(old, 0))}, nil, 0},
+		"accepted":                   {[]*Backup{backupAt(30, snapshot(restarted, 0)), accepted}, stream(0), 0},
+		"restored from files":        {[]*Backup{backupAt(30, snapshot(restarted, 0)), backupAt(60, snapshot(lineage.Root(replID(3)), 1000))}, stream(0), 0},
+	} {
+		catalog := New(append(c.later, backupAt(5, snapshot(old, 1000))), c.segments)
+		l, pruned := catalog.Loss(), catalog.Prune(Retention{}, at(1000)).Backups
+		if (l != nil) != (c.before > 0) || l != nil && (!l.Before.Equal(at(c.before)) || len(pruned) > 0) {
+			t.Errorf("%s: %+v, pruning %v", name, l, pruned)
+		}
+	}
+}
+
+// Only a time before the first shard's flush undoes the flush of a cluster.
+func TestClusterFlushIsOneEntry(t *testing.T) {
+	var segments []*Segment
+	var snapshots []Snapshot
+	for i, slots := range []string{"0-99", "100-16383"} {
+		s := segment(lineage.Root(replID(i)), 0, 0, 200)
+		s.Ownership, s.Nodes = Ownership{slots, 16384}, []string{slots}
+		for _, second := range [][]int{{12, 20}, {10, 21, 150}}[i] {
+			s.Flushes = append(s.Flushes, Flush{Time: at(second), Command: "FLUSHALL"})
+		}
+		segments, snapshots = append(segments, s), append(snapshots, Snapshot{Lineage: s.Lineage})
+	}
+	var got []string
+	for _, f := range New([]*Backup{backupAt(1, snapshots...)}, segments).Flushes() {
+		got = append(got, fmt.Sprint(f.Before.Sub(epoch), " ", f.Shards))
+	}
+	if want := []string{"9.999s 2", "19.999s 2", "2m29.999s 1"}; !slices.Equal(got, want) {
+		t.Errorf("flushes %q, want %q", got, want)
+	}
+}

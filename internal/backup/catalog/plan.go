@@ -64,8 +64,10 @@ func (c *Catalog) Latest() (time.Time, error) {
 }
 
 // LatestUpTo returns the last backup or end of a range that is not after t.
-func (c *Catalog) LatestUpTo(t time.Time) (time.Time, bool) {
-	for _, end := range slices.Backward(c.ends()) {
+func (c *Catalog) LatestUpTo(t time.Time) (time.Time, bool) { return latestUpTo(c.ends(), t) }
+
+func latestUpTo(ends []time.Time, t time.Time) (time.Time, bool) {
+	for _, end := range slices.Backward(ends) {
 		if !end.After(t) {
 			return end, true
 		}
@@ -86,11 +88,18 @@ func (c *Catalog) ends() (ends []time.Time) {
 }
 
 // PlanLatest plans a restore of the most recent data. It fails if the archive has later writes that it
-// cannot restore, because the operator must know about that loss.
+// cannot restore, or has data from both sides of a [Loss], because the operator must then decide.
 func (c *Catalog) PlanLatest() (Plan, error) {
 	t, err := c.Latest()
 	if err != nil {
 		return Plan{}, err
+	}
+	if l := c.Loss(); l != nil && l.empty {
+		return c.PlanAt(l.Before)
+	} else if l != nil {
+		return Plan{}, fmt.Errorf("the deployment seems to have lost its data: it had %d keys, and restarted with %d. "+
+			"To restore the data from before the loss, use --at %s; for what was written since, use --at %s",
+			l.KeysBefore, l.KeysAfter, FormatTime(l.Before), FormatTime(t))
 	}
 	if s := c.unusableAfter(t); s != nil {
 		return Plan{}, fmt.Errorf("the stream up to %s is not restorable: %s. To restore the latest complete data, use --at %s",

@@ -29,6 +29,9 @@ func (c *Catalog) Prune(keep Retention, now time.Time) Pruning {
 	for keep.For > 0 && first > 0 && c.needed(first-1, cutoff) {
 		first--
 	}
+	if l := c.Loss(); l != nil {
+		first = min(first, slices.Index(c.Backups, l.backup))
+	}
 	p := Pruning{Kept: c.Backups[first:], Backups: c.Backups[:first]}
 	// The stream after the oldest kept backup may continue an older one, if a failover abandoned the
 	// branch of the kept one.

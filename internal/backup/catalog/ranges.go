@@ -223,13 +223,47 @@ func (c *Catalog) abandoned(i int) (b Branch, ok bool) {
 	return b, false
 }
 
-// Flushes returns the recorded FLUSHALL and FLUSHDB commands, oldest first.
-func (c *Catalog) Flushes() (all []Flush) {
+// flushSpread is how long a client may take from one shard's flush to the next.
+const flushSpread = time.Minute
+
+// ListedFlush is a flush of a replica set, or of one or more shards of a cluster.
+type ListedFlush struct {
+	Flush      // of the first shard
+	Shards int `json:"shards,omitempty"` // 0 outside Redis Cluster
+	// Before is the last restorable time before the flush; zero if there is none.
+	Before time.Time `json:"before,omitzero"`
+}
+
+// Flushes returns the recorded FLUSHALL and FLUSHDB commands, oldest first. A client flushes a cluster one
+// shard after another, and only a time before the first undoes that, so such a series is one entry.
+func (c *Catalog) Flushes() (listed []ListedFlush) {
+	type recorded struct {
+		Flush
+		run *run
+	}
+	var all []recorded
 	for _, r := range c.runs {
 		for _, s := range r.segments {
-			all = append(all, s.Flushes...)
+			for _, f := range s.Flushes {
+				all = append(all, recorded{f, r})
+			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Flush) int { return a.Time.Compare(b.Time) })
-	return all
+	slices.SortStableFunc(all, func(a, b recorded) int { return a.Time.Compare(b.Time) })
+	ranges, ends := c.Ranges(), c.ends()
+	var series []*run
+	for i, f := range all {
+		inCluster := len(f.run.first().Nodes) > 0
+		if !inCluster || i == 0 || slices.Contains(series, f.run) || f.Time.Sub(all[i-1].Time) > flushSpread {
+			before := f.Before()
+			if !slices.ContainsFunc(ranges, func(r Range) bool { return r.Contains(before) }) {
+				before, _ = latestUpTo(ends, before)
+			}
+			listed, series = append(listed, ListedFlush{Flush: f.Flush, Before: before}), nil
+		}
+		if series = append(series, f.run); inCluster {
+			listed[len(listed)-1].Shards++
+		}
+	}
+	return listed
 }

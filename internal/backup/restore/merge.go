@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/text/glob"
@@ -152,6 +153,7 @@ func (s *Selection) Rescue(ctx context.Context, path string) (saved int64, err e
 				if saved++; w == nil {
 					w = rdb.NewWriter(out, rdb.Options{Version: writableVersion(rdb.DumpVersion(payload))})
 					w.Header()
+					w.Aux(catalog.AuxPartial, "1")
 				}
 				t, body := rdb.DumpValue(payload)
 				w.SelectDB(k.db)

@@ -42,6 +42,10 @@ type Summary struct {
 	Writes int64           `json:"replayed_writes"`
 	// Flushes lists the FLUSHALL and FLUSHDB commands among the writes.
 	Flushes []catalog.Flush `json:"flushes,omitempty"`
+	// BeforeFlush is the last restorable time before the last of them; zero if there is none.
+	BeforeFlush time.Time `json:"before_flush,omitzero"`
+	// Partial is set for the rescue file of a restore of some keys.
+	Partial bool `json:"-"`
 	// Abandoned is set if the writes include some that a later failover or restart discarded.
 	Abandoned bool `json:"abandoned,omitempty"`
 	// Previous is the backup before that one, if it had more than twice as many keys.
@@ -75,9 +79,7 @@ func Fetch(ctx context.Context, a *archive.Archive, p Point) (*Data, error) {
 		case err == nil:
 			d := newData(a, shards)
 			d.Backup, d.ID, d.Bypassed = plan.Shards[0].Backup, plan.Shards[0].Backup.ID, bypassed
-			if i := slices.Index(c.Backups, d.Backup); i > 0 && d.Backup.Keys() >= 0 && c.Backups[i-1].Keys() > 2*d.Backup.Keys() {
-				d.Previous = c.Backups[i-1]
-			}
+			d.addContext(c, plan.At)
 			return d, nil
 		case !errors.As(err, &damage), p.Backup != "":
 			return nil, err
@@ -94,6 +96,18 @@ func Fetch(ctx context.Context, a *archive.Archive, p Point) (*Data, error) {
 			return nil, withAlternative(damage, c, plan.At)
 		}
 		plan = next
+	}
+}
+
+// addContext adds what c says about the data before s, which is as of at.
+func (s *Summary) addContext(c *catalog.Catalog, at time.Time) {
+	if i := slices.Index(c.Backups, s.Backup); i > 0 && s.Backup.Keys() >= 0 && c.Backups[i-1].Keys() > 2*s.Backup.Keys() {
+		s.Previous = c.Backups[i-1]
+	}
+	for _, f := range c.Flushes() {
+		if len(s.Flushes) > 0 && !f.Time.After(at) {
+			s.BeforeFlush = f.Before
+		}
 	}
 }
 
@@ -140,7 +154,7 @@ func OpenFile(ctx context.Context, a *archive.Archive, name string) (*Data, erro
 }
 
 func newData(a *archive.Archive, shards []*archive.Dataset) *Data {
-	d := &Data{Summary: Summary{Time: shards[0].Time, Shards: len(shards)}, archive: a, shards: shards}
+	d := &Data{Summary: Summary{Time: shards[0].Time, Shards: len(shards), Partial: shards[0].Partial}, archive: a, shards: shards}
 	for _, s := range shards {
 		if s.Time.Before(d.Time) {
 			d.Time = s.Time
