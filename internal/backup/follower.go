@@ -34,7 +34,7 @@ const (
 )
 
 var (
-	errMasterChanged = errors.New("the master has changed")
+	errMasterChanged = errors.New("the master or its replication ID has changed")
 	// A node without slots may be reset or join another cluster at any time, so it is not recorded.
 	errNoSlots = errors.New("the shard has no slots")
 )

@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -38,7 +39,7 @@ func resumeFrom(tips []lineage.Dataset, master offer) resumption {
 	fresh := resumption{chain: lineage.Root(master.Chain.ID()), offset: master.Offset}
 	switch {
 	case len(tips) == 0:
-		fresh.gap = "recording started"
+		fresh.gap = catalog.GapStarted
 	case best.offset < 0 && master.restored:
 		fresh.gap = "a backup was restored"
 	case best.offset < 0:

@@ -83,8 +83,8 @@ func (l listing) text(now time.Time) []string {
 	}
 	var abandoned []string
 	for _, b := range l.Abandoned {
-		abandoned = append(abandoned, fmt.Sprintf("up to %s\t%s of replication ID %.8s after offset %d", catalog.FormatTime(b.Until),
-			diagnosis.FormatSize(b.Bytes), b.ReplID, b.Fork))
+		abandoned = append(abandoned, fmt.Sprintf("%s of replication ID %.8s after offset %d\tto recover: %s --match PATTERN",
+			diagnosis.FormatSize(b.Bytes), b.ReplID, b.Fork, restoreAt(l.Location, b.Until)))
 	}
 	return slices.Concat([]string{head},
 		table("Backups", l.backupRows(now)),

@@ -43,6 +43,7 @@ passed stay expired.
 			&cli.BoolFlag{Name: "aof", DisableDefaultText: true, Usage: "with --to-dir, write appendonlydir instead, for a server with appendonly yes"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "verify the data and show the plan, but change nothing"},
+			&cli.BoolFlag{Name: "allow-eviction", DisableDefaultText: true, Usage: "with --match or --db, proceed even if the keys exceed maxmemory"},
 			&cli.StringFlag{Name: "rescue-dir", Value: ".", Usage: "`DIRECTORY` for the rescue file of --match and --db"},
 			&cli.DurationFlag{Name: "wait", Value: 30 * time.Minute, Usage: "`TIME` to wait for the replicas to sync"},
 			identityFlag(), workDirFlag(), jsonFlag(),
@@ -277,7 +278,11 @@ func (r *restoration) merge(data *restore.Data, target *restore.Target) error {
 	if r.result.Selected = selection; selection.Keys == 0 {
 		return fmt.Errorf("no key in the backup matches%s; %w", expiredText(selection), restore.ErrUnchanged)
 	}
-	r.print(selectionText(selection, target)...)
+	full := selection.CheckMemory()
+	if full != nil && !r.c.Bool("allow-eviction") {
+		return fmt.Errorf("%w. Raise maxmemory, or pass --allow-eviction to let it evict other keys; %w", full, restore.ErrUnchanged)
+	}
+	r.print(selectionText(selection, target, full != nil)...)
 	if ok, err := r.proceed("Restore these keys?"); !ok {
 		return err
 	}

@@ -36,7 +36,7 @@ func pointText(location string, s restore.Summary, p restore.Point, now time.Tim
 		lines = append(lines, "  without any later writes from the stream")
 	}
 	if age := p.At.Sub(s.Time); !p.At.IsZero() && age > noticeableAge {
-		lines = append(lines, fmt.Sprintf("! That is %s before the requested time: later writes had not all been recorded by then.", diagnosis.FormatDuration(age)))
+		lines = append(lines, fmt.Sprintf("! The backup process was behind or idle: writes in the %s before the requested time, if any, may be missing.", diagnosis.FormatDuration(age)))
 	}
 	if n := len(s.Flushes); n > 0 {
 		text := fmt.Sprintf("! The writes include %s at %s.", s.Flushes[n-1].Command, catalog.FormatTime(s.Flushes[n-1].Time))
@@ -72,11 +72,15 @@ func targetName(t *restore.Target) string {
 func replacementText(s restore.Summary, t *restore.Target) []string {
 	var rows []string
 	for _, m := range t.Masters {
-		rows = append(rows, fmt.Sprintf("master %s\t%s now\t%s", m.Addr, keyCount(m.Keys), plural.Count(len(m.OnlineReplicas()), "replica")))
+		rows = append(rows, fmt.Sprintf("master %s\t%s now\t%s", m.Addr, keyCount(m.Keys), plural.Count(len(m.OnlineReplicas()), "online replica")))
 	}
 	lines := table("This replaces all keys, functions and indexes of "+targetName(t)+":", rows)
 	if s.Backup != nil && !backup.SameDeployment(s.Backup, nil, t.Source.Name, t.Masters) {
 		lines = append(lines, "! The backup seems to be of another deployment.")
+	}
+	if limit := t.MaxMemory(); limit > 0 && s.Memory > limit+limit/10 {
+		lines = append(lines, fmt.Sprintf("! The backed-up servers used %s, and maxmemory is %s. The restore will fail if the data does not fit.",
+			diagnosis.FormatSize(s.Memory), diagnosis.FormatSize(limit)))
 	}
 	return append(lines,
 		"Each master first saves its data to a rescue file, while writes wait. Clients then get -LOADING",
@@ -95,7 +99,7 @@ func replacedText(r restore.Replaced, took time.Duration) []string {
 	}
 	lines := table(fmt.Sprintf("Restored %s in %s:", keyCount(keys), diagnosis.FormatDuration(took)), rows)
 	if r.Replicas > 0 {
-		lines = append(lines, plural.CountForm(r.Replicas, "replica has", "replicas have")+" the restored data.")
+		lines = append(lines, plural.CountForm(r.Replicas, "replica has", "replicas have")+" the restored data. Any that is offline gets it when it returns.")
 	}
 	if r.Recorded {
 		lines = append(lines, "The sentinels have recorded the restore: see vedette history.")
@@ -111,7 +115,7 @@ func expiredText(s *restore.Selection) string {
 }
 
 // selectionText describes what a partial restore will write.
-func selectionText(s *restore.Selection, t *restore.Target) []string {
+func selectionText(s *restore.Selection, t *restore.Target, evicts bool) []string {
 	names := strings.Join(s.Examples, ", ")
 	if s.Keys > int64(len(s.Examples)) {
 		names += ", …"
@@ -120,14 +124,21 @@ func selectionText(s *restore.Selection, t *restore.Target) []string {
 	if s.Existing > 0 {
 		effect = fmt.Sprintf("It replaces %s, after saving a rescue file.", plural.Count(int(s.Existing), "existing key"))
 	}
-	return []string{"", fmt.Sprintf("This writes %s into %s%s:", keyCount(s.Keys), targetName(t), expiredText(s)), "  " + names,
-		effect + " All other keys stay as they are."}
+	if evicts {
+		effect += " Other keys will be evicted, and are not saved."
+	} else {
+		effect += " All other keys stay as they are."
+	}
+	return []string{"", fmt.Sprintf("This writes %s into %s%s:", keyCount(s.Keys), targetName(t), expiredText(s)), "  " + names, effect}
 }
 
 func mergedText(m restore.Merged) string {
 	text := "Restored " + keyCount(m.Restored) + "."
 	if m.OnlineReplicas > 0 {
 		text += fmt.Sprintf(" %d of %s acknowledged them.", m.Replicas, plural.Count(m.OnlineReplicas, "replica"))
+	}
+	if m.Evicted > 0 {
+		text += fmt.Sprintf("\n! Meanwhile, maxmemory evicted %s, which may include restored ones.", keyCount(m.Evicted))
 	}
 	return text
 }

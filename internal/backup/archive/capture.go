@@ -121,8 +121,13 @@ func summarize(decoder *rdb.Reader, c *catalog.Contents) error {
 		}
 		switch e := event.(type) {
 		case *rdb.Aux:
-			if c.Partial = c.Partial || string(e.Key) == catalog.AuxPartial; string(e.Key) == "repl-stream-db" {
+			switch string(e.Key) {
+			case "repl-stream-db":
 				c.StreamDB, _ = strconv.Atoi(string(e.Value))
+			case "used-mem":
+				c.Memory, _ = strconv.ParseInt(string(e.Value), 10, 64)
+			case catalog.AuxPartial:
+				c.Partial = true
 			}
 		case *rdb.Record:
 			if c.Databases = max(c.Databases, e.DB+1); !e.More {

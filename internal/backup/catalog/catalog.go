@@ -60,9 +60,10 @@ type Contents struct {
 	// Keys includes expired keys that had not been deleted. It is -1 if the file has a valid checksum
 	// but holds a type that this build cannot read.
 	Keys      int64 `json:"keys"`
-	Databases int   `json:"databases"` // the highest database that has keys, plus one
-	StreamDB  int   `json:"stream_db"` // the database that the stream has selected
-	Partial   bool  `json:"-"`         // it has the aux field [AuxPartial]
+	Databases int   `json:"databases"`             // the highest database that has keys, plus one
+	StreamDB  int   `json:"stream_db"`             // the database that the stream has selected
+	Memory    int64 `json:"used_memory,omitempty"` // of the server that wrote it
+	Partial   bool  `json:"-"`                     // it has the aux field [AuxPartial]
 }
 
 // AuxPartial is the key of an RDB aux field that marks a file with only some of a dataset's keys.
@@ -105,6 +106,9 @@ type Segment struct {
 	Object string `json:"-"`
 	Size   int64  `json:"-"` // of the object, with its header
 }
+
+// GapStarted is the [Segment.Gap] of a shard's first segment.
+const GapStarted = "recording started"
 
 // Flush is a FLUSHALL or FLUSHDB in the stream.
 type Flush struct {

@@ -171,6 +171,7 @@ func TestLoss(t *testing.T) {
 	}{
 		"restarted empty":            {[]*Backup{backupAt(30, snapshot(restarted, 0))}, nil, 5},
 		"refilled before the backup": {[]*Backup{backupAt(30, snapshot(restarted, 5000))}, stream(0), 20},
+		"partly refilled":            {[]*Backup{backupAt(30, snapshot(restarted, 5000))}, stream(300), 20},
 		"failed over since":          {[]*Backup{backupAt(30, snapshot(restarted, 9)), backupAt(40, snapshot(restarted.Fork(replID(3), 5), 5000))}, stream(0), 20},
 		"restarted with its data":    {[]*Backup{backupAt(30, snapshot(restarted, 1000))}, stream(1000), 0},
 		"flushed":                    {[]*Backup{backupAt(30, snapshot(old, 0))}, nil, 0},

@@ -8,7 +8,7 @@ import (
 )
 
 // Loss is evidence that a deployment has lost its data, as when all its hosts were replaced: its current
-// replication history began with under a tenth of the keys of the backup before it.
+// replication history began with under half of the keys of the backup before it.
 //
 // Backups continue after a loss, and soon the latest data is of little value. So until an operator has
 // decided (see [Backup.Accepted]), a restore does not choose by itself, and pruning keeps what came before.
@@ -51,7 +51,7 @@ func (c *Catalog) Loss() *Loss {
 		return nil
 	}
 	began = l.examineStream(c.runs, current, began)
-	if l.KeysAfter < 0 || 10*l.KeysAfter >= l.KeysBefore {
+	if l.KeysAfter < 0 || 2*l.KeysAfter >= l.KeysBefore {
 		return nil
 	}
 	l.Before, _ = c.LatestUpTo(later(began.Add(-Resolution), l.backup.Time))

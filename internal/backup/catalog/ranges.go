@@ -181,6 +181,8 @@ func (c *Catalog) gapReason(period Range) string {
 	for _, r := range c.runs {
 		switch s := r.first(); {
 		case r.parent != nil || !period.Contains(s.From):
+		case s.Gap == GapStarted && len(s.Nodes) > 0:
+			return "a shard was added"
 		case s.Gap != "":
 			return s.Gap
 		default:

@@ -51,11 +51,12 @@ type Selection struct {
 	target  *Target
 	file    *os.File // an RDB file of the keys
 	version int
+	added   []int64 // by master, the estimated memory of the keys that it lacks
 }
 
 // Select finds the matching keys of d, and counts those that t has.
 func (d *Data) Select(ctx context.Context, t *Target, filter Filter) (_ *Selection, err error) {
-	s := &Selection{data: d, target: t}
+	s := &Selection{data: d, target: t, added: make([]int64, len(t.Masters))}
 	if s.file, err = d.archive.TempFile(); err != nil {
 		return nil, err
 	}
@@ -97,6 +98,7 @@ type key struct {
 	name       []byte
 	valueType  rdb.Type
 	value      []byte
+	memory     int64 // estimated
 }
 
 // eachBatch passes the keys to use in batches, along with connections to the masters.
@@ -118,12 +120,13 @@ func (s *Selection) eachBatch(ctx context.Context, step string, use func(*pipeli
 			batch, bytes = nil, 0
 		}
 		if first {
-			k := key{Meta: r.Meta, db: r.DB, name: slices.Clone(r.Key), valueType: r.StoredType}
+			k := key{Meta: r.Meta, db: r.DB, name: slices.Clone(r.Key), valueType: r.StoredType, memory: int64(keyOverhead + len(r.Key))}
 			k.master, err = s.target.masterOf(r)
 			batch, bytes = append(batch, k), bytes+len(k.name)
 		}
 		k := &batch[len(batch)-1]
 		k.value, bytes = append(k.value, piece...), bytes+len(piece)
+		k.memory += memoryOf(&r.Value, len(piece))
 		return err
 	}})
 	if err != nil || len(batch) == 0 {
@@ -135,8 +138,10 @@ func (s *Selection) eachBatch(ctx context.Context, step string, use func(*pipeli
 func (s *Selection) countExisting(ctx context.Context) error {
 	return s.eachBatch(ctx, "Comparing keys", func(p *pipeline, batch []key) error {
 		replies, err := p.do(ctx, batch, false, func(k *key) []any { return []any{"EXISTS", k.name} })
-		for _, v := range replies {
-			s.Existing += v.Int
+		for i, v := range replies {
+			if s.Existing += v.Int; v.Int == 0 {
+				s.added[batch[i].master] += batch[i].memory
+			}
 		}
 		return err
 	})
@@ -205,6 +210,7 @@ func (p *pipeline) dump(ctx context.Context, batch []key, use func(k *key, meta 
 // Merged is the result of writing a selection.
 type Merged struct {
 	Restored int64 `json:"restored"`
+	Evicted  int64 `json:"evicted"` // keys that the masters evicted meanwhile, restored or not
 	// Replicas counts those that have acknowledged the keys, out of those that were online before.
 	Replicas       int `json:"replicas"`
 	OnlineReplicas int `json:"online_replicas"`
@@ -232,6 +238,7 @@ func (s *Selection) Write(ctx context.Context) (m Merged, err error) {
 		}
 		return nil
 	})
+	m.Evicted = s.target.evictedSince(ctx)
 	return m, err
 }
 

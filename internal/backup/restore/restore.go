@@ -40,6 +40,7 @@ type Summary struct {
 	Shards int             `json:"shards"`
 	Keys   int64           `json:"snapshot_keys"` // before the writes; -1 if unknown
 	Writes int64           `json:"replayed_writes"`
+	Memory int64           `json:"used_memory,omitempty"` // of the servers when the snapshots were taken
 	// Flushes lists the FLUSHALL and FLUSHDB commands among the writes.
 	Flushes []catalog.Flush `json:"flushes,omitempty"`
 	// BeforeFlush is the last restorable time before the last of them; zero if there is none.
@@ -162,6 +163,7 @@ func newData(a *archive.Archive, shards []*archive.Dataset) *Data {
 		if d.Keys += s.Keys; s.Keys < 0 || d.Keys < s.Keys {
 			d.Keys = -1
 		}
+		d.Memory += s.Memory
 		d.Writes, d.Flushes, d.Abandoned = d.Writes+s.Writes, append(d.Flushes, s.Flushes...), d.Abandoned || s.Abandoned
 	}
 	slices.SortStableFunc(d.Flushes, func(a, b catalog.Flush) int { return a.Time.Compare(b.Time) })

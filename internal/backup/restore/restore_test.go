@@ -240,6 +240,27 @@ func TestMatchLeavesTheRestAndCanBeUndone(t *testing.T) {
 	}
 }
 
+// The values compress well, so their size in the backup says little about their memory.
+func TestMatchChecksMaxMemory(t *testing.T) {
+	t.Parallel()
+	s, cache := start(t), start(t, "maxmemory 4mb", "maxmemory-policy allkeys-lru")
+	s.do("EVAL", "for i = 1, 1000 do redis.call('SET', 'k'..i, string.rep('x', 10000)) end", 0)
+	data := s.backUp()
+	for _, c := range []struct {
+		pattern string
+		fits    bool
+	}{{"k1?", true}, {"*", false}} {
+		selection := must(data.Select(t.Context(), cache.target(), restore.Filter{Patterns: []string{c.pattern}}))
+		defer selection.Close()
+		if err := selection.CheckMemory(); (err == nil) != c.fits {
+			t.Errorf("%s: %v", c.pattern, err)
+		}
+		if evicted := must(selection.Write(t.Context())).Evicted; (evicted == 0) != c.fits {
+			t.Errorf("%s: %d keys evicted", c.pattern, evicted)
+		}
+	}
+}
+
 func TestRefusedRestoreChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := start(t)
