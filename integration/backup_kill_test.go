@@ -93,7 +93,7 @@ func awaitNoRestore(p *process) {
 	eventually(p.t, func() error {
 		r, err := query(p, "INFO")
 		f := infoFields(r.text)
-		if state := f["vedette_restore_state"]; err != nil || f["connected_clients"] != "1" || state != "" && state != "none" {
+		if state := f["vedette_restore_state"]; err != nil || f["connected_clients"] != "1" || state != "" {
 			return fmt.Errorf("%s clients, state %q (%v)", f["connected_clients"], state, err)
 		}
 		return nil

@@ -48,7 +48,7 @@ type restore struct {
 type restoreState string
 
 const (
-	restoreNone      restoreState = "none"
+	restoreNone      restoreState = ""
 	restoreUploading restoreState = "uploading"
 	restoreRescuing  restoreState = "rescuing"
 	restoreLoading   restoreState = "loading"

@@ -230,7 +230,7 @@ func TestUploadRules(t *testing.T) {
 		other.Want("DATASET BEGIN", "OK")
 		wantContains(t, m.Do("DATASET APPEND x"), "no upload")
 		other.Conn.Close()
-		awaitRestoreState(t, m, "none")
+		awaitRestoreState(t, m, "")
 
 		commit := upload(m, file)
 		if entries, _ := os.ReadDir(m.Dir); len(entries) > 0 || m.Info("vedette_restore_state") != "uploading" {
@@ -365,7 +365,7 @@ func TestCrashDuringRestore(t *testing.T) {
 					return n, name
 				}
 				c := startRestore(t, m, file)
-				for awaitRestoreState(t, m, "rescuing"); m.Info("vedette_restore_state") != "none"; time.Sleep(45 * time.Millisecond) {
+				for awaitRestoreState(t, m, "rescuing"); m.Info("vedette_restore_state") != ""; time.Sleep(45 * time.Millisecond) {
 					restart()
 				}
 				_, err := c.Conn.Receive(t.Context())

@@ -36,7 +36,9 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"module_fork_in_progress", 0,
 		"module_fork_last_cow_size", 0,
 	)
-	b = info.Append(b, "vedette_restore_state", string(s.restoreState()))
+	if state := s.restoreState(); state != restoreNone {
+		b = info.Append(b, "vedette_restore_state", string(state))
+	}
 	if s.missing.File != "" {
 		b = info.Append(b, "vedette_started_without", s.missing.File)
 	}

@@ -186,7 +186,7 @@ func (u *upload) watch(ctx context.Context, progress archive.Progress) error {
 		case step != "":
 			worked = responded
 			progress.Report(step, info.Int(state.Fields["loading_loaded_bytes"], 0), info.Int(state.Fields["loading_total_bytes"], 0))
-		case state.Fields["vedette_restore_state"] != "none" || !state.NoLoss.On:
+		case state.Fields["vedette_restore_state"] != "" || !state.NoLoss.On:
 		case time.Since(worked) > u.replicaWait:
 			return errUnconfirmed
 		default:
