@@ -13,16 +13,20 @@ type cpuGate struct {
 	maxDelay time.Duration // maximum random delay per iteration
 }
 
+// wait checks the gate after the delay, so that a process paused meanwhile runs no further iteration.
 func (g *cpuGate) wait() {
-	g.mu.Lock()
-	closed, limit := g.closed, g.maxDelay
-	g.mu.Unlock()
-	if limit > 0 {
+	if _, limit := g.state(); limit > 0 {
 		time.Sleep(rand.N(limit))
 	}
-	if closed != nil {
+	if closed, _ := g.state(); closed != nil {
 		<-closed
 	}
+}
+
+func (g *cpuGate) state() (closed chan struct{}, maxDelay time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.closed, g.maxDelay
 }
 
 func (g *cpuGate) shut() {

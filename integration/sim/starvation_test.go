@@ -40,7 +40,7 @@ func TestNoFalseAlarm(t *testing.T) {
 		wg.Wait()
 		for _, event := range []string{"+sdown master", "+odown", "+try-failover", "+switch-master"} {
 			if n := c.events.count(0, event); n > 0 {
-				t.Errorf("%d unexpected %s events", n, event)
+				c.t.Errorf("%d unexpected %s events", n, event)
 			}
 		}
 		t.Logf("%d +sdown events for any instance", c.events.count(0, "+sdown"))
