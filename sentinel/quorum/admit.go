@@ -82,7 +82,7 @@ func (q *Quorum) evictMember(node *raftNode, server string) error {
 	}
 	q.mu.Lock()
 	p := q.peers[id]
-	replaced := p != nil && q.responds(p) && p.handshake.Server != server
+	replaced := p != nil && q.hasOtherServerID(p, server)
 	q.mu.Unlock()
 	if replaced {
 		q.log.Warn().Str("peer", id).Msg("a sentinel restarted with an empty Raft store: it rejoins as a new member")

@@ -60,6 +60,12 @@ func (q *Quorum) responds(p *peer) bool {
 	return q.repliedRecently(p) && p.downSince.IsZero() && p.addr != ""
 }
 
+// hasOtherServerID reports whether p recently sent a handshake with a Raft server ID other than server.
+// The caller holds mu.
+func (q *Quorum) hasOtherServerID(p *peer, server string) bool {
+	return q.repliedRecently(p) && p.handshake.Server != server
+}
+
 // clusterLocked describes our cluster. The caller holds mu.
 func (q *Quorum) clusterLocked(node *raftNode, state *replicatedState, members []member) membership.Cluster {
 	c := membership.Cluster{
@@ -87,7 +93,7 @@ func (q *Quorum) memberLocked(m member, members []member, leading bool) membersh
 		status.Replaced = true
 	case p == nil:
 		status.UnresponsiveFor = time.Since(q.openedAt)
-	case q.repliedRecently(p) && p.handshake.Server != m.ID:
+	case q.hasOtherServerID(p, m.ID):
 		// A sentinel replied with m's myid but a different Raft server ID. It has either replaced m or
 		// is a duplicate running alongside m. The leader may assume a replacement, because it probes a
 		// member before removing it.
