@@ -125,6 +125,7 @@ func TestSimulateFailure(t *testing.T) {
 					}
 				}
 				w.await(30*time.Second, "the failover", func() bool { return w.agree("10.0.1.1") })
+				time.Sleep(shutdownTimeout) // Goexit made Run skip the wait for its goroutines
 			})
 		})
 	}
