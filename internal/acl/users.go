@@ -95,6 +95,11 @@ func (us *Users) SetPasswordAt(at passwords.Source, password string) {
 	defer us.mu.Unlock()
 	u := us.byName[DefaultUser]
 	p := u.p.Load().clone()
+	// The file has caught up with a user that was given its passwords directly, as during a rotation.
+	// Revoking the others now would end their overlap.
+	if !at.IsZero() && p.external == nil && slices.Contains(p.passwords.Keys(), hashPassword([]byte(password))) {
+		return
+	}
 	p.noPass, p.passwords, p.external = password == "", stringSet{}, nil
 	switch {
 	case !at.IsZero():

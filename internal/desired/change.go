@@ -1,0 +1,193 @@
+package desired
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Op is the operation of a [Change].
+type Op string
+
+// Operations. Repeating one has no further effect.
+const (
+	SetSettings Op = "set-settings" // manage Settings
+	SetUser     Op = "set-user"     // apply Rules to User as ACL SETUSER does, and manage the result
+	DeleteUser  Op = "delete-user"  // keep User deleted
+	Unset       Op = "unset"        // stop managing or ignoring Items; the servers keep their values
+	Ignore      Op = "ignore"       // stop managing Items, and allow them to differ
+
+	// The steps of a password rotation of User; see [Rotation].
+	AddPassword     Op = "add-password"
+	UsePassword     Op = "use-password"
+	RevokePasswords Op = "revoke-passwords"
+)
+
+// Change is an operator's request to change the desired state.
+type Change struct {
+	Op Op `json:"op"`
+	// Admin is the operator's login on the data servers. It must be allowed to make such a change there.
+	Admin    Login             `json:"admin"`
+	Settings map[string]string `json:"settings,omitempty"`
+	User     string            `json:"user,omitempty"`
+	Rules    []string          `json:"rules,omitempty"`
+	Items    []Item            `json:"items,omitempty"`
+	Password []byte            `json:"password,omitempty"`
+	// Force accepts a setting that evicts data or blocks clients, or replaces a rotation in progress.
+	Force bool `json:"force,omitempty"`
+}
+
+// Deployment is what a change is checked against.
+type Deployment struct {
+	// Servers lists the reachable servers, a master first. All have Settings and Users. [Unset] and
+	// [Ignore] need none.
+	Servers  []Server
+	Sentinel Login // the sentinels' login on the data servers
+	// Allows reports whether u may run a command, given by its ACL name such as "config|set".
+	Allows func(u User, command string) bool
+}
+
+// Next returns the state that results from applying c to s, which may be nil. It fails if c is
+// malformed or unsafe. Only a server can tell whether it accepts the values; see [Changed].
+func (s *State) Next(c Change, d Deployment) (*State, error) {
+	next := s.successor()
+	if err := next.apply(c, d); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(next.checkSize(), checkLockout(s, next, c.Admin, d)); err != nil {
+		return nil, err
+	}
+	return next, nil
+}
+
+func (s *State) apply(c Change, d Deployment) error {
+	switch c.Op {
+	case SetSettings:
+		return s.applySettings(c, d)
+	case Unset, Ignore:
+		return s.applyRelease(c)
+	}
+	if err := checkUserName(c.User); err != nil {
+		return err
+	}
+	switch c.Op {
+	case SetUser, DeleteUser:
+		return s.applyUser(c, d)
+	case AddPassword:
+		return s.addPassword(c, d)
+	case UsePassword, RevokePasswords:
+		return s.continueRotation(c, d)
+	}
+	return fmt.Errorf("unknown operation %.40q", c.Op)
+}
+
+func checkUserName(name string) error {
+	if name == "" || len(name) > maxNameBytes || strings.ContainsFunc(name, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }) {
+		return fmt.Errorf("%.80q is not a valid user name", name)
+	}
+	return nil
+}
+
+func (s *State) applySettings(c Change, d Deployment) error {
+	if len(c.Settings) == 0 {
+		return errors.New("no setting was given")
+	}
+	for _, given := range slices.Sorted(maps.Keys(c.Settings)) {
+		name, value := CanonicalName(given), c.Settings[given]
+		if err := checkSettingName(name); err != nil {
+			return err
+		}
+		if harm := immediateHarm(name, value, d.Servers); harm != "" && !c.Force {
+			return fmt.Errorf("%s; add --force if that is intended", harm)
+		}
+		s.setSetting(name, value)
+	}
+	return nil
+}
+
+func (s *State) applyRelease(c Change) error {
+	for _, item := range c.Items {
+		var err error
+		switch item.Kind {
+		case KindUser:
+			err = errors.Join(checkUserName(item.Name), s.checkNotRotating(item.Name))
+		case KindSetting:
+			item.Name = CanonicalName(item.Name)
+			err = checkSettingSyntax(item.Name)
+		default:
+			err = fmt.Errorf("unknown kind %.40q", item.Kind)
+		}
+		if err != nil {
+			return err
+		}
+		if s.release(item); c.Op == Ignore {
+			s.Ignored = append(s.Ignored, item)
+		}
+	}
+	if !s.Manages() {
+		s.FormerLogins = nil
+	}
+	return nil
+}
+
+func (s *State) applyUser(c Change, d Deployment) error {
+	if c.Op == DeleteUser {
+		return s.deleteUser(c.User, d)
+	}
+	u, exists, err := s.currentUser(c.User, d)
+	switch {
+	case err != nil && !slices.Contains(c.Rules, "reset") && !slices.Contains(c.Rules, "resetpass"):
+		return err
+	case !exists && len(c.Rules) == 0:
+		return fmt.Errorf("the master has no user %q: give rules to create it", c.User)
+	}
+	edited := u.With(c.Rules...)
+	if edited.External {
+		return errors.New("passfile and passenv are only allowed in configuration files")
+	}
+	if !utf8.ValidString(strings.Join(edited.Permissions(), " ")) {
+		return fmt.Errorf("the user %q has a pattern that is not UTF-8 text, so it cannot be managed", c.User)
+	}
+	if !slices.Equal(edited.Hashes, u.Hashes) {
+		if err := s.checkNotRotating(c.User); err != nil {
+			return err
+		}
+	}
+	s.setUser(c.User, &edited)
+	return nil
+}
+
+func (s *State) deleteUser(name string, d Deployment) error {
+	_, known := s.Users[name]
+	switch {
+	case name == DefaultUser:
+		return errors.New("the user default cannot be deleted: disable it with the rule off")
+	case !known && !slices.ContainsFunc(d.Servers, func(server Server) bool { _, has := server.Users[name]; return has }):
+		return fmt.Errorf("no reachable server has a user %q", name)
+	}
+	s.setUser(name, nil)
+	return s.checkNotRotating(name)
+}
+
+// currentUser returns the managed user or, if it is not managed, the master's.
+func (s *State) currentUser(name string, d Deployment) (u User, exists bool, err error) {
+	u, exists = s.appliedTo(d.Servers[0]).Users[name]
+	if u.External {
+		err = fmt.Errorf("the password of %q comes from a file or variable: the sentinels need +acl|getuser to read its hash", name)
+	}
+	return u, exists, err
+}
+
+// Changed returns the part of next that is managed differently than in previous, which may be nil.
+func Changed(previous, next *State) *State {
+	changed := &State{Settings: maps.Clone(next.Settings), Users: maps.Clone(next.Users)}
+	if previous != nil {
+		maps.DeleteFunc(changed.Settings, func(name, value string) bool { old, had := previous.Settings[name]; return had && old == value })
+		maps.DeleteFunc(changed.Users, func(name string, u *User) bool { old, had := previous.Users[name]; return had && old == u })
+	}
+	return changed
+}

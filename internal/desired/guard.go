@@ -1,0 +1,89 @@
+package desired
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/conf"
+)
+
+// A change reaches every server within a second, and the sentinels restore it if an operator undoes it
+// by hand. It must therefore never take away the access that is needed to correct it.
+
+// The commands that each party needs. A change is refused only for a permission that the party has now.
+const (
+	replicaCommands  = "psync replconf ping"
+	adminCommands    = "acl|setuser acl|deluser config|set"
+	sentinelCommands = "ping info subscribe publish multi exec slaveof failover noloss cluster|nodes client|setname client|kill " +
+		"client|pause client|unpause config|rewrite config|get acl|list acl|save " + adminCommands
+)
+
+// SentinelPermissions are the ACL rules that the sentinels need, beyond those for failovers, to manage
+// settings and users. The first three suffice to detect drift.
+const SentinelPermissions = "+config|get +acl|list +acl|getuser +config|set +acl|setuser +acl|deluser +acl|save"
+
+// checkLockout returns an error if going from previous to next would lock out the sentinels, a replica
+// or the administrator.
+func checkLockout(previous, next *State, admin Login, d Deployment) error {
+	var before, after []*Server
+	var replicas [][2]Login // the distinct replication logins, before and after
+	for i, server := range d.Servers {
+		before, after = append(before, previous.appliedTo(server)), append(after, next.appliedTo(server))
+		logins := [2]Login{before[i].replicationLogin(), after[i].replicationLogin()}
+		if !slices.ContainsFunc(replicas, func(l [2]Login) bool { return l[0].Equal(logins[0]) && l[1].Equal(logins[1]) }) {
+			replicas = append(replicas, logins)
+		}
+	}
+	for i := range d.Servers {
+		was, will := before[i], after[i]
+		loses := func(party, commands string, old, login Login, had, has bool) error {
+			if had && !has {
+				return fmt.Errorf("%s could not log in to %s as %q any more; to change a password, use vedette rotate-password", party, was.Addr, login.Name())
+			}
+			for command := range strings.FieldsSeq(commands) {
+				if had && d.Allows(was.Users[old.Name()], command) && !d.Allows(will.Users[login.Name()], command) {
+					return fmt.Errorf("%s, logged in as %q, would lose the permission +%s", party, login.Name(), command)
+				}
+			}
+			return nil
+		}
+		if err := loses("the sentinels", sentinelCommands, d.Sentinel, d.Sentinel, was.accepts(d.Sentinel), will.accepts(d.Sentinel)); err != nil {
+			return err
+		}
+		for _, l := range replicas {
+			if err := loses("the replicas", replicaCommands, l[0], l[1], was.acceptsReplica(l[0]), will.acceptsReplica(l[1])); err != nil {
+				return err
+			}
+		}
+		// Administrators may change their own password.
+		if err := loses("you", adminCommands, admin, admin, was.Users[admin.Name()].canLogIn(), will.Users[admin.Name()].canLogIn()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// spareClients is how many connections maxclients must leave for sentinels and tools that reconnect.
+const spareClients = 16
+
+// immediateHarm returns how a setting would evict data or block clients as soon as it is applied, or "".
+// It leaves invalid values to the servers.
+func immediateHarm(name, value string, servers []Server) string {
+	number, _ := strconv.ParseInt(value, 10, 64)
+	bytes, _ := conf.ParseMemory(value)
+	for i := range servers {
+		switch s, in := &servers[i], &servers[i].Info; {
+		case name == "maxmemory" && bytes > 0 && bytes < uint64(max(in.MemoryCounted, 0)):
+			return fmt.Sprintf("%s uses %d bytes, so this maxmemory would evict keys or reject writes", s.Addr, in.MemoryCounted)
+		case name == "maxmemory-policy" && !strings.EqualFold(value, "noeviction") && in.Policy == "noeviction" && in.MemoryMax > 0 && in.MemoryCounted > in.MemoryMax:
+			return s.Addr + " is over maxmemory, so this policy would evict keys"
+		case name == "maxclients" && number > 0 && number < in.Clients+spareClients:
+			return fmt.Sprintf("%s has %d connections, so this maxclients would turn clients and sentinels away", s.Addr, in.Clients)
+		case name == "min-replicas-to-write" && in.RoleName() == "master" && number > int64(len(in.Acks)):
+			return fmt.Sprintf("the master %s has %d online replicas, so it would reject all writes", s.Addr, len(in.Acks))
+		}
+	}
+	return ""
+}

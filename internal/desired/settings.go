@@ -1,0 +1,96 @@
+package desired
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Hidden replaces the value of a secret setting in all output.
+const Hidden = "(hidden)"
+
+// CanonicalName returns the current name of a setting, given any of its aliases.
+func CanonicalName(name string) string {
+	return strings.NewReplacer("slave", "replica", "ziplist", "listpack", "lua-time-limit", "busy-reply-threshold",
+		"primaryauth", "masterauth", "primaryuser", "masteruser").Replace(strings.ToLower(name))
+}
+
+// Shown returns the value of a setting for display.
+func Shown(name, value string) string {
+	name = CanonicalName(name)
+	if value != "" && (name == "masterauth" || strings.Contains(name, "pass") || strings.Contains(name, "secret")) {
+		return Hidden
+	}
+	return value
+}
+
+// PerServer reports whether a setting identifies one server or its files, so that it is expected to
+// differ between servers.
+func PerServer(name string) bool {
+	const (
+		names    = "port tls-port http-port cluster-port dir dbfilename appendfilename appenddirname pidfile logfile aclfile replicaof replica-priority availability-zone cluster-config-file"
+		prefixes = "bind unixsocket replica-announce cluster-announce- syslog-ident"
+	)
+	return slices.Contains(strings.Fields(names), name) || strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-dir") ||
+		slices.ContainsFunc(strings.Fields(prefixes), func(p string) bool { return strings.HasPrefix(name, p) })
+}
+
+// checkSettingSyntax rejects a name that CONFIG GET would treat as a pattern, among others.
+func checkSettingSyntax(name string) error {
+	if name == "" || len(name) > maxNameBytes || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "" {
+		return fmt.Errorf("%.80q is not the name of a setting", name)
+	}
+	return nil
+}
+
+// checkSettingName returns an error unless name, which is canonical, can be managed.
+func checkSettingName(name string) error {
+	switch err := checkSettingSyntax(name); {
+	case err != nil:
+		return err
+	case name == "requirepass":
+		return errors.New("requirepass is the password of the user default: change it with vedette rotate-password")
+	case PerServer(name):
+		return fmt.Errorf("%s belongs to one server: use CONFIG SET on that server", name)
+	case strings.HasPrefix(name, "tls-") && !strings.HasPrefix(name, "tls-session-"), name == "protected-mode":
+		return fmt.Errorf("%s can disconnect the sentinels from a server: use CONFIG SET, on one server at a time", name)
+	}
+	return nil
+}
+
+// relevantSetting is a setting whose drift changes how the replica set behaves after a failover.
+type relevantSetting struct {
+	name string
+	// harmful reports whether promoting the replica would hurt clients or durability. If it is nil, a
+	// difference is only worth a hint.
+	harmful func(master, replica string) bool
+}
+
+func relevantSettings() []relevantSetting {
+	always := func(_, _ string) bool { return true }
+	// Persistence on the replicas alone is a common choice.
+	lessDurable := func(levels ...string) func(string, string) bool {
+		return func(master, replica string) bool { return slices.Index(levels, replica) < slices.Index(levels, master) }
+	}
+	return []relevantSetting{
+		{"databases", always}, {"maxmemory", always}, {"maxmemory-policy", always}, {"notify-keyspace-events", always},
+		{"min-replicas-to-write", always}, {"min-replicas-max-lag", always}, {"timeout", always},
+		{"proto-max-bulk-len", always}, {"client-query-buffer-limit", always}, {"protected-mode", always},
+		{"tls-auth-clients", always}, {"tls-replication", always},
+		{"appendonly", lessDurable("no", "yes")}, {"appendfsync", lessDurable("no", "everysec", "always")},
+		{"save", nil}, {"stop-writes-on-bgsave-error", nil}, {"maxclients", nil}, {"maxmemory-clients", nil},
+		{"client-output-buffer-limit", nil}, {"repl-backlog-size", nil}, {"repl-timeout", nil}, {"busy-reply-threshold", nil},
+	}
+}
+
+// RelevantSettings returns the names of the settings that [Compare] checks by default.
+func RelevantSettings() (names []string) {
+	for _, s := range relevantSettings() {
+		names = append(names, s.name)
+	}
+	return names
+}
+
+// Manageable reports whether the sentinels can be told to manage a setting.
+func Manageable(name string) bool { return checkSettingName(name) == nil }
