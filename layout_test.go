@@ -50,7 +50,7 @@ func allowedImports() map[string][]string {
 	return map[string][]string{
 		"":                               {"internal/cli", "internal/platform/proctitle"},
 		"internal/cli":                   {"server", "server/node", "server/persist/inspect", "server/wasm", "sentinel", "internal/"},
-		"internal/diagnosis":             {"internal/text/plural", "internal/info", "internal/text/bit"},
+		"internal/diagnosis":             {"internal/desired", "internal/text/plural", "internal/info", "internal/text/bit"},
 		"internal/tools/licences":        {},
 		"server":                         {"server/", "replication", "internal/"},
 		"server/config":                  {"server/command", "internal/"},
@@ -92,14 +92,14 @@ func allowedImports() map[string][]string {
 		"server/loader":                  {"server/internal/searchaux", "server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
 		"server/persist":                 {"internal/platform/atomicfile", "server/codec", "server/keyspace", "internal/encoding/rdb"},
 		"replication":                    {"internal/client", "internal/platform/errno", "internal/info", "internal/lineage", "internal/failpoint", "internal/resp", "internal/encoding/rdb", "internal/lineage/generation", "internal/text/bit"},
-		"failover":                       {"internal/info", "internal/diagnosis", "internal/lineage", "internal/failpoint", "internal/lineage/generation", "internal/slot"},
-		"sentinel":                       {"sentinel/quorum", "sentinel/internal/backupstate", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
+		"failover":                       {"internal/desired", "internal/info", "internal/diagnosis", "internal/lineage", "internal/failpoint", "internal/lineage/generation", "internal/slot"},
+		"sentinel":                       {"sentinel/quorum", "sentinel/internal/backupstate", "sentinel/internal/reconcile", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
 		"sentinel/overview":              {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":             {"internal/text/plural", "sentinel/overview", "internal/diagnosis", "internal/text/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
 		"sentinel/internal/membership":   {"internal/text/bit"},
 		"sentinel/internal/backupstate":  {"internal/diagnosis", "internal/platform/atomicfile"},
 		"sentinel/internal/boltcheck":    {},
-		"sentinel/quorum":                {"failover", "sentinel/internal/boltcheck", "sentinel/internal/membership", "internal/client", "internal/resp", "internal/text/bit"},
+		"sentinel/quorum":                {"failover", "sentinel/internal/boltcheck", "sentinel/internal/membership", "internal/client", "internal/info", "internal/resp", "internal/text/bit"},
 		"integration":                    {"internal/"},
 		"internal/acl":                   {"internal/text/conf", "internal/platform/errno", "internal/text/glob", "internal/ordered", "internal/acl/passwords", "internal/resp"},
 		"internal/text/bit":              {},
@@ -115,6 +115,7 @@ func allowedImports() map[string][]string {
 		"internal/platform/hugepages":    {},
 		"internal/encoding/intset":       {},
 		"internal/platform/errno":        {},
+		"internal/platform/host":         {},
 		"internal/lineage":               {},
 		"internal/encoding/listpack":     {},
 		"internal/info":                  {"internal/lineage"},
@@ -178,6 +179,12 @@ func allowedImports() map[string][]string {
 		"internal/backup/stream":  {"internal/backup/catalog", "internal/resp"},
 		"internal/backup/objects": {"internal/platform/atomicfile"},
 
+		// Managed settings and users.
+		"internal/desired":            {"internal/info", "internal/text/conf"},
+		"internal/desired/remote":     {"internal/desired", "internal/info", "internal/resp"},
+		"internal/tools/manage":       {"internal/desired", "internal/desired/remote", "internal/tools/admin", "internal/client", "internal/resp", "internal/text/plural"},
+		"sentinel/internal/reconcile": {"failover", "internal/acl", "internal/client", "internal/desired", "internal/desired/remote", "internal/frontend", "internal/resp"},
+
 		// The chaos harness.
 		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
 		"integration/internal/chaos/judge":    {"internal/slot"},
@@ -185,11 +192,11 @@ func allowedImports() map[string][]string {
 		"integration/internal/chaos/schedule": {},
 
 		// Operator tools.
-		"internal/tools/admin":        {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards"},
+		"internal/tools/admin":        {"internal/client", "internal/desired", "internal/desired/remote", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards"},
 		"internal/tools/audit":        {"internal/acl", "internal/frontend", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/text/conf", "internal/info", "internal/acl/passwords", "internal/resp", "internal/text/bit"},
 		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
 		"internal/tools/demo":         {"internal/tools/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/tools/loopback", "internal/resp", "internal/tools/screen", "internal/text/bit"},
-		"internal/tools/drill":        {"internal/text/plural", "internal/tools/admin"},
+		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin"},
 		"internal/tools/drill/runner": {"internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/report": {"internal/platform/atomicfile", "internal/tools/admin", "internal/tools/drill", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/probe":  {"internal/client", "internal/tools/drill", "internal/tools/shards", "internal/resp", "internal/slot"},

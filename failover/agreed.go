@@ -3,9 +3,12 @@ package failover
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/desired"
 )
 
 // Size limits of the replicated state, all far above normal use. When one is reached, the oldest entry
@@ -37,6 +40,8 @@ type Agreed struct {
 	Answers    []Answered  `json:"answers,omitempty"` // deduplication cache, oldest first
 
 	Clusters []Cluster `json:"clusters,omitempty"` // supervised Redis Clusters
+	// Desired holds the managed settings and users by [Master.Group]. The values are immutable.
+	Desired map[string]*desired.State `json:"desired,omitempty"`
 
 	FormedAt time.Time `json:"formed_at,omitzero"`
 	// Origin identifies the earlier sentinel cluster whose state this one inherited. The value is
@@ -153,6 +158,7 @@ type Attempt struct {
 // Wanted holds the operator's options for a manual failover.
 type Wanted struct {
 	To         Addr          `json:"to,omitzero"`           // promote only this replica
+	Zone       string        `json:"zone,omitempty"`        // promote only in this zone, and make its site the active one
 	Timeout    time.Duration `json:"timeout,omitempty"`     // catch-up timeout; 0 means the default
 	AcceptLoss bool          `json:"accept_loss,omitempty"` // allow even a replica that never synced
 	Restore    bool          `json:"restore,omitempty"`     // keep the target's data instead of catching up
@@ -299,6 +305,7 @@ func (a *Agreed) Clone() *Agreed {
 	c.History = slices.Clone(a.History) // slices inside records are immutable
 	c.Answers = slices.Clone(a.Answers)
 	c.Clusters = slices.Clone(a.Clusters) // referenced values are immutable
+	c.Desired = maps.Clone(a.Desired)
 	c.Tombstones = make([]Tombstone, len(a.Tombstones))
 	for i, t := range a.Tombstones {
 		t.Via = slices.Clone(t.Via)

@@ -178,6 +178,7 @@ func (b Switch) apply(a *Agreed, e Command) Result {
 	}
 	m.moveTo(c.Target)
 	m.setShardEpoch(c.ShardEpoch)
+	m.activateZone(c.Zone)
 	m.ConfigEpoch = c.Epoch
 	if m.Lineage = b.Lineage; b.Lineage != nil {
 		c.ReplID, c.OldRunID = b.Lineage.Chain.ID(), b.OldRunID

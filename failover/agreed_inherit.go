@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/desired"
 )
 
 // A sentinel that leaves a Raft cluster carries its state to the next one. Settings, pauses and the
@@ -75,7 +77,7 @@ func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 	succeeds := a.succeeds(from, now)
 	var b Inherit
 	if succeeds {
-		b.Origin = from
+		b.Origin, b.Desired = from, local.Desired
 		if a.Origin == nil {
 			b.History, b.Records = local.History, local.Records
 		}
@@ -113,6 +115,8 @@ type Inherit struct {
 	Records   uint64      `json:"records,omitempty"`
 	Former    []Former    `json:"former,omitempty"`
 	Overruled []Overruled `json:"overruled,omitempty"`
+
+	Desired map[string]*desired.State `json:"desired,omitempty"`
 }
 
 // Overruled lists the decisions about a master that were lost when one side's Raft log was discarded
@@ -181,6 +185,7 @@ func (b Inherit) apply(a *Agreed, e Command) Result {
 			a.prependHistory(b.History, b.Records)
 		}
 		a.Origin = b.Origin
+		a.inheritDesired(b.Desired)
 		for _, in := range b.Masters {
 			a.inheritSettings(in.clone())
 		}

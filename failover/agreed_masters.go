@@ -135,6 +135,7 @@ func (b Monitor) apply(a *Agreed, _ Command) Result {
 		}
 		return Result{Reason: DuplicateMaster}
 	}
+	a.dropDesired(b.Name)
 	a.addMaster(Master{Name: b.Name, Addr: b.Addr, Settings: b.Settings.withoutNoLoss().Clone()})
 	return Result{}
 }
@@ -176,7 +177,9 @@ func (b Remove) apply(a *Agreed, e Command) Result {
 		gone.note(e.At, "removed", e.From, b.Why)
 		a.appendHistory(Record{Name: m.Name, Attempt: gone, Ended: e.At, Outcome: "removed: " + b.Why})
 	}
+	group := m.Group()
 	a.Masters = slices.Delete(a.Masters, i, i+1)
+	a.dropDesired(group)
 	a.Tombstones = slices.DeleteFunc(a.Tombstones, func(t Tombstone) bool {
 		return t.Name == b.Name || e.At.Sub(t.At) >= removeGrace
 	})

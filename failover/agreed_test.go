@@ -337,6 +337,7 @@ func sampleBodies() []Body {
 		Learn{Replicas: []LearnReplica{{Name: "m", Addr: addr2, RunID: "r"}}}, NewEpoch{Epoch: 9},
 		Refuse{Name: "m", Addr: addr1, Why: "w"}, Pause{Name: "m", For: time.Second}, Resume{Name: "m"}, Left{Name: "m", ID: 1, Addr: addr1, Bytes: 7},
 		Discard{Name: "m", Addr: addr2, Bytes: 9},
+		desire("m", 1),
 		Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "aa"}, Term: 1, Above: 3},
 		CopySet{Name: "m", Term: 2, Version: 1, Set: []Copy{{Addr: addr1, ID: "aa"}, {Addr: addr2, ID: "bb"}}},
 		ClusterBegin{Name: "m", Change: 1}, ClusterEnd{Name: "m", Change: 1, Nodes: []Addr{addr1}},

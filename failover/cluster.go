@@ -251,6 +251,7 @@ func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 	slices.SortFunc(c.Nodes, Addr.Compare)
 	c.Nodes = slices.Compact(c.Nodes)
 	a.Masters = slices.DeleteFunc(a.Masters, func(m Master) bool { return m.Shard != nil && m.Shard.Cluster == b.Name })
+	a.dropDesired(b.Name)
 	a.dropReleasedClusters()
 	return Result{}
 }

@@ -40,7 +40,7 @@ var commands = []decoder{
 	decoderOf[Refuse](), decoderOf[Pause](), decoderOf[Resume](), decoderOf[Lead](), decoderOf[CopySet](), decoderOf[Left](),
 	decoderOf[ClusterBegin](), decoderOf[ClusterMap](), decoderOf[ClusterEnd](), decoderOf[ClusterFreed](), decoderOf[ClusterGive](),
 	decoderOf[ClusterLeave](), decoderOf[Confirm](), decoderOf[Progress](),
-	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](), decoderOf[Discard](),
+	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](), decoderOf[Discard](), decoderOf[Desire](),
 }
 
 // envelopeVersion must be incremented when older versions must not apply new entries. Adding a command

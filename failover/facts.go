@@ -21,6 +21,7 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		Master: m.serverFacts(now, w, w.master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
 		NotInForce: m.NotInForce(name), Copies: m.noLossFacts(w), Sentinels: m.sentinelFacts(now, w),
+		Zones: w.settings().zoneRules(),
 	}
 	if w.agreed.Shard != nil {
 		f.Cluster = w.agreed.Shard.Cluster
@@ -231,7 +232,7 @@ func (m *Machine) noLossFacts(w *watch) *diagnosis.Copies {
 		return nil
 	}
 	c := &diagnosis.Copies{State: state, Need: w.settings().Copies(), Prefer: w.settings().PreferAvailability,
-		NeverLed: w.highestTerm() == 0, Led: w.agreed.noLossActive()}
+		NeverLed: w.highestTerm() == 0, Led: w.agreed.noLossActive(), OtherZone: w.settings().OtherZone}
 	if w.agreed.Safety != nil {
 		c.Have = len(w.agreed.Safety.Set)
 	}

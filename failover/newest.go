@@ -199,7 +199,7 @@ func (m *Machine) checkRival(w *watch, n, other *node) (r rival, ok bool) {
 	if m.hasCurrentInfo(w, other) {
 		// Limit the wait, unless n is the master and the server with newer data can be promoted
 		// instead.
-		if n != w.master || other.info.Priority == 0 {
+		if n != w.master || !w.mayPromote(other) {
 			r.until = later(since, other.firstSeenAt).Add(timeout)
 		}
 		return r, w.newer(w.dataOf(other), data) && !(n == w.master && m.syncedFromMaster(w, other)) && m.identify(w, other) != identityForeign
@@ -283,7 +283,7 @@ func (m *Machine) supersedes(w *watch, n *node) bool {
 // overwritten, because the master was chosen although newer data might exist.
 func (m *Machine) isFailbackCandidate(w *watch, n *node) bool {
 	return w.lastResort && !w.agreed.noLossEnforced() && n.isReplica() && n.hasLiveInfo() && !n.info.Loading && !n.info.MasterLinkUp &&
-		n.info.Priority != 0 && !m.unconfirmed(w) && !w.dataOf(n).Chain.Has(w.master.info.ReplID) &&
+		w.mayPromote(n) && !m.unconfirmed(w) && !w.dataOf(n).Chain.Has(w.master.info.ReplID) &&
 		m.identify(w, n) != identityForeign
 }
 

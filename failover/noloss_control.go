@@ -61,7 +61,9 @@ func (m *Machine) reconcileNoLoss(w *watch) {
 		m.sendTermToReplicas(w)
 	default:
 		if noLoss.Wish != nil && (noLoss.Version == s.Version && m.now.Sub(n.noLossInfoAt) < maxNoLossInfoAge || failpoint.Enabled(failpoint.OldRequest)) {
-			m.propose(w, CopySet{Name: w.name, Term: s.Term, Version: s.Version, Set: noLoss.Wish, Why: noLoss.Why})
+			m.proposeInSyncSet(w, noLoss.Wish, noLoss.Why)
+		} else if m.zonesNowSuffice(w) {
+			m.proposeInSyncSet(w, s.Set, "")
 		}
 		m.sendTermToReplicas(w)
 	}
@@ -383,15 +385,20 @@ func (m *Machine) NoLossObjection(name string, s *Settings) string {
 	if eligible < s.Copies()-1 {
 		return fmt.Sprintf("min-ack-replicas requires %d in-sync replicas that support no-loss mode, found %d%s", s.Copies()-1, eligible, details)
 	}
-	return ""
+	return m.otherZoneObjection(w, s, func(n *node) bool { return m.cannotSyncCode(w, n) == "" })
 }
 
 // StopsWrites returns why the settings s would immediately block writes in no-loss mode, or "" if they
 // would not.
 func (m *Machine) StopsWrites(name string, s *Settings) string {
 	w := m.watch(name)
-	if w == nil || !w.agreed.noLossEnforced() || s.minCopies() <= max(len(w.agreed.Safety.Set), w.settings().minCopies()) {
+	switch {
+	case w == nil || !w.agreed.noLossEnforced():
 		return ""
+	case s.minCopies() > max(len(w.agreed.Safety.Set), w.settings().minCopies()):
+		return fmt.Sprintf("the in-sync set needs %d members, including the master, but has %d", s.minCopies(), len(w.agreed.Safety.Set))
+	case s.requiresOtherZone() && !w.settings().requiresOtherZone():
+		return m.otherZoneObjection(w, s, func(n *node) bool { return w.agreed.Safety.has(n.info.NoLoss.Copy) })
 	}
-	return fmt.Sprintf("the in-sync set needs %d members, including the master, but has %d", s.minCopies(), len(w.agreed.Safety.Set))
+	return ""
 }

@@ -110,7 +110,7 @@ func (m *Master) applyNoLossEdit(e Edit, from *Beginning) {
 // ConcernsNoLoss reports whether an option of [Settings.Set] configures no-loss mode.
 func ConcernsNoLoss(option string) bool {
 	switch strings.ToLower(option) {
-	case "no-loss", "min-ack-replicas", "ack-patience-milliseconds", "no-loss-reads", "no-loss-prefer":
+	case "no-loss", "min-ack-replicas", "ack-patience-milliseconds", "no-loss-reads", "no-loss-prefer", "no-loss-other-zone":
 		return true
 	}
 	return false
@@ -134,7 +134,7 @@ func (s Settings) withoutNoLoss() Settings { return s.withNoLossOf(&Settings{}) 
 // withNoLossOf returns s with the no-loss options of o.
 func (s Settings) withNoLossOf(o *Settings) Settings {
 	s.NoLoss, s.MinAckReplicas, s.AckPatience = o.NoLoss, o.MinAckReplicas, o.AckPatience
-	s.Reads, s.PreferAvailability = o.Reads, o.PreferAvailability
+	s.Reads, s.PreferAvailability, s.OtherZone = o.Reads, o.PreferAvailability, o.OtherZone
 	return s
 }
 
@@ -208,7 +208,11 @@ func (m *Machine) noLossState(w *watch) string {
 	if w.settings().NoLoss && m.foreignSupervised(w, w.master) {
 		return "superseded"
 	}
-	return w.agreed.noLossState(w.master.info.NoLoss.Stuck || w.master.sdown.down || m.unconfirmed(w))
+	state := w.agreed.noLossState(w.master.info.NoLoss.Stuck || w.master.sdown.down || m.unconfirmed(w))
+	if state == "safe" && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.neededForZones(w, c.ID) }) {
+		return "degraded"
+	}
+	return state
 }
 
 // noLossState returns "" if no-loss mode is off, "starting" until the in-sync set is large enough,
@@ -330,6 +334,9 @@ type CopySet struct {
 	Version uint64 `json:"version"`
 	Set     []Copy `json:"set"`
 	Why     string `json:"why,omitempty"` // short reason for removing members
+	// OneZone is set if Set lacks the second zone that no-loss-other-zone requires, so the guarantee
+	// cannot take effect yet.
+	OneZone bool `json:"one_zone,omitempty"`
 }
 
 func (CopySet) kind() string     { return "copy-set" }
@@ -355,7 +362,7 @@ func (b CopySet) apply(a *Agreed, _ Command) Result {
 	}
 	next := *s
 	next.Set, next.Version, next.Why = slices.Clone(b.Set), s.Version+1, b.Why
-	next.Kept = s.Kept || len(b.Set) >= m.Settings.Copies()
+	next.Kept = s.Kept || len(b.Set) >= m.Settings.Copies() && !b.OneZone
 	m.Safety = &next
 	return Result{}
 }

@@ -104,6 +104,9 @@ func (m *Machine) noCandidateReason(w *watch, ev *FailoverRequest) string {
 			return ev.To.String() + " cannot be promoted: " + m.exclusionReason(w, n, &Attempt{Wanted: ev.Wanted})
 		}
 	}
+	if ev.Zone != "" {
+		return "No suitable replica to promote in that zone"
+	}
 	return "No suitable replica to promote"
 }
 

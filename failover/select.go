@@ -24,8 +24,8 @@ func (m *Machine) chooseTarget(w *watch, c *Attempt) {
 	pick := Select{Stand: c.Stand(w.name), Pick: best.id.Addr, RunID: best.runID, Candidates: m.candidates(w, c)}
 	if w.agreed.noLossActive() {
 		pick.Copy = best.info.NoLoss.Copy
-		if w.master.sdown.down {
-			pick.Dead = m.masterCopyID(w)
+		if dead := m.masterCopyID(w); w.master.sdown.down && !m.neededForZones(w, dead) {
+			pick.Dead = dead
 		}
 	}
 	m.propose(w, pick)
@@ -73,7 +73,8 @@ func (m *Machine) bestReplica(w *watch, c *Attempt) *node {
 		if !n.isReplica() || m.exclusionReason(w, n, c) != "" {
 			continue
 		}
-		if best == nil || cmp.Or(c.dataFirst(n, best), intactFirst(n, best), m.newestFirst(w, n, best), compareReplicas(n, best)) < 0 {
+		if best == nil || cmp.Or(c.dataFirst(n, best), intactFirst(n, best), m.newestFirst(w, n, best),
+			cmp.Compare(n.diskFails(), best.diskFails()), w.preferredZoneFirst(n, best), compareReplicas(n, best)) < 0 {
 			best = n
 		}
 	}
@@ -108,7 +109,7 @@ func (m *Machine) exclusionReason(w *watch, n *node, c *Attempt) string {
 		return "does not obey the sentinels"
 	case c != nil && slices.Contains(c.Lost, n.id.Addr):
 		return "failed as target"
-	case c != nil && !c.To.IsZero() && !m.sameAddr(c.To, n.id.Addr):
+	case c != nil && (!c.To.IsZero() && !m.sameAddr(c.To, n.id.Addr) || c.Zone != "" && c.Zone != n.zone()):
 		return "not the one asked for"
 	case m.identify(w, n) == identityForeign:
 		return "another server has its address"
@@ -122,6 +123,8 @@ func (m *Machine) exclusionReason(w *watch, n *node, c *Attempt) string {
 		return "priority 0"
 	case n.infoAt.IsZero() || m.now.Sub(n.infoAt) > info:
 		return "info too old"
+	case !w.mayPromote(n) && (c == nil || c.To.IsZero() && c.Zone == ""):
+		return diagnosis.UnfitZone
 	case m.foreignSupervised(w, n), m.foreignEpoch(w, n), w.agreed.awaitsShard():
 		return reasonForeignSupervisor
 	case c != nil && c.AcceptLoss:

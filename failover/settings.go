@@ -50,6 +50,12 @@ type Settings struct {
 	// EmptyMasterGuard fails over a master that restarts without its data.
 	EmptyMasterGuard bool `json:"empty_master_guard,omitempty"`
 
+	// PreferZones, ExcludeZones and OnlyZones are comma-separated lists that rank and restrict the
+	// candidates for promotion.
+	PreferZones  string `json:"prefer_zones,omitempty"`
+	ExcludeZones string `json:"exclude_zones,omitempty"`
+	OnlyZones    string `json:"only_zones,omitempty"`
+
 	// NoLoss enables no-loss mode (synchronous replication). The following fields apply only in that
 	// mode.
 	NoLoss bool `json:"no_loss,omitempty"`
@@ -63,6 +69,8 @@ type Settings struct {
 	// PreferAvailability keeps accepting writes when the in-sync set is too small, and promotes the
 	// best replica when no member is left. Both can lose acknowledged writes.
 	PreferAvailability bool `json:"prefer_availability,omitempty"`
+	// OtherZone requires an in-sync replica outside the master's zone.
+	OtherZone bool `json:"other_zone,omitempty"`
 }
 
 // Read consistency modes for no-loss mode.
@@ -179,6 +187,9 @@ func options() []option {
 		timeOption("failover-min-interval", 0, 0, func(s *Settings) *time.Duration { return &s.FailoverMinInterval }),
 		textOption("pre-failover-script", func(s *Settings) *string { return &s.PreFailoverScript }),
 		yesNoOption("empty-master-guard", func(s *Settings) *bool { return &s.EmptyMasterGuard }),
+		zoneOption("prefer-zones", func(s *Settings) *string { return &s.PreferZones }),
+		zoneOption("exclude-zones", func(s *Settings) *string { return &s.ExcludeZones }),
+		zoneOption("only-zones", func(s *Settings) *string { return &s.OnlyZones }),
 		{"min-ack-replicas", 1, setMinAckReplicas,
 			func(s *Settings) string { return strconv.Itoa(s.Copies() - 1) }, strconv.Itoa(DefaultMinAckReplicas)},
 		{"ack-patience-milliseconds", 1,
@@ -193,6 +204,7 @@ func options() []option {
 				}
 				return preferSafety
 			}, preferSafety},
+		yesNoOption("no-loss-other-zone", func(s *Settings) *bool { return &s.OtherZone }),
 		yesNoOption("no-loss", func(s *Settings) *bool { return &s.NoLoss }),
 	}
 }
@@ -252,12 +264,14 @@ func setNoLossPrefer(s *Settings, v []string) bool {
 	return s.PreferAvailability || strings.EqualFold(v[0], preferSafety)
 }
 
-// validValues describes the valid values of a no-loss option. It returns "" for other options, which
-// use the error texts of Redis.
+// validValues describes the valid values of a no-loss or zone option. It returns "" for other options,
+// which use the error texts of Redis.
 func validValues(option string) string {
 	switch strings.ToLower(option) {
-	case "no-loss":
+	case "no-loss", "no-loss-other-zone":
 		return "yes or no"
+	case "prefer-zones", "exclude-zones", "only-zones":
+		return "zone names separated by commas, or an empty string"
 	case "min-ack-replicas":
 		return fmt.Sprintf("a number of replicas from 1 to %d", maxInSync-1)
 	case "ack-patience-milliseconds":
@@ -373,7 +387,7 @@ func (s *Settings) Command(name string) string {
 
 // CommandsSent returns the commands that sentinels send to data nodes, and rename-command may rename.
 func CommandsSent() []string {
-	return []string{"AUTH", "CLIENT", "CONFIG", "EXEC", "FAILOVER", "FUNCTION", "INFO", "MULTI", "NOLOSS", "PING", "PUBLISH", "SCRIPT",
+	return []string{"ACL", "AUTH", "CLIENT", "CONFIG", "EXEC", "FAILOVER", "FUNCTION", "INFO", "MULTI", "NOLOSS", "PING", "PUBLISH", "SCRIPT",
 		"SLAVEOF", "SUBSCRIBE"}
 }
 

@@ -55,7 +55,7 @@ func (m *Machine) stuckAndReplaceable(w *watch) bool {
 	}
 	return m.stuck(w, limit) && slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return n.isReplica() && !w.isAlias(n) && n.hasLiveInfo() && !n.sdown.down && !n.infoSentAt.Before(w.master.followsAt) &&
-			n.info.Priority != 0 && !w.newer(w.dataOf(w.master), w.dataOf(n))
+			w.mayPromote(n) && !w.newer(w.dataOf(w.master), w.dataOf(n))
 	})
 }
 

@@ -103,6 +103,10 @@ func (s *Sentinel) infoServer(b *strings.Builder) {
 	field(b, "executable", exe)
 	field(b, "config_file", s.opts.Config.File)
 	field(b, "io_threads_active", 0)
+	place := s.placement()
+	field(b, "availability_zone", place.Zone)
+	field(b, "vedette_host", place.Host)
+	field(b, "vedette_host_id", place.HostID)
 	if expires := s.opts.CertificateExpires; expires != nil {
 		field(b, "tls_certificate_expires", expires().Unix())
 	}

@@ -7,6 +7,7 @@ func sentinelCommands() []commandEntry {
 		{Name: "SENTINEL CKQUORUM", Run: sentinelCkquorum},
 		{Name: "SENTINEL CONFIG", Run: sentinelConfig},
 		{Name: "SENTINEL DEBUG", Run: sentinelDebug},
+		{Name: "SENTINEL DESIRED", Run: sentinelDesired},
 		{Name: "SENTINEL DRILL-REPORT", Run: sentinelDrillReport},
 		{Name: "SENTINEL EVENTS", Run: sentinelEvents},
 		{Name: "SENTINEL FACTS", Run: sentinelFacts},
@@ -57,6 +58,9 @@ CONFIG GET <param> [param param param ...]
 DEBUG [<param> <value> ...]
     Show this Sentinel's internal timers in milliseconds, or change them until
     the next restart. For testing.
+DESIRED <master-name> (GET | CHANGE <json>)
+    Show or change the settings and users that the Sentinels keep on all servers.
+    Sent by vedette config, vedette user and vedette rotate-password.
 DRILL-REPORT <json>
     Store a drill report and return the URL of its dashboard page.
 GET-MASTER-ADDR-BY-NAME <master-name>
@@ -65,9 +69,10 @@ EVENTS [SINCE <id>|$] [COUNT <count>] [BLOCK <milliseconds>]
     Return the events published after <id>. BLOCK waits if there are none.
 FACTS <master-name>
     Return the input to the WHY diagnosis as JSON, for tools.
-FAILOVER <master-name> [TO <ip> <port>] [TIMEOUT <milliseconds>] [COORDINATED]
-    [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER]
-    Promote a replica now, whether or not the master is down. FORCE overrides
+FAILOVER <master-name> [TO <ip> <port>] [ZONE <zone>] [TIMEOUT <milliseconds>]
+    [COORDINATED] [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER]
+    Promote a replica now, whether or not the master is down. ZONE moves the master
+    to that zone, and activates it if it is a standby zone. FORCE overrides
     failover-min-interval. ACCEPT-DATA-LOSS allows a replica that has never synced.
     TAKEOVER continues without the other Sentinels after the permanent loss of a
     majority. Without FORCE, it is refused if this Sentinel may merely be

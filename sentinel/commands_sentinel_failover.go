@@ -47,6 +47,11 @@ func parseFailover(args [][]byte) (r failover.FailoverRequest, takeover bool, er
 				return r, false, resp.NewError("ERR Invalid address after TO")
 			}
 			r.To, used = failover.Addr{Host: string(args[1]), Port: port}, 3
+		case resp.Is(args[0], "zone") && len(args) > 1:
+			if !failover.IsZone(string(args[1])) {
+				return r, false, resp.NewError("ERR Invalid zone name")
+			}
+			r.Zone, used = string(args[1]), 2
 		case resp.Is(args[0], "timeout") && len(args) > 1:
 			ms, ok := resp.ParseInt(args[1])
 			if !ok || ms < 1 || ms > int64(time.Hour/time.Millisecond) {
@@ -88,7 +93,7 @@ func (s *Sentinel) formedWithin(ctx context.Context, limit time.Duration) bool {
 	return s.do(ctx, func(lp *loop) { lp.pollQuorum(time.Now()) }) == nil
 }
 
-// SENTINEL FAILOVER name [TO ip port] [TIMEOUT ms] [COORDINATED] [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER]
+// SENTINEL FAILOVER name [TO ip port] [ZONE zone] [TIMEOUT ms] [COORDINATED] [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER]
 func sentinelFailover(ctx context.Context, c *session, args [][]byte) error {
 	request, takeover, err := parseFailover(args[3:])
 	if err != nil {
@@ -101,6 +106,11 @@ func sentinelFailover(ctx context.Context, c *session, args [][]byte) error {
 	if refusal != "" {
 		return resp.NewError(refusal)
 	}
+	if request.Zone != "" {
+		if done, err := c.activateZone(ctx, args[2], request.Zone); done || err != nil {
+			return c.ok(err)
+		}
+	}
 	if !takeover {
 		return c.ok(c.s.failOver(ctx, string(args[2]), request))
 	}
@@ -109,6 +119,26 @@ func sentinelFailover(ctx context.Context, c *session, args [][]byte) error {
 		c.w.Status(status)
 	}
 	return err
+}
+
+// activateZone checks a failover to a zone. If the master already serves there, no failover is needed:
+// it only makes that site the active one, and done is true.
+func (c *session) activateZone(ctx context.Context, name []byte, zone string) (done bool, err error) {
+	var edits []failover.Edit
+	possible := false
+	err = c.withMaster(ctx, name, func(lp *loop, m *failover.Master) {
+		edits, possible = m.Settings.ActivateZone(zone)
+		done = lp.m.ServesFromZone(m.Name, zone)
+	})
+	switch {
+	case err != nil:
+		return false, err
+	case !possible:
+		return false, resp.NewError("ERR Cannot switch sites while both exclude-zones and only-zones are set")
+	case done && len(edits) > 0:
+		return true, c.commit(ctx, failover.Set{Name: string(name), Edits: edits})
+	}
+	return done, nil
 }
 
 // failOver starts a manual failover, and returns when it has begun or was refused.

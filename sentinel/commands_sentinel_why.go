@@ -12,6 +12,7 @@ import (
 // SENTINEL WHY name. It diagnoses a replica set or Redis Cluster and suggests fixes.
 func sentinelWhy(ctx context.Context, c *session, args [][]byte) error {
 	var lines []string
+	c.s.refreshConfigReports(ctx, string(args[2]))
 	f, err := c.facts(ctx, args[2])
 	switch {
 	case err == errNoSuchMaster:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // ownFacts holds diagnostic data about this sentinel, plus its peers' addresses. Collecting it may
@@ -16,13 +17,15 @@ type ownFacts struct {
 	self diagnosis.Sentinel
 	// duplicateIDs maps a myid to the address of a second sentinel that uses it.
 	duplicateIDs map[string]string
+	placements   map[string]info.Placement // of the peers, by myid
 }
 
 func (s *Sentinel) ownFacts() ownFacts {
-	w := ownFacts{name: s.peerNames(), duplicateIDs: s.quorum.Twins()}
+	w := ownFacts{name: s.peerNames(), duplicateIDs: s.quorum.Twins(), placements: s.quorum.Placements()}
 	st := s.quorum.Status()
 	w.self = diagnosis.Sentinel{Addr: s.announcedAddr(), Self: true, Up: true, Store: st.Store.Kind, StoreText: st.Store.Text, Twin: w.duplicateIDs[s.id]}
 	w.self.FullIn, w.self.SlowWrites = s.diskSpace.fullIn(), s.quorum.SlowWrites()
+	w.self.Placement = s.placement()
 	if expires := s.opts.CertificateExpires; expires != nil {
 		w.self.Expires = expires()
 	}
@@ -36,6 +39,7 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 		return nil
 	}
 	f.Proxies, f.Backups = lp.proxyFacts(name), lp.backupsOf(name)
+	f.Config = lp.configReport(name)
 	f.Via, f.NotLed = w.self.Addr, lp.clusterErrors[name]
 	for i := range f.Sentinels {
 		s := &f.Sentinels[i]
@@ -45,7 +49,7 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 			s.SaysDown, s.ClockOff, s.Ignored = seen.SaysDown, seen.ClockOff, seen.Ignored
 			continue
 		}
-		s.Twin = w.duplicateIDs[s.ID]
+		s.Twin, s.Placement = w.duplicateIDs[s.ID], w.placements[s.ID]
 		if n := lp.links[failover.Node{Sentinel: s.ID}]; n != nil && !s.Up {
 			s.Language = n.tlsMismatch
 		}

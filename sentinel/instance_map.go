@@ -74,6 +74,13 @@ func masterFields(v failover.MasterView) (f fields) {
 	if p := v.Settings.ClientReconfigScript; p != "" {
 		f.text("client-reconfig-script", p)
 	}
+	if v.Settings.UsesZones() {
+		for _, e := range v.Settings.Directives() {
+			if failover.ConcernsZones(e.Option) {
+				f.text(e.Option, e.Values[0])
+			}
+		}
+	}
 	if v.Paused {
 		f.ms("failover-paused-for", v.PausedFor)
 	}

@@ -91,10 +91,13 @@ func (s *Sentinel) renew(ctx context.Context, batch []failover.Renew) ([]byte, e
 
 // handlePeerRequest serves RPCs that followers send to the Raft leader.
 func (s *Sentinel) handlePeerRequest(kind string, body []byte) ([]byte, error) {
-	if kind != renewKind {
-		return nil, errUnknownRequest
+	switch kind {
+	case renewKind:
+		return s.handleRenewals(body)
+	case progressKind:
+		return s.handleProgressRequest(string(body))
 	}
-	return s.handleRenewals(body)
+	return nil, errUnknownRequest
 }
 
 // handleRenewals extends a sentinel's right to run failovers (its failover claims), as far as the state

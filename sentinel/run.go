@@ -15,6 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/platform/host"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -30,7 +32,7 @@ func (s *Sentinel) openQuorum() error {
 	s.quorum, err = quorum.New(quorum.Config{
 		MyID: c.MyID, Store: st, Initial: c.Initial, Announce: s.announcedAddr, Options: s.peerOptions,
 		Secret: c.ClusterSecret, Certificates: c.Certificates, Acquainted: c.MyID != "" || len(c.Known) > 0,
-		KnownAddrs: knownAddrs(c.Known), IsMaster: s.isMaster,
+		KnownAddrs: knownAddrs(c.Known), IsMaster: s.isMaster, Placement: s.placement(),
 		Answer: s.handlePeerRequest, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.diskSpace.record, Expect: c.BootstrapExpect,
 		CleanupAfter: c.PeerCleanupAfter, ElectionTimeout: c.RaftElectionTimeout, HelloPeriod: link.HelloPeriod,
 		Random: s.opts.Random, Wall: s.opts.Wall, Log: s.log,
@@ -83,6 +85,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	rewrites.Go(func() { s.rewriteLoop(ctx) })
 	wg.Go(func() { s.scripts.Run(ctx) })
 	wg.Go(func() { s.backups.Run(ctx) })
+	wg.Go(func() { s.reconciler.Run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
 	wg.Go(func() { s.authCheckLoop(ctx) })
 	for _, k := range s.opts.Config.Known {
@@ -279,6 +282,11 @@ func (s *Sentinel) announcedAddr() string {
 	return net.JoinHostPort(ip, strconv.Itoa(port))
 }
 
+// placement returns this sentinel's host and zone.
+func (s *Sentinel) placement() info.Placement {
+	return info.Placement{Host: host.Name(), HostID: host.ID(), Zone: s.opts.Config.AvailabilityZone}
+}
+
 // setOwnIP records the local IP address of a link.
 func (s *Sentinel) setOwnIP(ip string) { s.ownIP.Store(ip) }
 
@@ -313,10 +321,15 @@ func (s *Sentinel) isOwnIP(ip net.IP) bool {
 	return false
 }
 
-// onCommit schedules a sentinel.conf rewrite after a change to the replicated state.
+// onCommit schedules a sentinel.conf rewrite, and the work on settings and users, after a change to the
+// replicated state.
 func (s *Sentinel) onCommit(c quorum.Commit) {
 	if _, routine := c.Command.Body.(failover.Progress); !routine {
 		signal(s.rewrite)
+	}
+	switch c.Command.Body.(type) {
+	case failover.Desire, failover.Inherit, failover.ReclaimShards, nil: // nil: the whole state was replaced
+		s.reconciler.Wake()
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/sentinel/internal/backupstate"
+	"github.com/vedette-ha/vedette/sentinel/internal/reconcile"
 	"github.com/vedette-ha/vedette/sentinel/journal"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -104,6 +105,7 @@ type Sentinel struct {
 	diskSpace    diskForecast
 	drills       *store.Store // drill reports; nil with in-memory storage
 	backups      *backupstate.Store
+	reconciler   *reconcile.Reconciler
 
 	embeddedProxies sync.Map // the running *proxy.Proxy of each master with a proxy-port
 
@@ -179,6 +181,7 @@ func New(o Options) (*Sentinel, error) {
 		t := s.timers()
 		return t.ScriptMaxRuntime, t.ScriptRetryDelay
 	}, s.publish, s.logScriptError)
+	s.reconciler = s.newReconciler()
 	if err := s.openQuorum(); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/platform/host"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -102,6 +103,8 @@ func (s *Server) infoServer(b []byte) []byte {
 		"config_file", s.cfg.File(),
 		"io_threads_active", bit.Of(s.threads > 0),
 		"availability_zone", s.cfg.AvailabilityZone,
+		"vedette_host", host.Name(),
+		"vedette_host_id", host.ID(),
 	)
 	if s.shutdown != nil {
 		b = info.Append(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.loop.Mono()).Milliseconds())

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +22,7 @@ func failoverCommand(std Streams) *cli.Command {
 	return masterCommand(cli.Command{
 		Name:      "failover",
 		Usage:     "promote a replica to master",
-		UsageText: "vedette failover [NAME] [--to HOST:PORT] [option ...]",
+		UsageText: "vedette failover [NAME] [--to HOST:PORT | --zone ZONE] [option ...]",
 		Description: `Asks for confirmation, starts a failover, and waits for it to finish. If the master is
 healthy, writes pause briefly while the replica catches up, so no data is lost. If the master
 is down, the sentinels normally fail over automatically; vedette why explains why they have not.
@@ -29,10 +31,12 @@ The exit status is 0 if a replica was promoted or --here found nothing to do, an
 
     vedette failover mymaster
     vedette failover mymaster --to 10.0.0.2:6379
+    vedette failover mymaster --zone eu-west         # to a standby site, or back
     vedette failover mymaster --yes                  # no prompt, for scripts
     vedette failover mymaster --here --yes           # before stopping this host or container`,
 	}, []cli.Flag{
 		&cli.StringFlag{Name: "to", Usage: "`HOST:PORT` of the replica to promote (default: the best candidate)"},
+		&cli.StringFlag{Name: "zone", Usage: "move the master, or all masters of a cluster, to this `ZONE`; a standby site becomes the active one"},
 		&cli.BoolFlag{Name: "here", DisableDefaultText: true, Usage: "fail over only if the master runs on this host or in this container"},
 		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
 		&cli.DurationFlag{Name: "catch-up", DefaultText: "5s", Usage: "`TIME` allowed for the replica to catch up while writes are paused"},
@@ -45,15 +49,53 @@ The exit status is 0 if a replica was promoted or --here found nothing to do, an
 }
 
 func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
+	if c.IsSet("zone") {
+		return failOverToZone(c, d, std)
+	}
 	p, m, err := inspectMaster(c, d)
 	if err != nil {
 		return err
 	}
+	return failOverMaster(c, d, std, p, m)
+}
+
+// failOverToZone moves every selected master to --zone. It skips those that are there already, so an
+// interrupted run can be repeated.
+func failOverToZone(c *cli.Context, d *admin.Deployment, std Streams) error {
+	zone := c.String("zone")
+	if zone == "" || c.IsSet("to") {
+		return usagef("--zone requires a zone name, and cannot be combined with --to (see vedette failover --help)")
+	}
+	p := d.Inspect(c.Context)
+	masters, err := selectedMasters(p, d.Access())
+	if err != nil {
+		return err
+	}
+	for i := range masters { // check all shards before moving any
+		if m := &masters[i]; m.Zone != zone && !slices.ContainsFunc(m.Replicas, func(r admin.Replica) bool { return r.Up && r.Zone == zone }) {
+			return fmt.Errorf("%s has no running replica in the zone %q; vedette status shows the zones", m.Name, zone)
+		}
+	}
+	for i := range masters {
+		m := &masters[i]
+		if !m.Up || m.Zone != zone {
+			err = failOverMaster(c, d, std, p, m)
+		} else if err = withAuthHint(d.Propose(c.Context, m.Source, "SENTINEL", "FAILOVER", m.Name, "ZONE", zone)); err == nil {
+			printLinef(std.Out, "The master %s is already in the zone %s.", m.Addr, zone)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func failOverMaster(c *cli.Context, d *admin.Deployment, std Streams, p *admin.Snapshot, m *admin.Master) error {
 	if c.Bool("here") && !runsHere(c.Context, d, m) {
 		printLinef(std.Out, "The master %s is not running here: nothing to do.", m.Addr)
 		return nil
 	}
-	r := admin.SwitchRequest{Name: m.Name, Sentinel: m.Source, To: c.String("to"), CatchUp: c.Duration("catch-up"),
+	r := admin.SwitchRequest{Name: m.Name, Sentinel: m.Source, To: c.String("to"), Zone: c.String("zone"), CatchUp: c.Duration("catch-up"),
 		Coordinated: c.Bool("coordinated"), Force: c.Bool("force"), AcceptLoss: c.Bool("accept-data-loss"), TakeOver: c.Bool("takeover")}
 	plain := admin.SwitchRequest{Name: r.Name, Sentinel: r.Sentinel}
 	if source := p.Sentinel(m.Source); r != plain && source != nil && !source.Ours {
@@ -62,6 +104,7 @@ func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
 	if err := validateTarget(m, r.To); err != nil {
 		return err
 	}
+	warnAboutDrift(std.Out, m, r)
 	if !c.Bool("yes") {
 		if in, ok := std.In.(*os.File); ok && !isTerminal(in) {
 			return usagef("cannot ask for confirmation without a terminal; use --yes")
@@ -87,6 +130,20 @@ func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
 		printLinef(std.Out, "%s", diagnosis.RescueAdvice)
 	}
 	return nil
+}
+
+// warnAboutDrift prints the differences that clients could notice after the failover r.
+func warnAboutDrift(out io.Writer, m *admin.Master, r admin.SwitchRequest) {
+	warned := false
+	for _, d := range m.Drift {
+		if d.Harmful && (r.To == "" || r.To == d.Server) {
+			printLinef(out, "Warning: %s", d.Text)
+			warned = true
+		}
+	}
+	if warned {
+		printLinef(out, "Clients may notice this after the failover. vedette status shows how to correct it.")
+	}
 }
 
 // withFlagNames replaces the SENTINEL FAILOVER options in an error reply with this command's flags.
@@ -133,7 +190,10 @@ func validateTarget(m *admin.Master, to string) error {
 // failoverQuestion returns the confirmation prompt, which describes the impact of the failover.
 func failoverQuestion(m *admin.Master, r admin.SwitchRequest) string {
 	to := r.To
-	if to == "" {
+	switch {
+	case r.Zone != "":
+		to = "the best replica in the zone " + admin.Printable(r.Zone)
+	case to == "":
 		to = "the best replica (" + listOr(eligibleReplicas(m), "none is eligible now, so the request may be rejected") + ")"
 	}
 	text := fmt.Sprintf("%s: %s will replace %s as master.\n", admin.Printable(m.Name), to, m.Addr)
@@ -144,6 +204,9 @@ func failoverQuestion(m *admin.Master, r admin.SwitchRequest) string {
 		text += "The master is down: its most recent writes may be lost.\n"
 	default:
 		text += "Writes will pause briefly, and clients will reconnect.\n"
+	}
+	if r.Zone != "" && !m.Zones.Allows(r.Zone) {
+		text += "The standby site will become the active one, and automatic failovers will stay within it.\n"
 	}
 	if r.TakeOver {
 		text += "This sentinel will act alone. If the others are still running, this can cause a split brain with two masters.\n"

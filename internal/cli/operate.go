@@ -67,11 +67,14 @@ func ambiguous(p *admin.Snapshot) error {
 // inspectMasters is like inspectMaster, but also accepts the name of a Redis Cluster. It then returns
 // all of its masters, least healthy first.
 func inspectMasters(c *cli.Context, d *admin.Deployment) ([]admin.Master, error) {
-	p := d.Inspect(c.Context)
+	return selectedMasters(d.Inspect(c.Context), d.Access())
+}
+
+func selectedMasters(p *admin.Snapshot, a admin.Access) ([]admin.Master, error) {
 	switch {
 	case len(p.Masters) == 0:
-		return nil, noMasterError(p, d.Access())
-	case len(p.Masters) > 1 && d.Access().Master == "":
+		return nil, noMasterError(p, a)
+	case len(p.Masters) > 1 && a.Master == "":
 		return nil, ambiguous(p)
 	}
 	slices.SortStableFunc(p.Masters, func(a, b admin.Master) int { return cmp.Compare(b.Health, a.Health) })

@@ -65,6 +65,8 @@ func DescribeEvent(event string) string {
 		"+data-accepted":             "An operator chose the master's data over newer data",
 		"+decisions-lost":            "The sentinels had diverged, and some of their decisions were discarded",
 		"+writes-lost":               "Writes that only the old master had are lost",
+		"+config-applied":            "Managed setting or user applied to a server",
+		"-config-failed":             "Managed settings and users cannot be applied to a server",
 		"-setting-ignored":           "Directive in sentinel.conf ignored: the replicated setting takes precedence",
 		"-address-ignored":           "Address in sentinel.conf ignored: the replicated address takes precedence",
 		"+no-loss":                   "No-loss mode is active",

@@ -1,6 +1,11 @@
 package diagnosis
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/info"
+)
 
 // Facts is a snapshot of one replica set, as seen by the reporting sentinel. Addresses are host:port.
 // Facts is exchanged as JSON between versions, so its field names and codes must not change.
@@ -46,8 +51,11 @@ type Facts struct {
 	// when an operator decides.
 	Awaited    []string
 	AwaitedFor time.Duration
-	Proxies    []Proxy  `json:",omitempty"`
-	Backups    *Backups `json:",omitempty"` // nil if no backup was reported
+	Proxies    []Proxy   `json:",omitempty"`
+	Backups    *Backups  `json:",omitempty"` // nil if no backup was reported
+	Zones      ZoneRules `json:",omitzero"`
+	// Config compares the settings and users of the servers.
+	Config desired.Report `json:",omitzero"`
 }
 
 // Proxy is a proxy that sends heartbeats to the reporting sentinel.
@@ -155,6 +163,7 @@ type Copies struct {
 	// authorized the master to serve in that mode. Led means that this cluster was in control until
 	// another took over.
 	NeverLed, Led bool
+	OtherZone     bool `json:",omitempty"` // no-loss-other-zone is set
 }
 
 // Attempt is a history record: a failover, or a restart or restore of the master.
@@ -190,12 +199,13 @@ type Sentinel struct {
 	Store    string // Raft store fault: "full", "failing", "stalled" or empty
 	// error message for the Raft store fault
 	StoreText  string
-	SlowWrites time.Duration // recent Raft store write latency; 0 unless slow
-	FullIn     time.Duration // estimated time until its disk is full; 0 unless soon
-	ClockOff   time.Duration // clock skew; positive if its clock is ahead
-	Expires    time.Time     // expiry of its TLS certificate
-	Twin       string        // the address of another sentinel that has the same myid
-	Ignored    []Line        // overridden sentinel.conf directives for this replica set
+	SlowWrites time.Duration  // recent Raft store write latency; 0 unless slow
+	FullIn     time.Duration  // estimated time until its disk is full; 0 unless soon
+	ClockOff   time.Duration  // clock skew; positive if its clock is ahead
+	Expires    time.Time      // expiry of its TLS certificate
+	Twin       string         // the address of another sentinel that has the same myid
+	Ignored    []Line         // overridden sentinel.conf directives for this replica set
+	Placement  info.Placement `json:",omitzero"`
 
 	// The fields below are set by a tool that queried this sentinel directly.
 	Asked         bool

@@ -106,6 +106,8 @@ func (ck *checker) recoveryAdvice(addr string) string {
 		return "Start " + addr + ", or restore the connection to it."
 	case s.Unfit == "priority 0":
 		return "Allow " + addr + " to be promoted: " + cliCommand(addr, "CONFIG SET replica-priority 100") + "."
+	case s.Standby():
+		return "Promote the standby replica " + addr + ": " + ck.toolCommand("failover", "--to", addr) + "."
 	case s.Unfit != "":
 		return "Check " + addr + ": " + s.WhyUnfit() + "."
 	}

@@ -19,6 +19,10 @@ func (ck *checker) checkNoLoss() {
 	}
 	kind, impact := "copies", ""
 	switch {
+	case c.State == "starting" && c.OtherZone:
+		impact = fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers, in two zones.", c.Need)
+	case c.State == "blocked" && c.OtherZone:
+		kind, impact = "blocked", fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers in two zones (no-loss-other-zone).", c.Need)
 	case c.State == "starting":
 		impact = fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers.", c.Need)
 	case c.State == "blocked":
@@ -56,6 +60,8 @@ func (ck *checker) checkNoLoss() {
 		first.impact(impact)
 	case len(ck.f.Replicas) < c.Need:
 		ck.report(kind, "", impact).advise("Add a replica to tolerate a server failure: " + ck.addReplicaCommand("HOST:PORT"))
+	case c.OtherZone && c.State != "blocked":
+		ck.report(kind, "", impact).advise("no-loss-other-zone tolerates a failure with servers in three zones, or two in each of two zones. Add a replica: " + ck.addReplicaCommand("HOST:PORT"))
 	default:
 		ck.report(kind, "", impact).advise("Check the lag of each replica to find the one that is not acknowledging writes", cliCommand(ck.f.Master.Addr, "INFO replication"))
 	}

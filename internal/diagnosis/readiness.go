@@ -268,7 +268,7 @@ func (ck *checker) checkCandidates() {
 // nothing to report.
 func (ck *checker) reportIneligible(r *Server) *Finding {
 	switch r.Unfit {
-	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette":
+	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette", UnfitZone:
 		if ck.f.Next != "" {
 			return nil // the reason is transient or harmless, and another replica can be promoted
 		}
@@ -277,6 +277,8 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 	switch r.Unfit {
 	case "priority 0":
 		return f.advise("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))
+	case UnfitZone:
+		return f.advise("Add a replica to the active site, or switch to the standby site", ck.toolCommand("failover", "--zone", ShellQuote(cmp.Or(r.Info.Placement.Zone, "ZONE"))))
 	case "follows another history":
 		return f.advise("Force a full sync", ck.resyncCommands(r.Addr)...)
 	case "lacks answered writes":
@@ -308,6 +310,8 @@ func (s *Server) WhyUnfit() string {
 		return "its address belongs to the master"
 	case "priority 0":
 		return "its replica-priority is 0"
+	case UnfitZone:
+		return "it is in a standby zone"
 	case "never in sync":
 		if s.Syncing {
 			return "a full sync is in progress"

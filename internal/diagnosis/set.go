@@ -63,6 +63,9 @@ func (ck *checker) checkReplicaSet() {
 	ck.correlate()
 	ck.checkToolAccess()
 	ck.checkStability()
+	ck.checkConfig()
+	ck.checkZones()
+	ck.checkFailureDomains()
 }
 
 // reportTwoNames reports a master that is also monitored under another name. It returns a copy of m

@@ -22,6 +22,7 @@ type Server struct {
 	// ClockSkew is the server's clock minus the local clock.
 	ClockSkew time.Duration `json:"Clock"`
 	Modules   []Module      // loaded modules, without the built-in ones
+	Placement Placement     `json:",omitzero"`
 
 	CertificateExpires time.Time `json:"Expires"` // zero without TLS, or if not reported
 	// Expiring is the warning level for CertificateExpires, set by the sentinel. It starts at 0 and

@@ -35,6 +35,7 @@ func Describe(fields []Field, received time.Time) Server {
 		p.clients(f)
 		p.cluster(f)
 		p.NoLoss.parse(f)
+		p.Placement.parse(f)
 	}
 	p.MemoryCounted = p.Memory - p.notCounted
 	if p.Skipped = p.SkippedCommands; !p.Vedette {

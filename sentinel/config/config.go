@@ -50,6 +50,7 @@ type Config struct {
 	ClusterSecret     string // optional shared secret that authenticates peers
 	Certificates      bool   // tls-cluster: without ClusterSecret, peers authenticate by certificate
 	ResolveHostnames  bool
+	AvailabilityZone  string
 	AnnounceHostnames bool
 	// AllowScriptsReconfig is "deny-scripts-reconfig no".
 	AllowScriptsReconfig bool

@@ -20,7 +20,7 @@ func PlainDirectives() []string {
 	return strings.Fields("port tls-port bind protected-mode requirepass requirepass-file requirepass-env user aclfile " +
 		"acllog-max-len acl-pubsub-default maxclients timeout unixsocket unixsocketperm rename-command dir " +
 		"logfile loglevel syslog-enabled syslog-ident syslog-facility daemonize pidfile supervised " +
-		"set-proc-title proc-title-template always-show-logo " +
+		"set-proc-title proc-title-template always-show-logo availability-zone " +
 		"tls-replication tls-auth-clients tls-cert-file tls-key-file tls-key-file-pass tls-client-cert-file " +
 		"tls-client-key-file tls-client-key-file-pass tls-ca-cert-file tls-ca-cert-dir tls-protocols tls-ciphers " +
 		"tls-ciphersuites tls-session-caching tls-session-cache-timeout")
@@ -42,7 +42,8 @@ func ignoreConditions() map[string]func(c *Config, m *failover.Master, args []st
 	noHTTP := func(c *Config, _ *failover.Master, _ []string) bool { return c.HTTPPort == 0 }
 	return map[string]func(*Config, *failover.Master, []string) string{
 		"min-ack-replicas": needsNoLoss, "ack-patience-milliseconds": needsNoLoss, "no-loss-reads": needsNoLoss, "no-loss-prefer": needsNoLoss,
-		"sentinel-user": when(func(c *Config, _ *failover.Master, _ []string) bool { return c.SentinelPass == "" }, "it requires sentinel-pass"),
+		"no-loss-other-zone": needsNoLoss,
+		"sentinel-user":      when(func(c *Config, _ *failover.Master, _ []string) bool { return c.SentinelPass == "" }, "it requires sentinel-pass"),
 		"auth-user": when(func(c *Config, m *failover.Master, _ []string) bool {
 			return m.Settings.AuthPass == "" && c.NodePasswords[m.Name] == ""
 		}, "it requires auth-pass"),

@@ -147,7 +147,8 @@ func sentinelDirectives() []sentinelDirective {
 // vedetteOnlyOptions returns the per-master settings that Redis Sentinel does not support.
 func vedetteOnlyOptions() []string {
 	return []string{"crash-down-after-milliseconds", "failover-min-interval", "pre-failover-script", "empty-master-guard",
-		"no-loss", "min-ack-replicas", "ack-patience-milliseconds", "no-loss-reads", "no-loss-prefer"}
+		"no-loss", "min-ack-replicas", "ack-patience-milliseconds", "no-loss-reads", "no-loss-prefer", "no-loss-other-zone",
+		"prefer-zones", "exclude-zones", "only-zones"}
 }
 
 // DirectiveNames returns the names of all "sentinel <name>" directives.

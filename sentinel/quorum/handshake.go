@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
@@ -72,6 +73,8 @@ type handshake struct {
 	Clock int64 `json:"clock,omitempty"`
 	// Secret is the key fingerprint of the sender's cluster-secret, or "" if it has none.
 	Secret string `json:"secret,omitempty"`
+	// Placement is the sender's host and zone.
+	Placement info.Placement `json:"placement,omitzero"`
 
 	// Boot is a random ID of the sender's process.
 	Boot string `json:"boot,omitempty"`

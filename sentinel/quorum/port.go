@@ -145,7 +145,7 @@ func (q *Quorum) localHandshake() handshake {
 		Version: handshakeVersion, ID: m.MyID, Server: m.serverID(), Addr: q.cfg.Announce(),
 		Cluster: m.Cluster, Ready: m.Ready, Promise: m.Promise, Supersedes: m.superseded(),
 		Dropped: q.droppedLocked(), Level: currentLevel, Clock: q.wallNow(), Store: q.storeFault().Kind, Secret: q.keys[0].fingerprint,
-		Boot: q.bootID,
+		Boot: q.bootID, Placement: q.cfg.Placement,
 	}
 	agreed := q.local
 	if q.node != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Errors of [Quorum.Propose] and [Quorum.Ask].
@@ -43,6 +44,8 @@ type Config struct {
 	Initial *failover.Agreed
 	// Announce returns the host:port at which peers reach this sentinel, or "" while it is unknown.
 	Announce func() string
+	// Placement is this sentinel's host and zone, which its peers learn.
+	Placement info.Placement
 	// Secret is the cluster-secret, if any. If it is empty and Certificates is set, peers authenticate
 	// with their TLS certificates.
 	Secret       string

@@ -142,7 +142,9 @@ const (
 	// levelInherit adds the commands for which failover.CarriesOver is true, as well as
 	// failover.Discard and the field handshake.Last.
 	levelInherit = 7
-	currentLevel = levelInherit
+	// levelDesired adds the command failover.Desire, the zone settings and the fields that refer to zones.
+	levelDesired = 8
+	currentLevel = levelDesired
 )
 
 // unsupportedReason returns why c cannot be proposed yet, or "" if it can. Each command needs a certain
@@ -153,6 +155,10 @@ func (q *Quorum) unsupportedReason(c failover.Command) string {
 		return "the sentinel at " + q.memberBelowLevel(levelCluster) + " cannot supervise a Redis Cluster, or has not responded yet: upgrade all sentinels first"
 	}
 	switch c.Body.(type) {
+	case failover.Desire:
+		if !q.mayUse(levelDesired) {
+			return "the sentinel at " + q.memberBelowLevel(levelDesired) + " cannot manage settings and users, or has not responded yet: upgrade all sentinels first"
+		}
 	case failover.Discard:
 		if !q.allSupport(levelInherit) {
 			return "the sentinel at " + q.memberBelowLevel(levelInherit) + " cannot record discarded writes, or has not responded yet"
@@ -163,13 +169,24 @@ func (q *Quorum) unsupportedReason(c failover.Command) string {
 		}
 	}
 	b, ok := c.Body.(failover.Set)
+	claim, _ := c.Body.(failover.Claim)
+	usesZones := claim.Zone != "" || slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return failover.ConcernsZones(e.Option) })
+	if usesZones && !q.mayUse(levelDesired) {
+		return "the sentinel at " + q.memberBelowLevel(levelDesired) + " does not support zones, or has not responded yet: upgrade all sentinels first"
+	}
 	if !ok || !slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return failover.ConcernsNoLoss(e.Option) }) {
 		return ""
 	}
-	if _, state := q.cluster(); state != nil && state.level.Load() >= levelNoLoss || q.allSupport(levelNoLoss) {
+	if q.mayUse(levelNoLoss) {
 		return ""
 	}
 	return "the sentinel at " + q.memberBelowLevel(levelNoLoss) + " does not support no-loss mode, or has not responded yet: upgrade all sentinels first"
+}
+
+// mayUse reports whether the replicated state already requires level, or all members support it.
+func (q *Quorum) mayUse(level int) bool {
+	_, state := q.cluster()
+	return state != nil && state.level.Load() >= int64(level) || q.allSupport(level)
 }
 
 // tooOldLocked reports whether p cannot join because the replicated state requires a newer Raft log
@@ -185,7 +202,7 @@ func (q *Quorum) tooOldLocked(p *peer) bool {
 	if !p.tooOld {
 		p.tooOld = true
 		q.log.Warn().Str("peer", p.id).Str("addr", p.addr).
-			Msg("a sentinel cannot join: its version does not support a feature in use (no-loss mode or Redis Cluster supervision)")
+			Msg("a sentinel cannot join: its version does not support a feature in use (no-loss mode, Redis Cluster supervision, zones, or managed settings and users)")
 	}
 	return true
 }

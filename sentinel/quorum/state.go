@@ -134,6 +134,9 @@ func (r *replicatedState) updateAtomics() {
 			level = levelGive
 		}
 	}
+	if r.agreed.UsesDesired() || slices.ContainsFunc(r.agreed.Masters, func(m failover.Master) bool { return m.Settings.UsesZones() }) {
+		level = levelDesired
+	}
 	r.level.Store(level)
 	r.quorum.Store(int64(highestQuorum(r.agreed)))
 	r.epochSum.Store(epochs)

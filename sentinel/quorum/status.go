@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Status is a snapshot of the cluster status for SENTINEL commands, INFO and the failover state
@@ -147,6 +148,17 @@ type PeerInfo struct {
 	// Proof is an opaque value that changes whenever a new connection to the peer might authenticate
 	// with a different key.
 	Proof string
+}
+
+// Placements returns the host and zone that each peer last reported, by myid.
+func (q *Quorum) Placements() map[string]info.Placement {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	places := make(map[string]info.Placement, len(q.peers))
+	for id, p := range q.peers {
+		places[id] = p.handshake.Placement
+	}
+	return places
 }
 
 // Status returns the current cluster status.

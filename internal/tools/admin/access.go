@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -32,9 +33,10 @@ const defaultTimeout = time.Second
 type Deployment struct {
 	access Access
 
-	mu    sync.Mutex // guards what follows; not held during I/O
-	conns map[string]*lazyConn
-	peers []string // sentinels discovered by ReportBackup
+	mu      sync.Mutex // guards what follows; not held during I/O
+	conns   map[string]*lazyConn
+	peers   []string                   // sentinels discovered by ReportBackup
+	refused map[string]*desired.Server // servers that do not let this tool read their settings and users
 }
 
 // lazyConn is a connection that is dialed on first use and redialed after a failure.
@@ -53,7 +55,7 @@ func Open(a Access) *Deployment {
 		a.Timeout = defaultTimeout
 	}
 	a.Sentinels = slices.Clone(a.Sentinels)
-	return &Deployment{access: a, conns: map[string]*lazyConn{}}
+	return &Deployment{access: a, conns: map[string]*lazyConn{}, refused: map[string]*desired.Server{}}
 }
 
 // Access returns the settings passed to Open, with defaults applied.

@@ -109,7 +109,7 @@ func compose(now time.Time, requested string, views []*sentinelView, reports []*
 		for i := range m.Replicas {
 			m.Replicas[i].setEligibility(f)
 		}
-		m.RecentLoss = f.RecentLoss()
+		m.RecentLoss, m.Cluster, m.Drift = f.RecentLoss(), f.Cluster, f.Config.Drift()
 		p.electing = p.electing || f.Leaderless()
 		whyOutdated := m.mergeBackups(f, views)
 		found := diagnosis.Diagnose(f)
@@ -149,7 +149,7 @@ func (r *report) compose(nodes map[string]nodeReply) Master {
 		m.Replaceable, m.Verdict = false, "no sentinel replied to the failover readiness check: "+client.Reason(r.err)
 	}
 	if r.facts != nil {
-		m.Proxies = append(m.Proxies, r.facts.Proxies...)
+		m.Proxies, m.Zones = append(m.Proxies, r.facts.Proxies...), r.facts.Zones
 	}
 	for _, line := range r.why.Array {
 		m.Why = append(m.Why, line.Text())
@@ -166,7 +166,7 @@ func (r *report) compose(nodes map[string]nodeReply) Master {
 func (r *Replica) setEligibility(f *diagnosis.Facts) {
 	for i := range f.Replicas {
 		if f.Replicas[i].Addr == r.Addr {
-			r.Unfit, r.Diverged = f.Replicas[i].WhyUnfit(), f.Replicas[i].Diverged()
+			r.Unfit, r.Diverged, r.Standby = f.Replicas[i].WhyUnfit(), f.Replicas[i].Diverged(), f.Replicas[i].Standby()
 		}
 	}
 }
@@ -255,7 +255,7 @@ func node(f fields, nodes map[string]nodeReply, cache map[string]*info.Server) N
 	n.Clients, n.Ops = max(s.Load.Clients, 0), max(s.Load.OpsPerSecond, 0)
 	n.LoopBusy, n.Busiest, n.InKBps, n.OutKBps = s.Load.LoopBusy, s.Load.ThreadBusy, s.Load.InKBps, s.Load.OutKBps
 	n.Memory, n.MaxMemory, n.Keys = s.Memory, s.MemoryMax, s.Keys
-	n.SaveError, n.CertificateExpires = s.SaveFailed, s.CertificateExpires
+	n.SaveError, n.CertificateExpires, n.Placement = s.SaveFailed, s.CertificateExpires, s.Placement
 	return n
 }
 
@@ -304,7 +304,7 @@ func sentinels(views []*sentinelView, reports []*report) (list []Sentinel) {
 		s := Sentinel{Addr: a.addr, ID: a.id, Ours: a.isVedette(), Version: a.process.Version,
 			Answered: a.err == nil, Up: a.err == nil, State: a.info["raft_state"], Waits: a.info["raft_waits"],
 			Store: a.info["raft_store"], Tilt: a.info["sentinel_tilt"] == "1", Masters: map[string]MasterView{},
-			CertificateExpires: a.process.CertificateExpires}
+			CertificateExpires: a.process.CertificateExpires, Placement: a.process.Placement}
 		s.Joining = a.joining()
 		if a.err != nil {
 			s.Up = diagnosis.IsAuthError(a.err.Error())

@@ -50,6 +50,7 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 	for i := range f.Replicas {
 		mergeNodeReply(&f.Replicas[i], nodes)
 	}
+	mergeConfig(f, nodes)
 	for _, a := range views {
 		f.Sentinels = mergeSentinelView(f.Sentinels, a, m, a == r.source)
 	}
@@ -143,7 +144,7 @@ func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, so
 	s.StoreText = a.info["raft_store_error"]
 	s.SlowWrites = time.Duration(a.info.int("raft_store_slow_write_ms")) * time.Millisecond
 	s.FullIn = time.Duration(a.info.int("raft_store_full_in_seconds")) * time.Second
-	s.Expires = a.process.CertificateExpires
+	s.Expires, s.Placement = a.process.CertificateExpires, a.process.Placement
 	if usec := a.info.int("server_time_usec"); usec > 0 && !a.isVedette() { // Vedette sentinels measure skew themselves
 		s.ClockOff = time.UnixMicro(usec).Sub(a.at)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -45,8 +46,9 @@ type report struct {
 
 // nodeReply is the result of querying a data server.
 type nodeReply struct {
-	info *info.Server // nil if the server did not reply
-	err  error
+	info   *info.Server    // nil if the server did not reply
+	config *desired.Server // nil if its settings and users were not read
+	err    error
 }
 
 // Inspect queries the seed sentinels, their peers and all data servers. It never fails: connection
@@ -237,7 +239,7 @@ func (r *report) clientsPaused(addr string) bool {
 	})
 }
 
-// fetchNodes fetches the INFO of every data server.
+// fetchNodes fetches the INFO, settings and users of every data server.
 func (d *Deployment) fetchNodes(ctx context.Context, reports []*report) map[string]nodeReply {
 	var addrs []string
 	for _, r := range reports {
@@ -270,7 +272,8 @@ func (d *Deployment) fetchNode(ctx context.Context, addr string) nodeReply {
 	if err != nil {
 		return nodeReply{err: err}
 	}
-	return nodeReply{info: new(info.ParseServer(replies[0].Text(), time.Now()))}
+	in := info.ParseServer(replies[0].Text(), time.Now())
+	return nodeReply{info: &in, config: d.readConfig(ctx, addr, in)}
 }
 
 // History returns the failover records of a master, or of all masters if name is empty, newest first.

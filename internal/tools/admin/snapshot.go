@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Snapshot is the state of a deployment at one time, as reported by its sentinels and data servers.
@@ -101,6 +103,7 @@ type Node struct {
 	SaveError string  `json:"save_error"` // the file that it cannot write, or ""
 
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // zero without TLS, or if not reported
+	info.Placement
 }
 
 // Master describes a replica set: a master and its replicas.
@@ -108,21 +111,24 @@ type Master struct {
 	Source string `json:"source"` // host:port of the sentinel whose view is used
 	Health Health `json:"health"` // highest severity, including findings about sentinels
 	Name   string `json:"name"`
+	// Cluster is the supervised Redis Cluster of which this is a shard, if any.
+	Cluster string `json:"cluster,omitempty"`
 	Node
-	Agreed      bool      `json:"agreed"`      // objectively down (o_down)
-	Epoch       int64     `json:"epoch"`       // config-epoch
-	Quorum      int       `json:"quorum"`      // sentinels required to declare it down
-	Watching    int       `json:"sentinels"`   // number of sentinels that monitor it
-	Failover    string    `json:"failover"`    // state of the failover in progress, or ""
-	Paused      bool      `json:"paused"`      // automatic failovers are paused
-	PausedFor   Span      `json:"paused_ms"`   // -1 ms means until SENTINEL RESUME
-	Replaceable bool      `json:"replaceable"` // a failover would succeed now
-	Verdict     string    `json:"verdict"`     // the SENTINEL CKQUORUM reply
-	Replicas    []Replica `json:"replicas"`
-	Last        *Failover `json:"last_failover"` // nil if none is recorded
-	Why         []string  `json:"why"`           // the SENTINEL WHY reply
-	DownAfter   Span      `json:"down_after_ms"`
-	Timeout     Span      `json:"failover_timeout_ms"`
+	Agreed      bool                `json:"agreed"`      // objectively down (o_down)
+	Epoch       int64               `json:"epoch"`       // config-epoch
+	Quorum      int                 `json:"quorum"`      // sentinels required to declare it down
+	Watching    int                 `json:"sentinels"`   // number of sentinels that monitor it
+	Failover    string              `json:"failover"`    // state of the failover in progress, or ""
+	Paused      bool                `json:"paused"`      // automatic failovers are paused
+	PausedFor   Span                `json:"paused_ms"`   // -1 ms means until SENTINEL RESUME
+	Replaceable bool                `json:"replaceable"` // a failover would succeed now
+	Verdict     string              `json:"verdict"`     // the SENTINEL CKQUORUM reply
+	Replicas    []Replica           `json:"replicas"`
+	Last        *Failover           `json:"last_failover"` // nil if none is recorded
+	Why         []string            `json:"why"`           // the SENTINEL WHY reply
+	DownAfter   Span                `json:"down_after_ms"`
+	Timeout     Span                `json:"failover_timeout_ms"`
+	Zones       diagnosis.ZoneRules `json:"zones,omitzero"`
 	// RecentLoss sums up the writes lost in the last hour. It does not affect Health.
 	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
 	// Proxies lists the proxies that send heartbeats to the sentinel named in the Source field.
@@ -131,6 +137,8 @@ type Master struct {
 	Backup *diagnosis.BackupStatus `json:"backup"`
 	// TracksBackups is false if no sentinel replied to SENTINEL BACKUP GET.
 	TracksBackups bool `json:"-"`
+	// Drift lists how the users and settings of the replicas differ from the master's.
+	Drift []desired.Difference `json:"-"`
 }
 
 // Replica describes one replica of a [Master].
@@ -145,6 +153,7 @@ type Replica struct {
 	Priority int    `json:"priority"`
 	Unfit    string `json:"unfit"`    // why it cannot be promoted, "" if it can
 	Diverged bool   `json:"diverged"` // it failed to apply, or skipped, a replicated write
+	Standby  bool   `json:"standby"`  // only an operator can promote it, because of its zone
 }
 
 // Sentinel describes one sentinel of the deployment.
@@ -168,6 +177,7 @@ type Sentinel struct {
 	Masters map[string]MasterView `json:"masters"` // by master name
 
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // zero without TLS, or if not reported
+	info.Placement
 }
 
 // MasterView is one sentinel's view of a master.

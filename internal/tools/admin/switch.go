@@ -18,6 +18,7 @@ type SwitchRequest struct {
 	Name        string
 	Sentinel    string        // host:port to send the request to, usually [Master.Source]
 	To          string        // host:port of the replica to promote; empty selects the best
+	Zone        string        // promote only in this zone, and make its site the active one
 	CatchUp     time.Duration // time allowed for the replica to catch up; 0 uses the sentinel's default
 	Coordinated bool          // abort unless the old master takes part in the handover
 	Force       bool          // ignore failover-min-interval
@@ -33,6 +34,9 @@ func (r SwitchRequest) command() ([]any, error) {
 			return nil, fmt.Errorf("invalid address %q: expected host:port", r.To)
 		}
 		args = append(args, "TO", host, port)
+	}
+	if r.Zone != "" {
+		args = append(args, "ZONE", r.Zone)
 	}
 	if r.CatchUp > 0 {
 		args = append(args, "TIMEOUT", r.CatchUp.Milliseconds())

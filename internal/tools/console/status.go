@@ -132,7 +132,7 @@ func summaryRow(now time.Time, m *admin.Master, h admin.Health) []cell {
 func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 	v := healthCell(m, healthOf(p, m))
 	lines := []string{s.paint(bold, admin.Printable(m.Name)) + "  " + s.paint(v.color, v.text)}
-	table := [][]cell{{{"master", plain}, {m.Addr, bold}, masterState(m), {loadText(&m.Node), plain}}}
+	table := [][]cell{{{"master", plain}, {withZone(m.Addr, m.Zone), bold}, masterState(m), {loadText(&m.Node), plain}}}
 	for i := range m.Replicas {
 		table = append(table, replicaRow(&m.Replicas[i]))
 	}
@@ -144,6 +144,14 @@ func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 		lines = append(lines, s.rows(gap, [][]cell{{{"last failover", dim}, {text, plain}}})...)
 	}
 	return append(append(lines, s.backupLines(gap, p.At, m)...), "")
+}
+
+// withZone appends the zone, if there is one, to an address.
+func withZone(addr, zone string) string {
+	if zone == "" {
+		return addr
+	}
+	return addr + " (" + admin.Printable(zone) + ")"
 }
 
 func proxyRow(p *diagnosis.Proxy, master string) []cell {
@@ -229,10 +237,12 @@ func replicaRow(r *admin.Replica) []cell {
 	switch {
 	case !r.Up: // the warnings above give the reason
 		eligibility = cell{}
+	case r.Standby:
+		eligibility = cell{"standby", plain}
 	case r.Unfit != "":
 		eligibility = cell{"cannot be promoted: " + r.Unfit, yellow}
 	}
-	return []cell{{"replica", plain}, {r.Addr, plain}, replicaState(r), eligibility}
+	return []cell{{"replica", plain}, {withZone(r.Addr, r.Zone), plain}, replicaState(r), eligibility}
 }
 
 // lastFailover describes the time, direction, cause and data loss of the most recent failover.
@@ -316,7 +326,7 @@ func sentinelRow(x *admin.Sentinel) []cell {
 	if len(down) > 0 {
 		note = "reports that " + strings.Join(down, ", ") + " " + plural.Form(len(down), "is", "are") + " down"
 	}
-	return []cell{{sentinelAddr(x), plain}, sentinelState(x), {role, plain}, {note, yellow}}
+	return []cell{{withZone(sentinelAddr(x), x.Zone), plain}, sentinelState(x), {role, plain}, {note, yellow}}
 }
 
 // warnings renders each warning followed by its remedy.

@@ -28,7 +28,7 @@ const (
 	DisarmCrash  ActionKind = "disarm"      // cancel ArmCrash
 )
 
-// Action is an operation on the deployment. For and To are used only by some kinds.
+// Action is an operation on the deployment. For, To and Zone are used only by some kinds.
 type Action struct {
 	ID   int // echoed in [Done]
 	Kind ActionKind
@@ -36,6 +36,7 @@ type Action struct {
 	Role string // Node's role: master, replica or sentinel
 	For  time.Duration
 	To   string // host:port
+	Zone string // the zone to which a Failover moves the master, if any
 	Text string // display text, such as "is shut down"
 	// StartsClock marks the scenario's main fault. Report times are relative to it.
 	StartsClock bool

@@ -174,6 +174,25 @@ func (m *Machine) checkSentinelRejoined(addr string) string {
 // checkRecovered requires full recovery: all replicas are in sync with one master, and all sentinels
 // agree on it and could fail over again. Nodes that could not be restored are ignored.
 func (m *Machine) checkRecovered() string {
+	if unmet := m.checkServersSettled(); unmet != "" {
+		return unmet
+	}
+	cur := m.current()
+	for _, s := range m.start.Sentinels {
+		if s.Answered && !slices.Contains(m.unrestored, s.Addr) {
+			if unmet := m.checkSentinelRejoined(s.Addr); unmet != "" {
+				return unmet
+			}
+		}
+	}
+	if !cur.Replaceable {
+		return cur.Verdict
+	}
+	return ""
+}
+
+// checkServersSettled requires that no failover is running, and all replicas are in sync with one master.
+func (m *Machine) checkServersSettled() string {
 	cur := m.current()
 	if cur == nil {
 		return "no sentinel is responding"
@@ -186,17 +205,15 @@ func (m *Machine) checkRecovered() string {
 			return unmet
 		}
 	}
-	for _, s := range m.start.Sentinels {
-		if s.Answered && !slices.Contains(m.unrestored, s.Addr) {
-			if unmet := m.checkSentinelRejoined(s.Addr); unmet != "" {
-				return unmet
-			}
-		}
-	}
-	if !cur.Replaceable {
-		return cur.Verdict
-	}
 	return ""
+}
+
+// checkMasterZone requires that the servers have settled with a master in zone.
+func (m *Machine) checkMasterZone(zone string) string {
+	if cur := m.current(); cur != nil && cur.Zone != zone {
+		return "the master " + cur.Addr + " is not in the zone " + zone
+	}
+	return m.checkServersSettled()
 }
 
 // members returns the data servers that were healthy at the start, except those that could not be

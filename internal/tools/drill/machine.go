@@ -18,6 +18,7 @@ type Capabilities struct {
 	// In a Redis Cluster, Slots lists the slots of the drill's test writes, as in "5,7-9". Neighbor is
 	// the master of another shard to which they can be migrated, or "".
 	Slots, Neighbor string
+	StandbyZone     string // see [StandbyZone]
 }
 
 // step is one stage of a scenario: optional actions, followed by an optional wait condition.

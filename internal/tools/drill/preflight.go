@@ -99,6 +99,8 @@ func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, caps Capabil
 	switch {
 	case s.MigratesSlots && caps.Neighbor == "":
 		plan.add(Halt, "This scenario requires a cluster supervised by the sentinels.", "%s is not in a cluster with another master that owns slots.", m.Addr)
+	case s.SwitchesSites && caps.StandbyZone == "":
+		plan.add(Halt, "Set availability-zone on the servers, and name the standby zone in exclude-zones.", "%s has no standby replica that is in sync.", m.Addr)
 	case !s.Possible(caps):
 		plan.add(Halt, "Give --exec-fault and --exec-heal.", "This scenario needs external commands to inject the fault on %s.", m.Addr)
 	}
@@ -181,6 +183,7 @@ func (p *Plan) checkReplicas(m *admin.Master) {
 		switch unmet := checkReplicating(r, m.Addr); {
 		case unmet != "":
 			p.add(Warning, "It is excluded from the drill.", "A replica is unhealthy: %s.", unmet)
+		case r.Standby:
 		case r.Unfit != "":
 			p.add(Warning, "", "%s cannot be promoted: %s.", r.Addr, r.Unfit)
 		default:
@@ -269,7 +272,7 @@ func (p *Plan) describeImpact(s Scenario, name string, m *admin.Master, snap *ad
 		p.Cost = append(p.Cost, "Commands on these slots pause briefly during each of the two migrations. No write is lost.")
 		return
 	}
-	if !s.FailsMaster && s.Name != "switchover" {
+	if !s.FailsMaster && s.Name != "switchover" && !s.SwitchesSites {
 		p.Cost = append(p.Cost, noImpact)
 		return
 	}

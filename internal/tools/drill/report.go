@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
@@ -233,7 +234,8 @@ func (r *Round) evaluate(interrupted bool) []string {
 	if r.Failure != "" && !interrupted {
 		problems = append(problems, "The scenario did not complete: "+r.Failure+".")
 	}
-	if n := r.switches(); n > 1 {
+	scenario, _ := ScenarioByName(r.Scenario)
+	if n := r.switches(); n > 1+bit.Of(scenario.SwitchesSites) {
 		problems = append(problems, fmt.Sprintf("The sentinels replaced the master %d times.", n))
 	}
 	if r.Figures.Outage > o.MaxOutage {

@@ -20,6 +20,8 @@ type Scenario struct {
 	NeedsFaultHook bool
 	// MigratesSlots is set if the scenario migrates slots to another shard and back.
 	MigratesSlots bool
+	// SwitchesSites is set if the scenario moves the master to a standby site and back.
+	SwitchesSites bool
 
 	steps func(*Machine) []step
 }
@@ -31,6 +33,12 @@ func Scenarios() []Scenario {
 			Name: "switchover", Title: "Switchover",
 			About: "The sentinels promote a replica in a planned failover. Writes pause briefly, and none is lost.",
 			steps: (*Machine).switchover,
+		},
+		{
+			Name: "standby-site", Title: "Standby site", SwitchesSites: true,
+			About: "The master moves to the standby site and back in two planned failovers. Writes pause briefly, and none is lost.",
+			Needs: "a replica in a standby zone",
+			steps: (*Machine).standbySite,
 		},
 		{
 			Name: "move-slots", Title: "Slot migration", MigratesSlots: true,
@@ -77,7 +85,7 @@ func Scenarios() []Scenario {
 }
 
 // Full selects all applicable scenarios in sequence. It skips network partitions, scenarios that would
-// need a manual restart, and slot migration outside a cluster.
+// need a manual restart, slot migration outside a cluster, and a standby site if there is none.
 const Full = "full"
 
 // SelectScenarios resolves a scenario name, or Full, to the scenarios to run.
@@ -110,5 +118,6 @@ func ScenarioByName(name string) (Scenario, bool) {
 
 // Possible reports whether s can run with the given capabilities.
 func (s Scenario) Possible(caps Capabilities) bool {
-	return (!s.NeedsFaultHook || caps.FaultText != "" && caps.HealText != "") && (!s.MigratesSlots || caps.Neighbor != "")
+	return (!s.NeedsFaultHook || caps.FaultText != "" && caps.HealText != "") && (!s.MigratesSlots || caps.Neighbor != "") &&
+		(!s.SwitchesSites || caps.StandbyZone != "")
 }

@@ -84,6 +84,37 @@ func (m *Machine) coordinated(failover Action) []step {
 	}
 }
 
+// StandbyZone returns the zone of a standby replica that is in sync with m, or "". It also returns "" if
+// m has no zone to return to.
+func StandbyZone(m *admin.Master) string {
+	for i := range m.Replicas {
+		if r := &m.Replicas[i]; r.Standby && m.Zone != "" && m.Zones.Allows(m.Zone) && checkReplicating(r, m.Addr) == "" {
+			return r.Zone
+		}
+	}
+	return ""
+}
+
+// standbySite only moves the master away. Moving it back is the undo action, so it also runs after
+// Ctrl-C.
+func (m *Machine) standbySite() []step {
+	home := m.master.Zone
+	toZone := func(zone string) Action {
+		return Action{Kind: Failover, Node: targetSentinel(m.start), Role: "sentinel", Zone: zone, Text: "is asked for a failover to the zone " + zone}
+	}
+	away, back := toZone(m.caps.StandbyZone), toZone(home)
+	away.StartsClock = true
+	return []step{
+		{title: "requesting a failover", timeout: switchTimeout, actions: func() []Action {
+			m.recordFault(&fault{what: "the standby site is active", undo: &back, timeout: m.recoveryTimeout(), check: func() string { return m.checkMasterZone(home) },
+				help: fmt.Sprintf("vedette failover %s --zone %s moves the master back.", admin.ShellQuote(m.name), admin.ShellQuote(home))})
+			return []Action{away}
+		}},
+		m.awaitSwitch(switchTimeout),
+		{title: "the other site replicates from the new master", timeout: m.recoveryTimeout(), check: func() string { return m.checkMasterZone(away.Zone) }},
+	}
+}
+
 // moveSlots only migrates the slots away. Migrating them back is the undo action, so it also runs after
 // Ctrl-C.
 func (m *Machine) moveSlots() []step {

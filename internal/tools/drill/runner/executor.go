@@ -63,6 +63,9 @@ func (h *executor) commands(ctx context.Context, o drill.Action) [][]any {
 	host, port, _ := net.SplitHostPort(o.To)
 	switch o.Kind {
 	case drill.Failover:
+		if o.Zone != "" { // FORCE, because the way back follows sooner than failover-min-interval
+			return [][]any{{"SENTINEL", "FAILOVER", h.name, "ZONE", o.Zone, "FORCE"}}
+		}
 		return [][]any{{"SENTINEL", "FAILOVER", h.name}}
 	case drill.Stop:
 		if h.aofEnabled(ctx, o.Node) { // the AOF already has all the data

@@ -97,8 +97,12 @@ func (s *Session) Master() (name, addr string) {
 }
 
 func (s *Session) capabilities() drill.Capabilities {
-	return drill.Capabilities{FaultText: s.o.FaultHook.text(), HealText: s.o.HealHook.text(), Restarts: s.o.Restarts, RestartTimeout: s.o.RestartTimeout,
+	caps := drill.Capabilities{FaultText: s.o.FaultHook.text(), HealText: s.o.HealHook.text(), Restarts: s.o.Restarts, RestartTimeout: s.o.RestartTimeout,
 		Slots: shards.FormatSlots(s.slots), Neighbor: s.neighbor}
+	if m := s.start.Master(s.name); m != nil {
+		caps.StandbyZone = drill.StandbyZone(m)
+	}
+	return caps
 }
 
 func (s *Session) prepare(ctx context.Context) (err error) {

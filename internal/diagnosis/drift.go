@@ -1,0 +1,114 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+)
+
+// maxDriftFindings limits the findings about drift, of which vedette config diff lists all.
+const maxDriftFindings = 5
+
+// checkConfig reports users and settings that differ between the servers, or that the sentinels cannot
+// apply.
+func (ck *checker) checkConfig() {
+	c := &ck.f.Config
+	failed := ck.checkProgress()
+	// A managed item differs only for a moment, unless the sentinels cannot apply it, which is reported.
+	drift := slices.DeleteFunc(c.Drift(), func(d desired.Difference) bool {
+		return ck.explainsDrift(d) || failed && slices.Contains(c.Managed, d.Item)
+	})
+	slices.SortStableFunc(drift, func(a, b desired.Difference) int { return bit.Of(b.Harmful) - bit.Of(a.Harmful) })
+	var reported []desired.Item
+	for _, d := range drift {
+		if !slices.Contains(reported, d.Item) && len(reported) < maxDriftFindings {
+			reported = append(reported, d.Item)
+			ck.reportDrift(d, drift)
+		}
+	}
+	if c.Rotating != "" {
+		ck.report("rotation", "", fmt.Sprintf("The password of the user %q is being rotated, and the old one is still valid.", c.Rotating)).
+			advise("When all clients use the new password", ck.managementCommand("rotate-password", ShellQuote(c.Rotating), "--finish"))
+	}
+	if c.Unread != "" {
+		ck.report("drift-unchecked", "", "The users and settings of the servers were not compared: "+strings.TrimSuffix(c.Unread, ".")+".").
+			advise("Give the sentinels' ACL user the permissions +config|get +acl|list +acl|getuser.")
+	}
+}
+
+// explainsDrift reports whether d is already reported as the reason for a broken replication link or a
+// rejected login.
+func (ck *checker) explainsDrift(d desired.Difference) bool {
+	return (d.Kind == desired.KindUser || d.Name == "masterauth") && slices.ContainsFunc(ck.found, func(f *Finding) bool {
+		return (f.Kind == "password" || f.Kind == "masterauth") && (f.About == d.Server || f.About == d.Master)
+	})
+}
+
+// checkProgress reports the servers that lack the desired state or cannot save it. It returns true if any
+// lacks it.
+func (ck *checker) checkProgress() (failed bool) {
+	var unsaved []string
+	reason := ""
+	for _, p := range ck.f.Config.Progress {
+		switch {
+		case p.Error != "":
+			failed = true
+			if ck.findingFor(p.Addr) == nil {
+				ck.report("not-applied", p.Addr, "The sentinels cannot apply the managed settings and users to "+p.Addr+": "+strings.TrimSuffix(p.Error, ".")+".").
+					advise("They retry every second. Remove the cause, or change what is managed with vedette config and vedette user.")
+			}
+		case p.Unsaved != "":
+			unsaved, reason = append(unsaved, p.Addr), strings.TrimSuffix(p.Unsaved, ".")
+		}
+	}
+	if len(unsaved) > 0 {
+		ck.report("not-saved", "", "The managed settings and users are not saved on "+joinAnd(unsaved)+": "+reason+".").
+			impact("After a restart, the old ones apply until the sentinels have reconnected.").advise("Make the configuration file writable, or put the same values in it.")
+	}
+	return failed
+}
+
+// reportDrift reports the item of d, which is the first difference about it in all.
+func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
+	cause := d.Text
+	var others []string
+	for _, o := range all {
+		if o.Item == d.Item && o.Server != d.Server && !slices.Contains(others, o.Server) {
+			others = append(others, o.Server)
+		}
+	}
+	if len(others) > 0 {
+		cause += " It also differs on " + joinAnd(others) + "."
+	}
+	found, name := ck.report("drift", "", cause), ShellQuote(d.Name)
+	if found.Health = Healthy; d.Harmful {
+		found.Health = Degraded
+		found.impact("Clients can notice this after a failover.")
+	}
+	switch {
+	case ck.f.Unrecorded: // Redis Sentinel
+		found.advise("Make the same change on every server, and save it with CONFIG REWRITE.")
+	case d.MasterLacks:
+		found.advise("Delete it everywhere", ck.managementCommand("user delete", name))
+	case d.Kind == desired.KindUser:
+		found.advise("Give every server the master's user", ck.managementCommand("user set", name))
+	case d.Name == "masterauth":
+		found.advise("Set a password that all servers accept", ck.managementCommand("config set", name, "--value-file", "FILE"))
+	case !desired.Manageable(d.Name):
+		found.advise("Set it on each server with CONFIG SET and CONFIG REWRITE. If the difference is intended", ck.managementCommand("config ignore", name))
+	default:
+		found.advise("Unless this is intended (see vedette config ignore), give every server the master's value", ck.managementCommand("config set", name, ShellQuote(d.MasterValue)))
+	}
+}
+
+// managementCommand returns the shell command that runs vedette config, user or rotate-password.
+func (ck *checker) managementCommand(command string, args ...string) string {
+	words := append([]string{"vedette", command}, args...)
+	if words = append(words, "--master", ck.monitoredName()); ck.f.Via != "" {
+		words = append(words, "--sentinel", ck.f.Via)
+	}
+	return strings.Join(words, " ")
+}

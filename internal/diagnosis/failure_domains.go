@@ -1,0 +1,149 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// A failure domain is a host or a zone: a group of processes that can fail together. This file finds
+// those whose loss the replica set does not tolerate.
+
+// process is a server or a sentinel.
+type process struct {
+	addr   string
+	place  info.Placement
+	server *Server // nil for a sentinel
+}
+
+type failureDomain struct {
+	name    string // such as "the zone eu-1a"
+	members []process
+}
+
+// checkFailureDomains reports each host or zone whose loss would stop the replica set. It describes
+// the intended layout, so it is skipped while a process is missing.
+func (ck *checker) checkFailureDomains() {
+	all, complete := ck.f.processes()
+	if !complete || len(ck.f.Replicas) == 0 || ck.f.Running != nil {
+		return
+	}
+	for _, d := range failureDomains(all) {
+		rest := slices.DeleteFunc(slices.Clone(all), func(p process) bool { return slices.Contains(d.members, p) })
+		if effect, advice := ck.f.effectOfLoss(all, rest); effect != "" {
+			ck.report("single-point", "", "Losing "+d.name+" would "+effect+".").advise(advice)
+		}
+	}
+}
+
+// processes lists the servers, master first, and the sentinels. complete is false if any is down.
+func (f *Facts) processes() (all []process, complete bool) {
+	complete = true
+	add := func(s *Server) {
+		all = append(all, process{s.Addr, s.Info.Placement, s})
+		complete = complete && s.Up && !s.Down
+	}
+	add(&f.Master)
+	for i := range f.Replicas {
+		add(&f.Replicas[i])
+	}
+	for i := range f.Sentinels {
+		s := &f.Sentinels[i]
+		all = append(all, process{addr: s.Addr, place: s.Placement})
+		complete = complete && s.Usable() && s.Addr != ""
+	}
+	return all, complete
+}
+
+// failureDomains groups processes by address, by machine and by zone. Containers on one machine have
+// different addresses, and Redis reports nothing but its address. A zone that is a single host is listed
+// under both names.
+func failureDomains(all []process) (domains []failureDomain) {
+	for _, members := range groupBy(all, func(p process) string { return hostOf(p.addr) }) {
+		// The other processes on this machine fail too, which its own domain below covers.
+		domains = append(domains, failureDomain{"the host " + hostOf(members[0].addr), members})
+	}
+	for _, members := range groupBy(all, func(p process) string { return p.place.HostID }) {
+		if slices.ContainsFunc(members, func(p process) bool { return hostOf(p.addr) != hostOf(members[0].addr) }) {
+			domains = append(domains, failureDomain{machineName(members), members})
+		}
+	}
+	for _, members := range groupBy(all, func(p process) string { return p.place.Zone }) {
+		domains = append(domains, failureDomain{"the zone " + members[0].place.Zone, members})
+	}
+	return domains
+}
+
+// groupBy groups processes by key, in order of first appearance. It omits those with an empty key.
+func groupBy(all []process, key func(process) string) (groups [][]process) {
+	index := map[string]int{}
+	for _, p := range all {
+		i, known := index[key(p)]
+		switch {
+		case known:
+			groups[i] = append(groups[i], p)
+		case key(p) != "":
+			index[key(p)] = len(groups)
+			groups = append(groups, []process{p})
+		}
+	}
+	return groups
+}
+
+// machineName names a machine that has several addresses.
+func machineName(members []process) string {
+	name := members[0].place.Host
+	if name != "" && !slices.ContainsFunc(members, func(p process) bool { return p.place.Host != name }) {
+		return "the host " + name
+	}
+	var hosts []string
+	for _, group := range groupBy(members, func(p process) string { return hostOf(p.addr) }) {
+		hosts = append(hosts, hostOf(group[0].addr))
+	}
+	return "the host that runs " + joinAnd(hosts)
+}
+
+// effectOfLoss describes what happens if only rest is left of all processes, and how to prevent it. It
+// returns "" if the replica set continues and can still fail over.
+func (f *Facts) effectOfLoss(all, rest []process) (effect, advice string) {
+	const moveSentinel, moveReplica = "Move a sentinel to another host or zone.", "Run a replica on another host or in another zone."
+	var sentinels, candidates, standbys int
+	var inSyncZones []string
+	for _, p := range rest {
+		switch s := p.server; {
+		case s == nil:
+			sentinels++
+			continue
+		case s.Standby():
+			standbys++
+		case s != &f.Master && s.Unfit != "priority 0":
+			candidates++
+		}
+		if p.server.Copy != CopyUnsupported {
+			inSyncZones = append(inSyncZones, p.place.Zone)
+		}
+	}
+	masterLost, serverLost := !slices.Contains(rest, all[0]), len(rest)-sentinels < 1+len(f.Replicas)
+	noMajority, noLoss := sentinels < f.votersNeeded(), cmp.Or(f.Copies, &Copies{})
+	down := "take " + f.Name + " down: "
+	switch {
+	case len(rest) == 0:
+		return down + "all of its servers and sentinels run there", "For high availability, spread them over three hosts or zones."
+	case masterLost && candidates == 0 && standbys > 0:
+		return down + "only standby replicas would remain", "This is expected with a standby site, which an operator must activate."
+	case masterLost && candidates == 0:
+		return down + "no replica that can be promoted would remain", moveReplica
+	case masterLost && noMajority:
+		return down + "too few sentinels would remain to replace the master", moveSentinel
+	case f.Copies != nil && serverLost && noMajority:
+		return down + "too few sentinels would remain to shrink the in-sync set", moveSentinel
+	case serverLost && !noLoss.Prefer && len(inSyncZones) < noLoss.Need:
+		return down + "too few in-sync servers would remain for no-loss mode", moveReplica
+	case serverLost && !noLoss.Prefer && noLoss.OtherZone && !SpansZones(inSyncZones):
+		return down + "no-loss-other-zone would block writes", "Run a replica in a third zone."
+	case noMajority && len(f.Sentinels) >= 3:
+		return "leave too few sentinels for a failover of " + f.Name, moveSentinel
+	}
+	return "", ""
+}
