@@ -102,6 +102,7 @@ func newApp(args []string, std Streams) *cli.App {
 		Commands: []*cli.Command{
 			serverCommand(args, std), sentinelCommand(args, std), proxyCommand(std), demoCommand(std),
 			statusCommand(std), clusterCommand(std), topCommand(std), whyCommand(std), historyCommand(std), failoverCommand(std), pauseCommand(std), resumeCommand(std),
+			configCommand(std), userCommand(std), rotatePasswordCommand(std),
 			backupCommand(std), restoreCommand(std), drillCommand(std), clientCommand(std), pingCommand(std), watchCommand(std), recoverCommand(std),
 			checkCommand(std), checkRDBCommand(std), checkAOFCommand(std), rdbCommand(std), migrateCommand(std), moduleCommand(std), completionCommand(std), manCommand(std), licencesCommand(std), versionCommand(std),
 		},

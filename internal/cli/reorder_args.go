@@ -11,7 +11,8 @@ import (
 // although the parser stops at the first non-flag. Commands that pass their arguments through, such as
 // cli and server, are not reordered.
 func optionsFirst(app *cli.App, args []string) []string {
-	anyOrder := []string{"why", "history", "failover", "pause", "resume", "check", "check-aof", "check-rdb", "rdb", "drill", "cluster", "migrate", "backup", "restore"}
+	anyOrder := []string{"why", "history", "failover", "pause", "resume", "check", "check-aof", "check-rdb", "rdb", "drill", "cluster", "migrate", "backup", "restore",
+		"config", "user", "rotate-password"}
 	if len(args) < 3 || !slices.Contains(anyOrder, args[1]) {
 		return args
 	}
@@ -33,7 +34,9 @@ func optionsFirst(app *cli.App, args []string) []string {
 			positional = append(positional, args[i+1:]...)
 			break
 		}
-		if !strings.HasPrefix(arg, "-") || arg == "-" {
+		// Values such as -1 and ACL rules such as -@admin start with a dash.
+		isValue := (args[1] == "config" || args[1] == "user") && arg != "-h" && !strings.HasPrefix(arg, "--")
+		if !strings.HasPrefix(arg, "-") || arg == "-" || isValue {
 			positional = append(positional, arg)
 			continue
 		}
