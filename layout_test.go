@@ -180,10 +180,10 @@ func allowedImports() map[string][]string {
 		"internal/backup/objects": {"internal/platform/atomicfile"},
 
 		// Managed settings and users.
-		"internal/desired":            {"internal/info", "internal/text/conf"},
+		"internal/desired":            {"internal/info"},
 		"internal/desired/remote":     {"internal/desired", "internal/info", "internal/resp"},
 		"internal/tools/manage":       {"internal/desired", "internal/desired/remote", "internal/tools/admin", "internal/client", "internal/resp", "internal/text/plural"},
-		"sentinel/internal/reconcile": {"failover", "internal/acl", "internal/client", "internal/desired", "internal/desired/remote", "internal/frontend", "internal/resp"},
+		"sentinel/internal/reconcile": {"failover", "internal/acl", "internal/client", "internal/desired", "internal/desired/remote", "internal/frontend", "internal/resp", "internal/text/conf"},
 
 		// The chaos harness.
 		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
@@ -392,13 +392,13 @@ func TestDependenciesAreConfined(t *testing.T) {
 
 // The state machines and the diagnosis import no I/O or synchronization packages.
 func TestDecisionsArePure(t *testing.T) {
-	pure := []string{"bytes", "cmp", "container/heap", "encoding/base64", "encoding/json", "errors", "fmt", "maps", "math", "slices",
+	pure := []string{"bytes", "cmp", "container/heap", "crypto/sha256", "encoding/base64", "encoding/hex", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
-		module + "/internal/text/bit", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot",
+		module + "/internal/text/bit", module + "/internal/desired", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot",
 		module + "/internal/lineage", module + "/internal/text/plural", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
-		if !slices.Contains([]string{"failover", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
+		if !slices.Contains([]string{"failover", "internal/desired", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
 			continue
 		}
 		for _, imp := range p.Imports {

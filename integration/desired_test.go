@@ -84,6 +84,19 @@ func (s *replicaSet) restartAll() {
 	}
 }
 
+// checkRefusedChanges checks that invalid and unsafe changes reach no server. The last server is Redis.
+func (s *replicaSet) checkRefusedChanges() {
+	s.refusedTool("rejects the setting maxmemory-policy", "config", "set", "hz", "20", "maxmemory-policy", "sometimes")
+	s.refusedTool(s.data[2].Addr()+" rejects the setting rescue-files", "config", "set", "rescue-files", "5")
+	s.refusedTool("immutable", "config", "set", "databases", "4")
+	s.refusedTool("+nonsense", "user", "set", "new", "on", "+nonsense")
+	s.refusedTool("the sentinels, logged in as \"default\", would lose the permission +subscribe", "user", "set", "default", "resetchannels")
+	s.refusedTool("the sentinels could not log in", "user", "set", "default", "resetpass", ">new")
+	for _, p := range s.data {
+		awaitSetting(s.t, p, "old", "hz", "10")
+	}
+}
+
 // A user that was deleted only on the master is reported by every tool, and the advised command fixes it
 // on Vedette and on Redis, also on a server that is down.
 func TestDriftIsReportedAndManaged(t *testing.T) {
@@ -105,16 +118,7 @@ func TestDriftIsReportedAndManaged(t *testing.T) {
 		return nil
 	})
 
-	// Invalid and unsafe changes reach no server.
-	s.refusedTool("rejects the setting maxmemory-policy", "config", "set", "hz", "20", "maxmemory-policy", "sometimes")
-	s.refusedTool(s.data[2].Addr()+" rejects the setting rescue-files", "config", "set", "rescue-files", "5")
-	s.refusedTool("immutable", "config", "set", "databases", "4")
-	s.refusedTool("+nonsense", "user", "set", "new", "on", "+nonsense")
-	s.refusedTool("the sentinels, logged in as \"default\", would lose the permission +subscribe", "user", "set", "default", "resetchannels")
-	s.refusedTool("the sentinels could not log in", "user", "set", "default", "resetpass", ">new")
-	for _, p := range s.data {
-		awaitSetting(t, p, "old", "hz", "10")
-	}
+	s.checkRefusedChanges()
 
 	events := recordEvents(t, s.sentinels[0])
 	absent.Kill()

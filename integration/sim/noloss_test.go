@@ -77,6 +77,11 @@ func TestNoLossPartitionOutage(t *testing.T) {
 
 // runNoLoss injects faults in no-loss mode and returns the client history.
 func runNoLoss(t *testing.T, n uint64, faults []fault) *history {
+	return runNoLossWith(t, n, faults, func(*cluster) func() { return func() {} })
+}
+
+// runNoLossWith is like runNoLoss, but calls begin before the faults, and its result after them.
+func runNoLossWith(t *testing.T, n uint64, faults []fault, begin func(*cluster) (end func())) *history {
 	h := &history{}
 	withUncheckedCluster(t, n, func(c *cluster) {
 		v, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
@@ -87,6 +92,7 @@ func runNoLoss(t *testing.T, n uint64, faults []fault) *history {
 			_, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss-reads", "lease")
 			c.must(err)
 		}
+		defer begin(c)()
 		c.throttle(time.Second) // the background writer is not checked here
 		ctx, stop := context.WithCancel(context.Background())
 		var wg sync.WaitGroup

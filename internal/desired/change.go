@@ -49,6 +49,8 @@ type Deployment struct {
 	Sentinel Login // the sentinels' login on the data servers
 	// Allows reports whether u may run a command, given by its ACL name such as "config|set".
 	Allows func(u User, command string) bool
+	// ParseMemory converts a size such as 4gb to bytes.
+	ParseMemory func(size string) (uint64, error)
 }
 
 // Next returns the state that results from applying c to s, which may be nil. It fails if c is
@@ -101,7 +103,7 @@ func (s *State) applySettings(c Change, d Deployment) error {
 		if err := checkSettingName(name); err != nil {
 			return err
 		}
-		if harm := immediateHarm(name, value, d.Servers); harm != "" && !c.Force {
+		if harm := immediateHarm(name, value, d); harm != "" && !c.Force {
 			return fmt.Errorf("%s; add --force if that is intended", harm)
 		}
 		s.setSetting(name, value)

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // newDeployment returns a master and two replicas that replicate as repl, with sentinels that log in as
 // default. Each password equals the user's name.
 func newDeployment() Deployment {
-	d := Deployment{Sentinel: Login{Password: []byte("default")}, Allows: func(u User, command string) bool {
+	d := Deployment{ParseMemory: conf.ParseMemory, Sentinel: Login{Password: []byte("default")}, Allows: func(u User, command string) bool {
 		return (slices.Contains(u.Commands, "+@all") || slices.Contains(u.Commands, "+"+command)) && !slices.Contains(u.Commands, "-"+command)
 	}}
 	for _, addr := range []string{"m", "r1", "r2"} {

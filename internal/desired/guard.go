@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // A change reaches every server within a second, and the sentinels restore it if an operator undoes it
@@ -70,11 +68,11 @@ const spareClients = 16
 
 // immediateHarm returns how a setting would evict data or block clients as soon as it is applied, or "".
 // It leaves invalid values to the servers.
-func immediateHarm(name, value string, servers []Server) string {
+func immediateHarm(name, value string, d Deployment) string {
 	number, _ := strconv.ParseInt(value, 10, 64)
-	bytes, _ := conf.ParseMemory(value)
-	for i := range servers {
-		switch s, in := &servers[i], &servers[i].Info; {
+	bytes, _ := d.ParseMemory(value)
+	for i := range d.Servers {
+		switch s, in := &d.Servers[i], &d.Servers[i].Info; {
 		case name == "maxmemory" && bytes > 0 && bytes < uint64(max(in.MemoryCounted, 0)):
 			return fmt.Sprintf("%s uses %d bytes, so this maxmemory would evict keys or reject writes", s.Addr, in.MemoryCounted)
 		case name == "maxmemory-policy" && !strings.EqualFold(value, "noeviction") && in.Policy == "noeviction" && in.MemoryMax > 0 && in.MemoryCounted > in.MemoryMax:
