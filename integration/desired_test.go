@@ -264,3 +264,33 @@ func TestLongRotatePasswordInFile(t *testing.T) {
 		t.Error("the old password is still valid")
 	}
 }
+
+// In a supervised cluster, one command changes every node, and one moves every master to another zone.
+func TestLongManagedCluster(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	c := startCluster(t, 3, "")
+	s := &replicaSet{t: t, sentinels: startSentinelsFor(t, c.Nodes[0].Port)}
+	var addrs []string
+	for i, n := range c.Nodes {
+		addrs = append(addrs, n.Addr())
+		if _, err := queryAddr(n.Addr(), "CONFIG", "SET", "availability-zone", []string{"east", "west"}[i/3]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitShards(t, s.sentinels[0], addrs[:3]...)
+	s.awaitStatus(0, addrs[3:]...)
+	s.refusedTool("name the cluster "+setName, "config", "set", "hz", "20", "--master", setName+"/2")
+	s.mustTool(addrs, "config", "set", "maxmemory-policy", "allkeys-lru")
+	s.mustTool(addrs, "user", "set", "shop", "on", ">secret", "+ping", "--master", setName)
+	s.mustTool(addrs[3:], "failover", setName, "--zone", "west", "--yes")
+	awaitShards(t, s.sentinels[0], addrs[3:]...)
+	s.mustTool([]string{"No differences on 6 servers"}, "config", "diff")
+	for _, addr := range addrs {
+		user, _ := queryAddr(addr, "ACL", "GETUSER", "shop")
+		policy, _ := queryAddr(addr, "CONFIG", "GET", "maxmemory-policy")
+		if !strings.Contains(user.raw, "+ping") || !strings.Contains(policy.raw, "allkeys-lru") {
+			t.Errorf("%s has the user %q and the policy %q", addr, user.raw, policy.raw)
+		}
+	}
+}

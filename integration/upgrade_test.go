@@ -99,6 +99,10 @@ func TestLongUpgradeThenCluster(t *testing.T) {
 	u.swapSentinel(u.sentinels[0], vedette)
 	u.sentinelCommand(0, "MONITOR", "orders", "127.0.0.1", strconv.Itoa(c.Nodes[0].Port), "2")
 	u.swapSentinel(u.sentinels[1], vedette)
+	u.refusedTool("upgrade", "config", "set", "hz", "20", "--master", setName)
+	if r, err := query(u.sentinels[0], "SENTINEL", "SET", setName, "exclude-zones", "west"); err == nil {
+		t.Errorf("a zone setting was accepted with an old sentinel: %q", r.text)
+	}
 	u.crashMaster()
 	if log := replicationField(c.Nodes[0].Addr(), "cluster_sentinels"); log != "" {
 		t.Errorf("the cluster is supervised by %s, although one sentinel lacks cluster support", log)
