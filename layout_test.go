@@ -202,6 +202,7 @@ func allowedImports() map[string][]string {
 		"internal/tools/drill/probe":  {"internal/client", "internal/tools/drill", "internal/tools/shards", "internal/resp", "internal/slot"},
 		"internal/tools/drill/store":  {"internal/platform/atomicfile", "internal/tools/drill", "internal/tools/drill/report"},
 		"internal/tools/migration":    {"internal/encoding/rdb", "server/config", "internal/acl", "internal/client", "internal/text/conf", "internal/encoding/hll", "internal/info", "internal/frontend", "internal/resp", "internal/slot"},
+		"internal/tools/profile":      {"internal/text/conf"},
 		"internal/tools/screen":       {"internal/resp"},
 		"internal/tools/sh":           {},
 		"internal/tools/shards":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/slot"},
