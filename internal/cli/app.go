@@ -57,15 +57,17 @@ func Run(ctx context.Context, args []string, std Streams) int {
 		args = []string{args[0], "version"}
 	}
 	err := app.RunContext(ctx, optionsFirst(app, args))
-	var status exitStatus
-	switch {
-	case err == nil:
+	if err == nil {
 		return 0
-	case errors.As(err, &status):
-		return int(status)
 	}
-	printError(std, err)
-	return 1
+	status := exitStatus(1)
+	if !errors.As(err, &status) {
+		printError(std, err)
+	}
+	if hint, ok := app.Metadata[hintKey].(string); ok {
+		printError(std, errors.New(hint))
+	}
+	return int(status)
 }
 
 // printError prints err with control characters escaped, since it may quote a server or a file.

@@ -183,18 +183,22 @@ func workDir(c *cli.Context) string {
 
 // withSource reads sourceFlags, and calls use with the deployment.
 func withSource(c *cli.Context, use func(*source.Source) error) error {
-	access, err := parseAccess(c)
+	server := c.String("server")
+	settings, err := deploymentSettings(c, strings.Fields(server)...)
 	if err != nil {
 		return err
 	}
-	server := c.String("server")
+	access, err := settings.access()
+	if err != nil {
+		return err
+	}
 	if _, _, err := net.SplitHostPort(server); c.IsSet("server") && err != nil {
 		return usagef("--server requires host:port, such as 127.0.0.1:6379; got %q", server)
 	}
 	if !c.IsSet("timeout") {
 		access.Timeout = sourceTimeout
 	}
-	reloadCredentials(c, &access)
+	settings.reloadCredentials(&access)
 	d := admin.Open(access)
 	defer d.Close()
 	src, err := source.Open(c.Context, d, server)

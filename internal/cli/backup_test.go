@@ -37,19 +37,19 @@ func TestParsePeriod(t *testing.T) {
 
 func TestRotatedPasswordIsReloaded(t *testing.T) {
 	file, flags := filepath.Join(t.TempDir(), "password"), flag.NewFlagSet("", flag.ContinueOnError)
-	flags.String("data-password-file", file, "")
-	c := cli.NewContext(nil, flags, nil)
+	t.Setenv("VEDETTE_DATA_PASSWORD_FILE", file)
+	settings := &connSettings{c: cli.NewContext(nil, flags, nil)}
 	write := func(password string) {
 		if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write("old")
-	access, err := parseAccess(c)
+	access, err := settings.access()
 	if err != nil {
 		t.Fatal(err)
 	}
-	reloadCredentials(c, &access)
+	settings.reloadCredentials(&access)
 	write("new")
 	if got := access.Node.Reload(access.Node).Password; got != "new" {
 		t.Errorf("the password is %q", got)

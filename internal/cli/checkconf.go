@@ -42,6 +42,7 @@ as an invalid file or an unreachable server.
     vedette check --json redis.conf`,
 		OnUsageError: badUsage,
 		Flags: []cli.Flag{
+			profileFlag(),
 			&cli.BoolFlag{Name: "live", DisableDefaultText: true, Usage: "also test DNS, connectivity, credentials and ACL permissions"},
 			&cli.BoolFlag{Name: "sentinel", DisableDefaultText: true, Usage: "treat all files as sentinel configurations"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print the result as JSON"},
@@ -101,6 +102,13 @@ func checkConf(c *cli.Context, path string) ([]audit.Finding, audit.File, error)
 	}
 	if c.Bool("live") {
 		live := audit.Live{Dial: settings.dial, Timeout: c.Duration("timeout")}
+		if _, _, err := findProfile(c); err != nil {
+			return nil, audit.File{}, err
+		}
+		live.Login = func(addr string) (user, password string) {
+			o, _ := credentialsFor(c, addr, false) // without credentials, the check reports the denied access
+			return o.Username, o.Password
+		}
 		try := live.Server
 		if isSentinel {
 			try = live.Sentinel

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -173,12 +174,11 @@ func connectTo(c *cli.Context) (t target, err error) {
 	if path := c.String("socket"); path != "" {
 		t.network, t.addr = "unix", path
 	}
-	t.options, err = credentials(c)
-	// Prefer REDISCLI_AUTH for a direct connection, since VEDETTE_PASSWORD may hold the sentinels'
-	// password.
-	if envPassword := passwords.Normalize(os.Getenv("REDISCLI_AUTH")); envPassword != "" && c.String("pass") == "" && c.String("password-file") == "" {
-		t.options.Password = envPassword
+	addr := t.addr
+	if u, err := url.Parse(c.String("url")); err == nil && u.Host != "" {
+		addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379"))
 	}
+	t.options, err = credentialsFor(c, addr, false)
 	if t.options.TLS != nil && t.network == "unix" && t.options.TLS.ServerName == "" {
 		t.options.TLS.ServerName = c.String("host")
 	}
@@ -230,7 +230,7 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 			return nil, err
 		}
 	}
-	if (c.String("pass") != "" || c.String("url") != "" && s.Options.Password != "") && !c.Bool("no-auth-warning") {
+	if (c.String("pass") != "" || strings.Contains(c.String("url"), "@")) && !c.Bool("no-auth-warning") {
 		fmt.Fprintln(std.Err, "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
 	}
 	if c.Bool("askpass") {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -52,7 +53,7 @@ func createCluster(c *cli.Context, std Streams) error {
 			return usagef("node addresses must be host:port, such as 127.0.0.1:7001; got %q (see vedette cluster --help)", addr)
 		}
 	}
-	o, err := credentials(c)
+	o, err := credentials(c, p.Nodes...)
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,9 @@ func clusterAdmin(c *cli.Context, std Streams) (*shards.Admin, error) {
 	if c.Duration("timeout") <= 0 || c.IsSet("sync-timeout") && c.Duration("sync-timeout") <= 0 {
 		return nil, usagef("timeouts must be positive (see vedette cluster %s --help)", c.Command.Name)
 	}
-	o, err := credentials(c)
+	// The first address identifies the cluster. Later ones may be nodes that are about to join it.
+	addrs := slices.DeleteFunc(append([]string{c.String("via")}, c.Args().Slice()...), func(s string) bool { return !isHostPort(s) })
+	o, err := credentials(c, addrs[:min(1, len(addrs))]...)
 	return &shards.Admin{Options: o, Timeout: c.Duration("timeout"), SyncTimeout: c.Duration("sync-timeout"),
 		DryRun: c.Bool("dry-run"), Progress: progressTo(std)}, err
 }

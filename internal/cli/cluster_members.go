@@ -2,13 +2,16 @@ package cli
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/profile"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
@@ -27,7 +30,7 @@ func clusterStatusCommand(std Streams) *cli.Command {
 			if c.NArg() == 0 || c.Duration("every") <= 0 {
 				return usagef("expected a cluster node as host:port, and a positive --every (see vedette cluster status --help)")
 			}
-			a, err := parseAccess(c)
+			a, err := parseAccess(c, c.Args().Slice()...)
 			if err != nil {
 				return err
 			}
@@ -193,7 +196,9 @@ func replaceNode(c *cli.Context, std Streams) error {
 	if err != nil {
 		return err
 	}
-	r.SentinelOptions = a.Options
+	if r.SentinelOptions, err = supervisorOptions(c, a.Options); err != nil {
+		return err
+	}
 	if c.IsSet("sentinel-user") {
 		r.SentinelOptions.Username = c.String("sentinel-user")
 	}
@@ -215,4 +220,14 @@ func replaceNode(c *cli.Context, std Streams) error {
 		printLinef(std.Out, "%s has replaced %s.", r.New, r.Old)
 	}
 	return err
+}
+
+// supervisorOptions returns the options for the sentinels of a cluster whose nodes accept nodeOptions.
+func supervisorOptions(c *cli.Context, nodeOptions client.Options) (client.Options, error) {
+	s, err := deploymentSettings(c)
+	if err != nil || s.value("data-user")+s.value("data-password-file")+os.Getenv("VEDETTE_DATA_PASSWORD") == "" {
+		return nodeOptions, err
+	}
+	s.restrictTo(givenSentinels(c))
+	return s.options(profile.Sentinel)
 }

@@ -60,10 +60,14 @@ func migrateFlags(extra ...cli.Flag) []cli.Flag {
 
 // migrateEndpoints parses exactly n address arguments.
 func migrateEndpoints(c *cli.Context, n int) (all []migration.Endpoint, err error) {
-	options, err := credentials(c)
 	for _, addr := range c.Args().Slice() {
 		if !isHostPort(addr) {
 			return nil, usagef("%q is not host:port (see vedette migrate %s --help)", addr, c.Command.Name)
+		}
+		// One side of a migration is usually another deployment, which must not get the profile's password.
+		options, err := credentialsFor(c, addr, true)
+		if err != nil {
+			return nil, err
 		}
 		all = append(all, migration.Endpoint{Addr: addr, Client: options, Timeout: c.Duration("timeout")})
 	}
@@ -73,7 +77,7 @@ func migrateEndpoints(c *cli.Context, n int) (all []migration.Endpoint, err erro
 	if c.Duration("timeout") <= 0 {
 		return nil, usagef("--timeout must be positive")
 	}
-	return all, err
+	return all, nil
 }
 
 // migrateProgress prints a line per second, or redraws one on a terminal. Call end before other output.

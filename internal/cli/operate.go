@@ -135,7 +135,7 @@ If NAME is a supervised Redis Cluster, all of its shards are shown.
 		}
 		var lines []string
 		for i := range masters {
-			lines = append(lines, console.Sentences(time.Now(), masters[i].Why, screenStyle(std.Out))...)
+			lines = append(lines, console.Sentences(time.Now(), completeAll(masters[i].Why, commandCompleter(c)), screenStyle(std.Out))...)
 		}
 		return printLines(std.Out, lines)
 	})

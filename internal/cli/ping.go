@@ -61,18 +61,18 @@ counts as alive. The container image uses this as its health check.
 func ping(c *cli.Context, std Streams) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
+	if c.Bool("here") {
+		return statusError(pingHere(ctx, c, std))
+	}
 	t, err := connectTo(c)
 	if err != nil {
 		return err
 	}
-	if !c.Bool("here") {
-		return statusError(pingOne(ctx, c, std, t.network, t.addr, t.options))
-	}
-	return statusError(pingHere(ctx, c, std, t.options))
+	return statusError(pingOne(ctx, c, std, t.network, t.addr, t.options))
 }
 
 // pingHere pings every port of the local vedette processes and returns the exit status.
-func pingHere(ctx context.Context, c *cli.Context, std Streams, o client.Options) int {
+func pingHere(ctx context.Context, c *cli.Context, std Streams) int {
 	addrs := localListeners()
 	if len(addrs) == 0 {
 		fmt.Fprintln(std.Err, "vedette ping: no local vedette process is listening on a TCP port")
@@ -80,6 +80,11 @@ func pingHere(ctx context.Context, c *cli.Context, std Streams, o client.Options
 	}
 	replied := false
 	for _, addr := range addrs {
+		o, err := credentialsFor(c, addr, false)
+		if err != nil {
+			printError(std, err)
+			return 1
+		}
 		switch status := pingOne(ctx, c, std, "tcp", addr, o); status {
 		case 0:
 			replied = true

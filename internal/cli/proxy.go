@@ -65,7 +65,11 @@ func proxyFlags() []cli.Flag {
 }
 
 func runProxy(c *cli.Context, std Streams) error {
-	o, err := proxyOptions(c)
+	settings, err := deploymentSettings(c)
+	if err != nil {
+		return err
+	}
+	o, err := proxyOptions(settings)
 	if err != nil {
 		return err
 	}
@@ -76,10 +80,10 @@ func runProxy(c *cli.Context, std Streams) error {
 	o.Log = log.Logger
 	reloading, stop := context.WithCancel(c.Context)
 	defer stop()
-	if err := secureProxyPorts(reloading, c, &o); err != nil {
+	if err := secureProxyPorts(reloading, settings, &o); err != nil {
 		return err
 	}
-	secureProxyUpstream(reloading, c, &o)
+	secureProxyUpstream(reloading, settings, &o)
 	o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())
 	var alive heartbeat
 	sup := supervisorOf("auto", os.Getenv)
@@ -100,8 +104,9 @@ func runProxy(c *cli.Context, std Streams) error {
 	return nil
 }
 
-func proxyOptions(c *cli.Context) (proxy.Options, error) {
-	a, err := parseAccess(c)
+func proxyOptions(settings *connSettings) (proxy.Options, error) {
+	c := settings.c
+	a, err := settings.access()
 	if err != nil {
 		return proxy.Options{}, err
 	}

@@ -52,9 +52,10 @@ func TestProxyRequiresClientCertificates(t *testing.T) {
 		t.Cleanup(func() { ln.Close() })
 		var o proxy.Options
 		app := cli.App{Flags: proxyFlags(), HideHelp: true, Action: func(c *cli.Context) (err error) {
-			o, err = proxyOptions(c)
-			secureProxyUpstream(t.Context(), c, &o)
-			return errors.Join(err, secureProxyPorts(t.Context(), c, &o))
+			settings := &connSettings{c: c}
+			o, err = proxyOptions(settings)
+			secureProxyUpstream(t.Context(), settings, &o)
+			return errors.Join(err, secureProxyPorts(t.Context(), settings, &o))
 		}}
 		if err := app.Run(append([]string{"proxy", "--master", "m", "--cacert", ca.File, "--tls-ca-cert-file", ca.File, "--tls-cert-file", cert, "--tls-key-file", key}, own...)); err != nil {
 			t.Fatal(err)

@@ -28,10 +28,11 @@ func proxyTLSFlags() []cli.Flag {
 const tlsSessionTimeout = 5 * time.Minute
 
 // secureProxyPorts configures TLS for clients, and reloads the certificates until ctx is canceled.
-func secureProxyPorts(ctx context.Context, c *cli.Context, o *proxy.Options) error {
+func secureProxyPorts(ctx context.Context, settings *connSettings, o *proxy.Options) error {
+	c := settings.c
 	files := tlsconfig.Files{Cert: c.String("tls-cert-file"), Key: c.String("tls-key-file"), CACert: c.String("tls-ca-cert-file"), SessionTimeout: tlsSessionTimeout}
 	switch {
-	case c.String("cert") != "" && files.CACert == "" && !c.Bool("lend-certificate"):
+	case settings.value("cert") != "" && files.CACert == "" && !c.Bool("lend-certificate"):
 		return usagef("any client could reach the data servers with the proxy's --cert; require client certificates with " +
 			"--tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --lend-certificate")
 	case files.Cert+files.Key+files.CACert == "":
@@ -56,7 +57,7 @@ const upstreamReloadInterval = 10 * time.Second
 
 // secureProxyUpstream makes the proxy dial data servers and sentinels with o.Sentinel.TLS, if that is
 // set, and reloads the certificates until ctx is canceled.
-func secureProxyUpstream(ctx context.Context, c *cli.Context, o *proxy.Options) {
+func secureProxyUpstream(ctx context.Context, settings *connSettings, o *proxy.Options) {
 	if o.Sentinel.TLS == nil {
 		return
 	}
@@ -77,7 +78,7 @@ func secureProxyUpstream(ctx context.Context, c *cli.Context, o *proxy.Options) 
 			case <-ctx.Done():
 				return
 			}
-			if conf, err := tlsConfig(c); err != nil {
+			if conf, err := settings.tlsConfig(); err != nil {
 				o.Log.Warn().Err(err).Msg("Cannot reload the upstream TLS certificates; keeping the current ones")
 			} else {
 				current.Store(conf)

@@ -32,7 +32,7 @@ func statusCommand(std Streams) *cli.Command {
 			if err := optionsOnly(c); err != nil {
 				return err
 			}
-			a, err := parseAccess(c)
+			a, err := parseAccess(c, c.StringSlice("cluster")...)
 			if err != nil {
 				return err
 			}
@@ -44,10 +44,7 @@ func statusCommand(std Streams) *cli.Command {
 			if nodes := c.StringSlice("cluster"); len(nodes) > 0 {
 				return clusterStatus(c, std, d, nodes)
 			}
-			show := showStatus
-			if c.Bool("json") {
-				show = jsonStatus
-			}
+			show := statusPrinter(c)
 			switch {
 			case !c.Bool("watch"):
 				p := admin.AfterElection(c.Context, d.Inspect, (*admin.Snapshot).Electing)
@@ -100,6 +97,18 @@ func healthExit(err error, h admin.Health) error {
 		return err
 	}
 	return statusError(int(h))
+}
+
+// statusPrinter returns showStatus or jsonStatus, with the advised commands ready to paste.
+func statusPrinter(c *cli.Context) func(io.Writer, *admin.Snapshot, console.Style) error {
+	complete := commandCompleter(c)
+	return func(out io.Writer, p *admin.Snapshot, s console.Style) error {
+		completeFindings(p.Warnings, complete)
+		if c.Bool("json") {
+			return jsonStatus(out, p, s)
+		}
+		return showStatus(out, p, s)
+	}
 }
 
 func showStatus(out io.Writer, p *admin.Snapshot, s console.Style) error {

@@ -39,6 +39,7 @@ func clusterStatus(c *cli.Context, std Streams, d *admin.Deployment, nodes []str
 			fmt.Fprintln(std.Err, err)
 		default:
 			last, nodes = found.Health, nextSeeds(found, nodes)
+			completeFindings(found.Warnings, commandCompleter(c))
 			if err := showCluster(std, found, c.Bool("json"), c.Bool("watch")); err != nil {
 				return err
 			}

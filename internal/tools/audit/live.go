@@ -23,6 +23,8 @@ import (
 type Live struct {
 	Dial    client.DialFunc // dials other nodes; nil means plain TCP
 	Timeout time.Duration   // per server
+	// Login, if set, returns credentials for the configured server when its file reveals none.
+	Login func(addr string) (user, password string)
 
 	sentinelRunning bool // the configured sentinel is running and has already reported unreachable servers
 }

@@ -19,7 +19,8 @@ import (
 // if it is not running.
 func (l Live) diagnoseSentinel(ctx context.Context, f file) (findings []Finding, ok bool) {
 	access := admin.Access{Sentinels: []string{f.localAddr(sentinelPort)}, Timeout: l.Timeout,
-		Sentinel: client.Options{Password: f.secret("requirepass"), AuthOptional: true, Dial: l.localDialer(f)}, Node: client.Options{AuthOptional: true, Dial: l.Dial}}
+		Sentinel: l.localLogin(f, f.localAddr(sentinelPort)), Node: client.Options{AuthOptional: true, Dial: l.Dial}}
+	access.Sentinel.Dial = l.localDialer(f)
 	for _, d := range f.sentinelLines("monitor") {
 		if len(d.Args) == 4 {
 			access.Node.Username, access.Node.Password = f.credentials(d.Args[0])
@@ -37,7 +38,7 @@ func (l Live) diagnoseSentinel(ctx context.Context, f file) (findings []Finding,
 // diagnoseServer returns the findings of the data server that f configures, if it is running.
 func (l Live) diagnoseServer(ctx context.Context, f file) []Finding {
 	addr := f.localAddr(serverPort)
-	conn, err := l.dial(ctx, addr, client.Options{Password: f.secret("requirepass"), AuthOptional: true}, l.localDialer(f))
+	conn, err := l.dial(ctx, addr, l.localLogin(f, addr), l.localDialer(f))
 	if err != nil {
 		return nil
 	}
@@ -60,6 +61,16 @@ func fromDiagnosis(found []diagnosis.Finding) (findings []Finding) {
 		findings = append(findings, Finding{Running: true, Grade: grade, Text: found[i].Text, Remedy: found[i].Advice})
 	}
 	return findings
+}
+
+// localLogin returns the credentials for the configured server: its requirepass or, if the file has
+// only password hashes, those of the connection profile.
+func (l Live) localLogin(f file, addr string) client.Options {
+	o := client.Options{Password: f.secret("requirepass"), AuthOptional: true}
+	if o.Password == "" && l.Login != nil {
+		o.Username, o.Password = l.Login(addr)
+	}
+	return o
 }
 
 // localDialer returns the dialer for the configured server. It uses TLS only if the plaintext port is
