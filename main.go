@@ -3,6 +3,8 @@ package main
 
 import (
 	"context"
+	"embed"
+	"io/fs"
 	"os"
 	"os/signal"
 	"syscall"
@@ -11,10 +13,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/proctitle"
 )
 
+//go:embed deploy/systemd/vedette-server.service deploy/systemd/vedette-sentinel.service
+var deployFiles embed.FS
+
 func main() {
 	title := proctitle.Take() // must run before any code retains a string from os.Args
+	units, _ := fs.Sub(deployFiles, "deploy/systemd") // fails only for a malformed name
 	ctx, stop := signalContext()
-	status := cli.Run(ctx, os.Args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Title: title.Set})
+	status := cli.Run(ctx, os.Args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Title: title.Set, Units: units})
 	stop()
 	os.Exit(status)
 }

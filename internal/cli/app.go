@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/urfave/cli/v2"
@@ -18,6 +19,7 @@ type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
 	Title    func(string) // sets the process title; may be nil
+	Units    fs.FS        // the files of deploy/systemd, for vedette install
 }
 
 // Run executes the command line in args, which includes the program name, and returns the exit status.
@@ -105,6 +107,7 @@ func newApp(args []string, std Streams) *cli.App {
 			serverCommand(args, std), sentinelCommand(args, std), proxyCommand(std), demoCommand(std),
 			statusCommand(std), clusterCommand(std), topCommand(std), whyCommand(std), historyCommand(std), failoverCommand(std), pauseCommand(std), resumeCommand(std),
 			configCommand(std), userCommand(std), rotatePasswordCommand(std),
+			initCommand(std), installCommand(std), restartCommand(std),
 			backupCommand(std), restoreCommand(std), drillCommand(std), clientCommand(std), pingCommand(std), watchCommand(std), recoverCommand(std),
 			checkCommand(std), checkRDBCommand(std), checkAOFCommand(std), rdbCommand(std), migrateCommand(std), moduleCommand(std), completionCommand(std), manCommand(std), licencesCommand(std), versionCommand(std),
 		},
@@ -143,6 +146,10 @@ Start each sentinel, then query the master's address:
 Run a local failover demo, which takes less than a minute:
 
     vedette demo
+
+Set up a secure deployment on three hosts:
+
+    vedette init 10.0.0.1 10.0.0.2 10.0.0.3
 
 Redis configuration files and command lines work unchanged: use "vedette redis.conf
 --port 7000", "vedette sentinel.conf --sentinel", or a symlink to this binary named

@@ -1,0 +1,271 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/bundle"
+	"github.com/vedette-ha/vedette/internal/tools/service"
+)
+
+func initCommand(std Streams) *cli.Command {
+	return &cli.Command{
+		Name:  "init",
+		Usage: "write the bundles for a secure deployment; add or replace a host; renew certificates",
+		UsageText: "vedette init [option ...] HOST[@ZONE] HOST[@ZONE] HOST[@ZONE] ...\nvedette init --add HOST[@ZONE] ...\n" +
+			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew",
+		Description:  initDescription,
+		OnUsageError: badUsage,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: "dir", Value: "vedette-deploy", EnvVars: []string{"VEDETTE_DEPLOY_DIR"}, Usage: "deployment `DIRECTORY`"},
+			switchFlag("add", "add hosts to the deployment"),
+			switchFlag("replace", "replace a host with a new or reinstalled one"),
+			switchFlag("remove", "remove a host whose services have been stopped"),
+			switchFlag("renew", "issue new certificates for all hosts and clients"),
+			&cli.StringFlag{Name: "valid-for", Value: "730d", Usage: "`PERIOD` for which certificates are valid"},
+			&cli.StringSliceFlag{Name: "san", Usage: "additional `NAME,...` for the hosts' certificates, such as a load balancer's"},
+		}, creationFlags()...),
+		Action: func(c *cli.Context) error { return runInit(c, std) },
+	}
+}
+
+// creationFlags returns the flags that apply only to a new deployment.
+func creationFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "name", Value: "mymaster", Usage: "master `NAME`"},
+		&cli.IntFlag{Name: "port", Value: 6379, Usage: "`PORT` of the data servers"},
+		&cli.IntFlag{Name: "sentinel-port", Value: 26379, Usage: "`PORT` of the sentinels"},
+		&cli.IntFlag{Name: "proxy-port", Value: 6380, Usage: "`PORT` of the proxies"},
+		&cli.IntFlag{Name: "dashboard-port", Value: 8379, Usage: "`PORT` of the dashboards"},
+		&cli.GenericFlag{Name: "server-setting", Value: new(repeated), Usage: "`LINE` to add to server.conf, such as 'maxmemory 4gb'; may be repeated"},
+		&cli.GenericFlag{Name: "sentinel-setting", Value: new(repeated), Usage: "`LINE` to add to sentinel.conf; may be repeated"},
+	}
+}
+
+const initDescription = `Creates a deployment directory with a CA, secrets and one bundle per host. Each host runs a
+data server and a sentinel, with mutual TLS, ACL users, AOF, no-loss mode, a proxy port and a
+dashboard. The first host is the initial master. Install each bundle with vedette install.
+
+    vedette init 10.0.0.1 10.0.0.2 10.0.0.3
+    vedette init db1.example.com@eu-1a db2.example.com@eu-1b db3.example.com@eu-1c
+
+Keep the directory, and keep it private: it holds the CA key, and later changes need it.
+These first check its passwords against the running deployment:
+
+    vedette init --add 10.0.0.4
+    vedette init --replace 10.0.0.1 10.0.0.5
+    vedette init --remove 10.0.0.4
+    vedette init --renew`
+
+func runInit(c *cli.Context, std Streams) error {
+	var hosts []bundle.Host
+	for _, arg := range c.Args().Slice() {
+		h, err := bundle.ParseHost(arg)
+		if err != nil {
+			return usagef("%s (see vedette init --help)", err)
+		}
+		hosts = append(hosts, h)
+	}
+	modes := slices.DeleteFunc([]string{"add", "replace", "remove", "renew"}, func(name string) bool { return !c.Bool(name) })
+	if len(modes) == 0 {
+		return createDeployment(c, std, hosts)
+	}
+	counts := map[string][2]int{"add": {1, len(hosts)}, "replace": {1, 2}, "remove": {1, 1}, "renew": {0, 0}}[modes[0]]
+	if len(modes) > 1 || len(hosts) < counts[0] || len(hosts) > counts[1] {
+		return usagef("usage:\n%s", c.Command.UsageText)
+	}
+	for _, f := range creationFlags() {
+		if name := f.Names()[0]; c.IsSet(name) {
+			return usagef("--%s applies only to a new deployment (see vedette init --help)", name)
+		}
+	}
+	if modes[0] != "renew" && (c.IsSet("valid-for") || c.IsSet("san")) {
+		return usagef("--valid-for and --san apply only to a new deployment and to --renew")
+	}
+	d, err := bundle.Open(c.String("dir"))
+	if errors.Is(err, bundle.ErrNoDeployment) {
+		return fmt.Errorf("%w; name the directory that vedette init created with --dir", err)
+	} else if err != nil {
+		return err
+	}
+	return changeDeployment(c, std, d, modes[0], hosts)
+}
+
+// applyCertificateFlags copies --valid-for and --san to spec.
+func applyCertificateFlags(c *cli.Context, spec *bundle.Spec) error {
+	if c.IsSet("valid-for") || spec.ValidForDays == 0 {
+		period, err := parsePeriod("--valid-for", c.String("valid-for"))
+		if err != nil {
+			return err
+		}
+		spec.ValidForDays = int(period / (24 * time.Hour))
+	}
+	if c.IsSet("san") {
+		spec.Names = strings.Fields(strings.ToLower(strings.Join(c.StringSlice("san"), " ")))
+	}
+	return nil
+}
+
+func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
+	spec := bundle.Spec{Master: c.String("name"), Hosts: hosts, ServerSettings: repeatedValues(c, "server-setting"), SentinelSettings: repeatedValues(c, "sentinel-setting"),
+		Ports: bundle.Ports{Server: c.Int("port"), Sentinel: c.Int("sentinel-port"), Proxy: c.Int("proxy-port"), Dashboard: c.Int("dashboard-port")}}
+	if err := applyCertificateFlags(c, &spec); err != nil {
+		return err
+	}
+	d, err := bundle.New(c.String("dir"), spec, time.Now())
+	if err != nil {
+		return usagef("%s (see vedette init --help)", err)
+	}
+	switch existing, err := bundle.Open(d.Path); {
+	case errors.Is(err, bundle.ErrNoDeployment):
+	case err != nil:
+		return err
+	case !existing.Spec.SameRequest(&d.Spec):
+		return fmt.Errorf("%s holds a different deployment, of %s. Change it with --add, --replace or --remove, or choose another --dir",
+			d.Path, strings.Join(existing.Spec.HostNames(), ", "))
+	default:
+		printLinef(std.Out, "%s already holds this deployment: nothing was changed.", d.Path)
+		return printInstallSteps(std, existing, existing.Spec.HostNames())
+	}
+	if err := saveDeployment(d, false); err != nil {
+		return err
+	}
+	printLinef(std.Out, "Created %s. Keep it private, and back it up: it holds the CA key and all passwords.", d.Path)
+	if len(hosts)%2 == 0 {
+		printLinef(std.Out, "%d sentinels tolerate no more failures than %d.", len(hosts), len(hosts)-1)
+	}
+	_ = printInstallSteps(std, d, d.Spec.HostNames()) // the next call reports a closed output
+	return printLines(std.Out, []string{"",
+		"Tools:         export VEDETTE_PROFILE=" + diagnosis.ShellQuote(absolute(d.File(bundle.ProfileFile))),
+		fmt.Sprintf("Applications:  port %d of any host, with the certificate and password in %s", spec.Ports.Proxy, d.File(bundle.ApplicationDir)),
+		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(bundle.Dashboard)))})
+}
+
+// saveDeployment saves d if its bundles have valid configurations.
+func saveDeployment(d *bundle.Directory, renew bool) error {
+	if err := d.Spec.Validate(); err != nil {
+		return err
+	}
+	for _, h := range d.Spec.Hosts {
+		b, err := d.Bundle(h, time.Now())
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(validateConf(service.Server, string(b.Files[bundle.ServerConf])), validateConf(service.Sentinel, string(b.Files[bundle.SentinelConf]))); err != nil {
+			return err
+		}
+	}
+	return d.Save(time.Now(), renew)
+}
+
+func printInstallSteps(std Streams, d *bundle.Directory, hosts []string) error {
+	lines := []string{"", "Install each bundle as root on its host, which needs the vedette binary:"}
+	for _, host := range hosts {
+		lines = append(lines, fmt.Sprintf("  ssh root@%s vedette install - < %s", host, diagnosis.ShellQuote(d.BundlePath(host))))
+	}
+	return printLines(std.Out, lines)
+}
+
+func changeDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode string, hosts []bundle.Host) error {
+	known := d.Spec.Addrs(d.Spec.Ports.Sentinel)
+	affected, err := editSpec(c, &d.Spec, mode, hosts)
+	if err == nil {
+		err = d.Spec.Validate()
+	}
+	if err != nil {
+		return err
+	}
+	extended, err := d.ExtendCA(time.Now())
+	if err != nil {
+		return err
+	}
+	if err := consultDeployment(c, std, d, mode, known); err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
+	if err := saveDeployment(d, mode == "renew"); err != nil {
+		return err
+	}
+	switch mode {
+	case "remove":
+		printLinef(std.Out, "%s has been removed. It still has its certificate and the passwords, so erase it or rotate them.", hosts[0].Name)
+		printLinef(std.Out, "To update the other hosts' connection profiles, install their bundles again.")
+	case "renew":
+		printLinef(std.Out, "The new certificates are valid for %d days. Copy %s to the applications.", d.Spec.ValidForDays, d.File(bundle.ApplicationDir+"/tls"))
+	}
+	if extended {
+		printLinef(std.Out, "The CA certificate has been extended, with the same key. Every host and client needs %s before the old one expires.", d.File(bundle.CAFile))
+	}
+	if len(affected) == 0 {
+		return nil
+	}
+	return printInstallSteps(std, d, affected)
+}
+
+// editSpec applies a change to spec, and returns the hosts whose bundles must be installed.
+func editSpec(c *cli.Context, spec *bundle.Spec, mode string, hosts []bundle.Host) (affected []string, err error) {
+	switch mode {
+	case "add":
+		for _, h := range hosts {
+			affected, err = append(affected, h.Name), errors.Join(err, spec.Add(h))
+		}
+		return affected, err
+	case "replace":
+		successor := hosts[len(hosts)-1]
+		return []string{successor.Name}, spec.Replace(hosts[0].Name, successor)
+	case "remove":
+		return nil, spec.Remove(hosts[0].Name)
+	}
+	return spec.HostNames(), applyCertificateFlags(c, spec)
+}
+
+// consultDeployment checks the directory's passwords against the running deployment, whose sentinels are
+// at known, and makes it forget a removed host.
+func consultDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode string, known []string) error {
+	b, err := d.Bundle(d.Spec.Hosts[0], time.Now())
+	if err != nil {
+		return err
+	}
+	access, err := b.Access()
+	if err != nil {
+		return err
+	}
+	if mode != "remove" {
+		access.Sentinels = known
+	}
+	live := admin.Open(access)
+	defer live.Close()
+	running, err := b.Locate(c.Context, live)
+	if running.Seen {
+		d.Spec.MarkRunning()
+	}
+	if err == nil {
+		// The master may be the host that has failed. Any server has the same users.
+		for _, running.Master = range append([]string{running.Master}, d.Spec.Addrs(d.Spec.Ports.Server)...) {
+			if err = b.CheckPasswords(c.Context, access, running); !errors.Is(err, bundle.ErrUnreachable) {
+				break
+			}
+		}
+	}
+	var stale bundle.StaleError
+	switch {
+	case errors.As(err, &stale) && mode == "renew": // hosts keep their passwords
+		printLinef(std.Out, "Note: %s", stale.In(d.Path+"/"))
+	case errors.As(err, &stale):
+		return errors.New(stale.In(d.Path + "/"))
+	case mode == "remove" && err == nil:
+		_, err = d.Spec.ForgetRetired(c.Context, live)
+		return err
+	case mode == "remove":
+		return err
+	case err != nil && mode != "renew":
+		printLinef(std.Out, "The passwords were not checked: %v. vedette install checks them before it changes the host.", err)
+	}
+	return nil
+}

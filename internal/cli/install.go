@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/vedette-ha/vedette/internal/text/conf"
+	"github.com/vedette-ha/vedette/internal/tools/bundle"
+	"github.com/vedette-ha/vedette/internal/tools/install"
+	"github.com/vedette-ha/vedette/internal/tools/service"
+)
+
+func installCommand(std Streams) *cli.Command {
+	return &cli.Command{
+		Name:         "install",
+		Usage:        "install a bundle from vedette init on this host, and start its services",
+		UsageText:    "vedette install BUNDLE [option ...]",
+		Description:  installDescription,
+		OnUsageError: badUsage,
+		Flags: []cli.Flag{
+			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` to wait for a master, and for this host to synchronize"},
+			switchFlag("nat", "the bundle's address reaches this host through NAT: listen on all interfaces"),
+			switchFlag("no-start", "install the files, but do not start the services"),
+			&cli.StringFlag{Name: "start-command", DefaultText: "systemctl", Usage: "shell `TEMPLATE` that starts one process, with the placeholders of vedette restart"},
+			&cli.StringFlag{Name: "root", Usage: "install below `DIRECTORY`, for the current user and without systemd"},
+		},
+		Action: func(c *cli.Context) error { return installBundle(c, std) },
+	}
+}
+
+const installDescription = `Creates the user vedette, installs this binary, the certificate, the configuration and the
+systemd units, starts the data server and the sentinel, and waits until they are in service.
+It writes the connection profile /etc/vedette/profile, so root's tools need no options.
+
+If the deployment is already running, the host joins it as a replica of the current master.
+
+The command can be run again at any time, as with a bundle that has renewed certificates. It
+never replaces a configuration file, touches data or restarts a process.
+
+    sudo ./vedette install 10.0.0.1.tar
+    ssh root@10.0.0.1 vedette install - < vedette-deploy/bundles/10.0.0.1.tar`
+
+func installBundle(c *cli.Context, std Streams) (err error) {
+	switch {
+	case c.NArg() != 1:
+		return usagef("expected one bundle, or - for standard input (see vedette install --help)")
+	case c.Duration("wait") <= 0:
+		return usagef("--wait must be positive (see vedette install --help)")
+	case c.Bool("no-start") && c.IsSet("start-command"):
+		return usagef("--no-start cannot be combined with --start-command")
+	case c.IsSet("root") && c.String("root") == "":
+		return usagef("--root is empty")
+	}
+	b, err := readBundle(c.Args().First(), std.In)
+	if err != nil {
+		return err
+	}
+	o := install.Options{StartCommand: c.String("start-command"), NoStart: c.Bool("no-start"), NAT: c.Bool("nat"), Wait: c.Duration("wait"),
+		Units: std.Units, Validate: validateConf, Progress: linePrinter(std)}
+	if o.Executable, err = os.Executable(); err != nil {
+		return err
+	}
+	if c.IsSet("root") {
+		if o.Root, err = filepath.Abs(c.String("root")); err != nil {
+			return err
+		}
+		if o.Root == "/" {
+			o.Root = ""
+		}
+	}
+	return install.Run(c.Context, b, o)
+}
+
+func readBundle(path string, stdin io.Reader) (*bundle.Bundle, error) {
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		stdin = f
+	}
+	b, err := bundle.Read(stdin)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a bundle from vedette init: %w", path, err)
+	}
+	return b, nil
+}
+
+// validateConf parses a configuration with the loader of a server or sentinel.
+func validateConf(role, text string) error {
+	name := role + ".conf"
+	ds, err := conf.Parse(name, text)
+	if err != nil {
+		return err
+	}
+	ds = slices.DeleteFunc(ds, func(d conf.Directive) bool { return d.Name == "dir" }) // it does not exist yet
+	var settings confSettings
+	if role == service.Sentinel {
+		return settings.loadSentinel(name, ds)
+	}
+	return settings.loadServer(name, ds)
+}

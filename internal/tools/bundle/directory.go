@@ -1,0 +1,220 @@
+package bundle
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
+)
+
+// Files of a deployment directory, besides CAFile, ProfileFile and the secrets.
+const (
+	specFile     = "deployment.json"
+	caKeyFile    = "tls/ca.key"
+	operatorFile = "tls/operator.pem"
+	// ApplicationDir holds copies of everything that an application needs, and nothing else.
+	ApplicationDir = "application"
+	clientCertFile = "tls/client.crt"
+	clientKeyFile  = "tls/client.key"
+)
+
+// Directory is a deployment directory.
+type Directory struct {
+	Path    string
+	Spec    Spec
+	Secrets Secrets
+
+	ca    *authority
+	caKey []byte // set until a new directory has been saved
+}
+
+// New returns a deployment with a new CA and new secrets. Save creates it.
+func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
+	spec.Format, spec.ID = format, randomHex(8)
+	if err := spec.Validate(); err != nil {
+		return nil, err
+	}
+	d = &Directory{Path: filepath.Clean(path), Spec: spec, Secrets: Secrets{}}
+	for _, name := range allSecrets() {
+		d.Secrets[name] = randomHex(24)
+	}
+	d.ca, d.caKey, err = newAuthority("Vedette CA "+spec.ID, now)
+	return d, err
+}
+
+func randomHex(bytes int) string {
+	b := make([]byte, bytes)
+	rand.Read(b)
+	return hex.EncodeToString(b)
+}
+
+// ErrNoDeployment means that a directory was not written by Save.
+var ErrNoDeployment = errors.New("no " + specFile)
+
+// Open reads a deployment directory.
+func Open(path string) (*Directory, error) {
+	d := &Directory{Path: path, Secrets: Secrets{}}
+	text, err := os.ReadFile(d.File(specFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s contains %w", path, ErrNoDeployment)
+	} else if err != nil {
+		return nil, err
+	}
+	if err = json.Unmarshal(text, &d.Spec); err == nil {
+		err = d.Spec.Validate()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", d.File(specFile), err)
+	}
+	for _, name := range allSecrets() {
+		if d.Secrets[name], err = passwords.ReadFile(d.File(string(name))); err != nil {
+			return nil, err
+		}
+	}
+	if d.ca, err = loadAuthority(d.File(CAFile), d.File(caKeyFile)); err != nil {
+		return nil, fmt.Errorf("load the CA from %s: %w", filepath.Dir(d.File(CAFile)), err)
+	}
+	return d, nil
+}
+
+// File returns the path of a file in the directory.
+func (d *Directory) File(name string) string { return filepath.Join(d.Path, name) }
+
+// BundlePath returns the path of a host's bundle.
+func (d *Directory) BundlePath(host string) string { return d.File(bundleName(host)) }
+
+// bundleName avoids colons, which scp and tar take for a remote host.
+func bundleName(host string) string { return "bundles/" + strings.ReplaceAll(host, ":", "_") + ".tar" }
+
+// ExtendCA renews the CA certificate if it would otherwise expire within two certificate lifetimes. That
+// leaves one whole lifetime to distribute it. It reports whether it did.
+func (d *Directory) ExtendCA(now time.Time) (bool, error) {
+	if d.ca.cert.NotAfter.After(now.Add(2*d.Spec.validFor() - clockSkew)) {
+		return false, nil
+	}
+	return true, d.ca.extend(now)
+}
+
+// Bundle renders the bundle of h, with a new certificate.
+func (d *Directory) Bundle(h Host, now time.Time) (*Bundle, error) {
+	s := &d.Spec
+	cert, key, err := d.ca.issue(h.Name, slices.Concat([]string{h.Name, "localhost", "127.0.0.1", "::1"}, s.Names), now, s.validFor())
+	if err != nil {
+		return nil, err
+	}
+	b := &Bundle{Manifest: Manifest{Spec: *s, Host: h.Name}, Files: map[string][]byte{
+		ServerConf: []byte(s.serverConf(h, d.Secrets)), SentinelConf: []byte(s.sentinelConf(h, d.Secrets)),
+		ProfileFile: s.profileText(h.Name, "admin", SentinelAdmin, ServerAdmin, HostCertFile, HostCertFile),
+		CAFile:      d.ca.certPEM(), HostCertFile: slices.Concat(cert, key),
+	}}
+	for _, name := range []Secret{ServerAdmin, SentinelAdmin, Dashboard} {
+		b.Files[string(name)] = []byte(d.Secrets[name] + "\n")
+	}
+	b.Files[ManifestFile], err = json.MarshalIndent(b.Manifest, "", "  ")
+	return b, err
+}
+
+// Save writes the description, the profiles and all bundles, and deletes the bundles of retired hosts.
+// Client certificates are issued for a new directory, or with renewClients. A new directory appears
+// atomically. In an existing one, saving again completes an interrupted save.
+func (d *Directory) Save(now time.Time, renewClients bool) error {
+	d.Spec.Serial++
+	files, err := d.render(now, renewClients || d.caKey != nil)
+	if err != nil {
+		return err
+	}
+	if d.caKey != nil {
+		return d.create(files)
+	}
+	for _, host := range d.Spec.Retired {
+		if err := os.Remove(d.BundlePath(host)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return writeFiles(d.Path, files)
+}
+
+func (d *Directory) render(now time.Time, clients bool) (files map[string][]byte, err error) {
+	s, app := &d.Spec, ApplicationDir+"/"
+	files = map[string][]byte{
+		CAFile: d.ca.certPEM(), app + CAFile: d.ca.certPEM(),
+		ProfileFile:                   s.profileText("", "admin", SentinelAdmin, ServerAdmin, operatorFile, operatorFile),
+		app + ProfileFile:             s.profileText("", "", SentinelDefault, ServerDefault, clientCertFile, clientKeyFile),
+		app + string(ServerDefault):   []byte(d.Secrets[ServerDefault] + "\n"),
+		app + string(SentinelDefault): []byte(d.Secrets[SentinelDefault] + "\n"),
+	}
+	if files[specFile], err = json.MarshalIndent(s, "", "  "); err != nil {
+		return nil, err
+	}
+	for _, h := range s.Hosts {
+		b, err := d.Bundle(h, now)
+		if err == nil {
+			files[bundleName(h.Name)], err = b.archive(now)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if !clients {
+		return files, nil
+	}
+	cert, key, err := d.ca.issue("operator", nil, now, s.validFor())
+	if err != nil {
+		return nil, err
+	}
+	files[operatorFile] = slices.Concat(cert, key)
+	files[app+clientCertFile], files[app+clientKeyFile], err = d.ca.issue("application", nil, now, s.validFor())
+	return files, err
+}
+
+func (d *Directory) create(files map[string][]byte) error {
+	if entries, _ := os.ReadDir(d.Path); len(entries) > 0 {
+		return fmt.Errorf("%s is not empty; choose another directory with --dir", d.Path)
+	}
+	files[caKeyFile], files[".gitignore"] = d.caKey, []byte("*\n")
+	for name, value := range d.Secrets {
+		files[string(name)] = []byte(value + "\n")
+	}
+	if err := os.MkdirAll(filepath.Dir(d.Path), 0o700); err != nil {
+		return err
+	}
+	if _, err := os.Stat(d.Path); err == nil { // may be a mount point or the working directory
+		return writeFiles(d.Path, files)
+	}
+	temp, err := os.MkdirTemp(filepath.Dir(d.Path), ".vedette-init-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+	if err := writeFiles(temp, files); err != nil {
+		return err
+	}
+	return os.Rename(temp, d.Path)
+}
+
+// writeFiles writes files that only their owner can read.
+func writeFiles(dir string, files map[string][]byte) error {
+	// The description goes first, so that no bundle has a serial number that could be used again.
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return name == specFile })
+	for _, name := range slices.Insert(names, 0, specFile) {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return err
+		}
+		if err := atomicfile.WriteBytes(path, atomicfile.Options{Perm: 0o600}, files[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

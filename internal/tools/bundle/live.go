@@ -1,0 +1,208 @@
+package bundle
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/conf"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+)
+
+// This file connects to the running deployment with the credentials of a bundle.
+
+// requestTimeout allows for a TLS handshake with a busy host.
+const requestTimeout = 3 * time.Second
+
+// Access returns the administrator's access to the deployment.
+func (b *Bundle) Access() (admin.Access, error) {
+	pair, err := tls.X509KeyPair(b.Files[HostCertFile], b.Files[HostCertFile])
+	if err != nil {
+		return admin.Access{}, fmt.Errorf("%s: %w", HostCertFile, err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(b.Files[CAFile])
+	if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: b.Host}); err != nil {
+		return admin.Access{}, fmt.Errorf("the bundle's certificate is not valid (%w); check this host's clock, or run vedette init --renew", err)
+	}
+	// The chain is verified below. Names are not, as in the servers' own connections, because sentinels
+	// may report a host under another name.
+	secure := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+		_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots})
+		return err
+	}}
+	secrets := b.secrets()
+	return admin.Access{Sentinels: b.Addrs(b.Ports.Sentinel), Master: b.Master, Timeout: requestTimeout,
+		Sentinel: client.Options{TLS: secure, Username: "admin", Password: secrets[SentinelAdmin]},
+		Node:     client.Options{TLS: secure, Username: "admin", Password: secrets[ServerAdmin]}}, nil
+}
+
+// secrets returns the passwords that the bundle has in clear text.
+func (b *Bundle) secrets() Secrets {
+	s := Secrets{}
+	for _, name := range []Secret{ServerAdmin, SentinelAdmin} {
+		s[name] = passwords.Normalize(string(b.Files[string(name)]))
+	}
+	for line := range strings.Lines(string(b.Files[ServerConf]) + "\n" + string(b.Files[SentinelConf])) {
+		words, _ := conf.SplitArgs(line)
+		for prefix, name := range map[string]Secret{"masterauth ": ServerReplication, "sentinel auth-pass ": ServerSentinel, "sentinel sentinel-pass ": SentinelPeer} {
+			if strings.HasPrefix(line, prefix) && len(words) > 1 {
+				s[name] = words[len(words)-1]
+			}
+		}
+	}
+	return s
+}
+
+// StaleError lists the passwords that the running deployment rejects.
+type StaleError struct{ Secrets []Secret }
+
+func (e StaleError) Error() string { return e.In("the deployment directory: ") }
+
+// In returns the message with prefix before each file name.
+func (e StaleError) In(prefix string) string {
+	text := "the running deployment rejects passwords from this directory, probably after a rotation. Write the current password to"
+	for _, name := range e.Secrets {
+		text += "\n  " + prefix + string(name)
+	}
+	return text
+}
+
+// ErrUnreachable means that no sentinel or no master could be asked.
+var ErrUnreachable = errors.New("the deployment is unreachable")
+
+// Running is what the sentinels report about the replica set.
+type Running struct {
+	Sentinel string // host:port of the sentinel that replied
+	Master   string // host:port
+	Quorum   int64
+	// Seen is true if the sentinel has ever reached the master. It is false while the initial master
+	// has not been installed.
+	Seen bool
+}
+
+// Locate asks every sentinel for the master, and returns the reply with the highest epoch. The error is a
+// StaleError, wraps ErrUnreachable if nothing is listening, or describes a process that cannot be used.
+func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, err error) {
+	var reasons []string
+	epoch := int64(-1)
+	for _, addr := range d.Access().Sentinels {
+		v, failure := d.Sentinel(ctx, addr, "SENTINEL", "MASTER", b.Master)
+		field := func(name string) string { f, _ := v.Lookup(name); return f.Text() }
+		number := func(name string) (n int64) { _, _ = fmt.Sscan(field(name), &n); return n }
+		switch {
+		case isWrongPassword(failure):
+			err = StaleError{[]Secret{SentinelAdmin}}
+		case isUnreachable(failure):
+			reasons = append(reasons, addr+": "+client.Reason(failure))
+		case failure != nil:
+			err = fmt.Errorf("the sentinel %s cannot be used: %s", addr, client.Reason(failure))
+		default:
+			r.Seen = r.Seen || field("runid") != "" || number("config-epoch")+number("num-slaves") > 0
+			if number("config-epoch") > epoch {
+				epoch, r.Sentinel, r.Master, r.Quorum = number("config-epoch"), addr, net.JoinHostPort(field("ip"), field("port")), number("quorum")
+			}
+		}
+	}
+	switch {
+	case r.Master != "":
+		return r, nil
+	case err != nil:
+		return r, err
+	}
+	return r, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; "))
+}
+
+func isWrongPassword(err error) bool {
+	var refused *resp.Error
+	return errors.As(err, &refused) && refused.Prefix() == "WRONGPASS"
+}
+
+func isUnreachable(err error) bool {
+	var op *net.OpError
+	var timeout net.Error
+	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &timeout) && timeout.Timeout()
+}
+
+// CheckPasswords logs in with every password that a new host needs in clear text. It returns a
+// StaleError, or an error that wraps ErrUnreachable if it could not check them all.
+func (b *Bundle) CheckPasswords(ctx context.Context, a admin.Access, r Running) (err error) {
+	var stale []Secret
+	secrets := b.secrets()
+	for _, u := range slices.Concat(serverUsers(), sentinelUsers()) {
+		o, addr := a.Node, r.Master
+		if slices.Contains(sentinelUsers(), u) {
+			addr = r.Sentinel
+		}
+		if o.Username, o.Password = u.name, secrets[u.password]; o.Password == "" {
+			continue
+		}
+		if failure := Login(ctx, addr, o); isWrongPassword(failure) {
+			stale = append(stale, u.password)
+		} else if failure != nil {
+			err = fmt.Errorf("%w (%s: %s)", ErrUnreachable, addr, client.Reason(failure))
+		}
+	}
+	if len(stale) > 0 {
+		return StaleError{stale}
+	}
+	return err
+}
+
+// Login reports whether addr accepts the credentials in o.
+func Login(ctx context.Context, addr string, o client.Options) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	conn, err := client.Dial(ctx, "tcp", addr, o)
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}
+
+// ForgetRetired makes the sentinels forget the retired hosts that they still list. SENTINEL RESET forgets
+// every unreachable process, and with it any data that the sentinels are waiting for, so it is sent only
+// while all other processes are up. It reports whether there was anything to forget.
+func (s *Spec) ForgetRetired(ctx context.Context, d *admin.Deployment) (bool, error) {
+	p := d.Inspect(ctx)
+	m := p.Master(s.Master)
+	if m == nil {
+		return false, ErrUnreachable
+	}
+	up := map[string]bool{m.Addr: m.Answered}
+	for i := range m.Replicas {
+		up[m.Replicas[i].Addr] = m.Replicas[i].Answered
+	}
+	for i := range p.Sentinels {
+		up[p.Sentinels[i].Addr] = p.Sentinels[i].Answered
+	}
+	var retired, down []string
+	for addr, isUp := range up {
+		switch host, _, _ := net.SplitHostPort(addr); {
+		case slices.Contains(s.Retired, host) && isUp:
+			return false, fmt.Errorf("%s is still running; on that host, run: systemctl disable --now vedette-sentinel vedette-server", host)
+		case slices.Contains(s.Retired, host) && addr == m.Addr:
+			return false, fmt.Errorf("%s is still the master; wait for the failover (see vedette why)", host)
+		case slices.Contains(s.Retired, host):
+			retired = append(retired, addr)
+		case !isUp:
+			down = append(down, addr)
+		}
+	}
+	if len(retired) == 0 {
+		return false, nil
+	}
+	if len(down) > 0 {
+		return false, fmt.Errorf("the sentinels would also forget %s, which is not responding; start it first", slices.Min(down))
+	}
+	return true, d.Propose(ctx, m.Source, "SENTINEL", "RESET", s.Master)
+}

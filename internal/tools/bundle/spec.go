@@ -1,0 +1,239 @@
+// Package bundle implements `vedette init`. A deployment directory holds the description of a replica
+// set, its CA and its secrets. From these the package renders one bundle per host: an archive with the
+// configuration, secrets and certificate that the host needs. The CA key never leaves the directory.
+package bundle
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/text/conf"
+)
+
+// format is the version of deployment.json and of the bundles.
+const format = 1
+
+// A deployment tolerates a failure only with three hosts. Raft and no-loss mode wait for many members,
+// so the upper limit is far above any sensible size.
+const (
+	minHosts = 3
+	maxHosts = 15
+)
+
+// Spec describes a deployment. It contains no secret.
+type Spec struct {
+	Format int    `json:"format"`
+	ID     string `json:"id"`     // random; tells the bundles of two deployments apart
+	Serial int    `json:"serial"` // increases whenever the bundles are written
+	Master string `json:"master"` // the name that sentinels monitor
+	Hosts  []Host `json:"hosts"`  // the first is the initial master, unless it has Join set
+	// Retired lists removed and replaced hosts, which the sentinels should forget.
+	Retired []string `json:"retired,omitempty"`
+
+	Ports            Ports    `json:"ports"`
+	ValidForDays     int      `json:"valid_for_days"`            // lifetime of host and client certificates
+	Names            []string `json:"extra_names,omitempty"`     // added to every host's certificate
+	ServerSettings   []string `json:"server_settings,omitempty"` // lines appended to server.conf
+	SentinelSettings []string `json:"sentinel_settings,omitempty"`
+}
+
+// Host is a host that runs one data server and one sentinel.
+type Host struct {
+	Name string `json:"name"` // IP address or host name
+	Zone string `json:"zone,omitempty"`
+	// Join means that the replica set may already have data, so that the host must get the master from
+	// the running sentinels.
+	Join bool `json:"join,omitempty"`
+}
+
+// Ports are the TCP ports of every host.
+type Ports struct {
+	Server    int `json:"server"`
+	Sentinel  int `json:"sentinel"`
+	Proxy     int `json:"proxy"`
+	Dashboard int `json:"dashboard"`
+}
+
+// All returns the ports as a list.
+func (p Ports) All() []int { return []int{p.Server, p.Sentinel, p.Proxy, p.Dashboard} }
+
+var (
+	hostName = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	label    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+)
+
+// ParseHost parses HOST or HOST@ZONE, and returns the host in its canonical spelling.
+func ParseHost(text string) (Host, error) {
+	name, zone, hasZone := strings.Cut(text, "@")
+	h := Host{Name: strings.ToLower(name), Zone: zone}
+	if ip, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil {
+		h.Name = ip.Unmap().String()
+	}
+	if hasZone && zone == "" {
+		return h, fmt.Errorf("%q has an empty zone", text)
+	}
+	return h, h.validate()
+}
+
+func (h Host) validate() error {
+	ip, err := netip.ParseAddr(h.Name)
+	switch {
+	case err == nil && (ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != ""):
+		return fmt.Errorf("other hosts cannot connect to the address %q", h.Name)
+	case err != nil && (len(h.Name) > 200 || !hostName.MatchString(h.Name)):
+		return fmt.Errorf("%q is not a host name or an IP address; ports have their own options", h.Name)
+	case h.Zone != "" && !label.MatchString(h.Zone):
+		return fmt.Errorf("the zone %q may contain only letters, digits and . _ -", h.Zone)
+	}
+	return nil
+}
+
+// Addr returns host:port.
+func Addr(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+// Addrs returns the address of port on every host.
+func (s *Spec) Addrs(port int) (addrs []string) {
+	for _, h := range s.Hosts {
+		addrs = append(addrs, Addr(h.Name, port))
+	}
+	return addrs
+}
+
+func (s *Spec) index(name string) int {
+	return slices.IndexFunc(s.Hosts, func(h Host) bool { return h.Name == name })
+}
+
+// Validate returns an error if bundles cannot be rendered from s.
+func (s *Spec) Validate() error {
+	ports := slices.Compact(slices.Sorted(slices.Values(s.Ports.All())))
+	switch {
+	case s.Format != format:
+		return fmt.Errorf("format %d is not supported; use the Vedette version that wrote it", s.Format)
+	case len(s.Hosts) < minHosts || len(s.Hosts) > maxHosts:
+		return fmt.Errorf("a deployment needs %d to %d hosts, not %d: fewer sentinels tolerate no failure", minHosts, maxHosts, len(s.Hosts))
+	case !label.MatchString(s.Master):
+		return fmt.Errorf("the master name %q may contain only letters, digits and . _ -", s.Master)
+	case len(ports) != len(s.Ports.All()) || ports[0] < 1024 || ports[len(ports)-1] > 65535:
+		return errors.New("the ports must differ and be between 1024 and 65535, since the services do not run as root")
+	case s.ValidForDays < 1 || s.validFor() > caValidFor/2:
+		return fmt.Errorf("certificates must be valid for 1 to %d days", caValidFor/2/day)
+	}
+	for i, h := range s.Hosts {
+		if err := h.validate(); err != nil {
+			return err
+		}
+		if s.index(h.Name) != i {
+			return fmt.Errorf("the host %s is listed twice", h.Name)
+		}
+	}
+	for _, name := range slices.Concat(s.Names, s.Retired) {
+		if err := (Host{Name: name}).validate(); err != nil {
+			return err
+		}
+	}
+	return s.validateSettings()
+}
+
+func (s *Spec) validFor() time.Duration { return time.Duration(min(s.ValidForDays, 1<<16)) * day }
+
+// validateSettings rejects extra lines that would override what the tools rely on.
+func (s *Spec) validateSettings() error {
+	reserved := strings.Fields("port tls-port bind dir include replicaof slaveof user aclfile requirepass masterauth masteruser primaryauth primaryuser " +
+		"tls-cert-file tls-key-file tls-ca-cert-file tls-replication cluster-enabled replica-announce-ip slave-announce-ip availability-zone " +
+		"monitor myid announce-ip auth-user auth-pass sentinel-user sentinel-pass cluster-secret")
+	for _, line := range slices.Concat(s.ServerSettings, s.SentinelSettings) {
+		words, err := conf.SplitArgs(line)
+		if err != nil || len(words) < 2 || strings.ContainsAny(line, "\r\n\x00") || strings.HasPrefix(words[0], "#") {
+			return fmt.Errorf("a setting must be one directive with its value, such as \"maxmemory 4gb\"; got %q", line)
+		}
+		name := strings.ToLower(words[0])
+		if name == "sentinel" {
+			name = strings.ToLower(words[1])
+		}
+		if slices.Contains(reserved, name) || slices.Contains(reserved, strings.TrimSuffix(strings.TrimSuffix(name, "-file"), "-env")) {
+			return fmt.Errorf("%s cannot be given as a setting, because vedette init manages it", name)
+		}
+	}
+	return nil
+}
+
+// Add adds a host that joins the running deployment. Adding it again changes nothing.
+func (s *Spec) Add(h Host) error {
+	if i := s.index(h.Name); i >= 0 && s.Hosts[i].Zone != h.Zone {
+		return fmt.Errorf("%s is already a host, in another zone; use --replace", h.Name)
+	} else if i >= 0 {
+		return nil
+	}
+	h.Join = true
+	s.Hosts = append(s.Hosts, h)
+	s.Retired = slices.DeleteFunc(s.Retired, func(name string) bool { return name == h.Name })
+	return nil
+}
+
+// Replace puts h in the place of the host old, which may have the same name. h inherits the zone unless
+// it has one. Repeating a replacement changes nothing.
+func (s *Spec) Replace(old string, h Host) error {
+	i := s.index(old)
+	switch {
+	case i < 0 && slices.Contains(s.Retired, old) && s.index(h.Name) >= 0:
+		return nil
+	case i < 0:
+		return s.unknownHost(old)
+	case h.Name != old && s.index(h.Name) >= 0:
+		return fmt.Errorf("%s is already a host", h.Name)
+	}
+	if h.Zone == "" {
+		h.Zone = s.Hosts[i].Zone
+	}
+	h.Join = true
+	s.Hosts[i] = h
+	s.Retired = slices.DeleteFunc(append(s.Retired, old), func(name string) bool { return name == h.Name })
+	return nil
+}
+
+// Remove removes a host. Removing it again changes nothing.
+func (s *Spec) Remove(name string) error {
+	i := s.index(name)
+	switch {
+	case i < 0 && slices.Contains(s.Retired, name):
+		return nil
+	case i < 0:
+		return s.unknownHost(name)
+	}
+	s.Hosts, s.Retired = slices.Delete(s.Hosts, i, i+1), append(s.Retired, name)
+	s.MarkRunning() // the first host must not become an initial master
+	return nil
+}
+
+// MarkRunning records that the replica set may have data. No later bundle starts a master.
+func (s *Spec) MarkRunning() {
+	for i := range s.Hosts {
+		s.Hosts[i].Join = true
+	}
+}
+
+// HostNames returns the names of the hosts.
+func (s *Spec) HostNames() (names []string) {
+	for _, h := range s.Hosts {
+		names = append(names, h.Name)
+	}
+	return names
+}
+
+func (s *Spec) unknownHost(name string) error {
+	return fmt.Errorf("%s is not a host of this deployment; its hosts are %s", name, strings.Join(s.HostNames(), ", "))
+}
+
+// SameRequest reports whether the same arguments of `vedette init` describe s and other.
+func (s *Spec) SameRequest(other *Spec) bool {
+	sameHost := func(a, b Host) bool { return a.Name == b.Name && a.Zone == b.Zone }
+	return s.Master == other.Master && s.Ports == other.Ports && s.ValidForDays == other.ValidForDays && slices.EqualFunc(s.Hosts, other.Hosts, sameHost) &&
+		slices.Equal(s.Names, other.Names) && slices.Equal(s.ServerSettings, other.ServerSettings) && slices.Equal(s.SentinelSettings, other.SentinelSettings)
+}

@@ -1,0 +1,238 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/bundle"
+	"github.com/vedette-ha/vedette/internal/tools/service"
+)
+
+// Options configure Run.
+type Options struct {
+	// Root, if set, is an absolute directory that stands for /. The files then belong to the current
+	// user, and systemd is not used.
+	Root string
+	// StartCommand, if set, is a template for [service.Expand] that replaces systemd.
+	StartCommand string
+	NoStart      bool
+	NAT          bool          // the host's address is not on one of its interfaces
+	Wait         time.Duration // limit for each wait
+	Executable   string        // path of the running binary
+	Units        fs.FS         // the files of deploy/systemd
+	// Validate returns an error if the process of a role would not start with the configuration.
+	Validate func(role, text string) error
+	Progress func(line string)
+}
+
+type installer struct {
+	Options
+	b *bundle.Bundle
+	d *admin.Deployment
+}
+
+// component is the data server or the sentinel of the host.
+type component struct {
+	service.Process
+	dir, conf string        // state directory, and the configuration file in it
+	password  bundle.Secret // the administrator's
+}
+
+func (in *installer) components() []component {
+	b := in.b
+	return []component{
+		{service.Process{Role: service.Server, Addr: bundle.Addr(b.Host, b.Ports.Server)}, in.Root + bundle.ServerDir, bundle.ServerConf, bundle.ServerAdmin},
+		{service.Process{Role: service.Sentinel, Addr: bundle.Addr(b.Host, b.Ports.Sentinel)}, in.Root + bundle.SentinelDir, bundle.SentinelConf, bundle.SentinelAdmin},
+	}
+}
+
+func (c component) confPath() string { return filepath.Join(c.dir, c.conf) }
+
+func (in *installer) etc(name string) string { return filepath.Join(in.Root, bundle.ConfigDir, name) }
+
+func (in *installer) say(format string, args ...any) { in.Progress(fmt.Sprintf(format, args...)) }
+
+func (in *installer) usesSystemd() bool { return in.Root == "" && in.StartCommand == "" }
+
+// Run installs b, starts the services and waits until they are in service.
+func Run(ctx context.Context, b *bundle.Bundle, o Options) error {
+	in := &installer{Options: o, b: b}
+	if err := in.checkOptions(); err != nil {
+		return err
+	}
+	installed, err := in.checkHost(ctx)
+	if err != nil {
+		return err
+	}
+	if installed {
+		if err := in.keepWorkingPasswords(ctx); err != nil {
+			return err
+		}
+	}
+	access, err := b.Access()
+	if err != nil {
+		return err
+	}
+	in.d = admin.Open(access)
+	defer in.d.Close()
+	confs, err := in.missingConfs(ctx)
+	if err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
+	if err := in.writeFiles(ctx, confs, installed); err != nil {
+		return err
+	}
+	if in.NoStart || in.Root != "" && in.StartCommand == "" {
+		in.say("The services were not started. Their commands are:")
+		for _, c := range in.components() {
+			in.say("  vedette %s %s", c.Role, c.confPath())
+		}
+		return nil
+	}
+	if err := in.start(ctx); err != nil {
+		return err
+	}
+	return in.awaitService(ctx)
+}
+
+// plainPath matches paths that need no quoting in a configuration file, a unit or a shell.
+var plainPath = regexp.MustCompile(`^[A-Za-z0-9_./+-]*$`)
+
+func (in *installer) checkOptions() error {
+	if _, err := service.Expand(in.StartCommand, in.components()[0].Process); err != nil {
+		return err
+	}
+	switch {
+	case !plainPath.MatchString(in.Root):
+		return fmt.Errorf("--root may contain only letters, digits and _ . / + -; got %q", in.Root)
+	case in.Root == "" && os.Geteuid() != 0:
+		return errors.New("installing requires root; use sudo, or --root DIR for a private installation")
+	case in.usesSystemd() && !in.NoStart && !exists("/run/systemd/system"):
+		return errors.New("systemd is not running on this host; use --start-command for another service manager, or --no-start")
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// checkHost verifies that the bundle is meant for this host, and reports whether an earlier bundle of the
+// same deployment is installed.
+func (in *installer) checkHost(ctx context.Context) (installed bool, err error) {
+	text, err := os.ReadFile(in.etc(bundle.ManifestFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, in.checkUnused(ctx)
+	} else if err != nil {
+		return false, err
+	}
+	switch old, err := bundle.ParseManifest(text); {
+	case err != nil:
+		return false, fmt.Errorf("%s: %w", in.etc(bundle.ManifestFile), err)
+	case old.ID != in.b.ID:
+		return false, fmt.Errorf("this host belongs to another deployment. To discard it, stop its services and move %s, %s and %s away",
+			in.etc(""), in.Root+bundle.ServerDir, in.Root+bundle.SentinelDir)
+	case old.Host != in.b.Host:
+		return false, fmt.Errorf("this host is %s, but the bundle is for %s", old.Host, in.b.Host)
+	case old.Serial > in.b.Serial:
+		return false, fmt.Errorf("the bundle (serial %d) is older than the installed one (%d); use the latest from vedette init", in.b.Serial, old.Serial)
+	case old.Self().Zone != in.b.Self().Zone || old.Ports != in.b.Ports:
+		in.say("The bundle has another zone or other ports, which do not apply to existing configuration files.")
+	}
+	return true, nil
+}
+
+// checkUnused verifies that the host has the bundle's address, and that nothing uses its directories or
+// ports.
+func (in *installer) checkUnused(ctx context.Context) error {
+	if !in.NAT && !service.IsLocal(ctx, in.b.Host) {
+		return fmt.Errorf("the bundle is for %s, which is not an address of this host; if it reaches this host through NAT, add --nat", in.b.Host)
+	}
+	for _, c := range in.components() {
+		entries, _ := os.ReadDir(c.dir + "/") // the slash follows the link that DynamicUser= leaves
+		for _, e := range entries {
+			if e.Name() != "lost+found" {
+				return fmt.Errorf("%s contains files that vedette install did not create, such as %s; stop their service and move them away", c.dir, e.Name())
+			}
+		}
+	}
+	for name := range in.b.Files {
+		if name != bundle.ServerConf && name != bundle.SentinelConf && exists(in.etc(name)) {
+			return fmt.Errorf("%s exists, and vedette install did not create it; move it away", in.etc(name))
+		}
+	}
+	host := in.b.Host
+	if in.NAT || net.ParseIP(host) == nil {
+		host = ""
+	}
+	for _, port := range in.b.Ports.All() {
+		ln, err := net.Listen("tcp", bundle.Addr(host, port))
+		if err != nil {
+			return fmt.Errorf("port %d is not available: %w", port, err)
+		}
+		ln.Close()
+	}
+	return nil
+}
+
+// keepWorkingPasswords prevents a bundle from replacing an administrator's password with a stale one. The
+// installed file stays unless the running process accepts the bundle's password. The dashboard's
+// password exists only in its file, so it always stays.
+func (in *installer) keepWorkingPasswords(ctx context.Context) error {
+	access, err := in.b.Access()
+	if err != nil {
+		return err
+	}
+	logins := map[string]client.Options{service.Server: access.Node, service.Sentinel: access.Sentinel}
+	accepted := map[bundle.Secret]bool{bundle.Dashboard: false}
+	for _, c := range in.components() {
+		accepted[c.password] = bundle.Login(ctx, c.Addr, logins[c.Role]) == nil
+	}
+	for name, ok := range accepted {
+		current, err := os.ReadFile(in.etc(string(name)))
+		if !ok && err == nil && string(current) != string(in.b.Files[string(name)]) {
+			in.b.Files[string(name)] = current
+			in.say("Keeping %s, which differs from the bundle's.", in.etc(string(name)))
+		}
+	}
+	return nil
+}
+
+// start starts the services that are not running.
+func (in *installer) start(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, in.Wait, fmt.Errorf("timed out after %v", in.Wait))
+	defer cancel()
+	for _, c := range in.components() {
+		// --no-block, because a service that fails is restarted indefinitely.
+		command := "systemctl enable --quiet " + c.Unit() + " && systemctl start --no-block " + c.Unit()
+		if !in.usesSystemd() {
+			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", in.ownAddr(c)); err == nil {
+				conn.Close()
+				continue
+			}
+			command, _ = service.Expand(in.StartCommand, c.Process) // checkOptions has tried it
+		}
+		if _, err := service.Run(ctx, "sh", "-c", command); err != nil {
+			return fmt.Errorf("%s: %w", command, err)
+		}
+	}
+	return nil
+}
+
+// ownAddr returns an address at which this host reaches c.
+func (in *installer) ownAddr(c component) string {
+	if _, port, _ := net.SplitHostPort(c.Addr); in.NAT {
+		return "127.0.0.1:" + port
+	}
+	return c.Addr
+}

@@ -1,0 +1,160 @@
+// Package service runs the commands that start and restart data servers and sentinels: systemctl, locally
+// or through ssh, or an operator's template for another service manager.
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Roles of a process.
+const (
+	Server   = "server"
+	Sentinel = "sentinel"
+)
+
+// Process is a data server or a sentinel.
+type Process struct {
+	Role string
+	Addr string // host:port
+}
+
+func (p Process) String() string { return p.Role + " " + p.Addr }
+
+// Unit returns the name of the process's systemd unit.
+func (p Process) Unit() string { return "vedette-" + p.Role }
+
+// Host returns the host of p.Addr.
+func (p Process) Host() string {
+	host, _, _ := net.SplitHostPort(p.Addr)
+	return host
+}
+
+// inert matches values that neither a shell nor a program's option parser interprets. Addresses come from
+// the network, and a template may pass them through several shells, where no quoting would be safe.
+var inert = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:-]*$`)
+
+// placeholder also matches ${name}, which belongs to the shell.
+var placeholder = regexp.MustCompile(`\$?\{[a-z]+\}`)
+
+// Expand replaces {host}, {name}, {port}, {role} and {service} in a shell command. {name} is the host's
+// first DNS label.
+func Expand(template string, p Process) (command string, err error) {
+	host, port, _ := net.SplitHostPort(p.Addr)
+	name := host
+	if net.ParseIP(host) == nil {
+		name, _, _ = strings.Cut(host, ".")
+	}
+	values := map[string]string{"{host}": host, "{name}": name, "{port}": port, "{role}": p.Role, "{service}": p.Unit()}
+	command = placeholder.ReplaceAllStringFunc(template, func(key string) string {
+		value, known := values[key]
+		switch {
+		case strings.HasPrefix(key, "$"):
+			return key
+		case !known:
+			err = fmt.Errorf("unknown placeholder %s; use {host}, {name}, {port}, {role} or {service}", key)
+		case !inert.MatchString(value):
+			err = fmt.Errorf("the address %q is not safe to use in a command", p.Addr)
+		}
+		return value
+	})
+	return command, err
+}
+
+// Manager builds the commands for one service manager.
+type Manager struct {
+	Template string // the restart command; empty selects systemd
+	SSHUser  string
+}
+
+// RestartCommand returns the shell command that restarts p.
+func (m Manager) RestartCommand(ctx context.Context, p Process) (string, error) {
+	if m.Template != "" {
+		return Expand(m.Template, p)
+	}
+	return m.systemctl(ctx, p, "restart {service}")
+}
+
+// systemctl returns the command that runs systemctl as root on p's host.
+func (m Manager) systemctl(ctx context.Context, p Process, args string) (string, error) {
+	command := "systemctl " + args
+	switch local := IsLocal(ctx, p.Host()); {
+	case m.SSHUser != "" && !inert.MatchString(m.SSHUser):
+		return "", fmt.Errorf("%q is not a user name", m.SSHUser)
+	case local && os.Geteuid() != 0:
+		command = "sudo -n " + command
+	case !local:
+		user := ""
+		if m.SSHUser != "" {
+			user = m.SSHUser + "@"
+		}
+		command = "ssh -o BatchMode=yes -o ConnectTimeout=10 " + user + `{host} '$([ $(id -u) = 0 ] || echo sudo -n) ` + command + "'"
+	}
+	return Expand(command, p)
+}
+
+// Check verifies that systemd can be reached on p's host, and that its unit runs the process pid. It
+// cannot check a template.
+func (m Manager) Check(ctx context.Context, p Process, pid int) error {
+	if m.Template != "" {
+		return nil
+	}
+	command, err := m.systemctl(ctx, p, "show --property MainPID {service}")
+	if err != nil {
+		return err
+	}
+	out, err := Run(ctx, "sh", "-c", command)
+	if err == nil && !slices.Contains(strings.Fields(out), "MainPID="+strconv.Itoa(pid)) {
+		err = fmt.Errorf("the unit %s does not run this process (PID %d)", p.Unit(), pid)
+	}
+	return err
+}
+
+// IsLocal reports whether host is, or resolves to, an address of this host.
+func IsLocal(ctx context.Context, host string) bool {
+	own, _ := net.InterfaceAddrs()
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+			n, ok := a.(*net.IPNet)
+			return ok && n.IP.Equal(ip)
+		})
+	})
+}
+
+// maxOutput bounds how much of a command's output is kept.
+const maxOutput = 4 << 10
+
+// Run runs a program without input, and returns the end of its output, which an error also quotes.
+func Run(ctx context.Context, program string, args ...string) (string, error) {
+	// A file, unlike a pipe, may be inherited by a daemon that the command starts.
+	out, err := os.CreateTemp("", "vedette-output-")
+	if err != nil {
+		return "", err
+	}
+	defer out.Close()
+	_ = os.Remove(out.Name())
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = out, out, time.Second
+	err = cmd.Run()
+	size, _ := out.Seek(0, io.SeekCurrent)
+	tail, _ := io.ReadAll(io.NewSectionReader(out, max(0, size-maxOutput), maxOutput))
+	text := strings.TrimSpace(string(tail))
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil && text != "" {
+		err = errors.New(err.Error() + ": " + text)
+	}
+	return text, err
+}
