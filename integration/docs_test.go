@@ -271,7 +271,7 @@ func (m *fakeHost) systemctl(args []string) {
 func TestOperationsPages(t *testing.T) {
 	need(t, "redis-cli")
 	t.Parallel()
-	install := codeOf(t, "operations.md", "Installation", "")
+	install := codeOf(t, "operations.md", "Manual installation", "")
 	if len(install) != 2 {
 		t.Fatalf("%d blocks, want the installation and the wait", len(install))
 	}
@@ -301,20 +301,10 @@ func TestOperationsPages(t *testing.T) {
 		}
 		return nil
 	})
-	for _, step := range []struct {
-		blocks []string
-		on     []*fakeHost
-	}{
-		{codeOf(t, "upgrade.md", "Install the binary", ""), set},
-		{codeOf(t, "upgrade.md", "Upgrade the sentinels", ""), set},
-		{codeOf(t, "upgrade.md", "Upgrade the replicas", ""), replicas},
-		{codeOf(t, "upgrade.md", "Upgrade the master", ""), master},
-		{codeOf(t, "upgrade.md", "Rollback", ""), set},
-	} {
-		for _, m := range step.on {
-			for _, block := range step.blocks {
-				m.run(block)
-			}
+	upgrade := codeOf(t, "upgrade.md", "Upgrade by hand", "")
+	for i, hosts := range [][]*fakeHost{set, replicas, master} {
+		for _, m := range hosts {
+			m.run(upgrade[i])
 		}
 	}
 }
