@@ -80,7 +80,6 @@ func newFleet(t *testing.T) *fleet {
 		write.Stdin = strings.NewReader("#!/bin/bash\n" + script + "\n")
 		f.check(write.Run())
 	}
-	f.check(os.Symlink(vedette, f.dir+"/vedette"))
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	f.check(err)
 	_, f.manager, _ = net.SplitHostPort(ln.Addr().String())

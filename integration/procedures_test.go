@@ -151,6 +151,7 @@ func upgradeAndRollBack(t *testing.T, f *fleet) {
 			}
 		}
 	}
+	f.run(`cp "$BINARY" vedette`)
 	f.run(codeOf(t, "upgrade.md", "Upgrade", "")...)
 	wantStarts(t, f, 2)
 	runInstalledBinaries()

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -102,8 +103,13 @@ func validateConf(role, text string) error {
 	}
 	ds = slices.DeleteFunc(ds, func(d conf.Directive) bool { return d.Name == "dir" }) // it does not exist yet
 	var settings confSettings
+	load := settings.loadServer
 	if role == service.Sentinel {
-		return settings.loadSentinel(name, ds)
+		load = settings.loadSentinel
 	}
-	return settings.loadServer(name, ds)
+	err = load(name, ds)
+	if bad, ok := errors.AsType[*conf.Error](err); ok {
+		return fmt.Errorf("%s: %q: %w", name, redactSecrets(bad.Text), bad.Err)
+	}
+	return err
 }
