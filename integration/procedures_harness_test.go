@@ -58,7 +58,8 @@ exec bash -c "${command//\/usr\/local\//$FLEET/hosts/$HOST/usr/local/}"`
 "install "*) own=$FLEET/hosts/$HOST/usr/local/bin; mkdir -p $own; [ -e $own/vedette ] || ln "$BINARY" $own/vedette || cp "$BINARY" $own/vedette
 	exec $own/vedette "$@" --root "$FLEET/hosts/$HOST" --start-command 'systemctl start {service}' ;;
 "init --"*) ;;
-"init "*) exec "$BINARY" "$@" $PORT_FLAGS --server-setting 'repl-diskless-sync-delay 0' --sentinel-setting 'sentinel crash-down-after-milliseconds mymaster 2000' ;;
+"init "*) exec "$BINARY" "$@" $PORT_FLAGS --server-setting 'repl-diskless-sync-delay 0' \
+	--sentinel-setting 'sentinel crash-down-after-milliseconds mymaster 2000' --sentinel-setting 'sentinel raft-election-timeout 1500' ;;
 esac
 exec "$BINARY" "$@"`
 )
@@ -111,6 +112,19 @@ func (f *fleet) check(err error) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
+}
+
+// eventually polls slowly, because each check starts processes that make many TLS connections.
+func (f *fleet) eventually(check func() error) {
+	f.t.Helper()
+	eventually(f.t, func() error {
+		began := time.Now()
+		err := check()
+		if err != nil {
+			time.Sleep(200*time.Millisecond + time.Since(began))
+		}
+		return err
+	})
 }
 
 // command returns a shell that runs script on the workstation, and stops at the first failure.
@@ -283,7 +297,7 @@ func (f *fleet) applicationLogin(process string) (o link.Options, err error) {
 // no-loss mode. Findings that merely count the test's own restarts and failovers are tolerated.
 func (f *fleet) awaitHealthy() {
 	f.t.Helper()
-	eventually(f.t, func() error {
+	f.eventually(func() error {
 		out, _ := f.try("vedette status --json")
 		var p admin.Snapshot
 		if err := json.NewDecoder(strings.NewReader(out)).Decode(&p); err != nil {
@@ -354,7 +368,7 @@ func (f *fleet) startWriter() *fleetWriter {
 				w.refused = err
 			}
 			w.mu.Unlock()
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond)
 		}
 	})
 	w.awaitProgress()
@@ -380,7 +394,7 @@ func (w *fleetWriter) write(ctx context.Context, addr string, next *int) error {
 		w.mu.Lock()
 		w.acked = append(w.acked, *next)
 		w.mu.Unlock()
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
@@ -410,7 +424,7 @@ func (w *fleetWriter) verify() {
 		f.t.Errorf("the writer was locked out: %v", w.refused)
 	}
 	for _, host := range f.hosts() {
-		eventually(f.t, func() error {
+		f.eventually(func() error {
 			out, err := f.try("vedette cli -e -h " + host + " -p 6379 lrange written 0 -1")
 			stored := map[string]int{}
 			for _, n := range strings.Fields(out) {

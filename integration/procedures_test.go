@@ -16,6 +16,7 @@ func procedures() map[string]func(*testing.T, *fleet) {
 		"replace the master":       replaceMaster,
 		"reinstall the master":     reinstallMaster,
 		"renew certificates":       renewCertificates,
+		"rotate admin password": rotateAdminPassword,
 		"upgrade and rollback":     upgradeAndRollBack,
 		"interrupted restart":      interruptRestart,
 	}
@@ -69,7 +70,7 @@ func failOverAndPause(t *testing.T, f *fleet) {
 	// The advised command works when pasted into a shell without a profile.
 	f.run("vedette pause mymaster")
 	f.fails("vedette restart --yes --wait 1s", `finding "paused"`, "Nothing was restarted")
-	eventually(t, func() error {
+	f.eventually(func() error {
 		out, _ := f.try("VEDETTE_PROFILE= vedette status --profile vedette-deploy/profile --json | grep -o '\"vedette resume .*\"'")
 		if out == "" {
 			return fmt.Errorf("status does not advise to resume")
@@ -80,22 +81,15 @@ func failOverAndPause(t *testing.T, f *fleet) {
 }
 
 func addAndRemoveHost(t *testing.T, f *fleet) {
-	// Change a password and a user behind the back of the deployment directory.
-	f.run(`for host in 10.0.0.1 10.0.0.2 10.0.0.3; do
-		vedette cli -e -h $host -p 6379 acl setuser replication '>new pass"word'
-		vedette cli -e -h $host -p 6379 acl setuser reporter on '>secret' +ping
-	done
-	for host in 10.0.0.1 10.0.0.2 10.0.0.3; do
-		vedette cli -e -h $host -p 6379 config set masterauth 'new pass"word'
-	done
-	for host in 10.0.0.1 10.0.0.2 10.0.0.3; do
-		vedette cli -e -h $host -p 6379 acl setuser replication resetpass '>new pass"word'
-		vedette cli -e -h $host -p 6379 config rewrite
-	done
+	// Change passwords and a user behind the back of the deployment directory.
+	f.run(`umask 077; echo 'new pass"word' > replication.password
+	vedette rotate-password replication --new-password-file replication.password --finish
+	vedette rotate-password sentinel --new-password-file sentinel.password --generate --finish
+	vedette user set reporter on '>secret' +ping
 	vedette cli -e -h 10.0.0.1 -p 26379 sentinel set mymaster down-after-milliseconds 6000
 	vedette failover --yes --to 10.0.0.2:6379`)
-	f.fails("vedette init --add 10.0.0.4", "vedette-deploy/secrets/server-replication.password", "Nothing was changed")
-	f.run(`test ! -e vedette-deploy/bundles/10.0.0.4.tar; echo 'new pass"word' > vedette-deploy/secrets/server-replication.password`)
+	f.fails("vedette init --add 10.0.0.4", "vedette-deploy/secrets/server-replication.password", "vedette-deploy/secrets/server-sentinel.password", "Nothing was changed")
+	f.run(`test ! -e vedette-deploy/bundles/10.0.0.4.tar; for user in replication sentinel; do cp $user.password vedette-deploy/secrets/server-$user.password; done`)
 
 	f.run(codeOf(t, "operations.md", "Adding a host", "")...)
 	f.run("vedette cli -e -h 10.0.0.4 -p 6379 --user reporter -a secret ping",
@@ -139,6 +133,11 @@ func renewCertificates(t *testing.T, f *fleet) {
 		ssh 10.0.0.3 vedette install - < vedette-deploy/bundles/10.0.0.3.tar
 		cp old/secrets/server-admin.password vedette-deploy/secrets/`)
 	wantStarts(t, f, 1)
+}
+
+func rotateAdminPassword(t *testing.T, f *fleet) {
+	f.run(codeOf(t, "operations.md", "Rotating the administrator's password", "")...)
+	f.run("test ! -e admin.password")
 }
 
 func upgradeAndRollBack(t *testing.T, f *fleet) {

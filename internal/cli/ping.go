@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -78,13 +80,20 @@ func pingHere(ctx context.Context, c *cli.Context, std Streams) int {
 		fmt.Fprintln(std.Err, "vedette ping: no local vedette process is listening on a TCP port")
 		return 1
 	}
-	replied := false
+	options := map[string]client.Options{}
+	var secure *tls.Config
 	for _, addr := range addrs {
 		o, err := credentialsFor(c, addr, false)
 		if err != nil {
 			printError(std, err)
 			return 1
 		}
+		options[addr], secure = o, cmp.Or(secure, o.TLS)
+	}
+	replied := false
+	for _, addr := range addrs {
+		o := options[addr]
+		o.TLS = secure // a profile does not list HTTP ports, which use TLS like the others
 		switch status := pingOne(ctx, c, std, "tcp", addr, o); status {
 		case 0:
 			replied = true

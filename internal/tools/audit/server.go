@@ -162,7 +162,7 @@ func checkMinReplicas(f file) []Finding {
 		return nil
 	}
 	d, _ := f.last("min-replicas-to-write", "min-slaves-to-write")
-	return []Finding{findingIn(f, d, Hint, "a master that is partitioned from its replicas keeps accepting writes, which are lost on failover",
+	return []Finding{findingIn(f, d, Hint, "without no-loss mode, a master that is partitioned from its replicas keeps accepting writes, which are lost on failover",
 		"Set min-replicas-to-write 1 if losing writes is worse than rejecting them.")}
 }
 

@@ -23,7 +23,7 @@ const (
 	specFile     = "deployment.json"
 	caKeyFile    = "tls/ca.key"
 	operatorFile = "tls/operator.pem"
-	// ApplicationDir holds copies of everything that an application needs, and nothing else.
+	// ApplicationDir holds everything that an application needs, and nothing else.
 	ApplicationDir = "application"
 	clientCertFile = "tls/client.crt"
 	clientKeyFile  = "tls/client.key"
@@ -151,8 +151,6 @@ func (d *Directory) render(now time.Time, clients bool) (files map[string][]byte
 		CAFile: d.ca.certPEM(), app + CAFile: d.ca.certPEM(),
 		ProfileFile:                   s.profileText("", "admin", SentinelAdmin, ServerAdmin, operatorFile, operatorFile),
 		app + ProfileFile:             s.profileText("", "", SentinelDefault, ServerDefault, clientCertFile, clientKeyFile),
-		app + string(ServerDefault):   []byte(d.Secrets[ServerDefault] + "\n"),
-		app + string(SentinelDefault): []byte(d.Secrets[SentinelDefault] + "\n"),
 	}
 	if files[specFile], err = json.MarshalIndent(s, "", "  "); err != nil {
 		return nil, err

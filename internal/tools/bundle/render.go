@@ -34,11 +34,11 @@ type Secret string
 
 // The secrets of a deployment. Passwords are named after the process that accepts them and the user.
 const (
-	ServerDefault     Secret = "secrets/server-default.password"
+	ServerDefault     Secret = ApplicationDir + "/secrets/server-default.password"
 	ServerAdmin       Secret = "secrets/server-admin.password"
 	ServerReplication Secret = "secrets/server-replication.password"
 	ServerSentinel    Secret = "secrets/server-sentinel.password"
-	SentinelDefault   Secret = "secrets/sentinel-default.password"
+	SentinelDefault   Secret = ApplicationDir + "/secrets/sentinel-default.password"
 	SentinelAdmin     Secret = "secrets/sentinel-admin.password"
 	SentinelPeer      Secret = "secrets/sentinel-peer.password"
 	Dashboard         Secret = "secrets/dashboard-admin.password"
@@ -62,7 +62,7 @@ func serverUsers() []user {
 		{"replication", ServerReplication, "+psync +replconf +ping"},
 		{"sentinel", ServerSentinel, "&__sentinel__:hello +subscribe +publish +failover +script|kill +function|kill +ping +info +multi +exec +slaveof " +
 			"+config|rewrite +client|kill +client|setname +client|pause +client|unpause +client|unblock " +
-			"+noloss +config|get +config|set +acl|list +acl|setuser +acl|deluser +acl|save +role"},
+			"+noloss +config|get +config|set +acl|list +acl|getuser +acl|setuser +acl|deluser +acl|save +role"},
 	}
 }
 
@@ -202,10 +202,11 @@ func (s *Spec) sentinelConf(h Host, secrets Secrets) string {
 // profileText returns a connection profile for one user on both sentinels and data servers. The paths
 // are relative to the profile.
 func (s *Spec) profileText(local, user string, sentinelPassword, serverPassword Secret, cert, key string) []byte {
+	relative := func(name Secret) string { return strings.TrimPrefix(string(name), ApplicationDir+"/") }
 	p := profile.Profile{
 		Sentinels: s.Addrs(s.Ports.Sentinel), Servers: slices.Concat(s.Addrs(s.Ports.Server), s.Addrs(s.Ports.Proxy)), Local: local,
 		Values: map[string]string{"master": s.Master, "user": user, "data-user": user,
-			"password-file": string(sentinelPassword), "data-password-file": string(serverPassword), "cacert": CAFile, "cert": cert, "key": key},
+			"password-file": relative(sentinelPassword), "data-password-file": relative(serverPassword), "cacert": CAFile, "cert": cert, "key": key},
 	}
 	return []byte("# Connection profile for the vedette tools.\n" + p.Text())
 }

@@ -31,6 +31,9 @@ func (in *installer) query(ctx context.Context, role, addr string, args ...any) 
 // startTimeout limits the wait for a process to listen, which it does before it loads data.
 const startTimeout = time.Minute
 
+// failureDelay gives a unit that failed before this installation the time to start again.
+const failureDelay = 5 * time.Second
+
 // settleTimeout limits the wait for findings to clear once this host is in service. They may concern
 // other hosts, and are then only reported.
 const settleTimeout = 10 * time.Second
@@ -38,10 +41,15 @@ const settleTimeout = 10 * time.Second
 // awaitService waits until this host's processes have their place in the deployment.
 func (in *installer) awaitService(ctx context.Context) error {
 	for _, c := range in.components() {
-		err := service.Await(ctx, "the "+c.Role, min(in.Wait, startTimeout), in.Progress, func() (bool, error) { return in.checkProcess(ctx, c) })
-		if err != nil && in.usesSystemd() {
-			err = fmt.Errorf("%w\nSee journalctl -u %s", err, c.Unit())
-		}
+		began := time.Now()
+		err := service.Await(ctx, "the "+c.Role, min(in.Wait, startTimeout), in.Progress, func() (bool, error) {
+			done, err := in.checkProcess(ctx, c)
+			if !done && time.Since(began) > failureDelay && in.unitHasFailed(ctx, c) {
+				log, _ := service.Run(ctx, "journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", c.Unit())
+				return true, fmt.Errorf("%s fails to start. The end of journalctl -u %[1]s:\n%s", c.Unit(), log)
+			}
+			return done, err
+		})
 		if err != nil {
 			return err
 		}
@@ -64,6 +72,14 @@ func (in *installer) awaitService(ctx context.Context) error {
 		in.say("The sentinels have forgotten the replaced host.")
 	}
 	return in.reportHealth(ctx)
+}
+
+func (in *installer) unitHasFailed(ctx context.Context, c component) bool {
+	if !in.usesSystemd() {
+		return false
+	}
+	state, _ := service.Run(ctx, "systemctl", "show", "--property", "SubState", c.Unit())
+	return state == "SubState=auto-restart" || state == "SubState=failed"
 }
 
 // checkProcess verifies that c accepts the administrator and presents the bundle's certificate.
@@ -104,7 +120,7 @@ func (in *installer) checkJoined(ctx context.Context, p *admin.Snapshot) (err er
 	switch {
 	case m == nil || !m.Answered:
 		err = errors.New("the master is not responding")
-	case sentinel == nil || sentinel.State != "ok" || sentinel.Joining:
+	case sentinel == nil || sentinel.State != "ok" || sentinel.Joining || !sentinel.Voter:
 		err = errors.New("the sentinel has not joined the others")
 	case m.Addr != server && !slices.ContainsFunc(m.Replicas, func(r admin.Replica) bool { return r.Addr == server && r.Answered && r.LinkUp && !r.Syncing }):
 		err = errors.New("the data server has not synchronized with the master")

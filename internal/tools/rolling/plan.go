@@ -49,7 +49,7 @@ func (s *state) pending(runIDs map[string]string) []process {
 // needsFailover reports whether p is a master that can hand over to a replica.
 func (s *state) needsFailover(p *process) bool {
 	return p.Role == service.Server && p.leads &&
-		slices.ContainsFunc(s.Master(p.set).Replicas, func(r admin.Replica) bool { return r.Priority != 0 })
+		slices.ContainsFunc(s.Master(p.set).Replicas, func(r admin.Replica) bool { return r.Priority != 0 && !r.Standby })
 }
 
 // downtime returns why writes stop while p restarts, even if all other processes are healthy, or "".
@@ -107,8 +107,8 @@ func (s *state) ready(o *Policy) error {
 		}
 	}
 	for i := range s.Sentinels {
-		if n := &s.Sentinels[i]; n.Tilt || n.Joining || n.Ours && n.State != "ok" {
-			return fmt.Errorf("the sentinel %s has not joined the others", n.Addr)
+		if n := &s.Sentinels[i]; n.Tilt || n.Joining || n.Ours && (n.State != "ok" || !n.Voter) {
+			return fmt.Errorf("the sentinel %s has not joined the others as a voter", n.Addr)
 		}
 	}
 	for i := range s.Masters {

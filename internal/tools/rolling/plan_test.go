@@ -16,7 +16,7 @@ import (
 func healthy() *state {
 	s := &state{Snapshot: &admin.Snapshot{Masters: []admin.Master{{Name: "m"}}}, sets: map[string]set{"m": {noLoss: "safe", inSync: 2, minInSync: 1, settled: true}}}
 	for _, host := range []string{"a", "b", "c"} {
-		s.Sentinels = append(s.Sentinels, admin.Sentinel{Addr: host + ":2", Ours: true, Answered: true, State: "ok", Masters: map[string]admin.MasterView{"m": {Addr: "a:1"}}})
+		s.Sentinels = append(s.Sentinels, admin.Sentinel{Addr: host + ":2", Ours: true, Voter: true, Answered: true, State: "ok", Masters: map[string]admin.MasterView{"m": {Addr: "a:1"}}})
 		n := admin.Node{Addr: host + ":1", RunID: "1", Up: true, Answered: true, Role: "slave"}
 		if m := &s.Masters[0]; host == "a" {
 			m.Node, m.Node.Role = n, "master"
@@ -69,6 +69,7 @@ func TestStops(t *testing.T) {
 		{func(s *state) { s.processes[2].runID = "" }, Policy{AllowDowntime: true}, "cannot be queried"},
 		{func(s *state) { s.Sentinels[1].State = "forming" }, Policy{}, "has not joined"},
 		{func(s *state) { s.Sentinels[1].Masters["m"] = admin.MasterView{Addr: "b:1"} }, Policy{}, "does not see"},
+		{func(s *state) { s.Sentinels[2].Voter = false }, Policy{}, "has not joined"},
 		{func(s *state) { s.Sentinels[1].Ours = false }, Policy{}, "Redis Sentinel"},
 		{func(s *state) { s.Masters[0].Replicas[1].Syncing = true }, Policy{}, "not in sync"},
 		{func(s *state) { s.Masters[0].Replicas[1].RunID = "0" }, Policy{}, "not in sync"},
@@ -79,6 +80,7 @@ func TestStops(t *testing.T) {
 		{oneReplica(set{noLoss: "degraded", inSync: 1, minInSync: 1, settled: true}), Policy{AllowDowntime: true}, ""},
 		{oneReplica(set{noLoss: "blocked", minInSync: 1, settled: true}), Policy{AllowDowntime: true}, "to spare"},
 		{func(s *state) { s.Masters[0].Replicas = nil }, Policy{}, "no replica that can take over"},
+		{func(s *state) { s.Masters[0].Replicas[0].Standby, s.Masters[0].Replicas[1].Priority = true, 0 }, Policy{}, "no replica that can take over"},
 		{func(s *state) { s.processes[1].runID = "2" }, Policy{}, "restarted unexpectedly"},
 		{func(s *state) { s.processes = s.processes[:5] }, Policy{}, "no longer list"},
 		{func(s *state) { s.Masters[0].Addr, s.Masters[0].Epoch = "b:1", 1 }, Policy{}, "failed over"},

@@ -1,0 +1,71 @@
+package integration
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/tools/child"
+)
+
+// vedette restart rolls through a supervised cluster with a service manager that acts asynchronously:
+// every process restarts once, and every shard is failed over and keeps its keys.
+func TestLongRestartSupervisedCluster(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	c := startCluster(t, 3, "")
+	processes := append([]*child.Process(nil), c.Nodes...)
+	sentinels := startSentinelsFor(t, c.Nodes[0].Port)
+	for _, p := range sentinels {
+		processes = append(processes, &p.Process)
+	}
+	awaitShards(t, sentinels[0], c.Nodes[0].Addr(), c.Nodes[1].Addr(), c.Nodes[2].Addr())
+	run := func(script string) (string, error) {
+		cmd := exec.Command("bash", "-ec", script)
+		cmd.Env = append(os.Environ(), "V="+vedette, "XDG_STATE_HOME="+t.TempDir(), "VEDETTE_SENTINELS="+sentinels[0].Addr(), "VEDETTE_TIMEOUT=10s",
+			fmt.Sprint("NODE=", c.Nodes[0].Port))
+		return output(t, cmd, 3*waitTimeout)
+	}
+	eventually(t, func() error {
+		_, err := run(`$V status; for key in a b c; do $V cli -e -c -p $NODE set $key $key; done`)
+		return err
+	})
+
+	ctx, stop := context.WithCancel(t.Context())
+	var supervisors sync.WaitGroup
+	defer func() { stop(); supervisors.Wait() }()
+	restarts := make([]atomic.Int32, len(processes))
+	for i, p := range processes {
+		supervisors.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-p.Done():
+				}
+				restarts[i].Add(1)
+				if err := p.Start(); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	out, err := run(`$V restart ` + setName + ` --yes --command 'kill $($V cli -p {port} info server | sed -n "s/^process_id:\([0-9]*\).*/\1/p")'`)
+	if err != nil || strings.Count(out, "nothing lost") != 3 {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for i, p := range processes {
+		if n := restarts[i].Load(); n != 1 {
+			t.Errorf("%s restarted %d times", p.Addr(), n)
+		}
+	}
+	if out, err := run(`for key in a b c; do $V cli -e -c -p $NODE get $key; done`); err != nil || out != "a\nb\nc\n" {
+		t.Errorf("%v: %s", err, out)
+	}
+}
