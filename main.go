@@ -17,7 +17,7 @@ import (
 var deployFiles embed.FS
 
 func main() {
-	title := proctitle.Take() // must run before any code retains a string from os.Args
+	title := proctitle.Take()                         // must run before any code retains a string from os.Args
 	units, _ := fs.Sub(deployFiles, "deploy/systemd") // fails only for a malformed name
 	ctx, stop := signalContext()
 	status := cli.Run(ctx, os.Args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Title: title.Set, Units: units})

@@ -16,7 +16,7 @@ func procedures() map[string]func(*testing.T, *fleet) {
 		"replace the master":       replaceMaster,
 		"reinstall the master":     reinstallMaster,
 		"renew certificates":       renewCertificates,
-		"rotate admin password": rotateAdminPassword,
+		"rotate admin password":    rotateAdminPassword,
 		"upgrade and rollback":     upgradeAndRollBack,
 		"interrupted restart":      interruptRestart,
 	}

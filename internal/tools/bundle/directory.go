@@ -149,8 +149,8 @@ func (d *Directory) render(now time.Time, clients bool) (files map[string][]byte
 	s, app := &d.Spec, ApplicationDir+"/"
 	files = map[string][]byte{
 		CAFile: d.ca.certPEM(), app + CAFile: d.ca.certPEM(),
-		ProfileFile:                   s.profileText("", "admin", SentinelAdmin, ServerAdmin, operatorFile, operatorFile),
-		app + ProfileFile:             s.profileText("", "", SentinelDefault, ServerDefault, clientCertFile, clientKeyFile),
+		ProfileFile:       s.profileText("", "admin", SentinelAdmin, ServerAdmin, operatorFile, operatorFile),
+		app + ProfileFile: s.profileText("", "", SentinelDefault, ServerDefault, clientCertFile, clientKeyFile),
 	}
 	if files[specFile], err = json.MarshalIndent(s, "", "  "); err != nil {
 		return nil, err
