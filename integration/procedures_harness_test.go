@@ -54,8 +54,10 @@ export HOST VEDETTE_PROFILE=$FLEET/hosts/$HOST/etc/vedette/profile
 command=$*
 exec bash -c "${command//\/usr\/local\//$FLEET/hosts/$HOST/usr/local/}"`
 	systemctlScript = `exec 3<>/dev/tcp/127.0.0.1/$MANAGER; echo "$HOST $*" >&3; read -r reply <&3; [ "$reply" = ok ] || { echo "$reply"; exit 1; }`
-	vedetteScript   = `case "$1 $2" in
-"install "*) own=$FLEET/hosts/$HOST/usr/local/bin; mkdir -p $own; [ -e $own/vedette ] || ln "$BINARY" $own/vedette || cp "$BINARY" $own/vedette
+	vedetteScript   = `own=$FLEET/hosts/$HOST/usr/local/bin
+[ ! -e $own/vedette ] || BINARY=$own/vedette
+case "$1 $2" in
+"install "*) mkdir -p $own; [ -e $own/vedette ] || ln "$BINARY" $own/vedette || cp "$BINARY" $own/vedette
 	exec $own/vedette "$@" --root "$FLEET/hosts/$HOST" --start-command 'systemctl start {service}' ;;
 "init --"*) ;;
 "init "*) exec "$BINARY" "$@" $PORT_FLAGS --server-setting 'repl-diskless-sync-delay 0' \

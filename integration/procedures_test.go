@@ -98,7 +98,9 @@ func addAndRemoveHost(t *testing.T, f *fleet) {
 	f.awaitHealthy()
 	f.run("vedette failover --yes --to 10.0.0.4:6379")
 	f.fails("vedette init --remove 10.0.0.4", "still running")
-	f.run(codeOf(t, "operations.md", "Removing a host", "")...)
+	if out := f.run(codeOf(t, "operations.md", "Removing a host", "")...); !strings.Contains(out, "nothing lost") {
+		t.Error("the master was removed without a planned failover")
+	}
 	f.run("vedette init --remove 10.0.0.4")
 }
 
