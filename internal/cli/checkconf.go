@@ -102,12 +102,16 @@ func checkConf(c *cli.Context, path string) ([]audit.Finding, audit.File, error)
 	}
 	if c.Bool("live") {
 		live := audit.Live{Dial: settings.dial, Timeout: c.Duration("timeout")}
-		if _, _, err := findProfile(c); err != nil {
+		p, _, err := findProfile(c)
+		if err != nil {
 			return nil, audit.File{}, err
 		}
 		live.Login = func(addr string) (user, password string) {
-			o, _ := credentialsFor(c, addr, false) // without credentials, the check reports the denied access
-			return o.Username, o.Password
+			// A password variable alone may be meant for a user that other tools name with --user.
+			if o, err := credentialsFor(c, addr, false); err == nil && (p.Path != "" || o.Username != "") {
+				return o.Username, o.Password
+			}
+			return "", ""
 		}
 		try := live.Server
 		if isSentinel {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/client"
@@ -33,7 +34,20 @@ func requiredCommands(f file, master string, cluster bool) [][]any {
 
 // checkPermissions reports the needed commands that a server denies to the sentinels' ACL user.
 func checkPermissions(ctx context.Context, conn *client.Conn, d conf.Directive, what, user string, needed [][]any) (findings []Finding) {
-	denied, err := deniedCommands(ctx, conn, needed)
+	// Failovers work without these. They interrupt a proxy's blocked clients, and detect drift.
+	optional := [][]any{{"CLIENT", "UNBLOCK", 0}, {"CONFIG", "GET", "port"}, {"ACL", "LIST"}, {"ACL", "GETUSER", "default"}}
+	all, err := deniedCommands(ctx, conn, slices.Concat(needed, optional))
+	var denied, wanted []string
+	for _, name := range all {
+		if slices.ContainsFunc(optional, func(command []any) bool { return aclName(command) == name }) {
+			wanted = append(wanted, name)
+		} else {
+			denied = append(denied, name)
+		}
+	}
+	if len(wanted) > 0 {
+		findings = append(findings, findingAt(d, Hint, "to drain proxies and detect drift on "+what+", the sentinels' user also needs "+strings.Join(wanted, ", "), grant(user, strings.Join(wanted, " +"))))
+	}
 	if len(denied) > 0 {
 		findings = append(findings, findingAt(d, Fault, what+" does not permit the sentinels' user to run "+strings.Join(denied, ", "), grant(user, strings.Join(denied, " +"))))
 	}
@@ -81,7 +95,7 @@ func deniedCommands(ctx context.Context, conn *client.Conn, needed [][]any) (den
 // aclName returns the name of a command in ACL rules, such as "config|rewrite".
 func aclName(command []any) string {
 	name := strings.ToLower(fmt.Sprint(command[0]))
-	if len(command) > 1 && (name == "config" || name == "client" || name == "script" || name == "function") {
+	if len(command) > 1 && (name == "acl" || name == "config" || name == "client" || name == "script" || name == "function") {
 		name += "|" + strings.ToLower(fmt.Sprint(command[1]))
 	}
 	return name
