@@ -4,6 +4,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // configCommands: https://redis.io/docs/latest/commands/config/
@@ -73,10 +74,11 @@ func (s *Server) cmdConfigRewrite(ctx *command.Ctx) error {
 func (s *Server) cmdConfigResetStat(ctx *command.Ctx) error {
 	data := s.space.Stats()
 	s.stats = stats{peakMemory: s.stats.peakMemory, lazyFreedBefore: data.LazyFreed, expiredPartsBefore: data.ExpiredParts,
-		relocatedBefore:      data.Relocated,
+		relocatedBefore: data.Relocated, stalls: slow.Stalls{CPUTime: s.stats.stalls.CPUTime},
 		evictedScriptsBefore: s.code.Engine.Memory().Evicted}
 	s.lookups = command.Lookups{}
-	s.evicting.over, s.aof.Delayed = false, 0
+	s.evicting.over = false
+	s.aof.ResetStats()
 	s.repl.ResetStats()
 	s.table.Each(func(cmd *command.Command) { cmd.Stats.Reset() })
 	ctx.Out.Status("OK")

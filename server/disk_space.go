@@ -1,18 +1,35 @@
 package server
 
 import (
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // diskSpace caches the free space in the data directory. It is polled in the background, because statfs
-// can block on a hung disk.
+// can block on a hung disk. A poll that does not return reveals such a disk, even if nothing is written.
 type diskSpace struct {
 	free    int64 // bytes; -1: unknown
 	next    time.Duration
 	polling bool
+
+	virtual  bool          // time is virtual, so an fsync would only slow the test down
+	began    time.Duration // start of the current poll
+	nextSync time.Duration
 }
+
+// pending returns the age of the current poll, or 0.
+func (r *diskSpace) pending(now time.Duration) time.Duration {
+	if !r.polling {
+		return 0
+	}
+	return now - r.began
+}
+
+// diskSyncInterval is how often a poll also fsyncs the directory, because statfs is usually served from
+// memory.
+const diskSyncInterval = 5 * time.Second
 
 // diskPollInterval is short because a disk can fill within seconds.
 const diskPollInterval = time.Second
@@ -23,9 +40,15 @@ func (s *Server) pollDiskSpace() {
 	if r.polling || s.loop.TurnMono < r.next {
 		return
 	}
-	r.polling, r.next = true, s.loop.TurnMono+diskPollInterval
-	dir := s.cfg.Dir
+	r.polling, r.began, r.next = true, s.loop.TurnMono, s.loop.TurnMono+diskPollInterval
+	dir, sync := s.cfg.Dir, s.persistenceEnabled() && !r.virtual && r.began >= r.nextSync
+	if sync {
+		r.nextSync = r.began + diskSyncInterval
+	}
 	s.loop.Go(func() {
+		if sync {
+			syncDirectory(dir)
+		}
 		free := int64(-1)
 		var st unix.Statfs_t
 		if unix.Statfs(dir, &st) == nil && st.Blocks > 0 {
@@ -33,6 +56,15 @@ func (s *Server) pollDiskSpace() {
 		}
 		s.loop.Post(func() { r.free, r.polling = free, false })
 	})
+}
+
+// syncDirectory makes a round trip to the disk. Only its duration matters: saves and the AOF report
+// their own errors.
+func syncDirectory(dir string) {
+	if d, err := os.Open(dir); err == nil {
+		_ = d.Sync()
+		d.Close()
+	}
 }
 
 // persistenceEnabled reports whether the AOF or save points are configured.

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
+	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // run dispatches one command. The command is executed, rejected, queued in a transaction, or postponed
@@ -450,6 +452,9 @@ func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, star
 	s.cmdMono = end
 	if s.effects.depth == 0 { // EXEC's duration already includes its commands
 		s.stats.commandTime += took
+		if took >= slow.BlameThreshold {
+			s.stats.stalls.Spent(info.StallCommand, cmd.Full, took, cmd.Has(command.Admin))
+		}
 	}
 	if len(s.monitors) > 0 && c.retrying == nil {
 		s.feedMonitors(c, cmd, args)

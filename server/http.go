@@ -39,16 +39,18 @@ func (s *Server) httpHandler() http.Handler {
 			text     []byte
 			families map[string]metrics.Family
 			familyOf map[string]string
+			ports    []int
 		}
 		a, err := loop.Ask(ctx, &s.loop, func() answer {
 			text := s.info(sections)
 			if s.cluster != nil {
 				text = append(text, s.cluster.Measures()...)
 			}
-			return answer{text, s.familyLatencies(), s.commandFamilies()}
+			return answer{text, s.familyLatencies(), s.commandFamilies(), []int{s.cfg.Port, s.cfg.TLSPort, s.cfg.ReplicaAnnouncePort}}
 		})
 		if err == nil {
 			page.Put(out, string(a.text), func(command string) string { return a.familyOf[command] }, a.families)
+			page.PutPorts(out, a.ports)
 		}
 		return err
 	}))

@@ -176,7 +176,7 @@ func (s *Server) infoStats(b []byte) []byte {
 	exceedsNow, exceeded := s.memoryExceeded()
 	relocated := s.space.Stats().Relocated - t.relocatedBefore
 	kbps := func(v *rate) string { return fmt.Sprintf("%.2f", v.perSecond()/1024) }
-	return info.Append(b,
+	b = info.Append(b,
 		"total_connections_received", t.connections,
 		"total_commands_processed", t.commands,
 		"instantaneous_ops_per_sec", int64(t.ops.perSecond()),
@@ -247,6 +247,7 @@ func (s *Server) infoStats(b []byte) []byte {
 		"acl_access_denied_channel", s.users.Denials(acl.DeniedChannel),
 		"acl_access_denied_db", s.users.Denials(acl.DeniedDatabase),
 	)
+	return t.stalls.AppendInfo(b, s.loop.Now())
 }
 
 func (s *Server) infoReplication(b []byte) []byte {

@@ -18,7 +18,7 @@ const readSize = 64 << 10
 // runEventLoop runs the event loop until the server shuts down. Canceling ctx starts a shutdown.
 func (s *Server) runEventLoop(ctx context.Context) error {
 	evs := make([]netpoll.Event, 0, 512)
-	var end time.Duration // end of the previous iteration
+	end := s.loop.Mono() // end of the previous iteration
 	for !s.loop.Stopped {
 		s.onIteration()
 		idle := s.pollTimeout()
@@ -38,6 +38,11 @@ func (s *Server) runEventLoop(ctx context.Context) error {
 		s.stats.iterations++
 		s.lastIteration = now - s.loop.TurnMono
 		s.stats.loopTime += s.lastIteration
+		var late time.Duration // time asleep beyond the poll timeout
+		if idle >= 0 {
+			late = max(0, s.loop.TurnMono-end-idle)
+		}
+		s.stats.stalls.EndIteration(s.loop.Started, now, late, s.lastIteration)
 		s.sleeper.Turned(s.loop.TurnMono-end, now)
 		s.adjustIOThreads(now)
 		end = now

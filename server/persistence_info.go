@@ -48,6 +48,9 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	if s.persistenceEnabled() && s.disk.free >= 0 {
 		b = info.Append(b, "dir_free_bytes", s.disk.free)
 	}
+	if s.persistenceEnabled() {
+		b = info.Append(b, "disk_pending_usec", max(s.aof.Pending(), s.disk.pending(s.loop.Mono())).Microseconds())
+	}
 	if s.cfg.AppendOnly {
 		b = s.aof.AppendSizes(b)
 	}

@@ -229,7 +229,7 @@ func New(o Options) (*Server, error) {
 		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, onRoleChange: o.RoleChanged,
 		onIteration:     o.Turn,
 		customListeners: o.Listeners, customBus: o.Bus,
-		disk:     diskSpace{free: -1},
+		disk:     diskSpace{free: -1, virtual: o.Virtual, nextSync: diskSyncInterval},
 		accepted: make(chan net.Conn, loop.InboxSize),
 		rbuf:     make([]byte, readSize),
 		ahead:    make([]byte, 2*readSize),
@@ -259,6 +259,9 @@ func New(o Options) (*Server, error) {
 	s.initPersistence()
 	s.noLoss.srv = s
 	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
+	if s.aof.Blocked = s.blockedOnDisk; !o.Virtual {
+		s.stats.stalls.CPUTime = cpuTime
+	}
 	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space)
 	s.applyConfig()
 	s.registerHooks()

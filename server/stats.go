@@ -5,6 +5,10 @@ import (
 	"maps"
 	"net/netip"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/server/process"
+	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // maxErrorKinds bounds INFO errorstats, since replication streams and scripts can produce arbitrary
@@ -42,6 +46,7 @@ type stats struct {
 	clientOps                     rate // excludes internalCommands
 	iterations                    uint64
 	loopTime, commandTime         time.Duration
+	stalls                        slow.Stalls
 	iterationRate                 rate
 	loopTimeRate                  rate   // event loop busy time, µs per second
 	threadRates                   []rate // busy time of each I/O thread, µs per second
@@ -65,6 +70,18 @@ func (t *stats) errorReply(prefix string) {
 		return
 	}
 	t.errorKinds[prefix]++
+}
+
+// blockedOnDisk notes a disk operation that ran on the event loop.
+func (s *Server) blockedOnDisk(took time.Duration) {
+	if took >= slow.BlameThreshold {
+		s.stats.stalls.Spent(info.StallDisk, "", took, true)
+	}
+}
+
+func cpuTime() time.Duration {
+	u := process.Own()
+	return u.System + u.User
 }
 
 // iterationUsec returns the recent mean duration of an event-loop iteration, in microseconds.

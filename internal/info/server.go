@@ -111,7 +111,10 @@ type Server struct {
 	AuthFailureHost  string        `json:"BadLoginFrom"` // host of the last failed AUTH; empty if not reported
 	NoReplicasErrors int64         `json:"Lonely"`       // NOREPLICAS replies
 	ReadOnlyErrors   int64         `json:"Misled"`       // READONLY replies
+	OOMErrors        int64         `json:",omitzero"`    // OOM replies
 	Load             Load          `json:"-"`
+
+	Responsiveness
 
 	NoLoss Standing `json:"-"`
 

@@ -36,6 +36,7 @@ func Describe(fields []Field, received time.Time) Server {
 		p.cluster(f)
 		p.NoLoss.parse(f)
 		p.Placement.parse(f)
+		p.Responsiveness.parse(f)
 	}
 	p.MemoryCounted = p.Memory - p.notCounted
 	if p.Skipped = p.SkippedCommands; !p.Vedette {
@@ -282,6 +283,8 @@ func (p *serverParser) clients(f Field) {
 		p.AuthFailureHost = value
 	case "errorstat_NOREPLICAS":
 		p.NoReplicasErrors = errorCount(value)
+	case "errorstat_OOM":
+		p.OOMErrors = errorCount(value)
 	case "errorstat_READONLY":
 		p.ReadOnlyErrors = errorCount(value)
 	case "instantaneous_ops_per_sec":

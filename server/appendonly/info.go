@@ -24,7 +24,7 @@ func (a *File) AppendInfo(b []byte) []byte {
 
 // AppendSizes appends the INFO persistence fields that are present only when the AOF is enabled.
 func (a *File) AppendSizes(b []byte) []byte {
-	return info.Append(b,
+	b = info.Append(b,
 		"aof_current_size", a.size(),
 		"aof_base_size", a.rewrites.sizeAfter,
 		"aof_pending_rewrite", bit.Of(a.dir != nil && a.active == nil && a.rewrite == nil),
@@ -32,6 +32,7 @@ func (a *File) AppendSizes(b []byte) []byte {
 		"aof_pending_bio_fsync", bit.Of(a.active != nil && a.active.syncing),
 		"aof_delayed_fsync", a.Delayed,
 	)
+	return a.latency.appendInfo(b, a.loop.Now())
 }
 
 // rewriteSeconds returns the elapsed time of the current rewrite, or -1 if there is none.

@@ -15,6 +15,8 @@ type job struct {
 	exclusive bool   // no other write to the file may run concurrently
 	sync      bool   // fsync after writing
 	done      func() // called on the event loop on success; may be nil
+
+	began time.Duration // start of a background job, relative to server start
 }
 
 // result is the outcome of a job.
@@ -46,9 +48,12 @@ func (a *File) start(j *job) {
 	}
 	log := t.log
 	if a.syncAlways() && t == a.active && j.exclusive && j.sync && !t.syncing && len(j.write) <= maxInlineWrite && a.fastSyncsNeeded == 0 {
-		a.finishJob(j.run(log, log.WriteQuick))
+		r := j.run(log, log.WriteQuick)
+		a.Blocked(r.took)
+		a.finishJob(r)
 		return
 	}
+	j.began, a.latency.running = a.loop.Mono(), append(a.latency.running, j)
 	a.loop.Go(func() {
 		a.result <- j.run(log, log.Write)
 		a.loop.Poller.Wake()
@@ -113,6 +118,7 @@ func (a *File) await(t *appender) {
 func (a *File) finishJob(r result) {
 	j := r.job
 	t := j.appender
+	a.measure(r)
 	if j.exclusive {
 		t.writing, t.inFlight = false, 0
 		if j.sync && t == a.active && a.syncAlways() {

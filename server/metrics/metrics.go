@@ -6,6 +6,7 @@
 package metrics
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,6 +32,7 @@ type Page struct {
 	ackOffset, ackAge web.Metric
 	lagBytes          web.Metric
 	threadBusy        web.Metric
+	stallCause, port  web.Metric
 }
 
 // New returns a Page with all metric descriptors.
@@ -51,6 +53,10 @@ func New() *Page {
 
 		threadBusy: web.Counter(prefix+"io_thread_busy_seconds_total",
 			"Time an I/O thread was busy.", "thread"),
+
+		port: web.PortInfo(),
+		stallCause: web.Counter(prefix+"loop_stall_cause_seconds_total",
+			"Duration of event-loop stalls by cause: cmd_ and a command name, disk, cpu or other.", "cause"),
 
 		ackOffset: web.Gauge(prefix+"replica_acknowledged_offset_bytes", "Replication offset acknowledged by a replica.", "replica"),
 		ackAge:    web.Gauge(prefix+"replica_last_acknowledged_seconds", "Time since a replica's last acknowledgment.", "replica"),
@@ -81,6 +87,8 @@ func (p *Page) Put(s *web.Samples, text string, familyOf func(command string) st
 			p.command(s, name[len("cmdstat_"):], info.Pairs(value), familyOf)
 		case strings.HasPrefix(name, "errorstat_"):
 			s.Put(p.errors, number(info.Pairs(value)["count"]), name[len("errorstat_"):])
+		case strings.HasPrefix(name, "stallstat_"):
+			s.Put(p.stallCause, number(info.Pairs(value)["usec"])/1e6, name[len("stallstat_"):])
 		case field.Numbered("db"):
 			f := info.Pairs(value)
 			s.Put(p.keys, number(f["keys"]), name[len("db"):])
@@ -97,6 +105,15 @@ func (p *Page) Put(s *web.Samples, text string, familyOf func(command string) st
 	}
 	for name, f := range families {
 		s.Distribution(p.latency, f.Calls, f.Seconds, f.Buckets, name)
+	}
+}
+
+// PutPorts adds a sample for each port by which sentinels may know the server. 0 means not set.
+func (p *Page) PutPorts(s *web.Samples, ports []int) {
+	for i, port := range ports {
+		if port > 0 && !slices.Contains(ports[:i], port) {
+			s.Put(p.port, 1, strconv.Itoa(port))
+		}
 	}
 }
 

@@ -81,7 +81,17 @@ func table() map[string][]fieldMetric {
 	gauge("tls_certificate_expires", "tls_certificate_expiry_timestamp_seconds", "Unix time at which the TLS port's certificate expires.")
 	put("cluster_state", web.Gauge(prefix+"cluster_up", "1 if this cluster node is serving its slots."), parseOK)
 	addClusterMetrics(gauge, counter)
+	addStallMetrics(put, counter)
 	return rows
+}
+
+// addStallMetrics registers the metrics of event-loop stalls and disk latency.
+func addStallMetrics(put func(string, web.Metric, func(string) (float64, bool)), counter func(field, name, help string)) {
+	counter("aof_fsyncs", "aof_fsyncs_total", "Completed AOF fsyncs.")
+	put("aof_fsync_usec", web.Counter(prefix+"aof_fsync_seconds_total", "Time spent in AOF fsyncs."), parseMicros)
+	put("disk_pending_usec", web.Gauge(prefix+"disk_pending_seconds", "Age of the oldest write or fsync that has not returned."), parseMicros)
+	counter("eventloop_stalls", "loop_stalls_total", "Times the event loop served no client for at least 100 ms.")
+	put("eventloop_stall_usec", web.Counter(prefix+"loop_stall_seconds_total", "Total duration of event-loop stalls."), parseMicros)
 }
 
 // addClusterMetrics registers the Redis Cluster metrics.
