@@ -330,7 +330,9 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	info := n.Info
 	// Hide cluster mode from checkInfo, which would report it as a problem.
 	info.Cluster = false
-	ck.checkInfo(&Server{Addr: n.Addr, Info: info}, subject)
+	s := &Server{Addr: n.Addr, Role: info.RoleName(), Info: info}
+	ck.checkInfo(s, subject)
+	ck.checkService(s, subject, nil)
 }
 
 // Host returns the host part of the node's address.

@@ -12,7 +12,7 @@ import (
 func (ck *checker) correlate() {
 	ck.correlateClockSkew()
 	ck.correlateReplicaAuth()
-	for _, kind := range []string{"password", "permission", "renamed", "certificate", "tls", "protected", "flaps"} {
+	for _, kind := range []string{"password", "permission", "renamed", "certificate", "tls", "protected", "flaps", "dns"} {
 		var first *Finding
 		var also []string
 		for _, f := range ck.found {

@@ -28,6 +28,8 @@ func DiagnoseServer(at time.Time, s Server) []Finding {
 	ck := &checker{f: &Facts{At: at, Master: Server{Addr: s.Addr}}, explainedBy: map[string]*Finding{}}
 	if ck.checkAvailability(&s, subject) == nil {
 		ck.checkInfo(&s, subject)
+		ck.checkService(&s, subject, nil)
+		ck.checkSyncLoop(&s, subject)
 		if s.Role == "master" && s.lacksReplicas() {
 			ck.reportMinReplicas(&s, subject)
 		}
@@ -72,6 +74,7 @@ type checker struct {
 	// explainedBy maps a server's address to a finding about another server that is the root cause of
 	// its state.
 	explainedBy map[string]*Finding
+	slowPaths   []slowPath // collected for checkNetwork
 }
 
 // report adds a finding with the default severity of its kind, and returns it for chaining.
@@ -82,9 +85,9 @@ func (ck *checker) report(kind, about, cause string) *Finding {
 }
 
 // findingFor returns the first finding about addr that affects the health status. It falls back to the
-// root cause in explainedBy, and may return nil.
+// root cause in explainedBy, and may return nil. Mere slowness explains no other fault, so it is skipped.
 func (ck *checker) findingFor(addr string) *Finding {
-	i := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.About == addr && addr != "" && f.Health > Healthy })
+	i := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.About == addr && addr != "" && f.Health > Healthy && !f.isSlowness() })
 	if i < 0 {
 		return ck.explainedBy[addr]
 	}

@@ -138,7 +138,7 @@ func TestSteady(t *testing.T) {
 // For each fault, the first finding gives the root cause and a remedy, and symptoms are not reported
 // separately.
 func TestFaults(t *testing.T) {
-	for _, s := range slices.Concat(sentinelFaults(), masterFaults(), replicaFaults()) {
+	for _, s := range slices.Concat(sentinelFaults(), masterFaults(), replicaFaults(), serviceFaults()) {
 		t.Run(s.name, s.test)
 	}
 }

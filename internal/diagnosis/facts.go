@@ -56,6 +56,10 @@ type Facts struct {
 	Zones      ZoneRules `json:",omitzero"`
 	// Config compares the settings and users of the servers.
 	Config desired.Report `json:",omitzero"`
+
+	Observations []Observation `json:",omitempty"` // faults that the other sentinels measure
+	ProxyFault   string        `json:",omitempty"` // why the reporting sentinel's proxy-port does not serve
+	StuckProxies []Proxy       `json:",omitempty"` // proxies that have not served their clients for a while
 }
 
 // Proxy is a proxy that sends heartbeats to the reporting sentinel.
@@ -135,6 +139,10 @@ type Server struct {
 	BackIn   time.Duration // time until the sentinels repoint it to the master; 0 means never
 	Info     Info
 	Trend    Trend
+	Service  Service // the reporting sentinel's client-side measurement
+	// Lag is how long a replica has lacked writes of its master, at least. It is valid if LagKnown is set.
+	Lag      time.Duration
+	LagKnown bool
 	// Asked is set if a tool queried the server directly. Refusal is the error, if that query failed.
 	Asked   bool
 	Refusal string
@@ -206,6 +214,8 @@ type Sentinel struct {
 	Twin       string         // the address of another sentinel that has the same myid
 	Ignored    []Line         // overridden sentinel.conf directives for this replica set
 	Placement  info.Placement `json:",omitzero"`
+
+	SlowReplies Delays `json:",omitzero"` // its slow replies to the reporting sentinel
 
 	// The fields below are set by a tool that queried this sentinel directly.
 	Asked         bool

@@ -350,7 +350,7 @@ func (s *Server) faultText() string {
 		"disk_error": "it cannot write to its disk", "denied": "it rejects the sentinels' credentials",
 		"renamed_command": "it does not recognize PING or INFO", "unresolved": "its host name does not resolve",
 		"wrong_role": "it reports an unexpected role", "empty": "it restarted with an empty dataset",
-		"stale":    "it restarted with older data",
+		"stale": "it restarted with older data", "no_connections": "it accepts no new connections",
 		"stranger": "a foreign server has taken over its address",
 	}[s.Trouble]
 	switch {

@@ -15,7 +15,8 @@ import (
 
 const (
 	nearLimitRatio = 0.95             // fraction of a limit at which to warn
-	maxLagBytes    = 10 << 20         // replication lag tolerated without a finding
+	maxLag         = 5 * time.Second  // replication lag tolerated without a finding
+	maxLagBytes    = 10 << 20         // the same, if the sentinel does not measure lag in time
 	maxAckAge      = 10 * time.Second // the default of min-replicas-max-lag
 	clockSkewWarn  = 2 * time.Second
 	restartsWarn   = 3
@@ -27,6 +28,7 @@ const (
 	// authentication failures per minute that indicate a retry loop
 	authFailuresWarn   = 20
 	readOnlyErrorsWarn = 20
+	oomErrorsWarn      = 20
 	minDiskFree        = 1 << 20 // bytes; a disk with less is considered full
 )
 
@@ -194,11 +196,6 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 		ck.report("restarts", s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", subject, t.Restarts)).
 			advise("Check its log file before each restart, and dmesg for OOM kills.")
 	}
-	if replicas := max(1, len(ck.f.Replicas)); t.FullSyncs >= int64(syncsWarn*replicas) && !ck.replicaHasDiskFault() {
-		ck.report("sync-again", s.Addr, fmt.Sprintf("%s has served %d full syncs in the last few minutes: a replica is in a sync loop.", subject, t.FullSyncs)).
-			advise("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog",
-				cliCommand(s.Addr, "CONFIG SET client-output-buffer-limit 'replica 1gb 512mb 120'"), cliCommand(s.Addr, "CONFIG SET repl-backlog-size 256mb"))
-	}
 	// A server that is still near maxclients gets the clients-full finding instead.
 	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearLimitRatio*float64(i.ClientsMax) {
 		ck.report("rejected", s.Addr, fmt.Sprintf("%s has rejected %s in the last few minutes.", subject, plural.Count(int(t.Rejected), "connection"))).
@@ -209,9 +206,10 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 		ck.report("link-breaks", s.Addr, fmt.Sprintf("Replicas of %s have reconnected %d times in the last few minutes.", lowerFirst(subject), t.Resumed)).
 			advise("Check the network between them. Their log files show when the links dropped.")
 	}
-	if t.SlowFlushes >= slowFsyncsWarn {
-		ck.report("disk-slow", s.Addr, fmt.Sprintf("The disk of %s is too slow: fsync delayed writes %d times in the last few minutes.", lowerFirst(subject), t.SlowFlushes)).
-			advise("Check for other I/O on that disk (iostat).")
+	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, "memory-full") {
+		ck.dropKinds(s.Addr, "memory-soon")
+		ck.report("memory-full", s.Addr, subject+" rejects commands with OOM: it cannot free enough memory within maxmemory.").
+			advise("Raise the limit", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(max(s.Info.MemoryMax, s.Info.Memory))))
 	}
 	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
 		ck.report("slow-readers", s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
@@ -221,12 +219,6 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 		ck.report("misled", s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", lowerFirst(subject), t.Misled)).
 			advise("Clients must get the master's address from the sentinels", ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name()))
 	}
-}
-
-// replicaHasDiskFault reports whether any replica cannot write to disk, which would explain repeated
-// full syncs.
-func (ck *checker) replicaHasDiskFault() bool {
-	return slices.ContainsFunc(ck.f.Replicas, func(s Server) bool { return s.Trouble == "disk_error" || s.Info.SaveFailed != "" })
 }
 
 // checkFlapping reports a server that responds now but has often been unresponsive.
@@ -351,8 +343,12 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 	case listed && link.Online && link.AckAge > maxAckAge:
 		ck.report("unheard", s.Addr, fmt.Sprintf("The master has received no acknowledgment from the replica %s for %s.", s.Addr, FormatDuration(link.AckAge))).
 			advise("Check the replica's load and its network path to the master.")
-	case listed && link.Online && lag > maxLagBytes:
-		f := ck.report("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", subject, FormatSize(lag))).
+	case s.LinkUp && s.Lag >= maxLag, !s.LagKnown && listed && link.Online && lag > maxLagBytes:
+		behind := FormatSize(lag)
+		if s.LagKnown {
+			behind = "at least " + FormatDuration(s.Lag)
+		}
+		f := ck.report("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", subject, behind)).
 			advise("Check the replica's load and its network path to the master.")
 		if ck.f.Next == s.Addr || ck.f.Next == "" {
 			f.impact("If the master fails now, those writes will be lost.")

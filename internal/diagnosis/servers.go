@@ -65,6 +65,8 @@ func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 			advise("Check DNS or /etc/hosts on the sentinels' hosts.")
 	case "certificate":
 		return ck.reportCertError(s.Addr, subject, text)
+	case "no_connections":
+		return ck.reportNoConnections(s, subject)
 	case "disk_error":
 		return ck.reportDiskFault(s, subject)
 	}

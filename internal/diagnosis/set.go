@@ -35,13 +35,18 @@ func (ck *checker) checkReplicaSet() {
 	case !faulty && (m.Up || m.Asked && m.Refusal == ""):
 		ck.checkInfo(m, subject)
 	}
+	if !partitioned {
+		ck.checkService(m, subject, found)
+	}
 	for i := range ck.f.Replicas {
 		r := &ck.f.Replicas[i]
 		subject := "The replica " + r.Addr
-		if ck.checkAvailability(r, subject) == nil && r.Up {
+		unavailable := ck.checkAvailability(r, subject)
+		if unavailable == nil && r.Up {
 			ck.checkReplication(r, subject)
 			ck.checkInfo(r, subject)
 		}
+		ck.checkService(r, subject, unavailable)
 		if partitioned && !r.Up {
 			ck.drop(r.Addr)
 		}
@@ -50,6 +55,11 @@ func (ck *checker) checkReplicaSet() {
 		return
 	}
 	ck.mergeByHost()
+	ck.checkNetwork()
+	ck.checkProxies()
+	if !faulty {
+		ck.checkSyncLoop(m, subject)
+	}
 	if m := &ck.f.Master; !faulty && m.Info.Known() && m.lacksReplicas() {
 		ck.reportMinReplicas(m, subject)
 	}
@@ -212,6 +222,8 @@ func (ck *checker) explainMasterDown(found *Finding) {
 	case f.Votes < f.Quorum && (m.rolledBack() || m.Trouble == "loading"):
 		found.impact(fmt.Sprintf("Failover has not started. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
 			advise("If this persists, check that the other sentinels run the same version and can reach all servers of the replica set.")
+	case f.Votes < f.Quorum && len(alive) > 0 && found.Kind == "no-connections":
+		found.impact("No failover is started, because " + joinAnd(alive) + " can still connect.").Health = Degraded
 	case f.Votes < f.Quorum && len(alive) > 0:
 		found.Kind, found.Health = "master-unseen", Degraded
 		found.Cause = fmt.Sprintf("The master %s is not responding to this sentinel, but responds to %s.", m.Addr, joinAnd(alive))

@@ -98,6 +98,7 @@ func FaultDescriptions() map[string]string {
 		"certificate":     "had a TLS certificate error",
 		"empty":           "restarted with an empty dataset",
 		"stale":           "had older data than another server",
+		"no_connections":  "accepted no new connections",
 		"stranger":        "belonged to another replica set",
 	}
 }

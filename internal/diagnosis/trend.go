@@ -17,6 +17,9 @@ type Trend struct {
 	// Authentication failures, READONLY errors and NOREPLICAS errors, respectively. They cover only the
 	// last minute, so that an operator quickly sees whether a fix worked.
 	BadLogins, Misled, Lonely int64
+
+	OOM           int64         `json:",omitzero"` // OOM errors, over the same period
+	SinceFullSync time.Duration `json:",omitzero"` // time since FullSyncs last increased
 }
 
 const (
@@ -33,7 +36,7 @@ type TrendTracker struct {
 	last        counters
 	disk        DiskForecast
 	// when each error counter last increased, in the order in which Add lists them
-	shortGrewAt [3]time.Time
+	shortGrewAt [4]time.Time
 	// when each counter measured over longWindow last increased, in the order in which Add lists them
 	longGrewAt [5]time.Time
 	restarts   [maxRestarts]time.Time // newest first
@@ -62,19 +65,20 @@ func (s *window[T]) add(at time.Time, cur T, length time.Duration) {
 }
 
 // counters holds the cumulative counters of one INFO reply.
-type counters struct{ fullSyncs, resumed, bufferDisconnects, rejected, slowFsyncs, authFailures, readOnlyErrors, noReplicasErrors int64 }
+type counters struct{ fullSyncs, resumed, bufferDisconnects, rejected, slowFsyncs, authFailures, readOnlyErrors, noReplicasErrors, oomErrors int64 }
 
 // Add records an INFO reply.
 func (p *TrendTracker) Add(at time.Time, i *Info) {
-	cur := counters{i.FullSyncs, i.PartialSyncs, i.BufferDisconnects, i.Rejected, i.DelayedFsyncs, i.AuthFailures, i.ReadOnlyErrors, i.NoReplicasErrors}
+	cur := counters{i.FullSyncs, i.PartialSyncs, i.BufferDisconnects, i.Rejected, i.DelayedFsyncs, i.AuthFailures, i.ReadOnlyErrors, i.NoReplicasErrors, i.OOMErrors}
 	if p.runID != i.RunID { // a restart resets the counters
-		if p.runID != "" {
+		// A graceful restart, as in a rolling upgrade, is not part of a restart loop.
+		if p.runID != "" && i.LastRunID != p.runID {
 			copy(p.restarts[1:], p.restarts[:])
 			p.restarts[0] = at
 		}
 		*p = TrendTracker{runID: strings.Clone(i.RunID), last: cur, shortGrewAt: p.shortGrewAt, restarts: p.restarts}
 	}
-	for i, increased := range [...]bool{cur.authFailures > p.last.authFailures, cur.readOnlyErrors > p.last.readOnlyErrors, cur.noReplicasErrors > p.last.noReplicasErrors} {
+	for i, increased := range [...]bool{cur.authFailures > p.last.authFailures, cur.readOnlyErrors > p.last.readOnlyErrors, cur.noReplicasErrors > p.last.noReplicasErrors, cur.oomErrors > p.last.oomErrors} {
 		if increased {
 			p.shortGrewAt[i] = at
 		}
@@ -113,9 +117,13 @@ func (p *TrendTracker) Trend(at time.Time, i *Info) (t Trend) {
 			*n = 0
 		}
 	}
+	if t.FullSyncs > 0 {
+		t.SinceFullSync = at.Sub(p.longGrewAt[0])
+	}
 	base = &p.short.older.value
 	t.BadLogins, t.Misled, t.Lonely = i.AuthFailures-base.authFailures, i.ReadOnlyErrors-base.readOnlyErrors, i.NoReplicasErrors-base.noReplicasErrors
-	for i, n := range [...]*int64{&t.BadLogins, &t.Misled, &t.Lonely} {
+	t.OOM = i.OOMErrors - base.oomErrors
+	for i, n := range [...]*int64{&t.BadLogins, &t.Misled, &t.Lonely, &t.OOM} {
 		if at.Sub(p.shortGrewAt[i]) > quietPeriod {
 			*n = 0 // the errors have stopped, so do not report them
 		}

@@ -1,0 +1,102 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// This file reports what the sentinels' connection checks find; see [Check].
+
+// checkNewConnections reports a responsive server on which new connections fail, are slow or reach
+// another process.
+func (ck *checker) checkNewConnections(s *Server, subject string) {
+	if wrong := ck.sightings(s, func(v *Service) bool { return v.Reached != nil }); len(wrong) > 0 {
+		ck.reportWrongServer(s, subject, wrong)
+		return
+	}
+	if ck.has(s.Addr, "clients-full", "client-pause", "password", "certificate", "certificate-soon", "slow-commands", "stalls") {
+		return // the cause is already named
+	}
+	if failed := ck.sightings(s, func(v *Service) bool { return v.Failure != nil }); len(failed) > 0 {
+		ck.reportFailedChecks(s, subject, failed)
+		return
+	}
+	slow := ck.sightings(s, func(v *Service) bool { return v.SlowConnects.Sustained })
+	if len(slow) == 0 || len(ck.sightings(s, hasSlowReplies)) > 0 {
+		return
+	}
+	var f *Finding
+	if d := slow[0].SlowConnects; d.Cause == StageResolve {
+		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS is slow or unreliable: resolving the name of %s takes %s.", lowerFirst(subject), delaysText(d))).
+			advise("Check the name servers in /etc/resolv.conf.")
+	} else {
+		f = ck.report("slow-connections", s.Addr, fmt.Sprintf("New connections to %s are often slow or fail: they take %s.", lowerFirst(subject), delaysText(d))).
+			advise(listenerAdvice)
+	}
+	f.impact("Existing connections are not affected.").impact(ck.seenBy(slow))
+}
+
+const listenerAdvice = "Check its log file, its listener and accept queue (ss -ltn), its file descriptor limit, and firewalls and connection tracking on the path."
+
+func (ck *checker) reportFailedChecks(s *Server, subject string, failed []sighting) {
+	var f *Finding
+	switch e, by := failed[0].Failure, (Sentinel{Addr: failed[0].by}); {
+	case e.Stage == StageLocal:
+		if !ck.has(by.Addr, "sentinel-connections") {
+			ck.report("sentinel-connections", by.Addr, fmt.Sprintf("%s cannot open new connections: %s.", by.subject(), e.Text)).
+				impact("It cannot verify the servers, or reconnect to them.").advise("Check its file descriptor limit, and its host's routes and free ports (ss -s).")
+		}
+		return
+	case e.Certificate:
+		f = ck.reportCertError(s.Addr, subject, e.Text)
+		f.Cause = fmt.Sprintf("%s fails the TLS handshake of new connections: %s.", subject, e.Text)
+	case e.Stage == StageResolve:
+		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS lookups for %s fail: %s.", lowerFirst(subject), e.Text)).
+			impact("Clients that use this name cannot connect.").advise("Check the DNS record, and the name servers in /etc/resolv.conf.")
+	case e.OtherIP != "":
+		f = ck.report("wrong-server", s.Addr, fmt.Sprintf("The name of %s now resolves to %s, where connections fail: %s.", lowerFirst(subject), e.OtherIP, e.Text)).
+			impact("Clients that use this name cannot connect.").advise(wrongServerAdvice)
+	default:
+		f = ck.reportNoConnections(s, subject)
+	}
+	f.impact(ck.seenBy(failed))
+}
+
+// reportNoConnections reports a server that works on existing connections only.
+func (ck *checker) reportNoConnections(s *Server, subject string) *Finding {
+	cause, advice := subject+" accepts no new connections", listenerAdvice
+	if failed := ck.sightings(s, func(v *Service) bool { return v.Failure != nil }); len(failed) > 0 {
+		text := strings.TrimRight(failed[0].Failure.Text, ".")
+		cause += ": " + text
+		if strings.HasPrefix(text, "DENIED") { // the reply is a whole paragraph
+			cause, advice = subject+" accepts no new connections: protected-mode is on, and no password is set", "Set a password, or turn protected-mode off."
+		}
+	}
+	return ck.report("no-connections", s.Addr, cause+".").
+		impact(s.clientImpact("Existing connections still work, but no client can connect or reconnect.")).advise(advice)
+}
+
+const wrongServerAdvice = "Correct the DNS record, /etc/hosts entry or address translation."
+
+func (ck *checker) reportWrongServer(s *Server, subject string, wrong []sighting) {
+	r := wrong[0].Reached
+	other := "another server (a " + cmp.Or(strings.Replace(r.Role, "slave", "replica", 1), "process") + ")"
+	if m := &ck.f.Master; m.Info.RunID == r.RunID {
+		other = "the master " + m.Addr
+	}
+	for i := range ck.f.Replicas {
+		if ck.f.Replicas[i].Info.RunID == r.RunID {
+			other = "the replica " + ck.f.Replicas[i].Addr
+		}
+	}
+	cause := fmt.Sprintf("New connections to %s reach %s instead.", lowerFirst(subject), other)
+	if r.Name != "" {
+		cause = fmt.Sprintf("The name %s of %s resolves to %s, which is %s.", r.Name, lowerFirst(subject), r.IP, other)
+	}
+	impact := "Clients that connect now use the wrong server."
+	if s.Addr == ck.f.Master.Addr && r.Role == "slave" {
+		impact = "Clients that connect now get READONLY errors."
+	}
+	ck.report("wrong-server", s.Addr, cause).impact(impact).impact(ck.seenBy(wrong)).advise(wrongServerAdvice)
+}
