@@ -59,7 +59,7 @@ func allowedImports() map[string][]string {
 		"server/pace":                    {},
 		"server/process":                 {"server/config", "server/keyspace", "internal/platform/errno"},
 		"server/internal/hotkeys":        {"server/command", "server/process", "internal/resp", "internal/slot"},
-		"server/slow":                    {"server/command", "server/config", "internal/resp"},
+		"server/slow":                    {"internal/info", "server/command", "server/config", "internal/resp"},
 		"server/caches":                  {"server/keyspace/dict", "internal/ordered"},
 		"server/indexes":                 {"server/internal/fanout", "server/command", "server/config", "server/keyspace", "server/keyspace/", "server/persist", "server/search", "internal/"},
 		"server/keyspace":                {"server/keyspace/dict", "internal/platform/offheap", "internal/slot"},

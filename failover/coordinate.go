@@ -17,7 +17,9 @@ import (
 // uncoordinated, as in Redis, with a warning. A COORDINATED failover aborts instead.
 //
 // Coordination is skipped if the master is SDOWN, or if it replicates from a node other than the
-// target, which happens after a handover to a target that was later abandoned.
+// target, which happens after a handover to a target that was later abandoned. The exception is a master
+// that is SDOWN only because it accepts no new connections. It still acknowledges writes, so even an
+// automatic failover pauses them. It gets no FAILOVER TO, for which it would have to open a connection.
 
 // maxWritePause limits how long writes are paused for the target to catch up.
 const maxWritePause = 5 * time.Second
@@ -81,7 +83,7 @@ func (m *Machine) coordinate(w *watch, c *Attempt) bool {
 	if c.Coordinated && w.master.sdown.down && !w.run.promotionSent {
 		return m.abortUncoordinated(w, c)
 	}
-	if !c.Manual || c.Restore || w.master.sdown.down || m.handedOverElsewhere(w, c) {
+	if (!c.Manual || w.master.sdown.down) && !w.master.servesOldClients() || c.Restore || m.handedOverElsewhere(w, c) {
 		return true
 	}
 	if !o.began.IsZero() && o.step < coordCaughtUp && m.abortIfOverdue(w, c, o) {
@@ -156,7 +158,7 @@ func (m *Machine) stopWrites(w *watch, c *Attempt, o *coordination) {
 		o.began = m.now
 	}
 	switch {
-	case !o.noHandOver && (w.master.info.Vedette || o.noPause) && !w.agreed.noLossActive() && w.agreed.Shard == nil:
+	case !w.master.servesOldClients() && !o.noHandOver && (w.master.info.Vedette || o.noPause) && !w.agreed.noLossActive() && w.agreed.Shard == nil:
 		m.requestHandover(w, c, o)
 	case !o.noPause:
 		m.pause(w, o, coordPausing)
@@ -285,11 +287,11 @@ func (m *Machine) unpause(w *watch) {
 // the new one, disconnects its clients so that they rediscover the master, and ends its write pause.
 func (m *Machine) demoteOldMaster(w *watch, c *Attempt) {
 	r := w.run
-	if r.oldMasterDemoted || !c.Manual {
+	if r.oldMasterDemoted || !c.Manual && r.coord.paused.IsZero() {
 		return
 	}
 	old, s := w.node(c.Old), w.settings()
-	if old == nil || !old.up || old.sdown.down || !m.holdsLease(w) {
+	if old == nil || !old.up || old.sdown.down && !old.servesOldClients() || !m.holdsLease(w) {
 		return // repair demotes the old master when it returns
 	}
 	r.oldMasterDemoted = true

@@ -65,6 +65,8 @@ func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
 	case n.info.Skipped > 0:
 	case c.Manual && (step == coordHandingOver || step == coordCaughtUp) && !w.master.sdown.down && !m.unconfirmed(w):
 		return 0 // the old master stopped its writes first
+	case step == coordCaughtUp && w.master.servesOldClients() && !m.unconfirmed(w):
+		return 0 // likewise
 	case m.inSyncMember(w, n) && !w.run.mayLackData && !c.AcceptLoss:
 		return 0 // any write that n lacks was never acknowledged
 	case w.agreed.Lineage == nil:

@@ -150,6 +150,8 @@ func (m *Machine) route(ev Event) {
 		m.pubsub(ev.Node, false)
 	case PingReply:
 		m.pingReply(ev)
+	case ConnectionChecked:
+		m.connectionChecked(ev)
 	case InfoReply:
 		m.infoReply(ev)
 	case RollCall:

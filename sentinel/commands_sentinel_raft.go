@@ -50,6 +50,8 @@ func sentinelRaft(ctx context.Context, c *session, args [][]byte) error {
 		return c.handleReport(ctx, args[3:])
 	case resp.Is(args[2], "sight") && len(args) == 5:
 		return c.handleSight(ctx, args[3:])
+	case resp.Is(args[2], "observed") && len(args) == 6:
+		return c.handleObserved(ctx, args[3:])
 	case resp.Is(args[2], "connect"):
 		c.hijack = func(conn net.Conn, first []byte) net.Conn {
 			if err := c.s.quorum.HandleConn(conn, words, first); err != nil {

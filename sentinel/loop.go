@@ -45,8 +45,10 @@ type loop struct {
 	quorum          failover.Quorum          // Raft status last passed to the state machine
 	peers           map[string]failover.Peer // peer states last passed to the state machine
 	proxies         map[string]*proxyGroup   // by master name
-	onAnswer        map[uint64]func(string)  // callbacks for failover.Answer, by request token
-	onRenew         map[uint64]func(bool)    // callbacks for failover.AnswerRenew, by request token
+	services        map[string]*setService   // by master name
+	expedited       checkBudget
+	onAnswer        map[uint64]func(string) // callbacks for failover.Answer, by request token
+	onRenew         map[uint64]func(bool)   // callbacks for failover.AnswerRenew, by request token
 	renewals        renewals
 	verifyQueue     verifyQueue
 	token           uint64

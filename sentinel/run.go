@@ -87,7 +87,6 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	wg.Go(func() { s.backups.Run(ctx) })
 	wg.Go(func() { s.reconciler.Run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
-	wg.Go(func() { s.authCheckLoop(ctx) })
 	for _, k := range s.opts.Config.Known {
 		s.quorum.SawSentinel(k.ID, k.Addr.String())
 	}
@@ -158,6 +157,7 @@ func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 		s: s, ctx: ctx,
 		m: failover.New(failover.Config{ID: s.id, Boot: boot, Now: time.Now(), Local: s.quorum.Local(), Scripts: localScripts(s.opts.Config.Initial),
 			Logged: s.quorum.LoggedSwitches(), Filed: s.configuredAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
+		services:    map[string]*setService{},
 		unseenPeers: slices.Clone(s.opts.Config.Known),
 		links:       map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
 		pendingPings: map[*link.Link]*pendingPing{}, peers: map[string]failover.Peer{}, proxies: map[string]*proxyGroup{},
