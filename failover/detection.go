@@ -63,12 +63,12 @@ func reconnectTimeout(h *health, s *Settings) time.Duration {
 }
 
 // sendHello publishes a hello message on a data node. It skips a server whose writes may be paused by a
-// manual failover, because PUBLISH would block the link.
+// failover, because PUBLISH would block the link.
 func (m *Machine) sendHello(w *watch, n *node) {
 	if n.probe && !n.fromConfig || w.supervision.standby || inFailover(&n.info) {
 		return
 	}
-	if c := w.claimBeforeSwitch(); c != nil && c.Manual && n == w.master {
+	if c := w.claimBeforeSwitch(); c != nil && c.Manual && n == w.master || n.checks.failing && w.claim() != nil {
 		return
 	}
 	if m.now.Before(n.helloDue) {
@@ -231,6 +231,7 @@ func (m *Machine) pingReply(ev PingReply) {
 	n.recordReply(m.now, ev.Reply)
 	m.retryAuth(&n.health, ev)
 	if ev.Reply.valid() {
+		n.forgetFailedChecks()
 		n.scriptKillSent = false
 		w.reached = true
 		if n == w.master {
@@ -277,7 +278,7 @@ func (m *Machine) updateSDown(w *watch) {
 		if n.probe {
 			continue
 		}
-		down := m.timedOut(w, &n.health) || n == w.master && m.masterUnusable(w, n) ||
+		down := m.timedOut(w, &n.health) || n == w.master && m.masterUnusable(w, n) || w.unreachableForClients(n) ||
 			m.identify(w, n) == identityForeign // an unrelated server has taken over the address
 		if !m.setSDown(w, &n.sdown, down) {
 			continue

@@ -26,6 +26,9 @@ const (
 	unresponsiveDivisor         = 2                 // a node is unresponsive after down-after divided by this
 )
 
+// TroubleNoConnections is a server that responds on its links but accepts no new connections.
+const TroubleNoConnections Trouble = "no_connections"
+
 // classifyFault returns the current fault of n, or TroubleNone.
 func (m *Machine) classifyFault(w *watch, n *node) Trouble {
 	responsive := m.repliedRecently(w, n)
@@ -58,6 +61,8 @@ func (m *Machine) classifyFault(w *watch, n *node) Trouble {
 		return TroubleBusy
 	case n.lastClass == ReplyMisconf || n.info.DiskError:
 		return TroubleDisk
+	case n.checks.failing && n.up:
+		return TroubleNoConnections
 	case !n.infoAt.IsZero() && n.reported != n.role && n.reported != RoleUnknown &&
 		m.now.Sub(n.reportedAt) >= wrongRoleGrace:
 		return TroubleRole

@@ -182,6 +182,7 @@ type node struct {
 	reportedReplID  bool          // it reported a replication ID when it was last master
 	lastTrouble     Trouble       // last published fault
 	stalls          stallHistory
+	checks          connectionChecks
 	inSync          bool // seen in sync with the current master
 	info            Info
 	infoClass       Reply       // error class of the last INFO reply; ReplyOther on success

@@ -59,6 +59,7 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 	for i := range f.Replicas {
 		lp.addLinkFacts(&f.Replicas[i], nodes[i+1])
 	}
+	lp.addServiceFacts(f, w, nodes)
 	return f
 }
 
@@ -74,7 +75,9 @@ func (lp *loop) addLinkFacts(s *diagnosis.Server, node failover.Node) {
 	if strings.HasPrefix(s.Text, "NOAUTH") && lp.s.credentialsFor(node, n.settings.get().Greeting).pass != "" {
 		s.Text = "WRONGPASS" // NOAUTH despite a configured password means that AUTH failed
 	}
-	s.LockedOut = lp.authError(node)
+	if s.Service = n.service.tracker.Service(time.Now()); n.responsive {
+		s.LockedOut = n.service.lockedOut
+	}
 	if !n.infoAt.IsZero() {
 		s.Info, s.Trend = n.parsedInfo, n.history.Trend(n.infoAt, &n.parsedInfo)
 	}

@@ -3,6 +3,7 @@ package sentinel
 import (
 	"context"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,10 +35,12 @@ type nodeLinks struct {
 	infoError  string // error reply to the last INFO, if any
 	// tlsMismatch is the connection error if only one side used TLS.
 	tlsMismatch string
-	authError   string // result of the last [Sentinel.probeAuth]; empty on success
+	service     nodeService
 	history     diagnosis.TrendTracker
-	// offsets samples a master's replication offset over time, for the dashboard and metrics.
-	offsets overview.Offsets
+	// offsets samples a master's replication offset over time, to measure replication lag.
+	offsets       overview.Offsets
+	sampledID     string // replication ID and offset of the last sample
+	sampledOffset int64
 }
 
 // linkSettings holds a node's connection settings from the state machine. It is safe for concurrent
@@ -70,7 +73,6 @@ func (lp *loop) connect(a failover.Connect) {
 		for _, l := range n.all() {
 			l.MoveTo(a.Addr.String())
 			if old.Greeting != a.Greeting {
-				n.authError = ""
 				l.Reset()
 			}
 		}
@@ -100,6 +102,8 @@ func (lp *loop) connect(a failover.Connect) {
 	lp.links[a.Node] = n
 	if a.Node.IsSentinel() {
 		lp.sentinels[a.Node.Sentinel] = n
+	} else {
+		lp.startChecks(n)
 	}
 	for _, l := range n.all() {
 		lp.s.wg.Go(func() { l.Run(ctx) })
@@ -127,6 +131,12 @@ func (lp *loop) disconnect(node failover.Node) {
 	} else {
 		n.stop()
 	}
+	if n.service.timer != nil {
+		n.service.timer.Stop()
+	}
+	if lp.m.Agreed().Master(node.Master) == nil {
+		delete(lp.services, node.Master)
+	}
 	lp.setResponsive(node, false)
 	delete(lp.links, node)
 	delete(lp.sentinels, node.Sentinel)
@@ -148,12 +158,24 @@ func (lp *loop) isCurrent(l *link.Link) bool {
 // cacheInfo stores a node's raw and parsed INFO, and samples it for diagnosis and the dashboard.
 func (lp *loop) cacheInfo(node failover.Node, at time.Time, text string, parsed info.Server) {
 	n := lp.links[node]
+	if n.parsedInfo.RunID != parsed.RunID && n.parsedInfo.RunID != "" {
+		n.service.tracker = diagnosis.ServiceTracker{} // a new process starts with a clean record
+	}
 	n.info, n.infoAt = text, at
 	n.parsedInfo = parsed
 	n.history.Add(at, &n.parsedInfo)
-	if parsed.Role == failover.RoleMaster && lp.s.settings().HTTPPort != 0 {
-		n.offsets.Add(at, parsed.MasterOffset)
+	n.sampleOffset(at, &parsed)
+	lp.recordLoad(n)
+}
+
+// sampleOffset records a master's offset. Replies on different connections may arrive out of order, which
+// must not look like a new replication history.
+func (n *nodeLinks) sampleOffset(at time.Time, i *info.Server) {
+	if i.Role != failover.RoleMaster || i.ReplID == n.sampledID && i.MasterOffset < n.sampledOffset {
+		return
 	}
+	n.sampledID, n.sampledOffset = strings.Clone(i.ReplID), i.MasterOffset
+	n.offsets.Add(at, i.MasterOffset)
 }
 
 // handshake returns the first commands for a new connection: AUTH and CLIENT SETNAME.
@@ -162,8 +184,13 @@ func (s *Sentinel) handshake(l *link.Link, set *linkSettings) []link.Opening {
 	if l.Node.IsSentinel() {
 		g.Auth, g.Client = "AUTH", "CLIENT"
 	}
-	name := frontend.SentinelName + s.id[:8] + "-" + string(l.Channel)
+	name := s.clientName(string(l.Channel))
 	return append(set.authCommands(s.credentialsFor(l.Node, g), g.Auth), link.Opening{Args: []any{g.Client, "SETNAME", name}})
+}
+
+// clientName returns the CLIENT SETNAME of a connection with the given purpose.
+func (s *Sentinel) clientName(purpose string) string {
+	return frontend.SentinelName + s.id[:8] + "-" + purpose
 }
 
 // resolved reports the new address of a host name.

@@ -45,6 +45,16 @@ func (lp *loop) handleReport(ev any) {
 	case failover.PeerSight:
 		ev.At = now
 		lp.step(ev)
+	case checkDue:
+		if lp.isCurrent(ev.node.command) {
+			lp.handleCheckDue(ev.node, now)
+		}
+	case *connectionCheck:
+		if lp.isCurrent(ev.node.command) {
+			lp.handleCheck(ev, now)
+		}
+	case peerObservation:
+		lp.storeObservation(ev, now)
 	case directHello:
 		lp.handleHello(failover.Node{}, ev.hello, now)
 	case link.Message:
@@ -77,6 +87,7 @@ func (lp *loop) linkUp(l *link.Link, now time.Time) {
 		lp.step(failover.PubSubUp{At: now, Node: node})
 		return
 	}
+	lp.links[node].service.linkUp(now)
 	if ip := l.LocalIP(); ip != "" {
 		lp.s.setOwnIP(ip)
 	}
@@ -93,6 +104,7 @@ func (lp *loop) linkDown(ev link.Down, now time.Time) {
 		return
 	}
 	lp.setResponsive(ev.Link.Node, false)
+	lp.links[ev.Link.Node].service.linkDown(ev.Fault())
 	lp.logCertError(ev)
 	lp.recordDisconnectReason(ev)
 	lp.step(failover.LinkDown{
@@ -151,6 +163,8 @@ func (lp *loop) handleReply(ev link.Reply, now time.Time) {
 			parsed := lp.usableInfo(last.Text(), now)
 			lp.step(failover.RollCall{At: now, Node: node, Replicas: parsed.Replicas, NoLoss: parsed.NoLoss, Shard: parsed.Shard, Info: parsed})
 		}
+	case commandStatsTag:
+		lp.links[node].service.commands.update(now, last.Text())
 	case sendTag:
 		lp.step(failover.SendReply{At: now, Node: node, Seq: tag.seq, Err: firstError(tag.commands, ev.Values)})
 	case downTag:
@@ -179,7 +193,11 @@ func (lp *loop) handlePingReply(l *link.Link, v resp.Value, now time.Time) {
 	if class == failover.ReplyPong || class == failover.ReplyLoading || class == failover.ReplyMasterDown {
 		lp.setResponsive(l.Node, true)
 	}
-	lp.step(failover.PingReply{At: now, Node: l.Node, Reply: class})
+	n := lp.links[l.Node]
+	sent := n.service.pingSent
+	n.service.pingSent = time.Time{}
+	lp.step(failover.PingReply{At: now, Node: l.Node, Reply: class}) // first, so that it detects a stall of this process
+	lp.timePing(n, sent, now)
 }
 
 // classify returns the kind of a reply to PING or INFO.

@@ -123,6 +123,8 @@ func downText(trouble string) string {
 		return diagnosis.FaultDescriptions()[trouble]
 	case "loading":
 		return "is loading its data"
+	case "no_connections":
+		return "accepts no new connections"
 	}
 	return "does not respond"
 }

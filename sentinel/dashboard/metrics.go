@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"context"
+	"net"
 	"sync"
 	"time"
 
@@ -16,6 +17,7 @@ type metrics struct {
 	votes, quorum, known, usable, spare, replicas           web.Metric
 	replicaUp, promotable, linkUp, lagBytes, lagSeconds     web.Metric
 	failovers, steps, finding, text                         web.Metric
+	health, latency, connectTime, port                      web.Metric
 	lostBytes, unknownLosses                                web.Metric
 	backupTaken, backupPoint, backupEvery                   web.Metric
 	backupFailed, backupStale                               web.Metric
@@ -82,6 +84,7 @@ func newMetrics() metrics {
 		storeFreeBytes: web.Gauge("vedette_raft_store_free_bytes", "Free space on the Raft store's disk."),
 	}
 	m.describeBackups()
+	m.describeService()
 	return m
 }
 
@@ -101,12 +104,16 @@ func (d *dashboard) metrics(ctx context.Context, s *web.Samples) error {
 	m := d.stats.metrics
 	s.Put(m.build, 1, "sentinel", st.Sentinel.Version)
 	s.Put(m.started, float64(st.Sentinel.Started.UnixMilli())/1000)
+	if _, port, err := net.SplitHostPort(st.Sentinel.Addr); err == nil {
+		s.Put(m.port, 1, port)
+	}
 	s.Flag(m.tilt, st.Sentinel.Tilt)
 	s.Put(m.handshakes, float64(st.Sentinel.RefusedHandshakes))
 	s.Put(m.masters, float64(len(st.Masters)))
 	seen := map[[3]string]bool{} // findings about the sentinels repeat for every master
 	for i := range st.Masters {
 		m.master(s, &st.Masters[i])
+		m.service(s, &st.Masters[i])
 		m.findingTexts(s, &st.Masters[i])
 		for _, f := range st.Masters[i].Findings {
 			if key := [3]string{f.Master, f.Kind, f.About}; !seen[key] {

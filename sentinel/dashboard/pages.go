@@ -42,6 +42,7 @@ type page struct {
 	Failovers []overview.Failover
 	Events    []overview.Event
 	Drills    []store.Entry // drill reports for Master
+	Charts    []chart       // the last hour of Master
 	// CanAct is true if credentials for actions are configured.
 	CanAct  bool
 	Action  string // confirm.html: failover, pause or resume
@@ -155,6 +156,9 @@ func (d *dashboard) masterPage(ctx context.Context, r *http.Request) (*page, err
 	}
 	p := &page{Title: m.Name, Live: true, State: st, Master: &m}
 	if p.Failovers, err = d.Failovers(ctx, m.Name, pageFailovers); err != nil {
+		return nil, err
+	}
+	if p.Charts, err = d.charts(ctx, m.Name, st.At); err != nil {
 		return nil, err
 	}
 	if p.Drills, err = d.Drills(m.Name); err != nil {

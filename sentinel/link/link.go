@@ -364,6 +364,22 @@ func (l *Link) Unread() bool {
 	return l.conn != nil && hasUnread(l.conn.NetConn())
 }
 
+// TCPStats holds the kernel's statistics of a connection.
+type TCPStats struct {
+	Retransmits uint32        // segments retransmitted since it was opened
+	RTT         time.Duration // smoothed round-trip time
+}
+
+// TCPStats returns the statistics of the current connection, or zeros if they are not available.
+func (l *Link) TCPStats() TCPStats {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.conn == nil {
+		return TCPStats{}
+	}
+	return tcpStatsOf(l.conn.NetConn())
+}
+
 // unreadReporter is implemented by simulated connections, which have no socket to query.
 type unreadReporter interface{ Unread() bool }
 

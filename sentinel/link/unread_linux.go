@@ -12,18 +12,19 @@ func hasUnread(conn net.Conn) bool {
 	if mem, ok := conn.(unreadReporter); ok {
 		return mem.Unread()
 	}
-	if above, ok := conn.(interface{ NetConn() net.Conn }); ok { // unwrap TLS to reach the socket
-		return hasUnread(above.NetConn())
-	}
-	sc, ok := conn.(syscall.Conn)
-	if !ok {
-		return false
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return false
-	}
 	n := 0
-	_ = raw.Control(func(fd uintptr) { n, _ = unix.IoctlGetInt(int(fd), unix.TIOCINQ) })
+	controlSocket(conn, func(fd uintptr) { n, _ = unix.IoctlGetInt(int(fd), unix.TIOCINQ) })
 	return n > 0
+}
+
+// controlSocket calls f with the socket of conn, if it has one.
+func controlSocket(conn net.Conn, f func(fd uintptr)) {
+	switch c := conn.(type) {
+	case interface{ NetConn() net.Conn }: // unwrap TLS
+		controlSocket(c.NetConn(), f)
+	case syscall.Conn:
+		if raw, err := c.SyscallConn(); err == nil {
+			_ = raw.Control(f)
+		}
+	}
 }

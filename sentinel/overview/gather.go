@@ -47,6 +47,7 @@ func (v View) Master(name string) (Master, bool) {
 		Next: facts.Next, Proxies: facts.Proxies, Paused: m.Paused, RecentLoss: facts.RecentLoss(), Backup: facts.Backups.Status(facts.At),
 		Replicas: []Replica{}, Problems: []Problem{}, Findings: diagnosis.Diagnose(facts),
 	}
+	out.Latency, out.ConnectTime = facts.Master.Service.Latency, facts.Master.Service.ConnectTime
 	if m.SDown {
 		out.DownSince = new(v.Wall(v.Now).Add(-m.SDownTime))
 	}
@@ -116,6 +117,7 @@ func (v View) replica(m failover.MasterView, r failover.ReplicaView, master *inf
 		Addr: r.Addr.String(), Flags: r.Flags, Node: v.node(r.InstanceView, server, at),
 		LinkUp: r.MasterLinkUp, Priority: r.Priority, Unfit: facts.WhyUnfit(), Diverged: facts.Diverged(),
 	}
+	out.Latency, out.ConnectTime = facts.Service.Latency, facts.Service.ConnectTime
 	out.LagBytes, out.LagSeconds = v.lag(m.Node, r, master, masterAt)
 	return out
 }

@@ -102,6 +102,11 @@ type Node struct {
 	Memory   int64  `json:"memory_bytes"`
 	Offset   int64  `json:"offset"`
 	InfoFrom int64  `json:"info_age_ms"`
+
+	// Latency and ConnectTime are the durations of the last PING and the last successful connection check,
+	// or 0 if there was none.
+	Latency     time.Duration `json:"-"`
+	ConnectTime time.Duration `json:"-"`
 }
 
 // Replica is a replica of a master.
