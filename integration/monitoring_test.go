@@ -126,8 +126,9 @@ func checkMetrics(t *testing.T, name, text string) {
 
 var (
 	metricName = regexp.MustCompile(`\bvedette_[a-z0-9_]+`)
-	// conditionalMetrics are exported only with TLS or in cluster mode.
-	conditionalMetrics = []string{"vedette_server_tls_certificate_expiry_timestamp_seconds", "vedette_server_cluster_up", "vedette_server_cluster_slots_open"}
+	// conditionalMetrics are exported only with TLS, the AOF or cluster mode.
+	conditionalMetrics = []string{"vedette_server_tls_certificate_expiry_timestamp_seconds", "vedette_server_cluster_up", "vedette_server_cluster_slots_open",
+		"vedette_server_cluster_nodes", "vedette_server_cluster_slots_assigned", "vedette_server_aof_fsyncs_total"}
 )
 
 // checkMetricNames checks that every metric referenced by the alerts, dashboards and docs appears in
@@ -234,8 +235,8 @@ scrape_configs:
 			}
 			return json.Unmarshal([]byte(text), &response)
 		}
-		if err := get("/api/v1/query?query=vedette_sentinel_master_up"); err != nil || len(response.Data.Result) == 0 {
-			return fmt.Errorf("nothing was scraped: %v", err)
+		if err := get("/api/v1/query?query=vedette:process_address"); err != nil || len(response.Data.Result) < len(m.ports) {
+			return fmt.Errorf("not every process was scraped: %v", err)
 		}
 		if err := get("/api/v1/alerts"); err != nil {
 			return err

@@ -1,6 +1,16 @@
 # Alerting rules for Vedette sentinels and data servers. Each alert links to a runbook. A fault
-# should fire only one alert, so "unless" clauses suppress secondary and less specific alerts.
+# should fire only one alert, so "unless" clauses suppress secondary and less specific alerts. Each
+# clause must match both the process and the kind of fault, or it would hide an unrelated problem.
 groups:
+  - name: vedette-addresses
+    rules:
+      # Maps a scrape target to the host:port that findings use in their "about" label. It outlives the
+      # process by a day. If the host is spelled differently there, nothing is suppressed.
+      - record: vedette:process_address
+        expr: |
+          max by (job, instance, about) (label_join(
+            label_replace(last_over_time(vedette_port_info[1d]), "host", "$1", "instance", "(.*):[0-9]+"),
+            "about", ":", "host", "port"))
   - name: vedette-sentinel
     rules:
       - alert: VedetteMasterDown
@@ -19,6 +29,16 @@ groups:
           summary: >-
             {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}No replica of {{ $labels.master }} is eligible for promotion{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterNotReplaceable.md
+      - alert: VedetteServiceDegraded
+        expr: |
+          max by (master, kind, about) (vedette_sentinel_finding{kind=~"no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy"})
+          unless on (master) max by (master) (vedette_sentinel_master_up) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind=%q, about=%q})" $labels.master $labels.kind $labels.about | query }}{{ . | first | label "text" }}{{ else }}Clients of {{ $labels.master }} get degraded service: {{ $labels.kind }} {{ $labels.about }}{{ end }}
+          runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServiceDegraded.md
       - alert: VedetteOneSentinelFromNoQuorum
         expr: 'max by (master) (vedette_sentinel_master_sentinels_spare) == 0 and max by (master) (vedette_sentinel_master_sentinels_known) > 1'
         for: 5m
@@ -141,11 +161,9 @@ groups:
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerBusy.md
       - alert: VedetteServerLostMaster
         expr: |
-          max without (host) (
-            label_replace(vedette_server_master_link_up == 0, "host", "$1", "instance", "(.*):[0-9]+")
-            unless on (host) label_replace(
-              vedette_sentinel_finding{about!=""} and on (master) max by (master) (vedette_sentinel_master_replaceable) == 0,
-              "host", "$1", "about", "(.*):[0-9]+"))
+          vedette_server_master_link_up == 0
+          unless on (job, instance) (vedette:process_address and on (about) (
+            vedette_sentinel_finding and on (master) max by (master) (vedette_sentinel_master_replaceable) == 0))
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -168,7 +186,9 @@ groups:
   - name: vedette-cluster
     rules:
       - alert: VedetteClusterDown
-        expr: 'min by (job) (vedette_server_cluster_up) == 0'
+        expr: | # a node that knows no other node and no slot has not been added to a cluster
+          min by (job) (vedette_server_cluster_up
+            unless (vedette_server_cluster_nodes == 1 and vedette_server_cluster_slots_assigned == 0)) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -185,9 +205,9 @@ groups:
     rules:
       - alert: VedetteTargetDown
         expr: |
-          max by (job, instance) (
-            label_replace(up{job=~"vedette-.*"} == 0, "host", "$1", "instance", "(.*):[0-9]+")
-            unless on (host) label_replace(vedette_sentinel_finding{kind=~"master-down|machine|refused|silent|sentinel-refused|sentinel-silent"}, "host", "$1", "about", "(.*):[0-9]+"))
+          max by (job, instance) (up{job=~"vedette-.*"} == 0
+            unless on (job, instance) (vedette:process_address and on (about)
+              vedette_sentinel_finding{kind=~"master-down|machine|refused|silent|sentinel-refused|sentinel-silent"}))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -198,13 +218,27 @@ groups:
       - alert: VedetteFinding
         expr: |
           max by (master, kind, about) (
-            label_replace(vedette_sentinel_finding{health="degraded", master!="", kind!="backup-stale"}, "host", "$1", "about", "(.*):[0-9]+")
-            unless on (master) ALERTS{alertname=~"VedetteMaster.+|VedetteNoQuorum|VedetteFailoversPaused"}
-            unless on (about) label_replace(ALERTS{alertname=~"VedetteReplica.+"}, "about", "$1", "replica", "(.+)")
-            unless on (host) label_replace(ALERTS{alertname=~"VedetteServer.+"}, "host", "$1", "instance", "(.*):[0-9]+"))
-          or max by (master, kind, about) (
-            vedette_sentinel_finding{health="degraded", master=""}
-            unless on () ALERTS{alertname=~"VedetteSentinel.+|VedetteNoQuorum|VedetteOneSentinelFromNoQuorum"})
+            vedette_sentinel_finding{health=~"degraded|down", kind!~"backup-stale|no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy"}
+            # The alerts about a replica set cover the findings that cause them.
+            unless (vedette_sentinel_finding{health="down"} and on (master) ALERTS{alertname="VedetteMasterDown"})
+            unless (vedette_sentinel_finding{kind=~"no-replica|awaited"} and on (master) ALERTS{alertname=~"VedetteMaster.+"})
+            unless on (master, about) (label_replace(vedette_sentinel_replica_promotable == 0 or vedette_sentinel_replica_up == 0
+              or vedette_sentinel_replica_master_link_up == 0, "about", "$1", "replica", "(.+)") and on (master) ALERTS{alertname=~"VedetteMaster.+"})
+            unless (vedette_sentinel_finding{kind=~"no-majority|high-quorum|forming"} and on (master) ALERTS{alertname="VedetteNoQuorum"})
+            unless (vedette_sentinel_finding{kind=~"sentinel-refused|sentinel-silent"} and on () ALERTS{alertname=~"VedetteNoQuorum|VedetteOneSentinelFromNoQuorum"})
+            unless (vedette_sentinel_finding{kind="paused"} and on (master) ALERTS{alertname="VedetteFailoversPaused"})
+            unless on (master, about) label_replace(ALERTS{alertname="VedetteReplicaDown"}, "about", "$1", "replica", "(.+)")
+            unless (vedette_sentinel_finding{kind=~"lags|unheard"} and on (master, about) label_replace(ALERTS{alertname="VedetteReplicaLags"}, "about", "$1", "replica", "(.+)"))
+            # These alerts come from a process's own metrics, and cover only the same fault of that process.
+            unless (vedette_sentinel_finding{kind=~"memory-full|memory-soon"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteServerMemoryFull"}))
+            unless (vedette_sentinel_finding{kind=~"disk|disk-soon"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteServerCannotSave"}))
+            unless (vedette_sentinel_finding{kind=~"unlinked|masterauth|incompatible|syncing"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteServerLostMaster"}))
+            unless (vedette_sentinel_finding{kind=~"clients-full|rejected"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteServerClientsFull"}))
+            unless (vedette_sentinel_finding{kind=~"certificate-soon"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteServerCertificateExpires"}))
+            unless (vedette_sentinel_finding{kind=~"sentinel-disk"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteSentinelStoreTrouble"}))
+            unless (vedette_sentinel_finding{kind=~"sentinel-disk-slow"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteSentinelDiskSlow"}))
+            unless (vedette_sentinel_finding{kind=~"tilt"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteSentinelTilt"}))
+            unless (vedette_sentinel_finding{kind=~"behind"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteSentinelCutOff"})))
         for: 5m
         labels: {severity: warning}
         annotations:

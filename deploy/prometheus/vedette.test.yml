@@ -126,6 +126,8 @@ tests:
         values: 0x60
       - series: vedette_sentinel_finding{master="m", kind="refused", health="degraded", about="10.0.0.2:6379", instance="s1"}
         values: 1x60
+      - series: vedette_port_info{job="vedette-server", instance="10.0.0.2:9121", port="6379"}
+        values: 1 stale
       - series: up{job="vedette-server", instance="10.0.0.2:9121"}
         values: 0x60
       - series: 'vedette_sentinel_finding_text{master="m", kind="refused", about="10.0.0.2:6379", text="The replica 10.0.0.2:6379 is not running.", instance="s1"}'
@@ -169,6 +171,8 @@ tests:
   - name: a scraped server reports failed saves in its own metrics
     interval: 10s
     input_series:
+      - series: vedette_port_info{instance="10.0.0.1:9121", port="6379"}
+        values: 1x90
       - series: vedette_server_rdb_last_save_ok{instance="10.0.0.1:9121"}
         values: 0x60
       - series: vedette_sentinel_finding{master="m", kind="disk", health="degraded", about="10.0.0.1:6379", instance="s1"}
@@ -254,6 +258,10 @@ tests:
         values: 0x90
       - series: vedette_sentinel_replica_lag_seconds{master="m", replica="10.0.0.2:6379", instance="s1"}
         values: 0+10x90
+      - series: vedette_port_info{job="vedette-server", instance="10.0.0.2:9121", port="6379"}
+        values: 1x90
+      - series: vedette_port_info{job="vedette-server", instance="10.0.1.2:9121", port="6379"}
+        values: 1x90
       - series: vedette_server_master_link_up{job="vedette-server", instance="10.0.0.2:9121"}
         values: 0x90
       - series: vedette_server_master_link_up{job="vedette-server", instance="10.0.1.2:9121"}
@@ -357,3 +365,134 @@ tests:
               summary: The backups of orders are stale
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteBackupStale.md
       - {eval_time: 25m, alertname: VedetteBackupStale}
+
+  - name: a new node has not been added to the cluster yet
+    interval: 10s
+    input_series:
+      - series: vedette_server_cluster_up{job="vedette-server", instance="n1"}
+        values: 1x30 0x30
+      - series: vedette_server_cluster_nodes{job="vedette-server", instance="n1"}
+        values: 3x60
+      - series: vedette_server_cluster_slots_assigned{job="vedette-server", instance="n1"}
+        values: 16384x30 0x30
+      - series: vedette_server_cluster_up{job="vedette-server", instance="new"}
+        values: 0x60
+      - series: vedette_server_cluster_nodes{job="vedette-server", instance="new"}
+        values: 1x60
+      - series: vedette_server_cluster_slots_assigned{job="vedette-server", instance="new"}
+        values: 0x60
+    alert_rule_test:
+      - {eval_time: 4m, alertname: VedetteClusterDown}
+      - eval_time: 8m
+        alertname: VedetteClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: vedette-server}
+            exp_annotations:
+              summary: 'Nodes of the cluster vedette-server are rejecting commands (CLUSTERDOWN)'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteClusterDown.md
+
+  - name: a server is down, and so is the proxy on its host
+    interval: 10s
+    input_series:
+      - series: vedette_port_info{job="vedette-server", instance="10.0.0.2:9379", port="6379"}
+        values: 1 stale
+      - series: up{job="vedette-server", instance="10.0.0.2:9379"}
+        values: 0x60
+      - series: up{job="vedette-proxy", instance="10.0.0.2:9400"}
+        values: 0x60
+      - series: vedette_sentinel_finding{master="m", kind="refused", health="degraded", about="10.0.0.2:6379", instance="s1"}
+        values: 1x60
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: VedetteTargetDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: vedette-proxy, instance: '10.0.0.2:9400'}
+            exp_annotations:
+              summary: 'Prometheus cannot scrape 10.0.0.2:9400'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteTargetDown.md
+
+  - name: two replicas on one host lose their masters
+    interval: 10s
+    input_series:
+      - series: vedette_port_info{job="vedette-server", instance="10.0.0.2:9379", port="6379"}
+        values: 1x90
+      - series: vedette_port_info{job="vedette-server", instance="10.0.0.2:9380", port="6380"}
+        values: 1x90
+      - series: vedette_sentinel_master_replaceable{master="m", instance="s1"}
+        values: 0x60
+      - series: vedette_sentinel_finding{master="m", kind="unlinked", health="degraded", about="10.0.0.2:6379", instance="s1"}
+        values: 1x60
+      - series: vedette_server_master_link_up{job="vedette-server", instance="10.0.0.2:9379"}
+        values: 0x60
+      - series: vedette_server_master_link_up{job="vedette-server", instance="10.0.0.2:9380"}
+        values: 0x60
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: VedetteServerLostMaster
+        exp_alerts:
+          - exp_labels: {severity: warning, job: vedette-server, instance: '10.0.0.2:9380'}
+            exp_annotations:
+              summary: 'The replica 10.0.0.2:9380 is disconnected from its master'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerLostMaster.md
+
+  - name: an alert hides neither other processes nor other faults
+    interval: 10s
+    input_series:
+      - series: vedette_port_info{job="vedette-server", instance="10.0.0.1:9379", port="6379"}
+        values: 1x90
+      - series: vedette_port_info{job="vedette-sentinel", instance="10.0.0.1:8379", port="26379"}
+        values: 1x90
+      - series: vedette_server_rdb_last_save_ok{job="vedette-server", instance="10.0.0.1:9379"}
+        values: 0x60
+      - series: vedette_sentinel_finding{master="m", kind="disk", health="degraded", about="10.0.0.1:6379", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_finding{master="m", kind="memory-full", health="degraded", about="10.0.0.1:6379", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_finding{master="n", kind="disk", health="degraded", about="10.0.0.1:6380", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_master_failover_paused{master="m", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_finding{master="m", kind="paused", health="degraded", about="", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_tilt{job="vedette-sentinel", instance="10.0.0.1:8379"}
+        values: 1x60
+      - series: vedette_sentinel_finding{master="", kind="tilt", health="degraded", about="10.0.0.1:26379", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_finding{master="", kind="secret", health="degraded", about="10.0.0.3:26379", instance="s1"}
+        values: 1x60
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: VedetteFinding
+        exp_alerts:
+          - exp_labels: {severity: warning, master: m, kind: memory-full, about: '10.0.0.1:6379'}
+            exp_annotations:
+              summary: 'Sentinels report a problem with m: memory-full 10.0.0.1:6379'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFinding.md
+          - exp_labels: {severity: warning, master: n, kind: disk, about: '10.0.0.1:6380'}
+            exp_annotations:
+              summary: 'Sentinels report a problem with n: disk 10.0.0.1:6380'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFinding.md
+          - exp_labels: {severity: warning, kind: secret, about: '10.0.0.3:26379'}
+            exp_annotations:
+              summary: 'Sentinels report a problem: secret 10.0.0.3:26379'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFinding.md
+
+  - name: slow commands block the master
+    interval: 10s
+    input_series:
+      - series: vedette_sentinel_master_up{master="m", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_finding{master="m", kind="slow-commands", health="degraded", about="10.0.0.1:6379", instance="s1"}
+        values: 1x60
+      - series: 'vedette_sentinel_finding_text{master="m", kind="slow-commands", about="10.0.0.1:6379", text="Slow KEYS commands.", instance="s1"}'
+        values: 1x60
+    alert_rule_test:
+      - {eval_time: 1m, alertname: VedetteServiceDegraded}
+      - eval_time: 9m
+        alertname: VedetteServiceDegraded
+        exp_alerts:
+          - exp_labels: {severity: critical, master: m, kind: slow-commands, about: '10.0.0.1:6379'}
+            exp_annotations:
+              summary: 'Slow KEYS commands.'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServiceDegraded.md
+      - {eval_time: 9m, alertname: VedetteFinding}
