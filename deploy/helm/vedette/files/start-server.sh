@@ -1,0 +1,64 @@
+# Starts a data server. Arguments: more directives for `vedette server`.
+#
+# /data/chart.conf holds the chart's settings. /data/server.conf includes it, and CONFIG REWRITE adds
+# the server's role, its ACL users and the settings that were changed at run time.
+set -eu
+
+# CONFIG REWRITE compares the running settings with the included file. If that were the ConfigMap,
+# which an upgrade updates under the old pod, it would record the old values as overrides.
+cat /etc/vedette/config/server.conf >/data/chart.conf
+
+# Sets $key to the setting that the line $1 defines.
+key_of() {
+  key=${1%% *}
+  if [ "$key" = user ]; then
+    key=${1#user }
+    key="user ${key%% *}"
+  fi
+}
+
+# Removes the run-time overrides of the chart's settings, so that the values always take effect.
+drop_overrides() {
+  managed='|' kept='' dropped=''
+  while read -r line; do
+    key_of "$line"
+    [ "$key" = include ] || managed="$managed$key|"
+  done </data/chart.conf
+  while read -r line; do
+    key_of "$line"
+    case $managed in
+    *"|$key|"*) dropped="$dropped $key" ;;
+    *) kept="$kept$line
+" ;;
+    esac
+  done </data/server.conf
+  if [ -n "$dropped" ]; then
+    echo "The chart's values replace these run-time settings:$dropped"
+    printf '%s' "$kept" >/data/server.conf
+  fi
+}
+
+# Prints the master's host according to the sentinels, or the first server's if none responds. A wrong
+# guess is safe: the startup gate holds a master until the sentinels confirm or demote it.
+find_master() {
+  IFS=,
+  for sentinel in $VEDETTE_SENTINELS; do
+    if reply=$(REDISCLI_AUTH='' /vedette cli -e -t 2 -h "${sentinel%:*}" -p "${sentinel##*:}" \
+      --password-file /etc/vedette/auth/sentinel-password \
+      sentinel get-master-addr-by-name "$VEDETTE_MASTER" 2>/dev/null) && [ -n "$reply" ]; then
+      echo "${reply%%[!a-z0-9.:-]*}"
+      return
+    fi
+  done
+  echo "$FIRST_SERVER"
+}
+
+if [ -s /data/server.conf ]; then
+  drop_overrides
+else
+  master=$(find_master)
+  role="replicaof $master 6379"
+  [ "$master" != "$POD_HOST" ] || role=''
+  printf 'include /data/chart.conf\n%s\n' "$role" >/data/server.conf
+fi
+exec /vedette server /data/server.conf "$@"

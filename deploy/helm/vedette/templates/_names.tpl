@@ -1,0 +1,51 @@
+{{/*
+Names and labels. The templates that concern one component take the list ($ COMPONENT), where
+COMPONENT is server, sentinel, proxy or backup.
+*/}}
+
+{{- define "vedette.fullname" -}}
+{{- .Values.fullnameOverride | default (contains "vedette" .Release.Name | ternary .Release.Name (printf "%s-vedette" .Release.Name)) -}}
+{{- end -}}
+
+{{- define "vedette.name" -}}
+{{- include "vedette.fullname" (first .) }}-{{ last . -}}
+{{- end -}}
+
+{{- define "vedette.secretName" -}}
+{{- .Values.auth.existingSecret | default (include "vedette.fullname" .) -}}
+{{- end -}}
+
+{{/* The DNS domain of a StatefulSet's pods. */}}
+{{- define "vedette.domain" -}}
+{{- include "vedette.name" . }}.{{ (first .).Release.Namespace }}.svc
+{{- end -}}
+
+{{- define "vedette.firstServer" -}}
+{{- include "vedette.name" (list . "server") }}-0.{{ include "vedette.domain" (list . "server") -}}
+{{- end -}}
+
+{{- define "vedette.sentinelAddresses" -}}
+{{- $sentinel := list . "sentinel" -}}
+{{- range $i := until (int .Values.sentinel.replicas) -}}
+{{- if $i }},{{ end }}{{ include "vedette.name" $sentinel }}-{{ $i }}.{{ include "vedette.domain" $sentinel }}:26379
+{{- end -}}
+{{- end -}}
+
+{{- define "vedette.selector" -}}
+app.kubernetes.io/name: vedette
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end -}}
+
+{{- define "vedette.labels" -}}
+{{ include "vedette.selector" . }}
+app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
+helm.sh/chart: {{ printf "vedette-%s" (first .).Chart.Version | replace "+" "_" }}
+{{- end -}}
+
+{{- define "vedette.metadata" -}}
+name: {{ include "vedette.name" . }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels:
+  {{- include "vedette.labels" . | nindent 2 }}
+{{- end -}}

@@ -1,0 +1,54 @@
+{{- /*
+The checks that need arithmetic, an explanation or the state of the cluster. values.schema.json has the
+others. This template renders no object.
+*/}}
+{{- $v := .Values }}
+{{- $name := include "vedette.fullname" . }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,42}$" $name) }}
+{{- fail (printf "%q cannot prefix the names of Services and pods: it must start with a letter, and have at most 43 letters, digits and hyphens. Set fullnameOverride" $name) }}
+{{- end }}
+
+{{- $needed := add $v.noLoss.minAckReplicas 2 }}
+{{- if and $v.noLoss.enabled (lt (int $v.server.replicas) $needed) }}
+{{- fail (printf "server.replicas must be at least %d (noLoss.minAckReplicas + 2), or writes stop whenever a server restarts" $needed) }}
+{{- end }}
+
+{{- $downAfter := get $v.sentinel.masterConfig "down-after-milliseconds" | default 30000 | int }}
+{{- if le (mul $v.proxy.holdTimeoutSeconds 1000) $downAfter }}
+{{- fail "proxy.holdTimeoutSeconds must exceed sentinel.masterConfig.down-after-milliseconds, or every failover disconnects the clients" }}
+{{- end }}
+
+{{- /* lookup returns nothing without a cluster, as in `helm template`. */}}
+{{- $secret := include "vedette.secretName" . }}
+{{- $required := dict }}
+{{- if $v.auth.existingSecret }}{{ $_ := set $required $secret (list "password" "sentinel-password" "cluster-secret") }}{{ end }}
+{{- if $v.tls.enabled }}{{ $_ := set $required $v.tls.existingSecret (list "tls.crt" "tls.key" "ca.crt") }}{{ end }}
+{{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (include "vedette.name" (list . "server"))).metadata }}
+{{- range $secretName, $keys := $required }}
+{{- /* On installation, the pods wait for a Secret that a controller has yet to create. */}}
+{{- $found := lookup "v1" "Secret" $.Release.Namespace $secretName }}
+{{- range $key := $keys }}
+{{- if and (or $found $installed) (not (get ($found.data | default dict) $key)) }}
+{{- fail (printf "the Secret %s must exist and have the key %s" $secretName $key) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- with $installed }}
+{{- if ne (get .annotations "vedette/master-name") $v.masterName }}
+{{- fail (printf "masterName cannot be changed: the sentinels monitor %s" (get .annotations "vedette/master-name")) }}
+{{- end }}
+{{- if ne (get .annotations "vedette/tls") (toString $v.tls.enabled) }}
+{{- fail "tls.enabled cannot be changed by an upgrade, because old and new pods could not reach each other. Run helm uninstall, which keeps the data and the passwords, and install again" }}
+{{- end }}
+{{- $oldSecret := get .annotations "vedette/secret" }}
+{{- $old := (lookup "v1" "Secret" $.Release.Namespace $oldSecret).data | default dict }}
+{{- $new := (lookup "v1" "Secret" $.Release.Namespace $secret).data | default dict }}
+{{- range $key := list "password" "sentinel-password" "cluster-secret" }}
+{{- if not (get $new $key) }}
+{{- fail (printf "the Secret %s must exist and have the key %s: new passwords would lock out the running pods" $secret $key) }}
+{{- else if and $old (ne (get $old $key) (get $new $key)) }}
+{{- fail (printf "the Secrets %s and %s differ in %s, so old and new pods would reject each other. Copy the current values, and rotate them afterward" $oldSecret $secret $key) }}
+{{- end }}
+{{- end }}
+{{- end }}
