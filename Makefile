@@ -18,7 +18,7 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 # (https://go.dev/issue/78156).
 RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -vE '/integration|/(server/cluster|internal/lua|keyspace/json)$$')
 
-.PHONY: build demo test test-long test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
+.PHONY: build demo test test-long test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	CGO_ENABLED=0 $(GO) build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o vedette .
@@ -51,6 +51,25 @@ bin/versitygw: integration/tools/go.mod integration/tools/go.sum
 	CGO_ENABLED=0 $(GO) -C integration/tools build -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -gcflags='all=-dwarf=false -N -l' \
 	  $(foreach p,std golang.org/x/... github.com/klauspost/...,-gcflags=$(p)=-dwarf=false) -o $(CURDIR)/bin/ tool
 	@touch $@
+
+# Helm, etcd and the Kubernetes components, in one binary and built like bin/versitygw. The
+# components read their version from linker flags.
+KUBE_VERSION = $(shell awk '$$1 == "k8s.io/kubernetes" { print $$2 }' integration/kubernetes/go.mod)
+KUBE_FLAGS   = -pgo=off -buildvcs=false -gcflags='all=-dwarf=false -N -l' \
+  $(foreach p,std golang.org/x/... github.com/klauspost/...,-gcflags=$(p)=-dwarf=false)
+bin/kube: integration/kubernetes/go.mod integration/kubernetes/kube/main.go
+	CGO_ENABLED=0 $(GO) -C integration/kubernetes build $(KUBE_FLAGS) \
+	  -ldflags '$(LDFLAGS) $(foreach p,component-base/version client-go/pkg/version,$(addprefix -X k8s.io/$(p).,gitVersion=$(KUBE_VERSION) gitMajor=1 gitMinor=$(word 2,$(subst ., ,$(KUBE_VERSION)))))' \
+	  -o $(CURDIR)/bin/ tool
+	@touch $@
+
+bin/kubernetes.test: $(wildcard integration/kubernetes/*.go) integration/kubernetes/go.mod
+	CGO_ENABLED=0 $(GO) -C integration/kubernetes test -c -vet=off $(KUBE_FLAGS) -ldflags '$(LDFLAGS)' -o $(CURDIR)/$@ .
+
+test-kubernetes: $(if $(BINARY),,build) bin/kube bin/kubernetes.test ## test the Helm chart and the manifests on a real cluster, as root: RUN= BINARY=
+	rm -rf bin/kubernetes-logs
+	cd integration/kubernetes && SANDBOX_LOGS=$(CURDIR)/bin/kubernetes-logs ./sandbox.sh $(CURDIR)/bin/kubernetes.test \
+	  -kube $(CURDIR)/bin/kube -binary '$(abspath $(or $(BINARY),vedette))' -test.v -test.parallel 3 -test.timeout 2h -test.run '$(RUN)' $(KUBETESTFLAGS)
 
 RUNS     ?= 100
 PACKAGES ?= ./...

@@ -43,8 +43,7 @@ drop_overrides() {
 find_master() {
   IFS=,
   for sentinel in $VEDETTE_SENTINELS; do
-    if reply=$(REDISCLI_AUTH='' /vedette cli -e -t 2 -h "${sentinel%:*}" -p "${sentinel##*:}" \
-      --password-file /etc/vedette/auth/sentinel-password \
+    if reply=$(/vedette cli -e -t 2 -h "${sentinel%:*}" -p "${sentinel##*:}" \
       sentinel get-master-addr-by-name "$VEDETTE_MASTER" 2>/dev/null) && [ -n "$reply" ]; then
       echo "${reply%%[!a-z0-9.:-]*}"
       return

@@ -127,7 +127,7 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- end -}}
 
 {{/*
-The probes of a server or sentinel, for the list ($ PORT PASSWORD-KEY). With mutual TLS they run
+The probes of a server or sentinel, for the list ($ PORT). With mutual TLS they run
 `vedette ping`, because the kubelet has no client certificate.
 */}}
 {{- define "vedette.probes" -}}
@@ -136,9 +136,9 @@ The probes of a server or sentinel, for the list ($ PORT PASSWORD-KEY). With mut
 {{- $live := dict "httpGet" (dict "path" "/healthz" "port" "http" "scheme" $scheme) -}}
 {{- $ready := dict "httpGet" (dict "path" "/readyz" "port" "http" "scheme" $scheme) -}}
 {{- if $tls.authClients -}}
-{{- $ping := list "/vedette" "ping" "--timeout" "8s" "--password-file" (print "/etc/vedette/auth/" (last .)) -}}
+{{- $ping := list "/vedette" "ping" "--timeout" "8s" -}}
 {{- $live = dict "exec" (dict "command" (append $ping "--here")) -}}
-{{- $ready = dict "exec" (dict "command" (concat $ping (list "--ready" "--port" (toString (index . 1))))) -}}
+{{- $ready = dict "exec" (dict "command" (concat $ping (list "--ready" "--port" (toString (last .))))) -}}
 {{- end -}}
 livenessProbe:
   {{- toYaml $live | nindent 2 }}

@@ -46,7 +46,7 @@ spec:
           ports:
             - {name: sentinel, containerPort: 26379}
             - {name: http, containerPort: 8379}
-          {{- include "vedette.probes" (list . 26379 "sentinel-password") | nindent 10 }}
+          {{- include "vedette.probes" (list . 26379) | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/vedette/config, readOnly: true}

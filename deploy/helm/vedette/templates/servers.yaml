@@ -61,7 +61,7 @@ spec:
                   - /bin/sh
                   - -c
                   - for attempt in 1 2 3; do /vedette failover --here --yes --wait 15s && break; sleep 2; done
-          {{- include "vedette.probes" (list . 6379 "password") | nindent 10 }}
+          {{- include "vedette.probes" (list . 6379) | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/vedette/config, readOnly: true}
