@@ -58,7 +58,9 @@ type Options struct {
 	DialServer client.DialFunc
 	// ServerUser and ServerPassword authenticate the proxy's health checks. Clients never get to use them.
 	ServerUser, ServerPassword string
-	Timeout                    time.Duration // for a reply from a sentinel or to a health check
+	// ServerReload is the [client.Options.Reload] of the health checks.
+	ServerReload func(client.Options) client.Options
+	Timeout      time.Duration // for a reply from a sentinel or to a health check
 
 	Bind     []string
 	Port     int
@@ -85,7 +87,10 @@ type Options struct {
 
 // serverOptions returns the connection options of health checks.
 func (o *Options) serverOptions() client.Options {
-	return client.Options{Dial: o.DialServer, Username: o.ServerUser, Password: o.ServerPassword, AuthOptional: true, Limits: controlLimits()}
+	return client.Options{
+		Dial: o.DialServer, Username: o.ServerUser, Password: o.ServerPassword, Reload: o.ServerReload,
+		AuthOptional: true, Limits: controlLimits(),
+	}
 }
 
 // Proxy serves one replica set.
