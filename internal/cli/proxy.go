@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/proxy"
 )
@@ -118,6 +119,8 @@ func proxyOptions(settings *connSettings) (proxy.Options, error) {
 		HoldTimeout: c.Duration("hold-timeout"), DrainTimeout: c.Duration("drain-timeout"),
 		MaxClients: c.Int("maxclients"), CloseSubscribers: c.Bool("close-subscribers"),
 	}
+	settings.reloadCredentials(&a)
+	o.Sentinel.Reload, o.ServerReload = passwordOnly(a.Sentinel.Reload), passwordOnly(a.Node.Reload)
 	if len(o.Bind) == 0 {
 		o.Bind = []string{"127.0.0.1", "-::1"}
 	}
@@ -125,6 +128,16 @@ func proxyOptions(settings *connSettings) (proxy.Options, error) {
 		return o, usagef("%s (see vedette proxy --help)", problem)
 	}
 	return o, nil
+}
+
+// passwordOnly limits reload to the password, because the proxy's dialer performs the TLS handshake.
+func passwordOnly(reload func(client.Options) client.Options) func(client.Options) client.Options {
+	return func(o client.Options) client.Options {
+		if reload != nil {
+			o.Password = reload(o).Password
+		}
+		return o
+	}
 }
 
 func invalidProxyOption(o *proxy.Options) string {
