@@ -69,7 +69,7 @@ bin/kubernetes.test: $(wildcard integration/kubernetes/*.go) integration/kuberne
 test-kubernetes: $(if $(BINARY),,build) bin/kube bin/kubernetes.test ## test the Helm chart and the manifests on a real cluster, as root: RUN= BINARY=
 	rm -rf bin/kubernetes-logs
 	cd integration/kubernetes && SANDBOX_LOGS=$(CURDIR)/bin/kubernetes-logs ./sandbox.sh $(CURDIR)/bin/kubernetes.test \
-	  -kube $(CURDIR)/bin/kube -binary '$(abspath $(or $(BINARY),vedette))' -test.v -test.parallel 3 -test.timeout 2h -test.run '$(RUN)' $(KUBETESTFLAGS)
+	  -kube $(CURDIR)/bin/kube -binary '$(abspath $(or $(BINARY),vedette))' -test.v -test.parallel 2 -test.timeout 2h -test.run '$(RUN)' $(KUBETESTFLAGS)
 
 RUNS     ?= 100
 PACKAGES ?= ./...

@@ -51,9 +51,10 @@ func TestHelmFailures(t *testing.T) {
 // Upgrades apply the values, keep the passwords and the users, and refuse what would break the set.
 func TestHelmUpgrades(t *testing.T) {
 	t.Parallel()
-	r, w := installDefault(t, "--set", "server.config.maxmemory=100000000,server.config.slowlog-max-len=7")
+	const initial = "--set=server.config.maxmemory=100000000,server.config.slowlog-max-len=7"
+	r, w := installDefault(t, initial)
 	before := r.uids("")
-	r.upgrade()
+	r.upgrade(initial)
 	if !slices.Equal(r.uids(""), before) || r.secret("vedette", "password") != r.password {
 		t.Fatal("an upgrade without changes replaced pods or the password")
 	}
@@ -68,7 +69,7 @@ func TestHelmUpgrades(t *testing.T) {
 	r.wantOnServers("OK", "config", "set", "maxmemory", "150000000", "hz", "20")
 	r.wantOnServers("OK", "acl", "setuser", "app", "on", ">secret")
 	r.wantOnServers("OK", "config", "rewrite")
-	r.upgrade("--set", "server.config.maxmemory=200000000,server.config.slowlog-max-len=null,sentinel.masterConfig.parallel-syncs=2")
+	r.upgrade("--set", "server.config.maxmemory=200000000,sentinel.masterConfig.parallel-syncs=2")
 	w.verifyUnnoticed("upgrade the configuration")
 	r.wantOnServers("200000000", "config", "get", "maxmemory")
 	r.wantOnServers("128", "config", "get", "slowlog-max-len")
@@ -80,6 +81,7 @@ func TestHelmUpgrades(t *testing.T) {
 	w.verify("upgrade the image and disable no-loss mode")
 	r.await("noloss_state:off", r.master(), "cli", "info", "replication")
 
+	r.awaitAvailable()
 	r.helm("rollback", "vedette", "--wait", "--timeout", patience.String())
 	r.awaitHealthy()
 	w.verify("roll back")
@@ -119,8 +121,11 @@ func TestHelmSecure(t *testing.T) {
 	r := &release{namespace: newNamespace(t), size: 9, password: `p@ss "word" $(HOME) #1`}
 	r.createSecret("passwords", map[string]string{"password": r.password, "sentinel-password": "for sentinels\n", "cluster-secret": strings.Repeat("0123", 16)})
 	ca := r.createTLSSecret()
-	r.install("--set", "auth.existingSecret=passwords,tls.enabled=true,tls.existingSecret=certificate,tls.authClients=true",
-		"--set", "serviceMonitor.enabled=true,backup.enabled=true,backup.persistence.enabled=true,server.zoneSpread=required")
+	r.values = []string{
+		"--set=auth.existingSecret=passwords,tls.enabled=true,tls.existingSecret=certificate,tls.authClients=true",
+		"--set=serviceMonitor.enabled=true,backup.enabled=true,backup.persistence.enabled=true,server.zoneSpread=required",
+	}
+	r.install()
 	w := startWriter(r.namespace, r.connect("vedette"))
 	r.verifyReadService(w)
 	r.verifyServiceMonitors()

@@ -45,6 +45,7 @@ func TestKustomizeReplicaSet(t *testing.T) {
 			awaitHealthy()
 			w.verify("delete the master's pod")
 			if dir == "base" {
+				ns.awaitAvailable()
 				ns.kubectl("rollout", "restart", "statefulset/vedette", "statefulset/vedette-sentinel")
 				ns.kubectl("rollout", "status", "statefulset/vedette", "statefulset/vedette-sentinel")
 				awaitHealthy()

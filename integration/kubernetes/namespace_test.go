@@ -128,6 +128,21 @@ func (ns *namespace) awaitPods(n int) {
 	})
 }
 
+// awaitAvailable waits out minReadySeconds. A rolling update that starts earlier replaces several pods
+// concurrently.
+func (ns *namespace) awaitAvailable() {
+	ns.Helper()
+	ns.eventually(func() error {
+		list, err := ns.api.AppsV1().StatefulSets(ns.name).List(ns.Context(), metav1.ListOptions{})
+		for _, set := range list.Items {
+			if set.Status.AvailableReplicas != *set.Spec.Replicas {
+				return fmt.Errorf("%s has %d available pods", set.Name, set.Status.AvailableReplicas)
+			}
+		}
+		return err
+	})
+}
+
 // kill sends SIGKILL to the containers of the pods whose names start with prefix, and waits until the
 // kubelets have restarted them.
 func (ns *namespace) kill(prefix string) {

@@ -14,7 +14,8 @@ const chart = "../../deploy/helm/vedette"
 // release is an installation of the chart under the name "vedette".
 type release struct {
 	*namespace
-	size     int // the number of pods
+	size     int      // the number of pods
+	values   []string // flags for every installation and upgrade
 	password string
 	tls      *tls.Config
 }
@@ -32,18 +33,20 @@ func (r *release) helm(args ...string) string {
 
 func (r *release) install(args ...string) {
 	r.Helper()
-	r.helm(append([]string{"install", "vedette", chart, "--wait", "--timeout", patience.String(), smallRequests}, args...)...)
+	r.ok(r.deploy("install", args...))
 	r.awaitHealthy()
 }
 
-func (r *release) tryUpgrade(args ...string) error {
-	_, err := r.try("helm", append([]string{"upgrade", "vedette", chart, "--reuse-values", "--wait", "--timeout", patience.String()}, args...)...)
+// deploy runs helm install or helm upgrade. The values in args apply to this revision only.
+func (r *release) deploy(command string, args ...string) error {
+	_, err := r.try("helm", slices.Concat([]string{command, "vedette", chart, "--wait", "--timeout", patience.String(), smallRequests}, r.values, args)...)
 	return err
 }
 
 func (r *release) upgrade(args ...string) {
 	r.Helper()
-	r.ok(r.tryUpgrade(args...))
+	r.awaitAvailable()
+	r.ok(r.deploy("upgrade", args...))
 	r.awaitHealthy()
 }
 
@@ -51,7 +54,7 @@ func (r *release) upgrade(args ...string) {
 func (r *release) wantRefused(reason string, args ...string) {
 	r.Helper()
 	before := r.uids("")
-	if err := r.tryUpgrade(args...); err == nil || !strings.Contains(err.Error(), reason) {
+	if err := r.deploy("upgrade", args...); err == nil || !strings.Contains(err.Error(), reason) {
 		r.Fatalf("upgrade %v: got %v, want %q", args, err, reason)
 	}
 	if !slices.Equal(r.uids(""), before) {

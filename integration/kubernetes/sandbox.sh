@@ -79,9 +79,14 @@ mount_sys() {
     mkdir -p "$dir"
     mount -t "$type" -o "$options" "$type" "$dir"
   done <<<"$mounted"
+  # Move to a sibling of the pods' cgroup, or each thread would get the CPU share of all pods together.
+  for dir in /sys/fs/cgroup /sys/fs/cgroup/*; do
+    if [ -f "$dir/cpu.shares" ] || [ -f "$dir/cgroup.controllers" ]; then
+      mkdir "$dir/system"
+      echo 1 >"$dir/system/cgroup.procs"
+    fi
+  done
   if [ -f /sys/fs/cgroup/cgroup.controllers ]; then
-    mkdir /sys/fs/cgroup/init
-    echo 1 >/sys/fs/cgroup/init/cgroup.procs
     sed 's/[a-z_]\+/+&/g' /sys/fs/cgroup/cgroup.controllers >/sys/fs/cgroup/cgroup.subtree_control
   fi
 }

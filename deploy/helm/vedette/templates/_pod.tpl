@@ -128,7 +128,7 @@ terminationMessagePolicy: FallbackToLogsOnError
 
 {{/*
 The probes of a server or sentinel, for the list ($ PORT). With mutual TLS they run
-`vedette ping`, because the kubelet has no client certificate.
+commands, because the kubelet has no client certificate.
 */}}
 {{- define "vedette.probes" -}}
 {{- $tls := (first .).Values.tls -}}
@@ -136,9 +136,10 @@ The probes of a server or sentinel, for the list ($ PORT). With mutual TLS they 
 {{- $live := dict "httpGet" (dict "path" "/healthz" "port" "http" "scheme" $scheme) -}}
 {{- $ready := dict "httpGet" (dict "path" "/readyz" "port" "http" "scheme" $scheme) -}}
 {{- if $tls.authClients -}}
-{{- $ping := list "/vedette" "ping" "--timeout" "8s" -}}
-{{- $live = dict "exec" (dict "command" (append $ping "--here")) -}}
-{{- $ready = dict "exec" (dict "command" (concat $ping (list "--ready" "--port" (toString (last .))))) -}}
+{{- $port := toString (last .) -}}
+{{- /* `vedette cli` also succeeds on an error reply, such as -BUSY, which a restart must not interrupt. */ -}}
+{{- $live = dict "exec" (dict "command" (list "/vedette" "cli" "--port" $port "ping")) -}}
+{{- $ready = dict "exec" (dict "command" (list "/vedette" "ping" "--port" $port "--ready" "--timeout" "8s")) -}}
 {{- end -}}
 livenessProbe:
   {{- toYaml $live | nindent 2 }}
@@ -146,11 +147,15 @@ livenessProbe:
   periodSeconds: 10
   timeoutSeconds: 10
   failureThreshold: 6
+{{- /*
+During a rolling update, Kubernetes 1.37 deletes all old pods that are not ready, concurrently. A Raft
+election or a failover must therefore not make the remaining pods unready.
+*/}}
 readinessProbe:
   {{- toYaml $ready | nindent 2 }}
   periodSeconds: 5
   timeoutSeconds: 10
-  failureThreshold: 2
+  failureThreshold: 4
 {{- end -}}
 
 {{/* The spec of a PersistentVolumeClaim, for a persistence value. */}}

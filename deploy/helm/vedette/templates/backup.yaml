@@ -27,6 +27,14 @@ spec:
       {{- include "vedette.podMetadata" $backup | nindent 6 }}
     spec:
       {{- include "vedette.podSpec" $backup | nindent 6 }}
+      initContainers:
+        - name: wait # `backup run` exits if it cannot reach the master when it starts
+          {{- include "vedette.container" $backup | nindent 10 }}
+          command: [/bin/sh, -c, until /vedette ping --master "$VEDETTE_MASTER" --ready; do sleep 2; done]
+          env:
+            {{- include "vedette.env" $backup | nindent 12 }}
+          volumeMounts:
+            {{- include "vedette.volumeMounts" $backup | nindent 12 }}
       containers:
         # The process has no port to probe. The sentinels report stale backups.
         - name: backup
