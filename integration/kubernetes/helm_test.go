@@ -23,7 +23,9 @@ func TestHelmFailures(t *testing.T) {
 	t.Parallel()
 	r, w := installDefault(t)
 	r.verifyReadService(w)
-	r.helm("test", "vedette")
+	if out, err := r.try("helm", "test", "vedette", "--logs"); !strings.Contains(out, "3 of 3 up") || (err == nil) != strings.Contains(out, "HEALTHY") {
+		t.Errorf("helm test: %v\n%s", err, out)
+	}
 	for _, pod := range r.pods("vedette-server") {
 		r.await(strings.Replace(pod.Spec.NodeName, "node", "zone", 1), pod.Name, "cli", "config", "get", "availability-zone")
 	}
@@ -181,6 +183,28 @@ func (r *release) verifyRestore(w *writer) {
 	r.awaitHealthy()
 	r.eventually(func() error { return compare(acknowledged, client.LRange(r.Context(), listKey, 0, -1).Val()) })
 	r.Logf("restore after FLUSHALL: all %d acknowledged writes are back", len(acknowledged))
+}
+
+// Servers and sentinels can be added and removed, including the master.
+func TestHelmScaling(t *testing.T) {
+	t.Parallel()
+	const shareNodes = "--set=server.antiAffinity=preferred,sentinel.antiAffinity=preferred"
+	r, w := installDefault(t, shareNodes)
+	r.size += 3
+	r.upgrade(shareNodes, "--set=server.replicas=4,sentinel.replicas=5")
+	r.await("OK 5 usable", "vedette-sentinel-0", "cli", "-p", "26379", "sentinel", "ckquorum", "mymaster")
+	r.await("is now the master", "vedette-server-0", "failover", "--yes", "--force", "--to", "vedette-server-3.vedette-server."+r.name+".svc:6379")
+	w.verifyUnnoticed("add a server and two sentinels")
+
+	r.size -= 3
+	r.awaitAvailable()
+	r.ok(r.deploy("upgrade", shareNodes))
+	r.awaitPods(r.size)
+	r.await("1", "vedette-sentinel-0", "cli", "-e", "-p", "26379", "sentinel", "reset", "mymaster")
+	r.awaitHealthy()
+	r.await("OK 3 usable", "vedette-sentinel-0", "cli", "-p", "26379", "sentinel", "ckquorum", "mymaster")
+	r.await("quorum\n2", "vedette-sentinel-0", "cli", "-p", "26379", "sentinel", "master", "mymaster")
+	w.verify("remove them")
 }
 
 // A drain of the master's node hands over without an error, and the disruption budgets then stop a

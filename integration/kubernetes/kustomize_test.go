@@ -30,7 +30,7 @@ func TestKustomizeReplicaSet(t *testing.T) {
 			ns := applyManifests(t, dir)
 			awaitHealthy := func() {
 				ns.awaitPods(6)
-				ns.await("HEALTHY", "vedette-0", "status", "--timeout", "5s")
+				ns.awaitStatus("vedette-0")
 			}
 			awaitHealthy()
 			master, err := ns.vedette("vedette-sentinel-0", "cli", "-e", "-p", "26379", "sentinel", "get-master-addr-by-name", "mymaster")
@@ -70,7 +70,7 @@ func TestKustomizeCluster(t *testing.T) {
 	ns.kubectl("wait", "--for=condition=complete", "--timeout="+patience.String(), "job/vedette-cluster-create")
 	awaitHealthy := func() {
 		ns.awaitPods(6)
-		ns.await("HEALTHY", "vedette-cluster-0", "status", "--timeout", "5s", "--cluster", "vedette-cluster-0.vedette-cluster:6379")
+		ns.awaitStatus("vedette-cluster-0", "--cluster", "vedette-cluster-0.vedette-cluster:6379")
 	}
 	awaitHealthy()
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"vedette-cluster." + ns.name + ".svc:6379"}, Password: "data", MaxRetries: -1, MaxRedirects: -1})

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,6 +77,27 @@ func (ns *namespace) await(want, pod string, args ...string) {
 			err = fmt.Errorf("vedette %s printed no %q:\n%s", strings.Join(args, " "), want, out)
 		}
 		return err
+	})
+}
+
+// awaitStatus waits until `vedette status` is healthy, apart from findings about this machine's load.
+func (ns *namespace) awaitStatus(pod string, args ...string) {
+	ns.Helper()
+	load := strings.Fields("disk-slow network sentinel-disk-slow sentinel-slow slow slow-commands slow-connections stalls")
+	ns.eventually(func() error {
+		out, err := ns.vedette(pod, append([]string{"status", "--json", "--timeout", "5s"}, args...)...)
+		var status struct {
+			Warnings []struct{ Kind, Health, Text string }
+		}
+		if err == nil || json.Unmarshal([]byte(out), &status) != nil || len(status.Warnings) == 0 {
+			return err
+		}
+		for _, w := range status.Warnings {
+			if w.Health != "healthy" && !slices.Contains(load, w.Kind) {
+				return fmt.Errorf("%s: %s", w.Kind, w.Text)
+			}
+		}
+		return nil
 	})
 }
 

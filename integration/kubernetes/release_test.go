@@ -65,7 +65,7 @@ func (r *release) wantRefused(reason string, args ...string) {
 func (r *release) awaitHealthy() {
 	r.Helper()
 	r.awaitPods(r.size)
-	r.await("HEALTHY", "vedette-server-0", "status", "--timeout", "5s")
+	r.awaitStatus("vedette-server-0")
 }
 
 // connect returns a client of a Service or a pod, which does not retry.

@@ -7,3 +7,6 @@ patches:
     patch: |
       - op: remove
         path: /spec/template/spec/affinity
+      - op: add # the tag "latest" would otherwise ignore an image that was loaded into the node
+        path: /spec/template/spec/containers/0/imagePullPolicy
+        value: IfNotPresent

@@ -24,9 +24,10 @@ COMPONENT is server, sentinel, proxy or backup.
 {{- include "vedette.name" (list . "server") }}-0.{{ include "vedette.domain" (list . "server") -}}
 {{- end -}}
 
+{{/* The first three, which reveal any others. Scaling the sentinels then restarts no other pod. */}}
 {{- define "vedette.sentinelAddresses" -}}
 {{- $sentinel := list . "sentinel" -}}
-{{- range $i := until (int .Values.sentinel.replicas) -}}
+{{- range $i := until 3 -}}
 {{- if $i }},{{ end }}{{ include "vedette.name" $sentinel }}-{{ $i }}.{{ include "vedette.domain" $sentinel }}:26379
 {{- end -}}
 {{- end -}}
