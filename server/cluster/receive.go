@@ -208,6 +208,9 @@ func (s *State) applyHeartbeat(l *Link, n *Node, p *wire.Packet) {
 		if host := l.remote; n.Flags&NoAddress != 0 || p.IP == "" && host != "" && host != n.IP {
 			n.IP, n.Flags = host, n.Flags&^NoAddress // n was reached by hostname
 			s.persist.dirty = true
+			if n == s.self.Master {
+				s.emit(Follow{n})
+			}
 		}
 	case !l.Outbound && p.Type == wire.Ping:
 		s.updateAddress(n, s.addressOf(l, p))
