@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9/logging"
 )
 
 var (
@@ -44,6 +46,7 @@ func TestMain(m *testing.M) {
 			sandbox("logs", "etcd.log"), sandbox(), sandbox("kubeconfig"), sandbox("bin", "kubectl"))
 		select {}
 	}
+	logging.Disable() // the writer reports the errors that matter
 	m.Run()
 }
 
