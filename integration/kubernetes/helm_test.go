@@ -26,9 +26,12 @@ func TestHelmFailures(t *testing.T) {
 	if out, err := r.try("helm", "test", "vedette", "--logs"); !strings.Contains(out, "3 of 3 up") || (err == nil) != strings.Contains(out, "HEALTHY") {
 		t.Errorf("helm test: %v\n%s", err, out)
 	}
-	for _, pod := range r.pods("vedette-server") {
-		r.await(strings.Replace(pod.Spec.NodeName, "node", "zone", 1), pod.Name, "cli", "config", "get", "availability-zone")
+	for _, pod := range r.pods("vedette-se") {
+		port := fmt.Sprint(pod.Spec.Containers[0].Ports[0].ContainerPort)
+		r.await("availability_zone:"+strings.Replace(pod.Spec.NodeName, "node", "zone", 1), pod.Name, "cli", "-p", port, "info", "server")
 	}
+	r.await("", "vedette-server-0", "user", "set", "app", "on", ">secret", "+ping")
+	r.await("", "vedette-server-0", "config", "set", "slowlog-max-len", "77")
 	r.deletePods(w)
 
 	r.kill(r.master())
@@ -47,6 +50,8 @@ func TestHelmFailures(t *testing.T) {
 	r.kubectl("delete", "pod", "vedette-server-0")
 	r.awaitHealthy()
 	w.verifyUnnoticed("replace the master's volume")
+	r.await("PONG", "vedette-server-0", "cli", "--user", "app", "--pass", "secret", "ping")
+	r.await("77", "vedette-server-0", "cli", "config", "get", "slowlog-max-len")
 	r.verifyReadService(w)
 }
 
