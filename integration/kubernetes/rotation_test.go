@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -15,9 +16,13 @@ func TestHelmPasswordRotation(t *testing.T) {
 	r.install()
 	old := &release{namespace: r.namespace, password: r.secret("vedette", "password")}
 	r.password = "new-password"
-	r.wantOnServers("OK", "acl", "setuser", "default", ">"+r.password)
+	_, err := run(r.password, "kubectl", "-n", r.name, "exec", "-i", "vedette-server-0", "--", "/vedette", "rotate-password", "--new-password-file", "/dev/stdin")
+	if err == nil || !strings.Contains(err.Error(), "/etc/vedette/auth/password") {
+		t.Fatalf("rotate-password must ask for the Secret to be updated: %v", err)
+	}
 	w := startWriter(r.namespace, r.connect("vedette"))
 	r.kubectl("patch", "secret", "vedette", "-p", fmt.Sprintf(`{"stringData": {"password": %q, "sentinel-password": "new-sentinel-password"}}`, r.password))
+	r.await("only the new password", "vedette-server-0", "rotate-password", "--finish")
 	awaitRevoked := func() {
 		for _, pod := range r.pods("vedette-server") {
 			r.eventually(func() error {
