@@ -71,6 +71,7 @@ func TestHelmUpgrades(t *testing.T) {
 	r.createSecret("other", map[string]string{"password": "a", "sentinel-password": "b", "cluster-secret": "c", "tls.crt": "d", "tls.key": "e", "ca.crt": "f"})
 	r.wantRefused("tls.enabled cannot be changed", "--set", "tls.enabled=true,tls.existingSecret=other")
 	r.wantRefused("differ in password", "--set", "auth.existingSecret=other")
+	r.wantRefused("the Secret missing must exist", "--set", "auth.existingSecret=missing")
 	w.verifyUnnoticed("refused upgrades")
 
 	r.wantOnServers("OK", "config", "set", "maxmemory", "150000000", "hz", "20")

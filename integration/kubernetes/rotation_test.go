@@ -37,6 +37,10 @@ func TestHelmPasswordRotation(t *testing.T) {
 	r.awaitHealthy()
 	w.verifyUnnoticed("rotate the passwords")
 
+	r.helm("rollback", "vedette", "1")
+	if r.secret("vedette", "password") != r.password {
+		t.Fatal("a rollback restored the old password")
+	}
 	r.upgrade("--set", "server.podAnnotations.restart=now,sentinel.podAnnotations.restart=now")
 	w.verifyUnnoticed("restart the servers and sentinels")
 	awaitRevoked()

@@ -1,6 +1,9 @@
-{{- if not .Values.auth.existingSecret }}
+{{- /*
+The Secret is a hook, so that it is not part of any revision: a rollback cannot undo a password rotation,
+and it outlives the release, as the volumes do.
+*/}}
 {{- $name := include "vedette.secretName" . }}
-{{- $current := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict }}
+{{- if not (or .Values.auth.existingSecret (lookup "v1" "Secret" .Release.Namespace $name)) }}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -9,9 +12,9 @@ metadata:
   labels:
     {{- include "vedette.labels" (list . "auth") | nindent 4 }}
   annotations:
-    helm.sh/resource-policy: keep # the volumes also outlive the release
+    helm.sh/hook: pre-install
 data:
   {{- range $key := list "password" "sentinel-password" "cluster-secret" }}
-  {{ $key }}: {{ get $current $key | default (randAlphaNum 48 | b64enc) | quote }}
+  {{ $key }}: {{ randAlphaNum 48 | b64enc }}
   {{- end }}
 {{- end }}

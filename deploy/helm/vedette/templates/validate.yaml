@@ -20,12 +20,11 @@ others. This template renders no object.
 
 {{- /* lookup returns nothing without a cluster, as in `helm template`. */}}
 {{- $secret := include "vedette.secretName" . }}
-{{- $required := dict }}
-{{- if $v.auth.existingSecret }}{{ $_ := set $required $secret (list "password" "sentinel-password" "cluster-secret") }}{{ end }}
+{{- $required := dict $secret (list "password" "sentinel-password" "cluster-secret") }}
 {{- if $v.tls.enabled }}{{ $_ := set $required $v.tls.existingSecret (list "tls.crt" "tls.key" "ca.crt") }}{{ end }}
 {{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (include "vedette.name" (list . "server"))).metadata }}
 {{- range $secretName, $keys := $required }}
-{{- /* On installation, the pods wait for a Secret that a controller has yet to create. */}}
+{{- /* On installation, the pods wait for a Secret that does not exist yet. */}}
 {{- $found := lookup "v1" "Secret" $.Release.Namespace $secretName }}
 {{- range $key := $keys }}
 {{- if and (or $found $installed) (not (get ($found.data | default dict) $key)) }}
@@ -44,10 +43,8 @@ others. This template renders no object.
 {{- $oldSecret := get .annotations "vedette/secret" }}
 {{- $old := (lookup "v1" "Secret" $.Release.Namespace $oldSecret).data | default dict }}
 {{- $new := (lookup "v1" "Secret" $.Release.Namespace $secret).data | default dict }}
-{{- range $key := list "password" "sentinel-password" "cluster-secret" }}
-{{- if not (get $new $key) }}
-{{- fail (printf "the Secret %s must exist and have the key %s: new passwords would lock out the running pods" $secret $key) }}
-{{- else if and $old (ne (get $old $key) (get $new $key)) }}
+{{- range $key := get $required $secret }}
+{{- if and $old (ne (get $old $key) (get $new $key)) }}
 {{- fail (printf "the Secrets %s and %s differ in %s, so old and new pods would reject each other. Copy the current values, and rotate them afterward" $oldSecret $secret $key) }}
 {{- end }}
 {{- end }}
