@@ -3,5 +3,5 @@ name: vedette
 description: A Redis-compatible replica set with Raft-based sentinels and a proxy that hides failovers
 type: application
 version: 0.1.0
-kubeVersion: ">=1.27.0-0"
+kubeVersion: ">=1.25.0-0"
 keywords: [redis, sentinel, high-availability]
