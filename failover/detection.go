@@ -397,7 +397,7 @@ func (m *Machine) abstains(w *watch) bool {
 // renamed command, unresolvable host name or TLS certificate. An error reply proves that the server is
 // alive, but only for the down-after period.
 func (m *Machine) misconfigured(w *watch, n *node) bool {
-	if !n.up && n.fault == FaultName || n.certificate != "" {
+	if !n.up && n.fault == FaultName && !m.replicasLostMaster(w) || n.certificate != "" {
 		return true
 	}
 	if !n.lastClass.isAuthError() && n.lastClass != ReplyUnknown {
