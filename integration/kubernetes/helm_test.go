@@ -243,3 +243,21 @@ func TestHelmDrain(t *testing.T) {
 	w.verify("uncordon")
 	r.verifyReadService(w)
 }
+
+// The master's pod disappears, with its DNS name, while no sentinel runs. The sentinels fail over when
+// they return. The test is not parallel, because it cordons a node.
+func TestHelmMasterVanishes(t *testing.T) {
+	r, w := installDefault(t)
+	master := r.pods(r.master())[0]
+	r.kubectl("scale", "statefulset/vedette-sentinel", "--replicas=0")
+	r.awaitPods(r.size - 3)
+	r.kubectl("cordon", master.Spec.NodeName)
+	uncordon := func() { r.kubectl("uncordon", master.Spec.NodeName) }
+	defer uncordon()
+	r.kubectl("delete", "pod", master.Name)
+	r.kubectl("scale", "statefulset/vedette-sentinel", "--replicas=3")
+	w.verify("lose the master's pod without sentinels")
+	uncordon()
+	r.awaitHealthy()
+	w.verify("uncordon")
+}
