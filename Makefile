@@ -98,7 +98,7 @@ SEEDS ?= 10000
 FROM  ?= 1
 nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make chaos in all modes
 	$(GO) test -c -o bin/sim.test ./integration/sim
-	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds|ProxySeeds)$$' -test.timeout 24h -proxy-seeds $(SEEDS) -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
+	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds|ProxySeeds|DesiredSeeds|OtherZoneSeeds)$$' -test.timeout 24h -operate-seeds $(SEEDS) -proxy-seeds $(SEEDS) -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags failpoints -run Failpoints ./integration/sim
 	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration

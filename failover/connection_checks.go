@@ -87,7 +87,7 @@ func (n *node) forgetFailedChecks() {
 // shows that a failover would help.
 func (w *watch) unreachableForClients(n *node) bool {
 	return n.checks.failing && slices.ContainsFunc(w.nodes, func(o *node) bool {
-		return !o.probe && o.up && o.checks.servedAt.After(n.checks.firstFailed) && !w.isAlias(o) && (n != w.master || o.info.Priority != 0)
+		return !o.probe && o.up && o.checks.servedAt.After(n.checks.firstFailed) && !w.isAlias(o) && (n != w.master || w.mayPromote(o))
 	})
 }
 

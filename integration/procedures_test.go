@@ -17,6 +17,9 @@ func procedures() map[string]func(*testing.T, *fleet) {
 		"reinstall the master":     reinstallMaster,
 		"renew certificates":       renewCertificates,
 		"rotate admin password":    rotateAdminPassword,
+		"rotate password":          rotateApplicationPassword,
+		"settings and users":       changeSettingsAndUsers,
+		"standby site":             switchSites,
 		"upgrade and rollback":     upgradeAndRollBack,
 		"interrupted restart":      interruptRestart,
 	}

@@ -185,7 +185,7 @@ func (ck *checker) explainMasterDown(found *Finding) {
 	alive := ck.peersSeeingMaster()
 	switch {
 	case found.Kind == "wrong-port":
-	case found.Kind == "unresolved":
+	case found.Kind == "unresolved" && f.Held.Code == Rejected:
 		found.impact("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
 	case f.Held.Code == Rejected || f.Held.Code == NeverReached && found.Kind != "master-down":
 		found.impact("It is still responding, so no failover is started.")
