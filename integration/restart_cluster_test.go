@@ -17,7 +17,9 @@ import (
 // every process restarts once, and every shard is failed over and keeps its keys.
 func TestLongRestartSupervisedCluster(t *testing.T) {
 	needLong(t)
-	t.Parallel()
+	if !*allProcedures {
+		t.Skip("-all-procedures runs it")
+	}
 	c := startCluster(t, 3, "")
 	processes := append([]*child.Process(nil), c.Nodes...)
 	sentinels := startSentinelsFor(t, c.Nodes[0].Port)
