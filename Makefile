@@ -104,6 +104,7 @@ nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make ch
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(ONE_BUILD) -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' ./integration -args -long -backup.rounds 20 -random.seed 0
+	$(ONE_BUILD) -timeout 1h -run 'TestLong(Procedures|RestartSupervised)' ./integration -args -long -all-procedures
 	$(GO) test -timeout 24h ./internal/proxy/session -run RandomPrograms -args -programs $(SEEDS)
 	$(ONE_BUILD) -timeout 1h -run '^TestProxy' ./integration -args -proxy.all -random.commands 100000
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
