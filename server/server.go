@@ -259,7 +259,7 @@ func New(o Options) (*Server, error) {
 	s.initPersistence()
 	s.noLoss.srv = s
 	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
-	if s.aof.Blocked = s.blockedOnDisk; !o.Virtual {
+	if s.aof.OnBlocked(s.blockedOnDisk); !o.Virtual {
 		s.stats.stalls.CPUTime = cpuTime
 	}
 	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space)

@@ -28,8 +28,6 @@ type File struct {
 	Group    pace.Flushes
 	Inserted int // number of AOF-only writes, which are not in the replication stream
 	Delayed  int // number of fsyncs that delayed writes
-	// Blocked is called with the duration of each write or fsync that ran on the event loop.
-	Blocked func(time.Duration)
 
 	host Host
 	cfg  *config.Config
@@ -51,10 +49,10 @@ type File struct {
 	err         error         // last write or fsync error; cleared on recovery
 	retryAt     time.Duration // time of the next retry, relative to server start
 	rewrites    history
-	latency     diskLatency
-	sealedSize  int64 // total size of the files that are no longer appended to
-	wasComplete bool  // the AOF has held the whole dataset at some time since startup
-	throttled   bool  // everysec: the disk is so slow that replies to writes are held
+	latency     *diskLatency // a pointer, because File must stay comparable
+	sealedSize  int64        // total size of the files that are no longer appended to
+	wasComplete bool         // the AOF has held the whole dataset at some time since startup
+	throttled   bool         // everysec: the disk is so slow that replies to writes are held
 }
 
 // appender feeds one incremental file. It holds a cursor in the replication stream and buffers the data
@@ -116,7 +114,7 @@ const (
 // New returns a File with the AOF disabled.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl *replication.Node) *File {
 	a := &File{Disk: aof.Disk{}, host: host, cfg: cfg, log: log, loop: l, repl: repl,
-		Blocked: func(time.Duration) {}, result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1}}
+		latency: &diskLatency{blocked: func(time.Duration) {}}, result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1}}
 	repl.Stream().OnFraming(a.Skip)
 	return a
 }
@@ -300,7 +298,7 @@ func (a *File) write(t *appender) {
 	}
 	took := a.loop.Mono() - start
 	a.host.Took("aof-write", took)
-	a.Blocked(took)
+	a.latency.blocked(took)
 	t.buf = t.buf[:0]
 	if cap(t.buf) > 4*maxInlineWrite {
 		t.buf = nil

@@ -49,7 +49,7 @@ func (a *File) start(j *job) {
 	log := t.log
 	if a.syncAlways() && t == a.active && j.exclusive && j.sync && !t.syncing && len(j.write) <= maxInlineWrite && a.fastSyncsNeeded == 0 {
 		r := j.run(log, log.WriteQuick)
-		a.Blocked(r.took)
+		a.latency.blocked(r.took)
 		a.finishJob(r)
 		return
 	}

@@ -17,6 +17,7 @@ const (
 // diskLatency measures the AOF's writes and fsyncs.
 type diskLatency struct {
 	running     []*job // unfinished jobs, oldest first
+	blocked     func(time.Duration)
 	fsyncs      uint64
 	total, last time.Duration
 	slow        info.DelayLog
@@ -24,7 +25,7 @@ type diskLatency struct {
 
 // measure records a finished job.
 func (a *File) measure(r result) {
-	l := &a.latency
+	l := a.latency
 	if i := slices.Index(l.running, r.job); i >= 0 {
 		l.running = slices.Delete(l.running, i, i+1)
 	}
@@ -46,7 +47,12 @@ func (a *File) Pending() time.Duration {
 }
 
 // ResetStats clears the counters, for CONFIG RESETSTAT.
-func (a *File) ResetStats() { a.Delayed, a.latency = 0, diskLatency{running: a.latency.running} }
+func (a *File) ResetStats() {
+	a.Delayed, *a.latency = 0, diskLatency{running: a.latency.running, blocked: a.latency.blocked}
+}
+
+// OnBlocked sets the function that gets the duration of each write or fsync that ran on the event loop.
+func (a *File) OnBlocked(f func(time.Duration)) { a.latency.blocked = f }
 
 func (l *diskLatency) appendInfo(b []byte, now time.Time) []byte {
 	return info.Append(b,
