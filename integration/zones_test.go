@@ -130,7 +130,7 @@ func TestLongNoLossOtherZone(t *testing.T) {
 	}
 	wantBlocked := func(master *process) {
 		t.Helper()
-		s.awaitStatus(1, "Writes are blocked", "two zones")
+		s.awaitStatus(2, "Writes are blocked", "two zones")
 		if write(master) == nil {
 			t.Fatal("a write was acknowledged in one zone")
 		}

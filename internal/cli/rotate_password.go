@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
 
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
@@ -90,7 +91,8 @@ func resumable(r *manage.Rotation, err error) error {
 func confirmRevocation(c *cli.Context, r *manage.Rotation, std Streams) bool {
 	printLinef(std.Out, "Now give the new password to everything else that logs in as %q: applications, backups and exporters.\n"+
 		"Clients of a proxy must also reconnect, because it repeats their AUTH after a failover.", r.User)
-	return isTerminal(std.In) && confirmStart(c.Context, std, "Revoke the old password? [y/N] ")
+	in, isFile := std.In.(*os.File)
+	return isFile && term.IsTerminal(int(in.Fd())) && confirmStart(c.Context, std, "Revoke the old password? [y/N] ")
 }
 
 func newPasswordFlags(usage string) []cli.Flag {

@@ -144,8 +144,8 @@ func (s *State) applyUser(c Change, d Deployment) error {
 	switch {
 	case err != nil && !slices.Contains(c.Rules, "reset") && !slices.Contains(c.Rules, "resetpass"):
 		return err
-	case !exists && len(c.Rules) == 0:
-		return fmt.Errorf("the master has no user %q: give rules to create it", c.User)
+	case !exists && !slices.ContainsFunc(c.Rules, func(r string) bool { return strings.EqualFold(r, "on") || strings.EqualFold(r, "off") }):
+		return fmt.Errorf("the master has no user %q: to create it, include the rule on or off", c.User)
 	}
 	edited := u.With(c.Rules...)
 	if edited.External {

@@ -108,10 +108,10 @@ func compareReplicationLogins(master, replica *Server) (found []Difference) {
 		}
 	}
 	if replica.Info.MasterLinkUp { // otherwise the broken link is reported
-		check(replica, master, "The replica %s could not reconnect, because the master %s does not accept its masterauth.")
+		check(replica, master, "The replica %s could not reconnect, because the master %s does not accept its masteruser and masterauth.")
 	}
 	if replica.Info.Priority != 0 {
-		check(master, replica, "After a failover, the master %s could not replicate from %s, which does not accept its masterauth.")
+		check(master, replica, "After a failover, the master %s could not replicate from %s, which does not accept its masteruser and masterauth.")
 	}
 	return found
 }

@@ -79,8 +79,8 @@ func immediateHarm(name, value string, d Deployment) string {
 			return s.Addr + " is over maxmemory, so this policy would evict keys"
 		case name == "maxclients" && number > 0 && number < in.Clients+spareClients:
 			return fmt.Sprintf("%s has %d connections, so this maxclients would turn clients and sentinels away", s.Addr, in.Clients)
-		case name == "min-replicas-to-write" && in.RoleName() == "master" && number > int64(len(in.Acks)):
-			return fmt.Sprintf("the master %s has %d online replicas, so it would reject all writes", s.Addr, len(in.Acks))
+		case name == "min-replicas-to-write" && in.RoleName() == "master" && number > 0 && number >= int64(len(in.Acks)):
+			return fmt.Sprintf("the master %s has %d online replicas, so this value would reject all writes now or after one failure", s.Addr, len(in.Acks))
 		}
 	}
 	return ""

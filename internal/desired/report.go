@@ -19,6 +19,8 @@ type Progress struct {
 // Report holds what is known about the settings and users of one replica set.
 type Report struct {
 	Differences []Difference `json:"differences,omitempty"`
+	// Compared is set if a replica's settings and users were compared with the master's.
+	Compared bool `json:"compared,omitempty"`
 	// Unread is set if the servers could not be compared, and names a server and its error reply.
 	Unread   string     `json:"unread,omitempty"`
 	Managed  []Item     `json:"managed,omitempty"`
@@ -28,7 +30,7 @@ type Report struct {
 }
 
 // CompareAll compares each replica with the master, which is first in servers. The Report has only
-// Differences and Unread.
+// Differences, Compared and Unread.
 func CompareAll(servers []*Server, more ...string) (r Report) {
 	for _, s := range servers {
 		if s != servers[0] {
@@ -38,6 +40,7 @@ func CompareAll(servers []*Server, more ...string) (r Report) {
 			r.Unread = s.Addr + " replied " + s.Refusal
 		}
 	}
+	r.Compared = len(servers) > 1 && r.Unread == ""
 	return r
 }
 

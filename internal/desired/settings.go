@@ -92,5 +92,10 @@ func RelevantSettings() (names []string) {
 	return names
 }
 
+// DriftIsHarmful reports whether a difference in the setting can make a replica set degraded.
+func DriftIsHarmful(name string) bool {
+	return slices.ContainsFunc(relevantSettings(), func(s relevantSetting) bool { return s.name == name && s.harmful != nil })
+}
+
 // Manageable reports whether the sentinels can be told to manage a setting.
 func Manageable(name string) bool { return checkSettingName(name) == nil }

@@ -96,12 +96,23 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 	case d.Kind == desired.KindUser:
 		found.advise("Give every server the master's user", ck.managementCommand("user set", name))
 	case d.Name == "masterauth":
-		found.advise("Set a password that all servers accept", ck.managementCommand("config set", name, "--value-file", "FILE"))
+		found.advise("Check masteruser, or set a password that all servers accept", ck.managementCommand("config set", name, "--value-file", "FILE"))
 	case !desired.Manageable(d.Name):
 		found.advise("Set it on each server with CONFIG SET and CONFIG REWRITE. If the difference is intended", ck.managementCommand("config ignore", name))
 	default:
 		found.advise("Unless this is intended (see vedette config ignore), give every server the master's value", ck.managementCommand("config set", name, ShellQuote(d.MasterValue)))
 	}
+}
+
+// setCommand returns the shell command that changes a setting of the server at addr. It changes all
+// servers if CONFIG SET would be reverted, or would leave the master different from its replicas.
+func (ck *checker) setCommand(addr, name, value string) string {
+	c, item := &ck.f.Config, desired.Item{Kind: desired.KindSetting, Name: name}
+	createsDrift := c.Compared && !ck.f.Unrecorded && addr == ck.f.Master.Addr && desired.DriftIsHarmful(name) && !slices.Contains(c.Ignored, item)
+	if createsDrift || slices.Contains(c.Managed, item) {
+		return ck.managementCommand("config set", name, ShellQuote(value))
+	}
+	return cliCommand(addr, "CONFIG SET "+name+" "+ShellQuote(value))
 }
 
 // managementCommand returns the shell command that runs vedette config, user or rotate-password.

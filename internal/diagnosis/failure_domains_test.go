@@ -83,3 +83,30 @@ func TestZoneSettingsThatDoNotMatchTheServers(t *testing.T) {
 		}
 	}
 }
+
+// HEALTHY requires that writes continue after a failover, and a replica set that serves nothing is down.
+func TestHealthOfWritePolicies(t *testing.T) {
+	for _, c := range []struct {
+		edit   func(*Facts)
+		kind   string
+		health Health
+	}{
+		{func(f *Facts) { f.Master.Info.MinReplicas, f.Master.Info.GoodReplicas = 2, 2 }, "no-spare-replica", Degraded},
+		{func(f *Facts) {
+			f.Copies, f.Replicas[1].Copy, f.Replicas[1].Unfit = &Copies{State: "safe", Need: 2}, CopyUnsupported, "lacks answered writes"
+		}, "unfit", Healthy},
+		{func(f *Facts) {
+			f.Copies = &Copies{State: "blocked", Need: 2}
+			f.Replicas[0].Copy, f.Replicas[1].Copy = CopyBehind, CopyBehind
+		}, "blocked", Down},
+	} {
+		ck := &checker{f: layout("1 2 3", "1 2 3")}
+		ck.f.Next = ck.f.Replicas[0].Addr
+		c.edit(ck.f)
+		ck.checkNoLoss()
+		ck.checkReadiness()
+		if found := ck.results(); len(found) == 0 || found[0].Kind != c.kind || found[0].Health != c.health {
+			t.Errorf("want %s, %v; got %+v", c.kind, c.health, found)
+		}
+	}
+}

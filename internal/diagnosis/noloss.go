@@ -54,8 +54,11 @@ func (ck *checker) checkNoLoss() {
 	}
 	switch {
 	case first != nil && c.State == "blocked":
-		first.Kind = kind
-		fallthrough
+		first.Kind, first.Health = kind, Down
+		first.impact(impact)
+		if !c.Prefer && !c.OtherZone {
+			first.impact("If no server can return, add a replica, or give up the guarantee with SENTINEL SET " + ck.name() + " no-loss-prefer availability.")
+		}
 	case first != nil:
 		first.impact(impact)
 	case len(ck.f.Replicas) < c.Need:

@@ -40,6 +40,17 @@ func (ck *checker) checkReadiness() {
 		ck.report(f.Held.Code, "", upperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
 	}
 	ck.checkCandidates()
+	ck.checkSpareReplicas()
+}
+
+// checkSpareReplicas reports a min-replicas-to-write that the master's successor could not meet.
+func (ck *checker) checkSpareReplicas() {
+	m, replicas := &ck.f.Master, int64(len(ck.f.Replicas))
+	if need := m.Info.MinReplicas; replicas > 0 && need >= replicas && !m.lacksReplicas() {
+		ck.report("no-spare-replica", "", fmt.Sprintf("min-replicas-to-write is %d, and the master has no more replicas than that.", need)).
+			impact("If any server fails, writes are rejected, even after a failover.").
+			advise("Add a replica, or lower the setting", ck.setCommand(m.Addr, "min-replicas-to-write", fmt.Sprint(replicas-1)))
+	}
 }
 
 // suppressed reports whether an operator or a setting prevents failovers from starting.
@@ -282,7 +293,13 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 	case "follows another history":
 		return f.advise("Force a full sync", ck.resyncCommands(r.Addr)...)
 	case "lacks answered writes":
-		return f.advise("Wait until it has caught up.")
+		if r.Copy != CopyUnsupported {
+			return f.advise("Wait until it has caught up.")
+		}
+		if ck.f.Next != "" {
+			f.Health = Healthy
+		}
+		return f.advise("To make it a candidate, replace it with a Vedette server of the master's version.")
 	case UnfitBehind, UnfitNoNewer:
 		return f.advise("It catches up once it replicates from a master with the newest data.")
 	case UnfitUnverified:
@@ -320,6 +337,9 @@ func (s *Server) WhyUnfit() string {
 	case "master link down too long":
 		return "its replication link went down " + FormatDuration(s.LinkDown) + " ago, so its data is stale"
 	case "lacks answered writes":
+		if s.Copy == CopyUnsupported {
+			return s.WhyNoCopy()
+		}
 		return "it is not in the in-sync set, so it may lack acknowledged writes"
 	case UnfitBehind:
 		return "it lacks writes that another server is known to have"

@@ -46,7 +46,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 	}
 	if i.ClientsMax > 0 && float64(i.Clients) >= nearLimitRatio*float64(i.ClientsMax) {
 		f := ck.report("clients-full", s.Addr, fmt.Sprintf("%s has %d clients, and maxclients is %d.", subject, i.Clients, i.ClientsMax))
-		raise := cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", 2*i.ClientsMax))
+		raise := ck.setCommand(s.Addr, "maxclients", fmt.Sprint(2*i.ClientsMax))
 		if f.impact("Connections over the limit are rejected, including the sentinels'."); i.Clients < i.ClientsMax {
 			f.advise("Check clients for connection leaks. Meanwhile, raise the limit", raise)
 		} else {
@@ -127,16 +127,16 @@ func (ck *checker) checkMemory(s *Server, subject string) {
 			reason = "no key has a TTL, so maxmemory-policy " + i.Policy + " cannot evict any"
 		}
 		ck.report("memory-full", s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, FormatSize(i.MemoryMax), reason)).impact("Writes fail with OOM.").
-			advise("Raise the limit, or choose an eviction policy such as allkeys-lru", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(max(i.MemoryMax, i.MemoryCounted))))
+			advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryMax, i.MemoryCounted))))
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && float64(i.MemoryCounted) >= 0.9*float64(i.MemoryMax):
 		ck.report("memory-soon", s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, FormatSize(i.MemoryCounted), FormatSize(i.MemoryMax))).
-			impact("Writes will fail at the limit.").advise("Raise the limit, or choose an eviction policy such as allkeys-lru", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(i.MemoryMax)))
+			impact("Writes will fail at the limit.").advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(i.MemoryMax)))
 	case i.MemorySystem > 0 && float64(i.MemoryProcess) >= 0.9*float64(i.MemorySystem):
 		ck.report("machine-full", s.Addr, fmt.Sprintf("%s uses %s of its host's %s of memory.", subject, FormatSize(i.MemoryProcess), FormatSize(i.MemorySystem))).
-			impact("The OOM killer may terminate it.").advise("Set maxmemory below the host's memory", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxmemory %dmb", i.MemorySystem/2>>20)))
+			impact("The OOM killer may terminate it.").advise("Set maxmemory below the host's memory", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb")))
 	case i.MemorySystem > 0 && i.MemoryMax > i.MemorySystem:
 		ck.report("machine-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its host has only %s.", subject, FormatSize(i.MemoryMax), FormatSize(i.MemorySystem))).
-			impact("The host would run out of memory before the limit is reached.").advise("Lower the limit", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxmemory %dmb", i.MemorySystem/2>>20))).Health = Healthy
+			impact("The host would run out of memory before the limit is reached.").advise("Lower the limit", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb"))).Health = Healthy
 	}
 }
 
@@ -151,7 +151,7 @@ func (ck *checker) checkReplicaMaxmemory(s *Server, subject string, evicts bool)
 		impact = "If promoted, it will evict keys until the dataset fits."
 	}
 	ck.report("memory-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, FormatSize(i.MemoryMax), FormatSize(i.MemoryCounted))).impact(impact).
-		advise("Raise the limit", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(max(i.MemoryCounted, ck.f.Master.Info.MemoryMax))))
+		advise("Raise the limit", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryCounted, ck.f.Master.Info.MemoryMax))))
 }
 
 // checkCertExpiry adds a hint 30 days before a TLS certificate expires, and escalates to Degraded in
@@ -199,7 +199,7 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 	// A server that is still near maxclients gets the clients-full finding instead.
 	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearLimitRatio*float64(i.ClientsMax) {
 		ck.report("rejected", s.Addr, fmt.Sprintf("%s has rejected %s in the last few minutes.", subject, plural.Count(int(t.Rejected), "connection"))).
-			advise("Raise maxclients, or look for clients that connect too often", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", max(10000, 2*s.Info.ClientsMax))))
+			advise("Raise maxclients, or look for clients that connect too often", ck.setCommand(s.Addr, "maxclients", fmt.Sprint(max(10000, 2*s.Info.ClientsMax))))
 	}
 	ck.checkDiskSpace(s, subject)
 	if t.Resumed >= int64(syncsWarn*max(1, len(ck.f.Replicas))) {
@@ -209,11 +209,11 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, "memory-full") {
 		ck.dropKinds(s.Addr, "memory-soon")
 		ck.report("memory-full", s.Addr, subject+" rejects commands with OOM: it cannot free enough memory within maxmemory.").
-			advise("Raise the limit", cliCommand(s.Addr, "CONFIG SET maxmemory "+withHeadroom(max(s.Info.MemoryMax, s.Info.Memory))))
+			advise("Raise the limit", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(s.Info.MemoryMax, s.Info.Memory))))
 	}
 	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
 		ck.report("slow-readers", s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
-			advise("Its log file lists them. To raise the limit", cliCommand(s.Addr, "CONFIG SET client-output-buffer-limit 'pubsub 256mb 64mb 60'"))
+			advise("Its log file lists them. To raise the limit", ck.setCommand(s.Addr, "client-output-buffer-limit", "pubsub 256mb 64mb 60"))
 	}
 	if t.Misled >= readOnlyErrorsWarn && s.Role == "slave" {
 		ck.report("misled", s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", lowerFirst(subject), t.Misled)).
@@ -273,7 +273,7 @@ func (ck *checker) reportMinReplicas(s *Server, subject string) {
 		}
 	}
 	ck.report("few-replicas", s.Addr, subject+" rejects writes with NOREPLICAS: "+detail).
-		advise("Start a replica. Meanwhile, to accept writes with less redundancy", cliCommand(s.Addr, fmt.Sprintf("CONFIG SET min-replicas-to-write %d", s.Info.GoodReplicas)))
+		advise("Start a replica. Meanwhile, to accept writes with less redundancy", ck.setCommand(s.Addr, "min-replicas-to-write", fmt.Sprint(s.Info.GoodReplicas)))
 }
 
 // checkAuthFailures reports repeated authentication failures on a server. They may be the only sign of

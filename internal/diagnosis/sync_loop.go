@@ -29,10 +29,10 @@ func (ck *checker) checkSyncLoop(m *Server, subject string) {
 	case !overruns && t.FullSyncs < replicas+syncsWarn-1:
 		return
 	}
-	raiseLimit := cliCommand(m.Addr, "CONFIG SET client-output-buffer-limit 'replica 1gb 512mb 120'")
+	raiseLimit := ck.setCommand(m.Addr, "client-output-buffer-limit", "replica 1gb 512mb 120")
 	f := ck.report("sync-again", m.Addr, fmt.Sprintf("%s has served %d full syncs in the last few minutes: a replica is in a sync loop.", subject, t.FullSyncs)).
 		advise("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog",
-			raiseLimit, cliCommand(m.Addr, "CONFIG SET repl-backlog-size 256mb"))
+			raiseLimit, ck.setCommand(m.Addr, "repl-backlog-size", "256mb"))
 	if overruns {
 		f.Cause = subject + " keeps disconnecting a replica that exceeds client-output-buffer-limit, which causes a full sync loop."
 		f.advise("Raise the limit", raiseLimit)

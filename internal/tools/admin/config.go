@@ -56,6 +56,6 @@ func mergeConfig(f *diagnosis.Facts, nodes map[string]nodeReply) {
 	}
 	current := desired.CompareAll(servers, managed...)
 	if current.Unread == "" || f.Unrecorded {
-		f.Config.Differences, f.Config.Unread = current.Differences, current.Unread
+		f.Config.Differences, f.Config.Compared, f.Config.Unread = current.Differences, current.Compared, current.Unread
 	}
 }

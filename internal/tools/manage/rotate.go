@@ -30,7 +30,7 @@ func (r *Rotation) Overlap(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.step(ctx, desired.UsePassword, "No replica needs the old password."); err != nil {
+	if err := r.step(ctx, desired.UsePassword, "Replicas and sentinels that log in as this user are switched to the new password."); err != nil {
 		return err
 	}
 	return r.awaitSentinels(ctx)
