@@ -10,8 +10,8 @@ import (
 const (
 	// slowSyncAlways is when an fsync counts as slow with appendfsync always, where replies wait for it.
 	slowSyncAlways = 200 * time.Millisecond
-	// slowSyncEverySec is when an fsync no longer keeps up with appendfsync everysec.
-	slowSyncEverySec = time.Second
+	// slowBackgroundSync is when an fsync no longer keeps up with appendfsync everysec.
+	slowBackgroundSync = time.Second
 )
 
 // diskLatency measures the AOF's writes and fsyncs.
@@ -33,7 +33,7 @@ func (a *File) measure(r result) {
 		return
 	}
 	l.fsyncs, l.total, l.last = l.fsyncs+1, l.total+r.took, r.took
-	if r.took >= slowSyncEverySec || r.took >= slowSyncAlways && a.syncAlways() {
+	if r.took >= slowBackgroundSync || r.took >= slowSyncAlways && a.syncAlways() {
 		l.slow.Add(info.Delay{End: a.loop.Now(), Took: r.took})
 	}
 }

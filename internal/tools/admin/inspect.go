@@ -150,7 +150,8 @@ func (d *Deployment) discoverSentinels(ctx context.Context, views []*sentinelVie
 				queried := slices.ContainsFunc(views, func(a *sentinelView) bool {
 					return a.addr == f.addr() || a.id != "" && a.id == f["runid"]
 				})
-				if !queried && !slices.Contains(addrs, f.addr()) {
+				// A sentinel that has just joined has no address for a member that is down.
+				if !queried && f["ip"] != "" && !slices.Contains(addrs, f.addr()) {
 					addrs = append(addrs, f.addr())
 				}
 			}
