@@ -34,7 +34,7 @@ func switchSites(t *testing.T, f *fleet) {
 	done`)
 	blocks := codeOf(t, "zones.md", "Standby site", "")
 	declare, drill, _ := strings.Cut(blocks[0], "\n")
-	f.run("ssh 10.0.0.1 " + declare)
+	f.run(declare)
 	f.awaitHealthy()
 	f.run(strings.TrimSpace(drill) + " --max-outage " + waitTimeout.String())
 	f.run(blocks[1])
