@@ -73,12 +73,18 @@ func (m *Machine) bestReplica(w *watch, c *Attempt) *node {
 		if !n.isReplica() || m.exclusionReason(w, n, c) != "" {
 			continue
 		}
-		if best == nil || cmp.Or(c.dataFirst(n, best), intactFirst(n, best), m.newestFirst(w, n, best),
-			cmp.Compare(n.diskFails(), best.diskFails()), w.preferredZoneFirst(n, best), compareReplicas(n, best)) < 0 {
+		if best == nil || m.compareCandidates(w, c, n, best) < 0 {
 			best = n
 		}
 	}
 	return best
+}
+
+// compareCandidates orders two eligible replicas, best first. A preferred zone never outranks newer data
+// or a working disk. c may be nil.
+func (m *Machine) compareCandidates(w *watch, c *Attempt, a, b *node) int {
+	return cmp.Or(c.dataFirst(a, b), intactFirst(a, b), m.newestFirst(w, a, b),
+		cmp.Compare(a.diskFails(), b.diskFails()), w.preferredZoneFirst(a, b), compareReplicas(a, b))
 }
 
 // dataFirst sorts replicas with data before empty ones if the failover accepts data loss (AcceptLoss).

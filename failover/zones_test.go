@@ -68,8 +68,8 @@ func TestNewerDataOutranksPreferredZone(t *testing.T) {
 		n.info.ReplID, n.info.Offset, n.info.Written = strings.Repeat("a", 40), int64(1000+i), -1
 		n.info.MasterOffset = n.info.Offset
 	}
-	if got := m.bestReplica(w, nil); got != w.nodes[2] {
-		t.Errorf("chose %+v, want the replica with the highest offset", got)
+	if m.compareCandidates(w, nil, w.nodes[2], w.nodes[1]) >= 0 {
+		t.Error("the preferred zone outranks a higher offset")
 	}
 }
 
