@@ -16,7 +16,10 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 # tenfold, and three slow packages whose code and tests start no goroutines. -cpu 1 avoids a race
 # detector crash when two timers in a testing/synctest bubble fire concurrently
 # (https://go.dev/issue/78156).
-RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -vE '/integration|/(server/cluster|internal/lua|keyspace/json)$$')
+RACE_PACKAGES = $(GO) list ./... | grep -vE '/integration|/(server/cluster|internal/lua|keyspace/json)$$'
+RACE = $(GO) test -pgo=off -vet=off -timeout 15m -race -cpu 1
+# These packages are slow under the race detector, so only make nightly applies it to them.
+NIGHTLY_RACE = /(server/(search|search/vector|indexes|wasm|keyspace)|proxy/session)$$
 
 .PHONY: build demo test test-long test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
@@ -34,15 +37,14 @@ test: ## run the tests (minutes); lists missing dependencies and skips their tes
 # Every stage runs even if an earlier one fails.
 test-long: build ## run the slow tests: race detector, more seeds, crashes, upgrades, fault injection
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
-	try 'race detector' $(GO) test -pgo=off -vet=off -timeout 15m $(RACE_TESTS); \
+	try 'race detector' $(RACE) $$($(RACE_PACKAGES) | grep -vE '$(NIGHTLY_RACE)'); \
 	try 'failpoints' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover ./sentinel ./server/cluster; \
 	try 'versitygw' $(MAKE) --no-print-directory bin/versitygw; \
 	try 'object stores' env $(ONE_BUILD) ./internal/backup/objects -run '^TestLong' -args -long; \
 	try 'integration' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
 	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
-	  -args -long -from 31 -seeds 430 -noloss-seeds 430 -member-seeds 30 -pod-seeds 20 -comeback-seeds 150; \
-	try 'random I/O thread counts' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
+	  -args -long -from 31 -seeds 100 -noloss-seeds 100 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
 
 # The S3 server for the long tests has its own module, to keep its dependencies out of go.mod. It is
@@ -100,6 +102,7 @@ nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make ch
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds|ProxySeeds|DesiredSeeds|OtherZoneSeeds)$$' -test.timeout 24h -operate-seeds $(SEEDS) -proxy-seeds $(SEEDS) -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags failpoints -run Failpoints ./integration/sim
+	$(RACE) $$($(RACE_PACKAGES) | grep -E '$(NIGHTLY_RACE)')
 	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
