@@ -1,10 +1,11 @@
 package server
 
 import (
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 )
 
 // diskSpace caches the free space in the data directory. It is polled in the background, because statfs
@@ -47,7 +48,7 @@ func (s *Server) pollDiskSpace() {
 	}
 	s.loop.Go(func() {
 		if sync {
-			syncDirectory(dir)
+			_ = atomicfile.SyncDir(dir) // only the duration matters: saves and the AOF report their own errors
 		}
 		free := int64(-1)
 		var st unix.Statfs_t
@@ -56,15 +57,6 @@ func (s *Server) pollDiskSpace() {
 		}
 		s.loop.Post(func() { r.free, r.polling = free, false })
 	})
-}
-
-// syncDirectory makes a round trip to the disk. Only its duration matters: saves and the AOF report
-// their own errors.
-func syncDirectory(dir string) {
-	if d, err := os.Open(dir); err == nil {
-		_ = d.Sync()
-		d.Close()
-	}
 }
 
 // persistenceEnabled reports whether the AOF or save points are configured.

@@ -96,11 +96,7 @@ func mkdirAllDurable(dir string) error {
 // syncDir makes changes to the entries of dir durable. Like atomicfile, it tolerates unreadable
 // directories and file systems that cannot fsync one.
 func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err == nil {
-		err = f.Sync()
-		f.Close()
-	}
+	err := atomicfile.SyncDir(dir)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) {
 		return nil
 	}

@@ -43,7 +43,7 @@ func Write(path string, o Options, fill func(*os.File) error) error {
 		_ = os.Remove(f.Name()) // best effort: report the original error, not a failed cleanup
 		return err
 	}
-	err = syncDir(filepath.Dir(path))
+	err = SyncDir(filepath.Dir(path))
 	if !o.RequireDirSync && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL)) {
 		return nil
 	}
@@ -72,8 +72,8 @@ func createTemp(path string, o Options) (*os.File, error) {
 	return f, nil
 }
 
-// syncDir makes a rename durable.
-func syncDir(dir string) error {
+// SyncDir makes changes to the entries of dir, such as a rename, durable.
+func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
