@@ -169,7 +169,7 @@ func withTools(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 			return exitStatus(tool(ctx, shell, args[1:]))
 		}
 		if _, err := interp.LookPathDir(shell.Dir, shell.Env, args[0]); err != nil {
-			fmt.Fprintf(shell.Stderr, "sh: %s: not found. This image has only the Vedette and Redis commands, cat, grep, mkdir and sleep. "+
+			fmt.Fprintf(shell.Stderr, "sh: %s: not found. This image has only the Vedette and Redis commands, cat, grep, mkdir, mv, sleep and sync. "+
 				"To add more, build it with: BUSYBOX=/bin/busybox make image\n", args[0])
 			return interp.ExitStatus(exitNotFound)
 		}

@@ -79,3 +79,22 @@ func TestLastCommandIsExeced(t *testing.T) {
 		}
 	}
 }
+
+// A script can replace a file atomically, and stops if a step fails.
+func TestReplaceFile(t *testing.T) {
+	const setUp = `cd "$1"; mkdir dir; echo old >conf; echo new >temp; `
+	for script, want := range map[string]string{
+		"sync temp . && mv temp conf; cat conf":       "new\n",
+		"mv -f temp dir; cat dir/temp":                "new\n",
+		"sync missing && mv temp conf; cat conf":      "old\n",
+		"mv missing conf || cat conf":                 "old\n",
+		"mv temp conf dir || cat conf":                "old\n",
+		"mv temp conf; [ -e temp ] || echo 'renamed'": "renamed\n",
+	} {
+		var out strings.Builder
+		s := Shell{In: strings.NewReader(""), Out: &out, Err: io.Discard}
+		if s.Run(t.Context(), []string{"-c", setUp + script, "sh", t.TempDir()}); out.String() != want {
+			t.Errorf("%s: %q, want %q", script, out.String(), want)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
 	"mvdan.cc/sh/v3/interp"
@@ -19,7 +20,7 @@ type tool func(ctx context.Context, shell interp.HandlerContext, args []string) 
 
 // tools returns the built-in utilities by name.
 func tools() map[string]tool {
-	return map[string]tool{"cat": cat, "grep": grep, "mkdir": mkdir, "sleep": sleep}
+	return map[string]tool{"cat": cat, "grep": grep, "mkdir": mkdir, "mv": mv, "sleep": sleep, "sync": syncFiles}
 }
 
 func printError(shell interp.HandlerContext, name string, err error) {
@@ -73,6 +74,38 @@ func mkdir(_ context.Context, shell interp.HandlerContext, args []string) int {
 			printError(shell, "mkdir", err)
 			return 1
 		}
+	}
+	return 0
+}
+
+// mv renames one file within its file system.
+func mv(_ context.Context, shell interp.HandlerContext, args []string) int {
+	if len(args) > 0 && args[0] == "-f" {
+		args = args[1:]
+	}
+	if len(args) != 2 {
+		fmt.Fprintln(shell.Stderr, "Usage: mv [-f] SOURCE TARGET")
+		return 1
+	}
+	source, target := resolvePath(shell, args[0]), resolvePath(shell, args[1])
+	if info, err := os.Stat(target); err == nil && info.IsDir() {
+		target = filepath.Join(target, filepath.Base(source))
+	}
+	if err := os.Rename(source, target); err != nil {
+		printError(shell, "mv", err)
+		return 1
+	}
+	return 0
+}
+
+// syncFiles fsyncs the given files or directories, or all file systems if there are none.
+func syncFiles(_ context.Context, shell interp.HandlerContext, paths []string) int {
+	if len(paths) == 0 {
+		syscall.Sync()
+		return 0
+	}
+	if forEachInput(shell, "sync", paths, func(r io.Reader) error { return r.(*os.File).Sync() }) != nil {
+		return 1
 	}
 	return 0
 }

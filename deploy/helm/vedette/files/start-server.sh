@@ -17,6 +17,13 @@ key_of() {
   fi
 }
 
+# Replaces server.conf with $1 atomically, so that a crash cannot lose the role or the users.
+write_conf() {
+  printf '%s' "$1" >/data/server.conf.new
+  sync /data/server.conf.new
+  mv /data/server.conf.new /data/server.conf
+}
+
 # Removes the run-time overrides of the chart's settings, so that the values always take effect.
 drop_overrides() {
   managed='|' kept='' dropped=''
@@ -34,7 +41,7 @@ drop_overrides() {
   done </data/server.conf
   if [ -n "$dropped" ]; then
     echo "The chart's values replace these run-time settings:$dropped"
-    printf '%s' "$kept" >/data/server.conf
+    write_conf "$kept"
   fi
 }
 
@@ -58,6 +65,8 @@ else
   master=$(find_master)
   role="replicaof $master 6379"
   [ "$master" != "$POD_HOST" ] || role=''
-  printf 'include /data/chart.conf\n%s\n' "$role" >/data/server.conf
+  write_conf "include /data/chart.conf
+$role
+"
 fi
 exec /vedette server /data/server.conf "$@"
