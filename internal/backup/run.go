@@ -13,7 +13,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/source"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // Schedule configures continuous backup.
@@ -26,7 +25,6 @@ type Schedule struct {
 const (
 	pollPeriod   = 200 * time.Millisecond
 	reportPeriod = 5 * time.Second
-	startupWait  = 15 * time.Second
 	// streamWait is how long the first backup waits for the stream. A snapshot taken before recording has
 	// started cannot be continued.
 	streamWait = 10 * time.Second
@@ -76,8 +74,7 @@ func (a activity) String() string {
 // until ctx is done. Once it has started, it retries after every failure. It returns an error only if
 // another process takes over the archive, or if it had to stop with a part of the stream not stored.
 func (j *Job) Run(ctx context.Context, s Schedule) error {
-	j.awaitMasters(ctx)
-	if _, err := j.checkArchive(ctx); err != nil {
+	if err := j.awaitMasters(ctx); err != nil {
 		return err
 	}
 	lease, err := j.Archive.Acquire(ctx)
@@ -113,13 +110,15 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	return err
 }
 
-// awaitMasters waits for a while until all masters respond, in case a failover is in progress.
-func (j *Job) awaitMasters(ctx context.Context) {
-	for began := time.Now(); time.Since(began) < startupWait; {
-		if _, err := j.Source.Masters(ctx); err == nil || errors.As(err, new(*resp.Error)) || !source.Sleep(ctx, pollPeriod) {
-			return
+// awaitMasters waits until all masters respond, and checks that the archive belongs to them.
+func (j *Job) awaitMasters(ctx context.Context) error {
+	return source.Await(ctx, j.Log, func() error {
+		_, err := j.Source.Masters(ctx)
+		if err == nil {
+			_, err = j.checkArchive(ctx)
 		}
-	}
+		return err
+	})
 }
 
 // outcome records the result of an attempt, and logs it if it differs from the last one.

@@ -147,7 +147,7 @@ not count for WAIT or min-replicas-to-write. Only one may run for each location.
 			return err
 		}
 		a.Progress = nil
-		err = withSource(c, func(src *source.Source) error {
+		err = withOpenedSource(c, waitingOpener(log.Logger), func(src *source.Source) error {
 			job := newJob(c, src, a)
 			job.Log = log.Logger
 			return job.Run(c.Context, schedule)

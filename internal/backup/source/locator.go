@@ -71,7 +71,7 @@ func Open(ctx context.Context, d *admin.Deployment, server string) (*Source, err
 			s.addSeed(address(p))
 		}
 	}
-	return s, s.refuseShard(ctx)
+	return s, nil
 }
 
 // Field returns the text of a field in a reply that is a map.
@@ -95,6 +95,8 @@ func selectMasters(masters resp.Value, name string) (string, []resp.Value, error
 	}
 	names := slices.Sorted(maps.Keys(groups))
 	switch {
+	case len(names) == 0:
+		return "", nil, client.UnavailableError{Err: diagnosis.UnknownMasterError(name, nil)}
 	case name == "" && len(names) == 1:
 		name = names[0]
 	case name == "" && len(names) > 1:
@@ -121,19 +123,6 @@ func (s *Source) openServer(ctx context.Context, addrs []string) (err error) {
 	return err
 }
 
-// refuseShard returns an error if the monitored master is only a part of a cluster.
-func (s *Source) refuseShard(ctx context.Context) error {
-	shards, err := s.Locate(ctx)
-	if err != nil {
-		return err
-	}
-	if state, err := s.Observe(ctx, shards[0].Master); err == nil && state.Cluster {
-		return fmt.Errorf("%s is one shard of a Redis Cluster, which is backed up and restored as a whole: "+
-			"pass the cluster's name in --master, or use --cluster %s", s.Name, shards[0].Master)
-	}
-	return nil
-}
-
 // Deployment returns the connections that s uses.
 func (s *Source) Deployment() *admin.Deployment { return s.deployment }
 
@@ -149,13 +138,17 @@ func (s *Source) Dial(ctx context.Context, addr string) (*client.Conn, error) {
 
 // ServerError adds a server's address to err, which may be nil, and shortens a network error.
 func ServerError(addr string, err error) error {
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case errors.As(err, new(*resp.Error)):
-		return fmt.Errorf("%s: %w", addr, err)
 	}
-	return fmt.Errorf("%s: %s", addr, client.Reason(err))
+	described := fmt.Errorf("%s: %s", addr, client.Reason(err))
+	if errors.As(err, new(*resp.Error)) {
+		described = fmt.Errorf("%s: %w", addr, err)
+	}
+	if client.IsTransient(err) {
+		return client.UnavailableError{Err: described}
+	}
+	return described
 }
 
 func (s *Source) addSeed(addr string) {
@@ -236,7 +229,7 @@ func (s *Source) askNodes(ctx context.Context) ([]Shard, error) {
 	for _, addr := range s.dueSeeds() {
 		nodes, err := s.clusterNodes(ctx, addr)
 		if err == nil && !slices.ContainsFunc(nodes, ownsSlots) {
-			err = fmt.Errorf("%s: no node of its cluster owns a slot", addr)
+			err = unavailablef("%s: no node of its cluster owns a slot", addr)
 		}
 		// A node that sees a failed master may be the one that is partitioned, so ask another next time.
 		if err != nil || slices.ContainsFunc(nodes, func(n diagnosis.ClusterNode) bool { return ownsSlots(n) && (n.Is("fail") || n.Is("fail?")) }) {

@@ -83,14 +83,17 @@ func (s *Source) ObserveMaster(ctx context.Context, addr string) (*State, error)
 	switch {
 	case err != nil:
 		return nil, err
+	case state.Cluster && !s.Cluster:
+		return nil, fmt.Errorf("%s is one shard of a Redis Cluster, which is backed up and restored as a whole: "+
+			"pass the cluster's name in --master, or use --cluster %s", cmp.Or(s.Name, addr), addr)
 	case state.Loading:
-		return nil, fmt.Errorf("%s is loading its data", addr)
+		return nil, unavailablef("%s is loading its data", addr)
 	case state.Fields["vedette_not_ready"] != "":
-		return nil, fmt.Errorf("%s is not ready: %s", addr, state.Fields["vedette_not_ready"])
+		return nil, unavailablef("%s is not ready: %s", addr, state.Fields["vedette_not_ready"])
 	case !state.IsMaster() && (s.Name != "" || s.Cluster):
-		return nil, fmt.Errorf("%s is no longer the master", addr)
+		return nil, unavailablef("%s is no longer the master", addr)
 	case !state.IsMaster() && !state.MasterLinkUp:
-		return nil, fmt.Errorf("%s is a replica that is disconnected from its master", addr)
+		return nil, unavailablef("%s is a replica that is disconnected from its master", addr)
 	}
 	return state, nil
 }

@@ -103,6 +103,7 @@ func (d *Deployment) queryNode(ctx context.Context, addr string, commands ...[]a
 func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 	var reasons []string
 	var refused error
+	transient := false
 	for _, addr := range d.access.Sentinels {
 		v, err := d.Sentinel(ctx, addr, args...)
 		if err != nil && diagnosis.IsDataServerReply(err.Error()) {
@@ -115,6 +116,7 @@ func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 			refused = fmt.Errorf("the sentinel %s: %w", addr, err)
 		}
 		reasons = append(reasons, addr+": "+client.Reason(err))
+		transient = transient || client.IsTransient(err)
 	}
 	if refused != nil {
 		return resp.Value{}, refused
@@ -122,7 +124,11 @@ func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 	if len(reasons) == 0 {
 		return resp.Value{}, errors.New("no sentinel address specified")
 	}
-	return resp.Value{}, fmt.Errorf("no sentinel is responding (%s); specify others with --sentinel", strings.Join(reasons, "; "))
+	err := fmt.Errorf("no sentinel is responding (%s); specify others with --sentinel", strings.Join(reasons, "; "))
+	if transient {
+		err = client.UnavailableError{Err: err}
+	}
+	return resp.Value{}, err
 }
 
 // MasterName returns [Access.Master] or, if that is empty, the name of the only monitored master.

@@ -1,0 +1,49 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/client"
+)
+
+const (
+	awaitPeriod = 250 * time.Millisecond
+	// An unchanged reason for waiting is logged again after awaitLogPeriod.
+	awaitLogPeriod = time.Minute
+)
+
+// Await calls try until it returns something other than a [client.UnavailableError], or ctx is done. It
+// lets a service start before the deployment does, while wrong settings still fail immediately.
+func Await(ctx context.Context, log zerolog.Logger, try func() error) error {
+	logged := map[string]bool{}
+	for since := time.Now(); ; {
+		err := try()
+		if err != nil && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if !errors.As(err, new(client.UnavailableError)) {
+			return err
+		}
+		if time.Since(since) >= awaitLogPeriod {
+			clear(logged)
+			since = time.Now()
+		}
+		if !logged[err.Error()] {
+			logged[err.Error()] = true
+			log.Warn().Err(err).Msg("Waiting for the deployment")
+		}
+		if !Sleep(ctx, awaitPeriod) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// unavailablef formats a [client.UnavailableError].
+func unavailablef(format string, args ...any) error {
+	return client.UnavailableError{Err: fmt.Errorf(format, args...)}
+}
