@@ -36,6 +36,7 @@ type loop struct {
 	s            *Sentinel
 	m            *failover.Machine
 	ctx          context.Context // parent context of links and background jobs
+	started      time.Time
 	links        map[failover.Node]*nodeLinks
 	sentinels    map[string]*nodeLinks       // the subset of links that go to peers, by ID
 	pendingPings map[*link.Link]*pendingPing // PINGs awaiting a reply
@@ -67,7 +68,8 @@ type loop struct {
 func (lp *loop) run(ctx context.Context) error {
 	tick := time.NewTimer(0)
 	defer tick.Stop()
-	lp.step(failover.Tick{At: time.Now()}) // the first tick starts monitoring the configured masters
+	lp.started = time.Now()
+	lp.step(failover.Tick{At: lp.started}) // the first tick starts monitoring the configured masters
 	var polled time.Time
 	for {
 		lp.s.opts.Turn()

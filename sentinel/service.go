@@ -17,6 +17,8 @@ const (
 	// Healthy servers share checksPerSecond, within these bounds on the interval per server.
 	checksPerSecond                    = 30
 	minCheckInterval, maxCheckInterval = 2 * time.Second, 20 * time.Second
+	// Regular checks start in batches, because waking the process costs more than a check.
+	checkBatchInterval = 500 * time.Millisecond
 	// suspectCheckInterval applies after an abnormal check or PING. expeditedPerSecond bounds the extra
 	// load when a fault such as a DNS outage affects thousands of servers.
 	suspectCheckInterval = time.Second
@@ -66,8 +68,13 @@ func (lp *loop) startChecks(n *nodeLinks) {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(lp.s.id + n.command.Node.String()))
 	delay := suspectCheckInterval + time.Duration(h.Sum64()%uint64(lp.checkInterval()))
-	n.service.due = time.Now().Add(delay)
-	n.service.timer = time.AfterFunc(delay, func() { lp.s.enqueueReport(lp.ctx, checkDue{n}) })
+	n.service.due = lp.checkBatchNear(time.Now().Add(delay))
+	n.service.timer = time.AfterFunc(time.Until(n.service.due), func() { lp.s.enqueueReport(lp.ctx, checkDue{n}) })
+}
+
+// checkBatchNear returns the start of the batch of checks that is closest to t.
+func (lp *loop) checkBatchNear(t time.Time) time.Time {
+	return lp.started.Add(t.Sub(lp.started).Round(checkBatchInterval))
 }
 
 // checkBudget counts the checks that were moved forward in the current second.
@@ -95,9 +102,8 @@ func (lp *loop) checkWithin(v *nodeService, now time.Time, d time.Duration) {
 // handleCheckDue starts a check. A node without a working link is skipped: the link is redialing it.
 func (lp *loop) handleCheckDue(n *nodeLinks, now time.Time) {
 	v, m := &n.service, lp.m.Agreed().Master(n.command.Node.Master)
-	interval := lp.checkInterval()
-	v.due = now.Add(interval)
-	v.timer.Reset(interval)
+	v.due = lp.checkBatchNear(now.Add(lp.checkInterval()))
+	v.timer.Reset(time.Until(v.due))
 	if service := v.tracker.Service(now); service.Impaired() {
 		lp.checkWithin(v, now, minCheckInterval) // also renews the report to the peers
 	}

@@ -9,10 +9,9 @@ import (
 )
 
 const (
-	Longest       = 1 << 20 // maximum bytes parsed; a full INFO reply is about 10 kB
-	maxLineBytes  = 4 << 10 // longer lines are skipped
-	maxFields     = 1 << 14
-	typicalFields = 256
+	Longest      = 1 << 20 // maximum bytes parsed; a full INFO reply is about 10 kB
+	maxLineBytes = 4 << 10 // longer lines are skipped
+	maxFields    = 1 << 14
 )
 
 // Field is one line, "name:value".
@@ -20,8 +19,9 @@ type Field struct{ Name, Value string }
 
 // Parse returns the fields in order, skipping section headers and malformed lines.
 func Parse(text string) []Field {
-	fields := make([]Field, 0, typicalFields)
-	for line := range strings.Lines(text[:min(len(text), Longest)]) {
+	text = text[:min(len(text), Longest)]
+	fields := make([]Field, 0, min(strings.Count(text, "\n")+1, maxFields))
+	for line := range strings.Lines(text) {
 		name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
 		if ok && name != "" && len(line) <= maxLineBytes {
 			if fields = append(fields, Field{name, value}); len(fields) == maxFields {
