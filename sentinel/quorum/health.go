@@ -34,9 +34,8 @@ func (q *Quorum) StoreHealth() StoreHealth {
 
 const (
 	slowWrite = 200 * time.Millisecond // one write includes two fsyncs
-	// slowExpiry is how long a slow write is remembered. An idle sentinel makes no new writes that
-	// would replace it.
-	slowExpiry = time.Hour
+	// slowRecheckInterval is how long a slow disk may be idle before it is measured again.
+	slowRecheckInterval = 10 * time.Second
 )
 
 // SlowWrites returns the shortest of the last three writes if all were slow, and otherwise 0.
@@ -44,10 +43,20 @@ func (q *Quorum) SlowWrites() time.Duration {
 	w := &q.cfg.Store.writes
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if took := slices.Min(w.recent[:]); took >= slowWrite && time.Since(w.recentAt) < slowExpiry {
+	if took := slices.Min(w.recent[:]); took >= slowWrite {
 		return took
 	}
 	return 0
+}
+
+// recheckSlowDisk rewrites the metadata if the disk was slow and has been idle since. Otherwise an idle
+// sentinel would never notice that the disk has recovered.
+func (q *Quorum) recheckSlowDisk() {
+	if q.SlowWrites() == 0 || q.cfg.Store.writes.idleFor() < slowRecheckInterval || q.failingOver() || !q.lockStore() {
+		return
+	}
+	defer q.unlockStore()
+	_ = q.updateMeta(func(*storeMeta) error { return nil }) // the event loop reports faults of the Raft store
 }
 
 // firstBucketBound is the upper bound of the first histogram bucket. Bounds double up to about eight

@@ -70,6 +70,7 @@ func (q *Quorum) tick(ctx context.Context) error {
 	if state != nil && state.released.Load() && q.localSaveDue(state) {
 		q.saveLocalState()
 	}
+	q.recheckSlowDisk()
 	if errors.Is(err, errStateChanged) || errors.Is(err, errUnwritable) {
 		return nil // retry on the next tick
 	}

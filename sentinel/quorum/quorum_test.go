@@ -88,6 +88,30 @@ func TestSlowFollowerLearnsCommitPromptly(t *testing.T) {
 	})
 }
 
+// An idle sentinel reports a slow disk for as long as it is slow, and no longer.
+func TestSlowDiskIsMeasuredAgain(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+		b.formThree()
+		slow := b.follower()
+		slow.disk.SetDelay(slowWrite)
+		for _, name := range []string{"x", "y", "z"} {
+			if _, err := b.leader().monitor(name); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		if time.Sleep(2 * progressSaveDelay); slow.q.SlowWrites() < slowWrite {
+			t.Fatal("the slow disk is not reported")
+		}
+		slow.disk.SetDelay(0)
+		b.await(2*slowRecheckInterval, "the end of the report", func() bool { return slow.q.SlowWrites() == 0 })
+		writes := slow.q.StoreHealth().Writes
+		if time.Sleep(10 * slowRecheckInterval); slow.q.StoreHealth().Writes != writes {
+			t.Error("an idle sentinel writes to a healthy disk")
+		}
+	})
+}
+
 // A sentinel reads its own write as soon as Propose returns.
 func TestProposerReadsItsWrite(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {

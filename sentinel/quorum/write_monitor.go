@@ -86,6 +86,13 @@ func (w *writeMonitor) latency() time.Duration {
 	return min(w.recent[0], maxLatency)
 }
 
+// idleFor returns the time since the last successful write.
+func (w *writeMonitor) idleFor() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.recentAt)
+}
+
 // begin marks a write as in flight until the returned function is called.
 func (w *writeMonitor) begin() (end func()) {
 	w.mu.Lock()
