@@ -22,6 +22,8 @@ const (
 	localSentinel = "local"
 	// proxyShutdownTimeout leaves time to close the remaining clients within shutdownTimeout.
 	proxyShutdownTimeout = shutdownTimeout - time.Second
+	// proxyRetryDelay is the time until a proxy that has failed, usually to open its port, starts again.
+	proxyRetryDelay = 5 * time.Second
 	// filesPerProxyClient is the file descriptor budget per client: its connection to the proxy, the
 	// proxy's connection to the server, and a pending TLS handshake.
 	filesPerProxyClient = 3
@@ -58,11 +60,19 @@ func (s *Sentinel) startProxies(ctx context.Context, wg *sync.WaitGroup) {
 			return theirs, nil
 		}
 		wg.Go(func() {
-			defer signal(settled)
-			defer s.embeddedProxies.Delete(name)
-			x = proxy.New(o)
-			if err := x.Run(ctx); err != nil {
-				o.Log.Error().Err(err).Int("port", port).Msg("the proxy cannot run") // not fatal: failover must keep working
+			for logged := ""; ; {
+				x = proxy.New(o)
+				err := x.Run(ctx)
+				s.embeddedProxies.Delete(name)
+				if signal(settled); err != nil && err.Error() != logged { // not fatal: failover must keep working
+					logged = err.Error()
+					o.Log.Error().Err(err).Int("port", port).Msg("the proxy cannot run; retrying")
+				}
+				select {
+				case <-time.After(proxyRetryDelay):
+				case <-ctx.Done():
+					return
+				}
 			}
 		})
 		<-settled

@@ -115,6 +115,25 @@ func TestEmbeddedProxyFollowsTheSentinelsSettings(t *testing.T) {
 	}
 }
 
+func TestEmbeddedProxyWaitsForItsPort(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		x := w.sentinels[0]
+		x.kill()
+		occupant, err := w.net.Host("10.0.2.1").Listen(":6380")
+		if err != nil {
+			t.Fatal(err)
+		}
+		x.tune = func(c *Config) { c.ProxyPorts = map[string]int{"m": 6380} }
+		x.start()
+		running := func() bool { _, ok := x.s.embeddedProxies.Load("m"); return ok }
+		if time.Sleep(3 * proxyRetryDelay); running() {
+			t.Fatal("the proxy runs on a port that is in use")
+		}
+		occupant.Close()
+		w.await(2*proxyRetryDelay, "the proxy", running)
+	})
+}
+
 func TestProxiesLeaveHalfOfTheFiles(t *testing.T) {
 	c := &Config{MaxClients: 10000, ProxyPorts: map[string]int{"a": 1, "b": 2}}
 	if sentinel, perProxy := clientLimits(c, 1200); sentinel != 600 || perProxy != 100 {

@@ -286,7 +286,7 @@ func (ck *checker) checkProxies() {
 	for _, o := range append([]Observation{{By: ck.f.Via, ProxyFault: ck.f.ProxyFault}}, ck.f.Observations...) {
 		if s := (Sentinel{Addr: o.By}); o.ProxyFault != "" {
 			ck.report("proxy", o.By, fmt.Sprintf("%s runs no proxy for %s: %s.", s.subject(), ck.f.Name, o.ProxyFault)).
-				impact("Clients of that port are not served.").advise("Its log file has the reason, such as a port that is in use. Fix it, then restart that sentinel.").Master = ck.f.Name
+				impact("Clients of that port are not served.").advise("Its log file has the reason, such as a port that is in use. The sentinel retries every few seconds.").Master = ck.f.Name
 		}
 	}
 	if ck.has(ck.f.Master.Addr, "master-down", "no-connections", "clients-full", "silent", "refused", "loading") {
