@@ -88,11 +88,19 @@ func describesPast(kind string) bool {
 	return slices.Contains([]string{"failovers", "restarts", "link-breaks", "sync-again", "misled"}, kind)
 }
 
+// excludedOnPurpose reports whether w is about a replica with replica-priority 0, while another replica
+// can be promoted.
+func (s *state) excludedOnPurpose(w *admin.Warning) bool {
+	m := s.Master(w.Master)
+	return w.Kind == "unfit" && w.Code == "" && m != nil &&
+		slices.ContainsFunc(m.Replicas, func(r admin.Replica) bool { return r.Addr == w.About && r.Priority == 0 })
+}
+
 // ready returns nil if any one process can be restarted now, or else the reason.
 func (s *state) ready(o *Policy) error {
 	for i := range s.Warnings {
 		w := &s.Warnings[i]
-		accepted := o.AllowDowntime && (w.Kind == "copies" || w.Kind == "no-replica")
+		accepted := o.AllowDowntime && (w.Kind == "copies" || w.Kind == "no-replica") || s.excludedOnPurpose(w)
 		if w.Health > admin.Healthy && !describesPast(w.Kind) && !accepted && !slices.Contains(o.Ignore, w.Kind) {
 			return fmt.Errorf("%s (finding %q)", w.Line(), w.Kind)
 		}

@@ -54,6 +54,12 @@ func TestStops(t *testing.T) {
 	finding := func(kind string) func(*state) {
 		return func(s *state) { s.Warnings = []admin.Warning{{Kind: kind, Health: admin.Degraded}} }
 	}
+	unfit := func(priority int, code string) func(*state) {
+		return func(s *state) {
+			s.Masters[0].Replicas[1].Priority = priority
+			s.Warnings = []admin.Warning{{Kind: "unfit", Health: admin.Degraded, Master: "m", About: "c:1", Code: code}}
+		}
+	}
 	oneReplica := func(limits set) func(*state) {
 		return func(s *state) { s.Masters[0].Replicas, s.sets["m"] = s.Masters[0].Replicas[:1], limits }
 	}
@@ -66,6 +72,9 @@ func TestStops(t *testing.T) {
 		{finding("lags"), Policy{}, `"lags"`},
 		{finding("lags"), Policy{Ignore: []string{"lags"}}, ""},
 		{finding("failovers"), Policy{}, ""},
+		{unfit(0, ""), Policy{}, ""},
+		{unfit(100, ""), Policy{}, `"unfit"`},
+		{unfit(0, "NOGOODSLAVE"), Policy{}, `"unfit"`},
 		{func(s *state) { s.processes[2].runID = "" }, Policy{AllowDowntime: true}, "cannot be queried"},
 		{func(s *state) { s.Sentinels[1].State = "forming" }, Policy{}, "has not joined"},
 		{func(s *state) { s.Sentinels[1].Masters["m"] = admin.MasterView{Addr: "b:1"} }, Policy{}, "does not see"},
