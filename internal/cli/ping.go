@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -130,7 +131,7 @@ func pingOne(ctx context.Context, c *cli.Context, std Streams, network, addr str
 		// A reply that is not RESP comes from an HTTP port. Ignore it: the process's other ports
 		// determine the exit status.
 		return 0
-	case c.Bool("here") && errors.Is(err, io.EOF):
+	case c.Bool("here") && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)):
 		return statusNoReply
 	}
 	fmt.Fprintf(std.Err, "vedette ping: %s\n", resp.Printable(err.Error()))
