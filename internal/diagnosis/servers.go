@@ -174,7 +174,10 @@ func (ck *checker) reportCertError(addr, subject, text string) *Finding {
 	}
 	f := ck.report("certificate", addr, subject+" is unreachable: "+text+".")
 	if strings.Contains(text, "of this side") {
-		return f.advise("Replace the sentinels' tls-cert-file and tls-key-file. No restart is needed.")
+		return f.advise("Either the sentinels' tls-cert-file or its tls-ca-cert-file is wrong. Replace that file; no restart is needed.")
+	}
+	if strings.Contains(text, "untrusted CA") {
+		return f.advise("Either its tls-cert-file or the sentinels' tls-ca-cert-file is wrong. Replace that file; no restart is needed.")
 	}
 	return f.advise("Replace its tls-cert-file and tls-key-file. No restart is needed.")
 }
