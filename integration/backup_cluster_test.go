@@ -254,6 +254,9 @@ func TestLongRestoreOfSupervisedCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	for _, command := range []string{"create", "run"} {
+		c.on("--sentinel", sentinels[0].Addr(), "--master", setName+"/1").fails("is one shard of a Redis Cluster", command)
+	}
 	mustOK(t, c.addr(0), "FT.CREATE", "idx", "PREFIX", "1", "{b}", "SCHEMA", "color", "TAG")
 	c.record()
 	if _, err := queryAddr(c.addr(0), "HSET", "{b}doc", "color", "red"); err != nil {
