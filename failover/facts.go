@@ -199,9 +199,14 @@ func (m *Machine) suppressionFacts(now time.Time, w *watch) diagnosis.Reason {
 	return r
 }
 
+// lacksVote reports whether the Raft cluster exists, and the sentinel is not one of its voters.
+func (m *Machine) lacksVote(id string) bool {
+	return m.quorum.Formed && !slices.Contains(m.quorum.Voters, id)
+}
+
 func (m *Machine) sentinelFacts(now time.Time, w *watch) []diagnosis.Sentinel {
 	self := diagnosis.Sentinel{Self: true, Up: true, SaysDown: w.master.sdown.down, ClockOff: m.quorum.Clocks[m.id],
-		Ignored: m.Ignored(now, w.name)}
+		Ignored: m.Ignored(now, w.name), NonVoter: m.lacksVote(m.id)}
 	if slices.Contains(m.quorum.Full, m.id) {
 		self.Store = "full"
 	}
@@ -210,7 +215,7 @@ func (m *Machine) sentinelFacts(now time.Time, w *watch) []diagnosis.Sentinel {
 		p := s.peer
 		one := diagnosis.Sentinel{Addr: m.sentinelName(p.id), ID: p.id, Up: p.up, Down: s.sdown.down, Refusal: p.refusal, Text: p.certificate,
 			Refused: !p.up && p.fault == FaultRefused, ClockOff: m.quorum.Clocks[p.id],
-			Unproven: p.up && slices.Contains(m.quorum.Lacking, p.id)}
+			Unproven: p.up && slices.Contains(m.quorum.Lacking, p.id), NonVoter: !p.foreign && m.lacksVote(p.id)}
 		if !p.awaitingSince.IsZero() {
 			one.Silent = now.Sub(p.awaitingSince)
 		}

@@ -46,7 +46,7 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 		if s.Self {
 			seen := *s
 			*s = w.self
-			s.SaysDown, s.ClockOff, s.Ignored = seen.SaysDown, seen.ClockOff, seen.Ignored
+			s.SaysDown, s.ClockOff, s.Ignored, s.NonVoter = seen.SaysDown, seen.ClockOff, seen.Ignored, seen.NonVoter
 			continue
 		}
 		s.Twin, s.Placement = w.duplicateIDs[s.ID], w.placements[s.ID]

@@ -204,6 +204,7 @@ type Sentinel struct {
 	Language string // TLS mismatch: says which side uses TLS
 	SaysDown bool   // it reports the master down
 	Unproven bool   // it has a different cluster-secret
+	NonVoter bool   `json:",omitzero"` // a Raft cluster exists, and this Vedette sentinel has no vote in it
 	Store    string // Raft store fault: "full", "failing", "stalled" or empty
 	// error message for the Raft store fault
 	StoreText  string

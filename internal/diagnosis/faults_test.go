@@ -62,6 +62,8 @@ func sentinelFaults() []faultCase {
 			kind: "sentinel-disk", cause: "The disk of the sentinel 10.0.0.2:26379 is full", advice: "Free disk space"},
 		{name: "reporting sentinel's disk is full", edit: func(f *Facts) { f.Sentinels[0].Store, f.Undecided.Code = "full", NoMajority },
 			kind: "sentinel-disk", cause: "The disk of the sentinel 10.0.0.1:26379 is full", advice: "Free disk space"},
+		{name: "the third sentinel has no vote yet", edit: func(f *Facts) { f.Sentinels[2].NonVoter, f.Sentinels[2].Joining = true, true },
+			kind: "sentinel-forming", cause: "The sentinel 10.0.0.3:26379 has not joined the sentinel cluster yet", advice: "All sentinels must"},
 		{name: "the disk of a sentinel is slow", edit: func(f *Facts) { f.Sentinels[0].SlowWrites = 800 * time.Millisecond },
 			kind: "sentinel-disk-slow", cause: "The disk of the sentinel 10.0.0.1:26379 is slow: a write takes 800 ms", advice: "Move its dir"},
 		{name: "the disk of a sentinel will be full", edit: func(f *Facts) { f.Sentinels[0].FullIn = 50 * time.Minute },

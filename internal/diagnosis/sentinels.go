@@ -97,6 +97,8 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 			text = fmt.Sprintf("%s has not responded for %s.", subject, FormatDuration(s.Silent))
 		}
 		ck.report("sentinel-silent", s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
+	case s.NonVoter && ck.f.Undecided.Code == "" && ck.f.voters() < faultTolerantVoters:
+		ck.reportNotJoined(s, subject).impact("Until it has, a failover needs every other sentinel.")
 	case s.Joining:
 		ck.report("sentinel-joins", s.Addr, subject+" has just started and is joining the sentinel cluster.")
 	// Not a partition: the quorum is lost because the peers are stopped, so this sentinel gets no
@@ -107,10 +109,7 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 			advise("Check that the other sentinels are running, and its network connection to them.")
 	case ck.f.Undecided.Code == Forming && (s.Self || s.State == Forming): // reportNoQuorum covers all sentinels in one finding
 	case s.Asked && s.State == "forming":
-		f := ck.report("sentinel-forming", s.Addr, subject+" has not joined the sentinel cluster yet.").advise("All sentinels must monitor the same master and be able to reach each other.")
-		if s.Waits != "" {
-			f.Cause = subject + " has not joined the sentinel cluster yet: it is waiting " + s.Waits + "."
-		}
+		ck.reportNotJoined(s, subject)
 	case s.Tilt:
 		ck.report("tilt", s.Addr, subject+" stalled and is in TILT mode: it takes no action for 30 seconds.").advise("Check the load on its host.")
 	}
@@ -124,6 +123,26 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 	if s.Master != "" && s.Master != ck.f.Master.Addr && s.State != "no-quorum" {
 		ck.report("disagree", s.Addr, fmt.Sprintf("%s directs clients to %s instead of %s.", subject, s.Master, ck.f.Master.Addr)).advise("The majority's view is authoritative. Check whether this sentinel is partitioned from its peers.")
 	}
+}
+
+func (ck *checker) reportNotJoined(s *Sentinel, subject string) *Finding {
+	f := ck.report("sentinel-forming", s.Addr, subject+" has not joined the sentinel cluster yet.").advise("All sentinels must monitor the same master and be able to reach each other.")
+	if s.Waits != "" {
+		f.Cause = subject + " has not joined the sentinel cluster yet: it is waiting " + s.Waits + "."
+	}
+	return f
+}
+
+// faultTolerantVoters is the smallest Raft cluster that tolerates a failure.
+const faultTolerantVoters = 3
+
+func (f *Facts) voters() (n int) {
+	for i := range f.Sentinels {
+		if !f.Sentinels[i].NonVoter {
+			n++
+		}
+	}
+	return n
 }
 
 // majorityStopped reports whether so many sentinels refuse connections that the rest are no majority.
