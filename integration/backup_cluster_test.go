@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -241,8 +242,11 @@ func TestLongRestoreOfSupervisedCluster(t *testing.T) {
 	t.Parallel()
 	c := startBackedUpCluster(t, vedette, 3, 6)
 	sentinels := startSentinelsFor(t, c.Nodes[0].Port)
-	awaitShards(t, sentinels[0], c.addr(0), c.addr(1), c.addr(2))
 	c.backupTool = c.on("--sentinel", sentinels[0].Addr(), "--master", setName)
+	early := newBackupTool(t, c.source...).start("run", "--no-stream") // before the supervision begins
+	awaitShards(t, sentinels[0], c.addr(0), c.addr(1), c.addr(2))
+	awaitOutput(early, "Backup stored and verified")
+	early.stop()
 	for _, addr := range c.masters() {
 		eventually(t, func() error {
 			if replicationField(addr, "cluster_sentinels") == "" {
@@ -270,7 +274,8 @@ func TestLongRestoreOfSupervisedCluster(t *testing.T) {
 	}
 	c.mark(c.masters()...)
 	flushes := c.list().Flushes
-	before := flushes[len(flushes)-1].Before // as in docs/backup.md
+	// On a busy host, the flush may fall into a gap in which a master was too slow to report its slots.
+	before := cmp.Or(flushes[len(flushes)-1].Before, flushes[len(flushes)-1].LastRestorable)
 	for _, target := range []backedUpCluster{c, startBackedUpCluster(t, vedette, 2, 4), startBackedUpCluster(t, vedette, 4, 8)} {
 		c.on(target.source...).must("restore", "--at", before)
 		want.check(t, "restored cluster", target.contents())

@@ -124,7 +124,10 @@ type backupListing struct {
 	Backups []struct{ ID string }
 	Ranges  []struct{ From, To time.Time }
 	Gaps    []struct{ Reason string }
-	Flushes []struct{ Before string }
+	Flushes []struct {
+		Before         string
+		LastRestorable string `json:"last_restorable"`
+	}
 }
 
 func (b backupTool) list() (l backupListing) {

@@ -154,7 +154,7 @@ func (r *runner) store(ctx context.Context, f *follower, all bool) error {
 		f.storedUntil = s.To
 		r.stored(s, nil)
 		for _, flush := range s.Flushes {
-			f.log.Warn().Str("before", catalog.FormatTime(flush.Before())).Msg(flush.Command + " was executed")
+			f.log.Warn().Str("at", catalog.FormatTime(flush.Time)).Msg(flush.Command + " was executed; vedette backup list shows how to undo it")
 		}
 	}
 }

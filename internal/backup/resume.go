@@ -41,7 +41,7 @@ func resumeFrom(tips []lineage.Dataset, master offer) resumption {
 	case len(tips) == 0:
 		fresh.gap = catalog.GapStarted
 	case best.offset < 0 && master.restored:
-		fresh.gap = "a backup was restored"
+		fresh.gap = catalog.GapRestored
 	case best.offset < 0:
 		fresh.gap = "after a restart or several failovers, the master could not continue the recorded stream"
 	case best.offset < master.oldest && master.Offset-best.offset < master.backlogSize:

@@ -71,10 +71,14 @@ func (a activity) String() string {
 }
 
 // Run takes backups on a schedule, records the stream between them and applies the retention policy,
-// until ctx is done. Once it has started, it retries after every failure. It returns an error only if
-// another process takes over the archive, or if it had to stop with a part of the stream not stored.
+// until ctx is done. It needs all masters to start; see [source.Await]. It then retries after every
+// failure, and returns an error only if another process takes over the archive, or if it had to stop with
+// a part of the stream not stored.
 func (j *Job) Run(ctx context.Context, s Schedule) error {
-	if err := j.awaitMasters(ctx); err != nil {
+	if _, err := j.Source.Masters(ctx); err != nil {
+		return err
+	}
+	if _, err := j.checkArchive(ctx); err != nil {
 		return err
 	}
 	lease, err := j.Archive.Acquire(ctx)
@@ -108,17 +112,6 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 		return cause
 	}
 	return err
-}
-
-// awaitMasters waits until all masters respond, and checks that the archive belongs to them.
-func (j *Job) awaitMasters(ctx context.Context) error {
-	return source.Await(ctx, j.Log, func() error {
-		_, err := j.Source.Masters(ctx)
-		if err == nil {
-			_, err = j.checkArchive(ctx)
-		}
-		return err
-	})
 }
 
 // outcome records the result of an attempt, and logs it if it differs from the last one.
@@ -214,10 +207,17 @@ func (r *runner) backupReason(now time.Time) string {
 		return "there is none yet"
 	case now.Sub(newest.Time) >= r.Every, newest.Time.Sub(now) > r.Every:
 		return "scheduled"
-	case slices.ContainsFunc(r.recordedIDs(), c.LacksSnapshot) && now.Sub(newest.Time) >= gapDelay(c.Backups, now):
+	case slices.ContainsFunc(r.recordedIDs(), func(id string) bool { return gapNeedsBackup(c, id, now) }):
 		return "the recorded stream does not continue a backup"
 	}
 	return ""
+}
+
+// gapNeedsBackup reports whether the stream with the replication ID id is waiting for a backup that is
+// now due. A restore is deliberate, so it is exempt from [gapDelay].
+func gapNeedsBackup(c *catalog.Catalog, id string, now time.Time) bool {
+	gap, lacks := c.LacksSnapshot(id)
+	return lacks && (gap == catalog.GapRestored || now.Sub(c.Newest().Time) >= gapDelay(c.Backups, now))
 }
 
 // gapDelay returns the minimum interval between backups that gaps cause. It doubles with each backup in

@@ -147,10 +147,12 @@ not count for WAIT or min-replicas-to-write. Only one may run for each location.
 			return err
 		}
 		a.Progress = nil
-		err = withOpenedSource(c, waitingOpener(log.Logger), func(src *source.Source) error {
-			job := newJob(c, src, a)
-			job.Log = log.Logger
-			return job.Run(c.Context, schedule)
+		err = source.Await(c.Context, log.Logger, func() error {
+			return withSource(c, func(src *source.Source) error {
+				job := newJob(c, src, a)
+				job.Log = log.Logger
+				return job.Run(c.Context, schedule)
+			})
 		})
 		if errors.As(err, new(Signal)) {
 			return nil

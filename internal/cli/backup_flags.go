@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -184,24 +183,6 @@ func workDir(c *cli.Context) string {
 
 // withSource reads sourceFlags, and calls use with the deployment.
 func withSource(c *cli.Context, use func(*source.Source) error) error {
-	return withOpenedSource(c, source.Open, use)
-}
-
-// sourceOpener has the signature of [source.Open].
-type sourceOpener func(ctx context.Context, d *admin.Deployment, server string) (*source.Source, error)
-
-// waitingOpener returns a sourceOpener that waits for the deployment to start.
-func waitingOpener(log zerolog.Logger) sourceOpener {
-	return func(ctx context.Context, d *admin.Deployment, server string) (src *source.Source, err error) {
-		err = source.Await(ctx, log, func() error {
-			src, err = source.Open(ctx, d, server)
-			return err
-		})
-		return src, err
-	}
-}
-
-func withOpenedSource(c *cli.Context, open sourceOpener, use func(*source.Source) error) error {
 	server := c.String("server")
 	settings, err := deploymentSettings(c, strings.Fields(server)...)
 	if err != nil {
@@ -220,7 +201,7 @@ func withOpenedSource(c *cli.Context, open sourceOpener, use func(*source.Source
 	settings.reloadCredentials(&access)
 	d := admin.Open(access)
 	defer d.Close()
-	src, err := open(c.Context, d, server)
+	src, err := source.Open(c.Context, d, server)
 	if err != nil && server == "" {
 		return withAuthHint(err)
 	}

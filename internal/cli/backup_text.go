@@ -130,14 +130,18 @@ func (l listing) flushRows() (rows []string) {
 	}
 	for _, f := range l.Flushes[omitted:] {
 		command, advice := resp.Printable(f.Command), "nothing before it is restorable"
-		if !f.Before.IsZero() {
+		switch {
+		case !f.Before.IsZero():
 			advice = "to undo: " + restoreAt(l.Location, f.Before)
+		case !f.LastRestorable.IsZero():
+			advice = fmt.Sprintf("IN A GAP: the nearest data is %s older, and lacks any writes or restores in between: %s",
+				diagnosis.FormatDuration(f.Time.Sub(f.LastRestorable)), restoreAt(l.Location, f.LastRestorable))
 		}
 		switch {
 		case f.Shards > 0:
 			command += " on " + plural.Count(f.Shards, "shard")
 		case f.DB >= 0:
-			if command += " of database " + strconv.Itoa(f.DB); !f.Before.IsZero() {
+			if command += " of database " + strconv.Itoa(f.DB); !f.Before.IsZero() || !f.LastRestorable.IsZero() {
 				advice += " --db " + strconv.Itoa(f.DB)
 			}
 		}

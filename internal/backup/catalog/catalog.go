@@ -107,8 +107,11 @@ type Segment struct {
 	Size   int64  `json:"-"` // of the object, with its header
 }
 
-// GapStarted is the [Segment.Gap] of a shard's first segment.
-const GapStarted = "recording started"
+// Values of [Segment.Gap] that are not only for display.
+const (
+	GapStarted  = "recording started" // a shard's first segment
+	GapRestored = "a backup was restored"
+)
 
 // Flush is a FLUSHALL or FLUSHDB in the stream.
 type Flush struct {

@@ -41,8 +41,8 @@ func TestGapIsListedAndRefused(t *testing.T) {
 
 	_, err := c.PlanLatest()
 	wantError(t, err, "the backlog was too small", "--at "+FormatTime(at(20)))
-	if !c.LacksSnapshot(a.ID()) || len(c.Missing()) > 0 {
-		t.Errorf("LacksSnapshot = %v, Missing = %v", c.LacksSnapshot(a.ID()), c.Missing())
+	if gap, lacks := c.LacksSnapshot(a.ID()); !lacks || gap != afterGap.Gap || len(c.Missing()) > 0 {
+		t.Errorf("LacksSnapshot = %q, %v, Missing = %v", gap, lacks, c.Missing())
 	}
 
 	c = New(append(c.Backups, backupAt(30, Snapshot{Lineage: a, Offset: 505})), segments)
@@ -204,5 +204,29 @@ func TestClusterFlushIsOneEntry(t *testing.T) {
 	}
 	if want := []string{"9.999s 2", "19.999s 2", "2m29.999s 1"}; !slices.Equal(got, want) {
 		t.Errorf("flushes %q, want %q", got, want)
+	}
+}
+
+// The time that undoes a flush has every write before it. In a gap there is no such time.
+func TestFlushInAGapCannotBeUndone(t *testing.T) {
+	a, b := lineage.Root(replID(1)), lineage.Root(replID(2))
+	for second := 2; second <= 60; second++ {
+		segments := []*Segment{segment(a, 0, 0, 20), segment(b, 0, 25, 60)}
+		if 20 < second && second <= 25 {
+			continue // nothing was recorded
+		}
+		segments[1].Gap = GapRestored
+		segments[min(second/21, 1)].Flushes = []Flush{{Time: at(second), Command: "FLUSHALL"}}
+		c := New([]*Backup{backupAt(5, Snapshot{Lineage: a, Offset: 5}), backupAt(40, Snapshot{Lineage: b, Offset: 15})}, segments)
+		var want ListedFlush
+		switch {
+		case 25 < second && second <= 40:
+			want.LastRestorable = at(20)
+		case second > 5:
+			want.Before = at(second).Add(-Resolution)
+		}
+		if got := c.Flushes()[0]; !got.Before.Equal(want.Before) || !got.LastRestorable.Equal(want.LastRestorable) {
+			t.Errorf("flush at second %d: %+v, want %+v", second, got, want)
+		}
 	}
 }

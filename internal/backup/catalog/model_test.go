@@ -187,7 +187,8 @@ func TestStreamContinuesThroughFailovers(t *testing.T) {
 	}
 	w.record(10)
 	c := New(w.backups, w.segments)
-	if got := w.check(t, c); len(got) != w.now-9 || len(c.Ranges()) != 1 || c.LacksSnapshot(w.chain.ID()) {
+	_, lacks := c.LacksSnapshot(w.chain.ID())
+	if got := w.check(t, c); len(got) != w.now-9 || len(c.Ranges()) != 1 || lacks {
 		t.Errorf("%d of %d seconds are restorable, in %v", len(got), w.now-9, c.Ranges())
 	}
 }

@@ -232,8 +232,10 @@ const flushSpread = time.Minute
 type ListedFlush struct {
 	Flush      // of the first shard
 	Shards int `json:"shards,omitempty"` // 0 outside Redis Cluster
-	// Before is the last restorable time before the flush; zero if there is none.
-	Before time.Time `json:"before,omitzero"`
+	// Before is the time that undoes the flush: it has every earlier write. It is zero if that time is not
+	// restorable, and LastRestorable is then the last one that is, if any.
+	Before         time.Time `json:"before,omitzero"`
+	LastRestorable time.Time `json:"last_restorable,omitzero"`
 }
 
 // Flushes returns the recorded FLUSHALL and FLUSHDB commands, oldest first. A client flushes a cluster one
@@ -257,11 +259,13 @@ func (c *Catalog) Flushes() (listed []ListedFlush) {
 	for i, f := range all {
 		inCluster := len(f.run.first().Nodes) > 0
 		if !inCluster || i == 0 || slices.Contains(series, f.run) || f.Time.Sub(all[i-1].Time) > flushSpread {
-			before := f.Before()
-			if !slices.ContainsFunc(ranges, func(r Range) bool { return r.Contains(before) }) {
-				before, _ = latestUpTo(ends, before)
+			entry := ListedFlush{Flush: f.Flush}
+			if slices.ContainsFunc(ranges, func(r Range) bool { return r.Contains(f.Before()) }) {
+				entry.Before = f.Before()
+			} else {
+				entry.LastRestorable, _ = latestUpTo(ends, f.Before())
 			}
-			listed, series = append(listed, ListedFlush{Flush: f.Flush, Before: before}), nil
+			listed, series = append(listed, entry), nil
 		}
 		if series = append(series, f.run); inCluster {
 			listed[len(listed)-1].Shards++

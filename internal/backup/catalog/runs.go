@@ -101,14 +101,14 @@ func (c *Catalog) Tips() (tips []*Segment) {
 }
 
 // LacksSnapshot reports whether the latest segments with the replication ID id continue no snapshot.
-// Nothing that follows them is then restorable until the next backup.
-func (c *Catalog) LacksSnapshot(id string) bool {
+// Nothing that follows them is then restorable until the next backup. gap is their [Segment.Gap].
+func (c *Catalog) LacksSnapshot(id string) (gap string, lacks bool) {
 	for _, r := range slices.Backward(c.runs) {
 		if r.first().Lineage.ID() == id {
-			return len(r.bases) == 0
+			return r.first().Gap, len(r.bases) == 0
 		}
 	}
-	return false
+	return "", false
 }
 
 // Missing returns the segments whose predecessor is needed, and was stored, but is not in the catalog.

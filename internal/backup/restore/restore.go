@@ -43,7 +43,7 @@ type Summary struct {
 	Memory int64           `json:"used_memory,omitempty"` // of the servers when the snapshots were taken
 	// Flushes lists the FLUSHALL and FLUSHDB commands among the writes.
 	Flushes []catalog.Flush `json:"flushes,omitempty"`
-	// BeforeFlush is the last restorable time before the last of them; zero if there is none.
+	// BeforeFlush is the time that undoes the last of them; zero if that is not restorable.
 	BeforeFlush time.Time `json:"before_flush,omitzero"`
 	// Partial is set for the rescue file of a restore of some keys.
 	Partial bool `json:"-"`

@@ -23,9 +23,6 @@ func Await(ctx context.Context, log zerolog.Logger, try func() error) error {
 	logged := map[string]bool{}
 	for since := time.Now(); ; {
 		err := try()
-		if err != nil && ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
 		if !errors.As(err, new(client.UnavailableError)) {
 			return err
 		}
@@ -33,7 +30,7 @@ func Await(ctx context.Context, log zerolog.Logger, try func() error) error {
 			clear(logged)
 			since = time.Now()
 		}
-		if !logged[err.Error()] {
+		if !logged[err.Error()] && ctx.Err() == nil {
 			logged[err.Error()] = true
 			log.Warn().Err(err).Msg("Waiting for the deployment")
 		}

@@ -88,8 +88,8 @@ func selectMasters(masters resp.Value, name string) (string, []resp.Value, error
 	groups := map[string][]resp.Value{}
 	for _, m := range masters.Array {
 		group := Field(m, "name")
-		if i := strings.LastIndexByte(group, '/'); i > 0 && group != name && info.Int(group[i+1:], 0) > 0 {
-			group = group[:i]
+		if group != name {
+			group = clusterOf(group)
 		}
 		groups[group] = append(groups[group], m)
 	}
@@ -105,6 +105,14 @@ func selectMasters(masters resp.Value, name string) (string, []resp.Value, error
 		return "", nil, diagnosis.UnknownMasterError(name, names)
 	}
 	return name, groups[name], nil
+}
+
+// clusterOf returns the cluster's name if master is named like a supervised shard, and otherwise master.
+func clusterOf(master string) string {
+	if i := strings.LastIndexByte(master, '/'); i > 0 && info.Int(master[i+1:], 0) > 0 {
+		return master[:i]
+	}
+	return master
 }
 
 // openServer finds out whether the first of addrs that responds is a cluster node.

@@ -83,9 +83,12 @@ func (s *Source) ObserveMaster(ctx context.Context, addr string) (*State, error)
 	switch {
 	case err != nil:
 		return nil, err
+	case state.Cluster && !s.Cluster && clusterOf(s.Name) == s.Name:
+		return nil, unavailablef("%s belongs to a Redis Cluster that the sentinels do not supervise, or not yet: "+
+			"to use the cluster without them, pass --cluster %[1]s", addr)
 	case state.Cluster && !s.Cluster:
 		return nil, fmt.Errorf("%s is one shard of a Redis Cluster, which is backed up and restored as a whole: "+
-			"pass the cluster's name in --master, or use --cluster %s", cmp.Or(s.Name, addr), addr)
+			"pass the cluster's name in --master, or use --cluster %s", s.Name, addr)
 	case state.Loading:
 		return nil, unavailablef("%s is loading its data", addr)
 	case state.Fields["vedette_not_ready"] != "":
