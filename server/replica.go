@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -75,18 +76,26 @@ func (s *Server) initReplication() {
 	})
 }
 
+// replicaAddress returns the address that this server announces to its master. With an empty ip, the
+// master uses the connection's source address.
+func replicaAddress(c *config.Config) (ip string, port int) {
+	port, clusterPort := c.Port, c.ClusterAnnouncePort
+	if port == 0 || c.TLS.Replication && c.TLSPort > 0 {
+		port, clusterPort = c.TLSPort, c.ClusterAnnounceTLSPort
+	}
+	// Sentinels also learn a cluster node's address from the cluster, and would monitor both.
+	if c.ReplicaAnnounceIP == "" && c.ClusterEnabled && c.ClusterAnnounceIP != "" {
+		return c.ClusterAnnounceIP, cmp.Or(c.ReplicaAnnouncePort, clusterPort, port)
+	}
+	return c.ReplicaAnnounceIP, cmp.Or(c.ReplicaAnnouncePort, port)
+}
+
 // replicationConfig extracts the replication settings from the configuration.
 func (s *Server) replicationConfig() replication.Config {
 	c := s.cfg
 	seconds := func(n int) time.Duration { return time.Duration(n) * time.Second }
 	out := c.ClientOutputBufferLimits[classReplica]
-	port := c.ReplicaAnnouncePort
-	if port == 0 {
-		port = c.Port
-		if port == 0 || c.TLS.Replication && c.TLSPort > 0 {
-			port = c.TLSPort
-		}
-	}
+	ip, port := replicaAddress(c)
 	gateTimeout := time.Duration(c.StartupGateTimeout) * time.Millisecond
 	if c.StartupGate == config.GateNo {
 		gateTimeout = 0
@@ -109,7 +118,7 @@ func (s *Server) replicationConfig() replication.Config {
 		MasterUser:   c.MasterUser,
 		MasterAuth:   c.MasterAuth,
 		MasterFormer: c.MasterAuthFormer,
-		AnnounceIP:   c.ReplicaAnnounceIP,
+		AnnounceIP:   ip,
 		AnnouncePort: port,
 		Dir:          c.Dir,
 		Priority:     c.ReplicaPriority,
