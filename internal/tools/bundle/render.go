@@ -151,6 +151,7 @@ func (s *Spec) serverConf(h Host, secrets Secrets) string {
 	w.listen(h, s.Ports.Server, ServerDir, "yes")
 	w.section("Persistence and replication")
 	w.line("appendonly", "yes")
+	w.line("appendfsync", "always") // otherwise no-loss mode needs an operator after a power failure
 	if master := s.initialMaster(h); master != h.Name {
 		w.line("replicaof", master, s.Ports.Server)
 	}
