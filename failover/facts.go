@@ -33,8 +33,8 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 	}
 	if best := m.bestReplica(w, nil); best != nil {
 		f.Next = m.displayAddr(best.id.Addr)
-	} else if w.master.sdown.down && m.bestReplica(w, &Attempt{Wanted: Wanted{AcceptLoss: true}}) != nil {
-		f.Careless = true
+	} else if best := m.bestReplica(w, &Attempt{Wanted: Wanted{AcceptLoss: true}}); w.master.sdown.down && best != nil {
+		f.Careless, f.ReplicaNewer = true, w.newer(w.dataOf(best), w.dataOf(w.master))
 		if due := m.dataDue(w, w.missingServerTimeout(), nil); !w.agreed.noLossEnforced() && !m.ambiguous(w) {
 			f.CarelessIn = max(0, due.Sub(now))
 		}
@@ -100,6 +100,9 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 		s.OtherSet, s.Newer = set, m.newerName(w.name, set)
 	}
 	if n == w.master {
+		if n.up && m.lacksAckedWrites(w, n) {
+			s.Copy = diagnosis.CopyLost
+		}
 		return s
 	}
 	s.MovedTo = m.movedTo(w, n)

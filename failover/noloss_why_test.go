@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
@@ -19,12 +20,23 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 	}
 	all := CopySet{Name: "m", Term: 1, Set: []Copy{copyA, copyB, copyC}}
 	two := CopySet{Name: "m", Term: 1, Set: []Copy{copyA, copyB}}
+	crashed := func(newest Addr) func(map[Addr]*Info) {
+		return func(infos map[Addr]*Info) {
+			for addr, info := range infos {
+				info.NoLoss.Copy, info.NoLoss.Leads = "new"+addr.Host, false
+				info.Dataset = lineage.Dataset{Chain: lineage.Root(strings.Repeat("a", 40)), Offset: 9, Written: 9}
+			}
+			infos[newest].Dataset.Offset, infos[newest].Dataset.Written = 20, 20
+		}
+	}
 	for name, c := range map[string]struct {
 		off  bool // no-loss mode is off in the replicated state
 		set  *CopySet
 		edit func(infos map[Addr]*Info)
 		dead []Addr
 		want string // expected substring; empty if no no-loss finding is expected
+
+		replicaNewer bool
 	}{
 		"safe":         {set: &all},
 		"back soon":    {set: &all, edit: func(i map[Addr]*Info) { i[addr3].MasterLinkUp = false }},
@@ -50,7 +62,9 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 		}, want: "The master is not serving clients: it is configured with no-loss yes"},
 		"stores lost": {off: true, want: "the servers reject role changes from these sentinels."},
 		"last in-sync replica restarted": {set: &two, dead: []Addr{addr1}, edit: func(i map[Addr]*Info) { i[addr2].NoLoss.Copy = "dd" },
-			want: "The replica 10.0.0.2:6379 had every acknowledged write, but lost data in a restart."},
+			want: "The replica 10.0.0.2:6379 had every acknowledged write, but may have lost some in a restart."},
+		"all crashed":                         {set: &all, edit: crashed(addr1), want: "The master 10.0.0.1:6379 responds, but may have lost acknowledged writes"},
+		"all crashed, and a replica has more": {set: &all, edit: crashed(addr3), replicaNewer: true, want: "10.0.0.1:6379 responds, but"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newFixture(t, nil)
@@ -84,8 +98,11 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 				}
 				b.step(Tick{At: b.now})
 			}
-			lines := diagnosis.Lines(b.m.Facts(b.now, "m"))
-			got := strings.Join(lines, "\n")
+			facts := b.m.Facts(b.now, "m")
+			if facts.ReplicaNewer != c.replicaNewer {
+				t.Errorf("ReplicaNewer = %t", facts.ReplicaNewer)
+			}
+			got := strings.Join(diagnosis.Lines(facts), "\n")
 			if c.want == "" && regexp.MustCompile(`(?i)in-sync|no-loss|acknowledg|disconnected`).MatchString(got) || !strings.Contains(got, c.want) {
 				t.Errorf("no %q in\n%s", c.want, got)
 			}

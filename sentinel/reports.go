@@ -293,7 +293,7 @@ func (lp *loop) setResponsive(node failover.Node, responsive bool) {
 	if n.responsive == responsive {
 		return
 	}
-	n.responsive = responsive
+	n.responsive, n.service.changedAt = responsive, time.Now()
 	if node.IsSentinel() {
 		return
 	}

@@ -42,6 +42,7 @@ type nodeService struct {
 	lateReplyAt time.Time // when a reply last took longer than promptReply
 	retransmits uint32    // the link's count at the last slow reply
 	linkedAt    time.Time // when the link last came up
+	changedAt   time.Time // when the node was added, or last began or ceased to be responsive
 
 	commands *commandSample // nil unless a Redis server has been slow
 
@@ -68,6 +69,7 @@ func (lp *loop) startChecks(n *nodeLinks) {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(lp.s.id + n.command.Node.String()))
 	delay := suspectCheckInterval + time.Duration(h.Sum64()%uint64(lp.checkInterval()))
+	n.service.changedAt = time.Now()
 	n.service.due = lp.checkBatchNear(time.Now().Add(delay))
 	n.service.timer = time.AfterFunc(time.Until(n.service.due), func() { lp.s.enqueueReport(lp.ctx, checkDue{n}) })
 }
@@ -99,12 +101,25 @@ func (lp *loop) checkWithin(v *nodeService, now time.Time, d time.Duration) {
 	}
 }
 
+// steadyAfter is how long a node must have been responsive, or not, for sentinels to compare their views of
+// it. It outlasts the reports from before a change.
+const steadyAfter = observationTTL + minCheckInterval
+
+func (v *nodeService) steady(now time.Time) bool { return now.Sub(v.changedAt) >= steadyAfter }
+
+// measure returns what this sentinel reports to its peers about a server.
+func (n *nodeLinks) measure(now time.Time) diagnosis.Service {
+	service := n.service.tracker.Service(now)
+	service.Unreachable = !n.responsive && n.service.steady(now)
+	return service
+}
+
 // handleCheckDue starts a check. A node without a working link is skipped: the link is redialing it.
 func (lp *loop) handleCheckDue(n *nodeLinks, now time.Time) {
 	v, m := &n.service, lp.m.Agreed().Master(n.command.Node.Master)
 	v.due = lp.checkBatchNear(now.Add(lp.checkInterval()))
 	v.timer.Reset(time.Until(v.due))
-	if service := v.tracker.Service(now); service.Impaired() {
+	if service := n.measure(now); service.Impaired() {
 		lp.checkWithin(v, now, minCheckInterval) // also renews the report to the peers
 	}
 	if m == nil {

@@ -64,7 +64,7 @@ func (lp *loop) reviewSet(m *failover.Master, now time.Time) {
 	o := diagnosis.Observation{ProxyFault: lp.proxyFault(m.Name), Servers: map[string]diagnosis.Service{}}
 	for _, node := range lp.nodesOf(m) {
 		if n := lp.links[node]; n != nil {
-			if service := n.service.tracker.Service(now); service.Impaired() {
+			if service := n.measure(now); service.Impaired() {
 				o.Servers[node.Addr.String()] = service
 			}
 		}
@@ -134,6 +134,8 @@ func (lp *loop) addServiceFacts(f *diagnosis.Facts, w ownFacts, nodes []failover
 		shown := diagnosis.Observation{By: w.name(id), ProxyFault: o.ProxyFault, Servers: map[string]diagnosis.Service{}}
 		for _, node := range nodes { // sentinels may differ in announce-hostnames
 			if service, ok := o.Servers[node.Addr.String()]; ok {
+				n := lp.links[node]
+				service.Unreachable = service.Unreachable && n != nil && n.responsive && n.service.steady(now)
 				shown.Servers[lp.m.Shown(node.Addr).String()] = service
 			}
 		}

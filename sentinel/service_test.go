@@ -128,6 +128,23 @@ func TestSlowMasterIsDegradedOnEverySentinel(t *testing.T) {
 	})
 }
 
+// A server that only one sentinel cannot reach may be unable to follow the next master.
+func TestPartialPartitionIsDegradedOnEverySentinel(t *testing.T) {
+	for _, server := range []string{"10.0.1.1", "10.0.1.2"} {
+		withEnv(t, func(w *testEnv) {
+			w.net.Cut(server, w.sentinels[1].host.IP())
+			time.Sleep(20 * time.Second)
+			for _, x := range w.sentinels {
+				if why, _ := x.do("SENTINEL WHY m"); strings.Contains(why, "m is healthy") || !strings.Contains(why, server+":6379") {
+					t.Errorf("sentinel %d, with %s partitioned from one: %s", x.n, server, why)
+				}
+			}
+			w.net.HealAll()
+			w.awaitWhy("m", "m is healthy")
+		})
+	}
+}
+
 // A sentinel cannot time its own replies, so it learns from its peers that they are slow.
 func TestSlowSentinelKnowsIt(t *testing.T) {
 	withEnv(t, func(w *testEnv) {

@@ -26,9 +26,11 @@ type Facts struct {
 	// automatically after CarelessIn, or never if that is 0.
 	Careless   bool
 	CarelessIn time.Duration
-	Undecided  Reason // why a failover cannot be authorized; zero if it can
-	Held       Reason // why failovers are suppressed; zero if they are not
-	Contested  bool   // another sentinel cluster also monitors the master
+	// ReplicaNewer is set if that replica has newer data than the master last reported.
+	ReplicaNewer bool   `json:",omitzero"`
+	Undecided    Reason // why a failover cannot be authorized; zero if it can
+	Held         Reason // why failovers are suppressed; zero if they are not
+	Contested    bool   // another sentinel cluster also monitors the master
 	// NotInForce is a sentence explaining which sentinel.conf settings are not in effect yet, and why.
 	NotInForce string
 	// Cluster is the name of the Redis Cluster of which this replica set is a shard, if the sentinels
@@ -156,7 +158,7 @@ const (
 	CopyDisconnected = "apart"   // its replication link is down
 	CopyPending      = "pending" // it has not entered no-loss mode yet
 	CopyBehind       = "behind"  // it lacks acknowledged writes
-	CopyLost         = "lost"    // it lost acknowledged writes in a restart
+	CopyLost         = "lost"    // it may have lost acknowledged writes in a restart
 )
 
 // Copies is the state of no-loss mode (synchronous replication).

@@ -64,6 +64,12 @@ func sentinelFaults() []faultCase {
 			kind: "sentinel-disk", cause: "The disk of the sentinel 10.0.0.1:26379 is full", advice: "Free disk space"},
 		{name: "the third sentinel has no vote yet", edit: func(f *Facts) { f.Sentinels[2].NonVoter, f.Sentinels[2].Joining = true, true },
 			kind: "sentinel-forming", cause: "The sentinel 10.0.0.3:26379 has not joined the sentinel cluster yet", advice: "All sentinels must"},
+		{name: "no replica follows the promoted master", edit: func(f *Facts) {
+			f.Running = &Attempt{Step: "switched", New: f.Master.Addr, SwitchedAt: f.At.Add(-blockedAfterSwitch)}
+			f.Copies = &Copies{State: "blocked", Need: 2}
+		}, kind: "blocked", cause: "Writes are blocked", advice: "Check the lag"},
+		{name: "all servers crashed", edit: allCrashed(false), kind: "master-down", cause: "The master 10.0.0.1:6379 responds, but", advice: "SENTINEL ACCEPT-DATA m 10.0.0.1 6379"},
+		{name: "all servers crashed, and a replica has the most", edit: allCrashed(true), kind: "master-down", cause: "The master 10.0.0.1:6379 responds, but", advice: "--accept-data-loss"},
 		{name: "the disk of a sentinel is slow", edit: func(f *Facts) { f.Sentinels[0].SlowWrites = 800 * time.Millisecond },
 			kind: "sentinel-disk-slow", cause: "The disk of the sentinel 10.0.0.1:26379 is slow: a write takes 800 ms", advice: "Move its dir"},
 		{name: "the disk of a sentinel will be full", edit: func(f *Facts) { f.Sentinels[0].FullIn = 50 * time.Minute },
@@ -339,5 +345,13 @@ func replicaFaults() []faultCase {
 		}, kind: "unfit", cause: "The replica 10.0.0.2:6379 cannot be promoted: its replica-priority is 0", advice: "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET replica-priority 100"},
 		{name: "full sync loop", edit: func(f *Facts) { f.Master.Trend.FullSyncs = 20 },
 			kind: "sync-again", cause: "The master 10.0.0.1:6379 has served 20 full syncs", advice: "client-output-buffer-limit"},
+	}
+}
+
+// allCrashed leaves a master that responds, but has lost its place in the in-sync set, and no candidate.
+func allCrashed(replicaNewer bool) func(*Facts) {
+	return func(f *Facts) {
+		f.Master.Down, f.Master.Copy, f.Votes = true, CopyLost, f.Quorum
+		f.Next, f.Careless, f.ReplicaNewer = "", true, replicaNewer
 	}
 }

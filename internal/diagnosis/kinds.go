@@ -66,6 +66,7 @@ var kinds = [...]KindInfo{
 	{"role", "a server reports an unexpected role", Degraded, false},
 	{"elsewhere", "a replica replicates from a server other than the master", Degraded, false},
 	{"loading", "a server is loading its dataset", Degraded, false},
+	{"partial-partition", "a server responds to some sentinels, but not to all", Degraded, false},
 	{"sentinel-connections", "a sentinel cannot open new connections", Degraded, true},
 	{"dns", "lookups of a responsive server's name fail or are slow", Degraded, false},
 	{"slow-connections", "new connections to a server are often slow or fail", Degraded, false},

@@ -1,6 +1,13 @@
 package diagnosis
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
+
+// blockedAfterSwitch is how long a promoted master may wait for its replicas before writes count as
+// blocked. The failover itself waits for them much longer.
+const blockedAfterSwitch = 3 * time.Second
 
 // checkNoLoss checks no-loss mode. If a faulty replica has left the in-sync set, the impact on writes
 // is appended to that replica's finding.
@@ -10,7 +17,10 @@ func (ck *checker) checkNoLoss() {
 		ck.report("not-in-force", "", text).advise("The setting takes effect automatically once this is resolved.")
 		return
 	}
-	if c == nil || c.State == "safe" || c.State == "" || ck.f.Running != nil {
+	if c == nil || c.State == "safe" || c.State == "" {
+		return
+	}
+	if r := ck.f.Running; r != nil && (c.State != "blocked" || r.SwitchedAt.IsZero() || ck.f.At.Sub(r.SwitchedAt) < blockedAfterSwitch) {
 		return
 	}
 	if c.State == "superseded" {
@@ -100,11 +110,28 @@ func (s *Server) WhyNoCopy() string {
 	case CopyBehind:
 		return "it lacks acknowledged writes"
 	case CopyLost:
-		return "it lost acknowledged writes in a restart"
+		return "it may have lost acknowledged writes in a restart"
 	case CopyUnavailable:
 		return s.faultText()
 	}
 	return ""
+}
+
+// outsideInSyncSet reports whether the master s counts as down only because a crash has cost it its place
+// in the in-sync set.
+func (s *Server) outsideInSyncSet() bool {
+	return s.Copy == CopyLost && s.Down && s.Trouble == "" && s.Silent < unresponsiveAfter
+}
+
+// adviseAfterCrash explains how to resume if no server can prove that it has every acknowledged write.
+func (ck *checker) adviseAfterCrash(found *Finding) {
+	const advice = "Only appendfsync always lets no-loss mode resume by itself after all servers crash. Start any server that is still down. " +
+		"If that does not help, continue with the newest remaining data, "
+	if ck.f.ReplicaNewer {
+		found.advise(advice+"which a replica has", ck.toolCommand("failover", "--accept-data-loss"))
+		return
+	}
+	found.advise(advice+"which the master has", ck.acceptDataCommand(ck.f.Master.Addr))
 }
 
 // reportLastInSync lists the replicas that last held every acknowledged write, when the master is down
@@ -117,7 +144,7 @@ func (ck *checker) reportLastInSync() {
 		r := &ck.f.Replicas[i]
 		switch r.Copy {
 		case CopyLost:
-			ck.report("copies", r.Addr, "The replica "+r.Addr+" had every acknowledged write, but lost data in a restart.")
+			ck.report("copies", r.Addr, "The replica "+r.Addr+" had every acknowledged write, but may have lost some in a restart.")
 		case CopyUnavailable:
 			if r.HadAll {
 				ck.report("copies", r.Addr, "The replica "+r.Addr+" has every acknowledged write, but is not responding.").

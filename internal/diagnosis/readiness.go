@@ -24,6 +24,9 @@ func (ck *checker) checkReadiness() {
 		}
 		return
 	}
+	if f.Running != nil && slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Kind == "blocked" }) {
+		return // waiting would not help
+	}
 	if f.Running != nil {
 		ck.report("failover", "", "A failover of "+f.Name+" is in progress. "+ck.progressText()).advise("Wait for the failover to complete.")
 		return

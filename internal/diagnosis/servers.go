@@ -198,6 +198,8 @@ func (ck *checker) checkRole(s *Server, subject string) *Finding {
 		return ck.report("empty", s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
 	case s.Trouble == "stale":
 		return ck.report("stale", s.Addr, subject+" restarted with older data than the replica set had.").advise("Start any server that has newer data. " + ck.keepMasterAdvice())
+	case s.Addr == ck.f.Master.Addr && s.outsideInSyncSet():
+		return ck.report("master-down", s.Addr, subject+" responds, but may have lost acknowledged writes in a restart.").advise("Start any server that is still down.")
 	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot persist a role change
 		return ck.reportDiskFault(s, subject)
 	case s.Trouble == "wrong_role":

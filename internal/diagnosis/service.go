@@ -73,12 +73,29 @@ func (ck *checker) checkService(s *Server, subject string, unavailable *Finding)
 	}
 	if unavailable == nil {
 		ck.checkNewConnections(s, subject)
+		ck.checkPartialPartition(s, subject)
 	}
 	if len(ck.found) > before || len(ck.slowPaths) > paths {
 		ck.dropKinds(s.Addr, "flaps")
 		if s.Silent < overdueAsSymptom {
 			ck.dropKinds(s.Addr, "silent")
 		}
+	}
+}
+
+// checkPartialPartition reports a server that responds to the reporting sentinel, but not to all others.
+func (ck *checker) checkPartialPartition(s *Server, subject string) {
+	var names []string
+	for _, o := range ck.f.Observations {
+		if o.Servers[s.Addr].Unreachable {
+			names = append(names, o.By)
+		}
+	}
+	if len(names) > 0 {
+		slices.Sort(names)
+		ck.report("partial-partition", s.Addr, fmt.Sprintf("%s responds to some sentinels, but not to %s.", subject, joinAnd(names))).
+			impact("Clients and replicas on those hosts may be unable to reach it, now or after a failover.").
+			advise("Check firewalls and routes between these hosts. For that sentinel's view", cliCommand(names[0], "SENTINEL WHY "+ck.name()))
 	}
 }
 

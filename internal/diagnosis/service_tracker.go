@@ -18,11 +18,13 @@ type Service struct {
 	Reached *Responder `json:",omitempty"`
 	// LinkBlocked is set if new connections are served while the established link waits for a reply.
 	LinkBlocked bool `json:",omitzero"`
+	// Unreachable is set if the server has given no valid reply to PING for a while.
+	Unreachable bool `json:",omitzero"`
 }
 
 // Impaired reports whether s shows a fault.
 func (s *Service) Impaired() bool {
-	return s.SlowReplies.Sustained || s.SlowConnects.Sustained || s.Failure != nil || s.Reached != nil || s.LinkBlocked
+	return s.SlowReplies.Sustained || s.SlowConnects.Sustained || s.Failure != nil || s.Reached != nil || s.LinkBlocked || s.Unreachable
 }
 
 // Causes in [Service.SlowReplies], taken from the kernel's TCP statistics.

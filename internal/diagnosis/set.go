@@ -254,6 +254,10 @@ func (ck *checker) peersSeeingMaster() (names []string) {
 func (ck *checker) explainNoCandidate(found *Finding) {
 	baseAdvice := found.Advice
 	found.Code = NoGoodReplica
+	if ck.f.Master.outsideInSyncSet() {
+		ck.adviseAfterCrash(found.impact("No replica is known to have them all either."))
+		return
+	}
 	if len(ck.f.Replicas) == 0 {
 		found.impact("There is no replica to fail over to.").advise(baseAdvice)
 		return
