@@ -166,7 +166,7 @@ func (ck *checker) checkCertExpiry(addr, subject string, at time.Time) {
 	if left < 0 {
 		text = fmt.Sprintf("%s has a TLS certificate that expired on %s.", subject, formatTime(at))
 	}
-	f := ck.report("certificate-soon", addr, text).advise("Replace its tls-cert-file and tls-key-file. No restart is needed.")
+	f := ck.report("certificate-soon", addr, text).advise("Replace its tls-cert-file and tls-key-file. No restart is needed." + renewalHint)
 	if left > 7*day {
 		f.Health = Healthy
 	}

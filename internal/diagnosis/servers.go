@@ -179,7 +179,7 @@ func (ck *checker) reportCertError(addr, subject, text string) *Finding {
 	if strings.Contains(text, "untrusted CA") {
 		return f.advise("Either its tls-cert-file or the sentinels' tls-ca-cert-file is wrong. Replace that file; no restart is needed.")
 	}
-	return f.advise("Replace its tls-cert-file and tls-key-file. No restart is needed.")
+	return f.advise("Replace its tls-cert-file and tls-key-file. No restart is needed." + renewalHint)
 }
 
 // checkRole reports a responsive server with the wrong identity, role or dataset.

@@ -53,10 +53,29 @@ func (ck *checker) checkToolAccess() {
 
 // connectivityAdvice returns the remedy for a server that the sentinels can reach but the tool cannot.
 func connectivityAdvice(errText string) string {
+	if advice := certificateAdvice(errText); advice != "" {
+		return advice
+	}
 	if strings.Contains(errText, "TLS") {
 		return "Use --tls or --cacert to connect with TLS."
 	}
 	return "It may only be reachable from their network."
+}
+
+// renewalHint follows advice to replace a certificate.
+const renewalHint = " For a deployment made by vedette init, run vedette init --renew and install the new bundles."
+
+// certificateAdvice returns the remedy if errText is a certificate error of this tool's connection, or "".
+func certificateAdvice(errText string) string {
+	switch {
+	case strings.Contains(errText, "certificate of this side"):
+		return "Pass a valid client certificate with --cert and --key." + renewalHint
+	case strings.Contains(errText, "untrusted CA"):
+		return "Pass the certificate of its CA with --cacert."
+	case strings.Contains(errText, "its TLS certificate"):
+		return "Check the clocks, or replace its tls-cert-file and tls-key-file. No restart is needed." + renewalHint
+	}
+	return ""
 }
 
 func hostOf(addr string) string {
@@ -125,6 +144,9 @@ func DiagnoseNoView(sentinels []Sentinel, name string, known []string) []Finding
 	}
 	if len(refusing) > 0 {
 		return ck.all(ck.report("no-sentinel", "", "No sentinel grants access to this tool, so the status is unknown: "+joinAnd(refusing)+".").advise(credentialsAdvice))
+	}
+	if advice := certificateAdvice(joinAnd(unreachable)); advice != "" {
+		return ck.all(ck.report("no-sentinel", "", "The TLS handshake with the sentinels fails, so the status is unknown: "+joinAnd(unreachable)+".").advise(advice))
 	}
 	return ck.all(ck.report("no-sentinel", "", "No sentinel is responding, so the masters cannot be located: "+joinAnd(unreachable)+".").
 		advise("Start the sentinels, or specify others with --sentinel."))

@@ -60,7 +60,8 @@ func (in *installer) findDeployment(ctx context.Context, newServer bool) (found 
 		case !joins && (errors.Is(err, bundle.ErrUnreachable) || err == nil && !r.Seen):
 			return true, nil
 		case errors.Is(err, bundle.ErrUnreachable):
-			return true, fmt.Errorf("this host joins a running deployment, and needs its sentinels to find the master: %w", err)
+			return true, fmt.Errorf("this host joins a running deployment, and needs its sentinels to find the master: %w\n"+
+				"If all hosts are lost, create a new deployment with vedette init --dir NEW-DIRECTORY, and restore a backup into it", err)
 		case err != nil:
 			return true, err
 		case newServer && strings.EqualFold(r.Master, own):
