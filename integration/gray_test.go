@@ -242,6 +242,10 @@ func pathFailures() []grayFailure {
 	return []grayFailure{
 		{name: "30 % packet loss at the master", want: "^network: .*host 10.77.0.1 is losing", inject: func(g *graySet) { g.filter(0, lose("INPUT -i", "0.3")) }},
 		{name: "30 % loss of a replica's output", want: "^network: .*10.77.0.3[:0-9]* is losing", inject: func(g *graySet) { g.filter(2, lose("OUTPUT -o", "0.3")) }},
+		{name: "firewall between the replicas", want: "^(partial-partition|silent): The replica", inject: func(g *graySet) {
+			g.filter(1, "INPUT -s "+g.ips[2]+" -p tcp --dport 6379 -j DROP")
+			g.filter(2, "INPUT -s "+g.ips[1]+" -p tcp --dport 6379 -j DROP")
+		}},
 		{name: "replication stream is dropped one way", want: "^(lags|unheard): .*10.77.0.3", inject: func(g *graySet) {
 			g.filter(2, "INPUT -s "+g.ips[0]+" -p tcp --sport 6379 -m string --algo bm --string counter -j DROP")
 		}},

@@ -25,6 +25,7 @@ func procedures() map[string]func(*testing.T, *fleet) {
 		"standby site":             switchSites,
 		"upgrade and rollback":     upgradeAndRollBack,
 		"interrupted restart":      interruptRestart,
+		"power failure":            crashEverything,
 	}
 }
 
@@ -111,6 +112,12 @@ func addAndRemoveHost(t *testing.T, f *fleet) {
 		t.Error("the master was removed without a planned failover")
 	}
 	f.run("vedette init --remove 10.0.0.4")
+}
+
+// After all processes have crashed, the replica set resumes without an operator.
+func crashEverything(_ *testing.T, f *fleet) {
+	hosts := strings.Join(f.hosts(), " ")
+	f.run("for step in kill start; do for host in " + hosts + "; do ssh $host systemctl $step vedette-server vedette-sentinel; done; done")
 }
 
 func replaceMaster(t *testing.T, f *fleet) {
