@@ -353,5 +353,6 @@ func allCrashed(replicaNewer bool) func(*Facts) {
 	return func(f *Facts) {
 		f.Master.Down, f.Master.Copy, f.Votes = true, CopyLost, f.Quorum
 		f.Next, f.Careless, f.ReplicaNewer = "", true, replicaNewer
+		f.Master.Trend.BadLogins = authFailuresWarn // from the replicas' attempts to reconnect
 	}
 }

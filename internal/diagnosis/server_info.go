@@ -286,6 +286,9 @@ func (ck *checker) checkAuthFailures(s *Server, subject string) {
 		return
 	}
 	from := s.authFailureHost()
+	if from == "" && ck.f.Master.Down {
+		return // replicas keep reconnecting, and each attempt begins with a PING that gets NOAUTH
+	}
 	if from == "" {
 		ck.report("logins", s.Addr, fmt.Sprintf("%s reports repeated authentication failures: %d in the last minute.", subject, s.Trend.BadLogins)).
 			advise("The source is an application, or a new replica with a wrong masterauth. To find its address", cliCommand(s.Addr, "ACL LOG 1"))
