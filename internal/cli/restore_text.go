@@ -78,6 +78,11 @@ func replacementText(s restore.Summary, t *restore.Target) []string {
 	if s.Backup != nil && !backup.SameDeployment(s.Backup, nil, t.Source.Name, t.Masters) {
 		lines = append(lines, "! The backup seems to be of another deployment.")
 	}
+	for _, m := range t.Masters {
+		if m.NoLoss.On && len(m.OnlineReplicas()) == 0 {
+			lines = append(lines, "! "+m.Addr+" is in no-loss mode and has no online replica. After loading the data, it may serve no client until one has synchronized.")
+		}
+	}
 	if limit := t.MaxMemory(); limit > 0 && s.Memory > limit+limit/10 {
 		lines = append(lines, fmt.Sprintf("! The backed-up servers used %s, and maxmemory is %s. The restore will fail if the data does not fit.",
 			diagnosis.FormatSize(s.Memory), diagnosis.FormatSize(limit)))

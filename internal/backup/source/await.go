@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	awaitPeriod = 250 * time.Millisecond
+	awaitPeriod = time.Second
 	// An unchanged reason for waiting is logged again after awaitLogPeriod.
 	awaitLogPeriod = time.Minute
 )
