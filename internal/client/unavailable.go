@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
@@ -19,7 +20,7 @@ func (e UnavailableError) Unwrap() error { return e.Err }
 func IsTransient(err error) bool {
 	if reply := (*resp.Error)(nil); errors.As(err, &reply) {
 		prefix := reply.Prefix()
-		return prefix == "LOADING" || prefix == "BUSY" || prefix == "MASTERDOWN" || reply.Error() == "ERR max number of clients reached"
+		return prefix == "LOADING" || prefix == "BUSY" || prefix == "MASTERDOWN" || strings.HasPrefix(reply.Error(), "ERR max number of clients")
 	}
 	return !IsTLSMismatch(err) && tlsconfig.DescribeCertError(err) == ""
 }
