@@ -126,7 +126,7 @@ func (s *Server) outsideInSyncSet() bool {
 // adviseAfterCrash explains how to resume if no server can prove that it has every acknowledged write.
 func (ck *checker) adviseAfterCrash(found *Finding) {
 	const advice = "Only appendfsync always lets no-loss mode resume by itself after all servers crash. Start any server that is still down. " +
-		"If that does not help, continue with the newest remaining data, "
+		"If that does not help, continue with the newest data among the servers that can be master now, "
 	if ck.f.ReplicaNewer {
 		found.advise(advice+"which a replica has", ck.toolCommand("failover", "--accept-data-loss"))
 		return

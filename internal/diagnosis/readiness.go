@@ -24,11 +24,10 @@ func (ck *checker) checkReadiness() {
 		}
 		return
 	}
-	if f.Running != nil && slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Kind == "blocked" }) {
-		return // waiting would not help
-	}
 	if f.Running != nil {
-		ck.report("failover", "", "A failover of "+f.Name+" is in progress. "+ck.progressText()).advise("Wait for the failover to complete.")
+		if !slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Kind == "blocked" }) { // then waiting would not help
+			ck.report("failover", "", "A failover of "+f.Name+" is in progress. "+ck.progressText()).advise("Wait for the failover to complete.")
+		}
 		return
 	}
 	cloned := f.Undecided.Code == Forming && slices.ContainsFunc(f.Sentinels, func(s Sentinel) bool { return s.Self && s.Twin != "" })
