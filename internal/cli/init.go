@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
 	"github.com/vedette-ha/vedette/internal/tools/service"
@@ -145,7 +146,7 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 	return printLines(std.Out, []string{"",
 		"Tools:         export VEDETTE_PROFILE=" + diagnosis.ShellQuote(absolute(d.File(bundle.ProfileFile))),
 		fmt.Sprintf("Applications:  port %d of any host, with the certificate and password in %s", spec.Ports.Proxy, d.File(bundle.ApplicationDir)),
-		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(bundle.Dashboard)))})
+		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(reference.Dashboard)))})
 }
 
 // saveDeployment saves d if its bundles have valid configurations.

@@ -9,6 +9,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/reference"
 )
 
 // Manifest is the content of ManifestFile.
@@ -41,7 +43,7 @@ type Bundle struct {
 }
 
 func fileNames() []string {
-	return []string{ManifestFile, ServerConf, SentinelConf, ProfileFile, CAFile, HostCertFile, string(ServerAdmin), string(SentinelAdmin), string(Dashboard)}
+	return []string{ManifestFile, ServerConf, SentinelConf, ProfileFile, CAFile, HostCertFile, string(reference.ServerAdmin), string(reference.SentinelAdmin), string(reference.Dashboard)}
 }
 
 // maxBundleBytes is far above the size of any bundle, and turns a wrong file into an error.

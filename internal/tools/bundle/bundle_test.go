@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/reference"
 )
 
 func check(t testing.TB, err error) {
@@ -52,7 +54,7 @@ func TestSecretsStayWhereTheyBelong(t *testing.T) {
 			t.Errorf("%s has the CA key", path)
 		}
 		for name, value := range d.Secrets {
-			forApplications := name == ServerDefault || name == SentinelDefault
+			forApplications := name == reference.ServerDefault || name == reference.SentinelDefault
 			if bytes.Contains(text, []byte(value)) && (forApplications && strings.HasSuffix(path, ".tar") || !forApplications && strings.HasPrefix(path, d.File(ApplicationDir))) {
 				t.Errorf("%s has %s", path, name)
 			}
@@ -98,7 +100,7 @@ func TestClientCertificatesCannotServe(t *testing.T) {
 	d := saved(t, time.Now())
 	app := append(readFile(t, d.File(ApplicationDir+"/"+clientCertFile)), readFile(t, d.File(ApplicationDir+"/"+clientKeyFile))...)
 	for _, pair := range [][]byte{app, readFile(t, d.File(operatorFile))} {
-		if err := verify(d.ca.certPEM(), pair, "", time.Now()); err == nil || !strings.Contains(err.Error(), "key usage") {
+		if err := verify(d.ca.CertPEM(), pair, "", time.Now()); err == nil || !strings.Contains(err.Error(), "key usage") {
 			t.Errorf("verified as a server: %v", err)
 		}
 	}
@@ -118,7 +120,7 @@ func TestOnlyTheInitialBundleStartsAMaster(t *testing.T) {
 			t.Errorf("%s is not idempotent: %v, then %v", name, once, s.Hosts)
 		}
 		for _, h := range s.Hosts {
-			if text := s.serverConf(h, nil); !strings.Contains(text, "\nreplicaof ") || strings.Contains(text, "\nreplicaof "+h.Name+" ") {
+			if text, _ := s.confs(h, nil); !strings.Contains(text, "\nreplicaof ") || strings.Contains(text, "\nreplicaof "+h.Name+" ") {
 				t.Errorf("%s: %s is a master or its own replica", name, h.Name)
 			}
 		}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
+	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/reference/ca"
 )
 
 // Files of a deployment directory, besides CAFile, ProfileFile and the secrets.
@@ -24,7 +26,7 @@ const (
 	caKeyFile    = "tls/ca.key"
 	operatorFile = "tls/operator.pem"
 	// ApplicationDir holds everything that an application needs, and nothing else.
-	ApplicationDir = "application"
+	ApplicationDir = reference.ApplicationDir
 	clientCertFile = "tls/client.crt"
 	clientKeyFile  = "tls/client.key"
 )
@@ -33,9 +35,9 @@ const (
 type Directory struct {
 	Path    string
 	Spec    Spec
-	Secrets Secrets
+	Secrets reference.Secrets
 
-	ca    *authority
+	ca    *ca.Authority
 	caKey []byte // set until a new directory has been saved
 }
 
@@ -45,11 +47,8 @@ func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}
-	d = &Directory{Path: filepath.Clean(path), Spec: spec, Secrets: Secrets{}}
-	for _, name := range allSecrets() {
-		d.Secrets[name] = randomHex(24)
-	}
-	d.ca, d.caKey, err = newAuthority("Vedette CA "+spec.ID, now)
+	d = &Directory{Path: filepath.Clean(path), Spec: spec, Secrets: reference.NewSecrets()}
+	d.ca, d.caKey, err = ca.New("Vedette CA "+spec.ID, now)
 	return d, err
 }
 
@@ -64,7 +63,7 @@ var ErrNoDeployment = errors.New("no " + specFile)
 
 // Open reads a deployment directory.
 func Open(path string) (*Directory, error) {
-	d := &Directory{Path: path, Secrets: Secrets{}}
+	d := &Directory{Path: path, Secrets: reference.Secrets{}}
 	text, err := os.ReadFile(d.File(specFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s contains %w", path, ErrNoDeployment)
@@ -77,12 +76,12 @@ func Open(path string) (*Directory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.File(specFile), err)
 	}
-	for _, name := range allSecrets() {
+	for _, name := range reference.AllSecrets() {
 		if d.Secrets[name], err = passwords.ReadFile(d.File(string(name))); err != nil {
 			return nil, err
 		}
 	}
-	if d.ca, err = loadAuthority(d.File(CAFile), d.File(caKeyFile)); err != nil {
+	if d.ca, err = ca.Load(d.File(CAFile), d.File(caKeyFile)); err != nil {
 		return nil, fmt.Errorf("load the CA from %s: %w", filepath.Dir(d.File(CAFile)), err)
 	}
 	return d, nil
@@ -100,25 +99,26 @@ func bundleName(host string) string { return "bundles/" + strings.ReplaceAll(hos
 // ExtendCA renews the CA certificate if it would otherwise expire within two certificate lifetimes. That
 // leaves one whole lifetime to distribute it. It reports whether it did.
 func (d *Directory) ExtendCA(now time.Time) (bool, error) {
-	if d.ca.cert.NotAfter.After(now.Add(2*d.Spec.validFor() - clockSkew)) {
+	if d.ca.NotAfter().After(now.Add(2*d.Spec.validFor() - ca.ClockSkew)) {
 		return false, nil
 	}
-	return true, d.ca.extend(now)
+	return true, d.ca.Extend(now)
 }
 
 // Bundle renders the bundle of h, with a new certificate.
 func (d *Directory) Bundle(h Host, now time.Time) (*Bundle, error) {
 	s := &d.Spec
-	cert, key, err := d.ca.issue(h.Name, slices.Concat([]string{h.Name, "localhost", "127.0.0.1", "::1"}, s.Names), now, s.validFor())
+	cert, key, err := d.ca.Issue(h.Name, slices.Concat([]string{h.Name, "localhost", "127.0.0.1", "::1"}, s.Names), now, s.validFor())
 	if err != nil {
 		return nil, err
 	}
+	server, sentinel := s.confs(h, d.Secrets)
 	b := &Bundle{Manifest: Manifest{Spec: *s, Host: h.Name}, Files: map[string][]byte{
-		ServerConf: []byte(s.serverConf(h, d.Secrets)), SentinelConf: []byte(s.sentinelConf(h, d.Secrets)),
-		ProfileFile: s.profileText(h.Name, "admin", SentinelAdmin, ServerAdmin, HostCertFile, HostCertFile),
-		CAFile:      d.ca.certPEM(), HostCertFile: slices.Concat(cert, key),
+		ServerConf: []byte(server), SentinelConf: []byte(sentinel),
+		ProfileFile: s.profileText(h.Name, "admin", reference.SentinelAdmin, reference.ServerAdmin, HostCertFile, HostCertFile),
+		CAFile:      d.ca.CertPEM(), HostCertFile: slices.Concat(cert, key),
 	}}
-	for _, name := range []Secret{ServerAdmin, SentinelAdmin, Dashboard} {
+	for _, name := range []reference.Secret{reference.ServerAdmin, reference.SentinelAdmin, reference.Dashboard} {
 		b.Files[string(name)] = []byte(d.Secrets[name] + "\n")
 	}
 	b.Files[ManifestFile], err = json.MarshalIndent(b.Manifest, "", "  ")
@@ -148,9 +148,9 @@ func (d *Directory) Save(now time.Time, renewClients bool) error {
 func (d *Directory) render(now time.Time, clients bool) (files map[string][]byte, err error) {
 	s, app := &d.Spec, ApplicationDir+"/"
 	files = map[string][]byte{
-		CAFile: d.ca.certPEM(), app + CAFile: d.ca.certPEM(),
-		ProfileFile:       s.profileText("", "admin", SentinelAdmin, ServerAdmin, operatorFile, operatorFile),
-		app + ProfileFile: s.profileText("", "", SentinelDefault, ServerDefault, clientCertFile, clientKeyFile),
+		CAFile: d.ca.CertPEM(), app + CAFile: d.ca.CertPEM(),
+		ProfileFile:       s.profileText("", "admin", reference.SentinelAdmin, reference.ServerAdmin, operatorFile, operatorFile),
+		app + ProfileFile: s.profileText("", "", reference.SentinelDefault, reference.ServerDefault, clientCertFile, clientKeyFile),
 	}
 	if files[specFile], err = json.MarshalIndent(s, "", "  "); err != nil {
 		return nil, err
@@ -167,12 +167,12 @@ func (d *Directory) render(now time.Time, clients bool) (files map[string][]byte
 	if !clients {
 		return files, nil
 	}
-	cert, key, err := d.ca.issue("operator", nil, now, s.validFor())
+	cert, key, err := d.ca.Issue("operator", nil, now, s.validFor())
 	if err != nil {
 		return nil, err
 	}
 	files[operatorFile] = slices.Concat(cert, key)
-	files[app+clientCertFile], files[app+clientKeyFile], err = d.ca.issue("application", nil, now, s.validFor())
+	files[app+clientCertFile], files[app+clientKeyFile], err = d.ca.Issue("application", nil, now, s.validFor())
 	return files, err
 }
 

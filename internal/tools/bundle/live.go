@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
@@ -42,19 +43,19 @@ func (b *Bundle) Access() (admin.Access, error) {
 	}}
 	secrets := b.secrets()
 	return admin.Access{Sentinels: b.Addrs(b.Ports.Sentinel), Master: b.Master, Timeout: requestTimeout,
-		Sentinel: client.Options{TLS: secure, Username: "admin", Password: secrets[SentinelAdmin]},
-		Node:     client.Options{TLS: secure, Username: "admin", Password: secrets[ServerAdmin]}}, nil
+		Sentinel: client.Options{TLS: secure, Username: "admin", Password: secrets[reference.SentinelAdmin]},
+		Node:     client.Options{TLS: secure, Username: "admin", Password: secrets[reference.ServerAdmin]}}, nil
 }
 
 // secrets returns the passwords that the bundle has in clear text.
-func (b *Bundle) secrets() Secrets {
-	s := Secrets{}
-	for _, name := range []Secret{ServerAdmin, SentinelAdmin} {
+func (b *Bundle) secrets() reference.Secrets {
+	s := reference.Secrets{}
+	for _, name := range []reference.Secret{reference.ServerAdmin, reference.SentinelAdmin} {
 		s[name] = passwords.Normalize(string(b.Files[string(name)]))
 	}
 	for line := range strings.Lines(string(b.Files[ServerConf]) + "\n" + string(b.Files[SentinelConf])) {
 		words, _ := conf.SplitArgs(line)
-		for prefix, name := range map[string]Secret{"masterauth ": ServerReplication, "sentinel auth-pass ": ServerSentinel, "sentinel sentinel-pass ": SentinelPeer} {
+		for prefix, name := range map[string]reference.Secret{"masterauth ": reference.ServerReplication, "sentinel auth-pass ": reference.ServerSentinel, "sentinel sentinel-pass ": reference.SentinelPeer} {
 			if strings.HasPrefix(line, prefix) && len(words) > 1 {
 				s[name] = words[len(words)-1]
 			}
@@ -64,7 +65,7 @@ func (b *Bundle) secrets() Secrets {
 }
 
 // StaleError lists the passwords that the running deployment rejects.
-type StaleError struct{ Secrets []Secret }
+type StaleError struct{ Secrets []reference.Secret }
 
 func (e StaleError) Error() string { return e.In("the deployment directory: ") }
 
@@ -101,7 +102,7 @@ func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, er
 		number := func(name string) (n int64) { _, _ = fmt.Sscan(field(name), &n); return n }
 		switch {
 		case isWrongPassword(failure):
-			err = StaleError{[]Secret{SentinelAdmin}}
+			err = StaleError{[]reference.Secret{reference.SentinelAdmin}}
 		case isUnreachable(failure):
 			reasons = append(reasons, addr+": "+client.Reason(failure))
 		case failure != nil:
@@ -136,18 +137,18 @@ func isUnreachable(err error) bool {
 // CheckPasswords logs in with every password that a new host needs in clear text. It returns a
 // StaleError, or an error that wraps ErrUnreachable if it could not check them all.
 func (b *Bundle) CheckPasswords(ctx context.Context, a admin.Access, r Running) (err error) {
-	var stale []Secret
+	var stale []reference.Secret
 	secrets := b.secrets()
-	for _, u := range slices.Concat(serverUsers(), sentinelUsers()) {
+	for _, u := range slices.Concat(reference.ServerUsers(), reference.SentinelUsers()) {
 		o, addr := a.Node, r.Master
-		if slices.Contains(sentinelUsers(), u) {
+		if slices.Contains(reference.SentinelUsers(), u) {
 			addr = r.Sentinel
 		}
-		if o.Username, o.Password = u.name, secrets[u.password]; o.Password == "" {
+		if o.Username, o.Password = u.Name, secrets[u.Password]; o.Password == "" {
 			continue
 		}
 		if failure := Login(ctx, addr, o); isWrongPassword(failure) {
-			stale = append(stale, u.password)
+			stale = append(stale, u.Password)
 		} else if failure != nil {
 			err = fmt.Errorf("%w (%s: %s)", ErrUnreachable, addr, client.Reason(failure))
 		}

@@ -14,11 +14,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // format is the version of deployment.json and of the bundles.
 const format = 1
+
+const day = 24 * time.Hour
 
 // A deployment tolerates a failure only with three hosts. Raft and no-loss mode wait for many members,
 // so the upper limit is far above any sensible size.
@@ -122,8 +125,8 @@ func (s *Spec) Validate() error {
 		return fmt.Errorf("the master name %q may contain only letters, digits and . _ -", s.Master)
 	case len(ports) != len(s.Ports.All()) || ports[0] < 1024 || ports[len(ports)-1] > 65535:
 		return errors.New("the ports must differ and be between 1024 and 65535, since the services do not run as root")
-	case s.ValidForDays < 1 || s.validFor() > caValidFor/2:
-		return fmt.Errorf("certificates must be valid for 1 to %d days", caValidFor/2/day)
+	case s.ValidForDays < 1 || s.validFor() > ca.ValidFor/2:
+		return fmt.Errorf("certificates must be valid for 1 to %d days", ca.ValidFor/2/day)
 	}
 	for i, h := range s.Hosts {
 		if err := h.validate(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
 	"github.com/vedette-ha/vedette/internal/tools/service"
 )
@@ -41,8 +42,8 @@ func (in *installer) writeFiles(ctx context.Context, confs map[string]string, in
 		name string
 		mode fs.FileMode
 	}{
-		{bundle.ManifestFile, 0o600}, {bundle.CAFile, 0o644}, {bundle.HostCertFile, 0o640}, {string(bundle.Dashboard), 0o640},
-		{string(bundle.ServerAdmin), 0o600}, {string(bundle.SentinelAdmin), 0o600}, {bundle.ProfileFile, 0o644},
+		{bundle.ManifestFile, 0o600}, {bundle.CAFile, 0o644}, {bundle.HostCertFile, 0o640}, {string(reference.Dashboard), 0o640},
+		{string(reference.ServerAdmin), 0o600}, {string(reference.SentinelAdmin), 0o600}, {bundle.ProfileFile, 0o644},
 	} {
 		if err := in.put(in.etc(f.name), in.b.Files[f.name], f.mode, shared); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
 	"github.com/vedette-ha/vedette/internal/tools/service"
@@ -43,15 +44,15 @@ type installer struct {
 // component is the data server or the sentinel of the host.
 type component struct {
 	service.Process
-	dir, conf string        // state directory, and the configuration file in it
-	password  bundle.Secret // the administrator's
+	dir, conf string           // state directory, and the configuration file in it
+	password  reference.Secret // the administrator's
 }
 
 func (in *installer) components() []component {
 	b := in.b
 	return []component{
-		{service.Process{Role: service.Server, Addr: bundle.Addr(b.Host, b.Ports.Server)}, in.Root + bundle.ServerDir, bundle.ServerConf, bundle.ServerAdmin},
-		{service.Process{Role: service.Sentinel, Addr: bundle.Addr(b.Host, b.Ports.Sentinel)}, in.Root + bundle.SentinelDir, bundle.SentinelConf, bundle.SentinelAdmin},
+		{service.Process{Role: service.Server, Addr: bundle.Addr(b.Host, b.Ports.Server)}, in.Root + bundle.ServerDir, bundle.ServerConf, reference.ServerAdmin},
+		{service.Process{Role: service.Sentinel, Addr: bundle.Addr(b.Host, b.Ports.Sentinel)}, in.Root + bundle.SentinelDir, bundle.SentinelConf, reference.SentinelAdmin},
 	}
 }
 
@@ -194,7 +195,7 @@ func (in *installer) keepWorkingPasswords(ctx context.Context) error {
 		return err
 	}
 	logins := map[string]client.Options{service.Server: access.Node, service.Sentinel: access.Sentinel}
-	accepted := map[bundle.Secret]bool{bundle.Dashboard: false}
+	accepted := map[reference.Secret]bool{reference.Dashboard: false}
 	for _, c := range in.components() {
 		accepted[c.password] = bundle.Login(ctx, c.Addr, logins[c.Role]) == nil
 	}

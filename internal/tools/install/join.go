@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
 	"github.com/vedette-ha/vedette/internal/tools/service"
@@ -135,7 +136,7 @@ func isReplicatedSetting(line, name string) bool {
 func (in *installer) localize(text string) string {
 	return editLines(text, func(line string) string {
 		if strings.HasPrefix(line, "bind ") && in.NAT {
-			return bundle.BindAll
+			return reference.BindAll
 		}
 		for _, prefix := range []string{"dir ", "tls-cert-file ", "tls-key-file ", "tls-ca-cert-file ", "sentinel http-password-file "} {
 			if path, ok := strings.CutPrefix(line, prefix); ok {

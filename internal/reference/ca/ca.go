@@ -1,4 +1,6 @@
-package bundle
+// Package ca is the certificate authority of a deployment. It issues the certificates of hosts and
+// clients.
+package ca
 
 import (
 	"crypto/ecdsa"
@@ -13,41 +15,43 @@ import (
 )
 
 const (
-	day        = 24 * time.Hour
-	caValidFor = 3650 * day
-	// clockSkew backdates certificates, so that a host whose clock is behind accepts them.
-	clockSkew = day
+	// ValidFor is the lifetime of the CA certificate.
+	ValidFor = 3650 * 24 * time.Hour
+	// ClockSkew backdates certificates, so that a host whose clock is behind accepts them.
+	ClockSkew = 24 * time.Hour
 )
 
-// authority is the CA of a deployment.
-type authority struct {
+// Authority is the CA of a deployment.
+type Authority struct {
 	cert *x509.Certificate
 	key  any
 }
 
-func newAuthority(name string, now time.Time) (a *authority, keyPEM []byte, err error) {
+// New returns a CA with a new key.
+func New(name string, now time.Time) (a *Authority, keyPEM []byte, err error) {
 	key, keyPEM, err := newKey()
 	if err != nil {
 		return nil, nil, err
 	}
-	a = &authority{key: key, cert: &x509.Certificate{Subject: pkix.Name{CommonName: name}, PublicKey: key.Public()}}
-	return a, keyPEM, a.extend(now)
+	a = &Authority{key: key, cert: &x509.Certificate{Subject: pkix.Name{CommonName: name}, PublicKey: key.Public()}}
+	return a, keyPEM, a.Extend(now)
 }
 
-func loadAuthority(certFile, keyFile string) (*authority, error) {
+// Load reads a CA from PEM files.
+func Load(certFile, keyFile string) (*Authority, error) {
 	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, err
 	}
-	return &authority{cert: pair.Leaf, key: pair.PrivateKey}, nil
+	return &Authority{cert: pair.Leaf, key: pair.PrivateKey}, nil
 }
 
-// extend signs a new CA certificate with the same key and subject. The old and the new one verify the
+// Extend signs a new CA certificate with the same key and subject. The old and the new one verify the
 // same certificates, so hosts and clients can switch in any order.
-func (a *authority) extend(now time.Time) error {
+func (a *Authority) Extend(now time.Time) error {
 	template := &x509.Certificate{
 		Subject: a.cert.Subject, RawSubject: a.cert.RawSubject, SubjectKeyId: a.cert.SubjectKeyId,
-		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(caValidFor),
+		NotBefore: now.Add(-ClockSkew), NotAfter: now.Add(ValidFor),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, a.cert.PublicKey, a.key)
@@ -58,18 +62,22 @@ func (a *authority) extend(now time.Time) error {
 	return err
 }
 
-func (a *authority) certPEM() []byte { return encodeCertificate(a.cert.Raw) }
+// NotAfter returns when the CA certificate expires.
+func (a *Authority) NotAfter() time.Time { return a.cert.NotAfter }
 
-// issue returns a new certificate and its key. Without serverNames it is only a client certificate, so
+// CertPEM returns the CA certificate.
+func (a *Authority) CertPEM() []byte { return encodeCertificate(a.cert.Raw) }
+
+// Issue returns a new certificate and its key. Without serverNames it is only a client certificate, so
 // that its holder cannot pose as a server.
-func (a *authority) issue(name string, serverNames []string, now time.Time, validFor time.Duration) (certPEM, keyPEM []byte, err error) {
+func (a *Authority) Issue(name string, serverNames []string, now time.Time, validFor time.Duration) (certPEM, keyPEM []byte, err error) {
 	key, keyPEM, err := newKey()
 	if err != nil {
 		return nil, nil, err
 	}
 	const maxCommonName = 64 // RFC 5280
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name[:min(len(name), maxCommonName)]}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(validFor),
+		Subject: pkix.Name{CommonName: name[:min(len(name), maxCommonName)]}, NotBefore: now.Add(-ClockSkew), NotAfter: now.Add(validFor),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	if len(serverNames) > 0 {
