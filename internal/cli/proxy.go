@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -55,6 +56,8 @@ func proxyFlags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
 		&cli.IntFlag{Name: "port", Value: 6380, Usage: "`PORT` for clients"},
 		&cli.StringSliceFlag{Name: "bind", Usage: "listen on `ADDRESS,...`; 0.0.0.0 accepts remote clients (default: loopback only)"},
+		&cli.StringFlag{Name: "unixsocket", DefaultText: "none", Usage: "also listen on the Unix socket at `PATH`, without TLS"},
+		&cli.StringFlag{Name: "unixsocketperm", Value: "700", Usage: "octal `MODE` of --unixsocket"},
 		&cli.IntFlag{Name: "read-port", DefaultText: "none", Usage: "`PORT` for reads from replicas, or from the master if no replica is eligible"},
 		&cli.DurationFlag{Name: "max-lag", Value: proxy.DefaultMaxLag, Usage: "`TIME` by which a replica behind --read-port may lag"},
 		&cli.IntFlag{Name: "http-port", DefaultText: "none", Usage: "`PORT` for /healthz, /readyz and /metrics"},
@@ -119,6 +122,11 @@ func proxyOptions(settings *connSettings) (proxy.Options, error) {
 		HoldTimeout: c.Duration("hold-timeout"), DrainTimeout: c.Duration("drain-timeout"),
 		MaxClients: c.Int("maxclients"), CloseSubscribers: c.Bool("close-subscribers"),
 	}
+	perm, err := strconv.ParseUint(c.String("unixsocketperm"), 8, 9)
+	if err != nil {
+		return o, usagef("--unixsocketperm must be an octal mode, such as 660 (see vedette proxy --help)")
+	}
+	o.UnixSocket, o.UnixSocketPerm = c.String("unixsocket"), os.FileMode(perm)
 	settings.reloadCredentials(&a)
 	o.Sentinel.Reload, o.ServerReload = passwordOnly(a.Sentinel.Reload), passwordOnly(a.Node.Reload)
 	if len(o.Bind) == 0 {

@@ -31,8 +31,10 @@ const tlsSessionTimeout = 5 * time.Minute
 func secureProxyPorts(ctx context.Context, settings *connSettings, o *proxy.Options) error {
 	c := settings.c
 	files := tlsconfig.Files{Cert: c.String("tls-cert-file"), Key: c.String("tls-key-file"), CACert: c.String("tls-ca-cert-file"), SessionTimeout: tlsSessionTimeout}
-	switch {
-	case settings.value("cert") != "" && files.CACert == "" && !c.Bool("lend-certificate"):
+	switch guarded := settings.value("cert") != "" && !c.Bool("lend-certificate"); {
+	case guarded && o.UnixSocket != "":
+		return usagef("clients of --unixsocket have no certificate, and would reach the data servers with the proxy's --cert; allow that with --lend-certificate")
+	case guarded && files.CACert == "":
 		return usagef("any client could reach the data servers with the proxy's --cert; require client certificates with " +
 			"--tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --lend-certificate")
 	case files.Cert+files.Key+files.CACert == "":

@@ -197,7 +197,7 @@ func (p *port) add(nc net.Conn) {
 		return
 	}
 	c := &conn{local: frontend.IsLocal(nc), session: session.New(p.shared, session.Config{
-		ClientAddr: nc.RemoteAddr().String(), Secret: rand.Text(), ReadOnly: p.readOnly, CloseSubscribers: p.opts.CloseSubscribers,
+		ClientAddr: clientAddr(nc), Secret: rand.Text(), ReadOnly: p.readOnly, CloseSubscribers: p.opts.CloseSubscribers,
 	})}
 	if err := c.client.open(p.poller, nc, c); err != nil {
 		p.opts.Log.Warn().Err(err).Msg("Failed to register a client connection")
@@ -207,6 +207,14 @@ func (p *port) add(nc net.Conn) {
 	p.conns.Set(c, struct{}{})
 	p.stats.Accepted++
 	p.touch(c)
+}
+
+// clientAddr returns the client's ip:port. A client of the Unix socket is on this host, and has no port.
+func clientAddr(nc net.Conn) string {
+	if _, ok := nc.(*net.UnixConn); ok {
+		return "127.0.0.1:0"
+	}
+	return nc.RemoteAddr().String()
 }
 
 // sweep applies timeouts and releases the buffers of idle connections.

@@ -13,6 +13,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,11 +63,15 @@ type Options struct {
 	ServerReload func(client.Options) client.Options
 	Timeout      time.Duration // for a reply from a sentinel or to a health check
 
-	Bind     []string
-	Port     int
-	ReadPort int           // 0 disables the read port
-	MaxLag   time.Duration // how stale a replica behind the read port may be
-	HTTPPort int           // 0 disables probes and metrics
+	Bind []string
+	Port int
+	// UnixSocket is the path of a Unix socket that serves the same clients as Port, without TLS. Empty
+	// disables it.
+	UnixSocket     string
+	UnixSocketPerm os.FileMode
+	ReadPort       int           // 0 disables the read port
+	MaxLag         time.Duration // how stale a replica behind the read port may be
+	HTTPPort       int           // 0 disables probes and metrics
 	// TLSHandshake, if set, makes both ports use TLS. It closes the connection on failure.
 	TLSHandshake func(ctx context.Context, nc net.Conn) (net.Conn, error)
 	// Admit, if set, returns an error for a client that must be refused.
@@ -163,6 +168,9 @@ func (x *Proxy) openPort(ctx context.Context, number int, readOnly bool, serving
 	listeners := frontend.NewListeners(&x.opts.Log)
 	listeners.TLSHandshake, listeners.OnAccept, listeners.Listen = limitHandshakes(&x.opts), p.admit, x.opts.Listen
 	cfg := frontend.ListenConfig{Port: number, Bind: x.opts.Bind, Backlog: listenBacklog}
+	if !readOnly {
+		cfg.UnixSocket, cfg.UnixSocketPerm = x.opts.UnixSocket, x.opts.UnixSocketPerm
+	}
 	if x.opts.TLSHandshake != nil {
 		cfg.Port, cfg.TLSPort = 0, number
 	}
