@@ -9,6 +9,18 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
+// compareAll returns the changes that are incompatible with any of releases, and the additions since the
+// last of them.
+func compareAll(releases []*apidiff.Module, current *apidiff.Module) (broken, added []string) {
+	for _, released := range releases {
+		var more []string
+		more, added = compare(released, current)
+		broken = append(broken, more...)
+	}
+	slices.Sort(broken)
+	return slices.Compact(broken), added
+}
+
 // compare returns the incompatible changes and the additions from released to current, sorted.
 //
 // apidiff reports every use of a type that moved to another package, even if an alias remains, and

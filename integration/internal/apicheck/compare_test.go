@@ -65,3 +65,12 @@ func TestCompare(t *testing.T) {
 		}
 	}
 }
+
+// A name of any release must stay, and only names that the newest release lacks are additions.
+func TestCompareAll(t *testing.T) {
+	releases := []*apidiff.Module{buildModule(t, "const A, B = 0, 0", ""), buildModule(t, "const B, C, D = 0, 0, 0", "")}
+	broken, added := compareAll(releases, buildModule(t, "const D, E = 0, 0", ""))
+	if got := strings.Join(append(broken, added...), ", "); got != "./p.A: removed, ./p.B: removed, ./p.C: removed, ./p.E: added" {
+		t.Error(got)
+	}
+}

@@ -1,7 +1,7 @@
-// Command apicheck compares the module's public Go API with a recorded release, using apidiff.
+// Command apicheck compares the module's public Go API with the recorded releases, using apidiff.
 //
-// It fails if a change is incompatible and not in api/exceptions.txt, or if the additions differ from
-// api/added.txt. Run it from the root of the repository.
+// It fails if a change is incompatible with any of them and not in api/exceptions.txt, or if the
+// additions since the newest differ from api/added.txt. Run it from the root of the repository.
 package main
 
 import (
@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"golang.org/x/exp/apidiff"
 )
 
 const (
@@ -18,35 +20,40 @@ const (
 	exceptionsFile = "api/exceptions.txt"
 )
 
+// baselines lists the files with the API of each release, oldest first.
+const baselines = "api/e3a198b.zip,api/f198edf.zip"
+
 func main() {
-	baseline := flag.String("baseline", "api/e3a198b.zip", "`file` with the released API")
-	record := flag.String("record", "", "write the baseline from the checkout in this `directory`")
+	files := flag.String("baseline", baselines, "comma-separated `files` with the released APIs, oldest first")
+	record := flag.String("record", "", "write the last baseline from the checkout in this `directory`")
 	accept := flag.Bool("accept", false, "write the current additions to "+addedFile)
 	flag.Parse()
-	if err := run(*baseline, *record, *accept); err != nil {
+	if err := run(strings.Split(*files, ","), *record, *accept); err != nil {
 		fmt.Fprintln(os.Stderr, "apicheck:", err)
 		os.Exit(1)
 	}
 }
 
-func run(baseline, record string, accept bool) error {
+func run(files []string, record string, accept bool) error {
 	current, err := loadModule(record)
 	if err != nil {
 		return err
 	}
 	if record != "" {
-		return writeBaseline(baseline, current)
+		return writeBaseline(files[len(files)-1], current)
 	}
-	released, err := readBaseline(baseline)
-	if err != nil {
-		return err
+	releases := make([]*apidiff.Module, len(files))
+	for i, file := range files {
+		if releases[i], err = readBaseline(file); err != nil {
+			return err
+		}
 	}
-	broken, added := compare(released, current)
+	broken, added := compareAll(releases, current)
 	if err := checkListed(exceptionsFile, broken); err != nil {
 		return fmt.Errorf("%w\nKeep the released name, for example as a deprecated alias", err)
 	}
 	if accept {
-		header := "# Public names added since the baseline. Written by `make api`.\n"
+		header := "# Public names added since the newest baseline. Written by `make api`.\n"
 		return os.WriteFile(addedFile, []byte(header+strings.Join(added, "\n")+"\n"), 0o644)
 	}
 	if err := checkListed(addedFile, added); err != nil {
