@@ -25,9 +25,7 @@ func (s *Server) clientCommands() []command.Row {
 			sessionOf(ctx).attrs.Capa(ctx.Out, ctx.Args)
 			return nil
 		}},
-		{Name: "CLIENT LIST", Run: func(ctx *command.Ctx) error {
-			return s.clients().List(ctx.Out, sessionOf(ctx), ctx.Args)
-		}},
+		{Name: "CLIENT LIST", Run: s.cmdClientList},
 		{Name: "CLIENT KILL", Run: func(ctx *command.Ctx) error {
 			// CLIENT KILL is a sentinel's last failover step, so writes need not stay paused any
 			// longer.
@@ -70,6 +68,18 @@ func (s *Server) clientCommands() []command.Row {
 		}})
 	}
 	return rows
+}
+
+// CLIENT LIST [filter ...]
+//
+// A user who lacks the permission gets here only with client-list-without-permission own.
+func (s *Server) cmdClientList(ctx *command.Ctx) error {
+	c, clients := sessionOf(ctx), s.clients()
+	if c.limited() && c.aclDenial(ctx.Cmd, ctx.Args, ctx.DBIndex).Reason != acl.Allowed {
+		// A session that has yet to authenticate has the default user, but may be anyone's.
+		clients.Visible = func(o *session) bool { return o.owner() == c.user && o.authSatisfied() }
+	}
+	return clients.List(ctx.Out, c, ctx.Args)
 }
 
 // CLIENT IMPORT-SOURCE ON | OFF

@@ -111,6 +111,9 @@ func (c *session) checkAndLogACL(cmd *command.Command, args [][]byte, context st
 	}
 	d := c.aclDenial(cmd, args, db)
 	if d.Reason != acl.Allowed {
+		if c.srv.cfg.ListOwnClients && cmd.Full == "client|list" {
+			return acl.Denial{} // cmdClientList restricts the reply instead
+		}
 		c.deny(d, c.user.Name(), context)
 	}
 	return d

@@ -18,6 +18,9 @@ type Clients[C comparable] struct {
 	Age             func(C) int64              // in seconds
 	Line            func(b []byte, c C) []byte // appends the CLIENT LIST line, without a newline
 	End             func(c C, own bool)        // closes c; if own, c sent the command and gets its reply first
+
+	// Visible, if set, restricts CLIENT LIST for a caller that may not know other users or their sessions.
+	Visible func(C) bool
 }
 
 // List implements CLIENT LIST [filter ...] for the session me.
@@ -28,7 +31,7 @@ func (cs *Clients[C]) List(o *resp.Writer, me C, args [][]byte) error {
 	}
 	var b []byte
 	add := func(c C) {
-		if s.matches(c) && (c != me || !s.skipMe) {
+		if (cs.Visible == nil || cs.Visible(c)) && s.matches(c) && (c != me || !s.skipMe) {
 			b = append(cs.Line(b, c), '\n')
 		}
 	}

@@ -106,7 +106,7 @@ func (cs *Clients[C]) filter(name, value string) (filter[C], error) {
 		}, nil
 	case "USER":
 		user := cs.Users.Get(value)
-		if user == nil {
+		if user == nil && cs.Visible == nil {
 			return nil, resp.Errorf("ERR No such user '%s'", value)
 		}
 		return func(c C) bool { return cs.User(c) == user }, nil

@@ -85,6 +85,7 @@ type Config struct {
 	Users                  []User // user lines, in order
 	ACLLogMaxLen           int64
 	ACLPubsubDefault       string // allchannels or resetchannels
+	ListOwnClients         bool   // a user without the permission for CLIENT LIST gets its own connections
 	EnableDebugCommand     ProtectedAction
 	EnableModuleCommand    ProtectedAction
 	LoadModules            []Module // loadmodule lines, in order

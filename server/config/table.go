@@ -104,6 +104,8 @@ func (c *Config) accessDirectives() []directive {
 		{name: "acl-pubsub-default", v: enum(&c.ACLPubsubDefault, "resetchannels",
 			enumName[string]{"allchannels", "allchannels"},
 			enumName[string]{"resetchannels", "resetchannels"})},
+		{name: "client-list-without-permission", v: enum(&c.ListOwnClients, false,
+			enumName[bool]{"deny", false}, enumName[bool]{"own", true})},
 		{name: "enable-debug-command", v: enum(&c.EnableDebugCommand, ActionNo, actionNames()...),
 			flags: immutable},
 		{name: "enable-module-command", v: enum(&c.EnableModuleCommand, ActionNo, actionNames()...),
