@@ -119,7 +119,7 @@ func allowedImports() map[string][]string {
 		"internal/lineage":               {},
 		"internal/encoding/listpack":     {},
 		"internal/info":                  {"internal/lineage"},
-		"internal/tools/loopback":        {"internal/tools/child", "internal/client", "internal/resp", "internal/tools/shards"},
+		"internal/tools/loopback":        {"internal/acl/passwords", "internal/client", "internal/platform/atomicfile", "internal/reference", "internal/reference/ca", "internal/resp", "internal/tlsconfig", "internal/tools/admin", "internal/tools/child", "internal/tools/profile", "internal/tools/shards"},
 		"internal/lua":                   {},
 		"internal/encoding/lzf":          {},
 		"internal/testsupport/memnet":    {},

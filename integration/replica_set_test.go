@@ -88,17 +88,27 @@ func (p *process) launch() {
 	})
 }
 
+// plainSentinelConf is a file as users of Redis Sentinel have it, with the defaults of all other
+// directives. Tests of the reference deployment use [loopback.Start] instead.
+const plainSentinelConf = `port %d
+bind 127.0.0.1
+dir "%s"
+sentinel monitor %s 127.0.0.1 %d %d
+sentinel down-after-milliseconds %[3]s %[6]d
+sentinel failover-timeout %[3]s 10000
+%[7]s`
+
 // addSentinel starts one more sentinel with a plain sentinel.conf, as vedette FILE
 // --sentinel or redis-server FILE --sentinel.
 func (s *replicaSet) addSentinel(bin string) *process {
 	s.t.Helper()
 	dir, port := s.t.TempDir(), freePort(s.t)
-	watch := loopback.MonitorConfig{Name: setName, Port: s.firstPort, Quorum: s.quorum, DownAfter: downAfter, ExtraConf: s.directives}
-	args, err := watch.Args(port, dir)
-	if err != nil {
+	file := filepath.Join(dir, "sentinel.conf")
+	text := fmt.Appendf(nil, plainSentinelConf, port, dir, setName, s.firstPort, s.quorum, downAfter.Milliseconds(), s.directives)
+	if err := os.WriteFile(file, text, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	p := launch(s.t, bin, port, dir, args...)
+	p := launch(s.t, bin, port, dir, file, "--sentinel")
 	s.sentinels = append(s.sentinels, p)
 	return p
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/child"
 	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
@@ -169,8 +171,9 @@ func (b *bench) killMasters(ctx context.Context, side string, d shardFailure) (m
 
 // supervise starts three sentinels and waits until they supervise c. They stop when c stops.
 func (b *bench) supervise(ctx context.Context, c *loopback.Cluster, downAfter time.Duration) error {
-	watch := loopback.MonitorConfig{Name: "c", Port: c.Nodes[0].Port, Quorum: 2, DownAfter: downAfter}
-	for range 3 {
+	config := loopback.Config{Name: "c", Without: loopback.Plain, DownAfter: downAfter, SentinelLines: []string{"sentinel failover-timeout c 10000"}}
+	d := config.Deployment(nil)
+	for range loopback.Members {
 		p := &child.Process{Program: b.vedette}
 		var err error
 		if p.Port, err = b.ports.Free(); err != nil {
@@ -179,7 +182,10 @@ func (b *bench) supervise(ctx context.Context, c *loopback.Cluster, downAfter ti
 		if p.Dir, err = os.MkdirTemp(b.dir, "sentinel"); err != nil {
 			return err
 		}
-		if p.Args, err = watch.Args(p.Port, p.Dir); err != nil {
+		text := d.SentinelConf(reference.Process{Addr: reference.Addr{Host: child.Host, Port: p.Port}, Dir: p.Dir},
+			reference.Addr{Host: child.Host, Port: c.Nodes[0].Port})
+		p.Args = []string{filepath.Join(p.Dir, "sentinel.conf"), "--sentinel"}
+		if err := os.WriteFile(p.Args[0], []byte(text), 0o600); err != nil {
 			return err
 		}
 		if err := p.Start(); err != nil {

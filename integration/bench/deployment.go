@@ -16,7 +16,6 @@ const (
 	masterName = "mymaster"
 	sigStop    = syscall.SIGSTOP
 	sigCont    = syscall.SIGCONT
-	members    = 3 // number of data servers, and of sentinels
 )
 
 // deployment is a master, two replicas and three sentinels, either all Vedette or all Redis.
@@ -33,30 +32,34 @@ type slowDisk interface {
 	AddFsyncDelay(time.Duration)
 }
 
-// startDeployment starts a deployment and waits until the sentinels have discovered all instances and
-// are able to fail over.
+// plainConfig returns the variation of the reference deployment that Redis runs by default: asynchronous
+// replication without TLS, passwords, persistence or proxies.
+func (b *bench) plainConfig(side string) loopback.Config {
+	return loopback.Config{Dir: b.dir, Ports: b.ports, Binary: b.binary(side), Name: masterName,
+		Without: loopback.Plain, BareSentinels: true, NoLocalProxy: true, ServerLines: []string{`save ""`, "repl-diskless-sync-delay 0"}}
+}
+
+// startDeployment starts the plain variation with short timeouts, and waits until the sentinels have
+// discovered all instances and are able to fail over.
 func startDeployment(ctx context.Context, b *bench, side string, s scenario, disk slowDisk) (*deployment, error) {
-	c := loopback.Config{Dir: b.dir, Ports: b.ports, UseProxies: s.fault == isolate,
-		Monitor: loopback.MonitorConfig{Name: masterName, Quorum: 2, DownAfter: time.Second}}
-	for range members {
-		c.Data, c.Sentinels = append(c.Data, b.binary(side)), append(c.Sentinels, b.binary(side))
-	}
+	c := b.plainConfig(side)
+	c.DownAfter, c.Relays = time.Second, s.fault == isolate
 	if disk != nil {
-		c.OnHost = disk.Do
+		c.WrapSentinelStart = disk.Do
 	}
 	if side == vedetteSide {
-		c.Env = s.env
+		c.SentinelEnv = s.env
 	}
-	for _, l := range s.conf {
-		c.Monitor.ExtraConf += fmt.Sprintf(l, masterName) + "\n"
+	for _, l := range append([]string{"sentinel failover-timeout %s 10000"}, s.conf...) {
+		c.SentinelLines = append(c.SentinelLines, fmt.Sprintf(l, masterName))
 	}
 	set, err := loopback.Start(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	d := &deployment{side: side, set: set}
-	for i := range members {
-		d.nodes, d.sentinels = append(d.nodes, &process{set.Data[i]}), append(d.sentinels, &process{set.Sentinels[i]})
+	for i := range loopback.Members {
+		d.nodes, d.sentinels = append(d.nodes, &process{set.Servers[i]}), append(d.sentinels, &process{set.Sentinels[i]})
 	}
 	return d, nil
 }

@@ -208,7 +208,7 @@ func (s scenario) inject(ctx context.Context, d *deployment) error {
 		defer c.Close()
 		return c.Do(ctx, "SENTINEL", "FAILOVER", masterName).Err()
 	case isolate:
-		d.set.Proxies[0].Partition()
+		d.set.Relays[0].Partition()
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (s scenario) repair(d *deployment) error {
 	case freezeMaster:
 		return d.nodes[0].Signal(sigCont)
 	case isolate:
-		d.set.Proxies[0].Heal()
+		d.set.Relays[0].Heal()
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (d *deployment) startWriters(ctx context.Context) []*writer {
 	var writers []*writer
 	for i := range 2 {
 		w := &writer{prefix: fmt.Sprintf("writer%d", i), done: make(chan struct{})}
-		if i == 1 && d.set.Proxies != nil {
+		if i == 1 && d.set.Relays != nil {
 			w.isolated = true
 			w.client = d.nodes[0].client()
 		} else {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -24,6 +25,7 @@ type Process struct {
 	Program string
 	Args    []string
 	Env     []string // added to the parent's environment
+	Unset   []string // prefixes of the parent's variables to leave out
 	Port    int
 	Dir     string // working directory
 	Output  Output // stdout and stderr; if nil, they go to Dir/log
@@ -55,21 +57,27 @@ func Launch(cmd *exec.Cmd) (done chan struct{}, err error) {
 
 // Start starts or restarts the process, appending its output to the log.
 func (p *Process) Start() error {
-	p.cmd = exec.Command(p.Program, p.Args...)
-	p.cmd.Dir, p.cmd.Env = p.Dir, append(os.Environ(), p.Env...)
+	cmd := exec.Command(p.Program, p.Args...)
+	cmd.Dir, cmd.Env = p.Dir, append(slices.DeleteFunc(os.Environ(), p.isUnset), p.Env...)
 	if p.Output != nil {
-		p.cmd.Stdout, p.cmd.Stderr = p.Output, p.Output
+		cmd.Stdout, cmd.Stderr = p.Output, p.Output
 	} else {
 		log, err := os.OpenFile(p.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
 			return err
 		}
 		defer log.Close()
-		p.cmd.Stdout, p.cmd.Stderr = log, log
+		cmd.Stdout, cmd.Stderr = log, log
 	}
-	var err error
-	p.done, err = Launch(p.cmd)
+	done, err := Launch(cmd)
+	if err == nil {
+		p.cmd, p.done = cmd, done
+	}
 	return err
+}
+
+func (p *Process) isUnset(variable string) bool {
+	return slices.ContainsFunc(p.Unset, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
 }
 
 // logTail returns the end of the process's output.
@@ -100,8 +108,21 @@ func (p *Process) State() *os.ProcessState { return p.cmd.ProcessState }
 // Signal sends sig to the process.
 func (p *Process) Signal(sig syscall.Signal) error { return p.cmd.Process.Signal(sig) }
 
-// Kill sends SIGKILL and waits for the process to exit.
+// Exited returns nil unless the process has exited. The error ends with its last output.
+func (p *Process) Exited() error {
+	select {
+	case <-p.done:
+		return fmt.Errorf("%s on port %d exited: %v\n%s", filepath.Base(p.Program), p.Port, p.cmd.ProcessState, p.logTail())
+	default:
+		return nil
+	}
+}
+
+// Kill sends SIGKILL and waits for the process to exit. It does nothing before the first start.
 func (p *Process) Kill() {
+	if p.cmd == nil {
+		return
+	}
 	_ = p.cmd.Process.Kill() // it may have exited already
 	<-p.done
 }
@@ -126,7 +147,7 @@ func (p *Process) Until(ctx context.Context, timeout time.Duration, check func()
 		}
 		select {
 		case <-p.done:
-			return fmt.Errorf("%s exited: %v\n%s", name, p.cmd.ProcessState, p.logTail())
+			return p.Exited()
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-time.After(pollInterval):

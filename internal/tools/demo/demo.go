@@ -36,7 +36,6 @@ type Options struct {
 
 const (
 	masterName    = "demo"
-	members       = 3 // number of data servers, and of sentinels
 	quorum        = 2
 	writerCount   = 3
 	writeInterval = 5 * time.Millisecond
@@ -121,22 +120,15 @@ func (d *demo) run(ctx context.Context) (err error) {
 // start starts the replica set and prints its processes.
 func (d *demo) start(ctx context.Context) (err error) {
 	d.screen.Progress("starting processes and waiting for sentinel discovery")
-	c := loopback.Config{Dir: d.dir, Ports: child.NewPorts(), UseProxies: d.o.NoLoss, ClientProxy: d.o.Self,
-		Monitor: loopback.MonitorConfig{Name: masterName, Quorum: quorum, DownAfter: d.o.DownAfter}}
-	program := d.o.Data
-	if program == "" {
-		program = d.o.Self
-	}
-	for range members {
-		c.Data, c.Sentinels = append(c.Data, program), append(c.Sentinels, d.o.Self)
-	}
+	c := loopback.Config{Dir: d.dir, Ports: child.NewPorts(), Binary: d.o.Self, Name: masterName, ServerBinary: d.o.Data, Relays: d.o.NoLoss,
+		Without: loopback.Plain, BareSentinels: true, DownAfter: d.o.DownAfter, ServerLines: []string{`save ""`, "repl-diskless-sync-delay 0"}}
 	began := time.Now()
 	if d.set, err = loopback.Start(ctx, c); err != nil {
 		return err
 	}
 	d.access = admin.Access{Master: masterName}
 	var names, lines []string
-	for i, p := range d.set.Data {
+	for i, p := range d.set.Servers {
 		name, role := fmt.Sprintf("data-%d", i+1), "replica"
 		if i == 0 {
 			role = "master"
@@ -150,7 +142,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 		lines = append(lines, fmt.Sprintf("  %-11s %s  pid %d", name, p.Addr(), p.PID()))
 		d.access.Sentinels = append(d.access.Sentinels, p.Addr())
 	}
-	proxy := d.set.ClientProxy
+	proxy := d.set.Proxy
 	lines = append(lines, fmt.Sprintf("  %-11s %s  pid %d", "proxy", proxy.Addr(), proxy.PID()))
 	d.names = strings.NewReplacer(names...)
 	d.screen.Print(append(lines, "",
@@ -161,7 +153,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 
 // runDrill runs one drill and adds its report to the result.
 func (d *demo) runDrill(ctx context.Context, a stage) (*drill.Round, error) {
-	proxy := d.set.ClientProxy.Addr()
+	proxy := d.set.Proxy.Addr()
 	if d.o.Data != "" {
 		proxy = "" // optional, since the proxy does not support Redis before 6.2
 	}

@@ -42,7 +42,7 @@ func (d *demo) partition(ctx context.Context, a stage) error {
 	if err != nil {
 		return err
 	}
-	isolated := probe.New(probe.Config{FixedAddr: d.set.Data[old].Addr(), Node: client.Options{Name: "vedette-demo"}, Writers: 1, Every: writeInterval,
+	isolated := probe.New(probe.Config{FixedAddr: d.set.Servers[old].Addr(), Node: client.Options{Name: "vedette-demo"}, Writers: 1, Every: writeInterval,
 		Timeout: isolatedClientTimeout, Prefix: fmt.Sprintf("demo:inside:%d:", len(d.result.Partitions)), TTL: time.Hour})
 	writing, stop := context.WithCancel(ctx)
 	written := make(chan struct{})

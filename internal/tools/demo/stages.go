@@ -24,11 +24,11 @@ type stage struct {
 func (d *demo) faults() []stage {
 	return []stage{
 		{scenario: "kill-master", maxLost: writerCount,
-			faultHook: d.hook("is killed by SIGKILL", func(i int) error { d.set.Data[i].Kill(); return nil }),
-			healHook:  d.hook("restarts with no data", func(i int) error { return d.set.Data[i].Start() })},
+			faultHook: d.hook("is killed by SIGKILL", func(i int) error { d.set.Servers[i].Kill(); return nil }),
+			healHook:  d.hook("restarts with no data", func(i int) error { return d.set.Servers[i].Start() })},
 		{scenario: "freeze-master", maxLost: writerCount,
-			faultHook: d.hook("is frozen by SIGSTOP", func(i int) error { return d.set.Data[i].Signal(syscall.SIGSTOP) }),
-			healHook:  d.hook("is resumed by SIGCONT", func(i int) error { return d.set.Data[i].Signal(syscall.SIGCONT) })},
+			faultHook: d.hook("is frozen by SIGSTOP", func(i int) error { return d.set.Servers[i].Signal(syscall.SIGSTOP) }),
+			healHook:  d.hook("is resumed by SIGCONT", func(i int) error { return d.set.Servers[i].Signal(syscall.SIGCONT) })},
 		{scenario: "switchover"},
 	}
 }
@@ -38,11 +38,11 @@ func (d *demo) faults() []stage {
 func (d *demo) partitions() []stage {
 	cut := stage{scenario: "partition-master", maxLost: writerCount, isolatedClient: true,
 		faultHook: d.hook("is partitioned with one client", func(i int) error {
-			d.set.Proxies[i].Partition()
+			d.set.Relays[i].Partition()
 			d.partitionedAt = time.Now()
 			return nil
 		}),
-		healHook: d.hook("is reachable again", func(i int) error { d.set.Proxies[i].Heal(); return nil })}
+		healHook: d.hook("is reachable again", func(i int) error { d.set.Relays[i].Heal(); return nil })}
 	safe := cut
 	safe.noLoss, safe.maxLost = true, 0
 	return []stage{cut, safe}
@@ -59,9 +59,9 @@ func (d *demo) hook(text string, use func(i int) error) *runner.Hook {
 	}}
 }
 
-// index returns the position in d.set.Data of the server at addr.
+// index returns the position in d.set.Servers of the server at addr.
 func (d *demo) index(addr string) (int, error) {
-	for i := range d.set.Data {
+	for i := range d.set.Servers {
 		if d.set.Addr(i) == addr {
 			return i, nil
 		}

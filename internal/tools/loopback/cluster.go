@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
@@ -39,7 +38,7 @@ func StartCluster(ctx context.Context, c ClusterConfig) (*Cluster, error) {
 			return cl, nil
 		}
 		cl.Close()
-		if try == startTries || !strings.Contains(strings.ToLower(err.Error()), "already in use") {
+		if try == startTries || !isPortTaken(err) {
 			return nil, err
 		}
 	}
@@ -52,11 +51,11 @@ func (c *Cluster) start(ctx context.Context) error {
 		}
 	}
 	for _, p := range c.Nodes {
-		if err := p.Ready(ctx, startTimeout); err != nil {
+		if err := p.Ready(ctx, waitTimeout); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return shards.Create(ctx, c.plan())
 }
@@ -84,6 +83,17 @@ func (c *Cluster) add(i int) error {
 	return nil
 }
 
+// DataArgs returns the arguments for a data server without persistence, so that after a crash all its
+// data comes from the new master. master is the port to replicate from, or 0.
+func DataArgs(port int, dir string, master int) []string {
+	args := []string{"--port", strconv.Itoa(port), "--bind", child.Host, "--dir", dir,
+		"--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0"}
+	if master != 0 {
+		args = append(args, "--replicaof", child.Host, strconv.Itoa(master))
+	}
+	return args
+}
+
 // plan returns the nodes and their roles, for [shards.Create].
 func (c *Cluster) plan() shards.Plan {
 	p := shards.Plan{Replicas: len(c.config.Nodes)/c.config.Masters - 1, Options: client.Options{Name: "vedette-loopback"}}
@@ -101,12 +111,15 @@ func (c *Cluster) Slots(master int) (first, last int) {
 
 // ID returns the cluster node ID of node i.
 func (c *Cluster) ID(ctx context.Context, i int) (id string, err error) {
-	err = withConn(ctx, c.Nodes[i], func(ctx context.Context, conn *client.Conn) error {
-		v, err := conn.Do(ctx, "CLUSTER", "MYID")
-		id = v.Text()
-		return err
-	})
-	return id, err
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	conn, err := client.Dial(ctx, "tcp", c.Nodes[i].Addr(), c.plan().Options)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	v, err := conn.Do(ctx, "CLUSTER", "MYID")
+	return v.Text(), err
 }
 
 // Close kills all processes and waits for them to exit.

@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// A partitioned proxy holds data back and delivers it after Heal.
-func TestProxyPartition(t *testing.T) {
+// A partitioned relay holds data back and delivers it after Heal.
+func TestRelayPartition(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -22,12 +22,12 @@ func TestProxyPartition(t *testing.T) {
 		}
 	}()
 	port := redistest.FreePort(t)
-	p, err := StartProxy(port, ln.Addr().String())
+	r, err := StartRelay(port, ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.Close()
-	c, err := net.Dial("tcp", p.ln.Addr().String())
+	defer r.Close()
+	c, err := net.Dial("tcp", r.ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,12 +47,12 @@ func TestProxyPartition(t *testing.T) {
 	if err := expect("open", 10*time.Second); err != nil {
 		t.Fatal(err)
 	}
-	p.Partition()
+	r.Partition()
 	_, _ = c.Write([]byte("shut"))
 	if expect("s", 50*time.Millisecond) == nil {
 		t.Error("data crossed the partition")
 	}
-	p.Heal()
+	r.Heal()
 	if err := expect("shut", 10*time.Second); err != nil {
 		t.Error(err)
 	}

@@ -1,0 +1,64 @@
+package integration
+
+import (
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
+)
+
+// startReference starts the reference deployment with a local proxy, after applying the variations.
+func startReference(t *testing.T, variations ...func(*loopback.Config)) *loopback.Set {
+	t.Helper()
+	c := loopback.Config{Dir: t.TempDir(), Ports: ports, Binary: vedette}
+	for _, vary := range variations {
+		vary(&c)
+	}
+	set, err := loopback.Start(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(set.Close)
+	return set
+}
+
+// Without variations, a set requires TLS and passwords, runs in no-loss mode, and hides a crash from the
+// clients of its local proxy.
+func TestLoopbackIsTheReferenceDeployment(t *testing.T) {
+	t.Parallel()
+	set, ctx := startReference(t), t.Context()
+	if _, err := queryAddr(set.Servers[0].Addr(), "PING"); err == nil {
+		t.Error("a data server replies without TLS")
+	}
+	if _, err := queryAddr(set.Proxy.Addr(), "GET", "n"); err == nil {
+		t.Error("the proxy serves a client without a password")
+	}
+	d := admin.Open(set.Admin)
+	defer d.Close()
+	for name, want := range map[string]string{"appendfsync": "always", "repl-diskless-sync-delay": "5"} {
+		if v, err := d.Data(ctx, set.Addr(0), "CONFIG", "GET", name); err != nil || v.Array[1].Text() != want {
+			t.Errorf("%s: %v, %v", name, v, err)
+		}
+	}
+	c := redis.NewClient(&redis.Options{Addr: set.Proxy.Addr(), Password: set.Password(), MaxRetries: -1, ReadTimeout: waitTimeout})
+	defer c.Close()
+	old := 0
+	for want := range int64(2) {
+		set.Servers[old].Kill()
+		if v, err := c.Incr(ctx, "n").Result(); err != nil || v != want+1 {
+			t.Fatalf("INCR after a crash: %v, %v", v, err)
+		}
+		master, err := set.WaitReplaced(ctx, old)
+		if err != nil || master == old {
+			t.Fatalf("master %d after %d: %v", master, old, err)
+		}
+		if err := set.Servers[old].Start(); err != nil {
+			t.Fatal(err)
+		}
+		if old, err = set.WaitReady(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package loopback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+const pollInterval = 10 * time.Millisecond
+
+// WaitReady waits until the set could lose its master: the replicas are in sync, and all sentinels know
+// them, each other and the proxy. It returns the master's index, and fails if a process has exited.
+func (s *Set) WaitReady(ctx context.Context) (master int, err error) { return s.wait(ctx, -1) }
+
+// WaitReplaced waits until the set works without the data server old, which is down: all sentinels and
+// the proxy use another master, and the remaining replica is in sync. It returns the master's index.
+func (s *Set) WaitReplaced(ctx context.Context, old int) (master int, err error) {
+	return s.wait(ctx, old)
+}
+
+// wait polls check. down is the index of a data server that may be down, or -1.
+func (s *Set) wait(ctx context.Context, down int) (master int, err error) {
+	for began := time.Now(); ; {
+		if master, err = s.check(ctx, down); err == nil {
+			return master, nil
+		}
+		for _, p := range s.Processes() {
+			if exit := p.Exited(); exit != nil && (down < 0 || p != s.Servers[down]) {
+				return -1, exit
+			}
+		}
+		if time.Since(began) > waitTimeout {
+			return -1, fmt.Errorf("not ready after %v: %w", waitTimeout, err)
+		}
+		select {
+		case <-ctx.Done():
+			return -1, context.Cause(ctx)
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// Master returns the index of the master, according to the first sentinel that responds.
+func (s *Set) Master(ctx context.Context) (int, error) {
+	at, err := s.admin.MasterAddr(ctx, s.Name)
+	if err == nil && s.Index(at) < 0 {
+		err = fmt.Errorf("the master %s is not part of this deployment", at)
+	}
+	return s.Index(at), err
+}
+
+func (s *Set) check(ctx context.Context, down int) (master int, err error) {
+	if master, err = s.Master(ctx); err != nil {
+		return -1, err
+	}
+	if master == down {
+		return -1, fmt.Errorf("%s is still the master", ServerName(down))
+	}
+	// The servers come first, because a sentinel may not have noticed a restart yet.
+	for i := range s.Servers {
+		if i == down {
+			continue
+		}
+		if err := s.checkServer(ctx, i, master, down); err != nil {
+			return -1, fmt.Errorf("%s: %w", ServerName(i), err)
+		}
+	}
+	for i, p := range s.Sentinels {
+		if err := s.checkSentinel(ctx, p.Addr(), master, down); err != nil {
+			return -1, fmt.Errorf("%s: %w", SentinelName(i), err)
+		}
+	}
+	return master, nil
+}
+
+// checkServer returns nil if server i has its role and, in no-loss mode, the in-sync set is complete.
+func (s *Set) checkServer(ctx context.Context, i, master, down int) error {
+	v, err := s.admin.Data(ctx, s.Servers[i].Addr(), "INFO", "replication")
+	if err != nil {
+		return err
+	}
+	want := []string{"role:slave", fmt.Sprint("master_port:", s.announcedPort(master)), "master_link_status:up"}
+	if i == master {
+		want = []string{"role:master"}
+	}
+	if i == master && s.config.has(reference.NoLoss) {
+		want = append(want, "noloss_state:leading")
+		if n := strings.Count(v.Text(), "copy=in"); n != running(down)-1 {
+			return fmt.Errorf("in-sync replicas: %d", n)
+		}
+	}
+	for _, line := range want {
+		if !strings.Contains(v.Text(), "\n"+line+"\r") {
+			return fmt.Errorf("INFO does not show %s", line)
+		}
+	}
+	return nil
+}
+
+// running returns the number of data servers other than down.
+func running(down int) int {
+	if down < 0 {
+		return Members
+	}
+	return Members - 1
+}
+
+func (s *Set) checkSentinel(ctx context.Context, sentinel string, master, down int) error {
+	replies := map[string]resp.Value{}
+	for _, subcommand := range []string{"MASTER", "REPLICAS", "CKQUORUM"} {
+		v, err := s.admin.Sentinel(ctx, sentinel, "SENTINEL", subcommand, s.Name)
+		if err != nil {
+			return err
+		}
+		replies[subcommand] = v
+	}
+	want := []string{"port", strconv.Itoa(s.announcedPort(master)), "flags", "master",
+		"num-slaves", strconv.Itoa(Members - 1), "num-other-sentinels", strconv.Itoa(Members - 1)}
+	if down < 0 && s.config.has(reference.NoLoss) {
+		want = append(want, "no-loss-state", "safe")
+	}
+	if err := expect(replies["MASTER"], want...); err != nil {
+		return err
+	}
+	for _, r := range replies["REPLICAS"].Array {
+		if down >= 0 && field(r, "name") == s.Addr(down) {
+			continue
+		}
+		if err := expect(r, "flags", "slave", "master-link-status", "ok"); err != nil {
+			return fmt.Errorf("replica %s: %w", field(r, "name"), err)
+		}
+	}
+	return s.checkProxy(ctx, sentinel, master)
+}
+
+// checkProxy returns nil if the local proxy has told the sentinel that it uses master.
+func (s *Set) checkProxy(ctx context.Context, sentinel string, master int) error {
+	if s.Proxy == nil {
+		return nil
+	}
+	v, err := s.admin.Sentinel(ctx, sentinel, "SENTINEL", "PROXIES", s.Name)
+	if err != nil {
+		return err
+	}
+	for _, p := range v.Array {
+		if field(p, "port") == strconv.Itoa(s.Proxy.Port) {
+			return expect(p, "master-addr", s.Addr(master))
+		}
+	}
+	return errors.New("the proxy has not registered")
+}
+
+// expect returns nil if a map reply has the given pairs of field and value.
+func expect(m resp.Value, pairs ...string) error {
+	for i := 0; i < len(pairs); i += 2 {
+		if got := field(m, pairs[i]); got != pairs[i+1] {
+			return fmt.Errorf("%s is %q, not %q", pairs[i], got, pairs[i+1])
+		}
+	}
+	return nil
+}
+
+// field returns a field of a map reply, or "" if it is missing.
+func field(m resp.Value, name string) string {
+	f, _ := m.Lookup(name)
+	return f.Text()
+}
