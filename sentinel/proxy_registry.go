@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/proxy"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
@@ -40,8 +41,9 @@ type proxyGroup struct {
 
 type registration struct {
 	proxy.Heartbeat
-	at      time.Time
-	session int64 // CLIENT ID of the heartbeat's connection
+	at       time.Time
+	session  int64 // CLIENT ID of the heartbeat's connection
+	embedded bool  // the heartbeat came from this process
 }
 
 // liveProxies returns a master's proxies, after dropping those that have disconnected or expired.
@@ -78,7 +80,7 @@ func (lp *loop) registerProxy(name string, r *registration) (proxy.DrainOrder, e
 func (lp *loop) proxyFacts(name string) (list []diagnosis.Proxy) {
 	for _, r := range lp.liveProxies(name) {
 		list = append(list, diagnosis.Proxy{ID: r.ID, Addr: net.JoinHostPort(r.Host, strconv.Itoa(r.Port)), ReadPort: r.ReadPort,
-			Version: r.Version, Master: r.Master, Clients: r.Clients, Waiting: r.Waiting})
+			Version: r.Version, Master: r.Master, Clients: r.Clients, Waiting: r.Waiting, Local: r.Local, Embedded: r.embedded})
 	}
 	slices.SortFunc(list, func(a, b diagnosis.Proxy) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.ID, b.ID)) })
 	return list
@@ -107,10 +109,11 @@ func sentinelProxy(ctx context.Context, c *session, args [][]byte) error {
 		from = ip.String()
 	}
 	h.Host = cmp.Or(h.Host, from)
+	_, embedded := c.conn.(embeddedConn)
 	var order proxy.DrainOrder
 	var refusal error
 	if err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) {
-		order, refusal = lp.registerProxy(m.Name, &registration{Heartbeat: h, at: time.Now(), session: c.id})
+		order, refusal = lp.registerProxy(m.Name, &registration{Heartbeat: h, at: time.Now(), session: c.id, embedded: embedded})
 	}); err != nil {
 		return err
 	}
@@ -136,6 +139,8 @@ func sentinelProxies(ctx context.Context, c *session, args [][]byte) error {
 		f.text("master-addr", p.Master)
 		f.num("connected-clients", int64(p.Clients))
 		f.num("waiting-clients", int64(p.Waiting))
+		f.num("local", int64(bit.Of(p.Local)))
+		f.num("embedded", int64(bit.Of(p.Embedded)))
 		f.write(&c.w)
 	}
 	return nil

@@ -135,6 +135,7 @@ func (s *connSettings) access() (a admin.Access, err error) {
 		return a, err
 	}
 	a.Node = a.Sentinel
+	a.Listed = func(addr string) bool { return s.profile.RoleOf(addr) == profile.Server }
 	return a, s.overrideForData(&a.Node)
 }
 

@@ -116,7 +116,7 @@ func failoverDrillFlags() []cli.Flag {
 		&cli.StringFlag{Name: "exec-heal", Usage: "shell `COMMAND` that undoes the fault or restarts the node"},
 		&cli.BoolFlag{Name: "restarts", DisableDefaultText: true, Usage: "rely on a service manager to restart stopped processes"},
 		&cli.DurationFlag{Name: "return", Value: 2 * time.Minute, Usage: "`TIME` to wait for a node to recover"},
-		&cli.StringFlag{Name: "proxy", DefaultText: "a reachable registered proxy", Usage: "also write through the proxy at `HOST:PORT`, or none"},
+		&cli.StringFlag{Name: "proxy", DefaultText: "one that a sentinel runs or the profile lists", Usage: "also write through the proxy at `HOST:PORT`, or none"},
 		&cli.IntFlag{Name: "writers", Value: 3, Usage: "`NUMBER` of test clients"},
 		&cli.DurationFlag{Name: "every", Value: 10 * time.Millisecond, Usage: "`TIME` between each client's writes"},
 	}

@@ -72,7 +72,10 @@ type Proxy struct {
 	Version  string `json:"version"`
 	Master   string `json:"master"` // host:port to which it routes clients; empty if unknown
 	Clients  int    `json:"clients"`
-	Waiting  int    `json:"waiting"` // clients without a usable connection to a data server
+	Waiting  int    `json:"waiting"`         // clients without a usable connection to a data server
+	Local    bool   `json:"local,omitempty"` // it accepts only clients on its own host
+	// Embedded means that it runs in the reporting sentinel. The other fields are the proxy's own claims.
+	Embedded bool `json:"embedded,omitempty"`
 }
 
 // Reason explains why no failover takes place. Code is one of the constants below.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -33,6 +35,7 @@ type Heartbeat struct {
 	Master   string `json:"master"` // host:port to which clients are routed
 	Clients  int    `json:"clients"`
 	Waiting  int    `json:"waiting"`
+	Local    bool   `json:"local,omitempty"` // it accepts only clients on its own host
 
 	// Drain acknowledges a sentinel's request to hold traffic, by its [DrainOrder.ID]. The fields below
 	// then report the progress; see drainState.
@@ -57,7 +60,7 @@ type DrainOrder struct {
 // heartbeat returns the SENTINEL PROXY command for the ports' current state.
 func (l *sentinelLink) heartbeat() []any {
 	o := l.opts
-	h := Heartbeat{ID: l.d.id, Host: boundHost(o.Bind), Port: o.Port, ReadPort: o.ReadPort, Version: o.Version}
+	h := Heartbeat{ID: l.d.id, Host: boundHost(o.Bind), Port: o.Port, ReadPort: o.ReadPort, Version: o.Version, Local: o.isLocal()}
 	for _, p := range l.d.ports {
 		p.call(func() {
 			h.Master, h.Clients, h.Waiting = cmp.Or(h.Master, p.route.master), h.Clients+p.conns.Len(), h.Waiting+p.stats.Waiting
@@ -80,6 +83,14 @@ func boundHost(bind []string) string {
 		}
 	}
 	return ""
+}
+
+// isLocal reports whether the proxy listens only on loopback addresses or a Unix socket.
+func (o *Options) isLocal() bool {
+	remote := func(host string) bool {
+		return !net.ParseIP(strings.TrimPrefix(host, "-")).IsLoopback() && host != "localhost"
+	}
+	return o.Port == 0 && o.ReadPort == 0 || len(o.Bind) > 0 && !slices.ContainsFunc(o.Bind, remote)
 }
 
 // parseOrder reads the reply to a heartbeat. Redis Sentinel and older Vedette sentinels reply with an

@@ -22,6 +22,8 @@ type Access struct {
 	Master    string         // master to operate on; empty means all
 	Sentinel  client.Options // TLS and credentials for sentinels
 	Node      client.Options // TLS and credentials for data servers
+	// Listed reports whether the operator's profile lists a data server or proxy. It may be nil.
+	Listed func(addr string) bool
 	// Timeout limits each connection attempt and each request. The default is 1 s.
 	Timeout time.Duration
 }

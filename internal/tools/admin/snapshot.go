@@ -132,6 +132,7 @@ type Master struct {
 	// RecentLoss sums up the writes lost in the last hour. It does not affect Health.
 	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
 	// Proxies lists the proxies that send heartbeats to the sentinel named in the Source field.
+	// Their addresses are unverified: connect only to those that [Deployment.Proxies] trusts.
 	Proxies []diagnosis.Proxy `json:"proxies"`
 	// Backup combines the backup reports that the sentinels hold. It is nil if there are none.
 	Backup *diagnosis.BackupStatus `json:"backup"`

@@ -163,6 +163,9 @@ func proxyRow(p *diagnosis.Proxy, master string) []cell {
 	if p.Master != master {
 		state.color, text = yellow, text+", routes to "+admin.Printable(cmp.Or(p.Master, "no master"))
 	}
+	if p.Local {
+		text += ", local only"
+	}
 	if p.ReadPort != 0 {
 		text += fmt.Sprintf(", read port %d", p.ReadPort)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
 // Clients compares the drill's Sentinel-aware writers with an equal number of writers that connect
@@ -62,6 +63,8 @@ type ProxyChoice struct {
 	Addr     string
 	Explicit bool  // chosen by the operator
 	Err      error // why the proxy cannot be used
+	// Untrusted lists the registered proxies that were not tried; see [admin.ProxyAddrs].
+	Untrusted []string
 }
 
 // Usable reports whether the drill can write through the proxy.
@@ -75,5 +78,8 @@ func (p *Plan) checkProxy(c ProxyChoice) {
 		p.add(Halt, "vedette status lists the proxies.", "The proxy %s cannot be used: %v.", c.Addr, c.Err)
 	case c.Err != nil:
 		p.add(Warning, "The drill runs without a proxy. Select one with --proxy HOST:PORT.", "The proxy %s cannot be used: %v.", c.Addr, c.Err)
+	case len(c.Untrusted) > 0:
+		p.add(Warning, "The drill runs without a proxy. If you operate that one, select it with --proxy HOST:PORT or a server line in the profile.",
+			"The drill does not send its credentials to %s, which it knows only from the proxy's own registration.", admin.Printable(c.Untrusted[0]))
 	}
 }

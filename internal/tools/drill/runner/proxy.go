@@ -21,7 +21,7 @@ const (
 	proxyTimeoutMargin = time.Minute
 )
 
-// chooseProxy returns the operator's proxy, or else the first registered one that works.
+// chooseProxy returns the operator's proxy, or else the first trusted one that works.
 func (s *Session) chooseProxy(ctx context.Context, m *admin.Master) (c drill.ProxyChoice) {
 	if s.o.Proxy == NoProxy {
 		return c
@@ -29,8 +29,10 @@ func (s *Session) chooseProxy(ctx context.Context, m *admin.Master) (c drill.Pro
 	if s.o.Proxy != "" {
 		return drill.ProxyChoice{Addr: s.o.Proxy, Explicit: true, Err: s.tryProxy(ctx, s.o.Proxy, m.Addr)}
 	}
-	for _, p := range m.Proxies[:min(len(m.Proxies), maxProxyCandidates)] {
-		if c = (drill.ProxyChoice{Addr: p.Addr, Err: s.tryProxy(ctx, p.Addr, m.Addr)}); c.Usable() {
+	proxies := s.d.Proxies(ctx, s.name)
+	c.Untrusted = proxies.Untrusted
+	for _, addr := range proxies.Trusted[:min(len(proxies.Trusted), maxProxyCandidates)] {
+		if c.Addr, c.Err = addr, s.tryProxy(ctx, addr, m.Addr); c.Usable() {
 			break
 		}
 	}

@@ -28,7 +28,7 @@ type Options struct {
 	HealHook       *Hook         // undoes the fault or restarts the node; may be nil
 	Restarts       bool          // a service manager restarts stopped processes
 	RestartTimeout time.Duration // how long to wait for an external restart
-	Proxy          string        // host:port or NoProxy; "" selects a registered proxy, if any
+	Proxy          string        // host:port or NoProxy; "" selects a trusted proxy, if any
 	Writers        int
 	Every          time.Duration // delay between a writer's writes
 	By             string        // user@host
