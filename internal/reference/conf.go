@@ -40,7 +40,7 @@ type Process struct {
 func (d *Deployment) ServerConf(p Process, master Addr) string {
 	var w confWriter
 	d.listen(&w, p, "yes")
-	w.section("Persistence and replication")
+	w.section("Settings and replication")
 	for _, s := range d.ServerSettings() {
 		w.line(s.Name, s.Value)
 	}
@@ -55,7 +55,7 @@ func (d *Deployment) ServerConf(p Process, master Addr) string {
 	if p.Zone != "" {
 		w.line("availability-zone", p.Zone)
 	}
-	d.finish(&w, ServerUsers(), d.ExtraServerLines)
+	d.finish(&w, d.ServerUsers(), d.ExtraServerLines)
 	return w.String()
 }
 
@@ -97,7 +97,7 @@ func (d *Deployment) SentinelConf(p Process, master Addr) string {
 			w.line("sentinel http-password-file", path.Join(p.ConfigDir, string(Dashboard)))
 		}
 	}
-	d.finish(&w, SentinelUsers(), d.ExtraSentinelLines)
+	d.finish(&w, d.SentinelUsers(), d.ExtraSentinelLines)
 	return w.String()
 }
 

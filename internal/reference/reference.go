@@ -8,7 +8,7 @@ package reference
 type Setting struct{ Name, Value string }
 
 // Features is a set of parts of the reference deployment.
-type Features uint8
+type Features uint32
 
 // The features that a variation can leave out.
 const (
@@ -16,12 +16,35 @@ const (
 	Users                      // ACL users, their passwords and the cluster secret
 	AOF                        // appendonly with appendfsync always
 	NoLoss
-	StartupGate  // a master accepts no write until the sentinels confirm it
-	CrashTimeout // a master whose process has exited is replaced without waiting for down-after
+	StartupGate      // a master accepts no write until the sentinels confirm it
+	CrashTimeout     // a master whose process has exited is replaced without waiting for down-after
+	LocalProxy       // the users of proxies on application hosts
+	SentinelTracking // applications may send CLIENT TRACKING to sentinels
+	OwnClientList    // CLIENT LIST shows applications their own connections
 
 	// Extensions are the features that Redis servers and Redis Sentinel lack.
-	Extensions = NoLoss | StartupGate | CrashTimeout
+	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList
 )
+
+// revisions lists the features that each revision of the reference added to its predecessor. Deployments
+// of every revision exist, and `vedette init --update` applies the difference between two renderings. So a
+// change to a released setting or user needs a new feature, in a new revision.
+func revisions() []Features {
+	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList}
+}
+
+// Revision returns the current revision of the reference. The first one is 0.
+func Revision() int { return len(revisions()) }
+
+// AddedAfter returns the features that a revision lacks.
+func AddedAfter(revision int) (added Features) {
+	for i, f := range revisions() {
+		if i >= revision {
+			added |= f
+		}
+	}
+	return added
+}
 
 // Deployment describes a replica set and its sentinels. With only the first three fields set, it is the
 // reference deployment.
@@ -46,6 +69,10 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 	if d.has(StartupGate) {
 		// Without a timeout, so that a master with an empty directory never accepts a write by itself.
 		list = append(list, Setting{"startup-gate", "yes"}, Setting{"startup-gate-timeout", "2147483647"})
+	}
+	if d.has(OwnClientList) {
+		// RQ's workers exit if CLIENT LIST fails, and the application's user lacks @admin.
+		list = append(list, Setting{"client-list-without-permission", "own"})
 	}
 	return list
 }

@@ -16,21 +16,29 @@ const ApplicationDir = "application"
 
 // The secrets of a deployment. Passwords are named after the process that accepts them and the user.
 const (
-	ServerDefault     Secret = ApplicationDir + "/secrets/server-default.password"
-	ServerAdmin       Secret = "secrets/server-admin.password"
-	ServerReplication Secret = "secrets/server-replication.password"
-	ServerSentinel    Secret = "secrets/server-sentinel.password"
-	SentinelDefault   Secret = ApplicationDir + "/secrets/sentinel-default.password"
-	SentinelAdmin     Secret = "secrets/sentinel-admin.password"
-	SentinelPeer      Secret = "secrets/sentinel-peer.password"
-	Dashboard         Secret = "secrets/dashboard-admin.password"
-	ClusterSecret     Secret = "secrets/cluster-secret"
+	ServerDefault      Secret = ApplicationDir + "/secrets/server-default.password"
+	ServerAdmin        Secret = "secrets/server-admin.password"
+	ServerReplication  Secret = "secrets/server-replication.password"
+	ServerSentinel     Secret = "secrets/server-sentinel.password"
+	ServerLocalProxy   Secret = "secrets/server-local-proxy.password"
+	SentinelDefault    Secret = ApplicationDir + "/secrets/sentinel-default.password"
+	SentinelAdmin      Secret = "secrets/sentinel-admin.password"
+	SentinelPeer       Secret = "secrets/sentinel-peer.password"
+	SentinelLocalProxy Secret = "secrets/sentinel-local-proxy.password"
+	Dashboard          Secret = "secrets/dashboard-admin.password"
+	ClusterSecret      Secret = "secrets/cluster-secret"
 )
 
-// AllSecrets returns the names of a deployment's secrets.
-func AllSecrets() []Secret {
+// LocalProxyUser is the user of proxies on application hosts, on both data servers and sentinels.
+const LocalProxyUser = "local-proxy"
+
+// AllSecrets returns the names of the reference's secrets.
+func AllSecrets() []Secret { return new(Deployment).SecretNames() }
+
+// SecretNames returns the names of the secrets that d needs if it has [Users].
+func (d *Deployment) SecretNames() []Secret {
 	list := []Secret{Dashboard, ClusterSecret}
-	for _, u := range slices.Concat(ServerUsers(), SentinelUsers()) {
+	for _, u := range slices.Concat(d.ServerUsers(), d.SentinelUsers()) {
 		list = append(list, u.Password)
 	}
 	return list
@@ -62,9 +70,15 @@ func (u User) Directive(secrets Secrets) string {
 	return fmt.Sprintf("user %s on #%x %s", u.Name, sha256.Sum256([]byte(secrets[u.Password])), u.Rules)
 }
 
-// ServerUsers returns the users of the data servers.
-func ServerUsers() []User {
-	return []User{
+// ServerUsers returns the users of the reference's data servers.
+func ServerUsers() []User { return new(Deployment).ServerUsers() }
+
+// SentinelUsers returns the users of the reference's sentinels.
+func SentinelUsers() []User { return new(Deployment).SentinelUsers() }
+
+// ServerUsers returns the users that the data servers have with [Users].
+func (d *Deployment) ServerUsers() []User {
+	users := []User{
 		{"default", ServerDefault, "~* &* +@all -@admin +role"},
 		{"admin", ServerAdmin, "~* &* +@all"},
 		{"replication", ServerReplication, "+psync +replconf +ping"},
@@ -72,15 +86,29 @@ func ServerUsers() []User {
 			"+config|rewrite +client|kill +client|setname +client|pause +client|unpause +client|unblock " +
 			"+noloss +config|get +config|set +acl|list +acl|getuser +acl|setuser +acl|deluser +acl|save +role"},
 	}
+	if d.has(LocalProxy) {
+		// Only for health checks. The proxy's clients log in as themselves.
+		users = append(users, User{LocalProxyUser, ServerLocalProxy, "+ping +info"})
+	}
+	return users
 }
 
-// SentinelUsers returns the users of the sentinels. Applications are the default user, because many
-// client libraries cannot send a user name to a sentinel.
-func SentinelUsers() []User {
-	return []User{
-		{"default", SentinelDefault, "&* +ping +role +hello +client|setname +client|setinfo +@pubsub -publish +sentinel|get-master-addr-by-name " +
-			"+sentinel|master +sentinel|masters +sentinel|replicas +sentinel|slaves +sentinel|sentinels"},
+// SentinelUsers returns the users that the sentinels have with [Users]. Applications are the default user,
+// because many client libraries cannot send a user name to a sentinel.
+func (d *Deployment) SentinelUsers() []User {
+	applications := "&* +ping +role +hello +client|setname +client|setinfo +@pubsub -publish +sentinel|get-master-addr-by-name " +
+		"+sentinel|master +sentinel|masters +sentinel|replicas +sentinel|slaves +sentinel|sentinels"
+	if d.has(SentinelTracking) {
+		applications += " +client|tracking" // rueidis enables it on every connection
+	}
+	users := []User{
+		{"default", SentinelDefault, applications},
 		{"admin", SentinelAdmin, "~* &* +@all"},
 		{"peer", SentinelPeer, "&* +client|setname +ping +info +role +publish +subscribe +sentinel"},
 	}
+	if d.has(LocalProxy) {
+		users = append(users, User{LocalProxyUser, SentinelLocalProxy, "&+switch-master &+promoted-slave &__sentinel__:proxy +ping +subscribe " +
+			"+sentinel|master +sentinel|get-master-addr-by-name +sentinel|sentinels +sentinel|replicas +sentinel|myid +sentinel|proxy"})
+	}
+	return users
 }

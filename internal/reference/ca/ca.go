@@ -65,7 +65,10 @@ func (a *Authority) Extend(now time.Time) error {
 // NotAfter returns when the CA certificate expires.
 func (a *Authority) NotAfter() time.Time { return a.cert.NotAfter }
 
-// CertPEM returns the CA certificate.
+// Certificate returns the CA certificate.
+func (a *Authority) Certificate() *x509.Certificate { return a.cert }
+
+// CertPEM returns the CA certificate in PEM format.
 func (a *Authority) CertPEM() []byte { return encodeCertificate(a.cert.Raw) }
 
 // Issue returns a new certificate and its key. Without serverNames it is only a client certificate, so
