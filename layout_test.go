@@ -382,6 +382,7 @@ func TestDependenciesAreConfined(t *testing.T) {
 		"github.com/tetratelabs/wazero":   {"server/wasm"},
 		"mvdan.cc/sh":                     {"internal/tools/sh"},
 		"github.com/minio":                {"internal/backup/objects"},
+		"software.sslmate.com/src":        {"internal/tools/bundle"},
 		"filippo.io/age":                  {"internal/backup/archive"},
 		"github.com/klauspost/compress":   {"internal/backup/archive"},
 	}

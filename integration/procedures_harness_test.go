@@ -2,7 +2,6 @@ package integration
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,11 +25,13 @@ import (
 
 // fleet is a deployment made with vedette init and vedette install, and an operator's shell.
 //
-// Scripts use the manual's addresses and ports: 10.0.0.N becomes 127.0.2.N. Each host is a temporary
-// root. Stand-ins for ssh and systemctl run commands in that root, and start the installed units.
+// It is the reference deployment, on other ports. Scripts use the manual's addresses and ports: 10.0.0.N
+// becomes 127.0.2.N, and app1 is an application host at 127.0.0.1. Each host is a temporary root.
+// Stand-ins for ssh and systemctl run commands in that root, and start the installed units.
 type fleet struct {
 	t        *testing.T
 	dir      string // the operator's working directory
+	binary   string // the workstation's, which a new host also gets
 	ports    map[string]string
 	localize *strings.Replacer
 	manager  string // port of the stand-in service manager
@@ -58,10 +59,10 @@ exec bash -c "${command//\/usr\/local\//$FLEET/hosts/$HOST/usr/local/}"`
 [ ! -e $own/vedette ] || BINARY=$own/vedette
 case "$1 $2" in
 "install "*) mkdir -p $own; [ -e $own/vedette ] || ln "$BINARY" $own/vedette || cp "$BINARY" $own/vedette
+	[ $HOST != app1 ] || set -- "$@" --port $LOCAL_PORT
 	exec $own/vedette "$@" --root "$FLEET/hosts/$HOST" --start-command 'systemctl start {service}' ;;
 "init --"*) ;;
-"init "*) exec "$BINARY" "$@" $PORT_FLAGS --server-setting 'repl-diskless-sync-delay 0' \
-	--sentinel-setting 'sentinel crash-down-after-milliseconds mymaster 2000' --sentinel-setting 'sentinel raft-election-timeout 1500' ;;
+"init "*) exec "$BINARY" "$@" $PORT_FLAGS ;;
 esac
 exec "$BINARY" "$@"`
 )
@@ -69,7 +70,10 @@ exec "$BINARY" "$@"`
 // newFleet returns a fleet without hosts.
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
-	f := &fleet{t: t, dir: t.TempDir(), ports: map[string]string{}, units: map[string]*unitLife{}}
+	dir, err := os.MkdirTemp("", "fleet") // the path of t.TempDir can be too long for a Unix socket
+	f := &fleet{t: t, dir: dir, binary: vedette, ports: map[string]string{}, units: map[string]*unitLife{}}
+	f.check(err)
+	t.Cleanup(func() { f.check(os.RemoveAll(dir)) })
 	pairs := []string{"10.0.0.", "127.0.2."}
 	for _, port := range []string{"26379", "6379", "6380", "8379"} {
 		f.ports[port] = strconv.Itoa(freePort(t))
@@ -101,11 +105,12 @@ func newFleet(t *testing.T) *fleet {
 	return f
 }
 
-// installedFleet returns three healthy hosts, set up as in the manual.
+// installedFleet returns three healthy hosts and an application host, set up as in the manual.
 func installedFleet(t *testing.T) *fleet {
 	t.Helper()
 	f := newFleet(t)
 	f.run(codeOf(t, "operations.md", "Installation", "")...)
+	f.run(codeOf(t, "operations.md", "Connecting applications", "")...)
 	return f
 }
 
@@ -133,9 +138,9 @@ func (f *fleet) eventually(check func() error) {
 func (f *fleet) command(script string) *exec.Cmd {
 	cmd := exec.Command("bash", "-ec", f.localize.Replace(script))
 	cmd.Dir, cmd.WaitDelay = f.dir, time.Second
-	cmd.Env = append(os.Environ(), "PATH="+f.dir+"/bin:"+os.Getenv("PATH"), "FLEET="+f.dir, "BINARY="+vedette, "MANAGER="+f.manager, "HOST=",
+	cmd.Env = append(os.Environ(), "PATH="+f.dir+"/bin:"+os.Getenv("PATH"), "FLEET="+f.dir, "BINARY="+f.binary, "MANAGER="+f.manager, "HOST=",
 		"XDG_STATE_HOME="+f.dir+"/state", "VEDETTE_PROFILE="+f.dir+"/vedette-deploy/profile", "VEDETTE_TIMEOUT=10s",
-		"VEDETTE_RESTART_COMMAND=ssh {host} systemctl restart {service}",
+		"VEDETTE_RESTART_COMMAND=ssh {host} systemctl restart {service}", "LOCAL_PORT="+f.ports["6379"],
 		f.localize.Replace("PORT_FLAGS=--port 6379 --sentinel-port 26379 --proxy-port 6380 --dashboard-port 8379"))
 	return cmd
 }
@@ -261,10 +266,12 @@ func (f *fleet) starts() map[string]int {
 	return counts
 }
 
-// hosts returns the hosts with enabled units, as 10.0.0.N.
+// hosts returns the hosts with an enabled data server or sentinel, as 10.0.0.N.
 func (f *fleet) hosts() (hosts []string) {
 	for name := range f.starts() {
-		hosts = append(hosts, strings.Fields(name)[0])
+		if name != localProxyUnit {
+			hosts = append(hosts, strings.Fields(name)[0])
+		}
 	}
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
@@ -335,6 +342,7 @@ func (f *fleet) checkLogins() {
 			f.t.Fatalf("%v: %s", err, out)
 		}
 	}
+	f.checkLocalProxy()
 }
 
 // restartEverything stops all processes, and then starts them.
@@ -343,102 +351,4 @@ func (f *fleet) restartEverything() {
 	hosts := strings.Join(f.hosts(), " ")
 	f.run("for step in 'stop vedette-sentinel' 'stop vedette-server' 'start vedette-server vedette-sentinel'; do\n" +
 		"for host in " + hosts + "; do ssh $host systemctl $step; done; done")
-}
-
-// fleetWriter is an application that appends numbers to a list through the hosts' proxy ports.
-type fleetWriter struct {
-	f    *fleet
-	stop func()
-
-	mu      sync.Mutex // guards what follows
-	acked   []int
-	lastErr error
-	refused error // the first error reply that means a lockout
-}
-
-// startWriter starts a writer, which runs until verify or the end of the test.
-func (f *fleet) startWriter() *fleetWriter {
-	ctx, cancel := context.WithCancel(f.t.Context())
-	var running sync.WaitGroup
-	w := &fleetWriter{f: f, stop: func() { cancel(); running.Wait() }}
-	f.t.Cleanup(w.stop)
-	running.Go(func() {
-		for next, attempt := 0, 0; ctx.Err() == nil; attempt++ {
-			err := w.write(ctx, fmt.Sprintf("127.0.2.%d:%s", 1+attempt%5, f.ports["6380"]), &next)
-			w.mu.Lock()
-			if w.lastErr = err; w.refused == nil && slices.ContainsFunc([]string{"WRONGPASS", "NOAUTH", "NOPERM"}, func(s string) bool { return strings.Contains(err.Error(), s) }) {
-				w.refused = err
-			}
-			w.mu.Unlock()
-			time.Sleep(50 * time.Millisecond)
-		}
-	})
-	w.awaitProgress()
-	return w
-}
-
-// write writes on one connection until that fails. It never repeats a number.
-func (w *fleetWriter) write(ctx context.Context, addr string, next *int) error {
-	o, err := w.f.applicationLogin("server")
-	if err != nil {
-		return err
-	}
-	conn, err := link.Dial(ctx, "tcp", addr, o)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	for {
-		*next++
-		if _, err := conn.Do(ctx, "RPUSH", "written", *next); err != nil {
-			return err
-		}
-		w.mu.Lock()
-		w.acked = append(w.acked, *next)
-		w.mu.Unlock()
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
-// awaitProgress waits until more writes have been acknowledged.
-func (w *fleetWriter) awaitProgress() {
-	w.f.t.Helper()
-	target := -1
-	eventually(w.f.t, func() error {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if target < 0 {
-			target = len(w.acked) + 10
-		}
-		if len(w.acked) < target {
-			return fmt.Errorf("the writer makes no progress; its last error: %v", w.lastErr)
-		}
-		return nil
-	})
-}
-
-// verify stops the writer, and checks that it was never locked out, and that every data server has each
-// acknowledged write exactly once.
-func (w *fleetWriter) verify() {
-	f := w.f
-	f.t.Helper()
-	if w.stop(); w.refused != nil {
-		f.t.Errorf("the writer was locked out: %v", w.refused)
-	}
-	for _, host := range f.hosts() {
-		f.eventually(func() error {
-			out, err := f.try("vedette cli -e -h " + host + " -p 6379 lrange written 0 -1")
-			stored := map[string]int{}
-			for _, n := range strings.Fields(out) {
-				stored[n]++
-			}
-			for _, n := range w.acked {
-				if count := stored[strconv.Itoa(n)]; count != 1 {
-					return fmt.Errorf("%s has the acknowledged write %d %d times (%v)", host, n, count, err)
-				}
-			}
-			return nil
-		})
-	}
-	f.t.Logf("%d acknowledged writes are on %d servers", len(w.acked), len(f.hosts()))
 }

@@ -26,6 +26,9 @@ func procedures() map[string]func(*testing.T, *fleet) {
 		"upgrade and rollback":     upgradeAndRollBack,
 		"interrupted restart":      interruptRestart,
 		"power failure":            crashEverything,
+		"lose the master's host":   loseMasterHost,
+		"replace every host":       replaceEveryHost,
+		"renew a local proxy":      renewLocalProxy,
 	}
 }
 
@@ -54,12 +57,13 @@ func TestLongProcedures(t *testing.T) {
 	}
 }
 
-// wantStarts checks how often every unit has been started.
+// wantStarts checks how often every data server and sentinel has been started, and that the local proxy
+// has never been restarted.
 func wantStarts(t *testing.T, f *fleet, want int) {
 	t.Helper()
 	for unit, n := range f.starts() {
-		if n != want {
-			t.Errorf("%s was started %d times, want %d", unit, n, want)
+		if unit == localProxyUnit && n != 1 || unit != localProxyUnit && n != want {
+			t.Errorf("%s was started %d times", unit, n)
 		}
 	}
 }

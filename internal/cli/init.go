@@ -52,7 +52,8 @@ func creationFlags() []cli.Flag {
 
 const initDescription = `Creates a deployment directory with a CA, secrets and one bundle per host. Each host runs a
 data server and a sentinel, with mutual TLS, ACL users, AOF, no-loss mode, a proxy port and a
-dashboard. The first host is the initial master. Install each bundle with vedette install.
+dashboard. The first host is the initial master. One more bundle starts a local proxy on each
+application host. Install the bundles with vedette install.
 
     vedette init 10.0.0.1 10.0.0.2 10.0.0.3
     vedette init db1.example.com@eu-1a db2.example.com@eu-1b db3.example.com@eu-1c
@@ -133,7 +134,8 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 			d.Path, strings.Join(existing.Spec.HostNames(), ", "))
 	default:
 		printLinef(std.Out, "%s already holds this deployment: nothing was changed.", d.Path)
-		return printInstallSteps(std, existing, existing.Spec.HostNames())
+		printInstallSteps(std, existing, existing.Spec.HostNames())
+		return printApplicationStep(std, existing, applicationIntro)
 	}
 	if err := saveDeployment(d, false); err != nil {
 		return err
@@ -142,10 +144,11 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 	if len(hosts)%2 == 0 {
 		printLinef(std.Out, "%d sentinels tolerate no more failures than %d.", len(hosts), len(hosts)-1)
 	}
-	_ = printInstallSteps(std, d, d.Spec.HostNames()) // the next call reports a closed output
+	printInstallSteps(std, d, d.Spec.HostNames())
+	_ = printApplicationStep(std, d, applicationIntro) // the next call reports a closed output
 	return printLines(std.Out, []string{"",
 		"Tools:         export VEDETTE_PROFILE=" + diagnosis.ShellQuote(absolute(d.File(bundle.ProfileFile))),
-		fmt.Sprintf("Applications:  port %d of any host, with the certificate and password in %s", spec.Ports.Proxy, d.File(bundle.ApplicationDir)),
+		fmt.Sprintf("Applications:  redis://:PASSWORD@127.0.0.1:%d (see %s)", bundle.ProxyPort, d.File(bundle.ApplicationDir+"/"+bundle.ReadmeFile)),
 		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(reference.Dashboard)))})
 }
 
@@ -166,12 +169,27 @@ func saveDeployment(d *bundle.Directory, renew bool) error {
 	return d.Save(time.Now(), renew)
 }
 
-func printInstallSteps(std Streams, d *bundle.Directory, hosts []string) error {
-	lines := []string{"", "Install each bundle as root on its host, which needs the vedette binary:"}
-	for _, host := range hosts {
-		lines = append(lines, fmt.Sprintf("  ssh root@%s vedette install - < %s", host, diagnosis.ShellQuote(d.BundlePath(host))))
+func printInstallSteps(std Streams, d *bundle.Directory, hosts []string) {
+	if len(hosts) > 0 {
+		printLinef(std.Out, "\nInstall each bundle as root on its host, which needs the vedette binary:")
 	}
-	return printLines(std.Out, lines)
+	for _, host := range hosts {
+		printLinef(std.Out, "%s", installLine(host, d.BundlePath(host)))
+	}
+}
+
+const applicationIntro = "Start a local proxy on each application host:"
+
+// printApplicationStep prints how to install the application bundle, or how to get one.
+func printApplicationStep(std Streams, d *bundle.Directory, intro string) error {
+	if !d.Spec.HasApplicationBundle() {
+		return printLines(std.Out, []string{"", "An earlier version wrote this deployment. vedette init --update brings it up to date."})
+	}
+	return printLines(std.Out, []string{"", intro, installLine("APPLICATION-HOST", d.ApplicationBundlePath())})
+}
+
+func installLine(host, path string) string {
+	return fmt.Sprintf("  ssh root@%s vedette install - < %s", host, diagnosis.ShellQuote(path))
 }
 
 func changeDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode string, hosts []bundle.Host) error {
@@ -198,15 +216,16 @@ func changeDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode str
 		printLinef(std.Out, "%s has been removed. It still has its certificate and the passwords, so erase it or rotate them.", hosts[0].Name)
 		printLinef(std.Out, "To update the other hosts' connection profiles, install their bundles again.")
 	case "renew":
-		printLinef(std.Out, "The new certificates are valid for %d days. Copy %s to the applications.", d.Spec.ValidForDays, d.File(bundle.ApplicationDir+"/tls"))
+		printLinef(std.Out, "The new certificates are valid for %d days. Copy %s to the applications that connect directly.", d.Spec.ValidForDays, d.File(bundle.ApplicationDir+"/tls"))
 	}
 	if extended {
 		printLinef(std.Out, "The CA certificate has been extended, with the same key. Every host and client needs %s before the old one expires.", d.File(bundle.CAFile))
 	}
-	if len(affected) == 0 {
-		return nil
+	printInstallSteps(std, d, affected)
+	if mode == "renew" {
+		return printApplicationStep(std, d, "Renew the certificate of each application host:")
 	}
-	return printInstallSteps(std, d, affected)
+	return printApplicationStep(std, d, "Running local proxies follow this change. Update the sentinel addresses with which they start:")
 }
 
 // editSpec applies a change to spec, and returns the hosts whose bundles must be installed.

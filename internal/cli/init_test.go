@@ -30,7 +30,12 @@ func newInitSite(t *testing.T) initSite {
 		s.ports = append(s.ports, flag, fmt.Sprint(port))
 	}
 	units := absolute("../../deploy/systemd")
-	t.Chdir(t.TempDir())
+	dir, err := os.MkdirTemp("", "site") // the path of t.TempDir can be too long for a Unix socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	t.Chdir(dir)
 	if err := os.Symlink(units, "units"); err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -30,22 +31,27 @@ func installCommand(std Streams) *cli.Command {
 			switchFlag("no-start", "install the files, but do not start the services"),
 			&cli.StringFlag{Name: "start-command", DefaultText: "systemctl", Usage: "shell `TEMPLATE` that starts one process, with the placeholders of vedette restart"},
 			&cli.StringFlag{Name: "root", Usage: "install below `DIRECTORY`, for the current user and without systemd"},
+			&cli.IntFlag{Name: "port", DefaultText: strconv.Itoa(bundle.ProxyPort), Usage: "loopback `PORT` of the application bundle's proxy"},
+			&cli.StringFlag{Name: "name", DefaultText: "the master's", Usage: "`NAME` of that proxy, if the host has several"},
 		},
 		Action: func(c *cli.Context) error { return installBundle(c, std) },
 	}
 }
 
-const installDescription = `Creates the user vedette, installs this binary, the certificate, the configuration and the
-systemd units, starts the data server and the sentinel, and waits until they are in service.
+const installDescription = `With a host's bundle, it creates the user vedette, installs this binary, the certificate, the
+configuration and the systemd units, starts the data server and the sentinel, and waits until
+they are in service. If the deployment is already running, the host joins it as a replica.
 It writes the connection profile /etc/vedette/profile, so root's tools need no options.
 
-If the deployment is already running, the host joins it as a replica of the current master.
+With the application bundle, it starts a local proxy on loopback and a Unix socket, and waits
+until that reaches the master. The proxy holds the certificates: clients need only a password.
 
 The command can be run again at any time, as with a bundle that has renewed certificates. It
 never replaces a configuration file, touches data or restarts a process.
 
     sudo ./vedette install 10.0.0.1.tar
-    ssh root@10.0.0.1 vedette install - < vedette-deploy/bundles/10.0.0.1.tar`
+    ssh root@10.0.0.1 vedette install - < vedette-deploy/bundles/10.0.0.1.tar
+    ssh root@app1 vedette install - < vedette-deploy/bundles/application.tar`
 
 func installBundle(c *cli.Context, std Streams) (err error) {
 	switch {
@@ -57,13 +63,22 @@ func installBundle(c *cli.Context, std Streams) (err error) {
 		return usagef("--no-start cannot be combined with --start-command")
 	case c.IsSet("root") && c.String("root") == "":
 		return usagef("--root is empty")
+	case c.IsSet("name") && c.String("name") == "":
+		return usagef("--name is empty")
+	case c.IsSet("port") && (c.Int("port") < 1024 || c.Int("port") > 65535):
+		return usagef("--port must be between 1024 and 65535, since the proxy does not run as root")
 	}
-	b, err := readBundle(c.Args().First(), std.In)
-	if err != nil {
+	host, application, err := readBundle(c.Args().First(), std.In)
+	switch {
+	case err != nil:
 		return err
+	case host != nil && (c.IsSet("port") || c.IsSet("name")):
+		return usagef("--port and --name apply only to the application bundle, and this is the bundle of %s", host.Host)
+	case application != nil && c.Bool("nat"):
+		return usagef("--nat does not apply to the application bundle, whose proxy listens only on loopback")
 	}
 	o := install.Options{StartCommand: c.String("start-command"), NoStart: c.Bool("no-start"), NAT: c.Bool("nat"), Wait: c.Duration("wait"),
-		Units: std.Units, Validate: validateConf, Progress: linePrinter(std)}
+		Units: std.Units, Validate: validateConf, Progress: linePrinter(std), ProxyPort: c.Int("port"), ProxyName: c.String("name")}
 	if o.Executable, err = os.Executable(); err != nil {
 		return err
 	}
@@ -75,23 +90,34 @@ func installBundle(c *cli.Context, std Streams) (err error) {
 			o.Root = ""
 		}
 	}
-	return install.Run(c.Context, b, o)
+	if application != nil {
+		return install.RunProxy(c.Context, application, o)
+	}
+	return install.Run(c.Context, host, o)
 }
 
-func readBundle(path string, stdin io.Reader) (*bundle.Bundle, error) {
+// readBundle returns either a host's bundle or the application bundle.
+func readBundle(path string, stdin io.Reader) (host *bundle.Bundle, application *bundle.Application, err error) {
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		defer f.Close()
 		stdin = f
 	}
-	b, err := bundle.Read(stdin)
-	if err != nil {
-		return nil, fmt.Errorf("%s is not a bundle from vedette init: %w", path, err)
+	switch archive, unreadable := bundle.Read(stdin); {
+	case unreadable != nil:
+		err = unreadable
+	case archive.IsApplication():
+		application, err = archive.Application()
+	default:
+		host, err = archive.Host()
 	}
-	return b, nil
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s is not a bundle from vedette init: %w", path, err)
+	}
+	return host, application, nil
 }
 
 // validateConf parses a configuration with the loader of a server or sentinel.

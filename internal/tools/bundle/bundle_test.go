@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -38,6 +39,12 @@ func readFile(t testing.TB, path string) []byte {
 	return text
 }
 
+func readArchive(t testing.TB, path string) Archive {
+	a, err := Read(bytes.NewReader(readFile(t, path)))
+	check(t, err)
+	return a
+}
+
 func TestSecretsStayWhereTheyBelong(t *testing.T) {
 	d := saved(t, time.Now())
 	caKey := readFile(t, d.File(caKeyFile))
@@ -55,7 +62,10 @@ func TestSecretsStayWhereTheyBelong(t *testing.T) {
 		}
 		for name, value := range d.Secrets {
 			forApplications := name == reference.ServerDefault || name == reference.SentinelDefault
-			if bytes.Contains(text, []byte(value)) && (forApplications && strings.HasSuffix(path, ".tar") || !forApplications && strings.HasPrefix(path, d.File(ApplicationDir))) {
+			forProxies := name == reference.ServerLocalProxy || name == reference.SentinelLocalProxy
+			misplaced := forApplications && strings.HasSuffix(path, ".tar") || !forApplications && strings.HasPrefix(path, d.File(ApplicationDir)) ||
+				!forProxies && path == d.ApplicationBundlePath() || strings.HasSuffix(path, ReadmeFile)
+			if misplaced && bytes.Contains(text, []byte(value)) {
 				t.Errorf("%s has %s", path, name)
 			}
 		}
@@ -99,7 +109,7 @@ func TestExtendCA(t *testing.T) {
 func TestClientCertificatesCannotServe(t *testing.T) {
 	d := saved(t, time.Now())
 	app := append(readFile(t, d.File(ApplicationDir+"/"+clientCertFile)), readFile(t, d.File(ApplicationDir+"/"+clientKeyFile))...)
-	for _, pair := range [][]byte{app, readFile(t, d.File(operatorFile))} {
+	for _, pair := range [][]byte{app, readFile(t, d.File(operatorFile)), readArchive(t, d.ApplicationBundlePath())[ProxyCertFile]} {
 		if err := verify(d.ca.CertPEM(), pair, "", time.Now()); err == nil || !strings.Contains(err.Error(), "key usage") {
 			t.Errorf("verified as a server: %v", err)
 		}
@@ -127,24 +137,30 @@ func TestOnlyTheInitialBundleStartsAMaster(t *testing.T) {
 	}
 }
 
-// An accepted bundle has exactly the known files, and survives a round trip.
+// An accepted bundle has exactly the known files of its kind, and survives a round trip.
 func FuzzRead(f *testing.F) {
 	d := saved(f, time.Now())
 	valid := readFile(f, d.BundlePath("fd00::3"))
-	if b, err := Read(bytes.NewReader(valid)); err != nil || b.Host != "fd00::3" {
+	if b, err := readArchive(f, d.BundlePath("fd00::3")).Host(); err != nil || b.Host != "fd00::3" {
 		f.Fatal(err)
 	}
 	f.Add(valid)
 	f.Add(valid[:3000])
+	f.Add(readFile(f, d.ApplicationBundlePath()))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		b, err := Read(bytes.NewReader(data))
+		a, err := Read(bytes.NewReader(data))
 		if err != nil {
 			return
 		}
-		text, err := b.archive(time.Now())
+		if b, err := a.Host(); err == nil && (len(a) != len(hostFiles()) || b.Self().Name != b.Host) {
+			t.Errorf("accepted as the bundle of %s", b.Host)
+		}
+		if app, err := a.Application(); err == nil && (len(a) != len(applicationFiles()) || strings.Contains(app.Master, "/")) {
+			t.Errorf("accepted as the application bundle of %s", app.Master)
+		}
+		text, err := a.tar(time.Now())
 		check(t, err)
-		again, err := Read(bytes.NewReader(text))
-		if err != nil || !reflect.DeepEqual(b, again) || len(b.Files) != len(fileNames()) || b.Self().Name != b.Host {
+		if again, err := Read(bytes.NewReader(text)); err != nil || !maps.EqualFunc(a, again, bytes.Equal) {
 			t.Errorf("round trip: %v", err)
 		}
 	})

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
@@ -27,8 +26,6 @@ const (
 	operatorFile = "tls/operator.pem"
 	// ApplicationDir holds everything that an application needs, and nothing else.
 	ApplicationDir = reference.ApplicationDir
-	clientCertFile = "tls/client.crt"
-	clientKeyFile  = "tls/client.key"
 )
 
 // Directory is a deployment directory.
@@ -44,6 +41,8 @@ type Directory struct {
 // New returns a deployment with a new CA and new secrets. Save creates it.
 func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
 	spec.Format, spec.ID = format, randomHex(8)
+	spec.adoptCurrentRevision()
+	spec.AppliedRevision = spec.Revision
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}
@@ -76,7 +75,10 @@ func Open(path string) (*Directory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.File(specFile), err)
 	}
-	for _, name := range reference.AllSecrets() {
+	if d.Spec.Revision > reference.Revision() {
+		return nil, fmt.Errorf("a newer version of Vedette has written %s; use that version", path)
+	}
+	for _, name := range d.Spec.Reference(d.Spec.Revision, nil).SecretNames() {
 		if d.Secrets[name], err = passwords.ReadFile(d.File(string(name))); err != nil {
 			return nil, err
 		}
@@ -91,10 +93,10 @@ func Open(path string) (*Directory, error) {
 func (d *Directory) File(name string) string { return filepath.Join(d.Path, name) }
 
 // BundlePath returns the path of a host's bundle.
-func (d *Directory) BundlePath(host string) string { return d.File(bundleName(host)) }
+func (d *Directory) BundlePath(host string) string { return d.File(d.Spec.bundleName(host)) }
 
-// bundleName avoids colons, which scp and tar take for a remote host.
-func bundleName(host string) string { return "bundles/" + strings.ReplaceAll(host, ":", "_") + ".tar" }
+// ApplicationBundlePath returns the path of the application bundle.
+func (d *Directory) ApplicationBundlePath() string { return d.File(d.Spec.applicationBundleName()) }
 
 // ExtendCA renews the CA certificate if it would otherwise expire within two certificate lifetimes. That
 // leaves one whole lifetime to distribute it. It reports whether it did.
@@ -145,35 +147,52 @@ func (d *Directory) Save(now time.Time, renewClients bool) error {
 	return writeFiles(d.Path, files)
 }
 
-func (d *Directory) render(now time.Time, clients bool) (files map[string][]byte, err error) {
-	s, app := &d.Spec, ApplicationDir+"/"
+// render returns the files that Save writes.
+func (d *Directory) render(now time.Time, renewClients bool) (files map[string][]byte, err error) {
+	s := &d.Spec
 	files = map[string][]byte{
-		CAFile: d.ca.CertPEM(), app + CAFile: d.ca.CertPEM(),
-		ProfileFile:       s.profileText("", "admin", reference.SentinelAdmin, reference.ServerAdmin, operatorFile, operatorFile),
-		app + ProfileFile: s.profileText("", "", reference.SentinelDefault, reference.ServerDefault, clientCertFile, clientKeyFile),
+		CAFile:      d.ca.CertPEM(),
+		ProfileFile: s.profileText("", "admin", reference.SentinelAdmin, reference.ServerAdmin, operatorFile, operatorFile),
 	}
 	if files[specFile], err = json.MarshalIndent(s, "", "  "); err != nil {
 		return nil, err
 	}
-	for _, h := range s.Hosts {
-		b, err := d.Bundle(h, now)
-		if err == nil {
-			files[bundleName(h.Name)], err = b.archive(now)
-		}
+	if err := d.renderBundles(files, now); err != nil {
+		return nil, err
+	}
+	if renewClients {
+		cert, key, err := d.ca.Issue("operator", nil, now, s.validFor())
 		if err != nil {
 			return nil, err
 		}
+		files[operatorFile] = slices.Concat(cert, key)
 	}
-	if !clients {
-		return files, nil
+	direct, err := d.directFiles(now, renewClients)
+	for name, contents := range direct {
+		files[ApplicationDir+"/"+name] = contents
 	}
-	cert, key, err := d.ca.Issue("operator", nil, now, s.validFor())
-	if err != nil {
-		return nil, err
-	}
-	files[operatorFile] = slices.Concat(cert, key)
-	files[app+clientCertFile], files[app+clientKeyFile], err = d.ca.Issue("application", nil, now, s.validFor())
 	return files, err
+}
+
+func (d *Directory) renderBundles(files map[string][]byte, now time.Time) error {
+	s := &d.Spec
+	for _, h := range s.Hosts {
+		b, err := d.Bundle(h, now)
+		if err == nil {
+			files[s.bundleName(h.Name)], err = b.Files.tar(now)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !s.HasApplicationBundle() {
+		return nil
+	}
+	a, err := d.application(now)
+	if err == nil {
+		files[s.applicationBundleName()], err = a.Files.tar(now)
+	}
+	return err
 }
 
 func (d *Directory) create(files map[string][]byte) error {

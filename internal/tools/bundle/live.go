@@ -26,25 +26,34 @@ const requestTimeout = 3 * time.Second
 
 // Access returns the administrator's access to the deployment.
 func (b *Bundle) Access() (admin.Access, error) {
-	pair, err := tls.X509KeyPair(b.Files[HostCertFile], b.Files[HostCertFile])
+	secure, err := clientTLS(b.Files[CAFile], b.Files[HostCertFile], b.Host)
 	if err != nil {
-		return admin.Access{}, fmt.Errorf("%s: %w", HostCertFile, err)
+		return admin.Access{}, err
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(b.Files[CAFile])
-	if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: b.Host}); err != nil {
-		return admin.Access{}, fmt.Errorf("the bundle's certificate is not valid (%w); check this host's clock, or run vedette init --renew", err)
-	}
-	// The chain is verified below. Names are not, as in the servers' own connections, because sentinels
-	// may report a host under another name.
-	secure := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
-		_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots})
-		return err
-	}}
 	secrets := b.secrets()
 	return admin.Access{Sentinels: b.Addrs(b.Ports.Sentinel), Master: b.Master, Timeout: requestTimeout,
 		Sentinel: client.Options{TLS: secure, Username: "admin", Password: secrets[reference.SentinelAdmin]},
 		Node:     client.Options{TLS: secure, Username: "admin", Password: secrets[reference.ServerAdmin]}}, nil
+}
+
+// clientTLS returns a configuration that presents a bundle's certificate, which must be valid now and, if
+// host is set, for that host.
+func clientTLS(caPEM, pairPEM []byte, host string) (*tls.Config, error) {
+	pair, err := tls.X509KeyPair(pairPEM, pairPEM)
+	if err != nil {
+		return nil, fmt.Errorf("the bundle's certificate: %w", err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(caPEM)
+	if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: host, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
+		return nil, fmt.Errorf("the bundle's certificate is not valid (%w); check this host's clock, or run vedette init --renew", err)
+	}
+	// The chain is verified below. Names are not, as in the servers' own connections, because sentinels
+	// may report a host under another name.
+	return &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+		_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots})
+		return err
+	}}, nil
 }
 
 // secrets returns the passwords that the bundle has in clear text.
@@ -101,7 +110,7 @@ func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, er
 		field := func(name string) string { f, _ := v.Lookup(name); return f.Text() }
 		number := func(name string) (n int64) { _, _ = fmt.Sscan(field(name), &n); return n }
 		switch {
-		case isWrongPassword(failure):
+		case IsWrongPassword(failure):
 			err = StaleError{[]reference.Secret{reference.SentinelAdmin}}
 		case isUnreachable(failure):
 			reasons = append(reasons, addr+": "+client.Reason(failure))
@@ -123,7 +132,8 @@ func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, er
 	return r, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; "))
 }
 
-func isWrongPassword(err error) bool {
+// IsWrongPassword reports whether err is the reply to a wrong user name or password.
+func IsWrongPassword(err error) bool {
 	var refused *resp.Error
 	return errors.As(err, &refused) && refused.Prefix() == "WRONGPASS"
 }
@@ -147,7 +157,7 @@ func (b *Bundle) CheckPasswords(ctx context.Context, a admin.Access, r Running) 
 		if o.Username, o.Password = u.Name, secrets[u.Password]; o.Password == "" {
 			continue
 		}
-		if failure := Login(ctx, addr, o); isWrongPassword(failure) {
+		if failure := Login(ctx, addr, o); IsWrongPassword(failure) {
 			stale = append(stale, u.Password)
 		} else if failure != nil {
 			err = fmt.Errorf("%w (%s: %s)", ErrUnreachable, addr, client.Reason(failure))

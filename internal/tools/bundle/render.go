@@ -25,6 +25,38 @@ const (
 	HostCertFile = reference.HostCertFile
 )
 
+// applicationName is the name of the application bundle, and also a valid host name. A file never changes
+// its meaning, because a host's bundle must not reach application hosts: whichever came first keeps the name.
+const applicationName = "application"
+
+// bundleName returns the path of a host's bundle. It avoids colons, which scp and tar take for a remote host.
+func (s *Spec) bundleName(host string) string {
+	if host == applicationName && s.HasApplicationBundle() && !s.HostOwnsApplicationTar {
+		host += "_host"
+	}
+	return "bundles/" + strings.ReplaceAll(host, ":", "_") + ".tar"
+}
+
+func (s *Spec) applicationBundleName() string {
+	if s.HostOwnsApplicationTar {
+		return "bundles/" + applicationName + "_proxy.tar"
+	}
+	return "bundles/" + applicationName + ".tar"
+}
+
+// HasApplicationBundle reports whether the deployment's revision has the users that a local proxy needs.
+func (s *Spec) HasApplicationBundle() bool {
+	return reference.AddedAfter(s.Revision)&reference.LocalProxy == 0
+}
+
+// adoptCurrentRevision makes the bundles those of the current reference.
+func (s *Spec) adoptCurrentRevision() {
+	if !s.HasApplicationBundle() {
+		s.HostOwnsApplicationTar = s.index(applicationName) >= 0 || slices.Contains(s.Retired, applicationName)
+	}
+	s.Revision = reference.Revision()
+}
+
 // initialMaster returns the host that h's configuration names as master. If h joins, `vedette install`
 // replaces it, and it is never h itself, so that not even a bundle unpacked by hand starts a master.
 func (s *Spec) initialMaster(h Host) string {
@@ -39,8 +71,7 @@ const confHeader = "# Written by vedette init. The process rewrites this file, a
 
 // confs returns the configuration files of h.
 func (s *Spec) confs(h Host, secrets reference.Secrets) (server, sentinel string) {
-	d := reference.Deployment{Master: s.Master, Quorum: len(s.Hosts)/2 + 1, Secrets: secrets,
-		ExtraServerLines: s.ServerSettings, ExtraSentinelLines: s.SentinelSettings}
+	d := s.Reference(s.Revision, secrets)
 	master := reference.Addr{Host: s.initialMaster(h), Port: s.Ports.Server}
 	p := reference.Process{Addr: reference.Addr{Host: h.Name, Port: s.Ports.Server}, Zone: h.Zone, Dir: ServerDir, ConfigDir: ConfigDir}
 	server = d.ServerConf(p, master)

@@ -1,6 +1,7 @@
 // Package bundle implements `vedette init`. A deployment directory holds the description of a replica
 // set, its CA and its secrets. From these the package renders one bundle per host: an archive with the
-// configuration, secrets and certificate that the host needs. The CA key never leaves the directory.
+// configuration, secrets and certificate that the host needs. One more bundle serves all application
+// hosts. The CA key never leaves the directory.
 package bundle
 
 import (
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
@@ -45,6 +47,13 @@ type Spec struct {
 	Names            []string `json:"extra_names,omitempty"`     // added to every host's certificate
 	ServerSettings   []string `json:"server_settings,omitempty"` // lines appended to server.conf
 	SentinelSettings []string `json:"sentinel_settings,omitempty"`
+
+	// Revision is the [reference.Revision] of the bundles, and AppliedRevision the one that every running
+	// process has. They differ during an update.
+	Revision        int `json:"revision,omitempty"`
+	AppliedRevision int `json:"applied_revision,omitempty"`
+	// HostOwnsApplicationTar means that a host named "application" had that file name first.
+	HostOwnsApplicationTar bool `json:"host_owns_application_tar,omitempty"`
 }
 
 // Host is a host that runs one data server and one sentinel.
@@ -116,15 +125,18 @@ func (s *Spec) index(name string) int {
 // Validate returns an error if bundles cannot be rendered from s.
 func (s *Spec) Validate() error {
 	ports := slices.Compact(slices.Sorted(slices.Values(s.Ports.All())))
+	if err := checkFormat(s.Format); err != nil {
+		return err
+	}
 	switch {
-	case s.Format != format:
-		return fmt.Errorf("format %d is not supported; use the Vedette version that wrote it", s.Format)
 	case len(s.Hosts) < minHosts || len(s.Hosts) > maxHosts:
 		return fmt.Errorf("a deployment needs %d to %d hosts, not %d: fewer sentinels tolerate no failure", minHosts, maxHosts, len(s.Hosts))
 	case !label.MatchString(s.Master):
 		return fmt.Errorf("the master name %q may contain only letters, digits and . _ -", s.Master)
 	case len(ports) != len(s.Ports.All()) || ports[0] < 1024 || ports[len(ports)-1] > 65535:
 		return errors.New("the ports must differ and be between 1024 and 65535, since the services do not run as root")
+	case s.AppliedRevision < 0 || s.AppliedRevision > s.Revision:
+		return fmt.Errorf("applied_revision must be between 0 and %d", s.Revision)
 	case s.ValidForDays < 1 || s.validFor() > ca.ValidFor/2:
 		return fmt.Errorf("certificates must be valid for 1 to %d days", ca.ValidFor/2/day)
 	}
@@ -142,6 +154,13 @@ func (s *Spec) Validate() error {
 		}
 	}
 	return s.validateSettings()
+}
+
+func checkFormat(n int) error {
+	if n != format {
+		return fmt.Errorf("format %d is not supported; use the Vedette version that wrote it", n)
+	}
+	return nil
 }
 
 func (s *Spec) validFor() time.Duration { return time.Duration(min(s.ValidForDays, 1<<16)) * day }
@@ -165,6 +184,12 @@ func (s *Spec) validateSettings() error {
 		}
 	}
 	return nil
+}
+
+// Reference returns the deployment as a revision of the reference configures it.
+func (s *Spec) Reference(revision int, secrets reference.Secrets) *reference.Deployment {
+	return &reference.Deployment{Master: s.Master, Quorum: len(s.Hosts)/2 + 1, Secrets: secrets, Without: reference.AddedAfter(revision),
+		ExtraServerLines: s.ServerSettings, ExtraSentinelLines: s.SentinelSettings}
 }
 
 // Add adds a host that joins the running deployment. Adding it again changes nothing.

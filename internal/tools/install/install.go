@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
@@ -18,7 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/service"
 )
 
-// Options configure Run.
+// Options configure [Run] and [RunProxy].
 type Options struct {
 	// Root, if set, is an absolute directory that stands for /. The files then belong to the current
 	// user, and systemd is not used.
@@ -33,6 +32,10 @@ type Options struct {
 	// Validate returns an error if the process of a role would not start with the configuration.
 	Validate func(role, text string) error
 	Progress func(line string)
+
+	// The port and the name of a local proxy. The zero values select those that it has, or the defaults.
+	ProxyPort int
+	ProxyName string
 }
 
 type installer struct {
@@ -60,14 +63,10 @@ func (c component) confPath() string { return filepath.Join(c.dir, c.conf) }
 
 func (in *installer) etc(name string) string { return filepath.Join(in.Root, bundle.ConfigDir, name) }
 
-func (in *installer) say(format string, args ...any) { in.Progress(fmt.Sprintf(format, args...)) }
-
-func (in *installer) usesSystemd() bool { return in.Root == "" && in.StartCommand == "" }
-
 // Run installs b, starts the services and waits until they are in service.
 func Run(ctx context.Context, b *bundle.Bundle, o Options) error {
 	in := &installer{Options: o, b: b}
-	if err := in.checkOptions(); err != nil {
+	if err := in.check(in.components()[0].Process); err != nil {
 		return err
 	}
 	installed, err := in.checkHost(ctx)
@@ -92,40 +91,19 @@ func Run(ctx context.Context, b *bundle.Bundle, o Options) error {
 	if err := in.writeFiles(ctx, confs, installed); err != nil {
 		return err
 	}
-	if in.NoStart || in.Root != "" && in.StartCommand == "" {
+	if !in.startsServices() {
 		in.say("The services were not started. Their commands are:")
 		for _, c := range in.components() {
 			in.say("  vedette %s %s", c.Role, c.confPath())
 		}
 		return nil
 	}
-	if err := in.start(ctx); err != nil {
-		return err
+	for _, c := range in.components() {
+		if err := in.start(ctx, c.Process, "tcp", in.ownAddr(c)); err != nil {
+			return err
+		}
 	}
 	return in.awaitService(ctx)
-}
-
-// plainPath matches paths that need no quoting in a configuration file, a unit or a shell.
-var plainPath = regexp.MustCompile(`^[A-Za-z0-9_./+-]*$`)
-
-func (in *installer) checkOptions() error {
-	if _, err := service.Expand(in.StartCommand, in.components()[0].Process); err != nil {
-		return err
-	}
-	switch {
-	case !plainPath.MatchString(in.Root):
-		return fmt.Errorf("--root may contain only letters, digits and _ . / + -; got %q", in.Root)
-	case in.Root == "" && os.Geteuid() != 0:
-		return errors.New("installing requires root; use sudo, or --root DIR for a private installation")
-	case in.usesSystemd() && !in.NoStart && !exists("/run/systemd/system"):
-		return errors.New("systemd is not running on this host; use --start-command for another service manager, or --no-start")
-	}
-	return nil
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // checkHost verifies that the bundle is meant for this host, and reports whether an earlier bundle of the
@@ -172,16 +150,18 @@ func (in *installer) checkUnused(ctx context.Context) error {
 			return fmt.Errorf("%s exists, and vedette install did not create it; move it away", in.etc(name))
 		}
 	}
-	host := in.b.Host
-	if in.NAT || net.ParseIP(host) == nil {
-		host = ""
+	hosts := []string{in.b.Host, "127.0.0.1"} // a local proxy may have the port on loopback
+	if ip := net.ParseIP(in.b.Host); in.NAT || ip == nil {
+		hosts = []string{""}
+	} else if ip.IsLoopback() {
+		hosts = hosts[:1]
 	}
-	for _, port := range in.b.Ports.All() {
-		ln, err := net.Listen("tcp", bundle.Addr(host, port))
-		if err != nil {
-			return fmt.Errorf("port %d is not available: %w", port, err)
+	for _, host := range hosts {
+		for _, port := range in.b.Ports.All() {
+			if err := tryListen(host, port); err != nil {
+				return fmt.Errorf("port %d is not available: %w", port, err)
+			}
 		}
-		ln.Close()
 	}
 	return nil
 }
@@ -204,27 +184,6 @@ func (in *installer) keepWorkingPasswords(ctx context.Context) error {
 		if !ok && err == nil && string(current) != string(in.b.Files[string(name)]) {
 			in.b.Files[string(name)] = current
 			in.say("Keeping %s, which differs from the bundle's.", in.etc(string(name)))
-		}
-	}
-	return nil
-}
-
-// start starts the services that are not running.
-func (in *installer) start(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, in.Wait, fmt.Errorf("timed out after %v", in.Wait))
-	defer cancel()
-	for _, c := range in.components() {
-		// --no-block, because a service that fails is restarted indefinitely.
-		command := "systemctl enable --quiet " + c.Unit() + " && systemctl start --no-block " + c.Unit()
-		if !in.usesSystemd() {
-			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", in.ownAddr(c)); err == nil {
-				conn.Close()
-				continue
-			}
-			command, _ = service.Expand(in.StartCommand, c.Process) // checkOptions has tried it
-		}
-		if _, err := service.Run(ctx, "sh", "-c", command); err != nil {
-			return fmt.Errorf("%s: %w", command, err)
 		}
 	}
 	return nil

@@ -17,22 +17,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/service"
 )
 
-func (in *installer) await(ctx context.Context, what string, check func() (done bool, err error)) error {
-	return service.Await(ctx, what, in.Wait, in.Progress, check)
-}
-
 func (in *installer) query(ctx context.Context, role, addr string, args ...any) (resp.Value, error) {
 	if role == service.Sentinel {
 		return in.d.Sentinel(ctx, addr, args...)
 	}
 	return in.d.Data(ctx, addr, args...)
 }
-
-// startTimeout limits the wait for a process to listen, which it does before it loads data.
-const startTimeout = time.Minute
-
-// failureDelay gives a unit that failed before this installation the time to start again.
-const failureDelay = 5 * time.Second
 
 // settleTimeout limits the wait for findings to clear once this host is in service. They may concern
 // other hosts, and are then only reported.
@@ -41,16 +31,7 @@ const settleTimeout = 10 * time.Second
 // awaitService waits until this host's processes have their place in the deployment.
 func (in *installer) awaitService(ctx context.Context) error {
 	for _, c := range in.components() {
-		began := time.Now()
-		err := service.Await(ctx, "the "+c.Role, min(in.Wait, startTimeout), in.Progress, func() (bool, error) {
-			done, err := in.checkProcess(ctx, c)
-			if !done && time.Since(began) > failureDelay && in.unitHasFailed(ctx, c) {
-				log, _ := service.Run(ctx, "journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", c.Unit())
-				return true, fmt.Errorf("%s fails to start. The end of journalctl -u %[1]s:\n%s", c.Unit(), log)
-			}
-			return done, err
-		})
-		if err != nil {
+		if err := in.awaitStart(ctx, c.Process, func() (bool, error) { return in.checkProcess(ctx, c) }); err != nil {
 			return err
 		}
 	}
@@ -72,14 +53,6 @@ func (in *installer) awaitService(ctx context.Context) error {
 		in.say("The sentinels have forgotten the replaced host.")
 	}
 	return in.reportHealth(ctx)
-}
-
-func (in *installer) unitHasFailed(ctx context.Context, c component) bool {
-	if !in.usesSystemd() {
-		return false
-	}
-	state, _ := service.Run(ctx, "systemctl", "show", "--property", "SubState", c.Unit())
-	return state == "SubState=auto-restart" || state == "SubState=failed"
 }
 
 // checkProcess verifies that c accepts the administrator and presents the bundle's certificate.

@@ -1,5 +1,5 @@
-// Package service runs the commands that start and restart data servers and sentinels: systemctl, locally
-// or through ssh, or an operator's template for another service manager.
+// Package service runs the commands that start and restart data servers, sentinels and proxies: systemctl,
+// locally or through ssh, or an operator's template for another service manager.
 package service
 
 import (
@@ -21,18 +21,25 @@ import (
 const (
 	Server   = "server"
 	Sentinel = "sentinel"
+	Proxy    = "proxy"
 )
 
-// Process is a data server or a sentinel.
+// Process is a data server, a sentinel or a local proxy.
 type Process struct {
-	Role string
-	Addr string // host:port
+	Role     string
+	Addr     string // host:port
+	Instance string `json:",omitempty"` // tells the proxies of one host apart
 }
 
 func (p Process) String() string { return p.Role + " " + p.Addr }
 
 // Unit returns the name of the process's systemd unit.
-func (p Process) Unit() string { return "vedette-" + p.Role }
+func (p Process) Unit() string {
+	if p.Instance != "" {
+		return "vedette-" + p.Role + "-" + p.Instance
+	}
+	return "vedette-" + p.Role
+}
 
 // Host returns the host of p.Addr.
 func (p Process) Host() string {

@@ -15,11 +15,11 @@ func TestExpand(t *testing.T) {
 		"10.0.0.1:7":    "x 10.0.0.1 10.0.0.1 7 server vedette-server ${home} '{{.ID}}'",
 		"a b:7":         "", "a;b:7": "", "$(a):7": "", "-oX:7": "", "a:7'": "", "a\n:7": "", "no-port": "",
 	} {
-		if got, err := Expand(template, Process{Server, addr}); (err != nil) != (want == "") || err == nil && got != want {
+		if got, err := Expand(template, Process{Role: Server, Addr: addr}); (err != nil) != (want == "") || err == nil && got != want {
 			t.Errorf("%q: %q, %v", addr, got, err)
 		}
 	}
-	if _, err := Expand("{hots}", Process{Server, "a:7"}); err == nil {
+	if _, err := Expand("{hots}", Process{Role: Server, Addr: "a:7"}); err == nil {
 		t.Error("an unknown placeholder was accepted")
 	}
 }
@@ -36,7 +36,7 @@ func TestSystemdThroughSSH(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m, p := Manager{SSHUser: "deploy"}, Process{Sentinel, "203.0.113.1:26379"}
+	m, p := Manager{SSHUser: "deploy"}, Process{Role: Sentinel, Addr: "203.0.113.1:26379"}
 	command, _ := m.RestartCommand(t.Context(), p)
 	if out, err := Run(t.Context(), "sh", "-c", command); err != nil || out != "on deploy@203.0.113.1\nsudo\nrestart vedette-sentinel" {
 		t.Errorf("%s: %q, %v", command, out, err)

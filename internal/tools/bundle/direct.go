@@ -1,0 +1,71 @@
+package bundle
+
+import (
+	"crypto/tls"
+	_ "embed"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/vedette-ha/vedette/internal/reference"
+)
+
+// This file renders ApplicationDir, with which applications connect to the hosts directly.
+
+// Files below ApplicationDir, besides CAFile, ProfileFile and the passwords.
+const (
+	ReadmeFile     = "README.md"
+	clientCertFile = "tls/client.crt"
+	clientKeyFile  = "tls/client.key"
+	keyStoreFile   = "tls/client.p12"
+	trustStoreFile = "tls/truststore.p12"
+)
+
+// storePassword is no secret, since the key is also in clientKeyFile. Java needs a password, and this is
+// the customary one.
+const storePassword = "changeit"
+
+// directFiles returns the files of ApplicationDir other than the passwords. It issues a client certificate
+// only with renew.
+func (d *Directory) directFiles(now time.Time, renew bool) (files map[string][]byte, err error) {
+	s := &d.Spec
+	files = map[string][]byte{
+		CAFile: d.ca.CertPEM(), ReadmeFile: s.readme(),
+		ProfileFile: s.profileText("", "", reference.SentinelDefault, reference.ServerDefault, clientCertFile, clientKeyFile),
+	}
+	trusted := []pkcs12.TrustStoreEntry{{Cert: d.ca.Certificate(), FriendlyName: "vedette-" + s.ID}}
+	if files[trustStoreFile], err = pkcs12.Modern2023.EncodeTrustStoreEntries(trusted, storePassword); err != nil {
+		return nil, err
+	}
+	// A certificate that cannot be read has been moved or replaced by the operator. It gets no key store.
+	cert, _ := os.ReadFile(d.File(ApplicationDir + "/" + clientCertFile))
+	key, _ := os.ReadFile(d.File(ApplicationDir + "/" + clientKeyFile))
+	if renew {
+		if cert, key, err = d.ca.Issue("application", nil, now, s.validFor()); err != nil {
+			return nil, err
+		}
+		files[clientCertFile], files[clientKeyFile] = cert, key
+	}
+	if pair, unusable := tls.X509KeyPair(cert, key); unusable == nil {
+		files[keyStoreFile], err = pkcs12.Modern2023.Encode(pair.PrivateKey, pair.Leaf, nil, storePassword)
+	}
+	return files, err
+}
+
+//go:embed application_readme.txt
+var readmeTemplate string
+
+// readme returns the instructions for application developers. They contain no secret.
+func (s *Spec) readme() []byte {
+	var proxies []string
+	for _, addr := range s.Addrs(s.Ports.Proxy) {
+		proxies = append(proxies, "rediss://:PASSWORD@"+addr)
+	}
+	return []byte(strings.NewReplacer(
+		"{master}", s.Master, "{port}", fmt.Sprint(ProxyPort), "{socket}", ProxySocket(s.Master), "{bundle}", s.applicationBundleName(),
+		"{proxies}", strings.Join(proxies, "\n    "), "{sentinels}", strings.Join(s.Addrs(s.Ports.Sentinel), ","), "{store-password}", storePassword,
+	).Replace(readmeTemplate))
+}
