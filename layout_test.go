@@ -119,7 +119,7 @@ func allowedImports() map[string][]string {
 		"internal/lineage":               {},
 		"internal/encoding/listpack":     {},
 		"internal/info":                  {"internal/lineage"},
-		"internal/tools/loopback":        {"internal/acl/passwords", "internal/client", "internal/platform/atomicfile", "internal/reference", "internal/reference/ca", "internal/resp", "internal/tlsconfig", "internal/tools/admin", "internal/tools/child", "internal/tools/profile", "internal/tools/shards"},
+		"internal/tools/loopback":        {"internal/client", "internal/platform/atomicfile", "internal/reference", "internal/reference/ca", "internal/resp", "internal/tlsconfig", "internal/tools/admin", "internal/tools/child", "internal/tools/profile", "internal/tools/shards"},
 		"internal/lua":                   {},
 		"internal/encoding/lzf":          {},
 		"internal/testsupport/memnet":    {},
@@ -196,6 +196,7 @@ func allowedImports() map[string][]string {
 		"internal/tools/audit":        {"internal/acl", "internal/frontend", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/text/conf", "internal/info", "internal/acl/passwords", "internal/resp", "internal/text/bit"},
 		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
 		"internal/tools/demo":         {"internal/tools/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/tools/loopback", "internal/resp", "internal/tools/screen", "internal/text/bit"},
+		"internal/tools/dev":          {"internal/client", "internal/resp", "internal/text/bit", "internal/tools/admin", "internal/tools/child", "internal/tools/loopback"},
 		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin"},
 		"internal/tools/drill/runner": {"internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/report": {"internal/platform/atomicfile", "internal/tools/admin", "internal/tools/drill", "internal/resp", "internal/tools/screen"},
@@ -370,7 +371,7 @@ func TestImportRules(t *testing.T) {
 func TestDependenciesAreConfined(t *testing.T) {
 	importers := map[string][]string{
 		"github.com/blevesearch":          {"server/search"},
-		"github.com/tidwall/redcon":       {"internal/netpoll"},
+		"github.com/tidwall/redcon":       {"internal/netpoll", "internal/tools/dev"},
 		"github.com/urfave/cli":           {"internal/cli"},
 		"charm.land/bubbletea":            {"internal/tools/top"},
 		"github.com/hashicorp/raft":       {"sentinel/quorum"},

@@ -35,7 +35,7 @@ type slowDisk interface {
 // plainConfig returns the variation of the reference deployment that Redis runs by default: asynchronous
 // replication without TLS, passwords, persistence or proxies.
 func (b *bench) plainConfig(side string) loopback.Config {
-	return loopback.Config{Dir: b.dir, Ports: b.ports, Binary: b.binary(side), Name: masterName,
+	return loopback.Config{Dir: b.dir, Ports: b.ports, Name: masterName, ServerBinary: b.binary(side), SentinelBinary: b.binary(side),
 		Without: loopback.Plain, BareSentinels: true, NoLocalProxy: true, ServerLines: []string{`save ""`, "repl-diskless-sync-delay 0"}}
 }
 

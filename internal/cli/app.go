@@ -104,7 +104,7 @@ func newApp(args []string, std Streams) *cli.App {
 		ErrWriter:   std.Err,
 		Suggest:     true,
 		Commands: []*cli.Command{
-			serverCommand(args, std), sentinelCommand(args, std), proxyCommand(std), demoCommand(std),
+			serverCommand(args, std), sentinelCommand(args, std), proxyCommand(std), devCommand(std), demoCommand(std),
 			statusCommand(std), clusterCommand(std), topCommand(std), whyCommand(std), historyCommand(std), failoverCommand(std), pauseCommand(std), resumeCommand(std),
 			configCommand(std), userCommand(std), rotatePasswordCommand(std),
 			initCommand(std), installCommand(std), restartCommand(std),
@@ -143,8 +143,9 @@ Start each sentinel, then query the master's address:
     vedette sentinel sentinel.conf
     vedette cli -p 26379 sentinel get-master-addr-by-name mymaster
 
-Run a local failover demo, which takes less than a minute:
+Run a complete deployment to develop against, or watch a failover demo:
 
+    vedette dev
     vedette demo
 
 Set up a secure deployment on three hosts:

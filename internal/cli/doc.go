@@ -9,5 +9,5 @@
 // Reading order: app.go, invocation.go, process.go, then log.go, redislog.go, daemon.go, supervise.go
 // and pidfile.go.
 //
-// The demo is in internal/tools/demo, and the interactive client in internal/tools/shell.
+// The tools, such as the demo and the interactive client, are in internal/tools.
 package cli

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,10 +30,11 @@ const (
 type Ports struct {
 	low, blocks int
 
-	mu       sync.Mutex // guards the rest
-	reserved []net.Listener
-	block    int // index of the current block in reserved
-	used     int // ports used in the current block
+	mu        sync.Mutex // guards the rest
+	reserved  []net.Listener
+	inherited []net.Listener // blocks of Reserve, from which Free takes no port
+	block     int            // index of the current block in reserved
+	used      int            // ports used in the current block
 }
 
 // NewPorts returns an allocator. It reserves blocks on demand.
@@ -51,19 +53,40 @@ func (p *Ports) Free() (int, error) {
 		}
 		port := p.reserved[p.block].Addr().(*net.TCPAddr).Port + p.used
 		p.used++
-		if ln, err := listen(port); err == nil {
-			ln.Close()
+		if CheckFree(port) == nil {
 			return port, nil
 		}
 	}
 	return 0, errors.New("no free port found on " + Host)
 }
 
+// Reserve keeps other allocators away from a port that an earlier one returned, unless they have
+// reserved its block already.
+func (p *Ports) Reserve(port int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if port < p.low || port >= p.low+p.blocks*blockSize {
+		return
+	}
+	if ln, err := listen(port - (port-p.low)%blockSize); err == nil {
+		p.inherited = append(p.inherited, ln)
+	}
+}
+
+// CheckFree returns an error if a process listens on port.
+func CheckFree(port int) error {
+	ln, err := listen(port)
+	if err == nil {
+		ln.Close()
+	}
+	return err
+}
+
 // Close releases the reserved blocks. p must not be used afterward.
 func (p *Ports) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, ln := range p.reserved {
+	for _, ln := range slices.Concat(p.reserved, p.inherited) {
 		ln.Close()
 	}
 }

@@ -108,6 +108,14 @@ func (p *Process) State() *os.ProcessState { return p.cmd.ProcessState }
 // Signal sends sig to the process.
 func (p *Process) Signal(sig syscall.Signal) error { return p.cmd.Process.Signal(sig) }
 
+// Freeze sends SIGSTOP. On Linux, it returns once the process has stopped.
+func (p *Process) Freeze() error {
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	return awaitStop(p.PID())
+}
+
 // Exited returns nil unless the process has exited. The error ends with its last output.
 func (p *Process) Exited() error {
 	select {

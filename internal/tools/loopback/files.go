@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
@@ -114,10 +115,29 @@ func (s *Set) load() error {
 		return err
 	}
 	for i := range s.hosts {
-		for _, file := range []string{filepath.Join(ServerName(i), serverConf), filepath.Join(SentinelName(i), sentinelConf)} {
-			if err := s.resetDir(file); err != nil {
-				return err
+		// CONFIG REWRITE stores an absolute path, with which the copy of a set would use the original's data.
+		err = errors.Join(err, s.replaceLine(filepath.Join(ServerName(i), serverConf), "dir", "dir ."),
+			s.replaceLine(filepath.Join(SentinelName(i), sentinelConf), "dir", "dir ."))
+	}
+	return errors.Join(err, s.reclaimPorts())
+}
+
+// reclaimPorts reserves the ports of an existing set. The processes of an owner that has just been
+// killed may need a moment to release them.
+func (s *Set) reclaimPorts() error {
+	deadline := time.Now().Add(2 * time.Second)
+	for i := range s.hosts {
+		for _, port := range s.hosts[i].used(&s.config) {
+			if *port < 1 || *port > math.MaxUint16 {
+				return fmt.Errorf("%s: invalid port %d", s.path(portsFile), *port)
 			}
+			for err := child.CheckFree(*port); err != nil; err = child.CheckFree(*port) {
+				if time.Now().After(deadline) {
+					return fmt.Errorf("the deployment in %s needs port %d, by which its members know each other; stop the process that uses it: %w", s.Dir, *port, err)
+				}
+				time.Sleep(pollInterval)
+			}
+			s.config.Ports.Reserve(*port)
 		}
 	}
 	return nil
@@ -129,25 +149,38 @@ func (s *Set) loadSecrets() error {
 	}
 	s.Secrets = reference.Secrets{}
 	for _, name := range reference.AllSecrets() {
-		value, err := passwords.ReadFile(s.path(string(name)))
+		value, err := os.ReadFile(s.path(string(name)))
 		if err != nil {
 			return err
 		}
-		s.Secrets[name] = value
+		s.Secrets[name] = strings.TrimSuffix(string(value), "\n")
 	}
 	return nil
 }
 
-var dirDirective = regexp.MustCompile(`(?m)^dir .*$`)
-
-// resetDir makes the dir directive in a configuration file relative again. CONFIG REWRITE stores an
-// absolute path, with which the copy of a set would use the original's data.
-func (s *Set) resetDir(file string) error {
+// replaceLine replaces the lines of a configuration file that begin with the given words.
+func (s *Set) replaceLine(file, words, line string) error {
 	text, err := os.ReadFile(s.path(file))
 	if err != nil {
 		return err
 	}
-	return s.write(file, dirDirective.ReplaceAllString(string(text), "dir ."))
+	return s.write(file, regexp.MustCompile(`(?m)^`+words+` .*$`).ReplaceAllLiteralString(string(text), line))
+}
+
+// SetPasswords replaces the random passwords of the application and the dashboard, before [Set.Start].
+// With an empty application password, clients need none.
+func (s *Set) SetPasswords(application, dashboard string) (err error) {
+	s.Secrets[reference.ServerDefault], s.Secrets[reference.Dashboard] = application, dashboard
+	users := reference.ServerUsers()
+	user := users[slices.IndexFunc(users, func(u reference.User) bool { return u.Password == reference.ServerDefault })]
+	line := user.Directive(s.Secrets)
+	if application == "" {
+		line = fmt.Sprintf("user %s on nopass %s", user.Name, user.Rules)
+	}
+	for i := range s.hosts {
+		err = errors.Join(err, s.replaceLine(filepath.Join(ServerName(i), serverConf), "user "+user.Name, line))
+	}
+	return errors.Join(err, s.write(string(reference.ServerDefault), application+"\n"), s.write(string(reference.Dashboard), dashboard+"\n"))
 }
 
 // issueCertificates writes a new CA certificate and one certificate for all processes and clients. It

@@ -12,35 +12,40 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
+// NoServer stands for no index into [Set.Servers].
+const NoServer = -1
+
 const pollInterval = 10 * time.Millisecond
 
 // WaitReady waits until the set could lose its master: the replicas are in sync, and all sentinels know
 // them, each other and the proxy. It returns the master's index, and fails if a process has exited.
-func (s *Set) WaitReady(ctx context.Context) (master int, err error) { return s.wait(ctx, -1) }
+func (s *Set) WaitReady(ctx context.Context) (master int, err error) {
+	return s.wait(ctx, NoServer, s.Check)
+}
 
 // WaitReplaced waits until the set works without the data server old, which is down: all sentinels and
 // the proxy use another master, and the remaining replica is in sync. It returns the master's index.
 func (s *Set) WaitReplaced(ctx context.Context, old int) (master int, err error) {
-	return s.wait(ctx, old)
+	return s.wait(ctx, old, s.Check)
 }
 
-// wait polls check. down is the index of a data server that may be down, or -1.
-func (s *Set) wait(ctx context.Context, down int) (master int, err error) {
+// wait polls check. down is the index of a data server that may be down.
+func (s *Set) wait(ctx context.Context, down int, check func(context.Context, int) (int, error)) (master int, err error) {
 	for began := time.Now(); ; {
-		if master, err = s.check(ctx, down); err == nil {
+		if master, err = check(ctx, down); err == nil {
 			return master, nil
 		}
 		for _, p := range s.Processes() {
-			if exit := p.Exited(); exit != nil && (down < 0 || p != s.Servers[down]) {
-				return -1, exit
+			if exit := p.Exited(); exit != nil && (down == NoServer || p != s.Servers[down]) {
+				return NoServer, exit
 			}
 		}
 		if time.Since(began) > waitTimeout {
-			return -1, fmt.Errorf("not ready after %v: %w", waitTimeout, err)
+			return NoServer, fmt.Errorf("not ready after %v: %w", waitTimeout, err)
 		}
 		select {
 		case <-ctx.Done():
-			return -1, context.Cause(ctx)
+			return NoServer, context.Cause(ctx)
 		case <-time.After(pollInterval):
 		}
 	}
@@ -49,18 +54,32 @@ func (s *Set) wait(ctx context.Context, down int) (master int, err error) {
 // Master returns the index of the master, according to the first sentinel that responds.
 func (s *Set) Master(ctx context.Context) (int, error) {
 	at, err := s.admin.MasterAddr(ctx, s.Name)
-	if err == nil && s.Index(at) < 0 {
+	if err == nil && s.Index(at) == NoServer {
 		err = fmt.Errorf("the master %s is not part of this deployment", at)
 	}
 	return s.Index(at), err
 }
 
-func (s *Set) check(ctx context.Context, down int) (master int, err error) {
+// Check evaluates the condition of [Set.WaitReplaced] once, or that of [Set.WaitReady] if down is
+// [NoServer]. Like [Set.Master], it is safe to call concurrently with any other method.
+func (s *Set) Check(ctx context.Context, down int) (master int, err error) {
+	if master, err = s.checkReplicaSet(ctx, down); err != nil || s.Proxy == nil {
+		return master, err
+	}
+	for i, p := range s.Sentinels {
+		if err := s.checkProxy(ctx, p.Addr(), master); err != nil {
+			return NoServer, fmt.Errorf("the proxy, according to %s: %w", SentinelName(i), err)
+		}
+	}
+	return master, nil
+}
+
+func (s *Set) checkReplicaSet(ctx context.Context, down int) (master int, err error) {
 	if master, err = s.Master(ctx); err != nil {
-		return -1, err
+		return NoServer, err
 	}
 	if master == down {
-		return -1, fmt.Errorf("%s is still the master", ServerName(down))
+		return NoServer, fmt.Errorf("%s is still the master", ServerName(down))
 	}
 	// The servers come first, because a sentinel may not have noticed a restart yet.
 	for i := range s.Servers {
@@ -68,12 +87,12 @@ func (s *Set) check(ctx context.Context, down int) (master int, err error) {
 			continue
 		}
 		if err := s.checkServer(ctx, i, master, down); err != nil {
-			return -1, fmt.Errorf("%s: %w", ServerName(i), err)
+			return NoServer, fmt.Errorf("%s: %w", ServerName(i), err)
 		}
 	}
 	for i, p := range s.Sentinels {
 		if err := s.checkSentinel(ctx, p.Addr(), master, down); err != nil {
-			return -1, fmt.Errorf("%s: %w", SentinelName(i), err)
+			return NoServer, fmt.Errorf("%s: %w", SentinelName(i), err)
 		}
 	}
 	return master, nil
@@ -105,7 +124,7 @@ func (s *Set) checkServer(ctx context.Context, i, master, down int) error {
 
 // running returns the number of data servers other than down.
 func running(down int) int {
-	if down < 0 {
+	if down == NoServer {
 		return Members
 	}
 	return Members - 1
@@ -122,28 +141,25 @@ func (s *Set) checkSentinel(ctx context.Context, sentinel string, master, down i
 	}
 	want := []string{"port", strconv.Itoa(s.announcedPort(master)), "flags", "master",
 		"num-slaves", strconv.Itoa(Members - 1), "num-other-sentinels", strconv.Itoa(Members - 1)}
-	if down < 0 && s.config.has(reference.NoLoss) {
+	if down == NoServer && s.config.has(reference.NoLoss) {
 		want = append(want, "no-loss-state", "safe")
 	}
 	if err := expect(replies["MASTER"], want...); err != nil {
 		return err
 	}
 	for _, r := range replies["REPLICAS"].Array {
-		if down >= 0 && field(r, "name") == s.Addr(down) {
+		if down != NoServer && field(r, "name") == s.Addr(down) {
 			continue
 		}
 		if err := expect(r, "flags", "slave", "master-link-status", "ok"); err != nil {
 			return fmt.Errorf("replica %s: %w", field(r, "name"), err)
 		}
 	}
-	return s.checkProxy(ctx, sentinel, master)
+	return nil
 }
 
 // checkProxy returns nil if the local proxy has told the sentinel that it uses master.
 func (s *Set) checkProxy(ctx context.Context, sentinel string, master int) error {
-	if s.Proxy == nil {
-		return nil
-	}
 	v, err := s.admin.Sentinel(ctx, sentinel, "SENTINEL", "PROXIES", s.Name)
 	if err != nil {
 		return err
@@ -153,7 +169,7 @@ func (s *Set) checkProxy(ctx context.Context, sentinel string, master int) error
 			return expect(p, "master-addr", s.Addr(master))
 		}
 	}
-	return errors.New("the proxy has not registered")
+	return errors.New("not registered")
 }
 
 // expect returns nil if a map reply has the given pairs of field and value.

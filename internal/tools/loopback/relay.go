@@ -1,35 +1,29 @@
 package loopback
 
 import (
+	"crypto/tls"
 	"net"
-	"strconv"
 	"sync"
-
-	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// Relay forwards TCP connections to one data server. While it is partitioned, connections stay open but
-// no data flows in either direction, as if a cable were unplugged.
+// Relay forwards TCP connections to one server. While it is partitioned, connections stay open but no
+// data flows in either direction, as if a cable were unplugged.
 type Relay struct {
-	Port int
-	to   string // host:port of the data server
-	ln   net.Listener
+	ln  net.Listener
+	to  string      // host:port of the server
+	tls *tls.Config // for connections to the server; nil forwards bytes as they are
 
 	mu     sync.Mutex        // guards the rest
 	healed chan struct{}     // closed unless the relay is partitioned
 	conns  map[net.Conn]bool // nil after Close
 }
 
-// StartRelay listens on port and forwards connections to the address to.
-func StartRelay(port int, to string) (*Relay, error) {
-	ln, err := net.Listen("tcp", net.JoinHostPort(child.Host, strconv.Itoa(port)))
-	if err != nil {
-		return nil, err
-	}
-	r := &Relay{Port: port, to: to, ln: ln, healed: make(chan struct{}), conns: map[net.Conn]bool{}}
+// StartRelay forwards the connections of ln to the address to, with TLS if config is not nil.
+func StartRelay(ln net.Listener, to string, config *tls.Config) *Relay {
+	r := &Relay{ln: ln, to: to, tls: config, healed: make(chan struct{}), conns: map[net.Conn]bool{}}
 	close(r.healed)
 	go r.run()
-	return r, nil
+	return r
 }
 
 func (r *Relay) run() {
@@ -42,19 +36,26 @@ func (r *Relay) run() {
 	}
 }
 
-// serve forwards c to the data server until either side disconnects.
+// serve forwards c to the server until either side disconnects.
 func (r *Relay) serve(c net.Conn) {
 	if !r.track(c) {
 		return
 	}
 	r.waitUntilHealed()
-	server, err := net.Dial("tcp", r.to)
+	server, err := r.dial()
 	if err != nil || !r.track(server) {
 		r.drop(c)
 		return
 	}
 	go r.forward(c, server)
 	r.forward(server, c)
+}
+
+func (r *Relay) dial() (net.Conn, error) {
+	if r.tls != nil {
+		return tls.Dial("tcp", r.to, r.tls)
+	}
+	return net.Dial("tcp", r.to)
 }
 
 // forward copies data in one direction, and closes both connections on EOF or error.

@@ -5,8 +5,6 @@ import (
 	"net"
 	"testing"
 	"time"
-
-	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // A partitioned relay holds data back and delivers it after Heal.
@@ -21,11 +19,11 @@ func TestRelayPartition(t *testing.T) {
 			go func() { _, _ = io.Copy(c, c) }()
 		}
 	}()
-	port := redistest.FreePort(t)
-	r, err := StartRelay(port, ln.Addr().String())
+	front, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	r := StartRelay(front, ln.Addr().String(), nil)
 	defer r.Close()
 	c, err := net.Dial("tcp", r.ln.Addr().String())
 	if err != nil {

@@ -105,10 +105,15 @@ func (s *Set) checkNeverStarted() error {
 func (s *Set) defineProcesses() (err error) {
 	c := &s.config
 	for i, h := range s.hosts {
-		s.Servers = append(s.Servers, &child.Process{Program: cmp.Or(c.ServerBinary, c.Binary), Port: h.Server, Dir: s.path(ServerName(i)),
-			Args: []string{"./" + serverConf}})
-		s.Sentinels = append(s.Sentinels, &child.Process{Program: cmp.Or(c.SentinelBinary, c.Binary), Port: h.Sentinel, Dir: s.path(SentinelName(i)),
-			Args: []string{"./" + sentinelConf, "--sentinel"}, Env: c.SentinelEnv})
+		server := &child.Process{Program: c.Binary, Args: []string{"server", serverConf}, Port: h.Server, Dir: s.path(ServerName(i))}
+		if c.ServerBinary != "" {
+			server.Program, server.Args = c.ServerBinary, []string{serverConf}
+		}
+		sentinel := &child.Process{Program: c.Binary, Args: []string{"sentinel", sentinelConf}, Port: h.Sentinel, Dir: s.path(SentinelName(i)), Env: c.SentinelEnv}
+		if c.SentinelBinary != "" {
+			sentinel.Program, sentinel.Args = c.SentinelBinary, []string{sentinelConf, "--sentinel"}
+		}
+		s.Servers, s.Sentinels = append(s.Servers, server), append(s.Sentinels, sentinel)
 	}
 	if c.NoLocalProxy {
 		return nil
@@ -120,7 +125,7 @@ func (s *Set) defineProcesses() (err error) {
 		}
 	}
 	s.Proxy = &child.Process{Program: c.Binary, Port: port, Dir: s.path("proxy"),
-		Args: []string{"proxy", "--profile", s.Profile(), "--bind", child.Host, "--port", strconv.Itoa(port), "--lend-certificate"},
+		Args: []string{"proxy", "--profile", s.Profile(), "--port", strconv.Itoa(port), "--lend-certificate"},
 		// The user's variables would override the profile, and belong to another deployment.
 		Unset: []string{"VEDETTE_", "REDISCLI_"}}
 	return os.MkdirAll(s.Proxy.Dir, 0o700)
@@ -191,10 +196,12 @@ func (s *Set) startOthers(ctx context.Context) error {
 			return err
 		}
 	}
-	if s.Proxy != nil {
-		if err := s.Proxy.Start(); err != nil {
-			return err
-		}
+	// The proxy comes last, for clients that take an open port for a sign of readiness.
+	if _, err := s.wait(ctx, NoServer, s.checkReplicaSet); err != nil || s.Proxy == nil {
+		return err
+	}
+	if err := s.Proxy.Start(); err != nil {
+		return err
 	}
 	_, err := s.WaitReady(ctx)
 	return err
@@ -204,11 +211,11 @@ func (s *Set) startOthers(ctx context.Context) error {
 func (s *Set) startServer(ctx context.Context, i int) error {
 	p := s.Servers[i]
 	if port := s.hosts[i].Relay; port != 0 {
-		relay, err := StartRelay(port, p.Addr())
+		ln, err := net.Listen("tcp", addr(port))
 		if err != nil {
 			return err
 		}
-		s.Relays = append(s.Relays, relay)
+		s.Relays = append(s.Relays, StartRelay(ln, p.Addr(), nil))
 	}
 	if err := p.Start(); err != nil {
 		return err
@@ -227,14 +234,14 @@ func (s *Set) announcedPort(i int) int { return cmp.Or(s.hosts[i].Relay, s.hosts
 // Addr returns the announced address of data server i, which is its relay's if it has one.
 func (s *Set) Addr(i int) string { return addr(s.announcedPort(i)) }
 
-// Index returns the position in s.Servers of the server with that announced address, or -1.
+// Index returns the position in s.Servers of the server with that announced address, or [NoServer].
 func (s *Set) Index(announced string) int {
 	for i := range s.Servers {
 		if s.Addr(i) == announced {
 			return i
 		}
 	}
-	return -1
+	return NoServer
 }
 
 // DashboardAddr returns the address of sentinel i's dashboard.

@@ -1,0 +1,115 @@
+package dev
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+)
+
+const (
+	// lockFile marks a directory as a session's, and is locked while that runs.
+	lockFile = "vedette-dev.lock"
+	// temporaryFile marks a directory that may be deleted once it is unlocked.
+	temporaryFile = "vedette-dev.temporary"
+	tempPattern   = "vedette-dev-*"
+)
+
+// sessionDir is the locked directory of a session.
+type sessionDir struct {
+	path      string
+	lock      *os.File
+	temporary bool
+}
+
+// openDir locks the directory at path, which it creates if necessary. An empty path selects a new
+// temporary directory.
+func openDir(path string) (*sessionDir, error) {
+	if path == "" {
+		return openTempDir()
+	}
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, err
+	}
+	files, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	if len(files) > 0 && !slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == lockFile }) {
+		return nil, fmt.Errorf("%s has files that vedette dev did not create; use an empty or a new directory", path)
+	}
+	d, err := lockDir(path, os.O_CREATE)
+	if err != nil {
+		return nil, err
+	}
+	// The user now keeps what a killed session may have left behind.
+	if err := os.Remove(filepath.Join(path, temporaryFile)); err != nil && !os.IsNotExist(err) {
+		return nil, errors.Join(err, d.close())
+	}
+	return d, nil
+}
+
+func openTempDir() (*sessionDir, error) {
+	parent, err := filepath.Abs(os.TempDir())
+	if err != nil {
+		return nil, err
+	}
+	removeAbandoned(parent)
+	path, err := os.MkdirTemp(parent, tempPattern)
+	if err != nil {
+		return nil, err
+	}
+	d, err := lockDir(path, os.O_CREATE)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(path))
+	}
+	d.temporary = true
+	if err := os.WriteFile(filepath.Join(path, temporaryFile), nil, 0o600); err != nil {
+		return nil, errors.Join(err, d.close())
+	}
+	return d, nil
+}
+
+// removeAbandoned deletes the temporary directories of this user's sessions that were killed.
+func removeAbandoned(parent string) {
+	isTemporary := func(path string) bool {
+		_, err := os.Lstat(filepath.Join(path, temporaryFile))
+		return err == nil
+	}
+	paths, _ := filepath.Glob(filepath.Join(parent, tempPattern))
+	for _, path := range paths {
+		stat, err := os.Lstat(path)
+		if err != nil || !stat.IsDir() || int(stat.Sys().(*syscall.Stat_t).Uid) != os.Getuid() || !isTemporary(path) {
+			continue
+		}
+		if d, err := lockDir(path, 0); err == nil {
+			d.temporary = isTemporary(path)
+			_ = d.close() // the next session tries again
+		}
+	}
+}
+
+func lockDir(path string, openFlags int) (*sessionDir, error) {
+	f, err := os.OpenFile(filepath.Join(path, lockFile), os.O_RDWR|openFlags, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		f.Close()
+		if errors.Is(err, syscall.EWOULDBLOCK) {
+			return nil, fmt.Errorf("another vedette dev is running in %s", path)
+		}
+		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
+	}
+	return &sessionDir{path: path, lock: f}, nil
+}
+
+// close releases the directory, and deletes it if it is temporary.
+func (d *sessionDir) close() (err error) {
+	if d.temporary {
+		err = os.RemoveAll(d.path)
+	}
+	return errors.Join(err, d.lock.Close())
+}
