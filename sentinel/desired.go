@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -139,11 +140,29 @@ func (c *session) replyDesired(ctx context.Context, sets []reconcile.Set) error 
 		progress, _ := c.s.askProgress(ctx, summary.Name) // without a leader, the reply has no progress
 		summary.Progress = append(summary.Progress, progress...)
 	}
+	// The name of a Redis Cluster is not that of a master, and its shards' options may differ.
+	_ = c.s.withMaster(ctx, summary.Name, func(_ *loop, m *failover.Master) { summary.MasterOptions = masterOptions(&m.Settings) })
 	text, err := json.Marshal(summary)
 	if err == nil {
 		c.w.Bulk(text)
 	}
 	return err
+}
+
+// masterOptions returns [desired.Summary.MasterOptions].
+func masterOptions(s *failover.Settings) map[string]desired.Option {
+	options := map[string]desired.Option{}
+	for _, e := range failover.Defaults() {
+		if !strings.HasPrefix(e.Option, "auth-") {
+			options[e.Option] = desired.Option{Value: e.Values[0], Default: e.Values[0]}
+		}
+	}
+	for _, e := range s.Directives() {
+		if o, listed := options[e.Option]; listed {
+			options[e.Option] = desired.Option{Value: e.Values[0], Default: o.Default}
+		}
+	}
+	return options
 }
 
 // changeDesired checks and commits a change, and returns the new state.

@@ -73,9 +73,18 @@ type Summary struct {
 	OldLogin bool `json:"old_login,omitempty"`
 	// Progress has an entry for each server, unless no Raft leader replied.
 	Progress []Progress `json:"progress"`
+	// MasterOptions holds the options of SENTINEL SET for a replica set, except the credentials. Older
+	// sentinels omit it.
+	MasterOptions map[string]Option `json:"master_options,omitempty"`
 }
 
-// Summarize describes s, which may be nil. The caller adds OldLogin and Progress.
+// Option is the current value of a directive, and the value that it has if nothing sets it.
+type Option struct {
+	Value   string `json:"value"`
+	Default string `json:"default"`
+}
+
+// Summarize describes s, which may be nil. The caller adds OldLogin, Progress and MasterOptions.
 func (s *State) Summarize(name string) Summary {
 	sum := Summary{Name: name, Settings: map[string]string{}, Users: []string{}, Deleted: []string{}, Ignored: []Item{}, Progress: []Progress{}}
 	if s == nil {
