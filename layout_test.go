@@ -208,6 +208,7 @@ func allowedImports() map[string][]string {
 		"internal/reference/ca":       {},
 		"internal/tools/bundle":       {"internal/reference", "internal/reference/ca", "internal/acl/passwords", "internal/client", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/profile"},
 		"internal/tools/install":      {"internal/reference", "internal/client", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle", "internal/tools/service"},
+		"internal/tools/update":       {"internal/reference", "internal/client", "internal/desired", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle"},
 		"internal/tools/rolling":      {"internal/client", "internal/diagnosis", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/bit", "internal/text/plural", "internal/tools/admin", "internal/tools/service"},
 		"internal/tools/service":      {},
 		"internal/tools/screen":       {"internal/resp"},

@@ -19,9 +19,9 @@ import (
 func initCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:  "init",
-		Usage: "write the bundles for a secure deployment; add or replace a host; renew certificates",
+		Usage: "write the bundles for a secure deployment; change its hosts; renew certificates; update it",
 		UsageText: "vedette init [option ...] HOST[@ZONE] HOST[@ZONE] HOST[@ZONE] ...\nvedette init --add HOST[@ZONE] ...\n" +
-			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew",
+			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew\nvedette init --update [--dry-run]",
 		Description:  initDescription,
 		OnUsageError: badUsage,
 		Flags: append([]cli.Flag{
@@ -30,6 +30,8 @@ func initCommand(std Streams) *cli.Command {
 			switchFlag("replace", "replace a host with a new or reinstalled one"),
 			switchFlag("remove", "remove a host whose services have been stopped"),
 			switchFlag("renew", "issue new certificates for all hosts and clients"),
+			switchFlag("update", "give the directory and the running deployment what this version adds"),
+			switchFlag("dry-run", "with --update, show the changes without making them"),
 			&cli.StringFlag{Name: "valid-for", Value: "730d", Usage: "`PERIOD` for which certificates are valid"},
 			&cli.StringSliceFlag{Name: "san", Usage: "additional `NAME,...` for the hosts' certificates, such as a load balancer's"},
 		}, creationFlags()...),
@@ -64,7 +66,12 @@ These first check its passwords against the running deployment:
     vedette init --add 10.0.0.4
     vedette init --replace 10.0.0.1 10.0.0.5
     vedette init --remove 10.0.0.4
-    vedette init --renew`
+    vedette init --renew
+
+After an upgrade, --update adds this version's settings, users and files to a deployment that
+an earlier one wrote. It keeps what you have changed, restarts nothing, and can be run again.
+
+    vedette init --update`
 
 func runInit(c *cli.Context, std Streams) error {
 	var hosts []bundle.Host
@@ -75,11 +82,14 @@ func runInit(c *cli.Context, std Streams) error {
 		}
 		hosts = append(hosts, h)
 	}
-	modes := slices.DeleteFunc([]string{"add", "replace", "remove", "renew"}, func(name string) bool { return !c.Bool(name) })
+	modes := slices.DeleteFunc([]string{"add", "replace", "remove", "renew", "update"}, func(name string) bool { return !c.Bool(name) })
+	if c.Bool("dry-run") && !c.Bool("update") {
+		return usagef("--dry-run applies only to --update")
+	}
 	if len(modes) == 0 {
 		return createDeployment(c, std, hosts)
 	}
-	counts := map[string][2]int{"add": {1, len(hosts)}, "replace": {1, 2}, "remove": {1, 1}, "renew": {0, 0}}[modes[0]]
+	counts := map[string][2]int{"add": {1, len(hosts)}, "replace": {1, 2}, "remove": {1, 1}, "renew": {0, 0}, "update": {0, 0}}[modes[0]]
 	if len(modes) > 1 || len(hosts) < counts[0] || len(hosts) > counts[1] {
 		return usagef("usage:\n%s", c.Command.UsageText)
 	}
@@ -96,6 +106,9 @@ func runInit(c *cli.Context, std Streams) error {
 		return fmt.Errorf("%w; name the directory that vedette init created with --dir", err)
 	} else if err != nil {
 		return err
+	}
+	if modes[0] == "update" {
+		return updateDeployment(c, std, d)
 	}
 	return changeDeployment(c, std, d, modes[0], hosts)
 }
@@ -274,8 +287,9 @@ func consultDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode st
 		}
 	}
 	var stale bundle.StaleError
+	sameHosts := mode == "renew" || mode == "update"
 	switch {
-	case errors.As(err, &stale) && mode == "renew": // hosts keep their passwords
+	case errors.As(err, &stale) && sameHosts: // they keep their passwords
 		printLinef(std.Out, "Note: %s", stale.In(d.Path+"/"))
 	case errors.As(err, &stale):
 		return errors.New(stale.In(d.Path + "/"))
@@ -284,7 +298,7 @@ func consultDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode st
 		return err
 	case mode == "remove":
 		return err
-	case err != nil && mode != "renew":
+	case err != nil && !sameHosts:
 		printLinef(std.Out, "The passwords were not checked: %v. vedette install checks them before it changes the host.", err)
 	}
 	return nil

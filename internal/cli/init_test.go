@@ -93,6 +93,8 @@ func TestInitRefusesBadInputAndWritesNothing(t *testing.T) {
 		"init a b c --sentinel-setting sentinel~no-such-directive~1": "sentinel.conf",
 		"init --add d":             "no deployment.json",
 		"init --add --renew d":     "usage",
+		"init --update a":          "usage",
+		"init --renew --dry-run":   "only to --update",
 		"init --renew --port 7000": "only to a new deployment",
 	} {
 		s.expect(1, line, want)

@@ -223,8 +223,11 @@ func (d *Directory) create(files map[string][]byte) error {
 // writeFiles writes files that only their owner can read.
 func writeFiles(dir string, files map[string][]byte) error {
 	// The description goes first, so that no bundle has a serial number that could be used again.
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return name == specFile })
-	for _, name := range slices.Insert(names, 0, specFile) {
+	names := slices.Sorted(maps.Keys(files))
+	if i := slices.Index(names, specFile); i >= 0 {
+		names = slices.Insert(slices.Delete(names, i, i+1), 0, specFile)
+	}
+	for _, name := range names {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return err

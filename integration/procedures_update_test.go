@@ -1,0 +1,55 @@
+package integration
+
+import (
+	"strings"
+	"testing"
+)
+
+// revision0 is the last release whose vedette init wrote revision 0 of the reference deployment.
+const revision0 = "f198edf"
+
+// A deployment of that release is upgraded and updated under a writing client, while a host is down. The
+// result survives a crash of everything, and serves a local proxy through the loss of the master's host.
+func TestLongUpdateDeployment(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	old, f := buildRelease(t, revision0), newFleet(t)
+	f.binary = old
+	f.run(codeOf(t, "operations.md", "Installation", "")...)
+	f.binary = vedette
+	w := f.startWriter()
+	f.run("vedette cli -e -h 10.0.0.1 -p 26379 sentinel set mymaster failover-timeout 50000")
+	f.fails("vedette init --update --dry-run", "all data servers: add the user local-proxy",
+		"all data servers: too old for client-list-without-permission; upgrade first", "all sentinels: too old for crash-down-after-milliseconds")
+	f.run(`test -z "$(grep -rl local-proxy vedette-deploy hosts/*/var/lib/*/*.conf; vedette cli -h 10.0.0.1 -p 6379 acl users | grep local-proxy)"`)
+
+	f.run(`for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host install /dev/stdin /usr/local/bin/vedette < "$BINARY"; done
+		for host in 10.0.0.3 10.0.0.2 10.0.0.1; do ssh $host systemctl restart vedette-sentinel vedette-server; done`)
+	f.awaitHealthy()
+	down := map[bool]string{true: "10.0.0.2", false: "10.0.0.3"}[f.master() == "10.0.0.3"]
+	f.run("ssh " + down + " systemctl stop vedette-sentinel vedette-server")
+	f.fails("vedette init --update", "bundles/application.tar", "data server "+down+":6379: connection refused", "failover-timeout 50000", "incomplete")
+	f.run("ssh " + down + " systemctl start vedette-sentinel vedette-server")
+	f.eventually(func() error { _, err := f.try("vedette init --update --dry-run"); return err })
+	f.run(codeOf(t, "upgrade.md", "Updating the configuration", "")...)
+	f.run(codeOf(t, "operations.md", "Connecting applications", "")...)
+
+	f.run("for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host systemctl kill vedette-server vedette-sentinel; done")
+	f.restartEverything()
+	f.awaitHealthy()
+	// With the update complete, the command lists every difference from the reference.
+	const want = "Kept, although the reference deployment differs:\n  all sentinels: failover-timeout 50000 (the reference has 60000)\nThe deployment is already up to date.\n"
+	if out := f.run("vedette init --update"); out != want {
+		t.Errorf("after a restart of everything, got:\n%swant:\n%s", out, want)
+	}
+	if out := f.run("vedette cli -e -h 10.0.0.1 -p 26379 sentinel desired mymaster get"); strings.Contains(out, "auth-pass") {
+		t.Error("the sentinel reveals its password")
+	}
+	f.checkLocalProxy()
+	loseMasterHost(t, f)
+	w.awaitProgress()
+	w.verify()
+
+	// The old release can still renew the hosts' certificates, from either version's bundles.
+	f.run("vedette init --renew; " + old + " install vedette-deploy/bundles/10.0.0.1.tar --root hosts/10.0.0.1; " + old + " init --renew")
+}

@@ -1,0 +1,33 @@
+package reference
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var rewrite = flag.Bool("rewrite", false, "regenerate the file of the current revision, which must not have been released")
+
+// Deployments record their revision, so its settings and users must never change.
+func TestRevisionsAreFrozen(t *testing.T) {
+	for revision := range Revision() + 1 {
+		d := Deployment{Without: AddedAfter(revision)}
+		var got strings.Builder
+		for _, s := range slices.Concat(d.ServerSettings(), d.MasterSettings()) {
+			fmt.Fprintln(&got, s.Name, s.Value)
+		}
+		for _, u := range slices.Concat(d.ServerUsers(), d.SentinelUsers()) {
+			fmt.Fprintln(&got, "user", u.Name, u.Password, u.Rules)
+		}
+		path := fmt.Sprintf("testdata/revision%d.txt", revision)
+		if *rewrite && revision == Revision() {
+			_ = os.WriteFile(path, []byte(got.String()), 0o644) // the comparison reports a failure
+		}
+		if want, err := os.ReadFile(path); err != nil || got.String() != string(want) {
+			t.Errorf("the reference differs from %s (%v); add a feature in a new revision, and run with -rewrite:\n%s", path, err, &got)
+		}
+	}
+}
