@@ -186,10 +186,10 @@ func allowedImports() map[string][]string {
 		"sentinel/internal/reconcile": {"failover", "internal/acl", "internal/client", "internal/desired", "internal/desired/remote", "internal/frontend", "internal/resp", "internal/text/conf"},
 
 		// The chaos harness.
-		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
+		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/reference", "internal/reference/ca", "internal/tlsconfig", "internal/tools/profile", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
 		"integration/internal/chaos/judge":    {"internal/slot"},
 		"integration/internal/chaos/sandbox":  {},
-		"integration/internal/chaos/schedule": {},
+		"integration/internal/chaos/schedule": {"internal/reference"},
 
 		// Operator tools.
 		"internal/tools/admin":        {"internal/client", "internal/desired", "internal/desired/remote", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards"},

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -73,9 +72,9 @@ func (b *backupRun) location() string { return filepath.Join(b.process.Dir, "arc
 func (b *backupRun) start() {
 	b.process.Args = []string{"backup", "run", b.location(), "--every", backupEvery.String(), "--keep", "1d", "--json", "--work-dir", b.process.Dir}
 	if b.plan.Mode == schedule.Cluster {
-		b.process.Args = append(b.process.Args, "--cluster", net.JoinHostPort(b.nodes[b.rng.IntN(b.numServers)].ip(), serverPort))
+		b.process.Args = append(b.process.Args, "--cluster", b.nodes[b.rng.IntN(b.numServers)].addr())
 	} else {
-		b.process.Args = append(b.process.Args, "--master", masterName, "--sentinel", b.sentinelAddrs())
+		b.process.Args = append(b.process.Args, b.toolArgs("admin")...)
 	}
 	b.logged = len(b.log())
 	b.running = b.check(b.host.Do(b.process.Start))

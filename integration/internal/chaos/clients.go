@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
@@ -25,17 +26,21 @@ const (
 
 // A session is a connection that is dialed on demand, and again after an error.
 type session struct {
-	from     *sandbox.Host
-	ip, port string
-	conn     *client.Conn
-	dialed   time.Time // identifies conn
+	from   *sandbox.Host
+	ip     string
+	port   int
+	login  client.Options
+	conn   *client.Conn
+	dialed time.Time // identifies conn
 }
 
 func (s *session) do(ctx context.Context, args ...any) (v resp.Value, err error) {
 	if s.conn == nil {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		s.conn, err = client.Dial(ctx, "tcp", net.JoinHostPort(s.ip, s.port), client.Options{Dial: s.from.Dial, Hurry: true, BufferBytes: 4096})
+		o := s.login
+		o.Dial, o.Hurry, o.BufferBytes = s.from.Dial, true, 4096
+		s.conn, err = client.Dial(ctx, "tcp", net.JoinHostPort(s.ip, strconv.Itoa(s.port)), o)
 		if err != nil {
 			return v, err
 		}
@@ -59,7 +64,7 @@ func (s *session) close() {
 // discover returns the master's address according to the first sentinel that replies.
 func (w *world) discover(ctx context.Context, from *sandbox.Host, first int) (ip string, err error) {
 	for i := range schedule.Sentinels {
-		s := session{from: from, ip: w.sentinels()[(first+i)%schedule.Sentinels].ip(), port: sentinelPort}
+		s := session{from: from, ip: w.sentinels()[(first+i)%schedule.Sentinels].ip(), port: sentinelPort, login: w.logins.sentinel}
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		v, err := s.do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
 		cancel()
@@ -88,7 +93,7 @@ type writer struct {
 }
 
 func (w *world) connect(ctx context.Context, c *writer, firstSentinel int) (err error) {
-	c.port = serverPort
+	c.port, c.login = serverPort, w.logins.server
 	if c.ip, err = w.discover(ctx, c.from, firstSentinel); err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,7 +73,7 @@ func (w *cluster) administer(ctx context.Context, n *node, args ...any) error {
 	return err
 }
 
-func (w *cluster) serverDirectives(*node, string) []string {
+func (w *cluster) serverDirectives() []string {
 	return []string{
 		"cluster-enabled yes", fmt.Sprint("cluster-node-timeout ", nodeTimeout.Milliseconds()),
 		"cluster-require-full-coverage " + map[bool]string{true: "yes", false: "no"}[w.plan.FullCoverage],
@@ -105,7 +104,7 @@ func (w *cluster) violations(context.Context) []judge.Violation {
 func (w *cluster) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--cluster", net.JoinHostPort(w.masterIP(ctx), serverPort))
+	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--cluster", w.masters[0].addr())
 	return out
 }
 

@@ -23,7 +23,7 @@ func (w *world) crashLoop(ctx context.Context, f schedule.Fault, n *node) {
 
 // corrupt truncates the Raft store of a stopped sentinel, or zeroes its end.
 func (w *world) corrupt(f schedule.Fault, n *node) {
-	path := filepath.Join(n.dataDir(), "vedette-sentinel-"+sentinelPort, "raft.db")
+	path := filepath.Join(n.dataDir(), "vedette-sentinel-"+strconv.Itoa(sentinelPort), "raft.db")
 	stat, err := os.Stat(path)
 	if w.check(err) && w.check(os.Truncate(path, stat.Size()*int64(f.IntactPercent)/100)) && f.IntactPercent%2 == 0 {
 		w.check(os.Truncate(path, stat.Size()))
@@ -41,7 +41,7 @@ func (w *world) loseMajority(ctx context.Context, f schedule.Fault, lost []*node
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	out, err := survivor.host.Run(ctx, "", w.options.binary, "cli", "-p", sentinelPort, "SENTINEL", "RAFT", "TAKEOVER")
+	out, err := survivor.host.Run(ctx, "", w.options.binary, "cli", "-p", strconv.Itoa(sentinelPort), "SENTINEL", "RAFT", "TAKEOVER")
 	// Only log an error, because another fault may have stopped the surviving sentinel.
 	w.logf("  %v: TAKEOVER: %q %v", survivor, out, err)
 }

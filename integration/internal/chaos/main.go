@@ -33,7 +33,7 @@ type options struct {
 	seed, from         uint64
 	faults, parallel   int
 	restores           int
-	keep               bool
+	keep, sample       bool
 }
 
 // mixed reports whether one sentinel of that seed runs the older version.
@@ -70,6 +70,7 @@ func parseFlags() (o options, err error) {
 	flag.IntVar(&o.parallel, "parallel", 10, "number of worlds to run concurrently")
 	flag.IntVar(&o.restores, "restores", 100, "point-in-time restores to check in each mode; 0 runs no backup")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
+	flag.BoolVar(&o.sample, "sample", false, "run only the beginning of two seeds in each mode, and nothing on a host that cannot inject faults")
 	flag.Parse()
 	for name := range strings.SplitSeq(strings.ReplaceAll(*mode, "both", "default,no-loss"), ",") {
 		if !slices.Contains(schedule.Modes(), schedule.Mode(name)) {
@@ -101,15 +102,17 @@ func parseFlags() (o options, err error) {
 	return o, errors.Join(err, os.MkdirAll(o.dir, 0o700))
 }
 
+var errUnsupported = errors.New("this host cannot inject faults")
+
 // preflight checks which faults this host can inject, and sets the filter accordingly.
 func (o *options) preflight() error {
-	network, err := sandbox.New(0)
+	network, err := sandbox.New(1)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w: %w", errUnsupported, err)
 	}
 	defer network.Close()
 	if _, err := network.Drop(nil); err != nil {
-		return fmt.Errorf("partitions require the bridge family of nftables: %w", err)
+		return fmt.Errorf("%w: partitions require the bridge family of nftables: %w", errUnsupported, err)
 	}
 	if err := network.Hub.FsyncError(); err != nil {
 		fmt.Println("slow-fsync is unavailable and excluded:", err)
@@ -120,7 +123,10 @@ func (o *options) preflight() error {
 }
 
 func run(ctx context.Context, o options) error {
-	if err := o.preflight(); err != nil {
+	if err := o.preflight(); o.sample && errors.Is(err, errUnsupported) {
+		fmt.Println("chaos: skipped, because", err)
+		return nil
+	} else if err != nil {
 		return err
 	}
 	failed := 0
@@ -136,19 +142,33 @@ func run(ctx context.Context, o options) error {
 	return nil
 }
 
-// runMode runs one isolated deployment per seed in the given mode, and returns how many failed.
-func runMode(ctx context.Context, o options, mode schedule.Mode) int {
-	var plans []schedule.Plan
-	for faults := 0; faults < o.faults; faults += plans[len(plans)-1].Faults() {
+// sampleSeeds is the number of seeds of -sample. Consecutive seeds differ in their variations.
+const sampleSeeds = 2
+
+// plans returns the plans of a mode, or none if the filter leaves it no fault.
+func (o options) plans(mode schedule.Mode) (plans []schedule.Plan) {
+	for faults := 0; faults < o.faults && !(o.sample && len(plans) == sampleSeeds); faults += plans[len(plans)-1].Faults() {
 		seed, filter := o.from+uint64(len(plans)), o.filter
 		if o.mixed(mode, seed) {
 			filter = filter.Mixed()
 		}
-		plans = append(plans, schedule.Generate(seed, mode, filter))
-		if faults == 0 && len(plans) > 100 {
-			fmt.Printf("%s: -kinds leaves no fault for this mode\n", mode)
-			return 1
+		plan := schedule.Generate(seed, mode, filter)
+		if o.sample {
+			plan = plan.Sample()
 		}
+		if plans = append(plans, plan); faults == 0 && len(plans) > 100 {
+			return nil
+		}
+	}
+	return plans
+}
+
+// runMode runs one isolated deployment per seed in the given mode, and returns how many failed.
+func runMode(ctx context.Context, o options, mode schedule.Mode) int {
+	plans := o.plans(mode)
+	if plans == nil {
+		fmt.Printf("%s: -kinds leaves no fault for this mode\n", mode)
+		return 1
 	}
 	fmt.Printf("%s: seeds %d to %d, up to %d concurrently\n", mode, o.from, plans[len(plans)-1].Seed, o.parallel)
 	total := totals{began: time.Now(), planned: len(plans), violations: map[string]int{}}

@@ -5,10 +5,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -17,26 +17,25 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 const (
-	masterName      = "mymaster"
-	serverPort      = "6379"
-	sentinelPort    = "26379"
-	downAfter       = time.Second
-	failoverTimeout = 15 * time.Second
+	masterName = schedule.MasterName
 	// shutdownTimeout allows for shutdown-timeout (10 s), a handover and slow fsyncs.
 	shutdownTimeout = 40 * time.Second
 )
 
 // A node is a server, sentinel or proxy with its host and directory.
 type node struct {
-	index      int
-	sentinel   bool
-	name, port string
-	host       *sandbox.Host
-	address    atomic.Value // the current IP address, as a string
+	index    int
+	sentinel bool
+	name     string
+	port     int
+	login    *client.Options // of the harness
+	host     *sandbox.Host
+	address  atomic.Value // the current IP address, as a string
 
 	mu           sync.Mutex // serializes overlapping faults
 	process      child.Process
@@ -51,6 +50,7 @@ type node struct {
 func (n *node) String() string     { return n.name }
 func (n *node) isServer() bool     { return !n.sentinel }
 func (n *node) ip() string         { return n.address.Load().(string) }
+func (n *node) addr() string       { return net.JoinHostPort(n.ip(), strconv.Itoa(n.port)) }
 func (n *node) dataDir() string    { return filepath.Join(n.process.Dir, "data") }
 func (n *node) configFile() string { return filepath.Join(n.process.Dir, "vedette.conf") }
 
@@ -69,10 +69,10 @@ func (n *node) signal(sig syscall.Signal) {
 
 // newNode returns a stopped node. The first call to release starts it.
 func (w *world) newNode(i int) *node {
-	n := &node{index: i, sentinel: i >= w.numServers, port: serverPort, host: w.network.Hosts[i], holds: 1, endOutage: func() {}}
+	n := &node{index: i, sentinel: i >= w.numServers, port: serverPort, login: &w.logins.server, host: w.network.Hosts[i], holds: 1, endOutage: func() {}}
 	command, number := "server", i
 	if !n.isServer() {
-		command, number, n.port = "sentinel", i-w.numServers, sentinelPort
+		command, number, n.port, n.login = "sentinel", i-w.numServers, sentinelPort, &w.logins.sentinel
 	}
 	n.name = fmt.Sprint(command, number)
 	n.process = child.Process{Program: w.options.binary, Dir: filepath.Join(w.dir, n.name)}
@@ -89,29 +89,6 @@ func (w *world) setIP(n *node, ip string) {
 	w.check(w.network.SetIP(n.index, ip))
 	n.address.Store(ip)
 	w.logf("  %v: address %s", n, ip)
-}
-
-// configure replaces n's configuration file with one that names masterIP as the master.
-func (w *world) configure(n *node, masterIP string) {
-	lines := []string{"port " + n.port, "protected-mode no", "dir " + strconv.Quote(n.dataDir())}
-	if n.isServer() {
-		lines = append(lines, "enable-debug-command local", "repl-diskless-sync-delay 0", map[schedule.Persistence]string{
-			schedule.None:        `save ""`,
-			schedule.RDB:         "save 3600 1",
-			schedule.AOFEverysec: "appendonly yes\nappendfsync everysec",
-			schedule.AOFAlways:   "appendonly yes\nappendfsync always",
-		}[w.plan.Persistence])
-		lines = append(lines, w.topology.serverDirectives(n, masterIP)...)
-	} else {
-		lines = append(lines,
-			fmt.Sprintf("sentinel monitor %s %s %s %d", masterName, masterIP, serverPort, schedule.Sentinels/2+1),
-			fmt.Sprintf("sentinel down-after-milliseconds %s %d", masterName, downAfter.Milliseconds()),
-			fmt.Sprintf("sentinel failover-timeout %s %d", masterName, failoverTimeout.Milliseconds()))
-		if w.plan.NoLoss {
-			lines = append(lines, "sentinel no-loss "+masterName+" yes")
-		}
-	}
-	w.check(os.WriteFile(n.configFile(), []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 }
 
 // hold stops n, and keeps it stopped until the matching release.

@@ -17,7 +17,9 @@ import (
 const sampleInterval = 250 * time.Millisecond
 
 // local returns a session over the loopback interface of n's host, which no partition affects.
-func (n *node) local() *session { return &session{from: n.host, ip: child.Host, port: n.port} }
+func (n *node) local() *session {
+	return &session{from: n.host, ip: child.Host, port: n.port, login: *n.login}
+}
 
 func (n *node) query(ctx context.Context, args ...any) (resp.Value, error) {
 	s := n.local()
@@ -55,6 +57,7 @@ func (w *world) observe(ctx context.Context, n *node) {
 		// Samples only serve to decide whether a lost write is acceptable, and in no-loss mode none is.
 		return
 	}
+	downAfter, _ := w.plan.Timers()
 	s := n.local()
 	defer s.close()
 	for last := time.Now(); sleep(ctx, sampleInterval); last = time.Now() {
@@ -114,7 +117,7 @@ func (w *world) history(ctx context.Context) (records []judge.Record) {
 		for _, r := range v.Array {
 			number := func(name string) int64 { return info.Int(field(r, name), 0) }
 			records = append(records, judge.Record{
-				ID: number("id"), Started: number("started"), Switched: number("switched"),
+				ID: number("id"), Started: number("started"), Selected: number("selected"), Switched: number("switched"),
 				Repeats: number("repeats"), LostBytes: number("lost-bytes"),
 			})
 		}

@@ -17,11 +17,12 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 const (
-	proxyPort     = "6380"
+	proxyPort     = 6379 // of a local proxy
 	proxyHTTPPort = "9380"
 	pollInterval  = 200 * time.Millisecond
 )
@@ -34,21 +35,22 @@ type proxiedSet struct {
 	lastElement atomic.Int64
 }
 
+// deploy adds local proxies like those of the application bundle. Their clients run on the same hosts.
 func (w *proxiedSet) deploy(ctx context.Context) {
 	w.replicaSet.deploy(ctx)
 	for i, s := range w.sentinels()[:schedule.Proxies] {
 		n := &node{name: fmt.Sprint("proxy", i), port: proxyPort, host: s.host, holds: 1, endOutage: func() {}}
-		n.address.Store(s.ip())
-		n.process = child.Process{Program: w.options.binary, Dir: filepath.Join(w.dir, n.name), Args: []string{
-			"proxy", "--master", masterName, "--sentinel", w.sentinelAddrs(), "--bind", s.ip(), "--port", proxyPort, "--http-port", proxyHTTPPort,
-		}}
+		n.address.Store(child.Host)
+		n.process = child.Process{Program: w.options.binary, Dir: filepath.Join(w.dir, n.name), Args: append([]string{
+			"proxy", "--port", strconv.Itoa(proxyPort), "--http-port", proxyHTTPPort, "--lend-certificate",
+		}, w.toolArgs(reference.LocalProxyUser)...)}
 		w.check(os.MkdirAll(n.process.Dir, 0o700))
 		w.proxies = append(w.proxies, n)
 		w.release(n)
 	}
 }
 
-// runRound injects the faults one after another. Each client keeps one connection throughout.
+// runRound injects the faults one after another.
 func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 	w.resetEvidence()
 	w.result.rounds++
@@ -59,7 +61,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 		if f.Kind == schedule.Planned {
 			w.failOver(ctx, f)
 		} else {
-			w.inject(ctx, f, w.roles())
+			w.injectAndRecord(ctx, f)
 		}
 		early := i+1 < len(round.Faults) && round.Faults[i+1].Early
 		if !w.poll(ctx, func() error { return w.trackMaster(ctx, !early) }) {
@@ -78,6 +80,15 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 		w.fail(v.Name, v.Detail)
 	}
 	w.checkRound(ctx)
+}
+
+// injectAndRecord injects a fault, and records it if the master crashes or hangs.
+func (w *proxiedSet) injectAndRecord(ctx context.Context, f schedule.Fault) {
+	outage := judge.Outage{Node: w.master.name, From: time.Now().Add(f.At)}
+	w.inject(ctx, f, w.roles())
+	if outage.To = time.Now(); f.Targets[0] == schedule.Master && !f.Graceful {
+		w.locked(func() { w.observed.MasterOutages = append(w.observed.MasterOutages, outage) })
+	}
 }
 
 // poll repeats try until it succeeds or judge.RecoveryLimit has passed. It reports whether the round
@@ -135,7 +146,7 @@ func (w *proxiedSet) failOver(ctx context.Context, f schedule.Fault) {
 // readMetrics saves a proxy's metrics, and counts the replies that it recovered from receipts (replies
 // that the servers store for proxy sessions).
 func (w *proxiedSet) readMetrics(n *node) error {
-	c := http.Client{Timeout: judge.RecoveryLimit, Transport: &http.Transport{DialContext: w.network.Hub.Dial, DisableKeepAlives: true}}
+	c := http.Client{Timeout: judge.RecoveryLimit, Transport: &http.Transport{DialContext: n.host.Dial, DisableKeepAlives: true}}
 	r, err := c.Get("http://" + net.JoinHostPort(n.ip(), proxyHTTPPort) + "/metrics")
 	if err != nil {
 		return err

@@ -5,12 +5,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -52,44 +53,65 @@ type proxyClient struct {
 	w      *proxiedSet
 	name   string
 	conn   *client.Conn
-	step   func(*proxyClient, context.Context)
+	work   workload
 	sha    string
 	sent   time.Time // when the last pipeline was sent
 	failed bool
 }
 
+// A workload is what a proxyClient repeats.
+type workload struct {
+	step             func(*proxyClient, context.Context)
+	increments, pops int // in one step
+}
+
 // startClients runs each workload on each proxy. stop waits for the outstanding replies.
 func (w *proxiedSet) startClients(ctx context.Context) (stop func()) {
 	w.beginBurst(0)
-	var clients []*proxyClient
+	var loops []func(context.Context)
 	for i, n := range w.proxies {
-		for name, step := range map[string]func(*proxyClient, context.Context){
-			"pipeline": (*proxyClient).pipeline, "multi": (*proxyClient).transaction, "script": (*proxyClient).script,
-			"read": (*proxyClient).read, "push": (*proxyClient).push, "pop": (*proxyClient).pop,
+		for name, work := range map[string]workload{
+			"pipeline": {(*proxyClient).pipeline, 3, 0}, "multi": {(*proxyClient).transaction, 2, 0}, "script": {(*proxyClient).script, 2, 0},
+			"read": {(*proxyClient).read, 0, 0}, "push": {(*proxyClient).push, 0, 0}, "pop": {(*proxyClient).pop, 0, 1},
 		} {
 			if c := w.newClient(ctx, n, name); c != nil {
 				c.do(ctx, []any{"HELLO", 2 + i%2})
-				c.step, clients = step, append(clients, c)
+				c.work, loops = work, append(loops, c.loop(func() { work.step(c, ctx) }))
 			}
 		}
 	}
-	return spawn(ctx, clients, func(running context.Context, c *proxyClient) {
-		defer c.conn.Close()
-		for last := false; !last && !c.failed; w.pace() {
-			last = running.Err() != nil // one more step shows that the connection survived the last fault
-			c.step(c, ctx)
-		}
-	})
+	return spawn(ctx, loops, func(running context.Context, loop func(context.Context)) { loop(running) })
 }
 
-// newClient returns nil after recording an error if it cannot connect.
+// loop repeats step until the client fails or running ends.
+func (c *proxyClient) loop(step func()) func(running context.Context) {
+	return func(running context.Context) {
+		defer c.conn.Close()
+		for last := false; !last && !c.failed; c.w.pace() {
+			last = running.Err() != nil // one more step shows that the connection survived the last fault
+			step()
+		}
+	}
+}
+
+// applicationHandshake returns the first commands on an application's connection.
+func (w *proxiedSet) applicationHandshake() [][]any {
+	return [][]any{{"AUTH", w.deployment.Secrets[reference.ServerDefault]}, {"SELECT", proxyDB}}
+}
+
+// newClient connects to a proxy or server from its own host. It returns nil after recording an error if
+// that fails.
 func (w *proxiedSet) newClient(ctx context.Context, n *node, name string) *proxyClient {
-	conn, err := client.Dial(ctx, "tcp", net.JoinHostPort(n.ip(), n.port), client.Options{Dial: w.network.Hub.Dial})
+	o := client.Options{Dial: n.host.Dial}
+	if n.login != nil {
+		o.TLS = n.login.TLS
+	}
+	conn, err := client.Dial(ctx, "tcp", n.addr(), o)
 	c := &proxyClient{w: w, name: n.name + "/" + name, conn: conn}
 	if !c.check(err) {
 		return nil
 	}
-	c.do(ctx, []any{"SELECT", proxyDB}, []any{"INCRBY", "counter", 0})
+	c.do(ctx, append(w.applicationHandshake(), []any{"INCRBY", "counter", 0})...)
 	return c
 }
 
@@ -97,11 +119,22 @@ func (w *proxiedSet) newClient(ctx context.Context, n *node, name string) *proxy
 func (c *proxyClient) check(err error) bool {
 	if err != nil && !c.failed {
 		c.failed = true
-		text := fmt.Sprintf("%s, request sent at %s: %v", c.name, c.sent.Format(judge.TimeFormat), err)
-		c.w.logf("%s", text)
-		c.w.locked(func() { c.w.observed.Errors = append(c.w.observed.Errors, text) })
+		c.w.recordError(judge.Refusal{Client: c.name, Sent: c.sent, Increments: c.work.increments, Pops: c.work.pops}, err)
 	}
 	return !c.failed
+}
+
+// recordError records the failure of a request. Only a proxy's refusal to resend it may be justified.
+func (w *proxiedSet) recordError(request judge.Refusal, err error) {
+	text := fmt.Sprintf("%s, request sent at %s: %v", request.Client, request.Sent.Format(judge.TimeFormat), err)
+	w.logf("%s", text)
+	w.locked(func() {
+		if request.At = time.Now(); strings.HasPrefix(err.Error(), judge.RefusalPrefix) {
+			w.observed.Refusals = append(w.observed.Refusals, request)
+		} else {
+			w.observed.Errors = append(w.observed.Errors, text)
+		}
+	})
 }
 
 // do sends a pipeline and returns one value for each command, even after an error.
@@ -128,6 +161,9 @@ func (c *proxyClient) number(v resp.Value) int64 {
 
 // record adds operations on the counter to the history.
 func (c *proxyClient) record(replies []resp.Value, deltas ...int64) {
+	if c.failed {
+		return
+	}
 	if len(replies) != len(deltas) {
 		c.check(fmt.Errorf("got %d results, want %d", len(replies), len(deltas)))
 		return
@@ -145,8 +181,7 @@ func (c *proxyClient) recordAtomic(v resp.Value) {
 	}
 }
 
-func (c *proxyClient) recordPop(v resp.Value) {
-	element := c.number(v)
+func (c *proxyClient) recordPop(element int64) {
 	c.w.locked(func() { c.w.observed.Popped = append(c.w.observed.Popped, element) })
 }
 
@@ -175,16 +210,33 @@ func (c *proxyClient) script(ctx context.Context) {
 func (c *proxyClient) push(ctx context.Context) {
 	element := c.w.lastElement.Add(1)
 	c.do(ctx, []any{"RPUSH", "queue", element})
-	c.w.locked(func() { c.w.observed.Pushed = append(c.w.observed.Pushed, element) })
+	list := &c.w.observed.Pushed
+	if c.failed {
+		list = &c.w.observed.RefusedPushes
+	}
+	c.w.locked(func() { *list = append(*list, element) })
 	c.read(ctx)
 }
 
 func (c *proxyClient) pop(ctx context.Context) {
-	if v := c.do(ctx, []any{"BLPOP", "queue", 1})[0]; len(v.Array) == 2 {
-		c.recordPop(v.Array[1])
-	} else if !v.IsNull() {
-		c.check(fmt.Errorf("BLPOP replied %s", render(v, nil)))
+	v := c.do(ctx, []any{"BLPOP", "queue", 1})[0]
+	if element, popped, err := parsePop(v, time.Since(c.sent), time.Second); c.check(err) && popped {
+		c.recordPop(element)
 	}
+}
+
+// parsePop reads the reply to a blocking pop. Whether it comes from a server or from a proxy that held the
+// request, nil is valid only once the pop's timeout has passed.
+func parsePop(v resp.Value, took, timeout time.Duration) (element int64, popped bool, err error) {
+	const rounding = 20 * time.Millisecond // servers and proxies compute timeouts from a cached clock
+	switch {
+	case len(v.Array) == 2:
+		element, err = strconv.ParseInt(v.Array[1].Text(), 10, 64)
+		return element, err == nil, err
+	case v.IsNull() && took >= timeout-rounding:
+		return 0, false, nil
+	}
+	return 0, false, fmt.Errorf("a pop with the timeout %v got the reply %s after %v", timeout, render(v, nil), took)
 }
 
 // readFinalState completes the history with the master's data, which it reads without a proxy.
@@ -193,7 +245,7 @@ func (w *proxiedSet) readFinalState(ctx context.Context) {
 		defer c.conn.Close()
 		c.read(ctx)
 		for _, v := range c.do(ctx, []any{"LRANGE", "queue", 0, -1})[0].Array {
-			c.recordPop(v)
+			c.recordPop(c.number(v))
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -98,16 +97,8 @@ func (w *replicaSet) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	// Ignore the exit status, which only repeats the health status in the output.
-	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--master", masterName, "--sentinel", w.sentinelAddrs())
+	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, append([]string{"status"}, w.toolArgs("admin")...)...)
 	return out
-}
-
-func (w *world) sentinelAddrs() string {
-	var addrs []string
-	for _, n := range w.sentinels() {
-		addrs = append(addrs, net.JoinHostPort(n.ip(), n.port))
-	}
-	return strings.Join(addrs, ",")
 }
 
 func compareDigests(ctx context.Context, servers []*node) error {

@@ -33,15 +33,7 @@ func (w *replicaSet) deploy(ctx context.Context) {
 	}
 }
 
-func (w *replicaSet) serverDirectives(n *node, masterIP string) (lines []string) {
-	if masterIP != n.ip() {
-		lines = append(lines, "replicaof "+masterIP+" "+serverPort)
-	}
-	if w.plan.NoLoss {
-		lines = append(lines, "no-loss yes")
-	}
-	return lines
-}
+func (w *replicaSet) serverDirectives() []string { return nil }
 
 func (w *replicaSet) masterIP(ctx context.Context) string {
 	if ip, err := w.discover(ctx, w.network.Hub, 0); err == nil {

@@ -31,7 +31,9 @@ type counters struct {
 	failovers int // changes of the server that acknowledges writes
 	// Client operations, and replies that a proxy recovered from a server after reconnecting.
 	operations, recovered int
-	longestWait           time.Duration // longest time that a client waited for a reply
+	// Attempts that clients abandoned after a timeout, and those of them that ran.
+	timeouts, additional int
+	longestWait          time.Duration // longest time that a client waited for a reply
 }
 
 // result is the outcome of running one seed's faults on its own deployment.
@@ -77,6 +79,8 @@ func (t *totals) add(plan schedule.Plan, r result) {
 	t.failovers += r.failovers
 	t.operations += r.operations
 	t.recovered += r.recovered
+	t.timeouts += r.timeouts
+	t.additional += r.additional
 	t.longestWait = max(t.longestWait, r.longestWait)
 	t.backup.add(r.backup)
 	t.healthy += r.healthy
@@ -87,8 +91,9 @@ func (t *totals) add(plan schedule.Plan, r result) {
 	for _, v := range r.violations {
 		t.violations[v.Name]++
 	}
+	_, variations := plan.Deployment()
 	fmt.Printf("[%v, %d/%d worlds, %d faults] %s seed %d (%s): %s%s", time.Since(t.began).Round(time.Second),
-		t.done, t.planned, t.faults, plan.Mode, plan.Seed, plan.Persistence, r.summary(), r.report)
+		t.done, t.planned, t.faults, plan.Mode, plan.Seed, strings.Join(variations, ", "), r.summary(), r.report)
 }
 
 func (t *totals) print(mode schedule.Mode) {
@@ -97,8 +102,9 @@ func (t *totals) print(mode schedule.Mode) {
 		specific = fmt.Sprintf("%d migrations started, %d succeeded", t.migrations, t.migrated)
 	}
 	if mode == schedule.Proxy {
-		specific = fmt.Sprintf("%d master changes; %d operations through proxies, %d replies recovered from receipts, slowest reply %.1fs",
-			t.failovers, t.operations, t.recovered, t.longestWait.Seconds())
+		specific = fmt.Sprintf("%d master changes; %d operations through proxies, %d replies recovered from receipts, slowest reply %.1fs; "+
+			"%d attempts timed out, %d of them ran",
+			t.failovers, t.operations, t.recovered, t.longestWait.Seconds(), t.timeouts, t.additional)
 	}
 	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %s; slowest recovery %.1fs\n",
 		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, specific, t.slowest.Seconds())

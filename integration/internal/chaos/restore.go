@@ -165,7 +165,7 @@ func (b *backupRun) checkRestore(ctx context.Context, at time.Time) {
 // loadRestored starts a server on the restored directory, and returns its data.
 func (b *backupRun) loadRestored(ctx context.Context) (map[int]string, error) {
 	server := child.Process{Program: b.options.binary, Dir: b.restoreDir(),
-		Args: []string{"server", "--bind", child.Host, "--port", serverPort, "--dir", b.restoreDir(), "--save", ""}}
+		Args: []string{"server", "--bind", child.Host, "--port", fmt.Sprint(serverPort), "--dir", b.restoreDir(), "--save", ""}}
 	if err := b.network.Hub.Do(server.Start); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+	"github.com/vedette-ha/vedette/internal/reference"
 )
 
 const (
@@ -50,8 +51,8 @@ type topology interface {
 	// violations checks the round's observations against the invariants.
 	violations(ctx context.Context) []judge.Violation
 
-	// serverDirectives returns the lines of a server's configuration that define its role.
-	serverDirectives(n *node, masterIP string) []string
+	// serverDirectives returns the topology's own lines for a server's configuration.
+	serverDirectives() []string
 	// masterIP returns the master address to put in a new configuration file.
 	masterIP(ctx context.Context) string
 	// disconnected returns the nodes for which a partition is an outage.
@@ -67,6 +68,8 @@ type world struct {
 	topology   topology
 	options    options
 	plan       schedule.Plan
+	deployment reference.Deployment
+	logins     logins
 	dir        string
 	network    *sandbox.Network
 	nodes      []*node // servers, then sentinels
@@ -117,6 +120,7 @@ func (w *world) check(err error) bool {
 // runWorld runs a plan up to the first round that fails. restores is its share of options.restores.
 func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) result {
 	w := &world{options: o, plan: plan}
+	w.deployment, _ = plan.Deployment()
 	w.clients = judge.Timeline{NoLoss: plan.NoLoss, Sharded: plan.Mode.Sharded(), Attempts: map[int]judge.Attempt{}}
 	w.topology, w.numServers, w.warmUp = &replicaSet{world: w}, schedule.Servers, setWarmUp
 	if plan.Mode.Sharded() {
@@ -139,6 +143,9 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	}
 	for i := range hosts {
 		w.nodes = append(w.nodes, w.newNode(i))
+	}
+	if w.secured() && !w.check(w.secure()) {
+		return w.result
 	}
 	w.topology.deploy(ctx)
 	w.awaitRecovery(ctx, time.Now())
@@ -219,6 +226,7 @@ func spawn[T any](ctx context.Context, items []T, f func(context.Context, T)) (s
 // previous round.
 func (w *world) resetEvidence() {
 	previous := w.round
+	_, failoverTimeout := w.plan.Timers()
 	w.round = judge.Round{
 		NoLoss: w.plan.NoLoss, FailoverTimeout: failoverTimeout, HistoryBefore: previous.HistoryAfter,
 		Samples: map[string][]judge.Sample{}, Views: map[string][]judge.View{},

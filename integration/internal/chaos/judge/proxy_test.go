@@ -10,6 +10,14 @@ func TestProxyHistory(t *testing.T) {
 		return Operation{client, time.Unix(call, 0), time.Unix(call+1, 0), delta, value}
 	}
 	ops := func(o ...Operation) History { return History{Operations: o} }
+	// The request lasts from second 2 to 6, and each outage for one second.
+	refused := func(h History, outages ...int64) History {
+		h.Refusals = []Refusal{{Sent: atSecond(2), At: atSecond(6), Increments: 1, Pops: 1}}
+		for _, from := range outages {
+			h.MasterOutages = append(h.MasterOutages, Outage{From: atSecond(from), To: atSecond(from + 1)})
+		}
+		return h
+	}
 	for name, c := range map[string]struct {
 		history History
 		want    string
@@ -24,6 +32,13 @@ func TestProxyHistory(t *testing.T) {
 		"never popped":       {History{Pushed: []int64{1}}, InexactQueue},
 		"never pushed":       {History{Popped: []int64{1}}, InexactQueue},
 		"disconnected":       {History{Errors: []string{"EOF"}}, ClientError},
+
+		"refused after two failures":    {refused(History{}, 2, 5), ""},
+		"refused after one failure":     {refused(History{}, 0, 3, 7), ClientError},
+		"a refused increment ran":       {refused(ops(op("a", 0, 1, 1), op("a", 8, 1, 3)), 2, 5), ""},
+		"a refused increment ran twice": {refused(ops(op("a", 7, 1, 2), op("a", 9, 1, 4)), 2, 5), InexactCounter},
+		"a refused pop and push ran":    {refused(History{Pushed: []int64{1}, RefusedPushes: []int64{2, 3}, Popped: []int64{2}}, 2, 5), ""},
+		"a refused pop took two":        {refused(History{Pushed: []int64{1, 2}}, 2, 5), InexactQueue},
 	} {
 		got := ""
 		for _, v := range c.history.Check() {

@@ -69,7 +69,7 @@ type Probe struct {
 }
 
 // A Record is an entry of SENTINEL HISTORY.
-type Record struct{ ID, Started, Switched, Repeats, LostBytes int64 }
+type Record struct{ ID, Started, Selected, Switched, Repeats, LostBytes int64 }
 
 // Set is a set of small non-negative integers. The zero value is empty.
 type Set struct{ words []uint64 }

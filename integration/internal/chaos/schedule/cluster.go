@@ -48,7 +48,8 @@ func generateCluster(seed uint64, mode Mode, filter Filter) Plan {
 		s.Rand, s.sentinels = rand.New(rand.NewPCG(seed, 2)), []Target{3, 4, 5}
 	}
 	s.weighted = slices.Concat(s.servers[:Shards], s.nodes())
-	p := Plan{Seed: seed, Mode: mode, NoLoss: mode == Supervised && seed%2 == 1, FullCoverage: s.oneIn(3)}
+	p := Plan{Seed: seed, Mode: mode, NoLoss: mode == Supervised && seed%2 == 1, FullCoverage: s.oneIn(3),
+		ShortTimers: true, DefaultRecovery: true}
 	if p.Persistence = []Persistence{AOFEverysec, AOFEverysec, RDB, None}[s.IntN(4)]; p.NoLoss {
 		p.Persistence = AOFAlways
 	}

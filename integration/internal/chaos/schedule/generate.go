@@ -17,7 +17,7 @@ const (
 	NoLoss     Mode = "no-loss"
 	Cluster    Mode = "cluster"    // without sentinels
 	Supervised Mode = "supervised" // a cluster with sentinels; odd seeds are in no-loss mode
-	Proxy      Mode = "proxy"      // no-loss mode, with clients behind proxies
+	Proxy      Mode = "proxy"      // the reference deployment, with clients behind local proxies
 )
 
 // Modes lists all modes.
@@ -47,7 +47,10 @@ type Plan struct {
 	Persistence  Persistence
 	NoLoss       bool
 	FullCoverage bool // cluster-require-full-coverage
-	Rounds       []Round
+	ShortTimers  bool
+	// DefaultRecovery leaves the startup gate and the crash timeout at the defaults of their directives.
+	DefaultRecovery bool
+	Rounds          []Round
 }
 
 // A Round is a combination of overlapping faults.
@@ -63,6 +66,15 @@ func (p Plan) Faults() (n int) {
 		n += len(r.Faults)
 	}
 	return n
+}
+
+// Sample returns the beginning of the plan: its first round, or a few faults in mode Proxy.
+func (p Plan) Sample() Plan {
+	const maxFaults = 6 // more than a round of overlapping faults has
+	first := p.Rounds[0]
+	first.Faults = first.Faults[:min(len(first.Faults), maxFaults)]
+	p.Rounds = []Round{first}
+	return p
 }
 
 const (
@@ -99,7 +111,8 @@ func Generate(seed uint64, mode Mode, filter Filter) Plan {
 		Rand: rand.New(rand.NewPCG(seed, 0)), servers: []Target{Master, 1, 2}, sentinels: []Target{3, 4, 5},
 		weighted: []Target{Master, Master, Master, Master, 1, 1, 2, 3, 4, 5},
 	}
-	p := Plan{Seed: seed, Mode: mode, Persistence: AOFAlways, NoLoss: mode == NoLoss}
+	p := Plan{Seed: seed, Mode: mode, Persistence: AOFAlways, NoLoss: mode == NoLoss, ShortTimers: true,
+		DefaultRecovery: mode == Default || seed%4 == 0}
 	if mode == Default {
 		p.Persistence = []Persistence{None, RDB, AOFEverysec}[seed%3]
 	}

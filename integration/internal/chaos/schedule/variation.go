@@ -1,0 +1,79 @@
+package schedule
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/reference"
+)
+
+// MasterName is the name that the sentinels monitor.
+const MasterName = "mymaster"
+
+// The timers of the variation short-timers.
+const (
+	shortDownAfter       = time.Second
+	shortFailoverTimeout = 15 * time.Second
+)
+
+// A variation is a departure from the reference deployment.
+type variation struct {
+	name                       string
+	applies                    bool
+	without                    reference.Features
+	serverLines, sentinelLines []string
+}
+
+// variations lists every way in which a world can differ from the reference deployment.
+func (p Plan) variations() []variation {
+	replicaSet := !p.Mode.Sharded()
+	return []variation{
+		// The harness compares digests and does not wait for a delayed full sync. No client sends CLIENT
+		// LIST, so an older binary need not know that directive.
+		{name: "harness", applies: true, without: reference.OwnClientList,
+			serverLines: []string{"enable-debug-command local", "repl-diskless-sync-delay 0"}},
+		// Certificates name addresses, which the faults of these modes change.
+		{name: "open", applies: p.Mode != Proxy, without: reference.TLS | reference.Users,
+			serverLines: []string{"protected-mode no"}, sentinelLines: []string{"protected-mode no"}},
+		// A frozen or partitioned master is replaced sooner, which gives several times as many failovers.
+		{name: "short-timers", applies: p.ShortTimers, sentinelLines: []string{
+			fmt.Sprintf("sentinel down-after-milliseconds %s %d", MasterName, shortDownAfter.Milliseconds()),
+			fmt.Sprintf("sentinel failover-timeout %s %d", MasterName, shortFailoverTimeout.Milliseconds())}},
+		// The remaining ones cover deployments that vedette init did not write.
+		{name: "asynchronous", applies: !p.NoLoss, without: reference.NoLoss},
+		{name: "default-recovery", applies: p.DefaultRecovery, without: reference.StartupGate | reference.CrashTimeout},
+		{name: "no-loss-directive", applies: p.DefaultRecovery && p.NoLoss && replicaSet, serverLines: []string{"no-loss yes"}},
+		{name: string(None), applies: p.Persistence == None, without: reference.AOF, serverLines: []string{`save ""`}},
+		{name: string(RDB), applies: p.Persistence == RDB, without: reference.AOF, serverLines: []string{"save 3600 1"}},
+		{name: string(AOFEverysec), applies: p.Persistence == AOFEverysec, serverLines: []string{"appendfsync everysec"}},
+	}
+}
+
+// Deployment returns the plan's deployment without its secrets, and the names of the variations by which
+// it differs from the reference.
+func (p Plan) Deployment() (d reference.Deployment, variations []string) {
+	d = reference.Deployment{Master: MasterName, Quorum: Sentinels/2 + 1}
+	for _, v := range p.variations() {
+		if v.applies {
+			variations = append(variations, v.name)
+			d.Without |= v.without
+			d.ExtraServerLines = append(d.ExtraServerLines, v.serverLines...)
+			d.ExtraSentinelLines = append(d.ExtraSentinelLines, v.sentinelLines...)
+		}
+	}
+	return d, variations
+}
+
+// Timers returns the plan's down-after-milliseconds and failover-timeout.
+func (p Plan) Timers() (downAfter, failoverTimeout time.Duration) {
+	if p.ShortTimers {
+		return shortDownAfter, shortFailoverTimeout
+	}
+	shipped := map[string]time.Duration{}
+	for _, s := range new(reference.Deployment).MasterSettings() {
+		ms, _ := strconv.Atoi(s.Value) // the other settings are not used
+		shipped[s.Name] = time.Duration(ms) * time.Millisecond
+	}
+	return shipped["down-after-milliseconds"], shipped["failover-timeout"]
+}
