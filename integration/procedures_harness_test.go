@@ -269,7 +269,7 @@ func (f *fleet) starts() map[string]int {
 // hosts returns the hosts with an enabled data server or sentinel, as 10.0.0.N.
 func (f *fleet) hosts() (hosts []string) {
 	for name := range f.starts() {
-		if name != localProxyUnit {
+		if !strings.Contains(name, " vedette-proxy-") {
 			hosts = append(hosts, strings.Fields(name)[0])
 		}
 	}

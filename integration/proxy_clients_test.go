@@ -1,176 +1,114 @@
 package integration
 
 import (
-	"context"
+	"encoding/json"
+	"flag"
 	"fmt"
-	"os"
-	"os/exec"
+	"net"
 	"slices"
-	"strconv"
-	"sync"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-// In no-loss mode, standalone clients with retries off notice neither a planned failover nor a crash.
-// Only the crash may lose or repeat a Pub/Sub message.
+var clientRounds = flag.Int("client-rounds", 2, "rounds of failovers and kills in TestLongProxyClients")
+
+// Every installed library and job framework, with only an address and a password, notices neither planned
+// failovers nor crashes of the deployment that vedette init writes. None gets an error, writes twice, loses
+// or repeats a job, reconnects, or is denied a command. Only a crash may lose or repeat a Pub/Sub message.
+//
+// It is not parallel, because the libraries' default timeouts assume a host that is not overloaded.
 func TestLongProxyClients(t *testing.T) {
 	needLong(t)
-	t.Parallel()
-	s := newSet(t, vedette, vedette, vedette)
-	s.addSentinels(vedette, 3)
-	sentinelSet(t, s.sentinels[0], setName, "no-loss", "yes")
-	s.awaitSafe()
-	l := startProxyLoad(t, s.addProxy())
-	l.addScripts()
+	f := installedFleet(t)
+	login, err := f.applicationLogin("server")
+	f.check(err)
+	// The clients of app2 keep their connections, so a close there is a hidden reconnect.
+	steady, perRequest := f.addMonitoredProxy("app2"), f.addMonitoredProxy("app3")
+	l := startProxyLoadWith(t, steady, goredis.Options{Addr: steady.Addr(), Password: login.Password})
+	l.addGoLibraries()
+	l.addScripts(perRequest.Addr())
 	l.awaitProgress()
+	closed := steady.closedConnections() // some frameworks close a connection while they start
+	f.awaitHealthy()
 
-	master := s.failOver(s.sentinels[0])
-	l.awaitProgress()
-	l.checkMessages()
-
-	s.awaitSafe()
-	master.Kill()
-	s.awaitMaster(master)
-	l.awaitProgress()
-}
-
-// proxyLoad runs clients behind a proxy. Each checks its own replies, and fails the test at its first
-// error.
-//
-// Iteration n of a library's workload increments the key NAME twice in a pipeline, twice in MULTI and
-// once with EVALSHA. It then pushes n to NAME:out, blocks until a relay has moved it to NAME:in, and
-// publishes it on the channel NAME. The library's subscriber reports the numbers that it receives.
-type proxyLoad struct {
-	t       *testing.T
-	proxy   proxyProcess
-	ctx     context.Context
-	cancel  context.CancelFunc
-	redis   *goredis.Client
-	clients []*client
-	running sync.WaitGroup
-}
-
-// startProxyLoad starts the workload for go-redis.
-func startProxyLoad(t *testing.T, x proxyProcess) *proxyLoad {
-	l := &proxyLoad{t: t, proxy: x, redis: goredis.NewClient(&goredis.Options{Addr: x.Addr(), MaxRetries: -1, ReadTimeout: waitTimeout})}
-	l.ctx, l.cancel = context.WithCancel(t.Context())
-	t.Cleanup(l.stop)
-	const name = "go-redis"
-	l.start(name, l.runGoRedis)
-	l.startRelay(name)
-	subscriber := l.redis.Subscribe(l.ctx, name)
-	l.start(name+" subscriber", func(c *client) error {
-		return recordNumbers(c, func() (int, error) {
-			m, err := subscriber.ReceiveMessage(l.ctx)
-			if err != nil {
-				return 0, err
-			}
-			return strconv.Atoi(m.Payload)
-		})
-	})
-	return l
-}
-
-func (l *proxyLoad) stop() {
-	l.cancel()
-	l.redis.Close()
-	l.running.Wait()
-}
-
-func (l *proxyLoad) start(name string, run func(*client) error) {
-	c := &client{name: name}
-	l.clients = append(l.clients, c)
-	l.running.Go(func() {
-		if err := run(c); l.ctx.Err() == nil {
-			l.t.Errorf("%s: %v", name, err)
+	step := func(name string, crashes bool, inject func(master string)) {
+		t.Helper()
+		master := f.master()
+		f.checkNoDenials(master)
+		l.slowest.Store(0)
+		inject(master)
+		if l.awaitProgress(); crashes {
+			l.excuseSubscribers()
 		}
-	})
-}
-
-func (l *proxyLoad) startRelay(name string) {
-	l.start(name+" relay", func(c *client) error {
-		return recordNumbers(c, func() (int, error) { return l.redis.BLMove(l.ctx, name+":out", name+":in", "LEFT", "RIGHT", 0).Int() })
-	})
-}
-
-func recordNumbers(c *client, next func() (int, error)) error {
-	for {
-		n, err := next()
-		if err != nil {
-			return err
+		t.Logf("%s: the longest iteration of go-redis took %v", name, time.Duration(l.slowest.Load()).Round(time.Millisecond))
+		l.checkMessages()
+		if now, others := steady.closedConnections(), perRequest.disconnects(); !slices.Equal(now, closed) || others != "" {
+			t.Fatalf("%s: the closed connections were %v and are %v; disconnects of the other proxy: %q", name, closed, now, others)
 		}
-		c.recordAck(n)
-	}
-}
-
-func (l *proxyLoad) runGoRedis(c *client) error {
-	ctx, r := l.ctx, l.redis
-	sha, err := r.ScriptLoad(ctx, "return redis.call('INCR', KEYS[1])").Result()
-	for n := 1; err == nil; n++ {
-		var counts []*goredis.Cmd
-		for _, p := range []goredis.Pipeliner{r.Pipeline(), r.TxPipeline()} {
-			counts = append(counts, p.Do(ctx, "INCR", c.name), p.Do(ctx, "INCR", c.name))
-			_, _ = p.Exec(ctx) // each command's result carries its own error
-		}
-		for i, cmd := range append(counts, r.EvalSha(ctx, sha, []string{c.name})) {
-			if got, _ := cmd.Int(); got != 5*n-4+i {
-				return fmt.Errorf("iteration %d, increment %d: %v", n, i, cmd)
-			}
-		}
-		if err := r.RPush(ctx, c.name+":out", n).Err(); err != nil {
-			return err
-		}
-		if pop := r.BLPop(ctx, 0, c.name+":in"); !slices.Contains(pop.Val(), strconv.Itoa(n)) {
-			return fmt.Errorf("iteration %d: %v", n, pop)
-		}
-		err = r.Publish(ctx, c.name, n).Err()
-		c.recordAck(n)
-		time.Sleep(clientPause)
-	}
-	return err
-}
-
-// addScripts starts the programs in testdata/proxy whose libraries are installed.
-func (l *proxyLoad) addScripts() {
-	files := map[string]string{
-		"redis-py": "client.py", "node-redis": "client.js", "phpredis": "client.php",
-		"Sidekiq": "sidekiq_jobs.rb", "Celery": "celery_tasks.py", "RQ": "rq_jobs.py",
-	}
-	for _, script := range append(scriptedClients(), scriptedApplications()...) {
-		if files[script.name] == "" || script.argv(l.t) == nil {
-			continue
-		}
-		start := func(name string, args ...string) {
-			cmd := exec.CommandContext(l.ctx, script.run[0], "testdata/proxy/"+files[script.name], strconv.Itoa(l.proxy.Port), script.name)
-			cmd.Args = append(cmd.Args, args...)
-			cmd.Env = slices.Concat(os.Environ(), script.env, []string{"PYTHONDONTWRITEBYTECODE=1"})
-			l.start(name, func(c *client) error { return runClientScript(cmd, c) })
-		}
-		if start(script.name); !script.countsJobs {
-			start(script.name+" subscriber", "subscribe")
-			l.startRelay(script.name)
+		f.run("ssh " + master + " systemctl start vedette-server vedette-sentinel")
+		if f.awaitHealthy(); f.master() == master {
+			t.Fatalf("%s: %s is still the master", name, master)
 		}
 	}
-}
-
-// awaitProgress checks that all clients still work, and that the proxy has disconnected none.
-func (l *proxyLoad) awaitProgress() {
-	l.t.Helper()
-	awaitWrites(l.t, l.clients)
-	if got := l.proxy.disconnects(); got != "" || l.t.Failed() {
-		l.t.Fatalf("disconnects: %q", got)
-	}
-}
-
-// checkMessages checks that no subscriber has missed a message or received one twice.
-func (l *proxyLoad) checkMessages() {
-	l.t.Helper()
-	for _, c := range l.clients {
-		if n := c.outOfSequence.Load(); n > 0 {
-			l.t.Errorf("%s: %d numbers were out of sequence", c.name, n)
+	killServer := func(master string) { f.run("ssh " + master + " systemctl kill vedette-server") }
+	killHost := func(master string) { f.signalHost(master, syscall.SIGKILL) }
+	for range *clientRounds {
+		step("planned failover", false, func(string) { f.run("vedette failover --yes") })
+		step("kill of the master", true, killServer)
+		// The worst case for a crash: the sentinels have to elect a Raft leader before they can fail over.
+		if leader := f.raftLeader(); leader != f.master() {
+			step("planned failover to the Raft leader's host", false, func(string) { f.run("vedette failover --yes --to " + leader + ":6379") })
 		}
+		step("kill of the master and its sentinel", true, killHost)
+		step("kill of the master", true, killServer)
+	}
+	f.checkNoDenials(f.master())
+}
+
+// addMonitoredProxy installs the application bundle on another host, and adds --http-port to its unit.
+func (f *fleet) addMonitoredProxy(host string) proxyProcess {
+	f.t.Helper()
+	p, httpPort := &process{t: f.t}, freePort(f.t)
+	p.Port = freePort(f.t)
+	// The ports are variables, because the fleet could mistake their digits for a port of the manual.
+	cmd := f.command(`ssh $APP vedette install - --port $PORT < vedette-deploy/bundles/application.tar
+		sed -i "/^ExecStart=/s/$/ --http-port $HTTP_PORT/" hosts/$APP/etc/systemd/system/vedette-proxy-mymaster.service
+		ssh $APP systemctl restart vedette-proxy-mymaster`)
+	cmd.Env = append(cmd.Env, "APP="+host, fmt.Sprint("PORT=", p.Port), fmt.Sprint("HTTP_PORT=", httpPort))
+	if out, err := output(f.t, cmd, waitTimeout); err != nil {
+		f.t.Fatalf("%v: %s", err, out)
+	}
+	x := proxyProcess{p, fmt.Sprint("http://127.0.0.1:", httpPort)}
+	x.get("/readyz")
+	return x
+}
+
+// raftLeader returns the host of the sentinels' Raft leader.
+func (f *fleet) raftLeader() string {
+	f.t.Helper()
+	out, _ := f.try("vedette status --json") // the exit status reflects the earlier crashes
+	var s admin.Snapshot
+	f.check(json.NewDecoder(strings.NewReader(out)).Decode(&s))
+	i := slices.IndexFunc(s.Sentinels, func(s admin.Sentinel) bool { return s.Leader })
+	if i < 0 {
+		f.t.Fatalf("no Raft leader: %s", out)
+	}
+	host, _, _ := net.SplitHostPort(s.Sentinels[i].Addr)
+	return host
+}
+
+// checkNoDenials fails if a host's data server or sentinel has denied the applications' user anything, even
+// if the client ignored the error.
+func (f *fleet) checkNoDenials(host string) {
+	f.t.Helper()
+	log, err := f.try("for port in 6379 26379; do vedette cli -e -h " + host + " -p $port acl log; done")
+	if err != nil || strings.Contains(log, "username\ndefault\n") {
+		f.t.Fatalf("ACL LOG of %s: %v\n%s", host, err, log)
 	}
 }

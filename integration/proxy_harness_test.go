@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -45,19 +46,24 @@ func (x proxyProcess) get(path string) (body string) {
 	return body
 }
 
+// closedConnections returns the nonzero counts of closed connections, as "reason=count".
+func (x proxyProcess) closedConnections() (counts []string) {
+	x.t.Helper()
+	for line := range strings.Lines(x.get("/metrics")) {
+		_, rest, _ := strings.Cut(strings.TrimSpace(line), `reason="`)
+		reason, count, _ := strings.Cut(rest, `"} `)
+		if strings.HasPrefix(line, "vedette_proxy_closed_connections_total") && count != "0" {
+			counts = append(counts, reason+"="+count)
+		}
+	}
+	return counts
+}
+
 // disconnects lists the connections that ended without the client's request, as "reason=count ...".
 // It also reveals those that a client library replaced silently.
 func (x proxyProcess) disconnects() string {
 	x.t.Helper()
-	var counts []string
-	for line := range strings.Lines(x.get("/metrics")) {
-		_, rest, _ := strings.Cut(strings.TrimSpace(line), `reason="`)
-		reason, count, _ := strings.Cut(rest, `"} `)
-		if strings.HasPrefix(line, "vedette_proxy_closed_connections_total") && reason != "client" && count != "0" {
-			counts = append(counts, reason+"="+count)
-		}
-	}
-	return strings.Join(counts, " ")
+	return strings.Join(slices.DeleteFunc(x.closedConnections(), func(count string) bool { return strings.HasPrefix(count, "client=") }), " ")
 }
 
 // awaitForwarded waits until the proxy has read the input sent on c, and finished handling it.

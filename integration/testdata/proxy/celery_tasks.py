@@ -1,15 +1,15 @@
-# Checks that a Celery worker runs each task once and in order, and prints the number completed.
-# usage: celery_tasks.py PORT NAME
+# Checks that a Celery worker runs each task once and in order.
 import itertools
+import os
 import sys
+import threading
 import time
+import traceback
 
 from celery import Celery
-from celery.contrib.testing.worker import start_worker
 
-url = "redis://127.0.0.1:" + sys.argv[1]
-app = Celery(sys.argv[2], broker=url, backend=url)
-app.conf.update(broker_connection_retry=False, task_publish_retry=False)
+url = "redis://:%(PASSWORD)s@127.0.0.1:%(PORT)s" % os.environ
+app = Celery(sys.argv[1], broker=url, backend=url)
 runs = itertools.count(1)
 
 
@@ -18,10 +18,19 @@ def count():
     return next(runs)
 
 
-with start_worker(app, perform_ping_check=False):
-    for n in itertools.count(1):
-        result = count.delay()
-        while not result.ready():  # get() waits for a Pub/Sub message, which a crash can lose
-            time.sleep(0.02)
-        assert result.result == n, (n, result.result)
-        print(n, flush=True)
+def produce():
+    try:
+        for n in itertools.count(1):
+            result = count.delay()
+            while not result.ready():  # get() waits for a Pub/Sub message, which a crash can lose
+                time.sleep(0.1)
+            assert result.result == n, (n, result.result)
+            print(n, file=sys.__stdout__, flush=True)  # the worker redirects sys.stdout
+    finally:
+        traceback.print_exc(file=sys.__stderr__)
+        os._exit(1)
+
+
+app.finalize()
+threading.Thread(target=produce, daemon=True).start()
+app.worker_main(["--quiet", "worker", "--pool=solo"])  # in this process, which has the counter

@@ -1,11 +1,10 @@
-// The workload of proxy_clients_test.go for node-redis. An error event ends the process.
-// usage: client.js PORT NAME [subscribe]
+// The workload for node-redis. An error event ends the process.
 const assert = require('assert');
 const { setTimeout: pause } = require('timers/promises');
 const { createClient } = require('redis');
 
-async function main(port, name, subscribe) {
-  const r = createClient({ socket: { host: '127.0.0.1', port, reconnectStrategy: () => new Error('disconnected') } });
+async function main(name, subscribe) {
+  const r = createClient({ url: `redis://:${process.env.PASSWORD}@127.0.0.1:${process.env.PORT}` });
   await r.connect();
   if (subscribe) return r.subscribe(name, (message) => console.log(message));
 
@@ -19,7 +18,7 @@ async function main(port, name, subscribe) {
     assert.deepStrictEqual(got, [5 * n - 4, 5 * n - 3, 5 * n - 2, 5 * n - 1, 5 * n, n]);
     await r.publish(name, String(n));
     console.log(String(n));
-    await pause(5);
+    await pause(100);
   }
 }
 

@@ -1,12 +1,10 @@
 <?php
-// The workload of proxy_clients_test.go for phpredis.
-// usage: client.php PORT NAME [subscribe]
-[, $port, $name] = $argv;
+// The workload for phpredis.
+$name = $argv[1];
 $r = new Redis();
-$r->connect('127.0.0.1', (int) $port);
-$r->setOption(Redis::OPT_MAX_RETRIES, 0);
-$r->setOption(Redis::OPT_READ_TIMEOUT, -1);
-if ($argc > 3) {
+$r->connect('127.0.0.1', (int) getenv('PORT'));
+$r->auth(getenv('PASSWORD'));
+if ($argc > 2) {
     $r->subscribe([$name], function ($r, $channel, $message) { echo "$message\n"; });
     exit(1);
 }
@@ -22,5 +20,5 @@ for ($n = 1; ; $n++) {
         throw new Exception("iteration $n: " . json_encode($got) . $r->getLastError());
     }
     echo "$n\n";
-    usleep(5000);
+    usleep(100000);
 }

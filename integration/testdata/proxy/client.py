@@ -1,13 +1,13 @@
-# The workload of proxy_clients_test.go for redis-py.
-# usage: client.py PORT NAME [subscribe]
+# The workload for redis-py.
 import itertools
+import os
 import sys
 import time
 
 import redis
 
-r, name = redis.Redis("127.0.0.1", int(sys.argv[1])), sys.argv[2]
-if len(sys.argv) > 3:
+r, name = redis.Redis("127.0.0.1", int(os.environ["PORT"]), password=os.environ["PASSWORD"]), sys.argv[1]
+if "subscribe" in sys.argv:
     subscriber = r.pubsub(ignore_subscribe_messages=True)
     subscriber.subscribe(name)
     for message in subscriber.listen():
@@ -23,4 +23,4 @@ for n in itertools.count(1):
     assert got == [*range(5 * n - 4, 5 * n + 1), n], (n, got)
     r.publish(name, n)
     print(n, flush=True)
-    time.sleep(0.005)
+    time.sleep(0.1)

@@ -1,15 +1,15 @@
-# Checks that an RQ worker runs each job once and in order, and prints the number completed.
-# usage: rq_jobs.py PORT NAME
+# Checks that an RQ worker runs each job once and in order.
 import itertools
 import os
 import sys
 import threading
+import time
 import traceback
 
 import redis
 from rq import Queue, SimpleWorker
 
-r, name = redis.Redis("127.0.0.1", int(sys.argv[1])), sys.argv[2]
+r, name = redis.from_url("redis://:%(PASSWORD)s@127.0.0.1:%(PORT)s" % os.environ), sys.argv[1]
 queue = Queue(connection=r)
 
 
@@ -24,6 +24,7 @@ def produce():
             got = int(r.blpop(name)[1])
             assert got == n and queue.failed_job_registry.count == 0, (n, got)
             print(n, flush=True)
+            time.sleep(0.1)
     finally:
         traceback.print_exc()
         os._exit(1)
