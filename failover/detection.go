@@ -159,7 +159,7 @@ func (m *Machine) linkUp(ev LinkUp) {
 
 func (h *health) connected(now time.Time) {
 	h.nameResolved(now)
-	h.up, h.everUp, h.changed = true, true, now
+	h.up, h.everUp, h.closedByUs, h.changed = true, true, false, now
 	h.inFlight, h.lastPing, h.helloDue = false, time.Time{}, now
 }
 
@@ -186,6 +186,8 @@ func (h *health) disconnected(ev LinkDown, now time.Time) {
 	f := ev.Fault
 	if f == FaultRefused {
 		h.refusedAt = now
+	} else {
+		h.closedByUs = f == FaultClosed
 	}
 	if f != FaultName {
 		h.nameResolved(now)
@@ -264,7 +266,7 @@ func (r Reply) valid() bool {
 
 func (h *health) recordReply(now time.Time, r Reply) {
 	h.inFlight, h.lastReply, h.lastClass, h.certificate = false, now, r, ""
-	h.denied = r.isAuthError()
+	h.denied, h.everReplied = r.isAuthError(), true
 	if r.valid() {
 		h.lastValid, h.awaitingSince, h.reconnectBackoff = now, time.Time{}, 0
 	}

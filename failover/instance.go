@@ -143,6 +143,10 @@ type health struct {
 	lastClass     Reply     // class of the last PING reply
 	denied        bool      // the last reply or dial failed with an auth, DNS or certificate error
 
+	everReplied bool // the instance was seen running
+	// closedByUs means that this sentinel ended the last connection, and has only been refused since.
+	closedByUs bool
+
 	refusedAt        time.Time     // when a dial was last refused
 	reconnectBackoff time.Duration // reply timeout before the next reconnect; grows exponentially
 	helloDue         time.Time
@@ -265,10 +269,16 @@ func newHealth(now time.Time) health {
 	return health{changed: now, awaitingSince: now, lastValid: now, lastReply: now, fault: FaultLost}
 }
 
+// exited reports whether the instance's process has ended: it was seen running, its connection broke, and
+// a new one is refused. A refusal alone may come from a host that is still starting, or from a firewall.
+func (h *health) exited() bool {
+	return !h.up && h.fault == FaultRefused && h.everReplied && !h.closedByUs
+}
+
 // downTimer returns when the instance stopped responding, and the timeout after which it is SDOWN.
 // since is zero if no reply is outstanding.
 func (h *health) downTimer(s *Settings) (since time.Time, timeout time.Duration) {
-	if !h.up && h.fault == FaultRefused {
+	if h.exited() {
 		return h.awaitingSince, s.CrashAfter()
 	}
 	if h.lastClass == ReplyBusy { // up to twice the timeout, to give SCRIPT KILL a chance

@@ -38,7 +38,7 @@ type Settings struct {
 	// disables the check.
 	RebootDownAfter time.Duration `json:"reboot_down_after,omitempty"`
 
-	// CrashDownAfter replaces DownAfter for a node that refuses connections. 0 means
+	// CrashDownAfter replaces DownAfter for a node whose process has exited. 0 means
 	// DownAfter.
 	CrashDownAfter time.Duration `json:"crash_down_after,omitempty"`
 

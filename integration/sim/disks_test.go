@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing/synctest"
+	"time"
 )
 
 // Faults that affect a data server's directory or address.
@@ -49,8 +50,13 @@ func (n *node) reboot() {
 
 // shutdown stops the server with SHUTDOWN, so that the sentinels are notified.
 func (n *node) shutdown(how string) {
-	_, _ = n.c.client.doWithin(context.Background(), settleTime, n.addr(), "SHUTDOWN", how) // SHUTDOWN sends no reply
-	<-n.proc.done
+	n.c.client.drop(n.addr()) // a role change may have closed the cached connection
+	_, err := n.c.client.doWithin(context.Background(), settleTime, n.addr(), "SHUTDOWN", how)
+	select {
+	case <-n.proc.done:
+	case <-time.After(settleTime):
+		n.c.t.Fatalf("%s is still running after SHUTDOWN: %v", n.name, err)
+	}
 	n.kill()
 }
 

@@ -21,6 +21,7 @@ import (
 //	3s start n1 rolled-back  restart with the directory saved by "backup n1"
 //	3s start n1 rebooted     restart with the AOF as a power cut leaves it
 //	1.5s crash n1            like kill, but the server saves nothing on exit
+//	1.5s shutdown n1         send SHUTDOWN SAVE
 //	0s durable               set appendfsync always; add no-loss yes to the original configuration
 //	2s pause s2              SIGSTOP, until resume
 //	2s freeze s2             stall its network but not its timers, until thaw
@@ -195,6 +196,8 @@ func (c *cluster) inject(line string) {
 		c.kill(target)
 	case "crash":
 		c.nodes[slices.Index(hostNames(), target)].crash()
+	case "shutdown":
+		c.nodes[slices.Index(hostNames(), target)].shutdown("SAVE")
 	case "backup":
 		c.nodes[slices.Index(hostNames(), target)].backup()
 	case "durable":

@@ -92,6 +92,9 @@ func runNoLossWith(t *testing.T, n uint64, faults []fault, begin func(*cluster) 
 			_, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss-reads", "lease")
 			c.must(err)
 		}
+		if n%3 == 0 {
+			c.useCrashTimeout()
+		}
 		defer begin(c)()
 		c.throttle(time.Second) // the background writer is not checked here
 		ctx, stop := context.WithCancel(context.Background())

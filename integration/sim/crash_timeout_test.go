@@ -1,0 +1,72 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/reference"
+)
+
+// useCrashTimeout applies the crash timeout of the reference deployment.
+func (c *cluster) useCrashTimeout() {
+	for _, s := range new(reference.Deployment).MasterSettings() {
+		if s.Name == "crash-down-after-milliseconds" {
+			c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", s.Name, s.Value)
+			return
+		}
+	}
+	c.t.Fatal("the reference deployment has no crash timeout")
+}
+
+// Sentinels that start before the master give it the whole down-after period.
+func TestCrashTimeoutSparesAColdStart(t *testing.T) {
+	withIdleCluster(t, 1, func(c *cluster) {
+		c.useCrashTimeout()
+		c.incrCounter()
+		for _, line := range []string{"kill s1", "kill s2", "kill s3", "shutdown n1", "shutdown n2", "shutdown n3",
+			"start s1", "start s2", "start s3", "start n2", "start n3"} {
+			c.inject(line)
+		}
+		time.Sleep(800 * time.Millisecond)
+		c.inject("start n1")
+		c.wantCounter(1)
+		if records, err := c.records(c.sentinels[0]); err != nil || len(records) > 0 || c.currentMaster() != c.nodes[0].addr() {
+			t.Errorf("the master is %s, and the history has %d records (%v)", c.currentMaster(), len(records), err)
+		}
+	})
+}
+
+// With the crash timeout, failovers race with the next stop or start. Whatever the timing, no
+// acknowledged write is lost and the replica set resumes without an operator.
+func TestCrashTimeoutSeeds(t *testing.T) {
+	eachSeed(t, *comebackSeeds, func(t *testing.T, seed uint64) {
+		r := rand.New(rand.NewPCG(seed, 9))
+		script := []fault{{0, "durable"}, {time.Second, "heal"}}
+		then := func(line string) {
+			gap := time.Duration(r.IntN(oneOf(r, 1, 30, 100, 2000))) * time.Millisecond
+			script = append(script, fault{script[len(script)-1].at + gap, line})
+		}
+		switch seed % 3 {
+		case 0: // an operator stops everything while the sentinels run
+			for _, verb := range []string{"shutdown ", "start "} {
+				for _, i := range r.Perm(3) {
+					then(verb + hostNames()[i])
+				}
+			}
+		case 1: // one server is in a crash loop
+			for range 8 {
+				then("crash n1")
+				then("start n1")
+			}
+		default: // every new master crashes
+			for range 8 {
+				then("crash m")
+				for _, name := range hostNames()[:3] {
+					then("start " + name) // unless it is running
+				}
+			}
+		}
+		runNoLossWith(t, seed, script, func(c *cluster) func() { c.useCrashTimeout(); return func() {} }).checkLinearizable(t)
+	})
+}
