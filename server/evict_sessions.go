@@ -41,6 +41,9 @@ func (c *session) account() {
 	if !c.closed {
 		n = c.memory()
 	}
+	if r := c.resumable; r != nil {
+		c.srv.proxies.account(r, min(r.memory(), n))
+	}
 	evictable := c.evictable()
 	if kind == c.countedAs && evictable == c.countedEvictable && !c.closed && n|c.counted < 1<<evictionBucketMin {
 		delta := int64(n - c.counted) // fast path: the session stays in the smallest bucket

@@ -41,10 +41,10 @@ func (s *Server) footprint() keyspace.Stats {
 	return st
 }
 
-// notCounted returns the part of usedMemory that is exempt from maxmemory: pending replica output.
-// Evicting keys would only increase it.
+// notCounted returns the part of usedMemory that is exempt from maxmemory: pending replica output, which
+// evicting keys would only increase, and the receipts of proxy sessions, which have their own limit.
 func (s *Server) notCounted() int64 {
-	return s.buffers.replicas + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0)
+	return s.buffers.replicas + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.receiptMemory()
 }
 
 // replicationMemory returns the bytes used by replica sessions and by the backlog. If there are

@@ -21,9 +21,11 @@ type proxySessions struct {
 	attached map[resume.ID]*session
 	// terminated holds the sessions that this server closed on purpose, and when. It is not replicated.
 	terminated map[resume.ID]time.Duration
-	message    []byte        // scratch buffer for replicated replies (receipts)
-	sweptAt    time.Duration // when sweepProxySessions last expired receipts
-	promotedAt time.Duration // time of the last promotion; 0 if none
+	// unrecordedBytes is the part of the sessions' memory that holds replies for future receipts.
+	unrecordedBytes int64
+	message         []byte        // scratch buffer for replicated replies (receipts)
+	sweptAt         time.Duration // when sweepProxySessions last expired receipts
+	promotedAt      time.Duration // time of the last promotion; 0 if none
 }
 
 const (
@@ -151,10 +153,18 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64) {
 // announcement does not count as a write, or a stale master would appear to have diverged. The AOF gets
 // the ID with the first proxied write.
 func (s *Server) beginTable() {
-	message := s.proxies.table.Begin(newTableID())
-	if s.paused.kind(s.loop.TurnWall) != frontend.PauseNone || s.scripts.busy.on {
-		return // the replication stream must not grow during a pause or a busy script
+	if message := s.proxies.table.Begin(newTableID()); s.mayTellReplicas() {
+		s.tellReplicas(message)
 	}
+}
+
+// mayTellReplicas is false during a pause or a busy script, when the replication stream must not grow.
+func (s *Server) mayTellReplicas() bool {
+	return s.paused.kind(s.loop.TurnWall) == frontend.PauseNone && !s.scripts.busy.on
+}
+
+// tellReplicas propagates an update of the session table that does not count as a write.
+func (s *Server) tellReplicas(message []byte) {
 	changes := s.effects.changes
 	s.propagate(toReplicas, max(s.streamDB(), 0), pingName, message)
 	s.effects.changes = changes
@@ -217,9 +227,20 @@ func (p *proxySessions) resubscribing(now time.Duration) bool {
 	return p.promotedAt != 0 && now-p.promotedAt < resubscribeTime && p.table.ID() != resume.ID{}
 }
 
-// sweepProxySessions expires old receipts, the stored replies to proxied writes. It is called by cron.
+// receiptMemory returns the bytes that are used only for resuming proxy sessions.
+func (p *proxySessions) receiptMemory() int64 { return p.table.Memory() + p.unrecordedBytes }
+
+// sweepProxySessions frees receipts, the stored replies to proxied writes, here and on the replicas. It is
+// called by cron.
 func (s *Server) sweepProxySessions() {
 	p, now := &s.proxies, s.loop.TurnMono
+	p.table.SetMaxMemory(s.cfg.MaxMemory)
+	if s.mayTellReplicas() && s.notPrimaryReason() == "" {
+		if message := p.table.Releases(); message != nil {
+			s.tellReplicas(message)
+			s.flushEffects()
+		}
+	}
 	if now-p.sweptAt < proxySweepInterval {
 		return
 	}

@@ -19,6 +19,7 @@ type resumableSession struct {
 	numbering  bool
 	acked      uint64     // the proxy has the replies to all requests below this number
 	unrecorded resume.Log // replies neither acknowledged by the proxy nor replicated yet
+	counted    int        // the size of unrecorded, as included in proxySessions.unrecordedBytes
 
 	logged     bool // the reply to the current request is already in unrecorded
 	fullBytes  int  // session.full.bytes at the start of the current reply
@@ -32,6 +33,11 @@ func (r *resumableSession) memory() int {
 		return 0
 	}
 	return r.unrecorded.Memory()
+}
+
+// account records that r's unrecorded replies take the given number of bytes.
+func (p *proxySessions) account(r *resumableSession, bytes int) {
+	p.unrecordedBytes, r.counted = p.unrecordedBytes+int64(bytes-r.counted), bytes
 }
 
 var pingName = []byte("PING")
@@ -64,6 +70,7 @@ func (c *session) applyMarker(line []byte) {
 	case resume.End:
 		p.table.End(r.id)
 		delete(p.attached, r.id)
+		p.account(r, 0)
 		c.resumable = nil
 	}
 }

@@ -1,6 +1,9 @@
 package resume
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 const (
 	// MaxReplyBytes is the size of the largest reply that is recorded.
@@ -56,7 +59,9 @@ func (l *Log) Trim(n uint64) {
 		_, rest, _ := cutBytes(l.encoded())
 		l.start = len(l.buf) - len(rest)
 	}
-	if l.start > len(l.buf)/2 {
+	if rest := l.encoded(); cap(l.buf) > maxIdleCapacity && len(rest) < cap(l.buf)/4 {
+		l.buf, l.start = bytes.Clone(rest), 0
+	} else if l.start > len(l.buf)/2 {
 		l.buf, l.start = append(l.buf[:0], l.encoded()...), 0
 	}
 }

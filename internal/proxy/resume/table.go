@@ -1,9 +1,7 @@
 package resume
 
 import (
-	"cmp"
 	"crypto/sha256"
-	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/ordered"
@@ -12,8 +10,10 @@ import (
 const (
 	// Retention is how long a session's replies are kept after its last write.
 	Retention = 5 * time.Minute
-	// maxTableBytes is the table size above which the oldest large replies are dropped.
-	maxTableBytes = 64 << 20
+	// The oldest large replies are dropped once they take more than maxmemory divided by memoryShare, within
+	// these limits. The other entries are as small as a connection's own state.
+	memoryShare                  = 8
+	minTableBytes, maxTableBytes = 1 << 20, 64 << 20
 	// maxOrphans is the number of expired sessions without a connection at which a master purges them.
 	maxOrphans = 10_000
 	// entryBytes estimates the memory of an entry without its replies.
@@ -37,6 +37,12 @@ type Table struct {
 	id      ID
 	entries ordered.Map[ID, *entry]
 	bytes   int64
+	// large holds the entries with more than maxIdleCapacity of replies, least recently written first.
+	large      ordered.Map[ID, *entry]
+	largeBytes int64
+	maxMemory  uint64 // the server's setting; 0 means none
+	// released holds the sessions whose large replies the master has dropped, but the replicas still have.
+	released ordered.Map[ID, struct{}]
 	// unsent holds table updates that are replicated with the next write of any session. Propagated on
 	// their own, they would make an idle or partitioned master look as if it had accepted writes.
 	unsent []byte
@@ -58,10 +64,23 @@ func (t *Table) Len() int { return t.entries.Len() }
 func (t *Table) Memory() int64 { return t.bytes }
 
 // Clear forgets all sessions and the table ID. Call it when the dataset is replaced.
-func (t *Table) Clear() { *t = Table{} }
+func (t *Table) Clear() { *t = Table{maxMemory: t.maxMemory} }
 
 // Demote discards the records that a master has not propagated yet.
-func (t *Table) Demote() { t.unsent = nil }
+func (t *Table) Demote() { t.unsent, t.released = nil, ordered.Map[ID, struct{}]{} }
+
+// SetMaxMemory limits the table according to the server's maxmemory.
+func (t *Table) SetMaxMemory(bytes uint64) {
+	t.maxMemory = bytes
+	t.evict()
+}
+
+func (t *Table) limit() int64 {
+	if t.maxMemory == 0 {
+		return maxTableBytes
+	}
+	return int64(min(max(t.maxMemory/memoryShare, minTableBytes), maxTableBytes))
+}
 
 // Begin assigns the table ID and returns the message to propagate. Having an ID means that a table has
 // missed no update. Only the next message from Record repeats the ID. If later ones did, a replica that
@@ -77,6 +96,7 @@ func (t *Table) Record(dst []byte, id ID, user string, acked uint64, replies *Lo
 	dst = append(append(dst, messagePrefix...), t.unsent...)
 	dst = appendReceipt(dst, id, user, acked, replies)
 	t.store(id, acked, replies, now).user, t.unsent = user, nil
+	t.released.Delete(id)
 	replies.Reset(replies.next)
 	return dst
 }
@@ -88,43 +108,77 @@ func (t *Table) store(id ID, acked uint64, replies *Log, now time.Duration) *ent
 		t.entries.Set(id, e)
 		t.bytes += entryBytes
 	}
-	t.bytes -= int64(e.replies.Memory())
-	e.replies.Trim(acked)
-	e.replies.extend(replies)
-	t.bytes += int64(e.replies.Memory())
-	if e.updated = now; t.bytes > maxTableBytes && e.replies.Memory() > maxIdleCapacity {
-		t.evict()
-	}
+	t.large.Delete(id) // to move it to the end
+	t.change(id, e, func(l *Log) {
+		l.Trim(acked)
+		l.extend(replies)
+	})
+	e.updated = now
+	t.evict()
 	return e
 }
 
-// evict drops large stored replies until the table fits in three quarters of maxTableBytes. It starts
-// with the oldest, which have most likely reached their clients.
+func (e *entry) isLarge() bool { return e.replies.Memory() > maxIdleCapacity }
+
+// change applies edit to the replies of an entry, and accounts for their memory.
+func (t *Table) change(id ID, e *entry, edit func(*Log)) {
+	before := int64(e.replies.Memory())
+	if e.isLarge() {
+		t.largeBytes -= before
+	}
+	edit(&e.replies)
+	after := int64(e.replies.Memory())
+	if t.bytes += after - before; e.isLarge() {
+		t.largeBytes += after
+		t.large.Set(id, e)
+	} else if before > maxIdleCapacity {
+		t.large.Delete(id)
+	}
+}
+
+// dropReplies keeps only the request number of a session's last write.
+func dropReplies(l *Log) { *l = Log{first: l.next, next: l.next} }
+
+// evict drops large stored replies until they fit the limit. It starts with the oldest, which have most
+// likely reached their clients.
 func (t *Table) evict() {
-	var large []*entry
-	for _, e := range t.entries.All() {
-		if e.replies.Memory() > maxIdleCapacity {
-			large = append(large, e)
+	if t.largeBytes <= t.limit() {
+		return
+	}
+	for id, e := range t.large.All() {
+		if t.change(id, e, dropReplies); t.largeBytes <= t.limit()*3/4 {
+			return
 		}
 	}
-	slices.SortStableFunc(large, func(a, b *entry) int { return cmp.Compare(a.updated, b.updated) })
-	for ; len(large) > 0 && t.bytes > maxTableBytes*3/4; large = large[1:] {
-		t.trim(large[0], large[0].replies.next)
-	}
 }
 
-// Acknowledge drops a session's stored replies before request n. Replicas drop them when the session's
-// next write is replicated.
+// Acknowledge drops a session's stored replies before request n. Replicas drop them with the session's
+// next write, or with [Table.Releases].
 func (t *Table) Acknowledge(id ID, n uint64) {
 	if e := t.entries.Get(id); e != nil {
-		t.trim(e, n)
+		if e.isLarge() && n > e.replies.first {
+			t.released.Set(id, struct{}{})
+		}
+		t.change(id, e, func(l *Log) { l.Trim(n) })
 	}
 }
 
-func (t *Table) trim(e *entry, n uint64) {
-	t.bytes -= int64(e.replies.Memory())
-	e.replies.Trim(n)
-	t.bytes += int64(e.replies.Memory())
+// Releases returns the message that makes replicas drop the large replies that the master has dropped, or
+// nil if there are none. The message is not a write, and losing it is harmless.
+func (t *Table) Releases() []byte {
+	if t.released.Len() == 0 {
+		return nil
+	}
+	message := []byte(messagePrefix)
+	for id := range t.released.All() {
+		if e := t.entries.Get(id); e == nil {
+			message = appendRecord(message, recordDelete, id)
+		} else {
+			message = appendReceipt(message, id, e.user, e.replies.first, &Log{first: e.replies.next, next: e.replies.next})
+		}
+	}
+	t.released = ordered.Map[ID, struct{}]{}
+	return message
 }
 
 // Replies returns a session's stored replies, concatenated, starting at request number from. If known
@@ -148,6 +202,9 @@ func (t *Table) Replies(id, table ID, user string, from uint64) (replies []byte,
 // End deletes a session that will not be resumed. The deletion is replicated with the next write of any
 // session.
 func (t *Table) End(id ID) {
+	if t.large.Has(id) {
+		t.released.Set(id, struct{}{})
+	}
 	if t.delete(id) {
 		t.unsent = appendRecord(t.unsent, recordDelete, id)
 	}
@@ -155,7 +212,8 @@ func (t *Table) End(id ID) {
 
 func (t *Table) delete(id ID) bool {
 	if e := t.entries.Get(id); e != nil {
-		t.bytes -= entryBytes + int64(e.replies.Memory())
+		t.change(id, e, dropReplies)
+		t.bytes -= entryBytes
 	}
 	return t.entries.Delete(id)
 }
@@ -163,10 +221,9 @@ func (t *Table) delete(id ID) bool {
 // Expire drops replies that are older than [Retention]. Each session's entry remains as a tombstone,
 // which keeps the request number of its last write.
 func (t *Table) Expire(now time.Duration) {
-	for _, e := range t.entries.All() {
+	for id, e := range t.entries.All() {
 		if now-e.updated >= Retention {
-			t.bytes -= int64(e.replies.Memory())
-			e.replies = Log{first: e.replies.next, next: e.replies.next}
+			t.change(id, e, dropReplies)
 		}
 	}
 }
