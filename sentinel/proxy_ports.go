@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -94,6 +95,7 @@ func (s *Sentinel) proxyOptions(name string, port int) proxy.Options {
 		Version: s.opts.Version, Log: s.log.With().Str("proxy", name).Logger(),
 	}
 	_, o.MaxClients = clientLimits(c, frontend.MaxClientsForFileLimit())
+	o.MaxMemory = cmp.Or(c.ProxyMaxMemory, proxy.DefaultMaxMemory) / len(c.ProxyPorts)
 	if c.TLSPort > 0 {
 		o.TLSHandshake = s.opts.Greet
 	}

@@ -19,6 +19,14 @@ func (c *cluster) useCrashTimeout() {
 	c.t.Fatal("the reference deployment has no crash timeout")
 }
 
+// useCrashTimeoutIf is a begin function of runNoLossWith.
+func (c *cluster) useCrashTimeoutIf(on bool) (end func()) {
+	if on {
+		c.useCrashTimeout()
+	}
+	return func() {}
+}
+
 // Sentinels that start before the master give it the whole down-after period.
 func TestCrashTimeoutSparesAColdStart(t *testing.T) {
 	withIdleCluster(t, 1, func(c *cluster) {
@@ -67,6 +75,6 @@ func TestCrashTimeoutSeeds(t *testing.T) {
 				}
 			}
 		}
-		runNoLossWith(t, seed, script, func(c *cluster) func() { c.useCrashTimeout(); return func() {} }).checkLinearizable(t)
+		runNoLossWith(t, seed, script, func(c *cluster) func() { return c.useCrashTimeoutIf(true) }).checkLinearizable(t)
 	})
 }

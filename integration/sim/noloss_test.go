@@ -77,7 +77,7 @@ func TestNoLossPartitionOutage(t *testing.T) {
 
 // runNoLoss injects faults in no-loss mode and returns the client history.
 func runNoLoss(t *testing.T, n uint64, faults []fault) *history {
-	return runNoLossWith(t, n, faults, func(*cluster) func() { return func() {} })
+	return runNoLossWith(t, n, faults, func(c *cluster) func() { return c.useCrashTimeoutIf(n%3 == 0) })
 }
 
 // runNoLossWith is like runNoLoss, but calls begin before the faults, and its result after them.
@@ -91,9 +91,6 @@ func runNoLossWith(t *testing.T, n uint64, faults []fault, begin func(*cluster) 
 		if n%2 == 0 { // even seeds use lease reads
 			_, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss-reads", "lease")
 			c.must(err)
-		}
-		if n%3 == 0 {
-			c.useCrashTimeout()
 		}
 		defer begin(c)()
 		c.throttle(time.Second) // the background writer is not checked here

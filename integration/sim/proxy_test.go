@@ -174,7 +174,7 @@ func (a *application) send(program string) {
 			add(a.pushed, "EVAL", "return redis.call('RPUSH',KEYS[1],ARGV[1])", 1, a.key, a.pushed)
 		case 'B':
 			add(1, "LPUSH", a.key+":queue", a.pushed)
-			add(a.pushed, "BLMOVE", a.key+":queue", a.key, "LEFT", "RIGHT", 1)
+			add(a.pushed, "BLMOVE", a.key+":queue", a.key, "LEFT", "RIGHT", 100)
 		}
 	}
 	_ = a.conn.Flush(a.c.ctx)

@@ -64,6 +64,7 @@ func proxyFlags() []cli.Flag {
 		&cli.DurationFlag{Name: "hold-timeout", Value: proxy.DefaultHoldTimeout, Usage: "`TIME` that a client waits for a master before it is disconnected; at most " + proxy.MaxHoldTimeout.String()},
 		&cli.DurationFlag{Name: "drain-timeout", Value: proxy.DefaultDrainTimeout, Usage: "`TIME` that a shutdown waits for requests and transactions"},
 		&cli.IntFlag{Name: "maxclients", Value: proxy.DefaultMaxClients, Usage: "maximum `NUMBER` of clients per port; each needs two file descriptors"},
+		&cli.StringFlag{Name: "maxmemory", Value: "1gb", Usage: "total `SIZE` of the buffers for requests and replies"},
 		&cli.BoolFlag{Name: "close-subscribers", DisableDefaultText: true, Usage: "disconnect subscribers that may have missed messages, instead of resubscribing them"},
 	}, proxyTLSFlags(), shared)
 }
@@ -125,6 +126,9 @@ func proxyOptions(settings *connSettings) (proxy.Options, error) {
 	perm, err := strconv.ParseUint(c.String("unixsocketperm"), 8, 9)
 	if err != nil {
 		return o, usagef("--unixsocketperm must be an octal mode, such as 660 (see vedette proxy --help)")
+	}
+	if o.MaxMemory, err = proxy.ParseMaxMemory(c.String("maxmemory")); err != nil {
+		return o, usagef("--maxmemory %v (see vedette proxy --help)", err)
 	}
 	o.UnixSocket, o.UnixSocketPerm = c.String("unixsocket"), os.FileMode(perm)
 	settings.reloadCredentials(&a)

@@ -18,17 +18,14 @@ const (
 	lingerTimeout = 250 * time.Millisecond
 	// closeTimeout is how long a connection that is ending may make no progress.
 	closeTimeout = 2 * time.Second
-	// maxBufferedBytes limits the total buffer size of a port's sessions. Above it, each session that
-	// holds more than maxFairBytes frees the requests that it keeps for resending; see
-	// [session.Session.Shed].
-	maxBufferedBytes = 1 << 30
-	maxFairBytes     = 4 << 20
+	// closeCheckInterval is how often a stalled client whose input is paused is checked for a close.
+	closeCheckInterval = 25 * time.Millisecond
 )
 
 // conn is a client connection together with its upstream connection. Times are port.now readings.
 type conn struct {
 	session        *session.Session
-	client, server socket
+	client, server *socket
 	local          bool // the client is on this host
 
 	addr       string             // the data server that is connected, being dialed, or to be tried first
@@ -43,17 +40,19 @@ type conn struct {
 	waitingAt  time.Duration
 	leaving    bool // clients are no longer routed to addr
 	eof        bool // the client has sent everything
+	raw        bool // the session has forwarded untracked bytes
 
 	updatedAt time.Duration
 	buffered  int // this connection's share of portStats.BufferedBytes
 	dirty     bool
 	trimmed   bool
+	removed   bool
 }
 
 // socket is one side of a conn. Conn is nil while it is closed.
 type socket struct {
 	netpoll.Conn
-	owner           *conn
+	owner           *conn // nil for one of port.closing
 	paused, blocked bool
 }
 
@@ -69,6 +68,13 @@ func (s *socket) open(poller *netpoll.Poller, nc net.Conn, owner *conn) error {
 func (s *socket) close() {
 	if s.Conn != nil {
 		s.Close()
+		s.Conn = nil
+	}
+}
+
+func (s *socket) reset() {
+	if s.Conn != nil {
+		netpoll.Reset(s.Conn)
 		s.Conn = nil
 	}
 }
@@ -110,16 +116,20 @@ func (p *port) touch(c *conn) {
 
 func (p *port) handle(s *socket, ev netpoll.Event) {
 	c := s.owner
+	if c == nil {
+		p.closing.drain(s, p.readBuf)
+		return
+	}
 	if p.touch(c); !ev.Readable {
 		return
 	}
 	switch n, err := s.Read(p.readBuf); {
-	case err == nil && s == &c.client:
+	case err == nil && s == c.client:
 		c.session.FromClient(p.readBuf[:n])
 	case err == nil:
 		c.session.FromServer(p.readBuf[:n])
 	case errors.Is(err, netpoll.ErrAgain):
-	case s == &c.server:
+	case s == c.server:
 		s.close()
 		c.session.Disconnected()
 		p.detached(c, "the server closed the connection")
@@ -136,9 +146,17 @@ func (p *port) handle(s *socket, ev netpoll.Event) {
 // requires.
 func (p *port) update(c *conn) {
 	s := c.session
+	if c.removed {
+		return
+	}
 	c.updatedAt, c.trimmed = p.now(), false
-	if c.server.Conn != nil && s.Phase() == session.Detached {
+	switch {
+	case c.server.Conn == nil || s.Phase() != session.Detached:
+	case s.Cause() != "":
 		p.detached(c, s.Cause())
+	default: // the session wants a new connection, although nothing has failed
+		c.server.reset()
+		p.stopDialing(c)
 	}
 	if c.leaving && (c.waiting || s.CanMove() || p.now()-p.dialer.routedAt >= lingerTimeout) {
 		p.leave(c)
@@ -146,21 +164,23 @@ func (p *port) update(c *conn) {
 	if p.stopAt != 0 && s.Idle() {
 		s.Close(session.Shutdown)
 	}
-	if p.stats.BufferedBytes > maxBufferedBytes && c.buffered > maxFairBytes && s.Phase() != session.Passthrough {
-		s.Shed()
-	}
+	p.shareFailure(c)
+	c.raw = c.raw || s.Phase() == session.Passthrough
 	c.server.flush(&s.ToServer)
 	c.client.flush(&s.ToClient)
 	if c.eof && s.Phase() == session.Passthrough && s.ToServer.Len() == 0 {
 		c.forwardEOF()
 	}
-	buffered := s.Buffered()
-	p.stats.BufferedBytes, c.buffered = p.stats.BufferedBytes+buffered-c.buffered, buffered
+	if p.shared.LowOnMemory {
+		s.Trim()
+	}
+	p.account(c)
 	switch s.Phase() {
 	case session.Closed:
 		p.stopDialing(c)
-		if c.server.close(); s.ToClient.Len() == 0 {
+		if p.closeUpstream(c); s.ToClient.Len() == 0 {
 			p.remove(c)
+			return
 		}
 	case session.Detached:
 		p.enqueue(c)
@@ -173,6 +193,37 @@ func (p *port) update(c *conn) {
 	}
 	c.client.pause(!s.WantsInput())
 	c.server.pause(!s.WantsReplies())
+	p.schedule(c)
+}
+
+// schedule sets the time at which runTimers attends to c.
+func (p *port) schedule(c *conn) {
+	at := c.session.WakeAt()
+	if next := p.now() + closeCheckInterval; c.session.WatchesForClose() && (at == 0 || next < at) {
+		at = next
+	}
+	if at != 0 {
+		p.timers.Set(c, at)
+	} else if p.timers.Len() > 0 {
+		p.timers.Delete(c)
+	}
+}
+
+func (p *port) runTimers() {
+	if p.timers.Len() == 0 || p.now()-p.timersRanAt < timerResolution {
+		return
+	}
+	p.timersRanAt = p.now()
+	for c, at := range p.timers.All() {
+		if at > p.now() {
+			continue
+		}
+		if c.session.WatchesForClose() && c.client.Conn != nil && netpoll.PeerClosed(c.client.Conn) {
+			c.session.ClientClosed()
+		}
+		c.session.Wake()
+		p.touch(c)
+	}
 }
 
 // forwardEOF passes the client's EOF to the server for a session that forwards raw bytes, where only
@@ -191,7 +242,7 @@ func (c *conn) forwardEOF() {
 // leave disconnects c from a server to which clients are no longer routed.
 func (p *port) leave(c *conn) {
 	c.session.Leave(p.route.draining)
-	c.server.close()
+	c.server.reset()
 	p.stopDialing(c)
 	c.leaving = false
 	c.session.Hold(p.route.draining)
@@ -200,7 +251,7 @@ func (p *port) leave(c *conn) {
 func (p *port) applyTimeouts(c *conn) {
 	s, idle := c.session, p.now()-c.updatedAt
 	switch {
-	case c.waiting && p.now()-c.waitingAt >= p.opts.HoldTimeout:
+	case c.waiting && p.now()-c.waitingAt >= p.opts.HoldTimeout, s.HeldFor() >= p.opts.HoldTimeout:
 		s.Expire(p.obstacle())
 		p.setWaiting(c, false)
 	case c.attempting && p.now()-c.attemptAt >= attemptTimeout:
@@ -210,7 +261,9 @@ func (p *port) applyTimeouts(c *conn) {
 		(c.eof || s.Phase() == session.Closed) && idle >= p.opts.HoldTimeout:
 		s.Close(session.ClientClosed)
 		c.client.close()
-	case !c.leaving:
+	case s.EndVisit():
+		c.addr = ""
+	case !c.leaving && !p.shareFailure(c):
 		return
 	}
 	p.touch(c)
@@ -222,6 +275,8 @@ func (p *port) remove(c *conn) {
 	c.server.close()
 	c.client.close()
 	p.conns.Delete(c)
+	p.timers.Delete(c)
+	c.removed = true
 	p.stats.BufferedBytes -= c.buffered
 	reason := c.session.Reason()
 	p.stats.Closed[reason]++

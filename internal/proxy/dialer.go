@@ -44,8 +44,9 @@ type dialer struct {
 	next                int            // round-robin position in route.servers
 	restarts            map[string]int // refused dials per address, each taken as a server restart
 
-	failure   string // why the last attempt failed; empty if it succeeded
-	failures  int    // consecutive failed attempts
+	failure   string        // why the last attempt failed; empty if it succeeded
+	failures  int           // consecutive failed attempts
+	failedAt  time.Duration // when an attempt last failed; 0 if none has
 	notBefore time.Duration
 
 	waitingSubscribers int
@@ -94,6 +95,15 @@ func (p *port) enqueue(c *conn) {
 	}
 }
 
+// shareFailure tells a queued session if an attempt has failed while it waited. It reports whether one has.
+func (p *port) shareFailure(c *conn) bool {
+	failed := c.waiting && !c.attempting && p.dialer.failedAt > c.waitingAt
+	if failed {
+		c.session.NoteOutage()
+	}
+	return failed
+}
+
 func (p *port) startDials(ctx context.Context) {
 	d := &p.dialer
 	if d.queued() == 0 || len(p.route.servers) == 0 {
@@ -104,7 +114,12 @@ func (p *port) startDials(ctx context.Context) {
 			if d.attempts >= maxAttempts || p.now() < d.notBefore {
 				return
 			}
-			queue.Delete(c)
+			if queue.Delete(c); p.shareFailure(c) {
+				p.touch(c)
+			}
+			if c.session.Phase() == session.Closed {
+				continue
+			}
 			p.dial(ctx, c)
 			if d.failure != "" {
 				break // while dials fail, try one client per queue, so that neither queue starves
@@ -127,7 +142,9 @@ func (d *dialer) backOff(now time.Duration) {
 
 func (p *port) dial(ctx context.Context, c *conn) {
 	d := &p.dialer
-	if servers := p.route.servers; !slices.Contains(servers, c.addr) {
+	if servers := p.route.servers; c.session.WantsCursorServer() {
+		c.addr = p.route.cursorServer()
+	} else if !slices.Contains(servers, c.addr) {
 		d.next = (d.next + 1) % len(servers)
 		c.addr = servers[d.next]
 	}
@@ -165,7 +182,9 @@ func (p *port) dialed(c *conn, attempt int, nc net.Conn, err error) {
 		return
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		d.restarts[c.addr]++
+		if d.restarts[c.addr]++; c.addr == p.route.master {
+			p.shared.NoteNewMaster() // if it returns, it has restarted
+		}
 	}
 	c.session.Disconnected()
 	p.detached(c, client.Reason(err))
@@ -186,15 +205,15 @@ func (p *port) stopDialing(c *conn) {
 // detached records that c has lost its upstream connection, or has failed to establish one.
 func (p *port) detached(c *conn, cause string) {
 	d := &p.dialer
-	c.server.close()
+	c.server.reset()
 	p.stopDialing(c)
 	switch {
-	case c.leaving || c.session.Phase() == session.Closed:
+	case c.leaving || c.session.Phase() == session.Closed && c.session.Reason() != session.Abandoned:
 	case c.waiting || c.session.Cause() != "":
 		if d.failure == "" {
 			p.sampledLog.Warn().Str("server", c.addr).Str("cause", cause).Msg("Holding requests: the data server is unavailable")
 		}
-		d.failure, d.failures, c.addr = c.addr+": "+cause, d.failures+1, ""
+		d.failure, d.failures, d.failedAt, c.addr = c.addr+": "+cause, d.failures+1, p.now(), ""
 		d.backOff(p.now())
 	case p.readOnly && p.now() >= max(d.reconfiguredUntil, d.notBefore):
 		d.notBefore = p.now() + replicaRedialDelay

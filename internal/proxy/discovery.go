@@ -123,7 +123,7 @@ func (d *discovery) observeServer(addr string, s sample) {
 // readRoute derives the route of the read-only port from r, that of the main port. Reads are not paused
 // during a planned failover.
 func (d *discovery) readRoute(r route) route {
-	readers := d.pool.choose(time.Now(), d.topology.replicas())
+	readers := d.pool.choose(time.Now(), d.topology.masterSilentSince(), d.topology.replicas())
 	if !slices.Equal(readers, d.readers) {
 		d.opts.Log.Info().Strs("replicas", readers).Msg("The replicas of the read port have changed")
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -68,16 +69,33 @@ func (s *proxiedSet) connect(dial client.DialFunc, addr string) func(args ...any
 	}
 }
 
-func (s *proxiedSet) expectHTTP(path string, status int, text string) {
+func (s *proxiedSet) get(path string) (status int, body string) {
 	s.t.Helper()
 	r, err := (&http.Client{Transport: &http.Transport{DialContext: s.host.Dial, DisableKeepAlives: true}}).Get("http://10.9.0.1" + path)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer r.Body.Close()
-	if body, _ := io.ReadAll(r.Body); r.StatusCode != status || !strings.Contains(string(body), text) {
-		s.t.Errorf("%s = %d %s, want %d %s", path, r.StatusCode, body, status, text)
+	text, _ := io.ReadAll(r.Body)
+	return r.StatusCode, string(text)
+}
+
+func (s *proxiedSet) expectHTTP(path string, status int, text string) {
+	s.t.Helper()
+	if got, body := s.get(path); got != status || !strings.Contains(body, text) {
+		s.t.Errorf("%s = %d %s, want %d %s", path, got, body, status, text)
 	}
+}
+
+// metric returns the first sample of a metric.
+func (s *proxiedSet) metric(name string) int {
+	_, body := s.get("/metrics")
+	_, rest, _ := strings.Cut(body, "\n"+name+"{")
+	value, err := strconv.ParseFloat(strings.Fields(rest)[1], 64)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return int(value)
 }
 
 func TestDiscoveryOutlivesItsSentinels(t *testing.T) {

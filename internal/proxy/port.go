@@ -22,6 +22,8 @@ const (
 	inboxSize = 1024
 	// sweepInterval is the resolution of timeouts, and the idle time after which buffers are released.
 	sweepInterval = 250 * time.Millisecond
+	// timerResolution is the resolution of the shorter delays of stalled sessions.
+	timerResolution = 10 * time.Millisecond
 	// keepAlive is the idle time after which TCP keepalive probes detect a dead peer.
 	keepAlive = 15 * time.Second
 )
@@ -33,6 +35,7 @@ type port struct {
 	// a sampled logger, for events that can affect thousands of clients simultaneously
 	sampledLog zerolog.Logger
 	readOnly   bool
+	maxMemory  int // this port's share of Options.MaxMemory
 	poller     *netpoll.Poller
 	inbox      chan func()
 	done       chan struct{} // closed when the event loop has ended
@@ -40,12 +43,15 @@ type port struct {
 
 	started time.Time
 	// state common to all sessions; shared.Now is the time since the port started
-	shared  *session.Shared
-	conns   ordered.Map[*conn, struct{}]
-	dirty   []*conn // connections to update at the end of this iteration
-	readBuf []byte
-	sweptAt time.Duration
-	stopAt  time.Duration // end of a graceful shutdown; 0 while serving
+	shared      *session.Shared
+	conns       ordered.Map[*conn, struct{}]
+	dirty       []*conn                           // connections to update at the end of this iteration
+	timers      ordered.Map[*conn, time.Duration] // when each stalled session needs attention
+	timersRanAt time.Duration
+	closing     closingSockets
+	readBuf     []byte
+	sweptAt     time.Duration
+	stopAt      time.Duration // end of a graceful shutdown; 0 while serving
 
 	route  route
 	dialer dialer
@@ -68,6 +74,9 @@ type portStats struct {
 func newPort(opts *Options, readOnly bool) (*port, error) {
 	p := &port{opts: opts, readOnly: readOnly, inbox: make(chan func(), inboxSize), done: make(chan struct{}),
 		started: time.Now(), shared: session.NewShared(), readBuf: make([]byte, readBytes)}
+	if p.maxMemory = opts.MaxMemory; opts.ReadPort != 0 {
+		p.maxMemory /= 2
+	}
 	p.stats.Closed, p.dialer.restarts = map[session.Reason]uint64{}, map[string]int{}
 	p.sampledLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: 10 * time.Second})
 	if opts.Listen != nil {
@@ -128,8 +137,10 @@ func (p *port) run(ctx context.Context) error {
 			}
 		}
 		p.runInbox()
+		p.runTimers()
 		p.sweep()
 		p.updateDirty()
+		p.limitMemory()
 		p.startDials(ctx)
 	}
 	return nil
@@ -139,9 +150,13 @@ func (p *port) now() time.Duration { return p.shared.Now }
 
 func (p *port) pollTimeout() time.Duration {
 	switch {
+	case len(p.dirty) > 0:
+		return 0
 	case p.dialer.queued() > 0:
 		return probeInterval
-	case p.conns.Len() > 0:
+	case p.timers.Len() > 0:
+		return timerResolution
+	case p.conns.Len()+p.closing.Len() > 0:
 		return sweepInterval
 	}
 	return -1
@@ -179,6 +194,7 @@ func (p *port) cleanUp() {
 		c.session.Close(session.Shutdown)
 		p.remove(c)
 	}
+	p.closing.trim(p.now(), 0)
 	p.dialer.running.Wait()
 	p.poller.Close()
 }
@@ -196,7 +212,8 @@ func (p *port) add(nc net.Conn) {
 		frontend.Refuse(nc, frontend.ErrTooMany)
 		return
 	}
-	c := &conn{local: frontend.IsLocal(nc), session: session.New(p.shared, session.Config{
+	p.closing.trim(p.now(), p.opts.MaxClients-p.conns.Len()-1) // they use file descriptors too
+	c := &conn{client: new(socket), server: new(socket), local: frontend.IsLocal(nc), session: session.New(p.shared, session.Config{
 		ClientAddr: clientAddr(nc), Secret: rand.Text(), ReadOnly: p.readOnly, CloseSubscribers: p.opts.CloseSubscribers,
 	})}
 	if err := c.client.open(p.poller, nc, c); err != nil {
@@ -226,9 +243,11 @@ func (p *port) sweep() {
 		p.applyTimeouts(c)
 		if c.updatedAt < p.sweptAt && !c.trimmed {
 			c.session.Trim()
+			p.account(c)
 			c.trimmed = true
 		}
 	}
+	p.closing.trim(p.now(), p.opts.MaxClients)
 	p.sweptAt = p.now()
 }
 

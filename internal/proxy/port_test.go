@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/proxy"
 )
 
@@ -61,22 +60,6 @@ func TestClientLimit(t *testing.T) {
 		first.Close()
 		time.Sleep(time.Second)
 		s.expectDisconnect(s.send("QUIT\r\n"), "+OK")
-	})
-}
-
-// If a client disconnects during a failover, its pending writes are executed, but its blocking pop
-// takes no element.
-func TestRequestsOfADisconnectedClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startProxiedSet(t, nil)
-		old := s.Master()
-		old.Kill()
-		s.send("RPUSH jobs a\r\nBLPOP jobs 0\r\n").Close()
-		s.WaitForFailover(old)
-		time.Sleep(time.Second)
-		if n := s.connect(s.host.Dial, mainPort)("LLEN", "jobs").Int; n != 1 {
-			t.Errorf("LLEN = %d, want 1", n)
-		}
 	})
 }
 
@@ -134,27 +117,6 @@ func TestScriptLoadedElsewhereSurvivesAFailover(t *testing.T) {
 		synctest.Wait()
 		if s.Master().Kill(); do("EVALSHA", sha, 0).Int != 7 {
 			t.Error("the script did not run on the new master")
-		}
-	})
-}
-
-// A receipt is the replicated record of a session's replies. It may exceed the size limit for client
-// arguments, and the master frees it promptly.
-func TestLargeReceipt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startProxiedSet(t, nil)
-		for _, server := range s.Servers {
-			s.connect(s.Dial, server.Addr())("CONFIG", "SET", "proto-max-bulk-len", "1mb")
-		}
-		do, value := s.connect(s.host.Dial, mainPort), strings.Repeat("x", 700<<10)
-		do("RPUSH", "list", value, value, value)
-		do("LPOP", "list", 3)
-		time.Sleep(time.Second)
-		for i, server := range s.Servers {
-			fields := info.Map(s.connect(s.Dial, server.Addr())("INFO", "replication").Text())
-			if size := info.Int(fields["proxy_sessions_bytes"], 0); size > 2<<20 != (i > 0) {
-				t.Errorf("server %d has %d bytes of receipts; only the replicas should keep the reply", i, size)
-			}
 		}
 	})
 }

@@ -5,7 +5,8 @@
 // The proxy keeps no state on disk, and several can serve the same replica set.
 //
 // Reading order: proxy.go, discovery.go, topology.go and sentinel_link.go (following the sentinels),
-// route.go, port.go (the event loop), conn.go, dialer.go, heartbeat.go (drains), replicas.go (read port).
+// route.go, port.go (the event loop), conn.go, dialer.go, heartbeat.go (drains), replicas.go (read port),
+// memory.go, upstream_close.go.
 package proxy
 
 import (
@@ -31,6 +32,7 @@ const (
 	DefaultHoldTimeout  = time.Minute // twice the default of down-after-milliseconds
 	DefaultDrainTimeout = 10 * time.Second
 	DefaultMaxClients   = 10_000
+	DefaultMaxMemory    = 1 << 30
 	DefaultMaxLag       = 10 * time.Second
 	DefaultTimeout      = time.Second
 )
@@ -82,6 +84,7 @@ type Options struct {
 	HoldTimeout      time.Duration // how long a client waits for a server before it is disconnected
 	DrainTimeout     time.Duration // how long a shutdown waits for requests and transactions
 	MaxClients       int           // per port
+	MaxMemory        int           // bytes of buffered requests and replies, in total
 	CloseSubscribers bool          // disconnect subscribers that may have missed messages
 
 	Version string // reported to the sentinels
@@ -110,6 +113,7 @@ func New(o Options) *Proxy {
 	o.HoldTimeout = cmp.Or(o.HoldTimeout, DefaultHoldTimeout)
 	o.DrainTimeout = cmp.Or(o.DrainTimeout, DefaultDrainTimeout)
 	o.MaxClients = cmp.Or(o.MaxClients, DefaultMaxClients)
+	o.MaxMemory = cmp.Or(o.MaxMemory, DefaultMaxMemory)
 	o.MaxLag = cmp.Or(o.MaxLag, DefaultMaxLag)
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	o.Sentinel.Limits = controlLimits()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -27,6 +28,7 @@ type sample struct {
 	at              time.Time // when INFO was sent
 	master          bool
 	linkUp, syncing bool
+	linkDownFor     time.Duration // negative if the link has never been up
 	replID, replID2 string
 	offset          int64
 }
@@ -37,30 +39,31 @@ func parseSample(at time.Time, text string) sample {
 	if !s.Known() {
 		offset = -1
 	}
-	return sample{at: at, master: s.Role == info.RoleMaster, linkUp: s.MasterLinkUp, syncing: s.Syncing,
+	return sample{at: at, master: s.Role == info.RoleMaster, linkUp: s.MasterLinkUp, syncing: s.Syncing, linkDownFor: s.MasterLinkDown,
 		replID: s.ReplID, replID2: s.ReplID2, offset: offset}
 }
 
 // replicaPool decides which replicas serve the read port. It does no I/O.
 //
 // A connected replica that has reached an offset which the master reported at time t has every write up
-// to t. That evidence lasts until t + maxLag, so reads continue during a short failover.
+// to t. That evidence lasts until t + maxLag, so reads continue during a short failover. A master that
+// has failed takes no writes, so replicas fall no further behind until it is replaced.
 type replicaPool struct {
 	maxLag   time.Duration
-	history  []sample // the master's samples of the last maxLag, oldest first
+	history  []sample // the master's samples, oldest first, from maxLag before the last one
 	replicas map[string]*replica
 }
 
 type replica struct {
 	currentAt time.Time // the replica has every write made up to this time
-	offset    int64
+	last      sample
 	eligible  bool
 	notBefore time.Time // earliest time to serve reads again (see rejoinDelay); zero if never removed
 }
 
 func (p *replicaPool) observeMaster(s sample) {
-	p.history = slices.DeleteFunc(p.history, func(old sample) bool { return s.at.Sub(old.at) > p.maxLag })
 	if s.master && s.replID != "" && s.offset >= 0 {
+		p.history = slices.DeleteFunc(p.history, func(old sample) bool { return s.at.Sub(old.at) > p.maxLag })
 		p.history = append(p.history, s)
 	}
 }
@@ -73,10 +76,10 @@ func (p *replicaPool) observeReplica(addr string, s sample) {
 	}
 	related := slices.ContainsFunc(p.history, func(m sample) bool { return m.replID == s.replID || m.replID == s.replID2 })
 	// The replica's dataset was replaced, so earlier samples no longer show how current it is.
-	if !related || s.syncing || s.offset < r.offset {
+	if !related || s.syncing || s.offset < r.last.offset {
 		r.currentAt = time.Time{}
 	}
-	r.offset = s.offset
+	r.last = s
 	for _, m := range p.history {
 		if s.linkUp && m.replID == s.replID && m.offset <= s.offset {
 			r.currentAt = m.at
@@ -84,13 +87,34 @@ func (p *replicaPool) observeReplica(addr string, s sample) {
 	}
 }
 
-// choose returns the candidate replicas that are current enough to serve reads. It discards the state
-// of replicas that are not among the candidates.
-func (p *replicaPool) choose(now time.Time, candidates []string) (eligible []string) {
+// lagBehindFailed returns how far r was behind a master that has been silent since the given time.
+func (p *replicaPool) lagBehindFailed(r *replica, silentSince time.Time) time.Duration {
+	s, currentAt := r.last, r.currentAt
+	switch n := len(p.history); {
+	case s.offset < 0 || s.syncing:
+		return math.MaxInt64
+	case n == 0 && !s.master && s.linkDownFor >= 0: // the proxy has started since
+		currentAt = s.at.Add(-s.linkDownFor)
+	case n > 0:
+		last := p.history[n-1]
+		if last.at.After(silentSince) {
+			silentSince = last.at
+		}
+		if last.replID == s.replID && last.offset <= s.offset {
+			currentAt = last.at
+		}
+	}
+	return silentSince.Sub(currentAt)
+}
+
+// choose returns the candidate replicas that are current enough to serve reads. silentSince is zero unless
+// the master has failed. It discards the state of replicas that are not among the candidates.
+func (p *replicaPool) choose(now, silentSince time.Time, candidates []string) (eligible []string) {
 	maps.DeleteFunc(p.replicas, func(addr string, _ *replica) bool { return !slices.Contains(candidates, addr) })
 	for addr, r := range p.replicas {
 		switch lag := now.Sub(r.currentAt); {
-		case lag <= p.maxLag/2 && !now.Before(r.notBefore), r.eligible && lag <= p.maxLag:
+		case lag <= p.maxLag/2 && !now.Before(r.notBefore), r.eligible && lag <= p.maxLag,
+			!silentSince.IsZero() && p.lagBehindFailed(r, silentSince) <= p.maxLag:
 			r.eligible, eligible = true, append(eligible, addr)
 		case r.eligible, lag > p.maxLag/2 && !r.notBefore.IsZero():
 			r.eligible, r.notBefore = false, now.Add(rejoinDelay)

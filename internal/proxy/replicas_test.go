@@ -32,7 +32,7 @@ func TestReplicaEligibility(t *testing.T) {
 				s.offset -= int64(state - '0')
 			}
 			p.observeReplica("r", s)
-			got += string("-y"[len(p.choose(now, []string{"r"}))])
+			got += string("-y"[len(p.choose(now, time.Time{}, []string{"r"}))])
 		}
 		if got != c[1] {
 			t.Errorf("%s: eligible %s, want %s", c[0], got, c[1])

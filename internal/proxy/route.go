@@ -9,13 +9,19 @@ import (
 
 // route tells a port where to send its clients.
 type route struct {
-	master   string   // host:port; empty if unknown
-	servers  []string // the master, or on the read port the eligible replicas
-	problem  string   // why servers is empty
-	busy     bool     // a sentinel reports that master is stuck in a script
-	draining bool     // a planned failover is running, so new requests are held
-	lossless bool     // the planned failover that has just ended is proven to have lost no write
+	master  string   // host:port; empty if unknown
+	servers []string // the master, or on the read port the eligible replicas
+	problem string   // why servers is empty
+	busy    bool     // a sentinel reports that master is stuck in a script
+	// the time within which the sentinels would replace a master that reports errors, or 0 if they would not
+	replacedWithin time.Duration
+	failing        bool // a sentinel has had no valid reply from master for a while
+	draining       bool // a planned failover is running, so new requests are held
+	lossless       bool // the planned failover that has just ended is proven to have lost no write
 }
+
+// cursorServer returns the server for requests with cursors. Proxies with the same route agree on it.
+func (r route) cursorServer() string { return r.servers[0] }
 
 // reconfigureTime is how long after a failover sentinels may disconnect the clients of a replica.
 const reconfigureTime = time.Minute
@@ -24,8 +30,13 @@ const reconfigureTime = time.Minute
 func (p *port) setRoute(r route) {
 	old, d := p.route, &p.dialer
 	p.route = r
+	p.shared.Draining, p.shared.ReplacedWithin, p.shared.MasterFailing = r.draining, r.replacedWithin, r.failing
+	if len(r.servers) > 0 {
+		p.shared.SetCursorServer(r.cursorServer())
+	}
 	if old.master != "" && old.master != r.master {
 		d.reconfiguredUntil = p.now() + reconfigureTime
+		p.shared.NoteNewMaster()
 	}
 	if !slices.Equal(old.servers, r.servers) {
 		d.routedAt = p.now()
@@ -38,8 +49,8 @@ func (p *port) setRoute(r route) {
 			c.session.WritesSurvived()
 		}
 		c.leaving = c.addr != "" && !slices.Contains(r.servers, c.addr)
-		if c.leaving && c.addr == old.master && old.master != r.master {
-			c.session.ServerHung(old.busy)
+		if c.leaving && c.addr == old.master && old.master != r.master && old.busy {
+			c.session.ServerBusy()
 		}
 		c.session.Hold(r.draining || c.leaving)
 		p.touch(c)

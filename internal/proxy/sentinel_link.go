@@ -196,6 +196,9 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 	}
 	r.master = masterConfig{net.JoinHostPort(addr.Array[0].Text(), addr.Array[1].Text()), epoch}
 	r.peers, r.busy = addresses(peers, maxSentinels), field(master, "trouble") == "busy"
+	if r.silence = milliseconds(master, "last-ok-ping-reply"); field(master, "num-slaves") != "0" && field(master, "failover-paused-for") == "" {
+		r.downAfter = milliseconds(master, "down-after-milliseconds")
+	}
 	if registers {
 		r.order = l.parseOrder(replies[0])
 	}
@@ -278,6 +281,15 @@ func pipeline(ctx context.Context, c *client.Conn, commands [][]any) (replies []
 func field(v resp.Value, name string) string {
 	value, _ := v.Lookup(name)
 	return value.Text()
+}
+
+// milliseconds returns a field that is a duration, or 0 if it is missing or out of range.
+func milliseconds(v resp.Value, name string) time.Duration {
+	ms, err := strconv.ParseUint(field(v, name), 10, 40)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(ms) * time.Millisecond
 }
 
 // addresses returns up to limit addresses from a reply to SENTINEL SENTINELS or REPLICAS.

@@ -16,6 +16,10 @@ const (
 	// configuration before the proxy accepts a lower config epoch. Redis Sentinel takes two seconds to
 	// propagate a configuration.
 	epochResetDelay = 5 * time.Second
+	// minSilence is the time without a reply that shows a problem. Sentinels ping at least once a second.
+	minSilence = 2 * time.Second
+	// failoverTime is how long a failover may take once the master is down.
+	failoverTime = 10 * time.Second
 )
 
 // masterConfig is a master's address together with its config epoch.
@@ -30,7 +34,11 @@ type report struct {
 	id      string // identifies a sentinel that is known under several addresses; may be empty
 	master  masterConfig
 	busy    bool // the master is stuck in a script
-	peers   []string
+	// silence is the time since the sentinel had a valid reply from the master.
+	silence time.Duration
+	// downAfter is the silence after which it replaces the master, or 0 if it has no replica or is paused.
+	downAfter time.Duration
+	peers     []string
 	// replica addresses; requested only if the proxy has a read-only port
 	replicas []string
 	order    DrainOrder
@@ -40,9 +48,10 @@ type report struct {
 type source struct {
 	// The result of the last successful poll. Only its problem field is updated by a failed poll.
 	report
-	addr     string
-	seed     bool // configured by the operator, and therefore never forgotten
-	listedAt time.Time
+	addr       string
+	seed       bool // configured by the operator, and therefore never forgotten
+	listedAt   time.Time
+	reportedAt time.Time // of the last successful poll
 }
 
 func (s *source) responsive() bool { return s.problem == "" && s.master.addr != "" }
@@ -91,7 +100,7 @@ func (t *topology) observe(now time.Time, addr string, r report) {
 		if t.master.addr == "" || r.master.epoch > t.master.epoch || r.master.epoch == t.master.epoch && s.master == t.master {
 			t.master = r.master
 		}
-		s.report = r
+		s.report, s.reportedAt = r, now
 	}
 	t.updateSources(now)
 	t.resetEpoch(now)
@@ -175,11 +184,43 @@ func (t *topology) updateSources(now time.Time) {
 	})
 }
 
+// current returns the responsive sentinels that report the proxy's master, each once.
+func (t *topology) current() (list []*source) {
+	for _, s := range t.sources {
+		if s.responsive() && s.master == t.master && !slices.ContainsFunc(list, func(o *source) bool { return s.id != "" && o.id == s.id }) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// masterSilentSince returns the time since which a majority of sentinels has had no reply from the master,
+// and has not replaced it. It is zero if there is no such majority.
+func (t *topology) masterSilentSince() time.Time {
+	var since []time.Time
+	for _, s := range t.current() {
+		if s.silence >= minSilence {
+			since = append(since, s.reportedAt.Add(-s.silence))
+		}
+	}
+	if _, known := t.count(); len(since) <= known/2 {
+		return time.Time{}
+	}
+	return slices.MaxFunc(since, time.Time.Compare)
+}
+
 // route returns the route of the main port.
 func (t *topology) route() route {
 	if t.master.addr != "" {
-		busy := slices.ContainsFunc(t.sources, func(s *source) bool { return s.responsive() && s.master == t.master && s.busy })
-		return route{master: t.master.addr, servers: []string{t.master.addr}, busy: busy, draining: t.draining(), lossless: t.lossless}
+		r := route{master: t.master.addr, servers: []string{t.master.addr}, draining: t.draining(), lossless: t.lossless}
+		for _, s := range t.current() {
+			r.busy = r.busy || s.busy
+			// A master that has been failing for longer evidently cannot be replaced.
+			if limit := s.downAfter + failoverTime; s.downAfter > 0 && s.silence < limit {
+				r.replacedWithin, r.failing = max(r.replacedWithin, limit), r.failing || s.silence >= min(minSilence, s.downAfter/2)
+			}
+		}
+		return r
 	}
 	var problems []string
 	for _, s := range t.sources {

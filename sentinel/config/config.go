@@ -77,6 +77,8 @@ type Config struct {
 	// ProxyPorts maps master names to the ports of embedded proxies. They listen on the Bind addresses,
 	// with TLS if TLSPort is set.
 	ProxyPorts map[string]int
+	// ProxyMaxMemory limits the buffers of all embedded proxies together, in bytes. 0 means 1 GB.
+	ProxyMaxMemory int
 	// ProxyLendCertificate admits proxy clients that have no certificate, even though with TLSLinks the
 	// proxy presents its own certificate to the data servers on their behalf.
 	ProxyLendCertificate bool

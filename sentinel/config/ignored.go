@@ -50,6 +50,7 @@ func ignoreConditions() map[string]func(c *Config, m *failover.Master, args []st
 		"http-user":          when(noHTTP, "it requires http-port"),
 		"http-password-file": when(noHTTP, "it requires http-port"),
 		"proxy-port":         when(func(_ *Config, m *failover.Master, _ []string) bool { return m == nil }, "its master is not monitored"),
+		"proxy-maxmemory":    when(func(c *Config, _ *failover.Master, _ []string) bool { return len(c.ProxyPorts) == 0 }, "it requires proxy-port"),
 		"proxy-lend-certificate": when(func(c *Config, _ *failover.Master, _ []string) bool {
 			return len(c.ProxyPorts) == 0 || !c.TLSLinks
 		}, "it requires proxy-port and tls-replication yes"),

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/proxy"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
@@ -42,4 +43,11 @@ func (c *Conf) requestsClientCertificates() bool {
 		}
 	}
 	return requested && c.Config.TLSPort > 0
+}
+
+func readProxyMaxMemory(c *Conf, _ conf.Directive, args []string) (err error) {
+	if c.Config.ProxyMaxMemory, err = proxy.ParseMaxMemory(args[0]); err != nil {
+		return fmt.Errorf("proxy-maxmemory %w", err)
+	}
+	return nil
 }

@@ -74,7 +74,7 @@ func rewriteKey(d conf.Directive, named map[string]bool) (key string, keep bool)
 	}
 	name := strings.ToLower(d.Args[0])
 	switch name {
-	case "rewrite-config", "proxy-port", "proxy-lend-certificate":
+	case "rewrite-config", "proxy-port", "proxy-maxmemory", "proxy-lend-certificate":
 		return "", true
 	case "known-slave":
 		name = "known-replica"

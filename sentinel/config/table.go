@@ -118,6 +118,7 @@ func sentinelDirectives() []sentinelDirective {
 			value: func(c *Config) string { return c.HTTPPasswordFile },
 			read:  setText(func(c *Conf) *string { return &c.Config.HTTPPasswordFile })},
 		{name: "proxy-port", syntax: "<name> <port>", phase: phasePerMaster, args: 2, vedetteOnly: true, read: readProxyPort},
+		{name: "proxy-maxmemory", syntax: "<bytes>", phase: phaseGlobal, args: 1, vedetteOnly: true, read: readProxyMaxMemory},
 		{name: "proxy-lend-certificate", syntax: "yes|no", phase: phaseGlobal, args: 1, vedetteOnly: true,
 			read: setBool(func(c *Conf) *bool { return &c.Config.ProxyLendCertificate })},
 		{name: "rewrite-config", syntax: "yes|no", phase: phaseGlobal, args: 1, vedetteOnly: true,

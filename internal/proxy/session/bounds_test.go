@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -131,22 +132,20 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 }
 
-// A script that may have hung its server must not take down one master after another.
-func TestHangingScriptIsNotResentForever(t *testing.T) {
-	n := startVedette(t)
-	for _, hangs := range [][]bool{{false}, {false, false}, {true}} {
-		d := drive(t, n, Config{})
-		d.want("PING", "PONG")
-		d.send("EVAL return(7) 0")
-		for _, busy := range hangs {
-			d.ServerHung(busy)
-		}
-		if d.moveTo(n); len(hangs) == 1 && !hangs[0] {
-			if v := d.receive(); v.Int != 7 {
-				t.Errorf("reply after one hang = %v, want 7", v)
-			}
-		} else {
-			d.wantClosed(SuspectScript)
-		}
+// A pipeline that the client writes completely before it reads is forwarded whole, and stays resumable.
+func TestDeepPipeline(t *testing.T) {
+	const n = 10 * maxPending
+	s := activeSession(NewShared(), Config{})
+	for s.FromClient(bytes.Repeat([]byte("INCR k\r\n"), n)); !s.Quiet(); {
+		s.FromServer(bytes.Repeat([]byte(":1\r\n"), min(s.sent, 10_000)))
+	}
+	if forwarded := bytes.Count(s.ToServer.Bytes(), []byte("INCR k\r\n")); forwarded != n || s.shared.Requests != n || s.Phase() != Active {
+		t.Errorf("%d requests forwarded, %d answered, phase %d", forwarded, s.shared.Requests, s.Phase())
+	}
+}
+
+func TestRequestBytes(t *testing.T) {
+	if size := reflect.TypeFor[request]().Size(); size > requestBytes {
+		t.Errorf("a request has %d bytes", size)
 	}
 }

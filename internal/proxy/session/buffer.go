@@ -15,6 +15,9 @@ func (b *Buffer) Bytes() []byte { return b.buf[b.start:] }
 // Len returns the number of queued bytes.
 func (b *Buffer) Len() int { return len(b.buf) - b.start }
 
+// Cap returns the size of the backing array.
+func (b *Buffer) Cap() int { return cap(b.buf) }
+
 // Append queues a copy of p.
 func (b *Buffer) Append(p []byte) {
 	if len(p) > cap(b.buf)-len(b.buf) && b.start >= b.Len() {

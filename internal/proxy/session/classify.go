@@ -57,6 +57,9 @@ type class struct {
 	runsCode bool // runs a script or module, so an error reply does not prove that nothing ran
 	hasSubs  bool // the second argument is part of the name
 	blockOpt bool // it blocks only with a BLOCK option
+	// it issues or continues a cursor, which is valid on one server
+	usesCursor bool
+	quick      bool // it is too fast to hang a server
 }
 
 // classTable maps upper-case command names, such as "GET" and "CLIENT KILL", to their classes.
@@ -75,6 +78,7 @@ func newClassTable() classTable {
 		if slices.Contains(d.Flags, "BLOCKING") {
 			c.kind = kindBlocking
 		}
+		c.quick = slices.Contains(d.Flags, "FAST")
 		t[d.Name] = c
 		if parent, _, ok := strings.Cut(d.Name, " "); ok {
 			t[parent] = class{hasSubs: true}
@@ -96,6 +100,8 @@ func newClassTable() classTable {
 	t.update("EXEC", func(c *class) { c.policy = replayWithProof })
 	t.update("PUBLISH,SPUBLISH,FT.CONFIG,SCRIPT FLUSH,SCRIPT KILL,FUNCTION KILL", func(c *class) { c.writes = true })
 	t.update("MIGRATE,FT.CONFIG,SCRIPT KILL,FUNCTION KILL,FT.CURSOR,FT.CURSOR READ", func(c *class) { c.policy = replayNever })
+	t.update("SCAN,HSCAN,SSCAN,ZSCAN,FT.CURSOR,FT.CURSOR READ,FT.CURSOR DEL", func(c *class) { c.usesCursor = true })
+	t.update("SET,SETEX,PSETEX,MSET", func(c *class) { c.quick = true })
 	t.update("XREAD,XREADGROUP,TS.READ", func(c *class) { c.blockOpt = true })
 	t.update("ROLE,LASTSAVE,CONFIG GET,CLIENT LIST,CLIENT NO-EVICT,SLOWLOG GET,SLOWLOG LEN,LATENCY LATEST,LATENCY HISTOGRAM,"+
 		"LATENCY HISTORY,MODULE LIST,ACL LIST,ACL USERS,ACL GETUSER", func(c *class) { c.policy, c.writes = replayAlways, false })
@@ -126,6 +132,8 @@ func (t classTable) classify(args [][]byte) class {
 	case c.blockOpt && optionIndex(args, "BLOCK") < 0,
 		c.kind == kindPassthrough && len(args) == 3 && resp.Is(args[1], "REPLY") && resp.Is(args[2], "ON"):
 		c.kind = kindPlain
+	case string(name) == "FT.AGGREGATE":
+		c.usesCursor = slices.ContainsFunc(args, func(arg []byte) bool { return resp.Is(arg, "WITHCURSOR") })
 	}
 	return c
 }

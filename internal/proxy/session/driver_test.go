@@ -129,6 +129,17 @@ func (d *driver) connect() {
 	}
 }
 
+// skipDelay advances the clock if the session waits for nothing but time, and reports whether it did.
+func (d *driver) skipDelay() bool {
+	at := d.WakeAt()
+	if at == 0 || d.Phase() != Active || d.paused || !d.Quiet() || len(d.link.internal) > 0 {
+		return false
+	}
+	d.shared.Now = at
+	d.Wake()
+	return true
+}
+
 func (d *driver) flush() {
 	_, _ = d.conn.Write(d.ToServer.Bytes()) // the next read reports a failure
 	d.ToServer.Discard(d.ToServer.Len())
@@ -138,7 +149,9 @@ func (d *driver) flush() {
 func (d *driver) until(done func() bool) {
 	d.t.Helper()
 	for deadline := time.Now().Add(testTimeout); !done() && d.Phase() != Closed; {
-		d.connect()
+		if d.connect(); d.skipDelay() {
+			continue
+		}
 		d.flush()
 		switch n, err := d.conn.Read(d.buf); {
 		case time.Until(deadline) < testTimeout/10:

@@ -57,6 +57,9 @@ func (d *driver) runWithCuts(r *rand.Rand, program []byte) {
 			d.FromClient(program[:n])
 			program = program[n:]
 		}
+		if d.skipDelay() {
+			continue
+		}
 		if r.IntN(4) == 0 {
 			late()
 			late = func() {}

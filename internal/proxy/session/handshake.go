@@ -1,7 +1,6 @@
 package session
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
@@ -47,7 +46,7 @@ func (s *Session) askEncoded(handle func(resp.Value), encoded []byte) {
 // then reconnects.
 func (s *Session) reject(cause string) {
 	s.cause, s.closedBy = cause, ""
-	s.Leave(false)
+	s.leave(false)
 }
 
 // errorCode returns the first word of an error reply, or "" for any other reply.
@@ -108,6 +107,7 @@ func (s *Session) attach(hello, v resp.Value) {
 		s.attachPlain(hello)
 	case !s.checkServer(hello):
 	case len(v.Array) < 5 || len(v.Array[0].Str) != len(s.tableID):
+		s.link.vedette = true
 		s.restore(origin{server: s.link.Server}, 0, false)
 	default:
 		tableID, runID, durable, next, replies := v.Array[0], v.Array[1], v.Array[2], v.Array[3], v.Array[4]
@@ -118,7 +118,7 @@ func (s *Session) attach(hello, v resp.Value) {
 			return
 		}
 		s.lastAddr = s.link.Addr
-		s.link.resumable, s.tableID = true, resume.ID(tableID.Str)
+		s.link.vedette, s.link.resumable, s.tableID = true, true, resume.ID(tableID.Str)
 		before := s.first
 		if s.readReplies(new(replyReader), replies.Str) != len(replies.Str) {
 			s.Close(UnknownOutcome)
@@ -175,8 +175,8 @@ func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	if !proven && s.inDoubt(replayWithProof) {
 		s.Close(UnknownOutcome)
 	}
-	if slices.ContainsFunc(s.pending(), func(r request) bool { return r.hangs >= maxHangs }) {
-		s.Close(SuspectScript)
+	if s.attached() {
+		s.checkSuspects(o != s.origin)
 	}
 	if s.resumed && s.state.pinned {
 		s.Close(StateLost)
@@ -186,9 +186,10 @@ func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	}
 	if o != s.origin {
 		s.writes.inDoubt = s.writes.inDoubt || s.writes.end > recorded && s.origin != origin{}
-		s.shared.noteOrigin(o)
 	}
-	s.origin = o
+	if s.origin = o; s.onCursorServer() {
+		s.shared.noteCursorOrigin(o)
+	}
 	if s.resumed {
 		s.restoreAttributes()
 		s.restoreTransaction()
@@ -228,19 +229,28 @@ func (s *Session) restoreTransaction() {
 	if s.state.watchLost = s.state.watching; tx == nil {
 		return
 	}
+	if s.state.denied.eval {
+		s.loadScriptsOf(tx)
+	}
 	s.ask(s.checkRestored, "MULTI")
 	if tx.dirty {
-		// The original transaction had an error. ECHO without arguments makes the new one fail too.
-		s.ask(func(resp.Value) { s.checkRestored(resp.Value{}) }, "ECHO")
+		// The original transaction had an error, so the new one must fail too.
+		s.ask(func(resp.Value) { s.checkRestored(resp.Value{}) }, invalidCommand)
 		return
 	}
 	encoded := tx.encoded
 	for _, r := range tx.queued {
-		if r.kind == kindWait && s.writes.inDoubt {
+		switch one := encoded[:r.size]; {
+		case r.kind == kindWait && s.writes.inDoubt:
 			s.Close(UnknownOutcome)
 			return
+		case r.kind == kindEvalSHA:
+			s.requeueEvalSHA(one)
+		case r.kind == kindScan:
+			s.askEncoded(s.checkRestored, s.restartStaleScan(one))
+		default:
+			s.askEncoded(s.checkRestored, one)
 		}
-		s.askEncoded(s.checkRestored, s.adapt(r.kind, encoded[:r.size]))
 		encoded = encoded[r.size:]
 	}
 }
@@ -249,7 +259,8 @@ func (s *Session) restoreTransaction() {
 // last one.
 func (s *Session) checkRestored(v resp.Value) {
 	switch code := errorCode(v); {
-	case code == "LOADING" || code == "BUSY" || code == "MASTERDOWN" || code == "READONLY":
+	case code == "LOADING" || code == "BUSY" || code == "MASTERDOWN" || code == "READONLY",
+		code != "" && s.refusesTemporarily([]byte("-"+v.Text())):
 		s.reject(v.Text())
 	case code != "":
 		s.Close(StateLost)

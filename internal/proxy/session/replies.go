@@ -13,7 +13,7 @@ const prefixBytes = 64
 
 // replyReader holds an incomplete reply. A reply is forwarded only when it is complete, so that a
 // failover never leaves the client with half of it. Only a reply too large for the server to store
-// ([resume.MaxReplyBytes]) is forwarded as it arrives.
+// ([resume.MaxReplyBytes]), or for a proxy that is low on memory, is forwarded as it arrives.
 type replyReader struct {
 	partial Buffer
 	framer  framer
@@ -23,7 +23,9 @@ type replyReader struct {
 }
 
 // WantsReplies reports whether the caller should read from the server.
-func (s *Session) WantsReplies() bool { return s.ToClient.Len() < window || s.phase == Handshaking }
+func (s *Session) WantsReplies() bool {
+	return s.ToClient.Len() < s.shared.window() || s.phase == Handshaking
+}
 
 // FromServer processes bytes from the upstream connection.
 func (s *Session) FromServer(p []byte) {
@@ -70,11 +72,15 @@ func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
 		if !push && s.expectsMoreFrames(r, start) {
 			continue
 		}
+		streamed := r.prefix != nil
 		used, r.scanned, r.prefix = used+len(reply), 0, nil
-		if push {
+		switch {
+		case push:
 			s.ToClient.Append(reply)
-		} else {
-			s.dispatch(start, reply)
+		case streamed && s.answerable():
+			s.answer(start, reply)
+		default:
+			s.dispatch(reply)
 		}
 	}
 	return used
@@ -83,13 +89,18 @@ func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
 // streamReply forwards the available part of a very large reply, and returns its length.
 func (s *Session) streamReply(r *replyReader, part []byte) int {
 	if r.prefix == nil {
-		if len(part) <= resume.MaxReplyBytes || len(s.link.internal) > 0 {
+		limit := resume.MaxReplyBytes
+		if s.shared.LowOnMemory {
+			limit = lowMemoryWindow
+		}
+		if len(part) <= limit || len(s.link.internal) > 0 {
 			return 0
 		}
-		if s.link.refusals > 0 {
+		if s.link.refusals.demoted {
 			s.reject(causeNotMaster)
 			return 0
 		}
+		s.deliverRefusals()
 		r.prefix = bytes.Clone(part[:prefixBytes])
 	}
 	s.ToClient.Append(part)
@@ -127,13 +138,12 @@ func (s *Session) expectsMoreFrames(r *replyReader, reply []byte) bool {
 	return r.frames > 0
 }
 
-// dispatch handles a complete reply. start is its beginning, and rest is the part that the client has
-// not received. Both are the whole reply, unless it was streamed.
-func (s *Session) dispatch(start, rest []byte) {
+// dispatch handles a complete reply.
+func (s *Session) dispatch(reply []byte) {
 	if l := &s.link; len(l.internal) > 0 {
 		handle := l.internal[0]
 		l.internal = l.internal[1:]
-		v, err := decode(rest)
+		v, err := decode(reply)
 		if err != nil {
 			s.reject(err.Error())
 			return
@@ -141,8 +151,8 @@ func (s *Session) dispatch(start, rest []byte) {
 		handle(v)
 		return
 	}
-	if s.link.refusals > 0 {
-		s.discardRefusal(start)
+	if len(s.link.refusals.replies) > 0 {
+		s.collectRefusal(reply)
 		return
 	}
 	if !s.answerable() && s.phase == Handshaking {
@@ -150,64 +160,27 @@ func (s *Session) dispatch(start, rest []byte) {
 		return
 	}
 	if !s.answerable() { // an unsolicited error, such as "max number of clients reached" or a protocol error
-		s.ToClient.Append(rest)
+		s.ToClient.Append(reply)
 		s.Close(ServerClosed)
 		return
 	}
-	r := &s.pending()[0]
-	if isError(start) && s.takeBack(r, start) {
-		return
+	if !isError(reply) || !s.takeBack(&s.pending()[0], reply) {
+		s.answer(reply, reply)
 	}
+}
+
+// answer passes the reply to the oldest request on to the client. start is its beginning, and rest is the
+// part that the client has not received. Both are the whole reply, unless it was streamed.
+func (s *Session) answer(start, rest []byte) {
+	r := &s.pending()[0]
 	if r.kind != kindPlain || s.cfg.ReadOnly {
 		rest = s.translate(r, start, rest)
 	}
-	s.ToClient.Append(rest)
 	s.track(r, s.bytesOf(r, 0), start)
-	s.pop()
-	s.shared.Requests++
+	if s.deliver(rest); !isError(start) || len(s.pending()) == 0 {
+		s.stall.refusedAt = 0
+	}
 	s.link.unackedBytes += len(rest)
-}
-
-// takeBack handles the errors which show that a request was not executed because of a failover. It
-// reports whether the request will be sent again.
-func (s *Session) takeBack(r *request, reply []byte) bool {
-	switch {
-	case s.phase != Active:
-		return false
-	case r.interrupted && s.sent == 1 && hasPrefix(reply, "-UNBLOCKED client"):
-		r.interrupted, s.exposed, s.link.numbering = false, 0, false
-		s.rewind()
-		return true
-	case s.link.resumable || r.runsCode:
-		return false
-	case s.cfg.ReadOnly && (hasPrefix(reply, "-LOADING") || hasPrefix(reply, "-MASTERDOWN")):
-		s.reject(string(bytes.TrimSpace(reply[1:])))
-		return true
-	case !s.cfg.ReadOnly && isDemotionError(reply):
-		s.discardRefusal(reply)
-		return true
-	}
-	return false
-}
-
-// discardRefusal drops a reply from a demoted master that does not support session resumption
-// (PROXY.ATTACH). The server may be promoted again in mid-pipeline, so the requests in flight are
-// resent only if it has refused every write.
-func (s *Session) discardRefusal(reply []byte) {
-	r := s.pending()[s.link.refusals]
-	refused := !r.runsCode && (isDemotionError(reply) || hasPrefix(reply, "-EXECABORT") || hasPrefix(reply, "+QUEUED"))
-	switch s.link.refusals++; {
-	case r.policy != replayAlways && !refused:
-		s.Close(UnknownOutcome)
-	case s.link.refusals == s.sent:
-		s.exposed = 0
-		s.reject(causeNotMaster)
-	}
-}
-
-func isDemotionError(reply []byte) bool {
-	return hasPrefix(reply, "-READONLY You can't write") || hasPrefix(reply, "-UNBLOCKED force") || hasPrefix(reply, "-REDIRECT ") ||
-		hasPrefix(reply, "-EXECABORT Transaction discarded because of: READONLY")
 }
 
 func decode(reply []byte) (resp.Value, error) {

@@ -13,12 +13,10 @@ const (
 	// unverifiedWindow is the lower backpressure threshold, in bytes, that applies until a server has
 	// accepted the client's credentials.
 	unverifiedWindow = 128 << 10
-	// minStreamedBytes is the size from which an incomplete request is forwarded as it arrives, so that
-	// the server enforces its own limits. A streamed request cannot be rewritten.
-	minStreamedBytes = window / 2
+	// lowMemoryWindow replaces both while the proxy is low on memory.
+	lowMemoryWindow = 32 << 10
 	// minUnverifiedStreamedBytes is the size from which an unauthenticated client's incomplete request
-	// is forwarded as it arrives. It is below minStreamedBytes because servers limit such clients more
-	// strictly.
+	// is forwarded as it arrives. Servers limit such clients more strictly.
 	minUnverifiedStreamedBytes = 16 << 10
 	// maxRetainedBytes is how much a session keeps for resending. Beyond that, it forwards raw bytes
 	// and cannot survive a failover.
@@ -27,21 +25,27 @@ const (
 	// waiting for the next request. The server stores replies until they are acknowledged, even for an
 	// idle client.
 	maxUnackedBytes = 64 << 10
+	// maxPending is how many requests are parsed ahead. It bounds their overhead when many small ones are
+	// read without backpressure.
+	maxPending = 128 << 10
 	// requestBytes is the size of a request struct.
-	requestBytes = 40
+	requestBytes = 48
 )
 
 // request is a complete client request that has no reply yet.
 type request struct {
 	class
-	// an EXEC that was sent as DISCARD, because a reconnect lost the client's WATCH
-	aborted     bool
-	interrupted bool // a planned failover may unblock it; see Session.Interrupt
-	// number of servers that hung with this request in flight; see Session.ServerHung
-	hangs     uint8
-	gap, size int32 // bytes to skip before the request (such as empty lines), and its length
-	firstSent time.Duration
-	resolved  *[][]byte // the arguments of an XREAD, with $ replaced by IDs
+	// an EXEC whose transaction the session has made fail, because a reconnect lost the client's WATCH
+	aborted       bool
+	interrupted   bool // a planned failover may unblock it; see Session.Interrupt
+	blockedBefore bool // a blocking command that a server has had
+	moved         bool // the session has tried to move to the cursor server for it
+	form          scriptForm
+	stranded      bool          // it was in flight when the last upstream connection failed
+	failures      uint8         // servers that hung or crashed with it in flight
+	gap, size     int32         // bytes to skip before the request (such as empty lines), and its length
+	startedAt     time.Duration // when a blocking command became the oldest request
+	resolved      *[][]byte     // the arguments of an XREAD, with $ replaced by IDs
 }
 
 func (r request) mayBlock() bool { return r.kind == kindBlocking || r.kind == kindWait }
@@ -60,6 +64,8 @@ type requests struct {
 	gap    int // parsed bytes after the last request
 	// parsing has stopped at a request after which the session must forward raw bytes
 	opaque bool
+	// parsing has stopped at maxPending requests
+	backlog bool
 	// set if parsing has stopped at a malformed request
 	parseErr error
 
@@ -80,10 +86,9 @@ func (q *requests) pending() []request { return q.queue[q.head:] }
 
 // rewind marks all pending requests as unsent.
 func (q *requests) rewind() {
-	if q.sent > 0 {
-		// Forget that this EXEC was sent as DISCARD. A DISCARD leaves no stored reply, so any reply
-		// that the next server has stored is from an earlier, real EXEC. The client must get that
-		// reply, not an abort.
+	if len(q.pending()) > 0 {
+		// An aborted EXEC leaves no stored reply, so any reply that the next server has stored is from an
+		// earlier EXEC that ran. The client must get that reply, not an abort.
 		q.pending()[0].aborted = false
 	}
 	q.sent, q.sentBytes, q.streamed = 0, 0, 0
@@ -117,17 +122,33 @@ func (s *Session) retained() int {
 	return s.in.Len() + s.parser.Held() + len(s.pending())*requestBytes + s.state.bytes()
 }
 
+// deliver gives the client the reply to its oldest request, or the rest of that reply.
+func (s *Session) deliver(reply []byte) {
+	s.ToClient.Append(reply)
+	s.pop()
+	s.stall.since = 0
+	s.shared.Requests++
+}
+
 // WantsInput reports whether the caller should read from the client.
 func (s *Session) WantsInput() bool {
 	switch {
-	case s.eof || s.phase == Closed || s.ToServer.Len() >= window:
+	case s.input.eof || s.phase == Closed:
 		return false
-	case s.phase != Active:
-		return s.in.Len() < unverifiedWindow
+	case s.stall.readAhead > 0:
+		return s.mayReadAhead()
+	}
+	return s.ToServer.Len() < s.shared.window() && !s.inputIsFull()
+}
+
+func (s *Session) inputIsFull() bool {
+	limit := s.shared.window()
+	if s.origin == (origin{}) {
+		limit = min(limit, unverifiedWindow)
 	}
 	// Keep reading from a client whose replies are backed up. Many clients write a whole pipeline
 	// before they read, so backpressure in both directions would deadlock.
-	return s.in.Len()-s.streamed < window || !s.WantsReplies()
+	return s.in.Len()-s.streamed >= limit && (s.phase != Active || s.WantsReplies())
 }
 
 // FromClient processes bytes from the client.
@@ -138,6 +159,11 @@ func (s *Session) FromClient(p []byte) {
 		s.ToServer.Append(p)
 	default:
 		s.in.Append(p)
+		if s.input.lastAt = s.now(); s.stall.readAhead > len(p) {
+			s.stall.readAhead -= len(p)
+		} else if s.stall.readAhead > 0 {
+			s.stopReadingAhead()
+		}
 		s.parse()
 		if s.forward(); s.retained() > maxRetainedBytes {
 			s.Shed()
@@ -145,16 +171,10 @@ func (s *Session) FromClient(p []byte) {
 	}
 }
 
-// ClientEOF reports that the client will send nothing more. Its complete requests are still executed.
-func (s *Session) ClientEOF() {
-	s.eof = true
-	s.forward()
-}
-
 // Shed frees the requests kept for resending. If possible, the session continues by forwarding raw
 // bytes ([Passthrough]); otherwise it closes.
 func (s *Session) Shed() {
-	if s.phase == Active && len(s.link.internal) == 0 && s.link.refusals == 0 && !s.cfg.ReadOnly {
+	if s.phase == Active && len(s.link.internal) == 0 && len(s.link.refusals.replies) == 0 && !s.cfg.ReadOnly {
 		s.passThrough()
 	} else {
 		s.Close(BufferLimit)
@@ -163,6 +183,9 @@ func (s *Session) Shed() {
 
 func (s *Session) parse() {
 	for !s.opaque {
+		if s.backlog = len(s.pending()) >= maxPending; s.backlog {
+			return
+		}
 		args, n, err := s.parser.Next(s.in.Bytes()[s.parsed:], &s.shared.limits)
 		r := request{gap: int32(s.gap), size: int32(n)}
 		switch s.parsed += n; {
@@ -186,12 +209,15 @@ func (s *Session) parse() {
 
 // forward sends as many requests as the session's state allows.
 func (s *Session) forward() {
-	if s.unknownScript != "" {
+	if s.backlog {
+		s.parse()
+	}
+	if s.updateStall(); s.unknownScript != "" {
 		s.fetchScript()
 	}
 	for s.sent < len(s.pending()) && s.admit(&s.pending()[s.sent]) && s.send(&s.pending()[s.sent]) {
 	}
-	if s.sent == len(s.pending()) && s.in.Len() > s.parsed {
+	if s.sent == len(s.pending()) && s.in.Len() > s.parsed && !s.backlog {
 		s.streamIncomplete()
 	}
 	if s.link.unackedBytes >= maxUnackedBytes && s.link.numbering && s.streamed == 0 {
@@ -199,7 +225,7 @@ func (s *Session) forward() {
 	}
 	// After the client's EOF, close once no request is left or the next one may block. A blocking pop
 	// must not take an element for a client that is gone, and WAIT may never reply.
-	if p := s.pending(); s.eof && s.phase != Passthrough && (len(p) == 0 || p[0].mayBlock() && s.state.multi == nil) {
+	if p := s.pending(); s.input.closed && s.phase != Passthrough && (len(p) == 0 && s.input.eof || len(p) > 0 && p[0].mayBlock() && s.state.multi == nil) {
 		s.Close(ClientClosed)
 	}
 }
@@ -207,17 +233,17 @@ func (s *Session) forward() {
 // exclusive reports whether r must be the only request in flight, because its handling depends on the
 // exact connection state, or later requests depend on its reply.
 func (s *Session) exclusive(r *request) bool {
-	return r.kind >= kindAuth || s.phase == Connected || r.kind == kindExec && s.state.watchLost || r.writes && s.cfg.ReadOnly
+	return r.kind >= kindAuth || s.phase == Connected || r.form != asOriginal || r.kind == kindExec && s.state.watchLost || r.writes && s.cfg.ReadOnly
 }
 
 // admit reports whether r may be sent now. It starts the handshake if that is what r waits for.
 func (s *Session) admit(r *request) bool {
 	switch {
-	case s.phase != Active && s.phase != Connected, s.link.refusals > 0:
+	case s.phase != Active && s.phase != Connected, len(s.link.refusals.replies) > 0:
 		return false
 	case s.streamed > 0:
 		return true
-	case s.held, len(s.link.internal) > 0, s.sent > 0 && (s.exclusive(r) || s.exclusive(&s.pending()[s.sent-1])):
+	case s.paused, s.phase == Active && s.stalled(), len(s.link.internal) > 0, s.sent > 0 && (s.exclusive(r) || s.exclusive(&s.pending()[s.sent-1])):
 		return false
 	case s.phase == Active || s.link.needsAuth || r.kind == kindAuth || r.kind == kindHello || r.kind == kindQuit:
 		return true
@@ -240,9 +266,10 @@ func (s *Session) send(r *request) bool {
 	return true
 }
 
-// streamIncomplete forwards the start of a large request.
+// streamIncomplete forwards the start of a large request, so that the server enforces its own limits. Such
+// a request cannot be rewritten.
 func (s *Session) streamIncomplete() {
-	partial, threshold := s.in.Bytes()[s.parsed:], minStreamedBytes
+	partial, threshold := s.in.Bytes()[s.parsed:], s.shared.window()/2
 	if s.phase != Active {
 		threshold = minUnverifiedStreamedBytes
 	}
@@ -276,11 +303,12 @@ func (s *Session) passThrough() {
 		return
 	}
 	s.endResumption()
+	s.stopReadingAhead()
 	gap := s.gap
 	if s.sent < len(s.pending()) {
 		gap = int(s.pending()[s.sent].gap)
 	}
 	s.ToServer.Append(s.in.Bytes()[s.sentBytes+gap+s.streamed:])
 	s.ToClient.Append(s.link.partial.Bytes())
-	s.phase, s.requests, s.state, s.link.replyReader = Passthrough, requests{}, connState{}, replyReader{}
+	s.phase, s.requests, s.state, s.stall, s.link.replyReader = Passthrough, requests{}, connState{}, stall{}, replyReader{}
 }

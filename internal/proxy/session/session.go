@@ -8,7 +8,10 @@
 // Invariant: a request is sent again only if repeating it is harmless, or if a server has proven that
 // it was not executed. Otherwise the session closes; see [Reason].
 //
-// Reading order: session.go, classify.go, requests.go, replies.go, state.go, handshake.go, rewrite.go.
+// Invariant: a request is sent only for a client that is still waiting for it; see stall.go.
+//
+// Reading order: session.go, classify.go, requests.go, replies.go, state.go, handshake.go, stall.go and
+// rewrite.go. The other files each handle one kind of request or reply.
 package session
 
 import (
@@ -43,13 +46,15 @@ const (
 	StateLost      Reason = "state_lost"      // the connection's state cannot be restored
 	HoldTimeout    Reason = "hold_timeout"    // no server became available in time
 	SuspectScript  Reason = "suspect_script"  // the client's script may have hung the master
+	SuspectRequest Reason = "suspect_request" // another request may have made two masters hang or crash
+	Abandoned      Reason = "abandoned"       // the client gave up on a request that was waiting for a server
 	BufferLimit    Reason = "buffer_limit"
 	Shutdown       Reason = "shutdown"
 )
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
-	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, HoldTimeout, SuspectScript, BufferLimit, Shutdown}
+	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, HoldTimeout, SuspectScript, SuspectRequest, Abandoned, BufferLimit, Shutdown}
 }
 
 // Config describes a client connection.
@@ -82,10 +87,11 @@ type Session struct {
 	phase  Phase
 	reason Reason
 	cause  string // why the last upstream connection was unusable
-	held   bool   // new requests are not forwarded; see Hold
-	eof    bool   // the client will send nothing more
+	paused bool   // new requests are not forwarded; see Hold
 
 	requests
+	input input
+	stall stall
 	state connState
 	link  link
 
@@ -99,9 +105,9 @@ type Session struct {
 	// failover, so the server closed the client on purpose.
 	closedBy      string
 	writes        writeHistory
-	cursor        cursorKey // the last SCAN cursor that this session received
-	unknownScript string    // SHA1 of a script that has run, but is not in the cache
-	cursorAt      origin
+	cursors       cursorState
+	hung          bool   // the last server was abandoned with requests in flight, without closing the connection
+	unknownScript string // SHA1 of a script that has run, but is not in the cache
 }
 
 // link is the state of the current upstream connection.
@@ -114,11 +120,13 @@ type link struct {
 	restoring    bool
 	role         string // from HELLO; empty before the handshake
 	clientID     int64  // CLIENT ID on the server
+	vedette      bool   // the server is Vedette, and new enough to have PROXY.ATTACH
 	resumable    bool   // the server stores this session's replies for resumption
 	numbering    bool   // the server knows the next request's sequence number
 	unackedBytes int    // size of the replies since the last acknowledgment
 	acked        uint64 // replies before this request number were acknowledged to the server
-	refusals     int    // replies discarded since the server turned out to be demoted
+	refusals     refusals
+	quit         bool // the session has ended, and has asked the server to close the connection
 	// The handshake got NOAUTH, so the client's next request is forwarded without repeating the
 	// handshake.
 	needsAuth bool
@@ -150,10 +158,10 @@ func (s *Session) Idle() bool { return s.in.Len() == 0 && s.state.multi == nil &
 
 // Hold stops or continues the forwarding of new requests.
 func (s *Session) Hold(on bool) {
-	if on && !s.held {
+	if on && !s.paused {
 		s.writes.intact = s.phase == Active && !s.writes.inDoubt
 	}
-	s.held = on
+	s.paused = on
 	s.forward()
 }
 
@@ -161,7 +169,7 @@ func (s *Session) Hold(on bool) {
 // blocking command, or else 0. If the caller arranges a CLIENT UNBLOCK … ERROR for that ID, the
 // session hides the error and resends the command later.
 func (s *Session) Interrupt() int64 {
-	if !s.held || !s.blocked() {
+	if !s.paused || !s.blocked() {
 		return 0
 	}
 	s.pending()[0].interrupted = true
@@ -195,60 +203,73 @@ func (s *Session) inDoubt(policy replayPolicy) bool {
 	})
 }
 
+// mayHaveRun reports whether the oldest request, which no server has now, may have been executed. An active
+// session's server has proven otherwise.
+func (s *Session) mayHaveRun() bool {
+	return s.phase != Active && s.exposed > 0 && (s.phase == Handshaking || s.inDoubt(replayWithProof))
+}
+
 // Disconnected reports that the upstream connection has ended, or could not be established.
 func (s *Session) Disconnected() {
 	if s.closedBy = ""; !s.link.resumable && (s.phase == Connected || s.phase == Active) {
 		s.closedBy = s.link.Server + s.link.role
 	}
-	if s.phase == Passthrough && s.eof {
+	if s.phase == Passthrough && s.input.eof {
 		s.Close(ClientClosed)
 	} else if s.phase == Passthrough {
 		s.Close(ServerClosed)
 	}
-	s.Leave(false)
+	s.strand(false)
+	s.leave(false)
 }
 
 // Leave abandons the upstream connection. drained means that a planned failover has stopped the traffic
 // first. A subscriber has then missed no message, and stays connected even if [Config.CloseSubscribers]
 // is set.
 func (s *Session) Leave(drained bool) {
+	if !drained {
+		s.strand(true)
+	}
+	s.leave(drained)
+}
+
+func (s *Session) leave(drained bool) {
 	switch {
 	case s.phase == Detached || s.phase == Closed:
 	case s.phase != Handshaking && !s.CanMove():
 		s.Close(UnknownOutcome)
-	case s.phase == Passthrough, s.state.pinned, s.shared.isRedirectTarget(s.origin, s.link.clientID),
-		s.cfg.CloseSubscribers && s.Subscribed() && !drained:
+	case !s.canReconnect(drained):
 		s.Close(StateLost)
 	default:
-		s.phase, s.resumed, s.link, s.ToServer = Detached, true, link{}, Buffer{}
-		s.rewind()
+		s.detach()
 	}
+	s.stall.outage = s.stall.outage || !drained && !s.shared.Draining
+	s.stall.notBefore = 0
+	s.updateStall()
 }
 
-// maxHangs is how many servers may hang with a script in flight before the proxy stops resending that
-// script.
-const maxHangs = 2
-
-// ServerHung tells the session that its server was replaced while unresponsive. This limits the
-// resending of scripts in flight, since an endless script would hang the next master too. busy means
-// that the server is known to be running a script.
-func (s *Session) ServerHung(busy bool) {
-	for i, r := range s.pending()[:s.sent] {
-		if r.runsCode || r.kind == kindExec {
-			if s.pending()[i].hangs++; busy {
-				s.pending()[i].hangs = maxHangs
-			}
-		}
-	}
+// canReconnect reports whether the connection's state can be restored on another connection.
+func (s *Session) canReconnect(drained bool) bool {
+	return s.phase != Passthrough && !s.state.pinned && !s.shared.isRedirectTarget(s.origin, s.link.clientID) &&
+		(drained || !s.cfg.CloseSubscribers || !s.Subscribed())
 }
 
-// Expire closes a session that has found no server in time. If its next request was never sent, the
-// client first gets an error with the given cause.
-func (s *Session) Expire(cause string) {
-	if len(s.pending()) > 0 && !s.inDoubt(replayWithProof) {
-		s.fail("MASTERDOWN The proxy has no server for this request: "+resp.Printable(cause), HoldTimeout)
+// detach ends the upstream connection. The session's owner then reconnects.
+func (s *Session) detach() {
+	s.phase, s.resumed, s.link, s.ToServer = Detached, true, link{}, Buffer{}
+	s.rewind()
+}
+
+// Expire closes a session that has found no server in time.
+func (s *Session) Expire(cause string) { s.giveUp(cause, HoldTimeout) }
+
+// giveUp closes a stalled session. If its next request has not been executed, the client first gets an
+// error with the given cause.
+func (s *Session) giveUp(cause string, reason Reason) {
+	if len(s.pending()) > 0 && s.link.prefix == nil && (s.phase == Active && s.sent == 0 || !s.inDoubt(replayWithProof)) {
+		s.fail("MASTERDOWN The proxy has no server for this request: "+resp.Printable(cause), reason)
 	}
-	s.Close(HoldTimeout)
+	s.Close(reason)
 }
 
 // fail sends the client an error and closes the session.
@@ -259,11 +280,22 @@ func (s *Session) fail(text string, reason Reason) {
 
 // Close ends the session.
 func (s *Session) Close(reason Reason) {
-	if s.phase != Closed {
-		s.endResumption()
-		s.phase, s.reason = Closed, reason
+	if s.phase == Closed {
+		return
 	}
+	s.endResumption()
+	s.stopReadingAhead()
+	if (s.phase == Active || s.phase == Connected) && s.streamed == 0 && len(s.link.internal) == 0 {
+		if s.link.quit = s.sent == 0 || s.pending()[0].kind == kindQuit; s.sent == 0 {
+			s.ToServer.Append([]byte("*1\r\n$4\r\nQUIT\r\n"))
+		}
+	}
+	s.phase, s.reason = Closed, reason
 }
+
+// ServerWillClose reports whether the server of a closed session has been asked to close the connection.
+// The side that closes first cannot reuse its port for a minute, so the caller should wait for that.
+func (s *Session) ServerWillClose() bool { return s.link.quit }
 
 // endResumption tells the server that it may delete the replies stored for resuming this session.
 func (s *Session) endResumption() {
@@ -277,9 +309,10 @@ func (s *Session) mark(m resume.Marker, n uint64) {
 	s.ToServer.buf = resume.AppendMarker(s.ToServer.buf, m, n)
 }
 
-// Buffered returns the number of bytes that the session holds.
-func (s *Session) Buffered() int {
-	return s.retained() + s.link.partial.Len() + s.ToClient.Len() + s.ToServer.Len()
+// Memory returns the size of the session's buffers in bytes.
+func (s *Session) Memory() int {
+	return s.in.Cap() + s.parser.Held() + cap(s.queue)*requestBytes + s.state.bytes() +
+		s.link.partial.Cap() + s.link.refusals.bytes + s.ToClient.Cap() + s.ToServer.Cap()
 }
 
 // Trim releases the empty buffers of an idle session.

@@ -1,9 +1,7 @@
 package session
 
 import (
-	"bytes"
 	"crypto/sha1"
-	"encoding/hex"
 	"hash/maphash"
 	"time"
 
@@ -11,22 +9,24 @@ import (
 )
 
 const (
-	maxScriptBytes = 16 << 20
-	maxCursors     = 100_000
-	maxServers     = 1000
+	maxServers = 1000
 	// probeInterval is how long new sessions assume that a server still does not support session
 	// resumption (PROXY.ATTACH), after it was found not to.
 	probeInterval = 10 * time.Second
-	// foreignCursorTime is how long after a change of server an unknown SCAN cursor, such as one
-	// obtained through another proxy, is assumed to come from the old server.
-	foreignCursorTime = 10 * time.Second
 )
 
 // Shared is the state that the sessions of one port have in common. A connection pool may load a
 // script or start a scan on one connection, and continue on another.
 type Shared struct {
-	// Now is a monotonic clock reading, which the caller keeps current.
-	Now time.Duration
+	// The caller keeps these fields current.
+	Now         time.Duration // a monotonic clock reading
+	Draining    bool          // a planned failover is running
+	LowOnMemory bool          // the sessions must buffer as little as possible
+	// ReplacedWithin is the time within which the sentinels would replace the master if its disk failed, or
+	// 0 if they would not.
+	ReplacedWithin time.Duration
+	MasterFailing  bool // a sentinel has had no valid reply from the master for a while
+
 	// Requests counts the requests that got a reply. Recovered counts those whose reply came from the
 	// server's stored replies after a reconnect.
 	Requests, Recovered uint64
@@ -36,13 +36,17 @@ type Shared struct {
 	parser  resp.Parser
 	seed    maphash.Seed
 
-	scripts    cache[[sha1.Size]byte, *script]
-	cursors    cache[cursorKey, origin]
-	redirects  cache[clientKey, struct{}]
-	probedAt   cache[string, time.Duration] // when each server was found to lack PROXY.ATTACH
-	fetched    cache[string, struct{}]      // scripts for which SCRIPT SHOW has been sent
-	origins    cache[origin, struct{}]
-	switchedAt time.Duration // when sessions last switched to a previously unseen server process
+	scripts   cache[[sha1.Size]byte, *script]
+	cursors   cache[cursorKey, origin]
+	redirects cache[clientKey, struct{}]
+	probedAt  cache[string, time.Duration] // when each server was found to lack PROXY.ATTACH
+	fetched   cache[string, struct{}]      // scripts for which SCRIPT SHOW has been sent
+
+	cursorServer  string
+	cursorOrigin  origin
+	switchedAt    time.Duration // when the cursor server last changed or restarted
+	settlingUntil time.Duration // see settleTime
+	readingAhead  *Session      // the one session that may read ahead while memory is low
 }
 
 // origin identifies the server process on which cursors, scripts and client IDs are valid.
@@ -53,21 +57,23 @@ type clientKey struct {
 	id int64
 }
 
-// cursorKey is the hash of a scan request.
-type cursorKey uint64
-
-type script struct {
-	body     string
-	loadedOn origin
-}
-
 // NewShared returns the shared state for a new port.
 func NewShared() *Shared {
 	sh := &Shared{classes: newClassTable(), limits: resp.DefaultLimits(), seed: maphash.MakeSeed(), switchedAt: -foreignCursorTime}
 	sh.scripts.limit, sh.cursors.limit, sh.redirects.limit = maxScriptBytes, maxCursors, maxCursors
-	sh.probedAt.limit, sh.origins.limit = maxServers, maxServers
-	sh.fetched.limit = maxCursors
+	sh.probedAt.limit, sh.fetched.limit = maxServers, maxCursors
 	return sh
+}
+
+// NoteNewMaster records that the master has just been replaced or restarted.
+func (sh *Shared) NoteNewMaster() { sh.settlingUntil = sh.Now + settleTime }
+
+// window returns the number of bytes in one direction above which a session applies backpressure.
+func (sh *Shared) window() int {
+	if sh.LowOnMemory {
+		return lowMemoryWindow
+	}
+	return window
 }
 
 // parse returns the arguments of a request that has been framed before. They are valid until the next call.
@@ -83,112 +89,9 @@ func (sh *Shared) lacksSessions(server string) bool {
 	return ok && sh.Now-at < probeInterval
 }
 
-func (sh *Shared) noteOrigin(o origin) {
-	if _, ok := sh.origins.get(o); !ok && sh.origins.recent != nil {
-		sh.switchedAt = sh.Now
-	}
-	sh.origins.put(o, struct{}{}, 1)
-}
-
 func (sh *Shared) isRedirectTarget(o origin, id int64) bool {
 	_, ok := sh.redirects.get(clientKey{o, id})
 	return ok
-}
-
-// trackScript updates the script cache after a successful request.
-func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
-	if k == kindScriptFlush {
-		sh.scripts = cache[[sha1.Size]byte, *script]{limit: maxScriptBytes}
-		sh.fetched = cache[string, struct{}]{limit: sh.fetched.limit}
-	}
-	if k == kindScriptFlush || len(args) < 3 {
-		return
-	}
-	text := args[1]
-	if k == kindScriptLoad {
-		text = args[2]
-	}
-	sum := decodeSum(text)
-	if k != kindEvalSHA {
-		sum = sha1.Sum(text)
-	}
-	sc, ok := sh.scripts.get(sum)
-	if !ok {
-		if k == kindEvalSHA {
-			return
-		}
-		sc = &script{body: string(text)}
-	}
-	const overheadBytes = 128
-	sc.loadedOn = o
-	sh.scripts.put(sum, sc, len(sc.body)+overheadBytes)
-}
-
-func (sh *Shared) hasScript(sha []byte) bool {
-	_, ok := sh.scripts.get(decodeSum(sha))
-	return ok
-}
-
-// missingScript returns the body of a cached script that the server may not have.
-func (sh *Shared) missingScript(sha []byte, o origin) (body string, missing bool) {
-	if sc, ok := sh.scripts.get(decodeSum(sha)); ok && sc.loadedOn != o {
-		return sc.body, true
-	}
-	return "", false
-}
-
-// decodeSum decodes a script's hexadecimal SHA-1 digest. It returns all zeros for invalid text.
-func decodeSum(text []byte) (sum [sha1.Size]byte) {
-	if len(text) == hex.EncodedLen(sha1.Size) {
-		if _, err := hex.Decode(sum[:], text); err == nil {
-			return sum
-		}
-	}
-	return [sha1.Size]byte{}
-}
-
-func cursorIndex(args [][]byte) int {
-	if resp.Is(args[0], "SCAN") {
-		return 1
-	}
-	return 2
-}
-
-// cursorKey hashes a scan's key, pattern and the given cursor.
-func (sh *Shared) cursorKey(args [][]byte, cursor []byte) cursorKey {
-	at := cursorIndex(args)
-	parts := append([][]byte{cursor}, args[1:at]...)
-	for i := at + 1; i+1 < len(args); i++ {
-		if resp.Is(args[i], "MATCH") {
-			parts = append(parts, args[i+1])
-		}
-	}
-	return cursorKey(maphash.Bytes(sh.seed, bytes.Join(parts, crlf)))
-}
-
-// scanned records that server o replied to the scan request args with the cursor in next, and forgets
-// the request's own cursor. It returns the cache key of the new cursor.
-func (sh *Shared) scanned(args [][]byte, next []byte, o origin) cursorKey {
-	if cursorIndex(args) >= len(args) {
-		return 0
-	}
-	sh.cursors.delete(sh.cursorKey(args, args[cursorIndex(args)]))
-	key := sh.cursorKey(args, next)
-	// Just after a change of server, keep an existing entry. An identical scan may hold the same cursor
-	// value from the previous server, and must still be restarted.
-	if _, taken := sh.cursors.get(key); string(next) != "0" && !(taken && sh.switchedRecently()) {
-		sh.cursors.put(key, o, 1)
-	}
-	return key
-}
-
-func (sh *Shared) switchedRecently() bool { return sh.Now-sh.switchedAt < foreignCursorTime }
-
-func (sh *Shared) staleCursor(key cursorKey, o origin) bool {
-	if issuer, ok := sh.cursors.get(key); ok {
-		return issuer != o
-	}
-	return sh.switchedRecently()
 }
 
 // cache is a bounded map that approximates LRU eviction with two generations.

@@ -18,12 +18,14 @@ type connState struct {
 	tracking    [][]byte                    // the CLIENT TRACKING ON requests in effect
 	caching     []byte                      // a CLIENT CACHING that applies to the next request
 	// subs holds channels, patterns and shard channels, in the order of subscribeCommands.
-	subs      [len(subscribeCommands)]ordered.Map[string, struct{}]
-	subBytes  int // estimated size of subs
-	multi     *transaction
-	watching  bool
-	watchLost bool // the WATCH was on an earlier connection, so the next EXEC must abort
-	pinned    bool // some state cannot be restored on another connection
+	subs       [len(subscribeCommands)]ordered.Map[string, struct{}]
+	subBytes   int // estimated size of subs
+	multi      *transaction
+	watching   bool
+	watchLost  bool // the WATCH was on an earlier connection, so the next EXEC must abort
+	denied     scriptDenials
+	savedBytes int  // size of credentials, settings and tracking
+	pinned     bool // some state cannot be restored on another connection
 }
 
 var subscribeCommands = [...]string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}
@@ -40,9 +42,22 @@ type transaction struct {
 
 func (c *connState) bytes() int {
 	if c.multi == nil {
-		return c.subBytes
+		return c.savedBytes + c.subBytes
 	}
-	return c.subBytes + len(c.multi.encoded) + len(c.multi.queued)*requestBytes
+	return c.savedBytes + c.subBytes + len(c.multi.encoded) + len(c.multi.queued)*requestBytes
+}
+
+func (c *connState) countSaved() {
+	c.savedBytes = 0
+	for _, arg := range c.credentials {
+		c.savedBytes += len(arg)
+	}
+	for _, encoded := range c.settings.All() {
+		c.savedBytes += len(encoded)
+	}
+	for _, encoded := range c.tracking {
+		c.savedBytes += len(encoded)
+	}
 }
 
 func (c *connState) subscribed() bool { return c.subs[0].Len()+c.subs[1].Len()+c.subs[2].Len() > 0 }
@@ -138,17 +153,20 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 	case kindWait:
 		s.writes.waited = true
 	case kindScan:
-		s.cursor, s.cursorAt = s.shared.scanned(args, firstString(reply), s.origin), s.origin
+		s.cursors.last, s.cursors.issuer = s.shared.scanned(args, firstString(reply), s.origin), s.origin
 	case kindEval, kindEvalSHA, kindScriptLoad, kindScriptFlush:
 		s.shared.trackScript(r.kind, args, s.origin)
 		if r.kind == kindEvalSHA && len(args) > 1 && !s.shared.hasScript(args[1]) {
 			s.unknownScript = string(args[1])
 		}
 	}
+	if r.kind == kindAuth || r.kind == kindHello || r.kind == kindSetting || r.kind == kindTracking {
+		s.state.countSaved()
+	}
 }
 
 func (c *connState) setCredentials(args [][]byte) {
-	c.credentials = nil
+	c.credentials, c.denied = nil, scriptDenials{}
 	for _, arg := range args {
 		c.credentials = append(c.credentials, string(arg))
 	}

@@ -140,8 +140,8 @@ func TestSubscriptions(t *testing.T) {
 				b.do(line)
 			}
 			d.want("UNSUBSCRIBE; PUNSUBSCRIBE; SUNSUBSCRIBE s; PING", "m1; m2; m3; 1; 0; 0; PONG")
-			if d.Buffered() != 0 {
-				t.Errorf("%d bytes are still counted", d.Buffered())
+			if d.Trim(); d.Memory() > 100 { // HELLO leaves nothing else
+				t.Errorf("%d bytes are still counted", d.Memory())
 			}
 		}
 	})

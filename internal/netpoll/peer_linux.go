@@ -1,0 +1,19 @@
+package netpoll
+
+import "golang.org/x/sys/unix"
+
+// PeerClosed reports whether the peer has closed or reset c, even if input is still unread. It returns
+// false if that cannot be determined.
+func PeerClosed(c Conn) bool {
+	fds := []unix.PollFd{{Fd: int32(c.FD()), Events: unix.POLLRDHUP}} // poll ignores a negative descriptor
+	n, err := unix.Poll(fds, 0)
+	return err == nil && n > 0
+}
+
+// Reset closes c with a TCP reset, which discards unsent output and leaves no socket in TIME_WAIT.
+func Reset(c Conn) {
+	if fd := c.FD(); fd >= 0 {
+		_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+	}
+	c.Close()
+}

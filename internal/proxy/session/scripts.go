@@ -1,0 +1,225 @@
+package session
+
+import (
+	"bytes"
+	"crypto/sha1"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// A new master lacks the scripts of the old one. If EVALSHA gets NOSCRIPT for a script in the cache, the
+// session sends it as EVAL. If the user may not run EVAL, it tries SCRIPT LOAD, and finally delivers the
+// reply to the original request. A rewrite therefore never fails where the original would succeed.
+
+const (
+	maxScriptBytes = 16 << 20
+	// maxScriptOrigins limits the servers that a script is known to be loaded on.
+	maxScriptOrigins = 8
+)
+
+// script is an entry of the script cache.
+type script struct {
+	body     string
+	loadedOn []origin
+}
+
+// scriptForm is how an EVALSHA was last sent.
+type scriptForm uint8
+
+const (
+	asOriginal scriptForm = iota // and the client gets the reply, whatever it is
+	asAttempt                    // unchanged, to a server that may lack the script
+	asMissing                    // not yet again, after NOSCRIPT
+	asEval
+)
+
+// scriptDenials records the ways of loading a script that the server has denied to the session's user.
+type scriptDenials struct{ eval, load bool }
+
+// missingScript returns the body of the script that an EVALSHA runs, if the server may lack it and the
+// session may be able to supply it.
+func (s *Session) missingScript(args [][]byte) (body string, missing bool) {
+	if len(args) < 3 || s.state.denied == (scriptDenials{true, true}) {
+		return "", false
+	}
+	if sc, ok := s.shared.scripts.get(decodeSum(args[1])); ok && !slices.Contains(sc.loadedOn, s.origin) {
+		return sc.body, true
+	}
+	return "", false
+}
+
+// prepareEvalSHA returns the bytes to send for an EVALSHA, or nil if it cannot be sent now.
+func (s *Session) prepareEvalSHA(r *request, encoded []byte) []byte {
+	args, c := s.shared.parse(encoded), &s.state
+	body, missing := s.missingScript(args)
+	switch {
+	case !missing:
+		r.form = asOriginal
+		return encoded
+	case s.sent > 0: // the reply must be able to cause another attempt
+	// A transaction reports NOSCRIPT too late, an attempt would use up CLIENT CACHING, and a script that
+	// returns NOSCRIPT itself must not run twice.
+	case r.form != asMissing && c.multi == nil && c.caching == nil && !strings.Contains(body, "NOSCRIPT"):
+		r.form = asAttempt
+		return encoded
+	case !c.denied.eval:
+		r.form = asEval
+		return encodeAsEval(args, body)
+	case c.multi == nil:
+		s.loadScript(body)
+	case s.canReconnect(false):
+		s.detach() // restoreTransaction loads the script before MULTI
+	default:
+		c.denied.load, r.form = true, asOriginal
+		return encoded
+	}
+	return nil
+}
+
+func encodeAsEval(args [][]byte, body string) []byte {
+	args[0], args[1] = slices.Concat(args[0][:len("EVAL")], args[0][len("EVALSHA"):]), []byte(body)
+	return resp.AppendCommand(nil, args...)
+}
+
+// takeBackScript handles an error reply to EVALSHA, and reports whether there will be another attempt.
+func (s *Session) takeBackScript(r *request, reply []byte) bool {
+	inMulti := s.state.multi != nil
+	switch {
+	case r.form == asAttempt && hasPrefix(reply, "-NOSCRIPT"):
+	case r.form == asEval && deniesEval(reply, inMulti) && (!inMulti || s.canReconnect(false)):
+		s.state.denied.eval = true
+	default:
+		return false
+	}
+	r.form = asMissing
+	if s.sendAgain(); inMulti {
+		s.detach() // the error has doomed the transaction on this connection
+	}
+	return true
+}
+
+// deniesEval reports whether the server has refused EVAL itself. Outside a transaction, the script could
+// also have run and returned an error.
+func deniesEval(reply []byte, queued bool) bool {
+	if !hasCode(reply, "NOPERM ", "ERR unknown command") {
+		return false
+	}
+	reply = bytes.ToLower(reply)
+	return queued || bytes.Contains(reply, []byte("'eval'")) || bytes.Contains(reply, []byte("'eval_ro'"))
+}
+
+func (s *Session) loadScript(body string) {
+	s.ask(func(v resp.Value) {
+		if s.state.denied.load = v.Err() != nil; v.Err() == nil {
+			s.shared.trackScript(kindScriptLoad, [][]byte{2: []byte(body)}, s.origin)
+		}
+	}, "SCRIPT", "LOAD", body)
+}
+
+// loadScriptsOf loads the scripts that an open transaction may run, for a user who may not run EVAL.
+func (s *Session) loadScriptsOf(tx *transaction) {
+	asked := map[string]bool{}
+	load := func(requests []request, encoded []byte, hasGaps bool) {
+		for _, r := range requests {
+			if hasGaps {
+				encoded = encoded[r.gap:]
+			}
+			if r.kind == kindEvalSHA {
+				if body, missing := s.missingScript(s.shared.parse(encoded[:r.size])); missing && !asked[body] {
+					asked[body] = true
+					s.loadScript(body)
+				}
+			}
+			encoded = encoded[r.size:]
+		}
+	}
+	load(tx.queued, tx.encoded, false)
+	load(s.pending(), s.in.Bytes(), true)
+}
+
+// requeueEvalSHA queues an EVALSHA of an open transaction on a new connection.
+func (s *Session) requeueEvalSHA(encoded []byte) {
+	args := s.shared.parse(encoded)
+	body, missing := s.missingScript(args)
+	if !missing || s.state.denied.eval {
+		s.askEncoded(s.checkRestored, encoded)
+		return
+	}
+	s.askEncoded(func(v resp.Value) {
+		if v.Err() == nil || !deniesEval([]byte("-"+v.Text()), true) {
+			s.checkRestored(v)
+			return
+		}
+		s.state.denied.eval = true
+		s.detach()
+	}, encodeAsEval(args, body))
+}
+
+// fetchScript gets a script's body from the server, so that EVALSHA still works after a failover. The
+// proxy lacks scripts loaded before it started or through another proxy. It waits until the connection
+// is idle, and asks only once per script, because the user may not be allowed to run SCRIPT SHOW.
+func (s *Session) fetchScript() {
+	c, sha := &s.state, s.unknownScript
+	if s.phase != Active || !s.link.resumable || !s.Quiet() || len(s.link.internal) > 0 || c.multi != nil || c.caching != nil {
+		return
+	}
+	s.unknownScript = ""
+	if _, asked := s.shared.fetched.get(sha); asked {
+		return
+	}
+	s.shared.fetched.put(sha, struct{}{}, 1)
+	s.ask(func(v resp.Value) {
+		if v.Err() == nil {
+			s.shared.trackScript(kindScriptLoad, [][]byte{2: v.Str}, s.origin)
+		}
+	}, "SCRIPT", "SHOW", sha)
+}
+
+// trackScript updates the script cache after a successful request.
+func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
+	if k == kindScriptFlush {
+		sh.scripts = cache[[sha1.Size]byte, *script]{limit: maxScriptBytes}
+		sh.fetched = cache[string, struct{}]{limit: sh.fetched.limit}
+	}
+	if k == kindScriptFlush || len(args) < 3 {
+		return
+	}
+	text := args[1]
+	if k == kindScriptLoad {
+		text = args[2]
+	}
+	sum := decodeSum(text)
+	if k != kindEvalSHA {
+		sum = sha1.Sum(text)
+	}
+	sc, ok := sh.scripts.get(sum)
+	if !ok {
+		if k == kindEvalSHA {
+			return
+		}
+		sc = &script{body: string(text)}
+	}
+	if !slices.Contains(sc.loadedOn, o) {
+		sc.loadedOn = append(sc.loadedOn[max(len(sc.loadedOn)-maxScriptOrigins+1, 0):], o)
+	}
+	const overheadBytes = 256
+	sh.scripts.put(sum, sc, len(sc.body)+overheadBytes)
+}
+
+func (sh *Shared) hasScript(sha []byte) bool {
+	_, ok := sh.scripts.get(decodeSum(sha))
+	return ok
+}
+
+// decodeSum decodes a script's hexadecimal SHA-1 digest. It returns all zeros for invalid text.
+func decodeSum(text []byte) (sum [sha1.Size]byte) {
+	if len(text) == hex.EncodedLen(sha1.Size) {
+		if _, err := hex.Decode(sum[:], text); err == nil {
+			return sum
+		}
+	}
+	return [sha1.Size]byte{}
+}

@@ -1,0 +1,135 @@
+package session
+
+import (
+	"bytes"
+	"testing"
+	"time"
+)
+
+// reconnect completes a handshake with an imaginary Redis master, and discards its requests.
+func reconnect(s *Session, server string) {
+	s.shared.noteLacksSessions(server)
+	s.Connect(Upstream{Server: server})
+	for s.Phase() == Handshaking {
+		s.ToServer = Buffer{}
+		s.FromServer(map[bool][]byte{true: []byte("-ERR unknown command\r\n"), false: encode("role master")}[len(s.link.internal) == 1 && s.resumed])
+	}
+}
+
+// Whatever stalls a session, a request is sent for a closed connection only if the close directly followed
+// it, no server has failed, and the stall is short.
+func TestClosedClientsRequests(t *testing.T) {
+	type cause struct {
+		begin  func(*Shared) (s *Session, end func())
+		outage bool
+	}
+	causes := map[string]cause{
+		"first dial": {begin: func(sh *Shared) (*Session, func()) {
+			s := New(sh, Config{})
+			return s, func() { reconnect(s, "a") }
+		}},
+		"planned failover": {begin: func(sh *Shared) (*Session, func()) {
+			s := activeSession(sh, Config{})
+			s.Hold(true)
+			return s, func() {
+				if s.Leave(true); s.Phase() == Detached {
+					reconnect(s, "b")
+				}
+				s.Hold(false)
+			}
+		}},
+		"refused dial": {outage: true, begin: func(sh *Shared) (*Session, func()) {
+			s := New(sh, Config{})
+			s.Disconnected()
+			return s, func() { reconnect(s, "a") }
+		}},
+		"another session's refused dial": {outage: true, begin: func(sh *Shared) (*Session, func()) {
+			s := New(sh, Config{})
+			s.NoteOutage()
+			return s, func() { reconnect(s, "a") }
+		}},
+		"crash": {outage: true, begin: func(sh *Shared) (*Session, func()) {
+			s := activeSession(sh, Config{})
+			s.Disconnected()
+			return s, func() { reconnect(s, "b") }
+		}},
+	}
+	for name, c := range causes {
+		for _, closeAfter := range []time.Duration{0, 10 * time.Millisecond, 100 * time.Millisecond, time.Hour} {
+			for _, lasts := range []time.Duration{200 * time.Millisecond, 3 * time.Second} {
+				s, end := c.begin(NewShared())
+				s.FromClient(encode("INCR k"))
+				if s.shared.Now += min(closeAfter, lasts); closeAfter < lasts {
+					s.ClientEOF()
+				}
+				if s.shared.Now = lasts; s.Phase() != Closed {
+					end()
+				}
+				want := closeAfter > lasts || !c.outage && closeAfter < halfCloseDelay && lasts < maxOrdinaryStall
+				if sent := bytes.Contains(s.ToServer.Bytes(), []byte("INCR")); sent != want || !sent && s.Reason() != Abandoned {
+					t.Errorf("%s for %v, closed after %v: sent = %t, reason %q", name, lasts, closeAfter, sent, s.Reason())
+				}
+			}
+		}
+	}
+}
+
+// An outage that a connection has outlived does not affect its later requests.
+func TestHalfCloseAfterAnOutage(t *testing.T) {
+	s := New(NewShared(), Config{})
+	s.Disconnected()
+	reconnect(s, "a")
+	s.shared.Now = time.Hour
+	s.shared.noteLacksSessions("a")
+	s.FromClient(encode("INCR k"))
+	s.ClientEOF()
+	if s.FromServer(encode("role master")); !bytes.Contains(s.ToServer.Bytes(), []byte("INCR")) {
+		t.Errorf("the request was not sent; reason %q", s.Reason())
+	}
+}
+
+// The close of a client whose input was paused is behind that input. Nothing is sent until it has been read.
+func TestCloseBehindUnreadInput(t *testing.T) {
+	chunk := bytes.Repeat([]byte("INCR k\r\n"), 8<<10)
+	for _, c := range []struct {
+		unread int
+		closes bool
+	}{{0, true}, {6 << 20, true}, {0, false}, {6 << 20, false}, {100 << 20, false}} {
+		s := activeSession(NewShared(), Config{})
+		for s.Disconnected(); s.WantsInput(); {
+			s.FromClient(chunk)
+		}
+		reconnect(s, "b")
+		for ; c.unread > 0 && s.Quiet() && s.WantsInput(); c.unread -= len(chunk) {
+			s.shared.Now += readAheadSilence / 2
+			s.FromClient(chunk)
+		}
+		if c.closes {
+			s.ClientEOF()
+		}
+		s.shared.Now = max(s.now(), s.WakeAt())
+		if s.Wake(); bytes.Contains(s.ToServer.Bytes(), []byte("INCR")) == c.closes || s.Memory() > 3*readAheadBytes || s.Phase() == Passthrough {
+			t.Errorf("%+v: %d bytes forwarded, %d buffered", c, s.ToServer.Len(), s.Memory())
+		}
+	}
+}
+
+// The hold timeout covers all attempts of a request, but not the time that a pop waits for an element.
+func TestHeldForIsATotal(t *testing.T) {
+	for command, want := range map[string]time.Duration{"GET k": 30 * time.Second, "BLPOP k 0": 10 * time.Second} {
+		s := activeSession(NewShared(), Config{ReadOnly: command == "GET k"})
+		s.shared.Now = time.Hour
+		s.Disconnected()
+		s.FromClient(encode(command))
+		s.shared.Now += 10 * time.Second
+		reconnect(s, "b")
+		if s.shared.Now += 10 * time.Second; s.HeldFor() != 0 {
+			t.Errorf("%s counts as held while it is in flight", command)
+		}
+		s.link.resumable = true
+		s.Disconnected()
+		if s.shared.Now += 10 * time.Second; s.HeldFor() != want {
+			t.Errorf("%s: held for %v, want %v", command, s.HeldFor(), want)
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package session
+
+import "time"
+
+// A request that makes its server hang or crash would do the same to each successor. The session cannot
+// tell it from the others that were in flight, so it sends none of them a third time.
+
+const (
+	// maxFailures is how many servers may fail with a request in flight before it is no longer sent.
+	maxFailures = 2
+	// suspectDelay is how long requests that may have hung a server wait on the next one. Quick requests
+	// finish meanwhile, so that they are not in flight if that server hangs too.
+	suspectDelay = 50 * time.Millisecond
+)
+
+const errSuspect = "ERR The proxy does not repeat this request, because it may have made the master hang or crash. It has had no effect"
+
+// strand marks the requests in flight on a connection that has failed. hung means that the server had not
+// closed it. Commands that only wait, and those behind them, put no load on a server.
+func (s *Session) strand(hung bool) {
+	if s.shared.Draining || s.sent == 0 {
+		return
+	}
+	s.hung = hung
+	for i := len(s.link.refusals.replies); i < s.sent; i++ {
+		if r := &s.pending()[i]; r.mayBlock() && s.state.multi == nil {
+			break
+		}
+		s.pending()[i].stranded = true
+	}
+}
+
+// ServerBusy tells the session that its server is being replaced because it is stuck in a script. That
+// proof makes a second attempt unnecessary.
+func (s *Session) ServerBusy() {
+	for i, r := range s.pending()[:s.sent] {
+		if r.runsCode || r.kind == kindExec {
+			s.pending()[i].failures = maxFailures
+		}
+	}
+}
+
+// checkSuspects runs when the session has resumed, and no pending request has taken effect. replaced means
+// that the server is another process, and not only the connection has failed.
+func (s *Session) checkSuspects(replaced bool) {
+	var reason Reason
+	for i := range s.pending()[:s.exposed] {
+		r := &s.pending()[i]
+		if r.stranded && replaced {
+			if r.failures++; s.hung && !r.quick {
+				s.stall.notBefore = s.now() + suspectDelay
+			}
+		}
+		switch r.stranded = false; {
+		case r.failures < maxFailures:
+		case r.runsCode || r.kind == kindExec:
+			reason = SuspectScript
+		case reason == "":
+			reason = SuspectRequest
+		}
+	}
+	if reason != "" {
+		s.fail(errSuspect, reason)
+	}
+}
