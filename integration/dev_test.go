@@ -139,13 +139,16 @@ func checkDevHealsAnExit(s *devSession) {
 	s.do("OK Healed", "heal")
 }
 
-func devPorts(t *testing.T, dir string) (hosts []struct{ Server, Sentinel int }) {
+func devPorts(t *testing.T, dir string) []struct{ Server, Sentinel int } {
 	t.Helper()
+	var stored struct {
+		Hosts []struct{ Server, Sentinel int }
+	}
 	text, err := os.ReadFile(filepath.Join(dir, "ports.json"))
-	if err != nil || json.Unmarshal(text, &hosts) != nil {
+	if err != nil || json.Unmarshal(text, &stored) != nil {
 		t.Fatalf("ports.json: %v: %s", err, text)
 	}
-	return hosts
+	return stored.Hosts
 }
 
 // checkDevDashboard checks that the dashboard needs no TLS, and that its actions take the printed login.

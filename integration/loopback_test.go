@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -41,6 +42,9 @@ func TestLoopbackIsTheReferenceDeployment(t *testing.T) {
 		if v, err := d.Data(ctx, set.Addr(0), "CONFIG", "GET", name); err != nil || v.Array[1].Text() != want {
 			t.Errorf("%s: %v, %v", name, v, err)
 		}
+	}
+	if v, err := d.Sentinel(ctx, set.Sentinels[0].Addr(), "CLIENT", "LIST"); err != nil || !strings.Contains(v.Text(), "user=local-proxy") {
+		t.Errorf("the local proxy does not use its own user: %v, %s", err, v.Text())
 	}
 	c := redis.NewClient(&redis.Options{Addr: set.Proxy.Addr(), Password: set.Password(), MaxRetries: -1, ReadTimeout: waitTimeout})
 	defer c.Close()

@@ -24,11 +24,18 @@ import (
 // The files of a set, besides the certificates and secrets that package reference names. Each process
 // has a subdirectory with its configuration, data and log file.
 const (
-	portsFile    = "ports.json" // written last, so it marks a complete set
-	profileFile  = "profile"
-	serverConf   = "server.conf"
-	sentinelConf = "sentinel.conf"
+	portsFile        = "ports.json" // written last, so it marks a complete set
+	profileFile      = "profile"
+	proxyProfileFile = "proxy.profile"
+	serverConf       = "server.conf"
+	sentinelConf     = "sentinel.conf"
 )
+
+// storedSet is the content of portsFile.
+type storedSet struct {
+	Revision int                `json:"revision"` // of the reference that the configuration files follow
+	Hosts    [Members]hostPorts `json:"hosts"`
+}
 
 // hostPorts holds the ports of what one host of the reference deployment runs. An unused port is 0.
 type hostPorts struct {
@@ -78,7 +85,7 @@ func (s *Set) create() (err error) {
 	if err != nil {
 		return err
 	}
-	text, _ := json.Marshal(s.hosts) // integers cannot fail
+	text, _ := json.Marshal(storedSet{reference.Revision(), s.hosts}) // integers cannot fail
 	return s.write(portsFile, string(text)+"\n")
 }
 
@@ -108,9 +115,12 @@ func (s *Set) load() error {
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(text, &s.hosts); err != nil {
+	var stored storedSet
+	if err := json.Unmarshal(text, &stored); err != nil {
 		return fmt.Errorf("%s: %w", s.path(portsFile), err)
 	}
+	s.hosts = stored.Hosts
+	s.config.Without |= reference.AddedAfter(stored.Revision)
 	if err := s.loadSecrets(); err != nil {
 		return err
 	}
@@ -148,7 +158,8 @@ func (s *Set) loadSecrets() error {
 		return nil
 	}
 	s.Secrets = reference.Secrets{}
-	for _, name := range reference.AllSecrets() {
+	d := s.config.Deployment(nil)
+	for _, name := range d.SecretNames() {
 		value, err := os.ReadFile(s.path(string(name)))
 		if err != nil {
 			return err
@@ -171,7 +182,8 @@ func (s *Set) replaceLine(file, words, line string) error {
 // With an empty application password, clients need none.
 func (s *Set) SetPasswords(application, dashboard string) (err error) {
 	s.Secrets[reference.ServerDefault], s.Secrets[reference.Dashboard] = application, dashboard
-	users := reference.ServerUsers()
+	d := s.config.Deployment(nil)
+	users := d.ServerUsers()
 	user := users[slices.IndexFunc(users, func(u reference.User) bool { return u.Password == reference.ServerDefault })]
 	line := user.Directive(s.Secrets)
 	if application == "" {
@@ -203,20 +215,26 @@ func (s *Set) issueCertificates() (*tls.Config, error) {
 	return tlsconfig.ClientConfig(tlsconfig.ClientOptions{Files: tlsconfig.Files{CACert: s.path(reference.CAFile), Cert: host, Key: host}})
 }
 
-// writeProfile writes the administrator's connection profile.
-func (s *Set) writeProfile() error {
+// writeProfiles writes the connection profiles of the administrator and of the local proxy.
+func (s *Set) writeProfiles() error {
+	return errors.Join(
+		s.write(profileFile, s.profileText(s.Admin.Node.Username, reference.SentinelAdmin, reference.ServerAdmin)),
+		s.write(proxyProfileFile, s.profileText(reference.LocalProxyUser, reference.SentinelLocalProxy, reference.ServerLocalProxy)))
+}
+
+func (s *Set) profileText(user string, sentinelPassword, serverPassword reference.Secret) string {
 	p := profile.Profile{Sentinels: s.Admin.Sentinels, Local: child.Host, Values: map[string]string{"master": s.Name}}
 	for i := range s.hosts {
 		p.Servers = append(p.Servers, s.Addr(i))
 	}
 	if s.config.has(reference.Users) {
-		p.Values["user"], p.Values["password-file"] = s.Admin.Sentinel.Username, string(reference.SentinelAdmin)
-		p.Values["data-user"], p.Values["data-password-file"] = s.Admin.Node.Username, string(reference.ServerAdmin)
+		p.Values["user"], p.Values["password-file"] = user, string(sentinelPassword)
+		p.Values["data-user"], p.Values["data-password-file"] = user, string(serverPassword)
 	}
 	if s.config.has(reference.TLS) {
 		p.Values["cacert"], p.Values["cert"], p.Values["key"] = reference.CAFile, reference.HostCertFile, reference.HostCertFile
 	}
-	return s.write(profileFile, p.Text())
+	return p.Text()
 }
 
 // Profile returns the path of the administrator's connection profile.

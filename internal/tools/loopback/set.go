@@ -89,7 +89,7 @@ func Open(c Config) (*Set, error) {
 	if err := s.defineAccess(); err != nil {
 		return nil, err
 	}
-	return s, s.writeProfile()
+	return s, s.writeProfiles()
 }
 
 // checkNeverStarted prevents a new set from replacing the files of one that may have data.
@@ -125,7 +125,7 @@ func (s *Set) defineProcesses() (err error) {
 		}
 	}
 	s.Proxy = &child.Process{Program: c.Binary, Port: port, Dir: s.path("proxy"),
-		Args: []string{"proxy", "--profile", s.Profile(), "--port", strconv.Itoa(port), "--lend-certificate"},
+		Args: []string{"proxy", "--profile", s.path(proxyProfileFile), "--port", strconv.Itoa(port), "--lend-certificate"},
 		// The user's variables would override the profile, and belong to another deployment.
 		Unset: []string{"VEDETTE_", "REDISCLI_"}}
 	return os.MkdirAll(s.Proxy.Dir, 0o700)
