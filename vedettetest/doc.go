@@ -11,6 +11,9 @@
 // everything is ready, typically in milliseconds, and clean up when the test ends. Tests can run in
 // parallel: each gets its own servers on free ports of 127.0.0.1, and no files are left behind.
 //
+// [Set.ProxyAddr] is one stable address that hides failovers, and [SetOptions.Reference] selects the
+// settings of a production deployment.
+//
 // Methods inject faults: a server can be killed, restarted, frozen or partitioned. [Server.Advance]
 // moves its clock forward to expire keys.
 //

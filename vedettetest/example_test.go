@@ -61,7 +61,7 @@ func TestDocExamplesMatchSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"page_test.go", "page_set_test.go", "page_time_test.go"} {
+	for _, name := range []string{"page_test.go", "page_set_test.go", "page_proxy_test.go", "page_time_test.go"} {
 		file, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -70,14 +70,16 @@ func (w *network) close(t testing.TB) {
 	}
 }
 
-// add creates a node with its own simulated host and address.
+// add creates a node with its own simulated host and address, before any node has started.
 func (w *network) add(t testing.TB, kind string, port int) (*node, error) {
+	return w.addOn(t, kind, w.memory.Host(fmt.Sprintf("127.0.0.%d", len(w.nodes)+3)), port)
+}
+
+// addOn creates a node on an existing host.
+func (w *network) addOn(t testing.TB, kind string, host *memnet.Host, port int) (*node, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n := &node{
-		t: t, net: w, kind: kind, lifecycle: make(chan struct{}, 1),
-		host: w.memory.Host(fmt.Sprintf("127.0.0.%d", len(w.nodes)+3)),
-	}
+	n := &node{t: t, net: w, kind: kind, lifecycle: make(chan struct{}, 1), host: host}
 	n.lifecycle <- struct{}{}
 	ip := n.host.IP()
 	if !w.virtual {

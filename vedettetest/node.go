@@ -19,7 +19,7 @@ type Node interface{ base() *node }
 type node struct {
 	t     testing.TB
 	net   *network
-	kind  string // "server" or "sentinel", for messages
+	kind  string // "server", "sentinel" or "proxy", for messages
 	host  *memnet.Host
 	addr  string // public address, used by clients and advertised to other nodes
 	inner string // address on the in-memory network

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/reference"
 )
 
 // SetOptions configures [StartSet]. The zero value starts a master, two replicas and three sentinels.
@@ -20,7 +22,12 @@ type SetOptions struct {
 	Name      string        // master name; default "mymaster"
 	Replicas  int           // default 2
 	Sentinels int           // default 3
-	DownAfter time.Duration // down-after-milliseconds; default 200 ms
+	DownAfter time.Duration // down-after-milliseconds; default 200 ms, or with Reference 5 s
+
+	// Reference selects the safety settings and timeouts that `vedette init` writes: no-loss mode,
+	// appendfsync always, the startup gate and the crash timeout. TLS and passwords stay off. Outside a
+	// testing/synctest bubble, such a set needs a few seconds to start.
+	Reference bool
 
 	Server   []string // lines of redis.conf for all data servers
 	Sentinel []string // lines of sentinel.conf for all sentinels
@@ -33,23 +40,47 @@ type Set struct {
 	Servers   []*Server // Servers[0] is the initial master
 	Sentinels []*Sentinel
 
-	t   testing.TB
-	net *network
+	t         testing.TB
+	net       *network
+	reference bool                  // [SetOptions.Reference]
+	proxy     func() (*node, error) // starts the proxy on its first call
 }
 
 // StartSet runs a master, its replicas and their sentinels until the test ends. It returns once the
 // replicas are in sync and automatic failover is possible.
 func StartSet(t testing.TB, o SetOptions) *Set {
 	t.Helper()
-	o.Name, o.DownAfter = cmp.Or(o.Name, "mymaster"), cmp.Or(o.DownAfter, 200*time.Millisecond)
+	o.Name = cmp.Or(o.Name, "mymaster")
+	o.addDefaultLines()
 	o.Replicas, o.Sentinels = cmp.Or(o.Replicas, 2), cmp.Or(o.Sentinels, 3)
-	s := &Set{Name: o.Name, t: t}
+	s := &Set{Name: o.Name, t: t, reference: o.Reference}
+	s.proxy = sync.OnceValues(s.startProxy)
 	dir := t.TempDir() // created first, so that it is removed after the servers stop
 	s.net = newNetwork(t)
 	if err := s.start(dir, o); err != nil {
 		t.Fatalf("vedettetest: %v", err)
 	}
 	return s
+}
+
+// addDefaultLines puts the directives that the other options stand for before o.Server and o.Sentinel.
+func (o *SetOptions) addDefaultLines() {
+	var server, sentinel []string
+	if o.Reference {
+		var d reference.Deployment
+		for _, s := range d.ServerSettings() {
+			server = append(server, s.Name+" "+s.Value)
+		}
+		for _, s := range d.MasterSettings() {
+			sentinel = append(sentinel, fmt.Sprintf("sentinel %s %s %s", s.Name, o.Name, s.Value))
+		}
+	} else {
+		o.DownAfter = cmp.Or(o.DownAfter, 200*time.Millisecond)
+	}
+	if o.DownAfter != 0 {
+		sentinel = append(sentinel, fmt.Sprintf("sentinel down-after-milliseconds %s %d", o.Name, o.DownAfter.Milliseconds()))
+	}
+	o.Server, o.Sentinel = append(server, o.Server...), append(sentinel, o.Sentinel...)
 }
 
 func (s *Set) start(dir string, o SetOptions) error {
@@ -72,7 +103,6 @@ func (s *Set) start(dir string, o SetOptions) error {
 	}
 	monitorLines := append([]string{
 		fmt.Sprintf("sentinel monitor %s %s %d", o.Name, hostPortArgs(s.Servers[0].addr), o.Sentinels/2+1),
-		fmt.Sprintf("sentinel down-after-milliseconds %s %d", o.Name, o.DownAfter.Milliseconds()),
 	}, o.Sentinel...)
 	for i := range o.Sentinels {
 		x, err := s.net.newSentinel(s.t, i, monitorLines)
@@ -82,14 +112,16 @@ func (s *Set) start(dir string, o SetOptions) error {
 		s.Sentinels = append(s.Sentinels, x)
 	}
 	// Sync the replicas before starting the sentinels, which poll a replica on discovery and then not
-	// again for a second.
+	// again for a second. The reference's startup gate allows no sync without sentinels.
 	if err := errors.Join(s.Servers[0].start(), startAll(s.Servers[1:])); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(s.net.ctx, waitTimeout)
 	defer cancel()
-	if err := s.await(ctx, func(ctx context.Context) error { return s.inSync(ctx, s.Servers[0]) }); err != nil {
-		return err
+	if !o.Reference {
+		if err := s.await(ctx, func(ctx context.Context) error { return s.inSync(ctx, s.Servers[0]) }); err != nil {
+			return err
+		}
 	}
 	if err := startAll(s.Sentinels); err != nil {
 		return err
@@ -150,5 +182,5 @@ func (s *Set) changeLinks(a Node, others []Node, change func(a, b string)) {
 	}
 }
 
-// Clients returns a Node that represents all external clients, for [Set.Cut].
+// Clients returns a Node that represents all external clients and the proxy, for [Set.Cut].
 func (s *Set) Clients() Node { return &node{host: s.net.clients} }

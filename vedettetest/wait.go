@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
@@ -92,11 +93,28 @@ func (s *Set) checkReady(ctx context.Context) error {
 		if _, err := x.do(ctx, "SENTINEL", "CKQUORUM", s.Name); err != nil {
 			return fmt.Errorf("sentinel %s: %w", x.addr, err)
 		}
-		if err := s.checkVoters(ctx, x); err != nil {
+		if err := errors.Join(s.checkVoters(ctx, x), s.checkReplicasSeen(ctx, x, master)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkReplicasSeen returns an error unless x has seen the replicas of a reference set connected to
+// master. The crash timeout leaves it no time to catch up before a failover.
+func (s *Set) checkReplicasSeen(ctx context.Context, x *Sentinel, master *Server) error {
+	if !s.reference {
+		return nil
+	}
+	v, err := x.do(ctx, "SENTINEL", "REPLICAS", s.Name)
+	for _, r := range v.Array {
+		name, _ := r.Lookup("name")
+		link, _ := r.Lookup("master-link-status")
+		if n := s.net.node(name.Text()); n != nil && n.responsive() && n.reaches(master.node) && n.reaches(x.node) && link.Text() != "ok" {
+			return fmt.Errorf("sentinel %s has not seen replica %s connected", x.addr, n.addr)
+		}
+	}
+	return err
 }
 
 // connectedSentinels returns the responsive sentinels that can reach all other responsive sentinels.
@@ -149,6 +167,11 @@ func (s *Set) inSync(ctx context.Context, master *Server) error {
 		return err
 	}
 	defer c.Close()
+	if s.reference {
+		if err := checkInSyncSet(ctx, c, others); err != nil {
+			return fmt.Errorf("master %s: %w", master.addr, err)
+		}
+	}
 	// PUBLISH is replicated without changing data, so it serves as a barrier for WAIT. A master with no
 	// replicas does not propagate it, so first wait for them to attach.
 	for _, cmd := range [][]any{
@@ -165,6 +188,15 @@ func (s *Set) inSync(ctx context.Context, master *Server) error {
 		}
 	}
 	return nil
+}
+
+// checkInSyncSet returns nil if no-loss mode is in effect on a master, with that many in-sync replicas.
+func checkInSyncSet(ctx context.Context, master *client.Conn, replicas int) error {
+	v, err := master.Do(ctx, "INFO", "replication")
+	if n := strings.Count(v.Text(), "copy=in"); err == nil && n < replicas {
+		return fmt.Errorf("%d of %d replicas are in the in-sync set", n, replicas)
+	}
+	return err
 }
 
 // master queries the connected sentinels for the master, and returns an error if they disagree.
