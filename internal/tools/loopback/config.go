@@ -3,6 +3,7 @@ package loopback
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/reference"
@@ -14,6 +15,10 @@ const (
 	Members = 3
 	// Quorum is the number of sentinels that must report the master down.
 	Quorum = Members/2 + 1
+
+	// Arguments of [Config.Timeout].
+	DownAfter      = "down-after-milliseconds"
+	CrashDownAfter = "crash-down-after-milliseconds"
 
 	// Plain, as [Config.Without], leaves what Redis does by default: asynchronous replication without
 	// TLS, passwords or AOF.
@@ -49,11 +54,25 @@ func (c *Config) has(f reference.Features) bool { return c.Without&f == 0 }
 
 func (c *Config) name() string { return cmp.Or(c.Name, "mymaster") }
 
+// Timeout returns a sentinel setting such as down-after-milliseconds, or 0 if c leaves it out. It
+// ignores c.SentinelLines.
+func (c *Config) Timeout(setting string) time.Duration {
+	if setting == DownAfter && c.DownAfter != 0 {
+		return c.DownAfter
+	}
+	for _, s := range (&reference.Deployment{Without: c.Without}).MasterSettings() {
+		if ms, err := strconv.Atoi(s.Value); s.Name == setting && err == nil {
+			return time.Duration(ms) * time.Millisecond
+		}
+	}
+	return 0
+}
+
 // Deployment returns what c selects, for rendering configuration files.
 func (c *Config) Deployment(secrets reference.Secrets) reference.Deployment {
 	d := reference.Deployment{Master: c.name(), Quorum: Quorum, Secrets: secrets, Without: c.Without, ExtraServerLines: c.ServerLines}
 	if c.DownAfter != 0 {
-		d.ExtraSentinelLines = []string{fmt.Sprintf("sentinel down-after-milliseconds %s %d", d.Master, c.DownAfter.Milliseconds())}
+		d.ExtraSentinelLines = []string{fmt.Sprintf("sentinel %s %s %d", DownAfter, d.Master, c.DownAfter.Milliseconds())}
 	}
 	d.ExtraSentinelLines = append(d.ExtraSentinelLines, c.SentinelLines...)
 	return d

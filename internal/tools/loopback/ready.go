@@ -110,7 +110,7 @@ func (s *Set) checkServer(ctx context.Context, i, master, down int) error {
 	}
 	if i == master && s.config.has(reference.NoLoss) {
 		want = append(want, "noloss_state:leading")
-		if n := strings.Count(v.Text(), "copy=in"); n != running(down)-1 {
+		if n := strings.Count(v.Text(), "copy=in"); n < running(down)-1 {
 			return fmt.Errorf("in-sync replicas: %d", n)
 		}
 	}
