@@ -141,10 +141,10 @@ func (b *bench) includes(name string) bool {
 	return false
 }
 
-// run sends n requests.
-func (l load) run(ctx context.Context, p *process, n int) (metrics, error) {
-	return p.benchmark(ctx, n, "-t", l.command, "-r", strconv.Itoa(l.keys), "-d", strconv.Itoa(l.bytes),
-		"-c", strconv.Itoa(l.conns), "-P", strconv.Itoa(l.pipeline))
+// run sends n requests. args are further options of redis-benchmark.
+func (l load) run(ctx context.Context, p *process, n int, args ...string) (metrics, error) {
+	return p.benchmark(ctx, n, append(args, "-t", l.command, "-r", strconv.Itoa(l.keys), "-d", strconv.Itoa(l.bytes),
+		"-c", strconv.Itoa(l.conns), "-P", strconv.Itoa(l.pipeline))...)
 }
 
 // benchmark sends n requests with redis-benchmark and returns throughput, latency and CPU metrics.
