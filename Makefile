@@ -26,7 +26,7 @@ NIGHTLY_RACE = /(server/(search|search/vector|indexes|wasm|keyspace)|proxy/sessi
 build: ## build ./vedette, a static binary
 	CGO_ENABLED=0 $(GO) build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o vedette .
 
-demo: build ## demonstrate crash, freeze and planned failovers on a local replica set
+demo: build ## kill, freeze and move the master of the reference deployment while clients write
 	./vedette demo
 
 # The integration tests mostly wait for child processes, so -p 3 runs two other packages alongside.
@@ -143,8 +143,8 @@ contents: ## list the Go modules in the binary
 	@$(GO) list -deps -f '{{with .Module}}{{.Path}} {{.Version}}{{end}}' . | sort -u
 
 PAIRS ?= 15
-WHAT  ?= serving memory snapshot fullsync failover
-bench: build ## benchmark against redis-server and Redis Sentinel, interleaved: PAIRS=15 WHAT='serving ...'
+WHAT  ?= reference serving memory snapshot fullsync failover
+bench: build ## benchmark against redis-server and Redis Sentinel, interleaved: PAIRS=15 WHAT='reference ...'
 	$(GO) run ./integration/bench -pairs $(PAIRS) $(BENCHFLAGS) $(WHAT)
 
 bench-sentinel: build ## compare the cost of monitoring 1, 100 and 1000 masters with Redis Sentinel

@@ -195,7 +195,7 @@ func allowedImports() map[string][]string {
 		"internal/tools/admin":        {"internal/client", "internal/desired", "internal/desired/remote", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards"},
 		"internal/tools/audit":        {"internal/acl", "internal/frontend", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/text/conf", "internal/info", "internal/acl/passwords", "internal/resp", "internal/text/bit"},
 		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
-		"internal/tools/demo":         {"internal/tools/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/tools/loopback", "internal/resp", "internal/tools/screen", "internal/text/bit"},
+		"internal/tools/demo":         {"internal/reference", "internal/tools/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/tools/loopback", "internal/resp", "internal/tools/screen", "internal/text/bit"},
 		"internal/tools/dev":          {"internal/client", "internal/resp", "internal/text/bit", "internal/tools/admin", "internal/tools/child", "internal/tools/loopback"},
 		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin"},
 		"internal/tools/drill/runner": {"internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},

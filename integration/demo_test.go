@@ -59,7 +59,7 @@ func (c drillClients) checkFailoverHidden(t *testing.T) {
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
-	cmd := exec.Command(vedette, "demo", "--json", "--down-after", "3s")
+	cmd := exec.Command(vedette, "demo", "--json")
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -79,6 +79,22 @@ func TestDemo(t *testing.T) {
 	}
 	if left := processesMentioning(tmp); len(left) > 0 {
 		t.Errorf("still running: %q", left)
+	}
+}
+
+// The text output begins with the result and ends with the next step, also with Redis data servers.
+func TestDemoText(t *testing.T) {
+	redis := need(t, "redis-server")
+	t.Parallel()
+	out, err := output(t, exec.Command(vedette, "demo", "--binary-data", redis, "--down-after", "3s"), 2*waitTimeout)
+	lines := strings.Split(strings.TrimSpace(out), "\n")
+	if err != nil || len(lines) > 30 || !strings.Contains(lines[len(lines)-1], "vedette dev") {
+		t.Fatalf("vedette demo: %v\n%s", err, out)
+	}
+	for _, want := range []string{"with the proxy", "master killed", "asynchronous", "replaced after 3s"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
 	}
 }
 
@@ -123,7 +139,7 @@ func checkDemoRounds(t *testing.T, rounds []demoRound) {
 		if (f.Detected == nil) != (r.Scenario == "switchover") {
 			t.Errorf("%s: detected %v", r.Scenario, f.Detected)
 		}
-		if r.Writes.Checked == 0 || r.Writes.Lost > 0 && r.Scenario == "switchover" {
+		if r.Writes.Checked == 0 || r.Writes.Lost > 0 {
 			t.Errorf("%s: %+v", r.Scenario, r.Writes)
 		}
 		seen := map[string]bool{}

@@ -22,11 +22,12 @@ func demoCommand(std Streams) *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    badUsage,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "down-after", Value: time.Second,
-				Usage: "`TIME` until a master is marked down"},
+			&cli.DurationFlag{Name: "down-after", DefaultText: "5s; cluster: 1s",
+				Usage: "`TIME` until a master is down"},
 			&cli.StringFlag{Name: "binary-data", Usage: "use `PROGRAM` for the data servers"},
 			&cli.BoolFlag{Name: "cluster", DisableDefaultText: true, Usage: "show Redis Cluster resharding and failover"},
 			&cli.BoolFlag{Name: "no-loss", DisableDefaultText: true, Usage: "compare a partition with and without no-loss mode"},
+			&cli.BoolFlag{Name: "events", DisableDefaultText: true, Usage: "show each step of the failovers"},
 			&cli.BoolFlag{Name: "keep", DisableDefaultText: true, Usage: "keep the temporary directory and log files"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "print only the report, as JSON"},
 			&cli.BoolFlag{Name: "no-color", DisableDefaultText: true, Usage: "disable color (or set NO_COLOR)"},
@@ -45,18 +46,19 @@ func demoCommand(std Streams) *cli.Command {
 	}
 }
 
-const demoDescription = `Starts a master, two replicas, three sentinels and a proxy on free ports of
-127.0.0.1. Three clients discover the master through the sentinels, and three
-plain clients connect to the proxy. All write continuously, without retries.
-The demo compares what they observe in three drills (see vedette drill):
+const demoDescription = `Starts the deployment that vedette init writes, on free ports of 127.0.0.1:
+a master, two replicas and three sentinels in no-loss mode, and a proxy.
+Three clients discover the master through the sentinels, and three plain
+clients connect to the proxy. All write continuously, without retries. The
+demo compares what they observe in three drills (see vedette drill):
 
-    kill-master    Kills the master with kill -9. It later restarts empty,
-                   and must rejoin as a replica.
+    kill-master    Kills the master with kill -9. It later restarts, and
+                   must rejoin as a replica.
     freeze-master  Suspends the new master with SIGSTOP, leaving connections
                    open. After SIGCONT, it must rejoin as a replica.
     switchover     Runs a planned failover with SENTINEL FAILOVER.
 
-Events are shown with their time in milliseconds since the fault:
+With --events, it shows these steps, in milliseconds since the fault:
 
     +sdown            the master stops responding to a sentinel
     +odown            the quorum agrees that the master is down
@@ -67,9 +69,9 @@ Events are shown with their time in milliseconds since the fault:
     writes resumed    a client's first acknowledged write on the new master
     recovered         all nodes are healthy
 
-Afterward, every acknowledged write is verified on the new master.
-Replication is asynchronous, so killing the master may lose each client's
-last write. All others must survive, and a planned failover must lose none.
+Afterward, every acknowledged write is verified on the new master, and none
+may be lost. With --binary-data, there is no TLS or AOF and replication is
+asynchronous, so a killed or frozen master may lose each client's last write.
 
 With --no-loss, the demo instead partitions the master and one client from
 everything else, waits for the failover, heals the partition, and counts the
@@ -85,13 +87,15 @@ The exit status is 0 if each fault caused exactly one failover, all nodes
 recovered, and no write was duplicated or unexpectedly lost.
 
 On exit, the demo stops its processes and removes its temporary directory.
-After a failure, the directory and its log files are kept.
+After a failure, the directory and its log files are kept. To try the same
+faults with your own application, run vedette dev.
 
     vedette demo
+    vedette demo --events
     vedette demo --cluster
     vedette demo --no-loss
     vedette demo --down-after 300ms
-    vedette demo --binary-data redis-server    # use Redis data servers
+    vedette demo --binary-data redis-server    # asynchronous Redis servers
     vedette demo --json > demo.json            # save a drill report
     vedette drill report demo.json --output demo.html`
 
@@ -102,7 +106,7 @@ const minDownAfter = 100 * time.Millisecond
 func demoOptionsOf(c *cli.Context, std Streams) (demo.Options, error) {
 	o := demo.Options{
 		DownAfter: c.Duration("down-after"), Keep: c.Bool("keep"), JSON: c.Bool("json"), Version: buildVersion(),
-		NoLoss:  c.Bool("no-loss"),
+		NoLoss: c.Bool("no-loss"), Events: c.Bool("events"),
 		NoColor: c.Bool("no-color") || os.Getenv("NO_COLOR") != "", Terminal: isTerminal(std.Out),
 	}
 	if err := optionsOnly(c); err != nil {
@@ -111,7 +115,7 @@ func demoOptionsOf(c *cli.Context, std Streams) (demo.Options, error) {
 	if o.NoLoss && c.Bool("cluster") {
 		return o, usagef("--cluster and --no-loss cannot be combined")
 	}
-	if o.DownAfter < minDownAfter {
+	if c.IsSet("down-after") && o.DownAfter < minDownAfter {
 		return o, usagef("--down-after must be at least %v", minDownAfter)
 	}
 	self, err := os.Executable()

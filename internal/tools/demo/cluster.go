@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,7 @@ func RunCluster(ctx context.Context, o Options, out io.Writer) (ok bool, err err
 	if o.JSON {
 		shown = io.Discard
 	}
+	o.DownAfter = cmp.Or(o.DownAfter, time.Second)
 	d := &clusterDemo{o: o, screen: screen.New(shown, o.Terminal && !o.JSON, !o.NoColor, cancel)}
 	d.result = clusterResult{Scenario: "demo --cluster", Version: o.Version, Began: time.Now(), Problems: []string{}, Stages: []clusterStage{}}
 	if d.dir, err = os.MkdirTemp("", "vedette-demo-"); err != nil {

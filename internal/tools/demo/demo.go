@@ -1,17 +1,20 @@
-// Package demo starts a master, two replicas, three sentinels and a proxy on this host, and runs the
-// same failover drills as `vedette drill`. Because it owns the processes, it can also inject faults with
-// signals and simulated network partitions.
+// Package demo starts the reference deployment on this host, and runs the same failover drills as
+// `vedette drill`. Because it owns the processes, it can also inject faults with signals and simulated
+// network partitions.
 package demo
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/child"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
@@ -23,12 +26,13 @@ import (
 
 // Options holds the command-line options of the demo.
 type Options struct {
-	DownAfter time.Duration
-	Data      string // path of the data server binary; defaults to Self
-	Self      string // path of this binary
-	Version   string // Vedette version
-	NoLoss    bool   // show a partition with and without no-loss mode
-	Keep      bool   // keep the working directory
+	DownAfter time.Duration // 0 selects the default
+	Data      string        // path of the data server binary; defaults to Self
+	Self      string        // path of this binary
+	Version   string        // Vedette version
+	NoLoss    bool          // show a partition with and without no-loss mode
+	Events    bool          // show the processes, and the events of each drill
+	Keep      bool          // keep the working directory
 	JSON      bool
 	NoColor   bool
 	Terminal  bool // the output is a terminal
@@ -36,7 +40,6 @@ type Options struct {
 
 const (
 	masterName    = "demo"
-	quorum        = 2
 	writerCount   = 3
 	writeInterval = 5 * time.Millisecond
 	// settleTimeout bounds the recovery of the replica set. It is generous, so exceeding it indicates a
@@ -49,12 +52,15 @@ const (
 type demo struct {
 	o             Options
 	screen        *screen.Screen
+	events        *screen.Screen // screen with Options.Events; otherwise it discards everything
+	config        loopback.Config
 	dir           string
 	set           *loopback.Set
 	access        admin.Access      // connection settings for the replica set
 	names         *strings.Replacer // maps addresses to display names; nil until started
 	partitionedAt time.Time
 	result        result
+	rows          []string // of the result table
 }
 
 // result is the demo's JSON output: the combined drill report plus demo-specific fields. `vedette drill
@@ -75,6 +81,9 @@ func Run(ctx context.Context, o Options, out io.Writer) (ok bool, err error) {
 		shown = io.Discard
 	}
 	d := &demo{o: o, screen: screen.New(shown, o.Terminal && !o.JSON, !o.NoColor, cancel)}
+	if d.events = d.screen; !o.Events {
+		d.events = screen.New(io.Discard, false, false, nil)
+	}
 	d.result.Report = drill.Report{Format: drill.Format, Scenario: "demo", Master: masterName, Version: o.Version, Began: time.Now(),
 		Unrestored: []drill.Unrestored{}}
 	if d.dir, err = os.MkdirTemp("", "vedette-demo-"); err != nil {
@@ -93,14 +102,9 @@ func Run(ctx context.Context, o Options, out io.Writer) (ok bool, err error) {
 
 // run starts a replica set, runs all stages, and stops every process.
 func (d *demo) run(ctx context.Context) (err error) {
-	data := ""
-	if d.o.Data != "" {
-		data = fmt.Sprintf(" The data servers are %s.", d.o.Data)
-	}
-	d.screen.Print("", d.screen.Paint.Bold(fmt.Sprintf(
-		"  Vedette %s: a master, two replicas, three sentinels and a proxy", d.o.Version)),
-		fmt.Sprintf("  %d writers find the master through the sentinels; %[1]d more know only the proxy.", writerCount),
-		fmt.Sprintf("  The master is down once %d sentinels get no reply for %v.%s", quorum, d.o.DownAfter, data), "")
+	d.config = d.o.config(d.dir)
+	defer d.config.Ports.Close()
+	d.screen.Print(d.introLines()...)
 	if err := d.start(ctx); err != nil {
 		return err
 	}
@@ -108,6 +112,9 @@ func (d *demo) run(ctx context.Context) (err error) {
 	stages := d.faults()
 	if d.o.NoLoss {
 		stages = d.partitions()
+	}
+	if !d.o.Events {
+		d.screen.Print(resultHead(d.screen.Paint)...)
 	}
 	for _, a := range stages {
 		if err := d.runStage(ctx, a); err != nil {
@@ -117,19 +124,31 @@ func (d *demo) run(ctx context.Context) (err error) {
 	return nil
 }
 
+// config returns the reference deployment with the variations that o selects.
+func (o *Options) config(dir string) loopback.Config {
+	c := loopback.Config{Dir: dir, Ports: child.NewPorts(), Binary: o.Self, Name: masterName, DownAfter: o.DownAfter}
+	switch {
+	case o.Data != "": // it may lack TLS and ACLs, as well as Vedette's extensions
+		c.ServerBinary, c.Without, c.BareSentinels = o.Data, loopback.Plain&^reference.CrashTimeout, true
+		c.ServerLines = []string{`save ""`, "repl-diskless-sync-delay 0"}
+	case o.NoLoss: // the second stage enables it
+		c.Without, c.Relays = reference.NoLoss, true
+		c.ServerLines = []string{"repl-diskless-sync-delay 0"}
+	}
+	return c
+}
+
 // start starts the replica set and prints its processes.
 func (d *demo) start(ctx context.Context) (err error) {
 	d.screen.Progress("starting processes and waiting for sentinel discovery")
-	c := loopback.Config{Dir: d.dir, Ports: child.NewPorts(), Binary: d.o.Self, Name: masterName, ServerBinary: d.o.Data, Relays: d.o.NoLoss,
-		Without: loopback.Plain, BareSentinels: true, DownAfter: d.o.DownAfter, ServerLines: []string{`save ""`, "repl-diskless-sync-delay 0"}}
 	began := time.Now()
-	if d.set, err = loopback.Start(ctx, c); err != nil {
+	if d.set, err = loopback.Start(ctx, d.config); err != nil {
 		return err
 	}
-	d.access = admin.Access{Master: masterName}
+	d.access = withPlainProxy(d.set.Admin, d.set.Proxy.Addr())
 	var names, lines []string
 	for i, p := range d.set.Servers {
-		name, role := fmt.Sprintf("data-%d", i+1), "replica"
+		name, role := loopback.ServerName(i), "replica"
 		if i == 0 {
 			role = "master"
 		}
@@ -137,18 +156,30 @@ func (d *demo) start(ctx context.Context) (err error) {
 		lines = append(lines, fmt.Sprintf("  %-11s %s  pid %-8d %s", name, d.set.Addr(i), p.PID(), role))
 	}
 	for i, p := range d.set.Sentinels {
-		name := fmt.Sprintf("sentinel-%d", i+1)
+		name := loopback.SentinelName(i)
 		names = append(names, p.Addr(), name)
 		lines = append(lines, fmt.Sprintf("  %-11s %s  pid %d", name, p.Addr(), p.PID()))
-		d.access.Sentinels = append(d.access.Sentinels, p.Addr())
 	}
 	proxy := d.set.Proxy
 	lines = append(lines, fmt.Sprintf("  %-11s %s  pid %d", "proxy", proxy.Addr(), proxy.PID()))
 	d.names = strings.NewReplacer(names...)
-	d.screen.Print(append(lines, "",
+	d.events.Print(append(lines, "",
 		fmt.Sprintf("  Ready after %.1f s: the sentinels have found each other and the replicas.", time.Since(began).Seconds()),
 		"  Times are relative to each fault. vedette demo --help explains the events.")...)
 	return nil
+}
+
+// withPlainProxy returns access that uses TLS for the data servers, but not for the local proxy.
+func withPlainProxy(access admin.Access, proxy string) admin.Access {
+	config := access.Node.TLS
+	access.Node.TLS = nil
+	access.Node.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == proxy || config == nil {
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		}
+		return (&tls.Dialer{Config: config}).DialContext(ctx, network, addr)
+	}
+	return access
 }
 
 // runDrill runs one drill and adds its report to the result.
@@ -158,7 +189,7 @@ func (d *demo) runDrill(ctx context.Context, a stage) (*drill.Round, error) {
 		proxy = "" // optional, since the proxy does not support Redis before 6.2
 	}
 	s, err := d.prepare(ctx, runner.Options{Access: d.access, Scenario: a.scenario, FaultHook: a.faultHook, HealHook: a.healHook, RestartTimeout: settleTimeout,
-		MaxOutage: d.o.DownAfter + settleTimeout, MaxLost: a.maxLost, Writers: writerCount, Every: writeInterval, Version: d.o.Version,
+		MaxOutage: d.config.Timeout(loopback.DownAfter) + settleTimeout, MaxLost: a.maxLost, Writers: writerCount, Every: writeInterval, Version: d.o.Version,
 		Names: d.names.Replace, Disposable: true, Proxy: proxy})
 	if err != nil {
 		return nil, err
@@ -169,6 +200,12 @@ func (d *demo) runDrill(ctx context.Context, a stage) (*drill.Round, error) {
 		r.Rounds[0].Variant = "no-loss"
 	}
 	d.result.add(r)
+	if ctx.Err() == nil && len(r.Rounds) > 0 {
+		d.rows = append(d.rows, resultRow(a.title, &r.Rounds[0], d.screen.Paint))
+		if !d.o.Events {
+			d.screen.Print(d.rows[len(d.rows)-1])
+		}
+	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -181,7 +218,7 @@ func (d *demo) runDrill(ctx context.Context, a stage) (*drill.Round, error) {
 // prepare retries the preflight until it passes.
 func (d *demo) prepare(ctx context.Context, o runner.Options) (*runner.Session, error) {
 	for began := time.Now(); ; {
-		s, err := runner.Prepare(ctx, o, d.screen)
+		s, err := runner.Prepare(ctx, o, d.events)
 		if err != nil {
 			return nil, err
 		}
@@ -238,22 +275,4 @@ func (d *demo) evaluate(ctx context.Context, err error) {
 		return
 	}
 	r.Dir = d.dir
-}
-
-func (d *demo) printSummary() {
-	r := &d.result
-	lines := []string{"", "  Interrupted."}
-	if r.Interrupted == "" {
-		lines = append(partitionLines(r.Partitions, d.screen.Paint), report.Verdict(&r.Report, d.screen.Paint)...)
-	}
-	if d.names != nil {
-		for i := range lines {
-			lines[i] = d.names.Replace(lines[i])
-		}
-	}
-	lines = append(lines, fmt.Sprintf("  Finished in %.1f s. All processes are stopped.", time.Duration(r.Took).Seconds()))
-	if r.Dir != "" {
-		lines = append(lines, "  Logs and files: "+r.Dir)
-	}
-	d.screen.Print(append(lines, "")...)
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
@@ -42,7 +41,7 @@ func (d *demo) partition(ctx context.Context, a stage) error {
 	if err != nil {
 		return err
 	}
-	isolated := probe.New(probe.Config{FixedAddr: d.set.Servers[old].Addr(), Node: client.Options{Name: "vedette-demo"}, Writers: 1, Every: writeInterval,
+	isolated := probe.New(probe.Config{FixedAddr: d.set.Servers[old].Addr(), Node: d.access.Node, Writers: 1, Every: writeInterval,
 		Timeout: isolatedClientTimeout, Prefix: fmt.Sprintf("demo:inside:%d:", len(d.result.Partitions)), TTL: time.Hour})
 	writing, stop := context.WithCancel(ctx)
 	written := make(chan struct{})
@@ -100,16 +99,16 @@ func partitionLines(ps []partition, p screen.Painter) []string {
 	if len(ps) == 0 {
 		return nil
 	}
-	lines := []string{"", p.Bold("  replication    acknowledged by the isolated master   writes lost   others' outage")}
+	lines := []string{"", p.Bold("  replication    acknowledged while isolated   writes lost   others' outage")}
 	for _, r := range ps {
 		mode := "asynchronous"
 		if r.NoLoss {
 			mode = "no-loss"
 		}
-		lines = append(lines, fmt.Sprintf("  %-12s   %35s   %11s   %11s ms", mode, report.Thousands(r.Acked), report.Thousands(r.Lost), r.Outage))
+		lines = append(lines, fmt.Sprintf("  %-12s   %27s   %11s   %11s ms", mode, report.Thousands(r.Acked), report.Thousands(r.Lost), r.Outage))
 	}
 	return append(lines, "",
-		"  By default, the old master keeps acknowledging writes from the client on its side.",
-		"  They are lost when it rejoins as a replica. In no-loss mode, it acknowledges only",
-		"  writes that its replicas have received. The tables below omit the isolated client.")
+		"  With asynchronous replication, the old master keeps acknowledging writes from",
+		"  the client on its side, and they are lost when it rejoins. In no-loss mode, it",
+		"  acknowledges only what its replicas have. Only this table counts that client.")
 }
