@@ -41,10 +41,10 @@ func devCommand(std Streams) *cli.Command {
 }
 
 const devDescription = `Runs the deployment that vedette init writes, on 127.0.0.1 and in the
-foreground: a master, two replicas and three sentinels in no-loss mode, behind
-a local proxy. Applications connect to redis://127.0.0.1:6379 without a
-password or a certificate. Ctrl-C stops everything, and deletes the data unless
-you pass --dir.
+foreground: a master, two replicas and three sentinels in no-loss mode,
+behind a local proxy. Applications connect to redis://127.0.0.1:6379 without a
+password or a certificate. Ctrl-C stops everything, and deletes the data
+unless you pass --dir.
 
 Inject faults from another terminal while your application runs:
 
