@@ -79,6 +79,7 @@ func (w *proxiedSet) startClients(ctx context.Context) (stop func()) {
 				c.work, loops = work, append(loops, c.loop(func() { work.step(c, ctx) }))
 			}
 		}
+		loops = append(loops, w.retryingClients(ctx, n)...)
 	}
 	return spawn(ctx, loops, func(running context.Context, loop func(context.Context)) { loop(running) })
 }
@@ -247,5 +248,6 @@ func (w *proxiedSet) readFinalState(ctx context.Context) {
 		for _, v := range c.do(ctx, []any{"LRANGE", "queue", 0, -1})[0].Array {
 			c.recordPop(c.number(v))
 		}
+		c.readRetried(ctx)
 	}
 }
