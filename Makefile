@@ -35,7 +35,7 @@ test: ## run the tests (minutes); lists missing dependencies and skips their tes
 	$(ONE_BUILD) -p 3 -timeout 15m ./...
 
 # Every stage runs even if an earlier one fails.
-test-long: build ## run the slow tests: race detector, more seeds, crashes, upgrades, fault injection
+test-long: build ## run the slow tests: race detector, more seeds, crashes, upgrades, fault injection, a sample of chaos
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
 	try 'race detector' $(RACE) $$($(RACE_PACKAGES) | grep -vE '$(NIGHTLY_RACE)'); \
 	try 'failpoints' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover ./sentinel ./server/cluster; \
@@ -45,6 +45,7 @@ test-long: build ## run the slow tests: race detector, more seeds, crashes, upgr
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
 	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
 	  -args -long -from 31 -seeds 100 -noloss-seeds 100 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40; \
+	try 'chaos' $(MAKE) --no-print-directory chaos BINARY=vedette MODE=default,no-loss,cluster,supervised,proxy RESTORES=4 CHAOSFLAGS='-sample -parallel 2'; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
 
 # The S3 server for the long tests has its own module, to keep its dependencies out of go.mod. It is
