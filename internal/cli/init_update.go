@@ -38,7 +38,7 @@ func updateDeployment(c *cli.Context, std Streams, d *bundle.Directory) error {
 	section("Added to "+d.Path+":", "Would add to "+d.Path+":", added)
 	report, err := updateProcesses(c, d)
 	if err != nil {
-		return fmt.Errorf("%w\nNo process was changed. Run the command again once the deployment responds", err)
+		return fmt.Errorf("%w\nNo process was changed. Fix that, and run the command again", err)
 	}
 	changed, failed := report.Lines(update.Changed), report.Lines(update.Failed)
 	section("Changed:", "Would change:", changed)

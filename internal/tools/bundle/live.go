@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -130,6 +131,23 @@ func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, er
 		return r, err
 	}
 	return r, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; "))
+}
+
+// AskForMaster returns the first reply to SENTINEL MASTER that is not an error. If there is none, the error
+// is a sentinel's refusal, or wraps ErrUnreachable.
+func AskForMaster(ctx context.Context, d *admin.Deployment) (resp.Value, error) {
+	var reasons []string
+	var refused error
+	for _, addr := range d.Access().Sentinels {
+		v, err := d.Sentinel(ctx, addr, "SENTINEL", "MASTER", d.Access().Master)
+		if err == nil {
+			return v, nil
+		}
+		if reasons = append(reasons, addr+": "+client.Reason(err)); errors.As(err, new(*resp.Error)) {
+			refused = fmt.Errorf("the sentinel %s: %w", addr, err)
+		}
+	}
+	return resp.Value{}, cmp.Or(refused, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; ")))
 }
 
 // IsWrongPassword reports whether err is the reply to a wrong user name or password.

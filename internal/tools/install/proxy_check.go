@@ -55,7 +55,7 @@ func rejected(password reference.Secret) error {
 func askForMaster(ctx context.Context, a admin.Access) (addr, runID string, err error) {
 	d := admin.Open(a)
 	defer d.Close()
-	v, err := d.Any(ctx, "SENTINEL", "MASTER", a.Master)
+	v, err := bundle.AskForMaster(ctx, d)
 	field := func(name string) string { f, _ := v.Lookup(name); return f.Text() }
 	return net.JoinHostPort(field("ip"), field("port")), field("runid"), err
 }

@@ -88,9 +88,9 @@ func usersOf(d *reference.Deployment, p Process) []reference.User {
 	return d.ServerUsers()
 }
 
-// previous returns the value that the old revision gives a setting, or "".
-func (m *merge) previous(p Process, name string) string {
-	for _, s := range settingsOf(m.from, p) {
+// valueIn returns the value that d gives a setting, or "".
+func valueIn(d *reference.Deployment, p Process, name string) string {
+	for _, s := range settingsOf(d, p) {
 		if s.Name == name {
 			return s.Value
 		}
@@ -98,26 +98,20 @@ func (m *merge) previous(p Process, name string) string {
 	return ""
 }
 
-// unknownOptions returns the settings of the reference that a process does not report. If some of them are
-// new, it returns only those.
-func (m *merge) unknownOptions(s state) []string {
-	var all, fresh []string
+// unknownOptions returns the settings that a process is too old for. Every version has those of the first
+// revision, although old sentinels report none.
+func (m *merge) unknownOptions(s state) (names []string) {
+	first := &reference.Deployment{Without: reference.AddedAfter(0)}
 	for _, setting := range settingsOf(m.to, s.Process) {
-		if _, known := s.options[setting.Name]; known || s.problem != "" {
-			continue
-		}
-		if all = append(all, setting.Name); m.previous(s.Process, setting.Name) != setting.Value {
-			fresh = append(fresh, setting.Name)
+		if _, known := s.options[setting.Name]; !known && s.problem == "" && valueIn(first, s.Process, setting.Name) == "" {
+			names = append(names, setting.Name)
 		}
 	}
-	if len(fresh) > 0 {
-		return fresh
-	}
-	return all
+	return names
 }
 
 func (m *merge) mergeSetting(s state, want reference.Setting) []Step {
-	live, before := s.options[want.Name], m.previous(s.Process, want.Name)
+	live, before := s.options[want.Name], valueIn(m.from, s.Process, want.Name)
 	if s.Sentinel { // one that has just restarted may not have the operator's latest choice yet
 		live = m.managed.MasterOptions[want.Name]
 	}

@@ -1,9 +1,9 @@
 package update
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/bundle"
 )
 
 // discover returns the processes of the directory's hosts, and any others that the sentinels know. It also
@@ -22,8 +23,8 @@ func (u *updater) discover(ctx context.Context) (list []Process, err error) {
 	p := admin.AfterElection(ctx, u.d.Inspect, (*admin.Snapshot).Electing)
 	m := p.Master(spec.Master)
 	if m == nil {
-		_, err := u.d.Any(ctx, "SENTINEL", "MASTER", spec.Master)
-		return nil, errors.Join(errors.New("the sentinels cannot be asked"), err)
+		_, err := bundle.AskForMaster(ctx, u.d)
+		return nil, cmp.Or(err, bundle.ErrUnreachable)
 	}
 	if u.merge.managed, err = u.summary(ctx, m.Source); err != nil {
 		return nil, fmt.Errorf("ask the sentinel %s for the managed settings: %s", m.Source, client.Reason(err))
