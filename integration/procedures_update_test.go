@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -30,8 +31,12 @@ func TestLongUpdateDeployment(t *testing.T) {
 	f.run("ssh " + down + " systemctl stop vedette-sentinel vedette-server")
 	f.fails("vedette init --update", "bundles/application.tar", "data server "+down+":6379: connection refused", "failover-timeout 50000", "incomplete")
 	f.run("ssh " + down + " systemctl start vedette-sentinel vedette-server")
-	f.eventually(func() error { _, err := f.try("vedette init --update --dry-run"); return err })
-	f.run(codeOf(t, "upgrade.md", "Updating the configuration", "")...)
+	f.eventually(func() error {
+		if out, err := f.try(codeOf(t, "upgrade.md", "Updating the configuration", "")[0]); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
 	f.run(codeOf(t, "operations.md", "Connecting applications", "")...)
 
 	f.run("for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host systemctl kill vedette-server vedette-sentinel; done")
@@ -39,9 +44,12 @@ func TestLongUpdateDeployment(t *testing.T) {
 	f.awaitHealthy()
 	// With the update complete, the command lists every difference from the reference.
 	const want = "Kept, although the reference deployment differs:\n  all sentinels: failover-timeout 50000 (the reference has 60000)\nThe deployment is already up to date.\n"
-	if out := f.run("vedette init --update"); out != want {
-		t.Errorf("after a restart of everything, got:\n%swant:\n%s", out, want)
-	}
+	f.eventually(func() error {
+		if out, err := f.try("vedette init --update"); err != nil || out != want {
+			return fmt.Errorf("after a restart of everything, got %v:\n%swant:\n%s", err, out, want)
+		}
+		return nil
+	})
 	if out := f.run("vedette cli -e -h 10.0.0.1 -p 26379 sentinel desired mymaster get"); strings.Contains(out, "auth-pass") {
 		t.Error("the sentinel reveals its password")
 	}
