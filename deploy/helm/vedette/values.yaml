@@ -1,4 +1,5 @@
 # See docs/kubernetes.md. values.schema.json rejects unknown keys and unsafe combinations.
+# values-reference.yaml selects the deployment that `vedette init` writes.
 
 # The prefix of all object names, at most 43 characters. Default: RELEASE-vedette, or RELEASE if it
 # contains "vedette".
@@ -19,6 +20,10 @@ auth:
   # generates one and keeps it. Required with `helm template` and Argo CD, which cannot read the
   # generated passwords back.
   existingSecret: ""
+  # Gives administrators, replicas, sentinels and proxies their own users, and takes the administrative
+  # commands from applications. The Secret then also needs the keys that files/*-users.conf name. It
+  # cannot be changed by an upgrade.
+  aclUsers: false
 
 tls:
   # Encrypts all Redis and Raft traffic. It cannot be changed by an upgrade.

@@ -39,8 +39,14 @@ port {{ last . }}
 {{ include "vedette.listen" (list . 6379) }}
 http-port 9379
 dir /data
+{{- if .Values.auth.aclUsers }}
+{{ .Files.Get "files/server-users.conf" -}}
+masteruser replication
+masterauth-file /etc/vedette/auth/server-replication-password
+{{- else }}
 requirepass-file /etc/vedette/auth/password
 masterauth-file /etc/vedette/auth/password
+{{- end }}
 appendonly {{ ternary "yes" "no" .Values.server.appendonly }}
 appendfsync {{ .Values.server.appendfsync }}
 repl-diskless-sync-delay 0
@@ -60,13 +66,24 @@ sentinel monitor {{ .Values.masterName }} {{ include "vedette.firstServer" . }} 
 {{- define "vedette.sentinel.config" -}}
 {{ include "vedette.listen" (list . 26379) }}
 dir /data
+{{- if .Values.auth.aclUsers }}
+{{ .Files.Get "files/sentinel-users.conf" -}}
+sentinel sentinel-user peer
+sentinel sentinel-pass-file /etc/vedette/auth/sentinel-peer-password
+{{- else }}
 requirepass-file /etc/vedette/auth/sentinel-password
+{{- end }}
 sentinel cluster-secret-file /etc/vedette/auth/cluster-secret
 sentinel rewrite-config no
 sentinel http-port 8379
 sentinel announce-hostnames yes
 {{ include "vedette.sentinel.userConfig" . -}}
+{{ if .Values.auth.aclUsers -}}
+sentinel auth-user {{ .Values.masterName }} sentinel
+sentinel auth-pass-file {{ .Values.masterName }} /etc/vedette/auth/server-sentinel-password
+{{- else -}}
 sentinel auth-pass-file {{ .Values.masterName }} /etc/vedette/auth/password
+{{- end }}
 sentinel no-loss {{ .Values.masterName }} {{ ternary "yes" "no" .Values.noLoss.enabled }}
 sentinel min-ack-replicas {{ .Values.masterName }} {{ .Values.noLoss.minAckReplicas }}
 {{ end -}}

@@ -15,6 +15,22 @@ COMPONENT is server, sentinel, proxy or backup.
 {{- .Values.auth.existingSecret | default (include "vedette.fullname" .) -}}
 {{- end -}}
 
+{{/* The Secret's passwords, separated by spaces. */}}
+{{- define "vedette.passwordKeys" -}}
+{{- $keys := list "password" "sentinel-password" -}}
+{{- if .Values.auth.aclUsers -}}
+{{- range regexFindAll "passfile=\\S+" (print (.Files.Get "files/server-users.conf") (.Files.Get "files/sentinel-users.conf")) -1 -}}
+{{- $keys = append $keys (base .) -}}
+{{- end -}}
+{{- end -}}
+{{- uniq $keys | join " " -}}
+{{- end -}}
+
+{{/* All keys of the Secret, separated by spaces. */}}
+{{- define "vedette.secretKeys" -}}
+{{- include "vedette.passwordKeys" . }} cluster-secret
+{{- end -}}
+
 {{/* The DNS domain of a StatefulSet's pods. */}}
 {{- define "vedette.domain" -}}
 {{- include "vedette.name" . }}.{{ (first .).Release.Namespace }}.svc

@@ -69,8 +69,16 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- $ := first . }}{{ $component := last . -}}
 - {name: VEDETTE_SENTINELS, value: {{ include "vedette.sentinelAddresses" $ | quote }}}
 - {name: VEDETTE_MASTER, value: {{ quote $.Values.masterName }}}
+{{- if $.Values.auth.aclUsers }}
+{{- $user := eq $component "proxy" | ternary "local-proxy" "admin" }}
+- {name: VEDETTE_USER, value: {{ $user }}}
+- {name: VEDETTE_PASSWORD_FILE, value: /etc/vedette/auth/sentinel-{{ $user }}-password}
+- {name: VEDETTE_DATA_USER, value: {{ $user }}}
+- {name: VEDETTE_DATA_PASSWORD_FILE, value: /etc/vedette/auth/server-{{ $user }}-password}
+{{- else }}
 - {name: VEDETTE_PASSWORD_FILE, value: /etc/vedette/auth/sentinel-password}
 - {name: VEDETTE_DATA_PASSWORD_FILE, value: /etc/vedette/auth/password}
+{{- end }}
 {{- if $.Values.tls.enabled }}
 - {name: VEDETTE_CACERT, value: /etc/vedette/tls/ca.crt}
 {{- end }}
@@ -107,8 +115,13 @@ terminationMessagePolicy: FallbackToLogsOnError
   secret:
     secretName: {{ include "vedette.secretName" $ | quote }}
     items:
-      - {key: password, path: password}
-      - {key: sentinel-password, path: sentinel-password}
+      {{- $keys := include "vedette.passwordKeys" $ | splitList " " }}
+      {{- if and $.Values.auth.aclUsers (eq (last .) "proxy") }}
+      {{- $keys = list "server-local-proxy-password" "sentinel-local-proxy-password" }}
+      {{- end }}
+      {{- range $keys }}
+      - {key: {{ . }}, path: {{ . }}}
+      {{- end }}
       {{- if eq (last .) "sentinel" }}
       - {key: cluster-secret, path: cluster-secret}
       {{- end }}

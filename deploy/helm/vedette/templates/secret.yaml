@@ -14,7 +14,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-install
 data:
-  {{- range $key := list "password" "sentinel-password" "cluster-secret" }}
+  {{- range $key := include "vedette.secretKeys" . | splitList " " }}
   {{ $key }}: {{ randAlphaNum 48 | b64enc }}
   {{- end }}
 {{- end }}

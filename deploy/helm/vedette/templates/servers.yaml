@@ -20,6 +20,9 @@ metadata:
     vedette/master-name: {{ quote .Values.masterName }}
     vedette/tls: {{ quote .Values.tls.enabled }}
     vedette/secret: {{ include "vedette.secretName" . | quote }}
+    {{- if .Values.auth.aclUsers }}
+    vedette/acl-users: "true"
+    {{- end }}
 data:
   {{- include "vedette.server.files" . | nindent 2 }}
 ---

@@ -1,5 +1,7 @@
 {{- /* `helm test` passes if `vedette status` reports HEALTHY. */}}
 {{- $proxy := list . "proxy" }}
+{{- /* With ACL users, a proxy's credentials do not suffice. */}}
+{{- $access := list . (empty .Values.auth.aclUsers | ternary "proxy" "server") }}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -15,8 +17,8 @@ spec:
       {{- include "vedette.container" $proxy | nindent 6 }}
       args: [status, --timeout, 5s]
       env:
-        {{- include "vedette.env" $proxy | nindent 8 }}
+        {{- include "vedette.env" $access | nindent 8 }}
       volumeMounts:
-        {{- include "vedette.volumeMounts" $proxy | nindent 8 }}
+        {{- include "vedette.volumeMounts" $access | nindent 8 }}
   volumes:
-    {{- include "vedette.volumes" $proxy | nindent 4 }}
+    {{- include "vedette.volumes" $access | nindent 4 }}

@@ -20,9 +20,12 @@ others. This template renders no object.
 
 {{- /* lookup returns nothing without a cluster, as in `helm template`. */}}
 {{- $secret := include "vedette.secretName" . }}
-{{- $required := dict $secret (list "password" "sentinel-password" "cluster-secret") }}
+{{- $required := dict $secret (include "vedette.secretKeys" . | splitList " ") }}
 {{- if $v.tls.enabled }}{{ $_ := set $required $v.tls.existingSecret (list "tls.crt" "tls.key" "ca.crt") }}{{ end }}
 {{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (include "vedette.name" (list . "server"))).metadata }}
+{{- if and $installed (ne (hasKey $installed.annotations "vedette/acl-users") (not (empty $v.auth.aclUsers))) }}
+{{- fail "auth.aclUsers cannot be changed by an upgrade, because old and new pods would reject each other. Install a new release, and restore a backup into it" }}
+{{- end }}
 {{- range $secretName, $keys := $required }}
 {{- /* On installation, the pods wait for a Secret that does not exist yet. */}}
 {{- $found := lookup "v1" "Secret" $.Release.Namespace $secretName }}
