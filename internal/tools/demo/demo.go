@@ -113,9 +113,6 @@ func (d *demo) run(ctx context.Context) (err error) {
 	if d.o.NoLoss {
 		stages = d.partitions()
 	}
-	if !d.o.Events {
-		d.screen.Print(resultHead(d.screen.Paint)...)
-	}
 	for _, a := range stages {
 		if err := d.runStage(ctx, a); err != nil {
 			return err
@@ -146,7 +143,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 		return err
 	}
 	d.access = withPlainProxy(d.set.Admin, d.set.Proxy.Addr())
-	var names, lines []string
+	names, lines := []string{}, []string{""}
 	for i, p := range d.set.Servers {
 		name, role := loopback.ServerName(i), "replica"
 		if i == 0 {
@@ -201,10 +198,7 @@ func (d *demo) runDrill(ctx context.Context, a stage) (*drill.Round, error) {
 	}
 	d.result.add(r)
 	if ctx.Err() == nil && len(r.Rounds) > 0 {
-		d.rows = append(d.rows, resultRow(a.title, &r.Rounds[0], d.screen.Paint))
-		if !d.o.Events {
-			d.screen.Print(d.rows[len(d.rows)-1])
-		}
+		d.addResult(a.title, &r.Rounds[0])
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)

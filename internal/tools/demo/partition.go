@@ -110,5 +110,5 @@ func partitionLines(ps []partition, p screen.Painter) []string {
 	return append(lines, "",
 		"  With asynchronous replication, the old master keeps acknowledging writes from",
 		"  the client on its side, and they are lost when it rejoins. In no-loss mode, it",
-		"  acknowledges only what its replicas have. Only this table counts that client.")
+		"  acknowledges only what its replicas have.")
 }

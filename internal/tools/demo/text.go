@@ -19,7 +19,7 @@ func (d *demo) introLines() []string {
 	case d.o.NoLoss:
 		settings = "The master is partitioned twice: before and after no-loss mode is enabled."
 	}
-	return []string{"", d.screen.Paint.Bold(fmt.Sprintf("  Vedette %s: a master, two replicas, three sentinels and a proxy", d.o.Version)), "  " + settings, ""}
+	return []string{"", d.screen.Paint.Bold(fmt.Sprintf("  Vedette %s: a master, two replicas, three sentinels and a proxy", d.o.Version)), "  " + settings}
 }
 
 // The result table has a title and two groups of cells in each row.
@@ -31,7 +31,7 @@ const (
 func resultHead(p screen.Painter) []string {
 	cells := fmt.Sprintf(cellsFormat, "errors", "lost", "twice", "pause")
 	group := func(title string) string { return fmt.Sprintf("  %-*s", len(cells)-2, title) }
-	return []string{p.Bold(fmt.Sprintf(rowFormat, "", group("without the proxy"), "  with the proxy")), fmt.Sprintf(rowFormat, "", cells, cells)}
+	return []string{"", p.Bold(fmt.Sprintf(rowFormat, "", group("without the proxy"), "  with the proxy")), fmt.Sprintf(rowFormat, "", cells, cells)}
 }
 
 func resultRow(title string, r *drill.Round, p screen.Painter) string {
@@ -53,19 +53,30 @@ func resultRow(title string, r *drill.Round, p screen.Painter) string {
 
 // legend explains the result table.
 func (d *demo) legend() []string {
-	p, downAfter := d.screen.Paint, d.config.Timeout(loopback.DownAfter)
-	lines := []string{"",
+	p := d.screen.Paint
+	return []string{"",
 		p.Dim(fmt.Sprintf("  %d clients find the master through the sentinels, and %[1]d know only the proxy.", writerCount)),
 		p.Dim("  None retries. errors: failed writes. lost: acknowledged, but missing later."),
-		p.Dim("  twice: executed twice. pause: the longest time that a client could not write."), ""}
-	silent := "partitioned"
-	if !d.o.NoLoss {
-		silent = "frozen"
-		lines = append(lines, fmt.Sprintf("  A killed master refuses connections, and counts as down after %v.", d.config.Timeout(loopback.CrashDownAfter)))
+		p.Dim("  twice: executed twice. pause: the longest time that a client could not write."), "",
+		fmt.Sprintf("  A killed master refuses connections, and counts as down after %v.", d.config.Timeout(loopback.CrashDownAfter)),
+		fmt.Sprintf("  A frozen one looks like a slow one, and is replaced after %v. The demo's", d.config.Timeout(loopback.DownAfter)),
+		"  proxy clients wait that long; many libraries time out after 1 to 5 seconds."}
+}
+
+// addResult adds a row to the result table, and prints it unless events would separate the rows. The
+// partitions of Options.NoLoss have their own table.
+func (d *demo) addResult(title string, r *drill.Round) {
+	if d.o.NoLoss {
+		return
 	}
-	return append(lines,
-		fmt.Sprintf("  A %s one looks like a slow one, and is replaced after %v. The demo's", silent, downAfter),
-		"  proxy clients wait that long; many libraries time out after 1 to 5 seconds.")
+	d.rows = append(d.rows, resultRow(title, r, d.screen.Paint))
+	if d.o.Events {
+		return
+	}
+	if len(d.rows) == 1 {
+		d.screen.Print(resultHead(d.screen.Paint)...)
+	}
+	d.screen.Print(d.rows[len(d.rows)-1])
 }
 
 func (d *demo) printSummary() {
@@ -75,12 +86,16 @@ func (d *demo) printSummary() {
 		lines = []string{"", "  Interrupted."}
 	} else {
 		if d.o.Events && len(d.rows) > 0 {
-			lines = slices.Concat([]string{""}, resultHead(p), d.rows)
+			lines = slices.Concat(resultHead(p), d.rows)
 		}
 		if len(d.rows) > 0 {
 			lines = append(lines, d.legend()...)
 		}
-		lines = slices.Concat(lines, partitionLines(r.Partitions, p), d.verdictLines())
+		lines = append(lines, partitionLines(r.Partitions, p)...)
+		if d.o.Events && len(r.Partitions) > 0 {
+			lines = append(lines, "  The tables below omit the isolated client.")
+		}
+		lines = append(lines, d.verdictLines()...)
 	}
 	if d.names != nil {
 		for i := range lines {
