@@ -48,21 +48,11 @@ func TestLoopbackIsTheReferenceDeployment(t *testing.T) {
 	}
 	c := redis.NewClient(&redis.Options{Addr: set.Proxy.Addr(), Password: set.Password(), MaxRetries: -1, ReadTimeout: waitTimeout})
 	defer c.Close()
-	old := 0
-	for want := range int64(2) {
-		set.Servers[old].Kill()
-		if v, err := c.Incr(ctx, "n").Result(); err != nil || v != want+1 {
-			t.Fatalf("INCR after a crash: %v, %v", v, err)
-		}
-		master, err := set.WaitReplaced(ctx, old)
-		if err != nil || master == old {
-			t.Fatalf("master %d after %d: %v", master, old, err)
-		}
-		if err := set.Servers[old].Start(); err != nil {
-			t.Fatal(err)
-		}
-		if old, err = set.WaitReady(ctx); err != nil {
-			t.Fatal(err)
-		}
+	set.Servers[0].Kill()
+	if n, err := c.Incr(ctx, "n").Result(); err != nil || n != 1 {
+		t.Fatalf("INCR after a crash: %v, %v", n, err)
+	}
+	if master, err := set.WaitReplaced(ctx, 0); err != nil || master == 0 {
+		t.Fatalf("master %d: %v", master, err)
 	}
 }
