@@ -16,7 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
-var clientRounds = flag.Int("client-rounds", 2, "rounds of failovers and kills in TestLongProxyClients")
+var clientRounds = flag.Int("client-rounds", 3, "rounds of failovers and kills in TestLongProxyClients")
 
 // Every installed library and job framework, with only an address and a password, notices neither planned
 // failovers nor crashes of the deployment that vedette init writes. None gets an error, writes twice, loses
