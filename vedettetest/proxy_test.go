@@ -16,11 +16,12 @@ import (
 // other than the next number would reveal a lost or duplicate write.
 func TestProxyHidesCrashesFromDefaultClients(t *testing.T) {
 	withSet(t, vedettetest.SetOptions{Reference: true}, func(t *testing.T, set *vedettetest.Set) {
-		db := redis.NewClient(&redis.Options{Addr: set.ProxyAddr(), Dialer: set.Dial})
-		defer db.Close()
 		var stop atomic.Bool
 		var writers sync.WaitGroup
 		for i := range 4 {
+			// A shared client would wait for a mutex while it connects, which stops virtual time.
+			db := redis.NewClient(&redis.Options{Addr: set.ProxyAddr(), Dialer: set.Dial})
+			defer db.Close()
 			writers.Go(func() {
 				for want := int64(1); !stop.Load(); want++ {
 					sent := time.Now()
