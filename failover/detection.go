@@ -371,12 +371,16 @@ func (m *Machine) masterUnusable(w *watch, n *node) bool {
 }
 
 // onMasterSDown schedules a report to the peers and refreshes the replicas' offsets, which are final
-// only once the master is down.
+// only once the master is down. A crash timeout can be shorter than the PING interval, so it also pings
+// the replicas, whose replies show that this sentinel is not the one that is partitioned.
 func (m *Machine) onMasterSDown(w *watch) {
 	w.reportDue = m.now
 	for _, n := range w.nodes {
-		if n.isReplica() {
-			m.requestInfo(w, n)
+		if !n.isReplica() {
+			continue
+		}
+		if m.requestInfo(w, n); n.up && !n.inFlight && n.lastValid.Before(w.master.awaitingSince) {
+			w.wakeAt(m.ping(&n.health, n.id, w.settings(), 0))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,5 +77,35 @@ func TestCrashTimeoutSeeds(t *testing.T) {
 			}
 		}
 		runNoLossWith(t, seed, script, func(c *cluster) func() { return c.useCrashTimeoutIf(true) }).checkLinearizable(t)
+	})
+}
+
+// The pause after a crash depends neither on when the next PING is due, nor on how recently the previous
+// master has returned.
+func TestCrashSoonAfterARejoinSeeds(t *testing.T) {
+	eachSeed(t, *comebackSeeds/3, func(t *testing.T, seed uint64) {
+		withProxy(t, seed, true, func(c *cluster, _ *proxyNode) {
+			for _, s := range new(reference.Deployment).MasterSettings() {
+				c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", s.Name, s.Value)
+			}
+			r, a := rand.New(rand.NewPCG(seed, 10)), newApplication(c, "a")
+			for range 6 {
+				old := c.node(c.currentMaster())
+				c.inject("crash " + old.name)
+				began := time.Now()
+				a.send("I")
+				c.must(a.receive(true))
+				c.within(150*time.Millisecond, "the write", began)
+				time.Sleep(time.Duration(r.IntN(oneOf(r, 1, 100, 2000))) * time.Millisecond)
+				c.inject("start " + old.name)
+				c.await(settleTime, "three in-sync servers", func() string {
+					if m, _ := c.master(c.sentinels[0]); strings.Count(m["no-loss-copies"], "=") != 3 {
+						return m["no-loss-copies"]
+					}
+					return ""
+				})
+				time.Sleep(time.Duration(r.IntN(oneOf(r, 1, 100, 1000))) * time.Millisecond)
+			}
+		})
 	})
 }
