@@ -66,8 +66,8 @@ func (m *Machine) sendReconf(w *watch, n *node, c *Attempt) {
 	m.requestInfo(w, n)
 }
 
-// retryReconf resends a reconfiguration that n rejected, for example while loading. Until it succeeds,
-// n counts against parallel-syncs.
+// retryReconf resends a reconfiguration that was lost, or that n rejected, for example while loading.
+// Until it succeeds, n counts against parallel-syncs.
 func (m *Machine) retryReconf(w *watch, n *node, c *Attempt) {
 	switch {
 	case n.reconfRetryAt.IsZero():

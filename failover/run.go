@@ -212,7 +212,9 @@ func (m *Machine) sendReply(ev SendReply) {
 // cancelSends clears the in-flight Sends to n after a disconnect, since their replies will never
 // arrive.
 func (m *Machine) cancelSends(w *watch, n *node) {
-	n.repairSeq = 0
+	if n.repairSeq = 0; n.reconf == reconfSent {
+		n.reconfRetryAt = m.now // unless INFO shows that it has arrived
+	}
 	r := w.run
 	if r == nil {
 		return

@@ -202,6 +202,9 @@ func (l *Link) acquireOpeningSlot(ctx context.Context) {
 // runConnection dials and serves one connection, and returns the reason it ended.
 func (l *Link) runConnection(ctx context.Context) error {
 	conn, err := l.dial(ctx)
+	if IsRefused(err) {
+		l.failedAttempts.Store(0) // the cause is known
+	}
 	if err != nil {
 		return err
 	}

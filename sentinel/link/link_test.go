@@ -340,3 +340,26 @@ func TestPubSubFollowsTheCommandLink(t *testing.T) {
 		}
 	})
 }
+
+// A restarted node may close its first connection without a reply, when another sentinel reconfigures it.
+// The refusals before are no reason to suspect a TLS mismatch, whose diagnosis takes a second.
+func TestRefusalsDoNotSlowTheNextReconnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newLinkFixture(t, Command, 50*time.Millisecond)
+		time.Sleep(time.Second)
+		ln, err := b.node.Listen(":6379")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ln.Close()
+		conn, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		conn.Close()
+		if synctest.Wait(); b.link.Up() {
+			t.Error("the link is still up after the node has closed it")
+		}
+	})
+}
