@@ -73,7 +73,24 @@ func (lp *loop) registerProxy(name string, r *registration) (proxy.DrainOrder, e
 		r.Blocked = nil
 	}
 	g.members[r.ID] = r
-	return g.order, nil
+	order := g.order
+	order.PlannedEpoch = plannedEpoch(lp.m.Agreed(), name)
+	return order, nil
+}
+
+// plannedEpoch returns the value of [proxy.DrainOrder.PlannedEpoch].
+func plannedEpoch(state *failover.Agreed, name string) uint64 {
+	m := state.Master(name)
+	latest := m.Claim
+	for i := len(state.History) - 1; i >= 0 && latest == nil; i-- {
+		if r := &state.History[i]; r.Name == name && r.Epoch == m.ConfigEpoch {
+			latest = &r.Attempt
+		}
+	}
+	if latest == nil || !latest.Manual {
+		return 0
+	}
+	return latest.Epoch
 }
 
 // proxyFacts describes a master's proxies, sorted by address.

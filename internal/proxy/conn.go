@@ -164,7 +164,10 @@ func (p *port) update(c *conn) {
 	if p.stopAt != 0 && s.Idle() {
 		s.Close(session.Shutdown)
 	}
-	p.shareFailure(c)
+	if s.Phase() == session.Detached {
+		p.setWaiting(c, true)
+		p.shareFailure(c)
+	}
 	c.raw = c.raw || s.Phase() == session.Passthrough
 	c.server.flush(&s.ToServer)
 	c.client.flush(&s.ToClient)

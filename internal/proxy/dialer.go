@@ -86,7 +86,7 @@ func (p *port) setWaiting(c *conn, on bool) {
 
 // enqueue schedules a connection attempt for a session that has no upstream connection.
 func (p *port) enqueue(c *conn) {
-	switch p.setWaiting(c, true); {
+	switch {
 	case c.attempting:
 	case c.subscriber:
 		p.dialer.subscribers.Set(c, struct{}{})
@@ -95,9 +95,11 @@ func (p *port) enqueue(c *conn) {
 	}
 }
 
-// shareFailure tells a queued session if an attempt has failed while it waited. It reports whether one has.
+// shareFailure tells a queued session if an attempt has failed while it waited, or just before. It reports
+// whether one has.
 func (p *port) shareFailure(c *conn) bool {
-	failed := c.waiting && !c.attempting && p.dialer.failedAt > c.waitingAt
+	d := &p.dialer
+	failed := c.waiting && !c.attempting && (d.failedAt > c.waitingAt || d.failure != "" && p.now()-d.failedAt <= 2*slowProbeInterval)
 	if failed {
 		c.session.NoteOutage()
 	}

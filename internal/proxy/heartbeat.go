@@ -55,6 +55,10 @@ type DrainOrder struct {
 	Lossless  bool   `json:"lossless,omitempty"`
 	FromEpoch uint64 `json:"from_epoch,omitempty"`
 	ToEpoch   uint64 `json:"to_epoch,omitempty"`
+
+	// PlannedEpoch is the config epoch of the running or latest failover, if that is a planned one. It also
+	// covers those without a drain, such as the handover after SIGTERM.
+	PlannedEpoch uint64 `json:"planned_epoch,omitempty"`
 }
 
 // heartbeat returns the SENTINEL PROXY command for the ports' current state.

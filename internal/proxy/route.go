@@ -17,6 +17,7 @@ type route struct {
 	replacedWithin time.Duration
 	failing        bool // a sentinel has had no valid reply from master for a while
 	draining       bool // a planned failover is running, so new requests are held
+	planned        bool // master was promoted by a planned failover
 	lossless       bool // the planned failover that has just ended is proven to have lost no write
 }
 
@@ -47,6 +48,9 @@ func (p *port) setRoute(r route) {
 	for c := range p.conns.All() {
 		if old.draining && r.lossless {
 			c.session.WritesSurvived()
+		}
+		if r.planned && old.master != r.master && !p.readOnly {
+			c.session.NotePlannedFailover()
 		}
 		c.leaving = c.addr != "" && !slices.Contains(r.servers, c.addr)
 		if c.leaving && c.addr == old.master && old.master != r.master && old.busy {

@@ -214,7 +214,7 @@ func (t *topology) route() route {
 	if t.master.addr != "" {
 		r := route{master: t.master.addr, servers: []string{t.master.addr}, draining: t.draining(), lossless: t.lossless}
 		for _, s := range t.current() {
-			r.busy = r.busy || s.busy
+			r.busy, r.planned = r.busy || s.busy, r.planned || s.order.PlannedEpoch != 0 && s.order.PlannedEpoch == t.master.epoch
 			// A master that has been failing for longer evidently cannot be replaced.
 			if limit := s.downAfter + failoverTime; s.downAfter > 0 && s.silence < limit {
 				r.replacedWithin, r.failing = max(r.replacedWithin, limit), r.failing || s.silence >= min(minSilence, s.downAfter/2)

@@ -2,9 +2,13 @@ package proxy_test
 
 import (
 	"bufio"
+	"bytes"
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -230,4 +234,43 @@ func TestMemoryLimitClosesTheLargest(t *testing.T) {
 		s.Master().Kill()
 		do("PING")
 	})
+}
+
+// A request that is in flight during one graceful stop after another is not blamed for them, although
+// the sentinels drain no proxy then.
+func TestHandoversMakeNoSuspects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var drop atomic.Bool
+		s := startProxiedSet(t, func(o *proxy.Options) {
+			o.DialServer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				nc, err := o.Sentinel.Dial(ctx, network, addr)
+				return lossyConn{nc, &drop}, err
+			}
+		})
+		drop.Store(true)
+		nc := s.send("INCR n\r\nQUIT\r\n")
+		for _, last := range []bool{false, true} {
+			time.Sleep(time.Second)
+			drop.Store(!last)
+			old := s.Master()
+			old.Stop()
+			s.WaitForFailover(old)
+			old.Restart()
+			s.WaitUntilReady()
+		}
+		s.expectDisconnect(nc, ":1\r\n")
+	})
+}
+
+// lossyConn discards INCR requests while drop is set, so that they stay in flight.
+type lossyConn struct {
+	net.Conn
+	drop *atomic.Bool
+}
+
+func (c lossyConn) Write(p []byte) (int, error) {
+	if c.drop.Load() && bytes.Contains(p, []byte("INCR")) {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
 }

@@ -106,7 +106,7 @@ type Session struct {
 	closedBy      string
 	writes        writeHistory
 	cursors       cursorState
-	hung          bool   // the last server was abandoned with requests in flight, without closing the connection
+	lostServer    serverLoss
 	unknownScript string // SHA1 of a script that has run, but is not in the cache
 }
 

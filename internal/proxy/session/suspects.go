@@ -13,6 +13,15 @@ const (
 	suspectDelay = 50 * time.Millisecond
 )
 
+// serverLoss says how the session lost its last server.
+type serverLoss uint8
+
+const (
+	lostByClose serverLoss = iota
+	lostByHang
+	lostAsPlanned
+)
+
 const errSuspect = "ERR The proxy does not repeat this request, because it may have made the master hang or crash. It has had no effect"
 
 // strand marks the requests in flight on a connection that has failed. hung means that the server had not
@@ -21,7 +30,9 @@ func (s *Session) strand(hung bool) {
 	if s.shared.Draining || s.sent == 0 {
 		return
 	}
-	s.hung = hung
+	if hung && s.lostServer != lostAsPlanned {
+		s.lostServer = lostByHang
+	}
 	for i := len(s.link.refusals.replies); i < s.sent; i++ {
 		if r := &s.pending()[i]; r.mayBlock() && s.state.multi == nil {
 			break
@@ -29,6 +40,9 @@ func (s *Session) strand(hung bool) {
 		s.pending()[i].stranded = true
 	}
 }
+
+// NotePlannedFailover tells the session that the server which it has lost, or is about to leave, has not failed.
+func (s *Session) NotePlannedFailover() { s.lostServer = lostAsPlanned }
 
 // ServerBusy tells the session that its server is being replaced because it is stuck in a script. That
 // proof makes a second attempt unnecessary.
@@ -46,8 +60,8 @@ func (s *Session) checkSuspects(replaced bool) {
 	var reason Reason
 	for i := range s.pending()[:s.exposed] {
 		r := &s.pending()[i]
-		if r.stranded && replaced {
-			if r.failures++; s.hung && !r.quick {
+		if r.stranded && replaced && s.lostServer != lostAsPlanned {
+			if r.failures++; s.lostServer == lostByHang && !r.quick {
 				s.stall.notBefore = s.now() + suspectDelay
 			}
 		}
@@ -59,7 +73,7 @@ func (s *Session) checkSuspects(replaced bool) {
 			reason = SuspectRequest
 		}
 	}
-	if reason != "" {
+	if s.lostServer = lostByClose; reason != "" {
 		s.fail(errSuspect, reason)
 	}
 }
