@@ -239,7 +239,7 @@ func TestDevKeepsData(t *testing.T) {
 	refused(moved, "has data, but")
 }
 
-// The commands in docs/dev.md work.
+// The commands in docs/dev.md and the README work.
 func TestDevPage(t *testing.T) {
 	need(t, "redis-cli")
 	t.Parallel()
@@ -259,9 +259,12 @@ func TestDevPage(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	localize := strings.NewReplacer("6390", strconv.Itoa(control), "cli incr", fmt.Sprintf("cli -p %d incr", port))
+	quickStart := codeOf(t, "../README.md", "Quick start", "")
+	equal(t, quickStart[0], "./"+start+"\n")
+	localize := strings.NewReplacer("./vedette", "vedette", "6390", strconv.Itoa(control), "cli incr", fmt.Sprintf("cli -p %d incr", port))
 	for _, example := range []struct{ script, want string }{
 		{codeOf(t, "dev.md", "Injecting faults", "")[0], "\n2\nHealed"},
+		{quickStart[1], "\n4\nHealed"},
 		{codeOf(t, "dev.md", "Test suites", "")[0], "OK Started"},
 		{codeOf(t, "dev.md", "Other tools", "")[0], "appendfsync\nalways"},
 	} {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// These tests run the examples in docs/ as written. See also backup_test.go, readme_test.go and
+// These tests run the examples in docs/ as written. See also backup_test.go, dev_test.go and
 // recipes_test.go.
 
 // codeOf returns the fenced code blocks of the given language under a heading of a docs page. An empty
