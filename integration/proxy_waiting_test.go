@@ -25,8 +25,8 @@ func newProxiedSet(t *testing.T, program string) (*replicaSet, proxyProcess) {
 func (x proxyProcess) awaitMetric(line string) {
 	x.t.Helper()
 	eventually(x.t, func() error {
-		if text := x.get("/metrics"); !regexp.MustCompile("(?m)" + line + "$").MatchString(text) {
-			return fmt.Errorf("no metric matches %s:\n%s", line, text)
+		if !regexp.MustCompile("(?m)" + line + "$").MatchString(x.get("/metrics")) {
+			return fmt.Errorf("no metric matches %s; disconnects: %s", line, x.disconnects())
 		}
 		return nil
 	})
@@ -40,7 +40,8 @@ func TestProxyNoticesACloseBehindUnreadInput(t *testing.T) {
 	equal(t, dial(t, s.sentinels[0]).do("SENTINEL", "PAUSE", setName).text, "OK")
 	s.data[0].Kill()
 	send := func(key string, size int) net.Conn {
-		c, input := dial(t, x.process).c, bytes.Repeat([]byte("INCR "+key+"\r\n"), size/len("INCR k\r\n"))
+		request := "RPUSH " + key + " " + strings.Repeat("v", 1014) + "\r\n" // 1 KB
+		c, input := dial(t, x.process).c, bytes.Repeat([]byte(request), size>>10)
 		must(t, c.SetDeadline(time.Now().Add(2*time.Second)))
 		_, _ = c.Write(input) // it times out once the buffers are full
 		return c
@@ -51,10 +52,10 @@ func TestProxyNoticesACloseBehindUnreadInput(t *testing.T) {
 	patient := send("c", 256<<10)
 	equal(t, dial(t, s.sentinels[0]).do("SENTINEL", "RESUME", setName).text, "OK")
 	must(t, patient.SetDeadline(time.Now().Add(waitTimeout)))
-	_, err := io.WriteString(patient, "MGET a b c\r\nQUIT\r\n")
+	_, err := io.WriteString(patient, "EXISTS a b\r\nQUIT\r\n")
 	must(t, err)
 	replies, err := io.ReadAll(patient)
-	if want := "*3\r\n$-1\r\n$-1\r\n$5\r\n32768\r\n+OK\r\n"; err != nil || !bytes.HasSuffix(replies, []byte(want)) {
+	if want := ":256\r\n:0\r\n+OK\r\n"; err != nil || !bytes.HasSuffix(replies, []byte(want)) {
 		t.Errorf("the replies end with %q (%v), want %q", replies[max(len(replies)-50, 0):], err, want)
 	}
 	x.awaitMetric(`reason="abandoned"} 2`)

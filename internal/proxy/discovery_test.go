@@ -30,16 +30,26 @@ type proxiedSet struct {
 	host *memnet.Host
 }
 
+func newProxiedSet(t *testing.T) *proxiedSet {
+	return &proxiedSet{vedettetest.StartSet(t, vedettetest.SetOptions{Server: []string{"protected-mode no"}}), t, memnet.New(1).Host("10.9.0.1")}
+}
+
 func startProxiedSet(t *testing.T, tune func(*proxy.Options), sentinelRules ...any) *proxiedSet {
-	s := &proxiedSet{vedettetest.StartSet(t, vedettetest.SetOptions{Server: []string{"protected-mode no"}}), t, memnet.New(1).Host("10.9.0.1")}
+	s := newProxiedSet(t)
+	if sentinelRules != nil {
+		s.connect(s.Dial, s.SentinelAddrs()[0])(append([]any{"ACL", "SETUSER", "default"}, sentinelRules...)...)
+	}
+	s.startProxy(tune)
+	return s
+}
+
+func (s *proxiedSet) startProxy(tune func(*proxy.Options)) {
+	t := s.t
 	o := proxy.Options{Master: s.Name, Sentinels: s.SentinelAddrs()[:1], Sentinel: client.Options{Dial: s.Dial}, DialServer: s.Dial,
 		Bind: []string{"10.9.0.1"}, Port: 6380, ReadPort: 6381, HTTPPort: 80, Log: zerolog.Nop(),
 		Listen: func(_ context.Context, _ string, port, _ int) (net.Listener, error) {
 			return s.host.Listen(fmt.Sprint(":", port))
 		}}
-	if sentinelRules != nil {
-		s.connect(s.Dial, o.Sentinels[0])(append([]any{"ACL", "SETUSER", "default"}, sentinelRules...)...)
-	}
 	if tune != nil {
 		tune(&o)
 	}
@@ -51,7 +61,6 @@ func startProxiedSet(t *testing.T, tune func(*proxy.Options), sentinelRules ...a
 		}
 	})
 	time.Sleep(1100 * time.Millisecond)
-	return s
 }
 
 func (s *proxiedSet) connect(dial client.DialFunc, addr string) func(args ...any) resp.Value {

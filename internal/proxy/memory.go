@@ -46,28 +46,47 @@ func (p *port) limitMemory() {
 	p.updateDirty()
 }
 
-// evict frees an eighth of the limit, beginning with the largest session.
+// minShedBytes is the size below which a session is not passed through to spare a larger one from being closed.
+const minShedBytes = 256 << 10
+
+// evict frees an eighth of the limit, beginning with the largest session. It closes sessions only if passing
+// them through is not enough.
 func (p *port) evict() {
 	conns := p.conns.Keys()
 	for _, c := range conns {
 		c.session.Trim()
 		p.account(c)
 	}
-	slices.SortStableFunc(conns, func(a, b *conn) int { return cmp.Compare(b.buffered, a.buffered) })
-	for _, c := range conns {
-		if p.stats.BufferedBytes <= p.maxMemory/8*7 {
-			return
+	largestFirst := func(free func(*conn)) {
+		slices.SortStableFunc(conns, func(a, b *conn) int { return cmp.Compare(b.buffered, a.buffered) })
+		for i := 0; i < len(conns) && p.stats.BufferedBytes > p.maxMemory/8*7; i++ {
+			free(conns[i])
 		}
-		before := c.buffered
-		c.session.Shed()
-		p.update(c)
-		if c.session.Trim(); c.removed {
-			continue
+	}
+	largestFirst(func(c *conn) {
+		if c.buffered >= minShedBytes {
+			p.shed(c)
 		}
-		if p.account(c); c.buffered > before/2 {
+	})
+	largestFirst(func(c *conn) {
+		if !p.shed(c) {
 			c.session.Close(session.BufferLimit)
 			c.client.close()
 			p.update(c)
 		}
+	})
+}
+
+// shed passes c through if possible, and reports whether that has freed most of its memory.
+func (p *port) shed(c *conn) bool {
+	if !c.session.CanPassThrough() {
+		return false
 	}
+	before := c.buffered
+	c.session.Shed()
+	if p.update(c); !c.removed {
+		c.session.Trim()
+		p.account(c)
+	}
+	return c.buffered <= before/2
 }

@@ -93,7 +93,8 @@ func (p *replicaPool) lagBehindFailed(r *replica, silentSince time.Time) time.Du
 	switch n := len(p.history); {
 	case s.offset < 0 || s.syncing:
 		return math.MaxInt64
-	case n == 0 && !s.master && s.linkDownFor >= 0: // the proxy has started since
+	// The proxy has started since. A partitioned replica may still report its link as up, but is behind.
+	case n == 0 && !s.master && s.linkDownFor >= 0 && s.offset == p.highestOffset():
 		currentAt = s.at.Add(-s.linkDownFor)
 	case n > 0:
 		last := p.history[n-1]
@@ -105,6 +106,13 @@ func (p *replicaPool) lagBehindFailed(r *replica, silentSince time.Time) time.Du
 		}
 	}
 	return silentSince.Sub(currentAt)
+}
+
+func (p *replicaPool) highestOffset() (offset int64) {
+	for _, r := range p.replicas {
+		offset = max(offset, r.last.offset)
+	}
+	return offset
 }
 
 // choose returns the candidate replicas that are current enough to serve reads. silentSince is zero unless

@@ -135,6 +135,25 @@ func TestReadPortOutlivesTheMaster(t *testing.T) {
 	}
 }
 
+// A proxy that starts while the master is down uses only the replicas that were current.
+func TestReadPortStartsWithoutAMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newProxiedSet(t)
+		s.setDownAfter(30 * time.Second)
+		s.Cut(s.Servers[0], s.Servers[2])
+		s.connect(s.Dial, s.Master().Addr())("SET", "k", "v")
+		time.Sleep(30 * time.Second)
+		s.Servers[0].Kill()
+		time.Sleep(3 * time.Second)
+		s.startProxy(nil)
+		for began := time.Now(); time.Since(began) < 2*time.Second; time.Sleep(500 * time.Millisecond) {
+			if v := s.connect(s.host.Dial, readPort)("GET", "k"); v.Text() != "v" || time.Since(began) > 3*time.Second {
+				t.Fatalf("GET = %q after %v", v.Text(), time.Since(began))
+			}
+		}
+	})
+}
+
 // Replicas that are disconnected from a master that others still use become stale, and leave the read port.
 func TestReadPortDropsReplicasOfALiveMaster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -208,10 +227,15 @@ func TestHeldRequestsFitTheMemoryLimit(t *testing.T) {
 		if n := s.metric("vedette_proxy_buffered_bytes"); n > limit || n < limit/4 {
 			t.Errorf("%d bytes are buffered", n)
 		}
+		s.WaitForFailover(s.Servers[0])
+		began := time.Now()
 		for range clients {
 			if got := <-replies; got != "+PONG\r\n+OK\r\n+OK\r\n" {
 				t.Errorf("a client got %q", got)
 			}
+		}
+		if took := time.Since(began); took > 200*time.Millisecond {
+			t.Errorf("the last client was served %v after the failover", took)
 		}
 	})
 }

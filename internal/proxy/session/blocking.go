@@ -95,7 +95,7 @@ func (s *Session) timeOutBlocking() {
 		if deadline := s.blockingDeadline(); deadline == 0 || s.now() < deadline {
 			return
 		}
-		s.link.numbering = false // the server does not count this request
+		s.stopNumbering() // the server has not counted this request
 		s.deliver(s.nullReply())
 	}
 }

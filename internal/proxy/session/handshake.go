@@ -33,11 +33,16 @@ func (s *Session) ask(handle func(resp.Value), args ...string) {
 	s.askEncoded(handle, resp.AppendCommandString(nil, args...))
 }
 
-func (s *Session) askEncoded(handle func(resp.Value), encoded []byte) {
+// stopNumbering makes the server count no request until the session next sends one of the client's.
+func (s *Session) stopNumbering() {
 	if s.link.numbering {
 		s.link.numbering = false
 		s.mark(resume.Suspend, 0)
 	}
+}
+
+func (s *Session) askEncoded(handle func(resp.Value), encoded []byte) {
+	s.stopNumbering()
 	s.ToServer.Append(encoded)
 	s.link.internal = append(s.link.internal, handle)
 }

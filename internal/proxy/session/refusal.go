@@ -148,7 +148,8 @@ func (s *Session) sendAgain() {
 	if !s.link.resumable {
 		s.exposed = 0
 	}
-	s.link.numbering, s.link.refusals = false, refusals{}
+	s.stopNumbering()
+	s.link.refusals = refusals{}
 	s.rewind()
 }
 

@@ -125,8 +125,9 @@ func (s *Session) retained() int {
 // deliver gives the client the reply to its oldest request, or the rest of that reply.
 func (s *Session) deliver(reply []byte) {
 	s.ToClient.Append(reply)
-	s.pop()
-	s.stall.since = 0
+	if s.pop(); s.phase != Connected || len(s.pending()) == 0 { // the requests behind an AUTH have waited as long
+		s.stall.since = 0
+	}
 	s.shared.Requests++
 }
 
@@ -135,8 +136,8 @@ func (s *Session) WantsInput() bool {
 	switch {
 	case s.input.eof || s.phase == Closed:
 		return false
-	case s.stall.readAhead > 0:
-		return s.mayReadAhead()
+	case s.stall.readAhead.active():
+		return !s.shared.LowOnMemory
 	}
 	return s.ToServer.Len() < s.shared.window() && !s.inputIsFull()
 }
@@ -159,10 +160,8 @@ func (s *Session) FromClient(p []byte) {
 		s.ToServer.Append(p)
 	default:
 		s.in.Append(p)
-		if s.input.lastAt = s.now(); s.stall.readAhead > len(p) {
-			s.stall.readAhead -= len(p)
-		} else if s.stall.readAhead > 0 {
-			s.stopReadingAhead()
+		if s.input.lastAt = s.now(); s.stall.readAhead.active() {
+			s.stall.readAhead.record(len(p), s.now())
 		}
 		s.parse()
 		if s.forward(); s.retained() > maxRetainedBytes {
@@ -171,10 +170,15 @@ func (s *Session) FromClient(p []byte) {
 	}
 }
 
+// CanPassThrough reports whether the session would stay open after [Session.Shed].
+func (s *Session) CanPassThrough() bool {
+	return s.phase == Active && len(s.link.internal) == 0 && len(s.link.refusals.replies) == 0 && !s.cfg.ReadOnly && !s.stall.outage
+}
+
 // Shed frees the requests kept for resending. If possible, the session continues by forwarding raw
 // bytes ([Passthrough]); otherwise it closes.
 func (s *Session) Shed() {
-	if s.phase == Active && len(s.link.internal) == 0 && len(s.link.refusals.replies) == 0 && !s.cfg.ReadOnly {
+	if s.CanPassThrough() {
 		s.passThrough()
 	} else {
 		s.Close(BufferLimit)
@@ -303,7 +307,6 @@ func (s *Session) passThrough() {
 		return
 	}
 	s.endResumption()
-	s.stopReadingAhead()
 	gap := s.gap
 	if s.sent < len(s.pending()) {
 		gap = int(s.pending()[s.sent].gap)

@@ -284,7 +284,6 @@ func (s *Session) Close(reason Reason) {
 		return
 	}
 	s.endResumption()
-	s.stopReadingAhead()
 	if (s.phase == Active || s.phase == Connected) && s.streamed == 0 && len(s.link.internal) == 0 {
 		if s.link.quit = s.sent == 0 || s.pending()[0].kind == kindQuit; s.sent == 0 {
 			s.ToServer.Append([]byte("*1\r\n$4\r\nQUIT\r\n"))

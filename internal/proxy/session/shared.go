@@ -46,7 +46,6 @@ type Shared struct {
 	cursorOrigin  origin
 	switchedAt    time.Duration // when the cursor server last changed or restarted
 	settlingUntil time.Duration // see settleTime
-	readingAhead  *Session      // the one session that may read ahead while memory is low
 }
 
 // origin identifies the server process on which cursors, scripts and client IDs are valid.

@@ -1,6 +1,9 @@
 package session
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // A session is *stalled* while it cannot forward requests. A short stall, such as a dial or a planned
 // failover, is ordinary. If a server has failed, or the stall lasts long, the requests are *held*.
@@ -15,24 +18,18 @@ const (
 	maxOrdinaryStall = time.Second
 	// halfCloseDelay is how soon a close must follow the client's last input to count as a half-close.
 	halfCloseDelay = 50 * time.Millisecond
-	// readAheadBytes exceeds what the kernels of client and proxy buffer by default. A close is delivered
-	// only after that input, so the session reads it before it releases held requests.
-	readAheadBytes = 12 << 20
-	// readAheadSilence is the time without input after which none is left in the kernels' buffers.
-	readAheadSilence = 20 * time.Millisecond
 )
 
 // stall tracks why, and since when, a session forwards nothing. Times are readings of [Shared.Now].
 type stall struct {
 	// since is when the oldest request first had to wait, or 0. Only its reply resets it, so it covers all
 	// attempts.
-	since      time.Duration
-	outage     bool          // a server has failed since the session last forwarded requests
-	notBefore  time.Duration // end of a delay before requests are sent again, or 0
-	refusedAt  time.Duration // when the server began to refuse the pending requests, or 0
-	unread     bool          // backpressure has left input unread during this stall
-	readAhead  int           // bytes to read before held requests are released
-	awaitsTurn bool          // reading ahead has to wait for another session
+	since     time.Duration
+	outage    bool          // a server has failed since the session last forwarded requests
+	notBefore time.Duration // end of a delay before requests are sent again, or 0
+	refusedAt time.Duration // when the server began to refuse the pending requests, or 0
+	unread    bool          // backpressure has left input unread during this stall
+	readAhead readAhead
 }
 
 // input is the state of the client's side of the connection.
@@ -48,7 +45,7 @@ func (s *Session) unavailable() bool {
 	return s.phase != Active || s.paused || s.stall.notBefore != 0
 }
 
-func (s *Session) stalled() bool { return s.unavailable() || s.stall.readAhead > 0 }
+func (s *Session) stalled() bool { return s.unavailable() || s.stall.readAhead.active() }
 
 func (s *Session) held() bool {
 	return s.stall.outage || s.stall.since != 0 && s.now()-s.stall.since >= maxOrdinaryStall
@@ -57,7 +54,7 @@ func (s *Session) held() bool {
 // HeldFor returns how long the oldest request has been waiting for a server, over all attempts, or 0 if it
 // is not waiting now.
 func (s *Session) HeldFor() time.Duration {
-	if s.stall.since == 0 || s.sent > 0 || !s.stalled() {
+	if s.stall.since == 0 || s.sent > 0 || !s.stalled() || s.phase == Closed {
 		return 0
 	}
 	return s.now() - s.stall.since
@@ -73,7 +70,9 @@ func (s *Session) NoteOutage() {
 
 // WatchesForClose reports whether the caller should check, without reading, if the client has closed its
 // connection, and then call [Session.ClientClosed].
-func (s *Session) WatchesForClose() bool { return s.stall.unread && !s.input.closed }
+func (s *Session) WatchesForClose() bool {
+	return s.stall.unread && !s.input.closed && s.phase != Closed
+}
 
 // ClientClosed reports that the client has closed its connection, or only its sending side.
 func (s *Session) ClientClosed() {
@@ -92,12 +91,14 @@ func (s *Session) ClientEOF() {
 // WakeAt returns when the caller must call [Session.Wake], or 0.
 func (s *Session) WakeAt() time.Duration {
 	switch {
-	case s.stall.since == 0 && s.stall.notBefore == 0, s.phase == Closed, s.phase == Passthrough:
+	case s.phase == Closed || s.phase == Passthrough:
 		return 0
 	case s.stall.notBefore != 0:
 		return s.stall.notBefore
-	case s.stall.readAhead > 0:
-		return s.input.lastAt + readAheadSilence
+	case s.stall.readAhead.active():
+		return s.stall.readAhead.until
+	case s.stall.since == 0:
+		return 0
 	}
 	return s.blockingDeadline()
 }
@@ -124,35 +125,13 @@ func (s *Session) updateStall() {
 			st.since = max(s.now(), 1)
 		}
 		st.outage = st.outage && (s.phase != Connected || s.in.Len() > 0) // the handshake waits for a request
-		s.stopReadingAhead()
+		st.readAhead = readAhead{}
 		return
 	}
 	if st.unread && s.held() && !s.input.eof {
-		st.readAhead, st.since, s.input.lastAt = readAheadBytes, max(st.since, 1), s.now()
+		st.readAhead, st.outage = startReadAhead(s.now(), s.now()-cmp.Or(st.since, s.now())), true
 	}
-	if st.unread = false; st.readAhead > 0 && !s.continueReadingAhead() {
-		s.stopReadingAhead()
-	}
-	st.outage = st.outage && st.readAhead > 0
-}
-
-// continueReadingAhead reports whether more input may be on its way. When memory is scarce, the sessions
-// take turns.
-func (s *Session) continueReadingAhead() bool {
-	if sh := s.shared; sh.LowOnMemory && sh.readingAhead == nil {
-		sh.readingAhead = s
-	}
-	waited := s.stall.awaitsTurn
-	if s.stall.awaitsTurn = !s.mayReadAhead(); waited || s.stall.awaitsTurn {
-		s.input.lastAt = s.now()
-	}
-	return s.now()-s.input.lastAt < readAheadSilence
-}
-
-func (s *Session) mayReadAhead() bool { return !s.shared.LowOnMemory || s.shared.readingAhead == s }
-
-func (s *Session) stopReadingAhead() {
-	if s.stall.readAhead = 0; s.shared.readingAhead == s {
-		s.shared.readingAhead = nil
+	if st.unread = false; !st.readAhead.continues(s.now(), s.in.Len() > s.parsed && !s.shared.LowOnMemory) {
+		st.readAhead, st.outage = readAhead{}, false
 	}
 }

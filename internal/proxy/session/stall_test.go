@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 )
@@ -101,14 +102,16 @@ func TestCloseBehindUnreadInput(t *testing.T) {
 		}
 		reconnect(s, "b")
 		for ; c.unread > 0 && s.Quiet() && s.WantsInput(); c.unread -= len(chunk) {
-			s.shared.Now += readAheadSilence / 2
+			s.shared.Now += time.Millisecond
 			s.FromClient(chunk)
 		}
 		if c.closes {
 			s.ClientEOF()
 		}
-		s.shared.Now = max(s.now(), s.WakeAt())
-		if s.Wake(); bytes.Contains(s.ToServer.Bytes(), []byte("INCR")) == c.closes || s.Memory() > 3*readAheadBytes || s.Phase() == Passthrough {
+		for ; s.Quiet() && s.WakeAt() != 0; s.Wake() {
+			s.shared.Now = s.WakeAt()
+		}
+		if bytes.Contains(s.ToServer.Bytes(), []byte("INCR")) == c.closes || s.Memory() > 3*maxReadAheadBytes || s.Phase() == Passthrough {
 			t.Errorf("%+v: %d bytes forwarded, %d buffered", c, s.ToServer.Len(), s.Memory())
 		}
 	}
@@ -131,5 +134,52 @@ func TestHeldForIsATotal(t *testing.T) {
 		if s.shared.Now += 10 * time.Second; s.HeldFor() != want {
 			t.Errorf("%s: held for %v, want %v", command, s.HeldFor(), want)
 		}
+	}
+}
+
+// A gap in the middle of a request does not end reading ahead.
+func TestCloseBehindARetransmission(t *testing.T) {
+	s, input := activeSession(NewShared(), Config{}), encode("INCR k; SET k "+strings.Repeat("v", 2*window))
+	s.Disconnected()
+	s.FromClient(input[:window])
+	for reconnect(s, "b"); s.now() < 300*time.Millisecond && s.Quiet(); s.Wake() {
+		s.shared.Now = s.WakeAt()
+	}
+	s.FromClient(input[window:])
+	if s.ClientEOF(); s.Reason() != Abandoned {
+		t.Errorf("%d bytes forwarded, reason %q", s.ToServer.Len(), s.Reason())
+	}
+}
+
+// However a client keeps sending, reading ahead ends soon, and does not count toward the hold timeout.
+func TestReadAheadEnds(t *testing.T) {
+	for size, limit := range map[int]time.Duration{0: burstInterval, 10: burstInterval, 50 << 10: minReadAheadLimit} {
+		s := activeSession(NewShared(), Config{})
+		s.shared.Now = time.Hour
+		s.Disconnected()
+		s.FromClient(encode("BRPOP k 0.005; SET k " + strings.Repeat("v", window)))
+		for reconnect(s, "b"); s.Quiet(); s.Wake() {
+			if s.WakeAt() == 0 || s.HeldFor() > limit || s.now() >= time.Hour+limit {
+				t.Fatalf("%d bytes every 10 ms: still stalled after %v, with a timer at %v", size, s.now()-time.Hour, s.WakeAt())
+			}
+			if s.shared.Now += 10 * time.Millisecond; size > 0 {
+				s.FromClient(encode("ECHO " + strings.Repeat("v", size)))
+			}
+		}
+	}
+}
+
+// The memory limit must not release held requests, and a closed session has nothing left to time.
+func TestShedWhileHeld(t *testing.T) {
+	s := activeSession(NewShared(), Config{})
+	s.Disconnected()
+	s.FromClient(bytes.Repeat(encode("INCR k"), window/10))
+	reconnect(s, "b")
+	s.shared.Now += time.Millisecond
+	if s.Shed(); bytes.Contains(s.ToServer.Bytes(), []byte("INCR")) || s.Reason() != BufferLimit {
+		t.Errorf("%d bytes forwarded, reason %q", s.ToServer.Len(), s.Reason())
+	}
+	if s.HeldFor() != 0 || s.WakeAt() != 0 || s.WatchesForClose() {
+		t.Error("the closed session still counts as held")
 	}
 }
