@@ -60,11 +60,20 @@ func (n *Node) startDueSync(now time.Time) {
 	n.sync = s
 }
 
+// delaysSync reports whether repl-diskless-sync-delay applies. It does not while the clients of a no-loss
+// master are waiting for a replica.
+func (n *Node) delaysSync(now time.Time) bool {
+	k := &n.noLoss
+	absent := func(m *member) bool { return m.ID != k.copyID && n.replicaByCopyID(m.ID) == nil }
+	blocked := n.Leads() && (k.committedSize() <= k.minReplicas || slices.ContainsFunc(k.members, absent))
+	return !blocked && n.expected.shouldWait(n.conf.DisklessDelay, now)
+}
+
 // syncDue reports whether a snapshot should start: either a replica has waited long enough for others
 // to share it, or no other replica is expected.
 func (n *Node) syncDue(now time.Time) bool {
 	waiting := 0
-	due := !n.expected.shouldWait(n.conf.DisklessDelay, now)
+	due := !n.delaysSync(now)
 	for _, r := range n.consumers {
 		if r.state == WaitStart {
 			waiting++
@@ -145,7 +154,7 @@ func (n *Node) attachToRunningSync(r *Replica) {
 	case s == nil && n.opt.Source.SyncBusy():
 		n.logf(Notice, "No BGSAVE in progress, but another BG operation is active. BGSAVE for replication delayed")
 	case s == nil:
-		if n.conf.Diskless && r.peer.EOF && n.conf.DisklessDelay > 0 && n.expected.shouldWait(n.conf.DisklessDelay, r.waitingSince) {
+		if n.conf.Diskless && r.peer.EOF && n.conf.DisklessDelay > 0 && n.delaysSync(r.waitingSince) {
 			n.logf(Notice, "Delay next BGSAVE for diskless SYNC")
 		}
 	case !s.canServe(&r.peer) || !s.offered && !s.Transfer.joinable():

@@ -299,11 +299,16 @@ func (n *Node) ping(now time.Time) {
 	}
 	due := now.Sub(n.lastPing) >= n.conf.PingPeriod ||
 		n.conf.PingFirst && n.stream.Offset() == 0 && n.AckedBy(0) > 0
-	if !due || !n.IsMaster() || n.failover.state != NoFailover || now.Before(n.noPingUntil) || n.Gated() {
+	if !due || !n.mayAppendControl(now) {
 		return
 	}
 	n.lastPing = now
 	n.stream.Ping()
+}
+
+// mayAppendControl reports whether this server may add a command that changes no data to its stream.
+func (n *Node) mayAppendControl(now time.Time) bool {
+	return n.IsMaster() && n.failover.state == NoFailover && !now.Before(n.noPingUntil) && !n.Gated()
 }
 
 // dropTimedOut disconnects r if it has sent no ACK, or read none of its snapshot, for repl-timeout.

@@ -105,6 +105,7 @@ func (n *Node) Tick(now time.Time) {
 		n.replicasCron(now)
 	}
 	n.repeatInitialAck(now)
+	n.announceConfirmed(now)
 	n.expireGate(now)
 	n.resyncIfDue(now)
 	if n.noLoss.enabled && n.link.state == LinkConnect {

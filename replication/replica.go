@@ -53,9 +53,10 @@ type Replica struct {
 	ackAt      time.Time
 	softSince  time.Time // when it exceeded the soft output limit; zero while below it
 
-	copyID      string // identifies its dataset in the in-sync set; "" outside no-loss mode
-	hasAcked    bool   // it has sent at least one ACK
-	addrChecked bool   // its address has been compared with the one in the in-sync set
+	copyID        string // identifies its dataset in the in-sync set; "" outside no-loss mode
+	hasAcked      bool   // it has sent at least one ACK
+	toldConfirmed Offset // the confirmed offset that was last announced to it; 0 if none
+	addrChecked   bool   // its address has been compared with the one in the in-sync set
 }
 
 // Name returns the replica's name for log messages. Addr returns the address used by INFO and FAILOVER.

@@ -17,6 +17,7 @@ type Stream struct {
 	size    int64 // repl-backlog-size
 	active  bool
 	cursors []*Cursor
+	tail    unconfirmedTail
 
 	id              ReplID
 	id2             ReplID        // replication ID before the last promotion; "" if none
@@ -168,7 +169,7 @@ func (s *Stream) add(p []byte) {
 
 // trim frees the blocks that neither the backlog nor a cursor needs.
 func (s *Stream) trim() {
-	keep := s.ring.end - Offset(s.size)
+	keep := s.tail.limit(s.ring.end-Offset(s.size), s.ring.end)
 	for _, c := range s.cursors {
 		keep = min(keep, c.pos)
 	}
@@ -189,6 +190,7 @@ func (s *Stream) Adopt(id ReplID, at Offset) {
 		panic("replication: Adopt called while a cursor is open")
 	}
 	s.resetHistory(id)
+	s.tail = unconfirmedTail{}
 	s.active, s.endsWithControl, s.written, s.db = true, false, at, -1
 	s.ring.reset(at)
 }

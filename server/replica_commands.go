@@ -95,8 +95,8 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
 	if c.class == classMaster && len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "GETACK") {
-		if len(ctx.Args) > 2 && resp.Is(ctx.Args[2], "LEASE") {
-			s.repl.Promise(s.loop.Started.Add(s.loop.Mono()))
+		if len(ctx.Args) > 2 {
+			s.repl.AckRequested(ctx.Args[2], s.loop.Started.Add(s.loop.Mono()))
 		}
 		s.ackDue = true // deferred so that the ACK offset includes this command
 		return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
 )
 
@@ -107,5 +108,45 @@ func TestCrashSoonAfterARejoinSeeds(t *testing.T) {
 				time.Sleep(time.Duration(r.IntN(oneOf(r, 1, 100, 1000))) * time.Millisecond)
 			}
 		})
+	})
+}
+
+// If only one replica has received a write that is larger than the backlog, the other catches up after the
+// crash without a full sync. The servers then release that part of the stream.
+func TestUnconfirmedWriteLargerThanTheBacklog(t *testing.T) {
+	withProxy(t, 1, true, func(c *cluster, _ *proxyNode) {
+		c.useCrashTimeout()
+		a := newApplication(c, "a")
+		time.Sleep(time.Second)
+		c.inject("cut n1 n3")
+		c.must(a.conn.Send("SET", "huge", strings.Repeat("v", 5<<20)))
+		c.must(a.conn.Flush(c.ctx))
+		time.Sleep(150 * time.Millisecond)
+		c.inject("crash n1")
+		_, err := a.conn.Receive(c.ctx)
+		c.must(err)
+		time.Sleep(time.Second)
+		for _, n := range c.nodes[1:] {
+			fields := info.Map(c.command(n.addr(), "INFO"))
+			if fields["sync_full"] != "0" || info.Int(fields["repl_backlog_histlen"], 0) > 2<<20 {
+				t.Errorf("%s has served %s full syncs, and keeps %s bytes", n.name, fields["sync_full"], fields["repl_backlog_histlen"])
+			}
+		}
+	})
+}
+
+// A full sync for which all clients are waiting starts immediately, although another replica may return.
+func TestBlockedMasterDoesNotDelayAFullSync(t *testing.T) {
+	withProxy(t, 1, true, func(c *cluster, _ *proxyNode) {
+		c.configureAll("repl-diskless-sync-delay", "5")
+		a := newApplication(c, "a")
+		c.inject("crash n2")
+		time.Sleep(2 * time.Second)
+		c.inject("crash n3")
+		began := time.Now()
+		c.inject("start n2 wiped")
+		a.send("I")
+		c.must(a.receive(true))
+		c.within(3*time.Second, "the write", began)
 	})
 }
