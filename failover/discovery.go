@@ -61,8 +61,8 @@ func (m *Machine) infoPeriod(w *watch, n *node) time.Duration {
 		return confirmPoll
 	case n.probe, inFailover(&n.info), m.unconfirmed(w), m.now.Sub(n.changed) < newLinkPeriod:
 		return fast
-	case n.infoClass.isAuthError(), n.infoClass == ReplyUnknown:
-		return fast // detect an operator's fix quickly
+	case n.infoClass.isAuthError(), n.infoClass == ReplyUnknown, n.info.NoLoss.Stuck:
+		return fast // detect the recovery quickly
 	case n == w.master && n.info.Role != RoleSlave &&
 		!slices.ContainsFunc(w.nodes, func(n *node) bool { return m.replLinkDown(w, n) }): // a broken link may mean that the master was demoted
 		return slow

@@ -103,3 +103,23 @@ func TestNoLossAlerts(t *testing.T) {
 	set("", copyA, copyB, copyC)
 	events(noLossAlertDelay/2, "+copy-in 10.0.0.3:6379"+has+"; -no-loss-degraded; -no-loss-blocked")
 }
+
+// A blocked master is polled every second, so that the end of the outage is not reported late.
+func TestBlockedMasterIsPolledOften(t *testing.T) {
+	for _, stuck := range []bool{false, true} {
+		b := newFixture(t, nil)
+		b.commit(formCommand("m", addr1)).commit(Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}})
+		b.commit(Lead{Name: "m", Copy: copyA})
+		node := Node{Master: "m", Addr: addr1}
+		b.step(LinkUp{At: b.now, Node: node})
+		for end := b.now.Add(2 * newLinkPeriod); b.now.Before(end); {
+			b.now = b.now.Add(stallThreshold / 2)
+			b.step(PingReply{At: b.now, Node: node, Reply: ReplyPong})
+			b.step(InfoReply{At: b.now, Node: node, Info: Info{Role: RoleMaster, NoLoss: Standing{On: true, Leads: true, Copy: "aa", Term: 1, Stuck: stuck}}})
+		}
+		w := b.m.watches[0]
+		if period := b.m.infoPeriod(w, w.master); (period == time.Second) != stuck {
+			t.Errorf("blocked %v: INFO every %v", stuck, period)
+		}
+	}
+}
