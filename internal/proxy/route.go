@@ -45,7 +45,11 @@ func (p *port) setRoute(r route) {
 	} else if old.draining == r.draining {
 		return
 	}
+	masterFailed := old.master != "" && old.master != r.master && !r.planned && !old.draining && !p.readOnly
 	for c := range p.conns.All() {
+		if masterFailed && c.waiting {
+			c.session.NoteOutage() // a session in the dial queue has seen no failure of its own
+		}
 		if old.draining && r.lossless {
 			c.session.WritesSurvived()
 		}

@@ -53,6 +53,34 @@ func TestAbandonedAttemptsDoNotRun(t *testing.T) {
 	}
 }
 
+// A frozen master occupies all connection attempts, so later clients wait in the dial queue and see no
+// failure of their own.
+func TestAbandonedAttemptsInTheDialQueueDoNotRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, nil)
+		s.setDownAfter(3 * time.Second)
+		s.Master().Freeze()
+		for answered := false; !answered; {
+			var attempts [8]net.Conn
+			for i := range attempts {
+				attempts[i] = s.send("INCR n\r\n")
+			}
+			time.Sleep(20 * time.Millisecond)
+			for _, nc := range attempts {
+				_ = nc.SetDeadline(time.Now().Add(time.Millisecond))
+				_, err := nc.Read(make([]byte, 1))
+				answered = answered || err == nil
+				nc.Close()
+			}
+		}
+		time.Sleep(10 * time.Second)
+		// Only the last round, and one that the failover interrupted, may have run.
+		if n := info.Int(s.connect(s.host.Dial, mainPort)("GET", "n").Text(), 0); n < 1 || n > 16 {
+			t.Errorf("the counter is %d", n)
+		}
+	})
+}
+
 // A worker whose read timeout is a little longer than its pop's gets a reply in time, and loses no job.
 func TestHeldPopRepliesInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

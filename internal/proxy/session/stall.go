@@ -60,7 +60,8 @@ func (s *Session) HeldFor() time.Duration {
 	return s.now() - s.stall.since
 }
 
-// NoteOutage tells a waiting session that its server has failed, as the attempt of another has shown.
+// NoteOutage tells a waiting session that its server has failed, as a failover or another session's attempt
+// has shown.
 func (s *Session) NoteOutage() {
 	if !s.stall.outage && !s.shared.Draining {
 		s.stall.outage = true
