@@ -244,6 +244,20 @@ func (u *User) MaySubscribe(ch Channel) bool {
 	return false
 }
 
+// MayRun reports whether u may run a command, given by its ACL name such as "config|set", on the channels.
+// It is false for an unknown command.
+func (u *User) MayRun(command string, channels ...string) bool {
+	id, known := u.table.lookup(command)
+	r := Request{ID: id}
+	for word := range strings.SplitSeq(command, "|") {
+		r.Args = append(r.Args, []byte(word))
+	}
+	for _, name := range channels {
+		r.Channels = append(r.Channels, Channel{Name: []byte(name)})
+	}
+	return known && u.Check(&r).Reason == Allowed
+}
+
 // Lacks reports whether one of u's selectors has an explicit -command rule.
 func (u *User) Lacks(command string) bool {
 	p := u.p.Load()

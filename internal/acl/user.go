@@ -38,6 +38,9 @@ func (u *User) Unlimited() bool { return u.p.Load().unlimited }
 // Deleted reports whether u was deleted since it was looked up.
 func (u *User) Deleted() bool { return u.deleted.Load() }
 
+// Enabled reports whether u may log in.
+func (u *User) Enabled() bool { return u.p.Load().enabled }
+
 // OpenToAll reports whether u is enabled and has nopass. For the default user, this means that clients
 // need not authenticate.
 func (u *User) OpenToAll() bool {
@@ -194,20 +197,13 @@ func (p *permissions) describe(alldbs bool) string {
 	return strings.Join(words, " ")
 }
 
-// fileText is like describe, but quotes rules as needed for a configuration file.
-func (p *permissions) fileText() string {
-	text := quoteAll(p.words(false))
+// rules returns the ACL SETUSER rules that describe p.
+func (p *permissions) rules() []string {
+	rules := p.words(false)
 	for _, s := range p.others {
-		plain := strings.Join(s.words(false), " ")
-		inner := quoteAll(s.words(false))
-		if inner != plain || strings.ContainsAny(plain, "()") {
-			// Loading splits the line and then the selector's contents, so both levels need quoting.
-			text += " " + conf.Quote("("+inner+")")
-			continue
-		}
-		text += " (" + inner + ")"
+		rules = append(rules, "("+quoteAll(s.words(false))+")")
 	}
-	return text
+	return rules
 }
 
 // quoteAll is the inverse of [conf.SplitArgs]. It leaves #hash rules unquoted, since '#' does not start

@@ -160,6 +160,19 @@ func (us *Users) set(table *Commands, name string, rules []string) (*User, error
 	return u, nil
 }
 
+// Preview returns a user with those of the rules that are valid. It belongs to no [Users].
+func Preview(table *Commands, rules []string) *User {
+	p := newPermissions(false)
+	for _, rule := range rules {
+		if !isExternalPasswordRule(rule) {
+			_ = p.apply(table, rule, false)
+		}
+	}
+	u := &User{table: table}
+	u.p.Store(p.finalize())
+	return u
+}
+
 func (us *Users) noteExternalPasswords(p *permissions) {
 	if p.external != nil {
 		us.hasExternal.Store(true)
@@ -308,7 +321,7 @@ func (us *Users) Line(name string) string {
 	if u == nil {
 		return ""
 	}
-	return "user " + conf.QuoteIfNeeded(name) + " " + u.p.Load().fileText()
+	return Line{name, u.p.Load().rules()}.Directive()
 }
 
 // Text returns all users in the form that Load reads, a line each.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
@@ -95,7 +96,7 @@ func (in *installer) fetchUsers(ctx context.Context, found *deployment) (done bo
 			if text := line.Text(); !strings.HasPrefix(text, "user ") || strings.ContainsAny(text, "\r\n") {
 				return true, fmt.Errorf("%s lists a user that cannot be written to a configuration file", addr)
 			}
-			found.users[role] = append(found.users[role], line.Text())
+			found.users[role] = append(found.users[role], acl.ParseListed(line.Text()).Directive())
 		}
 	}
 	return true, nil

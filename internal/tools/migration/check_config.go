@@ -65,11 +65,7 @@ func (c *checker) tryDirective(name, value string, known bool) {
 func (c *checker) checkUsers(ctx context.Context) error {
 	v, err := c.do(ctx, "ACL", "LIST")
 	for _, line := range texts(v) {
-		args := strings.Fields(line)
-		if len(args) < 2 {
-			continue
-		}
-		user := acl.Line{Name: args[1], Rules: args[2:]}
+		user := acl.ParseListed(line)
 		if !c.toVedette() {
 			c.checkRules(user)
 		} else if product, _ := c.product(); product == vedette {
@@ -83,7 +79,7 @@ func (c *checker) checkUsers(ctx context.Context) error {
 
 // checkRules finds the rules of a user that the target would refuse.
 func (c *checker) checkRules(user acl.Line) {
-	for _, rule := range user.Rules {
+	for rule := range strings.FieldsSeq(strings.Join(user.Rules, " ")) {
 		rule = strings.Trim(rule, "()")
 		needs := since{"7.0", "7.2"}
 		switch name := strings.TrimLeft(rule, "+-"); {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -73,12 +74,13 @@ func (p *provisioning) copyUsers(ctx context.Context, wanted func(name string) b
 		return err
 	}
 	for _, line := range want.Array {
-		name, rules, _ := strings.Cut(strings.TrimPrefix(line.Text(), "user "), " ")
+		user := acl.ParseListed(line.Text())
+		name := user.Name
 		if !wanted(name) || slices.ContainsFunc(has.Array, func(v resp.Value) bool { return strings.HasPrefix(v.Text(), "user "+name+" ") }) {
 			continue
 		}
 		command := []any{"ACL", "SETUSER", name}
-		for rule := range strings.SplitSeq(rules, " ") {
+		for _, rule := range user.Rules {
 			command = append(command, rule)
 		}
 		if _, err := p.to.Do(ctx, command...); err != nil {
