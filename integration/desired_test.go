@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -222,12 +223,48 @@ func TestLongRotatePassword(t *testing.T) {
 			if canLogIn(p, "old") || !canLogIn(p, password) {
 				t.Errorf("%s does not accept only the new password", p.Addr())
 			}
+			awaitSetting(t, p, password, "requirepass", password)
+			awaitNoOldPassword(t, p)
 		}
 	}
 	absent.restart()
 	check()
 	s.restartAll()
 	check()
+}
+
+// awaitNoOldPassword waits until the password "old" is gone from the server's configuration file.
+func awaitNoOldPassword(t *testing.T, p *process) {
+	t.Helper()
+	eventually(t, func() error {
+		text, err := os.ReadFile(p.Args[slices.IndexFunc(p.Args, func(arg string) bool { return strings.HasSuffix(arg, ".conf") })])
+		if line := regexp.MustCompile(`(?m)^\w+ "?old"?$`).Find(text); line != nil {
+			return fmt.Errorf("the configuration of %s has the line %s", p.Addr(), line)
+		}
+		return err
+	})
+}
+
+// If the sentinels know only the hash of the default user's new password, they clear requirepass, without
+// opening the server.
+func TestRevokedRequirePassIsCleared(t *testing.T) {
+	t.Parallel()
+	s := newSetWith(t, "requirepass old\nuser admin on >admin ~* &* +@all\nmasteruser admin\nmasterauth admin\n", vedette, need(t, "redis-server"))
+	s.directives = fmt.Sprintf("sentinel auth-user %s admin\nsentinel auth-pass %[1]s admin\n", setName)
+	s.env = []string{"VEDETTE_DATA_USER=admin", "VEDETTE_DATA_PASSWORD=admin"}
+	s.addSentinels(vedette, 3)
+	s.awaitStatus(0)
+	s.refusedTool("not a password of", "user", "set", "default", "<typo")
+	s.mustTool(nil, "user", "set", "default", "<old", "#"+desired.Hash("new"))
+	for _, p := range s.data {
+		awaitSetting(t, p, "new", "requirepass", "")
+		awaitNoOldPassword(t, p)
+		p.Kill()
+		p.restart()
+		if !canLogIn(p, "new") || canLogIn(p, "old") || canLogIn(p, "default any") {
+			t.Errorf("%s does not accept only the new password", p.Addr())
+		}
+	}
 }
 
 // If passwords come from a file, the rotation waits for the operator to update it, and both passwords stay

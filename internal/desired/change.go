@@ -47,8 +47,9 @@ type Deployment struct {
 	// [Ignore] need none.
 	Servers  []Server
 	Sentinel Login // the sentinels' login on the data servers
-	// Allows reports whether u may run a command, given by its ACL name such as "config|set".
-	Allows func(u User, command string) bool
+	// Allows returns a function that reports whether u may run a command, given by its ACL name such as
+	// "config|set".
+	Allows func(u User) func(command string) bool
 	// ParseMemory converts a size such as 4gb to bytes.
 	ParseMemory func(size string) (uint64, error)
 }
@@ -59,6 +60,9 @@ func (s *State) Next(c Change, d Deployment) (*State, error) {
 	next := s.successor()
 	if err := next.apply(c, d); err != nil {
 		return nil, err
+	}
+	if !next.isDefaultPassword(string(next.RequirePass)) {
+		next.RequirePass = nil
 	}
 	if err := errors.Join(next.checkSize(), checkLockout(s, next, c.Admin, d)); err != nil {
 		return nil, err
@@ -147,7 +151,10 @@ func (s *State) applyUser(c Change, d Deployment) error {
 	case !exists && !slices.ContainsFunc(c.Rules, func(r string) bool { return strings.EqualFold(r, "on") || strings.EqualFold(r, "off") }):
 		return fmt.Errorf("the master has no user %q: to create it, include the rule on or off", c.User)
 	}
-	edited := u.With(c.Rules...)
+	edited, ineffective := u.edit(c.Rules)
+	if err := ineffective.check(c.User, d); err != nil {
+		return err
+	}
 	if edited.External {
 		return errors.New("passfile and passenv are only allowed in configuration files")
 	}
@@ -160,6 +167,29 @@ func (s *State) applyUser(c Change, d Deployment) error {
 		}
 	}
 	s.setUser(c.User, &edited)
+	for _, rule := range c.Rules {
+		if password, added := strings.CutPrefix(rule, ">"); added {
+			s.keepForRequirePass(Login{c.User, []byte(password)}, d)
+		}
+	}
+	return nil
+}
+
+// check returns an error if the operator would wrongly believe that a rule has restricted the user.
+func (r ineffectiveRules) check(name string, d Deployment) error {
+	for _, hash := range r.absentHashes {
+		// A replica may have a password that the master lacks. The change removes it there.
+		if !slices.ContainsFunc(d.Servers, func(s Server) bool { _, has := slices.BinarySearch(s.Users[name].Hashes, hash); return has }) {
+			return fmt.Errorf("the password to remove is not a password of %q; to replace all its passwords, use resetpass", name)
+		}
+	}
+	if len(r.patterns) > 0 {
+		all, reset := "keys", "resetkeys"
+		if r.patterns[0][0] == '&' {
+			all, reset = "channels", "resetchannels"
+		}
+		return fmt.Errorf("the pattern %.80q has no effect, because %q may use all %s: put %s before it", r.patterns[0], name, all, reset)
+	}
 	return nil
 }
 

@@ -7,15 +7,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // newDeployment returns a master and two replicas that replicate as repl, with sentinels that log in as
 // default. Each password equals the user's name.
 func newDeployment() Deployment {
-	d := Deployment{ParseMemory: conf.ParseMemory, Sentinel: Login{Password: []byte("default")}, Allows: func(u User, command string) bool {
-		return (slices.Contains(u.Commands, "+@all") || slices.Contains(u.Commands, "+"+command)) && !slices.Contains(u.Commands, "-"+command)
+	d := Deployment{ParseMemory: conf.ParseMemory, Sentinel: Login{Password: []byte("default")}, Allows: func(u User) func(string) bool {
+		preview := acl.Preview(frontend.RoleServer.ACL(), u.Commands)
+		return func(command string) bool { return preview.MayRun(command) }
 	}}
 	for _, addr := range []string{"m", "r1", "r2"} {
 		s := Server{Addr: addr, Info: info.Server{Vedette: true, Role: info.RoleSlave, MasterLinkUp: true, Priority: 100, MemoryCounted: 1 << 20, Clients: 50},
@@ -47,6 +51,15 @@ func TestRefusedChanges(t *testing.T) {
 		{setUser("default", "off"), "the sentinels could not log in"},
 		{setUser("default", "-slaveof"), "would lose the permission +slaveof"},
 		{setUser("default", "-flushall >second"), ""},
+		{setUser("default", "-@scripting"), "would lose the permission +script|kill"},
+		{setUser("default", "-cluster|lead"), "would lose the permission +cluster|lead"},
+		{setUser("default", "-cluster|reset"), ""},
+		{setUser("app", "<typo"), "not a password of"},
+		{setUser("app", "!"+Hash("typo")), "not a password of"},
+		{setUser("app", ">new <app"), ""},
+		{setUser("app", "~* %R~app:*"), "put resetkeys before it"},
+		{setUser("app", "&* &app:*"), "put resetchannels before it"},
+		{setUser("app", "~* resetkeys ~app:*"), ""},
 		{setUser("repl", "-psync"), "the replicas, logged in as \"repl\", would lose"},
 		{Change{Op: DeleteUser, User: "repl"}, "the replicas could not log in"},
 		{setSetting("masterauth", "wrong"), "the replicas could not log in"},
@@ -80,6 +93,29 @@ func TestRefusedChanges(t *testing.T) {
 		_, err := (*State)(nil).Next(c.change, newDeployment())
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%.200v: error %v, want %q", c.change, err, c.want)
+		}
+	}
+}
+
+// Each permission that the reference deployment gives its sentinels and replicas is guarded.
+func TestGuardCoversGeneratedUsers(t *testing.T) {
+	for _, u := range reference.ServerUsers() {
+		name := map[string]string{"sentinel": "default", "replication": "repl"}[u.Name]
+		for rule := range strings.FieldsSeq(u.Rules) {
+			command, grants := strings.CutPrefix(rule, "+")
+			if name == "" || !grants {
+				continue
+			}
+			change := setUser(name, "-"+command)
+			change.Admin = Login{User: "admin"}
+			if _, err := (*State)(nil).Next(change, newDeployment()); err == nil {
+				t.Errorf("the user %s may lose %s", u.Name, rule)
+			}
+		}
+	}
+	for command := range strings.FieldsSeq(SentinelCommands) {
+		if frontend.RoleServer.ACL().ID(command) < 0 {
+			t.Errorf("%s is not a command", command)
 		}
 	}
 }

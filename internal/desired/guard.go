@@ -12,10 +12,12 @@ import (
 
 // The commands that each party needs. A change is refused only for a permission that the party has now.
 const (
-	replicaCommands  = "psync replconf ping"
-	adminCommands    = "acl|setuser acl|deluser config|set"
-	sentinelCommands = "ping info subscribe publish multi exec slaveof failover noloss cluster|nodes client|setname client|kill " +
-		"client|pause client|unpause config|rewrite config|get acl|list acl|save " + adminCommands
+	replicaCommands = "psync replconf ping"
+	adminCommands   = "acl|setuser acl|deluser config|set"
+	// SentinelCommands are all commands that sentinels send to data servers.
+	SentinelCommands = "ping info role subscribe publish multi exec slaveof failover noloss script|kill function|kill " +
+		"client|setname client|kill client|pause client|unpause client|unblock config|rewrite config|get acl|list acl|getuser acl|save " +
+		"cluster|info cluster|nodes cluster|obey cluster|free cluster|lead cluster|follow " + adminCommands
 )
 
 // SentinelPermissions are the ACL rules that the sentinels need, beyond those for failovers, to manage
@@ -40,14 +42,15 @@ func checkLockout(previous, next *State, admin Login, d Deployment) error {
 			if had && !has {
 				return fmt.Errorf("%s could not log in to %s as %q any more; to change a password, use vedette rotate-password", party, was.Addr, login.Name())
 			}
+			allowed, allows := d.Allows(was.Users[old.Name()]), d.Allows(will.Users[login.Name()])
 			for command := range strings.FieldsSeq(commands) {
-				if had && d.Allows(was.Users[old.Name()], command) && !d.Allows(will.Users[login.Name()], command) {
+				if had && allowed(command) && !allows(command) {
 					return fmt.Errorf("%s, logged in as %q, would lose the permission +%s", party, login.Name(), command)
 				}
 			}
 			return nil
 		}
-		if err := loses("the sentinels", sentinelCommands, d.Sentinel, d.Sentinel, was.accepts(d.Sentinel), will.accepts(d.Sentinel)); err != nil {
+		if err := loses("the sentinels", SentinelCommands, d.Sentinel, d.Sentinel, was.accepts(d.Sentinel), will.accepts(d.Sentinel)); err != nil {
 			return err
 		}
 		for _, l := range replicas {

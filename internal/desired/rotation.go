@@ -49,7 +49,7 @@ func (s *State) addPassword(c Change, d Deployment) error {
 	case u.NoPass:
 		return fmt.Errorf("the user %q needs no password, so adding one would lock its clients out: use vedette user set", c.User)
 	}
-	u = u.withHash(Hash(string(c.Password)))
+	u = u.With(">" + string(c.Password))
 	s.setUser(c.User, &u)
 	s.Rotation = &Rotation{Login: login}
 	if s.Rotation.Replaces(d.Sentinel) {
@@ -105,6 +105,7 @@ func (s *State) revokePasswords(d Deployment) error {
 	}
 	u := s.Users[r.Name()].With("resetpass", ">"+string(r.Password))
 	s.setUser(r.Name(), &u)
+	s.keepForRequirePass(r.Login, d)
 	s.Rotation = nil
 	return nil
 }

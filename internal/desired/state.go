@@ -29,6 +29,8 @@ type State struct {
 	// FormerLogins are the sentinels' earlier credentials, newest first. They reach a server that was
 	// down during a rotation, or that restarts with an old configuration.
 	FormerLogins []Login `json:"former_logins,omitempty"`
+	// RequirePass is a password of the default user, for servers that have a revoked one in requirepass.
+	RequirePass []byte `json:"requirepass,omitempty"`
 }
 
 // Manages reports whether s, which may be nil, has anything to apply.
@@ -63,6 +65,7 @@ func (s *State) successor() *State {
 		maps.Copy(next.Settings, s.Settings)
 		maps.Copy(next.Users, s.Users)
 		next.Revision, next.Ignored, next.Rotation, next.FormerLogins = s.Revision, slices.Clone(s.Ignored), s.Rotation, s.FormerLogins
+		next.RequirePass = s.RequirePass
 	}
 	next.Revision++
 	return next

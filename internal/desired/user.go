@@ -4,7 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
-	"strings"
+
+	"github.com/vedette-ha/vedette/internal/acl"
 )
 
 // DefaultUser is the user that AUTH with only a password logs in as.
@@ -32,100 +33,15 @@ func Hash(password string) string {
 
 // ParseUser parses a line of ACL LIST.
 func ParseUser(line string) (name string, u User) {
-	name, rules, _ := strings.Cut(strings.TrimPrefix(line, "user "), " ")
-	return name, User{}.With(strings.Split(rules, " ")...)
+	listed := acl.ParseListed(line)
+	return listed.Name, User{}.With(listed.Rules...)
 }
 
 // With returns u after applying rules as ACL SETUSER does. It validates nothing: an invalid rule is
 // kept, so that the server can reject it. Applying the same rules again changes nothing.
 func (u User) With(rules ...string) User {
-	for i := 0; i < len(rules); i++ {
-		rule := rules[i]
-		for strings.HasPrefix(rule, "(") && !strings.HasSuffix(rule, ")") && i+1 < len(rules) {
-			i++
-			rule += " " + rules[i] // a selector may span several arguments
-		}
-		u = u.withRule(rule)
-	}
-	return u
-}
-
-func (u User) withRule(rule string) User {
-	switch lower := strings.ToLower(rule); lower {
-	case "":
-	case "reset":
-		return User{}
-	case "on", "off":
-		u.Enabled = lower == "on"
-	case "nopass", "resetpass":
-		u.NoPass, u.Hashes, u.External = lower == "nopass", nil, false
-	case "allkeys", "~*":
-		u.Keys = []string{"~*"}
-	case "resetkeys":
-		u.Keys = nil
-	case "allchannels", "&*":
-		u.Channels = []string{"&*"}
-	case "resetchannels":
-		u.Channels = nil
-	case "allcommands", "+@all":
-		u.Commands = []string{"+@all"}
-	case "nocommands", "-@all":
-		u.Commands = nil
-	case "clearselectors":
-		u.Other = without(u.Other, "(")
-	case "sanitize-payload":
-		u.Other = without(u.Other, "skip-sanitize-payload")
-	case "alldbs":
-		u.Other = without(without(u.Other, "db="), "resetdbs")
-	default:
-		return u.withArgument(rule)
-	}
-	return u
-}
-
-// withArgument applies a rule that has a prefix and an argument.
-func (u User) withArgument(rule string) User {
-	switch arg := rule[1:]; rule[0] {
-	case '>':
-		return u.withHash(Hash(arg))
-	case '#':
-		return u.withHash(arg)
-	case '<':
-		u.Hashes = remove(u.Hashes, Hash(arg))
-	case '!':
-		u.Hashes = remove(u.Hashes, arg)
-	case '~', '%':
-		u.Keys = addSorted(u.Keys, rule)
-	case '&':
-		u.Channels = addSorted(u.Channels, rule)
-	case '+', '-':
-		rule = strings.ToLower(rule)
-		u.Commands = append(remove(remove(u.Commands, "+"+rule[1:]), "-"+rule[1:]), rule)
-	default:
-		if strings.HasPrefix(rule, "passfile=") || strings.HasPrefix(rule, "passenv=") {
-			u.NoPass, u.External = false, true
-		} else {
-			u.Other = append(remove(u.Other, rule), rule)
-		}
-	}
-	return u
-}
-
-func (u User) withHash(hash string) User {
-	u.NoPass, u.Hashes = false, addSorted(u.Hashes, hash)
-	return u
-}
-
-func addSorted(list []string, s string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(append(slices.Clip(list), s))))
-}
-
-func remove(list []string, s string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(e string) bool { return e == s })
-}
-
-func without(list []string, prefix string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(e string) bool { return strings.HasPrefix(strings.ToLower(e), prefix) })
+	edited, _ := u.edit(rules)
+	return edited
 }
 
 // Rules returns the arguments of ACL SETUSER that replace any user with u.

@@ -1,6 +1,7 @@
 package desired
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
 // probes describes what a user may do, as seen through a few commands, keys and channels.
@@ -33,7 +35,7 @@ func probes(users *acl.Users, name string) (results []bool) {
 func TestUserAgreesWithACLSetUser(t *testing.T) {
 	words := append(strings.Fields("on off ON >a >b <a nopass resetpass ~a* ~b* %R~c* %W~a* allkeys resetkeys &a* &b* allchannels resetchannels "+
 		"+get -get +GET +set -keys +@read -@dangerous +@all -@all allcommands nocommands +config -config -config|set +config|get +publish clearselectors reset"),
-		"(+set ~c*)", "#"+Hash("c"))
+		"(+set ~c*)", `(+get "~b[1']")`, "#"+Hash("c"))
 	r := rand.New(rand.NewPCG(3, 4))
 	users := acl.New(frontend.RoleServer.ACL())
 	for range 1000 {
@@ -57,6 +59,23 @@ func TestUserAgreesWithACLSetUser(t *testing.T) {
 			t.Fatalf("%q became %q, which allows something else", sent, u.Rules())
 		}
 	}
+}
+
+func TestParseUserCostGrowsLinearly(t *testing.T) {
+	growth.Linear(t, 800, func(n int) func() {
+		var root, selector, selectors strings.Builder
+		for i := range n {
+			fmt.Fprintf(&root, " #%064d ~k%[1]d &c%[1]d +select|%[1]d", i)
+			fmt.Fprintf(&selector, "~k%d ", i)
+			fmt.Fprintf(&selectors, " (~k%d -@all)", i)
+		}
+		line := fmt.Sprintf("user u on%s (%s-@all)%s", &root, &selector, &selectors)
+		return func() {
+			if _, u := ParseUser(line); len(u.Keys) != n {
+				t.Errorf("%d patterns, want %d", len(u.Keys), n)
+			}
+		}
+	})
 }
 
 func TestUserDifference(t *testing.T) {

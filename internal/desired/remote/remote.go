@@ -190,6 +190,32 @@ func (s Server) Apply(ctx context.Context, state *desired.State, item desired.It
 	return refusal, err
 }
 
+// UpdateRequirePass sends the commands from [desired.Tracker.RequirePassUpdate], unless the password comes from
+// a file or a variable, which the operator maintains.
+func (s Server) UpdateRequirePass(ctx context.Context, commands [][]string) (updated bool, err error) {
+	for _, source := range []string{"requirepass-file", "requirepass-env"} {
+		v, _, err := s.call(ctx, "CONFIG", "GET", source)
+		if value, _ := v.Lookup(source); err != nil || value.Text() != "" {
+			return false, err
+		}
+	}
+	var rejected string
+	for i, command := range commands {
+		_, refusal, err := s.call(ctx, command...)
+		if err != nil {
+			return false, err
+		}
+		// After a rejected MULTI, the commands would run one by one. A later rejection makes EXEC fail.
+		if rejected = cmp.Or(rejected, refusal); rejected != "" && i == 0 {
+			break
+		}
+	}
+	if rejected != "" {
+		return false, errors.New("it keeps a revoked password in requirepass: " + rejected)
+	}
+	return true, nil
+}
+
 // Save writes the server's settings and users to its files. It returns the first error reply, if any.
 func (s Server) Save(ctx context.Context, state *desired.State, current *desired.Server) (refusal string, err error) {
 	separate := current.Settings["aclfile"] != ""
@@ -198,7 +224,7 @@ func (s Server) Save(ctx context.Context, state *desired.State, current *desired
 			return "", err
 		}
 	}
-	if separate && len(state.Settings) == 0 {
+	if separate && len(state.Settings) == 0 && (state.Users[desired.DefaultUser] == nil || current.Settings["requirepass"] == "") {
 		return refusal, nil
 	}
 	_, rewriteRefusal, err := s.call(ctx, "CONFIG", "REWRITE")

@@ -114,19 +114,12 @@ func (r *Reconciler) forEachServer(ctx context.Context, sets []Set, f func(i int
 
 // allows implements [desired.Deployment.Allows] with Vedette's ACL rules. It skips a rule that those
 // reject: the servers validate it later.
-func allows(u desired.User, command string) bool {
-	table := frontend.RoleServer.ACL()
-	users := acl.New(table)
-	user, _ := users.Set("user", nil) // cannot fail without rules
-	for _, rule := range u.Permissions() {
-		_, _ = users.Set("user", []string{rule})
+func allows(u desired.User) func(command string) bool {
+	user := acl.Preview(frontend.RoleServer.ACL(), slices.Concat(u.Channels, u.Commands, u.Other))
+	return func(command string) bool {
+		if command == "subscribe" || command == "publish" {
+			return user.MayRun(command, frontend.HelloChannel)
+		}
+		return user.MayRun(command)
 	}
-	request := acl.Request{ID: table.ID(command)}
-	for word := range strings.SplitSeq(command, "|") {
-		request.Args = append(request.Args, []byte(word))
-	}
-	if command == "subscribe" || command == "publish" {
-		request.Channels = []acl.Channel{{Name: []byte(frontend.HelloChannel)}}
-	}
-	return user.Check(&request).Reason == acl.Allowed
 }

@@ -151,6 +151,14 @@ func (r *Reconciler) update(ctx context.Context, set Set, s remote.Server, curre
 		}
 		r.host.Applied(set.Name, s.Addr, accepted)
 	}
+	switch updated, err := r.updateRequirePass(ctx, set, s, current, &known.tracker); {
+	case errors.Is(err, errNotLeader):
+		return err
+	case updated:
+		known.saved = 0
+	case failure == nil:
+		failure = err
+	}
 	// A new leader saves even if nothing has changed: its predecessor may have stopped before it could.
 	if known.saved != set.State.Revision || known.unsaved != "" && time.Now().After(known.retrySave) {
 		unsaved, err := s.Save(ctx, set.State, current)
@@ -163,6 +171,18 @@ func (r *Reconciler) update(ctx context.Context, set Set, s remote.Server, curre
 		return fmt.Errorf("it accepts the %s, but does not keep it", lacking[0])
 	}
 	return failure
+}
+
+// updateRequirePass replaces a revoked password in the server's requirepass.
+func (r *Reconciler) updateRequirePass(ctx context.Context, set Set, s remote.Server, current *desired.Server, tracker *desired.Tracker) (updated bool, err error) {
+	commands := tracker.RequirePassUpdate(set.State, current)
+	if commands == nil {
+		return false, nil
+	}
+	if err := r.host.Verify(ctx); err != nil {
+		return false, errNotLeader
+	}
+	return s.UpdateRequirePass(ctx, commands)
 }
 
 // apply sends the items to the server. One that is rejected does not hold up the others.
