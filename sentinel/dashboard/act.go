@@ -49,7 +49,7 @@ func (d *dashboard) act(w http.ResponseWriter, r *http.Request, a action) error 
 	ctx, cancel := context.WithTimeout(r.Context(), actTimeout)
 	defer cancel()
 	web.ExtendWriteDeadline(web.ClearReadDeadline(w))
-	if err := d.authorize(ctx, a); err != nil {
+	if err := d.authorize(a); err != nil {
 		return err
 	}
 	if a.confirmed != a.master {
@@ -69,7 +69,7 @@ func (d *dashboard) act(w http.ResponseWriter, r *http.Request, a action) error 
 	return httpError{http.StatusNotFound, "unknown action: expected failover, pause or resume"}
 }
 
-func (d *dashboard) authorize(ctx context.Context, a action) error {
+func (d *dashboard) authorize(a action) error {
 	user, password, ok, err := d.Credentials()
 	if err != nil {
 		return httpError{http.StatusInternalServerError, "the password file cannot be read; see the sentinel's log"}
@@ -81,10 +81,7 @@ func (d *dashboard) authorize(ctx context.Context, a action) error {
 	if constantTimeEqual(a.user, user)&constantTimeEqual(a.password, password) == 1 {
 		return nil
 	}
-	select {
-	case <-time.After(authFailureDelay):
-	case <-ctx.Done():
-	}
+	time.Sleep(authFailureDelay) // whatever the client does: a half-close would cancel the request's context
 	return httpError{http.StatusUnauthorized, "wrong user or password"}
 }
 

@@ -205,6 +205,21 @@ func testActions(t *testing.T) {
 	}
 }
 
+// The server cancels a request's context when the client half-closes its connection, and still responds.
+func TestWrongPasswordIsDelayedAfterHalfClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeSource()
+		s.password = "secret"
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		began := time.Now()
+		status, _ := request(t, s, "POST", "/api/v1"+masterPath()+"/failover", "{}", func(r *http.Request) { *r = *r.WithContext(ctx) })
+		if status != http.StatusUnauthorized || time.Since(began) < 500*time.Millisecond {
+			t.Errorf("status %d after %v", status, time.Since(began))
+		}
+	})
+}
+
 // /primary and /replica identify the master and the readable replicas to a load balancer.
 func TestLoadBalancers(t *testing.T) {
 	s := newFakeSource()
