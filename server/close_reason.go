@@ -56,7 +56,7 @@ var closeReasonInfo = [numCloseReasons]struct {
 	closeHardLimit:     {"output_buffer_hard_limit", zerolog.WarnLevel, "Client scheduled to be closed ASAP for overcoming of output buffer limits."},
 	closeSoftLimit:     {"output_buffer_soft_limit", zerolog.WarnLevel, "Client scheduled to be closed ASAP for overcoming of output buffer limits."},
 	closeEvicted:       {"evicted", zerolog.InfoLevel, "Evicting client"},
-	closeDemoted:       {"role_changed", zerolog.DebugLevel, "Closing blocked client: this master was demoted to replica"},
+	closeDemoted:       {"demoted", zerolog.DebugLevel, "Closing blocked client: this master was demoted to replica"},
 	closeAOFFailure:    {"not_on_disk", zerolog.DebugLevel, "Closing client whose write is not on disk"},
 	closeDeposed:       {"deposed", zerolog.DebugLevel, "Closing client: this server is no longer the master"},
 	closeUnconfirmed:   {"unconfirmed", zerolog.DebugLevel, "Closing client: too few in-sync replicas acknowledged its command"},

@@ -46,7 +46,11 @@ func infoSections() []infoSection {
 
 // INFO [section [section ...]]
 func (s *Server) cmdInfo(ctx *command.Ctx) error {
-	ctx.Out.Verbatim("txt", string(s.info(ctx.Args[1:])))
+	text := string(s.info(ctx.Args[1:]))
+	if strings.HasPrefix(sessionOf(ctx).attrs.Name, frontend.SentinelName) {
+		text = info.ForSentinel(text)
+	}
+	ctx.Out.Verbatim("txt", text)
 	return nil
 }
 

@@ -137,7 +137,7 @@ func (s *Server) appendLineageInfo(b []byte) []byte {
 	}
 	b = info.Append(s.repl.AppendGuardInfo(b), "vedette_last_stop", string(s.marker.lastStop))
 	if s.marker.lastRunID != "" {
-		b = info.Append(b, "vedette_last_run_id", s.marker.lastRunID)
+		b = info.Append(b, info.LastRunField, s.marker.lastRunID)
 	}
 	return b
 }

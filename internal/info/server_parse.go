@@ -210,7 +210,7 @@ func (p *serverParser) dataset(f Field) {
 		p.Guard = lineage.Guard(value)
 	case "vedette_last_stop":
 		p.LastStop = lineage.Stop(value)
-	case "vedette_last_run_id":
+	case LastRunField, legacyLastRunField:
 		p.LastRunID = value
 	default:
 		if keys, volatile, ok := f.Keys(); ok {
