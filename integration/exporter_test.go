@@ -34,7 +34,7 @@ func TestPrometheusExporter(t *testing.T) {
 	})
 	for i, side := range sides {
 		master := side.set.data[0]
-		rules := strings.Fields(documentedUser(t, "exporter", "an exporter"))[1:]
+		rules := strings.Fields(documentedUser(t, "exporter", "an exporter") + " +config|get")[1:]
 		if _, err := query(master, append([]string{"ACL", "SETUSER"}, rules...)...); err != nil {
 			t.Fatal(err)
 		}

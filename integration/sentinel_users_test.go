@@ -131,3 +131,31 @@ func toolsOverTLS(t *testing.T, server, sentinel *process, port, ca, cert, key s
 		return run(0, "", "watch", append([]string{"--for", "1s"}, access...)...)
 	})
 }
+
+// The documented users suffice for the tools, without a denial or a finding.
+func TestDocumentedToolUsers(t *testing.T) {
+	t.Parallel()
+	s := newSetWith(t, "", vedette, vedette)
+	s.directives = documentedSentinelUser(t, "status") + documentedSentinelUser(t, "backup")
+	s.addSentinels(vedette, 2)
+	s.awaitStatus(0)
+	location := t.TempDir()
+	s.env = []string{"VEDETTE_USER=backup", "VEDETTE_PASSWORD=pw", "VEDETTE_DATA_USER=default", "VEDETTE_DATA_PASSWORD=any"}
+	s.mustTool(nil, "backup", "create", location)
+	s.mustTool(nil, "restore", location, "--dry-run")
+	s.env = []string{"VEDETTE_USER=status", "VEDETTE_PASSWORD=pw", "VEDETTE_DATA_USER=default", "VEDETTE_DATA_PASSWORD=any"}
+	if out, status := s.runTool("status"); status != 0 || !strings.Contains(out, "ackup") || strings.Contains(out, "more permissions") {
+		t.Errorf("exit status %d:\n%s", status, out)
+	}
+	s.mustTool(nil, "why")
+	s.mustTool(nil, "history")
+	for _, p := range s.sentinels {
+		if r, err := query(p, "ACL", "LOG"); err != nil || len(r.elems) != 0 {
+			t.Errorf("ACL denials: %q, %v", r.raw, err)
+		}
+	}
+	if _, err := query(s.sentinels[1], "ACL", "SETUSER", "backup", "+sentinel|raft"); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitStatus(0, `"backup" has more permissions`)
+}

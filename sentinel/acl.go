@@ -92,7 +92,7 @@ func (c *session) checkACL(cmd *command, args [][]byte) error {
 	}
 	r := cmd.ACLRequest(args, nil)
 	d := c.user.Check(&r)
-	if d.Reason == acl.Allowed || isPeerCommand(cmd, args) && c.s.allowsPeerCommands(c.user, cmd) {
+	if d.Reason == acl.Allowed || isImplied(c.user, cmd, args) {
 		return nil
 	}
 	c.logDenial(d, c.user.Name())
@@ -100,19 +100,27 @@ func (c *session) checkACL(cmd *command, args [][]byte) error {
 }
 
 // peerSubcommands lists the SENTINEL RAFT subcommands that sentinels send to each other.
-var peerSubcommands = []string{"hello", "join", "propose", "ask", "connect", "prove", "report", "sight"}
+var peerSubcommands = []string{"hello", "join", "propose", "ask", "connect", "prove", "report", "sight", "observed"}
 
 // isPeerCommand reports whether cmd is part of the peer protocol, as opposed to an operator command.
 func isPeerCommand(cmd *command, args [][]byte) bool {
 	return cmd.Full == "sentinel|raft" && slices.ContainsFunc(peerSubcommands, func(sub string) bool { return resp.Is(args[2], sub) })
 }
 
-// allowsPeerCommands reports whether u is implicitly allowed to run peer commands: it may run
-// IS-MASTER-DOWN-BY-ADDR, and no rule explicitly denies SENTINEL RAFT. This lets ACL rules written for
-// Redis Sentinel work unchanged.
-func (s *Sentinel) allowsPeerCommands(u *acl.User, raft *command) bool {
-	ask := s.table.Named([]byte("SENTINEL|IS-MASTER-DOWN-BY-ADDR"))
-	return ask != nil && !u.Lacks(raft.Full) && u.Check(&acl.Request{ID: ask.ID}).Reason == acl.Allowed
+// isImplied reports whether u may run cmd because of another permission, and no rule explicitly denies it.
+// Rules written for Redis Sentinel, or before a read-only command existed, thus work unchanged.
+func isImplied(u *acl.User, cmd *command, args [][]byte) bool {
+	switch {
+	case u.Lacks(cmd.Full):
+		return false
+	case isPeerCommand(cmd, args):
+		return u.MayRun("sentinel|is-master-down-by-addr")
+	case cmd.Full == "sentinel|raft-status":
+		return u.MayRun("sentinel|raft")
+	case cmd.Full == "sentinel|backup-status":
+		return u.MayRun("sentinel|backup")
+	}
+	return false
 }
 
 // aclCommands: https://redis.io/docs/latest/commands/?name=acl

@@ -53,6 +53,11 @@ func sentinelBackup(ctx context.Context, c *session, args [][]byte) error {
 	return resp.NewError("ERR syntax error, expected SENTINEL BACKUP <name> REPORT <json>, GET or FORGET")
 }
 
+// SENTINEL BACKUP-STATUS name
+func sentinelBackupStatus(ctx context.Context, c *session, args [][]byte) error {
+	return c.replyBackups(ctx, string(args[2]))
+}
+
 func parseBackupReport(text []byte, now time.Time) (r diagnosis.BackupReport, err error) {
 	if len(text) > maxBackupReportBytes {
 		return r, fmt.Errorf("it exceeds %d bytes", maxBackupReportBytes)

@@ -4,6 +4,7 @@ package sentinel
 func sentinelCommands() []commandEntry {
 	return []commandEntry{
 		{Name: "SENTINEL BACKUP", Run: sentinelBackup},
+		{Name: "SENTINEL BACKUP-STATUS", Run: sentinelBackupStatus},
 		{Name: "SENTINEL CKQUORUM", Run: sentinelCkquorum},
 		{Name: "SENTINEL CONFIG", Run: sentinelConfig},
 		{Name: "SENTINEL DEBUG", Run: sentinelDebug},
@@ -31,6 +32,7 @@ func sentinelCommands() []commandEntry {
 		{Name: "SENTINEL PROXIES", Run: sentinelProxies},
 		{Name: "SENTINEL PROXY", Run: sentinelProxy},
 		{Name: "SENTINEL RAFT", Run: sentinelRaft},
+		{Name: "SENTINEL RAFT-STATUS", Run: sentinelRaftStatus},
 		{Name: "SENTINEL REMOVE", Run: sentinelRemove},
 		{Name: "SENTINEL REPLICAS", Run: sentinelReplicas},
 		{Name: "SENTINEL RESET", Run: sentinelReset},
@@ -48,6 +50,8 @@ const sentinelHelp = `ACCEPT-DATA <master-name> <ip> <port>
     Make that server's dataset authoritative, even if others have newer data.
 BACKUP <master-name> (REPORT <json> | GET | FORGET)
     Record, show or forget what the backup tool has reported to this Sentinel.
+BACKUP-STATUS <master-name>
+    Like BACKUP GET, but with its own, read-only ACL permission.
 CKQUORUM <master-name>
     Check whether a failover could succeed now: the quorum and a majority of
     Sentinels are reachable, and a replica is eligible for promotion.
@@ -109,6 +113,8 @@ RAFT TAKEOVER
     Continue without the other Sentinels after the permanent loss of a majority.
 RAFT TRANSFER [<id>]
     Transfer Raft leadership to another Sentinel.
+RAFT-STATUS
+    Like RAFT STATUS, but with its own, read-only ACL permission.
 REMOVE <master-name> [NOW]
     Stop monitoring the master on all Sentinels. Scripts often send this to every
     Sentinel, so for one minute the others treat it as a duplicate and reply OK.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -25,8 +26,7 @@ func sentinelRaft(ctx context.Context, c *session, args [][]byte) error {
 	words := cloneArgs(args[2:])
 	switch {
 	case resp.Is(args[2], "status") && len(args) == 3:
-		c.raftStatus()
-		return nil
+		return sentinelRaftStatus(ctx, c, args)
 	case resp.Is(args[2], "remove") && len(args) == 4:
 		return c.replyMembershipChange(c.s.quorum.Remove(ctx, string(words[1])))
 	case resp.Is(args[2], "transfer") && len(args) <= 4:
@@ -121,8 +121,8 @@ func (c *session) replyMembershipChange(err error) error {
 	return c.ok(err)
 }
 
-// raftStatus writes the reply to SENTINEL RAFT STATUS.
-func (c *session) raftStatus() {
+// SENTINEL RAFT-STATUS
+func sentinelRaftStatus(_ context.Context, c *session, _ [][]byte) error {
 	st := c.s.quorum.Status()
 	lastSeen := map[string]time.Time{c.s.id: time.Now()}
 	for _, p := range c.s.quorum.Peers() {
@@ -138,6 +138,9 @@ func (c *session) raftStatus() {
 	f.ms("last-contact", ageOf(st.LastContact))
 	f.num("foreign-sentinels", int64(st.Foreign))
 	f.text("cluster-secret", st.Secret)
+	if excess := c.s.excessPermissions(); len(excess) > 0 {
+		f.text("excess-permissions", diagnosis.EncodeExcess(excess))
+	}
 	w := &c.w
 	w.Map(len(f)/2 + 1)
 	for _, s := range f {
@@ -148,6 +151,7 @@ func (c *session) raftStatus() {
 	for _, m := range st.Members {
 		memberFields(m, st, lastSeen[m.ID]).write(w)
 	}
+	return nil
 }
 
 func memberFields(m quorum.Member, st quorum.Status, lastSeen time.Time) (f fields) {

@@ -48,7 +48,7 @@ func help(container, text string) handler {
 // peer traffic, since a client must not be able to block consensus.
 func runsInPause(cmd *command) bool {
 	return slices.Contains([]string{"PUBLISH", "SENTINEL IS-MASTER-DOWN-BY-ADDR", "SENTINEL IS-PRIMARY-DOWN-BY-ADDR",
-		"SENTINEL RAFT", "CLIENT UNPAUSE"}, cmd.Name)
+		"SENTINEL RAFT", "SENTINEL RAFT-STATUS", "CLIENT UNPAUSE"}, cmd.Name)
 }
 
 // lowerOption returns b in lower case, or "" if it is too long to be a valid option.

@@ -221,7 +221,8 @@ type Sentinel struct {
 	Ignored    []Line         // overridden sentinel.conf directives for this replica set
 	Placement  info.Placement `json:",omitzero"`
 
-	SlowReplies Delays `json:",omitzero"` // its slow replies to the reporting sentinel
+	SlowReplies Delays              `json:",omitzero"`  // its slow replies to the reporting sentinel
+	Excess      []ExcessPermissions `json:",omitempty"` // of its ACL users
 
 	// The fields below are set by a tool that queried this sentinel directly.
 	Asked         bool

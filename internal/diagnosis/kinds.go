@@ -145,6 +145,7 @@ var kinds = [...]KindInfo{
 	{"names", "the tool cannot resolve some host names", Healthy, true},
 	{"node-joins", "a node joining a Redis Cluster has not completed the handshake", Healthy, true},
 	{"users-differ", "an ACL user has different rules or passwords on two nodes of a Redis Cluster", Healthy, true},
+	{"excess-permissions", "a sentinel's ACL user for tools or applications can pose as a sentinel", Healthy, true},
 	{"line-ignored", "a `sentinel.conf` directive is overridden by the replicated state", Healthy, false},
 	{"rotation", "a password rotation is not finished", Healthy, false},
 	{"not-saved", "a server cannot save the managed settings and users, so they are applied again after each restart", Healthy, false},

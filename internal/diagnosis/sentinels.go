@@ -38,6 +38,7 @@ func (ck *checker) checkSentinels() {
 		}
 	}
 	ck.checkDuplicateAddress()
+	ck.checkSentinelUsers()
 	for _, addr := range ck.f.Foreign {
 		ck.report("secret", addr, "The sentinel at "+addr+" failed cluster-secret authentication and cannot vote.").
 			advise("If it belongs to this sentinel cluster", cliCommand(addr, "SENTINEL CONFIG SET cluster-secret SECRET"))

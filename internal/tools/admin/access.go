@@ -94,7 +94,12 @@ func firstReply(replies []resp.Value, err error) (resp.Value, error) {
 }
 
 func (d *Deployment) querySentinel(ctx context.Context, addr string, commands ...[]any) ([]resp.Value, error) {
-	return d.connFor("sentinel "+addr, addr, d.access.Sentinel).query(ctx, d.access.Timeout, commands)
+	conn := d.connFor("sentinel "+addr, addr, d.access.Sentinel)
+	replies, err := conn.query(ctx, d.access.Timeout, commands)
+	if err != nil {
+		return replies, err
+	}
+	return d.retryInLegacyForm(ctx, conn, commands, replies)
 }
 
 func (d *Deployment) queryNode(ctx context.Context, addr string, commands ...[]any) ([]resp.Value, error) {

@@ -61,7 +61,7 @@ func (d *Deployment) sendBackupReport(ctx context.Context, addr, name string, re
 	ctx, cancel := context.WithTimeout(ctx, 2*d.access.Timeout) // to connect, and for the replies
 	defer cancel()
 	replies, err := d.querySentinel(ctx, addr, []any{"SENTINEL", "BACKUP", name, "REPORT", report},
-		[]any{"SENTINEL", "SENTINELS", name}, []any{"SENTINEL", "RAFT", "STATUS"})
+		[]any{"SENTINEL", "SENTINELS", name}, []any{"SENTINEL", "RAFT-STATUS"})
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (d *Deployment) fetchBackups(ctx context.Context, a *sentinelView) map[stri
 	}
 	var commands [][]any
 	for _, m := range a.masters {
-		commands = append(commands, []any{"SENTINEL", "BACKUP", m["name"], "GET"})
+		commands = append(commands, []any{"SENTINEL", "BACKUP-STATUS", m["name"]})
 	}
 	replies, _ := d.querySentinel(ctx, a.addr, commands...) // after a failure, the other sentinels count
 	held := map[string]*diagnosis.Backups{}

@@ -138,6 +138,8 @@ func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, so
 	}
 	s.State, s.Waits, s.Tilt = a.info["raft_state"], a.info["raft_waits"], a.info["sentinel_tilt"] == "1"
 	s.Joining = a.joining()
+	excess, _ := a.raft.Lookup("excess-permissions")
+	s.Excess = diagnosis.DecodeExcess(excess.Text())
 	if s.Store = a.info["raft_store"]; s.Store == "ok" {
 		s.Store = ""
 	}

@@ -97,7 +97,7 @@ func (d *Deployment) fetchView(ctx context.Context, addr string) *sentinelView {
 	a.monitored = NamesOf(replies[2])
 	a.masters = d.access.filterMasters(a.masters)
 	if a.isVedette() {
-		if replies, err := d.querySentinel(ctx, addr, []any{"SENTINEL", "RAFT", "STATUS"}); err == nil {
+		if replies, err := d.querySentinel(ctx, addr, []any{"SENTINEL", "RAFT-STATUS"}); err == nil {
 			a.raft, a.backups = replies[0], d.fetchBackups(ctx, a)
 		}
 	}
@@ -291,6 +291,6 @@ func (d *Deployment) History(ctx context.Context, name string, count int) ([]Fai
 	if err != nil {
 		return nil, err
 	}
-	raft, _ := d.Any(ctx, "SENTINEL", "RAFT", "STATUS")
+	raft, _ := d.Any(ctx, "SENTINEL", "RAFT-STATUS")
 	return records(v, sentinelAddrs(raft)), nil
 }

@@ -136,7 +136,7 @@ type Master struct {
 	Proxies []diagnosis.Proxy `json:"proxies"`
 	// Backup combines the backup reports that the sentinels hold. It is nil if there are none.
 	Backup *diagnosis.BackupStatus `json:"backup"`
-	// TracksBackups is false if no sentinel replied to SENTINEL BACKUP GET.
+	// TracksBackups is false if no sentinel replied to SENTINEL BACKUP-STATUS.
 	TracksBackups bool `json:"-"`
 	// Drift lists how the users and settings of the replicas differ from the master's.
 	Drift []desired.Difference `json:"-"`

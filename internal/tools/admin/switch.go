@@ -112,7 +112,7 @@ func (d *Deployment) recent(ctx context.Context, r SwitchRequest) ([]Failover, e
 	if err != nil {
 		return nil, err
 	}
-	raft, err := d.Sentinel(ctx, r.Sentinel, "SENTINEL", "RAFT", "STATUS")
+	raft, err := d.Sentinel(ctx, r.Sentinel, "SENTINEL", "RAFT-STATUS")
 	if err != nil && raft.Err() == nil {
 		return nil, err
 	}

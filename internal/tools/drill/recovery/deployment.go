@@ -41,7 +41,7 @@ func Observe(ctx context.Context, conns *admin.Deployment) *Deployment {
 		}
 	}
 	for _, s := range conns.Inspect(ctx).Sentinels {
-		v, err := conns.Sentinel(ctx, s.Addr, "SENTINEL", "BACKUP", d.name, "GET")
+		v, err := conns.Sentinel(ctx, s.Addr, "SENTINEL", "BACKUP-STATUS", d.name)
 		if err == nil || v.Err() != nil {
 			d.sentinels = append(d.sentinels, s.Addr)
 		}
