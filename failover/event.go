@@ -85,6 +85,8 @@ type (
 	Wished struct {
 		At   time.Time
 		Node Node
+		// Files means instead that a server has lost or rewritten a state file.
+		Files bool
 	}
 	// InfoFailed reports an error or malformed reply to INFO. Reply classifies it.
 	InfoFailed struct {

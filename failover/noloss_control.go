@@ -330,6 +330,12 @@ func (m *Machine) masterCopyID(w *watch) string {
 // in its Redis Cluster shard.
 func (m *Machine) handleChangeRequest(ev Wished) {
 	w, n := m.dataNode(ev.Node)
+	if n != nil && n.up && ev.Files {
+		if len(n.pendingInfos) < 2 { // any client can publish the note
+			m.requestInfo(w, n)
+		}
+		return
+	}
 	if n == nil || w.agreed.Shard == nil && (n != w.master || !w.settings().NoLoss) || !m.isLeader() || !n.up {
 		return
 	}

@@ -212,7 +212,15 @@ func (m *Machine) noLossState(w *watch) string {
 	if state == "safe" && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.neededForZones(w, c.ID) }) {
 		return "degraded"
 	}
+	if state == "safe" && slices.ContainsFunc(w.nodes, w.inSyncWithFileFault) {
+		return "degraded"
+	}
 	return state
+}
+
+// inSyncWithFileFault reports whether n is in the in-sync set, but could not prove that after a crash.
+func (w *watch) inSyncWithFileFault(n *node) bool {
+	return n.info.FileFaults != "" && w.agreed.Safety.has(n.info.NoLoss.Copy)
 }
 
 // noLossState returns "" if no-loss mode is off, "starting" until the in-sync set is large enough,

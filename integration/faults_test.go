@@ -31,9 +31,7 @@ func TestDiskError(t *testing.T) {
 			}
 			c := dial(t, master)
 			c.do("SET", "key", "value")
-			if err := os.RemoveAll(master.Dir); err != nil {
-				t.Fatal(err)
-			}
+			breakDir(master)
 			c.do("BGSAVE")
 			event := fmt.Sprintf("+trouble master %s 127.0.0.1 %d #disk_error", setName, master.Port)
 			for i, w := range recorders {

@@ -110,7 +110,7 @@ func TestProxyHidesTheErrorsOfAFailover(t *testing.T) {
 
 	successor.do("CONFIG", "SET", "min-replicas-to-write", "5")
 	master.do("CONFIG", "SET", "min-replicas-to-write", "0", "save", "3600 1")
-	must(t, os.RemoveAll(s.data[0].Dir))
+	breakDir(s.data[0])
 	master.do("BGSAVE")
 	eventually(t, func() error {
 		if r := master.do("PING"); !strings.HasPrefix(r.raw, "-MISCONF") {

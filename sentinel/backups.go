@@ -26,7 +26,7 @@ func (s *Sentinel) openBackupState() *backupstate.Store {
 	if s.opts.Disk == nil {
 		path = filepath.Join(s.opts.Config.Dir, fmt.Sprintf("vedette-backups-%d.json", s.opts.Config.StorePort()))
 	}
-	return backupstate.Open(path, s.wallNow, s.log)
+	return backupstate.Open(path, s.wallNow, s.log, s.files)
 }
 
 func (s *Sentinel) wallNow() time.Time { return s.opts.Wall(time.Now()).Round(0) }

@@ -279,6 +279,9 @@ func (s *Sentinel) infoRaft(b *strings.Builder) {
 	}
 	field(b, "raft_store", store)
 	field(b, "raft_store_error", strings.ReplaceAll(st.Store.Text, "\n", "; "))
+	if faults := s.files.Faults(); faults != "" {
+		field(b, "vedette_file_faults", faults)
+	}
 	if took := s.quorum.SlowWrites(); took > 0 {
 		field(b, "raft_store_slow_write_ms", took.Milliseconds())
 	}

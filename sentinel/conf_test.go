@@ -241,7 +241,7 @@ func TestRewriteFailureIsLoggedOnce(t *testing.T) {
 		for _, isFull := range []bool{true, true, true, false, false, true} {
 			full.Store(isFull)
 			signal(s.rewrite)
-			time.Sleep(time.Second)
+			time.Sleep(1100 * time.Millisecond) // includes a retry
 		}
 		stop()
 		const bad, good = "sentinel.conf cannot be rewritten", "sentinel.conf can be rewritten again"

@@ -26,6 +26,7 @@ func (s *Sentinel) ownFacts() ownFacts {
 	w.self = diagnosis.Sentinel{Addr: s.announcedAddr(), Self: true, Up: true, Store: st.Store.Kind, StoreText: st.Store.Text, Twin: w.duplicateIDs[s.id]}
 	w.self.FullIn, w.self.SlowWrites = s.diskSpace.fullIn(), s.quorum.SlowWrites()
 	w.self.Placement, w.self.Excess = s.placement(), s.excessPermissions()
+	w.self.FileFaults = s.files.Faults()
 	if expires := s.opts.CertificateExpires; expires != nil {
 		w.self.Expires = expires()
 	}

@@ -72,6 +72,8 @@ func (lp *loop) handleMessage(node failover.Node, payload []byte, now time.Time)
 		lp.step(failover.Stopped{At: now, Node: node, RunID: string(runID)})
 	case string(payload) == lineage.NoteHandover:
 		lp.step(failover.HandoverAsked{At: now, Node: node})
+	case string(payload) == lineage.NoteFiles:
+		lp.step(failover.Wished{At: now, Node: node, Files: true})
 	case string(payload) == parse.WishNote:
 		lp.step(failover.Wished{At: now, Node: node})
 	default:

@@ -74,8 +74,10 @@ func (lp *loop) lastRewrite() {
 }
 
 func (s *Sentinel) writeConfig(st State) error {
-	s.rewriteMu.Lock()
-	defer s.rewriteMu.Unlock()
+	return s.confFile.rewrite(func() error { return s.updateConfig(st) })
+}
+
+func (s *Sentinel) updateConfig(st State) error {
 	edits, agreed := s.quorum.Edits(), quorum.DirectivesOf(st.Agreed)
 	for _, edit := range edits {
 		// An operator's edits exist only in sentinel.conf until Raft commits them, so preserve them.

@@ -41,6 +41,7 @@ func (s *Sentinel) openQuorum() error {
 		return err
 	}
 	s.id = s.quorum.MyID()
+	st.Watch(s.files)
 	if err := s.checkMissingScripts(c.MissingScripts, s.quorum.ReadBefore()); err != nil {
 		return errors.Join(err, st.Close())
 	}
@@ -85,6 +86,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	rewrites.Go(func() { s.rewriteLoop(ctx) })
 	wg.Go(func() { s.scripts.Run(ctx) })
 	wg.Go(func() { s.backups.Run(ctx) })
+	wg.Go(func() { s.checkFiles(ctx) })
 	wg.Go(func() { s.reconciler.Run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
 	for _, k := range s.opts.Config.Known {

@@ -18,6 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/sentinel/internal/backupstate"
@@ -103,6 +104,8 @@ type Sentinel struct {
 	http         *web.Port
 	listeners    *frontend.Listeners
 	diskSpace    diskForecast
+	files        *durable.Set
+	confFile     confFile
 	drills       *store.Store // drill reports; nil with in-memory storage
 	backups      *backupstate.Store
 	reconciler   *reconcile.Reconciler
@@ -117,8 +120,7 @@ type Sentinel struct {
 	wg      sync.WaitGroup   // links and jobs
 	stop    context.CancelCauseFunc
 
-	rewriteMu       sync.Mutex // serializes sentinel.conf rewrites
-	duplicateIDOnce sync.Once  // logs once that another sentinel has our myid
+	duplicateIDOnce sync.Once // logs once that another sentinel has our myid
 
 	ownIP      atomic.Value              // string: our address on the last link that came up
 	httpWarned atomic.Pointer[time.Time] // time of the last warning about HTTP on the RESP port
@@ -151,7 +153,8 @@ func New(o Options) (*Sentinel, error) {
 		jobs:      make(chan struct{}, maxJobs),
 		opening:   make(chan struct{}, link.OpeningMax),
 	}
-	s.listeners.TLSHandshake = o.Greet
+	s.listeners.TLSHandshake, s.files = o.Greet, durable.NewSet(&s.log)
+	s.watchConfFile()
 	if o.Listen != nil {
 		s.listeners.Listen = func(ctx context.Context, host string, port, _ int) (net.Listener, error) {
 			return o.Listen(ctx, host, port)

@@ -46,6 +46,7 @@ func (s *Server) cron() {
 	s.saveCron()
 	s.updateAOFMarker(false)
 	s.aof.Cron()
+	s.announceFileFaults()
 	s.logLoadProgress()
 	s.collector.Tune(s.footprint(), s.cfg.MaxMemory)
 	s.flushEffects()

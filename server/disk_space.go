@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 )
 
 // diskSpace caches the free space in the data directory. It is polled in the background, because statfs
@@ -33,9 +34,9 @@ func (r *diskSpace) pending(now time.Duration) time.Duration {
 const diskSyncInterval = 5 * time.Second
 
 // diskPollInterval is short because a disk can fill within seconds.
-const diskPollInterval = time.Second
+const diskPollInterval = durable.CheckInterval
 
-// pollDiskSpace starts a background statfs if one is due.
+// pollDiskSpace starts a background check of the state files and a statfs, if they are due.
 func (s *Server) pollDiskSpace() {
 	r := &s.disk
 	if r.polling || s.loop.TurnMono < r.next {
@@ -46,7 +47,9 @@ func (s *Server) pollDiskSpace() {
 	if sync {
 		r.nextSync = r.began + diskSyncInterval
 	}
+	s.updateRDBWatch()
 	s.loop.Go(func() {
+		s.files.Check()
 		if sync {
 			_ = atomicfile.SyncDir(dir) // only the duration matters: saves and the AOF report their own errors
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -30,8 +31,8 @@ const (
 // marker holds the location and startup contents of the marker file, which records that sentinels
 // monitor this server.
 type marker struct {
-	found     bool   // the server was monitored before this start
-	path      string // file written by this process, or ""
+	found     bool // the server was monitored before this start
+	file      *durable.File
 	lastRunID string // run ID of the previous process if it stopped gracefully, or ""
 	lastStop  lineage.Stop
 	stopLine  string
@@ -87,23 +88,15 @@ func fileStamp(path string) string {
 // updateMarker creates, moves or removes the file that marks this server as monitored by sentinels,
 // after a change of the replica guard, dir or dbfilename.
 func (s *Server) updateMarker() {
-	path := ""
-	if s.repl.Monitored() {
-		path = s.rdbPath() + markerSuffix
-	}
-	if path == s.marker.path {
-		return
-	}
-	if s.marker.path != "" {
-		_ = os.Remove(s.marker.path) // on failure, the next start just waits for startup-gate-timeout
-	}
-	if s.marker.path = path; path != "" {
-		s.writeMarker("")
+	if !s.repl.Monitored() {
+		s.marker.file.Remove()
+	} else if path := s.rdbPath() + markerSuffix; path != s.marker.file.Path() {
+		s.writeMarker(path, "")
 	}
 }
 
-func (s *Server) writeMarker(stopLine string) {
-	if err := os.WriteFile(s.marker.path, []byte(markerText+stopLine), 0o644); err != nil {
+func (s *Server) writeMarker(path, stopLine string) {
+	if err := s.marker.file.Write(path, []byte(markerText+stopLine)); err != nil {
 		s.log.Warn().Err(err).Msg("Failed to write the marker file that enables the startup gate after a restart: make dir writable, or set startup-gate yes")
 	}
 }
@@ -111,10 +104,10 @@ func (s *Server) writeMarker(stopLine string) {
 // recordGracefulStop records a graceful shutdown in the marker file. It also notifies the sentinels
 // directly, because restoring a backup may overwrite that file.
 func (s *Server) recordGracefulStop() {
-	if s.marker.path == "" || s.hasPartialData() {
+	if s.marker.file.Path() == "" || s.hasPartialData() {
 		return
 	}
-	s.writeMarker(fmt.Sprintf(stopFormat, s.runID, s.repl.Dataset(), fileStamp(s.rdbPath()), s.cfg.AppendOnly))
+	s.writeMarker(s.marker.file.Path(), fmt.Sprintf(stopFormat, s.runID, s.repl.Dataset(), fileStamp(s.rdbPath()), s.cfg.AppendOnly))
 	s.publish([]byte(frontend.HelloChannel), []byte(lineage.NoteStopped+s.runID))
 }
 

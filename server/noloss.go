@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
@@ -29,13 +30,15 @@ type noLoss struct {
 	lastRead   replication.Offset // replication offset at the last read; 0 if none
 	proposedAt time.Duration      // when an in-sync set change was last requested
 	diverged   bool               // a replicated command failed
-	markerPath string             // file written by writeMarker, or ""
-	loaded     replPosition       // position of the data loaded at startup
+	marker     *durable.File
+	markerPath string       // file written by writeMarker, or ""
+	loaded     replPosition // position of the data loaded at startup
 	// loadedAOF is set if the startup data came from an AOF that records its replication history
 	// (lineage).
 	loadedAOF bool
 	durable   replication.Possession // no-loss state that the marker file records for the AOF
 	waits     command.Stats          // how long replies were held
+	settings  durabilitySettings
 }
 
 const (
@@ -98,12 +101,11 @@ func (s *Server) cmdNoLossHandshake(ctx *command.Ctx, c *session) error {
 func (n *noLoss) refresh() {
 	s, repl := n.srv, n.srv.repl
 	if !repl.Keeping() {
-		if n.markerPath != "" {
-			n.removeMarker()
-		}
+		n.removeMarker()
 		n.isMaster, n.rejecting = false, false
 		return
 	}
+	n.checkSettings()
 	if n.markerPath != "" { // dir or dbfilename may have changed
 		_ = n.writeMarker()
 	}

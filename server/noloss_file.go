@@ -1,13 +1,11 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/vedette-ha/vedette/replication"
-	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // A server that restarts in no-loss mode must not serve clients until its role is confirmed. A marker
@@ -36,22 +34,24 @@ func (n *noLoss) writeMarker() error {
 	if n.markerPath == path {
 		return nil
 	}
-	if err := persist.ReplaceFile(path, []byte(noLossText)); err != nil {
+	if err := n.marker.Write(path, n.markerText("")); err != nil {
 		return err
 	}
-	n.removeMarker()
 	n.markerPath, n.durable = path, replication.Possession{}
 	return nil
 }
 
+// markerText returns the contents of the marker file, which end with lines.
+func (n *noLoss) markerText(lines string) []byte {
+	if n.settings.wasDurable {
+		lines = wasDurableLine + lines
+	}
+	return []byte(noLossText + lines)
+}
+
 func (n *noLoss) removeMarker() {
-	if n.markerPath == "" {
-		return
-	}
-	if err := os.Remove(n.markerPath); err != nil && !os.IsNotExist(err) {
-		n.srv.log.Warn().Err(err).Msg("No-loss mode is disabled, but its marker file could not be removed")
-	}
-	n.markerPath = ""
+	n.marker.Remove()
+	n.markerPath, n.settings = "", durabilitySettings{}
 }
 
 // restore recovers the no-loss state from the marker file at startup, after the dataset is loaded.
@@ -60,6 +60,7 @@ func (n *noLoss) restore() {
 	if err != nil && !n.srv.cfg.NoLoss {
 		return
 	}
+	n.settings.wasDurable = strings.Contains(string(text), "\n"+wasDurableLine) || strings.Contains(string(text), "\ndurable ")
 	var state replication.Possession
 	durable := n.readDurable(string(text))
 	if _, last, ok := strings.Cut(string(text), "\ncopy "); ok {
@@ -73,6 +74,7 @@ func (n *noLoss) restore() {
 	if durable.Copy != "" {
 		durable.Peers = state.Peers
 		state, n.markerPath, n.durable = durable, n.path(), durable
+		n.marker.Adopt(n.markerPath, text)
 	}
 	if err := n.writeMarker(); err != nil {
 		n.srv.log.Warn().Err(err).Msg("No-loss mode remains enabled, but its marker file could not be written")
@@ -90,7 +92,7 @@ func (n *noLoss) recordCleanShutdown() {
 	}
 	state, stream := repl.Possession(), repl.Stream()
 	line := fmt.Sprintf("copy %s %d %s %d %t\n", state.Copy, state.Promised, stream.ID(), stream.Offset(), state.Bound)
-	if err := persist.ReplaceFile(n.path(), []byte(noLossText+line+durableLine(n.durable)+peersPrefix+state.Peers)); err != nil {
+	if err := n.marker.Write(n.path(), n.markerText(line+durableLine(n.durable)+peersPrefix+state.Peers)); err != nil {
 		n.srv.log.Warn().Err(err).Msg("Failed to write the no-loss marker file: the next start cannot verify that the snapshot has every acknowledged write")
 	}
 }
@@ -131,7 +133,7 @@ func (n *noLoss) updateDurable() {
 	s := n.srv
 	var state replication.Possession
 	switch {
-	case !s.repl.Config().Durable:
+	case !s.repl.Config().Durable, s.aof.Lost():
 	case s.aof.Complete() && !s.repl.Loads():
 		state = s.repl.Possession()
 	// Keep the recorded ID. Until the new AOF is complete, the old AOF remains on disk and no ACKs are
@@ -143,8 +145,8 @@ func (n *noLoss) updateDurable() {
 	if state == n.durable || s.loop.Stopped {
 		return
 	}
-	n.durable = state
-	if err := persist.ReplaceFile(n.markerPath, []byte(noLossText+durableLine(state)+peersPrefix+state.Peers)); err != nil {
-		s.log.Warn().Err(errors.Join(err, os.Truncate(n.markerPath, 0))).Msg("No-loss mode: failed to write the marker file, so this server will not count as in sync after a crash")
+	n.durable, n.settings.wasDurable = state, n.settings.wasDurable || state.Copy != ""
+	if err := n.marker.WriteOrEmpty(n.markerPath, n.markerText(durableLine(state)+peersPrefix+state.Peers)); err != nil {
+		s.log.Warn().Err(err).Msg("No-loss mode: failed to write the marker file. Until a retry succeeds, this server will not count as in sync after a crash")
 	}
 }

@@ -159,7 +159,7 @@ func (s *Server) saved(j *snapshotJob, err error) {
 		s.save.lastSave = s.loop.TurnWall / 1000
 		s.save.failed = false
 		if j.sync == nil || !s.dropsSyncFiles() {
-			s.missing.Saved()
+			s.rdbSaved()
 		}
 	case errors.Is(err, persist.ErrAborted), errors.Is(err, context.Canceled):
 		s.log.Warn().Msg("Background saving aborted")
@@ -244,7 +244,7 @@ func (s *Server) savedNow(err error) error {
 	s.dirty = 0
 	s.save.lastSave = s.loop.TurnWall / 1000
 	s.save.failed = false
-	s.missing.Saved()
+	s.rdbSaved()
 	s.updateWriteErr()
 	return nil
 }

@@ -45,6 +45,10 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	if s.cluster != nil && s.cluster.FileFails() {
 		b = info.Append(b, "nodes_conf_last_write_status", info.Status(false))
 	}
+	if faults := s.files.Faults(); faults != "" {
+		b = info.Append(b, "vedette_file_faults", faults)
+	}
+	b = s.noLoss.appendDurabilityInfo(b)
 	if s.persistenceEnabled() && s.disk.free >= 0 {
 		b = info.Append(b, "dir_free_bytes", s.disk.free)
 	}

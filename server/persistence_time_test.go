@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -113,15 +114,12 @@ func TestSavePoints(t *testing.T) {
 			t.Errorf("saved %v", got)
 		}
 		path := filepath.Join(v.dir, "dump.rdb")
-		if err := os.Remove(path); err != nil {
-			t.Fatal(err)
-		}
 		v.want("SET c 1", "+OK")
 		time.Sleep(999 * time.Second)
-		if !v.savedAt().IsZero() {
+		if got := contentsOf(t, path); len(got) != 2 {
 			t.Error("saved too early")
 		}
-		if err := os.Mkdir(path, 0o755); err != nil {
+		if err := errors.Join(os.Remove(path), os.Mkdir(path, 0o755)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(4 * time.Second) // the save fails

@@ -102,7 +102,7 @@ func (s *Server) replicationConfig() replication.Config {
 	}
 	return replication.Config{
 		GateTimeout:         gateTimeout,
-		Durable:             c.AppendOnly && c.AppendFsync == config.FsyncAlways && !c.NoAppendFsyncOnRewrite,
+		Durable:             volatileSetting(c) == "",
 		BacklogSize:         c.ReplBacklogSize,
 		BacklogTTL:          time.Duration(min(c.ReplBacklogTTL, math.MaxInt64/int64(time.Second))) * time.Second,
 		Timeout:             seconds(c.ReplTimeout),

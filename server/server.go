@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/internal/web"
@@ -106,7 +107,8 @@ type Server struct {
 	threads      int // number of I/O threads
 	cronCursor   int // where sessionsCron resumes
 
-	disk diskSpace // cached free space; see pollDiskSpace
+	disk  diskSpace // cached free space; see pollDiskSpace
+	files stateFiles
 
 	// Cached clocks.
 	cmdMono       time.Duration // start of the next command, as server uptime
@@ -236,7 +238,7 @@ func New(o Options) (*Server, error) {
 		runID:    string(replication.NewReplID()),
 		os:       systemName(),
 	}
-	s.gate.grace = o.StartupGrace
+	s.gate.grace, s.files.Set = o.StartupGrace, durable.NewSet(&s.log)
 	s.exe, _ = os.Executable()
 	s.loop.Init(o.Wall)
 	s.listeners = frontend.NewListeners(&s.log)
@@ -250,7 +252,7 @@ func New(o Options) (*Server, error) {
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
 	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
 	s.initReplication()
-	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
+	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.files.Set)
 	s.migrate = migrate.New(migrateHost{s}, &s.loop)
 	s.table = command.NewTable(s.families()...)
 	s.enableFanout()
@@ -262,7 +264,8 @@ func New(o Options) (*Server, error) {
 	if s.aof.OnBlocked(s.blockedOnDisk); !o.Virtual {
 		s.stats.stalls.CPUTime = cpuTime
 	}
-	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space)
+	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space, s.files.Set)
+	s.initStateFiles()
 	s.applyConfig()
 	s.registerHooks()
 	s.http = s.httpPort()

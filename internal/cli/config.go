@@ -70,8 +70,23 @@ The exit status is 0 if every reachable server has applied the change.
 			change.Settings[name] = pair[1]
 			shown = append(shown, fmt.Sprintf("%s is %q", name, desired.Shown(name, pair[1])))
 		}
+		warnIfVolatile(c, g, std, change.Settings)
 		return applyChange(c, g, std.Out, change, strings.Join(shown, ", ")+".")
 	})
+}
+
+// warnIfVolatile warns about each setting that ends the power-failure guarantee of no-loss mode.
+func warnIfVolatile(c *cli.Context, g *manage.Group, std Streams, settings map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if desired.EndsDurability(name, settings[name]) && g.NoLoss(c.Context) {
+			printLinef(std.Err, "%s vedette status reports this until you set it to %s, or accept it with vedette config ignore %s.",
+				volatileWarning(name, settings[name]), desired.DurableValue(name), name)
+		}
+	}
+}
+
+func volatileWarning(name, value string) string {
+	return fmt.Sprintf("Warning: with %s %s, a power failure of all servers can lose acknowledged writes despite no-loss mode, and recovery needs an operator.", name, value)
 }
 
 // listedSetting is a line of vedette config get.

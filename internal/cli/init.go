@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
@@ -154,6 +155,11 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 		return err
 	}
 	printLinef(std.Out, "Created %s. Keep it private, and back it up: it holds the CA key and all passwords.", d.Path)
+	for _, line := range spec.ServerSettings {
+		if words := strings.Fields(strings.ToLower(line)); len(words) == 2 && desired.EndsDurability(words[0], strings.Trim(words[1], `"'`)) {
+			printLinef(std.Err, "%s", volatileWarning(words[0], words[1]))
+		}
+	}
 	if len(hosts)%2 == 0 {
 		printLinef(std.Out, "%d sentinels tolerate no more failures than %d.", len(hosts), len(hosts)-1)
 	}

@@ -99,3 +99,14 @@ func DriftIsHarmful(name string) bool {
 
 // Manageable reports whether the sentinels can be told to manage a setting.
 func Manageable(name string) bool { return checkSettingName(name) == nil }
+
+// DurableValue returns the value that a setting must have for no-loss mode to survive a power failure, or
+// "" if any value will do.
+func DurableValue(name string) string {
+	return map[string]string{"appendonly": "yes", "appendfsync": "always", "no-appendfsync-on-rewrite": "no"}[name]
+}
+
+// EndsDurability reports whether a setting keeps no-loss mode from surviving a power failure.
+func EndsDurability(name, value string) bool {
+	return DurableValue(name) != "" && !strings.EqualFold(value, DurableValue(name))
+}

@@ -223,6 +223,7 @@ type Sentinel struct {
 
 	SlowReplies Delays              `json:",omitzero"`  // its slow replies to the reporting sentinel
 	Excess      []ExcessPermissions `json:",omitempty"` // of its ACL users
+	FileFaults  string              `json:",omitzero"`  // as in [Info]
 
 	// The fields below are set by a tool that queried this sentinel directly.
 	Asked         bool

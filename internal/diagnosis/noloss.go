@@ -71,6 +71,7 @@ func (ck *checker) checkNoLoss() {
 		}
 	case first != nil:
 		first.impact(impact)
+	case c.State == "degraded" && c.Have > c.Need && ck.hasFileFault(): // checkFiles reports the cause
 	case len(ck.f.Replicas) < c.Need:
 		ck.report(kind, "", impact).advise("Add a replica to tolerate a server failure: " + ck.addReplicaCommand("HOST:PORT"))
 	case c.OtherZone && c.State != "blocked":

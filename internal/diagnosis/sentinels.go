@@ -114,6 +114,9 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 	case s.Tilt:
 		ck.report("tilt", s.Addr, subject+" stalled and is in TILT mode: it takes no action for 30 seconds.").advise("Check the load on its host.")
 	}
+	if s.Store == "" {
+		ck.checkFiles(s.Addr, subject, s.FileFaults, "")
+	}
 	if s.SlowWrites > 0 && s.Store == "" {
 		ck.report("sentinel-disk-slow", s.Addr, fmt.Sprintf("The disk of the sentinel %s is slow: a write takes %d ms.", s.Addr, s.SlowWrites.Milliseconds())).
 			impact("A failover needs three disk writes, or about nine if the Raft leader also fails.").advise("Move its directory to a faster or less busy disk.")

@@ -44,6 +44,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 	if i.SaveFailed != "" && s.Trouble != "disk_error" {
 		ck.reportDiskFault(s, subject)
 	}
+	ck.checkFiles(s.Addr, subject, i.FileFaults, i.SaveFailed)
 	if i.ClientsMax > 0 && float64(i.Clients) >= nearLimitRatio*float64(i.ClientsMax) {
 		f := ck.report("clients-full", s.Addr, fmt.Sprintf("%s has %d clients, and maxclients is %d.", subject, i.Clients, i.ClientsMax))
 		raise := ck.setCommand(s.Addr, "maxclients", fmt.Sprint(2*i.ClientsMax))

@@ -74,6 +74,7 @@ func (ck *checker) checkReplicaSet() {
 	ck.checkToolAccess()
 	ck.checkStability()
 	ck.checkConfig()
+	ck.checkDurability()
 	ck.checkZones()
 	ck.checkFailureDomains()
 }

@@ -86,10 +86,16 @@ type Server struct {
 	LastRunID      string          `json:"-"` // run ID of the previous process, if it stopped gracefully
 
 	// Persistence.
-	DiskError     bool   `json:"-"` // the last RDB save, AOF write or AOF rewrite failed
-	SaveFailed    string // the unwritable file: "RDB file", "append-only file" or "nodes.conf"
-	DiskFree      int64  // free bytes in dir, at least 1; 0 if not reported
-	DelayedFsyncs int64  `json:"SlowFlushes"` // aof_delayed_fsync
+	DiskError  bool   `json:"-"` // the last RDB save, AOF write or AOF rewrite failed
+	SaveFailed string // the unwritable file: "RDB file", "append-only file" or "nodes.conf"
+	// FileFaults lists the files that are lost or out of date on disk, as "name=reason,…".
+	FileFaults string `json:",omitzero"`
+	// VolatileSetting, such as "appendfsync no", keeps no-loss mode from surviving a power failure.
+	// WasDurable is set if the server has run in that mode without such a setting.
+	VolatileSetting string `json:",omitzero"`
+	WasDurable      bool   `json:",omitzero"`
+	DiskFree        int64  // free bytes in dir, at least 1; 0 if not reported
+	DelayedFsyncs   int64  `json:"SlowFlushes"` // aof_delayed_fsync
 
 	// Memory, in bytes.
 	Memory        int64  // used_memory

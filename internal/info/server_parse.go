@@ -234,6 +234,12 @@ func (p *serverParser) resources(f Field) {
 		if value == "err" {
 			p.SaveFailed = "nodes.conf"
 		}
+	case "vedette_file_faults":
+		p.FileFaults = value
+	case "noloss_volatile_setting":
+		p.VolatileSetting = value
+	case "noloss_was_durable":
+		p.WasDurable = value == "1"
 	case "dir_free_bytes":
 		p.DiskFree = max(count(value), 1)
 	case "aof_delayed_fsync":

@@ -32,6 +32,7 @@ const (
 // Messages that a data server publishes on the sentinels' hello channel.
 const (
 	NoteHandover = "handover" // a master requests a failover before shutdown; INFO confirms the request
+	NoteFiles    = "files"    // a state file is lost or has been rewritten; INFO has the details
 	NoteStopped  = "stopped " // followed by the run ID of a process that is shutting down gracefully
 )
 

@@ -30,7 +30,7 @@ type Echoes struct {
 // an in-sync set change or a failover never count as duplicates, because the master awaits a response
 // to each.
 func (e *Echoes) Is(payload []byte, at time.Time) bool {
-	if string(payload) == parse.WishNote || string(payload) == lineage.NoteHandover {
+	if string(payload) == parse.WishNote || string(payload) == lineage.NoteHandover || string(payload) == lineage.NoteFiles {
 		return false
 	}
 	e.mu.Lock()

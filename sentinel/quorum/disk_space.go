@@ -33,6 +33,9 @@ func (q *Quorum) checkDiskSpace() {
 // storeFault returns the current fault of the Raft store, if any.
 func (q *Quorum) storeFault() StoreTrouble {
 	t := q.cfg.Store.writes.fault()
+	if err := q.cfg.Store.lost(); t.Kind == "" && err != nil {
+		return StoreTrouble{StoreFailing, err.Error()}
+	}
 	if t.Kind == "" && q.diskSpace.full.Load() {
 		return StoreTrouble{StoreFull, "less than 64 KiB are free"}
 	}

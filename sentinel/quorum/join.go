@@ -58,6 +58,9 @@ func (q *Quorum) replaceStore(reason error) error {
 		return nil
 	}
 	defer q.unlockStore()
+	if q.cfg.Store.lost() != nil {
+		q.saveLocalStateLocked() // the state in memory is intact, and every other sentinel may have lost its store too
+	}
 	if err := q.closeNode(); err != nil {
 		return err
 	}
@@ -65,6 +68,7 @@ func (q *Quorum) replaceStore(reason error) error {
 		return err
 	}
 	if err := q.discardLog(reason); err != nil {
+		q.cfg.Store.writes.recordLoss(reason) // the new store is still empty, so the next tick must start over
 		return err
 	}
 	q.cfg.Store.writes.clearErrors()

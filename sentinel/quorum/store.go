@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
@@ -99,6 +100,7 @@ type Store struct {
 	// bolt backs the Raft log store and the stable store. It is nil for an in-memory store
 	// (MemoryDisk).
 	bolt *boltStore
+	dir  *storeDir // nil for an in-memory store
 
 	// setVote persists the term and the candidate of a Raft vote in one atomic write.
 	setVote       func(term uint64, candidate []byte) error
@@ -128,20 +130,24 @@ func openIntactStore(dir string, port int) (*Store, error) {
 }
 
 func openStore(dir string, port int, log zerolog.Logger, onCorrupt func(path string, cause error) error) (*Store, error) {
-	path := filepath.Join(dir, fmt.Sprintf("vedette-sentinel-%d", port))
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	// The path is absolute, so that it still names the same place if the working directory is moved.
+	path, err := filepath.Abs(filepath.Join(dir, fmt.Sprintf("vedette-sentinel-%d", port)))
+	if err == nil {
+		err = os.MkdirAll(path, 0o700)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("create the sentinel's store: %w", err)
 	}
 	if reason := volatileStorage(path); reason != "" {
 		log.Warn().Str("path", path).Msg("the Raft store is in " + reason + " and may not survive a reboot; in production, point dir at persistent storage")
 	}
-	lock, err := lockDir(path)
-	if err != nil {
-		return nil, err
-	}
 	s := &Store{
+		dir:           &storeDir{path: path},
 		dropSnapshots: func() error { return clearDir(filepath.Join(path, snapshotsDir)) },
 		free:          func() (uint64, bool) { return freeBytes(path) },
+	}
+	if err := s.dir.claim(); err != nil {
+		return nil, err
 	}
 	if err = s.openFiles(path, log); errors.Is(err, errCorrupt) {
 		if err = onCorrupt(path, err); err == nil {
@@ -149,13 +155,22 @@ func openStore(dir string, port int, log zerolog.Logger, onCorrupt func(path str
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(err, lock.Close())
+		return nil, errors.Join(err, s.dir.release())
 	}
-	s.close = func() error { return errors.Join(s.bolt.close(), lock.Close()) }
+	s.close = func() error {
+		s.dir.opened(nil)
+		return errors.Join(s.bolt.close(), s.dir.release())
+	}
 	s.recreate = func() error {
+		if err := s.dir.claim(); err != nil {
+			return fmt.Errorf("%w: %w", errUnwritable, err)
+		}
+		s.dir.opened(nil)
 		err := s.bolt.close()
 		if cause := s.bolt.corruption(); cause != nil {
 			err = errors.Join(err, onCorrupt(path, cause))
+		} else if cause := s.lost(); errors.Is(cause, durable.ErrReplaced) {
+			err = errors.Join(err, onCorrupt(path, cause)) // keep the foreign file
 		}
 		err = errors.Join(err, os.RemoveAll(filepath.Join(path, boltFile)), s.dropSnapshots())
 		if openErr := s.openFiles(path, log); openErr != nil {
@@ -177,6 +192,7 @@ func (s *Store) openFiles(path string, log zerolog.Logger) error {
 		return errors.Join(fmt.Errorf("open the sentinel's snapshots: %w", err), db.close())
 	}
 	s.bolt, s.logs, s.stable, s.setVote, s.snaps = db, db, db, db.setVote, snaps
+	s.dir.opened(db)
 	return nil
 }
 
@@ -185,7 +201,7 @@ func (s *Store) dataLossError() error {
 	if s.bolt == nil {
 		return s.writes.dataLossError()
 	}
-	return errors.Join(s.writes.dataLossError(), s.bolt.corruption())
+	return errors.Join(s.writes.dataLossError(), s.bolt.corruption(), s.lost())
 }
 
 func clearDir(path string) error {

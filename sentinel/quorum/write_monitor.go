@@ -121,6 +121,13 @@ func (w *writeMonitor) recordResult(kind int, err error) error {
 	return err
 }
 
+// recordLoss makes dataLossError return err.
+func (w *writeMonitor) recordLoss(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lossErr = err
+}
+
 // dataLossError returns the error of any earlier write that may have lost data. The error is sticky:
 // Linux reports such a loss only once, so later successful writes prove nothing about the file.
 func (w *writeMonitor) dataLossError() error {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -35,6 +36,8 @@ type File struct {
 	loop *loop.Loop
 	repl *replication.Node
 	dir  *aof.Folder // nil if the AOF is disabled
+	// checked is dir, for the goroutine that checks the files.
+	checked *atomic.Pointer[aof.Folder]
 
 	active          *appender // feeds the manifest's last file; nil if the files do not hold the dataset
 	rewrite         *Rewrite  // rewrite in progress, or nil
@@ -45,6 +48,7 @@ type File struct {
 
 	synced    replication.Offset // replication offset that is durable
 	suspended bool               // the dataset is being replaced; see Suspend
+	replacing bool               // the files are lost, and a rewrite is due or in progress
 
 	err         error         // last write or fsync error; cleared on recovery
 	retryAt     time.Duration // time of the next retry, relative to server start
@@ -113,7 +117,7 @@ const (
 
 // New returns a File with the AOF disabled.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl *replication.Node) *File {
-	a := &File{Disk: aof.Disk{}, host: host, cfg: cfg, log: log, loop: l, repl: repl,
+	a := &File{Disk: aof.Disk{}, host: host, cfg: cfg, log: log, loop: l, repl: repl, checked: new(atomic.Pointer[aof.Folder]),
 		latency: &diskLatency{blocked: func(time.Duration) {}}, result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1}}
 	repl.Stream().OnFraming(a.Skip)
 	return a
@@ -138,6 +142,7 @@ func (a *File) Err() error { return a.err }
 func (a *File) open() (err error) {
 	c := a.cfg
 	a.dir, err = aof.Take(a.Disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
+	a.checked.Store(a.dir)
 	return err
 }
 
@@ -453,8 +458,9 @@ func (a *File) Cron() {
 	if a.dir == nil && !a.rewrites.scheduled { // BGREWRITEAOF works without appendonly, too
 		return
 	}
+	a.noticeLoss()
 	now := a.loop.Mono()
-	if t := a.active; a.err != nil && t != nil && !t.writing && now >= a.retryAt {
+	if t := a.active; a.err != nil && t != nil && !a.replacing && !t.writing && now >= a.retryAt {
 		a.retryAt = now + retryInterval
 		a.start(a.newWriteJob(t, true))
 	}

@@ -181,7 +181,7 @@ func (a *File) activeJobSucceeded(j *job) {
 
 // notifySynced reports the new durable offset to WAITAOF clients and to the master.
 func (a *File) notifySynced() {
-	if a.active == nil || a.active.synced.At <= a.synced {
+	if a.active == nil || a.active.synced.At <= a.synced || a.Lost() {
 		return
 	}
 	a.synced = a.active.synced.At

@@ -255,7 +255,7 @@ func (a *File) published(r *Rewrite, err error) {
 	h := &a.rewrites
 	a.rewrite = nil
 	a.closeAppender(a.active)
-	a.active, a.wasComplete = r.appender, true
+	a.active, a.wasComplete, a.replacing = r.appender, true, false
 	h.took, h.failed, h.failures = int64((a.loop.Mono()-h.began)/time.Second), false, 0
 	a.sealedSize = r.size
 	h.sizeAfter = a.size()
@@ -286,6 +286,7 @@ func (a *File) rewriteFailed(r *Rewrite, err error) {
 		h.took, h.failed = int64((a.loop.Mono()-h.began)/time.Second), true
 		h.failures++
 		a.log.Warn().Msgf("Background AOF rewrite failed: %v", err)
+		a.replacementFailed(err)
 	}
 	a.retryAt = a.loop.Mono() + min(retryInterval<<min(h.failures, 10), time.Minute)
 	if !a.cfg.AppendOnly && a.active == nil {
@@ -351,7 +352,7 @@ func (a *File) rewriteCron(now time.Duration) {
 	case h.scheduled:
 	case now < a.retryAt:
 		return
-	case a.active == nil:
+	case a.active == nil, a.replacing:
 	case a.cfg.AutoAOFRewritePercentage > 0 && a.err == nil && a.size() > a.cfg.AutoAOFRewriteMinSize &&
 		growth >= int64(a.cfg.AutoAOFRewritePercentage):
 		a.log.Info().Msgf("Starting automatic rewriting of AOF on %d%% growth", growth)

@@ -138,6 +138,9 @@ func (a *File) migrateLegacyFile(path string, cut *aof.Error) error {
 // Found creates a new AOF from the current dataset, blocking the event loop. If snapshot is not empty,
 // it is the path of an RDB file with the same data, which is reused as the base file.
 func (a *File) Found(snapshot string) error {
+	if err := a.dir.Reclaim(); err != nil {
+		return err
+	}
 	if err := a.dir.DropTemporary(); err != nil {
 		return err
 	}
@@ -234,7 +237,7 @@ func (a *File) Finish(force bool) bool {
 		a.stop()
 		return true
 	}
-	if a.active == nil {
+	if a.abandonIfLost(); a.active == nil {
 		a.awaitPublishing()
 	}
 	a.log.Info().Msg("Calling fsync() on the AOF file.")
@@ -287,6 +290,7 @@ func (a *File) stop() {
 	a.abandon()
 	a.dir.Stop()
 	a.dir = nil
+	a.checked.Store(nil)
 	if a.err != nil {
 		a.err = nil
 		a.host.ErrChanged()

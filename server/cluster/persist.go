@@ -133,6 +133,9 @@ func (s *State) announceNewMaster() {
 // if the save in flight already covers all changes.
 func (s *State) Hurry() { s.persist.urgent = s.persist.dirty }
 
+// SaveAgain schedules a save although nothing has changed, because nodes.conf is no longer on disk.
+func (s *State) SaveAgain() { s.persist.dirty = true }
+
 // saveAndAnnounce schedules an urgent save, followed by a broadcast of this node's configuration.
 func (s *State) saveAndAnnounce() {
 	s.persist.dirty, s.persist.urgent, s.persist.next.announce = true, true, true

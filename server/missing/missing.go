@@ -6,23 +6,19 @@
 package missing
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loop"
-	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // The marker files for the RDB file and the AOF. Each has one line: the key count, the time in Unix
@@ -41,6 +37,8 @@ type Notes struct {
 	loop  *loop.Loop
 	space *keyspace.Space
 	aof   aofMarkerState
+
+	rdbFile, aofFile markerFile
 }
 
 // aofMarkerState tracks updates to the AOF's marker file.
@@ -50,13 +48,14 @@ type aofMarkerState struct {
 	// expedite updates the marker before the usual interval has passed, because the dataset was changed
 	// deliberately.
 	expedite bool
-	newest   atomic.Pointer[marker]
-	writeMu  sync.Mutex // serializes writes to the marker file
 }
 
 // New returns a Notes, which maintains the marker files that record whether the keyspace had data.
-func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space) *Notes {
-	return &Notes{cfg: cfg, log: log, loop: l, space: space}
+func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space, files *durable.Set) *Notes {
+	register := func(name string) markerFile {
+		return markerFile{name: name, file: files.File(durable.FileOptions{Name: "marker file " + name, Perm: 0o644, Optional: true})}
+	}
+	return &Notes{cfg: cfg, log: log, loop: l, space: space, rdbFile: register(rdbMarkerName), aofFile: register(aofMarkerName)}
 }
 
 // marker is the content of a marker file.
@@ -67,12 +66,22 @@ type marker struct {
 
 func (m *marker) timestamp() string { return time.Unix(m.at, 0).UTC().Format(time.DateTime) }
 
-// writeMarker writes m to file. It blocks on disk I/O, so it runs on a background goroutine.
-func writeMarker(file string, m marker) error {
-	if old, ok := readMarker(file); ok && old.name == m.name && similarCounts(old.keys, m.keys) {
-		return nil // same data file, and the key count is within a factor of two
+// markerFile is a marker file, with what this process last recorded in it.
+type markerFile struct {
+	name string
+	file *durable.File
+	last marker
+}
+
+// record writes m in the background, unless f already names the same data file with a similar key count.
+func (s *Notes) record(f *markerFile, m marker) {
+	path := filepath.Join(s.cfg.Dir, f.name)
+	if path == f.file.Path() && f.last.name == m.name && similarCounts(f.last.keys, m.keys) {
+		return
 	}
-	return persist.ReplaceFile(file, fmt.Appendf(nil, "%d %d %s\n", m.keys, m.at, m.name))
+	f.last = m
+	f.file.Put(path, fmt.Appendf(nil, "%d %d %s\n", m.keys, m.at, m.name))
+	s.loop.Go(func() { _ = f.file.Flush() }) // a failure is reported and retried
 }
 
 // similarCounts reports whether two key counts are within a factor of two.
@@ -170,13 +179,7 @@ func (s *Notes) countKeys() (keys int64) {
 // loss.
 func (s *Notes) Saved() {
 	s.Accepted()
-	file, log := filepath.Join(s.cfg.Dir, rdbMarkerName), *s.log
-	m := marker{s.countKeys(), s.loop.TurnWall / 1000, s.cfg.DBFilename}
-	s.loop.Go(func() {
-		if err := writeMarker(file, m); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			log.Debug().Err(err).Msg("Failed to write the marker file " + rdbMarkerName)
-		}
-	})
+	s.record(&s.rdbFile, marker{s.countKeys(), s.loop.TurnWall / 1000, s.cfg.DBFilename})
 }
 
 // Appended updates the AOF marker when the key count has changed significantly. Updates are limited to
@@ -208,15 +211,7 @@ func (s *Notes) Appended(complete, wasComplete, shuttingDown bool) {
 		return
 	}
 	m.last, m.at = now, s.loop.TurnMono
-	m.newest.Store(&now)
-	file := filepath.Join(s.cfg.Dir, aofMarkerName)
-	s.loop.Go(func() {
-		m.writeMu.Lock()
-		defer m.writeMu.Unlock()
-		if err := writeMarker(file, *m.newest.Load()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.log.Debug().Err(err).Msg("Failed to write the marker file " + aofMarkerName)
-		}
-	})
+	s.record(&s.aofFile, now)
 }
 
 // Accepted clears the warning about a data file that was missing at startup, accepting the current

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/cluster"
 )
@@ -19,8 +20,12 @@ import (
 type nodesFile struct {
 	node    *Node
 	path    string
-	mu      sync.Mutex     // serializes writes
-	lock    *os.File       // the open file, with an flock that keeps other nodes from using it
+	mu      sync.Mutex  // serializes writes; guards lock, written, size and err
+	lock    *os.File    // the open file, with an flock that keeps other nodes from using it
+	written fs.FileInfo // the file after the last write; nil before the first
+	size    int64       // bytes written; the file may have been truncated before written was read
+	err     error       // why the file is not up to date, until the next successful write
+	report  func(error)
 	failed  bool           // the last save failed
 	writing int            // writes whose completion the event loop has not yet handled
 	writers sync.WaitGroup // background writes in progress
@@ -110,10 +115,53 @@ func sameFile(a, b *os.File) bool {
 func (f *nodesFile) write(text []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := conf.WriteAtomic(f.path, text, nodesFileMode); err != nil {
+	if f.err = f.reclaim(); f.err == nil {
+		f.err = conf.WriteAtomic(f.path, text, nodesFileMode)
+	}
+	if f.err == nil {
+		f.err = f.relock()
+	}
+	if f.err == nil {
+		f.written, f.err = f.lock.Stat()
+	}
+	f.size = int64(len(text))
+	f.report(f.err)
+	return f.err
+}
+
+// reclaim recreates the directory of a lost file, and fails if another node now uses the path. The caller
+// holds f.mu.
+func (f *nodesFile) reclaim() error {
+	if f.written == nil || !durable.IsLoss(durable.Linked(f.path, f.written, 0)) {
+		return nil
+	}
+	if err := durable.RestoreDir(filepath.Dir(f.path)); err != nil {
 		return err
 	}
+	if _, err := os.Stat(f.path); err != nil {
+		return nil
+	}
 	return f.relock()
+}
+
+// verify returns an error unless the file is as the last write left it.
+func (f *nodesFile) verify() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.verifyLocked()
+}
+
+func (f *nodesFile) verifyLocked() error {
+	if f.err != nil || f.written == nil {
+		return f.err
+	}
+	return cmp.Or(durable.Linked(f.path, f.written, f.size), durable.Unchanged(f.path, f.written))
+}
+
+// repair has the event loop save the file again.
+func (f *nodesFile) repair() error {
+	f.node.loop.Post(func() { f.node.SaveAgain() })
+	return nil
 }
 
 // writeNow writes the file synchronously, for a transaction or script that cannot block.
@@ -144,7 +192,14 @@ func (f *nodesFile) appendAsync(line []byte) {
 func (f *nodesFile) appendLine(line []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, err := f.lock.Write(line)
+	if err := f.verifyLocked(); err != nil {
+		return err // the State then rewrites the whole file
+	}
+	n, err := f.lock.Write(line)
+	f.size += int64(n)
+	if info, statErr := f.lock.Stat(); statErr == nil {
+		f.written = info
+	}
 	return err
 }
 

@@ -66,11 +66,6 @@ func dropAbandoned(dir, name string) {
 	}
 }
 
-// ReplaceFile replaces the contents of a small file atomically and durably.
-func ReplaceFile(path string, text []byte) error {
-	return atomicfile.WriteBytes(path, dataFileOptions(path+".new"), text)
-}
-
 func dataFileOptions(temp string) atomicfile.Options {
 	return atomicfile.Options{Perm: 0o644, Temp: temp, RequireDirSync: true}
 }

@@ -143,7 +143,7 @@ func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, so
 	if s.Store = a.info["raft_store"]; s.Store == "ok" {
 		s.Store = ""
 	}
-	s.StoreText = a.info["raft_store_error"]
+	s.StoreText, s.FileFaults = a.info["raft_store_error"], a.info["vedette_file_faults"]
 	s.SlowWrites = time.Duration(a.info.int("raft_store_slow_write_ms")) * time.Millisecond
 	s.FullIn = time.Duration(a.info.int("raft_store_full_in_seconds")) * time.Second
 	s.Expires, s.Placement = a.process.CertificateExpires, a.process.Placement

@@ -67,6 +67,15 @@ func (g *Group) summaryFrom(ctx context.Context, sentinel string) (s desired.Sum
 	return s, json.Unmarshal(v.Bytes(), &s)
 }
 
+// NoLoss reports whether the sentinels say that the group is in no-loss mode.
+func (g *Group) NoLoss(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, admin.ElectionTimeout)
+	defer cancel()
+	v, err := g.d.Sentinel(ctx, g.masters[0].Source, "SENTINEL", "MASTER", g.masters[0].Name)
+	state, _ := v.Lookup("no-loss-state")
+	return err == nil && state.Text() != ""
+}
+
 // Commit has the sentinels check and record a change. It returns the new revision.
 func (g *Group) Commit(ctx context.Context, c desired.Change) (revision uint64, err error) {
 	if _, err := g.Summary(ctx); err != nil { // an older sentinel would quote the secrets in its error reply

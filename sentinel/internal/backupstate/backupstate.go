@@ -3,6 +3,7 @@
 package backupstate
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 )
 
 const (
@@ -47,6 +48,7 @@ type file struct {
 // Run do I/O.
 type Store struct {
 	path     string
+	file     *durable.File
 	now      func() time.Time
 	log      zerolog.Logger
 	graceEnd time.Time
@@ -60,17 +62,17 @@ type Store struct {
 	savedAt      time.Time
 	savedChanges uint64
 	savedDigest  string
-	saveFailed   bool
 }
 
 // Open loads the file at path, or keeps the state in memory if path is empty. An unreadable file is
 // logged and ignored, because it must not keep a sentinel from starting. now is the wall clock.
-func Open(path string, now func() time.Time, log zerolog.Logger) *Store {
+func Open(path string, now func() time.Time, log zerolog.Logger, files *durable.Set) *Store {
 	s := &Store{path: path, now: now, log: log, graceEnd: time.Now().Add(resumeGrace), savedAt: time.Now(),
 		changed: make(chan struct{}, 1), backups: map[string]*diagnosis.Backups{}}
 	if path == "" {
 		return s
 	}
+	s.file = files.File(durable.FileOptions{Name: "file of backup reports", Perm: 0o600, Optional: true})
 	if err := s.load(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn().Err(err).Str("file", path).Msg("cannot read the saved backup reports: ignoring them")
 	}
@@ -85,10 +87,15 @@ func (s *Store) load() error {
 		return err
 	}
 	defer in.Close()
-	var f file
-	if err := json.NewDecoder(io.LimitReader(in, maxFileBytes)).Decode(&f); err != nil {
+	text, err := io.ReadAll(io.LimitReader(in, maxFileBytes))
+	if err != nil {
 		return err
 	}
+	var f file
+	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&f); err != nil {
+		return err
+	}
+	s.file.Adopt(s.path, text)
 	if f.Version != fileVersion {
 		return fmt.Errorf("unknown version %d", f.Version)
 	}
@@ -169,7 +176,7 @@ func (s *Store) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.saveIfNeeded(time.Since(s.savedAt) >= checkpointPeriod)
 		var check <-chan time.Time // stays nil without reports, so that an idle sentinel is not woken
-		if s.savedDigest != "" || s.saveFailed {
+		if s.savedDigest != "" {
 			check = time.After(checkPeriod)
 		}
 		select {
@@ -193,13 +200,8 @@ func (s *Store) saveIfNeeded(checkpoint bool) {
 	if current == s.savedDigest && (!checkpoint || changes == s.savedChanges) {
 		return
 	}
-	err := s.save(list, now)
-	if err != nil && !s.saveFailed {
-		s.log.Warn().Err(err).Str("file", s.path).Msg("cannot save the backup reports: retrying")
-	}
-	if s.saveFailed = err != nil; err == nil {
-		s.savedAt, s.savedChanges, s.savedDigest = time.Now(), changes, current
-	}
+	_ = s.save(list, now) // a failed write is reported and retried
+	s.savedAt, s.savedChanges, s.savedDigest = time.Now(), changes, current
 }
 
 func (s *Store) save(list []*diagnosis.Backups, now time.Time) error {
@@ -215,7 +217,7 @@ func (s *Store) save(list []*diagnosis.Backups, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteBytes(s.path, atomicfile.Options{Perm: 0o600, Temp: s.path + ".tmp"}, append(text, '\n'))
+	return s.file.Write(s.path, append(text, '\n'))
 }
 
 // digest describes what a crash must not lose: the good backups, the schedules, the failures and

@@ -14,14 +14,30 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/platform/durable"
 )
+
+func open(path string, log zerolog.Logger) *Store {
+	return Open(path, time.Now, log, durable.NewSet(&log))
+}
 
 // start runs a store until stop is called.
 func start(path string) (s *Store, stop func()) {
-	s = Open(path, time.Now, zerolog.Nop())
+	log := zerolog.Nop()
+	files := durable.NewSet(&log)
+	s = Open(path, time.Now, log, files)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { s.Run(ctx) })
+	wg.Go(func() {
+		for ctx.Err() == nil {
+			select {
+			case <-time.After(checkPeriod):
+				files.Check()
+			case <-ctx.Done():
+			}
+		}
+	})
 	return s, func() { cancel(); wg.Wait() }
 }
 
@@ -33,7 +49,7 @@ func afterCrash(t *testing.T, path string, downtime time.Duration) *Store {
 		t.Fatal(err)
 	}
 	time.Sleep(downtime)
-	return Open(copied, time.Now, zerolog.Nop())
+	return open(copied, zerolog.Nop())
 }
 
 func read(path string) []byte {
@@ -111,7 +127,7 @@ func TestFailedSaveIsRetried(t *testing.T) {
 		s, stop := start(path)
 		defer stop()
 		heartbeats(s, time.Now(), 5*time.Second)
-		if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(checkPeriod)
@@ -127,7 +143,7 @@ func TestDamagedFileIsIgnored(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log strings.Builder
-		if b := Open(path, time.Now, zerolog.New(&log)).Get("m"); b != nil || !strings.Contains(log.String(), warning) {
+		if b := open(path, zerolog.New(&log)).Get("m"); b != nil || !strings.Contains(log.String(), warning) {
 			t.Errorf("%s: loaded %+v, logged %q", text, b, log.String())
 		}
 	}

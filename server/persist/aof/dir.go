@@ -24,6 +24,7 @@ type Folder struct {
 	lock     File // lock file, or nil if not locked
 	closed   bool
 	nextSeq  int64
+	expected expected
 }
 
 // Form is the format of a base file.
@@ -251,7 +252,11 @@ func (f *Folder) Last() (*Log, error) {
 		}
 	}
 	e := f.manifest.Increments[n-1]
-	return openLog(f.disk, f.Path(e.Name), e, 0)
+	l, err := openLog(f.disk, f.Path(e.Name), e, 0)
+	if err == nil {
+		f.expect(l, nil)
+	}
+	return l, err
 }
 
 // Cut truncates the named file to size bytes, to remove an incomplete command.
@@ -261,7 +266,7 @@ func (f *Folder) Cut(name string, size int64) error {
 		return err
 	}
 	defer l.Close()
-	if l.size <= size {
+	if l.Size() <= size {
 		return nil
 	}
 	if err := l.truncate(size); err != nil {
@@ -286,6 +291,7 @@ func (f *Folder) Next() (*Log, error) {
 		_ = f.disk.Remove(*l.path.Load())
 		return nil, err
 	}
+	f.expect(l, nil)
 	return l, nil
 }
 
@@ -299,6 +305,9 @@ func (f *Folder) Begin() (*Log, error) {
 func (f *Folder) begin(prefix string) (*Log, error) {
 	if f.closed {
 		return nil, fs.ErrClosed
+	}
+	if err := f.reclaim(f.Loss() != nil); err != nil {
+		return nil, err
 	}
 	if err := f.ensureDir(); err != nil {
 		return nil, err
@@ -349,10 +358,11 @@ var ErrUncertain = errors.New("the new manifest may not be durable")
 // commit renames the staged manifest into place and fsyncs the directory.
 func (f *Folder) commit(m Manifest) error {
 	path := f.Path(f.name + manifestSuffix)
+	staged := f.stat(tempPrefix + f.name + manifestSuffix)
 	if err := f.disk.Rename(f.Path(tempPrefix+f.name+manifestSuffix), path); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	f.manifest, f.unsaved = m, false
+	f.manifest, f.unsaved, f.expected.manifest = m, false, staged
 	if err := f.disk.SyncDir(f.dir); err != nil {
 		return fmt.Errorf("write %s: %w: %w", path, ErrUncertain, err)
 	}

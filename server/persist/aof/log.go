@@ -3,6 +3,7 @@ package aof
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"sync/atomic"
 )
@@ -12,26 +13,34 @@ type Log struct {
 	Entry Entry
 	path  atomic.Pointer[string] // atomic because Publish renames the file during writes
 	f     File
-	size  int64
+
+	// The fields below are also read by verify.
+	identity fs.FileInfo
+	size     atomic.Int64
+	maxSize  atomic.Int64 // the largest size that a write may have produced
 }
 
-// openLog opens a file to append to; flag is os.O_CREATE for a new one.
+// openLog opens a file to append to; flag is os.O_CREATE for a new one. O_APPEND keeps a write from
+// hiding a truncation by another process behind a hole.
 func openLog(disk FS, path string, e Entry, flag int) (*Log, error) {
-	f, err := disk.OpenFile(path, os.O_RDWR|flag)
+	f, err := disk.OpenFile(path, os.O_RDWR|os.O_APPEND|flag)
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{Entry: e, f: f}
+	l := &Log{Entry: e, f: f, identity: identity(f)}
 	l.path.Store(&path)
-	if l.size, err = f.Seek(0, io.SeekEnd); err != nil {
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
 		f.Close()
 		return nil, err
 	}
+	l.size.Store(size)
+	l.maxSize.Store(size)
 	return l, nil
 }
 
 // Size returns the file size in bytes.
-func (l *Log) Size() int64 { return l.size }
+func (l *Log) Size() int64 { return l.size.Load() }
 
 // Write appends complete commands. After a partial write, it tries to truncate the file back to the
 // last command boundary.
@@ -46,16 +55,17 @@ func (l *Log) WriteQuick(p []byte) error {
 }
 
 func (l *Log) write(p []byte, write func([]byte) (int, error)) error {
+	l.maxSize.Store(max(l.maxSize.Load(), l.Size()+int64(len(p))))
 	n, err := write(p)
 	if err == nil && n < len(p) {
 		err = io.ErrShortWrite
 	}
 	if err == nil {
-		l.size += int64(n)
+		l.size.Add(int64(n))
 		return nil
 	}
 	if n > 0 {
-		if cutErr := l.truncate(l.size); cutErr != nil {
+		if cutErr := l.truncate(l.Size()); cutErr != nil {
 			return fmt.Errorf("append to %s: %w (and a partial command is left at its end: %v)", *l.path.Load(), err, cutErr)
 		}
 	}
@@ -69,7 +79,7 @@ func (l *Log) truncate(size int64) error {
 	}
 	_, err := l.f.Seek(size, io.SeekStart)
 	if err == nil {
-		l.size = size
+		l.size.Store(size)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package aof
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -79,6 +80,7 @@ func (f *Folder) Publish(temp string, form Form, log *Log) (string, error) {
 	if err := f.stage(m); err != nil {
 		return "", err
 	}
+	base := f.stat(temp)
 	if err := f.disk.Rename(f.Path(temp), f.Path(m.Base.Name)); err != nil {
 		return "", err
 	}
@@ -90,7 +92,11 @@ func (f *Folder) Publish(temp string, form Form, log *Log) (string, error) {
 	if err := f.disk.SyncDir(f.dir); err != nil { // the renames must be durable before the manifest
 		return "", err
 	}
-	return m.Base.Name, f.commit(m)
+	err := f.commit(m)
+	if err == nil || errors.Is(err, ErrUncertain) {
+		f.expect(log, base)
+	}
+	return m.Base.Name, err
 }
 
 // nextManifest returns the manifest for a new base file followed by log, with all current files moved

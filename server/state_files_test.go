@@ -1,0 +1,186 @@
+package server_test
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/servertest"
+)
+
+// repairTime covers two checks of the files, and a rewrite.
+const repairTime = 3500 * time.Millisecond
+
+func awaitRepair() {
+	time.Sleep(repairTime)
+	synctest.Wait()
+}
+
+func withSavePoint(c *config.Config) { c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 1}} }
+
+// damages lists the ways in which a file or directory is lost under a running server.
+func damages() map[string]func(path string) error {
+	return map[string]func(path string) error{
+		"deleted":   os.RemoveAll,
+		"moved":     func(path string) error { return os.Rename(path, path+".moved") },
+		"truncated": func(path string) error { return os.Truncate(path, 1) },
+		"replaced":  func(path string) error { return errors.Join(os.Remove(path), os.WriteFile(path, []byte("x"), 0o644)) },
+	}
+}
+
+func onlyMatch(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+	if len(paths) != 1 {
+		t.Fatalf("%s matches %q", pattern, paths)
+	}
+	return paths[0]
+}
+
+func TestLostDataFileIsRewritten(t *testing.T) {
+	for _, pattern := range []string{"", "appendonlydir", "appendonlydir/*.manifest", "appendonlydir/*.base.rdb", "appendonlydir/*.incr.aof", "dump.rdb"} {
+		for how, damage := range damages() {
+			if !strings.Contains(pattern, ".") && how != "deleted" && how != "moved" {
+				continue
+			}
+			t.Run(pattern+" "+how, func(t *testing.T) {
+				inVirtualTime(t, func(t *testing.T, start startFunc) {
+					persistence, keys := withSyncedAOF, "3"
+					if pattern == "dump.rdb" {
+						persistence, keys = withSavePoint, "2"
+					}
+					m := start(persistence)
+					m.Want("SET before 1", "OK")
+					m.Want("SAVE", "OK")
+					synctest.Wait()
+					noError(t, damage(onlyMatch(t, m.Dir, pattern)))
+					m.Want("SET unnoticed 1", "OK")
+					awaitRepair()
+					m.Want("SET after 1", "OK")
+					wantFaults(t, m, "")
+					start(func(c *config.Config) {
+						persistence(c)
+						noError(t, os.CopyFS(c.Dir, os.DirFS(m.Dir)))
+					}).Want("DBSIZE", keys)
+					kept, _ := filepath.Glob(filepath.Join(m.Dir, "appendonlydir/replaced-*", strings.TrimPrefix(pattern, "appendonlydir/")))
+					if how == "replaced" && strings.HasSuffix(pattern, ".incr.aof") && len(kept) != 1 {
+						t.Error("the foreign file was not kept")
+					}
+				})
+			})
+		}
+	}
+}
+
+func wantFaults(t *testing.T, m *servertest.Server, want string) {
+	t.Helper()
+	_, got, _ := strings.Cut(m.Do("INFO persistence"), "vedette_file_faults:")
+	if got, _, _ = strings.Cut(got, "\r\n"); !strings.Contains(got, want) || want == "" && got != "" {
+		t.Errorf("file faults %q, want %q", got, want)
+	}
+}
+
+// kindsOfFiles lists the files in dir, without the sequence numbers of the AOF.
+func kindsOfFiles(t *testing.T, dir string) (names []string) {
+	noError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
+		names = append(names, strings.Join(strings.FieldsFunc(name, func(r rune) bool { return '0' <= r && r <= '9' }), ""))
+		return err
+	}))
+	return names
+}
+
+// Whatever the server keeps in its directory must come back, including files that are added later.
+func TestDeletedDirectoryIsRestored(t *testing.T) {
+	for name, persistence := range map[string]func(*config.Config){"AOF": withSyncedAOF, "RDB": withSavePoint} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, start startFunc) {
+				m := start(persistence)
+				m.Want("SET a 1", "OK")
+				if name == "RDB" {
+					m.Want("SAVE", "OK")
+				}
+				m.Want("NOLOSS FOLLOW 1 10.0.0.9 6379", "OK")
+				awaitRepair()
+				before := kindsOfFiles(t, m.Dir)
+				noError(t, os.RemoveAll(m.Dir))
+				awaitRepair()
+				if after := kindsOfFiles(t, m.Dir); !slices.Equal(before, after) || !slices.Contains(after, "dump.rdb.no-loss") {
+					t.Errorf("had %q, and has %q", before, after)
+				}
+			})
+		})
+	}
+}
+
+func TestAOFThatCannotBeRewrittenRejectsWrites(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		m := start(withSyncedAOF)
+		m.Want("SET a 1", "OK")
+		dir := filepath.Join(m.Dir, "appendonlydir")
+		noError(t, errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o644)))
+		awaitRepair()
+		wantFaults(t, m, "append-only file=")
+		wantContains(t, m.Do("SET b 1"), "MISCONF")
+		noError(t, os.Remove(dir))
+		time.Sleep(10 * time.Second)
+		m.Want("SET b 1", "OK")
+		wantFaults(t, m, "")
+		start(copyOf(t, m, true)).Want("DBSIZE", "2")
+	})
+}
+
+func TestFailedNoLossMarkerIsRetried(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		m := start(withSyncedAOF)
+		m.Want("NOLOSS FOLLOW 1 10.0.0.9 6379", "OK")
+		synctest.Wait()
+		marker := filepath.Join(m.Dir, "dump.rdb.no-loss")
+		noError(t, os.Mkdir(marker+".new", 0o700))
+		m.Want("NOLOSS FOLLOW 2 10.0.0.9 6379", "OK")
+		awaitRepair()
+		wantFaults(t, m, "no-loss marker file=")
+		noError(t, os.Remove(marker+".new"))
+		awaitRepair()
+		wantFaults(t, m, "")
+		text, _ := os.ReadFile(marker)
+		wantContains(t, string(text), "\ndurable "+m.Info("noloss_copy")+" 2 ")
+	})
+}
+
+// Copying a backup into place is the first step of an offline restore.
+func TestReplacedRDBFileIsKept(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		backup, m := start(nil), start(withSavePoint)
+		backup.Want("SAVE", "OK")
+		m.Want("SET a 1", "OK")
+		m.Want("SAVE", "OK")
+		noError(t, os.Rename(filepath.Join(backup.Dir, "dump.rdb"), filepath.Join(m.Dir, "dump.rdb")))
+		awaitRepair()
+		if saves := m.Info("rdb_saves"); saves != "1" {
+			t.Errorf("%s saves", saves)
+		}
+	})
+}
+
+func TestVolatileSettingIsRememberedAcrossRestart(t *testing.T) {
+	for _, setting := range []string{"appendfsync no", "appendfsync everysec", "appendonly no", "no-appendfsync-on-rewrite yes"} {
+		inVirtualTime(t, func(t *testing.T, start startFunc) {
+			m := start(withSyncedAOF)
+			m.Want("NOLOSS FOLLOW 1 10.0.0.9 6379", "OK")
+			m.Want("CONFIG SET "+setting, "OK")
+			wantContains(t, m.Do("INFO persistence"), "noloss_volatile_setting:"+setting+"\r\nnoloss_was_durable:1")
+			synctest.Wait()
+			restarted := start(func(c *config.Config) { noError(t, os.CopyFS(c.Dir, os.DirFS(m.Dir))) })
+			wantContains(t, restarted.Do("INFO persistence"), "noloss_was_durable:1")
+			optedOut := start(func(c *config.Config) { c.NoLoss = true })
+			wantContains(t, optedOut.Do("INFO persistence"), "noloss_was_durable:0")
+		})
+	}
+}
