@@ -31,7 +31,7 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, roles []*node) {
 	nodes := resolve(f.Targets)
 	n := nodes[0]
 	switch f.Kind {
-	case schedule.Kill, schedule.Term, schedule.Restart, schedule.FullStop:
+	case schedule.Kill, schedule.Term, schedule.Restart, schedule.FullStop, schedule.PowerCut:
 		w.restart(ctx, f, nodes, func() {})
 	case schedule.Pause:
 		w.pause(ctx, n, f.For)
@@ -42,6 +42,14 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, roles []*node) {
 		w.partition(ctx, f, nodes, resolve(f.Peers))
 	case schedule.SlowFsync:
 		w.slowFsync(ctx, f, nodes)
+	case schedule.FullDisk:
+		w.fillDisks(ctx, f, nodes)
+	case schedule.Delete:
+		var deletions sync.WaitGroup
+		for _, n := range nodes {
+			deletions.Go(func() { w.deleteFiles(ctx, f, n) })
+		}
+		deletions.Wait()
 	case schedule.CrashLoop:
 		w.crashLoop(ctx, f, n)
 	case schedule.Corrupt:
@@ -79,7 +87,9 @@ func (w *world) restart(ctx context.Context, f schedule.Fault, nodes []*node, be
 	var stops sync.WaitGroup
 	for _, n := range nodes {
 		stops.Go(func() {
-			w.hold(ctx, n, f.Graceful)
+			if w.hold(ctx, n, f.Graceful); f.CutsPower() {
+				w.cutPower(n)
+			}
 			// An older sentinel version keeps its rewritten file: with the original one, it would undo
 			// SENTINEL SET.
 			if f.OriginalConfig && n.process.Program != w.options.old {
@@ -142,9 +152,11 @@ func (w *world) slowFsync(ctx context.Context, f schedule.Fault, nodes []*node) 
 }
 
 // newDisk returns an empty directory next to n's data directory.
-func (w *world) newDisk(n *node) string {
-	dir, err := os.MkdirTemp(n.process.Dir, "disk-")
-	w.check(err)
+func (w *world) newDisk(n *node) (dir string) {
+	w.changeDisk(n, func() (err error) {
+		dir, err = os.MkdirTemp(n.diskDir(), "data-")
+		return err
+	})
 	return dir
 }
 
@@ -154,17 +166,18 @@ func (w *world) copyDisk(ctx context.Context, n *node, afterCleanStop bool) stri
 		w.hold(ctx, n, true)
 		defer w.release(n)
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.signal(syscall.SIGSTOP)
-	sleep(ctx, 50*time.Millisecond) // signals are asynchronous
 	disk := w.newDisk(n)
-	if disk != "" {
-		w.check(os.CopyFS(disk, os.DirFS(n.dataDir())))
+	if disk == "" {
+		return "" // newDisk has reported the error
 	}
-	if n.pauses == 0 {
-		n.signal(syscall.SIGCONT)
-	}
+	w.changeDisk(n, func() error {
+		n.signal(syscall.SIGSTOP)
+		sleep(ctx, 50*time.Millisecond) // signals are asynchronous
+		if n.pauses == 0 {
+			defer n.signal(syscall.SIGCONT)
+		}
+		return os.CopyFS(disk, os.DirFS(n.dataDir()))
+	})
 	w.logf("  %v: directory copied", n)
 	return disk
 }
@@ -174,9 +187,7 @@ func (w *world) replaceDisk(n *node, disk string) {
 	if disk == "" {
 		return // newDisk has reported the error
 	}
-	n.locked(func() {
-		w.check(errors.Join(os.Rename(n.dataDir(), disk+".old"), os.Rename(disk, n.dataDir())))
-	})
+	w.changeDisk(n, func() error { return errors.Join(os.Rename(n.dataDir(), disk+".old"), os.Rename(disk, n.dataDir())) })
 	w.recordReplacement(n)
 	w.logf("  %v: directory replaced; the previous one is %s.old", n, filepath.Base(disk))
 }

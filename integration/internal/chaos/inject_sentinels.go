@@ -24,10 +24,16 @@ func (w *world) crashLoop(ctx context.Context, f schedule.Fault, n *node) {
 // corrupt truncates the Raft store of a stopped sentinel, or zeroes its end.
 func (w *world) corrupt(f schedule.Fault, n *node) {
 	path := filepath.Join(n.dataDir(), "vedette-sentinel-"+strconv.Itoa(sentinelPort), "raft.db")
-	stat, err := os.Stat(path)
-	if w.check(err) && w.check(os.Truncate(path, stat.Size()*int64(f.IntactPercent)/100)) && f.IntactPercent%2 == 0 {
-		w.check(os.Truncate(path, stat.Size()))
-	}
+	w.changeDisk(n, func() error {
+		stat, err := os.Stat(path)
+		if err == nil {
+			err = os.Truncate(path, stat.Size()*int64(f.IntactPercent)/100)
+		}
+		if err == nil && f.IntactPercent%2 == 0 {
+			err = os.Truncate(path, stat.Size())
+		}
+		return err
+	})
 }
 
 // loseMajority wipes stopped sentinels. For schedule.Takeover it then sends SENTINEL RAFT TAKEOVER to

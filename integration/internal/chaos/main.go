@@ -34,6 +34,7 @@ type options struct {
 	faults, parallel   int
 	restores           int
 	keep, sample       bool
+	disks              bool // each host has a file system of its own
 }
 
 // mixed reports whether one sentinel of that seed runs the older version.
@@ -43,6 +44,9 @@ func (o options) mixed(mode schedule.Mode, seed uint64) bool {
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	if code, ran := runIsolated(ctx); ran {
+		os.Exit(code)
+	}
 	o, err := parseFlags()
 	if err == nil {
 		err = run(ctx, o)
@@ -70,7 +74,7 @@ func parseFlags() (o options, err error) {
 	flag.IntVar(&o.parallel, "parallel", 10, "number of worlds to run concurrently")
 	flag.IntVar(&o.restores, "restores", 100, "point-in-time restores to check in each mode; 0 runs no backup")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
-	flag.BoolVar(&o.sample, "sample", false, "run only the beginning of two seeds in each mode, and nothing on a host that cannot inject faults")
+	flag.BoolVar(&o.sample, "sample", false, "run only one round of two seeds in each mode, and nothing on a host that cannot inject faults")
 	flag.Parse()
 	for name := range strings.SplitSeq(strings.ReplaceAll(*mode, "both", "default,no-loss"), ",") {
 		if !slices.Contains(schedule.Modes(), schedule.Mode(name)) {
@@ -118,6 +122,11 @@ func (o *options) preflight() error {
 		fmt.Println("slow-fsync is unavailable and excluded:", err)
 		o.kinds += ",-" + string(schedule.SlowFsync)
 	}
+	err = checkDisks(o.dir)
+	if o.disks = err == nil; err != nil {
+		fmt.Println("loop mounts are unavailable, so full-disk is excluded and a power failure keeps the page cache:", err)
+		o.kinds += ",-" + string(schedule.FullDisk)
+	}
 	o.filter, err = schedule.ParseFilter(o.kinds)
 	return err
 }
@@ -152,9 +161,9 @@ func (o options) plans(mode schedule.Mode) (plans []schedule.Plan) {
 		if o.mixed(mode, seed) {
 			filter = filter.Mixed()
 		}
-		plan := schedule.Generate(seed, mode, filter)
+		plan := schedule.Generate(seed, mode, filter).WithDiskRound(filter)
 		if o.sample {
-			plan = plan.Sample()
+			plan = plan.Sample(len(plans) == sampleSeeds-1) // the last round is the disk round
 		}
 		if plans = append(plans, plan); faults == 0 && len(plans) > 100 {
 			return nil

@@ -39,6 +39,7 @@ type node struct {
 
 	mu           sync.Mutex // serializes overlapping faults
 	process      child.Process
+	disk         *sandbox.Disk // nil without loop mounts
 	running      bool
 	holds        int    // number of active faults that keep the process stopped
 	pauses       int    // number of active faults that keep the process paused
@@ -51,7 +52,8 @@ func (n *node) String() string     { return n.name }
 func (n *node) isServer() bool     { return !n.sentinel }
 func (n *node) ip() string         { return n.address.Load().(string) }
 func (n *node) addr() string       { return net.JoinHostPort(n.ip(), strconv.Itoa(n.port)) }
-func (n *node) dataDir() string    { return filepath.Join(n.process.Dir, "data") }
+func (n *node) diskDir() string    { return filepath.Join(n.process.Dir, "disk") }
+func (n *node) dataDir() string    { return filepath.Join(n.diskDir(), "data") }
 func (n *node) configFile() string { return filepath.Join(n.process.Dir, "vedette.conf") }
 
 func (n *node) locked(f func()) {
@@ -80,7 +82,8 @@ func (w *world) newNode(i int) *node {
 		n.process.Program = w.options.old
 	}
 	n.process.Args = []string{command, n.configFile()}
-	w.check(os.MkdirAll(n.dataDir(), 0o700))
+	w.mountDisk(n)
+	w.changeDisk(n, func() error { return os.MkdirAll(n.dataDir(), 0o700) })
 	w.setIP(n, w.network.NewIP())
 	return n
 }

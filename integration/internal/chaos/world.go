@@ -28,6 +28,7 @@ const (
 const (
 	crashed      = "crash"
 	hungShutdown = "hung-shutdown"
+	notRewritten = "not-rewritten"
 	harnessError = "harness-error"
 )
 
@@ -144,7 +145,8 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	for i := range hosts {
 		w.nodes = append(w.nodes, w.newNode(i))
 	}
-	if w.secured() && !w.check(w.secure()) {
+	if w.failed() || w.secured() && !w.check(w.secure()) {
+		w.stopNodes(false)
 		return w.result
 	}
 	w.topology.deploy(ctx)
@@ -159,15 +161,22 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	if keep {
 		w.writeReport(ctx)
 	}
+	if w.stopNodes(keep); !keep {
+		w.check(os.RemoveAll(w.dir))
+	}
+	return w.result
+}
+
+// stopNodes ends all processes and destroys their disks. If keep is set, the files remain.
+func (w *world) stopNodes(keep bool) {
 	for _, n := range slices.Concat(w.nodes, w.proxies) {
 		if n.running {
 			n.process.Kill()
 		}
+		if n.disk != nil {
+			w.check(n.disk.Close(keep))
+		}
 	}
-	if !keep {
-		w.check(os.RemoveAll(w.dir))
-	}
-	return w.result
 }
 
 func (w *world) runRounds(ctx context.Context) {
@@ -198,6 +207,9 @@ func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	stopOperator := spawn(ctx, []schedule.Round{round}, w.topology.operate)
 	var faults sync.WaitGroup
 	for _, f := range round.Faults {
+		if f.Later {
+			faults.Wait()
+		}
 		faults.Go(func() { w.inject(ctx, f, roles) })
 	}
 	faults.Wait()

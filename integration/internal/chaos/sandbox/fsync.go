@@ -18,8 +18,9 @@ type (
 		_  [72]byte
 	}
 	response struct {
-		id uint64
-		_  [16]byte // zero: the system call returns 0
+		id    uint64
+		_     [12]byte // zero: the system call returns 0
+		flags uint32
 	}
 )
 
@@ -43,6 +44,9 @@ func NewLocalHost() (h *Host, release func(), err error) {
 
 // AddFsyncDelay changes the duration of each fsync on the host by d, which may be negative.
 func (h *Host) AddFsyncDelay(d time.Duration) { h.fsyncDelay.Add(int64(d)) }
+
+// PassFsyncs makes each fsync on the host take effect, for a host whose files are on a [Disk].
+func (h *Host) PassFsyncs() { h.fsyncFlags.Store(unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE) }
 
 // FsyncError returns the reason why AddFsyncDelay has no effect, or nil if it works.
 func (h *Host) FsyncError() error { return h.fsyncErr }
@@ -69,8 +73,8 @@ func interceptFsync() (*os.File, error) {
 }
 
 // serveFsyncs completes each intercepted call after the current delay, until the host is closed.
-// It skips the real fsync: the page cache survives every simulated fault, and hosts must not slow
-// each other down through the disk that they share.
+// Without PassFsyncs it skips the real fsync, because hosts must not slow each other down through the
+// disk that they share.
 func (h *Host) serveFsyncs() {
 	listener, err := h.fsyncs.SyscallConn()
 	if err != nil {
@@ -84,7 +88,7 @@ func (h *Host) serveFsyncs() {
 			}
 			time.AfterFunc(time.Duration(h.fsyncDelay.Load()), func() {
 				_ = listener.Control(func(fd uintptr) {
-					_ = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response{id: n.id})) // the caller may be gone
+					_ = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response{id: n.id, flags: h.fsyncFlags.Load()})) // the caller may be gone
 				})
 			})
 		}

@@ -29,6 +29,7 @@ type Host struct {
 	fsyncs     *os.File // seccomp listener; nil if fsyncErr is set
 	fsyncErr   error
 	fsyncDelay atomic.Int64
+	fsyncFlags atomic.Uint32 // of the responses to intercepted calls
 }
 
 // startThread returns a host that is not isolated yet.

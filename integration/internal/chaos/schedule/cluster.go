@@ -100,7 +100,7 @@ func (p Plan) losesData(f Fault) bool {
 	switch f.Kind {
 	case Wipe, Rollback:
 		return true
-	case Pause, Partition, OneWay, SlowFsync:
+	case Pause, Partition, OneWay, SlowFsync, FullDisk, Delete:
 		return false
 	}
 	return p.Persistence == None || p.Persistence == RDB && !f.Graceful

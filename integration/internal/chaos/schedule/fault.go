@@ -48,7 +48,7 @@ func (t Target) String() string {
 // Kind is a kind of fault.
 type Kind string
 
-// The kinds of faults. All but Pause, Partition, OneWay, SlowFsync and Planned stop their targets for Fault.For.
+// The kinds of faults. All but Pause, Partition, OneWay, SlowFsync, FullDisk, Delete and Planned stop their targets for Fault.For.
 const (
 	Kill      Kind = "kill"
 	Term      Kind = "term"
@@ -59,9 +59,14 @@ const (
 	SlowFsync Kind = "slow-fsync"
 	Wipe      Kind = "wipe"
 	Rollback  Kind = "rollback"
-	Move      Kind = "move" // restarts the process at a new address
-	Swap      Kind = "swap" // two processes exchange addresses
-	FullStop  Kind = "full-stop"
+	Move      Kind = "move"      // restarts the process at a new address
+	Swap      Kind = "swap"      // two processes exchange addresses
+	FullStop  Kind = "full-stop" // a power failure, unless it is graceful
+
+	// For the disk round only.
+	FullDisk Kind = "full-disk"
+	Delete   Kind = "delete"    // deletes files under the running process; heals when it has rewritten them
+	PowerCut Kind = "power-cut" // SIGKILL, and the disk loses what was not fsynced
 
 	// For sentinels only.
 	CrashLoop    Kind = "crash-loop" // three restarts, each with an empty disk
@@ -74,7 +79,7 @@ const (
 )
 
 // Kinds lists all kinds.
-func Kinds() []Kind { return append(overlappingKinds(), Planned) }
+func Kinds() []Kind { return slices.Concat(overlappingKinds(), diskKinds(), []Kind{Planned}) }
 
 // overlappingKinds lists the kinds of faults that all modes except Proxy draw from and may overlap.
 func overlappingKinds() []Kind {
@@ -93,6 +98,8 @@ type Fault struct {
 	Targets []Target // in start order
 	Peers   []Target // the other side of a partition, or the surviving sentinel
 
+	Later          bool          // At, also of the following faults, is relative to the healing of all earlier ones
+	Files          string        // Delete: a pattern, relative to the data directory
 	Graceful       bool          // stop with SIGTERM instead of SIGKILL
 	Early          bool          // mode Proxy: begins as soon as there is a master, before redundancy is restored
 	OriginalConfig bool          // discard the rewritten configuration file
@@ -108,6 +115,9 @@ func (f Fault) End() time.Duration {
 	return f.At + f.CopyAge + f.For + f.Stagger*time.Duration(len(f.Targets)-1)
 }
 
+// CutsPower reports whether the targets lose what they have not fsynced.
+func (f Fault) CutsPower() bool { return f.Kind == PowerCut || f.Kind == FullStop && !f.Graceful }
+
 func (f Fault) String() string {
 	text := fmt.Sprint(f.Kind, " ", f.Targets)
 	add := func(applies bool, words ...any) {
@@ -116,6 +126,7 @@ func (f Fault) String() string {
 		}
 	}
 	add(f.Peers != nil, " | ", f.Peers)
+	add(f.Files != "", " ", f.Files)
 	add(f.For > 0, " for ", f.For)
 	add(f.Early, ", early")
 	add(f.Graceful, ", graceful")
@@ -166,7 +177,7 @@ func (f Filter) Mixed() Filter {
 	f.exclude = slices.Clone(f.exclude)
 	for _, k := range Kinds() {
 		switch {
-		case k == FullStop || k == Rollback || !k.forServers():
+		case k == FullStop || k == Rollback || slices.Contains(diskKinds(), k) || !k.forServers():
 			f.exclude = append(f.exclude, string(k))
 		case k != Pause && k != SlowFsync:
 			f.exclude = append(f.exclude, "server:"+string(k))

@@ -68,10 +68,13 @@ func (p Plan) Faults() (n int) {
 	return n
 }
 
-// Sample returns the beginning of the plan: its first round, or a few faults in mode Proxy.
-func (p Plan) Sample() Plan {
-	const maxFaults = 6 // more than a round of overlapping faults has
+// Sample returns the plan's first or last round, or a few faults in mode Proxy.
+func (p Plan) Sample(last bool) Plan {
+	const maxFaults = 6 // as many as a round of another mode can have
 	first := p.Rounds[0]
+	if last {
+		first = p.Rounds[len(p.Rounds)-1]
+	}
 	first.Faults = first.Faults[:min(len(first.Faults), maxFaults)]
 	p.Rounds = []Round{first}
 	return p
