@@ -56,6 +56,7 @@ func TestChartSettingsMatchReference(t *testing.T) {
 	yesNo := map[bool]string{true: "yes", false: "no"}
 	server, master := v.Server.Config, v.Sentinel.MasterConfig
 	server["appendonly"], server["appendfsync"], master["no-loss"] = yesNo[v.Server.Appendonly], v.Server.Appendfsync, yesNo[v.NoLoss.Enabled]
+	server["no-loss"] = master["no-loss"]
 	server["startup-gate"] = yesNo[strings.Contains(chartFile(t, "templates/_config.tpl"), "\nstartup-gate yes\n")]
 	compare := func(got map[string]string, settings []reference.Setting) {
 		want := map[string]string{}

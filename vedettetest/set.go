@@ -67,7 +67,7 @@ func StartSet(t testing.TB, o SetOptions) *Set {
 func (o *SetOptions) addDefaultLines() {
 	var server, sentinel []string
 	if o.Reference {
-		var d reference.Deployment
+		d := reference.Deployment{ExtraSentinelLines: o.Sentinel}
 		for _, s := range d.ServerSettings() {
 			server = append(server, s.Name+" "+s.Value)
 		}

@@ -4,6 +4,12 @@
 // caller that departs from the reference says so in [Deployment.Without] or with added settings.
 package reference
 
+import (
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/conf"
+)
+
 // Setting is a directive and its value.
 type Setting struct{ Name, Value string }
 
@@ -21,16 +27,18 @@ const (
 	LocalProxy       // the users of proxies on application hosts
 	SentinelTracking // applications may send CLIENT TRACKING to sentinels
 	OwnClientList    // CLIENT LIST shows applications their own connections
+	// ServerNoLoss makes data servers start in no-loss mode even with an empty directory. It requires NoLoss.
+	ServerNoLoss
 
 	// Extensions are the features that Redis servers and Redis Sentinel lack.
-	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList
+	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList | ServerNoLoss
 )
 
 // revisions lists the features that each revision of the reference added to its predecessor. Deployments
 // of every revision exist, and `vedette init --update` applies the difference between two renderings. So a
 // change to a released setting or user needs a new feature, in a new revision.
 func revisions() []Features {
-	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList}
+	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList, ServerNoLoss}
 }
 
 // Revision returns the current revision of the reference. The first one is 0.
@@ -70,11 +78,25 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 		// Without a timeout, so that a master with an empty directory never accepts a write by itself.
 		list = append(list, Setting{"startup-gate", "yes"}, Setting{"startup-gate-timeout", "2147483647"})
 	}
+	if d.has(ServerNoLoss) && d.has(NoLoss) && !d.disablesNoLoss() {
+		// The startup gate lets reads through, and a master with an empty directory has no marker file.
+		list = append(list, Setting{"no-loss", "yes"})
+	}
 	if d.has(OwnClientList) {
 		// RQ's workers exit if CLIENT LIST fails, and the application's user lacks @admin.
 		list = append(list, Setting{"client-list-without-permission", "own"})
 	}
 	return list
+}
+
+// disablesNoLoss reports whether the extra lines override the sentinels' no-loss yes.
+func (d *Deployment) disablesNoLoss() (disabled bool) {
+	for _, line := range d.ExtraSentinelLines {
+		if words, _ := conf.SplitArgs(strings.ToLower(line)); len(words) == 4 && words[1] == "no-loss" {
+			disabled = words[3] == "no"
+		}
+	}
+	return disabled
 }
 
 // MasterSettings returns the sentinels' settings for the replica set, as options of SENTINEL SET.

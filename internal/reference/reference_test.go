@@ -31,3 +31,17 @@ func TestRevisionsAreFrozen(t *testing.T) {
 		}
 	}
 }
+
+// Servers with no-loss yes would wait forever for sentinels that never enable the mode.
+func TestServersStartInTheSentinelsMode(t *testing.T) {
+	for want, all := range map[bool][]Deployment{
+		true:  {{}, {ExtraSentinelLines: []string{"sentinel no-loss m yes"}}},
+		false: {{Without: NoLoss}, {ExtraSentinelLines: []string{`SENTINEL no-loss m "no"`}}},
+	} {
+		for _, d := range all {
+			if got := slices.Contains(d.ServerSettings(), Setting{"no-loss", "yes"}); got != want {
+				t.Errorf("%+v: no-loss yes is %t", d, got)
+			}
+		}
+	}
+}

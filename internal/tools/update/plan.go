@@ -119,7 +119,8 @@ func (m *merge) mergeSetting(s state, want reference.Setting) []Step {
 	switch {
 	case live.Value == want.Value:
 		return nil
-	case live.Value != cmp.Or(before, live.Default) || m.chosen(s.Process, want.Name):
+	case live.Value != cmp.Or(before, live.Default) || m.chosen(s.Process, want.Name),
+		want.Name == "no-loss" && m.managed.MasterOptions[want.Name].Value == "no": // disabled with SENTINEL SET
 		step = Step{Process: s.Process, Outcome: Kept, Text: fmt.Sprintf("%s %s (the reference has %s)", want.Name, live.Value, want.Value)}
 	case s.Sentinel:
 		step.command = []any{"SENTINEL", "SET", m.to.Master, want.Name, want.Value}

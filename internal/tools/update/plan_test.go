@@ -105,3 +105,16 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+// Data servers get no-loss yes unless the operator has disabled the mode.
+func TestPlanFollowsNoLossMode(t *testing.T) {
+	for mode, want := range map[string]string{"yes": "+ data server a:1: set no-loss yes", "no": "= data server a:1: no-loss no (the reference has yes)"} {
+		w := newWorld()
+		w.to.Without = 0
+		w.server.options["no-loss"] = desired.Option{Value: "no", Default: "no"}
+		w.sentinel.options["no-loss"] = desired.Option{Value: mode, Default: "no"}
+		if lines := w.lines(); !slices.Contains(lines, want) {
+			t.Errorf("no %q in %q", want, lines)
+		}
+	}
+}
