@@ -233,3 +233,50 @@ func TestClusterFixAfterFailover(t *testing.T) {
 		t.Errorf("the target has %s of 100 keys", got)
 	}
 }
+
+// The target has most keys of a slot that is not open on the source. redis-cli --cluster fix makes it claim
+// the slot before it tells the source.
+func TestClusterFixOfSlotOpenOnlyOnTarget(t *testing.T) {
+	t.Parallel()
+	for name, program := range map[string]string{"ours": vedette, "from Redis": need(t, "redis-server")} {
+		t.Run(name, func(t *testing.T) {
+			c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 2,
+				Timeout: 3 * time.Second, Nodes: []string{program, vedette}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(c.Close)
+			source, target, number := c.Nodes[0].Addr(), c.Nodes[1].Addr(), strconv.Itoa(slot.Of([]byte("b")))
+			migrate := []string{"MIGRATE", "127.0.0.1", strconv.Itoa(c.Nodes[1].Port), "", "0", "60000", "KEYS"}
+			for i := range 100 {
+				key := fmt.Sprint("{b}", i)
+				if mustOK(t, source, "SET", key, "v"); i < 60 {
+					migrate = append(migrate, key)
+				}
+			}
+			id, _ := queryAddr(source, "CLUSTER", "MYID")
+			mustOK(t, target, "CLUSTER", "SETSLOT", number, "IMPORTING", id.text)
+			mustOK(t, source, migrate...)
+			fixUntilCheckPasses(t, target, false)
+			if got, _ := queryAddr(target, "CLUSTER", "COUNTKEYSINSLOT", number); got.text != "100" {
+				t.Errorf("the target has %s of 100 keys", got.text)
+			}
+		})
+	}
+}
+
+// A Redis replica does not know that it has diverged, so its master refuses the manual failover.
+func TestClusterFailoverToDivergedRedis(t *testing.T) {
+	t.Parallel()
+	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 1,
+		Timeout: 3 * time.Second, Nodes: []string{vedette, need(t, "redis-server")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	master, replica := c.Nodes[0].Addr(), c.Nodes[1].Addr()
+	mustOK(t, master, "JSON.SET", "j", "$", "1")
+	mustOK(t, replica, "CLUSTER", "FAILOVER")
+	time.Sleep(time.Second) // an accepted failover takes a fraction of that
+	mustOK(t, master, "JSON.SET", "j", "$", "2")
+}

@@ -66,9 +66,9 @@ func (n *Node) resyncIfDue(now time.Time) {
 }
 
 // ackable caps the offset at to the position of the first replicated command that failed, if any.
-func (s *Stream) ackable(at Offset) Offset {
-	if s.skipped {
-		return min(at, s.skippedAt)
+func (n *Node) ackable(at Offset) Offset {
+	if n.Stale(Acks, time.Time{}) != NotStale { // only a master's staleness depends on the time
+		return min(at, n.stream.skippedAt)
 	}
 	return at
 }

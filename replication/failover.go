@@ -163,6 +163,12 @@ func (n *Node) failoverAllowed(q FailoverRequest) error {
 
 func (n *Node) trusts(r *Replica) bool { return n.opt.Trusts == nil || n.opt.Trusts(r) }
 
+// Distrusts reports whether the replica at host:port may have acknowledged writes that it did not apply.
+func (n *Node) Distrusts(host string, port int) bool {
+	r := n.findReplica(host, port)
+	return r != nil && !n.trusts(r)
+}
+
 // findReplica returns the replica with the announced address host:port, or nil.
 func (n *Node) findReplica(host string, port int) *Replica {
 	for _, r := range n.replicas {

@@ -43,7 +43,12 @@ type Sync struct {
 
 // startDueSync starts the next full sync if one is due.
 func (n *Node) startDueSync(now time.Time) {
-	if n.Gated() || n.restore.running || !n.syncDue(now) || n.opt.Source.SyncBusy() {
+	n.eachConsumer(func(r *Replica) {
+		if r.state == WaitStart && n.checkBackup(&r.peer, now) != nil {
+			n.drop(r, now)
+		}
+	})
+	if n.restore.running || !n.syncDue(now) || n.Stale(FullSyncs, now) != NotStale || n.opt.Source.SyncBusy() {
 		return
 	}
 	s := n.planSync()

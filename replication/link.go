@@ -165,6 +165,8 @@ func (n *Node) setMaster(host string, port int, now time.Time) {
 	if n.Gated() {
 		// Revert to the replication ID from before the restart, which the new master knows.
 		n.stream.unshift()
+	}
+	if wasMaster && n.Stale(FullSyncs, now) != NotStale {
 		n.dropReplicas(now) // our replicas are waiting for a snapshot of possibly stale data
 	}
 	n.confirmRole()
@@ -470,10 +472,10 @@ func (n *Node) ackCommand() []byte {
 	if n.link.state != LinkConnected || n.link.legacySync {
 		return nil
 	}
-	args := []string{"REPLCONF", "ACK", strconv.FormatInt(int64(n.stream.ackable(n.durableOffset())), 10)}
+	args := []string{"REPLCONF", "ACK", strconv.FormatInt(int64(n.ackable(n.durableOffset())), 10)}
 	if n.opt.AOFOffset != nil {
 		if at, on := n.opt.AOFOffset(); on {
-			args = append(args, "FACK", strconv.FormatInt(int64(n.stream.ackable(at)), 10))
+			args = append(args, "FACK", strconv.FormatInt(int64(n.ackable(at)), 10))
 		}
 	}
 	return resp.AppendCommandString(nil, args...)

@@ -46,6 +46,9 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 	case p.filtered() && !p.EOF:
 		return nil, errSyncFiltered
 	}
+	if err := n.checkBackup(&p, now); err != nil {
+		return nil, err
+	}
 	r := &Replica{Owner: c.Owner, peer: p, host: hostOf(c.Addr), legacySync: q.Old, progressAt: now}
 	n.logf(Notice, "Replica %s asks for synchronization", r.Name())
 	if err != nil {
@@ -59,6 +62,18 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 		n.startPartial(r, q, now)
 	}
 	return r, nil
+}
+
+// checkBackup returns an error if p is not a replica, and this server may be stale. The startup gate
+// normally opens within moments, so it only delays the snapshot.
+func (n *Node) checkBackup(p *Peer, now time.Time) error {
+	if !p.Observer && !p.RDBOnly && (p.Port != 0 || p.copyID != "") {
+		return nil
+	}
+	if reason := n.Stale(Backups, now); reason != NotStale && reason != GateClosed {
+		return resp.Errorf("MASTERDOWN Can't SYNC because %s", reason)
+	}
+	return nil
 }
 
 // register adds r to the consumers and, unless it is an observer, to the replicas.
@@ -123,7 +138,9 @@ func (n *Node) startFull(r *Replica, q Request, now time.Time) {
 		n.logf(Notice, "Replication backlog created, my new replication IDs are '%s' and '%s'",
 			n.stream.id, n.stream.id2.orZeros())
 	}
-	n.attachToRunningSync(r)
+	if n.Stale(FullSyncs, now) == NotStale {
+		n.attachToRunningSync(r)
+	}
 }
 
 // takeOver handles PSYNC … FAILOVER, with which the master promotes this replica.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/persist"
@@ -28,7 +29,7 @@ func (h aofHost) Took(event string, d time.Duration) { h.s.recordLatency(event, 
 func (h aofHost) EncodeNow(run func(*persist.Encoder) error) error { return h.s.encodeNow(true, run) }
 
 func (h aofHost) BeginBase(r *appendonly.Rewrite) error {
-	j, err := h.s.beginSnapshot()
+	j, err := h.s.beginSnapshot(replication.Local)
 	if err == nil {
 		j.aof = r
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
@@ -54,7 +55,7 @@ func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, cancel
 	if s.snap.saving() || s.loading != nil || s.restore != nil {
 		return nil, nil, keyspace.ErrSnapshotOpen
 	}
-	j, err := s.beginSnapshot()
+	j, err := s.beginSnapshot(replication.Slots)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -176,10 +176,12 @@ func refuseRestore(reason error) error {
 func (s *Server) restoreObstacle() error {
 	others := s.paused
 	others.restore = frontend.Pause{}
+	stale := s.repl.Stale(replication.Writes, s.loop.Now())
 	switch {
 	case s.isReplica(), s.cluster != nil && !s.cluster.Myself().IsMaster():
 		return errors.New("this server is a replica")
-	case s.repl.Gated(), s.repl.Keeping() && !s.repl.Leads():
+	// A master that lacks replicas may restore: it acknowledges that only once they have the dataset.
+	case stale != replication.NotStale && stale != replication.LacksReplicas:
 		return errors.New("this master is waiting for its role to be confirmed")
 	case s.repl.FailoverState() != replication.NoFailover:
 		return errors.New("a failover is in progress")

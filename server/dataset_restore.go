@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/persist/aof"
@@ -111,7 +112,7 @@ func (s *Server) beginRestore(u *upload, slots *slot.Set, reply command.Answer) 
 
 // snapshot saves the dataset to path and calls done. If shared is set, replicas may get the file too.
 func (r *restore) snapshot(path string, shared bool, done func(*snapshotJob, error)) {
-	j, err := r.srv.beginSnapshot()
+	j, err := r.srv.beginSnapshot(replication.Local)
 	if err != nil {
 		done(nil, err)
 		return

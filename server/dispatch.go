@@ -404,9 +404,7 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	}
 	if n := ctx.Dirty(); n > 0 {
 		s.dirty += n
-		if s.foreign != nil {
-			s.checkForeign(cmd)
-		}
+		s.checkForeign(ctx, cmd, args)
 		if ctx.Effects() == 0 {
 			s.Effect(ctx.DBIndex, args...)
 		}

@@ -43,7 +43,7 @@ type marker struct {
 func (s *Server) readMarker() {
 	text, err := os.ReadFile(s.rdbPath() + markerSuffix)
 	_, s.marker.stopLine, _ = strings.Cut(string(text), "\n")
-	s.marker.found = !s.cfg.ClusterEnabled && (err == nil || s.cfg.StartupGate == config.GateYes)
+	s.marker.found = err == nil || !s.cfg.ClusterEnabled && s.cfg.StartupGate == config.GateYes
 	if s.marker.lastStop = lineage.StopUnknown; err == nil {
 		// Assume a crash, unless resumeMonitored finds the record of a graceful shutdown.
 		s.marker.lastStop = lineage.StopCrashed
@@ -57,7 +57,9 @@ func (s *Server) resumeMonitored() {
 	if !m.found {
 		return
 	}
-	s.repl.Monitor()
+	if s.cluster == nil { // a cluster node has its own gate and guard; see node.Node.CloseGate
+		s.repl.Monitor()
+	}
 	s.updateMarker()
 	var runID, dataset, stamp string
 	var hadAOF bool
@@ -88,7 +90,7 @@ func fileStamp(path string) string {
 // updateMarker creates, moves or removes the file that marks this server as monitored by sentinels,
 // after a change of the replica guard, dir or dbfilename.
 func (s *Server) updateMarker() {
-	if !s.repl.Monitored() {
+	if !s.repl.Monitored() && (s.cluster == nil || !s.cluster.Supervised()) {
 		s.marker.file.Remove()
 	} else if path := s.rdbPath() + markerSuffix; path != s.marker.file.Path() {
 		s.writeMarker(path, "")
@@ -126,9 +128,12 @@ func (s *Server) appendLineageInfo(b []byte) []byte {
 		b = info.Append(b, "vedette_handover", 1)
 	}
 	if s.cfg.ClusterEnabled {
-		return s.repl.AppendWaitingReplicas(b)
+		b = s.repl.AppendWaitingReplicas(b)
+	} else {
+		b = s.repl.AppendGuardInfo(b)
 	}
-	b = info.Append(s.repl.AppendGuardInfo(b), "vedette_last_stop", string(s.marker.lastStop))
+	// Without this field, sentinels would take a crash during SENTINEL PAUSE for a restore.
+	b = info.Append(b, "vedette_last_stop", string(s.marker.lastStop))
 	if s.marker.lastRunID != "" {
 		b = info.Append(b, info.LastRunField, s.marker.lastRunID)
 	}

@@ -109,22 +109,23 @@ func (n *noLoss) refresh() {
 	if n.markerPath != "" { // dir or dbfilename may have changed
 		_ = n.writeMarker()
 	}
+	stale := repl.Stale(replication.Reads, s.loop.Now()) != replication.NotStale
 	if n.isMaster = repl.Leads(); !n.isMaster {
-		n.rejecting = !s.isReplica()
+		n.rejecting = stale
 		return
 	}
 	n.alone = repl.Alone()
-	n.setRejecting(repl.Obstacle(s.loop.Now()))
+	n.setRejecting(stale)
 	n.partitioned = n.rejecting && !n.hasSentinelContact()
 	n.closeOverdue()
 }
 
-// setRejecting starts rejecting commands that access keys, or stops if reason is empty.
-func (n *noLoss) setRejecting(reason string) {
-	if closed := reason != ""; closed != n.rejecting {
-		n.rejecting = closed
-		if closed {
-			n.srv.log.Warn().Msg("No-loss mode: rejecting reads and writes: " + reason)
+// setRejecting starts or stops rejecting commands that access keys.
+func (n *noLoss) setRejecting(rejecting bool) {
+	if rejecting != n.rejecting {
+		n.rejecting = rejecting
+		if rejecting {
+			n.srv.log.Warn().Msg("No-loss mode: rejecting reads and writes: " + n.srv.repl.Obstacle(n.srv.loop.Now()))
 		} else {
 			n.srv.log.Info().Msg("No-loss mode: accepting reads and writes again")
 		}

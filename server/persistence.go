@@ -138,7 +138,7 @@ func (s *Server) startSave() error {
 	s.save.scheduled = false
 	s.stats.rdbSaves++
 	s.save.lastTry = s.loop.TurnWall / 1000
-	j, err := s.beginSnapshot()
+	j, err := s.beginSnapshot(replication.Local)
 	if err != nil {
 		s.log.Warn().Msgf("Can't save in background: %v", err)
 		s.save.failed = true

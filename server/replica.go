@@ -21,8 +21,8 @@ import (
 // replicationState connects the event loop to replication.Node. The Node is a state machine that emits
 // actions, and this file executes them.
 type replicationState struct {
-	formatProbes map[probeKey]error         // cached RDB version probes; nil accepts the replica
-	foreign      map[string]*foreignReplica // non-Vedette replicas, by address
+	formatProbes map[probeKey]error // cached RDB version probes; nil accepts the replica
+	foreign      foreignReplicas
 	repl         *replication.Node
 	attempts     map[*replication.Attempt]context.CancelFunc
 	woken        atomic.Bool // snapshot data is ready to send to replicas

@@ -81,7 +81,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 		return err
 	}
 	c.replica, c.class = r, classReplica
-	if !c.peer.IsVedette() && !c.peer.Observer && c.peer.Port > 0 {
+	if !c.peer.IsVedette() && !c.peer.Observer && !c.peer.RDBOnly {
 		s.registerForeign(c)
 	}
 	if s.cfg.ReplDisableTCPNoDelay {

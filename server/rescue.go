@@ -37,7 +37,7 @@ func (s *Server) beginRescue(bytes int64, done chan<- error) {
 		return
 	}
 	s.abortSnapshot() // a snapshot of the outgoing dataset is obsolete
-	j, err := s.beginSnapshot()
+	j, err := s.beginSnapshot(replication.Local)
 	if err != nil {
 		done <- err
 		return

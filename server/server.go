@@ -254,7 +254,7 @@ func New(o Options) (*Server, error) {
 	s.initReplication()
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.files.Set)
 	s.migrate = migrate.New(migrateHost{s}, &s.loop)
-	s.table = command.NewTable(s.families()...)
+	s.table = command.NewTable(s.refuseStaleReads(s.families())...)
 	s.enableFanout()
 	s.scripts.read, s.scripts.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
 	s.workerSem = newWorkerSemaphore()

@@ -75,7 +75,12 @@ func (s *snapshots) saving() bool { return s.job != nil }
 
 // beginSnapshot starts a point-in-time snapshot. The caller must attach a consumer before the next
 // write.
-func (s *Server) beginSnapshot() (*snapshotJob, error) {
+//
+// paths says how the snapshot leaves this server, which must not be stale for them.
+func (s *Server) beginSnapshot(paths replication.Path) (*snapshotJob, error) {
+	if err := s.checkNotStale(paths); err != nil {
+		return nil, err
+	}
 	j := &snapshotJob{srv: s, began: s.loop.Mono(), dirty: s.dirty, offset: s.repl.Stream().Offset(),
 		version: s.space.RDBVersion(), ended: make(chan struct{})}
 	scan, err := s.space.BeginSnapshot(j.record)

@@ -24,7 +24,7 @@ func (s syncSource) StartSync(sy *replication.Sync) error {
 	j := s.snap.job
 	if j == nil {
 		var err error
-		if j, err = s.beginSnapshot(); err != nil {
+		if j, err = s.beginSnapshot(replication.FullSyncs); err != nil {
 			return err
 		}
 		j.forSync = true

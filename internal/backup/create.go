@@ -114,6 +114,9 @@ func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := source.CheckConfirmed(masters); err != nil {
+		return nil, err
+	}
 	if !source.Settled(masters) {
 		return nil, errSlotsMoved
 	}

@@ -65,6 +65,9 @@ type OpenSlot struct {
 // Is reports whether a node has a flag.
 func (n *ClusterNode) Is(flag string) bool { return slices.Contains(n.Flags, flag) }
 
+// Diverged reports whether the node is a replica that failed to apply, or skipped, a replicated write.
+func (n *ClusterNode) Diverged() bool { return n.Master != "" && failedWrites(&n.Info) > 0 }
+
 // Count returns the number of slots that the node owns.
 func (n *ClusterNode) Count() (count int) {
 	for _, r := range n.Slots {

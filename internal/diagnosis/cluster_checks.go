@@ -167,7 +167,9 @@ func (ck *clusterChecker) candidates(n *ClusterNode) (alive []*ClusterNode) {
 // reportFailedMaster reports a slot-owning master that has failed and has not been failed over.
 func (ck *clusterChecker) reportFailedMaster(n *ClusterNode, replicas []*ClusterNode) {
 	f := ck.report("cluster-master-down", n.Addr, fmt.Sprintf("%s has failed, and its %d slots are unavailable: %s.", n.Addr, n.Count(), formatRanges(n.Slots))).impact(ck.clusterDownImpact())
-	slices.SortStableFunc(replicas, func(a, b *ClusterNode) int { return cmp.Compare(b.Info.MasterOffset, a.Info.MasterOffset) })
+	slices.SortStableFunc(replicas, func(a, b *ClusterNode) int {
+		return cmp.Or(bit.Of(a.Diverged())-bit.Of(b.Diverged()), cmp.Compare(b.Info.MasterOffset, a.Info.MasterOffset))
+	})
 	switch all := ck.c.Replicas(n.ID); {
 	case len(all) == 0:
 		f.advise("It has no replica. Restart it. If its data is permanently lost, reassign its slots without their keys", ck.fixWithLossCommand())
@@ -182,6 +184,9 @@ func (ck *clusterChecker) reportFailedMaster(n *ClusterNode, replicas []*Cluster
 		masters, alive := ck.countMasters()
 		f.impact(fmt.Sprintf("No replica can be elected: %d of %d masters are reachable, and a majority is required.", alive, masters)).
 			advise("Restart the failed masters. If this one cannot be recovered, promote its replica without an election", cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
+	case replicas[0].Diverged():
+		f.impact("Its replicas have diverged, and lack some of its writes.").advise("Restart it. If its data is permanently lost, promote a replica anyway",
+			cliCommand(replicas[0].Addr, "CLUSTER FAILOVER FORCE"))
 	default:
 		f.impact("No replica has been promoted yet.").advise("Wait a few seconds, then check the replicas' log files. To promote one without an election", cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	}
@@ -331,8 +336,25 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	// Hide cluster mode from checkInfo, which would report it as a problem.
 	info.Cluster = false
 	s := &Server{Addr: n.Addr, Role: info.RoleName(), Info: info}
+	if n.Diverged() {
+		ck.reportDivergedNode(n, subject)
+	}
 	ck.checkInfo(s, subject)
 	ck.checkService(s, subject, nil)
+}
+
+// reportDivergedNode reports a replica for which [ClusterNode.Diverged] is true.
+func (ck *clusterChecker) reportDivergedNode(n *ClusterNode, subject string) {
+	f := ck.report("differs", n.Addr, divergedText(subject, &n.Info)).impact("Promoting it would lose those writes.")
+	switch {
+	case ck.isFailing(n.Master):
+		f.advise("Its log file lists the commands. Do not resynchronize it until the shard has a working master.")
+	case n.Info.Vedette:
+		f.advise(resyncsByItself)
+	default:
+		f.advise("Fix the cause shown in its log file, such as unsupported JSON keys. Until then, keep it from being elected",
+			cliCommand(n.Addr, "CONFIG SET cluster-replica-no-failover yes"))
+	}
 }
 
 // Host returns the host part of the node's address.

@@ -139,17 +139,23 @@ func (ck *checker) refusingAdvice(s *Server) string {
 	return "If this persists, choose which data to keep. The replica's: " + ck.acceptDataCommand(s.Addr) + ". The master's: " + strings.Join(ck.repointCommands(s.Addr), "; ")
 }
 
+const resyncsByItself = "It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version."
+
+func divergedText(subject string, i *Info) string {
+	if n := failedWrites(i); n > 0 {
+		return fmt.Sprintf("%s could not execute %s from its master, so its data has diverged.", subject, plural.Count(int(n), "command"))
+	}
+	return subject + " has diverged from its master."
+}
+
 // reportDiverged reports a replica for which [Server.Diverged] is true.
 func (ck *checker) reportDiverged(s *Server, subject string) {
-	f := ck.report("differs", s.Addr, subject+" has diverged from its master.")
-	if n := failedWrites(&s.Info); n > 0 {
-		f.Cause = fmt.Sprintf("%s could not execute %s from its master, so its data has diverged.", subject, plural.Count(int(n), "command"))
-	}
+	f := ck.report("differs", s.Addr, divergedText(subject, &s.Info))
 	switch {
 	case ck.f.Master.Down:
 		f.advise("Its log file lists the commands. Do not resynchronize it until the replica set has a working master.")
 	case s.Info.Guard != "":
-		f.advise("It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version.")
+		f.advise(resyncsByItself)
 	// an older Vedette replica, which does not resynchronize automatically after diverging
 	case s.Info.Vedette || s.Info.SkippedCommands > 0:
 		f.advise("Its log file names the commands. Install the master's version, then force a full sync", ck.resyncCommands(s.Addr)...)

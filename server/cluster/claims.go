@@ -8,6 +8,7 @@ import (
 // learnSlots reconciles the local slot map with the slots that n advertises for itself or its master.
 // The higher config epoch wins.
 func (s *State) learnSlots(l *Link, n *Node, p *wire.Packet) {
+	s.endSplits(n, p)
 	s.defendImportedSlots(n, p)
 	if master := n.shardMaster(); master.claims != p.Slots || s.slots.numDisowned > 0 {
 		if n.IsMaster() {
@@ -62,7 +63,7 @@ func (s *State) sendUpdateIfStale(l *Link, n *Node, p *wire.Packet) {
 				// crash could undo.
 				return
 			}
-			c.ConfigEpoch, c.Slots = s.persist.saved.epoch, s.persist.saved.slots
+			c.ConfigEpoch, c.Slots = s.persist.saved.epoch, s.advertisedSlots()
 		}
 		update := s.packet(wire.Update)
 		update.Claim = c
@@ -155,12 +156,6 @@ func (s *State) applyClaim(n *Node, epoch uint64, claims *wire.Slots) {
 	}
 }
 
-// halfMigrated reports whether this node still has keys of a slot that it is migrating to n. They exist
-// nowhere else, so they must not be deleted when n claims the slot.
-func (s *State) halfMigrated(slot int, n *Node) bool {
-	return s.slots.migrating[slot] == n && s.opt.HasKeys != nil && s.opt.HasKeys(slot)
-}
-
 // handleLostSlots reacts to our shard losing slots to n, by replicating n or by deleting their keys.
 // total is the number of slots that n claims.
 func (s *State) handleLostSlots(slots []int, n *Node, total int) {
@@ -189,7 +184,7 @@ func (s *State) handleLostSlots(slots []int, n *Node, total int) {
 // Replicating n would discard them.
 func (s *State) holdsKeysOf(n *Node) bool {
 	for slot := range s.slots.importing {
-		if s.slots.owner[slot] == n && n.Shard != s.self.Shard && s.opt.HasKeys != nil && s.opt.HasKeys(slot) {
+		if s.slots.owner[slot] == n && n.Shard != s.self.Shard && s.hasKeys(slot) {
 			return true
 		}
 	}
@@ -211,6 +206,7 @@ func (s *State) becomeReplicaOf(n *Node) {
 	clear(s.slots.migrating)
 	clear(s.slots.importing)
 	clear(s.slots.importedFrom)
+	clear(s.slots.split)
 	s.slots.staged = nil
 	s.slots.outdated = wire.Slots{} // the full sync replaces all keys
 	s.self.Flags = s.self.Flags&^(Master|MigrateTo) | Replica

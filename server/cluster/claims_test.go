@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -82,5 +83,28 @@ func TestReplacedMasterWinsNoSlotBack(t *testing.T) {
 	got := m.receive(3, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch, p.Slots = 7, old; p.Slots.Add(5) })
 	if m.Owner(5) != m.Myself() || got != "update to 03" {
 		t.Errorf("slot 5 belongs to node %s: %s", m.Owner(5).ID[38:], got)
+	}
+}
+
+// A node that does not support wire.Split would delete its keys of a split slot on hearing the claim.
+func TestClaimOfSplitSlotIsWithheld(t *testing.T) {
+	for name, end := range map[string]func(m *testNode){
+		"the owner gives up the slot": func(m *testNode) {
+			m.receive(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.Slots.Remove(150) })
+		},
+		"timeout": func(m *testNode) { m.Tick(m.now.Add(2 * m.conf.NodeTimeout)) },
+	} {
+		m := newTestNode(t)
+		m.opt.HasKeys = func(slot int) bool { return slot == 150 }
+		if err := errors.Join(m.DelSlots([]int{150, 151}), m.AddSlots([]int{150, 151})); err != nil {
+			t.Fatal(err)
+		}
+		m.drainActions()
+		if p := m.packet(wire.Ping); p.Slots.Has(150) || !p.Slots.Has(151) {
+			t.Errorf("want only the claim of slot 150 withheld")
+		}
+		if end(m); !m.packet(wire.Ping).Slots.Has(150) {
+			t.Errorf("%s: the claim is still withheld", name)
+		}
 	}
 }

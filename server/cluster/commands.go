@@ -40,6 +40,7 @@ func (s *State) DelSlots(slots []int) error {
 		return err
 	}
 	for _, slot := range slots {
+		s.recordSplit(slot, false)
 		s.setOwner(slot, nil)
 	}
 	s.saveAndAnnounce()
@@ -143,6 +144,9 @@ func (s *State) SetOwner(slot int, id string, keys int) error {
 		delete(s.slots.migrating, slot)
 	}
 	wasOurs := s.slots.owner[slot] == s.self
+	if n == s.self {
+		s.recordSplit(slot, s.slots.importing[slot] != nil)
+	}
 	s.setOwner(slot, n)
 	if from := s.slots.importing[slot]; n == s.self && from != nil {
 		delete(s.slots.importing, slot)

@@ -17,7 +17,7 @@ type election struct {
 	requestedAt time.Time
 	retryAt     time.Time // when to restart the election if no majority is reached
 	voters      []*Node
-	// warned is true once this replica has logged that its data is too old for a failover.
+	// warned is true once this replica has logged that its data is not fit for a failover.
 	warned bool
 }
 
@@ -50,7 +50,7 @@ func (s *State) maybeStartElection() {
 		s.election = election{}
 		return
 	}
-	if !s.manualFailover.ready && !s.masterStale() && s.dataTooOld() {
+	if !s.manualFailover.ready && !s.masterStale() && (s.barred() || s.dataTooOld()) {
 		return
 	}
 	if e.epoch != 0 && s.now.After(e.retryAt) {
@@ -70,6 +70,31 @@ func (s *State) maybeStartElection() {
 
 func (s *State) masterStale() bool { return s.opt.MasterStale != nil && s.opt.MasterStale() }
 
+func (s *State) unfit() error {
+	if s.opt.Unfit == nil {
+		return nil
+	}
+	return s.opt.Unfit()
+}
+
+func (s *State) distrusts(r *Node) bool {
+	return r.Master == s.self && s.opt.Distrusts != nil && s.opt.Distrusts(r)
+}
+
+// barred reports whether this replica must not replace its failed master, and abandons its election if so.
+// It may still replace a master that restarted with older data, which would otherwise overwrite it.
+func (s *State) barred() bool {
+	err := s.unfit()
+	if err == nil {
+		return false
+	}
+	if !s.election.warned {
+		s.warnf("Currently unable to failover: %s. CLUSTER FAILOVER FORCE promotes it without the missing writes.", err)
+	}
+	s.election = election{warned: true}
+	return true
+}
+
 // dataTooOld reports whether this replica has been disconnected from its master for longer than
 // cluster-replica-validity-factor allows.
 func (s *State) dataTooOld() bool {
@@ -88,6 +113,9 @@ func (s *State) dataTooOld() bool {
 // other failed shards go first.
 func (s *State) electionDelay(master *Node) (d time.Duration) {
 	offset := s.opt.Offset()
+	if s.unfit() != nil {
+		d += 2 * siblingDelay // every other replica goes first
+	}
 	for _, r := range s.Replicas(master) {
 		if r != s.self && r.Flags&(Failed|Suspect|NoFailover) == 0 && (r.Offset > offset || r.Offset == offset && r.ID < s.self.ID) {
 			// Replica r ranks ahead of this one. Allow time for its vote request to reach this node and
@@ -172,6 +200,8 @@ func (s *State) handleVoteRequest(r *Node, p *wire.Packet) {
 		refuse("it is a master, or its master is not known")
 	case m.Flags&Failed == 0 && p.Marks&wire.Forced == 0:
 		refuse("its master is up")
+	case r.distrustedBy == m && p.Marks&wire.Forced == 0:
+		refuse("its master reported that it may have diverged")
 	case (m.votedFor != r || p.Marks&wire.Forced == 0) && s.since(m.votedAt) < 2*s.conf.NodeTimeout && !failpoint.Enabled(failpoint.SecondVote):
 		refuse("already voted for a replica of its master recently")
 	case s.hasNewerOwner(p):

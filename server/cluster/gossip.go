@@ -37,7 +37,7 @@ func (s *State) heartbeat(t wire.Type, extends bool) *wire.Packet {
 func (s *State) gossipEntries(to *Node) []wire.Gossip {
 	entries := make([]wire.Gossip, 0, max(3, len(s.nodes)/10)+1)
 	for _, n := range s.nodes {
-		if n.Flags&Suspect != 0 && n.Flags&Handshake == 0 || s.overdue(n) {
+		if n.Flags&Suspect != 0 && n.Flags&Handshake == 0 || s.overdue(n) || s.distrusts(n) {
 			entries = append(entries, s.gossipEntry(n))
 		}
 	}
@@ -45,7 +45,7 @@ func (s *State) gossipEntries(to *Node) []wire.Gossip {
 	wanted, at := max(3, len(s.nodes)/10), s.randIntN(len(s.nodes))
 	for i := 0; i < len(s.nodes) && wanted > 0; i++ {
 		n := s.nodes[(at+i)%len(s.nodes)]
-		if n == to || n.Flags&(Myself|Handshake|NoAddress|Suspect) != 0 || s.overdue(n) || n.outbound == nil && n.slots == 0 {
+		if n == to || n.Flags&(Myself|Handshake|NoAddress|Suspect) != 0 || s.overdue(n) || s.distrusts(n) || n.outbound == nil && n.slots == 0 {
 			continue
 		}
 		entries = append(entries, s.gossipEntry(n))
@@ -61,6 +61,10 @@ func (s *State) gossipEntry(n *Node) wire.Gossip {
 	if s.overdue(n) {
 		pingSent = n.PingSent
 	}
+	flags := n.Flags &^ Extends
+	if s.distrusts(n) {
+		flags |= distrusted
+	}
 	return wire.Gossip{
 		ID:           n.ID,
 		PingSent:     uint32(unixMilli(pingSent) / 1000),
@@ -69,7 +73,7 @@ func (s *State) gossipEntry(n *Node) wire.Gossip {
 		Port:         uint16(n.Port),
 		BusPort:      uint16(n.BusPort),
 		OtherPort:    uint16(n.OtherPort),
-		Flags:        uint16(n.Flags &^ Extends),
+		Flags:        uint16(flags),
 	}
 }
 
@@ -88,6 +92,12 @@ func (s *State) learnGossip(from *Node, gossip []wire.Gossip) {
 		}
 		if g.PingSent != 0 && n.Flags&Failed == 0 {
 			s.useActiveRate()
+		}
+		// Redis repeats flags that it does not know, so only a node that sets KeepsSplit is believed.
+		if from == n.Master && from.marks&wire.KeepsSplit != 0 {
+			if n.distrustedBy = nil; flags&distrusted != 0 {
+				n.distrustedBy = from
+			}
 		}
 		fails := flags&(Suspect|Failed) != 0
 		if from.IsMaster() {

@@ -182,6 +182,11 @@ func (s *State) send(l *Link, p *wire.Packet) {
 	if l == nil || !l.open {
 		return
 	}
+	if s.splitsWith(l.Node) {
+		marked := *p // other recipients share p
+		marked.Marks |= wire.Split
+		p = &marked
+	}
 	s.stats.Sent[p.Type]++
 	s.emit(Send{l, p})
 }
@@ -212,10 +217,13 @@ func (s *State) packet(t wire.Type) *wire.Packet {
 	if saved.master != "" {
 		flags ^= Master | Replica
 	}
+	if s.unfit() != nil {
+		flags |= NoFailover // so that neither the master nor the other replicas wait for this one
+	}
 	p := &wire.Packet{Type: t, Header: wire.Header{
 		Sender:       s.self.ID,
 		Master:       saved.master,
-		Slots:        saved.slots,
+		Slots:        s.advertisedSlots(),
 		CurrentEpoch: s.currentEpoch,
 		ConfigEpoch:  saved.epoch,
 		Offset:       uint64(s.opt.Offset()),
@@ -225,7 +233,7 @@ func (s *State) packet(t wire.Type) *wire.Packet {
 		BusPort:      uint16(s.self.BusPort),
 		Flags:        uint16(flags | Extends),
 		Failed:       !s.health.up,
-		Marks:        wire.HasExtensions,
+		Marks:        wire.HasExtensions | wire.KeepsSplit,
 	}}
 	if s.manualFailover.replica != nil {
 		p.Marks |= wire.Paused

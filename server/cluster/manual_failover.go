@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/vedette-ha/vedette/server/cluster/wire"
@@ -49,6 +50,8 @@ func (s *State) Failover(mode Failover) error {
 		return errors.New("I'm a replica but my master is unknown to me")
 	case mode == Coordinated && (m.Flags&Failed != 0 || !m.Connected):
 		return errors.New("Master is down or failed, please use CLUSTER FAILOVER FORCE")
+	case mode == Coordinated && s.unfit() != nil:
+		return fmt.Errorf("Failover refused: %w", s.unfit())
 	}
 	if !s.manualFailover.deadline.IsZero() && (mode == Coordinated || mode == Force && s.manualFailover.ready) {
 		// Keep the current election. If it restarted, masters whose votes are in flight would not vote
@@ -79,6 +82,10 @@ func (s *State) handleManualStart(r *Node) {
 	if !s.self.IsMaster() || r.Master != s.self {
 		return
 	}
+	if s.distrusts(r) {
+		s.warnf("Manual failover refused: replica %s may have diverged, and must synchronize fully first.", r)
+		return
+	}
 	// On a repeated request from replica r, keep the existing write pause, since r may rely on the
 	// offset already sent to it.
 	if s.manualFailover.replica != r {
@@ -101,7 +108,7 @@ func (s *State) handleMasterPaused(offset int64) {
 
 // checkCaughtUp allows the election to start once this replica has reached the paused master's offset.
 func (s *State) checkCaughtUp() {
-	if h := &s.manualFailover; h.paused && !h.ready && s.opt.Offset() == h.offset {
+	if h := &s.manualFailover; h.paused && !h.ready && s.opt.Offset() == h.offset && s.unfit() == nil {
 		h.ready = true
 		s.logf("All master replication stream processed, manual failover can start.")
 	}

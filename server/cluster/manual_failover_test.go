@@ -95,3 +95,23 @@ func TestStaleManualStartIsIgnored(t *testing.T) {
 		t.Errorf("unexpected manual failover: %+v", m.manualFailover)
 	}
 }
+
+// A Redis replica does not know that it has diverged. Its master tells the voters.
+func TestNoVoteForDistrustedReplica(t *testing.T) {
+	m := newTestNode(t)
+	m.Node(id(4)).Master = m.self
+	m.opt.Distrusts = func(*Node) bool { return true }
+	gossip := m.gossipEntries(m.Node(id(2)))
+	for _, c := range []struct {
+		master, request wire.Marks
+		votes           bool
+	}{{wire.KeepsSplit, 0, false}, {wire.KeepsSplit, wire.Forced, true}, {0, 0, true}} {
+		m := newTestNode(t)
+		m.receive(3, &wire.Packet{Type: wire.Ping, Gossip: gossip}, func(p *wire.Packet) { p.Marks = c.master })
+		m.receive(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil)
+		m.receive(4, &wire.Packet{Type: wire.AuthRequest}, func(p *wire.Packet) { p.CurrentEpoch, p.Marks = m.currentEpoch+1, c.request })
+		if voted := m.lastVoteEpoch != 0; voted != c.votes {
+			t.Errorf("%+v: voted is %t", c, voted)
+		}
+	}
+}

@@ -34,12 +34,16 @@ type Node struct {
 	dials             int           // connection attempts while in PFAIL or FAIL
 	roundTrip         time.Duration // round-trip time of the last PING
 	lastPacketAt      time.Time
+	marks             wire.Marks // of its last packet
 
 	// requested records the outstanding PING to this peer, which asks it to confirm that the local node
 	// still owns its slots. See [State.Endorsed].
 	requested endorsement
 	// endorsement records the last PING that asked this peer to confirm our slots and got a PONG.
 	endorsement endorsement
+
+	// distrustedBy is this replica's master, if that has reported that the replica may have diverged.
+	distrustedBy *Node
 
 	// reports holds the failure reports from masters that cannot reach this node.
 	reports      []failureReport
@@ -81,6 +85,9 @@ const (
 	MigrateTo  // eligible target for replica migration
 	NoFailover // replica that never fails over automatically
 	Extends    // supports bus extensions
+
+	// distrusted appears only in a master's gossip about its own replica; see Options.Distrusts.
+	distrusted Flags = 1 << 15
 )
 
 // flagNames lists the flag names used in CLUSTER NODES and nodes.conf, in output order.

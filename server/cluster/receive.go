@@ -65,7 +65,7 @@ func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 
 // processHeader records the offset and epochs from the header of any packet sent by the known node n.
 func (s *State) processHeader(n *Node, p *wire.Packet) {
-	n.lastPacketAt = s.now
+	n.lastPacketAt, n.marks = s.now, p.Marks
 	n.Offset = int64(p.Offset)
 	if p.CurrentEpoch > s.currentEpoch {
 		s.currentEpoch = p.CurrentEpoch

@@ -54,7 +54,7 @@ func (s *State) bestReplica() (best *Node) {
 		return nil
 	}
 	for _, r := range s.Replicas(s.self) {
-		if r.Connected && r.Flags&(Failed|Suspect|NoFailover) == 0 && (best == nil || r.Offset > best.Offset) {
+		if r.Connected && r.Flags&(Failed|Suspect|NoFailover) == 0 && !s.distrusts(r) && (best == nil || r.Offset > best.Offset) {
 			best = r
 		}
 	}

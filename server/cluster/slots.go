@@ -38,6 +38,8 @@ type slotTable struct {
 	// claiming it.
 	importedFrom map[int]*Node
 
+	split map[int]splitSlot // see split_slots.go
+
 	// disowned holds the slots that their owner no longer advertises. They stay assigned to it until
 	// another node claims them, so that clients see no errors.
 	disowned    wire.Slots
@@ -53,7 +55,7 @@ type slotTable struct {
 
 func (t *slotTable) init() {
 	t.migrating, t.importing, t.importedFrom = map[int]*Node{}, map[int]*Node{}, map[int]*Node{}
-	t.outdated = wire.Slots{}
+	t.split, t.outdated = map[int]splitSlot{}, wire.Slots{}
 }
 
 // release unassigns all slots of n.
@@ -70,6 +72,13 @@ func (t *slotTable) release(n *Node) {
 func (t *slotTable) replacePeer(n, by *Node) {
 	if failpoint.Enabled(failpoint.EndMoves) {
 		by = nil
+	}
+	for slot, split := range t.split {
+		if split.with == n {
+			if t.split[slot] = (splitSlot{by, split.since}); by == nil {
+				delete(t.split, slot)
+			}
+		}
 	}
 	for _, open := range []map[int]*Node{t.migrating, t.importing, t.importedFrom} {
 		for slot, other := range open {
@@ -163,6 +172,9 @@ func (s *State) Deleted(slot int) {
 func (s *State) setOwner(slot int, n *Node) {
 	if n != s.self {
 		delete(s.slots.importedFrom, slot)
+	}
+	if n != s.self && n != nil {
+		delete(s.slots.split, slot)
 	}
 	s.slots.set(slot, n)
 	s.changedSlot(slot)

@@ -51,6 +51,11 @@ type Options struct {
 	// false.
 	MasterStale func() bool
 
+	// Unfit returns why this replica lacks writes despite its offset, or nil. Distrusts reports the same
+	// of a replica of this master that cannot tell itself. Either may be nil.
+	Unfit     func() error
+	Distrusts func(replica *Node) bool
+
 	// Silence returns the time since the last contact with our master. A replica uses it to decide
 	// whether its data is too old for a failover.
 	Silence func() time.Duration
@@ -174,6 +179,7 @@ func (s *State) Tick(now time.Time) {
 	s.tickLinks()
 	s.tickFailures()
 	s.tickManualFailover()
+	s.tickSplits()
 	s.avoidChainedReplication()
 	if s.VotesDecide() {
 		s.migrateReplica()

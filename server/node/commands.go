@@ -210,7 +210,7 @@ func (n *Node) cmdDelSlots(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return replyOK(ctx, n.DelSlots(slots))
+	return replyOK(ctx, n.delSlots(slots))
 }
 
 // CLUSTER DELSLOTSRANGE start-slot end-slot [start-slot end-slot ...]
@@ -219,11 +219,21 @@ func (n *Node) cmdDelSlotsRange(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return replyOK(ctx, n.DelSlots(slots))
+	return replyOK(ctx, n.delSlots(slots))
+}
+
+func (n *Node) delSlots(slots []int) error {
+	if err := n.checkNotStale(); err != nil && slices.ContainsFunc(slots, n.Held().Has) {
+		return err
+	}
+	return n.DelSlots(slots)
 }
 
 // CLUSTER FLUSHSLOTS
 func (n *Node) cmdFlushSlots(ctx *command.Ctx) error {
+	if err := n.checkNotStale(); err != nil {
+		return replyOK(ctx, err)
+	}
 	return replyOK(ctx, n.FlushSlots(n.space.DB(0).Len()))
 }
 
@@ -244,6 +254,11 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	id := ""
 	if len(ctx.Args) == 5 {
 		id = string(ctx.Args[4])
+	}
+	// A stale master may still record the new owner of another shard's slot, which repairs a cluster.
+	moves := id != "" && (n.Held().Has(number) || resp.Is(ctx.Args[3], "IMPORTING"))
+	if err := n.checkNotStale(); err != nil && moves {
+		return replyOK(ctx, err)
 	}
 	switch word := ctx.Args[3]; {
 	case resp.Is(word, "MIGRATING") && id != "":

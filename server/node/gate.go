@@ -1,8 +1,11 @@
 package node
 
 import (
+	"errors"
+	"fmt"
 	"time"
 
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
@@ -34,6 +37,32 @@ func (n *Node) CloseGate() {
 		n.host.Replicate()
 		n.updateGate()
 	}
+}
+
+// checkNotStale returns an error if this master must not migrate, import or give up slots, because it may
+// be stale. The text makes a migration retry; see outgoingMigration.retry.
+func (n *Node) checkNotStale() error {
+	if reason := n.repl.Stale(replication.Slots, n.loop.Now()); reason != replication.NotStale {
+		return fmt.Errorf("%s. Try again", reason)
+	}
+	return nil
+}
+
+// checkMayQueue is checkNotStale for a request to start a migration. The startup gate normally opens
+// within moments, so the migration is accepted and retries.
+func (n *Node) checkMayQueue() error {
+	if n.repl.Stale(replication.Slots, n.loop.Now()) == replication.GateClosed {
+		return nil
+	}
+	return n.checkNotStale()
+}
+
+// checkPromotion returns an error if this replica may be promoted only by force.
+func (n *Node) checkPromotion() error {
+	if reason := n.repl.Stale(replication.Promotion, n.loop.Now()); reason != replication.NotStale {
+		return errors.New(reason.String())
+	}
+	return nil
 }
 
 // recordLineage starts tracking replication history once the shard has a replica. The history shows

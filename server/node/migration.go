@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -108,7 +109,7 @@ func (n *Node) cmdMigrateSlots(ctx *command.Ctx) error {
 			return err
 		}
 		id := string(args[word+1])
-		if err := n.CanMove(slots, id); err != nil {
+		if err := cmp.Or(n.CanMove(slots, id), n.checkMayQueue()); err != nil {
 			return migrationErrorReply(err)
 		}
 		all = append(all, &outgoingMigration{node: n, slots: slots, to: id})

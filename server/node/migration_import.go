@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func (n *Node) beginImport(ctx *command.Ctx, ranges [][]byte) error {
 	if source == nil || source == n.Myself() {
 		return resp.Errorf("ERR Slot %d does not belong to another master", slots[0])
 	}
-	if err := n.CanReceive(slots, source.ID); err != nil {
+	if err := cmp.Or(n.CanReceive(slots, source.ID), n.checkMayQueue()); err != nil {
 		return migrationErrorReply(err)
 	}
 	if len(n.migration.imports) >= maxMigrationHistory {

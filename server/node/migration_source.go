@@ -85,7 +85,6 @@ var (
 	errTargetReplicaTimeout = errors.New("timed out waiting for a replica of the target to acknowledge the latest writes")
 	errTargetFsyncTimeout   = errors.New("timed out waiting for the target to fsync the latest writes")
 	errEpochChanged         = errors.New("this node's config epoch changed during the handover. Try again")
-	errGateClosed           = errors.New("this master has restarted, and its dataset has not been compared with its replicas yet. Try again")
 	errNotReady             = errors.New("not ready") // makes retryOnLoop try again
 )
 
@@ -212,8 +211,8 @@ func (m *outgoingMigration) retryOnLoop(ctx context.Context, fn func() error) er
 			if err := m.node.CanMove(m.slots, m.to); err != nil {
 				return err
 			}
-			if m.node.repl.Gated() {
-				return errGateClosed
+			if err := m.node.checkNotStale(); err != nil {
+				return err
 			}
 			return fn()
 		})

@@ -139,8 +139,8 @@ func (n *Node) beginReceiving(ctx *command.Ctx, c Client) error {
 	if err := n.CanReceive(slots, from); err != nil {
 		return migrationErrorReply(err)
 	}
-	if n.repl.Gated() {
-		return migrationErrorReply(errGateClosed)
+	if err := n.checkNotStale(); err != nil {
+		return migrationErrorReply(err)
 	}
 	if !n.Endorsed() {
 		return errTargetDisputed

@@ -89,6 +89,8 @@ func (n *Node) Open() error {
 	opt := cluster.Options{
 		NewID:       newID,
 		MasterStale: n.repl.RefusesMaster,
+		Unfit:       n.checkPromotion,
+		Distrusts:   func(r *cluster.Node) bool { at := n.masterAddr(r); return n.repl.Distrusts(at.Host, at.Port) },
 		HasKeys:     func(slot int) bool { return n.slotLen(slot) > 0 },
 		Offset:      n.usableOffset,
 		Silence:     func() time.Duration { return n.repl.MasterSilence(n.loop.Now()) },

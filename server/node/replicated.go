@@ -53,7 +53,7 @@ func (n *Node) replicatedFailover(args [][]byte) {
 	chosen := len(args) == 3 && resp.Is(args[1], "REPLICAID") && string(args[2]) == n.Myself().ID
 	// live is false during AOF replay, when an old command must not start a failover.
 	live := n.repl.LinkState() == replication.LinkConnected
-	if !chosen || !live || !n.VotesDecide() {
+	if !chosen || !live || !n.VotesDecide() || n.checkPromotion() != nil {
 		return
 	}
 	if err := n.Failover(cluster.Force); err != nil {

@@ -72,6 +72,12 @@ func (n *Node) AppendSupervision(b []byte) []byte {
 	return b
 }
 
+// Supervised reports whether sentinels supervise this node.
+func (n *Node) Supervised() bool {
+	supervisor, _ := n.Authority()
+	return supervisor != ""
+}
+
 // Released reports whether sentinels have supervised this node, and no longer do.
 func (n *Node) Released() bool {
 	_, change := n.Authority()

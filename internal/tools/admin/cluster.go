@@ -43,6 +43,8 @@ type ShardNode struct {
 	Name   string `json:"hostname,omitempty"`
 	LinkUp bool   `json:"link_up"`   // state of a replica's replication link
 	Lag    int64  `json:"lag_bytes"` // replication lag; -1 if unknown
+	// Diverged is set for a replica that failed to apply, or skipped, a replicated write.
+	Diverged bool `json:"diverged"`
 }
 
 // ErrNoCluster is returned for a server that is not in cluster mode.
@@ -172,6 +174,6 @@ func shardNode(n *diagnosis.ClusterNode, nodes map[string]nodeReply) ShardNode {
 	host, port, _ := net.SplitHostPort(n.Addr)
 	s := ShardNode{ID: n.ID, Name: n.Name, Node: node(fields{"ip": host, "port": port, "flags": strings.Join(n.Flags, ",")}, nodes, nil)}
 	s.Up = !n.Is("fail") && !n.Is("fail?") && !n.Is("noaddr")
-	s.LinkUp = n.Info.MasterLinkUp
+	s.LinkUp, s.Diverged = n.Info.MasterLinkUp, n.Diverged()
 	return s
 }

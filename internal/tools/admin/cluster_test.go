@@ -3,11 +3,13 @@ package admin
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -37,6 +39,17 @@ func TestEveryMasterIsQueried(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.Health != diagnosis.Down || c.Served != 100 || !strings.HasPrefix(c.Warnings[0].Text, second+" reports CLUSTERDOWN") {
+		t.Errorf("%+v", c)
+	}
+}
+
+func TestDivergedClusterReplicaIsReported(t *testing.T) {
+	f := &diagnosis.Cluster{Up: true, Nodes: diagnosis.ParseNodes(
+		"a 127.0.0.1:1@1 master - 0 0 1 connected 0-16383\nb 127.0.0.1:2@2 slave a 0 0 1 connected\n", "")}
+	f.Nodes[1].Info = info.ParseServer("run_id:b\r\nrole:slave\r\nmaster_link_status:up\r\nslave_skipped_commands:1\r\n", time.Now())
+	c := composeCluster(f, nil)
+	reported := slices.ContainsFunc(c.Warnings, func(w Warning) bool { return strings.Contains(w.Text, "diverged") })
+	if !reported || !c.Shards[0].Replicas[0].Diverged || c.Shards[0].Master.Diverged {
 		t.Errorf("%+v", c)
 	}
 }

@@ -40,7 +40,7 @@ func Cluster(c *admin.Cluster, s Style) []string {
 	return lines
 }
 
-// shardRows returns one row per node, or a single row if brief is set and all nodes are up.
+// shardRows returns one row per node, or a single row if brief is set and all nodes are healthy.
 func shardRows(sh *admin.Shard, brief bool) (rows [][]cell) {
 	slots := "no slots"
 	if sh.Slots > 0 {
@@ -51,7 +51,7 @@ func shardRows(sh *admin.Shard, brief bool) (rows [][]cell) {
 	}
 	healthy := sh.Master.Up
 	for i := range sh.Replicas {
-		healthy = healthy && sh.Replicas[i].Up
+		healthy = healthy && sh.Replicas[i].Up && !sh.Replicas[i].Diverged
 	}
 	first := []cell{{slots, bold}, {"master", plain}, {sh.Master.Addr, plain}, nodeState(&sh.Master, false), {loadText(&sh.Master.Node), plain}}
 	if sh.Master.Answered {
@@ -79,6 +79,8 @@ func nodeState(n *admin.ShardNode, replica bool) cell {
 		return cell{"loading", yellow}
 	case !replica:
 		return cell{"up", green}
+	case n.Diverged:
+		return cell{"diverged", yellow}
 	case !n.LinkUp:
 		return cell{"link down", yellow}
 	case n.Lag > 0:

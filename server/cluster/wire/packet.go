@@ -88,6 +88,8 @@ const (
 	HasExtensions                   // the sender supports extensions
 	LeadsAlready                    // the sender was promoted, but advertises itself as a replica until that is persisted
 	Disputed                        // in a PONG: the sender knows of a competing claim to the slots in the PING
+	KeepsSplit                      // the sender supports Split
+	Split                           // the sender claims a slot of the recipient, but has only some of its keys
 )
 
 // Slots is a bitmap of hash slots.
