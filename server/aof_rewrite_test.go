@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -225,5 +226,22 @@ func TestReplayedWritesCountAsDirty(t *testing.T) {
 			t.Errorf("rdb_changes_since_last_save:%s, want 3", got)
 		}
 		f.shutdown()
+	})
+}
+
+// A shutdown does not wait for the periodic check to notice that the AOF is gone.
+func TestShutdownRewritesLostAOF(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := startVirtual(t, func(c *config.Config) { c.AppendOnly = true })
+		v.want("SET a 1", "+OK")
+		synctest.Wait()
+		check(t, os.RemoveAll(v.dir))
+		v.stop(nil)
+		v.waitExit()
+		next := startVirtual(t, func(c *config.Config) { c.Dir, c.AppendOnly = v.dir, true })
+		time.Sleep(time.Second)
+		next.want("DBSIZE", ":1")
+		next.stop(nil)
+		next.waitExit()
 	})
 }

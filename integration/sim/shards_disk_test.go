@@ -34,6 +34,7 @@ func (s *shards) fillDisks() {
 	away := func(name string) string { return name + ".away" }
 	for _, n := range []*node{s.nodes[2], s.nodes[4]} {
 		s.must(os.Rename(n.dir, away(n.dir)))
+		s.must(os.WriteFile(n.dir, nil, 0o600)) // or the node would recreate its directory
 	}
 	s.kill("n1")
 	time.Sleep(20 * time.Second)
@@ -46,8 +47,10 @@ func (s *shards) fillDisks() {
 	if !strings.Contains(reason, "cannot write its nodes.conf") {
 		s.t.Errorf("WHY does not say that nodes.conf cannot be written:\n%s", reason)
 	}
-	s.must(os.Rename(away(s.nodes[4].dir), s.nodes[4].dir))
-	s.must(os.Rename(away(s.nodes[2].dir), s.nodes[2].dir))
+	for _, n := range []*node{s.nodes[4], s.nodes[2]} {
+		s.must(os.Remove(n.dir))
+		s.must(os.Rename(away(n.dir), n.dir))
+	}
 	s.await(settleTime, "acknowledged write", func() string {
 		if !s.h.ackedSince(since, s.tags[0]) {
 			return "no write although n5's disk is writable"

@@ -112,7 +112,8 @@ func (w *world) fillDisks(ctx context.Context, f schedule.Fault, nodes []*node) 
 func (w *world) deleteFiles(ctx context.Context, f schedule.Fault, n *node) {
 	defer w.beginOutage(n)()
 	w.awaitFiles(ctx, n, nil) // a server that is still starting would fail to load its data
-	needed := []string{"appendonlydir/*.manifest", "appendonlydir/*.base.*", "appendonlydir/*.incr.aof", "dump.rdb.no-loss", "nodes.conf", "*/raft.db"}
+	needed := []string{"appendonlydir/*.manifest", "appendonlydir/*.base.*", "appendonlydir/*.incr.aof",
+		"dump.rdb.no-loss", "dump.rdb.monitored", "nodes.conf", "*/raft.db"}
 	if w.plan.Persistence == schedule.RDB {
 		needed = append(needed, "dump.rdb")
 	}
