@@ -44,6 +44,7 @@ func fileWriters() map[string]string {
 		"server/persist/aof/fs.go:Disk.Link":              aof,
 		"server/persist/aof/fs.go:Disk.OpenFile":          aof,
 		"server/persist/aof/fs.go:Disk.Rename":            aof,
+		"server/persist/file.go:ReplaceFile":              "deprecated and unused",
 		"server/persist/file.go:SaveFile":                 rdb,
 		"server/snapshot.go:saveFile":                     rdb,
 		"server/snapshot.go:snapshotJob.producer":         rdb,
@@ -55,7 +56,7 @@ func TestStateFilesAreChecked(t *testing.T) {
 	inScope := regexp.MustCompile(`^(server|sentinel|replication|failover|internal/(acl|frontend))/`)
 	outOfScope := regexp.MustCompile(`_test\.go$|/testdata/|^server/persist/inspect/`)
 	writes := regexp.MustCompile(`^(os\.(WriteFile|Create|CreateTemp|OpenFile|OpenRoot|Rename|Link|Symlink|Truncate|CopyFS)|(unix|syscall)\.(Open|Creat|Rename)(at2?)?|` +
-		`atomicfile\.Write.*|conf\.WriteAtomic|persist\.SaveFile|bbolt\.Open|raft\.NewFile.*)$`)
+		`atomicfile\.Write.*|conf\.WriteAtomic|persist\.(SaveFile|ReplaceFile)|bbolt\.Open|raft\.NewFile.*)$`)
 	known, found := fileWriters(), map[string]bool{}
 	for _, name := range allFiles(t) {
 		if path.Ext(name) != ".go" || !inScope.MatchString(name) || outOfScope.MatchString(name) {

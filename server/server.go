@@ -16,7 +16,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
-	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/internal/web"
@@ -238,7 +237,7 @@ func New(o Options) (*Server, error) {
 		runID:    string(replication.NewReplID()),
 		os:       systemName(),
 	}
-	s.gate.grace, s.files.Set = o.StartupGrace, durable.NewSet(&s.log)
+	s.gate.grace = o.StartupGrace
 	s.exe, _ = os.Executable()
 	s.loop.Init(o.Wall)
 	s.listeners = frontend.NewListeners(&s.log)
@@ -252,7 +251,7 @@ func New(o Options) (*Server, error) {
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
 	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
 	s.initReplication()
-	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.files.Set)
+	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
 	s.migrate = migrate.New(migrateHost{s}, &s.loop)
 	s.table = command.NewTable(s.refuseStaleReads(s.families())...)
 	s.enableFanout()
@@ -264,7 +263,7 @@ func New(o Options) (*Server, error) {
 	if s.aof.OnBlocked(s.blockedOnDisk); !o.Virtual {
 		s.stats.stalls.CPUTime = cpuTime
 	}
-	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space, s.files.Set)
+	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space)
 	s.initStateFiles()
 	s.applyConfig()
 	s.registerHooks()

@@ -18,9 +18,11 @@ type stateFiles struct {
 	announced string // the faults that the sentinels were last told to read
 }
 
-// initStateFiles registers the files of the server's own components. The others register theirs when
-// they are created.
+// initStateFiles registers all files of the server.
 func (s *Server) initStateFiles() {
+	s.files.Set = durable.NewSet(&s.log)
+	s.node.Watch(s.files.Set)
+	s.missing.Watch(s.files.Set)
 	s.noLoss.marker = s.files.File(durable.FileOptions{Name: "no-loss marker file", Perm: 0o644, Follow: true})
 	s.marker.file = s.files.File(durable.FileOptions{Name: "startup gate marker file", Perm: 0o644, Follow: true, Optional: true, NoSync: true})
 	s.files.Watch(s.aof.Watch())

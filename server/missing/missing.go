@@ -51,11 +51,19 @@ type aofMarkerState struct {
 }
 
 // New returns a Notes, which maintains the marker files that record whether the keyspace had data.
-func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space, files *durable.Set) *Notes {
+func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space) *Notes {
+	s := &Notes{cfg: cfg, log: log, loop: l, space: space}
+	s.Watch(durable.NewSet(log))
+	return s
+}
+
+// Watch makes the marker files part of files, whose checks retry and report their writes. Call it before
+// the first write.
+func (s *Notes) Watch(files *durable.Set) {
 	register := func(name string) markerFile {
 		return markerFile{name: name, file: files.File(durable.FileOptions{Name: "marker file " + name, Perm: 0o644, Optional: true})}
 	}
-	return &Notes{cfg: cfg, log: log, loop: l, space: space, rdbFile: register(rdbMarkerName), aofFile: register(aofMarkerName)}
+	s.rdbFile, s.aofFile = register(rdbMarkerName), register(aofMarkerName)
 }
 
 // marker is the content of a marker file.

@@ -42,6 +42,11 @@ const nodesFileMode = 0o644
 
 var errNodesInUse = errors.New("is already used by a different Redis Cluster node. Please make sure that different nodes use different cluster configuration files.")
 
+// Watch makes nodes.conf part of files. Call it before [Node.Open].
+func (n *Node) Watch(files *durable.Set) {
+	n.file.report = files.Watch(durable.Watch{Name: "nodes.conf", Verify: n.file.verify, Repair: n.file.repair})
+}
+
 // openFile locks nodes.conf and loads it.
 func (n *Node) openFile(conf cluster.Config, opt cluster.Options) error {
 	f := &n.file

@@ -14,7 +14,6 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
-	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
@@ -73,7 +72,7 @@ func newFakeHost(t *testing.T, self string, supervised bool) *fakeHost {
 	l.StartTurn()
 	h := &fakeHost{t: t}
 	space := keyspace.New(keyspace.Options{Databases: 1, CountSlots: true})
-	h.n = New(h, cfg, &log, l, space, replication.NewNode(replication.Config{BacklogSize: 1 << 20}, replication.Options{}), durable.NewSet(&log))
+	h.n = New(h, cfg, &log, l, space, replication.NewNode(replication.Config{BacklogSize: 1 << 20}, replication.Options{}))
 	if err := h.n.Open(); err != nil {
 		t.Fatal(err)
 	}

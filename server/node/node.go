@@ -7,7 +7,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/cluster"
@@ -70,9 +69,9 @@ const tickInterval = 100 * time.Millisecond
 
 // New returns the cluster component of a server. Before [Node.Open], only its commands may be used;
 // they return an error unless cluster-enabled is set.
-func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space, repl *replication.Node, files *durable.Set) *Node {
+func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space, repl *replication.Node) *Node {
 	n := &Node{host: host, cfg: cfg, log: log, loop: l, space: space, repl: repl, migrating: map[int]string{}, wasStaged: map[int]bool{}}
-	n.file.report = files.Watch(durable.Watch{Name: "nodes.conf", Verify: n.file.verify, Repair: n.file.repair})
+	n.file.report = func(error) {}
 	return n
 }
 

@@ -66,6 +66,13 @@ func dropAbandoned(dir, name string) {
 	}
 }
 
+// ReplaceFile replaces the contents of a small file atomically and durably.
+//
+// Deprecated: it neither retries a failed write nor notices that the file is lost later.
+func ReplaceFile(path string, text []byte) error {
+	return atomicfile.WriteBytes(path, dataFileOptions(path+".new"), text)
+}
+
 func dataFileOptions(temp string) atomicfile.Options {
 	return atomicfile.Options{Perm: 0o644, Temp: temp, RequireDirSync: true}
 }
