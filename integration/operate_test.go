@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -175,5 +176,30 @@ func TestCheckFindsEverything(t *testing.T) {
 	}
 	if len(lines) != 3 || !lines[2] || !lines[4] || !lines[6] || strings.Contains(string(out), "hush") {
 		t.Errorf("faults in lines %v, want 2, 4 and 6, and no password: %s", lines, out)
+	}
+}
+
+// A proxy's port replies with the master's run ID and health, but does not make the master local.
+func TestHereIgnoresProxyPorts(t *testing.T) {
+	t.Parallel()
+	// Only the sentinel runs this copy of the binary, as if it were alone on its host.
+	local, port := copyBinary(t, vedette), freePort(t)
+	s := newSet(t, vedette)
+	s.directives = fmt.Sprintf("sentinel proxy-port %s %d\n", setName, port)
+	s.program = local
+	s.addSentinel(local).waitReady()
+	eventually(t, func() error {
+		return exec.Command(local, "ping", "-p", strconv.Itoa(port)).Run()
+	})
+	eventually(t, func() error {
+		_, err := s.agreedMaster()
+		return err
+	})
+	if out, status := s.tool("failover", "--here", "--yes"); status != 0 || !strings.Contains(out, "nothing to do") {
+		t.Errorf("failover --here = %d\n%s", status, out)
+	}
+	s.data[0].Kill()
+	if out, err := exec.Command(local, "ping", "--here", "--timeout", "20s").CombinedOutput(); err != nil {
+		t.Errorf("ping --here, without a master: %v: %s", err, out)
 	}
 }

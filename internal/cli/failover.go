@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/console"
 )
@@ -155,12 +156,19 @@ func withFlagNames(reply string) string {
 }
 
 // runsHere reports whether the master is a local process. It compares run IDs rather than addresses,
-// since the master may be announced under a host name or through NAT.
+// since the master may be announced under a host name or through NAT. A proxy's port replies with the
+// master's run ID too, so the reply must come from the process that owns the port. The process ID alone
+// does not show that, since it is 1 in most containers.
 func runsHere(ctx context.Context, d *admin.Deployment, m *admin.Master) bool {
-	for _, addr := range localListeners() {
-		info, err := d.Data(ctx, addr, "INFO", "server")
-		if err == nil && m.RunID != "" && strings.Contains(info.Text(), "run_id:"+m.RunID) {
-			return true
+	for _, p := range localProcesses() {
+		if p.mayRelay() {
+			continue
+		}
+		for _, addr := range p.addrs {
+			v, err := d.Data(ctx, addr, "INFO", "server")
+			if fields := info.Map(v.Text()); err == nil && m.RunID != "" && fields["run_id"] == m.RunID && fields["process_id"] == p.pid {
+				return true
+			}
 		}
 	}
 	return false

@@ -11,41 +11,87 @@ import (
 	"strings"
 )
 
-// localListeners returns the TCP addresses on which other processes of this binary listen, according to
-// /proc. In a container, this finds the server regardless of its port.
-func localListeners() []string {
+// localProcess is another process of this binary.
+type localProcess struct {
+	// pid is its process ID in its own PID namespace, as INFO reports it.
+	pid   string
+	args  []string // its command line or process title, split into words
+	addrs []string // the TCP addresses on which it listens, one per port
+}
+
+// isSentinel reports whether the command line is that of a sentinel, which may also have proxy ports.
+func (p *localProcess) isSentinel() bool {
+	return p.subcommand() == "sentinel" || len(p.args) > 0 && redisProgram(p.args[0]) == "redis-sentinel" ||
+		slices.Contains(p.args, "--sentinel") && p.subcommand() != "proxy" || slices.Contains(p.args, "[sentinel]")
+}
+
+func (p *localProcess) subcommand() string {
+	if len(p.args) < 2 {
+		return ""
+	}
+	return p.args[1]
+}
+
+// mayRelay reports whether a port of p may be a proxy's, whose replies describe another process.
+func (p *localProcess) mayRelay() bool { return p.isSentinel() || p.subcommand() == "proxy" }
+
+// localProcesses returns the other processes of this binary that listen on TCP ports, according to /proc.
+// In a container, this finds the server regardless of its port.
+func localProcesses() (list []localProcess) {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		return nil
 	}
-	sockets := map[string]bool{}
+	listeners := listeningSockets()
 	exes, _ := filepath.Glob("/proc/[0-9]*/exe")
 	for _, exe := range exes {
 		dir := filepath.Dir(exe)
 		if to, err := os.Readlink(exe); err != nil || to != self || filepath.Base(dir) == strconv.Itoa(os.Getpid()) {
 			continue
 		}
+		var addrs []string
 		fds, _ := filepath.Glob(dir + "/fd/*")
 		for _, fd := range fds {
-			if to, err := os.Readlink(fd); err == nil && strings.HasPrefix(to, "socket:[") {
-				sockets[strings.Trim(to, "socket:[]")] = true
+			if to, _ := os.Readlink(fd); listeners[to] != "" {
+				addrs = append(addrs, listeners[to])
 			}
 		}
+		if len(addrs) > 0 {
+			cmdline, _ := os.ReadFile(dir + "/cmdline")
+			args := strings.Fields(strings.ReplaceAll(string(cmdline), "\x00", " "))
+			list = append(list, localProcess{pid: innermostPID(dir), args: args, addrs: onePerPort(addrs)})
+		}
 	}
-	var addrs []string
+	return list
+}
+
+// innermostPID returns the ID that the process with the /proc directory dir has in its own PID namespace.
+func innermostPID(dir string) string {
+	status, _ := os.ReadFile(dir + "/status")
+	for line := range strings.Lines(string(status)) {
+		if f := strings.Fields(line); len(f) > 1 && f[0] == "NSpid:" {
+			return f[len(f)-1]
+		}
+	}
+	return filepath.Base(dir)
+}
+
+// listeningSockets returns the address of each listening TCP socket, by its link target in /proc/PID/fd.
+func listeningSockets() map[string]string {
+	addrs := map[string]string{}
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		f, err := os.Open(table)
 		if err != nil {
 			continue
 		}
 		for lines := bufio.NewScanner(f); lines.Scan(); {
-			if addr, inode := parseListener(lines.Text()); addr != "" && sockets[inode] {
-				addrs = append(addrs, addr)
+			if addr, inode := parseListener(lines.Text()); addr != "" {
+				addrs["socket:["+inode+"]"] = addr
 			}
 		}
 		f.Close()
 	}
-	return onePerPort(addrs)
+	return addrs
 }
 
 // parseListener parses a line of /proc/net/tcp. addr is empty unless the socket is in the LISTEN state.

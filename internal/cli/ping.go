@@ -8,13 +8,16 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -54,7 +57,8 @@ a timeout, connection error or error reply.
 synchronized since it started, refuses to, or has diverged.
 
 With --here, the ports are detected automatically, and any error reply, such as -NOAUTH,
-counts as alive. The container image uses this as its health check.
+counts as alive. A sentinel's proxy ports are skipped. The container image uses this as its
+health check.
 
     vedette ping
     vedette ping -p 26379 --timeout 500ms
@@ -76,7 +80,11 @@ func ping(c *cli.Context, std Streams) error {
 
 // pingHere pings every port of the local vedette processes and returns the exit status.
 func pingHere(ctx context.Context, c *cli.Context, std Streams) int {
-	addrs := localListeners()
+	processes := localProcesses()
+	var addrs []string
+	for _, p := range processes {
+		addrs = append(addrs, p.addrs...)
+	}
 	if len(addrs) == 0 {
 		fmt.Fprintln(std.Err, "vedette ping: no local vedette process is listening on a TCP port")
 		return 1
@@ -91,11 +99,17 @@ func pingHere(ctx context.Context, c *cli.Context, std Streams) int {
 		}
 		options[addr], secure = o, cmp.Or(secure, o.TLS)
 	}
+	for addr, o := range options {
+		o.TLS = secure // a profile does not list HTTP ports, which use TLS like the others
+		options[addr] = o
+	}
+	addrs = nil
+	for _, p := range processes {
+		addrs = append(addrs, ownPorts(ctx, p, options)...)
+	}
 	replied := false
 	for _, addr := range addrs {
-		o := options[addr]
-		o.TLS = secure // a profile does not list HTTP ports, which use TLS like the others
-		switch status := pingOne(ctx, c, std, "tcp", addr, o); status {
+		switch status := pingOne(ctx, c, std, "tcp", addr, options[addr]); status {
 		case 0:
 			replied = true
 		case statusNoReply:
@@ -108,6 +122,36 @@ func pingHere(ctx context.Context, c *cli.Context, std Streams) int {
 		return 1
 	}
 	return 0
+}
+
+// ownPorts returns the addresses whose replies show the health of p. A sentinel's proxy ports show the
+// master's instead, so only the port that knows the SENTINEL command counts, if there is one.
+func ownPorts(ctx context.Context, p localProcess, options map[string]client.Options) []string {
+	if !p.isSentinel() || len(p.addrs) == 1 {
+		return p.addrs
+	}
+	var queries sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	isOwn := make([]bool, len(p.addrs))
+	for i, addr := range p.addrs {
+		queries.Go(func() {
+			conn, err := client.Dial(ctx, "tcp", addr, options[addr])
+			if err != nil {
+				return
+			}
+			defer conn.Close()
+			_, err = conn.Do(ctx, "SENTINEL", "MYID")
+			if isOwn[i] = err == nil || diagnosis.IsAuthError(err.Error()); isOwn[i] {
+				cancel() // a proxy holds requests while the master is down
+			}
+		})
+	}
+	queries.Wait()
+	if i := slices.Index(isOwn, true); i >= 0 {
+		return p.addrs[i : i+1]
+	}
+	return p.addrs
 }
 
 // statusNoReply means that a port closed the connection without replying. The cluster bus port does
