@@ -68,6 +68,9 @@ func (m *Machine) sendHello(w *watch, n *node) {
 	if n.probe && !n.fromConfig || w.supervision.standby || inFailover(&n.info) {
 		return
 	}
+	if m.followsOutsider(w, n) && (n == w.master || m.joinedOtherDeployment(w, n) != "") || m.wrongAddress(w, n) != "" {
+		return // another deployment's sentinels could take the message for a failover of theirs
+	}
 	if c := w.claimBeforeSwitch(); c != nil && c.Manual && n == w.master || n.checks.failing && w.claim() != nil {
 		return
 	}

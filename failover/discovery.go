@@ -103,6 +103,7 @@ func (m *Machine) handleReplicationInfo(ev RollCall) {
 	for _, addr := range ev.Replicas {
 		m.discoverReplica(w, addr)
 	}
+	m.checkListed(w, ev.Replicas)
 	if ev.Info.ReplID != "" && ev.Info.ReplID != n.info.ReplID || inFailover(&ev.Info) {
 		// Get the full INFO: a new replication ID must be committed to the Raft log, and a running
 		// FAILOVER may get stuck.
@@ -143,7 +144,11 @@ func (m *Machine) infoReply(ev InfoReply) {
 		for _, addr := range ev.Info.Replicas {
 			m.discoverReplica(w, addr)
 		}
+		m.checkListed(w, ev.Info.Replicas)
 		m.sample(w, &n.info)
+	}
+	if n.listed && n.firstSeenAt.Equal(m.now) && m.cannotBeListed(w, n) {
+		m.requestInfo(w, w.master) // the replica may have left since the master listed it
 	}
 	if w.master.sdown.down && m.inSyncMember(w, n) { // the master may be back at a new address
 		for _, addr := range ev.Info.Replicas {
@@ -276,7 +281,7 @@ func (m *Machine) proposeReplicas(w *watch) {
 		return
 	}
 	for _, n := range w.nodes {
-		if !n.isReplica() || n.runID != n.memberRunID || m.leftShard(w, n) {
+		if !n.isReplica() || n.runID != n.memberRunID || m.leftShard(w, n) || m.wrongAddress(w, n) != "" {
 			continue // n may belong to another replica set
 		}
 		if r := w.agreed.replica(n.id.Addr); r != nil && (n.runID == "" || r.RunID == n.runID) {
@@ -297,8 +302,8 @@ func (m *Machine) proposeReplicas(w *watch) {
 }
 
 // redirect handles a configured master that is actually a replica: it probes the upstream server and
-// adopts it if it is a master. This is safe only if no failover was ever attempted, because an aborted
-// one may have promoted its target.
+// adopts it if it is a master of no other deployment. This is safe only if no failover was ever
+// attempted, because an aborted one may have promoted its target.
 func (m *Machine) redirect(w *watch, n *node) {
 	if w.agreed.Shard != nil || w.agreed.ConfigEpoch > 0 || w.agreed.Decided || w.agreed.Failed > 0 || w.claim() != nil ||
 		m.restartedAsReplica(w) || w.observeOnly() || handingOver(&w.master.info) {
@@ -312,7 +317,7 @@ func (m *Machine) redirect(w *watch, n *node) {
 	}
 	master := w.master
 	if n == master || n.info.Role != RoleMaster || master.info.Role != RoleSlave ||
-		!m.sameAddr(master.info.MasterAddr, n.id.Addr) {
+		!m.sameAddr(master.info.MasterAddr, n.id.Addr) || !m.mayAdopt(w, n) {
 		return
 	}
 	adopt := Adopt{Name: w.name, Old: w.agreed.Addr, Addr: n.id.Addr, Why: "redirect"}

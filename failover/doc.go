@@ -47,6 +47,7 @@
 //     coordinate.go, reconfigure.go, repair.go, record.go;
 //   - dataset selection: agreed_lineage.go, positions.go, newest.go, confirm.go, guard.go,
 //     lost_writes.go;
+//   - whom to trust: identity.go, apparent_addr.go, other_deployment.go;
 //   - no-loss mode: noloss_state.go, noloss_control.go, noloss_recovery.go;
 //   - replies to SENTINEL commands: view.go, facts.go.
 //

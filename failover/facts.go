@@ -27,8 +27,10 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		f.Cluster = w.agreed.Shard.Cluster
 	}
 	for _, n := range w.nodes {
-		if n.isReplica() && !w.isAlias(n) {
+		if m.isAdvertised(w, n) {
 			f.Replicas = append(f.Replicas, m.serverFacts(now, w, n))
+		} else if why := m.wrongAddress(w, n); why != "" && n.isReplica() && n.listed {
+			f.WrongAddresses = append(f.WrongAddresses, diagnosis.WrongAddress{Addr: m.displayAddr(n.id.Addr), Why: why})
 		}
 	}
 	if best := m.bestReplica(w, nil); best != nil {
@@ -99,6 +101,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 	if set := m.servesOtherSet(w, n); set != "" && set != w.name {
 		s.OtherSet, s.Newer = set, m.newerName(w.name, set)
 	}
+	s.JoinedSet, s.NeverReached = m.joinedOtherDeployment(w, n), n.listed && !n.everReplied
 	if n == w.master {
 		if n.up && m.lacksAckedWrites(w, n) {
 			s.Copy = diagnosis.CopyLost

@@ -33,6 +33,10 @@ type foreignMaster struct {
 func (m *Machine) identify(w *watch, n *node) identity {
 	info := &n.info
 	own := n.runID == n.memberRunID && n.runID != ""
+	isMaster := n == w.master || n.runID != "" && n.runID == w.master.runID
+	if !isMaster && !n.infoAt.IsZero() && (m.wrongAddress(w, n) != "" || m.joinedOtherDeployment(w, n) != "") {
+		return identityForeign
+	}
 	if n == w.master || n.infoAt.IsZero() || own && info.Role != RoleMaster || m.followsMaster(w, n) {
 		return identityOurs // common case
 	}

@@ -23,6 +23,7 @@ type watch struct {
 	lostAt          time.Time // start of the master's outage, kept across RESET and REMOVE; zero once it responds
 
 	supervision supervision
+	other       otherDeployment
 	// Whether this sentinel reaches a majority of the voters, a Raft leader, and any server of the set.
 	majorityContact, leaderContact, serverContact contact
 
@@ -180,6 +181,8 @@ type node struct {
 
 	runID           string        // last reported run ID
 	memberRunID     string        // last run ID known to belong to the replica set
+	listed          bool          // the master last reported a replica at this address
+	unlistedRunID   string        // a process at this address that was not that replica
 	memberKeys      int64         // key count of the process with memberRunID
 	wasReplica      bool          // this process has replicated from the current master
 	foreign         foreignMaster // set if another replica set names this node as master

@@ -117,6 +117,8 @@ func (m *Machine) exclusionReason(w *watch, n *node, c *Attempt) string {
 		return "failed as target"
 	case c != nil && (!c.To.IsZero() && !m.sameAddr(c.To, n.id.Addr) || c.Zone != "" && c.Zone != n.zone()):
 		return "not the one asked for"
+	case m.wrongAddress(w, n) != "":
+		return diagnosis.UnfitAddress
 	case m.identify(w, n) == identityForeign:
 		return "another server has its address"
 	case n.sdown.down:

@@ -47,7 +47,8 @@ type supervision struct {
 	repliedAt time.Time // when we last replied to a hello
 }
 
-// OtherHello is a hello, received on Node, for which [Machine.FromOtherCluster] is true.
+// OtherHello is a hello, received on Node, for which [Machine.FromOtherCluster] or
+// [Machine.FromOtherDeployment] is true.
 type OtherHello struct {
 	Hello
 	Node      Node
@@ -105,6 +106,10 @@ func (w *watch) observeOnly() bool {
 func (m *Machine) otherHello(ev OtherHello) {
 	via, n := m.dataNode(ev.Node)
 	if n == nil {
+		return
+	}
+	m.noteOtherDeployment(via, n, ev.Hello)
+	if ev.Name == via.name {
 		return
 	}
 	// Duplicates of a hello message are dropped, so apply this one to every monitored replica set that

@@ -117,7 +117,7 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 		v.ODownTime = now.Sub(w.odownSince)
 	}
 	for _, n := range w.nodes {
-		if n.isReplica() && !w.isAlias(n) {
+		if m.isAdvertised(w, n) {
 			v.NumSlaves++
 		}
 	}
@@ -194,7 +194,7 @@ func (m *Machine) Replicas(now time.Time, name string) []ReplicaView {
 	}
 	var views []ReplicaView
 	for _, n := range w.nodes {
-		if !n.isReplica() || w.isAlias(n) {
+		if !m.isAdvertised(w, n) {
 			continue
 		}
 		v := ReplicaView{

@@ -261,11 +261,9 @@ func (lp *loop) handleHello(via failover.Node, h parse.Hello, now time.Time) {
 		lp.s.checkDuplicateID(addr)
 		return
 	}
-	if lp.m.FromOtherCluster(via, h.ID, h.Master) {
-		lp.step(failover.OtherHello{
-			Hello: failover.Hello{At: now, ID: h.ID, Name: h.Master, Master: failover.Addr{Host: h.MasterIP, Port: h.MasterPort}},
-			Node:  via, Authentic: lp.s.quorum.Authentic(h.Text(), h.Code),
-		})
+	claim := failover.Hello{At: now, ID: h.ID, Name: h.Master, Master: failover.Addr{Host: h.MasterIP, Port: h.MasterPort}}
+	if lp.m.FromOtherCluster(via, h.ID, h.Master) || lp.m.FromOtherDeployment(via, claim) {
+		lp.step(failover.OtherHello{Hello: claim, Node: via, Authentic: lp.s.quorum.Authentic(h.Text(), h.Code)})
 		return
 	}
 	if !lp.s.usable(h.IP) {

@@ -30,7 +30,9 @@ type Facts struct {
 	ReplicaNewer bool   `json:",omitzero"`
 	Undecided    Reason // why a failover cannot be authorized; zero if it can
 	Held         Reason // why failovers are suppressed; zero if they are not
-	Contested    bool   // another sentinel cluster also monitors the master
+	// WrongAddresses lists the master's replicas that are left out of Replicas.
+	WrongAddresses []WrongAddress `json:",omitempty"`
+	Contested      bool           // another sentinel cluster also monitors the master
 	// NotInForce is a sentence explaining which sentinel.conf settings are not in effect yet, and why.
 	NotInForce string
 	// Cluster is the name of the Redis Cluster of which this replica set is a shard, if the sentinels
@@ -130,6 +132,10 @@ type Server struct {
 	// why the replica cannot be promoted, as a code that SENTINEL HISTORY also uses
 	Unfit    string
 	OtherSet string // another replica set whose master is at this address
+	// JoinedSet is the name under which other sentinels monitor the master that this server follows.
+	JoinedSet string `json:",omitempty"`
+	// NeverReached is set if the master lists a replica at Addr that has never replied to the sentinel.
+	NeverReached bool `json:",omitempty"`
 	// If two replica sets (Facts.Name and OtherSet) share this master, Newer names the one that was
 	// added later.
 	Newer    string
@@ -226,12 +232,14 @@ type Sentinel struct {
 	FileFaults  string              `json:",omitzero"`  // as in [Info]
 
 	// The fields below are set by a tool that queried this sentinel directly.
-	Asked         bool
-	Answer        string // error from the query; empty on success
-	State         string // ok, forming or no-quorum
-	Waits         string
-	Tilt, Joining bool
-	Master        string // master address that it gives to clients
+	Asked  bool
+	Answer string // error from the query; empty on success
+	// OtherDeployment is set if the sentinel that replied monitors other servers under the same name.
+	OtherDeployment bool   `json:"-"`
+	State           string // ok, forming or no-quorum
+	Waits           string
+	Tilt, Joining   bool
+	Master          string // master address that it gives to clients
 }
 
 // Usable reports whether s can vote: it is reachable and its Raft store is writable.

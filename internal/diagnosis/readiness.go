@@ -327,6 +327,8 @@ func (s *Server) WhyUnfit() string {
 		return "it is already listed under another address"
 	case "the master itself":
 		return "its address belongs to the master"
+	case UnfitAddress:
+		return "its real address is unknown; set replica-announce-ip"
 	case "priority 0":
 		return "its replica-priority is 0"
 	case UnfitZone:

@@ -81,6 +81,10 @@ func (s *Sentinel) subject() string {
 func (ck *checker) checkSentinel(s *Sentinel) {
 	subject := s.subject()
 	switch {
+	case s.OtherDeployment:
+		ck.report("foreign-sentinel", s.Addr, subject+" belongs to another deployment, which also has a master named "+ck.f.Name+". It is ignored.").
+			impact("Client libraries that ask it are sent to the other deployment.").
+			advise("Remove the address from the clients' lists of sentinels, or move that sentinel. A different sentinel password for each deployment prevents this.")
 	case s.Store != "":
 		ck.reportStoreFault(s, subject)
 	case s.Text != "":

@@ -18,6 +18,9 @@ const OtherProtocol = "it does not speak Redis's protocol"
 // checkAvailability reports why a server is unavailable, or returns nil if it is available. It adds at
 // most one finding, since any others would be symptoms.
 func (ck *checker) checkAvailability(s *Server, subject string) *Finding {
+	if f := ck.checkDeployment(s, subject); f != nil {
+		return f
+	}
 	if f := ck.checkErrors(s, subject); f != nil {
 		return f
 	}

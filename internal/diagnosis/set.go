@@ -42,6 +42,7 @@ func (ck *checker) checkReplicaSet() {
 		r := &ck.f.Replicas[i]
 		subject := "The replica " + r.Addr
 		unavailable := ck.checkAvailability(r, subject)
+		ck.suggestAnnouncing(r, unavailable)
 		if unavailable == nil && r.Up {
 			ck.checkReplication(r, subject)
 			ck.checkInfo(r, subject)
@@ -55,6 +56,7 @@ func (ck *checker) checkReplicaSet() {
 		return
 	}
 	ck.mergeByHost()
+	ck.checkReplicaAddresses()
 	ck.checkNetwork()
 	ck.checkProxies()
 	if !faulty {

@@ -212,6 +212,9 @@ func (q *Quorum) handleJoin(_ context.Context, b []byte) ([]byte, error) {
 	if r.Cluster == "" || len(r.Cluster) > 128 || len(r.Key) < 32 || len(r.Key) > 128 || r.Need < 1 || !IsSentinelID(r.Founder) {
 		return nil, errBadHandshake
 	}
+	if !q.recognizes(r) {
+		return nil, errors.New("no member of that cluster has been heard on this sentinel's servers")
+	}
 	if !q.lockStore() {
 		return nil, ErrStopping
 	}
@@ -222,6 +225,25 @@ func (q *Quorum) handleJoin(_ context.Context, b []byte) ([]byte, error) {
 	reply := newJoinReply(q.localState())
 	reply.Greeting = q.localHandshake()
 	return json.Marshal(reply)
+}
+
+// recognizes reports whether this sentinel may accept the invitation r. The inviting leader
+// knows only that a sentinel replies at a former member's address, so it may belong to another deployment.
+// A cluster-secret or a hello message identifies it. A sentinel that reaches no server has no way to
+// check, and needs the cluster to find the master.
+func (q *Quorum) recognizes(r joinRequest) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	reachesNoServer := len(q.local.Masters) == 0 || q.dataNodeUpSince.IsZero() && time.Since(q.started) >= q.cfg.HelloPeriod/2
+	if r.Cluster == q.meta.Cluster || r.Founder == q.meta.MyID || reachesNoServer {
+		return true
+	}
+	for _, p := range q.peers {
+		if p.handshake.Cluster == r.Cluster && (p.announced || p.handshake.key != "") {
+			return true
+		}
+	}
+	return false
 }
 
 // enterCluster persists the membership and starts Raft. It is idempotent. The caller holds storeLock.

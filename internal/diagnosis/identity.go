@@ -1,0 +1,62 @@
+package diagnosis
+
+import (
+	"fmt"
+	"net"
+	"strings"
+)
+
+// WrongAddress is an address at which a master lists a replica that is not there.
+type WrongAddress struct{ Addr, Why string }
+
+// Values of [WrongAddress.Why].
+const (
+	AddressLoopback    = "loopback"
+	AddressOtherServer = "other-server"
+)
+
+// UnfitAddress excludes a replica with a [WrongAddress] from promotion.
+const UnfitAddress = "not its own address"
+
+const announceAdvice = "set replica-announce-ip and replica-announce-port on every server to an address that sentinels and clients can reach"
+
+// IsLoopback reports whether host is a loopback address, or localhost. The failover logic calls it on every
+// event, so other hosts are rejected without parsing.
+func IsLoopback(host string) bool {
+	return host == "localhost" || (strings.HasPrefix(host, "127.") || strings.Contains(host, ":")) && net.ParseIP(host).IsLoopback()
+}
+
+func (ck *checker) checkReplicaAddresses() {
+	for _, a := range ck.f.WrongAddresses {
+		cause := "another server replies there"
+		if a.Why == AddressLoopback {
+			cause = "a loopback address means a different server on each host"
+		}
+		ck.report("replica-address", a.Addr, fmt.Sprintf("The master lists a replica at %s, but %s. A service mesh or NAT may hide the replica's address.", a.Addr, cause)).
+			impact("That address is never promoted or given to clients.").
+			advise("To fix this, " + announceAdvice + ", and restart the replicas.")
+	}
+}
+
+// checkDeployment reports a server that replicates from another deployment, or returns nil.
+func (ck *checker) checkDeployment(s *Server, subject string) *Finding {
+	if s.JoinedSet == "" {
+		return nil
+	}
+	undo := ck.addReplicaCommand(s.Addr)
+	if s.Addr == ck.f.Master.Addr {
+		undo = cliCommand(s.Addr, "REPLICAOF NO ONE")
+	}
+	return ck.report("other-deployment", s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, which is monitored as %s.", subject, s.Follows, s.JoinedSet)).
+		impact("The sentinels neither adopt that master nor reconfigure this server. A full sync replaces its data.").
+		advise("To take it back: " + undo + ", then SENTINEL RESET on the other replica set. Restore a backup if the data was replaced. " +
+			"If the move is intended, remove it from these sentinels with SENTINEL RESET, or the whole replica set with SENTINEL REMOVE.")
+}
+
+// suggestAnnouncing extends f, which may be nil, if the replica r is connected to the master but
+// unreachable at the address that the master lists.
+func (ck *checker) suggestAnnouncing(r *Server, f *Finding) {
+	if f != nil && r.NeverReached && (f.Kind == "refused" || f.Kind == "silent") && ck.f.Master.Up && ck.f.Master.Info.ReplicaLinks[r.Addr].Online {
+		f.impact("The master reports it as connected. If NAT hides its address, " + announceAdvice + ".")
+	}
+}
