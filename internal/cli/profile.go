@@ -115,7 +115,7 @@ func (s *connSettings) discoverMembers() {
 	}
 	d := admin.Open(admin.Access{Sentinels: s.profile.Sentinels, Sentinel: o})
 	defer d.Close()
-	masters, _ := d.Any(s.c.Context, "SENTINEL", "MASTERS")
+	masters, _ := d.Masters(s.c.Context)
 	s.profile.Servers = append(s.profile.Servers, addrsOf(masters)...)
 	for _, name := range admin.NamesOf(masters) {
 		replicas, _ := d.Any(s.c.Context, "SENTINEL", "REPLICAS", name)

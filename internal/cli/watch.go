@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
@@ -91,13 +89,13 @@ const watchTimeout = 500 * time.Millisecond
 const watchProxyTimeout = time.Minute
 
 // watcher is a test client that records availability statistics. It follows the Sentinel client
-// protocol: query the sentinels in order, connect to the reported master, verify its role, and start
+// protocol: query the sentinels, connect to the reported master, verify its role, and start
 // over after any error.
 type watcher struct {
 	access    admin.Access
-	name      string   // master name; "" until discovered
-	sentinels []string // the last one that replied comes first
-	proxy     string   // if set, the address to use instead of discovery
+	name      string // master name; "" until discovered
+	sentinels *admin.Deployment
+	proxy     string // if set, the address to use instead of discovery
 	key       string
 	timeout   time.Duration // per probe, including discovery and connecting
 	conn      *client.Conn  // connection to the master, or nil
@@ -112,7 +110,9 @@ type watcher struct {
 }
 
 func newWatcher(a admin.Access) *watcher {
-	w := &watcher{access: a, name: a.Master, sentinels: slices.Clone(a.Sentinels), timeout: watchTimeout,
+	quick := a
+	quick.Timeout = watchTimeout / 3 // leaves time to write, even if a sentinel is frozen
+	w := &watcher{access: a, sentinels: admin.Open(quick), name: a.Master, timeout: watchTimeout,
 		key: "vedette:watch:" + strconv.FormatInt(time.Now().UnixNano(), 36)}
 	w.master.Store("?")
 	w.lastErr.Store("")
@@ -163,6 +163,7 @@ func (w *watcher) result(timeout time.Duration) error {
 
 // writeLoop probes the master until ctx is done.
 func (w *watcher) writeLoop(ctx context.Context) {
+	defer w.sentinels.Close()
 	defer w.disconnect()
 	for n := int64(1); ctx.Err() == nil; n++ {
 		w.probe(ctx, n)
@@ -222,59 +223,32 @@ func (w *watcher) disconnect() {
 	}
 }
 
-// connect discovers the master and connects to it. The sentinel that replied is tried first next time.
-func (w *watcher) connect(ctx context.Context) error {
+// connect discovers the master and connects to it.
+func (w *watcher) connect(ctx context.Context) (err error) {
 	if w.proxy != "" {
 		return w.open(ctx, w.proxy)
 	}
-	var last error
-	for i, addr := range w.sentinels {
-		master, err := w.queryMasterAddr(ctx, addr)
-		if err == nil {
-			w.sentinels[0], w.sentinels[i] = w.sentinels[i], w.sentinels[0]
-			return w.open(ctx, master)
-		}
-		last = err
-		if diagnosis.IsDataServerReply(err.Error()) {
-			last = diagnosis.NotSentinelError(addr)
-		}
-	}
-	return last
-}
-
-// queryMasterAddr gets the master's address from one sentinel.
-func (w *watcher) queryMasterAddr(ctx context.Context, sentinel string) (addr string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, w.timeout/3)
-	defer cancel()
-	c, err := client.Dial(ctx, "tcp", sentinel, w.access.Sentinel)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
 	if w.name == "" {
-		if w.name, err = onlyMaster(ctx, c); err != nil {
-			return "", err
+		if w.name, err = onlyMaster(ctx, w.sentinels); err != nil {
+			return err
 		}
 	}
-	v, err := c.Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", w.name)
-	if err != nil {
-		return "", err
+	master, err := w.sentinels.MasterAddr(ctx, w.name)
+	if unavailable := (admin.UnreachableError{}); errors.As(err, &unavailable) {
+		return unavailable.Last // short enough for a status line
+	} else if err != nil {
+		return err
 	}
-	if len(v.Array) != 2 {
-		// The list only adds detail to an error message, so a failure to get it is ignored.
-		masters, _ := c.Do(ctx, "SENTINEL", "MASTERS")
-		return "", diagnosis.UnknownMasterError(w.name, admin.NamesOf(masters))
-	}
-	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
+	return w.open(ctx, master)
 }
 
 // defaultMasterName is the conventional master name. It is used if several masters are monitored and
 // none is specified.
 const defaultMasterName = "mymaster"
 
-// onlyMaster returns the name of the sentinel's only master, falling back to defaultMasterName.
-func onlyMaster(ctx context.Context, c *client.Conn) (string, error) {
-	v, err := c.Do(ctx, "SENTINEL", "MASTERS")
+// onlyMaster returns the name of the sentinels' only master, falling back to defaultMasterName.
+func onlyMaster(ctx context.Context, d *admin.Deployment) (string, error) {
+	v, err := d.Masters(ctx)
 	if err != nil {
 		return "", err
 	}

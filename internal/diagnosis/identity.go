@@ -53,10 +53,11 @@ func (ck *checker) checkDeployment(s *Server, subject string) *Finding {
 			"If the move is intended, remove it from these sentinels with SENTINEL RESET, or the whole replica set with SENTINEL REMOVE.")
 }
 
-// suggestAnnouncing extends f, which may be nil, if the replica r is connected to the master but
-// unreachable at the address that the master lists.
-func (ck *checker) suggestAnnouncing(r *Server, f *Finding) {
+// suggestAnnouncing returns f, which may be nil. It extends f if the replica r is connected to the master
+// but unreachable at the address that the master lists.
+func (ck *checker) suggestAnnouncing(r *Server, f *Finding) *Finding {
 	if f != nil && r.NeverReached && (f.Kind == "refused" || f.Kind == "silent") && ck.f.Master.Up && ck.f.Master.Info.ReplicaLinks[r.Addr].Online {
 		f.impact("The master reports it as connected. If NAT hides its address, " + announceAdvice + ".")
 	}
+	return f
 }

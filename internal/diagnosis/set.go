@@ -41,8 +41,7 @@ func (ck *checker) checkReplicaSet() {
 	for i := range ck.f.Replicas {
 		r := &ck.f.Replicas[i]
 		subject := "The replica " + r.Addr
-		unavailable := ck.checkAvailability(r, subject)
-		ck.suggestAnnouncing(r, unavailable)
+		unavailable := ck.suggestAnnouncing(r, ck.checkAvailability(r, subject))
 		if unavailable == nil && r.Up {
 			ck.checkReplication(r, subject)
 			ck.checkInfo(r, subject)

@@ -44,7 +44,7 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, x.opts.Timeout)
 	defer cancel()
 	var r route
-	x.discovery.call(ctx, func() { r = x.discovery.topology.route() })
+	x.router.call(ctx, func() { r = x.router.topology.route() })
 	if r.master == "" {
 		return errors.New(cmp.Or(r.problem, "no sentinel has responded yet"))
 	}
@@ -70,17 +70,17 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 
 // Gather adds the proxy's metrics to out. It must not be called before the [Options.Ready] callback.
 func (x *Proxy) Gather(ctx context.Context, out *web.Samples) error {
-	x.discovery.call(ctx, func() {
-		t, name := x.discovery.topology, x.opts.Master
-		responsive, known := t.count()
+	x.router.call(ctx, func() {
+		t, name := x.router.topology, x.opts.Master
+		responsive, known := t.tracker.Count()
 		out.Put(web.Gauge("vedette_proxy_known_sentinels", "Sentinels that the proxy knows.", "master"), float64(known), name)
 		out.Put(web.Gauge("vedette_proxy_responsive_sentinels", "Sentinels that report the master to the proxy.", "master"), float64(responsive), name)
 		out.Flag(web.Gauge("vedette_proxy_draining", "Whether requests are held for a planned failover.", "master"), t.draining(), name)
 		if x.opts.ReadPort != 0 {
-			out.Put(web.Gauge("vedette_proxy_read_replicas", "Replicas that serve the read port.", "master"), float64(len(x.discovery.readers)), name)
+			out.Put(web.Gauge("vedette_proxy_read_replicas", "Replicas that serve the read port.", "master"), float64(len(x.router.readers)), name)
 		}
-		if t.master.addr != "" {
-			out.Put(web.Gauge("vedette_proxy_master_info", "The master to which clients are routed.", "master", "addr"), 1, name, t.master.addr)
+		if t.master().Addr != "" {
+			out.Put(web.Gauge("vedette_proxy_master_info", "The master to which clients are routed.", "master", "addr"), 1, name, t.master().Addr)
 		}
 	})
 	for _, p := range x.ports {

@@ -4,7 +4,7 @@
 // keep their meaning. Package session decides what happens to a connection; this package does the I/O.
 // The proxy keeps no state on disk, and several can serve the same replica set.
 //
-// Reading order: proxy.go, discovery.go, topology.go and sentinel_link.go (following the sentinels),
+// Reading order: proxy.go, router.go, topology.go and sentinel_link.go (following the sentinels),
 // route.go, port.go (the event loop), conn.go, dialer.go, heartbeat.go (drains), replicas.go (read port),
 // memory.go, upstream_close.go.
 package proxy
@@ -103,9 +103,9 @@ func (o *Options) serverOptions() client.Options {
 
 // Proxy serves one replica set.
 type Proxy struct {
-	opts      Options
-	ports     []*port // the main port, and the read port if there is one
-	discovery *discovery
+	opts   Options
+	ports  []*port // the main port, and the read port if there is one
+	router *router
 }
 
 // New returns a proxy that is ready to run.
@@ -144,10 +144,10 @@ func (x *Proxy) Run(ctx context.Context) error {
 	// The background context outlives ctx, because clients that finish their requests during shutdown
 	// still need the sentinels and new upstream connections.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
-	x.discovery = newDiscovery(&x.opts, x.ports, fail)
+	x.router = newRouter(&x.opts, x.ports, fail)
 	httpPort := x.newHTTPPort(ctx.Done())
 	if ctx.Err() == nil {
-		helpers.Go(func() { x.discovery.run(background) })
+		helpers.Go(func() { x.router.run(background) })
 		helpers.Go(func() { x.reportAlive(background) })
 		fail(httpPort.Open(background, x.opts.HTTPPort, nil))
 	}

@@ -133,7 +133,7 @@ func (p *replicaPool) choose(now, silentSince time.Time, candidates []string) (e
 }
 
 // sampleServer reports a data server's replication state until ctx is canceled.
-func (d *discovery) sampleServer(ctx context.Context, addr string) {
+func (d *router) sampleServer(ctx context.Context, addr string) {
 	s := sampler{opts: d.opts, addr: addr}
 	defer s.close()
 	for failing := false; ; {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -39,7 +39,7 @@ func controlLimits() resp.ReaderLimits {
 // sentinelLink polls one sentinel. Its Pub/Sub events carry no config epoch and may be stale, so they
 // only trigger a poll.
 type sentinelLink struct {
-	d    *discovery
+	d    *router
 	opts *Options
 	addr string
 	wake chan struct{} // holds one pending poll; never closed
@@ -160,25 +160,12 @@ func (l *sentinelLink) subscribe(ctx context.Context) {
 
 // poll queries the sentinel in one round trip.
 func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err error) {
-	// Read the config epoch first and the master's address separately, so that a new epoch is never
-	// paired with the old address. During a failover, Redis Sentinel's reply to SENTINEL MASTER
-	// contains such a pair.
-	name := l.opts.Master
-	commands := [][]any{
-		{"PING"},
-		{"SENTINEL", "MASTER", name},
-		{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name},
-		{"SENTINEL", "SENTINELS", name},
-		{"SENTINEL", "MYID"},
-	}
+	commands := append([][]any{{"PING"}}, discovery.Commands(l.opts.Master)...)
 	// Send the heartbeat before reading the master's address. If its reply ends a planned failover,
 	// held requests are then never released to the old master.
 	registers := time.Since(l.rejectedAt) >= heartbeatRetryInterval
 	if registers {
 		commands[0] = l.heartbeat()
-	}
-	if l.opts.ReadPort != 0 {
-		commands = append(commands, []any{"SENTINEL", "REPLICAS", name})
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
 	defer cancel()
@@ -186,27 +173,17 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 	if err != nil {
 		return r, err
 	}
-	master, addr, peers, id := replies[1], replies[2], replies[3], replies[4]
-	if err := cmp.Or(master.Err(), addr.Err()); err != nil {
-		return r, l.diagnose(ctx, c, err)
+	// Unlike the tools, the proxy cannot do without the config epoch.
+	if r.Report, err = discovery.Parse(l.addr, replies[1:]); cmp.Or(replies[1].Err(), err) != nil {
+		return r, l.diagnose(ctx, c, cmp.Or(replies[1].Err(), err))
 	}
-	epoch, err := strconv.ParseUint(field(master, "config-epoch"), 10, 64)
-	if err != nil || len(addr.Array) != 2 {
-		return r, errors.New("its reply has no master address or config epoch")
-	}
-	r.master = masterConfig{net.JoinHostPort(addr.Array[0].Text(), addr.Array[1].Text()), epoch}
-	r.peers, r.busy = addresses(peers, maxSentinels), field(master, "trouble") == "busy"
+	master := r.Fields
+	r.busy = field(master, "trouble") == "busy"
 	if r.silence = milliseconds(master, "last-ok-ping-reply"); field(master, "num-slaves") != "0" && field(master, "failover-paused-for") == "" {
 		r.downAfter = milliseconds(master, "down-after-milliseconds")
 	}
 	if registers {
 		r.order = l.parseOrder(replies[0])
-	}
-	if l.opts.ReadPort != 0 {
-		r.replicas = addresses(replies[5], maxReplicas)
-	}
-	if id.Err() == nil {
-		r.id = id.Text()
 	}
 	return r, nil
 }
@@ -290,14 +267,4 @@ func milliseconds(v resp.Value, name string) time.Duration {
 		return 0
 	}
 	return time.Duration(ms) * time.Millisecond
-}
-
-// addresses returns up to limit addresses from a reply to SENTINEL SENTINELS or REPLICAS.
-func addresses(list resp.Value, limit int) (addrs []string) {
-	for _, v := range list.Array {
-		if host, port := field(v, "ip"), field(v, "port"); host != "" && port != "0" && len(addrs) < limit {
-			addrs = append(addrs, net.JoinHostPort(host, port))
-		}
-	}
-	return addrs
 }

@@ -35,7 +35,7 @@ type Source struct {
 	deployment *admin.Deployment
 
 	mu sync.Mutex // guards the fields below; held while locating
-	// seeds are the addresses to ask: cluster nodes, sentinels, or the server itself.
+	// seeds are the addresses to ask: cluster nodes, or the server itself.
 	seeds      []string
 	retryAfter map[string]time.Time // of seeds that did not respond
 }
@@ -50,7 +50,7 @@ func Open(ctx context.Context, d *admin.Deployment, server string) (*Source, err
 	if server != "" {
 		return s, s.openServer(ctx, []string{server})
 	}
-	masters, err := d.Any(ctx, "SENTINEL", "MASTERS")
+	masters, err := d.Masters(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -64,12 +64,6 @@ func Open(ctx context.Context, d *admin.Deployment, server string) (*Source, err
 			addrs = append(addrs, address(m))
 		}
 		return s, s.openServer(ctx, addrs)
-	}
-	s.seeds = slices.Clone(d.Access().Sentinels)
-	if peers, err := d.Any(ctx, "SENTINEL", "SENTINELS", s.Name); err == nil {
-		for _, p := range peers.Array {
-			s.addSeed(address(p))
-		}
 	}
 	return s, nil
 }
@@ -173,7 +167,11 @@ func (s *Source) Locate(ctx context.Context) ([]Shard, error) {
 	case s.Cluster:
 		return s.askNodes(ctx)
 	case s.Name != "":
-		return s.askSentinels(ctx)
+		master, err := s.deployment.MasterAddr(ctx, s.Name)
+		if err != nil {
+			return nil, err
+		}
+		return []Shard{{Master: master}}, nil
 	}
 	return []Shard{{Master: s.seeds[0]}}, nil
 }
@@ -185,50 +183,6 @@ func (s *Source) dueSeeds() []string {
 		return s.seeds
 	}
 	return due
-}
-
-// askSentinels returns the master with the highest epoch, since a partitioned sentinel may be outdated.
-func (s *Source) askSentinels(ctx context.Context) ([]Shard, error) {
-	type view struct {
-		master string
-		epoch  int64
-		err    error
-	}
-	seeds := s.dueSeeds()
-	views := make([]view, len(seeds))
-	var wg sync.WaitGroup
-	for i, addr := range seeds {
-		wg.Go(func() { views[i].master, views[i].epoch, views[i].err = s.askSentinel(ctx, addr) })
-	}
-	wg.Wait()
-	best := views[0]
-	for i, v := range views {
-		if v.err != nil {
-			s.retryAfter[seeds[i]] = time.Now().Add(seedBackoff)
-		} else if best.err != nil || v.epoch > best.epoch {
-			best = v
-		}
-	}
-	if best.err != nil {
-		return nil, fmt.Errorf("no sentinel reports the master: %w", ServerError(seeds[0], best.err))
-	}
-	return []Shard{{Master: best.master}}, nil
-}
-
-func (s *Source) askSentinel(ctx context.Context, addr string) (master string, epoch int64, err error) {
-	state, err := s.deployment.Sentinel(ctx, addr, "SENTINEL", "MASTER", s.Name)
-	if err != nil {
-		return "", 0, err
-	}
-	// During a failover, Redis Sentinel changes this address earlier than the one in SENTINEL MASTER.
-	v, err := s.deployment.Sentinel(ctx, addr, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.Name)
-	if err != nil {
-		return "", 0, err
-	}
-	if len(v.Array) != 2 {
-		return "", 0, diagnosis.UnknownMasterError(s.Name, nil)
-	}
-	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), info.Int(Field(state, "config-epoch"), 0), nil
 }
 
 // askNodes returns the shards according to the first node that responds.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -37,8 +37,9 @@ type Deployment struct {
 
 	mu      sync.Mutex // guards what follows; not held during I/O
 	conns   map[string]*lazyConn
-	peers   []string                   // sentinels discovered by ReportBackup
-	refused map[string]*desired.Server // servers that do not let this tool read their settings and users
+	finders map[string]*discovery.Finder // by master name
+	peers   []string                     // sentinels discovered by ReportBackup
+	refused map[string]*desired.Server   // servers that do not let this tool read their settings and users
 }
 
 // lazyConn is a connection that is dialed on first use and redialed after a failure.
@@ -57,7 +58,7 @@ func Open(a Access) *Deployment {
 		a.Timeout = defaultTimeout
 	}
 	a.Sentinels = slices.Clone(a.Sentinels)
-	return &Deployment{access: a, conns: map[string]*lazyConn{}, refused: map[string]*desired.Server{}}
+	return &Deployment{access: a, conns: map[string]*lazyConn{}, finders: map[string]*discovery.Finder{}, refused: map[string]*desired.Server{}}
 }
 
 // Access returns the settings passed to Open, with defaults applied.
@@ -106,44 +107,12 @@ func (d *Deployment) queryNode(ctx context.Context, addr string, commands ...[]a
 	return d.connFor("node "+addr, addr, d.access.Node).query(ctx, d.access.Timeout, commands)
 }
 
-// Any tries the seed sentinels in order and returns the first reply, which may be an error reply.
-func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
-	var reasons []string
-	var refused error
-	transient := false
-	for _, addr := range d.access.Sentinels {
-		v, err := d.Sentinel(ctx, addr, args...)
-		if err != nil && diagnosis.IsDataServerReply(err.Error()) {
-			return v, diagnosis.NotSentinelError(addr)
-		}
-		if err == nil || v.Err() != nil {
-			return v, err
-		}
-		if errors.As(err, new(*resp.Error)) { // the reply to AUTH
-			refused = fmt.Errorf("the sentinel %s: %w", addr, err)
-		}
-		reasons = append(reasons, addr+": "+client.Reason(err))
-		transient = transient || client.IsTransient(err)
-	}
-	if refused != nil {
-		return resp.Value{}, refused
-	}
-	if len(reasons) == 0 {
-		return resp.Value{}, errors.New("no sentinel address specified")
-	}
-	err := fmt.Errorf("no sentinel is responding (%s); specify others with --sentinel", strings.Join(reasons, "; "))
-	if transient {
-		err = client.UnavailableError{Err: err}
-	}
-	return resp.Value{}, err
-}
-
 // MasterName returns [Access.Master] or, if that is empty, the name of the only monitored master.
 func (d *Deployment) MasterName(ctx context.Context) (string, error) {
 	if d.access.Master != "" {
 		return d.access.Master, nil
 	}
-	v, err := d.Any(ctx, "SENTINEL", "MASTERS")
+	v, err := d.Masters(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -168,7 +137,7 @@ func NamesOf(masters resp.Value) (names []string) {
 // unknownMaster returns the error for a name that the sentinels do not monitor.
 func (d *Deployment) unknownMaster(ctx context.Context, name string) error {
 	// The list only adds detail to an error message, so a failure to get it is ignored.
-	v, _ := d.Any(ctx, "SENTINEL", "MASTERS")
+	v, _ := d.Masters(ctx)
 	return diagnosis.UnknownMasterError(name, NamesOf(v))
 }
 
@@ -188,18 +157,6 @@ type AmbiguousError struct{ Names []string }
 
 func (e AmbiguousError) Error() string {
 	return fmt.Sprintf("the sentinels monitor %d masters; specify one of: %s", len(e.Names), Printable(strings.Join(e.Names, ", ")))
-}
-
-// MasterAddr resolves a master name with SENTINEL GET-MASTER-ADDR-BY-NAME, as clients do.
-func (d *Deployment) MasterAddr(ctx context.Context, name string) (addr string, err error) {
-	v, err := d.Any(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
-	if err != nil {
-		return "", err
-	}
-	if len(v.Array) != 2 {
-		return "", d.unknownMaster(ctx, name)
-	}
-	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
 }
 
 func (d *Deployment) connFor(key, addr string, o client.Options) *lazyConn {

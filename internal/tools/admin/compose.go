@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/bit"
@@ -62,21 +63,23 @@ func text(v resp.Value, name string) string {
 
 func infoFields(text string) fields { return info.Map(text) }
 
-// bestSource returns the sentinel with the most reliable view of a master. It prefers, in order: one
-// that has a quorum, the highest config epoch, one that has not just started, and the Raft leader.
+// bestSource returns the sentinel with the most reliable view of a master, or nil. It prefers, in order:
+// one that has a quorum, the newest configuration, one that has not just started, and the Raft leader.
 func bestSource(views []*sentinelView, name string) *sentinelView {
-	var best *sentinelView
-	var bestEpoch int64
+	views = monitoring(views, name)
+	if usable := slices.DeleteFunc(slices.Clone(views), func(a *sentinelView) bool { return a.quorumScore() == 0 }); len(usable) > 0 {
+		views = usable
+	}
+	var reports discovery.Group
 	for _, a := range views {
-		m := a.master(name)
-		if m == nil {
-			continue
+		reports = append(reports, a.report(name, resp.Value{}, resp.Value{}))
+	}
+	var best *sentinelView
+	newest := reports.Newest()
+	for i, a := range views {
+		if reports[i].Master == newest.Master && (best == nil || cmp.Or(a.uptimeScore()-best.uptimeScore(), a.leaderScore()-best.leaderScore()) > 0) {
+			best = a
 		}
-		epoch := m.int("config-epoch")
-		if best != nil && cmp.Or(a.quorumScore()-best.quorumScore(), int(epoch-bestEpoch), a.uptimeScore()-best.uptimeScore(), a.leaderScore()-best.leaderScore()) <= 0 {
-			continue
-		}
-		best, bestEpoch = a, epoch
 	}
 	return best
 }

@@ -4,7 +4,7 @@
 //	d := admin.Open(admin.Access{Sentinels: []string{"10.0.0.1:26379"}})
 //	defer d.Close()
 //	p := d.Inspect(ctx)                   // masters, replicas, sentinels, warnings
-//	v, err := d.Any(ctx, "SENTINEL", "…") // reply of the first reachable sentinel
+//	v, err := d.Any(ctx, "SENTINEL", "…") // reply of one of the deployment's sentinels
 //	v, err = d.Data(ctx, p.Masters[0].Addr, "INFO")
 //
 // It works with both Vedette sentinels and Redis Sentinel; Vedette-only fields are left empty for the

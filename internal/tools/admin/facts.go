@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -119,7 +120,7 @@ func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, so
 	if i >= 0 && list[i].Twin != "" && list[i].Addr != a.addr && a.info["raft_state"] == diagnosis.Forming {
 		return list // the duplicate myid is already reported
 	}
-	if i < 0 && a.master(m.Name) == nil {
+	if i < 0 && a.master(m.Name) == nil && !errors.Is(a.err, discovery.ErrForeign) {
 		return list // this sentinel does not monitor m
 	}
 	if i < 0 {
@@ -129,7 +130,7 @@ func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, so
 	s := &list[i]
 	s.Asked = true
 	if a.err != nil {
-		s.Answer = client.Reason(a.err)
+		s.Answer, s.OtherDeployment = client.Reason(a.err), errors.Is(a.err, discovery.ErrForeign)
 		s.Refused = s.Refused || !s.Up && errors.Is(a.err, syscall.ECONNREFUSED)
 		return list
 	}

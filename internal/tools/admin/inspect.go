@@ -24,6 +24,7 @@ type sentinelView struct {
 	info    fields      // raw INFO, for the sentinel-specific fields
 	process info.Server // parsed INFO, for the fields shared with data servers
 	masters []fields
+	entries []resp.Value                  // the unparsed reply to SENTINEL MASTERS
 	raft    resp.Value                    // SENTINEL RAFT STATUS; Vedette only
 	backups map[string]*diagnosis.Backups // see fetchBackups
 
@@ -55,7 +56,9 @@ type nodeReply struct {
 // errors are recorded in the snapshot.
 func (d *Deployment) Inspect(ctx context.Context) *Snapshot {
 	views := d.fetchViews(ctx, d.access.Sentinels)
+	d.excludeForeign(ctx, views)
 	views = append(views, d.fetchViews(ctx, d.discoverSentinels(ctx, views))...)
+	d.excludeForeign(ctx, views)
 	reports := d.fetchReports(ctx, views)
 	return compose(time.Now(), d.access.Master, views, reports, d.fetchNodes(ctx, reports))
 }
@@ -94,7 +97,7 @@ func (d *Deployment) fetchView(ctx context.Context, addr string) *sentinelView {
 	for _, m := range replies[2].Array {
 		a.masters = append(a.masters, toFields(m))
 	}
-	a.monitored = NamesOf(replies[2])
+	a.entries, a.monitored = replies[2].Array, NamesOf(replies[2])
 	a.masters = d.access.filterMasters(a.masters)
 	if a.isVedette() {
 		if replies, err := d.querySentinel(ctx, addr, []any{"SENTINEL", "RAFT-STATUS"}); err == nil {

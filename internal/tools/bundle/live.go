@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -101,53 +102,46 @@ type Running struct {
 	Seen bool
 }
 
-// Locate asks every sentinel for the master, and returns the reply with the highest epoch. The error is a
-// StaleError, wraps ErrUnreachable if nothing is listening, or describes a process that cannot be used.
+// Locate finds the master. The error is a StaleError, wraps ErrUnreachable if nothing is listening, or
+// describes a process that cannot be used.
 func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, err error) {
+	found := d.Find(ctx, b.Master)
+	for _, m := range found.Members {
+		r.Seen = r.Seen || m.Field("runid") != "" || m.Master.Epoch > 0 || info.Int(m.Field("num-slaves"), 0) > 0
+	}
+	if m := found.Members.Newest(); m != nil {
+		r.Sentinel, r.Master, r.Quorum = m.Sentinel, m.Master.Addr, info.Int(m.Field("quorum"), 0)
+		return r, nil
+	}
 	var reasons []string
-	epoch := int64(-1)
 	for _, addr := range d.Access().Sentinels {
-		v, failure := d.Sentinel(ctx, addr, "SENTINEL", "MASTER", b.Master)
-		field := func(name string) string { f, _ := v.Lookup(name); return f.Text() }
-		number := func(name string) (n int64) { _, _ = fmt.Sscan(field(name), &n); return n }
-		switch {
+		switch failure := found.Errors[addr]; {
 		case IsWrongPassword(failure):
 			err = StaleError{[]reference.Secret{reference.SentinelAdmin}}
 		case isUnreachable(failure):
 			reasons = append(reasons, addr+": "+client.Reason(failure))
 		case failure != nil:
 			err = fmt.Errorf("the sentinel %s cannot be used: %s", addr, client.Reason(failure))
-		default:
-			r.Seen = r.Seen || field("runid") != "" || number("config-epoch")+number("num-slaves") > 0
-			if number("config-epoch") > epoch {
-				epoch, r.Sentinel, r.Master, r.Quorum = number("config-epoch"), addr, net.JoinHostPort(field("ip"), field("port")), number("quorum")
-			}
 		}
 	}
-	switch {
-	case r.Master != "":
-		return r, nil
-	case err != nil:
-		return r, err
-	}
-	return r, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; "))
+	return r, cmp.Or(err, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; ")))
 }
 
-// AskForMaster returns the first reply to SENTINEL MASTER that is not an error. If there is none, the error
-// is a sentinel's refusal, or wraps ErrUnreachable.
-func AskForMaster(ctx context.Context, d *admin.Deployment) (resp.Value, error) {
+// AskForMaster returns the master's address and run ID. The error is a sentinel's refusal, or wraps
+// ErrUnreachable.
+func AskForMaster(ctx context.Context, d *admin.Deployment) (addr, runID string, err error) {
+	found := d.Find(ctx, d.Access().Master)
+	if m := found.Members.Newest(); m != nil {
+		return m.Master.Addr, m.Field("runid"), nil
+	}
 	var reasons []string
-	var refused error
 	for _, addr := range d.Access().Sentinels {
-		v, err := d.Sentinel(ctx, addr, "SENTINEL", "MASTER", d.Access().Master)
-		if err == nil {
-			return v, nil
-		}
-		if reasons = append(reasons, addr+": "+client.Reason(err)); errors.As(err, new(*resp.Error)) {
-			refused = fmt.Errorf("the sentinel %s: %w", addr, err)
+		failure := found.Errors[addr]
+		if reasons = append(reasons, addr+": "+client.Reason(failure)); errors.As(failure, new(*resp.Error)) {
+			err = fmt.Errorf("the sentinel %s: %w", addr, failure)
 		}
 	}
-	return resp.Value{}, cmp.Or(refused, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; ")))
+	return "", "", cmp.Or(err, fmt.Errorf("%w (%s)", ErrUnreachable, strings.Join(reasons, "; ")))
 }
 
 // IsWrongPassword reports whether err is the reply to a wrong user name or password.

@@ -51,13 +51,11 @@ func rejected(password reference.Secret) error {
 		"write the current password to %s and run vedette init --renew. Then install the new bundle", reference.LocalProxyUser, password)
 }
 
-// askForMaster returns the master's address and run ID, as the first sentinel that responds knows them.
+// askForMaster returns the master's address and run ID.
 func askForMaster(ctx context.Context, a admin.Access) (addr, runID string, err error) {
 	d := admin.Open(a)
 	defer d.Close()
-	v, err := bundle.AskForMaster(ctx, d)
-	field := func(name string) string { f, _ := v.Lookup(name); return f.Text() }
-	return net.JoinHostPort(field("ip"), field("port")), field("runid"), err
+	return bundle.AskForMaster(ctx, d)
 }
 
 // awaitService waits until a request through the proxy reaches the master.

@@ -23,7 +23,7 @@ func (u *updater) discover(ctx context.Context) (list []Process, err error) {
 	p := admin.AfterElection(ctx, u.d.Inspect, (*admin.Snapshot).Electing)
 	m := p.Master(spec.Master)
 	if m == nil {
-		_, err := bundle.AskForMaster(ctx, u.d)
+		_, _, err := bundle.AskForMaster(ctx, u.d)
 		return nil, cmp.Or(err, bundle.ErrUnreachable)
 	}
 	if u.merge.managed, err = u.summary(ctx, m.Source); err != nil {

@@ -2,34 +2,29 @@ package probe
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
 // masterClient maintains a connection to the master that the sentinels report. Only switchMaster may be
 // called concurrently.
 type masterClient struct {
-	c            *Config
-	sentinels    []string     // the most recently responsive one comes first
-	sentinelConn *client.Conn // connection to sentinels[0], or nil
-	conn         *client.Conn // connection to the master, or nil
-	disconnects  atomic.Int64 // established connections that were lost or abandoned
+	c           *Config
+	sentinels   *admin.Deployment
+	conn        *client.Conn // connection to the master, or nil
+	disconnects atomic.Int64 // established connections that were lost or abandoned
 
 	mu       sync.Mutex         // guards the fields below; not held during requests
 	node     string             // current master address; empty during discovery
 	cancel   context.CancelFunc // cancels the request in flight, if any
 	switched bool               // the master changed since the last request
 }
-
-var errUnknownMaster = errors.New("the sentinel knows no such master")
 
 // do sends one command to the master, or in a cluster to the slot's owner, and returns that node's
 // address. After an error, the next call rediscovers the master.
@@ -112,7 +107,7 @@ func (s *masterClient) connect(ctx context.Context) error {
 	addr := s.c.FixedAddr
 	if addr == "" {
 		var err error
-		if addr, err = s.discover(ctx); err != nil {
+		if addr, err = s.sentinels.MasterAddr(ctx, s.c.Master); err != nil {
 			return err
 		}
 	}
@@ -144,46 +139,9 @@ func (s *masterClient) dial(ctx context.Context, addr string) error {
 	return nil
 }
 
-// discover queries the sentinels in turn for the master's address.
-func (s *masterClient) discover(ctx context.Context) (addr string, err error) {
-	for range s.sentinels {
-		if addr, err = s.queryFirstSentinel(ctx); err == nil || ctx.Err() != nil {
-			return addr, err
-		}
-		if s.sentinelConn != nil {
-			s.sentinelConn.Close()
-			s.sentinelConn = nil
-		}
-		s.sentinels = append(s.sentinels[1:], s.sentinels[0])
-	}
-	return "", err
-}
-
-func (s *masterClient) queryFirstSentinel(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.c.Timeout/time.Duration(len(s.sentinels)+1))
-	defer cancel()
-	if s.sentinelConn == nil {
-		conn, err := client.Dial(ctx, "tcp", s.sentinels[0], s.c.Sentinel)
-		if err != nil {
-			return "", err
-		}
-		s.sentinelConn = conn
-	}
-	v, err := s.sentinelConn.Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.c.Master)
-	if err != nil {
-		return "", err
-	}
-	if len(v.Array) != 2 {
-		return "", errUnknownMaster
-	}
-	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
-}
-
 func (s *masterClient) close() {
 	if s.conn != nil {
 		s.conn.Close()
 	}
-	if s.sentinelConn != nil {
-		s.sentinelConn.Close()
-	}
+	s.sentinels.Close()
 }

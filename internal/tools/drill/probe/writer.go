@@ -3,13 +3,13 @@ package probe
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
 // Config configures a Probe.
@@ -46,9 +46,9 @@ type Probe struct {
 func New(c Config) *Probe {
 	p := &Probe{config: c}
 	for i := range c.Writers {
-		p.writers = append(p.writers, &writer{client: p.newClient(i), name: fmt.Sprintf("writer %d", i+1), prefix: p.prefix(i) + strconv.Itoa(i+1) + ":"})
+		p.writers = append(p.writers, &writer{client: p.newClient(), name: fmt.Sprintf("writer %d", i+1), prefix: p.prefix(i) + strconv.Itoa(i+1) + ":"})
 	}
-	p.reader = &reader{client: p.newClient(0), writers: p.writers}
+	p.reader = &reader{client: p.newClient(), writers: p.writers}
 	return p
 }
 
@@ -69,14 +69,10 @@ func PrefixIn(prefix string, number int) string {
 	}
 }
 
-// newClient returns a client that tries sentinel i first, to spread clients across the sentinels.
-func (p *Probe) newClient(i int) *masterClient {
-	sentinels := slices.Clone(p.config.Sentinels)
-	if len(sentinels) == 0 {
-		return &masterClient{c: &p.config}
-	}
-	i %= len(sentinels)
-	return &masterClient{c: &p.config, sentinels: append(sentinels[i:len(sentinels):len(sentinels)], sentinels[:i]...)}
+func (p *Probe) newClient() *masterClient {
+	c := &p.config
+	// The timeout leaves time for the request, even if a sentinel is frozen.
+	return &masterClient{c: c, sentinels: admin.Open(admin.Access{Sentinels: c.Sentinels, Sentinel: c.Sentinel, Timeout: c.Timeout / 4})}
 }
 
 // stopTimeout is how long a stopping probe waits for the replies to writes in flight.

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// discovery polls the sentinels and tells the proxy's ports which servers to use. Each sentinel has its
+// router polls the sentinels and tells the proxy's ports which servers to use. Each sentinel has its
 // own [sentinelLink], so a frozen one delays nothing. Other goroutines may use only the call method.
-type discovery struct {
+type router struct {
 	opts  *Options
 	id    string // identifies this proxy process to the sentinels
 	ports []*port
@@ -18,6 +18,7 @@ type discovery struct {
 	inbox chan func()
 
 	topology *topology
+	problems map[string]string // the last one logged for each sentinel, by address
 	// stops the goroutine that polls each sentinel, by address
 	links   map[string]context.CancelFunc
 	pool    replicaPool
@@ -27,14 +28,14 @@ type discovery struct {
 	running  sync.WaitGroup
 }
 
-func newDiscovery(opts *Options, ports []*port, fail func(error)) *discovery {
-	return &discovery{opts: opts, id: rand.Text(), ports: ports, fail: fail, inbox: make(chan func()),
+func newRouter(opts *Options, ports []*port, fail func(error)) *router {
+	return &router{opts: opts, id: rand.Text(), ports: ports, fail: fail, inbox: make(chan func()),
 		topology: newTopology(opts.Sentinels), links: map[string]context.CancelFunc{}, samplers: map[string]context.CancelFunc{},
 		pool: replicaPool{maxLag: opts.MaxLag, replicas: map[string]*replica{}}}
 }
 
 // run follows the sentinels until ctx is canceled.
-func (d *discovery) run(ctx context.Context) {
+func (d *router) run(ctx context.Context) {
 	defer d.running.Wait()
 	for {
 		d.updateLinks(ctx)
@@ -48,7 +49,7 @@ func (d *discovery) run(ctx context.Context) {
 }
 
 // call runs do on the goroutine of run and waits for it, unless ctx is canceled first.
-func (d *discovery) call(ctx context.Context, do func()) {
+func (d *router) call(ctx context.Context, do func()) {
 	returned := make(chan struct{})
 	select {
 	case d.inbox <- func() { do(); close(returned) }:
@@ -57,23 +58,19 @@ func (d *discovery) call(ctx context.Context, do func()) {
 	}
 }
 
-func (d *discovery) updateLinks(ctx context.Context) {
+func (d *router) updateLinks(ctx context.Context) {
 	t := d.topology
-	var sentinels []string
-	for _, s := range t.sources {
-		sentinels = append(sentinels, s.addr)
-	}
-	d.reconcile(ctx, d.links, sentinels, func(ctx context.Context, addr string) {
+	d.reconcile(ctx, d.links, t.tracker.Sentinels(), func(ctx context.Context, addr string) {
 		(&sentinelLink{d: d, opts: d.opts, addr: addr, wake: make(chan struct{}, 1)}).run(ctx)
 	})
-	if d.opts.ReadPort != 0 && t.master.addr != "" {
-		d.reconcile(ctx, d.samplers, append(t.replicas(), t.master.addr), d.sampleServer)
+	if d.opts.ReadPort != 0 && t.master().Addr != "" {
+		d.reconcile(ctx, d.samplers, append(t.replicas(), t.master().Addr), d.sampleServer)
 	}
 }
 
 // reconcile starts and stops goroutines, so that the running map has exactly one for each address in
 // addrs.
-func (d *discovery) reconcile(ctx context.Context, running map[string]context.CancelFunc, addrs []string, run func(context.Context, string)) {
+func (d *router) reconcile(ctx context.Context, running map[string]context.CancelFunc, addrs []string, run func(context.Context, string)) {
 	for addr, stop := range running {
 		if !slices.Contains(addrs, addr) {
 			stop()
@@ -90,29 +87,30 @@ func (d *discovery) reconcile(ctx context.Context, running map[string]context.Ca
 }
 
 // observe applies a sentinel's report and passes the resulting routes to the ports.
-func (d *discovery) observe(addr string, r report) {
+func (d *router) observe(addr string, r report) {
 	t, log := d.topology, &d.opts.Log
-	s := t.source(addr)
-	if s == nil {
-		return
-	}
-	oldMaster, oldProblem := t.master, s.problem
+	oldMaster := t.master()
 	t.observe(time.Now(), addr, r)
 	d.publish()
-	switch {
-	case r.problem == oldProblem:
-	case r.problem == "":
-		log.Info().Str("sentinel", addr).Msg("The proxy can use a sentinel again")
-	default:
-		log.Warn().Str("sentinel", addr).Str("cause", r.problem).Msg("The proxy cannot use a sentinel")
+	// One report can change whether other sentinels are trusted.
+	problems := map[string]string{}
+	for _, addr := range t.tracker.Sentinels() {
+		switch problems[addr] = t.problem(addr); problems[addr] {
+		case d.problems[addr]:
+		case "":
+			log.Info().Str("sentinel", addr).Msg("The proxy can use a sentinel again")
+		default:
+			log.Warn().Str("sentinel", addr).Str("cause", problems[addr]).Msg("The proxy cannot use a sentinel")
+		}
 	}
-	if t.master != oldMaster {
-		log.Info().Str("master", d.opts.Master).Str("addr", t.master.addr).Uint64("epoch", t.master.epoch).Msg("Routing clients to the master")
+	d.problems = problems
+	if master := t.master(); master != oldMaster {
+		log.Info().Str("master", d.opts.Master).Str("addr", master.Addr).Uint64("epoch", master.Epoch).Msg("Routing clients to the master")
 	}
 }
 
-func (d *discovery) observeServer(addr string, s sample) {
-	if addr == d.topology.master.addr {
+func (d *router) observeServer(addr string, s sample) {
+	if addr == d.topology.master().Addr {
 		d.pool.observeMaster(s)
 	} else {
 		d.pool.observeReplica(addr, s)
@@ -122,7 +120,7 @@ func (d *discovery) observeServer(addr string, s sample) {
 
 // readRoute derives the route of the read-only port from r, that of the main port. Reads are not paused
 // during a planned failover.
-func (d *discovery) readRoute(r route) route {
+func (d *router) readRoute(r route) route {
 	readers := d.pool.choose(time.Now(), d.topology.masterSilentSince(), d.topology.replicas())
 	if !slices.Equal(readers, d.readers) {
 		d.opts.Log.Info().Strs("replicas", readers).Msg("The replicas of the read port have changed")
@@ -134,7 +132,7 @@ func (d *discovery) readRoute(r route) route {
 	return r
 }
 
-func (d *discovery) publish() {
+func (d *router) publish() {
 	for _, p := range d.ports {
 		r := d.topology.route()
 		if p.readOnly {
@@ -146,8 +144,8 @@ func (d *discovery) publish() {
 
 // refuse stops the proxy with err if it has never learned a master's address. Otherwise the proxy keeps
 // serving its clients.
-func (d *discovery) refuse(err error) {
-	if d.topology.master.addr == "" {
+func (d *router) refuse(err error) {
+	if d.topology.master().Addr == "" {
 		d.fail(err)
 	}
 }
