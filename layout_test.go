@@ -182,8 +182,8 @@ func allowedImports() map[string][]string {
 		"internal/backup/objects": {"internal/platform/atomicfile"},
 
 		// Managed settings and users.
-		"internal/desired":            {"internal/info"},
-		"internal/desired/remote":     {"internal/desired", "internal/info", "internal/resp"},
+		"internal/desired":            {"internal/info", "internal/ordered"},
+		"internal/desired/remote":     {"internal/acl", "internal/desired", "internal/info", "internal/resp"},
 		"internal/tools/manage":       {"internal/desired", "internal/desired/remote", "internal/tools/admin", "internal/client", "internal/resp", "internal/text/plural"},
 		"sentinel/internal/reconcile": {"failover", "internal/acl", "internal/client", "internal/desired", "internal/desired/remote", "internal/frontend", "internal/resp", "internal/text/conf"},
 
@@ -209,13 +209,13 @@ func allowedImports() map[string][]string {
 		"internal/reference":          {"internal/text/conf"},
 		"internal/reference/ca":       {},
 		"internal/tools/bundle":       {"internal/info", "internal/reference", "internal/reference/ca", "internal/acl/passwords", "internal/client", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/profile"},
-		"internal/tools/install":      {"internal/reference", "internal/client", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle", "internal/tools/service"},
-		"internal/tools/update":       {"internal/reference", "internal/client", "internal/desired", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle"},
+		"internal/tools/install":      {"internal/acl", "internal/reference", "internal/client", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle", "internal/tools/service"},
+		"internal/tools/update":       {"internal/reference", "internal/client", "internal/desired", "internal/desired/remote", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle"},
 		"internal/tools/rolling":      {"internal/client", "internal/diagnosis", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/bit", "internal/text/plural", "internal/tools/admin", "internal/tools/service"},
 		"internal/tools/service":      {},
 		"internal/tools/screen":       {"internal/resp"},
 		"internal/tools/sh":           {},
-		"internal/tools/shards":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/slot"},
+		"internal/tools/shards":       {"internal/acl", "internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/slot"},
 		"internal/tools/shell":        {"internal/platform/atomicfile", "internal/client", "internal/text/conf", "internal/platform/errno", "internal/info", "internal/resp"},
 		"internal/tools/top":          {"internal/tools/admin", "internal/client", "internal/tools/console", "internal/resp", "internal/tools/screen"},
 
@@ -406,7 +406,7 @@ func TestDependenciesAreConfined(t *testing.T) {
 func TestDecisionsArePure(t *testing.T) {
 	pure := []string{"bytes", "cmp", "container/heap", "crypto/sha256", "encoding/base64", "encoding/hex", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
-		module + "/internal/text/bit", module + "/internal/desired", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot",
+		module + "/internal/text/bit", module + "/internal/desired", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot", module + "/internal/ordered",
 		module + "/internal/lineage", module + "/internal/text/plural", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")

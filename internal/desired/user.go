@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
-
-	"github.com/vedette-ha/vedette/internal/acl"
 )
 
 // DefaultUser is the user that AUTH with only a password logs in as.
@@ -29,12 +27,6 @@ type User struct {
 func Hash(password string) string {
 	sum := sha256.Sum256([]byte(password))
 	return hex.EncodeToString(sum[:])
-}
-
-// ParseUser parses a line of ACL LIST.
-func ParseUser(line string) (name string, u User) {
-	listed := acl.ParseListed(line)
-	return listed.Name, User{}.With(listed.Rules...)
 }
 
 // With returns u after applying rules as ACL SETUSER does. It validates nothing: an invalid rule is

@@ -12,6 +12,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
+func parseUser(line string) (string, User) {
+	listed := acl.ParseListed(line)
+	return listed.Name, User{}.With(listed.Rules...)
+}
+
 // probes describes what a user may do, as seen through a few commands, keys and channels.
 func probes(users *acl.Users, name string) (results []bool) {
 	table, u := frontend.RoleServer.ACL(), users.Get(name)
@@ -49,7 +54,7 @@ func TestUserAgreesWithACLSetUser(t *testing.T) {
 				continue
 			}
 			if u, sent = u.With(rule), append(sent, rule); r.IntN(8) == 0 {
-				_, u = ParseUser(users.List()[1])
+				_, u = parseUser(users.List()[1])
 			}
 		}
 		if _, err := users.Set("managed", u.Rules()); err != nil {
@@ -71,7 +76,7 @@ func TestParseUserCostGrowsLinearly(t *testing.T) {
 		}
 		line := fmt.Sprintf("user u on%s (%s-@all)%s", &root, &selector, &selectors)
 		return func() {
-			if _, u := ParseUser(line); len(u.Keys) != n {
+			if _, u := parseUser(line); len(u.Keys) != n {
 				t.Errorf("%d patterns, want %d", len(u.Keys), n)
 			}
 		}
@@ -94,8 +99,8 @@ func TestUserDifference(t *testing.T) {
 		{"on ~a", "on ~b", true, true},
 		{"on &a", "on", true, true},
 	} {
-		_, a := ParseUser("user u " + c.a)
-		_, b := ParseUser("user u " + c.b)
+		_, a := parseUser("user u " + c.a)
+		_, b := parseUser("user u " + c.b)
 		if exact, loose := a.difference(b, true) != "", a.difference(b, false) != ""; exact != c.exact || loose != c.loose {
 			t.Errorf("%q and %q: differ exactly %v, loosely %v", c.a, c.b, exact, loose)
 		}
@@ -107,7 +112,7 @@ func FuzzParseUser(f *testing.F) {
 	f.Add("user default on #" + Hash("a") + " ~* &* +@all -keys (+get ~a) skip-sanitize-payload")
 	f.Add("user u ( + - # %")
 	f.Fuzz(func(t *testing.T, line string) {
-		_, u := ParseUser(line)
+		_, u := parseUser(line)
 		if u.External || slices.ContainsFunc(u.Other, func(rule string) bool { return rule[0] == '(' && !strings.HasSuffix(rule, ")") }) {
 			return
 		}

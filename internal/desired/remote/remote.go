@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -101,6 +102,12 @@ func (s Server) readSettings(ctx context.Context, server *desired.Server, hidden
 	return nil
 }
 
+// ParseUser parses a line of ACL LIST.
+func ParseUser(line string) (name string, u desired.User) {
+	listed := acl.ParseListed(line)
+	return listed.Name, desired.User{}.With(listed.Rules...)
+}
+
 func (s Server) readUsers(ctx context.Context, server *desired.Server) error {
 	v, refusal, err := s.call(ctx, "ACL", "LIST")
 	if err != nil || refusal != "" {
@@ -109,7 +116,7 @@ func (s Server) readUsers(ctx context.Context, server *desired.Server) error {
 	}
 	users := make(map[string]desired.User, len(v.Array))
 	for _, line := range v.Array {
-		name, u := desired.ParseUser(line.Text())
+		name, u := ParseUser(line.Text())
 		if u.External { // ACL LIST shows the password's source, and ACL GETUSER its hash
 			if v, refusal, err = s.call(ctx, "ACL", "GETUSER", name); err != nil {
 				return err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/desired/remote"
 	"github.com/vedette-ha/vedette/internal/reference"
 )
 
@@ -29,7 +30,7 @@ func newWorld() *world {
 			s.options[setting.Name] = desired.Option{Value: setting.Value, Default: "default"}
 		}
 		for _, u := range usersOf(w.from, p) {
-			name, user := desired.ParseUser(u.Directive(secrets))
+			name, user := remote.ParseUser(u.Directive(secrets))
 			s.users[name] = user
 		}
 		w.states = append(w.states, s)

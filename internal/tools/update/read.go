@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/desired/remote"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
@@ -90,7 +91,7 @@ func (u *updater) read(ctx context.Context, p Process) (state, error) {
 		return s, err
 	}
 	for _, line := range list.Array {
-		name, user := desired.ParseUser(line.Text())
+		name, user := remote.ParseUser(line.Text())
 		s.users[name] = user
 	}
 	if p.Sentinel {
