@@ -24,9 +24,10 @@ const maxImageSize = 47_000_000
 // The Compose file starts a healthy replica set, which fails over when the master's container is
 // killed. The old master rejoins when its container is recreated with a new IP address. A connection
 // from the host to the proxy survives all failovers.
+//
+// The test runs alone: the file's detection time is one second, for which other tests can starve a container.
 func TestLongCompose(t *testing.T) {
 	needLong(t)
-	t.Parallel()
 	d := newDeployment(t)
 	size, err := strconv.Atoi(d.docker("image", "inspect", "-f", "{{.Size}}", d.image))
 	if err != nil || size > maxImageSize {
@@ -109,7 +110,8 @@ func (d *deployment) drill(scenario string) {
 		d.t.Log("skipping the drill: needs root")
 		return
 	}
-	cmd := exec.Command("../deploy/compose/drill.sh", scenario, "--yes", "--max-outage", waitTimeout.String())
+	// Replication is asynchronous here, so the writes acknowledged at the instant of the fault may be lost.
+	cmd := exec.Command("../deploy/compose/drill.sh", scenario, "--yes", "--max-outage", waitTimeout.String(), "--max-lost", "20")
 	cmd.Env = append(os.Environ(), "COMPOSE_PROJECT_NAME="+d.project, "VEDETTE="+vedette)
 	out, err := output(d.t, cmd, 2*waitTimeout)
 	d.t.Log(out)
