@@ -27,7 +27,7 @@ func TestNoLossUnderOtherSentinels(t *testing.T) {
 	}
 	eventually(t, func() error {
 		m, err := queryMap(old[0], "SENTINEL", "MASTER", setName)
-		if err == nil && m["no-loss-state"] != "superseded" {
+		if err == nil && m["no-loss-state"] != "superseded" && !sameRaftCluster(old[0], s.sentinels[0]) { // the clusters soon merge
 			err = errors.New(m["no-loss-state"])
 		}
 		return err
@@ -46,6 +46,15 @@ func TestNoLossUnderOtherSentinels(t *testing.T) {
 	master := s.awaitMaster(s.data[0])
 	s.checkKeys(master, "first")
 	s.checkKeys(master, "second")
+}
+
+func sameRaftCluster(a, b *process) bool {
+	cluster := func(p *process) string {
+		r, _ := query(p, "INFO", "raft")
+		return infoFields(r.text)["raft_cluster"]
+	}
+	id := cluster(a)
+	return id != "" && id == cluster(b)
 }
 
 // replaceSentinels kills the sentinels and starts three new ones with empty state. It returns the old
