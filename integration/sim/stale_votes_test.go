@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel"
 )
 
@@ -42,9 +43,14 @@ func (c *cluster) replyText(addr, command string) string {
 	if err != nil {
 		return err.Error()
 	}
+	return nestedText(v)
+}
+
+// nestedText returns the text of a reply and of all its elements.
+func nestedText(v resp.Value) string {
 	text := v.Text()
 	for _, e := range v.Array {
-		text += " " + e.Text()
+		text += " " + nestedText(e)
 	}
 	return text
 }
