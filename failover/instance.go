@@ -186,6 +186,7 @@ type node struct {
 	memberKeys      int64         // key count of the process with memberRunID
 	wasReplica      bool          // this process has replicated from the current master
 	foreign         foreignMaster // set if another replica set names this node as master
+	upstreamSet     foreignMaster // set if other sentinels monitor the server that this node replicates from
 	reportedReplID  bool          // it reported a replication ID when it was last master
 	lastTrouble     Trouble       // last published fault
 	stalls          stallHistory

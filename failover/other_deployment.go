@@ -16,7 +16,6 @@ const listenPeriods = 2
 
 // otherDeployment is what a replica set's servers have revealed about another deployment.
 type otherDeployment struct {
-	name    string    // its master name
 	heardAt time.Time // its last hello message
 	// firstHeardAt is the start of the current series of hello messages.
 	firstHeardAt time.Time
@@ -62,7 +61,13 @@ func (m *Machine) noteOtherDeployment(w *watch, n *node, h Hello) {
 	if m.now.Sub(o.heardAt) > reportExpiry*m.timers.PublishPeriod {
 		o.firstHeardAt = m.now
 	}
-	o.name, o.heardAt = h.Name, m.now
+	o.heardAt = m.now
+	for _, x := range w.nodes {
+		// Duplicates are dropped, so n is only one of the servers that may have delivered the message.
+		if m.sameAddr(x.info.MasterAddr, h.Master) || m.sameAddr(x.info.MasterAddr, n.id.Addr) || x.info.MasterLinkUp && !w.sharesHistory(x) {
+			x.upstreamSet = foreignMaster{set: h.Name, at: m.now}
+		}
+	}
 	for _, n := range []*node{n, w.master, w.node(m.canonicalAddr(w, h.Master))} {
 		if n != nil && (n.lastInfoRequest.Before(o.firstHeardAt) || m.now.Sub(n.lastInfoRequest) >= m.timers.PublishPeriod) {
 			m.requestInfo(w, n)
@@ -81,8 +86,8 @@ func (m *Machine) joinedOtherDeployment(w *watch, n *node) string {
 	if n.info.Role != RoleSlave || !w.hasSupervised() {
 		return ""
 	}
-	if m.followsOutsider(w, n) && !w.other.heardAt.Before(n.followsAt) {
-		return w.other.name
+	if m.followsOutsider(w, n) && !n.upstreamSet.at.Before(n.followsAt) {
+		return n.upstreamSet.set
 	}
 	if n != w.master {
 		return ""

@@ -135,6 +135,19 @@ func TestServerJoinsAnotherDeployment(t *testing.T) {
 	}
 }
 
+// Hello messages from a server that has joined another deployment say nothing about the other replicas.
+func TestReplicaIsRepairedBesideAnotherDeployment(t *testing.T) {
+	withUncheckedCluster(t, 1, func(c *cluster) {
+		c.writer.end()
+		c.withOtherDeployment("other", func([]*sentinelNode, string) {
+			c.command(c.nodes[1].addr(), "REPLICAOF", otherMaster, 6379)
+			c.command(c.nodes[2].addr(), "REPLICAOF", "10.0.7.1", 6379) // an outdated address
+			c.awaitReply(time.Minute, c.nodes[2].addr(), "ROLE", c.nodes[0].host.IP())
+			c.awaitReply(0, c.nodes[1].addr(), "ROLE", otherMaster)
+		})
+	})
+}
+
 // A master that no other sentinel monitors is adopted.
 func TestUnmonitoredMasterIsAdopted(t *testing.T) {
 	withUncheckedCluster(t, 1, func(c *cluster) {
