@@ -135,7 +135,7 @@ func (s *Server) cmdLastSave(ctx *command.Ctx) error {
 
 // startSave begins a save in the background.
 func (s *Server) startSave() error {
-	s.save.scheduled = false
+	s.save.scheduled, s.files.rdb.resave = false, nil
 	s.stats.rdbSaves++
 	s.save.lastTry = s.loop.TurnWall / 1000
 	j, err := s.beginSnapshot(replication.Local)
@@ -193,6 +193,8 @@ func (s *Server) saveCron() {
 	}
 	if s.save.scheduled {
 		_ = s.startSave()
+	} else if stillLost := s.files.rdb.resave; stillLost != nil && s.startSave() == nil {
+		s.snap.job.beforeRename = stillLost
 	}
 }
 

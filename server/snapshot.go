@@ -43,6 +43,7 @@ type snapshotJob struct {
 	migrationDone chan error                // receives the result of a slot snapshot
 	rescueDone    chan<- error              // receives the result of a rescue file save
 	restoreDone   func(*snapshotJob, error) // receives the result of a restore's snapshot
+	beforeRename  func() error              // if set, may keep the complete file from replacing path
 	forSync       bool                      // started for replicas rather than by a save
 	scan          *keyspace.Snapshot
 	version       int // the oldest RDB version that can hold the data
@@ -318,9 +319,14 @@ func (j *snapshotJob) producer() func(ctx context.Context) (*os.File, error) {
 		return func(ctx context.Context) (*os.File, error) { return nil, encode(ctx, nil) }
 	}
 	path, o, log := j.path, j.srv.fileOptions(), j.srv.log
-	enc, remove := j.encoder, j.srv.dropsSyncFiles()
+	enc, remove, beforeRename := j.encoder, j.srv.dropsSyncFiles(), j.beforeRename
 	return func(ctx context.Context) (*os.File, error) {
-		err := persist.SaveFile(path, o, func(w io.Writer) error { return encode(ctx, w) })
+		err := persist.SaveFile(path, o, func(w io.Writer) error {
+			if err := encode(ctx, w); err != nil || beforeRename == nil {
+				return err
+			}
+			return beforeRename()
+		})
 		if err != nil {
 			enc.Abort(err)
 			_ = encode(ctx, nil) // also fail the replicas' transfer if the file could not be opened

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/platform/durable"
+	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // stateFiles holds the files that the server relies on after a restart. pollDiskSpace checks them.
@@ -45,8 +47,12 @@ type rdbWatch struct {
 	relied  atomic.Pointer[string] // path of the file that a restart would load; nil if there is none
 	existed atomic.Pointer[string] // path at which an RDB file was last saved or seen
 
-	// The fields below belong to verify.
-	last       fs.FileInfo
+	// resave is set while a save is due because the file is lost. It becomes snapshotJob.beforeRename,
+	// and belongs to the event loop.
+	resave func() error
+
+	// The fields below belong to the goroutine that checks the files.
+	last       fs.FileInfo // nil if there was no file
 	incomplete bool
 }
 
@@ -75,6 +81,7 @@ func (w *rdbWatch) verify() error {
 	}
 	now, err := durable.Stat(*path)
 	if err != nil {
+		w.last = nil
 		if existed := w.existed.Load(); existed == nil || *existed != *path {
 			return nil
 		}
@@ -106,7 +113,8 @@ func lacksRDBTrailer(path string, size int64) bool {
 	return err == nil && trailer[0] != opcodeEOF && trailer[trailerBytes-1] != opcodeEOF // no checksum before version 5
 }
 
-// repairRDB schedules a save. It runs off the event loop.
+// repairRDB schedules a save, which is dropped if an operator writes the file meanwhile. It runs off the
+// event loop.
 func (s *Server) repairRDB() error {
 	path := s.files.rdb.relied.Load()
 	if path == nil {
@@ -115,9 +123,16 @@ func (s *Server) repairRDB() error {
 	if err := durable.RestoreDir(filepath.Dir(*path)); err != nil {
 		return err
 	}
+	lost := s.files.rdb.last
+	stillLost := func() error {
+		if err := durable.Unchanged(*path, lost); durable.IsLoss(err) && !errors.Is(err, durable.ErrMissing) {
+			return persist.ErrAborted
+		}
+		return nil
+	}
 	s.loop.Post(func() {
 		if !s.snap.saving() && !s.hasPartialData() {
-			s.save.scheduled = true
+			s.files.rdb.resave = stillLost
 		}
 	})
 	return nil

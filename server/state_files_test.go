@@ -79,6 +79,28 @@ func TestLostDataFileIsRewritten(t *testing.T) {
 	}
 }
 
+// An operator moves the RDB file away, and puts a backup in its place while the server rewrites it.
+func TestRewriteKeepsRestoredRDBFile(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		m := start(withSavePoint)
+		path := filepath.Join(m.Dir, "dump.rdb")
+		m.Want("SET a 1", "OK")
+		m.Want("SAVE", "OK")
+		m.Want("SET b 1", "OK")
+		m.Want("CONFIG SET rdb-key-save-delay 3000000", "OK")
+		noError(t, os.Rename(path, path+".backup"))
+		awaitRepair()
+		if !strings.Contains(m.Do("INFO persistence"), "rdb_bgsave_in_progress:1") {
+			t.Fatal("no save is in progress")
+		}
+		noError(t, os.Rename(path+".backup", path))
+		time.Sleep(time.Minute)
+		wantFaults(t, m, "")
+		m.Want("SET c 1", "OK")
+		start(func(c *config.Config) { noError(t, os.CopyFS(c.Dir, os.DirFS(m.Dir))) }).Want("DBSIZE", "1")
+	})
+}
+
 func wantFaults(t *testing.T, m *servertest.Server, want string) {
 	t.Helper()
 	_, got, _ := strings.Cut(m.Do("INFO persistence"), "vedette_file_faults:")
