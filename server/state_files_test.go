@@ -101,6 +101,27 @@ func TestRewriteKeepsRestoredRDBFile(t *testing.T) {
 	})
 }
 
+// An operator removes the AOF, and moves a backup into its directory while the server rewrites it.
+func TestRewriteKeepsRestoredAOF(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		m := start(withSyncedAOF)
+		dir, backup := filepath.Join(m.Dir, "appendonlydir"), filepath.Join(m.Dir, "backup")
+		m.Want("SET a 1", "OK")
+		noError(t, errors.Join(os.CopyFS(backup, os.DirFS(dir)), os.RemoveAll(dir)))
+		m.Want("SET b 1", "OK")
+		m.Want("CONFIG SET rdb-key-save-delay 3000000", "OK")
+		awaitRepair()
+		wantFaults(t, m, "append-only file")
+		for _, pattern := range []string{"*.base.rdb", "*.incr.aof", "*.manifest"} {
+			path := onlyMatch(t, backup, pattern)
+			noError(t, os.Rename(path, filepath.Join(dir, filepath.Base(path))))
+		}
+		time.Sleep(time.Minute)
+		wantFaults(t, m, "")
+		onlyMatch(t, dir, "replaced-*/*.manifest")
+	})
+}
+
 func wantFaults(t *testing.T, m *servertest.Server, want string) {
 	t.Helper()
 	_, got, _ := strings.Cut(m.Do("INFO persistence"), "vedette_file_faults:")

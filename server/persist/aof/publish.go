@@ -71,6 +71,9 @@ func (f *Folder) Publish(temp string, form Form, log *Log) (string, error) {
 	if f.closed {
 		return "", fs.ErrClosed
 	}
+	if f.Loss() != nil { // a backup may have arrived during the rewrite
+		f.keepForeignFiles()
+	}
 	m := f.nextManifest(log.Entry)
 	suffix := ".rdb"
 	if form == Commands {

@@ -1,6 +1,7 @@
 package aof
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -19,14 +20,14 @@ type expected struct {
 	tail     *Log                   // the file that is appended to; nil until the AOF is in use
 	// loss is set from the discovery that a file is lost until the next Publish. It needs no lock.
 	loss atomic.Pointer[error]
-	kept bool // keepForeignFiles has run for this loss
+	kept string // the subdirectory that keepForeignFiles has chosen for this loss, or ""
 }
 
 // expect starts to check the files of the manifest, the last of which is tail. base describes a new base
 // file before it got its name, or is nil.
 func (f *Folder) expect(tail *Log, base fs.FileInfo) {
 	x := &f.expected
-	x.sealed, x.tail, x.kept = map[string]fs.FileInfo{}, tail, false
+	x.sealed, x.tail, x.kept = map[string]fs.FileInfo{}, tail, ""
 	for _, e := range f.manifest.Files() {
 		if e == f.manifest.Base && base != nil {
 			x.sealed[e.Name] = base
@@ -130,8 +131,7 @@ func (f *Folder) reclaim(lost bool) error {
 		}
 		old.Close()
 	}
-	if lost && !f.expected.kept {
-		f.expected.kept = true
+	if lost && f.expected.kept == "" {
 		f.keepForeignFiles()
 	}
 	return nil
@@ -141,11 +141,15 @@ func (f *Folder) reclaim(lost bool) error {
 // backup that an operator meant to restore, and the rewrite overwrites or deletes them. A failure does
 // not prevent that, because acknowledged writes matter more.
 func (f *Folder) keepForeignFiles() {
-	if !errors.Is(errors.Join(f.verifyFiles()...), durable.ErrReplaced) {
+	x := &f.expected
+	// Another AOF may have a shorter manifest, and no other file name in common.
+	if !errors.Is(errors.Join(f.verifyFiles()...), durable.ErrReplaced) &&
+		!errors.Is(durable.Unchanged(f.Path(f.name+manifestSuffix), x.manifest), durable.ErrTruncated) {
 		return
 	}
+	x.kept = cmp.Or(x.kept, "replaced-"+time.Now().UTC().Format("20060102-150405"))
 	names, _ := f.listFiles()
-	kept := f.Path("replaced-" + time.Now().UTC().Format("20060102-150405"))
+	kept := f.Path(x.kept)
 	_ = f.disk.Mkdir(kept)
 	for name := range names {
 		if _, ours := f.kind(name); ours && !strings.HasSuffix(name, lockSuffix) {
