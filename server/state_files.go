@@ -26,7 +26,7 @@ func (s *Server) initStateFiles() {
 	s.node.Watch(s.files.Set)
 	s.missing.Watch(s.files.Set)
 	s.noLoss.marker = s.files.File(durable.FileOptions{Name: "no-loss marker file", Perm: 0o644, Follow: true})
-	s.marker.file = s.files.File(durable.FileOptions{Name: "startup gate marker file", Perm: 0o644, Follow: true, Optional: true, NoSync: true})
+	s.marker.file = s.files.File(durable.FileOptions{Name: "startup gate marker file", Perm: 0o644, Follow: true, Optional: true, NoSync: true, Shared: true})
 	s.files.Watch(s.aof.Watch())
 	s.files.Watch(durable.Watch{Name: "RDB file", Verify: s.files.rdb.verify, Repair: s.repairRDB})
 }

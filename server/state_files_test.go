@@ -162,6 +162,25 @@ func TestDeletedDirectoryIsRestored(t *testing.T) {
 	}
 }
 
+// Servers on one host may share a directory, and so the marker files whose names are fixed.
+func TestServersShareMarkerFiles(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		a := start(withSavePoint)
+		b := start(func(c *config.Config) { c.Dir, c.DBFilename = a.Dir, "b.rdb" })
+		for _, m := range []*servertest.Server{a, b} {
+			m.Want("SET a 1", "OK")
+			m.Want("SAVE", "OK")
+			synctest.Wait()
+		}
+		path := filepath.Join(a.Dir, "vedette-data")
+		noError(t, os.Chtimes(path, time.Time{}, time.Unix(1, 0)))
+		awaitRepair()
+		if info, err := os.Stat(path); err != nil || info.ModTime().Unix() != 1 {
+			t.Errorf("the servers keep rewriting the file (%v)", err)
+		}
+	})
+}
+
 func TestAOFThatCannotBeRewrittenRejectsWrites(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, start startFunc) {
 		m := start(withSyncedAOF)

@@ -61,7 +61,7 @@ func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.
 // the first write.
 func (s *Notes) Watch(files *durable.Set) {
 	register := func(name string) markerFile {
-		return markerFile{name: name, file: files.File(durable.FileOptions{Name: "marker file " + name, Perm: 0o644, Optional: true})}
+		return markerFile{name: name, file: files.File(durable.FileOptions{Name: "marker file " + name, Perm: 0o644, Optional: true, Shared: true})}
 	}
 	s.rdbFile, s.aofFile = register(rdbMarkerName), register(aofMarkerName)
 }

@@ -20,6 +20,8 @@ type FileOptions struct {
 	NoSync bool
 	// Follow removes the file at the previous path once it has been written at a new one.
 	Follow bool
+	// Shared means that other processes may write the file too, so that only a missing or empty one is lost.
+	Shared bool
 }
 
 // File is a small state file whose contents are kept in memory, so that [Set.Check] can write it again.
@@ -126,6 +128,12 @@ func (f *File) verifyLocked() error {
 		return nil
 	case c == nil || c != f.written || c.path != f.path:
 		return errUnwritten
+	case f.o.Shared:
+		info, err := Stat(c.path)
+		if err == nil && info.Size() == 0 {
+			return Lost(c.path, ErrTruncated)
+		}
+		return err
 	default:
 		return Unchanged(c.path, f.info)
 	}
