@@ -115,6 +115,10 @@ func (s *Server) registerHooks() {
 	s.cfg.OnChange(s.openHTTP, "http-port")
 	s.cfg.OnChange(s.maxMemoryChanged, "maxmemory")
 	s.cfg.OnChange(s.appendOnlyChanged, "appendonly")
+	s.cfg.OnChange(func() error {
+		s.log.Info().Msg("The no-loss directive takes effect at the next start. To change the mode now, use SENTINEL SET")
+		return nil
+	}, "no-loss")
 	s.cfg.OnChange(s.applyOOMScore, "oom-score-adj", "oom-score-adj-values")
 }
 
