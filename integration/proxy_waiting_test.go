@@ -40,7 +40,9 @@ func TestProxyNoticesACloseBehindUnreadInput(t *testing.T) {
 	equal(t, dial(t, s.sentinels[0]).do("SENTINEL", "PAUSE", setName).text, "OK")
 	s.data[0].Kill()
 	send := func(key string, size int) net.Conn {
-		request := "RPUSH " + key + " " + strings.Repeat("v", 1014) + "\r\n" // 1 KB
+		// Just under 1 KB, so that the kernel's chunks end within requests. A loaded machine can delay a
+		// chunk, and the proxy takes a pause between two requests for the end of the input.
+		request := "RPUSH " + key + " " + strings.Repeat("v", 1011) + "\r\n"
 		c, input := dial(t, x.process).c, bytes.Repeat([]byte(request), size>>10)
 		must(t, c.SetDeadline(time.Now().Add(2*time.Second)))
 		_, _ = c.Write(input) // it times out once the buffers are full
