@@ -56,6 +56,17 @@ func TestListedUsersAreCopiedExactly(t *testing.T) {
 	}
 }
 
+// Redis writes and reads an aclfile without quoting.
+func TestACLFileOfRedis(t *testing.T) {
+	users := acl.New(frontend.RoleServer.ACL())
+	if _, err := users.Load("users.acl", "user a on ~o'brien:* -@all\nuser b on ~user:\"a\" -@all\nuser  c on >\"two words\"\n"); err != nil {
+		t.Fatal(err)
+	}
+	if list := users.List(); !strings.Contains(list[0], " ~o'brien:* ") || !strings.Contains(list[1], ` ~user:"a" `) || users.Authenticate("c", []byte("two words")) == nil {
+		t.Errorf("%q", list)
+	}
+}
+
 func TestListedUserAsDirective(t *testing.T) {
 	for listed, want := range map[string]string{
 		`user u on ~app:* -@all (~a resetchannels -@all +get)`: `user u on ~app:* -@all (~a resetchannels -@all +get)`,

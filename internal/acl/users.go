@@ -249,7 +249,10 @@ func (us *Users) Load(path, text string) (ended map[*User]bool, err error) {
 	parsed := map[string]*permissions{}
 	var problems []string
 	for n, line := range strings.Split(text, "\n") {
-		if reason := us.readLine(parsed, path, n+1, line); reason != "" {
+		if isLiteral(line) && us.readLine(parsed, path, n+1, line, splitLiteral) == "" {
+			continue
+		}
+		if reason := us.readLine(parsed, path, n+1, line, conf.SplitArgs); reason != "" {
 			problems = append(problems, reason+". ")
 		}
 	}
@@ -281,14 +284,28 @@ func (us *Users) Load(path, text string) (ended map[*User]bool, err error) {
 	return ended, nil
 }
 
+// Redis gives quotes no meaning in an aclfile, so a pattern can contain them. Vedette quotes whole words
+// there, and also accepts a quoted password.
+
+// isLiteral reports whether a line of an aclfile has no quote at the start of a word or password.
+func isLiteral(line string) bool {
+	return !slices.ContainsFunc(strings.Fields(line), func(word string) bool {
+		return strings.IndexAny(strings.TrimPrefix(word, ">"), `"'`) == 0
+	})
+}
+
+func splitLiteral(line string) ([]string, error) { return strings.FieldsFunc(line, isBlank), nil }
+
+func isBlank(r rune) bool { return r == ' ' || r == '\t' }
+
 // readLine parses line n of an aclfile into parsed. It returns Redis's error text, or "" on success.
-func (us *Users) readLine(parsed map[string]*permissions, path string, n int, line string) (problem string) {
+func (us *Users) readLine(parsed map[string]*permissions, path string, n int, line string, split func(string) ([]string, error)) (problem string) {
 	line = strings.Trim(line, " \t\r\n")
 	if line == "" {
 		return ""
 	}
 	at := fmt.Sprintf("%s:%d", path, n)
-	words, err := conf.SplitArgs(line)
+	words, err := split(line)
 	switch {
 	case err != nil:
 		return at + ": unbalanced quotes in acl line"
