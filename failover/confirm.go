@@ -38,6 +38,17 @@ func (m *Machine) unconfirmed(w *watch) bool {
 	return l.RunID != info.RunID
 }
 
+// ConfirmedMaster returns the run ID of the process that the Raft log names as master, and its config epoch.
+// The run ID is empty if there is none, or if this sentinel would not learn of a successor at that address.
+func (m *Machine) ConfirmedMaster(now time.Time, name string) (runID string, epoch uint64) {
+	w := m.watch(name)
+	if w == nil || w.agreed.Lineage == nil || !m.state.Formed() || m.quorum.PreLineage || m.quorumLost(now) ||
+		slices.Contains([]Trouble{TroubleDenied, TroubleRenamed, TroubleCert}, w.master.lastTrouble) {
+		return "", 0
+	}
+	return w.agreed.Lineage.RunID, w.agreed.ConfigEpoch
+}
+
 // presumedServing reports whether the sentinels have not accepted the master's dataset only because the
 // Raft log records no replication history yet. In a planned failover, the selected replica can still
 // catch up with such a master.

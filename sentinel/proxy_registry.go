@@ -75,6 +75,7 @@ func (lp *loop) registerProxy(name string, r *registration) (proxy.DrainOrder, e
 	g.members[r.ID] = r
 	order := g.order
 	order.PlannedEpoch = plannedEpoch(lp.m.Agreed(), name)
+	order.RunID, order.RunEpoch = lp.m.ConfirmedMaster(time.Now(), name)
 	return order, nil
 }
 

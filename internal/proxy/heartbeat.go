@@ -59,6 +59,10 @@ type DrainOrder struct {
 	// PlannedEpoch is the config epoch of the running or latest failover, if that is a planned one. It also
 	// covers those without a drain, such as the handover after SIGTERM.
 	PlannedEpoch uint64 `json:"planned_epoch,omitempty"`
+
+	// RunID is the process that the sentinels have confirmed as the master of config epoch RunEpoch, if any.
+	RunID    string `json:"run_id,omitempty"`
+	RunEpoch uint64 `json:"run_epoch,omitempty"`
 }
 
 // heartbeat returns the SENTINEL PROXY command for the ports' current state.

@@ -19,6 +19,8 @@ type route struct {
 	draining       bool // a planned failover is running, so new requests are held
 	planned        bool // master was promoted by a planned failover
 	lossless       bool // the planned failover that has just ended is proven to have lost no write
+
+	identity session.Master // tells the master from another process at its address
 }
 
 // cursorServer returns the server for requests with cursors. Proxies with the same route agree on it.
@@ -32,6 +34,7 @@ func (p *port) setRoute(r route) {
 	old, d := p.route, &p.dialer
 	p.route = r
 	p.shared.Draining, p.shared.ReplacedWithin, p.shared.MasterFailing = r.draining, r.replacedWithin, r.failing
+	p.shared.Master = r.identity
 	if len(r.servers) > 0 {
 		p.shared.SetCursorServer(r.cursorServer())
 	}

@@ -178,7 +178,7 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 		return r, l.diagnose(ctx, c, cmp.Or(replies[1].Err(), err))
 	}
 	master := r.Fields
-	r.busy = field(master, "trouble") == "busy"
+	r.busy, r.noLoss = field(master, "trouble") == "busy", field(master, "no-loss-state")
 	if r.silence = milliseconds(master, "last-ok-ping-reply"); field(master, "num-slaves") != "0" && field(master, "failover-paused-for") == "" {
 		r.downAfter = milliseconds(master, "down-after-milliseconds")
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/discovery"
+	"github.com/vedette-ha/vedette/internal/proxy/session"
 )
 
 const (
@@ -20,7 +21,8 @@ const (
 type report struct {
 	problem string // why the poll failed; the other fields are then unset
 	discovery.Report
-	busy bool // the master is stuck in a script
+	busy   bool   // the master is stuck in a script
+	noLoss string // no-loss-state
 	// silence is the time since the sentinel had a valid reply from the master.
 	silence time.Duration
 	// downAfter is the silence after which it replaces the master, or 0 if it has no replica or is paused.
@@ -121,10 +123,33 @@ func (t *topology) masterSilentSince() time.Time {
 	return slices.MaxFunc(since, time.Time.Compare)
 }
 
+// identity returns what the sentinels report about the master's process. While none responds, their last
+// no-loss state still applies, but their run IDs do not: they could not confirm a restart.
+func (t *topology) identity() session.Master {
+	master, current := t.master(), t.current()
+	m := session.Master{Addr: master.Addr}
+	for _, r := range current {
+		if o := r.order; o.RunID != "" && o.RunEpoch == master.Epoch && !slices.Contains(m.RunIDs, o.RunID) {
+			m.RunIDs = append(m.RunIDs, o.RunID)
+		}
+	}
+	if len(current) == 0 {
+		for _, r := range t.reports {
+			if r.Master == master && (len(current) == 0 || r.at.After(current[0].at)) {
+				current = []report{r}
+			}
+		}
+	}
+	for _, r := range current {
+		m.NoLoss, m.Safe = m.NoLoss || r.noLoss != "" && r.noLoss != "starting", m.Safe || r.noLoss == "safe"
+	}
+	return m
+}
+
 // route returns the route of the main port.
 func (t *topology) route() route {
 	if master := t.master(); master.Addr != "" {
-		r := route{master: master.Addr, servers: []string{master.Addr}, draining: t.draining(), lossless: t.lossless}
+		r := route{master: master.Addr, servers: []string{master.Addr}, draining: t.draining(), lossless: t.lossless, identity: t.identity()}
 		for _, s := range t.current() {
 			r.busy, r.planned = r.busy || s.busy, r.planned || s.order.PlannedEpoch != 0 && s.order.PlannedEpoch == master.Epoch
 			// A master that has been failing for longer evidently cannot be replaced.

@@ -87,7 +87,7 @@ func (s *Session) checkAuth(v resp.Value) {
 func (s *Session) handshake() {
 	s.phase = Handshaking
 	if !s.resumed && s.shared.lacksSessions(s.link.Server) {
-		s.ask(s.attachPlain, "HELLO")
+		s.ask(s.identifyPlain, "HELLO")
 		return
 	}
 	var hello resp.Value
@@ -109,7 +109,7 @@ func (s *Session) attach(hello, v resp.Value) {
 		s.reject(strings.TrimPrefix(v.Text(), code+" "))
 	case code != "" && code != "NOAUTH":
 		s.shared.noteLacksSessions(s.link.Server)
-		s.attachPlain(hello)
+		s.identifyPlain(hello)
 	case !s.checkServer(hello):
 	case len(v.Array) < 5 || len(v.Array[0].Str) != len(s.tableID):
 		s.link.vedette = true
@@ -120,6 +120,10 @@ func (s *Session) attach(hello, v resp.Value) {
 			// The emptied master would acknowledge writes that the coming failover discards. Wait for
 			// the sentinels to replace it.
 			s.reject("the master has restarted without its data (no-loss mode)")
+			return
+		}
+		if !s.shared.acceptMaster(process{s.link.Addr, runID.Text(), resume.ID(tableID.Str)}, durable.Int == 1) {
+			s.reject(causeUnconfirmed)
 			return
 		}
 		s.lastAddr = s.link.Addr

@@ -26,6 +26,7 @@ type Shared struct {
 	// 0 if they would not.
 	ReplacedWithin time.Duration
 	MasterFailing  bool // a sentinel has had no valid reply from the master for a while
+	Master         Master
 
 	// Requests counts the requests that got a reply. Recovered counts those whose reply came from the
 	// server's stored replies after a reconnect.
@@ -41,6 +42,8 @@ type Shared struct {
 	redirects cache[clientKey, struct{}]
 	probedAt  cache[string, time.Duration] // when each server was found to lack PROXY.ATTACH
 	fetched   cache[string, struct{}]      // scripts for which SCRIPT SHOW has been sent
+
+	accepted process // the last one that acceptMaster accepted
 
 	cursorServer  string
 	cursorOrigin  origin
