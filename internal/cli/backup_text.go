@@ -74,12 +74,17 @@ func table(title string, rows []string) []string {
 }
 
 func (l listing) text(now time.Time) []string {
-	head := "There is no backup in " + l.Location + "."
+	head := "There is no backup in " + l.Location
 	if n := len(l.Backups); n > 0 {
 		head = fmt.Sprintf("%s: %s of %s", l.Location, plural.Count(n, "backup"), resp.Printable(backup.DescribeSource(l.Backups[n-1])))
 	}
-	if l.Segments > 0 {
-		head += fmt.Sprintf(", and %s of stream", diagnosis.FormatSize(l.StreamBytes))
+	switch size := diagnosis.FormatSize(l.StreamBytes); {
+	case len(l.Backups) == 0 && l.Segments > 0:
+		head += fmt.Sprintf(". Its %s of stream cannot be restored without one.", size)
+	case len(l.Backups) == 0:
+		head += "."
+	case l.Segments > 0:
+		head += fmt.Sprintf(", and %s of stream", size)
 	}
 	var abandoned []string
 	for _, b := range l.Abandoned {
