@@ -1,8 +1,9 @@
 // Package backup takes backups of a replica set or a Redis Cluster: one with [Job.Create], or continuously
 // with [Job.Run]. Package restore reads them back.
 //
-// Reading order: create.go, run.go (schedule, retention, reporting), record.go (a follower per shard),
-// follower.go (one shard's stream), resume.go (where a stream continues).
+// Reading order: create.go, run.go (schedule, retention, reporting), audit.go (whether the store still
+// has the backup), record.go (a follower per shard), follower.go (one shard's stream), resume.go (where a
+// stream continues).
 package backup
 
 import (
@@ -114,7 +115,7 @@ func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := source.CheckConfirmed(masters); err != nil {
+	if err := j.Source.CheckConfirmed(ctx, masters...); err != nil {
 		return nil, err
 	}
 	if !source.Settled(masters) {

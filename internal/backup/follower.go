@@ -191,6 +191,9 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 		f.source.StartBacklog(ctx, addr)
 		master, err = f.source.ObserveMaster(ctx, addr)
 	}
+	if err == nil {
+		err = f.source.CheckConfirmed(ctx, master)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -252,6 +255,11 @@ func (c *connection) read(deadline time.Time) error {
 // check compares the connection with master, which was queried at the time asked and is nil if it did
 // not reply. It returns an error if another connection would be better.
 func (f *follower) check(ctx context.Context, c *connection, master *source.State, asked time.Time) error {
+	if master != nil {
+		if err := f.source.CheckConfirmed(ctx, master); err != nil {
+			return err
+		}
+	}
 	switch {
 	case master == nil:
 		c.progress = asked

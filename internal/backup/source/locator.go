@@ -37,7 +37,7 @@ type Source struct {
 	mu sync.Mutex // guards the fields below; held while locating
 	// seeds are the addresses to ask: cluster nodes, or the server itself.
 	seeds      []string
-	retryAfter map[string]time.Time // of seeds that did not respond
+	retryAfter map[string]time.Time // of servers that did not respond
 }
 
 // seedBackoff keeps an unresponsive seed from delaying every query.

@@ -189,17 +189,6 @@ func (s *Source) Masters(ctx context.Context) ([]*State, error) {
 	return masters, nil
 }
 
-// CheckConfirmed returns an error if a master in no-loss mode lacks its in-sync replicas. It may have been
-// replaced, so neither it nor a replica that still follows it is a source for a backup.
-func CheckConfirmed(masters []*State) error {
-	for _, m := range masters {
-		if m.NoLoss.Stuck {
-			return unavailablef("%s has too few in-sync replicas to confirm that it is still the master", m.Addr)
-		}
-	}
-	return nil
-}
-
 // Settled reports whether the masters own every assigned slot exactly once, and none is migrating keys
 // one by one.
 func Settled(masters []*State) bool {
