@@ -81,7 +81,7 @@ func (f *fixture) start() (stop func()) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- f.Run(ctx, Schedule{Every: time.Hour, Keep: catalog.Retention{For: time.Hour}, Stream: true})
+		ended <- f.Run(ctx, Schedule{Every: time.Hour, Keep: catalog.Retention{For: time.Hour}, Stream: true, auditEvery: pollPeriod})
 	}()
 	stop = sync.OnceFunc(func() {
 		if cancel(); <-ended != nil {

@@ -20,6 +20,8 @@ type Schedule struct {
 	Every  time.Duration // between backups
 	Keep   catalog.Retention
 	Stream bool // record the replication stream between backups
+
+	auditEvery time.Duration // replaces auditPeriod in tests
 }
 
 const (
@@ -49,6 +51,7 @@ type runner struct {
 	lastWrite time.Time        // the end of the latest stored segment with a write
 	followers []*follower
 	failures  [activities]error // of the last attempt at each activity
+	missing   error             // what the store has lost, until the next backup
 }
 
 // activity is something that Run keeps retrying.
@@ -62,12 +65,13 @@ const (
 	merging
 	renewing
 	reporting
+	auditing
 	activities
 )
 
 func (a activity) String() string {
 	return [...]string{"store the stream", "take a backup", "locate the masters", "prune", "merge stream segments",
-		"renew the lease", "report to the sentinels"}[a]
+		"renew the lease", "report to the sentinels", "check the stored backup"}[a]
 }
 
 // Run takes backups on a schedule, records the stream between them and applies the retention policy,
@@ -135,6 +139,10 @@ func (r *runner) outcome(ctx context.Context, a activity, err error) {
 func (r *runner) current() *catalog.Catalog {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return r.currentLocked()
+}
+
+func (r *runner) currentLocked() *catalog.Catalog {
 	if r.catalog == nil {
 		r.catalog = catalog.New(r.backups, r.segments)
 	}
@@ -161,24 +169,31 @@ func (r *runner) renew(ctx context.Context, lease *archive.Lease) error {
 	return nil
 }
 
-// schedule takes a backup whenever one is due.
+// schedule audits the store, and takes a backup whenever one is due.
 func (r *runner) schedule(ctx context.Context) {
 	for began := time.Now(); r.Stream && !r.recordsAll() && time.Since(began) < streamWait && source.Sleep(ctx, reconnectDelay); {
 	}
 	r.prune(ctx)
-	for rest, retryDelay := time.Duration(0), minRetryDelay; source.Sleep(ctx, rest); {
+	var restUntil time.Time
+	audited, retryDelay := time.Now(), minRetryDelay
+	for pause := time.Duration(0); source.Sleep(ctx, pause); pause = pollPeriod {
+		if time.Since(audited) >= cmp.Or(r.auditEvery, auditPeriod) {
+			r.outcome(ctx, auditing, r.audit(ctx))
+			audited = time.Now()
+		}
 		reason := r.backupReason(time.Now())
-		if rest = pollPeriod; reason == "" {
+		if reason == "" || time.Now().Before(restUntil) {
 			continue
 		}
 		began := time.Now()
 		err := r.backUp(ctx, reason)
 		if r.outcome(ctx, backingUp, err); err != nil {
-			rest, retryDelay = max(retryDelay, time.Since(began)), min(2*retryDelay, maxRetryDelay, r.Every)
+			restUntil, retryDelay = time.Now().Add(max(retryDelay, time.Since(began))), min(2*retryDelay, maxRetryDelay, r.Every)
 			continue
 		}
-		rest, retryDelay = min(restFactor*time.Since(began), r.Every/2), minRetryDelay
+		rest := min(restFactor*time.Since(began), r.Every/2)
 		r.prune(ctx)
+		restUntil, retryDelay = time.Now().Add(rest), minRetryDelay
 	}
 }
 
@@ -202,7 +217,12 @@ func (r *runner) recordsAll() bool {
 // backupReason returns why a backup is due, or "" if none is.
 func (r *runner) backupReason(now time.Time) string {
 	c := r.current()
+	r.mu.Lock()
+	missing := r.missing
+	r.mu.Unlock()
 	switch newest := c.Newest(); {
+	case missing != nil:
+		return "the store has lost backup data"
 	case newest == nil:
 		return "there is none yet"
 	case now.Sub(newest.Time) >= r.Every, newest.Time.Sub(now) > r.Every:
@@ -244,7 +264,7 @@ func (r *runner) backUp(ctx context.Context, reason string) error {
 	if err := r.Archive.CheckBackup(ctx, b); err != nil {
 		return fmt.Errorf("read the backup back: %w", err)
 	}
-	r.update(func() { r.backups = append(r.backups, b) })
+	r.update(func() { r.backups, r.missing = append(r.backups, b), nil })
 	r.Log.Info().Str("id", b.ID).Int64("keys", b.Keys()).Int64("bytes", b.Size()).Int64("ms", time.Since(began).Milliseconds()).
 		Msg("Backup stored and verified")
 	r.logLoss(r.current().Loss())
@@ -302,16 +322,16 @@ func (r *runner) reportRegularly(ctx context.Context) {
 
 // status returns the report for the sentinels.
 func (r *runner) status() diagnosis.BackupReport {
-	c := r.current()
 	r.mu.Lock()
-	failure := cmp.Or(r.failures[storing], r.failures[backingUp], r.failures[pruning])
+	c, missing := r.currentLocked(), r.missing
+	failure := cmp.Or(r.failures[storing], r.failures[backingUp], missing, r.failures[pruning], r.failures[auditing])
 	for _, f := range r.followers {
 		_, _, err := f.status()
 		failure = cmp.Or(failure, err)
 	}
 	r.mu.Unlock()
 	report := r.describe(c.Newest(), c.Loss(), failure)
-	report.RecoveryPoint = c.RecoveryPoint()
+	report.RecoveryPoint, report.Missing = c.RecoveryPoint(), missing != nil
 	report.EveryMs, report.Streaming = r.Every.Milliseconds(), r.Stream
 	return report
 }

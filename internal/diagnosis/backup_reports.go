@@ -25,6 +25,9 @@ type BackupReport struct {
 	// decided. It is the last restorable time before that.
 	BeforeLoss time.Time `json:"before_loss,omitzero"`
 	Error      string    `json:"error,omitempty"` // why the last attempt failed; empty after a success
+	// Missing is set from when `backup run` finds that the store has lost data until its next backup. Such a
+	// report retracts the backup and the recovery point of earlier ones.
+	Missing bool `json:"missing,omitempty"`
 }
 
 const (
@@ -141,8 +144,9 @@ func (b *Backups) Checked() *Backups {
 }
 
 // MergeBackups combines a sentinel's state with a new report, or the states of two sentinels. Either may
-// be nil. The good backup and the recovery point of a record never move back; its schedule and error
-// come from the later report, or from b if both arrived at the same time.
+// be nil. The good backup and the recovery point of a record move back only with
+// [BackupReport.Missing]; its schedule and error come from the later report, or from b if both arrived at
+// the same time.
 func MergeBackups(a, b *Backups) *Backups {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
@@ -166,7 +170,9 @@ func (b *Backups) add(r BackupRecord) {
 		if older.LastReported.After(r.LastReported) {
 			older, r = r, older
 		}
-		r.keepNewest(&older.BackupReport)
+		if !r.Missing {
+			r.keepNewest(&older.BackupReport)
+		}
 		if older.FirstReported.Before(r.FirstReported) {
 			r.FirstReported = older.FirstReported
 		}

@@ -22,6 +22,7 @@ const (
 	BackupStreamStalled = "stream-stalled" // the recovery point of a continuous backup is too old
 	BackupAfterLoss     = "after-loss"     // the latest backups are of a deployment that has lost its data
 	BackupFailing       = "failing"        // attempts fail, and there is no good backup
+	BackupMissing       = "missing"        // the store has lost data, and no backup has replaced it yet
 )
 
 // BackupStatus summarizes [Backups] for display. Location, ID, Taken, Bytes and RecoveryPoint describe
@@ -40,12 +41,15 @@ func (b *Backups) Status(now time.Time) *BackupStatus {
 	s := &BackupStatus{Name: b.Name, BackupReport: BackupReport{Location: b.Records[b.latest(recoveryPointOf)].Location}}
 	for i := range b.Records {
 		if r := &b.Records[i]; r.Location == s.Location {
-			s.keepNewest(&r.BackupReport)
+			if s.keepNewest(&r.BackupReport); r.Missing {
+				break // the remaining records are older
+			}
 		}
 	}
 	var judged BackupRecord
 	judged, s.Stale = b.judge(now)
 	s.EveryMs, s.Streaming, s.Error, s.BeforeLoss = judged.EveryMs, judged.Streaming, judged.Error, judged.BeforeLoss
+	s.Missing = judged.Missing
 	return s
 }
 
@@ -95,6 +99,9 @@ func (b *Backups) currentRuns() (runs []BackupRecord) {
 
 // staleness returns a value for [BackupStatus.Stale].
 func (r *BackupRecord) staleness(now time.Time) string {
+	if r.Missing {
+		return BackupMissing
+	}
 	taken, point := r.Taken, r.RecoveryPoint
 	if r.ID == "" {
 		if r.Error != "" {

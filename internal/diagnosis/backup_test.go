@@ -33,6 +33,23 @@ func backupsAt(now time.Time, reports ...pastReport) (b *Backups) {
 	return b
 }
 
+func TestMissingRetractsTheRecoveryPoint(t *testing.T) {
+	now := time.Now()
+	before := backupsAt(now, pastReport{ago: time.Hour, taken: time.Hour},
+		pastReport{ago: time.Second, taken: time.Hour, point: time.Second, every: day, streaming: true})
+	missing := NewBackups("m", BackupReport{Location: "/a", EveryMs: day.Milliseconds(), Streaming: true, Missing: true}, now)
+	for _, b := range []*Backups{MergeBackups(before, missing), MergeBackups(missing, before)} {
+		if s := b.Status(now); s.Stale != BackupMissing || s.ID != "" || !s.RecoveryPoint.IsZero() {
+			t.Errorf("while the backup is missing: %+v", s)
+		}
+		later := now.Add(time.Minute)
+		b = MergeBackups(b, backupsAt(later, pastReport{taken: time.Second, every: day, streaming: true}))
+		if s := b.Status(later); s.Stale != "" || s.Missing || s.ID == "" {
+			t.Errorf("after a new backup: %+v", s)
+		}
+	}
+}
+
 func TestStaleBackups(t *testing.T) {
 	const second, minute, hour = time.Second, time.Minute, time.Hour
 	live := pastReport{taken: hour, point: second, every: day, streaming: true}

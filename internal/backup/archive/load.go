@@ -104,6 +104,40 @@ func (a *Archive) Backups(ctx context.Context) ([]*catalog.Backup, error) {
 	return x.Backups, nil
 }
 
+// Absent returns those objects of the backups and segments that are missing or have the wrong size. It
+// only lists the store.
+func (a *Archive) Absent(ctx context.Context, backups []*catalog.Backup, segments []*catalog.Segment) (absent []string, err error) {
+	listed, err := a.list(ctx, backupsDir, streamDir)
+	if err != nil {
+		return nil, err
+	}
+	sizes := sizesOf(listed)
+	for _, b := range backups {
+		if d := checkSizes(b, sizes); d != nil {
+			absent = append(absent, d.Object)
+		} else if sizes[manifestName(b.ID)] == 0 {
+			absent = append(absent, manifestName(b.ID))
+		}
+	}
+	for _, s := range segments {
+		if sizes[s.Object] != s.Size {
+			absent = append(absent, s.Object)
+		}
+	}
+	return absent, nil
+}
+
+func (a *Archive) list(ctx context.Context, dirs ...string) (all []objects.Object, err error) {
+	for _, dir := range dirs {
+		listed, err := a.Store.List(ctx, dir)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, listed...)
+	}
+	return all, nil
+}
+
 type loader struct {
 	*Archive
 	mu   sync.Mutex             // guards read
@@ -111,14 +145,11 @@ type loader struct {
 }
 
 func (l *loader) load(ctx context.Context, dirs ...string) (*Index, error) {
-	x := new(Index)
-	for _, dir := range dirs {
-		listed, err := l.Store.List(ctx, dir)
-		if err != nil {
-			return nil, err
-		}
-		x.objects = append(x.objects, listed...)
+	listed, err := l.list(ctx, dirs...)
+	if err != nil {
+		return nil, err
 	}
+	x := &Index{objects: listed}
 	if err := l.readDescriptions(ctx, x.objects); err != nil {
 		return nil, err
 	}
