@@ -15,16 +15,22 @@ import (
 
 func TestReplicaOfAStaleMasterIsRefused(t *testing.T) {
 	t.Parallel()
-	set := vedettetest.StartSet(t, vedettetest.SetOptions{DownAfter: time.Second, Sentinel: []string{"sentinel no-loss mymaster yes"}})
+	set := vedettetest.StartSet(t, vedettetest.SetOptions{Reference: true, DownAfter: 2 * time.Second})
 	master, replica := set.Servers[0], set.Servers[1]
 	j := &Job{Source: open(t, nil, replica.Addr()), Log: zerolog.Nop(),
 		Archive: &archive.Archive{Store: must(objects.Open(t.TempDir(), objects.Options{})), WorkDir: t.TempDir()}}
-	must(j.Create(t.Context()))
+	if err := source.Await(t.Context(), j.Log, func() error { _, err := j.Create(t.Context()); return err }); err != nil {
+		t.Fatal(err)
+	}
 	f := (&runner{Job: j}).newFollower(source.Shard{Master: replica.Addr()})
 	defer f.spool.Close()
 	ended := make(chan error, 1)
 	go func() { ended <- f.follow(t.Context(), replica.Addr()) }()
-	<-f.added
+	select {
+	case <-f.added:
+	case err := <-ended:
+		t.Fatal(err)
+	}
 
 	set.Cut(master, set.Servers[2], set.Sentinels[0], set.Sentinels[1], set.Sentinels[2])
 	set.Cut(replica, set.Servers[2], set.Sentinels[0], set.Sentinels[1], set.Sentinels[2])
