@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // A node's address may be reassigned to an unrelated server. Making a server a replica destroys its
@@ -50,7 +52,7 @@ func (m *Machine) identify(w *watch, n *node) identity {
 	// briefly to report it. Compare key counts instead.
 	similar := !info.Dataset.Known() && (info.Forgetful || former && !n.reportedReplID) && n.similarKeyCount()
 	switch {
-	case info.Role == RoleMaster && m.servesOtherSet(w, n) != "":
+	case info.Role == RoleMaster && m.servesOtherSet(w, n) != "", m.provablyUnrelated(w, n):
 		return identityForeign
 	case own && n.wasReplica && !abandoned:
 		return identityManuallyPromoted
@@ -70,6 +72,48 @@ func (m *Machine) identify(w *watch, n *node) identity {
 	return identityForeign
 }
 
+// lastMember describes the last process at an address that held the replica set's history. Being at the
+// master's address is not enough.
+type lastMember struct {
+	runID   string
+	vedette bool
+	data    lineage.Dataset
+	keys    int64
+	seenAt  time.Time
+}
+
+// uptimeMargin covers the rounding of uptime_in_seconds, and small clock adjustments.
+const uptimeMargin = 3 * time.Second
+
+// provablyUnrelated reports whether the keys of n cannot come from the Vedette server that had its address.
+// Once it has replicated, such a server writes its replication ID to all files and backups. Keys that clients
+// may have written after an empty restart prove nothing.
+func (m *Machine) provablyUnrelated(w *watch, n *node) bool {
+	info, last, l := &n.info, &n.lastMember, w.agreed.Lineage
+	wasVedette := last.vedette || last.runID == "" && w.agreed.noLossEnforced()
+	if !wasVedette || l == nil || n.runID == last.runID || info.Role != RoleMaster || info.Keys == 0 || info.ReplID == "" ||
+		info.NoLoss.On || w.sharesHistory(n) {
+		return false
+	}
+	if _, related := lineage.Shared(datasetOf(info), last.data); related {
+		return false
+	}
+	switch {
+	case !info.Vedette && info.Forgetful:
+		return false // Redis does not read the ID in an AOF
+	case n.infoAt.Add(uptimeMargin - info.Uptime).Before(last.seenAt):
+		return true // both processes ran at the same time
+	case info.Vedette && len(info.Dataset.Chain) > 1:
+		// Its files have a history of their own. If ours is truncated, they may be an old backup.
+		return len(l.Chain) < maxRecordedBranches
+	case similarCount(info.Keys, last.keys),
+		!w.agreed.noLossEnforced() && info.Vedette && info.LastStop != lineage.StopUnknown: // a monitored directory
+		return false // the member may have saved its RDB file before it had a replica, and so without an ID
+	}
+	// Its RDB file has no ID. An unknown one proves nothing: Redis forgets ours on its second restart.
+	return info.Loaded > 0 && info.ReplID2 == ""
+}
+
 // identityChangedAt returns when the role or process of n last changed.
 func (n *node) identityChangedAt() time.Time { return later(n.reportedAt, n.updatedAt) }
 
@@ -84,9 +128,10 @@ func (w *watch) knowsHistory() bool { return len(w.replIDs) > 0 || w.agreed.Line
 
 // similarKeyCount reports whether the key count of n is within 10% of that of the last known member at
 // its address.
-func (n *node) similarKeyCount() bool {
-	gap := max(n.info.Keys-n.memberKeys, n.memberKeys-n.info.Keys)
-	return n.memberKeys > 0 && 10*gap <= n.memberKeys
+func (n *node) similarKeyCount() bool { return similarCount(n.info.Keys, n.memberKeys) }
+
+func similarCount(keys, known int64) bool {
+	return known > 0 && 10*max(keys-known, known-keys) <= known
 }
 
 // followsOurs reports whether n replicates from a member or former master of its replica set.
@@ -143,6 +188,9 @@ func (m *Machine) recordMembership(w *watch, n *node) {
 	n.wasReplica = n.wasReplica || follows
 	if n == w.master || follows || w.sharesHistory(n) && m.servesOtherSet(w, n) == "" {
 		n.memberRunID = n.runID
+	}
+	if w.sharesHistory(n) {
+		n.lastMember = lastMember{runID: n.runID, vedette: n.info.Vedette, data: datasetOf(&n.info), keys: n.info.Keys, seenAt: n.infoSentAt}
 	}
 	if n.memberRunID == n.runID && !n.info.Loading {
 		n.memberKeys = n.info.Keys

@@ -1,6 +1,11 @@
 package failover
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
 
 // Classifies a server that reports the master role at a replica's address.
 func TestIdentify(t *testing.T) {
@@ -67,5 +72,46 @@ func TestTargetIsNotManuallyPromoted(t *testing.T) {
 	w.agreed.Claim = &Attempt{ID: 1, Step: StepSelected, Target: addr2, Manual: true}
 	if f := b.m.Facts(b.now, "m"); f.Replicas[0].Raised != 0 {
 		t.Error("failover target reported as manually promoted")
+	}
+}
+
+// Classifies a process that appeared at the master's address, after the failover.
+func TestSuccessorOfVedetteMaster(t *testing.T) {
+	files := func(id string) lineage.Dataset { return lineage.Dataset{Chain: lineage.Root(id).Fork("x", 1)} }
+	for _, tt := range []struct {
+		name    string
+		info    Info
+		foreign bool
+	}{
+		{"Redis, RDB file without an ID", Info{Keys: 9, Loaded: 9}, true},
+		{"Vedette, files with another history", Info{Keys: 9, Vedette: true, Dataset: files("theirs")}, true},
+		{"running since before the failure", Info{Keys: 9, Uptime: time.Hour}, true},
+		{"empty", Info{Uptime: time.Hour}, false},
+		{"restarted empty, then written to", Info{Keys: 9}, false},
+		{"Vedette, our files or backup", Info{Keys: 9, Vedette: true, Dataset: files("ours")}, false},
+		{"Vedette, RDB file without an ID", Info{Keys: 9, Loaded: 9, Vedette: true, LastStop: lineage.StopUnknown}, true},
+		{"Vedette, early RDB file in a monitored directory", Info{Keys: 9, Loaded: 9, Vedette: true, LastStop: lineage.StopCrashed}, false},
+		{"RDB file without an ID, similar key count", Info{Keys: 19, Loaded: 19}, false},
+		{"Redis, our RDB file", Info{Keys: 9, Loaded: 9, ReplID2: "ours"}, false},
+		{"Redis, restarted twice", Info{Keys: 9, Loaded: 9, ReplID2: "y"}, false},
+		{"Redis, AOF", Info{Keys: 9, Loaded: 9, Forgetful: true}, false},
+	} {
+		for _, vedette := range []bool{true, false} {
+			b := newFixture(t, nil)
+			b.commit(formCommand("m", addr1, addr2))
+			w := b.m.watch("m")
+			w.replIDs, w.agreed.Lineage = []string{"ours"}, &Lineage{Chain: lineage.Root("ours"), RunID: "r"}
+			n := w.master
+			n.infoAt, n.infoSentAt = b.now, b.now
+			n.info, n.runID = Info{Role: RoleMaster, Keys: 20, ReplID: "ours", Vedette: vedette}, "r"
+			b.m.recordMembership(w, n)
+			n.info, n.runID = tt.info, "other"
+			n.info.Role, n.info.ReplID = RoleMaster, "x"
+			b.m.recordMembership(w, n)
+			w.master = w.node(addr2)
+			if got := b.m.identify(w, n) == identityForeign; got != (tt.foreign && vedette) {
+				t.Errorf("%s, member was Vedette: %v: foreign is %v", tt.name, vedette, got)
+			}
+		}
 	}
 }

@@ -179,11 +179,12 @@ type node struct {
 	fromConfig bool // probed because sentinel.conf names it; see tryConfiguredAddr
 	sdown      sdownState
 
-	runID           string        // last reported run ID
-	memberRunID     string        // last run ID known to belong to the replica set
-	listed          bool          // the master last reported a replica at this address
-	unlistedRunID   string        // a process at this address that was not that replica
-	memberKeys      int64         // key count of the process with memberRunID
+	runID           string // last reported run ID
+	memberRunID     string // last run ID known to belong to the replica set
+	listed          bool   // the master last reported a replica at this address
+	unlistedRunID   string // a process at this address that was not that replica
+	memberKeys      int64  // key count of the process with memberRunID
+	lastMember      lastMember
 	wasReplica      bool          // this process has replicated from the current master
 	foreign         foreignMaster // set if another replica set names this node as master
 	upstreamSet     foreignMaster // set if other sentinels monitor the server that this node replicates from

@@ -21,6 +21,7 @@ type Server struct {
 	Sentinel bool   // the process is a sentinel, not a data server
 	// ClockSkew is the server's clock minus the local clock.
 	ClockSkew time.Duration `json:"Clock"`
+	Uptime    time.Duration `json:"-"`
 	Modules   []Module      // loaded modules, without the built-in ones
 	Placement Placement     `json:",omitzero"`
 

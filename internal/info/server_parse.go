@@ -70,6 +70,8 @@ func (p *serverParser) process(f Field) {
 		}
 	case "vedette_version":
 		p.Version, p.Vedette = "Vedette "+value, true
+	case "uptime_in_seconds":
+		p.Uptime = time.Duration(clamp(value, 0, 1<<32)) * time.Second
 	case "redis_mode":
 		p.Sentinel = value == "sentinel"
 	case "server_time_usec":

@@ -24,7 +24,7 @@ func TestParseServer(t *testing.T) {
 				"role:master\r\nconnected_slaves:2\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0\r\n" +
 				"slave1:ip=::1,port=6380,state=wait_bgsave,offset=0,lag=3\r\nmaster_repl_offset:43\r\n",
 			Server{
-				RunID: runID, Role: RoleMaster, Priority: 100, Announced: true, Written: -1, MasterOffset: 43,
+				RunID: runID, Role: RoleMaster, Priority: 100, Announced: true, Written: -1, MasterOffset: 43, Uptime: 12 * time.Second,
 				Version:      "Redis 7.0.15",
 				ReplicaLinks: map[string]ReplicaLink{"10.0.0.2:6379": {Offset: 42, Online: true}, "[::1]:6380": {AckAge: 3 * time.Second}},
 				Acks:         []Ack{{Addr: Addr{Host: "10.0.0.2", Port: 6379}, Offset: 42}},
