@@ -27,7 +27,6 @@ type variation struct {
 
 // variations lists every way in which a world can differ from the reference deployment.
 func (p Plan) variations() []variation {
-	replicaSet := !p.Mode.Sharded()
 	return []variation{
 		// The harness compares digests and does not wait for a delayed full sync. No client sends CLIENT
 		// LIST, so an older binary need not know that directive.
@@ -43,7 +42,8 @@ func (p Plan) variations() []variation {
 		// The remaining ones cover deployments that vedette init did not write.
 		{name: "asynchronous", applies: !p.NoLoss, without: reference.NoLoss},
 		{name: "default-recovery", applies: p.DefaultRecovery, without: reference.StartupGate | reference.CrashTimeout},
-		{name: "no-loss-directive", applies: p.DefaultRecovery && p.NoLoss && replicaSet, serverLines: []string{"no-loss yes"}},
+		// The nodes must accept CLUSTER REPLICATE before the sentinels supervise them.
+		{name: "cluster", applies: p.Mode.Sharded() && p.NoLoss, without: reference.ServerNoLoss},
 		{name: string(None), applies: p.Persistence == None, without: reference.AOF, serverLines: []string{`save ""`}},
 		{name: string(RDB), applies: p.Persistence == RDB, without: reference.AOF, serverLines: []string{"save 3600 1"}},
 		{name: string(AOFEverysec), applies: p.Persistence == AOFEverysec, serverLines: []string{"appendfsync everysec"}},
