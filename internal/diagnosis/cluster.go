@@ -186,6 +186,13 @@ func Owners(nodes []ClusterNode) (owners [SlotCount]string) {
 	return owners
 }
 
+// InMinority reports whether the node whose CLUSTER NODES reply is nodes cannot reach a majority of the
+// slot-owning masters.
+func InMinority(nodes []ClusterNode) bool {
+	all, alive := countMasters(nodes)
+	return all > 0 && alive <= all/2
+}
+
 // Believe parses the node's own CLUSTER NODES reply. It records the node's open slots and counts
 // the slots on which the reply disagrees with owners.
 func (n *ClusterNode) Believe(text string, owners *[SlotCount]string) {

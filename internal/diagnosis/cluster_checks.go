@@ -181,7 +181,7 @@ func (ck *clusterChecker) reportFailedMaster(n *ClusterNode, replicas []*Cluster
 		f.impact("Its replicas have no keys.").advise("Restart it. Promote the empty replica only if the shard is empty or its data is permanently lost",
 			cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	case !ck.hasMajority():
-		masters, alive := ck.countMasters()
+		masters, alive := countMasters(ck.c.Nodes)
 		f.impact(fmt.Sprintf("No replica can be elected: %d of %d masters are reachable, and a majority is required.", alive, masters)).
 			advise("Restart the failed masters. If this one cannot be recovered, promote its replica without an election", cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	case replicas[0].Diverged():
@@ -199,14 +199,14 @@ func (ck *clusterChecker) supervised() bool {
 
 // hasMajority reports whether enough masters are up to elect a replica.
 func (ck *clusterChecker) hasMajority() bool {
-	all, alive := ck.countMasters()
+	all, alive := countMasters(ck.c.Nodes)
 	return alive > all/2
 }
 
 // countMasters returns the number of voting (slot-owning) masters, and how many of them are up.
-func (ck *clusterChecker) countMasters() (all, alive int) {
-	for i := range ck.c.Nodes {
-		if n := &ck.c.Nodes[i]; n.Is("master") && len(n.Slots) > 0 {
+func countMasters(nodes []ClusterNode) (all, alive int) {
+	for i := range nodes {
+		if n := &nodes[i]; n.Is("master") && len(n.Slots) > 0 {
 			all++
 			if !n.Is("fail") && !n.Is("fail?") {
 				alive++
@@ -218,7 +218,7 @@ func (ck *clusterChecker) countMasters() (all, alive int) {
 
 // checkVoterCount reports a cluster with too few masters to keep a majority after one fails.
 func (ck *clusterChecker) checkVoterCount() {
-	all, alive := ck.countMasters()
+	all, alive := countMasters(ck.c.Nodes)
 	replicas := slices.ContainsFunc(ck.c.Nodes, func(n ClusterNode) bool { return n.Master != "" })
 	switch {
 	case !replicas || alive < all || ck.supervised():

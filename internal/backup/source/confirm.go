@@ -18,10 +18,15 @@ const (
 		"If no other server is left, send SAVE to this one and copy its RDB file"
 )
 
-// CheckConfirmed returns an error if one of servers is, or replicates from, a master in no-loss mode that
-// may have been replaced. Its data would be dated now, and a restore would prefer it to newer data.
+// CheckConfirmed returns an error if one of servers is, or replicates from, a master that may have been
+// replaced: one that is unconfirmed in no-loss mode, or partitioned from the majority of its cluster. Its
+// data would be dated now, and a restore would prefer it to newer data.
 func (s *Source) CheckConfirmed(ctx context.Context, servers ...*State) error {
 	for _, server := range servers {
+		if server.InMinority && !server.Supervised { // a supervised cluster needs no majority of masters
+			return unavailablef("%s may be stale: it cannot reach a majority of its cluster's masters. "+
+				"See vedette cluster status. If they are lost, send SAVE to this one and copy its RDB file", server.Addr)
+		}
 		master, noLoss, err := s.masterOf(ctx, server)
 		switch {
 		case err != nil && noLoss:

@@ -185,7 +185,7 @@ func (s *Source) dueSeeds() []string {
 	return due
 }
 
-// askNodes returns the shards according to the first node that responds.
+// askNodes returns the shards according to the first node that responds, and the nodes that it lists.
 func (s *Source) askNodes(ctx context.Context) ([]Shard, error) {
 	var failure error
 	for _, addr := range s.dueSeeds() {
@@ -193,13 +193,10 @@ func (s *Source) askNodes(ctx context.Context) ([]Shard, error) {
 		if err == nil && !slices.ContainsFunc(nodes, ownsSlots) {
 			err = unavailablef("%s: no node of its cluster owns a slot", addr)
 		}
-		// A node that sees a failed master may be the one that is partitioned, so ask another next time.
-		if err != nil || slices.ContainsFunc(nodes, func(n diagnosis.ClusterNode) bool { return ownsSlots(n) && (n.Is("fail") || n.Is("fail?")) }) {
-			s.retryAfter[addr] = time.Now().Add(seedBackoff)
-		}
 		if failure = err; err == nil {
-			return s.learn(addr, nodes), nil
+			return s.learn(addr, mergeViews(nodes, s.peerViews(ctx, nodes))), nil
 		}
+		s.retryAfter[addr] = time.Now().Add(seedBackoff)
 	}
 	return nil, failure
 }

@@ -25,6 +25,8 @@ type State struct {
 	// that was migrated to the slots.
 	Layout Layout
 	Nodes  []string // cluster node IDs of its shard
+	// InMinority is set for a cluster node that cannot reach a majority of the masters.
+	InMinority bool
 }
 
 // Layout is a cluster master's own view of its slots. If it is equal and not Open at two times, no slot
@@ -44,6 +46,7 @@ func (s *Source) Observe(ctx context.Context, addr string) (*State, error) {
 			return nil, err
 		}
 		state.readLayout(nodes)
+		state.InMinority = diagnosis.InMinority(nodes)
 	}
 	v, err := s.deployment.Data(ctx, addr, "INFO")
 	if err != nil {
