@@ -74,8 +74,8 @@ func (f *Finding) Steady() string {
 // finish sets Text and Advice from their parts.
 func (f *Finding) finish() {
 	f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
-	if len(f.Commands) > 0 {
-		f.Advice = strings.TrimRight(f.Advice, ".:") + ": " + strings.Join(f.Commands, "; ")
+	if commands := strings.Join(f.Commands, "; "); !strings.Contains(f.Advice, commands) {
+		f.Advice = strings.TrimRight(f.Advice, ".:") + ": " + commands
 	}
 }
 

@@ -43,14 +43,24 @@ func (ck *checker) checkDeployment(s *Server, subject string) *Finding {
 	if s.JoinedSet == "" {
 		return nil
 	}
-	undo := ck.addReplicaCommand(s.Addr)
+	undo := replacesData + ": " + ck.addReplicaCommand(s.Addr)
 	if s.Addr == ck.f.Master.Addr {
-		undo = cliCommand(s.Addr, "REPLICAOF NO ONE")
+		undo = ": " + cliCommand(s.Addr, "REPLICAOF NO ONE")
 	}
 	return ck.report("other-deployment", s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, which is monitored as %s.", subject, s.Follows, s.JoinedSet)).
 		impact("The sentinels neither adopt that master nor reconfigure this server. A full sync replaces its data.").
-		advise("To take it back: " + undo + ", then SENTINEL RESET on the other replica set. Restore a backup if the data was replaced. " +
-			"If the move is intended, remove it from these sentinels with SENTINEL RESET, or the whole replica set with SENTINEL REMOVE.")
+		advise("If the move is intended, remove it from these sentinels with SENTINEL RESET, or the whole replica set with SENTINEL REMOVE. " +
+			"Otherwise, take it back" + undo + ", then SENTINEL RESET on the other replica set. Restore a backup if the data was replaced.")
+}
+
+// replacesData precedes every command that makes a server with foreign data a replica.
+const replacesData = ", which replaces all its data"
+
+// adviseForeign sets the advice for a server with foreign data. The harmless remedy comes first, and is the
+// only one in [Finding.Commands].
+func (ck *checker) adviseForeign(f *Finding, alternative string, commands ...string) *Finding {
+	reset := ck.sentinelCommand("RESET %s", ck.name())
+	return f.advise("Remove the address from this replica set: "+reset+". "+alternative+replacesData+": "+strings.Join(commands, "; "), reset)
 }
 
 // suggestAnnouncing returns f, which may be nil. It extends f if the replica r is connected to the master

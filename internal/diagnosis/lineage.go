@@ -136,7 +136,7 @@ func (ck *checker) refusingAdvice(s *Server) string {
 	case ck.f.Master.Down || ck.f.Running != nil:
 		return "Keep it running: it may have the newest data in the replica set."
 	}
-	return "If this persists, choose which data to keep. The replica's: " + ck.acceptDataCommand(s.Addr) + ". The master's: " + strings.Join(ck.repointCommands(s.Addr), "; ")
+	return "If this persists, choose which data to keep. The replica's: " + ck.acceptDataCommand(s.Addr) + ". The master's, which replaces the replica's: " + strings.Join(ck.repointCommands(s.Addr), "; ")
 }
 
 const resyncsByItself = "It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version."

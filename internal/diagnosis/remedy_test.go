@@ -1,6 +1,9 @@
 package diagnosis
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // The remedy addresses the root cause, not one of its symptoms.
 func TestRemedyAddressesCause(t *testing.T) {
@@ -26,5 +29,25 @@ func TestRemedyAddressesCause(t *testing.T) {
 		}, kind: NoMajority, advice: "Start the sentinels"},
 	} {
 		t.Run(c.name, c.test)
+	}
+}
+
+// Advice about a server with foreign data leads with the harmless remedy, and warns before REPLICAOF.
+func TestForeignDataIsNotReplacedWithoutWarning(t *testing.T) {
+	const other = "10.0.0.9:6379"
+	for name, edit := range map[string]func(*Server){
+		"master of another set":  func(r *Server) { r.Trouble, r.OtherSet = "stranger", "cache" },
+		"foreign server":         func(r *Server) { r.Trouble = "stranger" },
+		"replica in another set": func(r *Server) { r.MovedTo, r.Follows = "cache", other },
+		"another deployment":     func(r *Server) { r.JoinedSet, r.Follows = "cache", other },
+		"unknown master":         func(r *Server) { r.Follows, r.Unfit = other, "follows another history" },
+	} {
+		f := healthyFacts()
+		edit(&f.Replicas[0])
+		advice := Diagnose(f)[0].Advice
+		before, _, found := strings.Cut(advice, "REPLICAOF")
+		if !found || !strings.Contains(before, "SENTINEL RESET") || !strings.Contains(before, "replaces all its data") || strings.Count(advice, "RESET m") > 1 {
+			t.Errorf("%s: %s", name, advice)
+		}
 	}
 }

@@ -269,7 +269,7 @@ func (ck *checker) reportMinReplicas(s *Server, subject string) {
 	for i := range ck.f.Replicas {
 		if r := &ck.f.Replicas[i]; r.Role == "slave" && r.Follows != "" && r.Follows != s.Addr {
 			ck.report("elsewhere", r.Addr, fmt.Sprintf("The replica %s replicates from %s, which is not the master.", r.Addr, r.Follows)).impact(text).
-				advise("Point it to the master", ck.repointCommands(r.Addr)...)
+				advise("Point it to the master, which replaces any data that the master lacks", ck.repointCommands(r.Addr)...)
 			return
 		}
 	}
@@ -330,9 +330,9 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 	lag := m.Info.MasterOffset - link.Offset
 	switch {
 	case s.MovedTo != "":
-		ck.report("other-set", s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, %s.", subject, s.Follows, s.MovedTo)).
-			impact(fmt.Sprintf("It no longer has the data of %s and cannot be promoted.", ck.f.Name)).
-			advise("To move it back: "+strings.Join(ck.repointCommands(s.Addr), "; ")+". If the move is intended, remove it from this replica set", ck.sentinelCommand("RESET %s", ck.name()))
+		f := ck.report("other-set", s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, %s.", subject, s.Follows, s.MovedTo)).
+			impact(fmt.Sprintf("It no longer has the data of %s and cannot be promoted.", ck.f.Name))
+		ck.adviseForeign(f, "Only if "+s.MovedTo+" does not need it, move it back", ck.repointCommands(s.Addr)...)
 	case s.Follows != "" && s.Follows != m.Addr && s.Role == "slave" && (!s.LinkUp || s.Unfit == "follows another history") && ck.isForeign(s.Follows):
 		ck.reportWrongMaster(s, subject)
 	case s.Info.Guard == GuardRefusing: // checkGuard reports why the link is down
@@ -371,7 +371,7 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 // reportWrongMaster reports a replica that was pointed to a server outside the replica set.
 func (ck *checker) reportWrongMaster(s *Server, subject string) {
 	f := ck.report("elsewhere", s.Addr, fmt.Sprintf("%s replicates from %s, which is not the master.", subject, s.Follows)).
-		advise("If this is intended, remove it with SENTINEL RESET "+ck.name()+". To move it back now", ck.repointCommands(s.Addr)...)
+		advise("If this is intended, remove it with SENTINEL RESET "+ck.name()+". Otherwise, move it back now"+replacesData, ck.repointCommands(s.Addr)...)
 	if s.BackIn > 0 {
 		f.impact("The sentinels will point it back to the master in " + FormatDuration(s.BackIn) + ".")
 	}

@@ -189,11 +189,11 @@ func (ck *checker) reportCertError(addr, subject, text string) *Finding {
 func (ck *checker) checkRole(s *Server, subject string) *Finding {
 	switch {
 	case s.OtherSet != "":
-		return ck.report("other-set", s.Addr, fmt.Sprintf("%s is the master of another replica set, %s. It will not be reconfigured.", subject, s.OtherSet)).
-			advise("To move it back: "+ck.addReplicaCommand(s.Addr)+". If the move is intended, remove it from this replica set", ck.sentinelCommand("RESET %s", ck.name()))
+		f := ck.report("other-set", s.Addr, fmt.Sprintf("%s is the master of another replica set, %s. It will not be reconfigured.", subject, s.OtherSet))
+		return ck.adviseForeign(f, "Only if the data of "+s.OtherSet+" is no longer needed, move it back", ck.addReplicaCommand(s.Addr))
 	case s.Trouble == "stranger":
-		return ck.report("stranger", s.Addr, subject+" is gone: a foreign server has taken over its address, and will not be reconfigured.").
-			advise("To add that server to this replica set: "+ck.addReplicaCommand(s.Addr)+". Otherwise, remove the address", ck.sentinelCommand("RESET %s", ck.name()))
+		f := ck.report("stranger", s.Addr, subject+" is gone: a foreign server has taken over its address, and will not be reconfigured.")
+		return ck.adviseForeign(f, "Only if no other replica set or application uses that server, add it", ck.addReplicaCommand(s.Addr))
 	case s.Raised > 0:
 		return ck.report("raised", s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, FormatDuration(s.Raised))).
 			advise("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))
