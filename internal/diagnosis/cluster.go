@@ -39,6 +39,8 @@ type ClusterNode struct {
 	Refusal string
 	Info    Info // zero unless the node replied
 	Down    bool // the node reports cluster_state:fail
+	// InMinority is set if the node reports that it cannot reach a majority of the masters.
+	InMinority bool
 	// Differs is the number of slots whose owner this node and Cluster.Via disagree on.
 	Differs int
 
@@ -193,10 +195,26 @@ func InMinority(nodes []ClusterNode) bool {
 	return all > 0 && alive <= all/2
 }
 
+// MajorityPeer returns the address of a node that reaches a majority of the masters although Via does not,
+// or "".
+func (c *Cluster) MajorityPeer() string {
+	if !slices.ContainsFunc(c.Nodes, func(n ClusterNode) bool { return n.Is("myself") && n.InMinority }) {
+		return ""
+	}
+	for i := range c.Nodes {
+		// A node that was reset lists no owners, and so differs on every slot.
+		if n := &c.Nodes[i]; n.Asked && n.Refusal == "" && !n.InMinority && n.Differs < SlotCount {
+			return n.Addr
+		}
+	}
+	return ""
+}
+
 // Believe parses the node's own CLUSTER NODES reply. It records the node's open slots and counts
 // the slots on which the reply disagrees with owners.
 func (n *ClusterNode) Believe(text string, owners *[SlotCount]string) {
 	nodes := ParseNodes(text, n.Addr)
+	n.InMinority = InMinority(nodes)
 	for i := range nodes {
 		if nodes[i].Is("myself") {
 			n.Open = nodes[i].Open

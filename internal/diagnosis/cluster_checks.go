@@ -298,6 +298,9 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 		ck.report("node-lost", "", fmt.Sprintf("The address of node %s is unknown.", n.ID)).advise("If it is permanently gone, remove it", ck.removeCommand(n))
 	case n.Is("handshake"):
 		ck.report("node-joins", n.Addr, fmt.Sprintf("%s is joining the cluster but has not completed the handshake.", n.Addr)).advise(fmt.Sprintf("If this persists, check its address and that its cluster bus port %s is open.", n.Bus))
+	case n.InMinority && ck.isFailing(n.ID) && ck.hasMajority():
+		ck.report("node-down", n.Addr, n.Addr+" is partitioned: it replies to this tool, but cannot reach a majority of the masters.").
+			impact("Its data may be stale.").advise("Check the network between the nodes, including the cluster bus ports.")
 	case (n.Is("fail") || n.Is("fail?") && n.Refusal != "") && len(n.Slots) == 0 && !ck.isFailing(n.Master):
 		f := ck.report("node-down", n.Addr, n.Addr+" has failed.")
 		if m := ck.c.Node(n.Master); m != nil && len(ck.candidates(m)) == 0 {

@@ -88,7 +88,7 @@ var kinds = [...]KindInfo{
 	{"interval", "`failover-min-interval` delays the next failover", Healthy, false},
 	{"slots-open", "a slot migration is in progress or was interrupted", Degraded, true},
 	{"views-differ", "two Redis Cluster nodes disagree on the owner of a slot", Degraded, true},
-	{"node-down", "a Redis Cluster node without slots is down", Degraded, true},
+	{"node-down", "a Redis Cluster node is partitioned, or has no slots and is down", Degraded, true},
 	{"node-lost", "the address of a Redis Cluster node is unknown", Degraded, true},
 	{"sentinels-down", "the sentinels that supervise a Redis Cluster have lost their majority", Degraded, true},
 	{"shards-differ", "a function library, module, search index or ACL user is missing on a node of a Redis Cluster, or differs", Degraded, true},

@@ -58,8 +58,23 @@ const (
 	maxSlotRanges = 100
 )
 
-// Cluster gets the topology from the first node in addrs that replies, then queries every node.
+// Cluster gets the topology from the first node in addrs that replies, then queries every node. If that
+// node is partitioned from the majority, the topology comes from a node in the majority.
 func (d *Deployment) Cluster(ctx context.Context, addrs []string) (*Cluster, error) {
+	f, nodes, err := d.queryCluster(ctx, addrs)
+	if err != nil {
+		return nil, err
+	}
+	if peer := f.MajorityPeer(); peer != "" {
+		if f, nodes, err := d.queryCluster(ctx, []string{peer}); err == nil {
+			return composeCluster(f, nodes), nil
+		}
+	}
+	return composeCluster(f, nodes), nil
+}
+
+// queryCluster returns the view of the first node in addrs that replies, and every node's reply.
+func (d *Deployment) queryCluster(ctx context.Context, addrs []string) (*diagnosis.Cluster, map[string]nodeReply, error) {
 	var failed error
 	for _, addr := range addrs {
 		replies, err := d.queryNode(ctx, addr, []any{"CLUSTER", "NODES"}, []any{"CLUSTER", "INFO"})
@@ -69,16 +84,16 @@ func (d *Deployment) Cluster(ctx context.Context, addrs []string) (*Cluster, err
 			continue
 		case replies[0].Err() != nil:
 			if text := replies[0].Text(); !diagnosis.IsAuthError(text) { // a sentinel, or cluster mode is off
-				return nil, ErrNoCluster
+				return nil, nil, ErrNoCluster
 			}
 			failed = errors.Join(failed, errors.New(addr+": "+replies[0].Text()))
 			continue
 		}
 		f := &diagnosis.Cluster{At: time.Now(), Via: addr, Up: infoFields(replies[1].Text())["cluster_state"] == "ok",
 			Nodes: diagnosis.ParseNodes(replies[0].Text(), addr)}
-		return composeCluster(f, d.queryClusterNodes(ctx, f)), nil
+		return f, d.queryClusterNodes(ctx, f), nil
 	}
-	return nil, failed
+	return nil, nil, failed
 }
 
 // queryClusterNodes fetches every node's INFO, slot map and cluster state. It also fetches state that

@@ -53,3 +53,43 @@ func TestDivergedClusterReplicaIsReported(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+// The first node is partitioned from the others, which have replaced it.
+func TestClusterTakesTheMajorityView(t *testing.T) {
+	const (
+		stale   = "a A master - 0 0 1 connected 0-99\nb B master,fail? - 0 0 2 connected 100-199\nc C master,fail? - 0 0 3 connected 200-16383\nx X slave,fail? a 0 0 1 connected\n"
+		current = "a A master,fail - 0 0 1 connected\nb B master - 0 0 2 connected 100-199\nc C master - 0 0 3 connected 200-16383\nx X master - 0 0 4 connected 0-99\n"
+	)
+	listeners := map[string]net.Listener{}
+	var pairs []string
+	for _, name := range []string{"A", "B", "C", "X"} {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ln.Close()
+		listeners[name], pairs = ln, append(pairs, name, ln.Addr().String()+"@1")
+	}
+	for name, ln := range listeners {
+		nodes, state := current, "ok"
+		if name == "A" {
+			nodes, state = stale, "fail"
+		}
+		nodes = strings.NewReplacer(pairs...).Replace(strings.Replace(nodes, name+" ", name+" myself,", 1))
+		go redistest.Serve(ln, func(args []string) string {
+			text := map[string]string{"CLUSTER NODES": nodes, "CLUSTER INFO": "cluster_state:" + state + "\r\n"}[strings.Join(args, " ")]
+			return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
+		})
+	}
+	d := Open(Access{Timeout: time.Minute})
+	defer d.Close()
+	first := listeners["A"].Addr().String()
+	c, err := d.Cluster(t.Context(), []string{first})
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := fmt.Sprint(c.Warnings)
+	if c.Health != diagnosis.Degraded || c.Served != diagnosis.SlotCount || !strings.Contains(text, first+" is partitioned") || strings.Contains(text, "has failed") {
+		t.Errorf("%+v", c)
+	}
+}
