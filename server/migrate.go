@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
@@ -17,6 +19,36 @@ func (h migrateHost) PauseWrites() {
 }
 
 func (h migrateHost) ResumeWrites() { h.s.unpause(&h.s.paused.migrate) }
+
+func (h migrateHost) NeedsConfirmation() bool {
+	n := &h.s.noLoss
+	return n.isMaster && !n.alone && !h.s.repl.LocalReads()
+}
+
+// confirmationPollInterval is how often a MIGRATE checks whether the replicas have acknowledged.
+const confirmationPollInterval = time.Millisecond
+
+// Confirm uses a read barrier: an ACK for a later offset proves that this server was still the master.
+func (h migrateHost) Confirm(done func(error)) {
+	s, n := h.s, &h.s.noLoss
+	at, deadline := s.repl.Stream().Offset(), s.loop.Mono()+time.Duration(s.cfg.NoLossTimeout)*time.Millisecond
+	var check func()
+	check = func() {
+		switch {
+		case !n.isMaster || n.rejecting || s.loop.Mono() >= deadline:
+			done(errUnconfirmed)
+			return
+		case n.confirmedOffset() > at:
+			done(nil)
+			return
+		case s.repl.Stream().Offset() == at && !n.awaitsPlannedFailover():
+			s.repl.RequestAcks()
+			s.wakeReplicas()
+		}
+		s.loop.After(confirmationPollInterval, check)
+	}
+	s.loop.After(0, check)
+}
 
 func (h migrateHost) Delete(db int, keys [][]byte, late bool) {
 	if late && h.s.isReplica() { // demoted during MIGRATE: keep the keys

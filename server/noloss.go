@@ -149,8 +149,8 @@ func (n *noLoss) step() {
 		return
 	}
 	n.alone = s.repl.Alone()
-	if n.plannedFailover && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone {
-		return // reads must wait: a GETACK would put other replicas ahead of the failover target
+	if n.awaitsPlannedFailover() {
+		return
 	}
 	if s.repl.LeasedReads() && n.needsReadBarrier(s.repl.Stream().Offset()) {
 		n.useLease()
@@ -164,6 +164,12 @@ func (n *noLoss) step() {
 		n.proposedAt = s.loop.TurnMono
 		s.publish([]byte(frontend.HelloChannel), []byte("noloss"))
 	}
+}
+
+// awaitsPlannedFailover reports whether reads must wait, because a GETACK would put other replicas ahead of
+// the failover target.
+func (n *noLoss) awaitsPlannedFailover() bool {
+	return n.plannedFailover && n.srv.paused.client.Now(n.srv.loop.TurnWall) != frontend.PauseNone
 }
 
 // useLease lets this iteration's reads skip the wait for replica ACKs if the read lease granted by the

@@ -47,3 +47,23 @@ func TestReferenceRestartsWithoutNoLoss(t *testing.T) {
 		}
 	})
 }
+
+// A master that may have been replaced sends no key with MIGRATE, even before it notices the partition.
+func TestMigrateWaitsForConfirmation(t *testing.T) {
+	withSet(t, vedettetest.SetOptions{Reference: true}, func(t *testing.T, set *vedettetest.Set) {
+		master, target := client(t, set.Master()), set.Servers[2]
+		must(t, master.Set(t.Context(), "k", "v", 0))
+		host, port, _ := strings.Cut(target.Addr(), ":")
+		// The target is a replica, which counts and rejects each RESTORE.
+		migrate := func(want string) {
+			t.Helper()
+			err := master.Do(t.Context(), "MIGRATE", host, port, "k", 0, 1000, "COPY").Err()
+			if stats := client(t, target).Info(t.Context(), "errorstats").Val(); !strings.Contains(stats, want) {
+				t.Errorf("MIGRATE: %v; the target has %q, want %q", err, stats, want)
+			}
+		}
+		migrate("READONLY:count=1\r")
+		set.Cut(set.Master(), set.Servers[1], set.Sentinels[0], set.Sentinels[1], set.Sentinels[2])
+		migrate("READONLY:count=1\r")
+	})
+}

@@ -82,6 +82,10 @@ type Host interface {
 	// PauseWrites pauses client writes until ResumeWrites is called.
 	PauseWrites()
 	ResumeWrites()
+	// NeedsConfirmation reports whether the server must prove that it is still the master before it sends keys.
+	NeedsConfirmation() bool
+	// Confirm calls done on the event loop, with nil once the server has that proof for the present moment.
+	Confirm(done func(error))
 	// Delete deletes keys and propagates the deletion. late is set if the command completed
 	// asynchronously.
 	Delete(db int, keys [][]byte, late bool)
@@ -128,7 +132,8 @@ func (s *Sender) cmdMigrate(ctx *command.Ctx) error {
 		return m.err
 	}
 	serverCtx, compress := s.loop.Context(), ctx.Opt.RDBCompression
-	if m.tryFastPath(serverCtx, compress) || !ctx.Session.MayWait() {
+	confirm := ctx.Session.MayWait() && s.host.NeedsConfirmation()
+	if !confirm && m.tryFastPath(serverCtx, compress) || !ctx.Session.MayWait() {
 		m.run(serverCtx, compress)
 		s.finish(m, false)
 		ctx.NoEffect()
@@ -136,14 +141,27 @@ func (s *Sender) cmdMigrate(ctx *command.Ctx) error {
 	}
 	respond := ctx.Session.Later(nil) // the migration completes even if the client disconnects
 	s.host.PauseWrites()
-	s.loop.Go(func() {
-		m.run(serverCtx, compress)
-		s.loop.Post(func() {
-			s.finish(m, true)
-			s.host.ResumeWrites()
-			respond(reply)
+	finish := func() {
+		s.finish(m, true)
+		s.host.ResumeWrites()
+		respond(reply)
+	}
+	send := func(refusal error) {
+		if refusal != nil {
+			m.err = refusal
+			finish()
+			return
+		}
+		s.loop.Go(func() {
+			m.run(serverCtx, compress)
+			s.loop.Post(finish)
 		})
-	})
+	}
+	if confirm {
+		s.host.Confirm(send)
+	} else {
+		send(nil)
+	}
 	return nil
 }
 
