@@ -102,6 +102,9 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 		s.OtherSet, s.Newer = set, m.newerName(w.name, set)
 	}
 	s.JoinedSet, s.NeverReached = m.joinedOtherDeployment(w, n), n.listed && !n.everReplied
+	if n.info.NoLoss.On && n.hasLiveInfo() {
+		s.CopyID = n.info.NoLoss.Copy
+	}
 	if n == w.master {
 		if n.up && m.lacksAckedWrites(w, n) {
 			s.Copy = diagnosis.CopyLost

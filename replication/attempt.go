@@ -37,6 +37,7 @@ type Attempt struct {
 	failover      bool     // send PSYNC FAILOVER to promote the target
 	noLossCommand []string // REPLCONF noloss command; nil outside no-loss mode
 	behind        bool     // the master's dataset extends this replica's; see keepCopyIDIfBehind
+	inherited     bool     // noLossCommand announces the next copy ID even for a partial resync
 	// minTerm is the lowest term accepted from a master. In no-loss mode, a term starts each time the
 	// sentinels appoint a master.
 	minTerm uint64
@@ -144,6 +145,7 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 	}
 	if n.noLoss.enabled {
 		a.noLossCommand, a.minTerm, a.fenced = n.noLoss.handshakeCommand(n.conf.Durable), n.noLoss.highestTerm, n.noLoss.recovery.fenced
+		a.inherited = n.noLoss.inherited
 	}
 	if a.fenced {
 		a.rotateAnnounceTarget(n.noLoss.peers, n.link.failedAttempts)

@@ -283,11 +283,14 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	case err != nil:
 		n.retryLater(now)
 	case o.Full != nil:
-		if !a.keepsCopyID() {
+		if a.inherited || !a.keepsCopyID() {
 			n.rotateCopyID()
 		}
 		n.beginLoad(o.Full, now)
 	default:
+		if a.inherited {
+			n.rotateCopyID()
+		}
 		n.continueStream(o, a.master, now)
 	}
 }

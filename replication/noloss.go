@@ -37,6 +37,10 @@ type noLossMode struct {
 	copyID      string // identifies this dataset in the in-sync set; changes if data may have been lost
 	// nextCopyID will identify this server's dataset in the in-sync set after the next full sync.
 	nextCopyID string
+	// inherited is set if copyID comes from a data directory that another server wrote. That server may
+	// still be running, so this one takes nextCopyID before it acknowledges anything to a master. Until
+	// then it keeps copyID, so that a replica set whose directories were all moved can resume.
+	inherited bool
 	// restored is set if the server restarted with all its data, and so kept its copyID, and no
 	// sentinel has assigned it a role since.
 	restored      bool
@@ -137,6 +141,7 @@ var (
 // server has every acknowledged write.
 func (n *Node) rotateCopyID() {
 	n.noLoss.copyID, n.noLoss.nextCopyID, n.noLoss.recovery = n.noLoss.nextCopyID, n.opt.NewCopy(), recovery{}
+	n.noLoss.inherited = false
 }
 
 // NewCopy returns a random copy ID, which identifies one server's instance of the dataset.
@@ -151,7 +156,7 @@ func (n *Node) RestoreNoLoss(p Possession, now time.Time) {
 		return
 	}
 	n.noLoss.copyID, n.noLoss.highestTerm, n.noLoss.restored = p.Copy, p.Promised, true
-	n.noLoss.recovery, n.noLoss.peers = recovery{pending: true, fenced: true}, p.Peers
+	n.noLoss.recovery, n.noLoss.peers, n.noLoss.inherited = recovery{pending: true, fenced: true}, p.Peers, p.Inherited
 	if p.Bound && !failpoint.Enabled(failpoint.ForgetPromise) {
 		n.Promise(now)
 	}
@@ -163,20 +168,25 @@ type Possession struct {
 	Promised uint64 // highest term seen
 	Bound    bool   // a read lease granted by this server may still be active
 	Peers    string // comma-separated addresses of its in-sync replicas when it was master
+	// Inherited is set if Copy comes from another server's data directory, and so may not be unique.
+	Inherited bool
 }
 
 // Possession returns the value to save for RestoreNoLoss.
 func (n *Node) Possession() Possession {
-	return Possession{n.noLoss.copyID, n.noLoss.highestTerm, !n.noLoss.promisedUntil.IsZero(), n.noLoss.peers}
+	return Possession{n.noLoss.copyID, n.noLoss.highestTerm, !n.noLoss.promisedUntil.IsZero(), n.noLoss.peers, n.noLoss.inherited}
 }
 
 // handshakeCommand returns the REPLCONF noloss command that a replica sends. See [Node.Meet].
 func (k *noLossMode) handshakeCommand(keepsCopy bool) []string {
-	next := k.nextCopyID
-	if keepsCopy {
-		next = k.copyID
+	id, next := k.copyID, k.nextCopyID
+	switch {
+	case k.inherited:
+		id = next
+	case keepsCopy:
+		next = id
 	}
-	return []string{"REPLCONF", "noloss", strconv.FormatUint(k.highestTerm, 10), k.copyID, next}
+	return []string{"REPLCONF", "noloss", strconv.FormatUint(k.highestTerm, 10), id, next}
 }
 
 // withSameNextCopyID returns a result of handshakeCommand as if keepsCopy had been set.

@@ -1,10 +1,13 @@
 package server
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/platform/host"
 	"github.com/vedette-ha/vedette/replication"
 )
 
@@ -49,6 +52,28 @@ func (n *noLoss) markerText(lines string) []byte {
 	return []byte(noLossText + lines)
 }
 
+// ownerPrefix begins the marker file line that says which server the copy ID was issued to. Older
+// versions do not write it.
+const ownerPrefix = "owner "
+
+// ownerLine returns that line. It identifies this server by host name, ports and directory, which survive
+// a restart, a new IP address and a rescheduled pod. Device and inode numbers do not on every file system,
+// and a disk snapshot shares them. An inherited ID has an owner that matches no server.
+func (n *noLoss) ownerLine(inherited bool) string {
+	if inherited {
+		return ownerPrefix + "other\n"
+	}
+	cfg := n.srv.cfg
+	dir, _ := filepath.Abs(cfg.Dir) // fails only if the working directory is gone
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %d %q", host.Name(), cfg.Port, cfg.TLSPort, dir))
+	return fmt.Sprintf("%s%x\n", ownerPrefix, sum[:8])
+}
+
+// durableText returns the contents of the marker file of a running server.
+func (n *noLoss) durableText() []byte {
+	return n.markerText(n.ownerLine(n.durable.Inherited) + durableLine(n.durable) + peersPrefix + n.durable.Peers)
+}
+
 func (n *noLoss) removeMarker() {
 	n.marker.Remove()
 	n.markerPath, n.settings = "", durabilitySettings{}
@@ -71,10 +96,19 @@ func (n *noLoss) restore() {
 		}
 	}
 	_, state.Peers, _ = strings.Cut(string(text), "\n"+peersPrefix)
+	hasOwner := strings.Contains(string(text), "\n"+ownerPrefix)
+	state.Inherited = hasOwner && !strings.Contains(string(text), "\n"+n.ownerLine(false))
 	if durable.Copy != "" {
-		durable.Peers = state.Peers
+		durable.Peers, durable.Inherited = state.Peers, state.Inherited
 		state, n.markerPath, n.durable = durable, n.path(), durable
 		n.marker.Adopt(n.markerPath, text)
+		if !hasOwner {
+			n.marker.Put(n.markerPath, n.durableText())
+			_ = n.marker.Flush() // a failure is logged and retried
+		}
+	}
+	if state.Copy != "" && state.Inherited {
+		n.srv.log.Info().Msg("No-loss mode: the data directory was copied or moved from another host name, port or path. This server will take a new copy ID when it connects to a master")
 	}
 	if err := n.writeMarker(); err != nil {
 		n.srv.log.Warn().Err(err).Msg("No-loss mode remains enabled, but its marker file could not be written")
@@ -92,7 +126,8 @@ func (n *noLoss) recordCleanShutdown() {
 	}
 	state, stream := repl.Possession(), repl.Stream()
 	line := fmt.Sprintf("copy %s %d %s %d %t\n", state.Copy, state.Promised, stream.ID(), stream.Offset(), state.Bound)
-	if err := n.marker.Write(n.path(), n.markerText(line+durableLine(n.durable)+peersPrefix+state.Peers)); err != nil {
+	owner := n.ownerLine(state.Inherited || n.durable.Inherited)
+	if err := n.marker.Write(n.path(), n.markerText(owner+line+durableLine(n.durable)+peersPrefix+state.Peers)); err != nil {
 		n.srv.log.Warn().Err(err).Msg("Failed to write the no-loss marker file: the next start cannot verify that the snapshot has every acknowledged write")
 	}
 }
@@ -140,13 +175,13 @@ func (n *noLoss) updateDurable() {
 	// sent.
 	case n.durable.Copy != "":
 		state = s.repl.Possession()
-		state.Copy = n.durable.Copy
+		state.Copy, state.Inherited = n.durable.Copy, n.durable.Inherited
 	}
 	if state == n.durable || s.loop.Stopped {
 		return
 	}
 	n.durable, n.settings.wasDurable = state, n.settings.wasDurable || state.Copy != ""
-	if err := n.marker.WriteOrEmpty(n.markerPath, n.markerText(durableLine(state)+peersPrefix+state.Peers)); err != nil {
+	if err := n.marker.WriteOrEmpty(n.markerPath, n.durableText()); err != nil {
 		s.log.Warn().Err(err).Msg("No-loss mode: failed to write the marker file. Until a retry succeeds, this server will not count as in sync after a crash")
 	}
 }

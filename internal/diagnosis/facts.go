@@ -141,6 +141,7 @@ type Server struct {
 	Newer    string
 	Raised   time.Duration // time until a manually promoted replica is demoted again
 	Copy     string        // a Copy* code: why the server is not an in-sync replica
+	CopyID   string        `json:",omitempty"` // its ID in the in-sync set; empty outside no-loss mode
 	HadAll   bool          // the server was in the in-sync set, so it had all acknowledged writes
 	LinkUp   bool          // the replica's link to its master is up
 	LinkDown time.Duration // how long that link has been down; negative if never up

@@ -203,6 +203,8 @@ func masterFaults() []faultCase {
 			kind: "file-lost", cause: "The sentinel 10.0.0.2:26379 has no up-to-date copy on disk of its configuration file", advice: "free disk space"},
 		{name: "appendfsync was lowered", edit: func(f *Facts) { f.Master.Info.VolatileSetting, f.Master.Info.WasDurable = "appendfsync no", true },
 			kind: "not-durable", cause: "No-loss mode runs with appendfsync no on 10.0.0.1:6379", advice: "vedette config set appendfsync always"},
+		{name: "a server was cloned", edit: func(f *Facts) { f.Master.CopyID, f.Replicas[0].CopyID, f.Replicas[0].Info.RunID = "ab", "ab", "clone" },
+			kind: "duplicate-copy-id", cause: "The servers 10.0.0.1:6379 and 10.0.0.2:6379 have the same copy ID", advice: "dump.rdb.no-loss"},
 		{name: "the disk will be full", edit: func(f *Facts) { f.Master.Trend.DiskFullIn, f.Master.Info.DiskFree = 9*time.Minute, 80*mb },
 			kind: "disk-soon", cause: "The disk of the master 10.0.0.1:6379 will be full in 9 min", advice: "Free disk space"},
 		{name: "the disk is full, and nothing was saved since", edit: func(f *Facts) { f.Master.Info.DiskFree, f.Master.Info.Memory = 1, 50*mb },

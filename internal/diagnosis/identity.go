@@ -38,6 +38,23 @@ func (ck *checker) checkReplicaAddresses() {
 	}
 }
 
+// checkCopyIDs reports running servers that have the same copy ID.
+func (ck *checker) checkCopyIDs() {
+	seen := map[string]Server{}
+	for _, s := range append([]Server{ck.f.Master}, ck.f.Replicas...) {
+		if s.CopyID == "" || !s.Up || s.Down || s.Silent >= unresponsiveAfter {
+			continue
+		}
+		if first, ok := seen[s.CopyID]; !ok {
+			seen[s.CopyID] = s
+		} else if first.Info.RunID != s.Info.RunID { // otherwise one server has two addresses
+			ck.report("duplicate-copy-id", s.Addr, fmt.Sprintf("The servers %s and %s have the same copy ID, %s: one was cloned from the other.", first.Addr, s.Addr, s.CopyID)).
+				impact("The sentinels cannot tell which one is in sync, so a failover can lose acknowledged writes.").
+				advise("While the master is up, stop both servers, or only the replica if one is the master. Delete dump.rdb.no-loss in each stopped server's directory, and start it again.")
+		}
+	}
+}
+
 // checkDeployment reports a server that replicates from another deployment, or returns nil.
 func (ck *checker) checkDeployment(s *Server, subject string) *Finding {
 	if s.JoinedSet == "" {

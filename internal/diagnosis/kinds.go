@@ -66,6 +66,7 @@ var kinds = [...]KindInfo{
 	{"other-deployment", "a server replicates from another deployment's master", Degraded, false},
 	{"replica-address", "a replica appears at an address that is not its own", Degraded, false},
 	{"stranger", "a foreign server has taken over a member's address", Degraded, false},
+	{"duplicate-copy-id", "no-loss mode: two running servers have the same copy ID, so a failover can lose acknowledged writes", Degraded, false},
 	{"role", "a server reports an unexpected role", Degraded, false},
 	{"elsewhere", "a replica replicates from a server other than the master", Degraded, false},
 	{"loading", "a server is loading its dataset", Degraded, false},

@@ -12,6 +12,7 @@ const blockedAfterSwitch = 3 * time.Second
 // checkNoLoss checks no-loss mode. If a faulty replica has left the in-sync set, the impact on writes
 // is appended to that replica's finding.
 func (ck *checker) checkNoLoss() {
+	ck.checkCopyIDs()
 	c := ck.f.Copies
 	if text := ck.f.NotInForce; text != "" && ck.f.Undecided.Code != Forming {
 		ck.report("not-in-force", "", text).advise("The setting takes effect automatically once this is resolved.")
