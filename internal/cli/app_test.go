@@ -176,6 +176,9 @@ func TestParseListener(t *testing.T) {
 	if got := onePerPort([]string{"10.0.0.1:1", "10.0.0.1:2", "127.0.0.1:1"}); !slices.Equal(got, []string{"127.0.0.1:1", "10.0.0.1:2"}) {
 		t.Errorf("%q", got)
 	}
+	if got := onePerPort([]string{"[::1]:1", "127.0.0.1:1"}); !slices.Equal(got, []string{"127.0.0.1:1"}) {
+		t.Errorf("%q, although IPv6 may be disabled", got)
+	}
 }
 
 // The completion scripts pass the syntax check of each installed shell.

@@ -121,7 +121,7 @@ func parseListener(line string) (addr, inode string) {
 }
 
 // onePerPort keeps one address per port. It prefers loopback, since protected mode may reject
-// connections to the others.
+// connections to the others, and IPv4, since a container can listen on [::] without having the address ::1.
 func onePerPort(addrs []string) []string {
 	slices.SortStableFunc(addrs, func(a, b string) int { return loopbackRank(a) - loopbackRank(b) })
 	seen := map[string]bool{}
@@ -135,8 +135,11 @@ func onePerPort(addrs []string) []string {
 
 func loopbackRank(addr string) int {
 	host, _, _ := net.SplitHostPort(addr)
-	if net.ParseIP(host).IsLoopback() {
-		return 0
+	switch ip := net.ParseIP(host); {
+	case !ip.IsLoopback():
+		return 2
+	case ip.To4() == nil:
+		return 1
 	}
-	return 1
+	return 0
 }
