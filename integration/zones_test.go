@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -136,7 +135,7 @@ func TestLongNoLossOtherZone(t *testing.T) {
 		}
 	}
 
-	remote.signal(syscall.SIGSTOP)
+	remote.freeze()
 	if write(s.data[0]) == nil {
 		t.Fatal("a write was acknowledged while the other zone was frozen")
 	}
