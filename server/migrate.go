@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// migrateHost adapts the server to migrate.Host.
+// migrateHost adapts the server to migrate.Host and migrate.Confirmer.
 type migrateHost struct{ s *Server }
 
 func (h migrateHost) Dialer() client.DialFunc {

@@ -82,13 +82,16 @@ type Host interface {
 	// PauseWrites pauses client writes until ResumeWrites is called.
 	PauseWrites()
 	ResumeWrites()
-	// NeedsConfirmation reports whether the server must prove that it is still the master before it sends keys.
-	NeedsConfirmation() bool
-	// Confirm calls done on the event loop, with nil once the server has that proof for the present moment.
-	Confirm(done func(error))
 	// Delete deletes keys and propagates the deletion. late is set if the command completed
 	// asynchronously.
 	Delete(db int, keys [][]byte, late bool)
+}
+
+// Confirmer is a [Host] that may have to prove that it is still the master before it sends keys.
+type Confirmer interface {
+	NeedsConfirmation() bool
+	// Confirm calls done on the event loop, with nil once the server has that proof for the present moment.
+	Confirm(done func(error))
 }
 
 // Sender implements MIGRATE and its connection cache. It is owned by the server's event loop.
@@ -132,7 +135,8 @@ func (s *Sender) cmdMigrate(ctx *command.Ctx) error {
 		return m.err
 	}
 	serverCtx, compress := s.loop.Context(), ctx.Opt.RDBCompression
-	confirm := ctx.Session.MayWait() && s.host.NeedsConfirmation()
+	confirmer, confirm := s.host.(Confirmer)
+	confirm = confirm && ctx.Session.MayWait() && confirmer.NeedsConfirmation()
 	if !confirm && m.tryFastPath(serverCtx, compress) || !ctx.Session.MayWait() {
 		m.run(serverCtx, compress)
 		s.finish(m, false)
@@ -158,7 +162,7 @@ func (s *Sender) cmdMigrate(ctx *command.Ctx) error {
 		})
 	}
 	if confirm {
-		s.host.Confirm(send)
+		confirmer.Confirm(send)
 	} else {
 		send(nil)
 	}
