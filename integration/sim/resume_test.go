@@ -199,7 +199,7 @@ func (w failoverVariant) runInterrupted(c *cluster, m interruption, p faultPoint
 		if c.currentMaster() != injector.old && !m.restart {
 			c.t.Error("failover happened although its claim was never sent")
 		}
-	} else {
+	} else if !w.manual || m.leader || p != (faultPoint{"claim", 1, true}) || c.keepsClaim() {
 		c.await(maxResumeTime, "end of the failover", c.failoverDone(c.liveSentinels()...))
 		c.t.Logf("Raft leader elected %v after the fault; failover ended %v later", electedAt.Sub(faultAt), time.Since(electedAt))
 		w.checkRecord(c, injector, p, failoverLeader == victim)
@@ -213,6 +213,18 @@ func (w failoverVariant) runInterrupted(c *cluster, m interruption, p faultPoint
 	})
 	injector.end()
 	c.clearFaults()
+}
+
+// keepsClaim reports whether the new Raft leader has a claim that was sent to only one follower. Such an
+// entry is not committed: the other follower wins if its vote request arrives first, and the manual request
+// is then lost, as its client's error says.
+func (c *cluster) keepsClaim() bool {
+	time.Sleep(100 * time.Millisecond) // for the leader to commit its log
+	v, err := c.client.do(context.Background(), c.leader().addr(), "SENTINEL", "MASTER", "m")
+	c.must(err)
+	flags, _ := v.Lookup("flags")
+	epoch, _ := v.Lookup("config-epoch")
+	return strings.Contains(flags.Text(), "failover_in_progress") || epoch.Text() != "0"
 }
 
 // missed ends a run that never reached p. That is acceptable for incidental commands, whose timing
