@@ -42,7 +42,7 @@ func (s *Server) announceFileFaults() {
 }
 
 // rdbWatch checks the RDB file of a server that has save points and no AOF. A complete RDB file is never
-// a fault, whoever wrote it: copying one into place before SHUTDOWN NOSAVE is how backups are restored.
+// a fault, even if this server did not write it: operators restore backups by copying one into place.
 type rdbWatch struct {
 	relied  atomic.Pointer[string] // path of the file that a restart would load; nil if there is none
 	existed atomic.Pointer[string] // path at which an RDB file was last saved or seen
