@@ -34,9 +34,9 @@ func TestBackupPage(t *testing.T) {
 	}
 	run(codeOf(t, "backup.md", "Taking a backup", "")...)
 	master.do("FLUSHALL")
-	run(codeOf(t, "backup.md", "Restore", "")...)
+	run(codeOf(t, "restore.md", "Restore", "")...)
 	wantData("Restore", s.data...)
-	run(codeOf(t, "backup.md", "Restoring for a new server", "")...)
+	run(codeOf(t, "restore.md", "Restoring for a new server", "")...)
 	wantData("Restoring for a new server", startVedette(t, "--dir", root+"/lib/vedette-new", "--appendonly", "yes"))
 
 	continuous := shell("exec " + codeOf(t, "backup.md", "Continuous backup", "text")[0])
@@ -58,13 +58,13 @@ func TestBackupPage(t *testing.T) {
 	want = master.do("DEBUG", "DIGEST").text
 	master.do("FLUSHALL")
 	awaitListed("to undo")
-	recovery := codeOf(t, "backup.md", "Point-in-time recovery", "")[0]
+	recovery := codeOf(t, "restore.md", "Point-in-time recovery", "")[0]
 	run(recovery)
 	wantData("Point-in-time recovery", s.data...)
 	master.do("DEL", "cart:1", "cart:3")
 	master.do("SET", "cart:2", "overwritten")
 	setBefore, _, _ := strings.Cut(recovery, "\n")
-	run(setBefore+"\n", codeOf(t, "backup.md", "Restoring some keys", "")[0])
+	run(setBefore+"\n", codeOf(t, "restore.md", "Restoring some keys", "")[0])
 	wantData("Restoring some keys", s.data...)
 	if _ = continuous.Process.Signal(syscall.SIGTERM); continuous.Wait() != nil {
 		t.Errorf("backup run ended with %v", continuous.ProcessState)
