@@ -131,7 +131,9 @@ func (d *directory) Get(ctx context.Context, name string, limit int64) (_ io.Rea
 		return nil, err
 	}
 	f, err := os.Open(d.path(name))
-	if err != nil {
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("%w: %w", ErrUnreadable, withoutPath(err))
+	} else if err != nil {
 		if err := checkLink(d.path(name)); err != nil {
 			return nil, err
 		}
@@ -225,6 +227,8 @@ func (d *directory) Delete(ctx context.Context, name string) (err error) {
 	}
 	if err := os.Remove(d.path(name)); errors.Is(err, fs.ErrNotExist) {
 		return checkLink(d.path(name))
+	} else if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w: %w", ErrProtected, withoutPath(err))
 	} else if err != nil {
 		return withoutPath(err)
 	}

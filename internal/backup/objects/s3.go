@@ -131,13 +131,17 @@ func (s *s3Store) Delete(ctx context.Context, name string) (err error) {
 	if err := checkCall(ctx, name); err != nil {
 		return err
 	}
-	return s.retry(ctx, func() error {
+	err = s.retry(ctx, func() error {
 		err := s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
 		if isNoSuchKey(err) { // AWS reports success, but some other services do not
 			return nil
 		}
 		return err
 	})
+	if concernsObject(err) {
+		return fmt.Errorf("%w: %w", ErrProtected, err)
+	}
+	return err
 }
 
 func (s *s3Store) Clean(ctx context.Context, dir string, before time.Time) (err error) {

@@ -29,6 +29,25 @@ type permanentError string
 
 func (e permanentError) Error() string { return string(e) }
 
+// failure is the error for the operator of a request that is not retried any more.
+type failure struct {
+	message string
+	cause   error
+}
+
+func (f failure) Error() string { return f.message }
+
+// concernsObject reports whether err is a refusal of a request for one object, rather than of the
+// credentials or of the bucket.
+func concernsObject(err error) bool {
+	f, _ := errors.AsType[failure](err)
+	switch minio.ToErrorResponse(f.cause).Code {
+	case "AccessDenied", "InvalidObjectState", "ObjectLocked", "ObjectLockedByBucketPolicy", "RetentionPolicyNotMet", "ObjectUnderActiveHold":
+		return true
+	}
+	return false
+}
+
 // retrier is the state of a series of failed attempts. The zero value is a new series.
 type retrier struct {
 	since time.Time // of the first failure
@@ -71,7 +90,7 @@ func (s *s3Store) backOff(ctx context.Context, r *retrier, cause error) error {
 	left := retryFor - time.Since(r.since)
 	if left <= 0 {
 		// Do not wrap cause: a missing token file, for example, must not match fs.ErrNotExist.
-		return errors.New(oneLine(s.keys.redact(message)))
+		return failure{oneLine(s.keys.redact(message)), cause}
 	}
 	delay := min(left, r.delay/2+rand.N(r.delay/2+1))
 	r.delay = min(2*r.delay, maxBackoffFactor*s.limits.backoff)

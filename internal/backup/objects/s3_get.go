@@ -30,7 +30,9 @@ func (s *s3Store) Get(ctx context.Context, name string, limit int64) (_ io.ReadC
 	if limit > 0 {
 		d.end = limit
 	}
-	if err := s.retry(ctx, d.request); err != nil {
+	if err := s.retry(ctx, d.request); concernsObject(err) {
+		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
+	} else if err != nil {
 		return nil, err
 	}
 	return d, nil

@@ -20,12 +20,13 @@ type Store interface {
 	// absent, unchanged or complete. It returns once the object is durable.
 	Put(ctx context.Context, name string, content io.ReaderAt, size int64) error
 	// Get opens an object. If limit is positive, the reader ends after at most limit bytes. The error
-	// wraps [io/fs.ErrNotExist] if the object is missing.
+	// wraps [io/fs.ErrNotExist] if the object is missing, and may wrap [ErrUnreadable].
 	Get(ctx context.Context, name string, limit int64) (io.ReadCloser, error)
 	// List returns all objects below the directory dir, sorted by name. It is not an error if there are
 	// none.
 	List(ctx context.Context, dir string) ([]Object, error)
-	// Delete removes an object. It is not an error if the object is missing.
+	// Delete removes an object. It is not an error if the object is missing. The error may wrap
+	// [ErrProtected].
 	Delete(ctx context.Context, name string) error
 	// Clean removes what interrupted calls of Put have left below dir, if it is older than before.
 	Clean(ctx context.Context, dir string, before time.Time) error
@@ -61,6 +62,14 @@ func Open(location string, o Options) (Store, error) {
 		return nil, fmt.Errorf("unsupported backup location %s://: use a directory or s3://bucket/prefix", scheme)
 	}
 }
+
+var (
+	// ErrUnreadable marks the failure to read one object of a store that responds: the object is in an
+	// archival storage class, or its permissions deny access. It may be intact.
+	ErrUnreadable = errors.New("it cannot be read")
+	// ErrProtected marks a deletion that a retention lock or the permissions forbid.
+	ErrProtected = errors.New("it is protected from deletion")
+)
 
 var errInvalidName = errors.New("invalid object name")
 
