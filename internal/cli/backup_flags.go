@@ -46,15 +46,6 @@ func repeatedValues(c *cli.Context, name string) []string {
 	return nil
 }
 
-func storeFlags() []cli.Flag {
-	return []cli.Flag{
-		&cli.StringFlag{Name: "s3-endpoint", Usage: "`URL` of an S3-compatible service (or set $AWS_ENDPOINT_URL)"},
-		&cli.StringFlag{Name: "s3-region", Usage: "S3 `REGION` (or set $AWS_REGION)"},
-		&cli.BoolFlag{Name: "s3-instance-metadata", DisableDefaultText: true, EnvVars: []string{"VEDETTE_BACKUP_S3_INSTANCE_METADATA"},
-			Usage: "get S3 credentials from the cloud's instance metadata service"},
-	}
-}
-
 func workDirFlag() cli.Flag {
 	return &cli.StringFlag{Name: "work-dir", EnvVars: []string{"VEDETTE_BACKUP_WORK_DIR"}, DefaultText: "$TMPDIR or /var/tmp",
 		Usage: "`DIRECTORY` for temporary files, with room for one compressed backup"}
@@ -157,8 +148,7 @@ func openArchive(c *cli.Context, location string) (a *archive.Archive, err error
 			return nil, err
 		}
 	}
-	a.Store, err = objects.Open(location, objects.Options{Endpoint: c.String("s3-endpoint"), Region: c.String("s3-region"),
-		InstanceMetadata: c.Bool("s3-instance-metadata")})
+	a.Store, err = objects.Open(location, storeOptions(c))
 	return a, err
 }
 
