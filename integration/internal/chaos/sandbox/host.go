@@ -32,20 +32,6 @@ type Host struct {
 	fsyncFlags atomic.Uint32 // of the responses to intercepted calls
 }
 
-// startThread returns a host that is not isolated yet.
-func startThread() *Host {
-	h := &Host{calls: make(chan func())}
-	go func() {
-		// The thread is never unlocked, so it exits with the goroutine, which releases its network
-		// namespace and seccomp filter.
-		runtime.LockOSThread()
-		for call := range h.calls {
-			call()
-		}
-	}()
-	return h
-}
-
 func newHost() (*Host, error) {
 	h := startThread()
 	err := h.Do(func() (err error) {
