@@ -46,6 +46,9 @@ type Segment struct {
 	// Behind is set if the recorder was lagging, so that the records are dated well after their writes. It
 	// is the last time by which all writes are known to precede the segment.
 	Behind time.Time `json:"behind,omitzero"`
+	// Keys is the master's number of keys after the segment's last write, or nil if that is unknown.
+	Keys     *int64    `json:"keys,omitempty"`
+	Barriers []Barrier `json:"barriers,omitempty"` // ordered by offset
 
 	Ownership
 	// Migrating is set if the shard's slots were changing or could not be checked. A restore can replay
@@ -66,6 +69,24 @@ const (
 	GapStarted  = "recording started" // a shard's first segment
 	GapRestored = "a backup was restored"
 )
+
+// Barrier is a part of a segment that starts and ends with a transaction that a restore cannot replay.
+// What follows it is restorable only from a later snapshot.
+type Barrier struct {
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	Range       // the times of its first and last record
+	// Command is the name of the first such command. Headers are not encrypted, so it has no arguments.
+	Command string `json:"command"`
+}
+
+// Inherit adds to s the key count and the barriers of next, which s is being extended with.
+func (s *Segment) Inherit(next *Segment) {
+	if next.Keys != nil || next.Written > 0 {
+		s.Keys = next.Keys
+	}
+	s.Barriers = append(slices.Clip(s.Barriers), next.Barriers...)
+}
 
 // Flush is a FLUSHALL or FLUSHDB in the stream.
 type Flush struct {
