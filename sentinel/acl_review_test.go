@@ -19,7 +19,8 @@ func TestShippedUsersHaveLeastPrivilege(t *testing.T) {
 		"subscribe unsubscribe psubscribe punsubscribe sentinel|myid sentinel|master sentinel|masters sentinel|replicas sentinel|slaves " +
 		"sentinel|sentinels sentinel|get-master-addr-by-name sentinel|ckquorum sentinel|facts sentinel|why sentinel|history " +
 		"sentinel|info-cache sentinel|raft-status sentinel|backup-status")
-	job := map[string]string{"backup": "sentinel|backup", "proxy": "sentinel|proxy", reference.LocalProxyUser: "sentinel|proxy"}
+	backup := []string{"sentinel|backup", "sentinel|backup-config"}
+	job := map[string][]string{"backup": backup, reference.BackupHostUser: backup, "proxy": {"sentinel|proxy"}, reference.LocalProxyUser: {"sentinel|proxy"}}
 	var lines []acl.Line
 	for _, u := range reference.SentinelUsers() {
 		lines = append(lines, acl.Line{Name: u.Name, Rules: strings.Fields("on " + u.Rules)})
@@ -48,7 +49,7 @@ func TestShippedUsersHaveLeastPrivilege(t *testing.T) {
 			t.Errorf("%+v", excess)
 		}
 		for _, command := range slices.Concat(commands, fast) {
-			if line.Name != "admin" && line.Name != "peer" && users.Get(line.Name).MayRun(command) && !slices.Contains(readOnly, command) && command != job[line.Name] {
+			if line.Name != "admin" && line.Name != "peer" && users.Get(line.Name).MayRun(command) && !slices.Contains(readOnly, command) && !slices.Contains(job[line.Name], command) {
 				t.Errorf("the user %s may run %s", line.Name, command)
 			}
 		}

@@ -4,6 +4,7 @@ package sentinel
 func sentinelCommands() []commandEntry {
 	return []commandEntry{
 		{Name: "SENTINEL BACKUP", Run: sentinelBackup},
+		{Name: "SENTINEL BACKUP-CONFIG", Run: sentinelBackupConfig},
 		{Name: "SENTINEL BACKUP-STATUS", Run: sentinelBackupStatus},
 		{Name: "SENTINEL CKQUORUM", Run: sentinelCkquorum},
 		{Name: "SENTINEL CONFIG", Run: sentinelConfig},
@@ -50,6 +51,8 @@ const sentinelHelp = `ACCEPT-DATA <master-name> <ip> <port>
     Make that server's dataset authoritative, even if others have newer data.
 BACKUP <master-name> (REPORT <json> | GET | FORGET)
     Record, show or forget what the backup tool has reported to this Sentinel.
+BACKUP-CONFIG <master-name> [SECRETS]
+    Return the users and settings for a backup, with password hashes if SECRETS.
 BACKUP-STATUS <master-name>
     Like BACKUP GET, but with its own, read-only ACL permission.
 CKQUORUM <master-name>

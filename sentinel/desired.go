@@ -108,12 +108,10 @@ func (s *Sentinel) handleProgressRequest(group string) ([]byte, error) {
 // with the new revision once it is committed; GET shows how far the servers have applied it.
 func sentinelDesired(ctx context.Context, c *session, args [][]byte) error {
 	name := string(args[2])
-	sets := c.s.replicaSets(ctx, func(set, group string, _ *desired.State) bool { return set == name || group == name })
+	sets, err := c.s.groupSets(ctx, name)
 	switch {
-	case len(sets) == 0:
-		return errNoSuchMaster
-	case sets[0].Group != name:
-		return resp.Errorf("ERR All shards of a cluster share their settings and users: name the cluster %s", sets[0].Group)
+	case err != nil:
+		return err
 	case resp.Is(args[3], "get") && len(args) == 4:
 		return c.replyDesired(ctx, sets)
 	case resp.Is(args[3], "change") && len(args) == 5:
@@ -128,6 +126,18 @@ func sentinelDesired(ctx context.Context, c *session, args [][]byte) error {
 		return err
 	}
 	return resp.NewError("ERR syntax error, expected SENTINEL DESIRED <name> GET or CHANGE <json>")
+}
+
+// groupSets returns the replica set or the shards that name stands for.
+func (s *Sentinel) groupSets(ctx context.Context, name string) ([]reconcile.Set, error) {
+	sets := s.replicaSets(ctx, func(set, group string, _ *desired.State) bool { return set == name || group == name })
+	switch {
+	case len(sets) == 0:
+		return nil, errNoSuchMaster
+	case sets[0].Group != name:
+		return nil, resp.Errorf("ERR All shards of a cluster share their settings and users: name the cluster %s", sets[0].Group)
+	}
+	return sets, nil
 }
 
 func (c *session) replyDesired(ctx context.Context, sets []reconcile.Set) error {

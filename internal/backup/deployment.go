@@ -1,8 +1,12 @@
 package backup
 
 import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/source"
@@ -47,6 +51,36 @@ func continues(master *source.State, b *catalog.Backup, tips []*catalog.Segment)
 	}
 	return slices.ContainsFunc(b.Shards, func(s catalog.Snapshot) bool { return related(s.Dataset()) }) ||
 		slices.ContainsFunc(tips, func(s *catalog.Segment) bool { return s.To.After(b.Time) && related(s.Dataset()) })
+}
+
+// rebuiltFrom reports whether `vedette init --rebuild` has given the masters the data of one of the backups.
+func rebuiltFrom(backups []*catalog.Backup, masters []*source.State) bool {
+	return slices.ContainsFunc(backups, func(b *catalog.Backup) bool { return descends(masters, rebuildPrefix(b)) })
+}
+
+// isRebuilt reports whether the masters' data comes from a rebuild, and so was chosen by an operator.
+func isRebuilt(masters []*source.State) bool { return descends(masters, rebuildMarker) }
+
+func descends(masters []*source.State, prefix string) bool {
+	return slices.ContainsFunc(masters, func(m *source.State) bool {
+		return slices.ContainsFunc(m.Lineage(), func(b lineage.Branch) bool { return strings.HasPrefix(b.ID, prefix) })
+	})
+}
+
+// rebuildMarker is "rebuild" in hexadecimal.
+const rebuildMarker = "72656275696c64"
+
+func rebuildPrefix(b *catalog.Backup) string {
+	sum := sha256.Sum256([]byte(b.ID))
+	return rebuildMarker + hex.EncodeToString(sum[:6])
+}
+
+// NewRebuildID returns the replication ID with which a deployment that is rebuilt from b starts. It names
+// b, so the evidence of a rebuild is replicated with the data, and is lost with it.
+func NewRebuildID(b *catalog.Backup) string {
+	var random [7]byte
+	_, _ = rand.Read(random[:]) // never fails
+	return rebuildPrefix(b) + hex.EncodeToString(random[:])
 }
 
 func servers(masters []*source.State) (addrs []string) {

@@ -29,8 +29,9 @@ func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
 	if !source.Settled(masters) {
 		return nil, errSlotsMoved
 	}
+	config := j.readConfig(ctx) // first, so that it is in effect at the backup's time
 	b := &catalog.Backup{ID: archive.NewID(time.Now()), Source: j.Source.Name, Servers: servers(masters), Writer: j.Version,
-		Accepted: j.accepts(masters),
+		Accepted: j.accepts(masters) || isRebuilt(masters),
 		Shards:   make([]catalog.Snapshot, len(masters))}
 	captures := make([]*archive.Capture, len(masters))
 	defer func() {
@@ -53,6 +54,9 @@ func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
 		return nil, err
 	}
 	b.Time = slices.MaxFunc(b.Shards, func(x, y catalog.Snapshot) int { return x.Time.Compare(y.Time) }).Time
+	if err := j.storeConfig(ctx, config); err != nil && ctx.Err() == nil {
+		j.Log.Warn().Err(err).Msg(configWarning)
+	}
 	if err := j.Archive.PutBackup(ctx, b, captures); err != nil {
 		return nil, err
 	}
@@ -62,10 +66,12 @@ func (j *Job) attempt(ctx context.Context) (*catalog.Backup, error) {
 // snapshot captures a shard, from an in-sync replica if there is one. The snapshot has every write that
 // master had when it was observed, and exactly its slots.
 func (j *Job) snapshot(ctx context.Context, master *source.State, meter archive.Meter) (s catalog.Snapshot, _ *archive.Capture, _ error) {
-	// A writable replica may have keys of its own.
-	from := j.Source.InSyncReplica(ctx, master, func(r *source.State) bool { return !r.Writable })
+	master, err := j.Source.CompleteSource(ctx, master)
+	if err != nil {
+		j.Log.Warn().Err(err).Str("server", master.Addr).Msg("The snapshot may lack what this replica cannot hold, such as search indexes: its master cannot be checked")
+	}
+	from := j.Source.InSyncReplica(ctx, master, func(r *source.State) bool { return r.Mirrors(master) })
 	var rdb *source.Snapshot
-	var err error
 	if from != nil {
 		if rdb, err = j.Source.Snapshot(ctx, from.Addr); err != nil && ctx.Err() == nil {
 			j.Log.Warn().Err(err).Msg("A replica refused the snapshot: using the master")

@@ -20,6 +20,9 @@ const (
 	DeleteUser  Op = "delete-user"  // keep User deleted
 	Unset       Op = "unset"        // stop managing or ignoring Items; the servers keep their values
 	Ignore      Op = "ignore"       // stop managing Items, and allow them to differ
+	// Adopt manages Items as the master has them, and ignores Ignored. It skips those that are already
+	// managed or ignored.
+	Adopt Op = "adopt"
 
 	// The steps of a password rotation of User; see [Rotation].
 	AddPassword     Op = "add-password"
@@ -36,6 +39,7 @@ type Change struct {
 	User     string            `json:"user,omitempty"`
 	Rules    []string          `json:"rules,omitempty"`
 	Items    []Item            `json:"items,omitempty"`
+	Ignored  []Item            `json:"ignored,omitempty"`
 	Password []byte            `json:"password,omitempty"`
 	// Force accepts a setting that evicts data or blocks clients, or replaces a rotation in progress.
 	Force bool `json:"force,omitempty"`
@@ -76,6 +80,8 @@ func (s *State) apply(c Change, d Deployment) error {
 		return s.applySettings(c, d)
 	case Unset, Ignore:
 		return s.applyRelease(c)
+	case Adopt:
+		return s.adopt(c, d)
 	}
 	if err := checkUserName(c.User); err != nil {
 		return err

@@ -29,6 +29,7 @@ const (
 	OwnClientList    // CLIENT LIST shows applications their own connections
 	// ServerNoLoss makes data servers start in no-loss mode even with an empty directory. It requires NoLoss.
 	ServerNoLoss
+	BackupHost // the users of the backup host
 
 	// Extensions are the features that Redis servers and Redis Sentinel lack.
 	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList | ServerNoLoss
@@ -38,7 +39,7 @@ const (
 // of every revision exist, and `vedette init --update` applies the difference between two renderings. So a
 // change to a released setting or user needs a new feature, in a new revision.
 func revisions() []Features {
-	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList, ServerNoLoss}
+	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList, ServerNoLoss, BackupHost}
 }
 
 // Revision returns the current revision of the reference. The first one is 0.

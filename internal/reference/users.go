@@ -21,16 +21,22 @@ const (
 	ServerReplication  Secret = "secrets/server-replication.password"
 	ServerSentinel     Secret = "secrets/server-sentinel.password"
 	ServerLocalProxy   Secret = "secrets/server-local-proxy.password"
+	ServerBackupHost   Secret = "secrets/server-backup-host.password"
 	SentinelDefault    Secret = ApplicationDir + "/secrets/sentinel-default.password"
 	SentinelAdmin      Secret = "secrets/sentinel-admin.password"
 	SentinelPeer       Secret = "secrets/sentinel-peer.password"
 	SentinelLocalProxy Secret = "secrets/sentinel-local-proxy.password"
+	SentinelBackupHost Secret = "secrets/sentinel-backup-host.password"
 	Dashboard          Secret = "secrets/dashboard-admin.password"
 	ClusterSecret      Secret = "secrets/cluster-secret"
 )
 
 // LocalProxyUser is the user of proxies on application hosts, on both data servers and sentinels.
 const LocalProxyUser = "local-proxy"
+
+// BackupHostUser is the user of `vedette backup run`, on both data servers and sentinels. It is not "backup",
+// which deployments with a manually installed backup already have.
+const BackupHostUser = "backup-host"
 
 // AllSecrets returns the names of the reference's secrets.
 func AllSecrets() []Secret { return new(Deployment).SecretNames() }
@@ -90,6 +96,9 @@ func (d *Deployment) ServerUsers() []User {
 		// Only for health checks. The proxy's clients log in as themselves.
 		users = append(users, User{LocalProxyUser, ServerLocalProxy, "+ping +info"})
 	}
+	if d.has(BackupHost) {
+		users = append(users, User{BackupHostUser, ServerBackupHost, "+psync +replconf +info +ping +client|setname"})
+	}
 	return users
 }
 
@@ -109,6 +118,10 @@ func (d *Deployment) SentinelUsers() []User {
 	if d.has(LocalProxy) {
 		users = append(users, User{LocalProxyUser, SentinelLocalProxy, "&+switch-master &+promoted-slave &__sentinel__:proxy +ping +subscribe " +
 			"+sentinel|master +sentinel|get-master-addr-by-name +sentinel|sentinels +sentinel|replicas +sentinel|myid +sentinel|proxy"})
+	}
+	if d.has(BackupHost) {
+		users = append(users, User{BackupHostUser, SentinelBackupHost, "+ping +client|setname +sentinel|myid +sentinel|masters +sentinel|master " +
+			"+sentinel|replicas +sentinel|sentinels +sentinel|get-master-addr-by-name +sentinel|raft-status +sentinel|backup +sentinel|backup-config"})
 	}
 	return users
 }

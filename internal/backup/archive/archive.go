@@ -4,6 +4,7 @@
 //	backups/ID.N.rdb.zst[.age]   the RDB file of shard N
 //	backups/ID.json              the manifest, written last and deleted first
 //	stream/TIME-….segment        a header line, followed by compressed records (see package stream)
+//	config/TIME-….config         a header line, followed by the compressed users and settings
 //	writer.json                  the lease of `vedette backup run`
 //
 // Except for the lease, objects are immutable and have unique names, so no writer can damage what

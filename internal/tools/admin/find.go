@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,6 +102,28 @@ func (d *Deployment) Any(ctx context.Context, args ...any) (resp.Value, error) {
 		return resp.Value{}, err
 	}
 	return d.firstResponse(ctx, addrs, args...)
+}
+
+// FirstSuccess is like Any, but tries the next sentinel after an error reply too. If all fail, it returns
+// the first error reply.
+func (d *Deployment) FirstSuccess(ctx context.Context, args ...any) (resp.Value, error) {
+	addrs, err := d.trustedSeeds(ctx)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	var refusal error
+	errs := map[string]error{}
+	for _, addr := range addrs {
+		v, err := d.Sentinel(ctx, addr, args...)
+		if errs[addr] = err; err == nil {
+			return v, nil
+		}
+		refusal = cmp.Or(refusal, v.Err())
+	}
+	if refusal != nil {
+		return resp.Value{}, refusal
+	}
+	return resp.Value{}, d.explain(errs)
 }
 
 // firstResponse tries the seeds in addrs in order.

@@ -57,6 +57,25 @@ func (r *Reconciler) Prepare(ctx context.Context, group string, change desired.C
 	return next, r.forEachServer(ctx, sets, func(i int, s remote.Server) error { return s.Validate(ctx, changed, &servers[i]) })
 }
 
+// MasterUsers returns the users of a group's master, or nil if it does not let the sentinels read them.
+func (r *Reconciler) MasterUsers(ctx context.Context, sets []Set) (users map[string]desired.User, err error) {
+	i := slices.IndexFunc(sets, func(set Set) bool { return set.Servers[0].Reachable })
+	if i < 0 {
+		return nil, ErrNoMaster
+	}
+	if r.Report(sets[i].Name).Unread != "" { // each denial would add to the server's ACL log
+		return nil, nil
+	}
+	err = r.withServer(ctx, sets[i], sets[i].Servers[0].Addr, sets[i].logins(), func(s remote.Server) error {
+		server, err := s.Read(ctx)
+		if err == nil {
+			users = server.Users
+		}
+		return err
+	})
+	return users, err
+}
+
 // readAll reads the reachable servers of sets, in order.
 func (r *Reconciler) readAll(ctx context.Context, sets []Set) ([]desired.Server, error) {
 	servers := make([]desired.Server, len(reachable(sets)))
