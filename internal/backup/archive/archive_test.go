@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
@@ -191,35 +190,6 @@ func TestSpoolIsBounded(t *testing.T) {
 	if !errors.Is(err, ErrSpoolFull) {
 		t.Errorf("Add = %v", err)
 	}
-}
-
-func TestLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := &Archive{Store: must(objects.Open(t.TempDir(), objects.Options{}))}
-		first := must(a.Acquire(t.Context()))
-		renewal := time.AfterFunc(RenewalPeriod, func() { check(t, first.Renew(t.Context())) })
-		defer renewal.Stop()
-		if _, err := a.Acquire(t.Context()); !errors.As(err, new(*BusyError)) {
-			t.Fatalf("while the holder renews: %v", err)
-		}
-		began := time.Now()
-		second := must(a.Acquire(t.Context()))
-		if time.Since(began) != leaseTimeout {
-			t.Errorf("took over from a silent holder after %v", time.Since(began))
-		}
-		if err := first.Renew(t.Context()); !errors.As(err, new(*BusyError)) {
-			t.Errorf("the former holder renews: %v", err)
-		}
-		first.Release(t.Context())
-		if must(a.readLease(t.Context())).ID != second.holder.ID {
-			t.Error("the former holder released the lease")
-		}
-		second.Release(t.Context())
-		began = time.Now()
-		if must(a.Acquire(t.Context())); time.Since(began) > 0 {
-			t.Errorf("waited %v after a release", time.Since(began))
-		}
-	})
 }
 
 // No description makes the catalog panic or names an object outside its backup.

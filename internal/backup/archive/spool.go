@@ -15,12 +15,13 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/objects"
 	"github.com/vedette-ha/vedette/internal/backup/stream"
 )
 
 // A Spool stores what it has received about once per second, which keeps the recovery point recent. To
 // keep the number of objects small, it stores each window of a few minutes again as one segment, and
-// then deletes the small ones.
+// then deletes the small ones, unless the bucket is locked.
 const (
 	windowPeriod = 5 * time.Minute
 	windowBytes  = 64 << 20
@@ -31,6 +32,8 @@ const (
 	// MaxSpooled limits the bytes that wait for the store, and maxWindows the open files.
 	MaxSpooled = 1 << 30
 	maxWindows = 500
+
+	mergedSuffix = ".merged" + segmentSuffix
 )
 
 // ErrSpoolFull means that the store has not kept up with the stream.
@@ -141,7 +144,7 @@ func (s *Spool) Store(ctx context.Context, all bool) (*catalog.Segment, error) {
 	parts, first := w.parts, w.stored
 	s.mu.Unlock()
 
-	segment, err := s.archive.putSegment(ctx, w.file, parts, first)
+	segment, err := s.archive.putSegment(ctx, w.file, parts, first, segmentSuffix)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +170,7 @@ func (s *Spool) Merge(ctx context.Context, all bool, merged func(segment *catalo
 		}
 		var replaced []string
 		if len(w.objects) > 1 {
-			segment, err := s.archive.putSegment(ctx, w.file, w.parts, 0)
+			segment, err := s.archive.putSegment(ctx, w.file, w.parts, 0, mergedSuffix)
 			if err != nil {
 				return err
 			}
@@ -178,10 +181,25 @@ func (s *Spool) Merge(ctx context.Context, all bool, merged func(segment *catalo
 		s.windows = s.windows[1:]
 		s.mu.Unlock()
 		w.file.Close()
-		if err := s.archive.Delete(ctx, replaced); err != nil { // the next prune deletes what remains
+		if err := s.deleteReplaced(ctx, replaced); err != nil { // the next prune deletes what remains
 			return err
 		}
 	}
+}
+
+// deleteReplaced deletes segments, oldest first. If the first is protected, so are the others.
+func (s *Spool) deleteReplaced(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	err := s.archive.Store.Delete(ctx, names[0])
+	if err == nil {
+		err = s.archive.Delete(ctx, names[1:])
+	}
+	if errors.Is(err, objects.ErrProtected) {
+		return nil
+	}
+	return err
 }
 
 // finishedWindow returns the oldest window if it is closed and stored, after which it never changes.
@@ -199,7 +217,7 @@ func (s *Spool) finishedWindow(closeOpen bool) *window {
 }
 
 // putSegment stores parts[first:], which lie in file after the earlier parts, as one segment.
-func (a *Archive) putSegment(ctx context.Context, file *os.File, parts []*catalog.Segment, first int) (*catalog.Segment, error) {
+func (a *Archive) putSegment(ctx context.Context, file *os.File, parts []*catalog.Segment, first int, suffix string) (*catalog.Segment, error) {
 	var skip int64
 	for _, p := range parts[:first] {
 		skip += p.Parts[0]
@@ -214,7 +232,7 @@ func (a *Archive) putSegment(ctx context.Context, file *os.File, parts []*catalo
 	if err != nil {
 		return nil, err
 	}
-	s.Object = path.Join(streamDir, fmt.Sprintf("%s-%.8s-%d%s", NewID(s.To), s.Lineage.ID(), s.Start, segmentSuffix))
+	s.Object = path.Join(streamDir, fmt.Sprintf("%s-%.8s-%d%s", NewID(s.To), s.Lineage.ID(), s.Start, suffix))
 	s.Size = int64(len(header)) + payload.Size()
 	return s, a.Store.Put(ctx, s.Object, prefixed{header, payload}, s.Size)
 }
