@@ -63,6 +63,7 @@ func (d *directory) Put(ctx context.Context, name string, content io.ReaderAt, s
 	}
 	o := atomicfile.Options{Perm: 0o600, Temp: filepath.Join(dir, newTempName())}
 	return withoutPath(atomicfile.Write(d.path(name), o, func(f *os.File) error {
+		inheritOwner(dir, f.Chown)
 		for offset := int64(0); ; offset += syncIntervalBytes {
 			n := min(size-offset, syncIntervalBytes)
 			if err := copySection(ctx, f, content, offset, n); err != nil || offset+n == size {
@@ -87,10 +88,20 @@ func mkdirAllDurable(dir string) error {
 	if err := mkdirAllDurable(parent); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(dir, 0o700); err == nil {
+		inheritOwner(parent, func(uid, gid int) error { return os.Lchown(dir, uid, gid) })
+	} else if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return syncDir(parent)
+}
+
+// inheritOwner gives what root creates in dir to the owner of dir, such as the user of the backup service.
+func inheritOwner(dir string, chown func(uid, gid int) error) {
+	var parent syscall.Stat_t
+	if os.Geteuid() == 0 && syscall.Stat(dir, &parent) == nil && parent.Uid != 0 {
+		_ = chown(int(parent.Uid), int(parent.Gid)) // some file systems have fixed owners
+	}
 }
 
 // syncDir makes changes to the entries of dir durable. Like atomicfile, it tolerates unreadable
@@ -111,7 +122,7 @@ func checkLink(file string) error {
 			break
 		}
 		if target, err := os.Readlink(file); err == nil {
-			return fmt.Errorf("%s is a symbolic link to %s, which does not exist", file, target)
+			return unavailableError{fmt.Errorf("%s is a symbolic link to %s, which does not exist", file, target)}
 		}
 	}
 	return nil

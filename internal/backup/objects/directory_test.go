@@ -104,3 +104,18 @@ func TestLongDirectoryPutSpansSeveralSyncs(t *testing.T) {
 	s, _ := tempDirectory(t)
 	testRoundTrip(t, s, syncIntervalBytes+1)
 }
+
+func TestRootWritesForTheDirectorysOwner(t *testing.T) {
+	s, dir := tempDirectory(t)
+	const service = 12345
+	if os.Chown(dir, service, service) != nil {
+		t.Skip("requires root")
+	}
+	put(t, s, "d/x", []byte("content"))
+	for _, name := range []string{"d", "d/x"} {
+		var info syscall.Stat_t
+		if err := syscall.Stat(filepath.Join(dir, name), &info); err != nil || info.Uid != service || info.Gid != service {
+			t.Errorf("%s belongs to %d:%d, %v", name, info.Uid, info.Gid, err)
+		}
+	}
+}

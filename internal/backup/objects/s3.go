@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -22,6 +24,9 @@ type s3Store struct {
 	bucket   string
 	prefix   string // empty, or ends in a slash
 	limits   s3Limits
+
+	transport  *transport
+	encryption encrypt.ServerSide // nil selects the bucket's default
 }
 
 // s3Limits are the timeouts and sizes of an s3Store. Tests reduce them.
@@ -72,17 +77,28 @@ func (s *s3Store) configure(o Options) error {
 	if err != nil {
 		return err
 	}
-	transport := newTransport(c.roots, s.limits.stall)
-	if s.keys, err = newKeyCache(c, transport, o.InstanceMetadata); err != nil {
+	if s.encryption, err = parseEncryption(o.SSE, o.KMSKeyID); err != nil {
 		return err
+	}
+	if err := c.checkAddressing(s.bucket); err != nil {
+		return err
+	}
+	s.transport = newTransport(c.roots, s.limits.stall)
+	if s.keys, err = newKeyCache(c, s.transport, o.InstanceMetadata); err != nil {
+		return err
+	}
+	var transport http.RoundTripper = s.transport
+	if c.pinned {
+		transport = pinnedEndpoint{transport, c.endpoint.Host, s.bucket, s.keys}
 	}
 	s.endpoint = c.endpoint.String()
 	s.client, err = minio.NewCore(c.endpoint.Host, &minio.Options{
-		Creds:      credentials.New(s.keys),
-		Secure:     c.endpoint.Scheme == "https",
-		Transport:  transport,
-		Region:     c.region,
-		MaxRetries: 1, // one attempt
+		Creds:        credentials.New(s.keys),
+		Secure:       c.endpoint.Scheme == "https",
+		Transport:    transport,
+		Region:       c.region,
+		BucketLookup: c.addressing,
+		MaxRetries:   1, // one attempt
 	})
 	if err != nil {
 		return fmt.Errorf("invalid S3 endpoint %s: %w", s.endpoint, err)

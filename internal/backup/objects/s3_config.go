@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -25,8 +26,12 @@ var regionName = regexp.MustCompile(`^[\w.-]*$`)
 type awsConfig struct {
 	profile  profile
 	endpoint *url.URL
-	region   string         // if empty, minio-go asks AWS for the bucket's region
-	roots    *x509.CertPool // nil selects the system's CAs
+	// pinned is set if endpoint is an AWS host that the operator chose. The global one is exempt: it
+	// serves only some regions.
+	pinned     bool
+	addressing minio.BucketLookupType
+	region     string         // if empty, minio-go asks AWS for the bucket's region
+	roots      *x509.CertPool // nil selects the system's CAs
 }
 
 func loadAWSConfig(o Options) (c awsConfig, err error) {
@@ -38,13 +43,18 @@ func loadAWSConfig(o Options) (c awsConfig, err error) {
 	if !regionName.MatchString(c.region) {
 		return c, fmt.Errorf("invalid region %q", c.region)
 	}
-	c.endpoint, err = parseEndpoint(cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
-		settings["s3.endpoint_url"], settings["endpoint_url"], awsEndpoint("s3", c.region)))
-	if err != nil {
+	explicit := cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
+		settings["s3.endpoint_url"], settings["endpoint_url"])
+	if c.endpoint, err = parseEndpoint(cmp.Or(explicit, awsEndpoint("s3", c.region))); err != nil {
 		return c, err
 	}
-	if c.region == "" && !s3utils.IsAmazonEndpoint(*c.endpoint) {
+	isAmazon := s3utils.IsAmazonEndpoint(*c.endpoint)
+	c.pinned = isAmazon && explicit != "" && c.endpoint.Hostname() != "s3.amazonaws.com"
+	if c.region == "" && (c.pinned || !isAmazon) {
 		c.region = cmp.Or(s3utils.GetRegionFromURL(*c.endpoint), "us-east-1")
+	}
+	if c.addressing, err = parseAddressing(cmp.Or(o.Addressing, settings["s3.addressing_style"])); err != nil {
+		return c, err
 	}
 	if bundle := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), settings["ca_bundle"]); bundle != "" {
 		pem, err := readConfigFile(bundle)
@@ -56,6 +66,31 @@ func loadAWSConfig(o Options) (c awsConfig, err error) {
 		}
 	}
 	return c, nil
+}
+
+func parseAddressing(style string) (minio.BucketLookupType, error) {
+	switch style {
+	case "", "auto":
+		return minio.BucketLookupAuto, nil
+	case "path":
+		return minio.BucketLookupPath, nil
+	case "virtual":
+		return minio.BucketLookupDNS, nil
+	}
+	return 0, fmt.Errorf("invalid addressing style %q: use auto, path or virtual", style)
+}
+
+// checkAddressing returns an error if bucket should be part of the host name, but cannot be.
+func (c awsConfig) checkAddressing(bucket string) error {
+	switch {
+	case c.addressing != minio.BucketLookupDNS:
+		return nil
+	case s3utils.IsValidIP(c.endpoint.Hostname()):
+		return errors.New("virtual-host addressing requires an endpoint with a host name, not an IP address")
+	case s3utils.CheckValidBucketNameStrict(bucket) != nil:
+		return errors.New("virtual-host addressing requires a bucket name that is valid in a host name")
+	}
+	return nil
 }
 
 // awsEndpoint returns the URL of an AWS service. region may be empty.

@@ -29,6 +29,13 @@ type permanentError string
 
 func (e permanentError) Error() string { return string(e) }
 
+// stallError means that a request made no progress for this long. It is not retried.
+type stallError time.Duration
+
+func (e stallError) Error() string {
+	return fmt.Sprintf("timed out after %v without progress", time.Duration(e))
+}
+
 // failure is the error for the operator of a request that is not retried any more.
 type failure struct {
 	message string
@@ -41,11 +48,17 @@ func (f failure) Error() string { return f.message }
 // credentials or of the bucket.
 func concernsObject(err error) bool {
 	f, _ := errors.AsType[failure](err)
-	switch minio.ToErrorResponse(f.cause).Code {
-	case "AccessDenied", "InvalidObjectState", "ObjectLocked", "ObjectLockedByBucketPolicy", "RetentionPolicyNotMet", "ObjectUnderActiveHold":
-		return true
-	}
-	return false
+	e := minio.ToErrorResponse(f.cause)
+	return e.Code == "AccessDenied" || e.Code == "InvalidObjectState" || isLocked(e)
+}
+
+// isLocked recognizes the retention errors of R2 and Google Cloud Storage. AWS replies AccessDenied.
+func isLocked(e minio.ErrorResponse) bool {
+	return strings.HasPrefix(e.Code, "ObjectLocked") || e.Code == "RetentionPolicyNotMet" || e.Code == "ObjectUnderActiveHold"
+}
+
+func isFull(e minio.ErrorResponse) bool {
+	return e.StatusCode == http.StatusInsufficientStorage || strings.Contains(e.Code, "QuotaExceeded") || strings.Contains(e.Code, "StorageFull")
 }
 
 // retrier is the state of a series of failed attempts. The zero value is a new series.
@@ -90,7 +103,11 @@ func (s *s3Store) backOff(ctx context.Context, r *retrier, cause error) error {
 	left := retryFor - time.Since(r.since)
 	if left <= 0 {
 		// Do not wrap cause: a missing token file, for example, must not match fs.ErrNotExist.
-		return failure{oneLine(s.keys.redact(message)), cause}
+		f := failure{oneLine(s.keys.redact(message)), cause}
+		if retryFor > 0 || errors.As(cause, new(stallError)) || isFull(minio.ToErrorResponse(cause)) {
+			return unavailableError{f}
+		}
+		return f
 	}
 	delay := min(left, r.delay/2+rand.N(r.delay/2+1))
 	r.delay = min(2*r.delay, maxBackoffFactor*s.limits.backoff)
@@ -120,6 +137,9 @@ func (s *s3Store) classify(err error) (message string, retryFor time.Duration) {
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
+	}
+	if e, ok := errors.AsType[stallError](err); ok {
+		return subject + ": " + e.Error(), 0
 	}
 	if e, ok := errors.AsType[permanentError](err); ok {
 		return subject + ": " + e.Error(), 0
@@ -165,7 +185,11 @@ func (s *s3Store) classifyResponse(e minio.ErrorResponse) (message string, retry
 		return fmt.Sprintf("the clocks of this host and %s differ too much: synchronize them (%s)", s.endpoint, code), 0
 	case code == "AuthorizationHeaderMalformed" || code == "InvalidRegion" || code == "PermanentRedirect":
 		return fmt.Sprintf("wrong region or endpoint: set AWS_REGION to %s (%s)", cmp.Or(e.Region, "the bucket's region"), detail), 0
-	case status == http.StatusInsufficientStorage || strings.Contains(code, "QuotaExceeded") || strings.Contains(code, "StorageFull"):
+	case code == "InvalidObjectState":
+		return "the object is in an archival storage class: restore it there first (" + code + ")", 0
+	case isLocked(e):
+		return "the bucket's retention lock forbids it (" + detail + ")", 0
+	case isFull(e):
 		return "the storage is full or its quota is exceeded (" + detail + ")", 0
 	case status == http.StatusForbidden || status == http.StatusUnauthorized:
 		return fmt.Sprintf("access denied for the credentials from %s (%s)", s.keys.source, detail), 0

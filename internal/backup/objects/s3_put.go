@@ -1,8 +1,10 @@
 package objects
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
+	"crypto/sha256"
 	"encoding/base64"
 	"io"
 	"os"
@@ -29,13 +31,33 @@ func (s *s3Store) Put(ctx context.Context, name string, content io.ReaderAt, siz
 	borrowed := &revocableReader{content: content}
 	defer borrowed.revoke()
 	if size > s.limits.partBytes {
-		return s.putMultipart(ctx, s.prefix+name, borrowed, size)
+		return s.putMultipart(ctx, name, borrowed, size)
 	}
-	return s.send(ctx, borrowed, 0, size, func(body io.Reader, sum string) error {
-		o := minio.PutObjectOptions{DisableContentSha256: true}
+	var attempts int
+	err = s.send(ctx, borrowed, 0, size, func(body io.Reader, sum string) error {
+		attempts++
+		o := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}
 		_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, body, size, sum, "", o)
 		return err
 	})
+	if attempts > 1 && concernsObject(err) && s.holds(ctx, name, borrowed, size) {
+		return nil
+	}
+	return err
+}
+
+// holds reports whether the object name has the given content. If the reply to an upload is lost, the
+// retry fails although the object is stored: the multipart upload has ended, or a lock forbids overwrites.
+// An ETag would be cheaper, but is no checksum under server-side encryption.
+func (s *s3Store) holds(ctx context.Context, name string, content io.ReaderAt, size int64) bool {
+	r, err := s.Get(ctx, name, size+1)
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	stored, sent := sha256.New(), sha256.New()
+	_, err = io.Copy(stored, r)
+	return err == nil && copySection(ctx, sent, content, 0, size) == nil && bytes.Equal(stored.Sum(nil), sent.Sum(nil))
 }
 
 // send calls request with a section of content and its Content-MD5, and retries on failure. It reads
@@ -50,10 +72,11 @@ func (s *s3Store) send(ctx context.Context, content io.ReaderAt, offset, size in
 	return s.retry(ctx, func() error { return request(io.NewSectionReader(content, offset, size), sum) })
 }
 
-func (s *s3Store) putMultipart(ctx context.Context, key string, content io.ReaderAt, size int64) error {
+func (s *s3Store) putMultipart(ctx context.Context, name string, content io.ReaderAt, size int64) error {
+	key := s.prefix + name
 	var id string
 	err := s.retry(ctx, func() (err error) {
-		id, err = s.client.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{})
+		id, err = s.client.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{ServerSideEncryption: s.encryption})
 		return err
 	})
 	if err != nil {
@@ -66,6 +89,9 @@ func (s *s3Store) putMultipart(ctx context.Context, key string, content io.Reade
 			_, err := s.client.CompleteMultipartUpload(patient, s.bucket, key, id, parts, minio.PutObjectOptions{})
 			return err
 		})
+		if err != nil && s.holds(ctx, name, content, size) {
+			return nil
+		}
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.limits.abort)

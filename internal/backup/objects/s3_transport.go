@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -54,9 +53,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	extra, _ := req.Context().Value(extraStallKey{}).(time.Duration)
 	ctx, cancel := context.WithCancelCause(req.Context())
 	w := &watchdog{timeout: t.stall + extra}
-	w.timer = time.AfterFunc(w.timeout, func() {
-		cancel(permanentError(fmt.Sprintf("timed out after %v without progress", w.timeout)))
-	})
+	w.timer = time.AfterFunc(w.timeout, func() { cancel(stallError(w.timeout)) })
 	req = req.Clone(ctx)
 	if req.Body != nil && req.Body != http.NoBody {
 		req.Body = requestBody{req.Body, w}

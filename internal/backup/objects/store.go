@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -45,6 +46,10 @@ type Object struct {
 type Options struct {
 	Endpoint string // URL of an S3-compatible service
 	Region   string
+	// Addressing is "path", "virtual" (the bucket is part of the host name) or "auto".
+	Addressing string
+	// SSE is the algorithm of server-side encryption, and KMSKeyID its key. They default to the bucket's.
+	SSE, KMSKeyID string
 	// InstanceMetadata permits fetching credentials from the cloud's metadata service.
 	InstanceMetadata bool
 }
@@ -64,6 +69,9 @@ func Open(location string, o Options) (Store, error) {
 }
 
 var (
+	// ErrUnavailable marks a failure of the whole store that can end without a change to the settings: it
+	// is down, overloaded, full or not mounted.
+	ErrUnavailable = errors.New("the store is unavailable")
 	// ErrUnreadable marks the failure to read one object of a store that responds: the object is in an
 	// archival storage class, or its permissions deny access. It may be intact.
 	ErrUnreadable = errors.New("it cannot be read")
@@ -107,6 +115,23 @@ func annotate(err *error, op string, s Store, name string) {
 	if *err != nil {
 		*err = fmt.Errorf("%s %s/%s: %w", op, strings.TrimSuffix(s.String(), "/"), name, *err)
 	}
+	if errno, ok := errors.AsType[syscall.Errno](*err); ok && isOutage(errno) {
+		*err = unavailableError{*err}
+	}
+}
+
+// unavailableError matches [ErrUnavailable] without changing the text of an error.
+type unavailableError struct{ error }
+
+func (e unavailableError) Unwrap() []error { return []error{e.error, ErrUnavailable} }
+
+// isOutage reports whether errno comes from a full or disconnected file system.
+func isOutage(errno syscall.Errno) bool {
+	switch errno {
+	case syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.ESTALE, syscall.ENOTCONN, syscall.ETIMEDOUT, syscall.EHOSTDOWN, syscall.EHOSTUNREACH:
+		return true
+	}
+	return false
 }
 
 // copyBufferBytes bounds the memory of a copy, and the work between two checks for cancellation.

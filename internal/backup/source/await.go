@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/backup/objects"
 	"github.com/vedette-ha/vedette/internal/client"
 )
 
@@ -17,13 +18,16 @@ const (
 	awaitLogPeriod = time.Minute
 )
 
-// Await calls try until it returns something other than a [client.UnavailableError], or ctx is done. It
-// lets a service start before the deployment does, while wrong settings still fail immediately.
+// Await calls try until it returns something other than a [client.UnavailableError] or
+// [objects.ErrUnavailable], or ctx is done. It lets a service start before the deployment and the store
+// do, while wrong settings still fail immediately.
 func Await(ctx context.Context, log zerolog.Logger, try func() error) error {
 	logged := map[string]bool{}
 	for since := time.Now(); ; {
-		err := try()
-		if !errors.As(err, new(client.UnavailableError)) {
+		err, message := try(), "Waiting for the deployment"
+		if errors.Is(err, objects.ErrUnavailable) {
+			message = "Waiting for the store"
+		} else if !errors.As(err, new(client.UnavailableError)) {
 			return err
 		}
 		if time.Since(since) >= awaitLogPeriod {
@@ -32,7 +36,7 @@ func Await(ctx context.Context, log zerolog.Logger, try func() error) error {
 		}
 		if !logged[err.Error()] && ctx.Err() == nil {
 			logged[err.Error()] = true
-			log.Warn().Err(err).Msg("Waiting for the deployment")
+			log.Warn().Err(err).Msg(message)
 		}
 		if !Sleep(ctx, awaitPeriod) {
 			return context.Cause(ctx)

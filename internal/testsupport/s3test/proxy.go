@@ -26,6 +26,7 @@ const (
 	Stalled                 // holds requests until the fault changes
 	Throttling              // responds with 503 SlowDown
 	Full                    // responds to uploads with 507 InsufficientStorage; reads and deletes work
+	Locked                  // refuses deletions and overwrites, like a bucket with a retention lock
 )
 
 // SlowDelay is the latency that the fault [Slow] adds.
@@ -44,6 +45,7 @@ type Proxy struct {
 	changed  chan struct{} // closed and replaced by Set
 	shutdown func()        // nil while the fault is Down
 	requests int
+	written  map[string]bool // paths of the objects that were uploaded in one request
 }
 
 // Proxy starts a healthy proxy in front of e. It stops when the test ends.
@@ -54,7 +56,8 @@ func (e Endpoint) Proxy(t testing.TB) *Proxy {
 		t.Fatal(err)
 	}
 	upstream := &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true}
-	p := &Proxy{t: t, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(redistest.FreePort(t))), changed: make(chan struct{})}
+	p := &Proxy{t: t, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(redistest.FreePort(t))), changed: make(chan struct{}),
+		written: map[string]bool{}}
 	p.Endpoint = Endpoint("http://" + p.addr)
 	p.forward = &httputil.ReverseProxy{
 		// The Host header and the path stay unchanged, because the signature covers them.
@@ -111,7 +114,10 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		<-changed
 		p.mu.Lock()
 	}
-	fault := p.fault
+	fault, exists := p.fault, p.written[r.URL.Path]
+	if r.Method == http.MethodPut && r.URL.RawQuery == "" {
+		p.written[r.URL.Path] = true
+	}
 	p.mu.Unlock()
 	switch {
 	case fault == Down:
@@ -120,6 +126,8 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		WriteError(w, r, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
 	case fault == Full && (r.Method == http.MethodPut || r.Method == http.MethodPost):
 		WriteError(w, r, http.StatusInsufficientStorage, "InsufficientStorage", "No space left on device.")
+	case fault == Locked && (r.Method == http.MethodDelete && r.URL.RawQuery == "" || r.Method == http.MethodPut && exists):
+		WriteError(w, r, http.StatusForbidden, "RetentionPolicyNotMet", "The object is subject to the bucket's retention policy.")
 	case fault == Slow:
 		time.Sleep(SlowDelay)
 		fallthrough
