@@ -246,6 +246,9 @@ func combine(parts []*catalog.Segment) *catalog.Segment {
 		s.Parts = append(s.Parts, p.Parts...)
 		s.Flushes = append(s.Flushes, p.Flushes[:min(len(p.Flushes), stream.MaxFlushes-len(s.Flushes))]...)
 	}
+	for _, p := range parts[1:] {
+		s.Inherit(p)
+	}
 	return &s
 }
 
