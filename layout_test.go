@@ -177,7 +177,7 @@ func allowedImports() map[string][]string {
 		"internal/backup/archive": {"internal/backup/catalog", "internal/backup/objects", "internal/backup/stream", "internal/encoding/rdb", "internal/lineage", "internal/resp"},
 		"internal/backup/catalog": {"internal/lineage", "internal/slot"},
 		"internal/backup/restore": {"server", "server/persist/aof", "internal/"},
-		"internal/backup/source":  {"internal/backup/catalog", "internal/client", "internal/desired", "internal/diagnosis", "internal/info", "internal/lineage", "internal/resp", "internal/slot", "internal/tools/admin"},
+		"internal/backup/source":  {"internal/backup/catalog", "internal/backup/objects", "internal/client", "internal/desired", "internal/diagnosis", "internal/info", "internal/lineage", "internal/resp", "internal/slot", "internal/tools/admin"},
 		"internal/backup/stream":  {"internal/backup/catalog", "internal/resp"},
 		"internal/backup/objects": {"internal/platform/atomicfile"},
 
@@ -370,25 +370,40 @@ func TestImportRules(t *testing.T) {
 	}
 }
 
+// The project is built on these libraries, so the binary must contain each of them.
+func TestRequiredLibrariesAreInTheBinary(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", ".").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, required := range []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "github.com/tidwall/redcon",
+		"github.com/urfave/cli/v2", "github.com/rs/zerolog"} {
+		if !slices.Contains(strings.Fields(string(out)), required) {
+			t.Errorf("the binary lacks %s", required)
+		}
+	}
+}
+
 // Each third-party dependency is imported only by its designated packages.
 func TestDependenciesAreConfined(t *testing.T) {
 	importers := map[string][]string{
-		"github.com/blevesearch":          {"server/search"},
-		"github.com/tidwall/redcon":       {"internal/netpoll", "internal/tools/dev"},
-		"github.com/urfave/cli":           {"internal/cli"},
-		"charm.land/bubbletea":            {"internal/tools/top"},
-		"github.com/hashicorp/raft":       {"sentinel/quorum"},
-		"github.com/hashicorp/go-msgpack": {"sentinel/quorum"},
-		"go.etcd.io/bbolt":                {"sentinel/quorum"},
-		"github.com/redis/go-redis":       {"integration/bench"},
-		"github.com/prometheus":           {"internal/web"},
-		"golang.org/x/term":               {"internal/cli", "internal/tools/shell"},
-		"github.com/tetratelabs/wazero":   {"server/wasm"},
-		"mvdan.cc/sh":                     {"internal/tools/sh"},
-		"github.com/minio":                {"internal/backup/objects"},
-		"software.sslmate.com/src":        {"internal/tools/bundle"},
-		"filippo.io/age":                  {"internal/backup/archive"},
-		"github.com/klauspost/compress":   {"internal/backup/archive"},
+		"github.com/blevesearch":           {"server/search"},
+		"github.com/tidwall/redcon":        {"internal/netpoll", "internal/tools/dev"},
+		"github.com/urfave/cli":            {"internal/cli"},
+		"charm.land/bubbletea":             {"internal/tools/top"},
+		"github.com/hashicorp/raft":        {"sentinel/quorum"},
+		"github.com/hashicorp/raft-boltdb": {"sentinel/quorum"},
+		"github.com/hashicorp/go-msgpack":  {"sentinel/quorum"},
+		"go.etcd.io/bbolt":                 {"sentinel/quorum"},
+		"github.com/redis/go-redis":        {"integration/bench"},
+		"github.com/prometheus":            {"internal/web"},
+		"golang.org/x/term":                {"internal/cli", "internal/tools/shell"},
+		"github.com/tetratelabs/wazero":    {"server/wasm"},
+		"mvdan.cc/sh":                      {"internal/tools/sh"},
+		"github.com/minio":                 {"internal/backup/objects"},
+		"software.sslmate.com/src":         {"internal/tools/bundle"},
+		"filippo.io/age":                   {"internal/backup/archive"},
+		"github.com/klauspost/compress":    {"internal/backup/archive"},
 	}
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")

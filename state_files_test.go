@@ -31,6 +31,7 @@ func fileWriters() map[string]string {
 		"sentinel/quorum/store.go:lockDir":                store,
 		"sentinel/quorum/store_bolt.go:openBolt":          store,
 		"sentinel/quorum/store_corrupt.go:quarantine":     "evidence for the operator",
+		"sentinel/quorum/store_corrupt.go:verifyFile":     store,
 		"sentinel/quorum/store_corrupt.go:verifyPages":    store,
 		"sentinel/state_files.go:confFile.restore":        conf,
 		"server/config/rewrite.go:Config.rewrite":         operators,
@@ -56,7 +57,7 @@ func TestStateFilesAreChecked(t *testing.T) {
 	inScope := regexp.MustCompile(`^(server|sentinel|replication|failover|internal/(acl|frontend))/`)
 	outOfScope := regexp.MustCompile(`_test\.go$|/testdata/|^server/persist/inspect/`)
 	writes := regexp.MustCompile(`^(os\.(WriteFile|Create|CreateTemp|OpenFile|OpenRoot|Rename|Link|Symlink|Truncate|CopyFS)|(unix|syscall)\.(Open|Creat|Rename)(at2?)?|` +
-		`atomicfile\.Write.*|conf\.WriteAtomic|persist\.(SaveFile|ReplaceFile)|bbolt\.Open|raft\.NewFile.*)$`)
+		`atomicfile\.Write.*|conf\.WriteAtomic|persist\.(SaveFile|ReplaceFile)|bbolt\.Open|raftboltdb\.New|raft\.NewFile.*)$`)
 	known, found := fileWriters(), map[string]bool{}
 	for _, name := range allFiles(t) {
 		if path.Ext(name) != ".go" || !inScope.MatchString(name) || outOfScope.MatchString(name) {

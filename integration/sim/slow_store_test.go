@@ -22,7 +22,7 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 			name       string
 			notice     time.Duration // time between the slowdown and the fault
 			leaderDies bool
-			fsyncs     time.Duration // time limit in fsyncs; losing the Raft leader costs about 16, more with a split vote
+			fsyncs     time.Duration // time limit in fsyncs; losing the Raft leader costs about 18, more with a split vote
 		}{
 			{"sudden", 0, false, 6},
 			{"sudden, Raft leader dies", 0, true, 28},

@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// hashicorp/raft has one fixed timeout for a whole election, which involves four sequential disk
+// hashicorp/raft has one fixed timeout for a whole election, which involves six sequential disk
 // writes. This file adapts the timeout to the election phase and avoids split votes. It only adjusts
 // timers, retries requests and discards pre-votes, so it cannot affect safety.
 

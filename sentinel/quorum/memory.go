@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -88,7 +87,6 @@ func (d *MemoryDisk) Open() *Store {
 	return &Store{
 		logs:          h,
 		stable:        h,
-		setVote:       h.setVote,
 		snaps:         memorySnapshots{h},
 		dropSnapshots: func() error { return h.saveSnapshot(nil) },
 		recreate:      func() error { return nil },
@@ -179,12 +177,6 @@ func (h *memoryHandle) Set(k, v []byte) error {
 
 func (h *memoryHandle) SetUint64(k []byte, v uint64) error {
 	return h.write(func(s *raft.InmemStore) error { return s.SetUint64(k, v) })
-}
-
-func (h *memoryHandle) setVote(term uint64, candidate []byte) error {
-	return h.write(func(s *raft.InmemStore) error {
-		return errors.Join(s.SetUint64([]byte(keyLastVoteTerm), term), s.Set([]byte(keyLastVoteCand), candidate))
-	})
 }
 
 func (h *memoryHandle) saveSnapshot(s *memorySnapshot) error {

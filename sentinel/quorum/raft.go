@@ -83,7 +83,7 @@ func openRaft(p raftOptions) (*raftNode, error) {
 	// cache, because the cache's errors cannot be unwrapped.
 	logs, _ := raft.NewLogCache(trailingLogs, retryingLogStore{truncationDetector{p.stores.logs, &p.state.history}, retry}) // fails only for a size of 0
 	n := &raftNode{id: p.id, t: t, stream: p.stream, logs: logs, shutdown: stop, addrOf: p.addrOf,
-		stable: &retryingStableStore{StableStore: p.stores.stable, retry: retry, setVote: p.stores.setVote}}
+		stable: &retryingStableStore{StableStore: p.stores.stable, retry: retry}}
 	r, err := raft.NewRaft(raftConfig(p.id, p.timing, logger), fsm{p.state},
 		eagerLogs{logs, n}, n.stable, p.stores.snaps, t)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
@@ -102,8 +103,6 @@ type Store struct {
 	bolt *boltStore
 	dir  *storeDir // nil for an in-memory store
 
-	// setVote persists the term and the candidate of a Raft vote in one atomic write.
-	setVote       func(term uint64, candidate []byte) error
 	dropSnapshots func() error
 	recreate      func() error // replaces a file that lost data with an empty one
 	close         func() error
@@ -191,7 +190,7 @@ func (s *Store) openFiles(path string, log zerolog.Logger) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("open the sentinel's snapshots: %w", err), db.close())
 	}
-	s.bolt, s.logs, s.stable, s.setVote, s.snaps = db, db, db, db.setVote, snaps
+	s.bolt, s.logs, s.stable, s.snaps = db, db, db, snaps
 	s.dir.opened(db)
 	return nil
 }
@@ -254,14 +253,19 @@ func (s *Store) readMeta() (*storeMeta, error) { return readStoreMeta(s.stable) 
 
 func readStoreMeta(stable raft.StableStore) (*storeMeta, error) {
 	b, err := stable.Get([]byte(storeKey))
-	if len(b) == 0 { // both store implementations return an error for a missing key
-		if err != nil && err.Error() != errKeyNotFound.Error() {
-			return nil, fmt.Errorf("read the sentinel's store: %w", err)
-		}
+	if err != nil && err.Error() != raftboltdb.ErrKeyNotFound.Error() { // an InmemStore's error has the same text
+		return nil, fmt.Errorf("read the sentinel's store: %w", err)
+	}
+	return decodeStoreMeta(b)
+}
+
+// decodeStoreMeta returns nil if b is empty.
+func decodeStoreMeta(b []byte) (*storeMeta, error) {
+	if len(b) == 0 {
 		return nil, nil
 	}
 	var m storeMeta
-	err = json.Unmarshal(b, &m)
+	err := json.Unmarshal(b, &m)
 	switch {
 	case !validMetaChecksum(b):
 		return nil, fmt.Errorf("%w: %s has a wrong checksum", errCorrupt, storeKey)
@@ -387,18 +391,19 @@ func (l retryingLogStore) DeleteRange(first, last uint64) error {
 
 type retryingStableStore struct {
 	raft.StableStore
-	retry   func(write func() error) error
-	setVote func(term uint64, candidate []byte) error
-	// voteTerm buffers LastVoteTerm so that it is written atomically with LastVoteCand. The library
-	// sets them consecutively on its main goroutine and grants the vote only after both.
+	retry func(write func() error) error
+	// voteTerm holds LastVoteTerm back until LastVoteCand is durable. The library sets the term first, so
+	// a crash between the two would give the new term's vote to the previous candidate, whatever its log.
+	// It sets both on its main goroutine, and grants the vote only afterward.
 	voteTerm uint64
 }
 
 func (s *retryingStableStore) Set(k, v []byte) error {
-	if string(k) == keyLastVoteCand {
-		return s.retry(func() error { return s.setVote(s.voteTerm, v) })
+	err := s.retry(func() error { return s.StableStore.Set(k, v) })
+	if err != nil || string(k) != keyLastVoteCand {
+		return err
 	}
-	return s.retry(func() error { return s.StableStore.Set(k, v) })
+	return s.retry(func() error { return s.StableStore.SetUint64([]byte(keyLastVoteTerm), s.voteTerm) })
 }
 
 // SetUint64 hides a failure to persist the current term during shutdown, because the library would

@@ -2,6 +2,8 @@ package quorum
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -9,7 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	"github.com/rs/zerolog"
 	"go.etcd.io/bbolt"
@@ -26,12 +30,30 @@ var errCorrupt = boltcheck.ErrCorrupt
 // corruptStoresKept bounds the directories corrupt-1 (the newest), corrupt-2 and so on.
 const corruptStoresKept = 3
 
-// verifyPages checks that bbolt can safely open the file, or that it does not exist.
+// The buckets of raft-boltdb.
+const (
+	logsBucket   = "logs"
+	stableBucket = "conf"
+)
+
+// verifyFile checks the pages and then the values of raft.db, if it exists. It reads the file itself,
+// because raft-boltdb would recreate a lost bucket, and cannot list keys.
+func verifyFile(file string) error {
+	if err := verifyPages(file); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	db, err := bbolt.Open(file, 0, &bbolt.Options{Timeout: time.Second, ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	return errors.Join(containFaults(func() error { return db.View(verifyValues) }), db.Close())
+}
+
+// verifyPages checks that bbolt can safely open the file.
 func verifyPages(file string) error {
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
 		return err
 	}
@@ -45,8 +67,15 @@ func verifyPages(file string) error {
 
 // verifyValues decodes every value. It checks the metadata first, because a newer store version may
 // encode the other values differently.
-func (s *boltStore) verifyValues() error {
-	meta, err := readStoreMeta(s)
+func verifyValues(tx *bbolt.Tx) error {
+	if first, _ := tx.Cursor().First(); first == nil {
+		return nil // a crash interrupted the creation of the file
+	}
+	logs, stable := tx.Bucket([]byte(logsBucket)), tx.Bucket([]byte(stableBucket))
+	if logs == nil || stable == nil {
+		return fmt.Errorf("%w: a bucket is missing", errCorrupt)
+	}
+	meta, err := decodeStoreMeta(stable.Get([]byte(storeKey)))
 	if err != nil {
 		return err
 	}
@@ -55,32 +84,39 @@ func (s *boltStore) verifyValues() error {
 			return fmt.Errorf("%w: %w", errCorrupt, err)
 		}
 	}
-	term, termErr := s.GetUint64([]byte(keyCurrentTerm))
-	_, voteErr := s.GetUint64([]byte(keyLastVoteTerm))
-	for _, err := range []error{termErr, voteErr} {
-		if errors.Is(err, errCorrupt) {
-			return err
-		}
-	}
-	if err := s.view(stableBucket, verifyKeys); err != nil {
+	term, termErr := storedTerm(stable, keyCurrentTerm)
+	_, voteErr := storedTerm(stable, keyLastVoteTerm)
+	if err := cmp.Or(termErr, voteErr, verifyKeys(stable)); err != nil {
 		return err
 	}
-	return s.view(logsBucket, func(b *bbolt.Bucket) error {
-		return b.ForEach(func(key, value []byte) error {
-			var e raft.Log
-			if err := decodeEntry(key, value, &e); err != nil {
-				return err
-			}
-			if meta == nil || term == 0 {
-				return fmt.Errorf("%w: the Raft log has entries, but the store's metadata or current term is missing", errCorrupt)
-			}
-			if e.Type == raft.LogConfiguration {
-				// This panics on an invalid configuration, which boltStore.guard turns into errCorrupt.
-				raft.DecodeConfiguration(e.Data)
-			}
-			return nil
-		})
-	})
+	if first, _ := logs.Cursor().First(); first != nil && (meta == nil || term == 0) {
+		return fmt.Errorf("%w: the Raft log has entries, but the store's metadata or current term is missing", errCorrupt)
+	}
+	return logs.ForEach(verifyEntry)
+}
+
+// storedTerm returns 0 if the key is absent.
+func storedTerm(b *bbolt.Bucket, key string) (uint64, error) {
+	if value := b.Get([]byte(key)); value != nil {
+		return decodeUint64([]byte(key), value)
+	}
+	return 0, nil
+}
+
+// verifyEntry checks a stored entry. Some earlier releases put its checksum after the encoded value.
+func verifyEntry(key, value []byte) error {
+	if len(key) != 8 {
+		return fmt.Errorf("%w: the Raft log has the key %.40q", errCorrupt, key)
+	}
+	var e raft.Log
+	index, r := binary.BigEndian.Uint64(key), bytes.NewReader(value)
+	if codec.NewDecoder(r, new(codec.MsgpackHandle)).Decode(&e) != nil || !validSuffix(value, len(value)-r.Len()) || !validEntry(index, &e) {
+		return invalidEntry(index)
+	}
+	if e.Type == raft.LogConfiguration {
+		raft.DecodeConfiguration(e.Data) // panics if it is invalid; see containFaults
+	}
+	return nil
 }
 
 // verifyKeys rejects unknown keys in the bucket, to detect a value that is lost because its key is

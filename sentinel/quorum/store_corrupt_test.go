@@ -2,8 +2,10 @@ package quorum
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -11,9 +13,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	boltstore "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/rs/zerolog"
+	"go.etcd.io/bbolt"
 
 	"github.com/vedette-ha/vedette/failover"
 )
@@ -23,14 +27,14 @@ func filledStore(t *testing.T) (s *Store, dir, file string) {
 	dir = t.TempDir()
 	s, err := OpenStore(dir, 1, zerolog.Nop())
 	check(t, err)
-	s.bolt.db.NoSync = true
 	check(t, s.saveMeta(&storeMeta{Version: storeVersion, MyID: idA, Incarnation: "old", Cluster: "c"}))
-	check(t, errors.Join(s.stable.SetUint64([]byte(keyCurrentTerm), 7), s.setVote(7, []byte(idB))))
+	check(t, errors.Join(s.stable.SetUint64([]byte(keyCurrentTerm), 7), s.stable.SetUint64([]byte(keyLastVoteTerm), 7),
+		s.stable.Set([]byte(keyLastVoteCand), []byte(idB))))
 	for i := range 20 {
 		check(t, s.logs.StoreLog(&raft.Log{Index: uint64(i + 1), Term: 7, Data: bytes.Repeat([]byte{'x'}, 12*i*i)}))
 	}
 	check(t, s.logs.DeleteRange(1, 3))
-	return s, dir, s.bolt.db.Path()
+	return s, dir, filepath.Join(s.dir.path, boltFile)
 }
 
 func dumpStore(logs raft.LogStore, stable raft.StableStore) string {
@@ -66,7 +70,6 @@ func TestGeneratedDamage(t *testing.T) {
 		if dumpStore(db, db) != want {
 			t.Errorf("%s at %d was not detected", what, at)
 		}
-		db.db.NoSync = true
 		check(t, errors.Join(db.StoreLog(&raft.Log{Index: 21}), db.close()))
 	}
 	r, page := rand.New(rand.NewPCG(1, 1)), os.Getpagesize()
@@ -111,7 +114,11 @@ func TestIntactStoreIsAccepted(t *testing.T) {
 		}
 		check(t, verifyPages(file))
 	}
-	check(t, errors.Join(s.bolt.verifyValues(), s.clearRaftState(), verifyPages(file), s.bolt.verifyValues()))
+	verifyCopy := func() error { // the open store has locked the file
+		content, err := os.ReadFile(file)
+		return errors.Join(err, os.WriteFile(file+".copy", content, 0o600), verifyFile(file+".copy"))
+	}
+	check(t, errors.Join(verifyCopy(), s.clearRaftState(), verifyCopy()))
 }
 
 func TestCorruptStoreIsReplaced(t *testing.T) {
@@ -158,7 +165,7 @@ func TestUnusableStoreIsNotCorrupt(t *testing.T) {
 	}
 }
 
-// The store stays compatible in both directions with raft-boltdb, which earlier releases use.
+// The store stays compatible in both directions with raft-boltdb alone, as early releases use it.
 func TestStoreSurvivesDowngrade(t *testing.T) {
 	s, _, file := filledStore(t)
 	want := dumpStore(s.logs, s.stable)
@@ -195,4 +202,54 @@ func TestLostEntryIsNoticed(t *testing.T) {
 			t.Error("the EIO was not recorded as data loss")
 		}
 	})
+}
+
+// Some releases put an entry's checksum after its encoded value. Such entries are read, and verified.
+func TestEntryWithTrailingChecksum(t *testing.T) {
+	s, _, file := filledStore(t)
+	check(t, s.Close())
+	var value []byte
+	check(t, codec.NewEncoderBytes(&value, new(codec.MsgpackHandle)).Encode(&raft.Log{Index: 21, Term: 7, Data: []byte("data")}))
+	value = binary.BigEndian.AppendUint32(value, crc32.ChecksumIEEE(value))
+	reopenWith := func(value []byte) (*boltStore, error) {
+		db, err := bbolt.Open(file, 0, nil)
+		check(t, err)
+		check(t, errors.Join(db.Update(func(tx *bbolt.Tx) error {
+			return tx.Bucket([]byte(logsBucket)).Put(binary.BigEndian.AppendUint64(nil, 21), value)
+		}), db.Close()))
+		return openBolt(file)
+	}
+	db, err := reopenWith(value)
+	check(t, err)
+	var e raft.Log
+	if check(t, errors.Join(db.GetLog(21, &e), db.close())); string(e.Data) != "data" {
+		t.Errorf("read %+v", e)
+	}
+	if _, err := reopenWith(bytes.Replace(value, []byte("data"), []byte("date"), 1)); !errors.Is(err, errCorrupt) {
+		t.Errorf("with an altered entry: %v", err)
+	}
+}
+
+// A crash within a vote must not leave the new term beside the previous candidate.
+func TestInterruptedVoteIsNotGivenToThePreviousCandidate(t *testing.T) {
+	for writes := range 3 {
+		disk, left := raft.NewInmemStore(), 2
+		s := &retryingStableStore{StableStore: disk, retry: func(write func() error) error {
+			if left--; left < 0 {
+				return syscall.EIO
+			}
+			return write()
+		}}
+		vote := func(term uint64, candidate string) error {
+			return errors.Join(s.SetUint64([]byte(keyLastVoteTerm), term), s.Set([]byte(keyLastVoteCand), []byte(candidate)))
+		}
+		check(t, vote(1, idA))
+		left = writes
+		err := vote(2, idB)
+		term, _ := disk.GetUint64([]byte(keyLastVoteTerm))
+		candidate, _ := disk.Get([]byte(keyLastVoteCand))
+		if (term == 2) != (err == nil) || term == 2 && string(candidate) != idB {
+			t.Errorf("after %d writes: term %d, candidate %s, %v", writes, term, candidate, err)
+		}
+	}
 }

@@ -23,7 +23,7 @@ const (
 	// alone checks at random intervals and may take three election timeouts.
 	maxLeaderSilence = 3 * electionTimeout / 2
 	// voteTimeout is how long a candidate waits for votes if none was denied. It allows for a voter's
-	// two disk writes, of the term and of the vote.
+	// three disk writes: one for the term and two for the vote.
 	voteTimeout = 5 * time.Second
 	// rivalTimeout is how long a Raft candidate postpones its campaign for a competing candidate that
 	// does not reply.
