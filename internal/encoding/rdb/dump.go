@@ -76,7 +76,7 @@ func DumpValue(payload []byte) (Type, []byte) {
 // version does not support the value's type.
 func Relabel(payload []byte) ([]byte, bool) {
 	t := Type(payload[0])
-	if t > TypeStreamListpacks2 {
+	if !t.IsPortable() {
 		return nil, false
 	}
 	return AppendDumpRaw(make([]byte, 0, len(payload)), t, payload[1:len(payload)-dumpTrailer], Version), true

@@ -272,7 +272,11 @@ func (r *Reader) nextChunk() (Event, error) {
 	r.in.elems.reuse()
 	v := &r.record.Value
 	*v = Value{Kind: v.Kind, Type: v.Type}
-	r.in.collection(r.in.remaining, v)
+	if r.in.remaining.skipped {
+		r.in.skipElements(r.in.remaining)
+	} else {
+		r.in.collection(r.in.remaining, v)
+	}
 	if r.record.More = r.in.remaining.n > 0; r.in.err != nil {
 		return nil, r.in.err
 	}

@@ -3,26 +3,30 @@ package rdb
 // skipValue consumes a value of type t without decoding or allocating it. It returns false, and consumes
 // nothing, for a type whose end can be found only by decoding.
 func (in *input) skipValue(t Type) bool {
-	var skipElement func()
 	switch t {
 	case TypeString, TypeSetIntset, TypeHashListpack, TypeZSetListpack, TypeSetListpack:
 		in.skipString()
-		return true
-	case TypeList, TypeSet:
-		skipElement = in.skipString
-	case TypeHash:
-		skipElement = func() { in.skipString(); in.skipString() }
-	case TypeZSet2:
-		skipElement = func() { in.skipString(); in.uint64() }
-	case TypeListQuicklist2:
-		skipElement = func() { in.count(); in.skipString() }
+	case TypeList, TypeSet, TypeHash, TypeZSet2, TypeListQuicklist2:
+		in.skipElements(collectionState{t: t, n: in.count(), skipped: true})
 	default:
 		return false
 	}
-	for n := in.count(); n > 0 && in.err == nil; n-- {
-		skipElement()
-	}
 	return true
+}
+
+// skipElements is like [input.collection], but does not decode the chunk.
+func (in *input) skipElements(r collectionState) {
+	for n := in.nextChunk(r); n > 0 && in.err == nil; n-- {
+		if r.t == TypeListQuicklist2 {
+			in.count()
+		}
+		switch in.skipString(); r.t {
+		case TypeHash:
+			in.skipString()
+		case TypeZSet2:
+			in.uint64()
+		}
+	}
 }
 
 func (in *input) skipString() {

@@ -46,10 +46,12 @@ type collectionState struct {
 	t     Type
 	n     uint64 // remaining elements, hash fields or list nodes
 	first uint64 // earliest field expiry time, for TypeHashMetadata
+
+	skipped bool // the elements are not decoded
 }
 
-// collection reads the next chunk of a collection into v and records the unread part in in.remaining.
-func (in *input) collection(r collectionState, v *Value) {
+// nextChunk returns the size of the next chunk of a collection, and records the rest in in.remaining.
+func (in *input) nextChunk(r collectionState) uint64 {
 	n := r.n
 	switch {
 	case in.chunkSize == 0:
@@ -60,6 +62,12 @@ func (in *input) collection(r collectionState, v *Value) {
 	}
 	r.n -= n
 	in.remaining = r
+	return n
+}
+
+// collection reads the next chunk of a collection into v.
+func (in *input) collection(r collectionState, v *Value) {
+	n := in.nextChunk(r)
 	switch r.t {
 	case TypeList:
 		v.Kind, v.Elements = KindList, in.elements(n, 1)
