@@ -176,7 +176,7 @@ func allowedImports() map[string][]string {
 		"internal/backup":         {"internal/backup/", "internal/desired", "internal/diagnosis", "internal/lineage", "internal/resp"},
 		"internal/backup/archive": {"internal/backup/catalog", "internal/backup/objects", "internal/backup/stream", "internal/encoding/rdb", "internal/lineage", "internal/resp"},
 		"internal/backup/catalog": {"internal/lineage", "internal/slot"},
-		"internal/backup/restore": {"server", "server/persist/aof", "internal/"},
+		"internal/backup/restore": {"server", "server/codec", "server/keyspace", "server/memory", "server/persist/inspect", "internal/"},
 		"internal/backup/source":  {"internal/backup/catalog", "internal/backup/objects", "internal/client", "internal/desired", "internal/diagnosis", "internal/info", "internal/lineage", "internal/resp", "internal/slot", "internal/tools/admin"},
 		"internal/backup/stream":  {"internal/backup/catalog", "internal/resp"},
 		"internal/backup/objects": {"internal/platform/atomicfile"},

@@ -41,8 +41,10 @@ passed stay expired.
 			&cli.GenericFlag{Name: "db", Value: new(repeated), Usage: "restore only the keys of this database `NUMBER`, and leave the rest; may be repeated"},
 			&cli.StringFlag{Name: "to-dir", Usage: "write dump.rdb into this `DIRECTORY` for a new server, and contact none"},
 			&cli.BoolFlag{Name: "aof", DisableDefaultText: true, Usage: "with --to-dir, write appendonlydir instead, for a server with appendonly yes"},
+			&cli.StringFlag{Name: "for", DefaultText: "the server that wrote the backup", Usage: "with --to-dir, write for this `SERVER`: vedette, " + convertTargets},
+			&cli.StringFlag{Name: "owner", DefaultText: "the directory's owner", Usage: "with --to-dir, give the files to `USER[:GROUP]`"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
-			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "verify the data and show the plan, but change nothing"},
+			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "verify the data, check it against the target and show the plan, but change nothing"},
 			&cli.BoolFlag{Name: "allow-eviction", DisableDefaultText: true, Usage: "with --match or --db, proceed even if the keys exceed maxmemory"},
 			&cli.StringFlag{Name: "rescue-dir", Value: ".", Usage: "`DIRECTORY` for the rescue file of --match and --db"},
 			&cli.DurationFlag{Name: "wait", Value: 30 * time.Minute, Usage: "`TIME` to wait for the replicas to sync"},
@@ -76,6 +78,7 @@ type restoration struct {
 	progress *progressLine
 	point    restore.Point
 	filter   restore.Filter
+	files    restore.FileOptions
 	result   restoreResult
 }
 
@@ -83,6 +86,7 @@ type restoration struct {
 type restoreResult struct {
 	Source string `json:"source"`
 	restore.Summary
+	restore.Findings
 	DryRun   bool               `json:"dry_run"`
 	Targets  []restoreTarget    `json:"targets,omitempty"`
 	Replaced *restore.Replaced  `json:"replaced,omitempty"`
@@ -92,6 +96,7 @@ type restoreResult struct {
 	RescueFile string `json:"rescue_file,omitempty"`
 	File       string `json:"file,omitempty"` // written by --to-dir
 	FileKeys   *int64 `json:"file_keys,omitempty"`
+	RDBVersion int    `json:"rdb_version,omitempty"` // of File
 	Error      string `json:"error,omitempty"`
 }
 
@@ -130,12 +135,32 @@ func (r *restoration) parse() (err error) {
 	switch {
 	case c.IsSet("at") && c.IsSet("backup"):
 		return usagef("--at and --backup exclude each other")
-	case c.Bool("aof") && !c.IsSet("to-dir"):
-		return usagef("--aof requires --to-dir")
 	case r.isFile() && r.point != restore.Point{}:
 		return usagef("--at and --backup need a backup location, but %s is a file", r.result.Source)
 	case asks && c.Bool("json"):
 		return usagef("--json requires --yes or --dry-run")
+	}
+	return r.parseFileOptions()
+}
+
+func (r *restoration) parseFileOptions() (err error) {
+	c := r.c
+	for _, name := range []string{"aof", "for", "owner"} {
+		if c.IsSet(name) && !c.IsSet("to-dir") && (name != "aof" || c.Bool(name)) {
+			return usagef("--%s requires --to-dir", name)
+		}
+	}
+	r.files = restore.FileOptions{Filter: r.filter, AOF: c.Bool("aof")}
+	if c.IsSet("for") {
+		var known bool
+		if r.files.For, known = restore.ParseProduct(c.String("for")); !known {
+			return usagef("--for must be vedette, %s", convertTargets)
+		}
+	}
+	if c.IsSet("owner") {
+		if r.files.Owner, err = restore.ParseOwner(c.String("owner")); err != nil {
+			return usagef("--owner: %v", err)
+		}
 	}
 	return nil
 }
@@ -186,24 +211,19 @@ func (r *restoration) toDirectory(dir string) error {
 		return err
 	}
 	defer data.Close()
-	if r.c.Bool("dry-run") {
+	files, err := data.PlanFiles(r.c.Context, r.files)
+	if err != nil {
+		return r.finish(fmt.Errorf("%w; %w", err, restore.ErrUnchanged))
+	}
+	r.result.RDBVersion, r.result.Warnings = files.Version, files.Warnings
+	if r.print(findingsText(r.result.Findings)...); r.c.Bool("dry-run") {
 		r.print("", "Dry run: nothing was written.")
 		return r.finish(nil)
 	}
-	write, start := data.ToDirectory, "vedette server --dir "+admin.ShellQuote(dir)
-	if r.c.Bool("aof") {
-		write, start = data.ToAOF, start+" --appendonly yes"
-	}
-	path, keys, err := write(r.c.Context, dir, r.filter)
+	written, err := files.Write(r.c.Context, dir)
 	if err == nil {
-		r.result.File, r.result.FileKeys = path, &keys
-		if keys >= 0 {
-			path += " with " + keyCount(keys)
-		}
-		r.print("", "Wrote "+path+". Start a server on it: "+start)
-		if !r.c.Bool("aof") {
-			r.print("Redis and Valkey ignore this file with appendonly yes: use --aof for them.")
-		}
+		r.result.File, r.result.FileKeys = written.Path, &written.Keys
+		r.print(writtenText(dir, written, files.Version, r.files.AOF)...)
 	}
 	return r.finish(err)
 }
@@ -251,11 +271,14 @@ func (r *restoration) proceed(question string) (bool, error) {
 	return true, nil
 }
 
-func (r *restoration) replace(data *restore.Data, target *restore.Target) error {
+func (r *restoration) replace(data *restore.Data, target *restore.Target) (err error) {
 	if data.Partial {
 		return fmt.Errorf("%s holds only the keys that an earlier restore replaced: use --match '*'; %w", r.result.Source, restore.ErrUnchanged)
 	}
-	r.print(replacementText(data.Summary, target)...)
+	if r.result.Findings, err = data.Check(r.c.Context, target, r.result.DryRun); err != nil {
+		return fmt.Errorf("%w; %w", err, restore.ErrUnchanged)
+	}
+	r.print(replacementText(data.Summary, target, r.result.Findings)...)
 	if ok, err := r.proceed("Replace all data?"); !ok {
 		return err
 	}
@@ -280,7 +303,14 @@ func (r *restoration) merge(data *restore.Data, target *restore.Target) error {
 	}
 	full := selection.CheckMemory()
 	if full != nil && !r.c.Bool("allow-eviction") {
-		return fmt.Errorf("%w. Raise maxmemory, or pass --allow-eviction to let it evict other keys; %w", full, restore.ErrUnchanged)
+		advice := "Raise maxmemory"
+		if target.CanEvict() {
+			advice += ", or pass --allow-eviction to let it evict other keys"
+		}
+		return fmt.Errorf("%w. %s; %w", full, advice, restore.ErrUnchanged)
+	}
+	if err := restore.CheckWritable(r.c.String("rescue-dir")); err != nil {
+		return fmt.Errorf("--rescue-dir: %w; %w", err, restore.ErrUnchanged)
 	}
 	r.print(selectionText(selection, target, full != nil)...)
 	if ok, err := r.proceed("Restore these keys?"); !ok {

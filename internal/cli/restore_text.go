@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
 // noticeableAge is how much older than the requested time the data may be without a warning.
@@ -69,7 +70,7 @@ func targetName(t *restore.Target) string {
 }
 
 // replacementText describes what a complete restore will replace.
-func replacementText(s restore.Summary, t *restore.Target) []string {
+func replacementText(s restore.Summary, t *restore.Target, f restore.Findings) []string {
 	var rows []string
 	for _, m := range t.Masters {
 		rows = append(rows, fmt.Sprintf("master %s\t%s now\t%s", m.Addr, keyCount(m.Keys), plural.Count(len(m.OnlineReplicas()), "online replica")))
@@ -83,13 +84,39 @@ func replacementText(s restore.Summary, t *restore.Target) []string {
 			lines = append(lines, "! "+m.Addr+" is in no-loss mode and has no online replica. After loading the data, it may serve no client until one has synchronized.")
 		}
 	}
-	if limit := t.MaxMemory(); limit > 0 && s.Memory > limit+limit/10 {
-		lines = append(lines, fmt.Sprintf("! The backed-up servers used %s, and maxmemory is %s. The restore will fail if the data does not fit.",
-			diagnosis.FormatSize(s.Memory), diagnosis.FormatSize(limit)))
-	}
-	return append(lines,
+	return append(append(lines, findingsText(f)...),
 		"Each master first saves its data to a rescue file, while writes wait. Clients then get -LOADING",
 		"until it has loaded the backup, and its replicas do a full sync. Keys whose TTL has passed expire.")
+}
+
+func findingsText(f restore.Findings) (lines []string) {
+	lacks := func(names []string, one, many, effect string) {
+		if len(names) > 0 {
+			lines = append(lines, fmt.Sprintf("! The backup lacks %s, which %s: %s.",
+				plural.CountForm(len(names), one, many), effect, resp.Printable(strings.Join(names, ", "))))
+		}
+	}
+	lacks(f.Indexes, "search index", "search indexes", "the restore deletes")
+	lacks(f.Libraries, "function library", "function libraries", "the restore deletes")
+	lacks(f.Modules, "module", "modules", "the restore leaves loaded")
+	for _, warning := range f.Warnings {
+		lines = append(lines, "! "+resp.Printable(warning))
+	}
+	return lines
+}
+
+// writtenText describes the files of --to-dir.
+func writtenText(dir string, w restore.Written, version int, aof bool) []string {
+	what, start := w.Path, "vedette server --dir "+admin.ShellQuote(dir)
+	if w.Keys >= 0 {
+		what += " with " + keyCount(w.Keys)
+	}
+	format := fmt.Sprintf("The data is in RDB version %d, and belongs to user %s. --for and --owner select others.", version, w.Owner)
+	if aof {
+		return []string{"", "Wrote " + what + ". Start a server on it: " + start + " --appendonly yes", format}
+	}
+	return []string{"", "Wrote " + what + ". Start a server on it: " + start, format,
+		"Redis and Valkey ignore this file with appendonly yes: use --aof for them."}
 }
 
 func replacedText(r restore.Replaced, took time.Duration) []string {

@@ -3,7 +3,9 @@ package restore
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/vedette-ha/vedette/internal/backup/source"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/info"
@@ -43,6 +45,11 @@ func (s *Selection) CheckMemory() error {
 		}
 	}
 	return nil
+}
+
+// CanEvict reports whether all masters evict keys at maxmemory, rather than refuse writes.
+func (t *Target) CanEvict() bool {
+	return !slices.ContainsFunc(t.Masters, func(m *source.State) bool { return m.MemoryMax > 0 && m.Policy == "noeviction" })
 }
 
 // evictedSince returns how many keys the masters have evicted since they were inspected.

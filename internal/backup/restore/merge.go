@@ -1,17 +1,15 @@
 package restore
 
 import (
-	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
-	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/text/glob"
 )
 
@@ -47,21 +45,27 @@ type Selection struct {
 	Existing int64    `json:"existing"` // keys that the deployment has too, and that will be replaced
 	Examples []string `json:"-"`
 
-	data    *Data
-	target  *Target
-	file    *os.File // an RDB file of the keys
-	version int
-	added   []int64 // by master, the estimated memory of the keys that it lacks
+	data      *Data
+	target    *Target
+	receivers []*receiver // by master
+	file      *os.File    // an RDB file of the keys
+	added     []int64     // by master, the estimated memory of the keys that it lacks
 }
 
-// Select finds the matching keys of d, and counts those that t has.
+// Select finds the matching keys of d, counts those that t has, and checks that t accepts them all.
 func (d *Data) Select(ctx context.Context, t *Target, filter Filter) (_ *Selection, err error) {
+	if err := d.replay(ctx); err != nil {
+		return nil, err
+	}
 	s := &Selection{data: d, target: t, added: make([]int64, len(t.Masters))}
+	for i := range t.Masters {
+		s.receivers = append(s.receivers, newReceiver(ctx, t, i))
+	}
 	if s.file, err = d.archive.TempFile(); err != nil {
 		return nil, err
 	}
 	now := time.Now().UnixMilli()
-	err = d.split(ctx, "Selecting keys", []io.Writer{s.file}, func(r *rdb.Record) (int, error) {
+	err = d.split(ctx, "Selecting keys", d.vedetteFormat(), []io.Writer{s.file}, func(r *rdb.Record) (int, error) {
 		switch {
 		case !filter.matches(r):
 			return -1, nil
@@ -76,10 +80,7 @@ func (d *Data) Select(ctx context.Context, t *Target, filter Filter) (_ *Selecti
 		return 0, err
 	})
 	if err == nil {
-		s.version, err = d.rdbVersion()
-	}
-	if err == nil {
-		err = s.countExisting(ctx)
+		err = s.check(ctx)
 	}
 	if err != nil {
 		s.Close()
@@ -91,15 +92,18 @@ func (d *Data) Select(ctx context.Context, t *Target, filter Filter) (_ *Selecti
 // Close deletes the selection's temporary file.
 func (s *Selection) Close() { s.file.Close() }
 
-// key is a selected key with its encoded value.
+// key is a selected key, with its value in the lowest format of its master.
 type key struct {
 	rdb.Meta
 	db, master int
 	name       []byte
-	valueType  rdb.Type
-	value      []byte
+	value      rdb.Encoded
 	memory     int64 // estimated
+	exists     bool  // on the master; set by Selection.check
 }
+
+func (k *key) payloadSize() int { return len(k.value.Body) + rdb.PayloadOverhead }
+func (k *key) commandSize() int { return len(k.name) + k.payloadSize() + commandOverhead }
 
 // eachBatch passes the keys to use in batches, along with connections to the masters.
 func (s *Selection) eachBatch(ctx context.Context, step string, use func(*pipeline, []key) error) error {
@@ -109,24 +113,35 @@ func (s *Selection) eachBatch(ctx context.Context, step string, use func(*pipeli
 	}
 	p := newPipeline(s.target)
 	defer p.close()
+	limit := int64(batchBytes + batchKeys*commandOverhead)
+	for _, r := range s.receivers {
+		if r.buffer > 0 {
+			limit = min(limit, r.buffer/2)
+		}
+	}
 	var batch []key
-	var bytes int
+	var k key
+	var bytes int64
 	in := s.data.archive.Meter(ctx, step, size)(io.NewSectionReader(s.file, 0, size))
-	err = visitRDB(in, nil, visitor{key: func(r *rdb.Record, first bool, piece []byte) (err error) {
-		if first && (len(batch) >= batchKeys || bytes >= batchBytes) {
-			if err := use(p, batch); err != nil {
-				return err
-			}
-			batch, bytes = nil, 0
-		}
+	err = visitRDB(in, visitor{decode: true, key: func(r *rdb.Record, first bool, piece rdb.Encoded) (err error) {
 		if first {
-			k := key{Meta: r.Meta, db: r.DB, name: slices.Clone(r.Key), valueType: r.StoredType, memory: int64(keyOverhead + len(r.Key))}
-			k.master, err = s.target.masterOf(r)
-			batch, bytes = append(batch, k), bytes+len(k.name)
+			k = key{Meta: r.Meta, db: r.DB, name: slices.Clone(r.Key), memory: int64(keyOverhead + len(r.Key))}
 		}
-		k := &batch[len(batch)-1]
-		k.value, bytes = append(k.value, piece...), bytes+len(piece)
-		k.memory += memoryOf(&r.Value, len(piece))
+		k.memory += memoryOf(&r.Value, len(piece.Body))
+		if piece.Body = append(k.value.Body, piece.Body...); r.More {
+			k.value = piece
+			return nil
+		}
+		if k.master, err = s.target.masterOf(r); err != nil {
+			return err
+		}
+		if k.value, err = s.receivers[k.master].lowest(r, piece); err != nil {
+			return err
+		}
+		if len(batch) == batchKeys || len(batch) > 0 && bytes+int64(k.commandSize()) > limit {
+			err, batch, bytes = use(p, batch), nil, 0
+		}
+		batch, bytes = append(batch, k), bytes+int64(k.commandSize())
 		return err
 	}})
 	if err != nil || len(batch) == 0 {
@@ -135,76 +150,26 @@ func (s *Selection) eachBatch(ctx context.Context, step string, use func(*pipeli
 	return use(p, batch)
 }
 
-func (s *Selection) countExisting(ctx context.Context) error {
-	return s.eachBatch(ctx, "Comparing keys", func(p *pipeline, batch []key) error {
+// check counts the keys that exist, and returns an error if a master would refuse a key.
+func (s *Selection) check(ctx context.Context) error {
+	err := s.eachBatch(ctx, "Checking keys", func(p *pipeline, batch []key) error {
 		replies, err := p.do(ctx, batch, false, func(k *key) []any { return []any{"EXISTS", k.name} })
 		for i, v := range replies {
-			if s.Existing += v.Int; v.Int == 0 {
+			if s.Existing, batch[i].exists = s.Existing+v.Int, v.Int > 0; v.Int == 0 {
 				s.added[batch[i].master] += batch[i].memory
+			}
+		}
+		for _, r := range s.receivers {
+			if err == nil {
+				err = r.check(ctx, batch)
 			}
 		}
 		return err
 	})
-}
-
-// Rescue saves the deployment's current values of the selected keys as an RDB file at path, and returns
-// their number. It leaves no file if there are none.
-func (s *Selection) Rescue(ctx context.Context, path string) (saved int64, err error) {
-	var w *rdb.Writer
-	err = atomicfile.Write(path, atomicfile.Options{Perm: 0o600}, func(f *os.File) error {
-		out := bufio.NewWriter(f)
-		err := s.eachBatch(ctx, "Saving the rescue file", func(p *pipeline, batch []key) error {
-			return p.dump(ctx, batch, func(k *key, meta rdb.Meta, payload []byte) {
-				if saved++; w == nil {
-					w = rdb.NewWriter(out, rdb.Options{Version: writableVersion(rdb.DumpVersion(payload))})
-					w.Header()
-					w.Aux(catalog.AuxPartial, "1")
-				}
-				t, body := rdb.DumpValue(payload)
-				w.SelectDB(k.db)
-				w.RawKey(meta, t, k.name, body)
-			})
-		})
-		if err != nil || w == nil {
-			return err
-		}
-		if err := w.End(); err != nil {
-			return err
-		}
-		return out.Flush()
-	})
-	if err == nil && saved == 0 {
-		err = os.Remove(path)
+	for _, r := range s.receivers {
+		err = errors.Join(err, r.checkSizes())
 	}
-	return saved, err
-}
-
-// dumpBatch is how many values are fetched at a time. Their sizes are not known in advance.
-const dumpBatch = 256
-
-// dump passes the current value of each key that exists to use, as a DUMP payload.
-func (p *pipeline) dump(ctx context.Context, batch []key, use func(k *key, meta rdb.Meta, payload []byte)) error {
-	for keys := range slices.Chunk(batch, dumpBatch) {
-		ttls, err := p.do(ctx, keys, false, func(k *key) []any { return []any{"PTTL", k.name} })
-		if err != nil {
-			return err
-		}
-		now := time.Now().UnixMilli()
-		payloads, err := p.do(ctx, keys, false, func(k *key) []any { return []any{"DUMP", k.name} })
-		if err != nil {
-			return err
-		}
-		for i, payload := range payloads {
-			meta := rdb.NoMeta()
-			if ttls[i].Int >= 0 {
-				meta.ExpireAt = now + ttls[i].Int
-			}
-			if rdb.DumpVersion(payload.Str) > 0 {
-				use(&keys[i], meta, payload.Str)
-			}
-		}
-	}
-	return nil
+	return err
 }
 
 // Merged is the result of writing a selection.
@@ -224,11 +189,7 @@ const replicaTimeout = 10 * time.Second
 func (s *Selection) Write(ctx context.Context) (m Merged, err error) {
 	err = s.eachBatch(ctx, "Restoring keys", func(p *pipeline, batch []key) error {
 		_, err := p.do(ctx, batch, !s.target.Source.Cluster, func(k *key) []any {
-			version := s.version
-			if k.valueType <= rdb.TypeStreamListpacks2 {
-				version = rdb.Version // which every server accepts
-			}
-			return []any{"RESTORE", k.name, max(k.ExpireAt, 0), rdb.AppendDumpRaw(nil, k.valueType, k.value, version), "REPLACE", "ABSTTL"}
+			return []any{"RESTORE", k.name, max(k.ExpireAt, 0), k.value.Payload(), "REPLACE", "ABSTTL"}
 		})
 		if err != nil {
 			return err

@@ -82,6 +82,14 @@ func (p *pipeline) do(ctx context.Context, keys []key, atomic bool, command func
 	return replies, nil
 }
 
+// inDatabase returns the commands that execute command in a database.
+func (p *pipeline) inDatabase(db int, command []any) [][]any {
+	if p.target.Source.Cluster {
+		return [][]any{command}
+	}
+	return [][]any{{"SELECT", db}, command}
+}
+
 func describeArg(arg any) string {
 	if name, ok := arg.([]byte); ok {
 		return string(name)

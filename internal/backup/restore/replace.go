@@ -133,11 +133,14 @@ func (d *Data) Replace(ctx context.Context, t *Target, wait time.Duration) (r Re
 	return r, nil
 }
 
+// isVerbatim reports whether t gets the snapshot and the commands as they are stored.
+func (d *Data) isVerbatim(t *Target) bool { return d.isWhole() && !t.Source.Cluster }
+
 // upload sends each master its part of d.
 func (d *Data) upload(ctx context.Context, t *Target) (uploads []*upload, err error) {
-	verbatim := d.isWhole() && !t.Source.Cluster
+	verbatim := d.isVerbatim(t)
 	if !verbatim {
-		if err := d.flatten(ctx); err != nil { // before any connection is idle
+		if err := d.replay(ctx); err != nil { // before any connection is idle
 			return nil, err
 		}
 	}
@@ -151,9 +154,9 @@ func (d *Data) upload(ctx context.Context, t *Target) (uploads []*upload, err er
 	}
 	const step = "Sending the data"
 	if verbatim {
-		err = uploads[0].copy(ctx, d.shards[0], d.archive.Meter(ctx, step, d.rdbSize()))
+		err = uploads[0].copy(ctx, d.shards[0].Dataset, d.archive.Meter(ctx, step, d.rdbSize()))
 	} else {
-		err = d.split(ctx, step, outputs, t.masterOf)
+		err = d.split(ctx, step, d.vedetteFormat(), outputs, t.masterOf)
 	}
 	for _, u := range uploads {
 		if err == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
 // Point selects what to restore. The zero value selects the most recent data.
@@ -28,7 +29,10 @@ type Point struct {
 type Data struct {
 	Summary
 	archive *archive.Archive
-	shards  []*archive.Dataset
+	shards  []*shard
+
+	databases  int  // the highest database that the data uses, plus one
+	fromValkey bool // Valkey wrote a shard
 }
 
 // Summary describes a restore point.
@@ -155,8 +159,10 @@ func OpenFile(ctx context.Context, a *archive.Archive, name string) (*Data, erro
 }
 
 func newData(a *archive.Archive, shards []*archive.Dataset) *Data {
-	d := &Data{Summary: Summary{Time: shards[0].Time, Shards: len(shards), Partial: shards[0].Partial}, archive: a, shards: shards}
+	d := &Data{Summary: Summary{Time: shards[0].Time, Shards: len(shards), Partial: shards[0].Partial}, archive: a}
 	for _, s := range shards {
+		d.shards, d.databases = append(d.shards, &shard{Dataset: s}), max(d.databases, s.Databases)
+		d.fromValkey = d.fromValkey || s.RDBVersion >= rdb.VersionValkey
 		if s.Time.Before(d.Time) {
 			d.Time = s.Time
 		}
@@ -173,7 +179,7 @@ func newData(a *archive.Archive, shards []*archive.Dataset) *Data {
 // Close deletes the local copy.
 func (d *Data) Close() {
 	for _, s := range d.shards {
-		s.Close()
+		s.close()
 	}
 }
 
@@ -182,7 +188,9 @@ func (d *Data) isWhole() bool { return len(d.shards) == 1 && d.shards[0].Slots =
 
 func (d *Data) rdbSize() (n int64) {
 	for _, s := range d.shards {
-		n += s.RDBSize
+		if n += s.RDBSize; s.changes != nil {
+			n += s.changes.RDBSize
+		}
 	}
 	return n
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/source"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -21,6 +20,9 @@ import (
 // one that the stream never selects.
 const scratchDatabases = 256
 
+// maxScratchBulk is the size limit of an argument, in bytes. The backed-up server has applied its own.
+const maxScratchBulk = 1 << 40
+
 // Scratch is a private server in this process that holds one shard's restored data.
 type Scratch struct {
 	Source *source.Source
@@ -31,56 +33,39 @@ type Scratch struct {
 
 // EachScratch loads the shards into a scratch server, one at a time, and calls use for each.
 func (d *Data) EachScratch(ctx context.Context, use func(Scratch) error) error {
-	for _, shard := range d.shards {
-		if err := d.withScratch(ctx, shard, use); err != nil {
-			return err
+	for _, s := range d.shards {
+		fill := func(u *upload) error {
+			return u.copy(ctx, s.Dataset, d.archive.Meter(ctx, "Starting a scratch server", s.RDBSize))
 		}
-	}
-	return nil
-}
-
-// flatten replaces each shard that has commands to replay with a plain snapshot of the result. That takes
-// as much memory as the largest such shard.
-func (d *Data) flatten(ctx context.Context) error {
-	for i, shard := range d.shards {
-		if shard.Writes == 0 {
-			continue
-		}
-		err := d.withScratch(ctx, shard, func(s Scratch) error {
-			snapshot, err := s.Source.Snapshot(ctx, s.Master)
-			if err != nil {
-				return err
+		err := d.withScratch(ctx, fill, func(scratch Scratch) error {
+			if scratch.Expected = s.Keys; s.Writes > 0 {
+				scratch.Expected = -1
 			}
-			defer snapshot.Close()
-			flat, err := d.archive.CaptureDataset(d.archive.Meter(ctx, "Saving the replayed data", 0)(snapshot))
-			if err == nil {
-				flat.Ownership, d.shards[i] = shard.Ownership, flat
-				shard.Close()
-			}
-			return err
+			return use(scratch)
 		})
 		if err != nil {
-			return fmt.Errorf("replay the stream in a scratch server: %w", err)
+			return err
 		}
 	}
 	return nil
 }
 
-func (d *Data) withScratch(ctx context.Context, shard *archive.Dataset, use func(Scratch) error) error {
+// withScratch calls use with a scratch server that has loaded what fill uploads.
+func (d *Data) withScratch(ctx context.Context, fill func(*upload) error, use func(Scratch) error) error {
 	dir, remove, err := d.archive.TempDir()
 	if err != nil {
 		return err
 	}
 	defer remove()
 	password := rand.Text()
-	addr, stop, err := startScratch(ctx, dir, password, max(scratchDatabases, shard.Databases))
+	addr, stop, err := startScratch(ctx, dir, password, max(scratchDatabases, d.databases))
 	if err != nil {
 		return err
 	}
 	defer stop()
 	deployment := admin.Open(admin.Access{Node: client.Options{Password: password}, Timeout: replyTimeout})
 	defer deployment.Close()
-	s := Scratch{Expected: shard.Keys}
+	var s Scratch
 	if s.Source, err = source.Open(ctx, deployment, addr); err != nil {
 		return err
 	}
@@ -89,7 +74,7 @@ func (d *Data) withScratch(ctx context.Context, shard *archive.Dataset, use func
 		return err
 	}
 	defer u.close()
-	if err := u.copy(ctx, shard, d.archive.Meter(ctx, "Starting a scratch server", shard.RDBSize)); err != nil {
+	if err := fill(u); err != nil {
 		return err
 	}
 	if err := u.finish(ctx); err != nil {
@@ -97,9 +82,6 @@ func (d *Data) withScratch(ctx context.Context, shard *archive.Dataset, use func
 	}
 	if s.Loaded, err = u.commit(ctx, "", d.archive.Progress); err != nil {
 		return err
-	}
-	if shard.Writes > 0 {
-		s.Expected = -1
 	}
 	return use(s)
 }
@@ -111,6 +93,7 @@ func startScratch(ctx context.Context, dir, password string, databases int) (add
 		{Name: "save", Args: []string{""}},
 		{Name: "requirepass", Args: []string{password}},
 		{Name: "databases", Args: []string{strconv.Itoa(databases)}},
+		{Name: "proto-max-bulk-len", Args: []string{strconv.Itoa(maxScratchBulk)}},
 		{Name: "enable-module-command", Args: []string{"yes"}},
 		{Name: "repl-diskless-sync-delay", Args: []string{"0"}},
 	})

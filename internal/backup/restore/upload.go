@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	chunkSize = 1 << 20
+	// chunkSize fits the lowest client-query-buffer-limit.
+	chunkSize = 256 << 10
 	// maxUnanswered is how many chunks may be in flight.
-	maxUnanswered = 4
+	maxUnanswered = 16
 	// replyTimeout is how long a server may be unresponsive during a restore.
 	replyTimeout = time.Minute
 	// obstacleWait covers a server's startup gate, and its noticing that an earlier restore was killed.
