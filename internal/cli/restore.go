@@ -279,6 +279,7 @@ func (r *restoration) replace(data *restore.Data, target *restore.Target) (err e
 		return fmt.Errorf("%w; %w", err, restore.ErrUnchanged)
 	}
 	r.print(replacementText(data.Summary, target, r.result.Findings)...)
+	r.print(missingConfigText(r.c.Context, r.archive, target.Source, data.Time)...)
 	if ok, err := r.proceed("Replace all data?"); !ok {
 		return err
 	}
