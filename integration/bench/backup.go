@@ -293,7 +293,31 @@ func (f *backupFixture) restoreToSet(ctx context.Context) (metrics, error) {
 		return nil, err
 	}
 	defer d.stop()
-	return f.restoreInto(ctx, d.nodes, "--sentinel", d.sentinels[0].Addr())
+	if err := f.require(ctx, snapshotDir, f.create); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	began, written := time.Now(), make(chan time.Time, 1)
+	go func() { written <- firstWrite(ctx, d.nodes[0]) }()
+	m, err := f.restoreInto(ctx, d.nodes, "--sentinel", d.sentinels[0].Addr())
+	if err != nil {
+		return nil, err
+	}
+	m[firstWriteMetric] = (<-written).Sub(began).Seconds()
+	return m, nil
+}
+
+const firstWriteMetric = "first_write_s"
+
+// firstWrite returns the time at which a master that was empty acknowledges a write to a restored key.
+func firstWrite(ctx context.Context, master *process) time.Time {
+	c := master.client()
+	defer c.Close()
+	for ctx.Err() == nil && !c.SetXX(ctx, "item:0", "written", 0).Val() {
+		time.Sleep(10 * time.Millisecond)
+	}
+	return time.Now()
 }
 
 // run measures `backup run` while it takes and verifies a backup, and records 10 MB of writes.
@@ -346,7 +370,15 @@ func reportBackup(t *table, j *journal, cases []benchCase) {
 			t.row(c.title, formatMedian(j.values(c.name, vedetteSide, metric), digits), formatMedian(j.values(c.name, baselineSide, metric), digits),
 				formatQuartiles(j.ratiosBetween(c.name, vedetteSide, baselineSide, metric), 2), peak)
 		}
+		if first := j.values(c.name, vedetteSide, firstWriteMetric); len(first) > 0 {
+			base := j.values(c.name, baselineSide, metric)
+			var ratios []float64
+			for i := range min(len(first), len(base)) {
+				ratios = append(ratios, first[i]/base[i])
+			}
+			t.row(c.title+", until the first write", formatMedian(first, 2), formatMedian(base, 2), formatQuartiles(ratios, 2), "–")
+		}
 	}
 	t.note("Baselines: `redis-cli --rdb - | zstd > file` from the same server for `create`, starting a server on the RDB file for `restore`, and the same load without `backup run` for SET. " +
-		"Peak RSS is the maximum of all runs. Replaying the stream loads the dataset into the restoring process.")
+		"Peak RSS is the maximum of all runs. The replayed stream has 20,000 writes, and only their keys are loaded into the restoring process.")
 }
