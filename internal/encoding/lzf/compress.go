@@ -1,11 +1,16 @@
 package lzf
 
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
 // Compressor compresses strings, reusing a 256 KiB hash table that is allocated on first use. The zero
 // value is ready for use. Not safe for concurrent use.
 type Compressor struct {
 	// table maps the hash of three bytes to their most recent position plus base. Entries below base
 	// belong to earlier inputs, so raising base invalidates them without clearing the table.
-	table []uint32
+	table *[1 << hashBits]uint32
 	base  uint32
 }
 
@@ -17,164 +22,101 @@ func (c *Compressor) Append(dst, src []byte, limit int) ([]byte, bool) {
 		return dst, false
 	}
 	c.prepareTable(len(src))
-	r := encoder{src: src, out: dst, start: len(dst), limit: limit}
-	r.open()
-	if !c.compress(&r) || !r.finish() {
-		return dst, false
+	base, out, end := c.base, dst, len(src)-2 // fewer than three bytes remain from end on
+	c.base += uint32(len(src))
+	done := 0 // out encodes src[:done]
+	for {
+		pos, ref := c.findMatch(src, done, base)
+		// The limit is checked as liblzf does, which reserves the length byte of the next literal run.
+		literals := pos - done
+		used := len(out) - len(dst) + literals + literals/maxLiteral + 1
+		if pos >= end {
+			if used+3 > limit {
+				return dst, false
+			}
+			return appendLiterals(out, src[done:]), true
+		}
+		if used+3+min(literals%maxLiteral, 1) >= limit {
+			return dst, false
+		}
+		n := matchLen(src, ref, pos)
+		out, done = appendReference(appendLiterals(out, src[done:pos]), pos-ref, n), pos+n
+		if done < end { // only the last two positions of the match are added to the table
+			four := binary.BigEndian.Uint32(src[done-2:])
+			c.table[hash(four>>8)] = base + uint32(done-2)
+			c.table[hash(four&0xffffff)] = base + uint32(done-1)
+		}
 	}
-	return r.out, true
 }
 
 // prepareTable readies the table for an input of n bytes, clearing it if positions would overflow. base
 // stays above zero, which marks an unused slot.
 func (c *Compressor) prepareTable(n int) {
 	if c.table == nil {
-		c.table = make([]uint32, 1<<hashBits)
+		c.table = new([1 << hashBits]uint32)
 		c.base = 1
 	}
 	if uint64(c.base)+uint64(n) >= 1<<32 {
-		clear(c.table)
+		clear(c.table[:])
 		c.base = 1
 	}
 }
 
-// encoder is the state of one compression: the output and its unfinished literal run.
-type encoder struct {
-	src      []byte
-	pos      int // next byte of src to encode
-	out      []byte
-	start    int // offset in out where the compressed data starts
-	limit    int // maximum compressed size in bytes
-	literals int // length of the current literal run
-}
-
-// open starts a literal run by reserving its length byte.
-func (r *encoder) open() {
-	r.out = append(r.out, 0)
-	r.literals = 0
-}
-
-// close ends the literal run by writing its length byte, or removing that byte if the run is empty.
-func (r *encoder) close() {
-	if r.literals == 0 {
-		r.out = r.out[:len(r.out)-1]
-		return
+// findMatch returns the first position from pos on whose three bytes also occur at ref, and adds the
+// positions up to it to the table. Without a match, it stops where fewer than three bytes remain.
+func (c *Compressor) findMatch(src []byte, pos int, base uint32) (_, ref int) {
+	if pos+2 >= len(src) {
+		return pos, 0
 	}
-	r.out[len(r.out)-r.literals-1] = byte(r.literals - 1)
-}
-
-// literal copies one input byte to the current literal run.
-func (r *encoder) literal() {
-	r.out = append(r.out, r.src[r.pos])
-	r.pos++
-	r.literals++
-	if r.literals == maxLiteral {
-		r.out[len(r.out)-r.literals-1] = byte(r.literals - 1)
-		r.open()
-	}
-}
-
-// used returns the output size so far, including the current run's length byte.
-func (r *encoder) used() int { return len(r.out) - r.start }
-
-// finish encodes the last bytes, too few to hash, as literals. It returns false
-// if they might not fit.
-func (r *encoder) finish() bool {
-	if r.used()+3 > r.limit {
-		return false
-	}
-	for r.pos < len(r.src) {
-		r.literal()
-	}
-	r.close()
-	return true
-}
-
-// compress encodes all but the last bytes of the input. It returns false when the
-// limit is reached.
-func (c *Compressor) compress(r *encoder) bool {
-	base := c.base
-	c.base += uint32(len(r.src))
-	src := r.src
-	end := len(src) - 2 // fewer than three bytes remain from here on
-	for r.pos < end {
-		slot := &c.table[hash(src[r.pos:])]
-		seen := *slot
-		*slot = base + uint32(r.pos)
-		ref := int(seen) - int(base)
+	table, three := c.table, uint32(src[pos])<<8|uint32(src[pos+1])
+	for _, b := range src[pos+2:] {
+		three = (three<<8 | uint32(b)) & 0xffffff
+		slot := &table[hash(three)]
+		ref = int(*slot) - int(base)
+		*slot = base + uint32(pos)
 		// A match at position 0 is never used; Redis's liblzf does not either.
-		if ref <= 0 || r.pos-ref > maxDistance || !same3(src, ref, r.pos) {
-			if r.used() >= r.limit {
-				return false
-			}
-			r.literal()
-			continue
-		}
-		if !r.reference(ref) {
-			return false
-		}
-		if r.pos >= end {
+		if ref > 0 && pos-ref <= maxDistance && binary.BigEndian.Uint32(src[ref:])>>8 == three {
 			break
 		}
-		// Only the last two positions of the match are added to the table.
-		c.table[hash(src[r.pos-2:])] = base + uint32(r.pos-2)
-		c.table[hash(src[r.pos-1:])] = base + uint32(r.pos-1)
+		pos++
 	}
-	return true
+	return pos, ref
 }
 
-// hash maps the first three bytes of p to a slot.
-func hash(p []byte) uint32 {
-	h := uint32(p[0])<<16 | uint32(p[1])<<8 | uint32(p[2])
-	return (h>>(24-hashBits) - h*5) & hashMask
+// hash maps three bytes, in big-endian order, to a slot.
+func hash(three uint32) uint32 { return (three>>(24-hashBits) - three*5) & hashMask }
+
+func appendLiterals(out, literals []byte) []byte {
+	for len(literals) > 0 {
+		n := min(len(literals), maxLiteral)
+		out, literals = append(append(out, byte(n-1)), literals[:n]...), literals[n:]
+	}
+	return out
 }
 
-func same3(p []byte, i, j int) bool {
-	return p[i] == p[j] && p[i+1] == p[j+1] && p[i+2] == p[j+2]
-}
-
-// reference emits a back-reference for the match between r.pos and ref. It returns false if the output
-// might exceed the limit.
-func (r *encoder) reference(ref int) bool {
-	spare := 4
-	if r.literals == 0 {
-		spare = 3 // close removes the empty run's length byte
+// appendReference appends a back-reference to n bytes at the given distance.
+func appendReference(out []byte, distance, n int) []byte {
+	if distance--; n-2 < 7 {
+		return append(out, byte(distance>>8+(n-2)<<5), byte(distance))
 	}
-	if r.used()+spare >= r.limit {
-		return false
-	}
-	r.close()
-	n := matchLen(r.src, ref, r.pos)
-	distance := r.pos - ref - 1
-	if n-2 < 7 {
-		r.out = append(r.out, byte(distance>>8+(n-2)<<5))
-	} else {
-		r.out = append(r.out, byte(distance>>8+7<<5), byte(n-2-7))
-	}
-	r.out = append(r.out, byte(distance))
-	r.pos += n
-	r.open()
-	return true
+	return append(out, byte(distance>>8+7<<5), byte(n-2-7), byte(distance))
 }
 
 // matchLen returns the length of the match between ref and pos, whose first three bytes are known to be
 // equal. It stops exactly where liblzf does: two bytes before the end of the input, except that 16
 // bytes are compared without that check if enough input remains.
 func matchLen(src []byte, ref, pos int) int {
-	n := 2
-	longest := min(len(src)-pos-2, maxMatch)
+	n, longest := 3, min(len(src)-pos-2, maxMatch)
 	if longest > 16 {
-		for n < 18 {
-			n++
-			if src[ref+n] != src[pos+n] {
-				return n
-			}
+		longest = max(longest, 19)
+	}
+	for ; n+8 <= longest; n += 8 {
+		if diff := binary.LittleEndian.Uint64(src[ref+n:]) ^ binary.LittleEndian.Uint64(src[pos+n:]); diff != 0 {
+			return n + bits.TrailingZeros64(diff)/8
 		}
 	}
-	for {
+	for n < longest && src[ref+n] == src[pos+n] {
 		n++
-		if n >= longest || src[ref+n] != src[pos+n] {
-			return n
-		}
 	}
+	return n
 }

@@ -3,45 +3,54 @@ package lzf
 // AppendDecompress decompresses src, which must yield exactly n bytes, and appends the result to dst.
 // On ErrCorrupt it returns dst unchanged. The caller must limit n to at most [MaxRatio] times len(src).
 func AppendDecompress(dst, src []byte, n int) ([]byte, error) {
-	start := len(dst)
-	out := grow(dst, n)
-	end := start + n
+	whole := grow(dst, n)[:len(dst)+n]
+	out, at := whole[len(dst):], 0
 	for i := 0; i < len(src); {
 		ctrl := int(src[i])
 		i++
 		if ctrl < maxLiteral {
-			ctrl++
-			if i+ctrl > len(src) || len(out)+ctrl > end {
+			switch ctrl++; {
+			case ctrl <= wide && i+wide <= len(src) && at+wide <= len(out):
+				*(*[wide]byte)(out[at:]) = [wide]byte(src[i:])
+			case i+ctrl > len(src) || at+ctrl > len(out):
 				return dst, ErrCorrupt
+			default:
+				copy(out[at:], src[i:i+ctrl])
 			}
-			out = append(out, src[i:i+ctrl]...)
-			i += ctrl
+			i, at = i+ctrl, at+ctrl
 			continue
 		}
-		length := ctrl >> 5
-		if length == 7 {
-			if i >= len(src) {
-				return dst, ErrCorrupt
-			}
+		length := ctrl>>5 + 2
+		if length == 7+2 && i < len(src) {
 			length += int(src[i])
 			i++
 		}
-		length += 2
 		if i >= len(src) {
 			return dst, ErrCorrupt
 		}
-		ref := len(out) - (ctrl&0x1f)<<8 - int(src[i]) - 1
+		ref := at - (ctrl&0x1f)<<8 - int(src[i]) - 1
 		i++
-		if ref < start || len(out)+length > end {
+		switch {
+		case ref < 0 || at+length > len(out):
 			return dst, ErrCorrupt
+		case length <= wide && ref+length <= at && at+wide <= len(out):
+			*(*[wide]byte)(out[at:]) = [wide]byte(out[ref:])
+		default: // the source may overlap the destination, which repeats the pattern
+			for to := at; to < at+length; {
+				to += copy(out[to:at+length], out[ref:to])
+			}
 		}
-		out = appendCopy(out, ref, length)
+		at += length
 	}
-	if len(out) != end {
+	if at != len(out) {
 		return dst, ErrCorrupt
 	}
-	return out, nil
+	return whole, nil
 }
+
+// wide is how many bytes are copied for any shorter run, which is faster than copying its exact length.
+// Later runs overwrite the excess.
+const wide = 16
 
 // grow returns dst with capacity for n more bytes.
 func grow(dst []byte, n int) []byte {
@@ -50,18 +59,5 @@ func grow(dst []byte, n int) []byte {
 	}
 	out := make([]byte, len(dst), len(dst)+n)
 	copy(out, dst)
-	return out
-}
-
-// appendCopy appends length bytes starting at out[ref]. The source may overlap the appended bytes,
-// which repeats the pattern. out must have enough capacity.
-func appendCopy(out []byte, ref, length int) []byte {
-	if ref+length <= len(out) {
-		return append(out, out[ref:ref+length]...)
-	}
-	for range length {
-		out = append(out, out[ref])
-		ref++
-	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -160,4 +161,38 @@ func BenchmarkCompressLong(b *testing.B) {
 	for b.Loop() {
 		c.Append(out, s, len(s)-4)
 	}
+}
+
+func benchmarkText() (values [][]byte) {
+	words, r := strings.Fields("order customer pending shipped delivered invoice payment express standard warehouse returned"), rand.New(rand.NewPCG(1, 1))
+	for range 1000 {
+		var v []byte
+		for i := range 60 {
+			if v = append(append(v, words[r.IntN(len(words))]...), ' '); i%4 == 3 {
+				v = strconv.AppendUint(v, uint64(r.Uint32()), 16)
+			}
+		}
+		values = append(values, v)
+	}
+	return values
+}
+
+func BenchmarkShortTexts(b *testing.B) {
+	var c Compressor
+	var out []byte
+	values, packed := benchmarkText(), [][]byte{}
+	for _, v := range values {
+		z, _ := c.Append(nil, v, len(v))
+		packed = append(packed, z)
+	}
+	b.Run("compress", func(b *testing.B) {
+		for i := 0; b.Loop(); i = (i + 1) % len(values) {
+			out, _ = c.Append(out[:0], values[i], len(values[i]))
+		}
+	})
+	b.Run("decompress", func(b *testing.B) {
+		for i := 0; b.Loop(); i = (i + 1) % len(values) {
+			out, _ = AppendDecompress(out[:0], packed[i], len(values[i]))
+		}
+	})
 }

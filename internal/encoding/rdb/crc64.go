@@ -31,7 +31,9 @@ func makeCRCTables() (t [8][256]uint64) {
 
 // CRC64 updates crc (initially 0) with p. This is the checksum that ends RDB files and DUMP payloads.
 // The check value for "123456789" is e9c6d914c4b8d9ca.
-func CRC64(crc uint64, p []byte) uint64 {
+func CRC64(crc uint64, p []byte) uint64 { return tableCRC(foldCRC(crc, p)) }
+
+func tableCRC(crc uint64, p []byte) uint64 {
 	t := &crcTables
 	for len(p) >= 8 {
 		crc ^= binary.LittleEndian.Uint64(p)
