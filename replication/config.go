@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"io"
 	"net"
 	"time"
 )
@@ -99,4 +100,7 @@ type Options struct {
 	// Verify parses a whole received snapshot before the local dataset is flushed. It runs on the
 	// attempt's goroutine. If nil, only the checksum is verified.
 	Verify func(ctx context.Context, path string) error
+	// Precheck, if not nil, parses a snapshot while it arrives, on another goroutine. If it succeeds,
+	// Verify is not called.
+	Precheck func(ctx context.Context, snapshot io.Reader) error
 }

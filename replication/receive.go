@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
@@ -29,7 +30,7 @@ func (h *handshake) receive(ctx context.Context, full *FullSync) (err error) {
 	}
 	name := fmt.Sprintf("temp-%d.%d.%d.rdb", time.Now().Unix(), h.opt.PID, h.conf.AnnouncePort) // the port distinguishes replicas within one process
 	full.Path = filepath.Join(h.conf.Dir, name)
-	f, err := os.OpenFile(full.Path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
+	f, err := os.OpenFile(full.Path, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o644)
 	if err != nil {
 		h.logf(Warning, "Opening the temp file needed for MASTER <-> REPLICA synchronization: %s (%s)", errno.Error(err), full.Path)
 		return err
@@ -40,10 +41,18 @@ func (h *handshake) receive(ctx context.Context, full *FullSync) (err error) {
 			full.Remove()
 		}
 	}()
-	if full.Size, err = h.store(f, payload); err != nil {
+	file := newGrowingFile(f)
+	early, cancel := context.WithCancel(ctx)
+	prechecked := make(chan bool, 1)
+	var wg sync.WaitGroup
+	wg.Go(func() { prechecked <- h.opt.Precheck != nil && h.opt.Precheck(early, file) == nil })
+	defer wg.Wait()
+	defer cancel()
+	full.Size, err = h.store(file, payload)
+	if file.finish(); err != nil {
 		return err
 	}
-	return h.verify(ctx, full.Path)
+	return h.verify(ctx, full.Path, prechecked)
 }
 
 // payload parses the snapshot's bulk header and returns a reader limited to the snapshot.
@@ -141,8 +150,9 @@ func (h *handshake) logReadError(err error) {
 	h.logf(Warning, "I/O error trying to sync with MASTER: %s", readError(err))
 }
 
-// verify runs Options.Verify on the file while sending keepalives to the master.
-func (h *handshake) verify(ctx context.Context, path string) error {
+// verify waits for Options.Precheck and, unless that has passed, runs Options.Verify on the file. Meanwhile
+// it sends keepalives to the master.
+func (h *handshake) verify(ctx context.Context, path string, prechecked <-chan bool) (err error) {
 	if h.opt.Verify == nil {
 		return nil
 	}
@@ -152,7 +162,9 @@ func (h *handshake) verify(ctx context.Context, path string) error {
 		defer close(done)
 		(&MasterConn{Conn: h.conn}).KeepAlive(alive)
 	}()
-	err := h.opt.Verify(ctx, path)
+	if !<-prechecked {
+		err = h.opt.Verify(ctx, path)
+	}
 	stop()
 	<-done
 	if err != nil {

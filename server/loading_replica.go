@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"io"
 
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
@@ -13,6 +14,11 @@ import (
 func (s *Server) verifySnapshot(ctx context.Context, path string) error {
 	// The number of databases never changes, so it is safe to read outside the event loop.
 	return loader.Verify(ctx, path, s.usableDatabases())
+}
+
+// precheckSnapshot is like verifySnapshot for a snapshot that is still arriving.
+func (s *Server) precheckSnapshot(ctx context.Context, snapshot io.Reader) error {
+	return loader.Precheck(ctx, snapshot, s.usableDatabases())
 }
 
 // loadReplica loads the master's verified snapshot and calls done. By default it flushes the dataset

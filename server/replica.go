@@ -58,16 +58,17 @@ func (s *Server) initReplication() {
 		masterNode = s.masterNode
 	}
 	s.repl = replication.NewNode(s.replicationConfig(), replication.Options{
-		Source:  syncSource{s},
-		Log:     s.replicationLog,
-		Trusts:  countsForWait,
-		Wake:    s.wakeFromTransfer,
-		PID:     os.Getpid(),
-		Version: replicaVersion,
-		Dial:    s.dialMaster,
-		Verify:  s.verifySnapshot,
-		Rescue:  s.rescue,
-		Empty:   s.isEmpty,
+		Source:   syncSource{s},
+		Log:      s.replicationLog,
+		Trusts:   countsForWait,
+		Wake:     s.wakeFromTransfer,
+		PID:      os.Getpid(),
+		Version:  replicaVersion,
+		Dial:     s.dialMaster,
+		Verify:   s.verifySnapshot,
+		Precheck: s.precheckSnapshot,
+		Rescue:   s.rescue,
+		Empty:    s.isEmpty,
 		AOFOffset: func() (replication.Offset, bool) {
 			return s.aof.Synced()
 		},

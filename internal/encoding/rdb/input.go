@@ -31,6 +31,8 @@ type input struct {
 	base     int64 // offset in the snapshot of buf[0]
 	size     int64 // snapshot size in bytes, or 0 if unknown
 
+	maxString int64 // see ReaderOptions.MaxString
+
 	version int // RDB version, or 0 until the header is read
 
 	trustLengths bool   // this process wrote the input; see ReaderOptions.Own
@@ -302,7 +304,7 @@ func (in *input) tooLong(at int64, n uint64) bool {
 	if in.err != nil {
 		return true
 	}
-	if n > stringMax {
+	if n > stringMax || in.maxString > 0 && n > uint64(in.maxString) {
 		in.failf(at, "a string of %d bytes exceeds the maximum length", n)
 		return true
 	}

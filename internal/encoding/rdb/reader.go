@@ -5,14 +5,17 @@ import (
 	"io"
 )
 
-// ReaderOptions configure a Reader. The zero value verifies the checksum. There is no option to limit
-// string lengths, because the server that wrote the snapshot already accepted them.
+// ReaderOptions configure a Reader. The zero value verifies the checksum. It does not limit string
+// lengths, because the server that wrote the snapshot already accepted them.
 type ReaderOptions struct {
 	SkipChecksum bool // like `rdbchecksum no`
 
 	// Size is the snapshot's length in bytes, or 0 if unknown. If set, larger string lengths are
 	// rejected immediately and each string needs only one allocation.
 	Size int64
+
+	// MaxString, if not 0, makes a string that is stored in more bytes an error.
+	MaxString int64
 
 	// Own means that this process wrote the snapshot, so declared lengths can be allocated up
 	// front. This avoids copying a large string as it grows, which stalls all goroutines.
@@ -52,6 +55,7 @@ func NewReader(r io.Reader, o ReaderOptions) *Reader {
 			buf:          make([]byte, inputBuffer),
 			computeCRC:   !o.SkipChecksum,
 			size:         o.Size,
+			maxString:    o.MaxString,
 			trustLengths: o.Own,
 			chunkSize:    uint64(o.Pieces),
 		},
