@@ -135,7 +135,6 @@ func allowedImports() map[string][]string {
 		"internal/encoding/rdb":          {"internal/encoding/intset", "internal/encoding/listpack", "internal/encoding/lzf", "internal/resp"},
 		"internal/lineage/generation":    {},
 		"internal/resp":                  {"internal/text/quoted", "internal/text/bit"},
-		"internal/encoding/xxh3":         {},
 		"internal/platform/atomicfile":   {},
 		"internal/text/plural":           {},
 		"integration/internal/apicheck":  {},

@@ -5,7 +5,8 @@ import (
 	"math/bits"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/encoding/xxh3"
+	"github.com/zeebo/xxh3"
+
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
@@ -47,8 +48,8 @@ func (c *Ctx) contentID(pairs [][]byte) []byte {
 	for i := 0; i < len(pairs); i += 2 {
 		b := binary.LittleEndian.AppendUint64(append(c.Scratch[:0], pairs[i]...), uint64(len(pairs[i])))
 		c.Scratch = append(b, pairs[i+1]...)
-		low, high := xxh3.Sum128(c.Scratch)
-		sumLow, sumHigh, xorLow, xorHigh = sumLow+low, sumHigh+high, xorLow^low, xorHigh^high
+		hash := xxh3.Hash128(c.Scratch)
+		sumLow, sumHigh, xorLow, xorHigh = sumLow+hash.Lo, sumHigh+hash.Hi, xorLow^hash.Lo, xorHigh^hash.Hi
 	}
 	id := binary.LittleEndian.AppendUint64(make([]byte, 0, 16), sumLow^bits.RotateLeft64(xorHigh, 1))
 	return binary.LittleEndian.AppendUint64(id, sumHigh^bits.RotateLeft64(xorLow, 1))

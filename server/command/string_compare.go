@@ -5,7 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 
-	"github.com/vedette-ha/vedette/internal/encoding/xxh3"
+	"github.com/zeebo/xxh3"
+
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -66,7 +67,7 @@ func (c *Ctx) compare(key []byte, cmp *comparison) (bool, error) {
 
 func valueDigest(val []byte) (text [digestLen]byte) {
 	var sum [8]byte
-	binary.BigEndian.PutUint64(sum[:], xxh3.Sum64(val))
+	binary.BigEndian.PutUint64(sum[:], xxh3.Hash(val))
 	hex.Encode(text[:], sum[:])
 	return text
 }
