@@ -34,7 +34,7 @@ func (d *Data) Check(ctx context.Context, t *Target, thorough bool) (f Findings,
 	verbatim := d.isVerbatim(t)
 	mayNotFit := t.limitsMemory() && (thorough || !verbatim || d.Memory == 0 || d.Memory > t.MaxMemory())
 	if verbatim && mayNotFit && d.shards[0].isPending() {
-		if _, err := d.checkKeys(ctx, t, maxLoadingMemory); err != nil {
+		if f.Warnings, err = d.checkKeys(ctx, t, maxLoadingMemory); err != nil {
 			return f, err
 		}
 	}

@@ -15,7 +15,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-const aofDirectory = "appendonlydir"
+const (
+	aofDirectory = "appendonlydir"
+	// aofMarker holds no data. It records that a server has used an AOF in its directory.
+	aofMarker = "vedette-data.aof"
+)
 
 // CheckDirectory returns an error if dir holds a server's data, or cannot be written. It may be absent.
 func CheckDirectory(dir string) error {
@@ -24,7 +28,7 @@ func CheckDirectory(dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if name := e.Name(); strings.HasSuffix(name, ".rdb") || strings.HasSuffix(name, ".aof") || name == aofDirectory {
+		if name := e.Name(); strings.HasSuffix(name, ".rdb") || strings.HasSuffix(name, ".aof") && name != aofMarker || name == aofDirectory {
 			return fmt.Errorf("%s already holds data (%s): choose an empty directory, or move that away", dir, name)
 		}
 	}
