@@ -8,7 +8,7 @@
 // concurrent writers can therefore shorten the restorable ranges, but never yield a wrong dataset.
 //
 // Reading order: manifest.go and catalog.go (the stored descriptions), runs.go (how they connect),
-// ranges.go, plan.go, loss.go and prune.go.
+// barriers.go, ranges.go, plan.go, loss.go and prune.go.
 package catalog
 
 import (
@@ -62,6 +62,8 @@ type Segment struct {
 
 	Object string `json:"-"`
 	Size   int64  `json:"-"` // of the object, with its header
+
+	whole *Segment // the stored segment, if this is only its part before or after a barrier
 }
 
 // Values of [Segment.Gap] that are not only for display.
@@ -130,9 +132,22 @@ func (s *Segment) covers(other *Segment) bool {
 type Catalog struct {
 	Backups  []*Backup  // oldest first
 	Segments []*Segment // oldest first
+	Notes
 
-	runs      []*run     // oldest first
-	redundant []*Segment // covered by another segment
+	recorded []*run // the stream as it is stored, oldest first
+	runs     []*run // the same, interrupted at the barriers
+	// coveredBy maps each duplicate to the segment that holds all of it.
+	coveredBy map[*Segment]*Segment
+}
+
+// Notes is what an archive records besides its backups and segments, because it does not follow from them.
+type Notes struct {
+	// Horizon is the time before which pruning has deleted the stream on purpose. Thinned lists the IDs
+	// of the earlier backups that it has kept.
+	Horizon time.Time
+	Thinned []string
+	// Losses holds the losses that were seen at some time, decided or not.
+	Losses []*Loss
 }
 
 // New returns the catalog of the given intact backups and segments, which may be in any order.
@@ -143,8 +158,21 @@ func New(backups []*Backup, segments []*Segment) *Catalog {
 		return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Start, b.Start), b.To.Compare(a.To), cmp.Compare(b.End, a.End),
 			cmp.Compare(a.Object, b.Object))
 	})
-	c.connect()
+	c.recorded, c.coveredBy = connect(c.Segments, c.Backups)
+	c.runs = c.interrupt()
 	return c
+}
+
+// WithNotes returns c with other notes.
+func (c *Catalog) WithNotes(n Notes) *Catalog {
+	noted := *c
+	noted.Notes = n
+	return &noted
+}
+
+// With returns c with another backup.
+func (c *Catalog) With(b *Backup) *Catalog {
+	return New(append(slices.Clip(c.Backups), b), c.Segments).WithNotes(c.Notes)
 }
 
 // Newest returns the most recent backup, or nil.
@@ -155,11 +183,21 @@ func (c *Catalog) Newest() *Backup {
 	return c.Backups[len(c.Backups)-1]
 }
 
-// Without returns the catalog without the segment or backup that object belongs to.
-func (c *Catalog) Without(object string) *Catalog {
+// Without returns the catalog without the segments and backups that the objects belong to.
+func (c *Catalog) Without(objects ...string) *Catalog {
+	omit := make(map[string]bool, len(objects))
+	for _, name := range objects {
+		omit[name] = true
+	}
 	return New(
 		slices.DeleteFunc(slices.Clone(c.Backups), func(b *Backup) bool {
-			return slices.ContainsFunc(b.Shards, func(s Snapshot) bool { return s.Object == object })
+			return omit[b.ManifestObject()] || slices.ContainsFunc(b.Shards, func(s Snapshot) bool { return omit[s.Object] })
 		}),
-		slices.DeleteFunc(slices.Clone(c.Segments), func(s *Segment) bool { return s.Object == object }))
+		slices.DeleteFunc(slices.Clone(c.Segments), func(s *Segment) bool { return omit[s.Object] })).WithNotes(c.Notes)
 }
+
+// ManifestObject returns the name under which b is stored.
+func (b *Backup) ManifestObject() string { return "backups/" + b.ID + ".json" }
+
+// IsThinned reports whether b is kept without the stream after it.
+func (c *Catalog) IsThinned(b *Backup) bool { return b.Time.Before(c.Horizon) }

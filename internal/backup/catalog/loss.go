@@ -1,102 +1,262 @@
 package catalog
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Loss is evidence that a deployment has lost its data, as when all its hosts were replaced: its current
-// replication history began with under half of the keys of the backup before it.
+// Loss is evidence that a deployment or one of its shards has lost its data, as when all its hosts were
+// replaced: a replication history has ended, and its successor began with under half of the keys.
 //
 // Backups continue after a loss, and soon the latest data is of little value. So until an operator has
 // decided (see [Backup.Accepted]), a restore does not choose by itself, and pruning keeps what came before.
 type Loss struct {
-	Before     time.Time `json:"before"` // the last restorable time before the loss
-	KeysBefore int64     `json:"keys_before"`
+	Before     time.Time `json:"before"`      // the last restorable time before the loss
+	KeysBefore int64     `json:"keys_before"` // -1 if there were some, but their number is unknown
 	KeysAfter  int64     `json:"keys_after"`
+	// Seen is the time of the first backup after the loss.
+	Seen time.Time `json:"first_backup_after"`
+	// Ended lists the replication IDs that have lost their data.
+	Ended []string `json:"replids"`
 
-	backup *Backup // the last one before the loss
 	// empty is set if nothing has been written since.
 	empty bool
 }
 
-// Loss returns the undecided loss that the newest backup follows, or nil.
-func (c *Catalog) Loss() *Loss {
-	if len(c.Backups) == 0 {
-		return nil
+// Counts describes l in a clause without a subject.
+func (l *Loss) Counts() string {
+	if l.KeysBefore < 0 {
+		return fmt.Sprintf("had an unknown number of keys, and restarted with %d", l.KeysAfter)
 	}
-	current, l := history{}, &Loss{empty: true}
-	current.addBackup(c.Newest())
-	var began time.Time
-	for _, b := range slices.Backward(c.Backups) {
-		// The stream knows the replication IDs between two backups.
-		for _, r := range slices.Backward(c.runs) {
-			if current.shares(r.first().Lineage) {
-				current.add(r.first().Lineage)
-			}
-		}
-		if !slices.ContainsFunc(b.Shards, func(s Snapshot) bool { return current.shares(s.Lineage) }) {
-			l.backup, l.KeysBefore = b, b.Keys()
-			break
-		}
-		if b.Accepted {
-			return nil
-		}
-		current.addBackup(b)
-		began, l.KeysAfter, l.empty = b.Time, b.Keys(), l.empty && b.Keys() == 0
-	}
-	if l.backup == nil {
-		return nil
-	}
-	began = l.examineStream(c.runs, current, began)
-	if l.KeysAfter < 0 || 2*l.KeysAfter >= l.KeysBefore {
-		return nil
-	}
-	l.Before, _ = c.LatestUpTo(later(began.Add(-Resolution), l.backup.Time))
-	return l
+	return fmt.Sprintf("had %d keys, and restarted with %d", l.KeysBefore, l.KeysAfter)
 }
 
-// examineStream adds what the runs of the current history tell, and returns when that began. Its first
-// backup, at firstBackup, may have been taken after applications had written many new keys.
-func (l *Loss) examineStream(runs []*run, current history, firstBackup time.Time) (began time.Time) {
-	began, seen := firstBackup, history{}
-	var keys int64
-	for _, r := range runs {
-		s := r.first()
-		if !current.shares(s.Lineage) {
+// Loss returns the earliest undecided loss, or nil.
+func (c *Catalog) Loss() *Loss {
+	if undecided := c.Undecided(); len(undecided) > 0 {
+		return undecided[0]
+	}
+	return nil
+}
+
+// Undecided returns the losses on which no operator has decided, oldest first.
+func (c *Catalog) Undecided() (undecided []*Loss) {
+	h := c.histories()
+	var changes []change
+	losses := slices.Clone(c.Losses)
+	for i := 1; i < len(c.Backups); i++ {
+		if ch, ok := h.change(c.Backups[i-1], c.Backups[i]); ok && !c.IsThinned(c.Backups[i-1]) {
+			if changes = append(changes, ch); ch.isLoss {
+				losses = append(losses, &ch.Loss)
+			}
+		}
+	}
+	// Of two accounts of one loss, the noted one comes first, and was made from more evidence.
+	slices.SortStableFunc(losses, func(a, b *Loss) int { return a.Seen.Compare(b.Seen) })
+	for _, l := range losses {
+		// Pruning never passes an undecided loss.
+		if l.Before.Before(c.Horizon) || h.decided(l, changes) || slices.ContainsFunc(undecided, func(known *Loss) bool { return h.same(known, l) }) {
 			continue
 		}
-		if s.From.Before(firstBackup) && s.Gap != "" && !seen.shares(s.Lineage) { // the first run of a shard
-			if keys += s.StartKeys; s.From.Before(began) {
-				began = s.From
+		current := *l
+		if t, ok := c.lastRestorable(l.Before); ok {
+			current.Before = t
+		}
+		current.empty = c.isEmptySince(l)
+		undecided = append(undecided, &current)
+	}
+	return undecided
+}
+
+// lastRestorable returns t if it is in a range, and otherwise the last restorable time before it.
+func (c *Catalog) lastRestorable(t time.Time) (time.Time, bool) {
+	if shardsAt(c.spans(), t) != nil {
+		return t, true
+	}
+	return c.LatestUpTo(t)
+}
+
+func (c *Catalog) isEmptySince(l *Loss) bool {
+	return !slices.ContainsFunc(c.Backups, func(b *Backup) bool { return !b.Time.Before(l.Seen) && b.Keys() != 0 }) &&
+		!slices.ContainsFunc(c.recorded, func(r *run) bool {
+			return r.first().From.After(l.Before) && r.written() > 0 && !slices.Contains(l.Ended, r.first().Lineage.ID())
+		})
+}
+
+// histories groups the replication IDs of a catalog by ancestry.
+type histories struct {
+	*Catalog
+	parent map[string]string // a disjoint-set forest
+}
+
+func (c *Catalog) histories() histories {
+	h := histories{c, map[string]string{}}
+	join := func(chain lineage.Chain) {
+		for _, b := range chain {
+			if root, other := h.of(chain.ID()), h.of(b.ID); root != other {
+				h.parent[root] = other
 			}
 		}
-		seen.add(s.Lineage)
-		l.empty = l.empty && r.written() == 0
 	}
-	if began.Before(firstBackup) {
-		l.KeysAfter = min(l.KeysAfter, keys)
+	for _, b := range c.Backups {
+		for i := range b.Shards {
+			join(b.Shards[i].Lineage)
+		}
 	}
-	return began
+	for _, r := range c.recorded { // the stream knows the replication IDs between two backups
+		join(r.first().Lineage)
+	}
+	return h
 }
 
-// history is a set of replication IDs.
-type history map[string]bool
-
-func (h history) shares(chain lineage.Chain) bool {
-	return slices.ContainsFunc(chain, func(b lineage.Branch) bool { return h[b.ID] })
+// of returns the name of the history that the replication ID id belongs to.
+func (h histories) of(id string) string {
+	for h.parent[id] != "" {
+		id = h.parent[id]
+	}
+	return id
 }
 
-func (h history) add(chain lineage.Chain) {
-	for _, b := range chain {
-		h[b.ID] = true
-	}
+// has reports whether b has a snapshot of the history of the replication ID id.
+func (h histories) has(b *Backup, id string) bool {
+	return slices.ContainsFunc(b.Shards, func(s Snapshot) bool { return h.of(s.Lineage.ID()) == h.of(id) })
 }
 
-func (h history) addBackup(b *Backup) {
-	for i := range b.Shards {
-		h.add(b.Shards[i].Lineage)
+func (h histories) same(a, b *Loss) bool {
+	return slices.ContainsFunc(a.Ended, func(id string) bool {
+		return slices.ContainsFunc(b.Ended, func(other string) bool { return h.of(id) == h.of(other) })
+	}) && !b.Before.After(a.Seen)
+}
+
+// decided reports whether an operator has accepted l or has brought the data back.
+func (h histories) decided(l *Loss, changes []change) bool {
+	for _, b := range h.Backups {
+		returned := !slices.ContainsFunc(l.Ended, func(id string) bool { return !h.has(b, id) }) && b.Keys() > l.KeysAfter && 2*b.Keys() >= l.KeysBefore
+		if !b.Time.Before(l.Seen) && (b.Accepted || returned) {
+			return true
+		}
 	}
+	// Servers that were started on restored files have a new history, which begins with the lost keys.
+	const tolerance = 10 // one part in so many
+	return slices.ContainsFunc(changes, func(ch change) bool {
+		return ch.Seen.After(l.Seen) && ch.isGain && tolerance*max(ch.KeysAfter-l.KeysBefore, l.KeysBefore-ch.KeysAfter) <= l.KeysBefore
+	})
+}
+
+// change describes two consecutive backups between which histories have ended, and others have begun.
+type change struct {
+	Loss
+	isLoss, isGain bool // the keys of some shard have more than halved, or more than doubled
+}
+
+// handover holds the numbers of keys of some shards on both sides of a change. -1 is some, but unknown.
+type handover struct {
+	before, after int64
+	ended         []string
+	begun         bool
+}
+
+func addKeys(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return -1
+	}
+	return a + b
+}
+
+func halved(from, to int64) bool { return to >= 0 && (2*to < from || from < 0 && to == 0) }
+
+// change compares two consecutive backups. It returns false if no history has replaced another.
+func (h histories) change(prev, next *Backup) (ch change, ok bool) {
+	// Shards are compared one by one if they have kept their slots, and otherwise together.
+	bySlots := map[string]*handover{}
+	group := func(s *Snapshot, other *Backup) *handover {
+		key := ""
+		if slices.ContainsFunc(other.Shards, func(o Snapshot) bool { return o.Slots == s.Slots }) {
+			key = s.Slots
+		}
+		bySlots[key] = cmp.Or(bySlots[key], new(handover))
+		return bySlots[key]
+	}
+	began := next.Time
+	for i := range next.Shards {
+		s := &next.Shards[i]
+		if h.has(prev, s.Lineage.ID()) {
+			ch.KeysBefore, ch.KeysAfter = ch.KeysBefore+max(s.Keys, 0), ch.KeysAfter+max(s.Keys, 0)
+			continue
+		}
+		keys, at := h.beginning(s, prev, next)
+		g := group(s, prev)
+		if g.after, g.begun, ch.KeysAfter = addKeys(g.after, keys), true, addKeys(ch.KeysAfter, keys); at.Before(began) {
+			began = at
+		}
+	}
+	for i := range prev.Shards {
+		if s := &prev.Shards[i]; !h.has(next, s.Lineage.ID()) {
+			keys, g := h.lastKeys(s, next.Time), group(s, next)
+			g.before, g.ended, ch.KeysBefore = addKeys(g.before, keys), append(g.ended, s.Lineage.ID()), addKeys(ch.KeysBefore, keys)
+		}
+	}
+	for _, g := range bySlots {
+		if !g.begun || len(g.ended) == 0 {
+			continue // a shard was added or removed
+		}
+		if ok, ch.isGain = true, ch.isGain || halved(g.after, max(g.before, 0)); halved(g.before, g.after) {
+			ch.isLoss, ch.Ended = true, append(ch.Ended, g.ended...)
+		}
+	}
+	if ch.Seen = next.Time; ch.isLoss {
+		slices.Sort(ch.Ended)
+		ch.Before, _ = h.LatestUpTo(later(began.Add(-Resolution), prev.Time))
+	}
+	return ch, ok
+}
+
+// beginning returns the fewest keys that the history of s, a snapshot of next, is known to have had, and
+// when it began. Applications may have written many keys before that backup. Outside Redis Cluster, the
+// histories that began and ended between the two backups count too.
+func (h histories) beginning(s *Snapshot, prev, next *Backup) (keys int64, began time.Time) {
+	keys, began = s.Keys, next.Time
+	seen := map[string]bool{}
+	for _, r := range h.recorded {
+		first := r.first()
+		history := h.of(first.Lineage.ID())
+		between := s.Slots == "" && first.From.After(prev.Time) && !h.has(prev, history)
+		if !seen[history] && first.Gap != "" && first.From.Before(next.Time) && (between || history == h.of(s.Lineage.ID())) {
+			if keys < 0 || first.StartKeys < keys {
+				keys = first.StartKeys
+			}
+			if first.From.Before(began) {
+				began = first.From
+			}
+		}
+		seen[history] = true
+	}
+	return keys, began
+}
+
+// lastKeys returns the number of keys with which the history of s ended, at the latest by until.
+func (h histories) lastKeys(s *Snapshot, until time.Time) int64 {
+	keys, uncounted := s.Keys, false
+	for _, r := range h.recorded {
+		if h.of(r.first().Lineage.ID()) != h.of(s.Lineage.ID()) {
+			continue
+		}
+		for _, segment := range r.segments {
+			switch {
+			case segment.End <= s.Offset && onHistory(s, r.upTo(s.Offset)), segment.From.After(until):
+			case segment.Keys != nil:
+				keys, uncounted = *segment.Keys, false
+			case segment.Written > s.Offset:
+				uncounted = true
+			}
+		}
+	}
+	if keys == 0 && uncounted {
+		return -1
+	}
+	return keys
 }

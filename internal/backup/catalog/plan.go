@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -97,9 +98,9 @@ func (c *Catalog) PlanLatest() (Plan, error) {
 	if l := c.Loss(); l != nil && l.empty {
 		return c.PlanAt(l.Before)
 	} else if l != nil {
-		return Plan{}, fmt.Errorf("the deployment seems to have lost its data: it had %d keys, and restarted with %d. "+
+		return Plan{}, fmt.Errorf("the deployment seems to have lost its data: it %s. "+
 			"To restore the data from before the loss, use --at %s; for what was written since, use --at %s",
-			l.KeysBefore, l.KeysAfter, FormatTime(l.Before), FormatTime(t))
+			l.Counts(), FormatTime(l.Before), FormatTime(t))
 	}
 	if s := c.unusableAfter(t); s != nil {
 		return Plan{}, fmt.Errorf("the stream up to %s is not restorable: %s. To restore the latest complete data, use --at %s",
@@ -117,8 +118,8 @@ func (b *Backup) Plan() Plan {
 	return p
 }
 
-// PlanAt plans a restore of the data as of t. The plan never includes a later write. In an archive
-// without a stream it selects the last backup up to t; otherwise t must be restorable, or at most
+// PlanAt plans a restore of the data as of t. The plan never includes a later write. Where the archive
+// is not meant to have a stream, it selects the last backup up to t; otherwise t must be restorable, or at most
 // [MaxPause] after the end of the archive.
 func (c *Catalog) PlanAt(t time.Time) (Plan, error) {
 	latest, err := c.Latest()
@@ -132,18 +133,23 @@ func (c *Catalog) PlanAt(t time.Time) (Plan, error) {
 		return c.planStream(shards, t), nil
 	}
 	for _, b := range slices.Backward(c.Backups) {
-		if b.Time.Equal(t) || len(c.Segments) == 0 && b.Time.Before(t) {
+		if b.Time.Equal(t) || c.hasOnlyBackupsAt(t) && b.Time.Before(t) {
 			return b.Plan(), nil
 		}
 	}
 	return Plan{}, c.notRestorable(t)
 }
 
+// hasOnlyBackupsAt reports whether the stream at t was pruned, or had never been recorded.
+func (c *Catalog) hasOnlyBackupsAt(t time.Time) bool {
+	return len(c.Segments) == 0 || t.Before(c.Horizon) || c.Segments[0].Gap == GapStarted && t.Before(c.Segments[0].From)
+}
+
 func (c *Catalog) planStream(shards []span, t time.Time) Plan {
 	p := Plan{At: t}
 	for _, s := range shards {
 		shard := s.run.plan(t, s.Ownership)
-		if b, ok := c.abandoned(slices.Index(c.runs, s.run)); ok {
+		if b, ok := abandoned(c.runs, slices.Index(c.runs, s.run)); ok {
 			shard.Abandoned = &b
 		}
 		p.Shards = append(p.Shards, shard)
@@ -177,6 +183,9 @@ func (r *run) plan(t time.Time, o Ownership) ShardPlan {
 			steps = slices.Insert(steps, 0, Step{s, max(s.Start, from.Offset), limit})
 		}
 	}
+	for i := range steps {
+		steps[i].Segment = cmp.Or(steps[i].whole, steps[i].Segment)
+	}
 	return ShardPlan{Backup: from.backup, Snapshot: from.Snapshot, Steps: steps, Ownership: o}
 }
 
@@ -192,4 +201,86 @@ func (c *Catalog) notRestorable(t time.Time) error {
 	}
 	return fmt.Errorf("%s is not restorable: %s. The nearest restorable times are %s and %s",
 		FormatTime(t), c.gapReason(Range{ends[i-1], ends[i]}), FormatTime(ends[i-1]), FormatTime(ends[i]))
+}
+
+// Rehearsals returns single-shard plans that together load every snapshot, and replay every command that
+// any restore would.
+func (c *Catalog) Rehearsals() (plans []Plan) {
+	loaded := map[*Snapshot]bool{}
+	for _, s := range c.spans() {
+		// A snapshot serves until the next one takes over.
+		var ends []time.Time
+		for _, b := range s.run.bases {
+			if end := s.run.takeover(b).Add(-Resolution); s.Contains(end) && end.Before(s.To) {
+				ends = append(ends, end)
+			}
+		}
+		for _, t := range append(ends, s.To) {
+			shard := s.run.plan(t, s.Ownership)
+			if n := len(plans); n > 0 && plans[n-1].Shards[0].isPrefixOf(&shard) {
+				plans = plans[:n-1]
+			}
+			plans, loaded[shard.Snapshot] = append(plans, Plan{t, []ShardPlan{shard}}), true
+		}
+	}
+	for _, b := range c.Backups {
+		for _, shard := range b.Plan().Shards {
+			if !loaded[shard.Snapshot] {
+				plans = append(plans, Plan{b.Time, []ShardPlan{shard}})
+			}
+		}
+	}
+	return plans
+}
+
+// takeover returns the first time at which a restore from r can start at b, or zero.
+func (r *run) takeover(b base) time.Time {
+	if i := slices.IndexFunc(r.segments, func(s *Segment) bool { return b.Offset <= s.End }); i >= 0 {
+		return later(b.Time, r.segments[i].From)
+	}
+	return time.Time{}
+}
+
+// isPrefixOf reports whether other replays everything that s does, and then more.
+func (s *ShardPlan) isPrefixOf(other *ShardPlan) bool {
+	return s.Snapshot == other.Snapshot && len(s.Steps) < len(other.Steps) && slices.Equal(s.Steps, other.Steps[:len(s.Steps)])
+}
+
+// LostFrom returns the times that claimed can restore and c cannot, except those that were pruned. A backup
+// outside the ranges is a period of no length.
+func (c *Catalog) LostFrom(claimed *Catalog) (lost []Range) {
+	kept := c.Ranges()
+	for _, r := range claimed.Ranges() {
+		r.From = later(r.From, c.Horizon)
+		for _, k := range kept {
+			if k.From.After(r.To) || r.From.After(r.To) {
+				break
+			}
+			if k.From.After(r.From) {
+				lost = append(lost, Range{r.From, k.From.Add(-Resolution)})
+			}
+			r.From = later(r.From, k.To.Add(Resolution))
+		}
+		if !r.From.After(r.To) {
+			lost = append(lost, r)
+		}
+	}
+	for _, b := range c.LostBackups(claimed) {
+		if !slices.ContainsFunc(slices.Concat(kept, lost), func(r Range) bool { return r.Contains(b.Time) }) {
+			lost = append(lost, Range{b.Time, b.Time})
+		}
+	}
+	slices.SortFunc(lost, func(a, b Range) int { return a.From.Compare(b.From) })
+	return lost
+}
+
+// LostBackups returns the backups of claimed that c lacks, except those that were pruned.
+func (c *Catalog) LostBackups(claimed *Catalog) []*Backup {
+	present := map[string]bool{}
+	for _, b := range c.Backups {
+		present[b.ID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(claimed.Backups), func(b *Backup) bool {
+		return present[b.ID] || c.IsThinned(b) && !slices.Contains(c.Thinned, b.ID)
+	})
 }

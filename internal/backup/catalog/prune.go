@@ -1,15 +1,18 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
 
-// Retention says which backups to keep. A backup stays if either rule keeps it, and the newest always
-// does.
+// Retention says which backups to keep. A backup stays if any rule keeps it, and the newest always does.
 type Retention struct {
 	For  time.Duration // keep this period restorable
 	Last int           // keep this many backups
+	// The tiers keep the last backup of each of so many days, weeks and months that have one, in UTC.
+	// They do not keep the stream.
+	Daily, Weekly, Monthly int
 }
 
 // Pruning lists what a retention policy deletes, oldest first.
@@ -17,43 +20,93 @@ type Pruning struct {
 	Kept     []*Backup
 	Backups  []*Backup
 	Segments []*Segment
+	// Horizon is the time from which on everything stays restorable. Of the backups before it, the tiers
+	// keep some.
+	Horizon time.Time
+	// Successors lists the kept backups that take the place of deleted data, and must therefore be intact.
+	Successors []*Backup
+	// CoveredBy maps those of Segments that are deleted as duplicates to the segment that must be intact.
+	CoveredBy map[*Segment]*Segment
 }
 
-// Prune applies a retention policy. Every time from the oldest kept backup on stays restorable.
+// Prune applies a retention policy.
 func (c *Catalog) Prune(keep Retention, now time.Time) Pruning {
 	if len(c.Backups) == 0 {
 		return Pruning{}
 	}
-	first := max(0, len(c.Backups)-max(1, keep.Last))
-	cutoff := now.Add(-keep.For)
-	for keep.For > 0 && first > 0 && c.needed(first-1, cutoff) {
-		first--
+	first, loss := c.firstWithStream(keep, now), c.Loss()
+	withStream := c.Backups[first:]
+	p := Pruning{Horizon: withStream[0].Time, CoveredBy: map[*Segment]*Segment{}, Successors: []*Backup{c.Newest(), withStream[0]}}
+	tiers := c.tiers(keep)
+	for i, b := range c.Backups {
+		if i >= first || slices.Contains(tiers[b], b) {
+			p.Kept = append(p.Kept, b)
+		} else {
+			p.Backups, p.Successors = append(p.Backups, b), append(p.Successors, tiers[b]...)
+		}
 	}
-	if l := c.Loss(); l != nil {
-		first = min(first, slices.Index(c.Backups, l.backup))
+	for _, r := range c.runs {
+		if i := slices.IndexFunc(r.bases, func(b base) bool { return slices.Contains(withStream, b.backup) }); i > 0 {
+			p.Successors = append(p.Successors, r.bases[i].backup)
+		}
 	}
-	p := Pruning{Kept: c.Backups[first:], Backups: c.Backups[:first]}
-	// The stream after the oldest kept backup may continue an older one, if a failover abandoned the
-	// branch of the kept one.
-	for len(p.Backups) > 0 && !c.keepsRanges(p.Kept) {
-		first--
-		p.Kept, p.Backups = c.Backups[first:], c.Backups[:first]
-	}
-	redundant := map[*Segment]bool{}
-	for _, s := range c.redundant {
-		redundant[s] = true
+	// If no backup from before a loss is usable, the stream is all that is left of that data.
+	keepsAll := loss != nil && loss.Before.Before(p.Horizon)
+	if keepsAll {
+		p.Horizon = c.Horizon
 	}
 	for _, s := range c.Segments {
-		if redundant[s] || !slices.ContainsFunc(p.Kept, func(b *Backup) bool { return b.needs(s) }) {
+		switch cover := c.coveredBy[s]; {
+		case !keepsAll && !slices.ContainsFunc(withStream, func(b *Backup) bool { return b.needs(s) }):
 			p.Segments = append(p.Segments, s)
+		case cover != nil:
+			p.Segments, p.CoveredBy[s] = append(p.Segments, s), cover
 		}
 	}
 	return p
 }
 
-// needed reports whether the i-th backup, which is not the newest, is the base of a time after cutoff.
-func (c *Catalog) needed(i int, cutoff time.Time) bool {
-	return !c.Backups[i].Time.Before(cutoff) || len(c.Segments) > 0 && c.Backups[i+1].Time.After(cutoff)
+// firstWithStream returns the index of the oldest backup that is kept with its stream.
+func (c *Catalog) firstWithStream(keep Retention, now time.Time) int {
+	first := max(0, len(c.Backups)-max(1, keep.Last))
+	// A restore to the start of the period needs the last backup up to that time.
+	for keep.For > 0 && first > 0 && c.Backups[first].Time.After(now.Add(-keep.For)) {
+		first--
+	}
+	for l := c.Loss(); l != nil && first > 0 && c.Backups[first].Time.After(l.Before); {
+		first--
+	}
+	// The stream after the oldest kept backup may continue an older one, if a failover abandoned the
+	// branch of the kept one.
+	for first > 0 && !c.keepsRanges(c.Backups[first:]) {
+		first--
+	}
+	return first
+}
+
+// tiers returns, for each backup, those that the tiers keep for its day, week and month.
+func (c *Catalog) tiers(keep Retention) map[*Backup][]*Backup {
+	kept := map[*Backup][]*Backup{}
+	for _, tier := range []struct {
+		count  int
+		period func(time.Time) string
+	}{
+		{keep.Daily, func(t time.Time) string { return t.Format(time.DateOnly) }},
+		{keep.Weekly, func(t time.Time) string { return fmt.Sprint(t.ISOWeek()) }},
+		{keep.Monthly, func(t time.Time) string { return t.Format("2006-01") }},
+	} {
+		last := map[string]*Backup{}
+		for _, b := range slices.Backward(c.Backups) {
+			period := tier.period(b.Time.UTC())
+			if last[period] == nil && len(last) < tier.count {
+				last[period] = b
+			}
+			if last[period] != nil {
+				kept[b] = append(kept[b], last[period])
+			}
+		}
+	}
+	return kept
 }
 
 // keepsRanges reports whether kept suffices for every restorable time from its oldest backup on.

@@ -178,6 +178,9 @@ func (c *Catalog) unusableAfter(t time.Time) *Segment {
 }
 
 func (c *Catalog) gapReason(period Range) string {
+	if period.From.Before(c.Horizon) && !period.To.After(c.Horizon) {
+		return "the stream was pruned"
+	}
 	for _, r := range c.runs {
 		switch s := r.first(); {
 		case r.parent != nil || !period.Contains(s.From):
@@ -205,8 +208,8 @@ type Branch struct {
 
 // Abandoned returns the abandoned branches, oldest first.
 func (c *Catalog) Abandoned() (branches []Branch) {
-	for i := range c.runs {
-		if b, ok := c.abandoned(i); ok {
+	for i := range c.recorded {
+		if b, ok := abandoned(c.recorded, i); ok {
 			branches = append(branches, b)
 		}
 	}
@@ -214,9 +217,9 @@ func (c *Catalog) Abandoned() (branches []Branch) {
 }
 
 // abandoned returns the writes of the i-th run that its most recent relative lacks.
-func (c *Catalog) abandoned(i int) (b Branch, ok bool) {
-	r, written := c.runs[i], c.runs[i].written()
-	for _, newer := range slices.Backward(c.runs[i+1:]) {
+func abandoned(runs []*run, i int) (b Branch, ok bool) {
+	r, written := runs[i], runs[i].written()
+	for _, newer := range slices.Backward(runs[i+1:]) {
 		if fork, related := lineage.Shared(r.upTo(written), newer.upTo(written)); related {
 			fork = max(fork, r.first().Start)
 			return Branch{ReplID: r.first().Lineage.ID(), Fork: fork, Bytes: written - fork, Until: r.last().To}, written > fork
@@ -246,7 +249,7 @@ func (c *Catalog) Flushes() (listed []ListedFlush) {
 		run *run
 	}
 	var all []recorded
-	for _, r := range c.runs {
+	for _, r := range c.recorded {
 		for _, s := range r.segments {
 			for _, f := range s.Flushes {
 				all = append(all, recorded{f, r})

@@ -36,23 +36,24 @@ func (r *run) upTo(offset int64) lineage.Dataset {
 	return lineage.Dataset{Chain: r.first().Lineage, Offset: offset}
 }
 
-// connect groups the segments into runs, and links each run to its parent and its snapshots.
-func (c *Catalog) connect() {
+// connect groups ordered segments into runs, and links each run to its parent and its snapshots.
+func connect(segments []*Segment, backups []*Backup) (runs []*run, coveredBy map[*Segment]*Segment) {
 	open := map[string]*run{} // the latest run of each replication ID
-	for _, s := range c.Segments {
+	coveredBy = map[*Segment]*Segment{}
+	for _, s := range segments {
 		r := open[s.Lineage.ID()]
 		switch {
 		case r != nil && r.last().covers(s):
-			c.redundant = append(c.redundant, s)
+			coveredBy[s] = r.last()
 		case r != nil && r.first().Start <= s.Start && s.Start <= r.last().End && r.last().End <= s.End:
 			r.segments = append(r.segments, s)
 		default:
-			r = &run{segments: []*Segment{s}, parent: c.parentOf(s)}
-			open[s.Lineage.ID()], c.runs = r, append(c.runs, r)
+			r = &run{segments: []*Segment{s}, parent: parentOf(runs, s)}
+			open[s.Lineage.ID()], runs = r, append(runs, r)
 		}
 	}
-	for _, r := range c.runs {
-		for _, b := range c.Backups {
+	for _, r := range runs {
+		for _, b := range backups {
 			for i := range b.Shards {
 				if r.continues(&b.Shards[i]) {
 					r.bases = append(r.bases, base{&b.Shards[i], b})
@@ -60,11 +61,12 @@ func (c *Catalog) connect() {
 			}
 		}
 	}
+	return runs, coveredBy
 }
 
 // parentOf returns the latest run that holds the stream up to the start of s, or nil.
-func (c *Catalog) parentOf(s *Segment) *run {
-	for _, r := range slices.Backward(c.runs) {
+func parentOf(runs []*run, s *Segment) *run {
+	for _, r := range slices.Backward(runs) {
 		shared, related := lineage.Shared(r.upTo(r.last().End), lineage.Dataset{Chain: s.Lineage, Offset: s.Start})
 		if related && r.first().Start <= s.Start && shared == s.Start {
 			return r
@@ -93,7 +95,7 @@ func onHistory(s *Snapshot, d lineage.Dataset) bool {
 
 // Tips returns the last segment of each run, newest first. Recording can continue from any of them.
 func (c *Catalog) Tips() (tips []*Segment) {
-	for _, r := range c.runs {
+	for _, r := range c.recorded {
 		tips = append(tips, r.last())
 	}
 	slices.SortStableFunc(tips, func(a, b *Segment) int { return b.To.Compare(a.To) })
@@ -113,7 +115,7 @@ func (c *Catalog) LacksSnapshot(id string) (gap string, lacks bool) {
 
 // Missing returns the segments whose predecessor is needed, and was stored, but is not in the catalog.
 func (c *Catalog) Missing() (after []*Segment) {
-	for _, r := range c.runs {
+	for _, r := range c.recorded {
 		if s := r.first(); r.parent == nil && s.Gap == "" && c.hasSnapshotBefore(s) {
 			after = append(after, s)
 		}
@@ -121,9 +123,10 @@ func (c *Catalog) Missing() (after []*Segment) {
 	return after
 }
 
-// hasSnapshotBefore reports whether a snapshot lies on the history of s before its start.
+// hasSnapshotBefore reports whether a snapshot whose stream is kept lies on the history of s before its
+// start.
 func (c *Catalog) hasSnapshotBefore(s *Segment) bool {
 	return slices.ContainsFunc(c.Backups, func(b *Backup) bool {
-		return slices.ContainsFunc(b.Shards, func(snap Snapshot) bool { return snap.Offset < s.Start && onHistory(&snap, s.Dataset()) })
+		return !c.IsThinned(b) && slices.ContainsFunc(b.Shards, func(snap Snapshot) bool { return snap.Offset < s.Start && onHistory(&snap, s.Dataset()) })
 	})
 }
