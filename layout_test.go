@@ -177,7 +177,7 @@ func allowedImports() map[string][]string {
 		"internal/backup/catalog": {"internal/lineage", "internal/slot"},
 		"internal/backup/restore": {"server", "server/codec", "server/keyspace", "server/memory", "server/persist/inspect", "internal/"},
 		"internal/backup/source":  {"internal/backup/catalog", "internal/backup/objects", "internal/client", "internal/desired", "internal/diagnosis", "internal/info", "internal/lineage", "internal/resp", "internal/slot", "internal/tools/admin"},
-		"internal/backup/stream":  {"internal/backup/catalog", "internal/resp"},
+		"internal/backup/stream":  {"server", "internal/backup/catalog", "internal/resp"},
 		"internal/backup/objects": {"internal/platform/atomicfile"},
 
 		// Managed settings and users.

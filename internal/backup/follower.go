@@ -49,10 +49,12 @@ type follower struct {
 	// storedUntil is the end of the last stored segment. It belongs to the goroutine that stores the spool.
 	storedUntil time.Time
 
-	tips       []lineage.Dataset // how far each branch has been spooled, newest first
-	lastTime   time.Time         // of the last record
-	lag        lagMeter
-	sawReplica time.Time // when the master last had an online replica
+	tips          []lineage.Dataset // how far each branch has been spooled, newest first
+	lastTime      time.Time         // of the last record
+	lag           lagMeter
+	checker       *stream.Checker // nil before the first connection
+	loggedBarrier time.Time
+	sawReplica    time.Time // when the master last had an online replica
 
 	// layout is the master's at the last observation, if that succeeded. The master has had it since
 	// before the offset layoutSince.
@@ -101,6 +103,7 @@ func (f *follower) status() (shard source.Shard, recording string, failure error
 
 // run records until ctx is done.
 func (f *follower) run(ctx context.Context) {
+	defer func() { f.checker.Close() }()
 	for failingSince := time.Now(); ; {
 		connCtx, cancel := context.WithCancelCause(ctx)
 		f.mu.Lock()
@@ -185,6 +188,13 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 	if f.spool.Full() {
 		return nil, archive.ErrSpoolFull
 	}
+	if f.checker == nil {
+		checker, err := stream.NewChecker()
+		if err != nil {
+			return nil, err
+		}
+		f.checker = checker
+	}
 	asked := time.Now()
 	master, err := f.source.ObserveMaster(ctx, addr)
 	if err == nil && !master.HasBacklog() {
@@ -213,6 +223,8 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 	}
 	f.lag.restart(asked, master.MasterOffset)
 	c.Recorder = stream.NewRecorder(c.offset, f.lastTime.Add(catalog.Resolution))
+	c.Checker = f.checker
+	f.checker.Reset()
 	return c, nil
 }
 
@@ -310,6 +322,14 @@ func (f *follower) spoolRecords(c *connection, master *source.State) error {
 	part.Lineage, part.Gap, part.Behind = c.chain, c.gap, f.lag.behind(part)
 	if part.Gap != "" {
 		part.StartKeys = c.server.Keys
+	}
+	if master != nil && master.ReplID == c.chain.ID() {
+		part.Keys = new(master.Keys)
+	}
+	if len(part.Barriers) > 0 && time.Since(f.loggedBarrier) >= time.Minute {
+		f.loggedBarrier = time.Now()
+		f.log.Error().Str("at", catalog.FormatTime(part.Barriers[0].From)).
+			Msg(part.Barriers[0].Reason() + ": later times are not restorable until the next backup")
 	}
 	if f.source.Cluster {
 		// The records are a restore point if the master owned the same slots before and after them, and

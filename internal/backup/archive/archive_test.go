@@ -101,7 +101,7 @@ func TestCrashAtAnyPoint(t *testing.T) {
 	}{
 		"backup": {1, 0, func(f *fixture) error { _, err := f.backUp(); return err }},
 		"merge":  {1, 7, func(f *fixture) error { return f.spool.Merge(t.Context(), true, func(*catalog.Segment, []string) {}) }},
-		"prune": {121, 5, func(f *fixture) error {
+		"prune": {121, 6, func(f *fixture) error {
 			_, err := f.Prune(t.Context(), catalog.Retention{Last: 1}, f.now, false)
 			return err
 		}},

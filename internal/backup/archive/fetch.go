@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"strconv"
 	"time"
@@ -25,7 +24,7 @@ const (
 	copyBuffer          = 256 << 10
 )
 
-// payload identifies the checksummed bytes of an object: size bytes after the first skip.
+// payload identifies the checksummed bytes of an object: size bytes after a header of skip bytes.
 type payload struct {
 	object     string
 	skip, size int64
@@ -42,15 +41,18 @@ func segmentPayload(s *catalog.Segment) payload {
 // whatever use has returned.
 func (a *Archive) read(ctx context.Context, p payload, meter Meter, use func(io.Reader) error) error {
 	body, err := a.Store.Get(ctx, p.object, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return damaged(p.object, errMissing)
-	}
 	if err != nil {
-		return err
+		return asDamage(p.object, err)
 	}
 	defer body.Close()
-	if _, err := io.CopyN(io.Discard, body, p.skip); err != nil && err != io.EOF {
-		return err
+	if p.skip > 0 {
+		header, err := io.ReadAll(io.LimitReader(body, p.skip))
+		if err != nil {
+			return asDamage(p.object, err)
+		}
+		if err := unwrap(header, new(struct{})); err != nil {
+			return damaged(p.object, err)
+		}
 	}
 	var size int64
 	var readErr error
@@ -69,7 +71,7 @@ func (a *Archive) read(ctx context.Context, p payload, meter Meter, use func(io.
 	}
 	switch {
 	case readErr != nil:
-		return readErr
+		return asDamage(p.object, readErr)
 	case size != p.size:
 		return damaged(p.object, sizeError(p.skip+size, p.skip+p.size))
 	case hex.EncodeToString(sum.Sum(nil)) != p.sha256:

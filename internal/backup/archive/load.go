@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -30,10 +31,12 @@ const (
 	maxListings = 5
 )
 
-// Damage describes an object that is missing, truncated or altered.
+// Damage describes an object that is missing, truncated, altered or unreadable.
 type Damage struct {
 	Object string `json:"object"`
 	Reason string `json:"reason"`
+	// Unreadable is set if the store refuses to send the object. It may be intact.
+	Unreadable bool `json:"unreadable,omitempty"`
 
 	newerFormat bool
 }
@@ -50,16 +53,47 @@ func (d *Damage) Time() time.Time {
 func (d *Damage) IsMissing() bool { return d.Reason == errMissing.Error() }
 
 func damaged(object string, err error) *Damage {
-	return &Damage{Object: object, Reason: err.Error(), newerFormat: errors.Is(err, errNewerFormat)}
+	d := &Damage{Object: object, Reason: err.Error(), Unreadable: errors.Is(err, objects.ErrUnreadable), newerFormat: errors.Is(err, errNewerFormat)}
+	if _, reason, named := strings.Cut(d.Reason, object+": "); named { // a store's errors name the object
+		d.Reason = reason
+	}
+	return d
+}
+
+// asDamage returns a *Damage if err concerns only the object, and otherwise err.
+func asDamage(object string, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return damaged(object, errMissing)
+	case errors.Is(err, objects.ErrUnreadable):
+		return damaged(object, err)
+	}
+	return err
 }
 
 // Index is what an archive contained at one time.
 type Index struct {
 	*catalog.Catalog
-	// Damaged lists the objects that the catalog omits. Only descriptions and sizes have been checked.
+	// Damaged lists the objects that the catalog omits. [Archive.Load] checks only descriptions and sizes.
 	Damaged []*Damage
 
-	objects []objects.Object
+	objects  []objects.Object
+	notes    []*note // oldest first
+	badNotes []*Damage
+}
+
+// Objects returns the number of objects that were listed.
+func (x *Index) Objects() int { return len(x.objects) }
+
+// omit moves damaged objects from the catalog to x.Damaged.
+func (x *Index) omit(damage ...*Damage) {
+	var names []string
+	for _, d := range damage {
+		names = append(names, d.Object)
+	}
+	if len(names) > 0 {
+		x.Catalog, x.Damaged = x.Without(names...), append(x.Damaged, damage...)
+	}
 }
 
 // Backup returns the backup with the given ID, or the newest for "latest". If that backup is damaged,
@@ -82,49 +116,16 @@ func (x *Index) Backup(id string) (found *catalog.Backup, err error) {
 	return found, nil
 }
 
-// Load lists the archive and reads all manifests and segment headers. It needs no key.
-func (a *Archive) Load(ctx context.Context) (*Index, error) {
-	l := loader{Archive: a, read: map[objects.Object]any{}}
-	for listing := 1; ; listing++ {
-		x, err := l.load(ctx, backupsDir, streamDir)
-		// A listing is not atomic, so an apparent fault counts only if it is seen again.
-		suspect := err == nil && listing == 1 && (len(x.Damaged) > 0 || len(x.Missing()) > 0)
-		if !suspect && (!errors.Is(err, fs.ErrNotExist) || listing == maxListings) {
-			return x, err
-		}
-	}
-}
+// Load lists the archive and reads all manifests, segment headers and notes. It needs no key.
+func (a *Archive) Load(ctx context.Context) (*Index, error) { return a.NewLoader().Load(ctx) }
 
 // Backups returns the intact backups, without reading the stream's descriptions.
 func (a *Archive) Backups(ctx context.Context) ([]*catalog.Backup, error) {
-	x, err := (&loader{Archive: a, read: map[objects.Object]any{}}).load(ctx, backupsDir)
+	x, err := a.NewLoader().load(ctx, backupsDir)
 	if err != nil {
 		return nil, err
 	}
 	return x.Backups, nil
-}
-
-// Absent returns those objects of the backups and segments that are missing or have the wrong size. It
-// only lists the store.
-func (a *Archive) Absent(ctx context.Context, backups []*catalog.Backup, segments []*catalog.Segment) (absent []string, err error) {
-	listed, err := a.list(ctx, backupsDir, streamDir)
-	if err != nil {
-		return nil, err
-	}
-	sizes := sizesOf(listed)
-	for _, b := range backups {
-		if d := checkSizes(b, sizes); d != nil {
-			absent = append(absent, d.Object)
-		} else if sizes[manifestName(b.ID)] == 0 {
-			absent = append(absent, manifestName(b.ID))
-		}
-	}
-	for _, s := range segments {
-		if sizes[s.Object] != s.Size {
-			absent = append(absent, s.Object)
-		}
-	}
-	return absent, nil
 }
 
 func (a *Archive) list(ctx context.Context, dirs ...string) (all []objects.Object, err error) {
@@ -138,28 +139,73 @@ func (a *Archive) list(ctx context.Context, dirs ...string) (all []objects.Objec
 	return all, nil
 }
 
-type loader struct {
-	*Archive
-	mu   sync.Mutex             // guards read
-	read map[objects.Object]any // *catalog.Backup, *catalog.Segment or *Damage
+// Loader loads an archive repeatedly, and reads each description only once. Its methods must not be called
+// concurrently.
+type Loader struct {
+	archive *Archive
+	mu      sync.Mutex             // guards read
+	read    map[objects.Object]any // *catalog.Backup, *catalog.Segment, *note or *Damage
 }
 
-func (l *loader) load(ctx context.Context, dirs ...string) (*Index, error) {
-	listed, err := l.list(ctx, dirs...)
-	if err != nil {
-		return nil, err
+// NewLoader returns a Loader that has read nothing.
+func (a *Archive) NewLoader() *Loader { return &Loader{archive: a, read: map[objects.Object]any{}} }
+
+// Assume spares l the reading of the headers of segments.
+func (l *Loader) Assume(segments []*catalog.Segment) {
+	for _, s := range segments {
+		l.read[objects.Object{Name: s.Object, Size: s.Size}] = s
 	}
+}
+
+// ForgetDamage makes l read the descriptions again that were unusable.
+func (l *Loader) ForgetDamage() {
+	maps.DeleteFunc(l.read, func(_ objects.Object, v any) bool { _, bad := v.(*Damage); return bad })
+}
+
+// Load is like [Archive.Load].
+func (l *Loader) Load(ctx context.Context) (*Index, error) {
+	x, err := l.load(ctx, backupsDir, streamDir, notesDir)
+	// A listing is not atomic, so an apparent fault counts only if it is seen again.
+	if err == nil && (len(x.Damaged) > 0 || len(x.Missing()) > 0) {
+		return l.load(ctx, backupsDir, streamDir, notesDir)
+	}
+	return x, err
+}
+
+// Glance is a cheaper Load. It omits the notes, and may miss objects that are being merged.
+func (l *Loader) Glance(ctx context.Context) (*Index, error) {
+	return l.load(ctx, backupsDir, streamDir)
+}
+
+func (l *Loader) load(ctx context.Context, dirs ...string) (*Index, error) {
+	for listing := 1; ; listing++ {
+		listed, err := l.archive.list(ctx, dirs...)
+		if err != nil {
+			return nil, err
+		}
+		if err = l.readDescriptions(ctx, listed); err == nil {
+			return l.index(listed), nil
+		} else if !errors.Is(err, fs.ErrNotExist) || listing == maxListings {
+			return nil, err
+		}
+	}
+}
+
+func (l *Loader) index(listed []objects.Object) *Index {
 	x := &Index{objects: listed}
-	if err := l.readDescriptions(ctx, x.objects); err != nil {
-		return nil, err
-	}
 	var backups []*catalog.Backup
 	var segments []*catalog.Segment
 	sizes := sizesOf(x.objects)
 	for _, o := range x.objects {
 		switch v := l.read[o].(type) {
 		case *Damage:
-			x.Damaged = append(x.Damaged, v)
+			if isNote(o.Name) { // it holds no data
+				x.badNotes = append(x.badNotes, v)
+			} else {
+				x.Damaged = append(x.Damaged, v)
+			}
+		case *note:
+			x.notes = append(x.notes, v)
 		case *catalog.Segment:
 			segments = append(segments, v)
 		case *catalog.Backup:
@@ -170,21 +216,25 @@ func (l *loader) load(ctx context.Context, dirs ...string) (*Index, error) {
 			}
 		}
 	}
-	x.Catalog = catalog.New(backups, segments)
-	return x, nil
+	maps.DeleteFunc(l.read, func(o objects.Object, _ any) bool { _, listed := sizes[o.Name]; return !listed })
+	x.Catalog = catalog.New(backups, segments).WithNotes(summarizeNotes(x.notes))
+	return x
 }
 
 // readDescriptions reads the manifests and segment headers that an earlier listing has not.
-func (l *loader) readDescriptions(ctx context.Context, listed []objects.Object) error {
+func (l *Loader) readDescriptions(ctx context.Context, listed []objects.Object) error {
 	unread := slices.DeleteFunc(slices.Clone(listed), func(o objects.Object) bool {
 		_, ours := timeOf(o.Name)
-		return !ours || l.read[o] != nil || !isManifest(o.Name) && !isSegment(o.Name)
+		return !ours || l.read[o] != nil || !isManifest(o.Name) && !isSegment(o.Name) && !isNote(o.Name)
 	})
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentReads)
 	for _, o := range unread {
 		group.Go(func() error {
-			v, err := l.readDescription(ctx, o)
+			v, err := l.archive.readDescription(ctx, o)
+			if errors.Is(err, objects.ErrUnreadable) {
+				v, err = damaged(o.Name, err), nil
+			}
 			if err == nil {
 				l.mu.Lock()
 				defer l.mu.Unlock()
@@ -205,10 +255,13 @@ func isSegment(name string) bool {
 }
 
 func (a *Archive) readDescription(ctx context.Context, o objects.Object) (any, error) {
-	if isManifest(o.Name) {
+	if !isSegment(o.Name) {
 		text, err := a.head(ctx, o.Name, maxManifest)
 		if err != nil {
 			return nil, err
+		}
+		if isNote(o.Name) {
+			return orDamage(o.Name)(parseNote(o.Name, text)), nil
 		}
 		return orDamage(o.Name)(parseManifest(o.Name, text)), nil
 	}
@@ -268,13 +321,24 @@ func parseSegment(o objects.Object, text []byte) (*catalog.Segment, error) {
 		return nil, err
 	}
 	if !lineage.IsID(s.Lineage.ID()) || s.Start < 0 || s.End < s.Start || s.To.Before(s.From) ||
-		slices.ContainsFunc(s.Parts, func(size int64) bool { return size <= 0 || size > 1<<40 }) {
+		slices.ContainsFunc(s.Parts, func(size int64) bool { return size <= 0 || size > 1<<40 }) || !validBarriers(s) {
 		return nil, errInconsistent
 	}
 	if want := int64(len(header)) + 1 + s.PayloadSize(); o.Size != want {
 		return nil, sizeError(o.Size, want)
 	}
 	return s, nil
+}
+
+func validBarriers(s *catalog.Segment) bool {
+	offset, at := s.Start, s.From
+	for _, b := range s.Barriers {
+		if b.Start < offset || b.End <= b.Start || b.From.Before(at) || b.To.Before(b.From) {
+			return false
+		}
+		offset, at = b.End, b.To
+	}
+	return offset <= s.End && !at.After(s.To)
 }
 
 func sizeError(size, want int64) error {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -16,23 +17,25 @@ func (b Barrier) Reason() string { return barrierReason + b.Command }
 // IsBarrier reports whether gap is the [Barrier.Reason] of some barrier.
 func IsBarrier(gap string) bool { return strings.HasPrefix(gap, barrierReason) }
 
+// WithBarrier returns a copy of s with another barrier, which absorbs those that it overlaps.
+func (s *Segment) WithBarrier(b Barrier) *Segment {
+	extended := *s
+	extended.Barriers = nil
+	for _, known := range s.Barriers {
+		if known.End <= b.Start || b.End <= known.Start {
+			extended.Barriers = append(extended.Barriers, known)
+		}
+	}
+	extended.Barriers = append(extended.Barriers, b)
+	slices.SortFunc(extended.Barriers, func(x, y Barrier) int { return cmp.Compare(x.Start, y.Start) })
+	return &extended
+}
+
 // Verbatim returns the catalog for a target that can replay every command, as the source could.
 func (c *Catalog) Verbatim() *Catalog {
 	verbatim := *c
 	verbatim.runs = c.recorded
 	return &verbatim
-}
-
-// Barriers returns the barriers that end a restorable range, oldest first.
-func (c *Catalog) Barriers() (barriers []Barrier) {
-	for _, r := range c.runs {
-		if s := r.last(); s.whole != nil && len(r.bases) > 0 {
-			if i := slices.IndexFunc(s.whole.Barriers, func(b Barrier) bool { return b.Start == s.End }); i >= 0 {
-				barriers = append(barriers, s.whole.Barriers[i])
-			}
-		}
-	}
-	return barriers
 }
 
 // interrupt returns the runs that remain of the recorded ones without their barriers.

@@ -248,29 +248,39 @@ func (s *ShardPlan) isPrefixOf(other *ShardPlan) bool {
 
 // LostFrom returns the times that claimed can restore and c cannot, except those that were pruned. A backup
 // outside the ranges is a period of no length.
-func (c *Catalog) LostFrom(claimed *Catalog) (lost []Range) {
+func (c *Catalog) LostFrom(claimed *Catalog) []Range {
+	periods := claimed.Ranges()
+	for _, b := range c.LostBackups(claimed) {
+		if at := (Range{b.Time, b.Time}); !slices.ContainsFunc(periods, at.Overlaps) {
+			periods = append(periods, at)
+		}
+	}
+	slices.SortFunc(periods, func(a, b Range) int { return a.From.Compare(b.From) })
+	return c.Unrestorable(periods)
+}
+
+// Unrestorable returns the parts of the periods that c cannot restore, except those that were pruned.
+func (c *Catalog) Unrestorable(periods []Range) (lost []Range) {
+	if len(periods) == 0 {
+		return nil
+	}
 	kept := c.Ranges()
-	for _, r := range claimed.Ranges() {
+	for _, r := range periods {
 		r.From = later(r.From, c.Horizon)
 		for _, k := range kept {
-			if k.From.After(r.To) || r.From.After(r.To) {
-				break
+			if r.From.After(r.To) || !k.Overlaps(r) {
+				continue
 			}
 			if k.From.After(r.From) {
 				lost = append(lost, Range{r.From, k.From.Add(-Resolution)})
 			}
-			r.From = later(r.From, k.To.Add(Resolution))
+			r.From = k.To.Add(Resolution)
 		}
-		if !r.From.After(r.To) {
+		isBackup := r.From.Equal(r.To) && slices.ContainsFunc(c.Backups, func(b *Backup) bool { return b.Time.Equal(r.To) })
+		if !r.From.After(r.To) && !isBackup {
 			lost = append(lost, r)
 		}
 	}
-	for _, b := range c.LostBackups(claimed) {
-		if !slices.ContainsFunc(slices.Concat(kept, lost), func(r Range) bool { return r.Contains(b.Time) }) {
-			lost = append(lost, Range{b.Time, b.Time})
-		}
-	}
-	slices.SortFunc(lost, func(a, b Range) int { return a.From.Compare(b.From) })
 	return lost
 }
 

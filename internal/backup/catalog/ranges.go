@@ -22,6 +22,9 @@ type Range struct {
 // Contains reports whether t lies in r.
 func (r Range) Contains(t time.Time) bool { return !t.Before(r.From) && !t.After(r.To) }
 
+// Overlaps reports whether r and other have a time in common.
+func (r Range) Overlaps(other Range) bool { return !r.From.After(other.To) && !other.From.After(r.To) }
+
 // span is a period in which one shard is restorable from one run, and keeps its slots.
 type span struct {
 	Range

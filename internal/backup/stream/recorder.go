@@ -69,6 +69,9 @@ func kindOf(args [][]byte) kind {
 
 // Recorder turns the bytes of one connection into segments.
 type Recorder struct {
+	// Checker, if not nil, finds the commands that become a segment's [catalog.Barrier].
+	Checker *Checker
+
 	parser resp.Parser
 	limits resp.Limits
 	db     int // the selected database; -1 until the stream names one
@@ -84,11 +87,13 @@ type Recorder struct {
 	last    time.Time   // the latest time given to a record
 	written int64
 	flushes []catalog.Flush
+	barrier barrier
 }
 
 type transaction struct {
 	inMulti, writes bool
 	flushes         []catalog.Flush
+	refused         string // the name of the first command that cannot be replayed
 }
 
 type record struct {
@@ -131,7 +136,11 @@ func (r *Recorder) Add(p []byte, now time.Time) error {
 }
 
 func (r *Recorder) command(args [][]byte) {
-	switch kindOf(args) {
+	k := kindOf(args)
+	if name, err := r.Checker.check(k, args); err != nil && r.open.refused == "" {
+		r.open.refused = name
+	}
+	switch k {
 	case write:
 		r.open.writes = true
 	case flush:
@@ -156,13 +165,16 @@ func (r *Recorder) command(args [][]byte) {
 
 // commit records the open transaction.
 func (r *Recorder) commit(now time.Time) {
-	if len(r.open.flushes) > 0 {
-		// Date a flush after everything before it, so that a restore can stop exactly there.
+	if len(r.open.flushes) > 0 || r.open.refused != "" && r.barrier == nil {
+		// Date a flush or barrier after everything before it, so that a restore can stop exactly there.
 		if r.append(now, 0); r.last.Sub(now) < maxLead {
 			now = r.last.Add(catalog.Resolution)
 		}
 	}
 	r.append(now, r.parsed-r.complete)
+	if r.open.refused != "" {
+		r.barrier.extend(r.Offset(), r.start+int64(r.parsed), r.last, r.open.refused)
+	}
 	r.complete = r.parsed
 	if r.open.writes {
 		r.written = r.Offset()
@@ -188,14 +200,14 @@ func (r *Recorder) append(at time.Time, size int) {
 	r.records = append(r.records, record{r.last, size})
 }
 
-// Cut appends the records since the last call to dst, and returns a segment with their offsets, times
-// and flushes. The segment is nil if there are no records. An unfinished transaction stays for later.
+// Cut appends the records since the last call to dst, and returns a segment with their offsets, times,
+// flushes and barrier. The segment is nil if there are no records. An unfinished transaction stays for later.
 func (r *Recorder) Cut(dst []byte) (*catalog.Segment, []byte) {
 	if len(r.records) == 0 {
 		return nil, dst
 	}
 	s := &catalog.Segment{Format: catalog.Format, Start: r.start, End: r.Offset(), Written: r.written,
-		From: r.records[0].at, To: r.last, Flushes: r.flushes}
+		From: r.records[0].at, To: r.last, Flushes: r.flushes, Barriers: r.barrier}
 	rest := r.buf
 	for _, rec := range r.records {
 		dst = append(fmt.Appendf(dst, recordFormat, rec.at.UnixMilli(), rec.size), rest[:rec.size]...)
@@ -206,6 +218,6 @@ func (r *Recorder) Cut(dst []byte) (*catalog.Segment, []byte) {
 	}
 	r.buf = append(r.buf, rest...)
 	r.start, r.parsed, r.complete = s.End, r.parsed-r.complete, 0
-	r.records, r.written, r.flushes = r.records[:0], 0, nil
+	r.records, r.written, r.flushes, r.barrier = r.records[:0], 0, nil, nil
 	return s, dst
 }

@@ -3,6 +3,7 @@ package stream
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +20,12 @@ type Replay struct {
 	Time      time.Time       // of the last record so far
 	Flushes   []catalog.Flush // the first flushes so far; their databases are not set
 	Databases int             // the highest database selected so far, plus one
+
+	// Checker, if not nil, checks the commands outside the segments' barriers. Barriers then spans the
+	// records with a command that fails, and Refusal is the first such error.
+	Checker  *Checker
+	Barriers barrier
+	Refusal  error
 
 	buf bytes.Buffer
 }
@@ -46,7 +53,7 @@ func (r *Replay) Step(w io.Writer, records io.Reader, step catalog.Step, until t
 		writes := r.Writes
 		r.Time = at
 		clamp := func(n int64) int64 { return min(max(n-offset, 0), size) }
-		if err := r.commands(w, r.buf.Bytes()[clamp(step.First):clamp(step.Limit)]); err != nil {
+		if err := r.commands(w, r.buf.Bytes()[clamp(step.First):clamp(step.Limit)], step.Segment, offset+clamp(step.First)); err != nil {
 			return fmt.Errorf("the record at offset %d: %w", offset, err)
 		}
 		if r.Writes > writes {
@@ -74,9 +81,10 @@ func readHeader(in *bufio.Reader) (at time.Time, size int64, err error) {
 	return time.UnixMilli(ms).UTC(), size, nil
 }
 
-// commands writes the commands in p, which must be whole transactions.
-func (r *Replay) commands(w io.Writer, p []byte) error {
+// commands writes the commands in p, which must be whole transactions, and starts at an offset in s.
+func (r *Replay) commands(w io.Writer, p []byte, s *catalog.Segment, offset int64) error {
 	var parser resp.Parser
+	end := offset + int64(len(p))
 	lim, inMulti := limits(), false
 	for len(p) > 0 {
 		args, n, err := parser.Next(p, &lim)
@@ -86,6 +94,10 @@ func (r *Replay) commands(w io.Writer, p []byte) error {
 		k := kindOf(args)
 		if k == multi || k == exec {
 			inMulti = k == multi
+		}
+		if name, err := r.Checker.check(k, args); err != nil && !inBarrier(s, end-int64(len(p))) {
+			r.Barriers.extend(offset, end, r.Time, name)
+			r.Refusal = cmp.Or(r.Refusal, err)
 		}
 		if r.count(k, args); k != noise {
 			if _, err := w.Write(p[:n]); err != nil {
