@@ -50,6 +50,11 @@ func NewReplayChecker() (*ReplayChecker, error) {
 // an argument.
 func (c *ReplayChecker) Check(args [][]byte) error {
 	err := c.player.Run(args)
+	if err != nil && len(args) > 2 && strings.Contains(err.Error(), "NOGROUP") {
+		// These commands look for their consumer group before they parse their options.
+		_ = c.player.Run([][]byte{[]byte("XGROUP"), []byte("CREATE"), args[1], args[2], []byte("0"), []byte("MKSTREAM")})
+		err = c.player.Run(args)
+	}
 	c.clear(args)
 	if err == nil || missingState.MatchString(err.Error()) {
 		return nil

@@ -2,8 +2,8 @@
 // with [Job.Run]. Package restore reads them back.
 //
 // Reading order: create.go, snapshot.go (one attempt), run.go (schedule, retention, reporting), audit.go
-// (whether the store still has the backup), record.go (a follower per shard), follower.go (one shard's
-// stream), resume.go (where a stream continues).
+// and readback.go (whether the store still has it all), record.go (a follower per shard), follower.go (one
+// shard's stream), resume.go (where a stream continues).
 package backup
 
 import (
@@ -44,25 +44,40 @@ var errSlotsMoved = errors.New("slots are being migrated")
 
 // Create takes one backup, and reports the result to the sentinels.
 func (j *Job) Create(ctx context.Context) (b *catalog.Backup, err error) {
-	c, err := j.checkArchive(ctx)
+	x, err := j.checkArchive(ctx)
 	if err == nil {
+		j.logDamage(x)
 		b, err = j.create(ctx)
 	}
 	var loss *catalog.Loss
 	if err == nil {
-		loss = catalog.New(append(c.Backups, b), c.Segments).Loss()
+		j.logAcceptance(x.Catalog, b)
+		c := x.With(b)
+		loss = c.Loss()
 		j.logLoss(loss)
+		if _, err := j.Archive.NoteLosses(ctx, c, time.Now()); err != nil {
+			j.Log.Warn().Err(err).Msg("The data loss could not be recorded in the store")
+		}
+	}
+	report := j.describe(b, loss, err)
+	if err != nil && x != nil { // a failure neither clears a loss nor upholds a damaged backup
+		report = j.describe(nil, x.Loss(), err)
+		if _, latestErr := x.Backup("latest"); errors.As(latestErr, new(*archive.Damage)) {
+			report = j.describe(x.Newest(), x.Loss(), err)
+			report.Missing = true
+		}
 	}
 	if ctx.Err() == nil && !errors.As(err, new(foreignError)) {
-		if err := j.report(ctx, j.describe(b, loss, err)); err != nil {
+		if err := j.report(ctx, report); err != nil {
 			j.Log.Warn().Err(err).Msg("The sentinels were not told about this backup")
 		}
 	}
 	return b, err
 }
 
-// checkArchive returns the archive's catalog, or an error if it belongs to another deployment.
-func (j *Job) checkArchive(ctx context.Context) (*catalog.Catalog, error) {
+// checkArchive returns the archive's contents if it can be read, and an error if it belongs to another
+// deployment.
+func (j *Job) checkArchive(ctx context.Context) (*archive.Index, error) {
 	index, err := j.Archive.Load(ctx)
 	if err != nil {
 		return nil, err
@@ -72,16 +87,39 @@ func (j *Job) checkArchive(ctx context.Context) (*catalog.Catalog, error) {
 		j.Log.Warn().Msg("The previous backup is encrypted, but this one will not be: --encrypt-to is not set")
 	}
 	if newest == nil || j.NewSource {
-		return index.Catalog, nil
+		return index, nil
 	}
 	masters, err := j.Source.Masters(ctx)
-	if err == nil && !SameDeployment(newest, index.Tips(), j.Source.Name, masters) {
+	if err != nil {
+		return index, err
+	}
+	if !SameDeployment(newest, index.Tips(), j.Source.Name, masters) && !rebuiltFrom(index.Backups, masters) {
 		err = foreignError{j.Archive.Store.String(), newest}
 	}
-	return index.Catalog, err
+	return index, err
 }
 
-// create takes a backup, and tries again if slots move meanwhile.
+// ReportVerification tells the sentinels the result of verifying the latest data. c holds what has passed.
+// If that is older than the last backup that they know of in this location, it retracts that one.
+func (j *Job) ReportVerification(ctx context.Context, c *catalog.Catalog, began time.Time) error {
+	if j.Source.Name == "" {
+		return errors.New("--report needs sentinels")
+	}
+	claim, err := j.Source.Deployment().LastBackup(ctx, j.Source.Name, j.Archive.Store.String())
+	if err != nil {
+		return err
+	}
+	r := j.describe(c.Newest(), c.Loss(), nil)
+	if r.Missing = claim.Taken.After(r.Taken); claim.ID == "" || claim.Taken.After(began) || !r.Missing && !claim.Missing {
+		return nil // there is nothing to correct
+	}
+	if r.Missing {
+		r.Error = "backup " + claim.ID + " has failed verification"
+	}
+	return j.report(ctx, r)
+}
+
+// create takes a backup and reads it back. It tries again if slots move meanwhile.
 func (j *Job) create(ctx context.Context) (*catalog.Backup, error) {
 	if err := j.Archive.CheckWritable(ctx); err != nil {
 		return nil, err
@@ -90,6 +128,11 @@ func (j *Job) create(ctx context.Context) (*catalog.Backup, error) {
 	for logged := false; ; logged = true {
 		began := time.Now()
 		b, err := j.attempt(ctx)
+		if err == nil {
+			if err := j.Archive.CheckBackup(ctx, b); err != nil {
+				return nil, fmt.Errorf("read the backup back: %w", err)
+			}
+		}
 		if !errors.Is(err, errSlotsMoved) {
 			return b, err
 		}
@@ -108,15 +151,37 @@ func (j *Job) create(ctx context.Context) (*catalog.Backup, error) {
 
 // accepts reports whether an operator has chosen the data of masters. See [catalog.Backup.Accepted].
 func (j *Job) accepts(masters []*source.State) bool {
-	return j.NewSource || slices.ContainsFunc(masters, func(m *source.State) bool { return m.Restored })
+	// One shard's earlier restore says nothing about another that has restarted since.
+	return j.NewSource || !slices.ContainsFunc(masters, func(m *source.State) bool { return !m.Restored })
+}
+
+// logAcceptance logs the losses that the new backup b accepts because of --new-source.
+func (j *Job) logAcceptance(c *catalog.Catalog, b *catalog.Backup) {
+	if !j.NewSource {
+		return
+	}
+	unaccepted := *b
+	unaccepted.Accepted = false
+	others := c.Without(b.ManifestObject())
+	for _, l := range others.With(&unaccepted).Undecided() {
+		j.Log.Warn().Msgf("--new-source has accepted a data loss: the deployment %s. The earlier data can now be pruned; "+
+			"until then, vedette restore --at %s brings it back", l.Counts(), catalog.FormatTime(l.Before))
+	}
+}
+
+// logDamage logs the objects that x omits, if any.
+func (j *Job) logDamage(x *archive.Index) {
+	if n := len(x.Damaged); n > 0 {
+		j.Log.Warn().Err(x.Damaged[n-1]).Int("objects", n).Msg("The store has unusable objects; see vedette backup list")
+	}
 }
 
 // logLoss logs l unless it is nil.
 func (j *Job) logLoss(l *catalog.Loss) {
 	if l != nil {
-		j.Log.Error().Msgf("The deployment seems to have lost its data: it had %d keys, and restarted with %d. Run vedette restore --at %s, "+
+		j.Log.Error().Msgf("The deployment seems to have lost its data: it %s. Run vedette restore --at %s, "+
 			"or accept the loss with vedette backup create --new-source. Until then, the earlier data is not pruned",
-			l.KeysBefore, l.KeysAfter, catalog.FormatTime(l.Before))
+			l.Counts(), catalog.FormatTime(l.Before))
 	}
 }
 
@@ -125,6 +190,9 @@ func (j *Job) describe(newest *catalog.Backup, loss *catalog.Loss, failure error
 	r := diagnosis.BackupReport{Location: j.Archive.Store.String()}
 	if newest != nil {
 		r.ID, r.Taken, r.Bytes, r.RecoveryPoint = newest.ID, newest.Time, newest.Size(), newest.Time
+	}
+	if newest != nil && newest.Keys() < 0 {
+		r.Error = "Vedette cannot load backup " + newest.ID + ": only the server that wrote it can"
 	}
 	if loss != nil {
 		r.BeforeLoss = loss.Before

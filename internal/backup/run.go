@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/backup/archive"
@@ -44,11 +46,20 @@ type runner struct {
 	*Job
 	Schedule
 
-	mu        sync.Mutex // guards the fields below; not held during I/O
-	backups   []*catalog.Backup
-	segments  []*catalog.Segment
-	catalog   *catalog.Catalog // of backups and segments; nil if they have changed
-	lastWrite time.Time        // the end of the latest stored segment with a write
+	// pruneMu keeps the audit from taking the runner's own pruning for damage. lossMu serializes noteLoss.
+	// Both are held during I/O, and are taken in that order, before mu.
+	pruneMu, lossMu sync.Mutex
+	suspect         atomic.Bool // an audit is due, because an object was found unusable
+	inLoss          atomic.Bool // there is a [catalog.Loss], and it has been logged
+
+	mu       sync.Mutex // guards the fields below; not held during I/O
+	backups  []*catalog.Backup
+	segments []*catalog.Segment
+	notes    catalog.Notes
+	catalog  *catalog.Catalog // of the fields above; nil if they have changed
+	// unusable holds the objects that look intact in a listing, but have failed to be read back.
+	unusable  map[string]*archive.Damage
+	lastWrite time.Time // the end of the latest stored segment with a write
 	followers []*follower
 	failures  [activities]error // of the last attempt at each activity
 	missing   error             // what the store has lost, until the next backup
@@ -66,12 +77,13 @@ const (
 	renewing
 	reporting
 	auditing
+	readingBack
 	activities
 )
 
 func (a activity) String() string {
 	return [...]string{"store the stream", "take a backup", "locate the masters", "prune", "merge stream segments",
-		"renew the lease", "report to the sentinels", "check the stored backup"}[a]
+		"renew the lease", "report to the sentinels", "check the stored backup", "read the stored backup back"}[a]
 }
 
 // Run takes backups on a schedule, records the stream between them and applies the retention policy,
@@ -93,11 +105,14 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	storeCtx, stopStoring := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopStoring()
 	defer lease.Release(storeCtx)
-	index, err := j.Archive.Load(ctx) // the previous holder may have stored more
+	loader := j.Archive.NewLoader()
+	index, err := loader.Survey(ctx) // the previous holder may have stored more
 	if err != nil {
 		return err
 	}
-	r := &runner{Job: j, Schedule: s, backups: slices.Clone(index.Backups), segments: slices.Clone(index.Segments)}
+	r := &runner{Job: j, Schedule: s}
+	r.startFrom(index)
+	r.noteLoss(ctx)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, stopStoring) })
@@ -106,7 +121,9 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	wg.Go(func() { stop(r.renew(ctx, lease)) })
 	wg.Go(func() { r.schedule(ctx) })
 	wg.Go(func() { r.reportRegularly(ctx) })
-	wg.Go(func() { r.watchAcceptance(ctx) })
+	wg.Go(func() { (&auditor{runner: r, loader: loader}).auditRegularly(ctx) })
+	wg.Go(func() { r.readBackRegularly(ctx) })
+	wg.Go(func() { r.watchConfig(ctx) })
 	if s.Stream {
 		err = r.record(ctx, storeCtx)
 	}
@@ -144,7 +161,7 @@ func (r *runner) current() *catalog.Catalog {
 
 func (r *runner) currentLocked() *catalog.Catalog {
 	if r.catalog == nil {
-		r.catalog = catalog.New(r.backups, r.segments)
+		r.catalog = catalog.New(r.backups, r.segments).WithNotes(r.notes)
 	}
 	return r.catalog
 }
@@ -169,19 +186,19 @@ func (r *runner) renew(ctx context.Context, lease *archive.Lease) error {
 	return nil
 }
 
-// schedule audits the store, and takes a backup whenever one is due.
+// schedule takes a backup whenever one is due, and prunes.
 func (r *runner) schedule(ctx context.Context) {
 	for began := time.Now(); r.Stream && !r.recordsAll() && time.Since(began) < streamWait && source.Sleep(ctx, reconnectDelay); {
 	}
 	r.prune(ctx)
 	var restUntil time.Time
-	audited, retryDelay := time.Now(), minRetryDelay
+	pruned, retryDelay := time.Now(), minRetryDelay
 	for pause := time.Duration(0); source.Sleep(ctx, pause); pause = pollPeriod {
-		if time.Since(audited) >= cmp.Or(r.auditEvery, auditPeriod) {
-			r.outcome(ctx, auditing, r.audit(ctx))
-			audited = time.Now()
-		}
 		reason := r.backupReason(time.Now())
+		if reason == "" && time.Since(pruned) >= r.Every { // another process takes the backups
+			r.prune(ctx)
+			pruned = time.Now()
+		}
 		if reason == "" || time.Now().Before(restUntil) {
 			continue
 		}
@@ -193,7 +210,7 @@ func (r *runner) schedule(ctx context.Context) {
 		}
 		rest := min(restFactor*time.Since(began), r.Every/2)
 		r.prune(ctx)
-		restUntil, retryDelay = time.Now().Add(rest), minRetryDelay
+		pruned, restUntil, retryDelay = time.Now(), time.Now().Add(rest), minRetryDelay
 	}
 }
 
@@ -227,6 +244,8 @@ func (r *runner) backupReason(now time.Time) string {
 		return "there is none yet"
 	case now.Sub(newest.Time) >= r.Every, newest.Time.Sub(now) > r.Every:
 		return "scheduled"
+	case r.NewSource && r.inLoss.Load():
+		return "--new-source accepts the data loss"
 	case slices.ContainsFunc(r.recordedIDs(), func(id string) bool { return gapNeedsBackup(c, id, now) }):
 		return "the recorded stream does not continue a backup"
 	}
@@ -258,16 +277,23 @@ func (r *runner) backUp(ctx context.Context, reason string) error {
 	r.Log.Info().Str("reason", reason).Msg("Taking a backup")
 	began := time.Now()
 	b, err := r.create(ctx)
+	if d := (*archive.Damage)(nil); errors.As(err, &d) { // the audit must not adopt that backup
+		r.update(func() { r.unusable[d.Object] = d })
+	}
 	if err != nil {
 		return err
 	}
-	if err := r.Archive.CheckBackup(ctx, b); err != nil {
-		return fmt.Errorf("read the backup back: %w", err)
-	}
-	r.update(func() { r.backups, r.missing = append(r.backups, b), nil })
+	r.logAcceptance(r.current(), b)
+	r.update(func() {
+		r.backups = append(slices.DeleteFunc(r.backups, func(adopted *catalog.Backup) bool { return adopted.ID == b.ID }), b)
+		r.missing = nil
+	})
 	r.Log.Info().Str("id", b.ID).Int64("keys", b.Keys()).Int64("bytes", b.Size()).Int64("ms", time.Since(began).Milliseconds()).
 		Msg("Backup stored and verified")
-	r.logLoss(r.current().Loss())
+	if r.inLoss.Load() { // noteLoss logs it only once
+		r.logLoss(r.current().Loss())
+	}
+	r.noteLoss(ctx)
 	return nil
 }
 
@@ -275,46 +301,40 @@ func (r *runner) prune(ctx context.Context) {
 	if r.current().Newest() == nil {
 		return
 	}
+	r.pruneMu.Lock()
+	defer r.pruneMu.Unlock()
 	p, err := r.Archive.Prune(ctx, r.Keep, time.Now(), false)
 	if r.outcome(ctx, pruning, err); err != nil {
 		return
 	}
 	for _, d := range p.Damaged {
-		r.Log.Error().Err(d).Msg("A backup failed verification, so an older one is kept")
+		r.Log.Error().Err(d).Msg("An object is unusable, so pruning does not rely on it")
 	}
 	r.update(func() {
-		r.backups = slices.DeleteFunc(r.backups, func(b *catalog.Backup) bool { return !slices.Contains(p.Kept, b.ID) })
+		r.notes = newerNotes(p.Notes, r.notes)
+		r.backups = slices.DeleteFunc(r.backups, func(b *catalog.Backup) bool { return p.Deleted(b.ManifestObject()) })
 		r.segments = slices.DeleteFunc(r.segments, func(s *catalog.Segment) bool { return p.Deleted(s.Object) })
+		maps.DeleteFunc(r.unusable, func(object string, _ *archive.Damage) bool { return p.Deleted(object) })
+		for _, d := range p.Found {
+			r.unusable[d.Object] = d
+			r.suspect.Store(true)
+		}
 	})
-	if p.Bytes > 0 {
-		r.Log.Info().Int("backups", len(p.Backups)).Int("segments", p.Segments).Int64("bytes", p.Bytes).Msg("Pruned")
+	if p.Bytes > 0 || p.Protected > 0 {
+		r.Log.Info().Int("backups", len(p.Backups)).Int("segments", p.Segments).Int64("bytes", p.Bytes).Int("protected", p.Protected).Msg("Pruned")
 	}
 }
 
-// watchAcceptance looks for a backup with which another process has accepted a loss, while there is one.
-func (r *runner) watchAcceptance(ctx context.Context) {
-	for source.Sleep(ctx, reportPeriod) {
-		if r.current().Loss() == nil {
-			continue
-		}
-		stored, _ := r.Archive.Backups(ctx) // other activities report a failing store
-		for _, b := range stored {
-			r.update(func() {
-				if b.Accepted && !slices.ContainsFunc(r.backups, func(known *catalog.Backup) bool { return known.ID == b.ID }) {
-					r.backups = append(r.backups, b)
-				}
-			})
-		}
-	}
-}
-
-// reportRegularly reports to the sentinels periodically, and as soon as there is a new backup.
+// reportRegularly reports to the sentinels periodically, and as soon as a backup is stored or lost.
 func (r *runner) reportRegularly(ctx context.Context) {
 	var last time.Time
-	var reported *catalog.Backup
+	reported := fmt.Sprint("", false)
 	for source.Sleep(ctx, pollPeriod) {
-		if newest := r.current().Newest(); newest != reported || time.Since(last) >= reportPeriod {
-			last, reported = time.Now(), newest
+		r.mu.Lock()
+		state := fmt.Sprint(cmp.Or(r.currentLocked().Newest(), new(catalog.Backup)).ID, r.missing != nil)
+		r.mu.Unlock()
+		if state != reported || time.Since(last) >= reportPeriod {
+			last, reported = time.Now(), state
 			r.outcome(ctx, reporting, r.report(ctx, r.status()))
 		}
 	}
@@ -324,12 +344,17 @@ func (r *runner) reportRegularly(ctx context.Context) {
 func (r *runner) status() diagnosis.BackupReport {
 	r.mu.Lock()
 	c, missing := r.currentLocked(), r.missing
-	failure := cmp.Or(r.failures[storing], r.failures[backingUp], missing, r.failures[pruning], r.failures[auditing])
+	failure := cmp.Or(r.failures[storing], r.failures[backingUp], missing, r.failures[pruning], r.failures[auditing], r.failures[readingBack])
 	for _, f := range r.followers {
 		_, _, err := f.status()
 		failure = cmp.Or(failure, err)
 	}
 	r.mu.Unlock()
+	for _, id := range r.recordedIDs() {
+		if gap, lacks := c.LacksSnapshot(id); lacks && catalog.IsBarrier(gap) {
+			failure = cmp.Or(failure, errors.New(gap))
+		}
+	}
 	report := r.describe(c.Newest(), c.Loss(), failure)
 	report.RecoveryPoint, report.Missing = c.RecoveryPoint(), missing != nil
 	report.EveryMs, report.Streaming = r.Every.Milliseconds(), r.Stream

@@ -11,6 +11,8 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/backup"
 	"github.com/vedette-ha/vedette/internal/backup/archive"
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/restore"
 	"github.com/vedette-ha/vedette/internal/backup/source"
 )
 
@@ -121,7 +123,7 @@ func backupRunCommand(std Streams) *cli.Command {
 prunes old data. It follows failovers, and runs until it is stopped. It is never promoted, and does
 not count for WAIT or min-replicas-to-write. Only one may run for each location.
 
-    vedette backup run s3://backups/orders --every 6h --keep 14d`,
+    vedette backup run s3://backups/orders --every 6h --keep 14d --keep-monthly 12`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "every", Value: "24h", EnvVars: []string{"VEDETTE_BACKUP_EVERY"}, Usage: "`PERIOD` between backups"},
 			&cli.BoolFlag{Name: "no-stream", DisableDefaultText: true, Usage: "take only the scheduled backups"},
@@ -172,15 +174,18 @@ func backupListCommand(std Streams) *cli.Command {
 		Name:      "list",
 		Usage:     "show the backups, the restorable times, and each FLUSHALL or FLUSHDB",
 		UsageText: "vedette backup list LOCATION [option ...]",
-		Description: `Reads only the descriptions and sizes of the objects, and needs no key or running server.
-All times are in UTC, and can be passed to vedette restore --at.`,
+		Description: `Reads the descriptions and sizes of the objects, and those that backup run has found damaged. It
+needs no key or running server. All times are in UTC, and can be passed to vedette restore --at.`,
 		Flags: []cli.Flag{jsonFlag()},
-	}, std, openExistingArchive, func(c *cli.Context, a *archive.Archive, _ *progressLine) error {
-		index, err := a.Load(c.Context)
-		if err != nil {
+	}, std, openExistingArchive, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
+		index, err := a.Survey(c.Context)
+		if progress.clear(); err != nil {
 			return err
 		}
 		l := newListing(a.Store.String(), index)
+		if l.Configs, err = a.ConfigTimes(c.Context); err != nil {
+			return err
+		}
 		if c.Bool("json") {
 			return writeJSON(std.Out, l)
 		}
@@ -194,13 +199,28 @@ func backupVerifyCommand(std Streams) *cli.Command {
 		Usage:     "read all backups and the stream back, and check them",
 		UsageText: "vedette backup verify LOCATION [option ...]",
 		Description: `Checks every object's checksum, decodes every key and command, and looks for missing parts of
-the stream. Without --identity, encrypted objects are checked by their checksums only.
+the stream. It then restores each snapshot and the stream after it into a scratch server, which needs
+the memory of one shard. Without --identity, encrypted objects are checked by their checksums only.
 
-The exit status is 0 if everything is intact, and 1 otherwise.`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: "backup", Usage: "check only the backup with this `ID`, or the latest"}, identityFlag(), jsonFlag()},
+The exit status is 0 if everything is intact and restorable, and 1 otherwise.`,
+		Flags: append([]cli.Flag{&cli.StringFlag{Name: "backup", Usage: "check only the backup with this `ID`, or the latest"},
+			&cli.BoolFlag{Name: "no-replay", DisableDefaultText: true, Usage: "use no scratch server: faster and small, but misses failures that depend on the data"},
+			&cli.BoolFlag{Name: "report", DisableDefaultText: true, Usage: "tell the sentinels if the last backup that they know of is unusable"},
+			identityFlag(), workDirFlag(), jsonFlag()}, deploymentFlags()...),
 	}, std, openExistingArchive, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
-		v, err := a.Verify(c.Context, c.String("backup"))
-		if progress.clear(); err != nil {
+		if c.Bool("report") && c.IsSet("backup") {
+			return usagef("--report cannot be combined with --backup")
+		}
+		began := time.Now()
+		read, err := a.Verify(c.Context, c.String("backup"))
+		v := &restore.Verification{Verification: read}
+		if err == nil && !c.Bool("no-replay") {
+			err = v.Rehearse(c.Context, a)
+		}
+		progress.clear()
+		if errors.Is(err, catalog.ErrEmpty) {
+			return errors.Join(err, reportVerification(c, a, catalog.New(nil, nil), began))
+		} else if err != nil {
 			return err
 		}
 		if c.Bool("json") {
@@ -208,22 +228,32 @@ The exit status is 0 if everything is intact, and 1 otherwise.`,
 		} else {
 			err = printLines(std.Out, verifiedText(v))
 		}
-		if err == nil && len(v.Damaged) > 0 {
+		if err = errors.Join(err, reportVerification(c, a, v.Catalog, began)); err == nil && !v.OK() {
 			return exitStatus(1)
 		}
 		return err
 	})
 }
 
+// reportVerification carries out --report, if it is set.
+func reportVerification(c *cli.Context, a *archive.Archive, passed *catalog.Catalog, began time.Time) error {
+	if !c.Bool("report") {
+		return nil
+	}
+	return withSource(c, func(src *source.Source) error { return newJob(c, src, a).ReportVerification(c.Context, passed, began) })
+}
+
 func backupPruneCommand(std Streams) *cli.Command {
 	return archiveCommand(cli.Command{
 		Name:      "prune",
 		Usage:     "delete old backups, and the stream that only they need",
-		UsageText: "vedette backup prune LOCATION --keep PERIOD|--keep-last NUMBER [option ...]",
-		Description: `A backup stays if either option keeps it, and the newest always does. Before anything is deleted,
-the oldest and the newest remaining backup are read back and verified.
+		UsageText: "vedette backup prune LOCATION --keep PERIOD|--keep-last|-daily|-weekly|-monthly NUMBER [option ...]",
+		Description: `A backup stays if any option keeps it, and the newest always does. Days, weeks and months are in
+UTC, and count only if they have a backup. Before anything is deleted, what takes its place is read
+back. Objects that the store protects from deletion are left for a later prune.
 
-    vedette backup prune /var/backups/vedette --keep 30d --keep-last 3 --dry-run`,
+    vedette backup prune /var/backups/vedette --keep 30d --keep-last 3 --dry-run
+    vedette backup prune s3://backups/orders --keep 7d --keep-weekly 8 --keep-monthly 12`,
 		Flags: append(retentionFlags(""), &cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "show what would be deleted"}, jsonFlag()),
 	}, std, openExistingArchive, func(c *cli.Context, a *archive.Archive, progress *progressLine) error {
 		keep, err := parseRetention(c, "")

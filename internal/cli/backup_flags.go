@@ -70,20 +70,32 @@ func retentionFlags(keep string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "keep", EnvVars: []string{"VEDETTE_BACKUP_KEEP"}, DefaultText: keep, Usage: "keep this `PERIOD` restorable, such as 36h or 7d"},
 		&cli.IntFlag{Name: "keep-last", DefaultText: "1", Usage: "keep at least this `NUMBER` of backups"},
+		tierFlag("daily", "days"), tierFlag("weekly", "weeks"), tierFlag("monthly", "months"),
 	}
 }
 
-// parseRetention reads retentionFlags. fallback is the value of --keep if neither flag is set.
+func tierFlag(tier, periods string) cli.Flag {
+	return &cli.StringFlag{Name: "keep-" + tier, EnvVars: []string{"VEDETTE_BACKUP_KEEP_" + strings.ToUpper(tier)},
+		Usage: "also keep the last backup of this `NUMBER` of " + periods + ", without its stream"}
+}
+
+// parseRetention reads retentionFlags. fallback is the value of --keep unless that or --keep-last is set.
 func parseRetention(c *cli.Context, fallback string) (r catalog.Retention, err error) {
 	keep := c.String("keep")
 	if r.Last = c.Int("keep-last"); c.IsSet("keep-last") && r.Last < 1 {
 		return r, usagef("--keep-last must be at least 1")
 	}
-	if keep == "" && r.Last > 0 {
+	for i, count := range []*int{&r.Daily, &r.Weekly, &r.Monthly} {
+		name := []string{"keep-daily", "keep-weekly", "keep-monthly"}[i]
+		if *count, err = strconv.Atoi(cmp.Or(c.String(name), "0")); err != nil || *count < 0 {
+			return r, usagef("--%s requires a number of backups, such as 12; got %q", name, c.String(name))
+		}
+	}
+	if keep == "" && (r.Last > 0 || fallback == "" && max(r.Daily, r.Weekly, r.Monthly) > 0) {
 		return r, nil
 	}
 	if keep = cmp.Or(keep, fallback); keep == "" {
-		return r, usagef("specify what to keep, such as --keep 7d or --keep-last 3 (see %s --help)", c.Command.HelpName)
+		return r, usagef("specify what to keep, such as --keep 7d, --keep-last 3 or --keep-daily 7 (see %s --help)", c.Command.HelpName)
 	}
 	r.For, err = parsePeriod("--keep", keep)
 	return r, err

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup"
 	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/restore"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/plural"
@@ -30,7 +31,14 @@ func createdText(b *catalog.Backup, location string, took time.Duration) []strin
 		s := &b.Shards[i]
 		lines = append(lines, fmt.Sprintf("  %s from %s (%s), as of %s", keyCount(s.Keys), s.Server, s.Version, catalog.FormatTime(s.Time)))
 	}
+	if b.Keys() < 0 {
+		lines = append(lines, unloadable(b)+".")
+	}
 	return lines
+}
+
+func unloadable(b *catalog.Backup) string {
+	return "Vedette cannot load it: restore it with --backup and --to-dir for " + resp.Printable(b.Shards[0].Version)
 }
 
 // listing is the result of `vedette backup list`.
@@ -45,11 +53,28 @@ type listing struct {
 	Segments    int                   `json:"segments"`
 	StreamBytes int64                 `json:"stream_bytes"`
 	Damaged     []*archive.Damage     `json:"damaged"`
+	// Lost lists the times that were restorable until an object was damaged.
+	Lost []catalog.Range `json:"lost"`
+	// Thinned lists the IDs of the backups that are kept without their stream.
+	Thinned []string `json:"kept_without_stream,omitempty"`
+	// Configs lists when the users and settings were stored.
+	Configs []time.Time `json:"configs,omitempty"`
 }
 
 func newListing(location string, x *archive.Index) listing {
 	l := listing{Location: location, Backups: nonNil(x.Backups), Ranges: nonNil(x.Ranges()), Gaps: nonNil(x.Gaps()),
-		Abandoned: nonNil(x.Abandoned()), Flushes: nonNil(x.Flushes()), Loss: x.Loss(), Segments: len(x.Segments), Damaged: nonNil(x.Damaged)}
+		Abandoned: nonNil(x.Abandoned()), Flushes: nonNil(x.Flushes()), Loss: x.Loss(), Segments: len(x.Segments), Damaged: nonNil(x.Damaged),
+		Lost: nonNil(x.Lost())}
+	for _, s := range x.Missing() {
+		if !slices.ContainsFunc(l.Damaged, func(d *archive.Damage) bool { return strings.HasSuffix(d.Object, ".segment") }) {
+			l.Damaged = append(l.Damaged, archive.MissingBefore(s))
+		}
+	}
+	for _, b := range x.Backups {
+		if x.IsThinned(b) && len(x.Segments) > 0 {
+			l.Thinned = append(l.Thinned, b.ID)
+		}
+	}
 	for _, s := range x.Segments {
 		l.StreamBytes += s.Size
 	}
@@ -91,13 +116,18 @@ func (l listing) text(now time.Time) []string {
 		abandoned = append(abandoned, fmt.Sprintf("%s of replication ID %.8s after offset %d\tto recover: %s --match PATTERN",
 			diagnosis.FormatSize(b.Bytes), b.ReplID, b.Fork, restoreAt(l.Location, b.Until)))
 	}
+	var configs []string
+	if n := len(l.Configs); n > 0 {
+		configs = []string{"", "Users and settings: stored " + catalog.FormatTime(l.Configs[n-1])}
+	}
 	return slices.Concat([]string{head},
-		table("Backups", l.backupRows(now)),
+		table("Backups", l.backupRows(now)), configs,
 		table("Restorable to any time", l.rangeRows(now)),
 		table("Abandoned branches: writes that a failover or restart discarded", abandoned),
 		table("Flushes", l.flushRows()),
 		table("DATA LOSS", lossRows(l.Loss, l.Location)),
-		table("Damaged", damageRows(l.Damaged)))
+		table("Damaged", damageRows(l.Damaged)),
+		table("No longer restorable", lostRows(l.Lost)))
 }
 
 func (l listing) backupRows(now time.Time) (rows []string) {
@@ -110,6 +140,12 @@ func (l listing) backupRows(now time.Time) (rows []string) {
 		if b.Encrypted {
 			row += "\tencrypted"
 		}
+		if slices.Contains(l.Thinned, b.ID) {
+			row += "\tkept without its stream"
+		}
+		if b.Keys() < 0 {
+			row += "\t" + unloadable(b)
+		}
 		rows = append(rows, row)
 	}
 	return rows
@@ -118,6 +154,9 @@ func (l listing) backupRows(now time.Time) (rows []string) {
 func (l listing) rangeRows(now time.Time) (rows []string) {
 	for i, r := range l.Ranges {
 		rows = append(rows, fmt.Sprintf("%s to %s (%s ago)", catalog.FormatTime(r.From), catalog.FormatTime(r.To), diagnosis.FormatDuration(now.Sub(r.To))))
+		if slices.ContainsFunc(l.Backups, func(b *catalog.Backup) bool { return b.Keys() < 0 && r.Contains(b.Time) }) {
+			rows[len(rows)-1] += ", except from the backups that Vedette cannot load"
+		}
 		if i < len(l.Gaps) {
 			rows = append(rows, fmt.Sprintf("  gap of %s: %s", diagnosis.FormatDuration(l.Gaps[i].To.Sub(l.Gaps[i].From)), resp.Printable(l.Gaps[i].Reason)))
 		}
@@ -164,7 +203,7 @@ func lossRows(l *catalog.Loss, location string) []string {
 		return nil
 	}
 	return []string{
-		fmt.Sprintf("The deployment had %s, and restarted with %d. The earlier data is not pruned until you decide.", keyCount(l.KeysBefore), l.KeysAfter),
+		"The deployment " + l.Counts() + ". The earlier data is not pruned until you decide.",
 		"To bring it back: " + restoreAt(location, l.Before),
 		"To accept the loss: vedette backup create " + diagnosis.ShellQuote(location) + " --new-source",
 	}
@@ -177,11 +216,37 @@ func damageRows(damaged []*archive.Damage) (rows []string) {
 	return rows
 }
 
-func verifiedText(v *archive.Verification) []string {
+func lostRows(lost []catalog.Range) (rows []string) {
+	for _, r := range lost {
+		row := catalog.FormatTime(r.From)
+		if r.To.After(r.From) {
+			row += " to " + catalog.FormatTime(r.To)
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func verifiedText(v *restore.Verification) []string {
 	what := fmt.Sprintf("%s and %s (%s)", plural.Count(v.Backups, "backup"), plural.Count(v.Segments, "stream segment"), diagnosis.FormatSize(v.Bytes))
-	lines := []string{"Verified " + what + ": all intact."}
-	if len(v.Damaged) > 0 {
-		lines = append([]string{fmt.Sprintf("DAMAGED: %s. Read %s.", plural.Count(len(v.Damaged), "problem"), what)}, table("Damaged", damageRows(v.Damaged))...)
+	head := "Verified " + what + ": all intact."
+	switch problems := plural.Count(len(v.Damaged)+len(v.Unrestorable), "problem"); {
+	case len(v.Damaged) > 0:
+		head = fmt.Sprintf("DAMAGED: %s. Read %s.", problems, what)
+	case !v.OK():
+		head = fmt.Sprintf("NOT RESTORABLE: %s. Read %s.", problems, what)
+	case len(v.Skipped) > 0:
+		head = fmt.Sprintf("Verified %s: intact, with %s.", what, plural.Count(len(v.Skipped), "gap"))
+	}
+	var skipped []string
+	for _, gap := range v.Skipped {
+		skipped = append(skipped, lostRows([]catalog.Range{gap.Range})[0]+"\t"+resp.Printable(gap.Reason))
+	}
+	lines := slices.Concat([]string{head}, table("Damaged", damageRows(v.Damaged)), table("Intact, but not restorable by Vedette", damageRows(v.Unrestorable)),
+		table("No longer restorable", lostRows(v.Lost)), table("Gaps that a later backup has ended", skipped))
+	if v.TooLarge > 0 {
+		lines = append(lines, fmt.Sprintf("This host has too little memory to restore %s into a scratch server, so failures that depend on the data were not looked for.",
+			plural.Count(v.TooLarge, "snapshot")))
 	}
 	if v.NotDecoded > 0 {
 		lines = append(lines, fmt.Sprintf("Only the checksums of %s were verified: pass --identity to decrypt and decode them.", plural.Count(v.NotDecoded, "encrypted object")))
@@ -196,6 +261,15 @@ func prunedText(p *archive.Pruned, location string, dryRun bool) []string {
 	}
 	head := fmt.Sprintf("%s %s, %s and %s (%s).", verb, plural.Count(len(p.Backups), "backup"), plural.Count(p.Segments, "stream segment"),
 		plural.Count(p.Leftovers, "leftover object"), diagnosis.FormatSize(p.Bytes))
-	return slices.Concat([]string{head}, table(verb, p.Backups), table("Kept", p.Kept), table("DATA LOSS", lossRows(p.Loss, location)),
-		table("Damaged, and not counted as kept", damageRows(p.Damaged)))
+	if p.Protected > 0 {
+		head += fmt.Sprintf(" The store protects %s from deletion; a later prune will try again.", plural.Count(p.Protected, "more object"))
+	}
+	kept := slices.Clone(p.Kept)
+	for i, id := range kept {
+		if slices.Contains(p.Thinned, id) {
+			kept[i] += "\twithout its stream"
+		}
+	}
+	return slices.Concat([]string{head}, table(verb, p.Backups), table("Kept", kept), table("DATA LOSS", lossRows(p.Loss, location)),
+		table("Damaged or unreadable, and not counted as kept", damageRows(p.Damaged)))
 }

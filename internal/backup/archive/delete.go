@@ -116,7 +116,7 @@ func (d *deleter) isCovered(ctx context.Context, o deletion) (bool, error) {
 	d.covers[o.cover] = err == nil
 	if damage := (*Damage)(nil); errors.As(err, &damage) {
 		if !damage.IsMissing() { // otherwise it was merged again
-			d.result.Damaged = append(d.result.Damaged, damage)
+			d.result.Damaged, d.result.Found = append(d.result.Damaged, damage), append(d.result.Found, damage)
 		}
 		return false, nil
 	}

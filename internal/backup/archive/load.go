@@ -52,6 +52,9 @@ func (d *Damage) Time() time.Time {
 // IsMissing reports whether the object does not exist.
 func (d *Damage) IsMissing() bool { return d.Reason == errMissing.Error() }
 
+// Missing returns the damage of an object that does not exist.
+func Missing(object string) *Damage { return damaged(object, errMissing) }
+
 func damaged(object string, err error) *Damage {
 	d := &Damage{Object: object, Reason: err.Error(), Unreadable: errors.Is(err, objects.ErrUnreadable), newerFormat: errors.Is(err, errNewerFormat)}
 	if _, reason, named := strings.Cut(d.Reason, object+": "); named { // a store's errors name the object
@@ -76,6 +79,8 @@ type Index struct {
 	*catalog.Catalog
 	// Damaged lists the objects that the catalog omits. [Archive.Load] checks only descriptions and sizes.
 	Damaged []*Damage
+	// Found lists those of Damaged that only reading the object shows.
+	Found []*Damage
 
 	objects  []objects.Object
 	notes    []*note // oldest first
@@ -92,7 +97,7 @@ func (x *Index) omit(damage ...*Damage) {
 		names = append(names, d.Object)
 	}
 	if len(names) > 0 {
-		x.Catalog, x.Damaged = x.Without(names...), append(x.Damaged, damage...)
+		x.Catalog, x.Damaged, x.Found = x.Without(names...), append(x.Damaged, damage...), append(x.Found, damage...)
 	}
 }
 
@@ -118,15 +123,6 @@ func (x *Index) Backup(id string) (found *catalog.Backup, err error) {
 
 // Load lists the archive and reads all manifests, segment headers and notes. It needs no key.
 func (a *Archive) Load(ctx context.Context) (*Index, error) { return a.NewLoader().Load(ctx) }
-
-// Backups returns the intact backups, without reading the stream's descriptions.
-func (a *Archive) Backups(ctx context.Context) ([]*catalog.Backup, error) {
-	x, err := a.NewLoader().load(ctx, backupsDir)
-	if err != nil {
-		return nil, err
-	}
-	return x.Backups, nil
-}
 
 func (a *Archive) list(ctx context.Context, dirs ...string) (all []objects.Object, err error) {
 	for _, dir := range dirs {

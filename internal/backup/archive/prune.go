@@ -32,6 +32,8 @@ type Pruned struct {
 	// Damaged lists the objects that failed verification or are unreadable, and so did not count as kept.
 	Damaged []*Damage `json:"damaged"`
 
+	// Found is like [Index.Found].
+	Found []*Damage `json:"-"`
 	// Notes are those of the archive afterward.
 	Notes catalog.Notes `json:"-"`
 
@@ -139,7 +141,7 @@ func (a *Archive) planPruning(ctx context.Context, x *Index, keep catalog.Retent
 			failed = append(failed, d)
 			continue
 		}
-		p := &Pruned{Backups: []string{}, Damaged: failed, Loss: x.Loss(), Notes: x.Notes, deleted: map[string]bool{}}
+		p := &Pruned{Backups: []string{}, Damaged: failed, Found: x.Found, Loss: x.Loss(), Notes: x.Notes, deleted: map[string]bool{}}
 		if deletesData && plan.Horizon.After(x.Horizon) {
 			p.Notes.Horizon = plan.Horizon
 		}

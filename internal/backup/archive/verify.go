@@ -45,7 +45,7 @@ func (a *Archive) Verify(ctx context.Context, id string) (*Verification, error) 
 		return nil, err
 	}
 	if len(x.Backups)+len(x.Damaged)+len(x.vanished()) == 0 {
-		return nil, fmt.Errorf("there is no backup in %s", a.Store)
+		return nil, fmt.Errorf("%w in %s", catalog.ErrEmpty, a.Store)
 	}
 	if id != "" {
 		b, err := x.Backup(id)
@@ -71,7 +71,7 @@ func (a *Archive) Verify(ctx context.Context, id string) (*Verification, error) 
 	}
 	v.Damaged = slices.Concat([]*Damage{}, v.Damaged, x.Damaged, x.vanished(), x.badNotes)
 	for _, s := range x.Missing() {
-		v.Damaged = append(v.Damaged, damaged(s.Object, fmt.Errorf("the stream before it, up to offset %d, is missing or damaged", s.Start)))
+		v.Damaged = append(v.Damaged, MissingBefore(s))
 	}
 	if v.Damaged == nil {
 		v.Damaged = []*Damage{}
@@ -79,6 +79,11 @@ func (a *Archive) Verify(ctx context.Context, id string) (*Verification, error) 
 	v.Lost = append(x.Lost(), v.Lost...)
 	v.addBarriers(x.Catalog)
 	return v, a.verifyConfigs(ctx, v)
+}
+
+// MissingBefore returns the damage for an element of [catalog.Catalog.Missing].
+func MissingBefore(s *catalog.Segment) *Damage {
+	return damaged(s.Object, fmt.Errorf("the stream before it, up to offset %d, is missing or damaged", s.Start))
 }
 
 // addBarriers adds the gaps that the recorder has declared. One that no backup has ended is a fault.

@@ -8,7 +8,7 @@
 // concurrent writers can therefore shorten the restorable ranges, but never yield a wrong dataset.
 //
 // Reading order: manifest.go and catalog.go (the stored descriptions), runs.go (how they connect),
-// barriers.go, ranges.go, plan.go, loss.go and prune.go.
+// barriers.go, ranges.go, plan.go, loss.go, prune.go and compare.go.
 package catalog
 
 import (
@@ -198,6 +198,9 @@ func (c *Catalog) Without(objects ...string) *Catalog {
 
 // ManifestObject returns the name under which b is stored.
 func (b *Backup) ManifestObject() string { return "backups/" + b.ID + ".json" }
+
+// IsDuplicate reports whether another segment holds all of s.
+func (c *Catalog) IsDuplicate(s *Segment) bool { return c.coveredBy[s] != nil }
 
 // IsThinned reports whether b is kept without the stream after it.
 func (c *Catalog) IsThinned(b *Backup) bool { return b.Time.Before(c.Horizon) }
