@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +47,7 @@ type history struct {
 	steps   []string
 	// precious holds the last time before each undecided loss.
 	precious []time.Time
-	// stale holds the times of failovers. If the end of the old branch is lost, it looks like a pause.
+	// stale holds the times of failovers. If the segments around one are lost, it looks like a pause.
 	stale []time.Time
 }
 
@@ -137,11 +138,19 @@ func (h *history) checkLoss() {
 }
 
 func (h *history) damage() {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(h.store.objects)), func(name string) bool { return strings.HasPrefix(name, "notes/") })
-	name, fault := names[h.rng.IntN(len(names))], faults[h.rng.IntN(len(faults))]
+	stored := slices.DeleteFunc(slices.Sorted(maps.Keys(h.store.objects)), func(name string) bool { return strings.HasPrefix(name, "notes/") })
+	if len(stored) == 0 {
+		return
+	}
+	random := regexp.MustCompile(`Z-[0-9a-f]{8}`)
+	slices.SortFunc(stored, func(a, b string) int {
+		return strings.Compare(random.ReplaceAllString(a, ""), random.ReplaceAllString(b, ""))
+	})
+	name, fault := stored[h.rng.IntN(len(stored))], faults[h.rng.IntN(len(faults))]
 	h.note("%s: %s", fault, name)
 	h.store.damage(name, fault)
 	h.audit()
+	h.audit() // reads the duplicates that have become necessary
 	h.checkClaims()
 	x := h.list()
 	h.precious = slices.DeleteFunc(h.precious, func(t time.Time) bool { return !h.restores(x.Catalog, t) })
@@ -161,7 +170,8 @@ func (h *history) prune() {
 		return
 	}
 	promised := slices.DeleteFunc(h.reported(before.Catalog), func(t time.Time) bool { return h.now().Sub(t) > keep.For || !h.restores(before.Catalog, t) })
-	if _, err := h.pruneAs(keep); err != nil {
+	p, err := h.pruneAs(keep)
+	if err != nil {
 		h.t.Fatal(err)
 	}
 	h.audit()
@@ -172,7 +182,8 @@ func (h *history) prune() {
 		}
 	}
 	for name := range h.store.unreadable {
-		if _, ok := h.store.objects[name]; !ok && !strings.Contains(name, ".rdb") && slices.ContainsFunc(before.Damaged, func(d *archive.Damage) bool { return d.Object == name && d.Unreadable }) {
+		// A snapshot is known by its manifest.
+		if p.Deleted(name) && !strings.Contains(name, ".rdb") {
 			h.t.Fatalf("pruning has deleted the unreadable %s", name)
 		}
 	}
@@ -204,10 +215,10 @@ func (h *history) checkClaims() {
 	}
 }
 
-// isFromPause reports whether data is from before a pause that ends with a failover soon after t.
+// isFromPause reports whether data is from before a pause around t that has a failover.
 func (h *history) isFromPause(t time.Time, data dataset) bool {
 	recent := catalog.Range{From: t.Add(-catalog.MaxPause), To: t}
-	return h.damages && slices.ContainsFunc(h.stale, catalog.Range{From: t, To: t.Add(catalog.MaxPause)}.Contains) &&
+	return h.damages && slices.ContainsFunc(h.stale, catalog.Range{From: recent.From, To: t.Add(catalog.MaxPause)}.Contains) &&
 		slices.ContainsFunc(h.past, func(m moment) bool { return recent.Contains(m.at) && maps.Equal(m.data, data) })
 }
 

@@ -161,8 +161,8 @@ func (w *world) backUp(accepted bool) *catalog.Backup {
 	out := rdb.NewWriter(&file, rdb.Options{})
 	out.Header()
 	out.SelectDB(0)
-	for key, value := range w.data {
-		out.StringKey(rdb.NoMeta(), []byte(key), []byte(value))
+	for _, key := range slices.Sorted(maps.Keys(w.data)) {
+		out.StringKey(rdb.NoMeta(), []byte(key), []byte(w.data[key]))
 	}
 	must(0, out.End())
 	c := must(w.Archive.Capture(&file))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -88,6 +89,11 @@ func (a *Archive) notePruning(ctx context.Context, x *Index, n catalog.Notes, no
 	if n.Horizon.Equal(x.Horizon) && slices.Equal(n.Thinned, x.Thinned) {
 		return nil
 	}
+	for _, earlier := range x.notes { // the last note counts, whatever the clocks say
+		if t, _ := timeOf(earlier.object); earlier.Pruned != nil && now.Sub(t) < catalog.Resolution {
+			now = t.Add(catalog.Resolution)
+		}
+	}
 	return a.putNote(ctx, note{Pruned: &prunedNote{n.Horizon, n.Thinned}}, now)
 }
 
@@ -160,20 +166,20 @@ func (a *Archive) planPruning(ctx context.Context, x *Index, keep catalog.Retent
 // needed if it did.
 func (x *Index) plan(keep catalog.Retention, now time.Time) catalog.Pruning {
 	plan := x.Prune(keep, now)
-	backups := slices.Clone(x.Backups)
+	times := map[string]time.Time{} // by ID
 	for _, d := range x.Damaged {
 		if d.Unreadable && !isSegment(d.Object) {
-			unknown := catalog.Snapshot{Time: d.Time(), Contents: catalog.Contents{Keys: -1}}
-			backups = append(backups, &catalog.Backup{ID: backupID(d.Object), Time: d.Time(), Shards: []catalog.Snapshot{unknown}})
+			times[backupID(d.Object)] = d.Time()
 		}
 	}
-	if len(backups) == len(x.Backups) {
-		return plan
+	for _, b := range x.Backups {
+		times[b.ID] = b.Time
 	}
-	if hopeful := catalog.New(backups, x.Segments).WithNotes(x.Notes).Prune(keep, now); hopeful.Horizon.Before(plan.Horizon) {
-		plan.Horizon = hopeful.Horizon
+	sorted := slices.SortedFunc(maps.Values(times), time.Time.Compare)
+	if oldest := sorted[keep.Oldest(sorted, now)]; oldest.Before(plan.Horizon) {
+		plan.Horizon = oldest
 		plan.Segments = slices.DeleteFunc(plan.Segments, func(s *catalog.Segment) bool {
-			return plan.CoveredBy[s] == nil && !s.To.Add(catalog.MaxPause).Before(plan.Horizon)
+			return plan.CoveredBy[s] == nil && !s.To.Add(catalog.MaxPause).Before(oldest)
 		})
 	}
 	return plan

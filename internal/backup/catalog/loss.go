@@ -247,7 +247,7 @@ func (h histories) lastKeys(s *Snapshot, until time.Time) int64 {
 		}
 		for _, segment := range r.segments {
 			switch {
-			case segment.End <= s.Offset && onHistory(s, r.upTo(s.Offset)), segment.From.After(until):
+			case segment.To.Before(s.Time), segment.From.After(until):
 			case segment.Keys != nil:
 				keys, uncounted = *segment.Keys, false
 			case segment.Written > s.Offset:

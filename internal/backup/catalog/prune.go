@@ -66,13 +66,24 @@ func (c *Catalog) Prune(keep Retention, now time.Time) Pruning {
 	return p
 }
 
-// firstWithStream returns the index of the oldest backup that is kept with its stream.
-func (c *Catalog) firstWithStream(keep Retention, now time.Time) int {
-	first := max(0, len(c.Backups)-max(1, keep.Last))
+// Oldest returns the index of the oldest backup that r keeps with its stream, given the times of all in
+// order.
+func (r Retention) Oldest(times []time.Time, now time.Time) int {
+	first := max(0, len(times)-max(1, r.Last))
 	// A restore to the start of the period needs the last backup up to that time.
-	for keep.For > 0 && first > 0 && c.Backups[first].Time.After(now.Add(-keep.For)) {
+	for r.For > 0 && first > 0 && times[first].After(now.Add(-r.For)) {
 		first--
 	}
+	return first
+}
+
+// firstWithStream returns the index of the oldest backup that is kept with its stream.
+func (c *Catalog) firstWithStream(keep Retention, now time.Time) int {
+	var times []time.Time
+	for _, b := range c.Backups {
+		times = append(times, b.Time)
+	}
+	first := keep.Oldest(times, now)
 	for l := c.Loss(); l != nil && first > 0 && c.Backups[first].Time.After(l.Before); {
 		first--
 	}
