@@ -22,7 +22,7 @@ const (
 	maxRestoredMemory = 1.1
 	maxLoadingMemory  = 2
 	// footprintError is the factor by which a footprint may exceed the real memory.
-	footprintError = 1.05
+	footprintError = 1.02
 	// footprintBytes is how much of a dataset is in memory at a time while it is measured.
 	footprintBytes = 32 << 20
 )
@@ -130,11 +130,19 @@ func (f *footprint) add(r *rdb.Record, first bool) error {
 	if err == nil && !added { // another database has the same name
 		_, err = f.space.DB(0).Insert(binary.AppendUvarint(f.name, f.pieces), v, o)
 	}
-	if used := f.space.Used(); used > f.capacity {
+	if f.space.Used() > f.capacity {
+		f.flushed += f.part()
 		f.space.FlushAll(false)
-		f.flushed += used - f.space.Used()
 	}
 	return err
 }
 
-func (f *footprint) bytes() int64 { return memory.Startup + f.flushed + f.space.Used() }
+// part returns the bytes of the keys in space. The size of a hash table depends on the number of all keys, so
+// it counts the least that an entry takes.
+func (f *footprint) part() int64 {
+	const entryBytes = 8
+	s := f.space.Stats()
+	return s.Used - s.TableBytes + entryBytes*int64(s.Keys+s.Volatile)
+}
+
+func (f *footprint) bytes() int64 { return memory.Startup + f.flushed + f.part() }
