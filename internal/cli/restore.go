@@ -151,6 +151,7 @@ func (r *restoration) parseFileOptions() (err error) {
 		}
 	}
 	r.files = restore.FileOptions{Filter: r.filter, AOF: c.Bool("aof")}
+	r.point.Verbatim = r.files.AOF && r.filter.IsZero() && c.IsSet("at") && !c.IsSet("for")
 	if c.IsSet("for") {
 		var known bool
 		if r.files.For, known = restore.ParseProduct(c.String("for")); !known {
@@ -278,7 +279,8 @@ func (r *restoration) replace(data *restore.Data, target *restore.Target) (err e
 	if r.result.Findings, err = data.Check(r.c.Context, target, r.result.DryRun); err != nil {
 		return fmt.Errorf("%w; %w", err, restore.ErrUnchanged)
 	}
-	r.print(replacementText(data.Summary, target, r.result.Findings)...)
+	r.print(replacementText(data.Summary, target)...)
+	r.print(findingsText(r.result.Findings)...)
 	r.print(missingConfigText(r.c.Context, r.archive, target.Source, data.Time)...)
 	if ok, err := r.proceed("Replace all data?"); !ok {
 		return err

@@ -50,6 +50,9 @@ func pointText(location string, s restore.Summary, p restore.Point, now time.Tim
 		lines = append(lines, fmt.Sprintf("! The previous backup, %s, has %s. If data was lost in between, see vedette backup list.",
 			s.Previous.ID, keyCount(s.Previous.Keys())))
 	}
+	if s.Unreplayable {
+		lines = append(lines, "! The writes include a command that Vedette cannot replay: start the product that wrote them on these files.")
+	}
 	if s.Abandoned {
 		lines = append(lines, "! The last writes are on an abandoned branch: a later failover or restart discarded them.")
 	}
@@ -70,7 +73,7 @@ func targetName(t *restore.Target) string {
 }
 
 // replacementText describes what a complete restore will replace.
-func replacementText(s restore.Summary, t *restore.Target, f restore.Findings) []string {
+func replacementText(s restore.Summary, t *restore.Target) []string {
 	var rows []string
 	for _, m := range t.Masters {
 		rows = append(rows, fmt.Sprintf("master %s\t%s now\t%s", m.Addr, keyCount(m.Keys), plural.Count(len(m.OnlineReplicas()), "online replica")))
@@ -84,7 +87,7 @@ func replacementText(s restore.Summary, t *restore.Target, f restore.Findings) [
 			lines = append(lines, "! "+m.Addr+" is in no-loss mode and has no online replica. After loading the data, it may serve no client until one has synchronized.")
 		}
 	}
-	return append(append(lines, findingsText(f)...),
+	return append(lines,
 		"Each master first saves its data to a rescue file, while writes wait. Clients then get -LOADING",
 		"until it has loaded the backup, and its replicas do a full sync. Keys whose TTL has passed expire.")
 }

@@ -23,6 +23,9 @@ import (
 type Point struct {
 	At     time.Time
 	Backup string // the ID of a backup, to restore without the stream
+	// Verbatim allows a time after a command that Vedette cannot replay, for an AOF that the source's own
+	// product will load.
+	Verbatim bool
 }
 
 // Data is a verified local copy of a restore point. The caller must call Close.
@@ -53,6 +56,8 @@ type Summary struct {
 	Partial bool `json:"-"`
 	// Abandoned is set if the writes include some that a later failover or restart discarded.
 	Abandoned bool `json:"abandoned,omitempty"`
+	// Unreplayable is set if the writes include a command that Vedette cannot replay. See [Point.Verbatim].
+	Unreplayable bool `json:"unreplayable,omitempty"`
 	// Previous is the backup before that one, if it had more than twice as many keys.
 	Previous *catalog.Backup `json:"-"`
 	// Bypassed lists the damaged objects that the restore does without.
@@ -70,6 +75,11 @@ func Fetch(ctx context.Context, a *archive.Archive, p Point) (*Data, error) {
 		return nil, err
 	}
 	plan, err := choosePlan(index, p)
+	unreplayable := err != nil && p.Verbatim
+	if unreplayable {
+		index.Catalog = index.Verbatim()
+		plan, err = choosePlan(index, p)
+	}
 	if errors.Is(err, catalog.ErrEmpty) {
 		return nil, fmt.Errorf("there is no backup in %s", a.Store)
 	}
@@ -84,6 +94,7 @@ func Fetch(ctx context.Context, a *archive.Archive, p Point) (*Data, error) {
 		case err == nil:
 			d := newData(a, shards)
 			d.Backup, d.ID, d.Bypassed = plan.Shards[0].Backup, plan.Shards[0].Backup.ID, bypassed
+			d.Unreplayable = unreplayable
 			d.addContext(c, plan.At)
 			return d, nil
 		case !errors.As(err, &damage), p.Backup != "":
