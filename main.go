@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/proctitle"
 )
 
-//go:embed deploy/systemd/vedette-server.service deploy/systemd/vedette-sentinel.service deploy/systemd/vedette-proxy.service
+//go:embed deploy/systemd/vedette-server.service deploy/systemd/vedette-sentinel.service deploy/systemd/vedette-proxy.service deploy/systemd/vedette-backup.service
 var deployFiles embed.FS
 
 func main() {

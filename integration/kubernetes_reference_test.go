@@ -74,7 +74,8 @@ func TestChartSettingsMatchReference(t *testing.T) {
 
 func TestChartUsersMatchReference(t *testing.T) {
 	t.Parallel()
-	for name, users := range map[string][]reference.User{"files/server-users.conf": reference.ServerUsers(), "files/sentinel-users.conf": reference.SentinelUsers()} {
+	d := reference.Deployment{Without: reference.BackupHost} // the chart's backup pod also restores, so it logs in as admin
+	for name, users := range map[string][]reference.User{"files/server-users.conf": d.ServerUsers(), "files/sentinel-users.conf": d.SentinelUsers()} {
 		var want strings.Builder
 		for _, u := range users {
 			// The default users keep the keys that the Secret has without ACL users.

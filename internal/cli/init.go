@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -20,22 +21,24 @@ import (
 func initCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:  "init",
-		Usage: "write the bundles for a secure deployment; change its hosts; renew certificates; update it",
+		Usage: "write the bundles for a secure deployment; change its hosts; renew certificates; back it up; rebuild it",
 		UsageText: "vedette init [option ...] HOST[@ZONE] HOST[@ZONE] HOST[@ZONE] ...\nvedette init --add HOST[@ZONE] ...\n" +
-			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew\nvedette init --update [--dry-run]",
+			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew\nvedette init --update [--dry-run]\n" +
+			"vedette init --backup LOCATION\nvedette init --rebuild [--from LOCATION] [--at TIME] [--dry-run] [NEW-HOST[@ZONE] ...]",
 		Description:  initDescription,
 		OnUsageError: badUsage,
-		Flags: append([]cli.Flag{
+		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "dir", Value: "vedette-deploy", EnvVars: []string{"VEDETTE_DEPLOY_DIR"}, Usage: "deployment `DIRECTORY`"},
 			switchFlag("add", "add hosts to the deployment"),
 			switchFlag("replace", "replace a host with a new or reinstalled one"),
 			switchFlag("remove", "remove a host whose services have been stopped"),
 			switchFlag("renew", "issue new certificates for all hosts and clients"),
 			switchFlag("update", "give the directory and the running deployment what this version adds"),
-			switchFlag("dry-run", "with --update, show the changes without making them"),
+			switchFlag("rebuild", "replace all hosts, after their loss, with new ones that start from a backup"),
+			switchFlag("dry-run", "with --update or --rebuild, show the changes without making them"),
 			&cli.StringFlag{Name: "valid-for", Value: "730d", Usage: "`PERIOD` for which certificates are valid"},
 			&cli.StringSliceFlag{Name: "san", Usage: "additional `NAME,...` for the hosts' certificates, such as a load balancer's"},
-		}, creationFlags()...),
+		}, creationFlags(), backupBundleFlags(), rebuildFlags(), storeFlags()),
 		Action: func(c *cli.Context) error { return runInit(c, std) },
 	}
 }
@@ -72,7 +75,15 @@ These first check its passwords against the running deployment:
 After an upgrade, --update adds this version's settings, users and files to a deployment that
 an earlier one wrote. It keeps what you have changed, restarts nothing, and can be run again.
 
-    vedette init --update`
+    vedette init --update
+
+--backup adds a bundle that starts encrypted, continuous backups on one more host. It works for a
+new deployment and for an existing one. After the loss of all hosts, --rebuild writes bundles with
+the backup's data, users and settings, for the same addresses or for new ones:
+
+    vedette init --backup s3://backups/orders --backup-option '--keep 14d'
+    vedette init --rebuild
+    vedette init --rebuild --at "10m ago" 10.0.1.1 10.0.1.2 10.0.1.3`
 
 func runInit(c *cli.Context, std Streams) error {
 	var hosts []bundle.Host
@@ -83,14 +94,17 @@ func runInit(c *cli.Context, std Streams) error {
 		}
 		hosts = append(hosts, h)
 	}
-	modes := slices.DeleteFunc([]string{"add", "replace", "remove", "renew", "update"}, func(name string) bool { return !c.Bool(name) })
-	if c.Bool("dry-run") && !c.Bool("update") {
-		return usagef("--dry-run applies only to --update")
+	modes := slices.DeleteFunc([]string{"add", "replace", "remove", "renew", "update", "rebuild"}, func(name string) bool { return !c.Bool(name) })
+	if len(modes) == 0 && len(hosts) == 0 && c.IsSet("backup") {
+		modes = []string{"backup"}
+	}
+	if err := checkInitFlags(c, modes); err != nil {
+		return err
 	}
 	if len(modes) == 0 {
 		return createDeployment(c, std, hosts)
 	}
-	counts := map[string][2]int{"add": {1, len(hosts)}, "replace": {1, 2}, "remove": {1, 1}, "renew": {0, 0}, "update": {0, 0}}[modes[0]]
+	counts := map[string][2]int{"add": {1, len(hosts)}, "replace": {1, 2}, "remove": {1, 1}, "rebuild": {0, len(hosts)}}[modes[0]]
 	if len(modes) > 1 || len(hosts) < counts[0] || len(hosts) > counts[1] {
 		return usagef("usage:\n%s", c.Command.UsageText)
 	}
@@ -108,10 +122,45 @@ func runInit(c *cli.Context, std Streams) error {
 	} else if err != nil {
 		return err
 	}
-	if modes[0] == "update" {
+	switch modes[0] {
+	case "update":
 		return updateDeployment(c, std, d)
+	case "backup":
+		return addBackupBundle(c, std, d)
+	case "rebuild":
+		return rebuildDeployment(c, std, d, hosts)
 	}
 	return changeDeployment(c, std, d, modes[0], hosts)
+}
+
+// checkInitFlags refuses the flags of backups and rebuilds where they would have no effect.
+func checkInitFlags(c *cli.Context, modes []string) error {
+	rebuilds, backsUp := c.Bool("rebuild"), c.IsSet("backup")
+	switch {
+	case c.Bool("dry-run") && !c.Bool("update") && !rebuilds:
+		return usagef("--dry-run applies only to --update and --rebuild")
+	case backsUp && len(modes) > 0 && modes[0] != "backup" && !rebuilds:
+		return usagef("--backup cannot be combined with --%s; run one after the other", modes[0])
+	}
+	given := c.LocalFlagNames()
+	for _, group := range []struct {
+		flags   []cli.Flag
+		applies bool
+		to      string
+	}{{backupBundleFlags(), backsUp, "--backup"}, {rebuildFlags(), rebuilds, "--rebuild"}, {storeFlags(), backsUp || rebuilds, "--backup and --rebuild"}} {
+		for _, f := range group.flags {
+			// A variable may be meant for other commands.
+			if name := f.Names()[0]; !group.applies && slices.Contains(given, name) && !setByVariable(f) {
+				return usagef("--%s applies only to %s", name, group.to)
+			}
+		}
+	}
+	return nil
+}
+
+func setByVariable(f cli.Flag) bool {
+	documented, ok := f.(cli.DocGenerationFlag)
+	return ok && slices.ContainsFunc(documented.GetEnvVars(), func(name string) bool { _, set := os.LookupEnv(name); return set })
 }
 
 // applyCertificateFlags copies --valid-for and --san to spec.
@@ -146,10 +195,17 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 	case !existing.Spec.SameRequest(&d.Spec):
 		return fmt.Errorf("%s holds a different deployment, of %s. Change it with --add, --replace or --remove, or choose another --dir",
 			d.Path, strings.Join(existing.Spec.HostNames(), ", "))
+	case c.IsSet("backup"):
+		printInstallSteps(std, existing, existing.Spec.HostNames())
+		return addBackupBundle(c, std, existing)
 	default:
 		printLinef(std.Out, "%s already holds this deployment: nothing was changed.", d.Path)
 		printInstallSteps(std, existing, existing.Spec.HostNames())
 		return printApplicationStep(std, existing, applicationIntro)
+	}
+	notes, err := applyBackupFlags(c, d)
+	if err != nil {
+		return err
 	}
 	if err := saveDeployment(d, false); err != nil {
 		return err
@@ -164,6 +220,7 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 		printLinef(std.Out, "%d sentinels tolerate no more failures than %d.", len(hosts), len(hosts)-1)
 	}
 	printInstallSteps(std, d, d.Spec.HostNames())
+	printBackupStep(std, d, append(notes, backupIntro)...)
 	_ = printApplicationStep(std, d, applicationIntro) // the next call reports a closed output
 	return printLines(std.Out, []string{"",
 		"Tools:         export VEDETTE_PROFILE=" + diagnosis.ShellQuote(absolute(d.File(bundle.ProfileFile))),
@@ -181,11 +238,15 @@ func saveDeployment(d *bundle.Directory, renew bool) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(validateConf(service.Server, string(b.Files[bundle.ServerConf])), validateConf(service.Sentinel, string(b.Files[bundle.SentinelConf]))); err != nil {
+		if err := validateBundle(b); err != nil {
 			return err
 		}
 	}
 	return d.Save(time.Now(), renew)
+}
+
+func validateBundle(b *bundle.Bundle) error {
+	return errors.Join(validateConf(service.Server, string(b.Files[bundle.ServerConf])), validateConf(service.Sentinel, string(b.Files[bundle.SentinelConf])))
 }
 
 func printInstallSteps(std Streams, d *bundle.Directory, hosts []string) {
@@ -244,8 +305,10 @@ func changeDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode str
 	}
 	printInstallSteps(std, d, affected)
 	if mode == "renew" {
+		printBackupStep(std, d, "Renew the certificate of the backup host:")
 		return printApplicationStep(std, d, "Renew the certificate of each application host:")
 	}
+	printBackupStep(std, d, "A running backup follows this change. Update the sentinel addresses with which it starts:")
 	return printApplicationStep(std, d, "Running local proxies follow this change. Update the sentinel addresses with which they start:")
 }
 
@@ -286,6 +349,9 @@ func consultDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode st
 	if running.Seen {
 		d.Spec.MarkRunning()
 	}
+	if !running.Seen && d.HasSeed(d.Spec.Hosts[0].Name) && mode != "update" {
+		printLinef(std.Out, "Note: this replaces the bundles of the rebuild. If they have not been installed, run vedette init --rebuild again.")
+	}
 	if err == nil {
 		// The master may be the host that has failed. Any server has the same users.
 		for _, running.Master = range append([]string{running.Master}, d.Spec.Addrs(d.Spec.Ports.Server)...) {
@@ -295,7 +361,7 @@ func consultDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode st
 		}
 	}
 	var stale bundle.StaleError
-	sameHosts := mode == "renew" || mode == "update"
+	sameHosts := mode == "renew" || mode == "update" || mode == "backup"
 	switch {
 	case errors.As(err, &stale) && sameHosts: // they keep their passwords
 		printLinef(std.Out, "Note: %s", stale.In(d.Path+"/"))

@@ -56,6 +56,7 @@ func updateDeployment(c *cli.Context, std Streams, d *bundle.Directory) error {
 		return err
 	}
 	say("The deployment is up to date.")
+	printBackupStep(std, d, "Update the backup host:")
 	return printApplicationStep(std, d, applicationIntro)
 }
 

@@ -32,7 +32,7 @@ func installCommand(std Streams) *cli.Command {
 			&cli.StringFlag{Name: "start-command", DefaultText: "systemctl", Usage: "shell `TEMPLATE` that starts one process, with the placeholders of vedette restart"},
 			&cli.StringFlag{Name: "root", Usage: "install below `DIRECTORY`, for the current user and without systemd"},
 			&cli.IntFlag{Name: "port", DefaultText: strconv.Itoa(bundle.ProxyPort), Usage: "loopback `PORT` of the application bundle's proxy"},
-			&cli.StringFlag{Name: "name", DefaultText: "the master's", Usage: "`NAME` of that proxy, if the host has several"},
+			&cli.StringFlag{Name: "name", DefaultText: "the master's", Usage: "`NAME` of that proxy or of the backup, if the host has several"},
 		},
 		Action: func(c *cli.Context) error { return installBundle(c, std) },
 	}
@@ -46,8 +46,11 @@ It writes the connection profile /etc/vedette/profile, so root's tools need no o
 With the application bundle, it starts a local proxy on loopback and a Unix socket, and waits
 until that reaches the master. The proxy holds the certificates: clients need only a password.
 
+With the backup bundle, it starts vedette backup run, and waits until that has stored a backup.
+
 The command can be run again at any time, as with a bundle that has renewed certificates. It
-never replaces a configuration file, touches data or restarts a process.
+never replaces a host's configuration or data. It restarts only a backup whose options have
+changed, and a proxy or backup whose deployment was rebuilt at other addresses.
 
     sudo ./vedette install 10.0.0.1.tar
     ssh root@10.0.0.1 vedette install - < vedette-deploy/bundles/10.0.0.1.tar
@@ -68,14 +71,25 @@ func installBundle(c *cli.Context, std Streams) (err error) {
 	case c.IsSet("port") && (c.Int("port") < 1024 || c.Int("port") > 65535):
 		return usagef("--port must be between 1024 and 65535, since the proxy does not run as root")
 	}
-	host, application, err := readBundle(c.Args().First(), std.In)
+	in := std.In
+	if path := c.Args().First(); path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		in = f
+	}
+	b, err := readBundle(in)
 	switch {
 	case err != nil:
-		return err
-	case host != nil && (c.IsSet("port") || c.IsSet("name")):
-		return usagef("--port and --name apply only to the application bundle, and this is the bundle of %s", host.Host)
-	case application != nil && c.Bool("nat"):
+		return fmt.Errorf("%s is not a bundle from vedette init: %w", c.Args().First(), err)
+	case b.host != nil && (c.IsSet("port") || c.IsSet("name")):
+		return usagef("--port and --name apply only to the application bundle, and this is the bundle of %s", b.host.Host)
+	case b.application != nil && c.Bool("nat"):
 		return usagef("--nat does not apply to the application bundle, whose proxy listens only on loopback")
+	case b.backup != nil && (c.Bool("nat") || c.IsSet("port")):
+		return usagef("--nat and --port do not apply to the backup bundle, whose process has no port")
 	}
 	o := install.Options{StartCommand: c.String("start-command"), NoStart: c.Bool("no-start"), NAT: c.Bool("nat"), Wait: c.Duration("wait"),
 		Units: std.Units, Validate: validateConf, Progress: linePrinter(std), ProxyPort: c.Int("port"), ProxyName: c.String("name")}
@@ -90,34 +104,39 @@ func installBundle(c *cli.Context, std Streams) (err error) {
 			o.Root = ""
 		}
 	}
-	if application != nil {
-		return install.RunProxy(c.Context, application, o)
+	switch {
+	case b.application != nil:
+		return install.RunProxy(c.Context, b.application, o)
+	case b.backup != nil:
+		return install.RunBackup(c.Context, b.backup, o)
 	}
-	return install.Run(c.Context, host, o)
+	return install.Run(c.Context, b.host, o)
 }
 
-// readBundle returns either a host's bundle or the application bundle.
-func readBundle(path string, stdin io.Reader) (host *bundle.Bundle, application *bundle.Application, err error) {
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, nil, err
-		}
-		defer f.Close()
-		stdin = f
-	}
-	switch archive, unreadable := bundle.Read(stdin); {
+// anyBundle has exactly one of its fields set.
+type anyBundle struct {
+	host        *bundle.Bundle
+	application *bundle.Application
+	backup      *bundle.Backup
+}
+
+// readBundle leaves the data of a rebuild unread in r.
+func readBundle(r io.Reader) (b anyBundle, err error) {
+	switch archive, data, unreadable := bundle.ReadUpToData(r); {
 	case unreadable != nil:
 		err = unreadable
 	case archive.IsApplication():
-		application, err = archive.Application()
+		b.application, err = archive.Application()
+	case archive.IsBackup():
+		b.backup, err = archive.Backup()
 	default:
-		host, err = archive.Host()
+		if b.host, err = archive.Host(); err == nil {
+			if b.host.Data = data; (data != nil) != (b.host.Seed != nil) {
+				err = errors.New("its data is missing or unexpected")
+			}
+		}
 	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s is not a bundle from vedette init: %w", path, err)
-	}
-	return host, application, nil
+	return b, err
 }
 
 // validateConf parses a configuration with the loader of a server or sentinel.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/manage"
 )
@@ -66,6 +67,10 @@ func rotatePassword(c *cli.Context, g *manage.Group, std Streams) error {
 	}
 	if unchecked := r.Unchecked(); len(unchecked) > 0 {
 		printLinef(std.Out, "Not reachable: %s. If such a sentinel reads this password from a file or variable, update that.", strings.Join(unchecked, ", "))
+	}
+	if r.User == reference.BackupHostUser {
+		printLinef(std.Out, "For the backup host, write the new password to %s in the deployment directory, run vedette init --renew "+
+			"and install the backup bundle. It needs no restart.", reference.ServerBackupHost)
 	}
 	if !c.Bool("finish") && !confirmRevocation(c, r, std) {
 		printLinef(std.Out, "The old password is still valid. To revoke it: vedette rotate-password %s --finish --master %s", admin.ShellQuote(r.User), admin.ShellQuote(g.Name))

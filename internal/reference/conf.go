@@ -55,7 +55,7 @@ func (d *Deployment) ServerConf(p Process, master Addr) string {
 	if p.Zone != "" {
 		w.line("availability-zone", p.Zone)
 	}
-	d.finish(&w, d.ServerUsers(), d.ExtraServerLines)
+	d.finish(&w, d.ServerUsers(), d.ServerUserLines, d.ExtraServerLines)
 	return w.String()
 }
 
@@ -97,7 +97,7 @@ func (d *Deployment) SentinelConf(p Process, master Addr) string {
 			w.line("sentinel http-password-file", path.Join(p.ConfigDir, string(Dashboard)))
 		}
 	}
-	d.finish(&w, d.SentinelUsers(), d.ExtraSentinelLines)
+	d.finish(&w, d.SentinelUsers(), d.SentinelUserLines, d.ExtraSentinelLines)
 	return w.String()
 }
 
@@ -126,12 +126,15 @@ func (d *Deployment) listen(w *confWriter, p Process, clientCertificates string)
 }
 
 // finish writes the users and the extra lines.
-func (d *Deployment) finish(w *confWriter, users []User, extra []string) {
+func (d *Deployment) finish(w *confWriter, users []User, userLines, extra []string) {
+	if userLines == nil {
+		for _, u := range users {
+			userLines = append(userLines, u.Directive(d.Secrets))
+		}
+	}
 	if d.has(Users) {
 		w.section("Users")
-		for _, u := range users {
-			w.line(u.Directive(d.Secrets))
-		}
+		w.line(strings.Join(userLines, "\n"))
 	}
 	if len(extra) > 0 {
 		w.section("Additional settings")

@@ -65,6 +65,8 @@ type Deployment struct {
 	Without Features
 	// Lines that follow the reference's directives, and therefore override them.
 	ExtraServerLines, ExtraSentinelLines []string
+	// If set, these user directives replace the reference's.
+	ServerUserLines, SentinelUserLines []string
 }
 
 func (d *Deployment) has(f Features) bool { return d.Without&f == 0 }

@@ -5,10 +5,10 @@
 //	backups/ID.json              the manifest, written last and deleted first
 //	stream/TIME-….segment        a header line, followed by compressed records (see package stream)
 //	config/TIME-….config         a header line, followed by the compressed users and settings
-//	writer.json                  the lease of `vedette backup run`
+//	writers/N.json               the lease of `vedette backup run`
 //
-// Except for the lease, objects are immutable and have unique names, so no writer can damage what
-// another has stored. Manifests and headers are never encrypted, and carry their own checksum.
+// Objects are immutable and have unique names, so no writer can damage what another has
+// stored. Manifests and headers are never encrypted, and carry their own checksum.
 package archive
 
 import (

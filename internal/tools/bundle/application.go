@@ -43,10 +43,15 @@ func CheckProxyName(name string) error {
 
 // ApplicationManifest is the content of ApplicationManifestFile. Its fields are those of [Spec].
 type ApplicationManifest struct {
-	Format int    `json:"format"`
-	ID     string `json:"id"`
-	Serial int    `json:"serial"`
-	Master string `json:"master"`
+	Format  int    `json:"format"`
+	ID      string `json:"id"`
+	Serial  int    `json:"serial"`
+	Master  string `json:"master"`
+	Rebuild string `json:"rebuild,omitempty"`
+}
+
+func (s *Spec) applicationManifest() ApplicationManifest {
+	return ApplicationManifest{Format: s.Format, ID: s.ID, Serial: s.Serial, Master: s.Master, Rebuild: s.Rebuild}
 }
 
 // ParseApplicationManifest parses and validates an ApplicationManifestFile.
@@ -87,16 +92,30 @@ func (a Archive) Application() (app *Application, err error) {
 
 // Access returns the proxy's access to the deployment.
 func (a *Application) Access() (admin.Access, error) {
-	p, err := profile.Parse(ProfileFile, string(a.Files[ProfileFile]))
+	return a.Files.access(ProxyCertFile, reference.LocalProxyUser, reference.SentinelLocalProxy, reference.ServerLocalProxy)
+}
+
+// access returns the access of a bundle that has a client certificate and one user.
+func (a Archive) access(certFile, user string, sentinelPassword, serverPassword reference.Secret) (admin.Access, error) {
+	p, err := profile.Parse(ProfileFile, string(a[ProfileFile]))
 	if err != nil {
 		return admin.Access{}, err
 	}
-	secure, err := clientTLS(a.Files[CAFile], a.Files[ProxyCertFile], "")
+	secure, err := clientTLS(a[CAFile], a[certFile], "")
 	login := func(password reference.Secret) client.Options {
-		return client.Options{TLS: secure, Username: reference.LocalProxyUser, Password: passwords.Normalize(string(a.Files[string(password)]))}
+		return client.Options{TLS: secure, Username: user, Password: passwords.Normalize(string(a[string(password)]))}
 	}
-	return admin.Access{Sentinels: p.Sentinels, Master: a.Master, Timeout: requestTimeout,
-		Sentinel: login(reference.SentinelLocalProxy), Node: login(reference.ServerLocalProxy)}, err
+	return admin.Access{Sentinels: p.Sentinels, Master: p.Values["master"], Timeout: requestTimeout,
+		Sentinel: login(sentinelPassword), Node: login(serverPassword)}, err
+}
+
+// SentinelsOf returns the sentinels in the text of a ProfileFile, or nil if it is invalid.
+func SentinelsOf(text []byte) []string {
+	p, err := profile.Parse(ProfileFile, string(text))
+	if err != nil {
+		return nil
+	}
+	return p.Sentinels
 }
 
 // application renders the application bundle, with a new certificate.
@@ -106,7 +125,7 @@ func (d *Directory) application(now time.Time) (*Application, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Application{ApplicationManifest{Format: s.Format, ID: s.ID, Serial: s.Serial, Master: s.Master}, Archive{
+	a := &Application{s.applicationManifest(), Archive{
 		ProfileFile: s.profileText("", reference.LocalProxyUser, reference.SentinelLocalProxy, reference.ServerLocalProxy, ProxyCertFile, ProxyCertFile),
 		CAFile:      d.ca.CertPEM(), ProxyCertFile: slices.Concat(cert, key),
 	}}

@@ -36,6 +36,8 @@ type Directory struct {
 
 	ca    *ca.Authority
 	caKey []byte // set until a new directory has been saved
+	// unsaved holds the files of the backup host that Save has yet to write. nil deletes a file.
+	unsaved map[string][]byte
 }
 
 // New returns a deployment with a new CA and new secrets. Save creates it.
@@ -109,13 +111,17 @@ func (d *Directory) ExtendCA(now time.Time) (bool, error) {
 
 // Bundle renders the bundle of h, with a new certificate.
 func (d *Directory) Bundle(h Host, now time.Time) (*Bundle, error) {
-	s := &d.Spec
+	return d.bundle(Manifest{Spec: d.Spec, Host: h.Name}, h, d.Spec.Reference(d.Spec.Revision, d.Secrets), now)
+}
+
+func (d *Directory) bundle(m Manifest, h Host, config *reference.Deployment, now time.Time) (*Bundle, error) {
+	s := &m.Spec
 	cert, key, err := d.ca.Issue(h.Name, slices.Concat([]string{h.Name, "localhost", "127.0.0.1", "::1"}, s.Names), now, s.validFor())
 	if err != nil {
 		return nil, err
 	}
-	server, sentinel := s.confs(h, d.Secrets)
-	b := &Bundle{Manifest: Manifest{Spec: *s, Host: h.Name}, Files: map[string][]byte{
+	server, sentinel := s.confs(h, config)
+	b := &Bundle{Manifest: m, Files: map[string][]byte{
 		ServerConf: []byte(server), SentinelConf: []byte(sentinel),
 		ProfileFile: s.profileText(h.Name, "admin", reference.SentinelAdmin, reference.ServerAdmin, HostCertFile, HostCertFile),
 		CAFile:      d.ca.CertPEM(), HostCertFile: slices.Concat(cert, key),
@@ -137,7 +143,16 @@ func (d *Directory) Save(now time.Time, renewClients bool) error {
 		return err
 	}
 	if d.caKey != nil {
+		maps.Copy(files, d.unsaved)
 		return d.create(files)
+	}
+	return d.update(files)
+}
+
+// update writes files to an existing directory.
+func (d *Directory) update(files map[string][]byte) error {
+	if err := writeFiles(d.Path, d.unsaved); err != nil { // before the description that needs them
+		return err
 	}
 	for _, host := range d.Spec.Retired {
 		if err := os.Remove(d.BundlePath(host)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -185,6 +200,15 @@ func (d *Directory) renderBundles(files map[string][]byte, now time.Time) error 
 			return err
 		}
 	}
+	if s.Backup != nil {
+		b, err := d.backupBundle(now)
+		if err == nil {
+			files[s.backupBundleName()], err = b.tar(now)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	if !s.HasApplicationBundle() {
 		return nil
 	}
@@ -220,7 +244,7 @@ func (d *Directory) create(files map[string][]byte) error {
 	return os.Rename(temp, d.Path)
 }
 
-// writeFiles writes files that only their owner can read.
+// writeFiles writes files that only their owner can read, and deletes those whose contents are nil.
 func writeFiles(dir string, files map[string][]byte) error {
 	// The description goes first, so that no bundle has a serial number that could be used again.
 	names := slices.Sorted(maps.Keys(files))
@@ -229,6 +253,12 @@ func writeFiles(dir string, files map[string][]byte) error {
 	}
 	for _, name := range names {
 		path := filepath.Join(dir, name)
+		if files[name] == nil {
+			if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			continue
+		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return err
 		}

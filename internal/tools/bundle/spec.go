@@ -5,6 +5,7 @@
 package bundle
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -54,6 +55,10 @@ type Spec struct {
 	AppliedRevision int `json:"applied_revision,omitempty"`
 	// HostOwnsApplicationTar means that a host named "application" had that file name first.
 	HostOwnsApplicationTar bool `json:"host_owns_application_tar,omitempty"`
+
+	// Rebuild is random, and changes with each rebuild. It tells the new hosts from those they replace.
+	Rebuild string      `json:"rebuild,omitempty"`
+	Backup  *BackupSpec `json:"backup,omitempty"`
 }
 
 // Host is a host that runs one data server and one sentinel.
@@ -153,7 +158,7 @@ func (s *Spec) Validate() error {
 			return err
 		}
 	}
-	return s.validateSettings()
+	return cmp.Or(s.Backup.validate(), s.validateSettings())
 }
 
 func checkFormat(n int) error {

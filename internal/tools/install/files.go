@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
+	"github.com/vedette-ha/vedette/internal/tools/service"
 )
 
 // serviceUser runs the services. The Debian package creates the same user.
@@ -42,7 +43,13 @@ func (in *installer) writeFiles(ctx context.Context, confs map[string]string, in
 		if err := ensureDir(c.dir, 0o750, 0o700, services); err != nil {
 			return err
 		}
-		if text, missing := confs[c.Role]; !missing {
+		text, missing := confs[c.Role]
+		if missing && c.Role == service.Server && in.b.Seed != nil {
+			if err := in.writeData(c, services); err != nil {
+				return err
+			}
+		}
+		if !missing {
 			in.say("Keeping %s.", c.confPath())
 		} else if err := in.put(c.confPath(), []byte(text), 0o600, services); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/service"
 )
 
-// Options configure [Run] and [RunProxy].
+// Options configure [Run], [RunProxy] and [RunBackup].
 type Options struct {
 	// Root, if set, is an absolute directory that stands for /. The files then belong to the current
 	// user, and systemd is not used.
@@ -33,7 +33,7 @@ type Options struct {
 	Validate func(role, text string) error
 	Progress func(line string)
 
-	// The port and the name of a local proxy. The zero values select those that it has, or the defaults.
+	// The port and the name of a local proxy, or a backup's name. The zero values select those that it has, or the defaults.
 	ProxyPort int
 	ProxyName string
 }
@@ -121,6 +121,9 @@ func (in *installer) checkHost(ctx context.Context) (installed bool, err error) 
 	case old.ID != in.b.ID:
 		return false, fmt.Errorf("this host belongs to another deployment. To discard it, stop its services and move %s, %s and %s away",
 			in.etc(""), in.Root+bundle.ServerDir, in.Root+bundle.SentinelDir)
+	case old.Rebuild != in.b.Rebuild && old.Serial <= in.b.Serial:
+		return false, fmt.Errorf("this host was installed before the deployment was rebuilt, and its data may be newer than the backup. "+
+			"To use it as a new host, stop its services and move %s, %s and %s away", in.etc(""), in.Root+bundle.ServerDir, in.Root+bundle.SentinelDir)
 	case old.Host != in.b.Host:
 		return false, fmt.Errorf("this host is %s, but the bundle is for %s", old.Host, in.b.Host)
 	case old.Serial > in.b.Serial:

@@ -63,7 +63,7 @@ func (in *installer) findDeployment(ctx context.Context, newServer bool) (found 
 			return true, nil
 		case errors.Is(err, bundle.ErrUnreachable):
 			return true, fmt.Errorf("this host joins a running deployment, and needs its sentinels to find the master: %w\n"+
-				"If all hosts are lost, create a new deployment with vedette init --dir NEW-DIRECTORY, and restore a backup into it", err)
+				"If all hosts are lost, rebuild the deployment from a backup with vedette init --rebuild", err)
 		case err != nil:
 			return true, err
 		case newServer && strings.EqualFold(r.Master, own):

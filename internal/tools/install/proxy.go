@@ -31,6 +31,8 @@ type proxyInstaller struct {
 	a    *bundle.Application
 	name string
 	port int
+	// rebuilt is set if the deployment has been rebuilt since the proxy's last installation.
+	rebuilt bool
 }
 
 // RunProxy installs the application bundle, starts its proxy and waits until that reaches the master.
@@ -42,6 +44,11 @@ func RunProxy(ctx context.Context, a *bundle.Application, o Options) error {
 	for _, check := range []func(context.Context) error{in.chooseName, in.choosePort, in.checkBinary, in.checkPasswords} {
 		if err := check(ctx); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
+		}
+	}
+	if profile := in.etc(bundle.ProfileFile); in.rebuilt && losesSentinels(profile, in.a.Files[bundle.ProfileFile]) {
+		if err := in.stop(ctx, in.process(), profile, "the deployment was rebuilt at other addresses"); err != nil {
+			return err
 		}
 	}
 	if err := in.writeFiles(ctx); err != nil {
@@ -103,7 +110,7 @@ func (in *proxyInstaller) chooseName(context.Context) error {
 		case old.Serial > in.a.Serial:
 			return fmt.Errorf("the bundle (serial %d) is older than the installed one (%d); use the latest from vedette init", in.a.Serial, old.Serial)
 		}
-		in.name = name
+		in.name, in.rebuilt = name, old.Rebuild != in.a.Rebuild
 		return nil
 	}
 	if _, taken := proxies[in.name]; taken {

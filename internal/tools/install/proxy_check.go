@@ -1,12 +1,10 @@
 package install
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
@@ -17,38 +15,8 @@ import (
 
 // This file checks the application bundle and its proxy against the running deployment.
 
-// checkPasswords keeps an installed password unless the deployment accepts the bundle's, and refuses a
-// first installation with a password that it rejects. The deployment need not be running.
 func (in *proxyInstaller) checkPasswords(ctx context.Context) error {
-	// The sentinels' password comes first, because they know the master.
-	for _, name := range []reference.Secret{reference.SentinelLocalProxy, reference.ServerLocalProxy} {
-		current, missing := os.ReadFile(in.etc(string(name)))
-		if missing == nil && bytes.Equal(current, in.a.Files[string(name)]) {
-			continue
-		}
-		access, err := in.a.Access()
-		if err != nil {
-			return err
-		}
-		addr, _, err := askForMaster(ctx, access)
-		if name == reference.ServerLocalProxy && err == nil {
-			err = bundle.Login(ctx, addr, access.Node)
-		}
-		switch {
-		case err != nil && missing == nil:
-			in.a.Files[string(name)] = current
-			in.say("Keeping %s, which differs from the bundle's.", in.etc(string(name)))
-		case bundle.IsWrongPassword(err):
-			return rejected(name)
-		}
-	}
-	_, err := in.a.Access() // checks the certificate
-	return err
-}
-
-func rejected(password reference.Secret) error {
-	return fmt.Errorf("the deployment rejects the user %s. In the deployment directory, complete vedette init --update or, after a rotation, "+
-		"write the current password to %s and run vedette init --renew. Then install the new bundle", reference.LocalProxyUser, password)
+	return in.keepAcceptedPasswords(ctx, clientBundle{in.a.Files, in.a.Access, in.etc, reference.LocalProxyUser, reference.SentinelLocalProxy, reference.ServerLocalProxy})
 }
 
 // askForMaster returns the master's address and run ID.
@@ -98,7 +66,7 @@ func tryDial(ctx context.Context, network, addr string) error {
 func (in *proxyInstaller) checkRoute(ctx context.Context, a admin.Access) (master string, done bool, err error) {
 	master, runID, err := askForMaster(ctx, a)
 	if bundle.IsWrongPassword(err) {
-		return master, true, rejected(reference.SentinelLocalProxy)
+		return master, true, rejected(reference.LocalProxyUser, reference.SentinelLocalProxy)
 	} else if err != nil {
 		return master, false, err
 	}
@@ -107,7 +75,7 @@ func (in *proxyInstaller) checkRoute(ctx context.Context, a admin.Access) (maste
 	// The password goes to the socket: any local user could be listening on the port.
 	conn, err := client.Dial(ctx, "unix", in.socket(), client.Options{Username: a.Node.Username, Password: a.Node.Password, Hurry: true})
 	if bundle.IsWrongPassword(err) {
-		return master, true, rejected(reference.ServerLocalProxy)
+		return master, true, rejected(reference.LocalProxyUser, reference.ServerLocalProxy)
 	} else if err != nil {
 		return master, false, fmt.Errorf("no reply from %s through the proxy: %s", master, client.Reason(err))
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/service"
 )
 
-// This file holds what both kinds of bundle need from the host: users, files, the binary and services.
+// This file holds what all kinds of bundle need from the host: users, files, the binary and services.
 
 func (o *Options) say(format string, args ...any) { o.Progress(fmt.Sprintf(format, args...)) }
 
@@ -178,14 +178,21 @@ func (o *Options) reloadUnits(ctx context.Context) error {
 
 // start starts p unless it is running, in which case it listens on addr.
 func (o *Options) start(ctx context.Context, p service.Process, network, addr string) error {
+	if !o.usesSystemd() {
+		if conn, err := (&net.Dialer{Timeout: o.Wait}).DialContext(ctx, network, addr); err == nil {
+			return conn.Close()
+		}
+	}
+	return o.launch(ctx, p)
+}
+
+// launch runs the command that starts p.
+func (o *Options) launch(ctx context.Context, p service.Process) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, o.Wait, fmt.Errorf("timed out after %v", o.Wait))
 	defer cancel()
 	// --no-block, because a service that fails is restarted indefinitely.
 	command := "systemctl enable --quiet " + p.Unit() + " && systemctl start --no-block " + p.Unit()
 	if !o.usesSystemd() {
-		if conn, err := new(net.Dialer).DialContext(ctx, network, addr); err == nil {
-			return conn.Close()
-		}
 		command, _ = service.Expand(o.StartCommand, p) // check has tried it
 	}
 	if _, err := service.Run(ctx, "sh", "-c", command); err != nil {
@@ -205,20 +212,25 @@ func (o *Options) awaitStart(ctx context.Context, p service.Process, check func(
 	began := time.Now()
 	return service.Await(ctx, "the "+p.Role, min(o.Wait, startTimeout), o.Progress, func() (bool, error) {
 		done, err := check()
-		if !done && time.Since(began) > failureDelay && o.unitHasFailed(ctx, p) {
-			log, _ := service.Run(ctx, "journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", p.Unit())
-			return true, fmt.Errorf("%s fails to start. The end of journalctl -u %[1]s:\n%s", p.Unit(), log)
+		if !done && time.Since(began) > failureDelay {
+			if failure := o.unitFailure(ctx, p); failure != nil {
+				return true, failure
+			}
 		}
 		return done, err
 	})
 }
 
-func (o *Options) unitHasFailed(ctx context.Context, p service.Process) bool {
+// unitFailure returns an error with the end of p's log if systemd reports that it fails.
+func (o *Options) unitFailure(ctx context.Context, p service.Process) error {
 	if !o.usesSystemd() {
-		return false
+		return nil
 	}
-	state, _ := service.Run(ctx, "systemctl", "show", "--property", "SubState", p.Unit())
-	return state == "SubState=auto-restart" || state == "SubState=failed"
+	if state, _ := service.Run(ctx, "systemctl", "show", "--property", "SubState", p.Unit()); state != "SubState=auto-restart" && state != "SubState=failed" {
+		return nil
+	}
+	log, _ := service.Run(ctx, "journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", p.Unit())
+	return fmt.Errorf("%s fails to start. The end of journalctl -u %[1]s:\n%s", p.Unit(), log)
 }
 
 func (o *Options) await(ctx context.Context, what string, check func() (done bool, err error)) error {

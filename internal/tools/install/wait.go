@@ -36,7 +36,13 @@ func (in *installer) awaitService(ctx context.Context) error {
 		}
 	}
 	in.say("The data server and the sentinel are running with the bundle's certificate.")
-	if absent := in.absentHosts(ctx); len(absent) > 0 && !in.b.Self().Join {
+	absent := in.absentHosts(ctx)
+	if 2*len(absent) < len(in.b.Hosts) {
+		if err := in.adoptManaged(ctx); err != nil {
+			return err
+		}
+	}
+	if len(absent) > 0 && !in.b.Self().Join {
 		in.say("Next, install the bundles of the hosts that do not respond yet: %s.", strings.Join(absent, ", "))
 		return nil
 	}

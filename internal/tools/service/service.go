@@ -22,13 +22,14 @@ const (
 	Server   = "server"
 	Sentinel = "sentinel"
 	Proxy    = "proxy"
+	Backup   = "backup"
 )
 
-// Process is a data server, a sentinel or a local proxy.
+// Process is a data server, a sentinel, a local proxy or a backup process.
 type Process struct {
 	Role     string
 	Addr     string // host:port
-	Instance string `json:",omitempty"` // tells the proxies of one host apart
+	Instance string `json:",omitempty"` // tells the proxies or backups of one host apart
 }
 
 func (p Process) String() string { return p.Role + " " + p.Addr }

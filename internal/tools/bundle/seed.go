@@ -1,0 +1,116 @@
+package bundle
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// This file holds the data in the bundles of a rebuild. Every host starts with it, so no server is ever
+// empty, whichever starts first or is promoted.
+
+// dataFile is the last entry of such a bundle.
+const dataFile = "dump.rdb.zst"
+
+// Seed is what a rebuilt host starts with, besides its configuration.
+type Seed struct {
+	File string `json:"file"` // the data server's dbfilename
+	// The users and settings that the sentinels are to manage and to ignore. The configuration has their values.
+	Managed []desired.Item `json:"managed,omitempty"`
+	Ignored []desired.Item `json:"ignored,omitempty"`
+}
+
+// validate accepts nil.
+func (s *Seed) validate() error {
+	if s != nil && (!filepath.IsLocal(s.File) || filepath.Base(s.File) != s.File || s.File == ".") {
+		return fmt.Errorf("%q is not the name of a data file", s.File)
+	}
+	return nil
+}
+
+// packData compresses an RDB file, and makes it the start of a replication history with the given ID. It
+// must not continue the old history, which has other writes at the same offsets.
+func packData(out io.Writer, file *io.SectionReader, replID string) error {
+	const checksumBytes = 8
+	headerEnd, err := auxEnd(io.NewSectionReader(file, 0, math.MaxInt64))
+	if err != nil {
+		return fmt.Errorf("read the restored data: %w", err)
+	}
+	// Of two aux fields with one key, the later one counts. The offset is not 0, which would mean no write.
+	var aux bytes.Buffer
+	fields := rdb.NewWriter(&aux, rdb.Options{})
+	fields.Aux("repl-stream-db", "0")
+	fields.Aux("repl-id", replID)
+	fields.Aux("repl-offset", "1")
+	fields.Aux(lineage.AuxField, lineage.Dataset{Chain: lineage.Root(replID), Offset: 1, Written: 1}.String())
+	if err := fields.Flush(); err != nil {
+		return err
+	}
+	z, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest))
+	if err != nil {
+		return err
+	}
+	var sum crcWriter
+	body := io.MultiReader(io.NewSectionReader(file, 0, headerEnd), &aux, io.NewSectionReader(file, headerEnd, file.Size()-headerEnd-checksumBytes))
+	if _, err = io.Copy(io.MultiWriter(z, &sum), body); err == nil {
+		err = binary.Write(z, binary.LittleEndian, uint64(sum))
+	}
+	return errors.Join(err, z.Close())
+}
+
+// auxEnd returns the offset after the aux fields with which an RDB file begins.
+func auxEnd(file io.Reader) (int64, error) {
+	r, end := rdb.NewReader(bufio.NewReader(file), rdb.ReaderOptions{SkipValues: true, Pieces: 1}), int64(rdb.HeaderLen)
+	for {
+		event, err := r.Next()
+		if _, isAux := event.(*rdb.Aux); err == io.EOF || err == nil && !isAux {
+			return end, nil
+		} else if err != nil {
+			return 0, err
+		}
+		end = r.Offset()
+	}
+}
+
+type crcWriter uint64
+
+func (c *crcWriter) Write(p []byte) (int, error) {
+	*c = crcWriter(rdb.CRC64(uint64(*c), p))
+	return len(p), nil
+}
+
+// WriteData writes the RDB file of a bundle with a Seed to w, and verifies it. It can be called once.
+func (b *Bundle) WriteData(w io.Writer) error {
+	z, err := zstd.NewReader(b.Data, zstd.WithDecoderMaxWindow(64<<20))
+	if err != nil {
+		return err
+	}
+	defer z.Close()
+	var sum rdb.Checksum
+	for buf := make([]byte, 256<<10); err == nil; {
+		var n int
+		n, err = z.Read(buf)
+		sum.Add(buf[:n])
+		if _, err := w.Write(buf[:n]); err != nil {
+			return err
+		}
+	}
+	if err == io.EOF {
+		err = sum.Check()
+	}
+	if err != nil {
+		return fmt.Errorf("the bundle's data is truncated or damaged: %w", err)
+	}
+	return nil
+}
