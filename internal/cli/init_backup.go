@@ -87,6 +87,9 @@ func applyBackupFlags(c *cli.Context, d *bundle.Directory) (notes []string, err 
 	var files map[string][]byte
 	if strings.HasPrefix(b.Location, "s3://") {
 		b.Store = storeSettings(c, b.Store)
+		if err := checkStore(c, &b); err != nil {
+			return nil, err
+		}
 		if files, notes, err = s3Files(c, d, &b); err != nil {
 			return nil, err
 		}
@@ -95,11 +98,6 @@ func applyBackupFlags(c *cli.Context, d *bundle.Directory) (notes []string, err 
 	}
 	if err := d.SetBackup(b, files); err != nil {
 		return nil, err
-	}
-	if !b.IsDirectory() {
-		if err := checkStore(c, &b); err != nil {
-			return nil, err
-		}
 	}
 	if b.Encrypted {
 		return append(notes, fmt.Sprintf("The backups are encrypted. Only %s can read them, and it is in no bundle.", d.File(bundle.IdentityFile))), nil
@@ -144,8 +142,10 @@ func checkStore(c *cli.Context, b *bundle.BackupSpec) error {
 	}
 	o := storeOptions(c)
 	o.InstanceMetadata = true // so that this host needs no credentials
-	_, err := objects.Open(b.Location, o)
-	return err
+	if _, err := objects.Open(b.Location, o); err != nil && !strings.Contains(err.Error(), "AWS profile") { // nor a usable profile
+		return err
+	}
+	return nil
 }
 
 // s3Files returns the credentials and the CA certificates for the backup host, where they change. It never

@@ -1,0 +1,185 @@
+package integration
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	link "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/s3test"
+)
+
+const (
+	installBackup = "ssh root@backup1 vedette install - < vedette-deploy/bundles/backup.tar"
+	viaProxy      = "VEDETTE_PROFILE= vedette cli -e -p 6379 "
+	asApplication = viaProxy + "--password-file application.password "
+	asShop        = viaProxy + "--user shop --password-file shop.password "
+)
+
+// changeSinceInit gives a deployment what only its backup can bring back.
+func (f *fleet) changeSinceInit() {
+	f.run("vedette user set shop on '~shop:*' +@all -@dangerous '(~other:* +get)' --new-password-file shop.password --generate",
+		"vedette user set gone on && vedette user delete gone",
+		"vedette config set maxmemory 300mb save '7200 5' && vedette config ignore hz",
+		"vedette cli -e -h 10.0.0.1 -p 26379 sentinel set mymaster failover-timeout 45000",
+		"vedette rotate-password --new-password-file application.password --generate --finish",
+		"vedette rotate-password replication --new-password-file replication.password --generate --finish",
+		asShop+"set shop:1 pear", asApplication+"ft.create names on hash prefix 1 name: schema first text")
+}
+
+// checkChanges verifies that the deployment has the effects of changeSinceInit, and is backed up.
+func (f *fleet) checkChanges(location string) {
+	f.t.Helper()
+	f.awaitHealthy()
+	f.run(asShop+"get shop:1 | grep pear", asApplication+"ft._list | grep names", "vedette config diff",
+		"vedette cli -h "+f.hosts()[0]+" -p 26379 sentinel master mymaster | grep -A1 -x failover-timeout | grep 45000")
+	f.fails(asShop+"set other:1 x", "NOPERM")
+	f.fails(viaProxy+"--password-file vedette-deploy/application/secrets/server-default.password ping", "WRONGPASS")
+	managed := f.run("vedette cli -h " + f.hosts()[0] + " -p 26379 sentinel desired mymaster get")
+	for _, want := range []string{`"maxmemory":"314572800"`, `"save":"7200 5"`, `"shop"`, `"deleted_users":["gone"]`, `"name":"hz"`} {
+		if !strings.Contains(managed, want) {
+			f.t.Errorf("the sentinels do not manage %s", want)
+		}
+	}
+	f.run(asApplication + "set after " + f.hosts()[0])
+	f.awaitBackedUp(location, "after", f.hosts()[0])
+	f.run("vedette backup list "+location+" --json | jq -e '.loss == null'", "vedette backup verify "+location+" --identity vedette-deploy/secrets/backup.key")
+}
+
+// awaitBackedUp waits until a restore of the latest data has a key with a value.
+func (f *fleet) awaitBackedUp(location, key, value string) {
+	f.t.Helper()
+	f.eventually(func() error {
+		out, err := f.try("rm -rf restored; vedette restore " + location + " --identity vedette-deploy/secrets/backup.key --match " + key +
+			" --to-dir restored; grep -aF " + value + " restored/dump.rdb")
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
+
+// watchKey is an application that reads a key through the local proxy, and reconnects with the same
+// password. The returned function stops it, and fails the test if it has seen the key missing.
+func (f *fleet) watchKey(key string) (stop func()) {
+	password, err := os.ReadFile(f.dir + "/application.password")
+	f.check(err)
+	ctx, cancel := context.WithCancel(f.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+			conn, err := link.Dial(ctx, "tcp", "127.0.0.1:"+f.ports["6379"], link.Options{Password: strings.TrimSpace(string(password))})
+			for ; err == nil; time.Sleep(20 * time.Millisecond) {
+				v, failure := conn.Do(ctx, "GET", key)
+				if err = failure; err != nil {
+					conn.Close()
+				} else if v.IsNull() {
+					f.t.Errorf("an application has seen %s missing", key)
+				}
+			}
+			if strings.Contains(err.Error(), "WRONGPASS") {
+				f.t.Errorf("an application was locked out: %v", err)
+			}
+		}
+	})
+	stop = func() { cancel(); running.Wait() }
+	f.t.Cleanup(stop)
+	return stop
+}
+
+// All hosts are destroyed and rebuilt twice under an unchanged client: at the same addresses, and at new
+// ones while an old host returns.
+func TestLongRebuild(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	need(t, "jq")
+	f, store := installedFleet(t), s3test.Start(t)
+	f.env = store.Env()
+	location := "s3://" + s3test.Bucket + "/orders"
+	f.run(strings.ReplaceAll(codeOf(t, "rebuild.md", "Preparation", "")[0], "s3://backups/orders", location),
+		"test -z \"$(grep -rl AGE-SECRET-KEY hosts/backup1/etc)\"")
+	f.changeSinceInit()
+	stop := f.watchKey("shop:1")
+	f.eventually(func() error { // no snapshot has these changes
+		if out, _ := f.try("vedette init --rebuild --dry-run"); !strings.Contains(out, "4 managed settings") && !strings.Contains(out, "3 managed settings") {
+			return fmt.Errorf("the backup lacks the last rotation: %s", out)
+		}
+		return nil
+	})
+	f.awaitBackedUp(location, "shop:1", "pear")
+	f.run(asApplication + "set last written")
+	f.awaitBackedUp(location, "last", "written")
+
+	f.destroy("10.0.0.1")
+	f.destroy("10.0.0.2")
+	f.fails("vedette init --rebuild", "still responds at 10.0.0.3:26379, 10.0.0.3:6379", "Nothing was changed")
+	f.destroy("10.0.0.3")
+	f.run("cp -r vedette-deploy/application/tls tls-before", "cp vedette-deploy/bundles/10.0.0.1.tar old.tar")
+	f.run(strings.Replace(codeOf(t, "rebuild.md", "After the loss of all hosts", "")[0], "vedette status", "vedette status || true", 1))
+	f.checkChanges(location)
+	f.run("cmp tls-before/ca.crt vedette-deploy/tls/ca.crt; cmp tls-before/client.crt vedette-deploy/application/tls/client.crt")
+	f.fails("ssh 10.0.0.1 vedette install - < old.tar", "older than the installed")
+	wantStarts(t, f, 1)
+
+	f.run("ssh 10.0.0.1 'systemctl kill vedette-server vedette-sentinel; systemctl disable vedette-server vedette-sentinel'")
+	f.destroy("10.0.0.2")
+	f.destroy("10.0.0.3")
+	f.run(codeOf(t, "rebuild.md", "New addresses", "")...)
+	f.checkChanges(location)
+	f.checkOldHostIsLockedOut("10.0.0.1")
+	f.restartEverything()
+	f.checkChanges(location)
+	stop()
+}
+
+// checkOldHostIsLockedOut starts a host from before the rebuild, and points it at the new master.
+func (f *fleet) checkOldHostIsLockedOut(host string) {
+	f.t.Helper()
+	master, onServer := f.master(), "vedette cli -e -h "+host+" -p 6379 "
+	f.run("ssh " + host + " systemctl start vedette-server vedette-sentinel")
+	f.eventually(func() error { _, err := f.try(onServer + "info server"); return err })
+	f.fails(onServer + "set stale write")
+	f.run("ssh "+host+" systemctl stop vedette-server", "echo replicaof "+master+" 6379 >> hosts/"+host+"/var/lib/vedette/server.conf",
+		"ssh "+host+" systemctl start vedette-server")
+	for user, line := range map[string]string{"replication": "^masterauth ", "sentinel": "^sentinel auth-pass "} {
+		f.fails("grep -h '"+line+"' hosts/"+host+"/var/lib/*/*.conf | awk '{print $NF}' | tr -d '\"' > old.password; "+
+			"vedette cli -e -h "+master+" -p 6379 --user "+user+" --password-file old.password ping", "WRONGPASS")
+	}
+	f.run("vedette cli -h "+master+" -p 6379 info replication | grep connected_slaves:2",
+		"ssh "+host+" systemctl disable --now vedette-server vedette-sentinel")
+}
+
+// The backup host follows a renewal and a rotation without a restart, and a change of options with one.
+// A rebuild to an earlier time, with most keys missing, is no data loss; its hosts start in any order.
+func TestLongBackupHost(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	need(t, "jq")
+	f := installedFleet(t)
+	location := filepath.Join(f.dir, "store")
+	f.run("vedette init --backup "+location, installBackup, "cp vedette-deploy/application/secrets/server-default.password application.password",
+		"vedette rotate-password backup-host --new-password-file new.password --generate | grep 'backup bundle'",
+		"mv new.password vedette-deploy/secrets/server-backup-host.password", "vedette init --renew | grep backup.tar", installBackup,
+		"vedette rotate-password backup-host --finish", "vedette failover mymaster --yes || vedette failover mymaster", asApplication+"set early bird")
+	f.awaitBackedUp(location, "early", "bird")
+	if n := f.starts()["backup1 vedette-backup-mymaster"]; n != 1 {
+		t.Errorf("the backup was started %d times", n)
+	}
+	early := time.Now().UTC().Format(time.RFC3339Nano)
+	f.run(asApplication+"mset a 1 b 2 c 3 d 4 late comer", "vedette init --backup "+location+" --backup-option '--every 12h'", installBackup+" | grep Restarting",
+		"vedette backup create "+location+" --encrypt-to vedette-deploy/backup.pub")
+	for _, host := range f.hosts() {
+		f.destroy(host)
+	}
+	f.run("vedette init --rebuild --at "+early, "for n in 3 2 1; do ssh 10.0.0.$n vedette install - < vedette-deploy/bundles/10.0.0.$n.tar\n"+
+		"test \"$(vedette cli -h 10.0.0.$n -p 6379 get early)\"; done")
+	f.awaitHealthy()
+	f.run(asApplication+"exists early late | grep -x 1", asApplication+"set after rebuild")
+	f.awaitBackedUp(location, "after", "rebuild")
+	f.run("vedette backup list " + location + " --json | jq -e '.loss == null'")
+}
