@@ -165,19 +165,21 @@ func TestLongBackupHost(t *testing.T) {
 	f.run("vedette init --backup "+location, installBackup, "cp vedette-deploy/application/secrets/server-default.password application.password",
 		"vedette rotate-password backup-host --new-password-file new.password --generate | grep 'backup bundle'",
 		"mv new.password vedette-deploy/secrets/server-backup-host.password", "vedette init --renew | grep backup.tar", installBackup,
-		"vedette rotate-password backup-host --finish", "vedette failover mymaster --yes || vedette failover mymaster", asApplication+"set early bird")
+		"vedette rotate-password backup-host --finish", "vedette failover mymaster --yes", asApplication+"set early bird")
 	f.awaitBackedUp(location, "early", "bird")
 	if n := f.starts()["backup1 vedette-backup-mymaster"]; n != 1 {
 		t.Errorf("the backup was started %d times", n)
 	}
 	early := time.Now().UTC().Format(time.RFC3339Nano)
 	f.run(asApplication+"mset a 1 b 2 c 3 d 4 late comer", "vedette init --backup "+location+" --backup-option '--every 12h'", installBackup+" | grep Restarting",
-		"vedette backup create "+location+" --encrypt-to vedette-deploy/backup.pub")
+		"vedette backup create "+location+" --encrypt-to vedette-deploy/backup.pub",
+		"vedette rotate-password admin --new-password-file admin.password --generate --finish",
+		"vedette backup create "+location+" --encrypt-to vedette-deploy/backup.pub --data-password-file admin.password")
 	for _, host := range f.hosts() {
 		f.destroy(host)
 	}
 	f.run("vedette init --rebuild --at "+early, "for n in 3 2 1; do ssh 10.0.0.$n vedette install - < vedette-deploy/bundles/10.0.0.$n.tar\n"+
-		"test \"$(vedette cli -h 10.0.0.$n -p 6379 get early)\"; done")
+		"vedette cli -h 10.0.0.$n -p 6379 --data-password-file admin.password get early | grep -E 'bird|MASTERDOWN|LOADING'; done")
 	f.awaitHealthy()
 	f.run(asApplication+"exists early late | grep -x 1", asApplication+"set after rebuild")
 	f.awaitBackedUp(location, "after", "rebuild")

@@ -37,7 +37,8 @@ func (in *installer) awaitService(ctx context.Context) error {
 	}
 	in.say("The data server and the sentinel are running with the bundle's certificate.")
 	absent := in.absentHosts(ctx)
-	if 2*len(absent) < len(in.b.Hosts) {
+	// The sentinels find each other through the master.
+	if 2*len(absent) < len(in.b.Hosts) && !slices.Contains(absent, in.b.Hosts[0].Name) {
 		if err := in.adoptManaged(ctx); err != nil {
 			return err
 		}
