@@ -34,8 +34,7 @@ type fleet struct {
 	binary   string // the workstation's, which a new host also gets
 	ports    map[string]string
 	localize *strings.Replacer
-	manager  string   // port of the stand-in service manager
-	env      []string // further variables of the operator's shell
+	manager  string // port of the stand-in service manager
 
 	mu    sync.Mutex           // guards what follows; held while a unit stops or starts
 	units map[string]*unitLife // by "HOST UNIT"; only enabled units
@@ -143,7 +142,6 @@ func (f *fleet) command(script string) *exec.Cmd {
 		"XDG_STATE_HOME="+f.dir+"/state", "VEDETTE_PROFILE="+f.dir+"/vedette-deploy/profile", "VEDETTE_TIMEOUT=10s",
 		"VEDETTE_RESTART_COMMAND=ssh {host} systemctl restart {service}", "LOCAL_PORT="+f.ports["6379"],
 		f.localize.Replace("PORT_FLAGS=--port 6379 --sentinel-port 26379 --proxy-port 6380 --dashboard-port 8379"))
-	cmd.Env = append(cmd.Env, f.env...)
 	return cmd
 }
 

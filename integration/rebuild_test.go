@@ -11,7 +11,6 @@ import (
 	"time"
 
 	link "github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/testsupport/s3test"
 )
 
 const (
@@ -98,9 +97,8 @@ func TestLongRebuild(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	need(t, "jq")
-	f, store := installedFleet(t), s3test.Start(t)
-	f.env = store.Env()
-	location := "s3://" + s3test.Bucket + "/orders"
+	f := installedFleet(t)
+	location := filepath.Join(f.dir, "store")
 	f.run(strings.ReplaceAll(codeOf(t, "rebuild.md", "Preparation", "")[0], "s3://backups/orders", location),
 		"test -z \"$(grep -rl AGE-SECRET-KEY hosts/backup1/etc)\"")
 	f.changeSinceInit()
