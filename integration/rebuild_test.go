@@ -35,7 +35,7 @@ func (f *fleet) changeSinceInit() {
 func (f *fleet) checkChanges(location string) {
 	f.t.Helper()
 	f.awaitHealthy()
-	f.run(asShop+"get shop:1 | grep pear", asApplication+"ft._list | grep names", "vedette config diff",
+	f.run(asShop+"get shop:1 | grep pear", asApplication+"ft.info names", "vedette config diff",
 		"vedette cli -h "+f.hosts()[0]+" -p 26379 sentinel master mymaster | grep -A1 -x failover-timeout | grep 45000")
 	f.fails(asShop+"set other:1 x", "NOPERM")
 	f.fails(viaProxy+"--password-file vedette-deploy/application/secrets/server-default.password ping", "WRONGPASS")

@@ -141,7 +141,7 @@ func checkStore(c *cli.Context, b *bundle.BackupSpec) error {
 		return err
 	}
 	o := storeOptions(c)
-	o.InstanceMetadata = true // so that this host needs no credentials
+	o.InstanceMetadata = true                                                                               // so that this host needs no credentials
 	if _, err := objects.Open(b.Location, o); err != nil && !strings.Contains(err.Error(), "AWS profile") { // nor a usable profile
 		return err
 	}

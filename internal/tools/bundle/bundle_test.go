@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -147,6 +148,8 @@ func FuzzRead(f *testing.F) {
 	f.Add(valid)
 	f.Add(valid[:3000])
 	f.Add(readFile(f, d.ApplicationBundlePath()))
+	check(f, errors.Join(d.SetBackup(BackupSpec{Location: "/b", Encrypted: true}, nil), d.Save(time.Now(), false)))
+	f.Add(readFile(f, d.BackupBundlePath()))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a, err := Read(bytes.NewReader(data))
 		if err != nil {
@@ -157,6 +160,9 @@ func FuzzRead(f *testing.F) {
 		}
 		if app, err := a.Application(); err == nil && (len(a) != len(applicationFiles()) || strings.Contains(app.Master, "/")) {
 			t.Errorf("accepted as the application bundle of %s", app.Master)
+		}
+		if b, err := a.Backup(); err == nil && strings.ContainsAny(strings.Join(b.Backup.Arguments(), "")+b.Master, " \n$%;") {
+			t.Errorf("accepted as the backup bundle of %+v", b.Backup)
 		}
 		text, err := a.tar(time.Now())
 		check(t, err)

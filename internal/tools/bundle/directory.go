@@ -111,16 +111,17 @@ func (d *Directory) ExtendCA(now time.Time) (bool, error) {
 
 // Bundle renders the bundle of h, with a new certificate.
 func (d *Directory) Bundle(h Host, now time.Time) (*Bundle, error) {
-	return d.bundle(Manifest{Spec: d.Spec, Host: h.Name}, h, d.Spec.Reference(d.Spec.Revision, d.Secrets), now)
+	server, sentinel := d.Spec.confs(h, d.Secrets)
+	return d.bundle(Manifest{Spec: d.Spec, Host: h.Name}, server, sentinel, now)
 }
 
-func (d *Directory) bundle(m Manifest, h Host, config *reference.Deployment, now time.Time) (*Bundle, error) {
-	s := &m.Spec
+// bundle renders the bundle of m.Host with the given configuration files.
+func (d *Directory) bundle(m Manifest, server, sentinel string, now time.Time) (*Bundle, error) {
+	s, h := &m.Spec, m.Self()
 	cert, key, err := d.ca.Issue(h.Name, slices.Concat([]string{h.Name, "localhost", "127.0.0.1", "::1"}, s.Names), now, s.validFor())
 	if err != nil {
 		return nil, err
 	}
-	server, sentinel := s.confs(h, config)
 	b := &Bundle{Manifest: m, Files: map[string][]byte{
 		ServerConf: []byte(server), SentinelConf: []byte(sentinel),
 		ProfileFile: s.profileText(h.Name, "admin", reference.SentinelAdmin, reference.ServerAdmin, HostCertFile, HostCertFile),

@@ -66,7 +66,8 @@ func (d *Directory) PlanRebuild(hosts []Host, stored *desired.Export, now time.T
 	}
 	for _, h := range m.Hosts {
 		m.Host = h.Name
-		b, err := d.bundle(m, h, p.config, now)
+		server, sentinel := m.confsOf(h, p.config)
+		b, err := d.bundle(m, server, sentinel, now)
 		if err != nil {
 			return nil, err
 		}

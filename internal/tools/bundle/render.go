@@ -69,8 +69,13 @@ func (s *Spec) initialMaster(h Host) string {
 // confHeader starts both configuration files.
 const confHeader = "# Written by vedette init. The process rewrites this file, and vedette install never replaces it.\n"
 
-// confs returns the configuration files that d gives h.
-func (s *Spec) confs(h Host, d *reference.Deployment) (server, sentinel string) {
+// confs returns the configuration files of h.
+func (s *Spec) confs(h Host, secrets reference.Secrets) (server, sentinel string) {
+	return s.confsOf(h, s.Reference(s.Revision, secrets))
+}
+
+// confsOf returns the configuration files that d gives h.
+func (s *Spec) confsOf(h Host, d *reference.Deployment) (server, sentinel string) {
 	master := reference.Addr{Host: s.initialMaster(h), Port: s.Ports.Server}
 	p := reference.Process{Addr: reference.Addr{Host: h.Name, Port: s.Ports.Server}, Zone: h.Zone, Dir: ServerDir, ConfigDir: ConfigDir}
 	server = d.ServerConf(p, master)
