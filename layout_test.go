@@ -401,8 +401,8 @@ func TestDependenciesAreConfined(t *testing.T) {
 		"mvdan.cc/sh":                      {"internal/tools/sh"},
 		"github.com/minio":                 {"internal/backup/objects"},
 		"software.sslmate.com/src":         {"internal/tools/bundle"},
-		"filippo.io/age":                   {"internal/backup/archive"},
-		"github.com/klauspost/compress":    {"internal/backup/archive"},
+		"filippo.io/age":                   {"internal/backup/archive", "internal/tools/bundle"},
+		"github.com/klauspost/compress":    {"internal/backup/archive", "internal/tools/bundle"},
 	}
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")

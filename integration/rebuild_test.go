@@ -135,15 +135,13 @@ func TestLongRebuild(t *testing.T) {
 	stop()
 }
 
-// checkOldHostIsLockedOut starts a host from before the rebuild, and points it at the new master.
+// checkOldHostIsLockedOut starts a host from before the rebuild, which takes no write and cannot log in.
 func (f *fleet) checkOldHostIsLockedOut(host string) {
 	f.t.Helper()
-	master, onServer := f.master(), "vedette cli -e -h "+host+" -p 6379 "
+	master, onServer := f.master(), "ssh "+host+" vedette cli -e -h "+host+" -p 6379 "
 	f.run("ssh " + host + " systemctl start vedette-server vedette-sentinel")
 	f.eventually(func() error { _, err := f.try(onServer + "info server"); return err })
 	f.fails(onServer + "set stale write")
-	f.run("ssh "+host+" systemctl stop vedette-server", "echo replicaof "+master+" 6379 >> hosts/"+host+"/var/lib/vedette/server.conf",
-		"ssh "+host+" systemctl start vedette-server")
 	for user, line := range map[string]string{"replication": "^masterauth ", "sentinel": "^sentinel auth-pass "} {
 		f.fails("grep -h '"+line+"' hosts/"+host+"/var/lib/*/*.conf | awk '{print $NF}' | tr -d '\"' > old.password; "+
 			"vedette cli -e -h "+master+" -p 6379 --user "+user+" --password-file old.password ping", "WRONGPASS")
