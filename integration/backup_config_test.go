@@ -34,12 +34,20 @@ func TestSnapshotIsNotTakenFromAnotherProduct(t *testing.T) {
 func TestLongRebuildFromPlainBackup(t *testing.T) {
 	needLong(t)
 	t.Parallel()
+	need(t, "jq")
+	need(t, "zstd")
 	f := installedFleet(t)
 	f.changeSinceInit()
 	f.run("vedette backup create store", "vedette user delete shop", "vedette restore store --dry-run | grep 'lacks users or settings of the backup: user shop'",
-		"! zstd -dcf < <(tail -n +2 store/config/*) | grep -E '[0-9a-f]{64}|'$(cat replication.password)",
+		"tail -n +2 store/config/* | zstd -d > stored.json; grep -q shop stored.json; ! grep -E '[0-9a-f]{64}|'$(cat replication.password) stored.json",
 		"for n in 1 2 3; do vedette cli -e -h 10.0.0.$n -p 26379 acl setuser admin '-sentinel|backup-config'; done",
 		"vedette backup create bare 2>&1 | grep 'not backed up.*backup-config'")
+	// An empty deployment is backed up meanwhile. Neither its data nor its users are rebuilt.
+	for _, host := range f.hosts() {
+		f.destroy(host)
+	}
+	f.run("for n in 1 2 3; do ssh 10.0.0.$n vedette install - < vedette-deploy/bundles/10.0.0.$n.tar; done",
+		"vedette backup create store; vedette backup list store --json | jq -e .loss")
 	f.run("ssh 10.0.0.1 'systemctl kill vedette-server vedette-sentinel; systemctl disable vedette-server vedette-sentinel'")
 	f.destroy("10.0.0.2")
 	f.destroy("10.0.0.3")
@@ -57,6 +65,7 @@ func TestLongRebuildFromPlainBackup(t *testing.T) {
 	f.eventually(func() error { _, err := f.try(asApplication + "incr two-hosts"); return err })
 	f.fails("vedette init --rebuild --from store", "still responds", "remaining bundles")
 	f.run("ssh 10.0.0.3 vedette install - < vedette-deploy/bundles/10.0.0.3.tar", asApplication+"get shop:1 | grep pear",
-		"vedette user set shop --new-password-file shop.password", asShop+"get shop:1 | grep pear", "vedette backup create store")
+		"vedette user set shop --new-password-file shop.password", asShop+"get shop:1 | grep pear", "vedette backup create store",
+		"vedette backup list store --json | jq -e '.loss == null'")
 	f.awaitHealthy()
 }

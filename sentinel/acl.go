@@ -117,7 +117,7 @@ func isImplied(u *acl.User, cmd *command, args [][]byte) bool {
 		return u.MayRun("sentinel|is-master-down-by-addr")
 	case cmd.Full == "sentinel|raft-status":
 		return u.MayRun("sentinel|raft")
-	case cmd.Full == "sentinel|backup-status":
+	case cmd.Full == "sentinel|backup-status", cmd.Full == "sentinel|backup-config":
 		return u.MayRun("sentinel|backup")
 	}
 	return false

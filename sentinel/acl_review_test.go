@@ -78,11 +78,16 @@ func TestReadOnlyStatusPermissions(t *testing.T) {
 		do("ACL SETUSER default -sentinel +sentinel|raft-status +sentinel|backup-status", false)
 		do("SENTINEL RAFT-STATUS", false)
 		do("SENTINEL BACKUP-STATUS m", false)
-		for _, command := range []string{"RAFT TAKEOVER", "RAFT JOIN x", "BACKUP m FORGET"} {
+		for _, command := range []string{"RAFT TAKEOVER", "RAFT JOIN x", "BACKUP m FORGET", "BACKUP-CONFIG m"} {
 			do("SENTINEL "+command, true)
 		}
 		do("ACL SETUSER default -sentinel +sentinel|raft +sentinel|backup", false)
 		do("SENTINEL RAFT-STATUS", false)
 		do("SENTINEL BACKUP-STATUS m", false)
+		if got := do("SENTINEL BACKUP-CONFIG m SECRETS", false); !strings.Contains(got, "down-after-milliseconds") {
+			t.Errorf("the export lacks the options: %s", got)
+		}
+		do("ACL SETUSER default -sentinel|backup-config", false)
+		do("SENTINEL BACKUP-CONFIG m", true)
 	})
 }

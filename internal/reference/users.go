@@ -120,8 +120,9 @@ func (d *Deployment) SentinelUsers() []User {
 			"+sentinel|master +sentinel|get-master-addr-by-name +sentinel|sentinels +sentinel|replicas +sentinel|myid +sentinel|proxy"})
 	}
 	if d.has(BackupHost) {
+		// +sentinel|backup includes BACKUP-CONFIG, whose name would keep an older sentinel from starting.
 		users = append(users, User{BackupHostUser, SentinelBackupHost, "+ping +client|setname +sentinel|myid +sentinel|masters +sentinel|master " +
-			"+sentinel|replicas +sentinel|sentinels +sentinel|get-master-addr-by-name +sentinel|raft-status +sentinel|backup +sentinel|backup-config"})
+			"+sentinel|replicas +sentinel|sentinels +sentinel|get-master-addr-by-name +sentinel|raft-status +sentinel|backup"})
 	}
 	return users
 }
