@@ -36,6 +36,7 @@ func TestBackupPage(t *testing.T) {
 	master.do("FLUSHALL")
 	run(codeOf(t, "restore.md", "Restore", "")...)
 	wantData("Restore", s.data...)
+	run(codeOf(t, "restore.md", "Formats", "")...)
 	run(codeOf(t, "restore.md", "Restoring for a new server", "")...)
 	wantData("Restoring for a new server", startVedette(t, "--dir", root+"/lib/vedette-new", "--appendonly", "yes"))
 
