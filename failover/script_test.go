@@ -108,6 +108,9 @@ func (w *simulation) line(line string, until *time.Duration) error {
 	if f[0] == "lead" {
 		return w.superviseCluster(f[1])
 	}
+	if f[0] == "hello" {
+		return w.otherClusterHello(f[1], f[2])
+	}
 	return w.command(f)
 }
 
@@ -167,6 +170,10 @@ func (n *simNode) option(o string) {
 		n.refuse = strings.ReplaceAll(value, "_", " ")
 	case "replid":
 		n.replID = value
+	case "zone":
+		n.zone = value
+	case "copy": // a new copy of the dataset, on a server that supports no-loss mode
+		n.noLoss = Standing{Copy: value}
 	case "keys":
 		n.keys = int64(number)
 	case "expiring":
@@ -300,6 +307,8 @@ func (w *simulation) requestFailover(s *simSentinel, options []string) (err erro
 			r.AcceptLoss = true
 		case "to":
 			r.To, err = ParseAddr(value)
+		case "zone":
+			r.Zone = value
 		case "timeout":
 			r.Timeout, err = time.ParseDuration(value)
 		default:

@@ -13,7 +13,7 @@ import (
 func (w *simulation) info(n *simNode) Info {
 	i := Info{RunID: n.runID, Role: n.role, Priority: n.priority, Announced: true, Written: -1}
 	i.Vedette = n.features == "failover"
-	i.Shard = n.shard
+	i.Shard, i.NoLoss, i.Placement.Zone = n.shard, w.noLossInfo(n), n.zone
 	i.Shard.Question = uint64(w.now.UnixMilli())
 	i.ReplID, i.Keys, i.DiskError, i.StartedWithout = n.replID, n.keys, n.diskError, n.missingFiles
 	if i.Expiring = n.expiring; n.expiring > 0 {
@@ -111,6 +111,8 @@ func (w *simulation) execute(n *simNode, c []string) string {
 	switch c[0] {
 	case "CLUSTER":
 		return w.clusterCommand(n, c[1], c[2:])
+	case "NOLOSS":
+		return w.noLossCommand(n, c[1], c[2:])
 	case "SLAVEOF":
 		if n.refuse != "" {
 			return n.refuse

@@ -192,3 +192,14 @@ func (w *simulation) broadcastHello(s *simSentinel, a SayHello) {
 		w.step(p, ev)
 	}
 }
+
+// otherClusterHello delivers a hello message of another sentinel cluster, which monitors the master at
+// the given address under name.
+func (w *simulation) otherClusterHello(name, master string) error {
+	addr, err := ParseAddr(master)
+	hello := Hello{At: w.now, ID: "other", Addr: Addr{Host: "10.0.2.1", Port: 26379}, Name: name, Master: addr}
+	for _, s := range w.sentinels {
+		w.step(s, OtherHello{Hello: hello, Node: Node{Master: "m", Addr: addr}})
+	}
+	return err
+}

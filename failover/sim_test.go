@@ -82,7 +82,9 @@ type simNode struct {
 	expiring         int  // urgency level of TLS certificate expiry
 	diskError        bool
 
-	shard ShardStanding
+	zone   string
+	shard  ShardStanding
+	noLoss Standing
 }
 
 type queued struct {
@@ -254,7 +256,8 @@ func (w *simulation) act(s *simSentinel, a Action) {
 		})
 	case CallRoll:
 		w.request(s, a.Node, func() Event {
-			return RollCall{At: w.now, Node: a.Node, Replicas: w.info(w.node(a.Node.Addr)).Replicas}
+			i := w.info(w.node(a.Node.Addr))
+			return RollCall{At: w.now, Node: a.Node, Replicas: i.Replicas, NoLoss: i.NoLoss}
 		})
 	case SayHello:
 		w.checkHello(s, a)
