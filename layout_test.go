@@ -186,6 +186,10 @@ func allowedImports() map[string][]string {
 		"internal/tools/manage":       {"internal/desired", "internal/desired/remote", "internal/tools/admin", "internal/client", "internal/resp", "internal/text/plural"},
 		"sentinel/internal/reconcile": {"failover", "internal/acl", "internal/client", "internal/desired", "internal/desired/remote", "internal/frontend", "internal/resp", "internal/text/conf"},
 
+		// Replay of the failover state machine.
+		"integration/internal/replay":           {"failover", "integration/internal/replay/recording"},
+		"integration/internal/replay/recording": {"failover"},
+
 		// The chaos harness.
 		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/reference", "internal/reference/ca", "internal/tlsconfig", "internal/tools/profile", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
 		"integration/internal/chaos/judge":    {"internal/slot"},

@@ -35,7 +35,8 @@ const (
 type loop struct {
 	s            *Sentinel
 	m            *failover.Machine
-	ctx          context.Context // parent context of links and background jobs
+	trace        func(failover.Event) // see Options.Trace; may be nil
+	ctx          context.Context      // parent context of links and background jobs
 	started      time.Time
 	links        map[failover.Node]*nodeLinks
 	sentinels    map[string]*nodeLinks       // the subset of links that go to peers, by ID
@@ -131,6 +132,9 @@ func (lp *loop) step(ev failover.Event) {
 	lp.stepping = true
 	for len(lp.queuedEvents) > 0 {
 		ev, lp.queuedEvents = lp.queuedEvents[0], lp.queuedEvents[1:]
+		if lp.trace != nil {
+			lp.trace(ev)
+		}
 		for _, a := range lp.m.Step(ev) {
 			lp.act(a)
 		}

@@ -155,10 +155,14 @@ func (s *Sentinel) fail(err error) {
 }
 
 func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
+	config := failover.Config{ID: s.id, Boot: boot, Now: time.Now(), Local: s.quorum.Local(), Scripts: localScripts(s.opts.Config.Initial),
+		Logged: s.quorum.LoggedSwitches(), Filed: s.configuredAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}
+	var trace func(failover.Event)
+	if s.opts.Trace != nil {
+		trace = s.opts.Trace(config)
+	}
 	return &loop{
-		s: s, ctx: ctx,
-		m: failover.New(failover.Config{ID: s.id, Boot: boot, Now: time.Now(), Local: s.quorum.Local(), Scripts: localScripts(s.opts.Config.Initial),
-			Logged: s.quorum.LoggedSwitches(), Filed: s.configuredAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
+		s: s, ctx: ctx, m: failover.New(config), trace: trace,
 		services:    map[string]*setService{},
 		unseenPeers: slices.Clone(s.opts.Config.Known),
 		links:       map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},

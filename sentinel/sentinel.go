@@ -79,6 +79,9 @@ type Options struct {
 	// Wall maps a time.Now value to wall-clock time, to simulate clock skew. The default is the
 	// identity. It affects only timestamps in the Raft log.
 	Wall func(time.Time) time.Time
+	// Trace, if set, is called with the configuration of the failover state machine. The function that it
+	// returns, if any, is called before each event. Simulations use it to record the machine's inputs.
+	Trace func(failover.Config) func(failover.Event)
 	// Exit terminates the process for SENTINEL SIMULATE-FAILURE. The default is os.Exit.
 	Exit func(status int)
 }

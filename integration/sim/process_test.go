@@ -217,7 +217,7 @@ func (s *sentinelNode) start() {
 	p := &process{host: s.host(), spy: &s.spy}
 	x, err := sentinel.New(sentinel.Options{
 		Config: cf.Config, Version: "0", Log: s.log.logger(), Disk: s.disk, Random: s.c.random,
-		Turn: p.gate.wait, Wall: s.clock.read,
+		Turn: p.gate.wait, Wall: s.clock.read, Trace: s.traceMachine,
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := p.dial(ctx, network, addr)
 			if err != nil {
