@@ -188,15 +188,28 @@ func (r *runner) noteLoss(ctx context.Context) {
 	}
 }
 
-// startFrom gives the runner the result of a survey, and logs its damage.
-func (r *runner) startFrom(x *archive.Index) {
-	r.backups, r.segments, r.notes = slices.Clone(x.Backups), slices.Clone(x.Segments), x.Notes
+// startFrom gives the runner the contents of x, and returns its reader. To start recording soon, it takes
+// the noted objects for damaged until the reader has read them.
+func (r *runner) startFrom(x *archive.Index) *reader {
 	r.unusable = map[string]*archive.Damage{}
-	for _, d := range x.Found {
-		r.unusable[d.Object] = d
+	rd, noted := r.newReader(), x.Noted()
+	for _, b := range x.Backups {
+		for i := range b.Shards {
+			if d := noted[b.Shards[i].Object]; d != nil {
+				rd.exclude(readableBackup(b), d)
+			}
+		}
 	}
+	for _, s := range x.Segments {
+		if d := noted[s.Object]; d != nil {
+			rd.exclude(readableSegment(s), d)
+		}
+	}
+	x.Omit(slices.Collect(maps.Values(r.unusable))...)
+	r.backups, r.segments, r.notes = slices.Clone(x.Backups), slices.Clone(x.Segments), x.Notes
 	r.logDamage(x)
 	if _, err := x.Backup("latest"); errors.As(err, new(*archive.Damage)) {
 		r.missing = fmt.Errorf("the newest backup is lost: %w", err)
 	}
+	return rd
 }

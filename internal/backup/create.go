@@ -99,8 +99,8 @@ func (j *Job) checkArchive(ctx context.Context) (*archive.Index, error) {
 	return index, err
 }
 
-// ReportVerification tells the sentinels the result of verifying the latest data. c holds what has passed.
-// If that is older than the last backup that they know of in this location, it retracts that one.
+// ReportVerification retracts the last backup that [Job.Create] has reported for this location, if it is
+// newer than all of c, which holds what has passed a verification that started at began.
 func (j *Job) ReportVerification(ctx context.Context, c *catalog.Catalog, began time.Time) error {
 	if j.Source.Name == "" {
 		return errors.New("--report needs sentinels")
@@ -109,12 +109,9 @@ func (j *Job) ReportVerification(ctx context.Context, c *catalog.Catalog, began 
 	if err != nil {
 		return err
 	}
-	r := j.describe(c.Newest(), c.Loss(), nil)
-	if r.Missing = claim.Taken.After(r.Taken); claim.ID == "" || claim.Taken.After(began) || !r.Missing && !claim.Missing {
-		return nil // there is nothing to correct
-	}
-	if r.Missing {
-		r.Error = "backup " + claim.ID + " has failed verification"
+	r := j.describe(c.Newest(), c.Loss(), fmt.Errorf("backup %s has failed verification", claim.ID))
+	if r.Missing = true; !claim.Taken.After(r.Taken) || claim.Taken.After(began) {
+		return nil
 	}
 	return j.report(ctx, r)
 }

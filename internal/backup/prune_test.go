@@ -155,3 +155,19 @@ func TestLossOutlastsItsEvidence(t *testing.T) {
 		t.Errorf("after the pruning: %+v, %v", w.list().Loss(), w.verify().Damaged)
 	}
 }
+
+// The master restarts on a file that it had saved while it was empty, and so keeps its history.
+func TestRestartOnAnEmptyFileIsALoss(t *testing.T) {
+	w := newWorld(t)
+	w.fill()
+	before := w.now()
+	w.failOver(100)
+	w.second()
+	w.second("SET a 1", "SET b 2", "SET c 3", "SET d 4")
+	w.backUp(false)
+	w.merge(false)
+	w.fill()
+	if p := must(w.pruneAs(catalog.Retention{})); p.Loss == nil || p.Loss.KeysBefore != 3 || !w.restores(w.list().Catalog, before) {
+		t.Errorf("%+v", p)
+	}
+}

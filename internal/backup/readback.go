@@ -86,23 +86,23 @@ func (r *runner) newReader() *reader {
 		snapshots: lane{cycle: recentCycle}, stream: lane{cycle: recentCycle}, earlier: lane{cycle: olderCycle}}
 }
 
-func (r *runner) readBackRegularly(ctx context.Context) {
-	rd := r.newReader()
+// exclude keeps the audit from adopting o. The caller must hold mu if the runner has started.
+func (rd *reader) exclude(o readable, d *archive.Damage) {
+	rd.unusable[d.Object], rd.excluded[o.name] = d, o
+}
+
+func (rd *reader) readRegularly(ctx context.Context) {
 	defer rd.inspector.Close()
-	for source.Sleep(ctx, cmp.Or(r.auditEvery, auditPeriod)) {
-		r.outcome(ctx, readingBack, rd.round(ctx))
+	for source.Sleep(ctx, cmp.Or(rd.auditEvery, auditPeriod)) {
+		rd.outcome(ctx, readingBack, rd.round(ctx))
 	}
 }
 
 // round checks that the newest backup is readable, and reads what is due.
 func (rd *reader) round(ctx context.Context) error {
 	c := rd.current()
-	if c.Newest() == nil {
-		return nil
-	}
-	newest := readableBackup(c.Newest())
-	if err := rd.Archive.ProbeBackup(ctx, newest.backup); err != nil {
-		if err := rd.record(newest, err); err != nil {
+	if newest := c.Newest(); newest != nil {
+		if err := rd.Archive.ProbeBackup(ctx, newest); err != nil && rd.record(readableBackup(newest), err) != nil {
 			return err
 		}
 	}
@@ -136,8 +136,7 @@ func (rd *reader) record(o readable, err error) error {
 	defer rd.mu.Unlock()
 	switch {
 	case d != nil && !d.IsMissing():
-		rd.unusable[d.Object], rd.excluded[o.name] = d, o
-		if !wasExcluded {
+		if rd.exclude(o, d); !wasExcluded {
 			rd.Log.Warn().Err(d).Msg("An object could not be read back")
 			rd.suspect.Store(true)
 		}
@@ -151,6 +150,10 @@ func (rd *reader) record(o readable, err error) error {
 // readableBackup names b by the prefix of its objects.
 func readableBackup(b *catalog.Backup) readable {
 	return readable{name: strings.TrimSuffix(b.ManifestObject(), "json"), size: b.Size(), backup: b}
+}
+
+func readableSegment(s *catalog.Segment) readable {
+	return readable{name: s.Object, size: s.Size, segment: s}
 }
 
 // divide returns the backups and the segments that a restore of the latest time reads, and the others. The
@@ -173,7 +176,7 @@ func divide(c *catalog.Catalog) (snapshots, stream, earlier []readable) {
 		}
 	}
 	for _, s := range c.Segments {
-		if o := (readable{name: s.Object, size: s.Size, segment: s}); needed[s] {
+		if o := readableSegment(s); needed[s] {
 			stream = append(stream, o)
 		} else if !c.IsDuplicate(s) {
 			earlier = append(earlier, o)

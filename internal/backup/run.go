@@ -106,12 +106,12 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	defer stopStoring()
 	defer lease.Release(storeCtx)
 	loader := j.Archive.NewLoader()
-	index, err := loader.Survey(ctx) // the previous holder may have stored more
+	index, err := loader.Load(ctx) // the previous holder may have stored more
 	if err != nil {
 		return err
 	}
 	r := &runner{Job: j, Schedule: s}
-	r.startFrom(index)
+	reader := r.startFrom(index)
 	r.noteLoss(ctx)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -122,7 +122,7 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	wg.Go(func() { r.schedule(ctx) })
 	wg.Go(func() { r.reportRegularly(ctx) })
 	wg.Go(func() { (&auditor{runner: r, loader: loader}).auditRegularly(ctx) })
-	wg.Go(func() { r.readBackRegularly(ctx) })
+	wg.Go(func() { reader.readRegularly(ctx) })
 	wg.Go(func() { r.watchConfig(ctx) })
 	if s.Stream {
 		err = r.record(ctx, storeCtx)

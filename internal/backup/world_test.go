@@ -71,11 +71,10 @@ func newWorld(t *testing.T) *world {
 func (w *world) startRunner(job *Job) {
 	loader := job.Archive.NewLoader()
 	w.runner = &runner{Job: job, Schedule: Schedule{Every: 10 * 365 * 24 * time.Hour}}
-	w.startFrom(must(loader.Survey(w.t.Context())))
 	if w.auditor = (&auditor{runner: w.runner, loader: loader}); w.reader != nil {
 		w.reader.inspector.Close()
 	}
-	w.reader = w.newReader()
+	w.reader = w.startFrom(must(loader.Load(w.t.Context())))
 }
 
 func (w *world) newID() string {

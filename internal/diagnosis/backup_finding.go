@@ -51,7 +51,7 @@ func (ck *checker) checkBackups() {
 func staleBackupCause(name string, r *BackupRecord, stale string) string {
 	switch {
 	case stale == BackupMissing:
-		return fmt.Sprintf("Backup data of %s has disappeared from %s, and no new backup has replaced it yet.", name, r.Location)
+		return fmt.Sprintf("Backup data of %s has disappeared from %s or is unusable, and no new backup has replaced it yet.", name, r.Location)
 	case r.ID == "":
 		return fmt.Sprintf("No good backup of %s in %s has been reported.", name, r.Location)
 	case stale == BackupAfterLoss:

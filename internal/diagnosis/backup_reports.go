@@ -25,8 +25,8 @@ type BackupReport struct {
 	// decided. It is the last restorable time before that.
 	BeforeLoss time.Time `json:"before_loss,omitzero"`
 	Error      string    `json:"error,omitempty"` // why the last attempt failed; empty after a success
-	// Missing is set from when `backup run` finds that the store has lost data until its next backup. Such a
-	// report retracts the backup and the recovery point of earlier ones.
+	// Missing is set from when a command finds that the store has lost the latest data until the next backup.
+	// Such a report retracts the backup and the recovery point of earlier ones.
 	Missing bool `json:"missing,omitempty"`
 }
 

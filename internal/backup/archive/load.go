@@ -90,8 +90,8 @@ type Index struct {
 // Objects returns the number of objects that were listed.
 func (x *Index) Objects() int { return len(x.objects) }
 
-// omit moves damaged objects from the catalog to x.Damaged.
-func (x *Index) omit(damage ...*Damage) {
+// Omit moves damaged objects from the catalog to x.Damaged.
+func (x *Index) Omit(damage ...*Damage) {
 	var names []string
 	for _, d := range damage {
 		names = append(names, d.Object)

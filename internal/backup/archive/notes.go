@@ -148,23 +148,26 @@ func backupID(object string) string {
 	return name[:timeLen] + random
 }
 
+// Noted returns the damage that the notes record, by object. It may have been repaired since.
+func (x *Index) Noted() map[string]*Damage {
+	noted := map[string]*Damage{}
+	for _, n := range x.notes {
+		for _, d := range n.Damaged {
+			noted[d.Object] = d
+		}
+	}
+	return noted
+}
+
 // Survey is like Load, but also omits the snapshots that the store refuses to send, and those noted
 // objects that are still damaged. It reads the latter back.
-func (a *Archive) Survey(ctx context.Context) (*Index, error) { return a.NewLoader().Survey(ctx) }
-
-// Survey is like [Archive.Survey].
-func (l *Loader) Survey(ctx context.Context) (*Index, error) {
-	x, err := l.Load(ctx)
+func (a *Archive) Survey(ctx context.Context) (*Index, error) {
+	x, err := a.Load(ctx)
 	if err != nil {
 		return nil, err
 	}
-	noted := map[string]bool{}
-	for _, n := range x.notes {
-		for _, d := range n.Damaged {
-			noted[d.Object] = true
-		}
-	}
-	in := l.archive.NewInspector()
+	noted := x.Noted()
+	in := a.NewInspector()
 	defer in.Close()
 	var found []*Damage
 	add := func(result error) {
@@ -176,23 +179,23 @@ func (l *Loader) Survey(ctx context.Context) (*Index, error) {
 		}
 	}
 	for _, b := range x.Backups {
-		if slices.ContainsFunc(b.Shards, func(s catalog.Snapshot) bool { return noted[s.Object] }) {
-			add(l.archive.CheckBackup(ctx, b))
+		if slices.ContainsFunc(b.Shards, func(s catalog.Snapshot) bool { return noted[s.Object] != nil }) {
+			add(a.CheckBackup(ctx, b))
 		} else {
-			add(l.archive.probeSnapshots(ctx, b))
+			add(a.probeSnapshots(ctx, b))
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	for _, s := range x.Segments {
-		if noted[s.Object] {
+		if noted[s.Object] != nil {
 			if add(in.Segment(ctx, s)); err != nil {
 				return nil, err
 			}
 		}
 	}
-	x.omit(found...)
+	x.Omit(found...)
 	x.Damaged = append(x.Damaged, x.vanished()...)
 	return x, nil
 }

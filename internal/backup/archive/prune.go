@@ -143,7 +143,7 @@ func (a *Archive) planPruning(ctx context.Context, x *Index, keep catalog.Retent
 			}
 		}
 		if d := (*Damage)(nil); errors.As(err, &d) {
-			x.omit(d)
+			x.Omit(d)
 			failed = append(failed, d)
 			continue
 		}

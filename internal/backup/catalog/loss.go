@@ -10,7 +10,8 @@ import (
 )
 
 // Loss is evidence that a deployment or one of its shards has lost its data, as when all its hosts were
-// replaced: a replication history has ended, and its successor began with under half of the keys.
+// replaced: a replication history has ended, and its successor began with under half of the keys, or
+// it has returned to a point at which it had no keys.
 //
 // Backups continue after a loss, and soon the latest data is of little value. So until an operator has
 // decided (see [Backup.Accepted]), a restore does not choose by itself, and pruning keeps what came before.
@@ -22,6 +23,8 @@ type Loss struct {
 	Seen time.Time `json:"first_backup_after"`
 	// Ended lists the replication IDs that have lost their data.
 	Ended []string `json:"replids"`
+	// RolledBack is set if the history has continued from an earlier point, as after a restart on an old file.
+	RolledBack bool `json:"rolled_back,omitempty"`
 
 	// empty is set if nothing has been written since.
 	empty bool
@@ -52,6 +55,11 @@ func (c *Catalog) Undecided() (undecided []*Loss) {
 		if ch, ok := h.change(c.Backups[i-1], c.Backups[i]); ok && !c.IsThinned(c.Backups[i-1]) {
 			if changes = append(changes, ch); ch.isLoss {
 				losses = append(losses, &ch.Loss)
+			}
+		}
+		for j := range c.Backups[i].Shards {
+			if l := h.rollback(&c.Backups[i].Shards[j], c.Backups[i-1], c.Backups[i]); l != nil {
+				losses = append(losses, l)
 			}
 		}
 	}
@@ -135,7 +143,8 @@ func (h histories) same(a, b *Loss) bool {
 // decided reports whether an operator has accepted l or has brought the data back.
 func (h histories) decided(l *Loss, changes []change) bool {
 	for _, b := range h.Backups {
-		returned := !slices.ContainsFunc(l.Ended, func(id string) bool { return !h.has(b, id) }) && b.Keys() > l.KeysAfter && 2*b.Keys() >= l.KeysBefore
+		returned := !l.RolledBack && !slices.ContainsFunc(l.Ended, func(id string) bool { return !h.has(b, id) }) &&
+			b.Keys() > l.KeysAfter && 2*b.Keys() >= l.KeysBefore
 		if !b.Time.Before(l.Seen) && (b.Accepted || returned) {
 			return true
 		}
@@ -259,4 +268,54 @@ func (h histories) lastKeys(s *Snapshot, until time.Time) int64 {
 		return -1
 	}
 	return keys
+}
+
+// rollback returns a loss if the history of s, a snapshot of next, has abandoned writes since prev, and was
+// then empty. An ordinary failover abandons writes too, so a smaller share is no evidence.
+func (h histories) rollback(s *Snapshot, prev, next *Backup) *Loss {
+	var l *Loss
+	abandon := func(d lineage.Dataset, keys int64, until time.Time) bool {
+		shared, related := lineage.Shared(d, s.Dataset())
+		if !related || shared >= d.Offset || d.Chain.ID() == s.Lineage.ID() {
+			return false
+		}
+		l = &Loss{Before: until, KeysBefore: keys, KeysAfter: s.Keys, Seen: next.Time, Ended: []string{d.Chain.ID()}, RolledBack: true}
+		return true
+	}
+	for i := range prev.Shards {
+		abandon(prev.Shards[i].Dataset(), prev.Shards[i].Keys, prev.Time)
+	}
+	for i, r := range h.recorded {
+		if r.last().To.Before(prev.Time) || r.first().From.After(next.Time) || !abandon(r.upTo(r.written()), r.lastKeys(), r.last().To) {
+			continue
+		}
+		for _, successor := range h.recorded[i+1:] {
+			if first := successor.first(); h.of(first.Lineage.ID()) == h.of(s.Lineage.ID()) {
+				l.KeysAfter = *cmp.Or(first.Keys, &s.Keys)
+				if first.Gap != "" {
+					l.KeysAfter = first.StartKeys
+				}
+				break
+			}
+		}
+		if l.KeysAfter == 0 && l.KeysBefore != 0 {
+			break
+		}
+	}
+	if l == nil || l.KeysAfter != 0 || l.KeysBefore == 0 {
+		return nil
+	}
+	others := max(next.Keys()-s.Keys, 0)
+	l.KeysBefore, l.KeysAfter = addKeys(l.KeysBefore, others), others
+	return l
+}
+
+// lastKeys returns the last number of keys that r has recorded, or -1.
+func (r *run) lastKeys() int64 {
+	for _, s := range slices.Backward(r.segments) {
+		if s.Keys != nil {
+			return *s.Keys
+		}
+	}
+	return -1
 }

@@ -69,6 +69,7 @@ func (v *Verification) rehearse(ctx context.Context, a *archive.Archive, plan ca
 	if err == nil || ctx.Err() != nil || slices.ContainsFunc(v.Unrestorable, func(d *archive.Damage) bool { return d.Object == object }) {
 		return context.Cause(ctx)
 	}
+	v.Catalog = v.Catalog.Without(object)
 	v.Unrestorable = append(v.Unrestorable, &archive.Damage{Object: object,
 		Reason: fmt.Sprintf("a restore from it to %s fails: %v", catalog.FormatTime(plan.At), err)})
 	return nil
