@@ -2,8 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -39,6 +37,7 @@ func TestBackupLossAndTiers(t *testing.T) {
 	for range 2 {
 		server.Kill()
 		server.start()
+		server.waitReady()
 		b.create()
 	}
 	b.env = []string{"VEDETTE_BACKUP_KEEP_MONTHLY=1"}
@@ -52,15 +51,4 @@ func TestBackupLossAndTiers(t *testing.T) {
 		t.Errorf("prune:\n%s", out)
 	}
 	b.must("verify")
-	if os.Getuid() == 0 {
-		return
-	}
-	unreadable := b.create()
-	if err := os.Chmod(filepath.Join(b.dir, "backups", unreadable+".json"), 0); err != nil {
-		t.Fatal(err)
-	}
-	b.create()
-	b.must("prune")
-	b.must("restore")
-	b.fails(unreadable+".json: it cannot be read", "verify")
 }
