@@ -38,7 +38,7 @@ test: ## run the tests (minutes); lists missing dependencies and skips their tes
 test-long: build ## run the slow tests: race detector, more seeds, crashes, upgrades, fault injection, a sample of chaos
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
 	try 'race detector' $(RACE) $$($(RACE_PACKAGES) | grep -vE '$(NIGHTLY_RACE)'); \
-	try 'failpoints' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover ./sentinel ./server/cluster; \
+	try 'failpoints' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover/... ./sentinel ./server/cluster; \
 	try 'versitygw' $(MAKE) --no-print-directory bin/versitygw; \
 	try 'object stores' env $(ONE_BUILD) ./internal/backup/objects -run '^TestLong' -args -long; \
 	try 'integration' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \

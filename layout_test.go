@@ -92,7 +92,6 @@ func allowedImports() map[string][]string {
 		"server/loader":                  {"server/internal/searchaux", "server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
 		"server/persist":                 {"internal/platform/atomicfile", "server/codec", "server/keyspace", "internal/encoding/rdb"},
 		"replication":                    {"internal/client", "internal/platform/errno", "internal/info", "internal/lineage", "internal/failpoint", "internal/resp", "internal/encoding/rdb", "internal/lineage/generation", "internal/text/bit"},
-		"failover":                       {"internal/desired", "internal/info", "internal/diagnosis", "internal/lineage", "internal/failpoint", "internal/lineage/generation", "internal/slot"},
 		"sentinel":                       {"sentinel/quorum", "sentinel/internal/backupstate", "sentinel/internal/reconcile", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
 		"sentinel/overview":              {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":             {"internal/text/plural", "sentinel/overview", "internal/diagnosis", "internal/text/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
@@ -170,6 +169,11 @@ func allowedImports() map[string][]string {
 		"sentinel/link":     {"failover", "sentinel/parse", "internal/"},
 		"sentinel/parse":    {"failover", "internal/info", "internal/lineage"},
 		"sentinel/journal":  {"failover"},
+
+		// The failover core. See failover/DESIGN.md.
+		"failover":                {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage", "internal/failpoint", "internal/lineage/generation"},
+		"failover/internal/clock": {},
+		"failover/internal/state": {"failover/internal/clock", "internal/desired", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage", "internal/lineage/generation", "internal/slot"},
 
 		// Backup and restore.
 		"internal/backup":         {"internal/backup/", "internal/desired", "internal/diagnosis", "internal/lineage", "internal/resp"},
@@ -428,11 +432,11 @@ func TestDecisionsArePure(t *testing.T) {
 		module + "/internal/lineage", module + "/internal/text/plural", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
-		if !slices.Contains([]string{"failover", "internal/desired", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
+		if !strings.HasPrefix(name, "failover/internal/") && !slices.Contains([]string{"failover", "internal/desired", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if !slices.Contains(pure, imp) && (imp != "net" || name != "internal/diagnosis") { // for net.SplitHostPort
+			if !slices.Contains(pure, imp) && !strings.HasPrefix(imp, module+"/failover/internal/") && (imp != "net" || name != "internal/diagnosis") { // for net.SplitHostPort
 				t.Errorf("%s imports %s", name, imp)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // minRetryDelay is the backoff after the first failed failover. It doubles with each failure, up to
@@ -27,9 +29,9 @@ func (m *Machine) claimIfDue(w *watch) {
 	}
 	if w.lackedReplica && m.nextMaster(w) != nil {
 		w.lackedReplica = false
-		w.notBefore = earlier(w.notBefore, w.failoverEndedAt.Add(minRetryDelay))
+		w.notBefore = clock.Earlier(w.notBefore, w.failoverEndedAt.Add(minRetryDelay))
 	}
-	due := later(m.stallGraceEnd(w.odownSince), later(w.notBefore, m.claimTime(w)))
+	due := clock.Later(m.stallGraceEnd(w.odownSince), clock.Later(w.notBefore, m.claimTime(w)))
 	if m.now.Before(due) {
 		w.wakeAt(due)
 		return
@@ -56,7 +58,7 @@ func (m *Machine) claimIfDue(w *watch) {
 // stall is shorter than TiltTrigger, so twice TiltTrigger is enough to send a request and read the
 // reply.
 func (m *Machine) stallGraceEnd(due time.Time) time.Time {
-	return earlier(m.stallGraceUntil, due.Add(2*m.timers.TiltTrigger))
+	return clock.Earlier(m.stallGraceUntil, due.Add(2*m.timers.TiltTrigger))
 }
 
 // timeoutReliable reports whether a timeout that expired at due cannot be blamed on a local stall.
@@ -68,7 +70,7 @@ func (m *Machine) timeoutReliable(due time.Time) bool {
 // first if it can reach a replica, because it saves a round trip. Followers are staggered after it. A
 // sentinel that reaches no node waits longest, since it may be partitioned itself.
 func (m *Machine) claimTime(w *watch) time.Time {
-	since := later(w.odownSince, w.notBefore)
+	since := clock.Later(w.odownSince, w.notBefore)
 	if m.isLeader() && w.reachesReplica() {
 		return since
 	}
@@ -79,7 +81,7 @@ func (m *Machine) claimTime(w *watch) time.Time {
 		// Followers wait, so that normally only the Raft leader runs the pre-failover script.
 		since = since.Add(scriptFollowerDelay)
 	}
-	return later(since, m.leaderSince).Add(m.rank() * followerDelay)
+	return clock.Later(since, m.leaderSince).Add(m.rank() * followerDelay)
 }
 
 // reachesReplica reports whether a connected replica has responded since the master stopped responding.
@@ -120,7 +122,7 @@ func (w *watch) allDown() bool {
 // time, because there is no Raft leader or quorum.
 func (m *Machine) warnIfNotElected(w *watch) {
 	limit := min(m.timers.ElectionTimeout, w.settings().FailoverTimeout)
-	due := later(w.claimingSince.Add(limit), w.notElectedDue)
+	due := clock.Later(w.claimingSince.Add(limit), w.notElectedDue)
 	if m.now.Before(due) {
 		w.wakeAt(due)
 		return
@@ -138,10 +140,10 @@ func (m *Machine) takeOverExpiredClaim(w *watch) {
 	}
 	due := m.takeoverDue(w, c)
 	if m.now.Before(due) || !m.timeoutReliable(due) {
-		w.wakeAt(later(due, m.now.Add(minPingInterval)))
+		w.wakeAt(clock.Later(due, m.now.Add(minPingInterval)))
 		return
 	}
-	m.propose(w, Takeover{Stand: c.Stand(w.name), To: m.successor(w, c)})
+	m.propose(w, Takeover{Stand: c.Precondition(w.name), To: m.successor(w, c)})
 }
 
 // successor returns the ID of the next failover leader for c: this sentinel if it can reach the replica
@@ -169,21 +171,21 @@ func (m *Machine) transferIfIsolated(w *watch, c *Attempt) bool {
 		return false
 	}
 	next := m.successor(w, c)
-	return next != m.id && m.propose(w, Takeover{Stand: c.Stand(w.name), To: next})
+	return next != m.id && m.propose(w, Takeover{Stand: c.Precondition(w.name), To: next})
 }
 
 // takeoverDue returns when the failover c may be reassigned. Its leader may send commands for
 // leaseDuration after the last renewal by this or the previous Raft leader, so an earlier takeover
 // could leave two sentinels running the same failover.
 func (m *Machine) takeoverDue(w *watch, c *Attempt) time.Time {
-	heard := later(w.claimSeen, w.renewedAt)
+	heard := clock.Later(w.claimSeen, w.renewedAt)
 	due := heard.Add(takeoverTimeout)
 	if !m.leaderSince.Before(heard) {
 		due = m.leaderSince.Add(newLeaderWait)
 	}
 	p := m.peer(c.Claimant)
 	if p != nil && !p.up && p.everUp && p.fault == FaultRefused { // the failover leader's process has exited
-		due = earlier(due, later(w.renewedAt, p.changed).Add(crashTakeoverTimeout))
+		due = clock.Earlier(due, clock.Later(w.renewedAt, p.changed).Add(crashTakeoverTimeout))
 	}
 	return due
 }
@@ -261,11 +263,11 @@ func (m *Machine) completeProposal(w *watch, id string, r Result) {
 // for which no live Committed event arrives.
 func (m *Machine) completeReplayedProposals() {
 	for _, w := range m.watches {
-		if r, ok := m.log.cachedResult(w.proposal.id); ok {
+		if r, ok := m.log.CachedResult(w.proposal.id); ok {
 			m.completeProposal(w, w.proposal.id, r)
 		}
 	}
-	if _, ok := m.log.cachedResult(m.learnBatch.id); ok {
+	if _, ok := m.log.CachedResult(m.learnBatch.id); ok {
 		m.learnBatchDone(m.learnBatch.id)
 	}
 }

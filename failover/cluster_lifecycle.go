@@ -27,7 +27,7 @@ func (m *Machine) reconcileClusters() {
 	}
 	m.clusterCheckDue = m.now.Add(clusterCheckInterval)
 	for _, w := range m.watches {
-		if w.agreed.Shard == nil && !w.agreed.awaitsShard() && w.master.up && w.master.info.Shard.ID != "" && w.claim() == nil && !w.observeOnly() {
+		if w.agreed.Shard == nil && !w.agreed.AwaitsShard() && w.master.up && w.master.info.Shard.ID != "" && w.claim() == nil && !w.observeOnly() {
 			m.takeOverCluster(w, m.state.Redis(w.name))
 		}
 	}
@@ -35,7 +35,7 @@ func (m *Machine) reconcileClusters() {
 		if c := &m.state.Clusters[i]; c.Ending() {
 			a := TendCluster{Name: c.Name, Stage: ClusterEnding, Log: m.state.Cluster, Change: c.Change, Nodes: c.Nodes, Parts: c.Parts}
 			if c.Settings != nil {
-				a.Greeting = c.Settings.handshake()
+				a.Greeting = handshake(c.Settings)
 			}
 			m.emit(a)
 		} else {
@@ -47,7 +47,7 @@ func (m *Machine) reconcileClusters() {
 // takeOverCluster runs the next step of bringing the master's Redis Cluster under sentinel supervision.
 // c is nil before ClusterBegin.
 func (m *Machine) takeOverCluster(w *watch, c *Cluster) {
-	a := TendCluster{Name: w.name, Log: m.state.Cluster, Nodes: []Addr{w.agreed.Addr}, Greeting: w.settings().handshake()}
+	a := TendCluster{Name: w.name, Log: m.state.Cluster, Nodes: []Addr{w.agreed.Addr}, Greeting: handshake(w.settings())}
 	switch {
 	case c == nil && !m.now.Before(w.clusterCheckDue):
 		w.clusterCheckDue = m.now.Add(clusterRetryInterval)

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
 // handleCommitted applies a Raft entry and reacts to the state change.
@@ -18,7 +20,7 @@ func (m *Machine) handleCommitted(ev Committed) {
 	if m.replaying {
 		m.replayDone()
 	}
-	_, duplicate := m.log.cachedResult(ev.Command.ID)
+	_, duplicate := m.log.CachedResult(ev.Command.ID)
 	r := m.log.Apply(ev.Index, ev.Command)
 	if !duplicate && r.OK() {
 		m.recordCommitTime(ev.Command)
@@ -41,7 +43,7 @@ func (m *Machine) handleCommitted(ev Committed) {
 	m.learnBatchDone(ev.Command.ID)
 	m.completeProposal(w, ev.Command.ID, r)
 	if b, ok := ev.Command.Body.(Learn); ok {
-		for _, name := range b.masters() {
+		for _, name := range b.MasterNames() {
 			if w := m.watch(name); w != nil {
 				m.reconcile(w)
 			}
@@ -133,18 +135,18 @@ func (m *Machine) afterApply(c Command, r Result) {
 		m.announceSet(b)
 		m.overridePending(b)
 	case Learn:
-		for _, name := range b.masters() {
+		for _, name := range b.MasterNames() {
 			m.syncWatch(name, c)
 		}
-	case ClusterGive:
+	case state.TransferSlots:
 		m.onSlotTransfer(b, c)
 	case ClusterLeave:
 		m.onClusterLeave(b, c)
-	case Left:
+	case state.LostWrites:
 		m.syncWatch(b.Name, c)
 		m.onLostWrites(b)
 	case Discard:
-		m.announceLostWrites(m.watch(b.Name), Left{Addr: b.Addr, Bytes: b.Bytes})
+		m.announceLostWrites(m.watch(b.Name), state.LostWrites{Addr: b.Addr, Bytes: b.Bytes})
 	case Confirm:
 		m.syncWatch(b.Name, c)
 		m.onConfirm(m.watch(b.Name), b)
@@ -211,7 +213,7 @@ func (m *Machine) syncWatch(name string, cause Command) {
 		return
 	}
 	old := w.agreed
-	w.agreed, w.lastResort = now.clone(), m.state.lastResort(name)
+	w.agreed, w.lastResort = now.Clone(), m.state.LastResort(name)
 	m.syncSettings(w, &old)
 	m.syncPause(w, &old)
 	m.announceInSyncChanges(w, &old)
@@ -225,7 +227,7 @@ func (m *Machine) syncWatch(name string, cause Command) {
 	if now.Addr != old.Addr {
 		former := w.master
 		m.switchMaster(w, &old, cause)
-		if now.Resets != old.Resets && w.agreed.replica(former.id.Addr) == nil && !m.isLiveReplica(w, former) {
+		if now.Resets != old.Resets && w.agreed.Replica(former.id.Addr) == nil && !m.isLiveReplica(w, former) {
 			// This sentinel missed a master change and then a SENTINEL RESET, which dropped the old
 			// master.
 			m.removeNode(w, former)
@@ -238,8 +240,8 @@ func (m *Machine) syncWatch(name string, cause Command) {
 }
 
 func (m *Machine) startWatching(master *Master, cause Command) {
-	w := &watch{name: master.Name, agreed: master.clone(), next: m.now, claimSeen: m.now,
-		lastResort: m.state.lastResort(master.Name)}
+	w := &watch{name: master.Name, agreed: master.Clone(), next: m.now, claimSeen: m.now,
+		lastResort: m.state.LastResort(master.Name)}
 	_, w.paused = m.pausedFor(m.now, w)
 	i, _ := slices.BinarySearchFunc(m.watches, w.name, func(w *watch, name string) int {
 		return strings.Compare(w.name, name)
@@ -292,7 +294,7 @@ func (m *Machine) stopWatching(w *watch) {
 // syncSettings updates the links if the handshake or redial interval has changed.
 func (m *Machine) syncSettings(w *watch, old *Master) {
 	s, o := w.settings(), &old.Settings
-	if s.handshake() == o.handshake() && m.redialInterval(s) == m.redialInterval(o) {
+	if handshake(s) == handshake(o) && m.redialInterval(s) == m.redialInterval(o) {
 		return
 	}
 	for _, n := range w.nodes {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
@@ -80,7 +82,7 @@ func (m *Machine) awaitingOffsets(w *watch) bool {
 		return true
 	}
 	return !w.restartedCleanly(w.master) && slices.ContainsFunc(w.nodes, func(n *node) bool {
-		limit := later(since, n.updatedAt).Add(confirmWait)
+		limit := clock.Later(since, n.updatedAt).Add(confirmWait)
 		dialing := !n.up && n.fault == FaultLost
 		expected := n.isReplica() && !n.sdown.down && m.now.Before(limit) &&
 			(dialing || n.up && (!n.hasLiveInfo() || n.infoSentAt.Before(since)))
@@ -130,7 +132,7 @@ func (m *Machine) confirmMaster(w *watch) {
 func (m *Machine) masterInfoCurrent(w *watch) bool {
 	n := w.master
 	return n.hasLiveInfo() && m.repliedRecently(w, n) && !n.infoSentAt.Before(w.changedAt) && !n.info.Loading &&
-		(n.info.Role == RoleMaster || w.agreed.noLossActive() && m.unconfirmed(w) || m.displaced(w)) && datasetOf(&n.info).Known()
+		(n.info.Role == RoleMaster || w.agreed.NoLossActive() && m.unconfirmed(w) || m.displaced(w)) && datasetOf(&n.info).Known()
 }
 
 // mayConfirm reports whether this sentinel may propose Confirm. Followers do so, after a delay, only if
@@ -139,7 +141,7 @@ func (m *Machine) mayConfirm(w *watch) bool {
 	if m.state != m.log {
 		return false // the Raft log has not been replayed yet
 	}
-	return m.isLeader() || m.quorum.PreLineage && m.now.Sub(later(w.master.firstSeenAt, w.changedAt)) >= confirmWait
+	return m.isLeader() || m.quorum.PreLineage && m.now.Sub(clock.Later(w.master.firstSeenAt, w.changedAt)) >= confirmWait
 }
 
 // confirmation builds the Confirm for the master's current dataset. A non-empty outcome adds a history
@@ -157,7 +159,7 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 		b.Lineage.Presumed = n.info.Guard == lineage.GuardWaiting || n.info.Guard == lineage.GuardUnconfirmed
 		if stop := n.info.LastStop; b.Lineage.Presumed && stop != lineage.StopClean && stop != lineage.StopUnknown {
 			// The loss is unknown, because the master's offset before its restart was never recorded.
-			b.Outcome, b.Loss = diagnosis.Restarted, unknownBytes
+			b.Outcome, b.Loss = diagnosis.Restarted, state.UnknownBytes
 		}
 	case outcome == "" && n.info.Restored && !l.Chain.Has(n.info.ReplID):
 		// The running master has restored a backup. That is a write like any other: it extends the
@@ -177,7 +179,7 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 
 // onConfirm publishes an event if b records that the master was restored from a backup or lost data.
 func (m *Machine) onConfirm(w *watch, b Confirm) {
-	w.master.termAtStart = w.agreed.term()
+	w.master.termAtStart = w.agreed.Term()
 	if b.Outcome == diagnosis.Restored {
 		m.masterEvent(Warning, "+data-accepted", w)
 	}
@@ -215,7 +217,7 @@ func (m *Machine) isOperatorRestore(w *watch) bool {
 		// Redis does not report how it stopped, so a crash and a restore look the same. Older data
 		// counts as a restore if no replica can refuse a sync, since the replicas copy that data either
 		// way.
-		return !w.dataOf(n).Contains(l.at(l.Written)) &&
+		return !w.dataOf(n).Contains(l.DatasetAt(l.Written)) &&
 			!slices.ContainsFunc(w.nodes, func(r *node) bool { return r.info.Guard != "" })
 	case info.LastRunID == l.RunID || info.LastRunID != "" && info.LastRunID == n.formerRunID:
 		return info.LastStop == lineage.StopReplaced
@@ -236,7 +238,7 @@ func (m *Machine) AcceptData(name string, addr Addr) (Body, error) {
 		return nil, errors.New("the server is not reachable, is still loading, or has the role of a replica")
 	case m.displaced(w) && m.identifyInCluster(w, w.master) != identityOurs:
 		return nil, errors.New("a node of another shard has the master's address")
-	case w.agreed.noLossEnforced() && m.quorum.PreLineage:
+	case w.agreed.NoLossEnforced() && m.quorum.PreLineage:
 		return nil, errors.New("in no-loss mode all sentinels have to be upgraded first")
 	case !m.unconfirmed(w) && !m.lacksAckedWrites(w, w.master) && !w.lastResort:
 		return m.confirmation(w, ""), nil // the dataset is already authoritative

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
 // A manual failover of a live master must not lose acknowledged writes. There are two methods:
@@ -158,7 +160,7 @@ func (m *Machine) stopWrites(w *watch, c *Attempt, o *coordination) {
 		o.began = m.now
 	}
 	switch {
-	case !w.master.servesOldClients() && !o.noHandOver && (w.master.info.Vedette || o.noPause) && !w.agreed.noLossActive() && w.agreed.Shard == nil:
+	case !w.master.servesOldClients() && !o.noHandOver && (w.master.info.Vedette || o.noPause) && !w.agreed.NoLossActive() && w.agreed.Shard == nil:
 		m.requestHandover(w, c, o)
 	case !o.noPause:
 		m.pause(w, o, coordPausing)
@@ -173,7 +175,7 @@ func (m *Machine) requestHandover(w *watch, c *Attempt, o *coordination) {
 	o.enter(coordRequested, m.now)
 	o.seq = m.send(w.master, PurposeCoordinate, false, []string{
 		w.settings().Command("FAILOVER"), "TO", target.Host, strconv.Itoa(target.Port),
-		"TIMEOUT", milliseconds(limit),
+		"TIMEOUT", state.Milliseconds(limit),
 	})
 	if n := w.node(c.Target); n != nil {
 		m.requestInfo(w, n)
@@ -209,8 +211,6 @@ func (m *Machine) handleCoordinationReply(w *watch, err string) {
 	}
 }
 
-func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-
 func (o *coordination) enter(s coordStep, now time.Time) { o.step, o.since = s, now }
 
 // pause starts or extends a write pause on the master.
@@ -221,7 +221,7 @@ func (m *Machine) pause(w *watch, o *coordination, next coordStep) {
 	o.enter(next, m.now)
 	o.paused = m.now
 	o.seq = m.send(w.master, PurposePause, false,
-		[]string{w.settings().Command("CLIENT"), "PAUSE", milliseconds(maxWritePause), "WRITE"})
+		[]string{w.settings().Command("CLIENT"), "PAUSE", state.Milliseconds(maxWritePause), "WRITE"})
 }
 
 // checkHandover detects that the master has aborted or completed FAILOVER TO.

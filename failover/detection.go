@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // pollNode sends a data node any PING, INFO or hello message that is due.
@@ -111,16 +113,16 @@ func (m *Machine) pollPeer(p *peer) {
 	}
 	s := m.strictestSettings()
 	interval := m.slowPingInterval(&s)
-	p.next = earlier(p.next, m.ping(&p.health, p.node(), &s, interval))
+	p.next = clock.Earlier(p.next, m.ping(&p.health, p.node(), &s, interval))
 	if !p.inFlight {
 		p.pingFrom = p.lastPing.Add(interval - m.pingSlack(&s, interval))
 	}
 	if m.now.Before(p.helloDue) {
-		p.next = earlier(p.next, p.helloDue)
+		p.next = clock.Earlier(p.next, p.helloDue)
 		return
 	}
 	p.helloDue = m.now.Add(m.timers.PublishPeriod)
-	p.next = earlier(p.next, p.helloDue)
+	p.next = clock.Earlier(p.next, p.helloDue)
 	for range min(len(m.watches), maxHellosPerPeer) {
 		m.emit(m.helloFor(m.watches[p.hellosSent%len(m.watches)], p.node(), "PUBLISH"))
 		p.hellosSent++
@@ -345,7 +347,7 @@ func (m *Machine) timedOut(w *watch, h *health) bool {
 		return false
 	}
 	w.wakeAt(due)
-	m.fastTicksUntil = later(m.fastTicksUntil, due)
+	m.fastTicksUntil = clock.Later(m.fastTicksUntil, due)
 	return false
 }
 

@@ -3,6 +3,8 @@ package failover
 import (
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // newOverdueFixture returns a fixture whose master has been unresponsive for exactly down-after, while
@@ -16,7 +18,7 @@ func newOverdueFixture(t *testing.T) (b *fixture, master, replica Node) {
 	}
 	b.m.watch("m").master.awaitingSince = b.now
 	for end := b.now.Add(DefaultDownAfter); ; {
-		due := later(b.m.NextDeadline(), b.now)
+		due := clock.Later(b.m.NextDeadline(), b.now)
 		if !due.Before(end) {
 			b.now = end
 			return b, master, replica
@@ -64,7 +66,7 @@ func TestStallDefersSDown(t *testing.T) {
 	}
 	since := b.now
 	for !w.master.sdown.down && b.now.Before(since.Add(time.Second)) {
-		b.now = later(b.m.NextDeadline(), b.now)
+		b.now = clock.Later(b.m.NextDeadline(), b.now)
 		b.step(Tick{At: b.now})
 	}
 	if d := b.now.Sub(since); d != stall {

@@ -3,6 +3,9 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
 // maxPendingInfos limits the outstanding INFO requests per node.
@@ -79,7 +82,7 @@ func (m *Machine) pollReplication(w *watch, n *node) {
 	if n != w.master || m.state.Formed() && m.quorum.Leader != "" && !m.isLeader() {
 		return
 	}
-	due := later(n.lastInfoRequest, n.lastReplPoll).Add(replPollInterval)
+	due := clock.Later(n.lastInfoRequest, n.lastReplPoll).Add(replPollInterval)
 	withPing := n.lastPing.Equal(m.now) && m.now.Add(m.fastPingInterval(w.settings())).After(due) // piggyback on the last PING before due
 	if m.now.Before(due) && !withPing {
 		w.wakeAt(due)
@@ -177,7 +180,7 @@ func (m *Machine) detectRestart(w *watch, n *node, now *Info) {
 	runID := now.RunID
 	if runID != n.info.RunID || n.infoAt.IsZero() {
 		n.firstSeenAt, n.firstSeenInPause, n.formerRunID, n.handedOver = m.now, w.paused, n.info.RunID, false
-		n.termAtStart = w.agreed.term()
+		n.termAtStart = w.agreed.Term()
 	}
 	if runID == n.runID || runID == "" {
 		return
@@ -203,7 +206,7 @@ func (m *Machine) trackReplIDs(w *watch, n *node) {
 		n.reportedReplID = n.info.ReplID != ""
 		for _, id := range []string{n.info.ReplID2, n.info.ReplID} {
 			if id != "" && !slices.Contains(w.replIDs, id) {
-				w.replIDs = dropOldest(append(w.replIDs, id), maxRecordedBranches)
+				w.replIDs = state.DropOldest(append(w.replIDs, id), state.MaxRecordedBranches)
 			}
 		}
 	}
@@ -240,7 +243,7 @@ func (m *Machine) discoverReplica(w *watch, addr Addr) {
 
 // addReplica monitors the server at addr as a replica, unless it is known.
 func (m *Machine) addReplica(w *watch, addr Addr) {
-	if m.sameAddr(addr, w.agreed.Addr) || len(w.nodes) > maxReplicas {
+	if m.sameAddr(addr, w.agreed.Addr) || len(w.nodes) > state.MaxReplicas {
 		return
 	}
 	for _, n := range w.nodes {
@@ -271,7 +274,7 @@ func (m *Machine) addNode(w *watch, addr Addr, role Role) *node {
 
 func (m *Machine) connect(w *watch, n *node) {
 	s := w.settings()
-	m.emit(Connect{Node: n.id, Addr: n.id.Addr, Every: m.redialInterval(s), Greeting: s.handshake()})
+	m.emit(Connect{Node: n.id, Addr: n.id.Addr, Every: m.redialInterval(s), Greeting: handshake(s)})
 }
 
 // proposeReplicas proposes the replicas and run IDs that the replicated state lacks. The Raft leader
@@ -284,12 +287,12 @@ func (m *Machine) proposeReplicas(w *watch) {
 		if !n.isReplica() || n.runID != n.memberRunID || m.leftShard(w, n) || m.wrongAddress(w, n) != "" {
 			continue // n may belong to another replica set
 		}
-		if r := w.agreed.replica(n.id.Addr); r != nil && (n.runID == "" || r.RunID == n.runID) {
+		if r := w.agreed.Replica(n.id.Addr); r != nil && (n.runID == "" || r.RunID == n.runID) {
 			continue
 		}
 		due := n.learnDue
 		if !m.isLeader() {
-			due = later(due, n.updatedAt.Add(time.Second))
+			due = clock.Later(due, n.updatedAt.Add(time.Second))
 		}
 		if m.now.Before(due) {
 			w.wakeAt(due)
@@ -348,5 +351,12 @@ func (m *Machine) refreshInfo(ev Look) {
 		if m.now.Sub(n.lastInfoRequest) >= LookAge {
 			m.requestInfo(w, n)
 		}
+	}
+}
+
+func handshake(s *Settings) Greeting {
+	return Greeting{
+		User: s.AuthUser, Pass: s.AuthPass,
+		Auth: s.Command("AUTH"), Client: s.Command("CLIENT"), Subscribe: s.Command("SUBSCRIBE"),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -21,7 +22,7 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		Master: m.serverFacts(now, w, w.master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
 		NotInForce: m.NotInForce(name), Copies: m.noLossFacts(w), Sentinels: m.sentinelFacts(now, w),
-		Zones: w.settings().zoneRules(),
+		Zones: w.settings().ZoneRules(),
 	}
 	if w.agreed.Shard != nil {
 		f.Cluster = w.agreed.Shard.Cluster
@@ -37,7 +38,7 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		f.Next = m.displayAddr(best.id.Addr)
 	} else if best := m.bestReplica(w, &Attempt{Wanted: Wanted{AcceptLoss: true}}); w.master.sdown.down && best != nil {
 		f.Careless, f.ReplicaNewer = true, w.newer(w.dataOf(best), w.dataOf(w.master))
-		if due := m.dataDue(w, w.missingServerTimeout(), nil); !w.agreed.noLossEnforced() && !m.ambiguous(w) {
+		if due := m.dataDue(w, w.missingServerTimeout(), nil); !w.agreed.NoLossEnforced() && !m.ambiguous(w) {
 			f.CarelessIn = max(0, due.Sub(now))
 		}
 	}
@@ -93,7 +94,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 		s.Follows = m.displayAddr(w.agreed.Addr) // n may know the master by another name
 	}
 	if since, timeout := n.downTimer(w.settings()); !since.IsZero() {
-		s.Silent, s.CountsIn = now.Sub(later(since, n.lastReply)), max(0, since.Add(timeout).Sub(now))
+		s.Silent, s.CountsIn = now.Sub(clock.Later(since, n.lastReply)), max(0, since.Add(timeout).Sub(now))
 		if n.sdown.down {
 			s.Silent = now.Sub(since)
 		}
@@ -123,7 +124,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 	if n.info.Role == RoleSlave && !n.followsAt.IsZero() && !m.followsMaster(w, n) && m.identify(w, n) != identityForeign {
 		s.BackIn = max(time.Second, n.followsAt.Add(m.repairDelay(w, n)).Sub(now))
 	}
-	s.HadAll = w.agreed.noLossEnforced() && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.sameAddr(c.Addr, n.id.Addr) })
+	s.HadAll = w.agreed.NoLossEnforced() && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.sameAddr(c.Addr, n.id.Addr) })
 	return s
 }
 
@@ -246,7 +247,7 @@ func (m *Machine) noLossFacts(w *watch) *diagnosis.Copies {
 		return nil
 	}
 	c := &diagnosis.Copies{State: state, Need: w.settings().Copies(), Prefer: w.settings().PreferAvailability,
-		NeverLed: w.highestTerm() == 0, Led: w.agreed.noLossActive(), OtherZone: w.settings().OtherZone}
+		NeverLed: w.highestTerm() == 0, Led: w.agreed.NoLossActive(), OtherZone: w.settings().OtherZone}
 	if w.agreed.Safety != nil {
 		c.Have = len(w.agreed.Safety.Set)
 	}
@@ -261,7 +262,7 @@ func (m *Machine) outOfSyncCode(w *watch, n *node) string {
 	if !w.settings().NoLoss {
 		return ""
 	}
-	if w.agreed.noLossEnforced() && n.up && !n.infoAt.IsZero() && w.master.sdown.down {
+	if w.agreed.NoLossEnforced() && n.up && !n.infoAt.IsZero() && w.master.sdown.down {
 		if i := slices.IndexFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.sameAddr(c.Addr, n.id.Addr) }); i >= 0 && w.agreed.Safety.Set[i].ID != n.info.NoLoss.Copy {
 			return diagnosis.CopyLost
 		}
@@ -272,7 +273,7 @@ func (m *Machine) outOfSyncCode(w *watch, n *node) string {
 	switch {
 	case !n.info.NoLoss.On:
 		return diagnosis.CopyPending
-	case w.agreed.Safety == nil || !w.agreed.Safety.has(n.info.NoLoss.Copy):
+	case w.agreed.Safety == nil || !w.agreed.Safety.Has(n.info.NoLoss.Copy):
 		return diagnosis.CopyBehind
 	}
 	return ""

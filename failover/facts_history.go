@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
@@ -20,7 +19,7 @@ func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
 			continue
 		}
 		switched := !r.Switched.IsZero()
-		if switched && r.LostBytes() != 0 && f.At.Sub(r.updatedAt()) < diagnosis.LossWindow {
+		if switched && r.LostBytes() != 0 && f.At.Sub(r.UpdatedAt()) < diagnosis.LossWindow {
 			f.Losses = append(f.Losses, *m.recordFacts(r))
 		}
 		if diagnosis.KeepsMaster(r.Outcome) {
@@ -29,7 +28,7 @@ func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
 		if f.Last == nil {
 			f.Last = m.recordFacts(r)
 		}
-		if switched && !r.Manual && !r.adopted() && f.At.Sub(r.Ended) < time.Hour {
+		if switched && !r.Manual && !r.Adopted() && f.At.Sub(r.Ended) < time.Hour {
 			f.Failovers++
 		}
 	}
@@ -39,24 +38,4 @@ func (m *Machine) recordFacts(r *Record) *diagnosis.Attempt {
 	a := m.attemptFacts(&r.Attempt)
 	a.Outcome, a.Repeats, a.EndedAt, a.Lost = r.Outcome, r.Repeats, r.Ended, r.LostBytes()
 	return a
-}
-
-// LostBytes returns a lower bound of the lost bytes of the replication stream, or -1 if the loss is
-// unknown. A master change made outside this sentinel cluster is never proven lossless. A redirect from
-// a configured replica to its master loses nothing.
-func (r *Record) LostBytes() int64 {
-	if r.Loss == 0 && r.adopted() && r.Outcome != "adopted: redirect" {
-		return unknownBytes
-	}
-	return r.Loss
-}
-
-func (r *Record) adopted() bool { return strings.HasPrefix(r.Outcome, "adopted") }
-
-// updatedAt returns when r last changed. A loss may be measured long after the record ended.
-func (r *Record) updatedAt() time.Time {
-	if n := len(r.Moments); n > 0 {
-		return later(r.Ended, r.Moments[n-1].At)
-	}
-	return r.Ended
 }

@@ -16,7 +16,7 @@ func TestWhyReportsLosses(t *testing.T) {
 	lossy, restart := record("done", addr2, 500, time.Minute), record("restarted", addr1, -1, 0)
 	aborted := Record{Name: "m", Outcome: "aborted: timeout", Ended: baseTime, Attempt: Attempt{Old: addr1, Target: addr2}}
 	measuredLate := record("done", addr2, 500, 2*time.Hour)
-	measuredLate.note(baseTime, oldMasterBack, "s1", "")
+	measuredLate.Moments = []Moment{{At: baseTime, What: "old master back"}}
 	otherSet := lossy
 	otherSet.Name = "other"
 	const lost, unknown = "Writes were lost", "Writes may have been lost"

@@ -1,33 +1,15 @@
 package failover
 
-import "time"
+import (
+	"time"
 
-// Trouble classifies an instance's fault in more detail than s_down. It is a Vedette extension,
-// reported in its own field and in the +trouble and -trouble events.
-type Trouble string
-
-// Fault classes. Credential, name and certificate errors alone never cause a failover (see abstains).
-const (
-	TroubleNone         Trouble = ""
-	TroubleRefused      Trouble = "refused"         // connection refused
-	TroubleSilent       Trouble = "silent"          // unresponsive
-	TroubleLoading      Trouble = "loading"         // loading its dataset
-	TroubleBusy         Trouble = "busy"            // running a script
-	TroubleDisk         Trouble = "disk_error"      // cannot write to disk
-	TroubleDenied       Trouble = "denied"          // wrong password or missing permission
-	TroubleRenamed      Trouble = "renamed_command" // PING or INFO is an unknown command
-	TroubleName         Trouble = "unresolved"      // disconnected, and the host name does not resolve
-	TroubleCert         Trouble = "certificate"     // its TLS certificate, or ours, is not accepted
-	TroubleRole         Trouble = "wrong_role"      // the reported role differs from the assigned one
-	TroubleEmpty        Trouble = "empty"           // a master that came back without data
-	TroubleStale        Trouble = "stale"           // a master that came back with older data
-	TroubleStranger     Trouble = "stranger"        // a foreign server has taken over the address
-	wrongRoleGrace              = 2 * time.Second   // time allowed for a role change to complete
-	unresponsiveDivisor         = 2                 // a node is unresponsive after down-after divided by this
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
-// TroubleNoConnections is a server that responds on its links but accepts no new connections.
-const TroubleNoConnections Trouble = "no_connections"
+const (
+	wrongRoleGrace      = 2 * time.Second // time allowed for a role change to complete
+	unresponsiveDivisor = 2               // a node is unresponsive after down-after divided by this
+)
 
 // classifyFault returns the current fault of n, or TroubleNone.
 func (m *Machine) classifyFault(w *watch, n *node) Trouble {
@@ -82,9 +64,9 @@ func (n *node) unresponsiveAt(s *Settings) time.Time {
 	if n.awaitingSince.IsZero() {
 		return time.Time{}
 	}
-	since := later(n.awaitingSince, n.lastReply)
+	since := clock.Later(n.awaitingSince, n.lastReply)
 	if n.up && n.lastTrouble != TroubleSilent {
-		since = later(since, n.changed)
+		since = clock.Later(since, n.changed)
 	}
 	return since.Add(s.DownAfter / unresponsiveDivisor)
 }

@@ -1,6 +1,10 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+)
 
 // An SDOWN caused by a partition says nothing about the master, and persists until the next PING gets
 // through. ODOWN is therefore published as in Redis, but a failover starts only on fresh votes: those
@@ -45,7 +49,7 @@ func (m *Machine) trackContact(w *watch) {
 	for _, s := range w.peerViews {
 		// Half of down-after, so that the partition is noticed before the master is SDOWN.
 		since, timeout := s.peer.downTimer(w.settings())
-		s.contact.update(w, !since.IsZero() && m.now.Sub(later(since, s.peer.lastReply)) >= timeout/2, m.now)
+		s.contact.update(w, !since.IsZero() && m.now.Sub(clock.Later(since, s.peer.lastReply)) >= timeout/2, m.now)
 		if s.peer.voter && !s.contact.lost {
 			reachable++
 		}
@@ -69,7 +73,7 @@ func (m *Machine) freshODown(w *watch) bool {
 		return false
 	}
 	s, n := w.settings(), w.master
-	regained := later(w.majorityContact.regainedAt, w.serverContact.regainedAt)
+	regained := clock.Later(w.majorityContact.regainedAt, w.serverContact.regainedAt)
 	reprobe := max(minReprobe, min(s.DownAfter, healingTime))
 	if n.refusedAt.After(regained) && !n.up && n.fault == FaultRefused {
 		// A refused connection proves that the network works and the master is gone, so do not wait.
@@ -78,7 +82,7 @@ func (m *Machine) freshODown(w *watch) bool {
 	if votes := m.freshVotes(w, regained, reprobe); votes >= s.Quorum && m.isMajority(votes) {
 		return true
 	}
-	return m.freshVotes(w, later(regained, w.leaderContact.regainedAt), max(s.DownAfter, healingTime)) >= s.Quorum
+	return m.freshVotes(w, clock.Later(regained, w.leaderContact.regainedAt), max(s.DownAfter, healingTime)) >= s.Quorum
 }
 
 // freshVotes counts the down votes of sentinels that have been connected throughout the master's

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
@@ -36,7 +37,7 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 			return func() {
 				now := baseTime
 				for end := now.Add(3 * time.Second); now.Before(end); {
-					now = later(m.NextDeadline(), now.Add(time.Millisecond))
+					now = clock.Later(m.NextDeadline(), now.Add(time.Millisecond))
 					answer(m, now, m.Step(Tick{At: now}))
 				}
 			}

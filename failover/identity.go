@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -90,7 +92,7 @@ const uptimeMargin = 3 * time.Second
 // may have written after an empty restart prove nothing.
 func (m *Machine) provablyUnrelated(w *watch, n *node) bool {
 	info, last, l := &n.info, &n.lastMember, w.agreed.Lineage
-	wasVedette := last.vedette || last.runID == "" && w.agreed.noLossEnforced()
+	wasVedette := last.vedette || last.runID == "" && w.agreed.NoLossEnforced()
 	if !wasVedette || l == nil || n.runID == last.runID || info.Role != RoleMaster || info.Keys == 0 || info.ReplID == "" ||
 		info.NoLoss.On || w.sharesHistory(n) {
 		return false
@@ -105,9 +107,9 @@ func (m *Machine) provablyUnrelated(w *watch, n *node) bool {
 		return true // both processes ran at the same time
 	case info.Vedette && len(info.Dataset.Chain) > 1:
 		// Its files have a history of their own. If ours is truncated, they may be an old backup.
-		return len(l.Chain) < maxRecordedBranches
+		return len(l.Chain) < state.MaxRecordedBranches
 	case similarCount(info.Keys, last.keys),
-		!w.agreed.noLossEnforced() && info.Vedette && info.LastStop != lineage.StopUnknown: // a monitored directory
+		!w.agreed.NoLossEnforced() && info.Vedette && info.LastStop != lineage.StopUnknown: // a monitored directory
 		return false // the member may have saved its RDB file before it had a replica, and so without an ID
 	}
 	// Its RDB file has no ID. An unknown one proves nothing: Redis forgets ours on its second restart.
@@ -115,7 +117,7 @@ func (m *Machine) provablyUnrelated(w *watch, n *node) bool {
 }
 
 // identityChangedAt returns when the role or process of n last changed.
-func (n *node) identityChangedAt() time.Time { return later(n.reportedAt, n.updatedAt) }
+func (n *node) identityChangedAt() time.Time { return clock.Later(n.reportedAt, n.updatedAt) }
 
 // sharesHistory reports whether n and the master have a current or former replication ID in common.
 func (w *watch) sharesHistory(n *node) bool {

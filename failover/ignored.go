@@ -57,7 +57,7 @@ func (m *Machine) Ignored(now time.Time, name string) (lines []diagnosis.Line) {
 
 // displaySetting returns the configured and the replicated value of a setting, with passwords redacted.
 func (w *watch) displaySetting(e Edit) (configured []string, agreed string) {
-	configured, agreed = e.Values, w.settings().value(e)
+	configured, agreed = e.Values, w.settings().Value(e)
 	if e.Option == "auth-pass" {
 		configured = []string{redacted}
 	}

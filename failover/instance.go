@@ -1,6 +1,10 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/state"
+)
 
 // watch is this sentinel's monitoring state for one replica set.
 type watch struct {
@@ -39,12 +43,12 @@ type watch struct {
 	voted         string    // ID of the sentinel elected for the last failover
 	votedIn       uint64    // epoch of the last failover
 
-	announcedLoss Left               // last data loss published by proposeLostWrites
+	announcedLoss state.LostWrites   // last data loss published by proposeLostWrites
 	ignored       []ignoredDirective // overridden sentinel.conf directives
 
 	paused         bool // +failover-paused has been published
 	mayHaveAliases bool // two nodes may be the same server; see isAlias
-	// lastResort is set if the master was chosen although newer data may exist (see shouldFailBack).
+	// LastResort is set if the master was chosen although newer data may exist (see shouldFailBack).
 	lastResort bool
 	replIDs    []string    // the master's observed replication IDs, oldest first
 	refused    string      // why no failover started, as recorded during the current ODOWN

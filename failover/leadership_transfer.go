@@ -1,6 +1,10 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+)
 
 // The Raft leader should be well connected to the data nodes, because only it corrects their roles and
 // it can start a failover fastest. Followers report how many nodes they can reach. If one consistently
@@ -46,7 +50,7 @@ func (m *Machine) checkReachability() {
 		m.fewerSince = time.Time{}
 	case m.fewerSince.IsZero():
 		m.fewerSince = m.now
-	case !m.now.Before(later(m.fewerSince.Add(transferDelay), m.transferDue)):
+	case !m.now.Before(clock.Later(m.fewerSince.Add(transferDelay), m.transferDue)):
 		m.transferDue = m.now.Add(transferCooldown)
 		m.emit(Yield{To: best.id, Reaches: best.reachable, Here: reached})
 	}

@@ -5,36 +5,6 @@ import "slices"
 // A node without slots can leave a Redis Cluster with CLUSTER RESET HARD, and may rejoin immediately in
 // any role. The sentinels detect this and remove it from its former shard.
 
-// ClusterLeave removes a replica from a shard. If Addr is a master without slots, it removes the shard.
-type ClusterLeave struct {
-	Name string `json:"name"`
-	Addr Addr   `json:"addr"`
-}
-
-func (ClusterLeave) kind() string     { return "cluster-leave" }
-func (b ClusterLeave) master() string { return b.Name }
-
-func (b ClusterLeave) apply(a *Agreed, _ Command) Result {
-	i, ok := a.masterIndex(b.Name)
-	if !ok || a.Masters[i].Shard == nil {
-		return Result{Reason: NoSuchMaster}
-	}
-	m := &a.Masters[i]
-	switch {
-	case m.Claim != nil:
-		return Result{Reason: Claimed}
-	case m.Addr == b.Addr && m.Shard.Slots != "":
-		return Result{Reason: Outdated}
-	}
-	a.Redis(m.Shard.Cluster).Gives = true
-	if m.Addr == b.Addr {
-		a.Masters = slices.Delete(a.Masters, i, i+1)
-	} else {
-		m.Replicas = slices.DeleteFunc(m.Replicas, func(r Replica) bool { return r.Addr == b.Addr })
-	}
-	return Result{}
-}
-
 // leftShard reports whether n no longer belongs to the shard of w.
 func (m *Machine) leftShard(w *watch, n *node) bool {
 	shard, info := w.agreed.Shard, &n.info
@@ -44,7 +14,7 @@ func (m *Machine) leftShard(w *watch, n *node) bool {
 	case n == w.master && shard.Slots != "":
 		return false // the master lost its files; a normal failover replaces it
 	case info.Role == RoleSlave:
-		other := m.state.shardAt(shard.Cluster, info.MasterAddr)
+		other := m.state.ShardAt(shard.Cluster, info.MasterAddr)
 		// If n shares this shard's replication history, it has not left: its master moved to that
 		// address.
 		return info.MasterLinkUp && other != "" && other != w.name && !w.inLineage(datasetOf(info))
@@ -62,7 +32,7 @@ func (m *Machine) removeDepartedNodes(w *watch) {
 	for _, n := range slices.Clone(w.nodes) {
 		switch {
 		case !m.leftShard(w, n):
-		case n != w.master && w.agreed.replica(n.id.Addr) == nil:
+		case n != w.master && w.agreed.Replica(n.id.Addr) == nil:
 			m.removeNode(w, n) // known only from a stale INFO of the master
 		case m.isLeader():
 			m.propose(w, ClusterLeave{Name: w.name, Addr: n.id.Addr})

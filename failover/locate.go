@@ -26,7 +26,7 @@ func (m *Machine) locate(c *Cluster) {
 	a := TendCluster{Name: c.Name, Stage: ClusterLocating}
 	due := false
 	for _, w := range m.shardsOf(c.Name) {
-		a.Greeting = w.settings().handshake()
+		a.Greeting = handshake(w.settings())
 		for _, n := range w.nodes {
 			switch {
 			case n.up && !n.sdown.down && n.info.Shard.Log == m.state.Cluster:

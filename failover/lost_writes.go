@@ -5,58 +5,15 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // The data loss of a failover is usually unknown at first, because the master may have acknowledged
 // writes that it never replicated. The record is corrected when a server returns with such writes, or
 // with proof that there were none.
-
-// Left records the writes lost in a failover: the number of bytes that only the returning server at
-// Addr had.
-type Left struct {
-	Name  string `json:"name"`
-	ID    uint64 `json:"id"` // record ID of the failover
-	Addr  Addr   `json:"addr"`
-	Bytes int64  `json:"bytes"`
-}
-
-func (Left) kind() string     { return "left" }
-func (b Left) master() string { return b.Name }
-
-func (b Left) apply(a *Agreed, e Command) Result {
-	if b.Bytes < 0 {
-		return Result{Reason: BadValue, Text: "bytes"}
-	}
-	r := a.findSwitch(b.Name, func(c *Attempt) bool { return c.ID == b.ID })
-	if r == nil {
-		return Result{Reason: Outdated}
-	}
-	r.Loss = b.Bytes
-	r.Moments = slices.Clone(r.Moments) // shared with clones of the state
-	r.note(e.At, oldMasterBack, e.From, b.Addr.String()+" had "+strconv.FormatInt(b.Bytes, 10)+" bytes alone")
-	return Result{}
-}
-
-const oldMasterBack = "old master back"
-
-// findSwitch returns the newest matching failover that committed a new master, or nil.
-func (a *Agreed) findSwitch(name string, match func(*Attempt) bool) *Attempt {
-	if m := a.Master(name); m != nil && m.Claim != nil && m.Claim.Step == StepSwitched && match(m.Claim) {
-		return m.Claim
-	}
-	for i := len(a.History) - 1; i >= 0; i-- {
-		if r := &a.History[i]; r.Name == name && !r.Switched.IsZero() && match(&r.Attempt) {
-			return &r.Attempt
-		}
-	}
-	return nil
-}
-
-func (a *Agreed) lastSwitch(name string) *Attempt {
-	return a.findSwitch(name, func(*Attempt) bool { return true })
-}
 
 // loss returns how many bytes of writes are lost by making n the master, as defined by [Attempt.Loss].
 func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
@@ -80,15 +37,15 @@ func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
 func (m *Machine) knownLoss(w *watch, n *node) int64 {
 	l, data := w.agreed.Lineage, w.dataOf(n)
 	if l == nil || data.anonymous {
-		return unknownBytes
+		return state.UnknownBytes
 	}
-	bytes := data.Lacks(l.at(l.Written))
+	bytes := data.Lacks(l.DatasetAt(l.Written))
 	for _, other := range w.nodes {
 		if !other.probe && !other.info.Loading {
-			bytes = max(bytes, data.Lacks(l.clipAbandoned(w.dataOf(other).Dataset)))
+			bytes = max(bytes, data.Lacks(l.ClipAbandoned(w.dataOf(other).Dataset)))
 		}
 	}
-	return cmp.Or(bytes, unknownBytes)
+	return cmp.Or(bytes, state.UnknownBytes)
 }
 
 // measureLostWrites compares the current and the pre-demotion dataset of n with the authoritative
@@ -101,18 +58,18 @@ func (m *Machine) measureLostWrites(w *watch, n *node) {
 	}
 	note := func(c *Attempt, bytes int64) {
 		// In no-loss mode the writes that only one server has were never acknowledged.
-		acknowledged := !w.agreed.noLossEnforced() || !n.info.NoLoss.On && n.info.Role == RoleMaster
+		acknowledged := !w.agreed.NoLossEnforced() || !n.info.NoLoss.On && n.info.Role == RoleMaster
 		if c != nil && bytes > c.Loss && (acknowledged || c.Loss != 0) {
-			m.pendingLoss[w.name] = Left{Name: w.name, ID: c.ID, Addr: n.id.Addr, Bytes: bytes}
+			m.pendingLoss[w.name] = state.LostWrites{Name: w.name, ID: c.ID, Addr: n.id.Addr, Bytes: bytes}
 		}
 	}
-	valid, data, demoted := l.at(math.MaxInt64), w.dataOf(n), n.info.Demoted
+	valid, data, demoted := l.DatasetAt(math.MaxInt64), w.dataOf(n), n.info.Demoted
 	if bytes := valid.Lacks(data.Dataset); bytes > 0 && !data.anonymous && !m.supersedes(w, n) {
 		c := m.divergedAt(w, data.Chain)
 		if c == nil && n.info.Role == RoleMaster && !n.wasReplica && m.identify(w, n) != identityForeign {
 			// n served clients before the sentinels accepted it as master, so attribute its writes to
 			// the last master change.
-			c = m.state.lastSwitch(w.name)
+			c = m.state.LastSwitch(w.name)
 		}
 		// While n is still a master, its lost writes may keep growing, so record them only once.
 		if c != nil && (c.Loss <= 0 || n.info.Role != RoleMaster) {
@@ -136,7 +93,7 @@ func (m *Machine) divergedAt(w *watch, chain lineage.Chain) *Attempt {
 	if i < 1 {
 		return nil
 	}
-	return m.state.findSwitch(w.name, func(c *Attempt) bool { return c.ReplID == valid[i-1].ID })
+	return m.state.FindSwitch(w.name, func(c *Attempt) bool { return c.ReplID == valid[i-1].ID })
 }
 
 // proposeLostWrites proposes the corrected data loss that measureLostWrites queued. If Raft members on
@@ -146,7 +103,7 @@ func (m *Machine) proposeLostWrites(w *watch) {
 	if !ok || !m.state.Formed() {
 		return
 	}
-	switch c := m.state.findSwitch(w.name, func(c *Attempt) bool { return c.ID == b.ID }); {
+	switch c := m.state.FindSwitch(w.name, func(c *Attempt) bool { return c.ID == b.ID }); {
 	case c == nil || c.Loss >= b.Bytes || w.announcedLoss == b:
 		delete(m.pendingLoss, w.name)
 	case m.quorum.Mixed && m.quorum.PreLineage:
@@ -158,16 +115,30 @@ func (m *Machine) proposeLostWrites(w *watch) {
 	}
 }
 
-func (m *Machine) announceLostWrites(w *watch, b Left) {
+func (m *Machine) announceLostWrites(w *watch, b state.LostWrites) {
 	if b.Bytes > 0 {
 		m.replicaEvent(Warning, "+writes-lost", w, b.Addr, "#"+strconv.FormatInt(b.Bytes, 10)+" bytes that only "+m.Shown(b.Addr).String()+" had")
 	}
 }
 
 // onLostWrites publishes a committed loss correction.
-func (m *Machine) onLostWrites(b Left) {
+func (m *Machine) onLostWrites(b state.LostWrites) {
 	delete(m.pendingLoss, b.Name)
 	if w := m.watch(b.Name); w != nil {
 		m.announceLostWrites(w, b)
+	}
+}
+
+// announceOverruled publishes the decisions that were lost when a Raft log was discarded after a split
+// brain.
+func (m *Machine) announceOverruled(b Inherit) {
+	for _, o := range b.Overruled {
+		lost := slices.Clone(o.Options)
+		if !o.Addr.IsZero() {
+			lost = append(lost, "the failover to "+m.Shown(o.Addr).String())
+		}
+		if w := m.watch(o.Name); w != nil {
+			m.masterEvent(Warning, "+decisions-lost", w, "#the sentinels had diverged on "+strings.Join(lost, ", "))
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -38,7 +39,7 @@ func TestLostWrites(t *testing.T) {
 			l.do(Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(2)})
 			add(Claim{Name: "m", Addr: addr1, Claimant: "s2"})
 			add(Select{Stand: l.precondition(), Pick: addr2})
-			add(Switch{Stand: l.precondition(), Loss: unknownBytes, OldRunID: "old", Lineage: &Lineage{Chain: lineage.Root(before).Fork(after, 1000)}})
+			add(Switch{Stand: l.precondition(), Loss: state.UnknownBytes, OldRunID: "old", Lineage: &Lineage{Chain: lineage.Root(before).Fork(after, 1000)}})
 			add(End{Stand: l.precondition()})
 			b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1", "s2"}, Mixed: c.mixed, PreLineage: c.mixed})
 			w := b.m.watch("m")
@@ -54,7 +55,7 @@ func TestLostWrites(t *testing.T) {
 				}
 			}
 			b.all = append(b.all, b.m.out...)
-			if got := b.m.Agreed().lastRecord("m").Loss; got != c.loss {
+			if got := b.m.Agreed().LastSwitch("m").Loss; got != c.loss {
 				t.Errorf("recorded loss = %d, want %d", got, c.loss)
 			}
 			if got := formatActions[Publish](b.all); strings.Contains(got, "+writes-lost") != (c.event != "") || !strings.Contains(got, c.event) {

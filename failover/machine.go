@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
 // Config is the initial configuration of a Machine.
@@ -58,7 +61,7 @@ type Machine struct {
 	pending           map[string]*pendingSettings // sentinel.conf settings not yet in effect
 	commitTimes       map[string]commitTimes      // by master name
 	locateCount       int                         // round-robin counter that picks the node to ask for CLUSTER NODES
-	pendingLoss       map[string]Left             // uncommitted loss corrections, by master name
+	pendingLoss       map[string]state.LostWrites // uncommitted loss corrections, by master name
 	startedAt         time.Time
 	scripts           map[string]Scripts // by master name
 	announceHostnames bool
@@ -104,7 +107,7 @@ func New(c Config) *Machine {
 		asked[name] = &pendingSettings{Asked: a}
 	}
 	m := &Machine{
-		scripts: scripts, pending: asked, commitTimes: map[string]commitTimes{}, pendingLoss: map[string]Left{},
+		scripts: scripts, pending: asked, commitTimes: map[string]commitTimes{}, pendingLoss: map[string]state.LostWrites{},
 		id: c.ID, boot: c.Boot, timers: c.Timers, wall: c.Wall, now: c.Now, expected: c.Now.Add(idleDeadline),
 		announceHostnames: c.Hostnames, log: &Agreed{}, local: local, state: local, names: map[string]string{},
 		configuredAddrs: maps.Clone(c.Filed), startedAt: c.Now,
@@ -132,7 +135,7 @@ func (m *Machine) Step(ev Event) []Action {
 		m.dirty = false
 		m.emit(Rewrite{})
 	}
-	m.expected = later(m.NextDeadline(), m.now)
+	m.expected = clock.Later(m.NextDeadline(), m.now)
 	return m.out
 }
 
@@ -240,18 +243,18 @@ func replayed(ev Event) bool {
 func (m *Machine) NextDeadline() time.Time {
 	next := m.schedule.earliest(m.now.Add(idleDeadline))
 	if m.now.Before(m.fastTicksUntil) {
-		next = earlier(next, m.now.Add(minPingInterval))
+		next = clock.Earlier(next, m.now.Add(minPingInterval))
 	}
 	for _, p := range m.peers {
-		next = earlier(next, p.next)
+		next = clock.Earlier(next, p.next)
 	}
 	if m.state.Formed() {
 		// Let the reachability check run a little late, so that it usually shares a tick with another
 		// timer.
-		next = earlier(next, m.reachabilityDue.Add(reachabilityInterval/4))
+		next = clock.Earlier(next, m.reachabilityDue.Add(reachabilityInterval/4))
 	}
 	if !m.tiltSince.IsZero() {
-		next = earlier(next, m.tiltSince.Add(m.timers.TiltPeriod))
+		next = clock.Earlier(next, m.tiltSince.Add(m.timers.TiltPeriod))
 	}
 	return next
 }
@@ -357,7 +360,7 @@ func (m *Machine) detectStall() {
 		return
 	}
 	m.expected = m.now
-	m.stallGraceUntil = later(m.stallGraceUntil, m.now.Add(late))
+	m.stallGraceUntil = clock.Later(m.stallGraceUntil, m.now.Add(late))
 	if late < m.timers.TiltTrigger {
 		return
 	}
@@ -378,7 +381,7 @@ func (m *Machine) timingReliable() bool {
 func (m *Machine) mayTimeOut(due time.Time) (ok bool, retryAt time.Time) {
 	switch {
 	case !m.timeoutReliable(due):
-		return false, later(m.stallGraceEnd(due), m.now.Add(minPingInterval))
+		return false, clock.Later(m.stallGraceEnd(due), m.now.Add(minPingInterval))
 	case !m.inTick:
 		return false, m.now
 	}
@@ -423,18 +426,4 @@ func (m *Machine) dataNode(id Node) (*watch, *node) {
 		return nil, nil
 	}
 	return w, n
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

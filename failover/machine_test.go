@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // fixture drives one Machine with a fake clock.
@@ -297,7 +299,7 @@ func TestMasterDownOfPeersExpires(t *testing.T) {
 func (b *fixture) runFor(d time.Duration) {
 	end := b.now.Add(d)
 	for {
-		due := later(b.m.NextDeadline(), b.now)
+		due := clock.Later(b.m.NextDeadline(), b.now)
 		if due.After(end) {
 			break
 		}
@@ -468,7 +470,7 @@ func BenchmarkPing(b *testing.B) {
 	var waiting []Node
 	for b.Loop() {
 		if len(waiting) == 0 {
-			now = later(m.NextDeadline(), now)
+			now = clock.Later(m.NextDeadline(), now)
 			for _, a := range m.Step(Tick{At: now}) {
 				if p, ok := a.(Ping); ok {
 					waiting = append(waiting, p.Node)

@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // All servers of a replica set may restart together, each configured to replicate from the master's
@@ -70,12 +72,12 @@ func (m *Machine) dataDue(w *watch, timeout time.Duration, except *node) (until 
 		case n == except || n.probe || w.isAlias(n):
 		case n.hasLiveInfo() && !n.info.Loading && n.lastClass != ReplyLoading:
 		case !n.up || n.sdown.down:
-			if due := later(n.awaitingSince, n.changed).Add(timeout); m.now.Before(due) {
+			if due := clock.Later(n.awaitingSince, n.changed).Add(timeout); m.now.Before(due) {
 				w.wakeAt(due)
-				until = later(until, due)
+				until = clock.Later(until, due)
 			}
 		default: // connected, so INFO is expected shortly
-			until = later(until, m.now.Add(time.Second))
+			until = clock.Later(until, m.now.Add(time.Second))
 		}
 	}
 	return until
@@ -106,7 +108,7 @@ func (m *Machine) reinstate(w *watch) {
 	if !ok {
 		return
 	}
-	if due = later(due, n.repairDue); m.now.Before(due) {
+	if due = clock.Later(due, n.repairDue); m.now.Before(due) {
 		w.wakeAt(due)
 		return
 	}
@@ -128,7 +130,7 @@ func (m *Machine) reinstateDue(w *watch) (due time.Time, ok bool) {
 	n := w.master
 	switch {
 	// A master that reloaded its data from disk needs a new no-loss term; see reconcileNoLoss.
-	case w.agreed.noLossActive() && m.recovered(w, n):
+	case w.agreed.NoLossActive() && m.recovered(w, n):
 		return due, false
 	case m.unconfirmed(w) && !m.isOperatorRestore(w) && (m.awaitingOffsets(w) || len(m.awaitedRivals(w, n)) > 0):
 		return due, false
@@ -149,7 +151,7 @@ func (m *Machine) reinstateDue(w *watch) (due time.Time, ok bool) {
 // is eligible and no missing server can be expected to have more data. In no-loss mode, only an
 // operator may accept loss.
 func (m *Machine) autoFailoverOptions(w *watch) Wanted {
-	if m.bestReplica(w, nil) != nil || w.agreed.noLossEnforced() || m.expectsData(w, w.missingServerTimeout(), nil) || m.ambiguous(w) {
+	if m.bestReplica(w, nil) != nil || w.agreed.NoLossEnforced() || m.expectsData(w, w.missingServerTimeout(), nil) || m.ambiguous(w) {
 		return Wanted{}
 	}
 	acceptLoss := Wanted{AcceptLoss: true}
@@ -178,13 +180,4 @@ func (m *Machine) ambiguous(w *watch) bool {
 // nextMaster returns the replica that an automatic failover would promote now, or nil.
 func (m *Machine) nextMaster(w *watch) *node {
 	return m.bestReplica(w, &Attempt{Wanted: m.autoFailoverOptions(w)})
-}
-
-// lastResort reports whether the named master was chosen although newer data may exist.
-func (a *Agreed) lastResort(name string) bool {
-	m, r := a.Master(name), a.lastSwitch(name)
-	if m != nil && m.Lineage != nil {
-		return m.Lineage.Provisional || m.Lineage.Presumed
-	}
-	return m != nil && r != nil && r.AcceptLoss && !r.Manual && r.Target == m.Addr
 }

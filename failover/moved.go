@@ -56,7 +56,7 @@ func (m *Machine) tryConfiguredAddr(w *watch) {
 // address instead.
 func (m *Machine) keepConfiguredAddr(w *watch, former *node) {
 	addr := former.id.Addr
-	if former == w.master || former.everUp || w.agreed.replica(addr) != nil || m.wasMaster(w, addr) {
+	if former == w.master || former.everUp || w.agreed.Replica(addr) != nil || m.wasMaster(w, addr) {
 		return
 	}
 	m.removeNode(w, former)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -46,7 +47,7 @@ func (w *watch) dataOf(n *node) nodeData {
 
 // recordedAt returns the dataset that holds the replication history in the Raft log up to offset.
 func (w *watch) recordedAt(offset int64) nodeData {
-	return nodeData{Dataset: w.agreed.Lineage.at(offset), keys: w.agreed.Lineage.Keys}
+	return nodeData{Dataset: w.agreed.Lineage.DatasetAt(offset), keys: w.agreed.Lineage.Keys}
 }
 
 // inLineage reports whether d shares a replication ID with the replication history in the Raft log.
@@ -54,16 +55,8 @@ func (w *watch) inLineage(d lineage.Dataset) bool {
 	if w.agreed.Lineage == nil {
 		return false
 	}
-	_, related := lineage.Shared(d, w.agreed.Lineage.at(0))
+	_, related := lineage.Shared(d, w.agreed.Lineage.DatasetAt(0))
 	return related
-}
-
-// clipAbandoned returns d without the writes that a failover or restore has abandoned.
-func (l *Lineage) clipAbandoned(d lineage.Dataset) lineage.Dataset {
-	if d.Chain.Has(l.Chain.ID()) {
-		return d
-	}
-	return d.Clip(l.Chain)
 }
 
 // newer reports whether dataset a is preferable to dataset b.
@@ -80,7 +73,7 @@ func (w *watch) newer(a, b nodeData) bool {
 		r := lineage.Compare(a.Dataset, b.Dataset)
 		return r == lineage.Ahead && (related || a.member) || r == lineage.Unrelated && a.member && farMore(a.keys, b.keys)
 	}
-	x, y := l.clipAbandoned(a.Dataset), l.clipAbandoned(b.Dataset)
+	x, y := l.ClipAbandoned(a.Dataset), l.ClipAbandoned(b.Dataset)
 	r := lineage.Compare(x, y)
 	switch {
 	case r != lineage.Diverged:
@@ -166,7 +159,7 @@ const absentGrace = 10 * time.Second
 
 // rivals returns the servers that may have newer data than n, highest recorded offset first.
 func (m *Machine) rivals(w *watch, n *node) (rivals []rival) {
-	if w.agreed.noLossEnforced() && !w.settings().PreferAvailability || m.inSyncMember(w, n) {
+	if w.agreed.NoLossEnforced() && !w.settings().PreferAvailability || m.inSyncMember(w, n) {
 		return m.inSyncRivals(w, n)
 	}
 	for _, other := range w.nodes {
@@ -188,19 +181,19 @@ func (m *Machine) rivals(w *watch, n *node) (rivals []rival) {
 // checkRival reports whether other may have newer data than n.
 func (m *Machine) checkRival(w *watch, n, other *node) (r rival, ok bool) {
 	l, data := w.agreed.Lineage, w.dataOf(n)
-	if l != nil && w.uninterrupted(n) && data.Contains(l.at(l.Settled)) {
+	if l != nil && w.uninterrupted(n) && data.Contains(l.DatasetAt(l.Settled)) {
 		return r, false // replication lag does not delay a failover; bestReplica picks the newest
 	}
 	since, timeout := n.firstSeenAt, w.settings().FailoverTimeout
 	if w.master.sdown.down {
-		since = later(since, w.master.sdown.since)
+		since = clock.Later(since, w.master.sdown.since)
 	}
 	r = rival{node: other, known: true}
 	if m.hasCurrentInfo(w, other) {
 		// Limit the wait, unless n is the master and the server with newer data can be promoted
 		// instead.
 		if n != w.master || !w.mayPromote(other) {
-			r.until = later(since, other.firstSeenAt).Add(timeout)
+			r.until = clock.Later(since, other.firstSeenAt).Add(timeout)
 		}
 		return r, w.newer(w.dataOf(other), data) && !(n == w.master && m.syncedFromMaster(w, other)) && m.identify(w, other) != identityForeign
 	}
@@ -231,7 +224,7 @@ func (m *Machine) syncedFromMaster(w *watch, n *node) bool {
 // offset.
 func (m *Machine) isUpToDateReplica(w *watch, n *node) bool {
 	l := w.agreed.Lineage
-	return l != nil && m.hasCurrentInfo(w, n) && w.uninterrupted(n) && w.dataOf(n).Contains(l.at(l.Written))
+	return l != nil && m.hasCurrentInfo(w, n) && w.uninterrupted(n) && w.dataOf(n).Contains(l.DatasetAt(l.Written))
 }
 
 // awaitedRivals returns the servers with possibly newer data that n must still wait for. While
@@ -240,7 +233,7 @@ func (m *Machine) awaitedRivals(w *watch, n *node) []rival {
 	if !w.master.sdown.down && !m.unconfirmed(w) && !m.inSyncMember(w, n) || m.supersedes(w, n) {
 		return nil
 	}
-	if n != w.master && w.presumedServing() && !w.agreed.noLossEnforced() {
+	if n != w.master && w.presumedServing() && !w.agreed.NoLossEnforced() {
 		return nil
 	}
 	var awaited []rival
@@ -282,7 +275,7 @@ func (m *Machine) supersedes(w *watch, n *node) bool {
 // isFailbackCandidate reports whether n must be compared with the master before its data is
 // overwritten, because the master was chosen although newer data might exist.
 func (m *Machine) isFailbackCandidate(w *watch, n *node) bool {
-	return w.lastResort && !w.agreed.noLossEnforced() && n.isReplica() && n.hasLiveInfo() && !n.info.Loading && !n.info.MasterLinkUp &&
+	return w.lastResort && !w.agreed.NoLossEnforced() && n.isReplica() && n.hasLiveInfo() && !n.info.Loading && !n.info.MasterLinkUp &&
 		w.mayPromote(n) && !m.unconfirmed(w) && !w.dataOf(n).Chain.Has(w.master.info.ReplID) &&
 		m.identify(w, n) != identityForeign
 }

@@ -1,73 +1,21 @@
 package failover
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
-
-// prefer returns the command that sets no-loss-prefer.
-func prefer(what string) Set {
-	return Set{Name: "m", Edits: []Edit{{"no-loss-prefer", []string{what}}}}
-}
-
-// With no-loss-prefer availability, the in-sync set may shrink to the master alone, and promoting a
-// non-member starts a new set.
-func TestPreferAvailability(t *testing.T) {
-	l := withNoLoss(t, copyA, copyB)
-	alone := CopySet{Name: "m", Term: 1, Version: 1, Set: []Copy{copyA}, Why: "is slow"}
-	wantReason(t, "master only, safety preferred", l.do(alone), BadValue)
-	wantReason(t, "prefer", l.do(prefer("availability")), "")
-	alone.Version = l.m().Safety.Version
-	wantReason(t, "alone", l.do(alone), "")
-	if s := l.m().Safety; !s.Kept || len(s.Set) != 1 || l.m().noLossState(false) != "degraded" {
-		t.Errorf("%+v is %s", s, l.m().noLossState(false))
-	}
-	l.claimBy("s1")
-	wantReason(t, "select a non-member", l.do(Select{Stand: l.precondition(), Pick: addr3, Copy: "cc"}), "")
-	if s := l.m().Safety; s.Kept || s.Leader != copyC || !slices.Equal(s.Set, []Copy{copyC}) {
-		t.Errorf("%+v", s)
-	}
-}
-
-// Each no-loss option lists its valid values in errors, and is written to sentinel.conf only if it
-// differs from the default.
-func TestNoLossSettings(t *testing.T) {
-	for _, c := range []struct{ option, good, std, bad, takes string }{
-		{"no-loss", "yes", "no", "maybe", "yes or no"},
-		{"min-ack-replicas", "2", "1", "16", "from 1 to 15"},
-		{"min-ack-replicas", "15", "1", "0", "from 1 to 15"},
-		{"ack-patience-milliseconds", "100", "500", "0", "at least 1"},
-		{"no-loss-reads", "lease", "confirm", "remote", "confirm, lease or local"},
-		{"no-loss-reads", "local", "CONFIRM", "", "confirm, lease or local"},
-		{"no-loss-prefer", "availability", "safety", "speed", "safety or availability"},
-	} {
-		s := DefaultSettings(2)
-		set := func(v string) error { return s.Set(Edit{c.option, []string{v}}) }
-		if err := set(c.good); err != nil {
-			t.Fatal(err)
-		}
-		if got := s.Directives(); !slices.ContainsFunc(got, func(e Edit) bool { return e.Option == c.option && e.Values[0] == c.good }) {
-			t.Errorf("%s %s is not among %v", c.option, c.good, got)
-		}
-		if bad, ok := set(c.bad).(*InvalidValueError); !ok || !strings.Contains(bad.Takes, c.takes) {
-			t.Errorf("%s %q: %+v", c.option, c.bad, bad)
-		}
-		if err := set(c.std); err != nil || slices.ContainsFunc(s.Directives(), func(e Edit) bool { return e.Option == c.option }) {
-			t.Errorf("%s %s: default was rejected or written to the file (err = %v)", c.option, c.std, err)
-		}
-	}
-}
 
 // The degraded and blocked states are published after a delay, and recovery is published too.
 func TestNoLossAlerts(t *testing.T) {
 	b := newFixture(t, nil)
 	b.commit(formCommand("m", addr1, addr2, addr3)).commit(Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}})
-	b.commit(Lead{Name: "m", Copy: copyA})
+	b.commit(state.StartTerm{Name: "m", Copy: copyA})
 	version, stuck := uint64(0), false
 	set := func(reason string, copies ...Copy) {
-		b.commit(CopySet{Name: "m", Term: 1, Version: version, Set: copies, Why: reason})
+		b.commit(state.ChangeInSyncSet{Name: "m", Term: 1, Version: version, Set: copies, Why: reason})
 		version++
 	}
 	events := func(d time.Duration, want string) {
@@ -109,7 +57,7 @@ func TestBlockedMasterIsPolledOften(t *testing.T) {
 	for _, stuck := range []bool{false, true} {
 		b := newFixture(t, nil)
 		b.commit(formCommand("m", addr1)).commit(Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}})
-		b.commit(Lead{Name: "m", Copy: copyA})
+		b.commit(state.StartTerm{Name: "m", Copy: copyA})
 		node := Node{Master: "m", Addr: addr1}
 		b.step(LinkUp{At: b.now, Node: node})
 		for end := b.now.Add(2 * newLinkPeriod); b.now.Before(end); {

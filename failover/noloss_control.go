@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
@@ -49,7 +50,7 @@ func (m *Machine) reconcileNoLoss(w *watch) {
 	case !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
 	case failpoint.Enabled(failpoint.ResumeTerm) && s.Leader.ID == noLoss.Copy && noLoss.Term == s.Term && !noLoss.Leads:
 		m.sendAssignment(w, n, true)
-	case !w.agreed.noLossActive() || s.Leader.ID != noLoss.Copy || noLoss.Term > s.Term || noLoss.Term == s.Term && !noLoss.Leads,
+	case !w.agreed.NoLossActive() || s.Leader.ID != noLoss.Copy || noLoss.Term > s.Term || noLoss.Term == s.Term && !noLoss.Leads,
 		// The master restarted from disk, which may not record that it was already master in this term.
 		// It needs a new term.
 		noLoss.Recovered && s.Term <= n.termAtStart:
@@ -97,19 +98,19 @@ func (m *Machine) proposeTerm(w *watch, n *node) {
 		return
 	}
 	above := w.highestTerm()
-	if !w.agreed.noLossActive() {
-		above = newGeneration(m.state.Cluster, above)
+	if !w.agreed.NoLossActive() {
+		above = state.NewGeneration(m.state.Cluster, above)
 	}
-	m.propose(w, Lead{Name: w.name, Copy: Copy{Addr: w.agreed.Addr, ID: n.info.NoLoss.Copy}, Term: w.agreed.term(), Above: above})
+	m.propose(w, state.StartTerm{Name: w.name, Copy: Copy{Addr: w.agreed.Addr, ID: n.info.NoLoss.Copy}, Term: w.agreed.Term(), Above: above})
 }
 
 // highestTerm returns the highest no-loss term in the Raft log or on any server. Each sentinel cluster
 // draws its terms from its own range. While no-loss mode is active, terms outside our range are
 // ignored.
 func (w *watch) highestTerm() uint64 {
-	highest := w.agreed.term()
+	highest := w.agreed.Term()
 	for _, n := range w.nodes {
-		if term := n.info.NoLoss.Term; !w.agreed.noLossActive() || generation.Of(term) == generation.Of(w.agreed.term()) {
+		if term := n.info.NoLoss.Term; !w.agreed.NoLossActive() || generation.Of(term) == generation.Of(w.agreed.Term()) {
 			highest = max(highest, term)
 		}
 	}
@@ -123,12 +124,12 @@ func (m *Machine) foreignSupervised(w *watch, n *node) bool {
 	switch noLoss := &n.info.NoLoss; {
 	case !noLoss.On:
 		return false
-	case w.agreed.noLossActive():
-		return generation.Of(noLoss.Term) > generation.Of(w.agreed.term())
+	case w.agreed.NoLossActive():
+		return generation.Of(noLoss.Term) > generation.Of(w.agreed.Term())
 	case w.settings().NoLoss:
 		return false // n will accept the range of terms that we are about to start
 	default:
-		return w.agreed.Safety == nil || noLoss.Term > w.agreed.term()
+		return w.agreed.Safety == nil || noLoss.Term > w.agreed.Term()
 	}
 }
 
@@ -150,7 +151,7 @@ func (m *Machine) NoLossBeginning(name string) *Beginning {
 	if w == nil {
 		return nil
 	}
-	from := &Beginning{Heard: w.agreed.term()}
+	from := &state.NoLossStart{Heard: w.agreed.Term()}
 	for _, n := range w.nodes {
 		if noLoss := &n.info.NoLoss; noLoss.On {
 			from.Heard = max(from.Heard, noLoss.Term, 1)
@@ -167,7 +168,7 @@ func (m *Machine) NoLossBeginning(name string) *Beginning {
 // lacksAckedWrites reports whether the no-loss guarantee is in effect and n is known not to be a valid
 // in-sync member.
 func (m *Machine) lacksAckedWrites(w *watch, n *node) bool {
-	return w.agreed.noLossEnforced() && !m.foreignSupervised(w, n) && !n.infoAt.IsZero() && !m.inSyncMember(w, n) && !failpoint.Enabled(failpoint.AnyTarget)
+	return w.agreed.NoLossEnforced() && !m.foreignSupervised(w, n) && !n.infoAt.IsZero() && !m.inSyncMember(w, n) && !failpoint.Enabled(failpoint.AnyTarget)
 }
 
 // mayWaiveGuarantee reports whether a server outside the in-sync set may become master: availability is
@@ -183,7 +184,7 @@ func (m *Machine) mayWaiveGuarantee(w *watch) bool {
 // inSyncMember reports whether n is in the in-sync set and its data is not known to be rolled back. If
 // n loaded its data from disk, inSyncRivals must also find no server with newer data.
 func (m *Machine) inSyncMember(w *watch, n *node) bool {
-	return w.agreed.noLossEnforced() && w.agreed.Safety.has(n.info.NoLoss.Copy) && !m.rolledBack(w, n)
+	return w.agreed.NoLossEnforced() && w.agreed.Safety.Has(n.info.NoLoss.Copy) && !m.rolledBack(w, n)
 }
 
 // sendAssignment sends the committed in-sync set to the master n. If lead is set, it uses NOLOSS LEAD,
@@ -214,7 +215,7 @@ type assignment struct {
 func (m *Machine) sendTermToReplicas(w *watch) {
 	for _, n := range w.nodes {
 		noLoss := &n.info.NoLoss
-		if !n.isReplica() || !n.up || noLoss.Copy == "" || noLoss.On && noLoss.Term >= w.agreed.term() || !m.followsMaster(w, n) || n.info.Loading {
+		if !n.isReplica() || !n.up || noLoss.Copy == "" || noLoss.On && noLoss.Term >= w.agreed.Term() || !m.followsMaster(w, n) || n.info.Loading {
 			continue
 		}
 		if noLoss.Fenced && w.master.lastValid.Before(n.firstSeenAt) {
@@ -249,7 +250,7 @@ func (m *Machine) endNoLoss(w *watch) {
 // noLossCommand builds a NOLOSS subcommand for the current term. Using subcommands lets a server's ACL
 // allow them all with one rule.
 func (m *Machine) noLossCommand(w *watch, subcommand string, args ...string) []string {
-	return append([]string{w.settings().Command("NOLOSS"), subcommand, strconv.FormatUint(w.agreed.term(), 10)}, args...)
+	return append([]string{w.settings().Command("NOLOSS"), subcommand, strconv.FormatUint(w.agreed.Term(), 10)}, args...)
 }
 
 // leadCommand returns the command that makes n the active master of the current term.
@@ -270,9 +271,9 @@ func (m *Machine) assignmentArgs(w *watch) []string {
 	s, set := w.agreed.Safety, w.settings()
 	minimum := 0
 	if s.Kept {
-		minimum = set.minCopies() - 1
+		minimum = set.MinCopies() - 1
 	}
-	args := []string{strconv.FormatUint(s.Version, 10), strconv.Itoa(minimum), milliseconds(set.Patience()), cmp.Or(set.Reads, ReadsConfirm)}
+	args := []string{strconv.FormatUint(s.Version, 10), strconv.Itoa(minimum), state.Milliseconds(set.Patience()), cmp.Or(set.Reads, ReadsConfirm)}
 	for _, c := range s.Set {
 		args = append(args, Copy{Addr: m.Shown(c.Addr), ID: c.ID}.String())
 	}
@@ -284,9 +285,9 @@ func (m *Machine) replicationCommands(w *watch, n *node, addr Addr) [][]string {
 	addr = m.Shown(addr)
 	s, supported := w.settings(), n.info.NoLoss.Copy != ""
 	switch {
-	case w.agreed.noLossActive() && supported && addr.IsZero():
+	case w.agreed.NoLossActive() && supported && addr.IsZero():
 		return [][]string{m.leadCommand(w, n)}
-	case w.agreed.noLossActive() && supported:
+	case w.agreed.NoLossActive() && supported:
 		return [][]string{m.noLossCommand(w, "FOLLOW", addr.Host, strconv.Itoa(addr.Port))}
 	}
 	host, port := addr.Host, strconv.Itoa(addr.Port)
@@ -310,12 +311,12 @@ func (m *Machine) activeInSelectedTerm(w *watch, n *node) bool {
 	if w.agreed.Shard != nil && n.info.Shard.Epoch != w.claim().ShardEpoch {
 		return false
 	}
-	return !w.agreed.noLossActive() || n.info.NoLoss.Copy == "" || n.info.NoLoss.Leads && n.info.NoLoss.Term == w.agreed.term()
+	return !w.agreed.NoLossActive() || n.info.NoLoss.Copy == "" || n.info.NoLoss.Leads && n.info.NoLoss.Term == w.agreed.Term()
 }
 
 // masterCopyID returns the ID under which the in-sync set lists the master, or "".
 func (m *Machine) masterCopyID(w *watch) string {
-	if !w.agreed.noLossEnforced() {
+	if !w.agreed.NoLossEnforced() {
 		return ""
 	}
 	for _, c := range w.agreed.Safety.Set {
@@ -350,15 +351,13 @@ func (m *Machine) announceNoLoss(w *watch, event, text string) {
 	}
 }
 
-const notFormed = "the sentinel cluster is not bootstrapped yet"
-
 // NoLossObjection returns why no-loss mode cannot be enabled now with the settings s, or "" if it can.
 func (m *Machine) NoLossObjection(name string, s *Settings) string {
 	w := m.watch(name)
 	switch {
 	case w == nil || !m.state.Formed():
-		return notFormed
-	case w.agreed.noLossActive() && !m.foreignSupervised(w, w.master):
+		return state.NotFormed
+	case w.agreed.NoLossActive() && !m.foreignSupervised(w, w.master):
 		return ""
 	case w.agreed.Claim != nil:
 		return "a failover is running"
@@ -399,12 +398,12 @@ func (m *Machine) NoLossObjection(name string, s *Settings) string {
 func (m *Machine) StopsWrites(name string, s *Settings) string {
 	w := m.watch(name)
 	switch {
-	case w == nil || !w.agreed.noLossEnforced():
+	case w == nil || !w.agreed.NoLossEnforced():
 		return ""
-	case s.minCopies() > max(len(w.agreed.Safety.Set), w.settings().minCopies()):
-		return fmt.Sprintf("the in-sync set needs %d members, including the master, but has %d", s.minCopies(), len(w.agreed.Safety.Set))
-	case s.requiresOtherZone() && !w.settings().requiresOtherZone():
-		return m.otherZoneObjection(w, s, func(n *node) bool { return w.agreed.Safety.has(n.info.NoLoss.Copy) })
+	case s.MinCopies() > max(len(w.agreed.Safety.Set), w.settings().MinCopies()):
+		return fmt.Sprintf("the in-sync set needs %d members, including the master, but has %d", s.MinCopies(), len(w.agreed.Safety.Set))
+	case s.RequiresOtherZone() && !w.settings().RequiresOtherZone():
+		return m.otherZoneObjection(w, s, func(n *node) bool { return w.agreed.Safety.Has(n.info.NoLoss.Copy) })
 	}
 	return ""
 }

@@ -1,6 +1,10 @@
 package failover
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+)
 
 // In no-loss mode, the in-sync set lists each server by copy ID, which identifies its copy of the
 // dataset. A server can recover this ID from disk after a graceful stop, or with appendfsync always. A
@@ -26,9 +30,9 @@ func (m *Machine) inSyncRivals(w *watch, n *node) []rival {
 	}
 	leader := m.serverOf(w, s.Leader)
 	deposed := leader != nil && m.hasCurrentInfo(w, leader) && !leader.info.NoLoss.Leads
-	since := later(n.firstSeenAt, w.safetyAt)
+	since := clock.Later(n.firstSeenAt, w.safetyAt)
 	if deposed {
-		since = later(since, leader.firstSeenAt)
+		since = clock.Later(since, leader.firstSeenAt)
 	}
 	var newer, unverified []rival
 	compared, verified := 1, false
@@ -89,7 +93,7 @@ func (m *Machine) rolledBack(w *watch, n *node) bool {
 	acked := l.Settled
 	for _, c := range w.agreed.Safety.Set {
 		if c.ID != w.agreed.Safety.Leader.ID {
-			at, _ := l.replica(m.canonicalAddr(w, c.Addr))
+			at, _ := l.Replica(m.canonicalAddr(w, c.Addr))
 			acked = min(acked, at.Acked)
 		}
 	}

@@ -4,139 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
-
-	"github.com/vedette-ha/vedette/internal/failpoint"
-	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
-
-// In no-loss mode (synchronous replication), the Raft log records the in-sync set. Invariants:
-//
-//   - Every member has every acknowledged write: the master replies only after all members have the
-//     writes that the reply depends on.
-//   - Each term has one master, which is a member.
-//   - Once Safety.Kept is set, only a member can become master, unless the operator accepts data loss
-//     or prefers availability.
-
-// Safety is the replicated no-loss state of a master: its term and in-sync set.
-type Safety struct {
-	Term    uint64 `json:"term"`            // no-loss term; increases with each master assignment
-	Version uint64 `json:"version"`         // version of Set within the term
-	Leader  Copy   `json:"leader,omitzero"` // master of this term; zero while no-loss mode is off
-	Set     []Copy `json:"set,omitempty"`
-	// Kept reports whether the no-loss guarantee is in effect. It is set when the in-sync set first
-	// reaches the required size. Until then, the master does not require that many acknowledgments.
-	Kept bool `json:"kept,omitempty"`
-	// Why is the reason members were removed in the latest version, if any were.
-	Why string `json:"why,omitempty"`
-}
-
-const (
-	maxInSync    = 16  // members of the in-sync set
-	maxReasonLen = 100 // length of CopySet.Why in bytes
-)
-
-// has reports whether the in-sync set has a member with the given ID.
-func (s *Safety) has(id string) bool {
-	return id != "" && slices.ContainsFunc(s.Set, func(c Copy) bool { return c.ID == id })
-}
-
-// noLossEnforced reports whether the no-loss guarantee is in effect, which restricts promotion to the
-// in-sync set.
-func (m *Master) noLossEnforced() bool { return m.Settings.NoLoss && m.Safety != nil && m.Safety.Kept }
-
-// noLossActive reports whether no-loss mode is enabled and its term has a master.
-func (m *Master) noLossActive() bool {
-	return m.Settings.NoLoss && m.Safety != nil && m.Safety.Leader.ID != ""
-}
-
-// term returns the latest no-loss term, or 0 if there was none.
-func (m *Master) term() uint64 {
-	if m.Safety == nil {
-		return 0
-	}
-	return m.Safety.Term
-}
-
-// generationSpread bounds how many ranges of no-loss terms newGeneration skips. The number skipped is
-// derived from an ID, so that sentinel clusters that start concurrently pick different ranges.
-const generationSpread = 1000
-
-// newGeneration picks a range of no-loss terms for this sentinel cluster's exclusive use, and returns
-// its base. The range lies above the one that contains the term highestSeen. The first usable term is
-// the base plus one.
-func newGeneration(id string, highestSeen uint64) uint64 {
-	return (generation.Of(highestSeen) + 1 + spread(id)) * generation.Size
-}
-
-// spread hashes an ID to a number below generationSpread.
-func spread(id string) (n uint64) {
-	for _, c := range []byte(id) {
-		n = (n*31 + uint64(c)) % generationSpread
-	}
-	return n
-}
-
-// Beginning is the no-loss state of the sentinel that proposes to enable or disable no-loss mode. All
-// sentinels adopt this state, because one that temporarily ran an older version has lost its own.
-type Beginning struct {
-	Heard    uint64 `json:"heard"`              // highest term on any server or in the Raft log, or 0
-	Settings []Edit `json:"settings,omitempty"` // non-default no-loss options, except no-loss itself
-}
-
-// applyNoLossEdit updates m.Safety after the edit e. from may be nil.
-func (m *Master) applyNoLossEdit(e Edit, from *Beginning) {
-	if !strings.EqualFold(e.Option, "no-loss") {
-		// A new version of the in-sync set is sent to the master, and carries the changed option.
-		if ConcernsNoLoss(e.Option) && m.noLossActive() {
-			next := *m.Safety
-			next.Version++
-			m.Safety = &next
-		}
-		return
-	}
-	highestSeen := m.term()
-	if from != nil {
-		highestSeen = from.Heard
-	}
-	switch {
-	case !m.Settings.NoLoss && (m.Safety != nil || highestSeen > 0),
-		m.Settings.NoLoss && (!m.noLossActive() || generation.Of(highestSeen) > generation.Of(m.term())):
-		m.Safety = &Safety{Term: highestSeen}
-	}
-}
-
-// ConcernsNoLoss reports whether an option of [Settings.Set] configures no-loss mode.
-func ConcernsNoLoss(option string) bool {
-	switch strings.ToLower(option) {
-	case "no-loss", "min-ack-replicas", "ack-patience-milliseconds", "no-loss-reads", "no-loss-prefer", "no-loss-other-zone":
-		return true
-	}
-	return false
-}
-
-// resetNoLossOptions replaces the no-loss options, except no-loss itself, with from.Settings.
-func (s *Settings) resetNoLossOptions(from *Beginning) {
-	on := s.NoLoss
-	*s = s.withoutNoLoss()
-	for _, e := range from.Settings {
-		_ = s.Set(e)
-	}
-	s.NoLoss = on
-}
-
-// withoutNoLoss returns s with no-loss mode disabled and its options reset. Every newly monitored
-// master starts this way, because it has no in-sync set yet. This also keeps the state identical on
-// sentinels of older versions, which ignore these options.
-func (s Settings) withoutNoLoss() Settings { return s.withNoLossOf(&Settings{}) }
-
-// withNoLossOf returns s with the no-loss options of o.
-func (s Settings) withNoLossOf(o *Settings) Settings {
-	s.NoLoss, s.MinAckReplicas, s.AckPatience = o.NoLoss, o.MinAckReplicas, o.AckPatience
-	s.Reads, s.PreferAvailability, s.OtherZone = o.Reads, o.PreferAvailability, o.OtherZone
-	return s
-}
 
 // announceInSyncChanges publishes changes to the in-sync set and the no-loss guarantee.
 func (m *Machine) announceInSyncChanges(w *watch, old *Master) {
@@ -159,12 +28,12 @@ func (m *Machine) announceInSyncChanges(w *watch, old *Master) {
 		m.masterEvent(Warning, event, w)
 	}
 	for _, c := range cur.Set {
-		if !prev.has(c.ID) {
+		if !prev.Has(c.ID) {
 			m.masterEvent(Notice, "+copy-in", w, "#"+m.Shown(c.Addr).String()+" has all acknowledged writes")
 		}
 	}
 	for _, c := range prev.Set {
-		if !cur.has(c.ID) {
+		if !cur.Has(c.ID) {
 			m.masterEvent(Notice, "-copy-out", w, "#"+m.Shown(c.Addr).String()+" "+removalReason(cur, c))
 		}
 	}
@@ -189,7 +58,7 @@ func (m *Machine) announceGuaranteeWaived(w *watch, prev, cur *Safety) {
 	s := w.settings()
 	switch {
 	case !s.PreferAvailability || !prev.Kept || cur.Leader.ID == "":
-	case !prev.has(cur.Leader.ID):
+	case !prev.Has(cur.Leader.ID):
 		lost := "an unknown number of bytes"
 		if c := w.agreed.Claim; c != nil {
 			if n := lossOf(c.Candidates, c.Target); n >= 0 {
@@ -202,13 +71,13 @@ func (m *Machine) announceGuaranteeWaived(w *watch, prev, cur *Safety) {
 	}
 }
 
-// noLossState returns "superseded" if another sentinel cluster supervises the master, and
-// [Master.noLossState] otherwise.
+// NoLossState returns "superseded" if another sentinel cluster supervises the master, and
+// [Master.NoLossState] otherwise.
 func (m *Machine) noLossState(w *watch) string {
 	if w.settings().NoLoss && m.foreignSupervised(w, w.master) {
 		return "superseded"
 	}
-	state := w.agreed.noLossState(w.master.info.NoLoss.Stuck || w.master.sdown.down || m.unconfirmed(w))
+	state := w.agreed.NoLossState(w.master.info.NoLoss.Stuck || w.master.sdown.down || m.unconfirmed(w))
 	if state == "safe" && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.neededForZones(w, c.ID) }) {
 		return "degraded"
 	}
@@ -220,24 +89,7 @@ func (m *Machine) noLossState(w *watch) string {
 
 // inSyncWithFileFault reports whether n is in the in-sync set, but could not prove that after a crash.
 func (w *watch) inSyncWithFileFault(n *node) bool {
-	return n.info.FileFaults != "" && w.agreed.Safety.has(n.info.NoLoss.Copy)
-}
-
-// noLossState returns "" if no-loss mode is off, "starting" until the in-sync set is large enough,
-// "blocked" if writes have stopped, "degraded" if one more failure would stop them, and "safe"
-// otherwise. stuck means that the master is down or cannot acknowledge writes.
-func (m *Master) noLossState(stuck bool) string {
-	switch s := m.Safety; {
-	case !m.Settings.NoLoss:
-		return ""
-	case s == nil || !s.Kept:
-		return "starting"
-	case stuck || len(s.Set) < m.Settings.minCopies():
-		return "blocked"
-	case len(s.Set) <= m.Settings.Copies():
-		return "degraded"
-	}
-	return "safe"
+	return n.info.FileFaults != "" && w.agreed.Safety.Has(n.info.NoLoss.Copy)
 }
 
 // noLossAlert is the last published health of no-loss mode.
@@ -279,119 +131,4 @@ func (m *Machine) announceAlert(w *watch, prev *bool, cur bool, event string) {
 		sign = "+"
 	}
 	m.masterEvent(Warning, sign+event, w)
-}
-
-// Lead starts a new no-loss term for the current master, either initially or after it has stepped down.
-type Lead struct {
-	Name string `json:"name"`
-	Copy Copy   `json:"copy"`
-	Term uint64 `json:"term"` // expected current term
-	// Above is a term known to the data servers, which the new term must exceed.
-	Above uint64 `json:"above,omitempty"`
-}
-
-func (Lead) kind() string     { return "lead" }
-func (b Lead) master() string { return b.Name }
-
-func (b Lead) apply(a *Agreed, _ Command) Result {
-	m := a.Master(b.Name)
-	switch {
-	case m == nil:
-		return Result{Reason: NoSuchMaster}
-	case !m.Settings.NoLoss || m.Addr != b.Copy.Addr || m.term() != b.Term:
-		return Result{Reason: Outdated}
-	case m.Claim != nil && m.Claim.Step != StepSwitched:
-		return Result{Reason: Claimed}
-	case !IsCopyID(b.Copy.ID):
-		return Result{Reason: BadValue, Text: "copy"}
-	case m.noLossEnforced() && !m.Safety.has(b.Copy.ID) && !m.Settings.PreferAvailability:
-		return Result{Reason: BadValue, Text: reasonLacksWrites}
-	}
-	m.startTerm(b.Copy, max(b.Term, b.Above))
-	return Result{}
-}
-
-// Reasons why a server cannot be promoted. They are stored in the Raft log.
-const (
-	reasonLacksWrites       = "lacks answered writes"
-	reasonForeignSupervisor = "obeys other sentinels"
-)
-
-// startTerm makes c the master of no-loss term last+1. The in-sync set is kept if the no-loss guarantee
-// is in effect and c is a member. Otherwise the set is reset to c alone.
-func (m *Master) startTerm(c Copy, last uint64) {
-	next := &Safety{Term: last + 1, Leader: c, Set: []Copy{c}}
-	if m.noLossEnforced() && m.Safety.has(c.ID) {
-		next.Set, next.Kept = slices.Clone(m.Safety.Set), true
-	}
-	m.Safety = next
-}
-
-// remove drops a replica from the in-sync set, unless fewer than minimum members would remain.
-func (s *Safety) remove(id string, minimum int) {
-	if s.has(id) && s.Leader.ID != id && len(s.Set) > minimum {
-		s.Set = slices.DeleteFunc(s.Set, func(c Copy) bool { return c.ID == id })
-	}
-}
-
-// CopySet changes the in-sync set at the master's request. It is a compare-and-swap on Term and
-// Version, so a delayed request has no effect.
-type CopySet struct {
-	Name    string `json:"name"`
-	Term    uint64 `json:"term"`
-	Version uint64 `json:"version"`
-	Set     []Copy `json:"set"`
-	Why     string `json:"why,omitempty"` // short reason for removing members
-	// OneZone is set if Set lacks the second zone that no-loss-other-zone requires, so the guarantee
-	// cannot take effect yet.
-	OneZone bool `json:"one_zone,omitempty"`
-}
-
-func (CopySet) kind() string     { return "copy-set" }
-func (b CopySet) master() string { return b.Name }
-
-func (b CopySet) apply(a *Agreed, _ Command) Result {
-	m := a.Master(b.Name)
-	switch {
-	case m == nil:
-		return Result{Reason: NoSuchMaster}
-	case !m.noLossActive() || (m.Safety.Term != b.Term || m.Safety.Version != b.Version) && !failpoint.Enabled(failpoint.OldRequest):
-		return Result{Reason: Outdated}
-	}
-	s, minimum := m.Safety, m.Settings.minCopies()
-	if bad := validateInSyncSet(b.Set, s.Leader); bad != "" {
-		return Result{Reason: BadValue, Text: bad}
-	}
-	if s.Kept && len(b.Set) < min(len(s.Set), minimum) {
-		return Result{Reason: BadValue, Text: "too few copies"}
-	}
-	if len(b.Why) > maxReasonLen {
-		return Result{Reason: BadValue, Text: "why"}
-	}
-	next := *s
-	next.Set, next.Version, next.Why = slices.Clone(b.Set), s.Version+1, b.Why
-	next.Kept = s.Kept || len(b.Set) >= m.Settings.Copies() && !b.OneZone
-	m.Safety = &next
-	return Result{}
-}
-
-// validateInSyncSet returns why a requested in-sync set is invalid, or "" if it is valid.
-func validateInSyncSet(set []Copy, leader Copy) string {
-	if len(set) > maxInSync {
-		return "too many copies"
-	}
-	hasMaster := false
-	for i, c := range set {
-		switch {
-		case !IsCopyID(c.ID) || c.Addr.IsZero():
-			return "copy"
-		case slices.ContainsFunc(set[:i], func(o Copy) bool { return o.ID == c.ID }):
-			return "a copy that is named twice"
-		}
-		hasMaster = hasMaster || c.ID == leader.ID
-	}
-	if !hasMaster {
-		return "a set without its leader"
-	}
-	return ""
 }

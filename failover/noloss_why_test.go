@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
@@ -16,10 +17,10 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 	on := []Body{
 		formCommand("m", addr1, addr2, addr3),
 		Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}},
-		Lead{Name: "m", Copy: copyA},
+		state.StartTerm{Name: "m", Copy: copyA},
 	}
-	all := CopySet{Name: "m", Term: 1, Set: []Copy{copyA, copyB, copyC}}
-	two := CopySet{Name: "m", Term: 1, Set: []Copy{copyA, copyB}}
+	all := state.ChangeInSyncSet{Name: "m", Term: 1, Set: []Copy{copyA, copyB, copyC}}
+	two := state.ChangeInSyncSet{Name: "m", Term: 1, Set: []Copy{copyA, copyB}}
 	crashed := func(newest Addr) func(map[Addr]*Info) {
 		return func(infos map[Addr]*Info) {
 			for addr, info := range infos {
@@ -31,7 +32,7 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		off  bool // no-loss mode is off in the replicated state
-		set  *CopySet
+		set  *state.ChangeInSyncSet
 		edit func(infos map[Addr]*Info)
 		dead []Addr
 		want string // expected substring; empty if no no-loss finding is expected

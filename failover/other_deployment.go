@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // Two deployments come into contact when one reuses an address of the other's sentinel, or when REPLICAOF
@@ -107,7 +109,7 @@ func (m *Machine) mayAdopt(w *watch, n *node) bool {
 	if m.joinedOtherDeployment(w, w.master) != "" {
 		return false
 	}
-	listening := later(later(n.firstSeenAt, n.changed), w.master.followsAt)
+	listening := clock.Later(clock.Later(n.firstSeenAt, n.changed), w.master.followsAt)
 	return !w.hasSupervised() || !n.probe && m.identify(w, n) != identityForeign ||
 		n.pubsub && m.timingReliable() && m.now.Sub(listening) >= listenPeriods*m.timers.PublishPeriod
 }

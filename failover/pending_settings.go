@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
 // A new master's settings from sentinel.conf take effect immediately, with two exceptions. No-loss
@@ -77,10 +79,10 @@ func (m *Machine) dropDecided(w *watch, a *pendingSettings) {
 	s := w.settings()
 	decided := s.NoLoss || w.agreed.Safety != nil
 	a.Edits = slices.DeleteFunc(slices.Clone(a.Edits), func(e Edit) bool {
-		if s.matches(e) {
+		if s.Matches(e) {
 			return true
 		}
-		if ConcernsNoLoss(e.Option) && (!decided || slices.Contains(a.Edited, e.Option)) && !e.disablesNoLoss() {
+		if ConcernsNoLoss(e.Option) && (!decided || slices.Contains(a.Edited, e.Option)) && !disablesNoLoss(e) {
 			return false
 		}
 		m.ignoreSetting(w, e)
@@ -90,7 +92,7 @@ func (m *Machine) dropDecided(w *watch, a *pendingSettings) {
 
 // disablesNoLoss reports whether e turns no-loss mode off. Such an edit may come from a line missing in
 // one file, which must not disable the protection cluster-wide.
-func (e Edit) disablesNoLoss() bool { return e.Option == "no-loss" && e.Values[0] == "no" }
+func disablesNoLoss(e Edit) bool { return e.Option == "no-loss" && e.Values[0] == "no" }
 
 // ignoreSetting records and publishes that a directive in sentinel.conf is ignored.
 func (m *Machine) ignoreSetting(w *watch, e Edit) {
@@ -113,7 +115,7 @@ func (m *Machine) overridePending(b Set) {
 	}
 	a.Edits = slices.DeleteFunc(slices.Clone(a.Edits), func(e Edit) bool {
 		named := slices.ContainsFunc(b.Edits, func(x Edit) bool { return strings.EqualFold(x.Option, e.Option) })
-		if named && ConcernsNoLoss(e.Option) && !w.settings().matches(e) {
+		if named && ConcernsNoLoss(e.Option) && !w.settings().Matches(e) {
 			m.ignoreSetting(w, e)
 		}
 		return named
@@ -136,7 +138,7 @@ func (m *Machine) pendingBlocker(w *watch, a *pendingSettings) string {
 	begins = begins && s.NoLoss
 	switch {
 	case !m.state.Formed():
-		return notFormed
+		return state.NotFormed
 	case m.quorum.Leader == "":
 		return "a majority of the sentinels is unreachable"
 	case m.quorum.Outdated != "":

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -44,7 +45,7 @@ func (m *Machine) sample(w *watch, info *Info) {
 	// Check info.Written too, because the cached key count may predate the master's last write.
 	p.Empty = w.dataOf(w.master).Empty && info.Written <= 0
 	for _, n := range w.nodes {
-		at, known := l.replica(n.id.Addr)
+		at, known := l.Replica(n.id.Addr)
 		if i := slices.IndexFunc(info.Acks, func(a Ack) bool { return m.sameAddr(a.Addr, n.id.Addr) }); i >= 0 {
 			at, known = Position{Addr: n.id.Addr, RunID: n.runID, Acked: min(info.Acks[i].Offset, p.Written), Sent: p.Written}, true
 		}
@@ -85,14 +86,14 @@ func (w *watch) lineageOf(n *node, epoch uint64) *Lineage {
 	if !d.Known() {
 		return nil
 	}
-	next := &Lineage{Chain: slices.Clone(d.Chain.Newest(maxRecordedBranches)), RunID: n.info.RunID, Node: n.info.Shard.ID,
+	next := &Lineage{Chain: slices.Clone(d.Chain.Newest(state.MaxRecordedBranches)), RunID: n.info.RunID, Node: n.info.Shard.ID,
 		Positions: Positions{Written: d.Written, Keys: n.info.Keys, Empty: d.Empty}}
 	next.Chain[0].Epoch = epoch
 	old := w.agreed.Lineage
 	if old == nil {
 		return next
 	}
-	shared, related := lineage.Shared(d, old.at(d.Written))
+	shared, related := lineage.Shared(d, old.DatasetAt(d.Written))
 	if !related {
 		return next
 	}
@@ -117,5 +118,5 @@ func (w *watch) position(n *node) (at Position, known bool) {
 	case n == w.master:
 		return Position{Addr: n.id.Addr, RunID: l.RunID, Acked: l.Written, Sent: l.Written}, true
 	}
-	return l.replica(n.id.Addr)
+	return l.Replica(n.id.Addr)
 }

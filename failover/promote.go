@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -24,7 +25,7 @@ func (m *Machine) promote(w *watch, c *Attempt) {
 		m.proposeSwitch(w, c, n)
 	case reason != "":
 		m.unpause(w)
-		m.propose(w, TargetFailed{Stand: c.Stand(w.name), Why: reason})
+		m.propose(w, TargetFailed{Stand: c.Precondition(w.name), Why: reason})
 	case !m.now.Before(r.targetSince.Add(w.settings().FailoverTimeout)):
 		m.unpause(w)
 		m.proposeAbort(w, c, "slave-timeout")
@@ -51,10 +52,10 @@ func (m *Machine) targetFailure(w *watch, c *Attempt, n *node) string {
 		return "s_down"
 	case n.info.Skipped > 0 && !r.promotionSent && !c.AcceptLoss && !w.master.sdown.down:
 		return diagnosis.UnfitDiverged
-	case c.Manual && !r.promotionSent && !c.AcceptLoss && !w.agreed.noLossEnforced() && !n.infoSentAt.Before(w.offsetsFinalSince()) && len(m.awaitedRivals(w, n)) > 0:
+	case c.Manual && !r.promotionSent && !c.AcceptLoss && !w.agreed.NoLossEnforced() && !n.infoSentAt.Before(w.offsetsFinalSince()) && len(m.awaitedRivals(w, n)) > 0:
 		return diagnosis.UnfitBehind // the master went down before the target had caught up
 	}
-	since := later(n.awaitingSince, r.targetSince)
+	since := clock.Later(n.awaitingSince, r.targetSince)
 	other := m.nextBest(w, c)
 	switch {
 	case other == nil:
@@ -94,7 +95,7 @@ func (m *Machine) proposeSwitch(w *watch, c *Attempt, n *node) {
 		m.announceWaitPromotion(w, n) // with FAILOVER TO, sendPromotion never ran
 		m.replicaEvent(Warning, "+promoted-slave", w, n.id.Addr)
 	}
-	b := Switch{Stand: c.Stand(w.name), Loss: m.loss(w, c, n), Lineage: w.lineageOf(n, c.Epoch), Failback: w.run.failback}
+	b := Switch{Stand: c.Precondition(w.name), Loss: m.loss(w, c, n), Lineage: w.lineageOf(n, c.Epoch), Failback: w.run.failback}
 	if b.Lineage != nil {
 		b.Lineage.Provisional = !c.Manual && !b.Failback && (c.AcceptLoss || w.run.mayLackData)
 	}
@@ -120,7 +121,7 @@ func (m *Machine) sendPromotion(w *watch, n *node) {
 	}
 	since := n.changed
 	if r.resumed {
-		since = later(since, r.targetSince)
+		since = clock.Later(since, r.targetSince)
 	}
 	if n.infoSentAt.Before(since) {
 		if n.lastInfoRequest.Before(since) {
@@ -157,7 +158,7 @@ func (m *Machine) handlePromotionReply(w *watch, err string) {
 		return
 	}
 	m.unpause(w)
-	m.propose(w, TargetFailed{Stand: c.Stand(w.name), Why: err})
+	m.propose(w, TargetFailed{Stand: c.Precondition(w.name), Why: err})
 }
 
 // transient reports whether an error reply is temporary.

@@ -118,7 +118,7 @@ func (w *simulation) convergenceErrors() []string {
 	}
 	for _, n := range w.nodes {
 		switch {
-		case n.addr != first.Addr && first.replica(n.addr) == nil && first.Resets+w.removed > 0:
+		case n.addr != first.Addr && first.Replica(n.addr) == nil && first.Resets+w.removed > 0:
 			// The node was down during a RESET or REMOVE, so it is no longer monitored.
 		case n.addr == first.Addr && n.role != RoleMaster:
 			errs = append(errs, fmt.Sprintf("master %s has role %s", n.addr, n.role))

@@ -3,6 +3,7 @@ package failover
 import (
 	"slices"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
@@ -31,7 +32,7 @@ func (m *Machine) reclaim(w *watch) bool {
 // then lost from its Raft log, as in a disk rollback.
 func (w *watch) aheadOfLog(n *node) bool {
 	s, noLoss := w.agreed.Safety, &n.info.NoLoss
-	return w.agreed.noLossEnforced() && noLoss.On && generation.Of(noLoss.Term) == generation.Of(s.Term) &&
+	return w.agreed.NoLossEnforced() && noLoss.On && generation.Of(noLoss.Term) == generation.Of(s.Term) &&
 		(noLoss.Term > s.Term && (noLoss.Leads || n.info.Role == RoleSlave) || noLoss.Term == s.Term && noLoss.Leads && noLoss.Version > s.Version) &&
 		!w.ofOtherShard(n)
 }
@@ -58,7 +59,7 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 	record, f := &w.agreed, w.agreed.Former
 	switch {
 	case slices.ContainsFunc(w.nodes, w.aheadOfLog):
-	case f == nil || !f.Master.noLossActive() || f.Master.Shard != nil && w.agreed.Shard == nil:
+	case f == nil || !f.Master.NoLossActive() || f.Master.Shard != nil && w.agreed.Shard == nil:
 		return nil
 	case slices.ContainsFunc(w.nodes, func(n *node) bool { return m.foreignSupervised(w, n) }):
 		record = &f.Master
@@ -66,11 +67,11 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 		return nil
 	}
 	witnesses, top := m.nodesWithTerm(w)
-	if len(witnesses) == 0 || generation.Of(top) > generation.Of(record.term()) {
+	if len(witnesses) == 0 || generation.Of(top) > generation.Of(record.Term()) {
 		return nil
 	}
 	b := ReclaimNoLoss{Name: w.name, Seen: w.agreed.Safety, Settings: record.Settings, Safety: *record.Safety}
-	b.Safety.Term, b.Safety.Version, b.Safety.Why = newGeneration(m.id+m.boot, max(top, record.term()))+1, 0, ""
+	b.Safety.Term, b.Safety.Version, b.Safety.Why = state.NewGeneration(m.id+m.boot, max(top, record.Term()))+1, 0, ""
 	// Every acknowledged write is on at least Settings.Copies() servers. If fewer in-sync members than
 	// that are missing, some responding server has each write.
 	enough := func(set []Copy) bool {
@@ -91,7 +92,7 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 	known := record.Safety.Set
 	b.Addr, b.Safety.Set = w.agreed.Addr, []Copy{b.Safety.Leader}
 	// The recorded in-sync set is not from the servers' highest term, so any server may be a member.
-	if top != record.term() {
+	if top != record.Term() {
 		known, b.Safety.Set = nil, nil
 		for _, n := range w.nodes {
 			known = append(known, n.copy())
@@ -99,7 +100,7 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 	}
 	for _, n := range current {
 		behind := slices.ContainsFunc(current, func(o *node) bool { return w.newer(w.dataOf(o), w.dataOf(n)) })
-		if !behind && !b.Safety.has(n.copy().ID) {
+		if !behind && !b.Safety.Has(n.copy().ID) {
 			b.Safety.Set = append(b.Safety.Set, n.copy())
 		}
 	}
@@ -146,83 +147,24 @@ func (m *Machine) allInfoFresh(w *watch) bool {
 	return all
 }
 
-// ReclaimNoLoss resumes no-loss mode with an in-sync set recovered from the data servers, after the
-// Raft log was replaced or rolled back. It starts a higher range of terms, so that the servers reject
-// commands based on the old log.
-type ReclaimNoLoss struct {
-	Name     string   `json:"name"`
-	Seen     *Safety  `json:"seen,omitempty"` // expected current state
-	Addr     Addr     `json:"addr"`           // master address
-	Settings Settings `json:"settings"`       // only the no-loss options are used
-	Safety   Safety   `json:"safety"`
-}
-
-func (ReclaimNoLoss) kind() string     { return "reclaim-no-loss" }
-func (b ReclaimNoLoss) master() string { return b.Name }
-
-func (b ReclaimNoLoss) apply(a *Agreed, e Command) Result {
-	m := a.Master(b.Name)
-	switch {
-	case m == nil:
-		return Result{Reason: NoSuchMaster}
-	case (m.Safety == nil) != (b.Seen == nil),
-		b.Seen != nil && (m.Safety.Term != b.Seen.Term || m.Safety.Version != b.Seen.Version || m.Safety.Leader != b.Seen.Leader):
-		return Result{Reason: Outdated}
-	case b.Addr.IsZero() || len(b.Safety.Set) == 0:
-		return Result{Reason: BadValue, Text: "in-sync set"}
-	}
-	a.supersedeClaim(m, e)
-	m.Settings, m.Safety, m.Former = m.Settings.withNoLossOf(&b.Settings), &b.Safety, nil
-	a.adoptReportedMaster(m, b.Addr, e)
-	return Result{}
-}
-
-// supersedeClaim ends a failover that began before the state missing from the Raft log was recovered
-// from the servers.
-func (a *Agreed) supersedeClaim(m *Master, e Command) {
-	if m.Failed = 0; m.Claim != nil {
-		m.abandon(m.Claim.Target)
-		a.fenceTarget(m)
-		a.finishAttempt(m, "superseded", e.At)
-	}
-}
-
-// adoptReportedMaster makes addr the master, repeating a master change that the servers report but the
-// Raft log has lost.
-func (a *Agreed) adoptReportedMaster(m *Master, addr Addr, e Command) {
-	if old := m.Addr; old != addr {
-		a.Epoch++
-		m.moveTo(addr)
-		m.ConfigEpoch, m.Lineage = a.Epoch, nil
-		a.recordAdoption(m, old, "decided in a lost Raft log", e)
-	}
-}
-
 // shardEpochGap is the minimum number of epochs skipped when shards are recovered from an earlier
 // sentinel cluster. The gap makes the nodes reject that cluster's commands as stale.
 const shardEpochGap = 1000
-
-// awaitsShard reports whether the state of this shard inherited from an earlier sentinel cluster is
-// newer than the state in effect.
-func (m *Master) awaitsShard() bool {
-	f := m.Former
-	return f != nil && f.Cluster != nil && f.Master.Shard != nil && (m.Shard == nil || m.Shard.Epoch < f.Master.Shard.Epoch)
-}
 
 // reclaimShards returns a command that resumes supervising the shards inherited from an earlier
 // sentinel cluster, or nil if none is needed or a shard has changed since. It covers all shards
 // together, because they share one sentinel cluster ID.
 func (m *Machine) reclaimShards(w *watch) Body {
-	if !w.agreed.awaitsShard() || m.watches[slices.IndexFunc(m.watches, func(v *watch) bool { return v.agreed.awaitsShard() })] != w {
+	if !w.agreed.AwaitsShard() || m.watches[slices.IndexFunc(m.watches, func(v *watch) bool { return v.agreed.AwaitsShard() })] != w {
 		return nil
 	}
-	b := ReclaimShards{Name: w.name, Log: w.agreed.Former.Log, Gap: shardEpochGap + spread(m.id+m.boot)}
-	if m.state.supervises() && m.state.Cluster != b.Log {
+	b := ReclaimShards{Name: w.name, Log: w.agreed.Former.Log, Gap: shardEpochGap + state.Spread(m.id+m.boot)}
+	if m.state.Supervises() && m.state.Cluster != b.Log {
 		return nil
 	}
 	confirmed := true
 	for _, v := range m.watches {
-		if v.agreed.awaitsShard() {
+		if v.agreed.AwaitsShard() {
 			confirmed = m.confirmsShard(v, b.Log) && confirmed
 			b.Shards = append(b.Shards, *v.agreed.Former)
 		}
@@ -246,55 +188,16 @@ func (m *Machine) confirmsShard(w *watch, log string) bool {
 	record, n := &w.agreed.Former.Master, w.master
 	undelivered := newest < record.Shard.Epoch && n.id.Addr == record.Addr && m.responsive(w, n) &&
 		n.info.Role == RoleMaster && n.info.Shard.Log == log
-	return m.allInfoFresh(w) && (undelivered || newest/epochsPerAssignment == record.Shard.Epoch/epochsPerAssignment)
+	return m.allInfoFresh(w) && (undelivered || newest/state.EpochsPerAssignment == record.Shard.Epoch/state.EpochsPerAssignment)
 }
 
 // foreignEpoch reports whether n has a newer shard epoch that this Raft log did not assign. Our slot
 // map may then be stale, and a promotion would delete keys.
 func (m *Machine) foreignEpoch(w *watch, n *node) bool {
 	shard, epoch := w.agreed.Shard, n.info.Shard.Epoch
-	if shard == nil || epoch/epochsPerAssignment <= shard.Epoch/epochsPerAssignment {
+	if shard == nil || epoch/state.EpochsPerAssignment <= shard.Epoch/state.EpochsPerAssignment {
 		return false
 	}
-	c, count := m.state.Redis(shard.Cluster), epoch%epochsPerChange/epochsPerAssignment
+	c, count := m.state.Redis(shard.Cluster), epoch%state.EpochsPerChange/state.EpochsPerAssignment
 	return c != nil && (count > c.Given || count <= c.Skipped)
-}
-
-// ReclaimShards resumes the supervision of Redis Clusters under the previous sentinel cluster's ID,
-// which their nodes know.
-type ReclaimShards struct {
-	Name   string   `json:"name"` // name of the first shard
-	Log    string   `json:"log"`
-	Gap    uint64   `json:"gap"` // epochs to skip
-	Shards []Former `json:"shards"`
-}
-
-func (ReclaimShards) kind() string     { return "reclaim-shards" }
-func (b ReclaimShards) master() string { return b.Name }
-
-func (b ReclaimShards) apply(a *Agreed, e Command) Result {
-	outdated := func(f Former) bool {
-		m := a.Master(f.Master.Name)
-		return m == nil || !(&Master{Shard: m.Shard, Former: &f}).awaitsShard()
-	}
-	if b.Log == "" || a.supervises() && a.Cluster != b.Log || slices.ContainsFunc(b.Shards, outdated) {
-		return Result{Reason: Outdated}
-	}
-	a.Cluster = b.Log
-	// Drop the clusters with no assigned epoch: their nodes rejected our attempt to supervise them.
-	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Given == 0 })
-	for _, f := range b.Shards {
-		if a.Redis(f.Cluster.Name) == nil {
-			a.Clusters = append(a.Clusters, *f.Cluster)
-		}
-		c, m := a.Redis(f.Cluster.Name), a.Master(f.Master.Name)
-		a.supersedeClaim(m, e)
-		c.Given = max(c.Given, f.Cluster.Given+b.Gap)
-		c.Skipped, m.Shard = c.Given, f.Master.Shard
-		a.adoptReportedMaster(m, f.Master.Addr, e)
-	}
-	// Sentinels that started with their original config files monitor a Redis Cluster as one standalone
-	// master. Drop that entry in favor of the shards.
-	a.Masters = slices.DeleteFunc(a.Masters, func(m Master) bool { return m.Shard == nil && a.supervisedCluster(m.Name) != nil })
-	return Result{}
 }

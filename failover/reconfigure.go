@@ -28,7 +28,7 @@ func (m *Machine) reconfigure(w *watch, c *Attempt) {
 		}
 	}
 	if remaining == 0 {
-		m.propose(w, End{Stand: c.Stand(w.name)})
+		m.propose(w, End{Stand: c.Precondition(w.name)})
 		return
 	}
 	m.reconfNext(w, c, w.settings().ParallelSyncs-busy)
@@ -116,7 +116,7 @@ func (m *Machine) followsMaster(w *watch, n *node) bool {
 // endByTimeout ends the reconfiguration when failover-timeout expires.
 func (m *Machine) endByTimeout(w *watch, c *Attempt) {
 	w.run.timedOut = true
-	m.propose(w, End{Stand: c.Stand(w.name), Timeout: true})
+	m.propose(w, End{Stand: c.Precondition(w.name), Timeout: true})
 }
 
 // finishFailover publishes the end of our failover. After a timeout, it reconfigures the remaining

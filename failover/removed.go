@@ -3,6 +3,9 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
 // Replicas are discovered from a live master. If RESET or REMOVE dropped the replicas of a dead master,
@@ -37,7 +40,7 @@ func (w *watch) lostSince() time.Time {
 	if w.master.awaitingSince.IsZero() || w.lostAt.IsZero() {
 		return w.master.awaitingSince
 	}
-	return earlier(w.lostAt, w.master.awaitingSince)
+	return clock.Earlier(w.lostAt, w.master.awaitingSince)
 }
 
 // rememberRemoved saves the replicas of a master that is no longer monitored.
@@ -55,7 +58,7 @@ func (m *Machine) rememberRemoved(w *watch) {
 		return m.sameAddr(old.master, r.master) || m.now.Sub(old.at) > removedTTL
 	})
 	if len(r.replicas) > 0 || !r.target.IsZero() {
-		m.removed = dropOldest(append(m.removed, r), maxRemoved)
+		m.removed = state.DropOldest(append(m.removed, r), maxRemoved)
 	}
 }
 

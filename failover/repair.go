@@ -1,6 +1,10 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+)
 
 // repair restores each node's assigned role. Only the Raft leader repairs, and it verifies its
 // leadership before each command. Repair is suspended while a failover has yet to commit its new
@@ -42,7 +46,7 @@ func (m *Machine) retryDue(w *watch, due *time.Time) bool {
 func (m *Machine) masterLooksSane(w *watch) bool {
 	n := w.master
 	return n.up && !n.sdown.down && !n.infoAt.IsZero() && n.info.Role == RoleMaster &&
-		!n.infoSentAt.Before(later(w.changedAt, n.changed)) && m.now.Sub(n.infoAt) < maxMasterInfoAge
+		!n.infoSentAt.Before(clock.Later(w.changedAt, n.changed)) && m.now.Sub(n.infoAt) < maxMasterInfoAge
 }
 
 // neededRepair returns the event name of the repair that n needs, or "" if none is due.

@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // failoverRun is the failover leader's in-memory state. It can be reconstructed, and starts empty after
@@ -56,7 +58,7 @@ func (m *Machine) driveFailover(w *watch) {
 	case w.run != nil:
 		m.runPhase(w, c)
 	case c != nil && c.Claimant == m.id:
-		m.propose(w, Takeover{Stand: c.Stand(w.name), To: m.id})
+		m.propose(w, Takeover{Stand: c.Precondition(w.name), To: m.id})
 	}
 	if w.claimBeforeSwitch() == nil {
 		m.claimIfDue(w)
@@ -96,7 +98,7 @@ func (m *Machine) renewed(ev Renewed) {
 	if w == nil || w.run == nil || w.run.epoch != ev.Epoch || !ev.OK {
 		return
 	}
-	w.run.leasedAt = later(w.run.leasedAt, ev.Sent)
+	w.run.leasedAt = clock.Later(w.run.leasedAt, ev.Sent)
 	m.reconcile(w)
 }
 
@@ -144,7 +146,7 @@ func (m *Machine) roleChangeCommands(w *watch, n *node, addr Addr) [][]string {
 	// persists the change before replying.
 	if w.agreed.Shard != nil {
 		cmds := [][]string{m.shardCommand(w, n, addr)}
-		if w.agreed.noLossActive() && n.info.NoLoss.Copy != "" { // set the replication role before the slot ownership
+		if w.agreed.NoLossActive() && n.info.NoLoss.Copy != "" { // set the replication role before the slot ownership
 			cmds = append(m.replicationCommands(w, n, addr), cmds...)
 		}
 		return cmds

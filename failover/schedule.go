@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // schedule is a min-heap of monitored masters, keyed by their next reconcile time, so finding the
@@ -34,7 +36,7 @@ func (a *schedule) earliest(t time.Time) time.Time {
 	if len(a.heap) == 0 {
 		return t
 	}
-	return earlier(a.heap[0].next, t)
+	return clock.Earlier(a.heap[0].next, t)
 }
 
 // due returns the watches that are due at now, sorted by name.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"pgregory.net/rapid"
 )
 
@@ -14,7 +15,7 @@ type naiveSchedule []*watch
 
 func (n naiveSchedule) earliest(t time.Time) time.Time {
 	for _, w := range n {
-		t = earlier(t, w.next)
+		t = clock.Earlier(t, w.next)
 	}
 	return t
 }

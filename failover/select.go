@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -17,12 +19,12 @@ func (m *Machine) chooseTarget(w *watch, c *Attempt) {
 	}
 	best := m.bestReplica(w, c)
 	if best == nil {
-		m.propose(w, Abort{Stand: c.Stand(w.name), Why: "no-good-slave", Candidates: m.candidates(w, c)})
+		m.propose(w, Abort{Stand: c.Precondition(w.name), Why: "no-good-slave", Candidates: m.candidates(w, c)})
 		return
 	}
 	w.run.mayLackData, w.run.failback = w.master.sdown.down && m.newerDataMayExist(w, best), m.supersedes(w, best)
-	pick := Select{Stand: c.Stand(w.name), Pick: best.id.Addr, RunID: best.runID, Candidates: m.candidates(w, c)}
-	if w.agreed.noLossActive() {
+	pick := Select{Stand: c.Precondition(w.name), Pick: best.id.Addr, RunID: best.runID, Candidates: m.candidates(w, c)}
+	if w.agreed.NoLossActive() {
 		pick.Copy = best.info.NoLoss.Copy
 		if dead := m.masterCopyID(w); w.master.sdown.down && !m.neededForZones(w, dead) {
 			pick.Dead = dead
@@ -37,7 +39,7 @@ func (m *Machine) offsetsFresh(w *watch, c *Attempt) bool {
 	r := w.run
 	since := r.began
 	if w.master.sdown.down && !c.Manual {
-		since = earlier(since, w.master.sdown.since)
+		since = clock.Earlier(since, w.master.sdown.since)
 	}
 	limit := r.began.Add(freshInfoWait)
 	missing := false
@@ -63,7 +65,7 @@ func (m *Machine) offsetsFresh(w *watch, c *Attempt) bool {
 // proposeAbort aborts a failover that has not committed a new master yet. reason is the suffix of the
 // -failover-abort-… event.
 func (m *Machine) proposeAbort(w *watch, c *Attempt, reason string) {
-	m.propose(w, Abort{Stand: c.Stand(w.name), Why: reason})
+	m.propose(w, Abort{Stand: c.Precondition(w.name), Why: reason})
 }
 
 // bestReplica returns the replica to promote, or nil if none is eligible. c may be nil.
@@ -83,13 +85,13 @@ func (m *Machine) bestReplica(w *watch, c *Attempt) *node {
 // compareCandidates orders two eligible replicas, best first. A preferred zone never outranks newer data
 // or a working disk. c may be nil.
 func (m *Machine) compareCandidates(w *watch, c *Attempt, a, b *node) int {
-	return cmp.Or(c.dataFirst(a, b), intactFirst(a, b), m.newestFirst(w, a, b),
+	return cmp.Or(dataFirst(c, a, b), intactFirst(a, b), m.newestFirst(w, a, b),
 		cmp.Compare(a.diskFails(), b.diskFails()), w.preferredZoneFirst(a, b), compareReplicas(a, b))
 }
 
 // dataFirst sorts replicas with data before empty ones if the failover accepts data loss (AcceptLoss).
 // Such a failover admits replicas that are otherwise ineligible.
-func (c *Attempt) dataFirst(a, b *node) int {
+func dataFirst(c *Attempt, a, b *node) int {
 	if c == nil || !c.AcceptLoss {
 		return 0
 	}
@@ -133,8 +135,8 @@ func (m *Machine) exclusionReason(w *watch, n *node, c *Attempt) string {
 		return "info too old"
 	case !w.mayPromote(n) && (c == nil || c.To.IsZero() && c.Zone == ""):
 		return diagnosis.UnfitZone
-	case m.foreignSupervised(w, n), m.foreignEpoch(w, n), w.agreed.awaitsShard():
-		return reasonForeignSupervisor
+	case m.foreignSupervised(w, n), m.foreignEpoch(w, n), w.agreed.AwaitsShard():
+		return state.ReasonForeignSupervisor
 	case c != nil && c.AcceptLoss:
 		return ""
 	}
@@ -148,7 +150,7 @@ func (m *Machine) dataExclusionReason(w *watch, n *node) string {
 	case m.isLeader() && !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
 		return diagnosis.UnfitUnverified
 	case m.lacksAckedWrites(w, n) && !m.mayWaiveGuarantee(w):
-		return reasonLacksWrites
+		return state.ReasonLacksWrites
 	case m.inSyncMember(w, n) && len(awaited) == 0, m.supersedes(w, n):
 		return ""
 	case !recorded && n.neverSynced() && !w.movedMaster(n):
@@ -194,10 +196,10 @@ func (m *Machine) linkDownTooLong(w *watch, n *node) bool {
 			if n.info.Offset >= master.info.Offset && master.up {
 				return false
 			}
-			since = earlier(since, master.reportedAt)
+			since = clock.Earlier(since, master.reportedAt)
 		}
 		if !w.lostAt.IsZero() {
-			since = earlier(since, w.lostAt)
+			since = clock.Earlier(since, w.lostAt)
 		}
 		down = m.now.Sub(since)
 		if !master.everUp {

@@ -3,6 +3,7 @@ package failover
 import (
 	"strconv"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
@@ -23,7 +24,7 @@ func (m *Machine) shardCommand(w *watch, n *node, addr Addr) []string {
 		if n.info.Shard.NamedOrders {
 			args = append(args, "NODE", w.nodeID(n))
 		}
-		return append([]string{w.settings().Command("CLUSTER"), subcommand, m.state.Cluster, number(epoch / epochsPerChange), number(epoch)}, args...)
+		return append([]string{w.settings().Command("CLUSTER"), subcommand, m.state.Cluster, number(epoch / state.EpochsPerChange), number(epoch)}, args...)
 	}
 	if addr.IsZero() {
 		return build("LEAD", number(n.info.Shard.Question), shard.Slots)
@@ -58,7 +59,7 @@ func (m *Machine) adoptFormerReplica(w *watch) {
 	case !m.isLeader() || !n.sdown.down || !w.inLineage(datasetOf(&n.info)) || m.identifyInCluster(w, n) != identityOurs:
 	case m.awaitingOffsets(w) || len(m.awaitedRivals(w, n)) > 0 || m.lacksAckedWrites(w, n) || m.bestReplica(w, nil) != nil:
 	case n.info.Shard.Epoch == shard.Epoch:
-		m.propose(w, ClusterGive{Name: w.name, Epoch: shard.Epoch})
+		m.propose(w, state.TransferSlots{Name: w.name, Epoch: shard.Epoch})
 	default:
 		m.propose(w, m.confirmation(w, diagnosis.Restarted))
 	}
@@ -129,7 +130,7 @@ func (m *Machine) superviseShard(w *watch) {
 // shard. A shard added later inherits only the scripts.
 func (m *Machine) inheritLocalConfig(w *watch, cause Command) {
 	cluster := w.agreed.Shard.Cluster
-	_, joins := cause.Body.(ClusterGive)
+	_, joins := cause.Body.(state.TransferSlots)
 	if a := m.pending[cluster]; a != nil && !joins && m.pending[w.name] == nil {
 		m.pending[w.name] = &pendingSettings{Asked: a.Asked}
 	}

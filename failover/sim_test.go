@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // simulation runs a whole deployment in virtual time: one Machine per sentinel, a model of the Raft
@@ -138,10 +140,10 @@ func (w *simulation) runUntil(t time.Duration) {
 	end := w.start.Add(t)
 	for len(w.queue) > 0 && !w.queue[0].at.After(end) {
 		q := heap.Pop(&w.queue).(queued)
-		w.now = later(w.now, q.at)
+		w.now = clock.Later(w.now, q.at)
 		q.run()
 	}
-	w.now = later(w.now, end)
+	w.now = clock.Later(w.now, end)
 }
 
 func (w *simulation) printf(format string, args ...any) {
@@ -201,7 +203,7 @@ func (w *simulation) step(s *simSentinel, ev Event) {
 
 // arm sets the timer of a sentinel.
 func (w *simulation) arm(s *simSentinel) {
-	due := later(s.m.NextDeadline(), w.now)
+	due := clock.Later(s.m.NextDeadline(), w.now)
 	if !s.wakeAt.IsZero() && !s.wakeAt.After(due) && !s.wakeAt.Before(w.now) {
 		return
 	}

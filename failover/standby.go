@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
@@ -144,7 +145,7 @@ func (m *Machine) resolvePrecedence(w *watch, h Hello) {
 	}
 	if m.now.Sub(s.repliedAt) >= helloReplyLimit/2 { // the rate limit prevents a reply loop
 		s.repliedAt = m.now
-		w.master.helloDue = earlier(w.master.helloDue, m.now.Add(helloReplyDelay))
+		w.master.helloDue = clock.Earlier(w.master.helloDue, m.now.Add(helloReplyDelay))
 	}
 }
 
@@ -190,7 +191,7 @@ func (m *Machine) updateSupervision(w *watch) {
 	if s.since.IsZero() {
 		s.since = m.now
 	}
-	if due := later(s.since, s.heardAt).Add(m.timers.PublishPeriod * 5 / 4); m.now.Before(due) && !w.established() {
+	if due := clock.Later(s.since, s.heardAt).Add(m.timers.PublishPeriod * 5 / 4); m.now.Before(due) && !w.established() {
 		w.wakeAt(due)
 		return
 	}

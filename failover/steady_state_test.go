@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // steadyFixture is a Raft leader that monitors a healthy master and replica, with a down-after of 2 s.
@@ -32,7 +34,7 @@ func newSteadyFixture(t *testing.T) *steadyFixture {
 func (c *steadyFixture) advance(d time.Duration, responsive ...Addr) {
 	c.pings, c.hellos, c.all = map[Addr]int{}, map[Addr]int{}, nil
 	for end := c.now.Add(d); ; {
-		due := later(c.m.NextDeadline(), c.now.Add(time.Millisecond))
+		due := clock.Later(c.m.NextDeadline(), c.now.Add(time.Millisecond))
 		if due.After(end) {
 			c.now = end
 			return

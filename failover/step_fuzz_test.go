@@ -3,10 +3,14 @@ package failover
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -124,9 +128,9 @@ func (f *eventSource) committed() Event {
 		ev.Command = f.own[len(f.own)-1-f.pick(min(4, len(f.own)))]
 		return ev
 	}
-	s := Stand{Name: "m", Epoch: uint64(f.pick(5)), Claimant: f.id(), Step: StepSelected, Target: f.addr()}
-	all := sampleBodies()
-	switch b := all[f.pick(len(all))].(type) {
+	s := state.Precondition{Name: "m", Epoch: uint64(f.pick(5)), Claimant: f.id(), Step: StepSelected, Target: f.addr()}
+	sample, _ := DecodeCommand([]byte(sampleCommands[f.pick(len(sampleCommands))]))
+	switch b := sample.Body.(type) {
 	case Takeover:
 		b.Stand = s
 		ev.Command.Body = b
@@ -239,7 +243,7 @@ func checkDeadline(t *testing.T, one, two *Machine, src *eventSource) {
 	if due.After(src.now.Add(50 * time.Millisecond)) {
 		return
 	}
-	src.now = later(src.now, due)
+	src.now = clock.Later(src.now, due)
 	for range 3 {
 		one.Step(Tick{At: src.now})
 		two.Step(Tick{At: src.now})
@@ -249,3 +253,12 @@ func checkDeadline(t *testing.T, one, two *Machine, src *eventSource) {
 	}
 	t.Fatalf("deadline %v not after the tick at %v", one.NextDeadline(), src.now)
 }
+
+// sampleCommands holds one encoded command of each kind.
+var sampleCommands = func() []string {
+	text, err := os.ReadFile("internal/state/testdata/commands.jsonl")
+	if err != nil {
+		panic(err)
+	}
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
+}()

@@ -1,10 +1,11 @@
 package failover
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // The automatic failover of an ODOWN master can be suppressed by an operator (Pause), by
@@ -17,74 +18,6 @@ const (
 	checkTimeout        = 10 * time.Second // timeout for the script's result
 	scriptFollowerDelay = 2 * time.Second  // how long followers wait for the Raft leader to run the script
 )
-
-// Refuse records that a manual or automatic failover was not started.
-type Refuse struct {
-	Name     string   `json:"name"`
-	Addr     Addr     `json:"addr"`
-	Manual   bool     `json:"manual,omitempty"`
-	Why      string   `json:"why"`
-	Evidence Evidence `json:"evidence,omitzero"`
-	// Candidates lists the eligibility of each replica.
-	Candidates []Candidate `json:"candidates,omitempty"`
-}
-
-func (Refuse) kind() string     { return "refuse" }
-func (b Refuse) master() string { return b.Name }
-
-func (b Refuse) apply(a *Agreed, e Command) Result {
-	m := a.Master(b.Name)
-	switch {
-	case m == nil:
-		return Result{Reason: NoSuchMaster}
-	case m.Addr != b.Addr:
-		return Result{Reason: Outdated}
-	}
-	a.Records++
-	attempt := Attempt{ID: a.Records, Claimant: e.From, Old: b.Addr, Manual: b.Manual, Started: e.At,
-		Evidence: b.Evidence, Candidates: slices.Clone(b.Candidates)}
-	attempt.note(e.At, "refused", e.From, b.Why)
-	a.appendHistory(Record{Name: m.Name, Attempt: attempt, Ended: e.At, Outcome: "refused: " + b.Why})
-	return Result{}
-}
-
-// Pause suspends a master's automatic failovers for the duration For, or until Resume if For is 0.
-type Pause struct {
-	Name string        `json:"name"`
-	For  time.Duration `json:"for,omitempty"`
-}
-
-func (Pause) kind() string     { return "pause" }
-func (b Pause) master() string { return b.Name }
-
-func (b Pause) apply(a *Agreed, e Command) Result {
-	m := a.Master(b.Name)
-	if m == nil {
-		return Result{Reason: NoSuchMaster}
-	}
-	m.Paused, m.Edited = &Paused{Since: e.At, By: e.From}, true
-	if b.For > 0 {
-		m.Paused.Until = e.At.Add(b.For)
-	}
-	return Result{}
-}
-
-// Resume ends a Pause.
-type Resume struct {
-	Name string `json:"name"`
-}
-
-func (Resume) kind() string     { return "resume" }
-func (b Resume) master() string { return b.Name }
-
-func (b Resume) apply(a *Agreed, _ Command) Result {
-	m := a.Master(b.Name)
-	if m == nil {
-		return Result{Reason: NoSuchMaster}
-	}
-	m.Paused, m.Edited = nil, true
-	return Result{}
-}
 
 // scriptCheck is the state of the pre-failover script.
 type scriptCheck struct {
@@ -285,7 +218,7 @@ func (m *Machine) endPause(w *watch) {
 	if w.paused {
 		w.paused = false
 		if n := w.master; n.stoppedInPause != "" && n.stoppedInPause == n.runID {
-			w.notBefore = later(w.notBefore, m.now.Add(confirmWait)) // the master may still be starting
+			w.notBefore = clock.Later(w.notBefore, m.now.Add(confirmWait)) // the master may still be starting
 		}
 		m.masterEvent(Warning, "-failover-paused", w)
 	}

@@ -9,8 +9,8 @@ func (m *Machine) assumeSwitches(logged []Master) {
 	m.stored = map[string]Master{}
 	for i := range logged {
 		if master := m.local.Master(logged[i].Name); master != nil {
-			stored := master.clone()
-			*master = logged[i].clone()
+			stored := master.Clone()
+			*master = logged[i].Clone()
 			master.Settings, m.stored[master.Name] = stored.Settings, stored
 			if m.configuredAddrs[master.Name] == stored.Addr {
 				// sentinel.conf merely predates the master change. Do not treat its address as an
@@ -25,7 +25,7 @@ func (m *Machine) assumeSwitches(logged []Master) {
 // uncommitted.
 func (m *Machine) Certain(master *Master) *Master {
 	if stored, tentative := m.stored[master.Name]; tentative {
-		return new(stored.clone())
+		return new(stored.Clone())
 	}
 	return master
 }

@@ -98,7 +98,7 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 		ConfigEpoch:  w.agreed.ConfigEpoch,
 		NumOthers:    len(w.peerViews),
 		Settings:     w.agreed.Settings.Clone(),
-		Claim:        w.agreed.clone().Claim,
+		Claim:        w.agreed.Clone().Claim,
 	}
 	v.NotInForce, v.Ignored = m.NotInForce(name), m.Ignored(now, name)
 	if v.NoLoss = m.noLossState(w); v.NoLoss == "" && m.noLossPending(w) {

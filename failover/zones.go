@@ -2,10 +2,8 @@ package failover
 
 import (
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -14,68 +12,6 @@ import (
 //
 // The master replies only after every in-sync member has a write, so the sentinels enforce that
 // requirement alone: they never commit a removal that leaves a single zone.
-
-// maxZoneListBytes limits the value of a zone option.
-const maxZoneListBytes = 1024
-
-// IsZone reports whether name can be used in a zone option.
-func IsZone(name string) bool {
-	return name != "" && len(name) <= maxZoneListBytes && utf8.ValidString(name) &&
-		!strings.ContainsFunc(name, func(r rune) bool { return r == ',' || unicode.IsControl(r) })
-}
-
-// zoneOption returns an option whose value is a comma-separated list of zones.
-func zoneOption(name string, field func(s *Settings) *string) option {
-	return option{name, 1, func(s *Settings, v []string) bool {
-		zones := diagnosis.SplitZones(v[0])
-		valid := len(v[0]) <= maxZoneListBytes && !slices.ContainsFunc(zones, func(zone string) bool { return !IsZone(zone) })
-		if valid {
-			*field(s) = strings.Join(zones, ",")
-		}
-		return valid
-	}, func(s *Settings) string { return *field(s) }, ""}
-}
-
-// ConcernsZones reports whether an option of [Settings.Set] refers to zones.
-func ConcernsZones(option string) bool {
-	switch strings.ToLower(option) {
-	case "prefer-zones", "exclude-zones", "only-zones", "no-loss-other-zone":
-		return true
-	}
-	return false
-}
-
-// UsesZones reports whether any zone option is set.
-func (s *Settings) UsesZones() bool {
-	return s.PreferZones != "" || s.ExcludeZones != "" || s.OnlyZones != "" || s.OtherZone
-}
-
-func (s *Settings) zoneRules() diagnosis.ZoneRules {
-	return diagnosis.ZoneRules{Prefer: s.PreferZones, Exclude: s.ExcludeZones, Only: s.OnlyZones}
-}
-
-// ActivateZone returns the edits after which the sentinels may promote in zone: none, or those that swap
-// the active and the standby zones. ok is false if no swap achieves that.
-func (s *Settings) ActivateZone(zone string) (edits []Edit, ok bool) {
-	rules := s.zoneRules()
-	switch {
-	case zone == "" || rules.Allows(zone):
-		return nil, true
-	case rules.Exclude != "" && rules.Only != "":
-		return nil, false
-	}
-	// Exactly one list is set, so swapping the two inverts the rule.
-	return []Edit{{"exclude-zones", []string{rules.Only}}, {"only-zones", []string{rules.Exclude}}}, true
-}
-
-// activateZone makes the site of zone the active one, when a failover to that zone commits.
-func (m *Master) activateZone(zone string) {
-	edits, _ := m.Settings.ActivateZone(zone) // checked before the failover began
-	for _, e := range edits {
-		_ = m.Settings.Set(e) // each value is already a valid list
-		m.Edited = true
-	}
-}
 
 // ServesFromZone reports whether the master is up and in zone.
 func (m *Machine) ServesFromZone(name, zone string) bool {
@@ -87,17 +23,14 @@ func (n *node) zone() string { return n.info.Placement.Zone }
 
 // mayPromote reports whether the configuration lets the sentinels choose n without an operator.
 func (w *watch) mayPromote(n *node) bool {
-	return n.info.Priority != 0 && w.settings().zoneRules().Allows(n.zone())
+	return n.info.Priority != 0 && w.settings().ZoneRules().Allows(n.zone())
 }
 
 // preferredZoneFirst orders two candidates by the position of their zones in prefer-zones.
 func (w *watch) preferredZoneFirst(a, b *node) int {
-	rules := w.settings().zoneRules()
+	rules := w.settings().ZoneRules()
 	return rules.Rank(a.zone()) - rules.Rank(b.zone())
 }
-
-// requiresOtherZone reports whether the in-sync set must never shrink to one zone.
-func (s *Settings) requiresOtherZone() bool { return s.OtherZone && !s.PreferAvailability }
 
 // zoneOf returns the zone of an in-sync member, or "" if it is unknown.
 func (m *Machine) zoneOf(w *watch, c Copy) string {
@@ -119,7 +52,7 @@ func (m *Machine) spansZones(w *watch, set []Copy) bool {
 // keepOtherZone returns the in-sync set to commit for the master's request. If that would leave one
 // zone, it keeps the members that may be in another, and the master continues to wait for them.
 func (m *Machine) keepOtherZone(w *watch, requested []Copy) []Copy {
-	if !w.settings().requiresOtherZone() || !w.agreed.noLossEnforced() || m.spansZones(w, requested) {
+	if !w.settings().RequiresOtherZone() || !w.agreed.NoLossEnforced() || m.spansZones(w, requested) {
 		return requested
 	}
 	set := slices.Clone(requested)
@@ -140,7 +73,7 @@ func (m *Machine) proposeInSyncSet(w *watch, requested []Copy, why string) {
 		return
 	}
 	oneZone := !s.Kept && w.settings().OtherZone && !m.spansZones(w, set)
-	m.propose(w, CopySet{Name: w.name, Term: s.Term, Version: s.Version, Set: set, Why: why, OneZone: oneZone})
+	m.propose(w, state.ChangeInSyncSet{Name: w.name, Term: s.Term, Version: s.Version, Set: set, Why: why, OneZone: oneZone})
 }
 
 // zonesNowSuffice reports whether the guarantee was delayed only by no-loss-other-zone, and a changed
@@ -153,7 +86,7 @@ func (m *Machine) zonesNowSuffice(w *watch) bool {
 // neededForZones reports whether the in-sync set would lack a required second zone without the member
 // that has the given ID.
 func (m *Machine) neededForZones(w *watch, id string) bool {
-	return w.settings().requiresOtherZone() &&
+	return w.settings().RequiresOtherZone() &&
 		!m.spansZones(w, slices.DeleteFunc(slices.Clone(w.agreed.Safety.Set), func(c Copy) bool { return c.ID == id }))
 }
 

@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"slices"
@@ -173,7 +173,7 @@ func (b Remove) apply(a *Agreed, e Command) Result {
 	}
 	if b.Why != "" {
 		a.Records++
-		gone := Attempt{ID: a.Records, Claimant: e.From, Old: m.Addr, Started: e.At, Evidence: Evidence{MasterOffset: unknownBytes}}
+		gone := Attempt{ID: a.Records, Claimant: e.From, Old: m.Addr, Started: e.At, Evidence: Evidence{MasterOffset: UnknownBytes}}
 		gone.note(e.At, "removed", e.From, b.Why)
 		a.appendHistory(Record{Name: m.Name, Attempt: gone, Ended: e.At, Outcome: "removed: " + b.Why})
 	}
@@ -184,7 +184,7 @@ func (b Remove) apply(a *Agreed, e Command) Result {
 		return t.Name == b.Name || e.At.Sub(t.At) >= removeGrace
 	})
 	a.Tombstones = append(a.Tombstones, Tombstone{Name: b.Name, At: e.At, Via: []string{e.From}})
-	a.Tombstones = dropOldest(a.Tombstones, maxTombstones)
+	a.Tombstones = DropOldest(a.Tombstones, maxTombstones)
 	return Result{}
 }
 
@@ -205,7 +205,7 @@ type Set struct {
 	Name  string `json:"name"`
 	Edits []Edit `json:"edits"`
 	// NoLoss is set if an edit enables or disables no-loss mode.
-	NoLoss *Beginning `json:"no_loss,omitempty"`
+	NoLoss *NoLossStart `json:"no_loss,omitempty"`
 }
 
 func (Set) kind() string     { return "set" }
@@ -291,13 +291,13 @@ func (m *Master) addReplica(r Replica) bool {
 	if r.Addr == m.Addr || r.Addr.IsZero() {
 		return false
 	}
-	if known := m.replica(r.Addr); known != nil {
+	if known := m.Replica(r.Addr); known != nil {
 		if known.RunID == "" {
 			known.RunID = r.RunID
 		}
 		return true
 	}
-	if len(m.Replicas) >= maxReplicas {
+	if len(m.Replicas) >= MaxReplicas {
 		return false
 	}
 	m.Replicas = append(m.Replicas, r)
@@ -308,5 +308,5 @@ func (m *Master) abandon(addr Addr) {
 	if addr.IsZero() || slices.Contains(m.Abandoned, addr) {
 		return
 	}
-	m.Abandoned = dropOldest(append(m.Abandoned, addr), maxAbandoned)
+	m.Abandoned = DropOldest(append(m.Abandoned, addr), maxAbandoned)
 }

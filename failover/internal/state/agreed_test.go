@@ -1,8 +1,9 @@
-package failover
+package state
 
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"reflect"
 	"testing"
 	"time"
@@ -41,7 +42,7 @@ func (l *testLog) do(b Body) Result {
 
 func (l *testLog) m() *Master { return l.Master("m") }
 
-func (l *testLog) precondition() Stand { return l.m().Claim.Stand("m") }
+func (l *testLog) precondition() Precondition { return l.m().Claim.Precondition("m") }
 
 func (l *testLog) claimBy(id string) Result {
 	m := l.m()
@@ -95,15 +96,15 @@ func TestApplyFailover(t *testing.T) {
 
 // Apply rejects commands with a stale address, epoch, failover leader or phase.
 func TestApplyRejectsStaleCommands(t *testing.T) {
-	type change func(*Stand)
+	type change func(*Precondition)
 	for _, tt := range []struct {
 		name string
 		edit change
 	}{
-		{"epoch", func(s *Stand) { s.Epoch++ }},
-		{"claimant", func(s *Stand) { s.Claimant = "s3" }},
-		{"step", func(s *Stand) { s.Step = StepSwitched }},
-		{"target", func(s *Stand) { s.Target = addr3 }},
+		{"epoch", func(s *Precondition) { s.Epoch++ }},
+		{"claimant", func(s *Precondition) { s.Claimant = "s3" }},
+		{"step", func(s *Precondition) { s.Step = StepSwitched }},
+		{"target", func(s *Precondition) { s.Target = addr3 }},
 	} {
 		l := newTestLog()
 		l.claimBy("s1")
@@ -229,7 +230,7 @@ func TestApplyMerge(t *testing.T) {
 	var a Agreed
 	a.Apply(1, Command{Body: Form{Cluster: "c", Epoch: 3, Masters: []Master{master(addr1, 2), master(addr2, 3)}}})
 	m := a.Master("m")
-	if m.Addr != addr2 || m.ConfigEpoch != 3 || m.replica(addr1) == nil {
+	if m.Addr != addr2 || m.ConfigEpoch != 3 || m.Replica(addr1) == nil {
 		t.Errorf("%+v", m)
 	}
 	a.Apply(2, Command{Body: Merge{Masters: []Master{master(addr1, 2)}}})
@@ -272,10 +273,10 @@ func TestApplyBounds(t *testing.T) {
 	if last := l.History[len(l.History)-2]; len(l.History) != maxHistory || last.Repeats != 1 {
 		t.Errorf("%d records, the last attempt was repeated %d times", len(l.History), last.Repeats)
 	}
-	for i := range maxReplicas + 10 {
+	for i := range MaxReplicas + 10 {
 		l.do(LearnReplica{Name: "m", Addr: Addr{Host: "h", Port: i + 1}})
 	}
-	if len(l.m().Replicas) != maxReplicas {
+	if len(l.m().Replicas) != MaxReplicas {
 		t.Errorf("%d replicas", len(l.m().Replicas))
 	}
 }
@@ -323,7 +324,7 @@ func TestCloneAndSnapshot(t *testing.T) {
 
 // sampleBodies returns one command of each kind.
 func sampleBodies() []Body {
-	s := Stand{Name: "m", Epoch: 3, Claimant: "s1", Step: StepSelected, Target: addr2}
+	s := Precondition{Name: "m", Epoch: 3, Claimant: "s1", Step: StepSelected, Target: addr2}
 	m := Master{Name: "m", Addr: addr1, Settings: DefaultSettings(2), First: addr1, Replicas: []Replica{{addr2, "r"}}}
 	return []Body{
 		Form{Cluster: "c", Epoch: 1, Masters: []Master{m}}, Merge{Masters: []Master{m}},
@@ -335,21 +336,35 @@ func sampleBodies() []Body {
 		Takeover{Stand: s, To: "s2"}, Adopt{Name: "m", Old: addr1, Addr: addr2, ConfigEpoch: 4, Why: "foreign", Source: "x"},
 		LearnReplica{Name: "m", Addr: addr2, RunID: "r"},
 		Learn{Replicas: []LearnReplica{{Name: "m", Addr: addr2, RunID: "r"}}}, NewEpoch{Epoch: 9},
-		Refuse{Name: "m", Addr: addr1, Why: "w"}, Pause{Name: "m", For: time.Second}, Resume{Name: "m"}, Left{Name: "m", ID: 1, Addr: addr1, Bytes: 7},
+		Refuse{Name: "m", Addr: addr1, Why: "w"}, Pause{Name: "m", For: time.Second}, Resume{Name: "m"}, LostWrites{Name: "m", ID: 1, Addr: addr1, Bytes: 7},
 		Discard{Name: "m", Addr: addr2, Bytes: 9},
 		desire("m", 1),
-		Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "aa"}, Term: 1, Above: 3},
-		CopySet{Name: "m", Term: 2, Version: 1, Set: []Copy{{Addr: addr1, ID: "aa"}, {Addr: addr2, ID: "bb"}}},
+		StartTerm{Name: "m", Copy: Copy{Addr: addr1, ID: "aa"}, Term: 1, Above: 3},
+		ChangeInSyncSet{Name: "m", Term: 2, Version: 1, Set: []Copy{{Addr: addr1, ID: "aa"}, {Addr: addr2, ID: "bb"}}},
 		ClusterBegin{Name: "m", Change: 1}, ClusterEnd{Name: "m", Change: 1, Nodes: []Addr{addr1}},
 		ClusterMap{Name: "m", Change: 1, Parts: []Part{{Addr: addr1, Slots: "0-16383", Replicas: []Addr{addr2}}}},
 		ClusterFreed{Name: "m", Change: 2, Nodes: []Addr{addr1, addr2}},
-		ClusterGive{Name: "m/1", Epoch: 1, To: addr2, Led: 2, Slots: "0-9"},
+		TransferSlots{Name: "m/1", Epoch: 1, To: addr2, Led: 2, Slots: "0-9"},
 		ClusterLeave{Name: "m/1", Addr: addr2},
 		Inherit{Origin: &Origin{Cluster: "b", Index: 9}, Masters: []Master{m}, Former: []Former{{Log: "b", Master: m}}, Overruled: []Overruled{{Name: "m", Addr: addr2}}},
 		ReclaimNoLoss{Name: "m", Addr: addr2, Safety: Safety{Term: 7, Leader: Copy{Addr: addr2, ID: "bb"}, Set: []Copy{{Addr: addr2, ID: "bb"}}}},
 		ReclaimShards{Name: "m", Log: "b", Gap: 1000, Shards: []Former{{Log: "b", Master: m, Cluster: &Cluster{Name: "c"}}}},
 		Confirm{Name: "m", Addr: addr1, Lineage: Lineage{Chain: lineage.Root("a").Fork("b", 7), RunID: "r"}, Outcome: "restarted", Loss: 3},
 		Progress{Samples: []Sample{{Name: "m", ReplID: "b", Positions: Positions{Written: 9, Replicas: []Position{{Addr: addr2, Acked: 8, Sent: 9}}}}}},
+	}
+}
+
+// The encoding of each command is the format of the Raft log. The file has one line per sample.
+func TestCommandFormat(t *testing.T) {
+	stored, err := os.ReadFile("testdata/commands.jsonl")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range sampleBodies() {
+		enc, err := Command{ID: "id", From: "s1", At: baseTime, Body: b}.Encode()
+		if err != nil || !bytes.Contains(stored, append(enc, '\n')) {
+			t.Errorf("testdata/commands.jsonl lacks this line (error: %v):\n%s", err, enc)
+		}
 	}
 }
 

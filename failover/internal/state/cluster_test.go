@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"reflect"
@@ -13,16 +13,16 @@ func TestApplyCluster(t *testing.T) {
 	parts := []Part{{Addr: addr1, Slots: "0-99", Replicas: []Addr{addr2}}, {Addr: addr3, Slots: "100-16383"}}
 	epoch := func(shard string, given uint64) {
 		t.Helper()
-		if s := l.Master(shard).Shard; s.Epoch != 3*epochsPerChange+given*epochsPerAssignment {
-			t.Errorf("%s has epoch %d:%d, want 3:%d", shard, s.Epoch/epochsPerChange, s.Epoch%epochsPerChange/epochsPerAssignment, given)
+		if s := l.Master(shard).Shard; s.Epoch != 3*EpochsPerChange+given*EpochsPerAssignment {
+			t.Errorf("%s has epoch %d:%d, want 3:%d", shard, s.Epoch/EpochsPerChange, s.Epoch%EpochsPerChange/EpochsPerAssignment, given)
 		}
 	}
-	claim := func() Stand {
+	claim := func() Precondition {
 		t.Helper()
 		m := l.Master("m/1")
 		wantReason(t, "claim", l.do(Claim{Name: "m/1", Addr: m.Addr, ConfigEpoch: m.ConfigEpoch, Claimant: "s1"}), "")
-		wantReason(t, "select", l.do(Select{Stand: m.Claim.Stand("m/1"), Pick: m.Replicas[0].Addr}), "")
-		return m.Claim.Stand("m/1")
+		wantReason(t, "select", l.do(Select{Stand: m.Claim.Precondition("m/1"), Pick: m.Replicas[0].Addr}), "")
+		return m.Claim.Precondition("m/1")
 	}
 	wantReason(t, "even change number", l.do(ClusterBegin{Name: "m", Change: 2}), BadValue)
 	wantReason(t, "map before begin", l.do(ClusterMap{Name: "m", Change: 3, Parts: parts}), Outdated)
@@ -43,7 +43,7 @@ func TestApplyCluster(t *testing.T) {
 
 	wantReason(t, "switch", l.do(Switch{Stand: claim()}), "") // assigns epoch 3
 	epoch("m/1", 3)
-	wantReason(t, "end", l.do(End{Stand: l.Master("m/1").Claim.Stand("m/1")}), "")
+	wantReason(t, "end", l.do(End{Stand: l.Master("m/1").Claim.Precondition("m/1")}), "")
 	// The selected replica got epoch 4, so the abort must give the master a higher one.
 	wantReason(t, "abort", l.do(Abort{Stand: claim(), Why: "slave-timeout"}), "")
 	epoch("m/1", 5)

@@ -1,8 +1,9 @@
-package failover
+package state
 
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
@@ -19,9 +20,9 @@ func withNoLoss(t *testing.T, set ...Copy) *testLog {
 	t.Helper()
 	l := newTestLog()
 	wantReason(t, "enable no-loss", l.do(Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}}), "")
-	wantReason(t, "lead", l.do(Lead{Name: "m", Copy: copyA}), "")
+	wantReason(t, "lead", l.do(StartTerm{Name: "m", Copy: copyA}), "")
 	if len(set) > 0 {
-		wantReason(t, "set", l.do(CopySet{Name: "m", Term: 1, Set: set}), "")
+		wantReason(t, "set", l.do(ChangeInSyncSet{Name: "m", Term: 1, Set: set}), "")
 	}
 	return l
 }
@@ -33,7 +34,7 @@ func TestCopySet(t *testing.T) {
 	if s := l.m().Safety; s.Kept || s.Term != 1 || s.Leader != copyA || !slices.Equal(s.Set, []Copy{copyA}) {
 		t.Fatalf("%+v", s)
 	}
-	for _, bad := range []CopySet{
+	for _, bad := range []ChangeInSyncSet{
 		{Name: "m", Term: 1, Set: []Copy{copyB}},
 		{Name: "m", Term: 1, Set: []Copy{copyA, copyA}},
 		{Name: "m", Term: 1, Set: []Copy{copyA, {Addr: addr2, ID: "x y"}}},
@@ -41,14 +42,14 @@ func TestCopySet(t *testing.T) {
 	} {
 		wantReason(t, "a bad set", l.do(bad), BadValue)
 	}
-	wantReason(t, "all", l.do(CopySet{Name: "m", Term: 1, Set: []Copy{copyA, copyB, copyC}}), "")
+	wantReason(t, "all", l.do(ChangeInSyncSet{Name: "m", Term: 1, Set: []Copy{copyA, copyB, copyC}}), "")
 	if s := l.m().Safety; !s.Kept || s.Version != 1 {
 		t.Fatalf("%+v", s)
 	}
-	wantReason(t, "late", l.do(CopySet{Name: "m", Term: 1, Version: 0, Set: []Copy{copyA, copyB}}), Outdated)
-	wantReason(t, "another term", l.do(CopySet{Name: "m", Term: 2, Version: 1, Set: []Copy{copyA, copyB}}), Outdated)
-	wantReason(t, "two", l.do(CopySet{Name: "m", Term: 1, Version: 1, Set: []Copy{copyA, copyB}}), "")
-	wantReason(t, "one", l.do(CopySet{Name: "m", Term: 1, Version: 2, Set: []Copy{copyA}}), BadValue)
+	wantReason(t, "late", l.do(ChangeInSyncSet{Name: "m", Term: 1, Version: 0, Set: []Copy{copyA, copyB}}), Outdated)
+	wantReason(t, "another term", l.do(ChangeInSyncSet{Name: "m", Term: 2, Version: 1, Set: []Copy{copyA, copyB}}), Outdated)
+	wantReason(t, "two", l.do(ChangeInSyncSet{Name: "m", Term: 1, Version: 1, Set: []Copy{copyA, copyB}}), "")
+	wantReason(t, "one", l.do(ChangeInSyncSet{Name: "m", Term: 1, Version: 2, Set: []Copy{copyA}}), BadValue)
 }
 
 // Only an in-sync replica is promoted, in a new term, unless an operator accepts data loss.
@@ -61,8 +62,8 @@ func TestSelectRequiresInSyncMember(t *testing.T) {
 	if s := l.m().Safety; s.Term != 2 || s.Leader != copyB || len(s.Set) != 2 || !s.Kept {
 		t.Errorf("%+v: the failed master must stay in the set to keep its minimum size", s)
 	}
-	wantReason(t, "request from the old master", l.do(CopySet{Name: "m", Term: 1, Version: 1, Set: []Copy{copyA}}), Outdated)
-	wantReason(t, "new term during a failover", l.do(Lead{Name: "m", Copy: copyA, Term: 2}), Claimed)
+	wantReason(t, "request from the old master", l.do(ChangeInSyncSet{Name: "m", Term: 1, Version: 1, Set: []Copy{copyA}}), Outdated)
+	wantReason(t, "new term during a failover", l.do(StartTerm{Name: "m", Copy: copyA, Term: 2}), Claimed)
 
 	l = withNoLoss(t, copyA, copyB, copyC)
 	l.claimBy("s1")
@@ -76,15 +77,15 @@ func TestSelectRequiresInSyncMember(t *testing.T) {
 // no new no-loss term. Disabling and re-enabling no-loss mode starts over in a later term.
 func TestNewTermForSameMaster(t *testing.T) {
 	l := withNoLoss(t, copyA, copyB)
-	wantReason(t, "different copy ID", l.do(Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 1}), BadValue)
-	wantReason(t, "same copy ID", l.do(Lead{Name: "m", Copy: copyA, Term: 1, Above: 7}), "")
+	wantReason(t, "different copy ID", l.do(StartTerm{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 1}), BadValue)
+	wantReason(t, "same copy ID", l.do(StartTerm{Name: "m", Copy: copyA, Term: 1, Above: 7}), "")
 	if s := l.m().Safety; s.Term != 8 || len(s.Set) != 2 {
 		t.Errorf("%+v", s)
 	}
 	for _, on := range []string{"no", "yes"} {
 		wantReason(t, on, l.do(Set{Name: "m", Edits: []Edit{{"no-loss", []string{on}}}}), "")
 	}
-	wantReason(t, "anew", l.do(Lead{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 8}), "")
+	wantReason(t, "anew", l.do(StartTerm{Name: "m", Copy: Copy{Addr: addr1, ID: "dd"}, Term: 8}), "")
 	if s := l.m().Safety; s.Term != 9 || s.Kept || len(s.Set) != 1 {
 		t.Errorf("%+v", s)
 	}
@@ -93,32 +94,32 @@ func TestNewTermForSameMaster(t *testing.T) {
 // Re-enabling no-loss mode uses the proposer's highest term and settings, because a temporarily
 // downgraded member has lost both.
 func TestNewGeneration(t *testing.T) {
-	edit := func(l *testLog, on string, from *Beginning) *Safety {
+	edit := func(l *testLog, on string, from *NoLossStart) *Safety {
 		wantReason(t, on, l.do(Set{Name: "m", Edits: []Edit{{"no-loss", []string{on}}}, NoLoss: from}), "")
 		return l.m().Safety
 	}
 	l := withNoLoss(t, copyA, copyB)
-	if s := edit(l, "yes", &Beginning{Heard: 7}); len(s.Set) != 2 {
+	if s := edit(l, "yes", &NoLossStart{Heard: 7}); len(s.Set) != 2 {
 		t.Errorf("the existing in-sync set was reset: %+v", s)
 	}
-	if s := edit(l, "yes", &Beginning{Heard: generation.Size + 7}); s.Term != generation.Size+7 || l.m().noLossActive() {
+	if s := edit(l, "yes", &NoLossStart{Heard: generation.Size + 7}); s.Term != generation.Size+7 || l.m().NoLossActive() {
 		t.Errorf("a newer generation did not reset the state: %+v", s)
 	}
-	if s := edit(l, "no", &Beginning{Heard: 3 * generation.Size}); s.Term != 3*generation.Size {
+	if s := edit(l, "no", &NoLossStart{Heard: 3 * generation.Size}); s.Term != 3*generation.Size {
 		t.Errorf("the term does not match the servers' term: %+v", s)
 	}
 	downgraded := newTestLog()
 	for _, l := range []*testLog{l, downgraded} {
-		s := edit(l, "yes", &Beginning{Heard: 9, Settings: []Edit{{"min-ack-replicas", []string{"2"}}}})
+		s := edit(l, "yes", &NoLossStart{Heard: 9, Settings: []Edit{{"min-ack-replicas", []string{"2"}}}})
 		if s.Term != 9 || l.m().Settings.Copies() != 3 {
 			t.Errorf("%+v, %d copies", s, l.m().Settings.Copies())
 		}
 	}
-	if s := edit(newTestLog(), "no", &Beginning{}); s != nil {
+	if s := edit(newTestLog(), "no", &NoLossStart{}); s != nil {
 		t.Errorf("Safety = %+v, want nil", s)
 	}
 	a, b := &Agreed{Cluster: "a"}, &Agreed{Cluster: "b"}
-	if x, y := newGeneration(a.Cluster, 7), newGeneration(b.Cluster, 7); generation.Of(x) < 1 || x == y {
+	if x, y := NewGeneration(a.Cluster, 7), NewGeneration(b.Cluster, 7); generation.Of(x) < 1 || x == y {
 		t.Errorf("clusters begin at %d and %d", x, y)
 	}
 }
@@ -149,10 +150,10 @@ func TestRandomEntriesOfNoLoss(t *testing.T) {
 		var b Body
 		switch r.IntN(6) {
 		case 0:
-			b = Lead{Name: "m", Copy: one(), Term: prev.Term - uint64(r.IntN(2))}
+			b = StartTerm{Name: "m", Copy: one(), Term: prev.Term - uint64(r.IntN(2))}
 		case 1, 2:
 			set := []Copy{one(), one(), one()}[:1+r.IntN(3)]
-			b = CopySet{Name: "m", Term: prev.Term - uint64(r.IntN(2)), Version: prev.Version, Set: set}
+			b = ChangeInSyncSet{Name: "m", Term: prev.Term - uint64(r.IntN(2)), Version: prev.Version, Set: set}
 		case 3:
 			b = Claim{Name: "m", Addr: l.m().Addr, ConfigEpoch: l.m().ConfigEpoch, Claimant: "s1"}
 		case 4:
@@ -178,14 +179,79 @@ func TestRandomEntriesOfNoLoss(t *testing.T) {
 		switch {
 		case cur.Term < prev.Term, cur.Term == prev.Term && cur.Version < prev.Version:
 			t.Fatalf("%d: %+v went back from %+v", i, cur, prev)
-		case !cur.has(cur.Leader.ID):
+		case !cur.Has(cur.Leader.ID):
 			t.Fatalf("%d: the master is not in the in-sync set: %+v", i, cur)
 		case cur.Term == prev.Term && cur.Leader != prev.Leader:
 			t.Fatalf("%d: two masters in term %d", i, cur.Term)
-		case prev.Kept && (!cur.Kept || !prev.has(cur.Leader.ID)):
+		case prev.Kept && (!cur.Kept || !prev.Has(cur.Leader.ID)):
 			t.Fatalf("%d: %+v after %+v", i, cur, prev)
 		case prev.Kept && len(cur.Set) < min(len(prev.Set), 2):
 			t.Fatalf("%d: in-sync set too small: %+v after %+v", i, cur, prev)
 		}
+	}
+}
+
+// prefer returns the command that sets no-loss-prefer.
+func prefer(what string) Set {
+	return Set{Name: "m", Edits: []Edit{{"no-loss-prefer", []string{what}}}}
+}
+
+// With no-loss-prefer availability, the in-sync set may shrink to the master alone, and promoting a
+// non-member starts a new set.
+func TestPreferAvailability(t *testing.T) {
+	l := withNoLoss(t, copyA, copyB)
+	alone := ChangeInSyncSet{Name: "m", Term: 1, Version: 1, Set: []Copy{copyA}, Why: "is slow"}
+	wantReason(t, "master only, safety preferred", l.do(alone), BadValue)
+	wantReason(t, "prefer", l.do(prefer("availability")), "")
+	alone.Version = l.m().Safety.Version
+	wantReason(t, "alone", l.do(alone), "")
+	if s := l.m().Safety; !s.Kept || len(s.Set) != 1 || l.m().NoLossState(false) != "degraded" {
+		t.Errorf("%+v is %s", s, l.m().NoLossState(false))
+	}
+	l.claimBy("s1")
+	wantReason(t, "select a non-member", l.do(Select{Stand: l.precondition(), Pick: addr3, Copy: "cc"}), "")
+	if s := l.m().Safety; s.Kept || s.Leader != copyC || !slices.Equal(s.Set, []Copy{copyC}) {
+		t.Errorf("%+v", s)
+	}
+}
+
+// Each no-loss option lists its valid values in errors, and is written to sentinel.conf only if it
+// differs from the default.
+func TestNoLossSettings(t *testing.T) {
+	for _, c := range []struct{ option, good, std, bad, takes string }{
+		{"no-loss", "yes", "no", "maybe", "yes or no"},
+		{"min-ack-replicas", "2", "1", "16", "from 1 to 15"},
+		{"min-ack-replicas", "15", "1", "0", "from 1 to 15"},
+		{"ack-patience-milliseconds", "100", "500", "0", "at least 1"},
+		{"no-loss-reads", "lease", "confirm", "remote", "confirm, lease or local"},
+		{"no-loss-reads", "local", "CONFIRM", "", "confirm, lease or local"},
+		{"no-loss-prefer", "availability", "safety", "speed", "safety or availability"},
+	} {
+		s := DefaultSettings(2)
+		set := func(v string) error { return s.Set(Edit{c.option, []string{v}}) }
+		if err := set(c.good); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Directives(); !slices.ContainsFunc(got, func(e Edit) bool { return e.Option == c.option && e.Values[0] == c.good }) {
+			t.Errorf("%s %s is not among %v", c.option, c.good, got)
+		}
+		if bad, ok := set(c.bad).(*InvalidValueError); !ok || !strings.Contains(bad.Takes, c.takes) {
+			t.Errorf("%s %q: %+v", c.option, c.bad, bad)
+		}
+		if err := set(c.std); err != nil || slices.ContainsFunc(s.Directives(), func(e Edit) bool { return e.Option == c.option }) {
+			t.Errorf("%s %s: default was rejected or written to the file (err = %v)", c.option, c.std, err)
+		}
+	}
+}
+
+func TestGuaranteeWaitsForSecondZone(t *testing.T) {
+	l := withNoLoss(t, copyA)
+	set := ChangeInSyncSet{Name: "m", Term: 1, Version: l.m().Safety.Version, Set: []Copy{copyA, copyB}, OneZone: true}
+	if wantReason(t, "one zone", l.do(set), ""); l.m().Safety.Kept {
+		t.Error("the guarantee took effect in one zone")
+	}
+	set.Version, set.Set, set.OneZone = set.Version+1, []Copy{copyA, copyB, copyC}, false
+	if wantReason(t, "two zones", l.do(set), ""); !l.m().Safety.Kept {
+		t.Error("the guarantee did not take effect in two zones")
 	}
 }

@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"slices"
@@ -28,7 +28,7 @@ type Cluster struct {
 	// Skipped is the value of Given when the shards were recovered from an earlier sentinel cluster.
 	// Epochs up to that count were not assigned by the current one.
 	Skipped uint64 `json:"skipped,omitempty"`
-	Gives   bool   `json:"gives,omitempty"` // set once ClusterGive or ClusterLeave was applied
+	Gives   bool   `json:"gives,omitempty"` // set once TransferSlots or ClusterLeave was applied
 	// During a release, Parts is the final shard map and Nodes lists the nodes that have not confirmed
 	// the release. Between ClusterBegin and ClusterMap, Nodes lists the masters asked to accept
 	// supervision.
@@ -65,8 +65,8 @@ type Shard struct {
 // failovers changed hands (Cluster.Change), the epochs assigned through Raft, and increments by the
 // nodes themselves. A newly assigned epoch therefore exceeds all known ones.
 const (
-	epochsPerAssignment = 1 << 16
-	epochsPerChange     = 1 << 40
+	EpochsPerAssignment = 1 << 16
+	EpochsPerChange     = 1 << 40
 	maxChanges          = 1 << 21
 )
 
@@ -99,12 +99,12 @@ func (a *Agreed) supervisedCluster(name string) *Cluster {
 func (c *Cluster) Ending() bool { return c.Change%2 == 0 }
 
 // ChangeOf returns the value that the fencing token Cluster.Change had when a shard epoch was assigned.
-func ChangeOf(epoch uint64) uint64 { return epoch / epochsPerChange }
+func ChangeOf(epoch uint64) uint64 { return epoch / EpochsPerChange }
 
 // nextEpoch allocates an epoch higher than all previous ones.
 func (c *Cluster) nextEpoch() uint64 {
 	c.Given++
-	return c.Change*epochsPerChange + c.Given*epochsPerAssignment
+	return c.Change*EpochsPerChange + c.Given*EpochsPerAssignment
 }
 
 // ClusterBegin starts putting the sentinels in control of the failovers of a monitored master's Redis

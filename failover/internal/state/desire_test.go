@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"testing"
@@ -46,4 +46,12 @@ func TestDesiredStateIsInherited(t *testing.T) {
 	if state := next.Desired["m"]; state == nil || state.Revision != 7 {
 		t.Errorf("inherited %+v", state)
 	}
+}
+
+func formCommand(name string, addr Addr, replicas ...Addr) Form {
+	m := Master{Name: name, Addr: addr, Settings: DefaultSettings(2)}
+	for _, r := range replicas {
+		m.Replicas = append(m.Replicas, Replica{Addr: r})
+	}
+	return Form{Cluster: "c", Masters: []Master{m}}
 }

@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"encoding/json"
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 func TestSettingsSet(t *testing.T) {
@@ -88,14 +90,14 @@ func TestAddr(t *testing.T) {
 		"[::1]:6379":    {Host: "::1", Port: 6379},
 		"host.name:1":   {Host: "host.name", Port: 1},
 	} {
-		got, err := ParseAddr(text)
+		got, err := info.ParseAddr(text)
 		if err != nil || got != want || got.String() != text {
 			t.Errorf("%s: %v %v", text, got, err)
 		}
 	}
 	for _, bad := range []string{"", "host", "host:", ":1", "host:0", "host:65536", "host:x",
 		"::1:6379", "[::1]", "[::1]6379", "[::1:6379", "::1]:6379", "host:+1", "[]:1"} {
-		if got, err := ParseAddr(bad); err == nil {
+		if got, err := info.ParseAddr(bad); err == nil {
 			t.Errorf("%q is %v", bad, got)
 		}
 	}
@@ -120,5 +122,39 @@ func TestSettingsKeepAnyBytes(t *testing.T) {
 	}
 	if !reflect.DeepEqual(again.Settings, s) || !reflect.DeepEqual(again.Edit, e) {
 		t.Errorf("%+v\nis now %+v", []any{s, e}, again)
+	}
+}
+
+// Activating a standby zone inverts the rule for every zone, and activating the former zone restores it.
+func TestActivateZoneSwapsSites(t *testing.T) {
+	for _, option := range []string{"exclude-zones", "only-zones"} {
+		m := Master{Settings: DefaultSettings(2)}
+		_ = m.Settings.Set(Edit{option, []string{"b1,b2"}})
+		before := m.Settings.ZoneRules()
+		away, home := "b1", "a"
+		if option == "only-zones" {
+			away, home = home, away
+		}
+		m.activateZone(away)
+		for _, zone := range []string{"", "a", "b1", "b2"} {
+			if m.Settings.ZoneRules().Allows(zone) == before.Allows(zone) {
+				t.Errorf("%s: the role of zone %q did not change", option, zone)
+			}
+		}
+		if m.activateZone(home); m.Settings.ZoneRules() != before {
+			t.Errorf("%s: %+v after the way back, want %+v", option, m.Settings.ZoneRules(), before)
+		}
+	}
+	both := Settings{ExcludeZones: "b", OnlyZones: "a"}
+	if _, ok := both.ActivateZone("b"); ok {
+		t.Error("sites were swapped although both lists are set")
+	}
+}
+
+func TestInvalidZoneLists(t *testing.T) {
+	for _, list := range []string{",", "a,,b", "a\nb", "\xff", strings.Repeat("a,", 600) + "a"} {
+		if s := DefaultSettings(2); s.Set(Edit{"exclude-zones", []string{list}}) == nil || s.UsesZones() {
+			t.Errorf("%.20q was accepted", list)
+		}
 	}
 }

@@ -1,9 +1,10 @@
-package failover
+package state
 
 import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -47,15 +48,15 @@ type Position struct {
 	Sent  int64  `json:"sent"`  // upper bound on the replica's offset
 }
 
-// maxRecordedBranches is how many failovers and restarts a server may miss and still be recognized.
-const maxRecordedBranches = 32
+// MaxRecordedBranches is how many failovers and restarts a server may miss and still be recognized.
+const MaxRecordedBranches = 32
 
-// at returns the dataset that holds the recorded replication history up to offset.
-func (l *Lineage) at(offset int64) lineage.Dataset {
+// DatasetAt returns the dataset that holds the recorded replication history up to offset.
+func (l *Lineage) DatasetAt(offset int64) lineage.Dataset {
 	return lineage.Dataset{Chain: l.Chain, Offset: offset, Written: offset, Empty: l.Empty}
 }
 
-func (p *Positions) replica(addr Addr) (Position, bool) {
+func (p *Positions) Replica(addr Addr) (Position, bool) {
 	i := slices.IndexFunc(p.Replicas, func(r Position) bool { return r.Addr == addr })
 	if i < 0 {
 		return Position{}, false
@@ -91,13 +92,13 @@ func (b Confirm) apply(a *Agreed, e Command) Result {
 	case m.Addr != b.Addr || m.ConfigEpoch != b.ConfigEpoch,
 		m.Lineage != nil && m.Lineage.RunID != b.Previous:
 		return Result{Reason: Outdated, Text: "the master has changed, try again"}
-	case m.Claim != nil && m.Claim.Step != StepSwitched:
+	case m.switchPending():
 		return Result{Reason: Claimed, Text: "a failover is running, try again"}
 	case len(b.Lineage.Chain) == 0:
 		return Result{Reason: BadValue, Text: "lineage"}
 	}
 	m.Lineage = &b.Lineage
-	if m.noLossEnforced() && IsCopyID(b.Copy) {
+	if m.NoLossEnforced() && info.IsCopyID(b.Copy) {
 		leader := Copy{Addr: m.Addr, ID: b.Copy}
 		m.Safety = &Safety{Term: m.Safety.Term + 1, Leader: leader, Set: []Copy{leader}, Kept: true, Why: "has data from before the restore"}
 	}
@@ -108,7 +109,7 @@ func (b Confirm) apply(a *Agreed, e Command) Result {
 	r := Attempt{
 		ID: a.Records, Claimant: e.From, Epoch: m.ConfigEpoch, Old: m.Addr, Target: m.Addr, TargetID: b.Lineage.RunID,
 		Manual: b.Outcome == diagnosis.Restored, Step: StepSwitched, Started: e.At, Switched: e.At,
-		Evidence: Evidence{MasterOffset: unknownBytes}, Loss: b.Loss, ReplID: b.Lineage.Chain.ID(),
+		Evidence: Evidence{MasterOffset: UnknownBytes}, Loss: b.Loss, ReplID: b.Lineage.Chain.ID(),
 	}
 	r.note(e.At, b.Outcome, e.From, m.Addr.String())
 	a.appendHistory(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: b.Outcome})
@@ -141,4 +142,21 @@ func (b Progress) apply(a *Agreed, _ Command) Result {
 		m.Lineage = &next
 	}
 	return Result{}
+}
+
+// ClipAbandoned returns d without the writes that a failover or restore has abandoned.
+func (l *Lineage) ClipAbandoned(d lineage.Dataset) lineage.Dataset {
+	if d.Chain.Has(l.Chain.ID()) {
+		return d
+	}
+	return d.Clip(l.Chain)
+}
+
+// LastResort reports whether the named master was chosen although newer data may exist.
+func (a *Agreed) LastResort(name string) bool {
+	m, r := a.Master(name), a.LastSwitch(name)
+	if m != nil && m.Lineage != nil {
+		return m.Lineage.Provisional || m.Lineage.Presumed
+	}
+	return m != nil && r != nil && r.AcceptLoss && !r.Manual && r.Target == m.Addr
 }

@@ -1,10 +1,10 @@
-package failover
+package state
 
 import (
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/internal/desired"
 )
 
@@ -84,7 +84,7 @@ func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 	}
 	for _, in := range local.Masters {
 		m := a.Master(in.Name)
-		if m == nil && in.Shard != nil && a.supervisedCluster(in.Shard.Cluster) != nil && a.supervises() {
+		if m == nil && in.Shard != nil && a.supervisedCluster(in.Shard.Cluster) != nil && a.Supervises() {
 			continue // the shard was removed
 		}
 		if from != nil {
@@ -102,8 +102,8 @@ func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 	return merge, &b
 }
 
-// supervises reports whether this sentinel cluster supervises any Redis Cluster.
-func (a *Agreed) supervises() bool {
+// Supervises reports whether this sentinel cluster supervises any Redis Cluster.
+func (a *Agreed) Supervises() bool {
 	return slices.ContainsFunc(a.Clusters, func(c Cluster) bool { return c.Given > 0 })
 }
 
@@ -131,7 +131,7 @@ type Overruled struct {
 // the same master, or nil.
 func (b *Inherit) add(local *Agreed, in Master, m *Master, succeeds bool) {
 	former := in.Former
-	if in.Former = nil; in.noLossActive() || in.Shard != nil {
+	if in.Former = nil; in.NoLossActive() || in.Shard != nil {
 		former = &Former{Log: local.Origin.Cluster, Master: in}
 		if in.Shard != nil {
 			former.Cluster = local.Redis(in.Shard.Cluster)
@@ -158,13 +158,13 @@ func (b *Inherit) add(local *Agreed, in Master, m *Master, succeeds bool) {
 func (f *Former) newer(m *Master) bool {
 	in := &f.Master
 	return in.Shard != nil && (m.Shard == nil || in.Shard.Epoch > m.Shard.Epoch) ||
-		in.noLossActive() && (in.term() > m.term() || in.term() == m.term() && m.noLossActive() && in.Safety.Version > m.Safety.Version)
+		in.NoLossActive() && (in.Term() > m.Term() || in.Term() == m.Term() && m.NoLossActive() && in.Safety.Version > m.Safety.Version)
 }
 
 // differences returns the options that two records of a master disagree on.
 func differences(a, b *Master) (options []string) {
 	for _, e := range slices.Concat(a.Settings.Directives(), b.Settings.Directives(), []Edit{{Option: "quorum"}}) {
-		if !IsScript(e.Option) && a.Settings.value(e) != b.Settings.value(e) {
+		if !IsScript(e.Option) && a.Settings.Value(e) != b.Settings.Value(e) {
 			options = append(options, e.Option)
 		}
 	}
@@ -187,7 +187,7 @@ func (b Inherit) apply(a *Agreed, e Command) Result {
 		a.Origin = b.Origin
 		a.inheritDesired(b.Desired)
 		for _, in := range b.Masters {
-			a.inheritSettings(in.clone())
+			a.inheritSettings(in.Clone())
 		}
 	}
 	for _, f := range b.Former {
@@ -209,7 +209,7 @@ func (a *Agreed) inheritSettings(in Master) {
 		return
 	}
 	m.Settings, m.Paused = in.Settings.withNoLossOf(&m.Settings), in.Paused
-	m.SwitchedAt = later(m.SwitchedAt, in.SwitchedAt)
+	m.SwitchedAt = clock.Later(m.SwitchedAt, in.SwitchedAt)
 	if m.Lineage == nil && m.Addr == in.Addr {
 		m.Lineage = in.Lineage
 	}
@@ -226,7 +226,7 @@ func (a *Agreed) prependHistory(older []Record, count uint64) {
 			c.ID += count
 		}
 	}
-	a.History, a.Records = dropOldest(slices.Concat(older, a.History), maxHistory), a.Records+count
+	a.History, a.Records = DropOldest(slices.Concat(older, a.History), maxHistory), a.Records+count
 }
 
 // recordAdoption records that m replaced the master at old without a failover in this Raft log. The
@@ -239,22 +239,8 @@ func (a *Agreed) recordAdoption(m *Master, old Addr, reason string, e Command) {
 	a.Records++
 	r := Attempt{
 		ID: a.Records, Claimant: e.From, Epoch: m.ConfigEpoch, Old: old, Step: StepSwitched, Target: m.Addr,
-		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: unknownBytes},
+		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: UnknownBytes},
 	}
 	r.note(e.At, outcome, e.From, "")
 	a.appendHistory(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: outcome})
-}
-
-// announceOverruled publishes the decisions that were lost when a Raft log was discarded after a split
-// brain.
-func (m *Machine) announceOverruled(b Inherit) {
-	for _, o := range b.Overruled {
-		lost := slices.Clone(o.Options)
-		if !o.Addr.IsZero() {
-			lost = append(lost, "the failover to "+m.Shown(o.Addr).String())
-		}
-		if w := m.watch(o.Name); w != nil {
-			m.masterEvent(Warning, "+decisions-lost", w, "#the sentinels had diverged on "+strings.Join(lost, ", "))
-		}
-	}
 }

@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"slices"
@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // This file defines the Raft commands that drive a failover from claim to end.
 
-// Stand is the compare-and-swap precondition of every command that advances a failover: the failover's
+// Precondition is the compare-and-swap precondition of every command that advances a failover: the failover's
 // identity and phase as the proposer saw them. Apply rejects the command if any field differs.
-type Stand struct {
+type Precondition struct {
 	Name     string `json:"name"`
 	Epoch    uint64 `json:"epoch"` // epoch of the claim
 	Claimant string `json:"claimant"`
@@ -20,16 +21,19 @@ type Stand struct {
 	Target   Addr   `json:"target"` // the committed target, zero if none
 }
 
-func (s Stand) master() string { return s.Name }
+// Stand is the released name of Precondition. Commands embed it to keep the name of their field.
+type Stand = Precondition
+
+func (s Precondition) master() string { return s.Name }
 
 // matchAttempt returns the master if its failover matches s and is in one of the given phases, if any.
 // Otherwise it returns nil and the rejection.
-func (a *Agreed) matchAttempt(s Stand, steps ...Step) (*Master, Result) {
+func (a *Agreed) matchAttempt(s Precondition, steps ...Step) (*Master, Result) {
 	m := a.Master(s.Name)
 	if m == nil {
 		return nil, Result{Reason: NoSuchMaster}
 	}
-	if m.Claim == nil || m.Claim.Stand(s.Name) != s ||
+	if m.Claim == nil || m.Claim.Precondition(s.Name) != s ||
 		len(steps) > 0 && !slices.Contains(steps, m.Claim.Step) {
 		return nil, Result{Reason: Outdated}
 	}
@@ -102,8 +106,8 @@ func (b Select) apply(a *Agreed, e Command) Result {
 	switch {
 	case b.Pick.IsZero() || b.Pick == m.Addr || slices.Contains(c.Lost, b.Pick):
 		return Result{Reason: BadValue, Text: "target"}
-	case m.noLossEnforced() && !m.Safety.has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Enabled(failpoint.AnyTarget):
-		return Result{Reason: BadValue, Text: reasonLacksWrites}
+	case m.NoLossEnforced() && !m.Safety.Has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Enabled(failpoint.AnyTarget):
+		return Result{Reason: BadValue, Text: ReasonLacksWrites}
 	}
 	b.startTerm(m)
 	c.ShardEpoch = a.epochForTarget(m)
@@ -117,10 +121,10 @@ func (b Select) apply(a *Agreed, e Command) Result {
 // set starts a new set, which is allowed only if the operator accepts data loss or prefers
 // availability.
 func (b Select) startTerm(m *Master) {
-	if !m.noLossActive() {
+	if !m.NoLossActive() {
 		return
 	}
-	if !IsCopyID(b.Copy) { // the server does not support no-loss mode
+	if !info.IsCopyID(b.Copy) { // the server does not support no-loss mode
 		m.Safety = &Safety{Term: m.Safety.Term}
 		return
 	}
@@ -129,7 +133,7 @@ func (b Select) startTerm(m *Master) {
 		last--
 	}
 	m.startTerm(Copy{Addr: b.Pick, ID: b.Copy}, last)
-	m.Safety.remove(b.Dead, m.Settings.minCopies())
+	m.Safety.remove(b.Dead, m.Settings.MinCopies())
 }
 
 // TargetFailed abandons the selected replica. It is excluded from this failover, and demoted if it
@@ -154,7 +158,7 @@ func (b TargetFailed) apply(a *Agreed, e Command) Result {
 	return Result{}
 }
 
-// Switch commits Stand.Target as the new master. From then on, all sentinels return its address. Loss
+// Switch commits Precondition.Target as the new master. From then on, all sentinels return its address. Loss
 // is the estimated number of lost bytes, or -1 if unknown.
 type Switch struct {
 	Stand
@@ -172,8 +176,8 @@ func (b Switch) apply(a *Agreed, e Command) Result {
 		return r
 	}
 	c := m.Claim
-	if last := a.lastSwitch(m.Name); b.Failback && last != nil && last.Loss > 0 {
-		last.Loss, last.Moments = unknownBytes, slices.Clone(last.Moments) // shared with clones of the state
+	if last := a.LastSwitch(m.Name); b.Failback && last != nil && last.Loss > 0 {
+		last.Loss, last.Moments = UnknownBytes, slices.Clone(last.Moments) // shared with clones of the state
 		last.note(e.At, "data recovered", c.Claimant, c.Target.String())
 	}
 	m.moveTo(c.Target)
@@ -289,7 +293,7 @@ func (b Adopt) apply(a *Agreed, e Command) Result {
 		return Result{Reason: Outdated}
 	case b.Addr.Host == "" || b.Addr.Port < 1 || b.Addr.Port > 65535:
 		return Result{Reason: BadValue, Text: "address"}
-	case m.Claim != nil && m.Claim.Step != StepSwitched:
+	case m.switchPending():
 		return Result{Reason: Claimed}
 	case m.Shard != nil:
 		return Result{Reason: BadValue, Text: "only the log says who leads a shard"}
@@ -302,7 +306,7 @@ func (b Adopt) apply(a *Agreed, e Command) Result {
 	a.Records++
 	m.Claim = &Attempt{
 		ID: a.Records, Claimant: b.Source, Epoch: b.ConfigEpoch, Old: m.Addr, Step: StepSwitched, Target: b.Addr,
-		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: unknownBytes},
+		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: UnknownBytes},
 	}
 	if b.Addr != m.Addr && b.Why != "moved" {
 		// The master was chosen outside this sentinel cluster, so its replication history is unknown.
@@ -330,7 +334,7 @@ func (a *Agreed) appendHistory(r Record) {
 		last.Ended, last.Epoch, last.Claimant, last.Candidates = r.Ended, r.Epoch, r.Claimant, r.Candidates
 		return
 	}
-	a.History = dropOldest(append(a.History, r), maxHistory)
+	a.History = DropOldest(append(a.History, r), maxHistory)
 }
 
 // repeatedBy reports whether the failover next failed as r did, without selecting a replica or passing
@@ -350,3 +354,6 @@ func (a *Agreed) lastRecord(name string) *Record {
 	}
 	return nil
 }
+
+// switchPending reports whether a failover is running and has not committed a new master yet.
+func (m *Master) switchPending() bool { return m.Claim != nil && m.Claim.Step != StepSwitched }

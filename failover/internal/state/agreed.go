@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"encoding/json"
@@ -17,7 +17,7 @@ const (
 	maxHistory       = 1000 // finished failovers
 	maxCachedResults = 1024 // proposal results kept for deduplication
 	maxTombstones    = 256  // removed master names
-	maxReplicas      = 1024 // replicas per master
+	MaxReplicas      = 1024 // replicas per master
 	// Limit per master on the replicas that a failover selected for promotion and then abandoned.
 	maxAbandoned = 64
 )
@@ -33,11 +33,11 @@ type Agreed struct {
 	Epoch   uint64   `json:"epoch"`             // current-epoch: the highest ever seen
 	Masters []Master `json:"masters"`           // sorted by name
 
-	History    []Record    `json:"history,omitempty"` // oldest first
-	Decided    uint64      `json:"decided,omitempty"` // total failovers that committed a new master
-	Records    uint64      `json:"records,omitempty"` // last assigned record ID
-	Tombstones []Tombstone `json:"tombstones,omitempty"`
-	Answers    []Answered  `json:"answers,omitempty"` // deduplication cache, oldest first
+	History    []Record       `json:"history,omitempty"` // oldest first
+	Decided    uint64         `json:"decided,omitempty"` // total failovers that committed a new master
+	Records    uint64         `json:"records,omitempty"` // last assigned record ID
+	Tombstones []Tombstone    `json:"tombstones,omitempty"`
+	Answers    []CachedResult `json:"answers,omitempty"` // deduplication cache, oldest first
 
 	Clusters []Cluster `json:"clusters,omitempty"` // supervised Redis Clusters
 	// Desired holds the managed settings and users by [Master.Group]. The values are immutable.
@@ -143,9 +143,9 @@ type Attempt struct {
 	Switched time.Time `json:"switched,omitzero"`
 
 	// The fields below are for the history; no decision depends on them.
-	Evidence   Evidence    `json:"evidence,omitzero"`
-	Candidates []Candidate `json:"candidates,omitempty"` // as of the last Select or Abort
-	Moments    []Moment    `json:"moments,omitempty"`
+	Evidence   Evidence        `json:"evidence,omitzero"`
+	Candidates []Candidate     `json:"candidates,omitempty"` // as of the last Select or Abort
+	Moments    []TimelineEntry `json:"moments,omitempty"`
 	// Loss is a lower bound on the lost bytes of the replication stream, or -1 if unknown. Once the new
 	// master is committed, 0 means proven lossless.
 	Loss int64 `json:"loss,omitempty"`
@@ -164,11 +164,14 @@ type Wanted struct {
 	Restore    bool          `json:"restore,omitempty"`     // keep the target's data instead of catching up
 }
 
-// Stand returns this failover's identity and phase, which its next Raft command carries as a
+// Precondition returns this failover's identity and phase, which its next Raft command carries as a
 // compare-and-swap precondition.
-func (a *Attempt) Stand(name string) Stand {
-	return Stand{Name: name, Epoch: a.Epoch, Claimant: a.Claimant, Step: a.Step, Target: a.Target}
+func (a *Attempt) Precondition(name string) Precondition {
+	return Precondition{Name: name, Epoch: a.Epoch, Claimant: a.Claimant, Step: a.Step, Target: a.Target}
 }
+
+// Stand is the released name of [Attempt.Precondition].
+func (a *Attempt) Stand(name string) Precondition { return a.Precondition(name) }
 
 // Record is a finished failover or change of address.
 type Record struct {
@@ -182,7 +185,7 @@ type Record struct {
 
 // Running returns the failover in progress as an unfinished record. m.Claim must not be nil.
 func (m *Master) Running() Record {
-	return Record{Name: m.Name, Attempt: *m.clone().Claim, Outcome: "running"}
+	return Record{Name: m.Name, Attempt: *m.Clone().Claim, Outcome: "running"}
 }
 
 // Tombstone records a recent Remove.
@@ -192,8 +195,8 @@ type Tombstone struct {
 	Via  []string  `json:"via"` // sentinels that have proposed this Remove
 }
 
-// Answered is the cached result of a proposal, used to deduplicate retries.
-type Answered struct {
+// CachedResult is the cached result of a proposal, used to deduplicate retries.
+type CachedResult struct {
 	ID     string `json:"id"`
 	Result Result `json:"result"`
 }
@@ -230,7 +233,7 @@ func (a *Agreed) Apply(index uint64, c Command) Result {
 	if index > 0 {
 		a.Index = index
 	}
-	if r, ok := a.cachedResult(c.ID); ok {
+	if r, ok := a.CachedResult(c.ID); ok {
 		return r
 	}
 	r := Result{Reason: UnknownCommand, Text: c.Kind()}
@@ -241,7 +244,7 @@ func (a *Agreed) Apply(index uint64, c Command) Result {
 	return r
 }
 
-func (a *Agreed) cachedResult(id string) (Result, bool) {
+func (a *Agreed) CachedResult(id string) (Result, bool) {
 	if id == "" {
 		return Result{}, false
 	}
@@ -257,12 +260,12 @@ func (a *Agreed) cacheResult(id string, r Result) {
 	if id == "" {
 		return
 	}
-	a.Answers = append(a.Answers, Answered{ID: id, Result: r})
-	a.Answers = dropOldest(a.Answers, maxCachedResults)
+	a.Answers = append(a.Answers, CachedResult{ID: id, Result: r})
+	a.Answers = DropOldest(a.Answers, maxCachedResults)
 }
 
-// dropOldest returns the last limit elements of s, moved to the front of the same array.
-func dropOldest[E any](s []E, limit int) []E {
+// DropOldest returns the last limit elements of s, moved to the front of the same array.
+func DropOldest[E any](s []E, limit int) []E {
 	if len(s) <= limit {
 		return s
 	}
@@ -300,7 +303,7 @@ func (a *Agreed) Clone() *Agreed {
 	c := *a
 	c.Masters = make([]Master, len(a.Masters))
 	for i := range a.Masters {
-		c.Masters[i] = a.Masters[i].clone()
+		c.Masters[i] = a.Masters[i].Clone()
 	}
 	c.History = slices.Clone(a.History) // slices inside records are immutable
 	c.Answers = slices.Clone(a.Answers)
@@ -314,7 +317,7 @@ func (a *Agreed) Clone() *Agreed {
 	return &c
 }
 
-func (m Master) clone() Master {
+func (m Master) Clone() Master {
 	m.Settings = m.Settings.Clone()
 	m.Replicas = slices.Clone(m.Replicas)
 	m.Abandoned = slices.Clone(m.Abandoned)
@@ -345,7 +348,7 @@ func ReadSnapshot(b []byte) (*Agreed, error) {
 	return &a, nil
 }
 
-func (m *Master) replica(addr Addr) *Replica {
+func (m *Master) Replica(addr Addr) *Replica {
 	for i := range m.Replicas {
 		if m.Replicas[i].Addr == addr {
 			return &m.Replicas[i]

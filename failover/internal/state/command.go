@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"encoding/json"
@@ -37,8 +37,8 @@ var commands = []decoder{
 	decoderOf[Reset](), decoderOf[LearnReplica](), decoderOf[Learn](), decoderOf[NewEpoch](),
 	decoderOf[Claim](), decoderOf[Select](), decoderOf[TargetFailed](), decoderOf[Switch](), decoderOf[End](),
 	decoderOf[Abort](), decoderOf[Takeover](), decoderOf[Adopt](),
-	decoderOf[Refuse](), decoderOf[Pause](), decoderOf[Resume](), decoderOf[Lead](), decoderOf[CopySet](), decoderOf[Left](),
-	decoderOf[ClusterBegin](), decoderOf[ClusterMap](), decoderOf[ClusterEnd](), decoderOf[ClusterFreed](), decoderOf[ClusterGive](),
+	decoderOf[Refuse](), decoderOf[Pause](), decoderOf[Resume](), decoderOf[StartTerm](), decoderOf[ChangeInSyncSet](), decoderOf[LostWrites](),
+	decoderOf[ClusterBegin](), decoderOf[ClusterMap](), decoderOf[ClusterEnd](), decoderOf[ClusterFreed](), decoderOf[TransferSlots](),
 	decoderOf[ClusterLeave](), decoderOf[Confirm](), decoderOf[Progress](),
 	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](), decoderOf[Discard](), decoderOf[Desire](),
 }

@@ -1,4 +1,4 @@
-package failover
+package state
 
 import (
 	"cmp"
@@ -89,8 +89,8 @@ const (
 // Copies returns the required size of the in-sync set: the master plus min-ack-replicas.
 func (s *Settings) Copies() int { return 1 + cmp.Or(s.MinAckReplicas, DefaultMinAckReplicas) }
 
-// minCopies returns the size below which the in-sync set must not shrink.
-func (s *Settings) minCopies() int {
+// MinCopies returns the size below which the in-sync set must not shrink.
+func (s *Settings) MinCopies() int {
 	if s.PreferAvailability {
 		return 1
 	}
@@ -194,7 +194,7 @@ func options() []option {
 			func(s *Settings) string { return strconv.Itoa(s.Copies() - 1) }, strconv.Itoa(DefaultMinAckReplicas)},
 		{"ack-patience-milliseconds", 1,
 			func(s *Settings, v []string) bool { return setMillis(&s.AckPatience, v[0], 1) },
-			func(s *Settings) string { return milliseconds(s.Patience()) }, milliseconds(DefaultAckPatience)},
+			func(s *Settings) string { return Milliseconds(s.Patience()) }, Milliseconds(DefaultAckPatience)},
 		{"no-loss-reads", 1, setNoLossReads,
 			func(s *Settings) string { return cmp.Or(s.Reads, ReadsConfirm) }, ReadsConfirm},
 		{"no-loss-prefer", 1, setNoLossPrefer,
@@ -212,7 +212,7 @@ func options() []option {
 func timeOption(name string, minimum int64, defaultValue time.Duration, field func(s *Settings) *time.Duration) option {
 	return option{name, 1,
 		func(s *Settings, v []string) bool { return setMillis(field(s), v[0], minimum) },
-		func(s *Settings) string { return milliseconds(*field(s)) }, milliseconds(defaultValue)}
+		func(s *Settings) string { return Milliseconds(*field(s)) }, Milliseconds(defaultValue)}
 }
 
 func textOption(name string, field func(s *Settings) *string) option {
@@ -348,8 +348,8 @@ func (s *Settings) Directives() []Edit {
 	return edits
 }
 
-// value returns the current value of the option of e, as sentinel.conf writes it.
-func (s *Settings) value(e Edit) string {
+// Value returns the current value of the option of e, as sentinel.conf writes it.
+func (s *Settings) Value(e Edit) string {
 	switch e.Option {
 	case "quorum":
 		return strconv.Itoa(s.Quorum)
@@ -364,8 +364,8 @@ func (s *Settings) value(e Edit) string {
 	return ""
 }
 
-// matches reports whether s already has the value that e sets.
-func (s *Settings) matches(e Edit) bool { return s.value(e) == e.Values[len(e.Values)-1] }
+// Matches reports whether s already has the value that e sets.
+func (s *Settings) Matches(e Edit) bool { return s.Value(e) == e.Values[len(e.Values)-1] }
 
 // Defaults returns the default of every single-valued directive.
 func Defaults() (edits []Edit) {
@@ -389,13 +389,6 @@ func (s *Settings) Command(name string) string {
 func CommandsSent() []string {
 	return []string{"ACL", "AUTH", "CLIENT", "CONFIG", "EXEC", "FAILOVER", "FUNCTION", "INFO", "MULTI", "NOLOSS", "PING", "PUBLISH", "SCRIPT",
 		"SLAVEOF", "SUBSCRIBE"}
-}
-
-func (s *Settings) handshake() Greeting {
-	return Greeting{
-		User: s.AuthUser, Pass: s.AuthPass,
-		Auth: s.Command("AUTH"), Client: s.Command("CLIENT"), Subscribe: s.Command("SUBSCRIBE"),
-	}
 }
 
 func setRename(s *Settings, v []string) bool {
@@ -449,3 +442,5 @@ func sortedKeys(m map[string]string) []string {
 	slices.Sort(keys)
 	return keys
 }
+
+func Milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

@@ -1,0 +1,157 @@
+package state
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+)
+
+// This file defines the failover record shown by SENTINEL HISTORY: the cause, the failover leader's
+// observations, the candidates, a timeline and the outcome.
+
+const (
+	maxMoments   = 64 // timeline entries per attempt; typically fewer than ten
+	MaxEvidence  = 64 // sentinels or replicas listed per failover record
+	UnknownBytes = -1
+)
+
+// LostBytes returns a lower bound of the lost bytes of the replication stream, or -1 if the loss is
+// unknown. A master change made outside this sentinel cluster is never proven lossless. A redirect from
+// a configured replica to its master loses nothing.
+func (r *Record) LostBytes() int64 {
+	if r.Loss == 0 && r.Adopted() && r.Outcome != "adopted: redirect" {
+		return UnknownBytes
+	}
+	return r.Loss
+}
+
+func (r *Record) Adopted() bool { return strings.HasPrefix(r.Outcome, "adopted") }
+
+// UpdatedAt returns when r last changed. A loss may be measured long after the record ended.
+func (r *Record) UpdatedAt() time.Time {
+	if n := len(r.Moments); n > 0 {
+		return clock.Later(r.Ended, r.Moments[n-1].At)
+	}
+	return r.Ended
+}
+
+// Trouble classifies an instance's fault in more detail than s_down. It is a Vedette extension,
+// reported in its own field and in the +trouble and -trouble events.
+type Trouble string
+
+// Fault classes. Credential, name and certificate errors alone never cause a failover.
+const (
+	TroubleNone     Trouble = ""
+	TroubleRefused  Trouble = "refused"         // connection refused
+	TroubleSilent   Trouble = "silent"          // unresponsive
+	TroubleLoading  Trouble = "loading"         // loading its dataset
+	TroubleBusy     Trouble = "busy"            // running a script
+	TroubleDisk     Trouble = "disk_error"      // cannot write to disk
+	TroubleDenied   Trouble = "denied"          // wrong password or missing permission
+	TroubleRenamed  Trouble = "renamed_command" // PING or INFO is an unknown command
+	TroubleName     Trouble = "unresolved"      // disconnected, and the host name does not resolve
+	TroubleCert     Trouble = "certificate"     // its TLS certificate, or ours, is not accepted
+	TroubleRole     Trouble = "wrong_role"      // the reported role differs from the assigned one
+	TroubleEmpty    Trouble = "empty"           // a master that came back without data
+	TroubleStale    Trouble = "stale"           // a master that came back with older data
+	TroubleStranger Trouble = "stranger"        // a foreign server has taken over the address
+	// TroubleNoConnections is a server that responds on its links but accepts no new connections.
+	TroubleNoConnections Trouble = "no_connections"
+)
+
+// Evidence holds what the sentinel that started a failover observed at that time.
+type Evidence struct {
+	// Trouble is the master's fault.
+	Trouble Trouble `json:"trouble,omitempty"`
+	// DownSince is when the failover leader marked the master SDOWN.
+	DownSince time.Time `json:"down_since,omitzero"`
+	// Seen holds each sentinel's report, starting with the failover leader's.
+	Seen []DownReport `json:"seen,omitempty"`
+	// Opinions holds the replicas' link status, as independent evidence of the outage.
+	Opinions []LinkReport `json:"opinions,omitempty"`
+	// MasterOffset is the master's last reported offset, or -1 if there is none.
+	MasterOffset   int64     `json:"master_offset"`
+	MasterOffsetAt time.Time `json:"master_offset_at,omitzero"`
+	// Voters are the Raft voters at the start of the failover.
+	Voters []string `json:"voters,omitempty"`
+}
+
+func (e Evidence) clone() Evidence {
+	e.Seen = slices.Clone(e.Seen)
+	e.Opinions = slices.Clone(e.Opinions)
+	e.Voters = slices.Clone(e.Voters)
+	return e
+}
+
+// DownReport is a sentinel's last report on whether the master is down.
+type DownReport struct {
+	Sentinel string    `json:"sentinel"`
+	Down     bool      `json:"down"`
+	At       time.Time `json:"at"` // time of the report
+}
+
+// LinkReport is a replica's last reported master link status.
+type LinkReport struct {
+	Addr   Addr      `json:"addr"`
+	LinkUp bool      `json:"link_up"`
+	At     time.Time `json:"at"`
+}
+
+// Candidate is the state of a replica at target selection.
+type Candidate struct {
+	Addr     Addr   `json:"addr"`
+	RunID    string `json:"run_id,omitempty"`
+	Priority int    `json:"priority"`
+	Offset   int64  `json:"offset"`
+	// Lag is the distance in bytes to the master's highest known offset, or -1 if unknown.
+	Lag int64 `json:"lag"`
+	// Why is the reason the replica could not be promoted, or empty if it was eligible.
+	Why string `json:"why,omitempty"`
+}
+
+// TimelineEntry is an entry in a failover's timeline.
+type TimelineEntry struct {
+	At     time.Time `json:"at"`
+	What   string    `json:"what"`
+	By     string    `json:"by,omitempty"` // sentinel ID
+	Detail string    `json:"detail,omitempty"`
+}
+
+// note appends an entry to the timeline.
+func (c *Attempt) note(at time.Time, what, by, detail string) {
+	if len(c.Moments) < maxMoments {
+		c.Moments = append(c.Moments, TimelineEntry{At: at, What: what, By: by, Detail: detail})
+	}
+}
+
+// Refuse records that a manual or automatic failover was not started.
+type Refuse struct {
+	Name     string   `json:"name"`
+	Addr     Addr     `json:"addr"`
+	Manual   bool     `json:"manual,omitempty"`
+	Why      string   `json:"why"`
+	Evidence Evidence `json:"evidence,omitzero"`
+	// Candidates lists the eligibility of each replica.
+	Candidates []Candidate `json:"candidates,omitempty"`
+}
+
+func (Refuse) kind() string     { return "refuse" }
+func (b Refuse) master() string { return b.Name }
+
+func (b Refuse) apply(a *Agreed, e Command) Result {
+	m := a.Master(b.Name)
+	switch {
+	case m == nil:
+		return Result{Reason: NoSuchMaster}
+	case m.Addr != b.Addr:
+		return Result{Reason: Outdated}
+	}
+	a.Records++
+	attempt := Attempt{ID: a.Records, Claimant: e.From, Old: b.Addr, Manual: b.Manual, Started: e.At,
+		Evidence: b.Evidence, Candidates: slices.Clone(b.Candidates)}
+	attempt.note(e.At, "refused", e.From, b.Why)
+	a.appendHistory(Record{Name: m.Name, Attempt: attempt, Ended: e.At, Outcome: "refused: " + b.Why})
+	return Result{}
+}
