@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -263,6 +264,9 @@ func TestLongRestoreOfSupervisedCluster(t *testing.T) {
 	}
 	mustOK(t, c.addr(0), "FT.CREATE", "idx", "PREFIX", "1", "{b}", "SCHEMA", "color", "TAG")
 	c.record()
+	if configs, _ := filepath.Glob(filepath.Join(c.location, "config", "*")); len(configs) == 0 {
+		t.Error("the cluster's users and settings were not stored")
+	}
 	if _, err := queryAddr(c.addr(0), "HSET", "{b}doc", "color", "red"); err != nil {
 		t.Fatal(err)
 	}
