@@ -171,9 +171,15 @@ func allowedImports() map[string][]string {
 		"sentinel/journal":  {"failover"},
 
 		// The failover core. See failover/DESIGN.md.
-		"failover":                {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage", "internal/failpoint", "internal/lineage/generation"},
-		"failover/internal/clock": {},
-		"failover/internal/state": {"failover/internal/clock", "internal/desired", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage", "internal/lineage/generation", "internal/slot"},
+		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},
+		"failover/internal/clock":     {},
+		"failover/internal/state":     {"failover/internal/clock", "internal/desired", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage", "internal/lineage/generation", "internal/slot"},
+		"failover/internal/monitor":   {"failover/internal/clock", "failover/internal/state", "internal/diagnosis", "internal/info", "internal/lineage", "internal/lineage/generation"},
+		"failover/internal/promotion": {"failover/internal/clock", "failover/internal/monitor", "failover/internal/state", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage"},
+		"failover/internal/commands":  {"failover/internal/monitor", "failover/internal/state", "internal/info"},
+		"failover/internal/sequence":  {"failover/internal/clock", "failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/info"},
+		"failover/internal/noloss":    {"failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage/generation"},
+		"failover/internal/shards":    {"failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/failpoint", "internal/info"},
 
 		// Backup and restore.
 		"internal/backup":         {"internal/backup/", "internal/desired", "internal/diagnosis", "internal/lineage", "internal/resp"},

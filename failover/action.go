@@ -1,6 +1,11 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/commands"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+)
 
 // Action is a side effect that the caller must execute, in order. Execution must not block: an Action
 // that cannot run immediately is dropped, or its failure is reported later as an Event.
@@ -164,49 +169,37 @@ type (
 )
 
 // Purpose labels a Send for logging and for SENTINEL SIMULATE-FAILURE.
-type Purpose string
+type Purpose = commands.Purpose
 
 // Purpose values.
 const (
-	PurposePromote     Purpose = "promote"      // SLAVEOF NO ONE to the target
-	PurposeReconf      Purpose = "reconf"       // SLAVEOF the new master
-	PurposeRepair      Purpose = "repair"       // SLAVEOF for a node in the wrong role
-	PurposeScriptKill  Purpose = "script-kill"  // SCRIPT KILL after -BUSY
-	PurposeCoordinate  Purpose = "coordinate"   // FAILOVER TO on a live master
-	PurposePause       Purpose = "pause"        // CLIENT PAUSE … WRITE
-	PurposeUnpause     Purpose = "unpause"      // CLIENT UNPAUSE
-	PurposeKillClients Purpose = "kill-clients" // CLIENT KILL after a coordinated failover
-	PurposeRewrite     Purpose = "rewrite"      // CONFIG REWRITE after a coordinated failover
-	PurposeAbort       Purpose = "abort"        // FAILOVER ABORT
-	PurposeCopies      Purpose = "copies"       // NOLOSS SET, or OFF
-	PurposeGuard       Purpose = "guard"        // SLAVEOF GUARD
-	PurposeRelease     Purpose = "release"      // SLAVEOF GUARD OFF, right before a Disconnect
-	PurposeShard       Purpose = "shard"        // CLUSTER LEAD to a shard's master, CLUSTER FOLLOW to a new replica
+	PurposePromote     = commands.PurposePromote
+	PurposeReconf      = commands.PurposeReconf
+	PurposeRepair      = commands.PurposeRepair
+	PurposeScriptKill  = commands.PurposeScriptKill
+	PurposeCoordinate  = commands.PurposeCoordinate
+	PurposePause       = commands.PurposePause
+	PurposeUnpause     = commands.PurposeUnpause
+	PurposeKillClients = commands.PurposeKillClients
+	PurposeRewrite     = commands.PurposeRewrite
+	PurposeAbort       = commands.PurposeAbort
+	PurposeCopies      = commands.PurposeCopies
+	PurposeGuard       = commands.PurposeGuard
+	PurposeRelease     = commands.PurposeRelease
+	PurposeShard       = commands.PurposeShard
 )
 
 // Level is the log level of an event.
-type Level int
+type Level = monitor.Level
 
 // Log levels. Events above Debug are published. A Warning about an instance also runs the notification
 // script.
 const (
-	Debug Level = iota
-	Verbose
-	Notice
-	Warning
+	Debug   = monitor.Debug
+	Verbose = monitor.Verbose
+	Notice  = monitor.Notice
+	Warning = monitor.Warning
 )
-
-func (l Level) String() string {
-	switch l {
-	case Verbose:
-		return "verbose"
-	case Notice:
-		return "notice"
-	case Warning:
-		return "warning"
-	}
-	return "debug"
-}
 
 func (Connect) isAction()       {}
 func (Sight) isAction()         {}

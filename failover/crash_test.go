@@ -37,11 +37,11 @@ func TestCrashTimeoutNeedsAnExit(t *testing.T) {
 				b.step(LinkDown{At: b.now, Node: node, Fault: map[rune]Fault{'L': FaultLost, 'C': FaultClosed, 'T': FaultTimeout, 'R': FaultRefused}[letter]})
 			}
 		}
-		master := b.m.watch("m").master
-		if b.runFor(time.Second); master.sdown.down != c.down {
-			t.Errorf("%s: SDOWN after a second = %t, want %t", c.name, master.sdown.down, c.down)
+		master := b.m.watch("m").Master
+		if b.runFor(time.Second); master.SDown.Down != c.down {
+			t.Errorf("%s: SDOWN after a second = %t, want %t", c.name, master.SDown.Down, c.down)
 		}
-		if b.runFor(DefaultDownAfter); !master.sdown.down {
+		if b.runFor(DefaultDownAfter); !master.SDown.Down {
 			t.Errorf("%s: no SDOWN after down-after", c.name)
 		}
 	}

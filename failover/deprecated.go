@@ -76,10 +76,10 @@ func (m *Machine) Expiring(name string) (lines []string) {
 	if w == nil {
 		return nil
 	}
-	for _, n := range w.nodes {
-		if n.info.Expiring > 0 && !n.probe {
-			lines = append(lines, "The TLS certificate of "+m.Shown(n.id.Addr).String()+" expires at "+
-				n.info.CertificateExpires.UTC().Format(time.DateTime)+". Replace its file; no restart is needed.")
+	for _, n := range w.Servers {
+		if n.Info.Expiring > 0 && !n.Probe {
+			lines = append(lines, "The TLS certificate of "+m.Shown(n.ID.Addr).String()+" expires at "+
+				n.Info.CertificateExpires.UTC().Format(time.DateTime)+". Replace its file; no restart is needed.")
 		}
 	}
 	return lines
@@ -91,7 +91,7 @@ func (m *Machine) Expiring(name string) (lines []string) {
 func (m *Machine) Unproven() (lines []string) {
 	const remedy = " Run SENTINEL CONFIG SET cluster-secret <secret> on it."
 	for _, id := range m.quorum.Lacking {
-		if p := m.peer(id); p != nil && p.up {
+		if p := m.mon.Peer(id); p != nil && p.Up {
 			lines = append(lines, "Sentinel "+m.sentinelName(id)+" has a different cluster-secret, but is still a member."+remedy)
 		}
 	}

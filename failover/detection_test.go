@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
 )
 
 // newOverdueFixture returns a fixture whose master has been unresponsive for exactly down-after, while
@@ -16,7 +17,7 @@ func newOverdueFixture(t *testing.T) (b *fixture, master, replica Node) {
 	for _, n := range []Node{master, replica} {
 		b.step(LinkUp{At: b.now, Node: n})
 	}
-	b.m.watch("m").master.awaitingSince = b.now
+	b.m.watch("m").Master.AwaitingSince = b.now
 	for end := b.now.Add(DefaultDownAfter); ; {
 		due := clock.Later(b.m.NextDeadline(), b.now)
 		if !due.Before(end) {
@@ -36,19 +37,19 @@ func TestSDownOnlyOnTick(t *testing.T) {
 	w := b.m.watch("m")
 	b.step(PingReply{At: b.now, Node: replica, Reply: ReplyPong})
 	b.step(LinkDown{At: b.now, Node: replica})
-	if w.master.sdown.down {
+	if w.Master.SDown.Down {
 		t.Fatal("SDOWN before queued replies were processed")
 	}
 	if b.m.NextDeadline().After(b.now) {
 		t.Error("no immediate tick was requested")
 	}
 	b.step(PingReply{At: b.now, Node: master, Reply: ReplyPong})
-	if b.step(Tick{At: b.now}); w.master.sdown.down {
+	if b.step(Tick{At: b.now}); w.Master.SDown.Down {
 		t.Error("SDOWN despite a reply")
 	}
 
 	b, _, _ = newOverdueFixture(t)
-	if b.step(Tick{At: b.now}); !b.m.watch("m").master.sdown.down {
+	if b.step(Tick{At: b.now}); !b.m.watch("m").Master.SDown.Down {
 		t.Error("not down after down-after")
 	}
 }
@@ -61,11 +62,11 @@ func TestStallDefersSDown(t *testing.T) {
 	const stall = 300 * time.Millisecond
 	b.now = b.now.Add(stall)
 	b.step(Tick{At: b.now})
-	if w.master.sdown.down || len(formatActions[Reconnect](b.got)) > 0 {
-		t.Fatalf("right after the stall: down %v, %v", w.master.sdown.down, b.got)
+	if w.Master.SDown.Down || len(formatActions[Reconnect](b.got)) > 0 {
+		t.Fatalf("right after the stall: down %v, %v", w.Master.SDown.Down, b.got)
 	}
 	since := b.now
-	for !w.master.sdown.down && b.now.Before(since.Add(time.Second)) {
+	for !w.Master.SDown.Down && b.now.Before(since.Add(time.Second)) {
 		b.now = clock.Later(b.m.NextDeadline(), b.now)
 		b.step(Tick{At: b.now})
 	}
@@ -73,7 +74,7 @@ func TestStallDefersSDown(t *testing.T) {
 		t.Errorf("down %v later, want %v", d, stall)
 	}
 	b.step(PingReply{At: b.now, Node: master, Reply: ReplyPong})
-	if w.master.sdown.down {
+	if w.Master.SDown.Down {
 		t.Error("SDOWN despite a reply")
 	}
 }
@@ -87,7 +88,7 @@ func TestAuthRetry(t *testing.T) {
 	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); formatActions[Reconnect](b.all) != "" {
 		t.Error("reconnected without a delay")
 	}
-	b.now = b.now.Add(authRetryInterval)
+	b.now = b.now.Add(monitor.AuthRetryInterval)
 	if b.step(PingReply{At: b.now, Node: node, Reply: ReplyNoAuth}); formatActions[Reconnect](b.got) == "" {
 		t.Error("no new connection")
 	}

@@ -2,6 +2,9 @@ package failover
 
 import (
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/commands"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
 )
 
 // Event is an input to the state machine. Its At field is the monotonic time of the call to
@@ -41,6 +44,13 @@ type (
 		Node Node
 	}
 
+	// ConnectionChecked is the result of checking a data node on a new connection. The caller omits it if a
+	// failure could be due to a stall of the node or of the sentinel.
+	ConnectionChecked struct {
+		At     time.Time
+		Node   Node
+		Result CheckResult
+	}
 	// PingReply is the result of a [Ping].
 	PingReply struct {
 		At    time.Time
@@ -285,39 +295,8 @@ type (
 
 // Locally generated values of SendReply.Err.
 const (
-	ErrNotLeader = "not the leader"   // a Send with Verify was dropped
-	ErrLinkDown  = "the link is down" // nothing was sent; a LinkDown may follow
-)
-
-// Fault is why a link is down.
-type Fault int
-
-// Fault values.
-const (
-	FaultLost        Fault = iota // closed or reset by the node
-	FaultRefused                  // connection refused
-	FaultTimeout                  // a dial or handshake took too long
-	FaultUnreachable              // no route, network down, TLS handshake refused, …
-	FaultName                     // the host name never resolved
-	FaultAuth                     // the node refuses our credentials or permissions
-	FaultClosed                   // closed by us, see [Reconnect]
-	FaultCertificate              // one side does not accept the TLS certificate of the other
-)
-
-// Reply classifies the reply to PING or INFO.
-type Reply int
-
-// Reply values. ReplyPong, ReplyLoading and ReplyMasterDown are valid replies to PING.
-const (
-	ReplyOther      Reply = iota
-	ReplyPong             // +PONG
-	ReplyLoading          // -LOADING
-	ReplyMasterDown       // -MASTERDOWN
-	ReplyBusy             // -BUSY: a script is running
-	ReplyMisconf          // -MISCONF: disk error
-	ReplyNoAuth           // -NOAUTH, -WRONGPASS
-	ReplyNoPerm           // -NOPERM
-	ReplyUnknown          // -ERR unknown command: renamed or disabled
+	ErrNotLeader = "not the leader"     // a Send with Verify was dropped
+	ErrLinkDown  = commands.ErrLinkDown // nothing was sent; a LinkDown may follow
 )
 
 func (e Stopped) when() time.Time         { return e.At }
@@ -353,3 +332,49 @@ func (e CheckDone) when() time.Time       { return e.At }
 func (e Resolved) when() time.Time        { return e.At }
 func (e SetHostnames) when() time.Time    { return e.At }
 func (e SetTimers) when() time.Time       { return e.At }
+
+func (e ConnectionChecked) when() time.Time { return e.At }
+
+// Node identifies the remote end of a link: a data node by master name and address, or a sentinel by ID.
+type Node = monitor.Node
+
+// Fault is why a link is down.
+type Fault = monitor.Fault
+
+// Fault values.
+const (
+	FaultLost        = monitor.FaultLost
+	FaultRefused     = monitor.FaultRefused
+	FaultTimeout     = monitor.FaultTimeout
+	FaultUnreachable = monitor.FaultUnreachable
+	FaultName        = monitor.FaultName
+	FaultAuth        = monitor.FaultAuth
+	FaultClosed      = monitor.FaultClosed
+	FaultCertificate = monitor.FaultCertificate
+)
+
+// Reply classifies the reply to PING or INFO.
+type Reply = monitor.Reply
+
+// Reply values. ReplyPong, ReplyLoading and ReplyMasterDown are valid replies to PING.
+const (
+	ReplyOther      = monitor.ReplyOther
+	ReplyPong       = monitor.ReplyPong
+	ReplyLoading    = monitor.ReplyLoading
+	ReplyMasterDown = monitor.ReplyMasterDown
+	ReplyBusy       = monitor.ReplyBusy
+	ReplyMisconf    = monitor.ReplyMisconf
+	ReplyNoAuth     = monitor.ReplyNoAuth
+	ReplyNoPerm     = monitor.ReplyNoPerm
+	ReplyUnknown    = monitor.ReplyUnknown
+)
+
+// CheckResult classifies a [ConnectionChecked].
+type CheckResult = monitor.CheckResult
+
+// CheckResult values.
+const (
+	CheckInconclusive = monitor.CheckInconclusive
+	CheckServed       = monitor.CheckServed
+	CheckUnanswered   = monitor.CheckUnanswered
+)

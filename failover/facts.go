@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/promotion"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -18,31 +20,31 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		return nil
 	}
 	f := &diagnosis.Facts{
-		At: m.wall(now), Name: w.name, Epoch: w.agreed.ConfigEpoch, Quorum: w.settings().Quorum, Votes: m.votes(w),
-		Master: m.serverFacts(now, w, w.master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
+		At: m.wall(now), Name: w.Name, Epoch: w.Agreed.ConfigEpoch, Quorum: w.Settings().Quorum, Votes: w.Votes(),
+		Master: m.serverFacts(now, w, w.Master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
 		NotInForce: m.NotInForce(name), Copies: m.noLossFacts(w), Sentinels: m.sentinelFacts(now, w),
-		Zones: w.settings().ZoneRules(),
+		Zones: w.Settings().ZoneRules(),
 	}
-	if w.agreed.Shard != nil {
-		f.Cluster = w.agreed.Shard.Cluster
+	if w.Agreed.Shard != nil {
+		f.Cluster = w.Agreed.Shard.Cluster
 	}
-	for _, n := range w.nodes {
-		if m.isAdvertised(w, n) {
+	for _, n := range w.Servers {
+		if w.IsAdvertised(n) {
 			f.Replicas = append(f.Replicas, m.serverFacts(now, w, n))
-		} else if why := m.wrongAddress(w, n); why != "" && n.isReplica() && n.listed {
-			f.WrongAddresses = append(f.WrongAddresses, diagnosis.WrongAddress{Addr: m.displayAddr(n.id.Addr), Why: why})
+		} else if why := w.WrongAddress(n); why != "" && n.IsReplica() && n.Listed {
+			f.WrongAddresses = append(f.WrongAddresses, diagnosis.WrongAddress{Addr: m.displayAddr(n.ID.Addr), Why: why})
 		}
 	}
-	if best := m.bestReplica(w, nil); best != nil {
-		f.Next = m.displayAddr(best.id.Addr)
-	} else if best := m.bestReplica(w, &Attempt{Wanted: Wanted{AcceptLoss: true}}); w.master.sdown.down && best != nil {
-		f.Careless, f.ReplicaNewer = true, w.newer(w.dataOf(best), w.dataOf(w.master))
-		if due := m.dataDue(w, w.missingServerTimeout(), nil); !w.agreed.NoLossEnforced() && !m.ambiguous(w) {
+	if best := w.judge.Best(promotion.Request{}); best != nil {
+		f.Next = m.displayAddr(best.ID.Addr)
+	} else if best := w.judge.Best(promotion.Request{Wanted: Wanted{AcceptLoss: true}}); w.Master.SDown.Down && best != nil {
+		f.Careless, f.ReplicaNewer = true, w.Newer(w.DataOf(best), w.DataOf(w.Master))
+		if due := w.judge.DataDue(w.judge.MissingServerTimeout(), nil); !w.Agreed.NoLossEnforced() && !w.judge.Ambiguous() {
 			f.CarelessIn = max(0, due.Sub(now))
 		}
 	}
-	if c := w.claim(); c != nil {
+	if c := w.Claim(); c != nil {
 		f.Running = m.attemptFacts(c)
 		f.Running.Since = m.since(now, time.Time{}, c.Started)
 	}
@@ -55,17 +57,17 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 
 // awaitedFacts lists the servers with possibly newer data that delay the best candidate's promotion.
 func (m *Machine) awaitedFacts(now time.Time, f *diagnosis.Facts, w *watch) {
-	n := m.bestReplica(w, &Attempt{Wanted: Wanted{AcceptLoss: true}})
-	if m.unconfirmed(w) && m.hasCurrentInfo(w, w.master) && !m.lacksAckedWrites(w, w.master) && (n == nil || !w.newer(w.dataOf(n), w.dataOf(w.master))) {
-		n = w.master
+	n := w.judge.Best(promotion.Request{Wanted: Wanted{AcceptLoss: true}})
+	if w.Unconfirmed() && w.HasCurrentInfo(w.Master) && !w.judge.LacksAckedWrites(w.Master) && (n == nil || !w.Newer(w.DataOf(n), w.DataOf(w.Master))) {
+		n = w.Master
 	}
 	if n == nil {
 		return
 	}
 	limited := true
-	for _, r := range m.awaitedRivals(w, n) {
-		f.Awaited = append(f.Awaited, m.displayAddr(r.id.Addr))
-		f.AwaitedFor, limited = max(f.AwaitedFor, r.until.Sub(now)), limited && !r.until.IsZero()
+	for _, r := range w.judge.AwaitedRivals(n) {
+		f.Awaited = append(f.Awaited, m.displayAddr(r.Server.ID.Addr))
+		f.AwaitedFor, limited = max(f.AwaitedFor, r.Until.Sub(now)), limited && !r.Until.IsZero()
 	}
 	if !limited {
 		f.AwaitedFor = 0
@@ -84,47 +86,47 @@ func (m *Machine) attemptFacts(c *Attempt) *diagnosis.Attempt {
 		Step: string(c.Step), Manual: c.Manual, Lost: c.Loss, SwitchedAt: c.Switched}
 }
 
-func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server {
+func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) diagnosis.Server {
 	s := diagnosis.Server{
-		Addr: m.displayAddr(n.id.Addr), Up: n.up, Down: n.sdown.down, Trouble: string(m.classifyFault(w, n)), Text: n.certificate,
-		Role: n.reported.String(), LinkUp: n.info.MasterLinkUp || n.infoAt.IsZero(), LinkDown: n.info.MasterLinkDown,
-		Syncing: n.info.Syncing, Follows: m.displayAddr(n.info.MasterAddr), Silences: n.stalls.count(now),
+		Addr: m.displayAddr(n.ID.Addr), Up: n.Up, Down: n.SDown.Down, Trouble: string(w.ClassifyFault(n)), Text: n.Certificate,
+		Role: n.ReportedRole.String(), LinkUp: n.Info.MasterLinkUp || n.InfoAt.IsZero(), LinkDown: n.Info.MasterLinkDown,
+		Syncing: n.Info.Syncing, Follows: m.displayAddr(n.Info.MasterAddr), Silences: n.Stalls.Count(now),
 	}
-	if m.sameAddr(n.info.MasterAddr, w.agreed.Addr) {
-		s.Follows = m.displayAddr(w.agreed.Addr) // n may know the master by another name
+	if m.names.SameAddr(n.Info.MasterAddr, w.Agreed.Addr) {
+		s.Follows = m.displayAddr(w.Agreed.Addr) // n may know the master by another name
 	}
-	if since, timeout := n.downTimer(w.settings()); !since.IsZero() {
-		s.Silent, s.CountsIn = now.Sub(clock.Later(since, n.lastReply)), max(0, since.Add(timeout).Sub(now))
-		if n.sdown.down {
+	if since, timeout := n.DownTimer(w.Settings()); !since.IsZero() {
+		s.Silent, s.CountsIn = now.Sub(clock.Later(since, n.LastReply)), max(0, since.Add(timeout).Sub(now))
+		if n.SDown.Down {
 			s.Silent = now.Sub(since)
 		}
 	}
-	if set := m.servesOtherSet(w, n); set != "" && set != w.name {
-		s.OtherSet, s.Newer = set, m.newerName(w.name, set)
+	if set := w.ServesOtherSet(n); set != "" && set != w.Name {
+		s.OtherSet, s.Newer = set, m.newerName(w.Name, set)
 	}
-	s.JoinedSet, s.NeverReached = m.joinedOtherDeployment(w, n), n.listed && !n.everReplied
-	if n.info.NoLoss.On && n.hasLiveInfo() {
-		s.CopyID = n.info.NoLoss.Copy
+	s.JoinedSet, s.NeverReached = w.JoinedOtherDeployment(n), n.Listed && !n.EverReplied
+	if n.Info.NoLoss.On && n.HasLiveInfo() {
+		s.CopyID = n.Info.NoLoss.Copy
 	}
-	if n == w.master {
-		if n.up && m.lacksAckedWrites(w, n) {
+	if n == w.Master {
+		if n.Up && w.judge.LacksAckedWrites(n) {
 			s.Copy = diagnosis.CopyLost
 		}
 		return s
 	}
-	s.MovedTo = m.movedTo(w, n)
-	s.Unfit, s.Copy = m.exclusionReason(w, n, nil), m.outOfSyncCode(w, n)
-	if c := w.claim(); c != nil && c.Target == n.id.Addr { // n is being promoted by the running failover
+	s.MovedTo = w.MovedTo(n)
+	s.Unfit, s.Copy = string(w.judge.Replica(n, promotion.Request{})), m.outOfSyncCode(w, n)
+	if c := w.Claim(); c != nil && c.Target == n.ID.Addr { // n is being promoted by the running failover
 		if s.Trouble == string(TroubleRole) {
 			s.Trouble = ""
 		}
-	} else if m.identify(w, n) == identityManuallyPromoted && n.info.Role == RoleMaster {
-		s.Raised = max(time.Millisecond, n.identityChangedAt().Add(roleGrace).Sub(now))
+	} else if w.Identify(n) == monitor.ManuallyPromoted && n.Info.Role == RoleMaster {
+		s.Raised = max(time.Millisecond, n.IdentityChangedAt().Add(monitor.RoleGrace).Sub(now))
 	}
-	if n.info.Role == RoleSlave && !n.followsAt.IsZero() && !m.followsMaster(w, n) && m.identify(w, n) != identityForeign {
-		s.BackIn = max(time.Second, n.followsAt.Add(m.repairDelay(w, n)).Sub(now))
+	if n.Info.Role == RoleSlave && !n.FollowsAt.IsZero() && !w.FollowsMaster(n) && w.Identify(n) != monitor.Foreign {
+		s.BackIn = max(time.Second, n.FollowsAt.Add(w.repairs.delay(n)).Sub(now))
 	}
-	s.HadAll = w.agreed.NoLossEnforced() && slices.ContainsFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.sameAddr(c.Addr, n.id.Addr) })
+	s.HadAll = w.Agreed.NoLossEnforced() && slices.ContainsFunc(w.Agreed.Safety.Set, func(c Copy) bool { return m.names.SameAddr(c.Addr, n.ID.Addr) })
 	return s
 }
 
@@ -138,39 +140,26 @@ func (m *Machine) newerName(a, b string) string {
 	return b
 }
 
-// movedTo returns the name of another monitored master that n replicates from, or "".
-func (m *Machine) movedTo(w *watch, n *node) string {
-	if n.info.Role != RoleSlave || n.infoAt.IsZero() || m.sameAddr(n.info.MasterAddr, w.agreed.Addr) {
-		return ""
-	}
-	for _, other := range m.watches {
-		if other != w && m.sameAddr(other.agreed.Addr, n.info.MasterAddr) {
-			return other.name
-		}
-	}
-	return ""
-}
-
 // decisionBlocker returns why this sentinel could not commit a failover now, or the zero Reason if it
 // could.
 func (m *Machine) decisionBlocker(now time.Time, w *watch) (reason diagnosis.Reason) {
 	since, tilt := m.Tilt()
-	_, known := m.Usable(w.name)
+	_, known := m.Usable(w.Name)
 	switch {
-	case w.supervision.standby, w.observeOnly() && m.state.Formed():
-		return diagnosis.Reason{Code: diagnosis.Standby, Text: w.supervisor()}
+	case w.OnStandby(), w.ObserveOnly() && m.state.Formed():
+		return diagnosis.Reason{Code: diagnosis.Standby, Text: w.Supervisor()}
 	case tilt:
-		return diagnosis.Reason{Code: diagnosis.Tilt, For: m.timers.TiltPeriod - now.Sub(since)}
+		return diagnosis.Reason{Code: diagnosis.Tilt, For: m.clock.Timers.TiltPeriod - now.Sub(since)}
 	case m.quorum.Behind:
 		reason.Code = diagnosis.Behind
-	case !m.state.Formed() && known == 1 && w.settings().Quorum == 1: // a single sentinel is about to bootstrap
+	case !m.state.Formed() && known == 1 && w.Settings().Quorum == 1: // a single sentinel is about to bootstrap
 	case !m.state.Formed():
 		return diagnosis.Reason{Code: diagnosis.Forming, Text: m.withAddresses(m.quorum.Waits)}
 	case m.quorum.Leader == "":
 		reason.Code = diagnosis.NoMajority
-	case !m.outnumbersForeign(w):
+	case !w.OutnumbersForeign():
 		reason.Code = diagnosis.Outvoted
-	case w.settings().Quorum > known:
+	case w.Settings().Quorum > known:
 		reason.Code = diagnosis.HighQuorum
 	}
 	return reason
@@ -179,11 +168,11 @@ func (m *Machine) decisionBlocker(now time.Time, w *watch) (reason diagnosis.Rea
 // suppressionFacts returns why an automatic failover is suppressed or delayed, or the zero Reason if it
 // is not.
 func (m *Machine) suppressionFacts(now time.Time, w *watch) diagnosis.Reason {
-	if w.master.sdown.down {
+	if w.Master.SDown.Down {
 		switch {
-		case !w.reached:
+		case !w.Reached:
 			return diagnosis.Reason{Code: diagnosis.NeverReached}
-		case m.abstains(w):
+		case w.Abstains():
 			return diagnosis.Reason{Code: diagnosis.Rejected}
 		}
 	}
@@ -200,11 +189,11 @@ func (m *Machine) suppressionFacts(now time.Time, w *watch) diagnosis.Reason {
 		r.Code = diagnosis.Paused
 	case reason != "":
 		r.Code = diagnosis.Interval
-	case !w.odown:
+	case !w.ODown:
 	case w.check.token != 0:
 		r.Code = diagnosis.ScriptPending
-	case now.Before(w.notBefore) && m.bestReplica(w, nil) != nil:
-		r = diagnosis.Reason{Code: diagnosis.Retry, For: w.notBefore.Sub(now)}
+	case now.Before(w.seq.BackoffEnd()) && w.judge.Best(promotion.Request{}) != nil:
+		r = diagnosis.Reason{Code: diagnosis.Retry, For: w.seq.BackoffEnd().Sub(now)}
 	}
 	return r
 }
@@ -215,88 +204,66 @@ func (m *Machine) lacksVote(id string) bool {
 }
 
 func (m *Machine) sentinelFacts(now time.Time, w *watch) []diagnosis.Sentinel {
-	self := diagnosis.Sentinel{Self: true, Up: true, SaysDown: w.master.sdown.down, ClockOff: m.quorum.Clocks[m.id],
-		Ignored: m.Ignored(now, w.name), NonVoter: m.lacksVote(m.id)}
+	self := diagnosis.Sentinel{Self: true, Up: true, SaysDown: w.Master.SDown.Down, ClockOff: m.quorum.Clocks[m.id],
+		Ignored: m.Ignored(now, w.Name), NonVoter: m.lacksVote(m.id)}
 	if slices.Contains(m.quorum.Full, m.id) {
 		self.Store = "full"
 	}
 	all := []diagnosis.Sentinel{self}
-	for _, s := range w.peerViews {
-		p := s.peer
-		one := diagnosis.Sentinel{Addr: m.sentinelName(p.id), ID: p.id, Up: p.up, Down: s.sdown.down, Refusal: p.refusal, Text: p.certificate,
-			Refused: !p.up && p.fault == FaultRefused, ClockOff: m.quorum.Clocks[p.id],
-			Unproven: p.up && slices.Contains(m.quorum.Lacking, p.id), NonVoter: !p.foreign && m.lacksVote(p.id)}
-		if !p.awaitingSince.IsZero() {
-			one.Silent = now.Sub(p.awaitingSince)
+	for _, s := range w.PeerViews {
+		p := s.Peer
+		one := diagnosis.Sentinel{Addr: m.sentinelName(p.ID), ID: p.ID, Up: p.Up, Down: s.SDown.Down, Refusal: p.Refusal, Text: p.Certificate,
+			Refused: !p.Up && p.Fault == FaultRefused, ClockOff: m.quorum.Clocks[p.ID],
+			Unproven: p.Up && slices.Contains(m.quorum.Lacking, p.ID), NonVoter: !p.Foreign && m.lacksVote(p.ID)}
+		if !p.AwaitingSince.IsZero() {
+			one.Silent = now.Sub(p.AwaitingSince)
 		}
-		if slices.Contains(m.quorum.Full, p.id) {
+		if slices.Contains(m.quorum.Full, p.ID) {
 			one.Store = "full"
 		}
-		_, one.SaysDown = m.reportsDown(w, s, now)
+		_, one.SaysDown = w.ReportsDown(s, now)
 		all = append(all, one)
 	}
 	return all
 }
 
 func (m *Machine) noLossFacts(w *watch) *diagnosis.Copies {
-	state := m.noLossState(w)
-	if m.foreignSupervised(w, w.master) {
+	state := w.noLoss.State()
+	if w.ForeignSupervised(w.Master) {
 		state = "superseded"
 	}
 	if state == "" {
 		return nil
 	}
-	c := &diagnosis.Copies{State: state, Need: w.settings().Copies(), Prefer: w.settings().PreferAvailability,
-		NeverLed: w.highestTerm() == 0, Led: w.agreed.NoLossActive(), OtherZone: w.settings().OtherZone}
-	if w.agreed.Safety != nil {
-		c.Have = len(w.agreed.Safety.Set)
+	c := &diagnosis.Copies{State: state, Need: w.Settings().Copies(), Prefer: w.Settings().PreferAvailability,
+		NeverLed: w.noLoss.HighestTerm() == 0, Led: w.Agreed.NoLossActive(), OtherZone: w.Settings().OtherZone}
+	if w.Agreed.Safety != nil {
+		c.Have = len(w.Agreed.Safety.Set)
 	}
-	if noLoss := &w.master.info.NoLoss; noLoss.Copy != "" && !noLoss.On {
+	if noLoss := &w.Master.Info.NoLoss; noLoss.Copy != "" && !noLoss.On {
 		c.Pending = true
 	}
 	return c
 }
 
 // outOfSyncCode returns the diagnosis code for why a replica is not in the in-sync set, or "" if it is.
-func (m *Machine) outOfSyncCode(w *watch, n *node) string {
-	if !w.settings().NoLoss {
+func (m *Machine) outOfSyncCode(w *watch, n *monitor.Server) string {
+	if !w.Settings().NoLoss {
 		return ""
 	}
-	if w.agreed.NoLossEnforced() && n.up && !n.infoAt.IsZero() && w.master.sdown.down {
-		if i := slices.IndexFunc(w.agreed.Safety.Set, func(c Copy) bool { return m.sameAddr(c.Addr, n.id.Addr) }); i >= 0 && w.agreed.Safety.Set[i].ID != n.info.NoLoss.Copy {
+	if w.Agreed.NoLossEnforced() && n.Up && !n.InfoAt.IsZero() && w.Master.SDown.Down {
+		if i := slices.IndexFunc(w.Agreed.Safety.Set, func(c Copy) bool { return m.names.SameAddr(c.Addr, n.ID.Addr) }); i >= 0 && w.Agreed.Safety.Set[i].ID != n.Info.NoLoss.Copy {
 			return diagnosis.CopyLost
 		}
 	}
-	if code := m.cannotSyncCode(w, n); code != "" {
+	if code := w.noLoss.CannotSyncCode(n); code != "" {
 		return code
 	}
 	switch {
-	case !n.info.NoLoss.On:
+	case !n.Info.NoLoss.On:
 		return diagnosis.CopyPending
-	case w.agreed.Safety == nil || !w.agreed.Safety.Has(n.info.NoLoss.Copy):
+	case w.Agreed.Safety == nil || !w.Agreed.Safety.Has(n.Info.NoLoss.Copy):
 		return diagnosis.CopyBehind
-	}
-	return ""
-}
-
-// cannotSyncReason describes why a replica cannot join the in-sync set. It returns "" if it can.
-func (m *Machine) cannotSyncReason(w *watch, n *node) string {
-	s := diagnosis.Server{Trouble: string(m.classifyFault(w, n)), Text: n.certificate, Copy: m.cannotSyncCode(w, n)}
-	return s.WhyNoCopy()
-}
-
-// cannotSyncCode returns the diagnosis code for why a replica cannot join the in-sync set, or "" if it
-// can.
-func (m *Machine) cannotSyncCode(w *watch, n *node) string {
-	switch {
-	case m.classifyFault(w, n) != TroubleNone, !n.up, n.sdown.down, n.infoAt.IsZero():
-		return diagnosis.CopyUnavailable
-	case n.info.NoLoss.Copy == "":
-		return diagnosis.CopyUnsupported
-	case n.info.Syncing:
-		return diagnosis.CopySyncing
-	case !n.info.MasterLinkUp || !m.followsMaster(w, n):
-		return diagnosis.CopyDisconnected
 	}
 	return ""
 }

@@ -10,12 +10,12 @@ import (
 func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
 	// Include a failover that is still running: its writes were lost when the master changed, and
 	// repointing the replicas can take until failover-timeout.
-	if c := w.claim(); c != nil && !c.Switched.IsZero() && c.Loss != 0 {
+	if c := w.Claim(); c != nil && !c.Switched.IsZero() && c.Loss != 0 {
 		f.Losses = append(f.Losses, *m.attemptFacts(c))
 	}
 	for i := len(m.state.History) - 1; i >= 0; i-- {
 		r := &m.state.History[i]
-		if r.Name != w.name {
+		if r.Name != w.Name {
 			continue
 		}
 		switched := !r.Switched.IsZero()

@@ -41,7 +41,7 @@ func TestWhyReportsLosses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newFixture(t, nil).commit(formCommand("m", addr1, addr2, addr3))
-			b.m.state.History, b.m.watch("m").agreed.Claim = c.history, c.running
+			b.m.state.History, b.m.watch("m").Agreed.Claim = c.history, c.running
 			got := strings.Join(diagnosis.Lines(b.m.Facts(b.now, "m")), "\n")
 			if !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
 				t.Errorf("want %q and not %q in\n%s", c.want, c.not, got)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -19,7 +20,7 @@ func TestUnresponsiveAcrossReconnects(t *testing.T) {
 	b.all = nil
 	advance := func(d time.Duration) { // advances the clock without delivering replies
 		for end := b.now.Add(d); b.now.Before(end); b.step(Tick{At: b.now}) {
-			b.now = b.now.Add(stallThreshold / 2)
+			b.now = b.now.Add(clock.StallThreshold / 2)
 		}
 	}
 	advance(DefaultDownAfter / 2)
@@ -63,16 +64,16 @@ func TestDownTimerStartsAfterResolution(t *testing.T) {
 			b.step(LinkDown{At: b.now, Node: node, Fault: FaultName})
 			b.runFor(2 * DefaultDownAfter)
 			w := b.m.watch("m")
-			if !w.master.sdown.down || w.master.lastTrouble != TroubleName || !b.m.abstains(w) {
-				t.Fatalf("down %v, trouble %q, abstains %v", w.master.sdown.down, w.master.lastTrouble, b.m.abstains(w))
+			if !w.Master.SDown.Down || w.Master.LastTrouble != TroubleName || !w.Abstains() {
+				t.Fatalf("down %v, trouble %q, abstains %v", w.Master.SDown.Down, w.Master.LastTrouble, w.Abstains())
 			}
 			b.step(found(b.now))
-			if b.runFor(DefaultDownAfter / 2); w.master.sdown.down {
+			if b.runFor(DefaultDownAfter / 2); w.Master.SDown.Down {
 				t.Error("time before name resolution counted toward SDOWN")
 			}
 			b.step(found(b.now)) // reconnecting must not reset the timer
-			if b.runFor(DefaultDownAfter); !w.master.sdown.down || b.m.abstains(w) {
-				t.Errorf("down %v, abstains %v after down-after without a reply", w.master.sdown.down, b.m.abstains(w))
+			if b.runFor(DefaultDownAfter); !w.Master.SDown.Down || w.Abstains() {
+				t.Errorf("down %v, abstains %v after down-after without a reply", w.Master.SDown.Down, w.Abstains())
 			}
 		})
 	}
@@ -94,8 +95,8 @@ func TestCertificateErrorCausesNoFailover(t *testing.T) {
 		b.runFor(DefaultDownAfter / 2)
 	}
 	w := b.m.watch("m")
-	if !w.master.sdown.down || w.master.lastTrouble != TroubleCert || !b.m.abstains(w) {
-		t.Errorf("down %v, trouble %q, abstains %v", w.master.sdown.down, w.master.lastTrouble, b.m.abstains(w))
+	if !w.Master.SDown.Down || w.Master.LastTrouble != TroubleCert || !w.Abstains() {
+		t.Errorf("down %v, trouble %q, abstains %v", w.Master.SDown.Down, w.Master.LastTrouble, w.Abstains())
 	}
 	if lines := diagnosis.Lines(b.m.Facts(b.now, "m")); !strings.Contains(strings.Join(lines, "\n"), reason) {
 		t.Errorf("%q", lines)
@@ -104,7 +105,7 @@ func TestCertificateErrorCausesNoFailover(t *testing.T) {
 		t.Errorf("announced %d times", n)
 	}
 	b.step(LinkDown{At: b.now, Node: node, Fault: FaultRefused})
-	if b.runFor(time.Second); !w.master.sdown.down || w.master.lastTrouble != TroubleRefused || b.m.abstains(w) {
-		t.Errorf("when it refuses: down %v, trouble %q, abstains %v", w.master.sdown.down, w.master.lastTrouble, b.m.abstains(w))
+	if b.runFor(time.Second); !w.Master.SDown.Down || w.Master.LastTrouble != TroubleRefused || w.Abstains() {
+		t.Errorf("when it refuses: down %v, trouble %q, abstains %v", w.Master.SDown.Down, w.Master.LastTrouble, w.Abstains())
 	}
 }

@@ -3,6 +3,9 @@ package failover
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/commands"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/promotion"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -12,8 +15,6 @@ import (
 // serve, or a replica sync from it. HOLD keeps an unconfirmed master waiting. OFF disables the guard.
 
 const (
-	guardHold = "HOLD"
-	guardOff  = "OFF"
 	// guardRetry is the resend interval for REPLICAOF GUARD. It is shorter than the minimum
 	// startup-gate-timeout, which limits how long a newly started master waits for the sentinels.
 	guardRetry = 500 * time.Millisecond
@@ -25,106 +26,86 @@ type sentGuard struct {
 	at         time.Time
 }
 
+// guards sends REPLICAOF GUARD to the servers of one replica set.
+type guards struct {
+	*monitor.ReplicaSet
+	judge *promotion.Judge
+	host  interface {
+		Send(n *monitor.Server, p Purpose, verifyLeader bool, commands ...[]string) uint64
+		RequestInfo(n *monitor.Server)
+		WakeAt(time.Time)
+	}
+	sent monitor.PerServer[sentGuard]
+}
+
 // updateGuards sends the REPLICAOF GUARD commands that are due. They tell a master whether it may
 // serve, and a replica whether it may discard its data to sync.
-func (m *Machine) updateGuards(w *watch) {
-	if w.agreed.Lineage == nil {
+func (g *guards) updateGuards() {
+	if g.Agreed.Lineage == nil {
 		return
 	}
-	for _, n := range w.nodes {
-		if n.info.Guard == "" || n.info.Guard == lineage.GuardOn || !n.hasLiveInfo() || n.info.Loading || n.probe || w.isAlias(n) {
+	for _, n := range g.Servers {
+		if n.Info.Guard == "" || n.Info.Guard == lineage.GuardOn || !n.HasLiveInfo() || n.Info.Loading || n.Probe || g.IsAlias(n) {
 			continue
 		}
-		arg := m.guardArg(w, n)
+		arg := g.guardArg(n)
 		if arg == "" {
 			continue
 		}
-		if last := n.lastGuard; last.arg != arg || last.runID != n.runID || m.now.Sub(last.at) >= guardRetry {
-			n.lastGuard = sentGuard{arg, n.runID, m.now}
+		if last := g.sent.Get(n); last.arg != arg || last.runID != n.RunID || g.Now().Sub(last.at) >= guardRetry {
+			*g.sent.At(n) = sentGuard{arg, n.RunID, g.Now()}
 			// Verify Raft leadership only when sending to a replica. There the command permits
 			// discarding data, which is harmful if our state is stale.
-			m.send(n, PurposeGuard, n.info.Role != RoleMaster, w.guardCommand(arg))
-			m.requestInfo(w, n)
+			g.host.Send(n, PurposeGuard, n.Info.Role != RoleMaster, commands.Guard(g.ReplicaSet, arg))
+			g.host.RequestInfo(n)
 		}
-		w.wakeAt(n.lastGuard.at.Add(guardRetry))
+		g.host.WakeAt(g.sent.Get(n).at.Add(guardRetry))
 	}
 }
 
 // guardArg returns the REPLICAOF GUARD argument to send to a server that is not in state GuardOn, or ""
 // to send nothing. The argument controls whether a master may serve, or a replica may discard its data.
-func (m *Machine) guardArg(w *watch, n *node) string {
-	head, waiting := w.agreed.Lineage.Chain.ID(), n.info.Guard == lineage.GuardWaiting
+func (g *guards) guardArg(n *monitor.Server) string {
+	head, waiting := g.Agreed.Lineage.Chain.ID(), n.Info.Guard == lineage.GuardWaiting
 	switch {
-	case n.info.Role != RoleMaster:
-		if m.isLeader() && w.claimBeforeSwitch() == nil && m.followsMaster(w, n) && m.mayOverwrite(w, n) {
+	case n.Info.Role != RoleMaster:
+		if g.Raft().IsLeader && g.ClaimBeforeSwitch() == nil && g.FollowsMaster(n) && g.judge.MayOverwrite(n) {
 			return head
 		}
-	case n != w.master:
-		if waiting && m.identify(w, n) == identityOurs {
-			return guardHold
+	case n != g.Master:
+		if waiting && g.Identify(n) == monitor.Member {
+			return commands.GuardHold
 		}
-	case !m.unconfirmed(w):
-		if n.info.ReplID == head && w.claimBeforeSwitch() == nil {
+	case !g.Unconfirmed():
+		if n.Info.ReplID == head && g.ClaimBeforeSwitch() == nil {
 			return head
 		}
-	case m.masterStale(w), m.lacksAckedWrites(w, n), waiting && (n.lastGuard.runID != n.runID || m.quorum.Leader != ""):
-		return guardHold
+	case g.judge.MasterStale(), g.judge.LacksAckedWrites(n), waiting && (g.sent.Get(n).runID != n.RunID || g.Raft().Leader != ""):
+		return commands.GuardHold
 	}
 	return ""
 }
 
-func (w *watch) guardCommand(arg string) []string {
-	return []string{w.settings().Command("SLAVEOF"), "GUARD", arg}
-}
-
-// permitCommands returns the command that lets n sync only from the master recorded in the Raft log, if
-// n supports that command. Otherwise SLAVEOF makes n sync from whichever process has the master's
-// address when n connects.
-func (w *watch) permitCommands(n *node) [][]string {
-	if n.info.Guard == "" || w.agreed.Lineage == nil {
-		return nil
-	}
-	return [][]string{w.guardCommand(w.agreed.Lineage.Chain.ID())}
-}
-
-// mayOverwrite reports whether it is safe to replace the data of n with the master's.
-func (m *Machine) mayOverwrite(w *watch, n *node) bool {
-	if m.isFailbackCandidate(w, n) && w.master.infoSentAt.Before(n.changed) {
-		return false // datasets not compared yet; see pollInfo
-	}
-	return m.masterLooksSane(w) && !m.unconfirmed(w) && !m.shouldFailBack(w)
-}
-
 // releaseGuards sends REPLICAOF GUARD OFF when an operator removes a healthy replica set, so that its
 // servers start and sync without the sentinels' permission again, like Redis.
-func (m *Machine) releaseGuards(w *watch) {
-	if !m.masterLooksSane(w) || m.unconfirmed(w) || w.observeOnly() {
+func (g *guards) releaseGuards() {
+	if !g.MasterLooksSane() || g.Unconfirmed() || g.ObserveOnly() {
 		return
 	}
-	for _, n := range w.nodes {
-		if n.up && !n.probe && n.info.Guard != "" && m.identify(w, n) != identityForeign {
-			m.send(n, PurposeRelease, false, w.guardCommand(guardOff))
+	for _, n := range g.Servers {
+		if n.Up && !n.Probe && n.Info.Guard != "" && g.Identify(n) != monitor.Foreign {
+			g.host.Send(n, PurposeRelease, false, commands.Guard(g.ReplicaSet, commands.GuardOff))
 		}
 	}
 }
 
-// handOver starts one planned failover for a master that requests it after SIGTERM. It is suppressed
-// under the same conditions as an automatic failover.
-func (m *Machine) handOver(w *watch) {
-	n := w.master
-	if !n.info.Handover || n.handedOver || !m.isLeader() || w.claim() != nil || !m.masterLooksSane(w) || !m.outnumbersForeign(w) {
-		return
-	}
-	if reason, _ := m.suppression(w); reason != "" || m.bestReplica(w, nil) == nil || !m.scriptApproves(w) {
-		return
-	}
-	n.handedOver = m.propose(w, Claim{Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch,
-		Claimant: m.id, Manual: true, Coordinated: true, Evidence: m.evidence(w)})
-}
-
-// handoverAsked verifies a handover request through INFO, because any client could have published it.
-func (m *Machine) handoverAsked(ev HandoverAsked) {
-	if w, n := m.dataNode(ev.Node); n != nil && n == w.master && m.isLeader() {
-		m.requestAllInfo(w)
+// withdraw turns off the guards that this sentinel has set, when another sentinel cluster turns out to
+// supervise the servers. Redis Sentinels would never send the permission that a guarded server waits for.
+func (g *guards) withdraw() {
+	for _, n := range g.Servers {
+		if n.Up && g.sent.Get(n).arg != "" && n.Info.Guard == lineage.GuardOn {
+			*g.sent.At(n) = sentGuard{}
+			g.host.Send(n, PurposeGuard, false, commands.Guard(g.ReplicaSet, commands.GuardOff))
+		}
 	}
 }

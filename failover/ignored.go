@@ -23,7 +23,7 @@ type ignoredDirective struct {
 // ignore records an ignored directive, replacing any earlier one for the same option.
 func (m *Machine) ignore(w *watch, e Edit) {
 	w.forgetIgnored(e)
-	w.ignored = append(w.ignored, ignoredDirective{e, m.now})
+	w.ignored = append(w.ignored, ignoredDirective{e, m.now()})
 }
 
 // forgetIgnored deletes the ignored directive for the option of e.
@@ -45,8 +45,8 @@ func (m *Machine) Ignored(now time.Time, name string) (lines []diagnosis.Line) {
 		}
 		line := diagnosis.Line{Option: i.Option, Values: i.Values}
 		if i.Option == "monitor" {
-			line.Values = append(slices.Clone(i.Values), strconv.Itoa(w.settings().Quorum))
-			line.Instead = m.displayAddr(w.agreed.Addr)
+			line.Values = append(slices.Clone(i.Values), strconv.Itoa(w.Settings().Quorum))
+			line.Instead = m.displayAddr(w.Agreed.Addr)
 		} else {
 			line.Values, line.Instead = w.displaySetting(i.Edit)
 		}
@@ -57,7 +57,7 @@ func (m *Machine) Ignored(now time.Time, name string) (lines []diagnosis.Line) {
 
 // displaySetting returns the configured and the replicated value of a setting, with passwords redacted.
 func (w *watch) displaySetting(e Edit) (configured []string, agreed string) {
-	configured, agreed = e.Values, w.settings().Value(e)
+	configured, agreed = e.Values, w.Settings().Value(e)
 	if e.Option == "auth-pass" {
 		configured = []string{redacted}
 	}

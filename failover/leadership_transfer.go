@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
 )
 
 // The Raft leader should be well connected to the data nodes, because only it corrects their roles and
@@ -13,8 +14,6 @@ import (
 
 const (
 	reachabilityInterval = time.Second
-	// How long a peer's count of reachable nodes stays valid.
-	reachabilityTTL = 5 * reachabilityInterval / 2
 	// How long the Raft leader must reach fewer data nodes than a peer before it transfers leadership.
 	// Every sentinel has reported a new count by then.
 	transferDelay    = 5 * reachabilityInterval / 2
@@ -24,62 +23,46 @@ const (
 	transferMarginDivisor = 10
 )
 
+// leadership is the state of the comparison with the peers.
+type leadership struct {
+	due         time.Time // next count of reachable nodes
+	fewerSince  time.Time // when this Raft leader began to reach fewer nodes than a peer
+	transferDue time.Time // earliest time for the next transfer
+}
+
+// shouldTransfer compares the number of nodes that this leader reaches with that of the best-connected
+// peer, which may be nil.
+func (l *leadership) shouldTransfer(now time.Time, reached int, best *monitor.Peer) bool {
+	switch {
+	case best == nil || best.Reachable <= reached || (best.Reachable-reached)*transferMarginDivisor < best.Reachable:
+		l.fewerSince = time.Time{}
+	case l.fewerSince.IsZero():
+		l.fewerSince = now
+	case !now.Before(clock.Later(l.fewerSince.Add(transferDelay), l.transferDue)):
+		l.transferDue = now.Add(transferCooldown)
+		return true
+	}
+	return false
+}
+
 // checkReachability reports the reachable node count to the Raft leader. On the leader, it transfers
 // leadership to a significantly better-connected peer.
 func (m *Machine) checkReachability() {
-	if m.now.Before(m.reachabilityDue) || !m.state.Formed() {
+	l := &m.leadership
+	if m.now().Before(l.due) || !m.state.Formed() {
 		return
 	}
-	m.reachabilityDue = m.now.Add(reachabilityInterval)
-	if !m.isLeader() || !m.timingReliable() {
-		m.fewerSince = time.Time{}
+	l.due = m.now().Add(reachabilityInterval)
+	if !m.isLeader() || !m.clock.Reliable() {
+		l.fewerSince = time.Time{}
 	}
-	if !m.timingReliable() {
-		return
-	}
-	reached := m.countReachable()
-	if !m.isLeader() {
-		if m.quorum.Leader != "" {
-			m.emit(Sight{To: m.quorum.Leader, Nodes: reached})
+	switch reached := m.mon.CountReachable(); {
+	case !m.clock.Reliable():
+	case m.isLeader():
+		if best := m.mon.BestConnectedPeer(); l.shouldTransfer(m.now(), reached, best) {
+			m.emit(Yield{To: best.ID, Reaches: best.Reachable, Here: reached})
 		}
-		return
-	}
-	best := m.bestConnectedPeer()
-	switch {
-	case best == nil || best.reachable <= reached || (best.reachable-reached)*transferMarginDivisor < best.reachable:
-		m.fewerSince = time.Time{}
-	case m.fewerSince.IsZero():
-		m.fewerSince = m.now
-	case !m.now.Before(clock.Later(m.fewerSince.Add(transferDelay), m.transferDue)):
-		m.transferDue = m.now.Add(transferCooldown)
-		m.emit(Yield{To: best.id, Reaches: best.reachable, Here: reached})
-	}
-}
-
-// countReachable counts the data nodes that are connected and not SDOWN.
-func (m *Machine) countReachable() (nodes int) {
-	for _, w := range m.watches {
-		for _, n := range w.nodes {
-			if !n.probe && n.up && !n.sdown.down {
-				nodes++
-			}
-		}
-	}
-	return nodes
-}
-
-// bestConnectedPeer returns the voter with the highest recent reachable node count, or nil.
-func (m *Machine) bestConnectedPeer() (best *peer) {
-	for _, p := range m.peers {
-		if p.voter && p.up && m.now.Sub(p.reachableAt) < reachabilityTTL && (best == nil || p.reachable > best.reachable) {
-			best = p
-		}
-	}
-	return best
-}
-
-func (m *Machine) handlePeerReachability(ev PeerSight) {
-	if p := m.peer(ev.From); p != nil {
-		p.reachable, p.reachableAt = ev.Nodes, m.now
+	case m.quorum.Leader != "":
+		m.emit(Sight{To: m.quorum.Leader, Nodes: reached})
 	}
 }

@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // New replicas and run IDs are proposed with group commit: the next batch fills while one is in flight.
@@ -29,12 +31,12 @@ func (m *Machine) learn(r LearnReplica) {
 // proposeLearned proposes the next batch, unless one is in flight.
 func (m *Machine) proposeLearned() {
 	l := &m.learnBatch
-	if len(l.next) == 0 || m.quorum.Leader == "" || l.id != "" && m.now.Sub(l.at) < m.proposalTimeout() {
+	if len(l.next) == 0 || m.quorum.Leader == "" || l.id != "" && m.now().Sub(l.at) < m.proposalTimeout() {
 		return
 	}
 	n := min(len(l.next), maxLearnBatch)
 	c := m.command(Learn{Replicas: slices.Clone(l.next[:n])})
-	l.id, l.at, l.next = c.ID, m.now, slices.Delete(l.next, 0, n)
+	l.id, l.at, l.next = c.ID, m.now(), slices.Delete(l.next, 0, n)
 	m.emit(Propose{Command: c})
 }
 
@@ -43,5 +45,33 @@ func (m *Machine) proposeLearned() {
 func (m *Machine) learnBatchDone(id string) {
 	if id != "" && m.learnBatch.id == id {
 		m.learnBatch.id = ""
+	}
+}
+
+// proposeReplicas proposes the replicas and run IDs that the replicated state lacks. The Raft leader
+// does so immediately, followers after one second.
+func (m *Machine) proposeReplicas(w *watch) {
+	if !m.state.Formed() || m.quorum.Leader == "" || w.ClaimBeforeSwitch() != nil {
+		return
+	}
+	for _, n := range w.Servers {
+		if !n.IsReplica() || n.RunID != n.MemberRunID || w.LeftShard(n) || w.WrongAddress(n) != "" {
+			continue // n may belong to another replica set
+		}
+		if r := w.Agreed.Replica(n.ID.Addr); r != nil && (n.RunID == "" || r.RunID == n.RunID) {
+			continue
+		}
+		due := w.learnDue.Get(n)
+		if !m.isLeader() {
+			due = clock.Later(due, n.UpdatedAt.Add(time.Second))
+		}
+		if m.now().Before(due) {
+			w.WakeAt(due)
+			continue
+		}
+		due = m.now().Add(baseProposalTimeout)
+		*w.learnDue.At(n) = due
+		w.WakeAt(due)
+		m.learn(LearnReplica{Name: w.Name, Addr: n.ID.Addr, RunID: n.RunID})
 	}
 }

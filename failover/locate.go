@@ -26,13 +26,13 @@ func (m *Machine) locate(c *Cluster) {
 	a := TendCluster{Name: c.Name, Stage: ClusterLocating}
 	due := false
 	for _, w := range m.shardsOf(c.Name) {
-		a.Greeting = handshake(w.settings())
-		for _, n := range w.nodes {
+		a.Greeting = handshake(w.Settings())
+		for _, n := range w.Servers {
 			switch {
-			case n.up && !n.sdown.down && n.info.Shard.Log == m.state.Cluster:
-				a.Nodes = append(a.Nodes, n.id.Addr)
-			case n.sdown.down && (n == w.master || !m.now.Before(w.clusterCheckDue)):
-				w.clusterCheckDue, due = m.now.Add(locateRetry), true
+			case n.Up && !n.SDown.Down && n.Info.Shard.Log == m.state.Cluster:
+				a.Nodes = append(a.Nodes, n.ID.Addr)
+			case n.SDown.Down && (n == w.Master || !m.now().Before(w.clusterCheckDue)):
+				w.clusterCheckDue, due = m.now().Add(locateRetry), true
 			}
 		}
 	}
@@ -51,45 +51,30 @@ func (m *Machine) locate(c *Cluster) {
 
 func (m *Machine) shardsOf(cluster string) []*watch {
 	return slices.DeleteFunc(slices.Clone(m.watches), func(w *watch) bool {
-		return w.agreed.Shard == nil || w.agreed.Shard.Cluster != cluster
+		return w.Agreed.Shard == nil || w.Agreed.Shard.Cluster != cluster
 	})
 }
 
 // clusterView tracks the nodes whose address has changed.
 func (m *Machine) clusterView(ev ClusterView) {
+	inUse := func(a Addr) bool {
+		return slices.ContainsFunc(ev.Members, func(x ClusterMember) bool { return m.names.SameAddr(x.Addr, a) })
+	}
 	for _, w := range m.shardsOf(ev.Name) {
-		id := w.nodeID(w.master)
+		id := w.NodeID(w.Master)
 		if id == "" || !m.isLeader() {
 			continue
 		}
 		for _, member := range ev.Members {
 			switch {
-			case w.master.sdown.down && member.Connected && (member.ID == id || member.Master == id):
-				m.addReplica(w, member.Addr)
-			case member.ID == id && m.sameAddr(member.Addr, w.agreed.Addr):
-				m.forgetVacated(w, ev.Members)
+			case w.Master.SDown.Down && member.Connected && (member.ID == id || member.Master == id):
+				w.AddReplica(member.Addr)
+			case member.ID == id && m.names.SameAddr(member.Addr, w.Agreed.Addr):
+				if w.shard.ForgetVacated(inUse) {
+					w.clusterCheckDue = m.now() // look for more unused addresses on the next tick
+				}
 			}
 		}
 		m.reconcile(w)
-	}
-}
-
-// movedMaster reports whether n is the shard's master, back at another address. Like a master that
-// restarts in place, it keeps its role if no server has newer data.
-func (w *watch) movedMaster(n *node) bool {
-	return w.agreed.Shard != nil && n.info.Shard.ID != "" && n.info.Shard.ID == w.nodeID(w.master)
-}
-
-// forgetVacated removes a down replica whose address no cluster node uses anymore. It requires a
-// healthy master, since a failover may have to wait for that replica.
-func (m *Machine) forgetVacated(w *watch, members []ClusterMember) {
-	if !m.masterLooksSane(w) || m.unconfirmed(w) || w.claim() != nil {
-		return
-	}
-	for _, n := range w.nodes {
-		listed := slices.ContainsFunc(members, func(x ClusterMember) bool { return m.sameAddr(x.Addr, n.id.Addr) })
-		if n.isReplica() && n.sdown.down && !n.up && !listed && m.propose(w, ClusterLeave{Name: w.name, Addr: n.id.Addr}) {
-			w.clusterCheckDue = m.now // look for more unused addresses on the next tick
-		}
 	}
 }

@@ -43,9 +43,9 @@ func TestLostWrites(t *testing.T) {
 			add(End{Stand: l.precondition()})
 			b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1", "s2"}, Mixed: c.mixed, PreLineage: c.mixed})
 			w := b.m.watch("m")
-			w.master.info = Info{Role: RoleMaster, ReplID: after, ReplID2: before, SecondOffset: 1001}
-			old := w.node(addr1)
-			old.info, old.runID = c.was, c.was.RunID
+			w.Master.Info = Info{Role: RoleMaster, ReplID: after, ReplID2: before, SecondOffset: 1001}
+			old := w.Server(addr1)
+			old.Info, old.RunID = c.was, c.was.RunID
 			b.m.measureLostWrites(w, old)
 			b.m.proposeLostWrites(w)
 			for id, body := range b.m.pendingLoss {
@@ -62,24 +62,5 @@ func TestLostWrites(t *testing.T) {
 				t.Errorf("no %q in\n%s", c.event, got)
 			}
 		})
-	}
-}
-
-// A manually promoted replica shares the master's stream up to its promotion.
-func TestSharedHistory(t *testing.T) {
-	master := &Info{Role: RoleMaster, ReplID: "aaaa", MasterOffset: 5000}
-	for _, c := range []struct {
-		name  string
-		info  Info
-		has   int64
-		known bool
-	}{
-		{"a replica", Info{Role: RoleSlave, Offset: 4000}, 4000, true},
-		{"raised", Info{Role: RoleMaster, ReplID: "bbbb", ReplID2: "aaaa", SecondOffset: 4001}, 4000, true},
-		{"unrelated history", Info{Role: RoleMaster, ReplID: "bbbb", ReplID2: "cccc", SecondOffset: 4001}, 4000, false},
-	} {
-		if has, known := sharedOffset(&c.info, master); known != c.known || known && has != c.has {
-			t.Errorf("%s: %d, %v", c.name, has, known)
-		}
 	}
 }

@@ -139,7 +139,7 @@ func TestProposalDecidedInSnapshot(t *testing.T) {
 	b.commit(formCommand("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2", "s3"}})
 	w := b.m.watch("m")
-	*w.node(addr2) = *candidate(b.now, addr2, nil)
+	*w.Server(addr2) = *candidate(b.now, addr2, nil)
 	b.step(FailoverRequest{At: b.now, Master: "m", Token: 7, refreshed: true})
 	var claim Command
 	for _, a := range b.got {
@@ -200,10 +200,10 @@ func TestFileNamedAnotherMaster(t *testing.T) {
 	b := newFixture(t, local)
 	b.step(Tick{At: b.now})
 	b.commit(formCommand("m", addr1, addr2))
-	if n := b.m.watch("m").node(addr3); n != nil {
+	if n := b.m.watch("m").Server(addr3); n != nil {
 		t.Errorf("%s became a replica", addr3)
 	}
-	b.step(LinkUp{At: b.now, Node: b.m.watch("m").master.id})
+	b.step(LinkUp{At: b.now, Node: b.m.watch("m").Master.ID})
 	b.step(Tick{At: b.now.Add(2 * time.Second)})
 	if lines := b.m.Ignored(b.now, "m"); len(lines) != 1 || lines[0].Option != "monitor" {
 		t.Errorf("monitor directive not reported as ignored: %+v", lines)
@@ -221,7 +221,7 @@ func TestForeignSentinels(t *testing.T) {
 	}
 	hello("r2", 0)
 	b.step(Peer{At: b.now, ID: "r2", Foreign: true, Masters: []string{"m"}})
-	if b.m.outnumbersForeign(b.m.watch("m")) {
+	if b.m.watch("m").OutnumbersForeign() {
 		t.Fatal("one of two is a majority")
 	}
 	b.step(FailoverRequest{At: b.now, Master: "m", Token: 1})
@@ -460,9 +460,9 @@ func BenchmarkPing(b *testing.B) {
 	m.Step(Committed{At: baseTime, Index: 1, Command: Command{Body: form}})
 	now := baseTime
 	for _, w := range m.watches {
-		for _, n := range w.nodes {
-			m.Step(LinkUp{At: now, Node: n.id})
-			m.Step(PingReply{At: now, Node: n.id, Reply: ReplyPong})
+		for _, n := range w.Servers {
+			m.Step(LinkUp{At: now, Node: n.ID})
+			m.Step(PingReply{At: now, Node: n.ID, Reply: ReplyPong})
 		}
 	}
 	b.ReportAllocs()

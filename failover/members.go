@@ -1,5 +1,7 @@
 package failover
 
+import "github.com/vedette-ha/vedette/failover/internal/monitor"
+
 // Member is a data server of a replica set.
 type Member struct {
 	Addr  string
@@ -13,17 +15,17 @@ type Member struct {
 // sentinel cluster supervises these servers.
 func (m *Machine) Members(name string) (members []Member) {
 	w := m.watch(name)
-	if w == nil || w.observeOnly() {
+	if w == nil || w.ObserveOnly() {
 		return nil
 	}
-	add := func(n *node) {
-		fault := m.classifyFault(w, n)
-		ours := n.hasLiveInfo() && m.identify(w, n) != identityForeign && m.movedTo(w, n) == "" && (n == w.master || m.servesOtherSet(w, n) == "")
-		members = append(members, Member{m.displayAddr(n.id.Addr), n.runID, n.up && fault != TroubleSilent && (ours || fault == TroubleDenied)})
+	add := func(n *monitor.Server) {
+		fault := w.ClassifyFault(n)
+		ours := n.HasLiveInfo() && w.Identify(n) != monitor.Foreign && w.MovedTo(n) == "" && (n == w.Master || w.ServesOtherSet(n) == "")
+		members = append(members, Member{m.displayAddr(n.ID.Addr), n.RunID, n.Up && fault != TroubleSilent && (ours || fault == TroubleDenied)})
 	}
-	add(w.master)
-	for _, n := range w.nodes {
-		if n.isReplica() && !w.isAlias(n) {
+	add(w.Master)
+	for _, n := range w.Servers {
+		if n.IsReplica() && !w.IsAlias(n) {
 			add(n)
 		}
 	}

@@ -1,9 +1,10 @@
 package failover
 
 import (
-	"slices"
 	"strconv"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
 )
 
 // After a full shutdown, all servers and sentinels may return with new addresses, and only
@@ -16,66 +17,53 @@ const configuredAddrDelay = time.Second
 
 // tryConfiguredAddr looks for the master at the address in sentinel.conf.
 func (m *Machine) tryConfiguredAddr(w *watch) {
-	addr, ok := m.configuredAddrs[w.name]
+	addr, ok := m.configuredAddrs[w.Name]
 	switch {
 	case !ok:
 		return
-	case m.sameAddr(addr, w.agreed.Addr):
+	case m.names.SameAddr(addr, w.Agreed.Addr):
 		m.acceptConfiguredAddr(w)
 		return
-	case w.everConnected():
+	case w.EverConnected():
 		m.ignoreConfiguredAddr(w, addr)
 		return
-	case m.now.Before(m.startedAt.Add(configuredAddrDelay)):
-		w.wakeAt(m.startedAt.Add(configuredAddrDelay))
+	case m.now().Before(m.startedAt.Add(configuredAddrDelay)):
+		w.WakeAt(m.startedAt.Add(configuredAddrDelay))
 		return
 	}
-	n := w.node(m.canonicalAddr(w, addr))
+	n := w.Server(w.CanonicalAddr(addr))
 	if n == nil {
-		n = m.addNode(w, addr, RoleMaster)
-		n.probe, n.fromConfig = true, true
+		n = w.ProbeConfigured(addr)
 	}
-	if !n.up || n.infoAt.IsZero() || n.info.Role != RoleMaster {
+	if !n.Up || n.InfoAt.IsZero() || n.Info.Role != RoleMaster {
 		return
 	}
-	adopt := Adopt{Name: w.name, Old: w.agreed.Addr, Addr: n.id.Addr, ConfigEpoch: m.state.Epoch + 1, Why: "moved", Source: m.id}
+	adopt := Adopt{Name: w.Name, Old: w.Agreed.Addr, Addr: n.ID.Addr, ConfigEpoch: m.state.Epoch + 1, Why: "moved", Source: m.id}
 	switch {
 	case !m.state.Formed():
 		m.applyLocally(adopt)
-	case !m.isLeader() || !w.allDown():
-	case w.claimBeforeSwitch() != nil: // Adopt would be rejected, and would block the failover's next proposal
-	case m.peersMayReachNodes():
-		w.wakeAt(m.now.Add(reachabilityInterval))
+	case !m.isLeader() || !w.AllDown():
+	case w.ClaimBeforeSwitch() != nil: // Adopt would be rejected, and would block the failover's next proposal
+	case m.mon.PeersMayReachNodes():
+		w.WakeAt(m.now().Add(reachabilityInterval))
 	default:
-		w.relocated = m.propose(w, adopt) || w.relocated
+		w.relocated = w.Propose(adopt) || w.relocated
 	}
 }
 
 // keepConfiguredAddr handles former, the master named in sentinel.conf, after the replicated state has
 // replaced it. If former never responded, it is not kept as a replica, and tryConfiguredAddr probes its
 // address instead.
-func (m *Machine) keepConfiguredAddr(w *watch, former *node) {
-	addr := former.id.Addr
-	if former == w.master || former.everUp || w.agreed.Replica(addr) != nil || m.wasMaster(w, addr) {
+func (m *Machine) keepConfiguredAddr(w *watch, former *monitor.Server) {
+	addr := former.ID.Addr
+	if former == w.Master || former.EverUp || w.Agreed.Replica(addr) != nil || w.WasMaster(addr) {
 		return
 	}
-	m.removeNode(w, former)
+	w.RemoveServer(former)
 	if m.configuredAddrs == nil {
 		m.configuredAddrs = map[string]Addr{}
 	}
-	m.configuredAddrs[w.name] = addr
-}
-
-// everConnected reports whether any member of the replica set has been connected since startup.
-func (w *watch) everConnected() bool {
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.probe && n.everUp })
-}
-
-// peersMayReachNodes reports whether another voter can reach data nodes or has no recent report.
-func (m *Machine) peersMayReachNodes() bool {
-	return slices.ContainsFunc(m.peers, func(p *peer) bool {
-		return p.voter && p.up && (p.reachable > 0 || m.now.Sub(p.reachableAt) > reachabilityTTL)
-	})
+	m.configuredAddrs[w.Name] = addr
 }
 
 // acceptConfiguredAddr stops probing the address from sentinel.conf once the master has that address.
@@ -83,25 +71,25 @@ func (m *Machine) peersMayReachNodes() bool {
 func (m *Machine) acceptConfiguredAddr(w *watch) {
 	switch {
 	case !w.relocated:
-	case !m.isLeader() || w.master.infoAt.IsZero() || !m.propose(w, Reset{Name: w.name}):
+	case !m.isLeader() || w.Master.InfoAt.IsZero() || !w.Propose(Reset{Name: w.Name}):
 		return // retry on the next reconcile
 	}
-	delete(m.configuredAddrs, w.name)
+	delete(m.configuredAddrs, w.Name)
 }
 
 // ignoreConfiguredAddr stops probing addr, the master's address in sentinel.conf, because the replica
 // set responds at its known addresses. If addr never belonged to the master, an operator edited the
 // file, and an event explains the correct procedure.
 func (m *Machine) ignoreConfiguredAddr(w *watch, addr Addr) {
-	delete(m.configuredAddrs, w.name)
-	n := w.node(m.canonicalAddr(w, addr))
-	if n != nil && n.fromConfig && n.probe {
-		m.removeNode(w, n)
+	delete(m.configuredAddrs, w.Name)
+	n := w.Server(w.CanonicalAddr(addr))
+	if n != nil && n.FromConfig && n.Probe {
+		w.RemoveServer(n)
 		n = nil
 	}
-	if n == nil && !m.wasMaster(w, addr) {
+	if n == nil && !w.WasMaster(addr) {
 		m.ignore(w, addressLine(addr))
-		m.masterEvent(Warning, "-address-ignored", w, addr.Host, strconv.Itoa(addr.Port),
+		w.MasterEvent(Warning, "-address-ignored", addr.Host, strconv.Itoa(addr.Port),
 			"#sentinel.conf has a different address, but the replica set still responds at the known one: use SENTINEL REMOVE and MONITOR to change it")
 	}
 }
@@ -111,4 +99,32 @@ func (m *Machine) ignoreConfiguredAddr(w *watch, addr Addr) {
 func (m *Machine) Sought(name string) (Addr, bool) {
 	addr, ok := m.configuredAddrs[name]
 	return addr, ok
+}
+
+// redirect handles a configured master that is actually a replica: it probes the upstream server and
+// adopts it if it is a master of no other deployment. This is safe only if no failover was ever
+// attempted, because an aborted one may have promoted its target.
+func (m *Machine) redirect(w *watch, n *monitor.Server) {
+	if w.Agreed.Shard != nil || w.Agreed.ConfigEpoch > 0 || w.Agreed.Decided || w.Agreed.Failed > 0 || w.Claim() != nil ||
+		w.RestartedAsReplica() || w.ObserveOnly() || monitor.HandingOver(&w.Master.Info) {
+		return
+	}
+	if n == w.Master && n.Info.Role == RoleSlave && !n.Info.MasterAddr.IsZero() {
+		if w.Server(w.CanonicalAddr(n.Info.MasterAddr)) == nil && !w.Probing() {
+			w.AddProbe(n.Info.MasterAddr, RoleMaster)
+		}
+		return
+	}
+	master := w.Master
+	if n == master || n.Info.Role != RoleMaster || master.Info.Role != RoleSlave ||
+		!m.names.SameAddr(master.Info.MasterAddr, n.ID.Addr) || !w.MayAdopt(n) {
+		return
+	}
+	adopt := Adopt{Name: w.Name, Old: w.Agreed.Addr, Addr: n.ID.Addr, Why: "redirect"}
+	switch {
+	case !m.state.Formed():
+		m.applyLocally(adopt)
+	case m.isLeader():
+		w.Propose(adopt)
+	}
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/noloss"
 	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
@@ -21,7 +24,7 @@ func TestNoLossAlerts(t *testing.T) {
 	events := func(d time.Duration, want string) {
 		t.Helper()
 		for end := b.now.Add(d); b.now.Before(end); {
-			b.now = b.now.Add(stallThreshold / 2)
+			b.now = b.now.Add(clock.StallThreshold / 2)
 			node := Node{Master: "m", Addr: addr1}
 			b.step(LinkUp{At: b.now, Node: node}).step(PingReply{At: b.now, Node: node, Reply: ReplyPong})
 			b.step(InfoReply{At: b.now, Node: node, Info: Info{Role: RoleMaster, NoLoss: Standing{On: true, Leads: true, Copy: "aa", Term: 1, Version: version, Stuck: stuck}}})
@@ -41,15 +44,15 @@ func TestNoLossAlerts(t *testing.T) {
 	set("", copyA, copyB)
 	set("", copyA, copyB, copyC)
 	const has = " has all acknowledged writes"
-	events(2*noLossAlertDelay, "+copy-in 10.0.0.1:6379"+has+"; +no-loss; +copy-in 10.0.0.2:6379"+has+"; +copy-in 10.0.0.3:6379"+has)
+	events(2*noloss.NoLossAlertDelay, "+copy-in 10.0.0.1:6379"+has+"; +no-loss; +copy-in 10.0.0.2:6379"+has+"; +copy-in 10.0.0.3:6379"+has)
 	set("is slow", copyA, copyB)
-	events(noLossAlertDelay/2, "-copy-out 10.0.0.3:6379 is slow")
-	events(noLossAlertDelay, "+no-loss-degraded")
+	events(noloss.NoLossAlertDelay/2, "-copy-out 10.0.0.3:6379 is slow")
+	events(noloss.NoLossAlertDelay, "+no-loss-degraded")
 	stuck = true
-	events(2*noLossAlertDelay, "+no-loss-blocked")
+	events(2*noloss.NoLossAlertDelay, "+no-loss-blocked")
 	stuck = false
 	set("", copyA, copyB, copyC)
-	events(noLossAlertDelay/2, "+copy-in 10.0.0.3:6379"+has+"; -no-loss-degraded; -no-loss-blocked")
+	events(noloss.NoLossAlertDelay/2, "+copy-in 10.0.0.3:6379"+has+"; -no-loss-degraded; -no-loss-blocked")
 }
 
 // A blocked master is polled every second, so that the end of the outage is not reported late.
@@ -60,13 +63,13 @@ func TestBlockedMasterIsPolledOften(t *testing.T) {
 		b.commit(state.StartTerm{Name: "m", Copy: copyA})
 		node := Node{Master: "m", Addr: addr1}
 		b.step(LinkUp{At: b.now, Node: node})
-		for end := b.now.Add(2 * newLinkPeriod); b.now.Before(end); {
-			b.now = b.now.Add(stallThreshold / 2)
+		for end := b.now.Add(2 * monitor.NewLinkPeriod); b.now.Before(end); {
+			b.now = b.now.Add(clock.StallThreshold / 2)
 			b.step(PingReply{At: b.now, Node: node, Reply: ReplyPong})
 			b.step(InfoReply{At: b.now, Node: node, Info: Info{Role: RoleMaster, NoLoss: Standing{On: true, Leads: true, Copy: "aa", Term: 1, Stuck: stuck}}})
 		}
 		w := b.m.watches[0]
-		if period := b.m.infoPeriod(w, w.master); (period == time.Second) != stuck {
+		if period := w.InfoPeriod(w.Master); (period == time.Second) != stuck {
 			t.Errorf("blocked %v: INFO every %v", stuck, period)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/lineage"
@@ -85,8 +86,8 @@ func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 			if c.edit != nil {
 				c.edit(infos)
 			}
-			for end := b.now.Add(DefaultDownAfter + stallThreshold); b.now.Before(end); { // long enough for dead nodes to be SDOWN
-				b.now = b.now.Add(stallThreshold / 2)
+			for end := b.now.Add(DefaultDownAfter + clock.StallThreshold); b.now.Before(end); { // long enough for dead nodes to be SDOWN
+				b.now = b.now.Add(clock.StallThreshold / 2)
 				for addr, info := range infos {
 					node := Node{Master: "m", Addr: addr}
 					if slices.Contains(c.dead, addr) {

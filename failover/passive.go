@@ -33,7 +33,7 @@ func (m *Machine) adoptPassively(b Adopt) {
 		m.state = m.passive.state
 	}
 	m.passive.leaderSince = time.Time{}
-	c := Command{From: m.id, At: m.now, Body: b}
+	c := Command{From: m.id, At: m.now(), Body: b}
 	m.afterApply(c, m.passive.state.Apply(0, c))
 }
 
@@ -50,7 +50,7 @@ func (m *Machine) maybeExitPassiveMode() {
 		return
 	}
 	if a.leaderSince.IsZero() {
-		a.leaderSince = m.now
+		a.leaderSince = m.now()
 	}
 	ahead := false
 	for i := range a.state.Masters {
@@ -60,10 +60,10 @@ func (m *Machine) maybeExitPassiveMode() {
 			continue
 		}
 		ahead = true
-		m.propose(m.watch(ours.Name), Adopt{Name: ours.Name, Old: agreed.Addr, Addr: ours.Addr,
+		m.watch(ours.Name).Propose(Adopt{Name: ours.Name, Old: agreed.Addr, Addr: ours.Addr,
 			ConfigEpoch: ours.ConfigEpoch, Why: "foreign", Source: m.id})
 	}
-	if ahead && m.now.Sub(a.leaderSince) < m.proposalTimeout() {
+	if ahead && m.now().Sub(a.leaderSince) < m.proposalTimeout() {
 		return
 	}
 	m.passive = nil

@@ -41,43 +41,43 @@ const (
 // proposePendingSettings proposes the pending settings from sentinel.conf, or publishes why they are
 // blocked.
 func (m *Machine) proposePendingSettings(w *watch) {
-	a := m.pending[w.name]
+	a := m.pending[w.Name]
 	if a == nil {
 		return
 	}
 	if m.state.Formed() && m.quorum.Leader != "" {
 		m.dropDecided(w, a)
 		if len(a.Edits) == 0 {
-			delete(m.pending, w.name)
+			delete(m.pending, w.Name)
 			m.dirty = true
 			return
 		}
 	}
 	if reason := m.pendingBlocker(w, a); reason != a.blocker || a.since.IsZero() {
-		a.blocker, a.since = reason, m.now
+		a.blocker, a.since = reason, m.now()
 	}
 	due := a.since.Add(pendingWarnDelay)
 	if a.blocker == "" {
-		if due = a.since.Add(pendingFollowerDelay); m.isLeader() || !m.now.Before(due) {
-			m.propose(w, Set{Name: w.name, Edits: a.Edits, NoLoss: m.NoLossBeginning(w.name)})
+		if due = a.since.Add(pendingFollowerDelay); m.isLeader() || !m.now().Before(due) {
+			w.Propose(Set{Name: w.Name, Edits: a.Edits, NoLoss: m.NoLossBeginning(w.Name)})
 			return
 		}
 	}
-	if m.now.Before(due) {
-		w.wakeAt(due)
+	if m.now().Before(due) {
+		w.WakeAt(due)
 		return
 	}
 	if text := a.text(); text != "" && a.announced != a.blocker {
 		a.announced = a.blocker
-		m.masterEvent(Warning, "-no-loss-impossible", w, "#sentinel.conf sets "+text+", which is not in effect yet: "+a.blocker)
+		w.MasterEvent(Warning, "-no-loss-impossible", "#sentinel.conf sets "+text+", which is not in effect yet: "+a.blocker)
 	}
 }
 
 // dropDecided drops the pending edits that are already in effect or are overridden by the replicated
 // settings.
 func (m *Machine) dropDecided(w *watch, a *pendingSettings) {
-	s := w.settings()
-	decided := s.NoLoss || w.agreed.Safety != nil
+	s := w.Settings()
+	decided := s.NoLoss || w.Agreed.Safety != nil
 	a.Edits = slices.DeleteFunc(slices.Clone(a.Edits), func(e Edit) bool {
 		if s.Matches(e) {
 			return true
@@ -98,7 +98,7 @@ func disablesNoLoss(e Edit) bool { return e.Option == "no-loss" && e.Values[0] =
 func (m *Machine) ignoreSetting(w *watch, e Edit) {
 	m.ignore(w, e)
 	configured, agreed := w.displaySetting(e)
-	m.masterEvent(Warning, "-setting-ignored", w, e.Option, strings.Join(configured, " "),
+	w.MasterEvent(Warning, "-setting-ignored", e.Option, strings.Join(configured, " "),
 		"#set in sentinel.conf, but the cluster-wide value is "+agreed+": use SENTINEL SET to change it")
 }
 
@@ -115,7 +115,7 @@ func (m *Machine) overridePending(b Set) {
 	}
 	a.Edits = slices.DeleteFunc(slices.Clone(a.Edits), func(e Edit) bool {
 		named := slices.ContainsFunc(b.Edits, func(x Edit) bool { return strings.EqualFold(x.Option, e.Option) })
-		if named && ConcernsNoLoss(e.Option) && !w.settings().Matches(e) {
+		if named && ConcernsNoLoss(e.Option) && !w.Settings().Matches(e) {
 			m.ignoreSetting(w, e)
 		}
 		return named
@@ -127,7 +127,7 @@ func (m *Machine) overridePending(b Set) {
 
 // pendingBlocker returns why the pending edits cannot be applied now, or "" if they can.
 func (m *Machine) pendingBlocker(w *watch, a *pendingSettings) string {
-	s := w.settings().Clone()
+	s := w.Settings().Clone()
 	if !m.state.Formed() {
 		s.NoLoss = false // before bootstrap, no-loss mode is only requested, not in effect
 	}
@@ -143,12 +143,12 @@ func (m *Machine) pendingBlocker(w *watch, a *pendingSettings) string {
 		return "a majority of the sentinels is unreachable"
 	case m.quorum.Outdated != "":
 		return "the sentinel at " + m.quorum.Outdated + " does not support no-loss mode, or has not responded yet. Upgrade all sentinels"
-	case begins && m.foreignSupervised(w, w.master) && w.highestTerm() > 0:
-		return "the master is supervised by another sentinel cluster. SENTINEL SET " + w.name + " no-loss yes takes it over and keeps its data"
+	case begins && w.ForeignSupervised(w.Master) && w.noLoss.HighestTerm() > 0:
+		return "the master is supervised by another sentinel cluster. SENTINEL SET " + w.Name + " no-loss yes takes it over and keeps its data"
 	case begins:
-		return m.NoLossObjection(w.name, &s)
+		return m.NoLossObjection(w.Name, &s)
 	}
-	if reason := m.StopsWrites(w.name, &s); reason != "" {
+	if reason := m.StopsWrites(w.Name, &s); reason != "" {
 		return "all writes would stop: " + reason
 	}
 	return ""
@@ -168,7 +168,7 @@ func (a *pendingSettings) text() string {
 
 // noLossPending reports whether the no-loss directive in sentinel.conf has yet to take effect.
 func (m *Machine) noLossPending(w *watch) bool {
-	a := m.pending[w.name]
+	a := m.pending[w.Name]
 	return a != nil && slices.ContainsFunc(a.Edits, func(e Edit) bool { return e.Option == "no-loss" })
 }
 
@@ -193,4 +193,30 @@ func (m *Machine) KeepAsked(name string, s *Settings) {
 			_ = s.Set(e)
 		}
 	}
+}
+
+// NoLossBeginning returns the [Set.NoLoss] value for an edit that enables or disables no-loss mode, or
+// nil if the master is unknown.
+func (m *Machine) NoLossBeginning(name string) *Beginning {
+	if w := m.watch(name); w != nil {
+		return w.noLoss.StartState()
+	}
+	return nil
+}
+
+// NoLossObjection returns why no-loss mode cannot be enabled now with the settings s, or "" if it can.
+func (m *Machine) NoLossObjection(name string, s *Settings) string {
+	if w := m.watch(name); w != nil {
+		return w.noLoss.Objection(s)
+	}
+	return state.NotFormed
+}
+
+// StopsWrites returns why the settings s would immediately block writes in no-loss mode, or "" if they
+// would not.
+func (m *Machine) StopsWrites(name string, s *Settings) string {
+	if w := m.watch(name); w != nil {
+		return w.noLoss.StopsWrites(s)
+	}
+	return ""
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
 )
 
 // No-loss mode from sentinel.conf is enabled as soon as possible. Until then, the sentinel reports what
@@ -48,7 +50,7 @@ func TestNoLossFromConfigFile(t *testing.T) {
 			}
 			b.m.pending = asked
 			for end := b.now.Add(pendingWarnDelay + time.Second); b.now.Before(end); {
-				b.now = b.now.Add(stallThreshold / 2)
+				b.now = b.now.Add(clock.StallThreshold / 2)
 				for i, addr := range []Addr{addr1, addr2, addr3} {
 					node := Node{Master: "m", Addr: addr}
 					info := Info{Role: RoleMaster, Priority: 100, NoLoss: c.standing}

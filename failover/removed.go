@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
@@ -14,9 +13,8 @@ import (
 // master.
 
 const (
-	maxRemoved   = 64               // removed masters remembered
-	removedTTL   = time.Hour        // how long a removed master is remembered
-	probeTimeout = 10 * time.Second // how long a probed node has to confirm that it is a replica
+	maxRemoved = 64        // removed masters remembered
+	removedTTL = time.Hour // how long a removed master is remembered
 )
 
 // removedSet is the state kept for a removed master.
@@ -28,34 +26,19 @@ type removedSet struct {
 	at       time.Time
 }
 
-// isLiveReplica reports whether n responds and replicates from the master. If the master responds, the
-// replication link must also be up; otherwise n is rediscovered when it reconnects.
-func (m *Machine) isLiveReplica(w *watch, n *node) bool {
-	return n.isReplica() && n.up && !n.sdown.down && m.followsMaster(w, n) &&
-		(n.info.MasterLinkUp || !w.master.awaitingSince.IsZero())
-}
-
-// lostSince returns when the master stopped responding, or zero if it responds.
-func (w *watch) lostSince() time.Time {
-	if w.master.awaitingSince.IsZero() || w.lostAt.IsZero() {
-		return w.master.awaitingSince
-	}
-	return clock.Earlier(w.lostAt, w.master.awaitingSince)
-}
-
 // rememberRemoved saves the replicas of a master that is no longer monitored.
 func (m *Machine) rememberRemoved(w *watch) {
-	r := removedSet{master: w.agreed.Addr, lostAt: w.lostSince(), at: m.now}
-	for _, n := range w.nodes {
-		if m.isLiveReplica(w, n) {
-			r.replicas = append(r.replicas, n.id.Addr)
+	r := removedSet{master: w.Agreed.Addr, lostAt: w.LostSince(), at: m.now()}
+	for _, n := range w.Servers {
+		if w.IsLiveReplica(n) {
+			r.replicas = append(r.replicas, n.ID.Addr)
 		}
 	}
-	if c := w.claimBeforeSwitch(); c != nil {
+	if c := w.ClaimBeforeSwitch(); c != nil {
 		r.target = c.Target
 	}
 	m.removed = slices.DeleteFunc(m.removed, func(old removedSet) bool {
-		return m.sameAddr(old.master, r.master) || m.now.Sub(old.at) > removedTTL
+		return m.names.SameAddr(old.master, r.master) || m.now().Sub(old.at) > removedTTL
 	})
 	if len(r.replicas) > 0 || !r.target.IsZero() {
 		m.removed = state.DropOldest(append(m.removed, r), maxRemoved)
@@ -65,43 +48,17 @@ func (m *Machine) rememberRemoved(w *watch) {
 // probeRemoved probes the replicas that the master had when it was removed.
 func (m *Machine) probeRemoved(w *watch) {
 	for _, r := range m.removed {
-		if !m.sameAddr(r.master, w.agreed.Addr) || m.now.Sub(r.at) > removedTTL {
+		if !m.names.SameAddr(r.master, w.Agreed.Addr) || m.now().Sub(r.at) > removedTTL {
 			continue
 		}
-		w.lostAt = r.lostAt
+		w.ResumeOutage(r.lostAt)
 		if !r.target.IsZero() {
-			m.discoverReplica(w, r.target)
+			w.DiscoverReplica(r.target)
 		}
 		for _, addr := range r.replicas {
-			if w.node(addr) == nil {
-				m.addNode(w, addr, RoleSlave).probe = true
+			if w.Server(addr) == nil {
+				w.AddProbe(addr, RoleSlave)
 			}
-		}
-	}
-}
-
-// isReplicaProbe reports whether n is being probed as a possible replica.
-func (n *node) isReplicaProbe() bool { return n.probe && n.role == RoleSlave }
-
-// resolveProbes accepts the probed nodes that replicate from the master, and drops the others after
-// probeTimeout.
-func (m *Machine) resolveProbes(w *watch) {
-	for _, n := range slices.Clone(w.nodes) {
-		if !n.isReplicaProbe() {
-			continue
-		}
-		due := n.updatedAt.Add(probeTimeout)
-		switch {
-		case m.followsMaster(w, n):
-			n.probe, n.updatedAt = false, m.now
-			m.recordMembership(w, n)
-			m.dirty = true
-			m.replicaEvent(Notice, "+slave", w, n.id.Addr)
-		case m.now.Before(due):
-			w.wakeAt(due)
-		default:
-			w.nodes = slices.DeleteFunc(w.nodes, func(x *node) bool { return x == n })
-			m.emit(Disconnect{Node: n.id})
 		}
 	}
 }

@@ -4,94 +4,183 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/commands"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/promotion"
 )
 
-// repair restores each node's assigned role. Only the Raft leader repairs, and it verifies its
-// leadership before each command. Repair is suspended while a failover has yet to commit its new
-// master, because it would demote the replica being promoted.
-func (m *Machine) repair(w *watch) {
-	m.proposeReplicas(w)
-	if !m.state.Formed() || !m.isLeader() || !m.timingReliable() || w.claimBeforeSwitch() != nil || !m.outnumbersForeign(w) {
+// repairer restores the assigned role of each server in one replica set.
+type repairer struct {
+	*monitor.ReplicaSet
+	judge *promotion.Judge
+	host  interface {
+		Send(n *monitor.Server, p Purpose, verifyLeader bool, commands ...[]string) uint64
+		RetryDue(due *time.Time) bool
+		StuckFor(limit time.Duration) bool
+		RequestInfo(n *monitor.Server)
+		WakeAt(time.Time)
+		ServerEvent(level Level, event string, n *monitor.Server, more ...string)
+	}
+	servers monitor.PerServer[repair]
+}
+
+// repair is the state of one server.
+type repair struct {
+	seq   uint64    // sequence number of the in-flight Send, or 0
+	event string    // to publish if it succeeds
+	due   time.Time // earliest time for the next attempt
+}
+
+// repair sends the commands that are due. Only the Raft leader repairs, and it verifies its leadership
+// before each command. Repair is suspended while a failover has yet to commit its new master, because it
+// would demote the replica being promoted.
+func (rp *repairer) repair(failoverEnded time.Time) {
+	if !rp.Replicated().Formed() || !rp.Raft().IsLeader || rp.ClaimBeforeSwitch() != nil || !rp.OutnumbersForeign() {
 		return
 	}
-	m.restoreStuck(w)
-	m.reinstate(w)
-	for _, n := range w.nodes {
-		event := m.neededRepair(w, n)
-		if event == "" || n.repairSeq != 0 || !m.mayOverwrite(w, n) {
-			continue
+	rp.restoreStuck()
+	rp.reinstate()
+	for _, n := range rp.Servers {
+		event := rp.neededRepair(n, failoverEnded)
+		if event != "" && !rp.inFlight(n) && rp.judge.MayOverwrite(n) && rp.host.RetryDue(&rp.servers.At(n).due) {
+			rp.send(n, event, PurposeRepair, commands.RoleChange(rp.ReplicaSet, n, rp.Agreed.Addr))
+			rp.host.RequestInfo(n)
 		}
-		if !m.retryDue(w, &n.repairDue) {
-			continue
-		}
-		n.repairEvent = event
-		n.repairSeq = m.send(n, PurposeRepair, true, m.roleChangeCommands(w, n, w.agreed.Addr)...)
-		m.requestInfo(w, n)
 	}
 }
 
-// retryDue rate-limits a command: it reports whether *due has passed and, if so, resets it to
-// repairRetry from now.
-func (m *Machine) retryDue(w *watch, due *time.Time) bool {
-	ready := !m.now.Before(*due)
-	if ready {
-		*due = m.now.Add(repairRetry)
-	}
-	w.wakeAt(*due)
-	return ready
+func (rp *repairer) inFlight(n *monitor.Server) bool { return rp.servers.Get(n).seq != 0 }
+
+func (rp *repairer) send(n *monitor.Server, event string, p Purpose, commands [][]string) {
+	r := rp.servers.At(n)
+	r.event, r.seq = event, rp.host.Send(n, p, true, commands...)
 }
 
-// masterLooksSane reports whether replicas may be pointed at the master. The master must have reported
-// its role recently, on the current connection and after the last master change.
-func (m *Machine) masterLooksSane(w *watch) bool {
-	n := w.master
-	return n.up && !n.sdown.down && !n.infoAt.IsZero() && n.info.Role == RoleMaster &&
-		!n.infoSentAt.Before(clock.Later(w.changedAt, n.changed)) && m.now.Sub(n.infoAt) < maxMasterInfoAge
+// SendReplied processes the reply to a command. It ignores those that are not repairs.
+func (rp *repairer) sendReplied(n *monitor.Server, seq uint64, err string) {
+	if !rp.inFlight(n) || rp.servers.Get(n).seq != seq {
+		return
+	}
+	r := rp.servers.At(n)
+	if r.seq = 0; err == "" { // otherwise it is retried when due
+		rp.host.ServerEvent(Notice, r.event, n)
+		rp.host.RequestInfo(n)
+	}
+}
+
+// LinkLost forgets the command in flight to n, since its reply will never arrive.
+func (rp *repairer) linkLost(n *monitor.Server) { rp.servers.At(n).seq = 0 }
+
+// MasterChanged makes all repairs due. After a manual failover, the former master's is delayed, so that the
+// failover leader demotes it first.
+func (rp *repairer) masterChanged(former *monitor.Server) {
+	for _, n := range rp.Servers {
+		rp.servers.At(n).due = time.Time{}
+	}
+	if c := rp.Claim(); c != nil && c.Manual {
+		rp.servers.At(former).due = rp.Now().Add(commands.RetryInterval)
+	}
 }
 
 // neededRepair returns the event name of the repair that n needs, or "" if none is due.
-func (m *Machine) neededRepair(w *watch, n *node) string {
-	if !n.isReplica() || w.isAlias(n) || !n.up || n.infoAt.IsZero() || n.infoSentAt.Before(w.changedAt) {
+func (rp *repairer) neededRepair(n *monitor.Server, failoverEnded time.Time) string {
+	if !n.IsReplica() || rp.IsAlias(n) || !n.Up || n.InfoAt.IsZero() || n.InfoSentAt.Before(rp.MasterChangedAt) {
 		return ""
 	}
-	ident := m.identify(w, n)
-	if ident == identityForeign || n.info.Loading || m.foreignSupervised(w, n) || m.leftShard(w, n) {
+	ident := rp.Identify(n)
+	if ident == monitor.Foreign || n.Info.Loading || rp.ForeignSupervised(n) || rp.LeftShard(n) {
 		return ""
 	}
-	if n.info.Role == RoleMaster && (!n.sdown.down || m.repliedRecently(w, n)) { // a server with a disk error fails PING but still responds
-		if due := n.identityChangedAt().Add(roleGrace); ident != identityOurs && m.now.Before(due) {
-			w.wakeAt(due)
+	if n.Info.Role == RoleMaster && (!n.SDown.Down || rp.RepliedRecently(n)) { // a server with a disk error fails PING but still responds
+		if due := n.IdentityChangedAt().Add(monitor.RoleGrace); ident != monitor.Member && rp.Now().Before(due) {
+			rp.host.WakeAt(due)
 			return ""
 		}
 		return "+convert-to-slave"
 	}
-	if n.sdown.down || n.info.Role != RoleSlave || n.info.MasterAddr.IsZero() || m.followsMaster(w, n) || w.claim() != nil ||
-		n.infoSentAt.Before(w.failoverEndedAt) {
+	if n.SDown.Down || n.Info.Role != RoleSlave || n.Info.MasterAddr.IsZero() || rp.FollowsMaster(n) || rp.Claim() != nil ||
+		n.InfoSentAt.Before(failoverEnded) {
 		return ""
 	}
-	if due := n.followsAt.Add(m.repairDelay(w, n)); m.now.Before(due) {
-		w.wakeAt(due)
+	if due := n.FollowsAt.Add(rp.delay(n)); rp.Now().Before(due) {
+		rp.host.WakeAt(due)
 		return ""
 	}
 	return "+fix-slave-config"
 }
 
-// repairDelay returns how long a replica may replicate from the wrong server. It is 0 if that server is
+// delay returns how long a replica may replicate from the wrong server. It is 0 if that server is
 // a former master or the replica is stuck in FAILOVER. Otherwise it is failover-timeout, as in Redis,
 // since the change may be deliberate.
-func (m *Machine) repairDelay(w *watch, n *node) time.Duration {
-	if m.wasMaster(w, n.info.MasterAddr) || handingOver(&n.info) {
+func (rp *repairer) delay(n *monitor.Server) time.Duration {
+	if rp.WasMaster(n.Info.MasterAddr) || monitor.HandingOver(&n.Info) {
 		return 0
 	}
-	return w.settings().FailoverTimeout
+	return rp.Settings().FailoverTimeout
 }
 
-// handleRepairReply processes the reply to a command that corrects the role or master of n.
-func (m *Machine) handleRepairReply(w *watch, n *node, err string) {
-	n.repairSeq = 0
-	if err != "" {
-		return // retried at repairDue
+// abortDelay is how long the sentinels have to start replacing a master that is stuck in FAILOVER,
+// before FAILOVER ABORT restores its role.
+const abortDelay = 2 * time.Second
+
+// restoreStuck aborts the FAILOVER of a stuck master that was not replaced, unless its target has taken over.
+func (rp *repairer) restoreStuck() {
+	n := rp.Master
+	if !n.HasLiveInfo() || rp.inFlight(n) || !rp.host.StuckFor(rp.StuckAfter()+abortDelay) {
+		return
 	}
-	m.nodeEvent(Notice, n.repairEvent, w, n)
-	m.requestInfo(w, n)
+	if target := rp.Server(rp.CanonicalAddr(n.Info.MasterAddr)); target != nil && target.Info.Role == RoleMaster && !target.SDown.Down {
+		return
+	}
+	if rp.host.RetryDue(&rp.servers.At(n).due) {
+		rp.send(n, "+restore-master", PurposeAbort, commands.AbortFailover(rp.ReplicaSet, n))
+	}
+}
+
+// All servers of a replica set may restart together, each configured to replicate from the master's
+// address, including the master itself. Then there is no master and, if the data was lost, no eligible
+// replica. Once no missing server can be expected to have more data, the sentinels restore the master's
+// role or promote the best replica.
+
+// reinstate promotes the master again if it reports the replica role and no replica has newer data.
+func (rp *repairer) reinstate() {
+	n := rp.Master
+	if rp.inFlight(n) || rp.Claim() != nil || rp.judge.LacksAckedWrites(n) {
+		return
+	}
+	due, ok := rp.reinstateDue()
+	if !ok {
+		return
+	}
+	r := rp.servers.At(n)
+	if due = clock.Later(due, r.due); rp.Now().Before(due) {
+		rp.host.WakeAt(due)
+		return
+	}
+	r.due = rp.Now().Add(commands.RetryInterval)
+	rp.host.WakeAt(r.due)
+	rp.send(n, "+restore-master", PurposeRepair, commands.RoleChange(rp.ReplicaSet, n, Addr{}))
+	rp.host.RequestInfo(n)
+}
+
+// reinstateDue returns when to restore the master's role, or false if it must not be restored.
+func (rp *repairer) reinstateDue() (due time.Time, ok bool) {
+	n := rp.Master
+	switch {
+	// A master that reloaded its data from disk needs a new no-loss term.
+	case rp.Agreed.NoLossActive() && rp.judge.Recovered(n):
+		return due, false
+	case rp.Unconfirmed() && !rp.judge.IsOperatorRestore() && rp.judge.MasterData() != promotion.Eligible:
+		return due, false
+	case rp.RestartedAsReplica():
+		return due, rp.HasCurrentInfo(n)
+	case !rp.ReplLinkDown(n) || rp.judge.ReplicaIsNewer() || n.Info.Keys == 0 && rp.judge.ExpectsData(monitor.RoleGrace, n):
+		return due, false
+	}
+	if due, cycle := rp.ReplicationCycle(); cycle {
+		return due, true
+	}
+	// An operator may have made the master replicate from another server. Wait for failover-timeout,
+	// and restore its role only if no replica can replace it.
+	return n.FollowsAt.Add(rp.Settings().FailoverTimeout), n.SDown.Down && rp.judge.NextMaster() == nil
 }

@@ -2,6 +2,8 @@ package failover
 
 import (
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/promotion"
 )
 
 // This file implements SENTINEL FAILOVER. The cached state of the replicas may be seconds old, and one
@@ -30,11 +32,11 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		m.emit(Answer{Token: ev.Token, Err: "ERR No such master with that name"})
 		return
 	}
-	if w.observeOnly() {
+	if w.ObserveOnly() {
 		m.emit(Answer{Token: ev.Token, Err: w.standbyRefusal()})
 		return
 	}
-	if !m.state.Formed() || !m.outnumbersForeign(w) {
+	if !m.state.Formed() || !w.OutnumbersForeign() {
 		m.emit(Answer{Token: ev.Token, Err: noQuorum})
 		return
 	}
@@ -46,8 +48,7 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 	if m.refreshForRequest(w, &ev) {
 		return
 	}
-	if refusal == "" && !m.propose(w, Claim{Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch,
-		Claimant: m.id, Manual: true, Coordinated: ev.Coordinated, Wanted: ev.Wanted, Evidence: m.evidence(w)}) {
+	if refusal == "" && !w.Propose(w.seq.ManualClaim(ev.Wanted, ev.Coordinated)) {
 		if !w.proposal.claim {
 			m.queueRequest(w, ev)
 			return
@@ -66,17 +67,17 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 // setting is in flight. Both usually take less than a second.
 func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
 	limit := ev.At.Add(TurnLimit + m.quorum.Slack)
-	if !m.now.Before(limit) {
+	if !m.now().Before(limit) {
 		m.emit(Answer{Token: ev.Token, Err: noQuorum})
 		return
 	}
 	w.queued = &queuedRequest{request: ev, since: ev.At}
-	w.wakeAt(limit)
+	w.WakeAt(limit)
 }
 
 // requestError returns the error reply for a failover request, or "" if it may start.
 func (m *Machine) requestError(w *watch, ev *FailoverRequest) string {
-	if w.claim() != nil || w.waiting || w.queued != nil {
+	if w.Claim() != nil || w.waiting || w.queued != nil {
 		return inProgress
 	}
 	return m.preconditionError(w, ev)
@@ -85,11 +86,11 @@ func (m *Machine) requestError(w *watch, ev *FailoverRequest) string {
 // preconditionError is like requestError, but ignores a running failover.
 func (m *Machine) preconditionError(w *watch, ev *FailoverRequest) string {
 	switch {
-	case !ev.To.IsZero() && !m.hasReplica(w, ev.To):
+	case !ev.To.IsZero() && !w.HasReplica(ev.To):
 		return "ERR No such replica: " + ev.To.String()
-	case m.bestReplica(w, &Attempt{Wanted: ev.Wanted}) == nil:
+	case w.judge.Best(promotion.Request{Wanted: ev.Wanted}) == nil:
 		return "NOGOODSLAVE " + m.noCandidateReason(w, ev)
-	case ev.Coordinated && w.master.info.FailoverState == "":
+	case ev.Coordinated && w.Master.Info.FailoverState == "":
 		return "NOGOODPRIMARY Primary does not support FAILOVER command"
 	case !ev.Force && m.minIntervalLeft(w) > 0:
 		return "TOOSOON The last failover was less than failover-min-interval ago; FORCE overrides this"
@@ -99,9 +100,9 @@ func (m *Machine) preconditionError(w *watch, ev *FailoverRequest) string {
 
 // noCandidateReason explains why the requested replica, or any replica, cannot be promoted.
 func (m *Machine) noCandidateReason(w *watch, ev *FailoverRequest) string {
-	for _, n := range w.nodes {
-		if !ev.To.IsZero() && m.sameAddr(n.id.Addr, ev.To) {
-			return ev.To.String() + " cannot be promoted: " + m.exclusionReason(w, n, &Attempt{Wanted: ev.Wanted})
+	for _, n := range w.Servers {
+		if !ev.To.IsZero() && m.names.SameAddr(n.ID.Addr, ev.To) {
+			return ev.To.String() + " cannot be promoted: " + string(w.judge.Replica(n, promotion.Request{Wanted: ev.Wanted}))
 		}
 	}
 	if ev.Zone != "" {
@@ -130,12 +131,12 @@ func (m *Machine) replyToRequest(w *watch, err string) {
 // refreshForRequest queues a request and refreshes INFO on all nodes, once per request. It reports
 // whether it queued the request.
 func (m *Machine) refreshForRequest(w *watch, ev *FailoverRequest) bool {
-	if ev.refreshed || w.claim() != nil || w.waiting || w.queued != nil {
+	if ev.refreshed || w.Claim() != nil || w.waiting || w.queued != nil {
 		return false
 	}
-	w.queued = &queuedRequest{request: *ev, since: m.now}
-	m.requestAllInfo(w)
-	w.wakeAt(m.now.Add(redialWait))
+	w.queued = &queuedRequest{request: *ev, since: m.now()}
+	w.RequestAllInfo()
+	w.WakeAt(m.now().Add(redialWait))
 	return true
 }
 
@@ -146,9 +147,9 @@ func (m *Machine) resumeRequest(w *watch) {
 		return
 	}
 	limit := q.since.Add(refreshTimeout)
-	best := m.bestReplica(w, &Attempt{Wanted: q.request.Wanted})
-	if m.now.Before(limit) && (best == nil || best.infoSentAt.Before(q.since)) && !m.refreshedSince(w, q.since) {
-		w.wakeAt(limit)
+	best := w.judge.Best(promotion.Request{Wanted: q.request.Wanted})
+	if m.now().Before(limit) && (best == nil || best.InfoSentAt.Before(q.since)) && !m.refreshedSince(w, q.since) {
+		w.WakeAt(limit)
 		return
 	}
 	w.queued = nil
@@ -160,18 +161,44 @@ func (m *Machine) resumeRequest(w *watch) {
 // or failed to connect in time.
 func (m *Machine) refreshedSince(w *watch, since time.Time) bool {
 	dialDeadline := since.Add(redialWait)
-	for _, n := range w.nodes {
+	for _, n := range w.Servers {
 		switch {
-		case !n.up && n == w.master: // only the replicas matter
-		case !n.up && m.now.Before(dialDeadline):
-			w.wakeAt(dialDeadline)
+		case !n.Up && n == w.Master: // only the replicas matter
+		case !n.Up && m.now().Before(dialDeadline):
+			w.WakeAt(dialDeadline)
 			return false
-		case n.up && n.infoSentAt.Before(since) && !n.infoClass.isAuthError():
-			if n.lastInfoRequest.Before(since) {
-				m.requestInfo(w, n)
+		case n.Up && n.InfoSentAt.Before(since) && !n.InfoClass.IsAuthError():
+			if n.LastInfoRequest.Before(since) {
+				w.RequestInfo(n)
 			}
 			return false
 		}
 	}
 	return true
+}
+
+// handOver starts one planned failover for a master that requests it after SIGTERM. It is suppressed
+// under the same conditions as an automatic failover.
+func (m *Machine) handOver(w *watch) {
+	n := w.Master
+	if !n.Info.Handover || w.handedOver.Get(n) || !m.isLeader() || w.Claim() != nil || !w.MasterLooksSane() || !w.OutnumbersForeign() {
+		return
+	}
+	if reason, _ := m.suppression(w); reason != "" || w.judge.Best(promotion.Request{}) == nil || !m.scriptApproves(w) {
+		return
+	}
+	*w.handedOver.At(n) = w.Propose(w.seq.ManualClaim(Wanted{}, true))
+}
+
+// handoverAsked verifies a handover request through INFO, because any client could have published it.
+func (m *Machine) handoverAsked(ev HandoverAsked) {
+	if w, n := m.dataNode(ev.Node); n != nil && n == w.Master && m.isLeader() {
+		w.RequestAllInfo()
+	}
+}
+
+// ServesFromZone reports whether the master is up and in zone.
+func (m *Machine) ServesFromZone(name, zone string) bool {
+	w := m.watch(name)
+	return w != nil && w.Claim() == nil && w.Master.Up && !w.Master.SDown.Down && w.Master.Zone() == zone
 }

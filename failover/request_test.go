@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
 )
 
 // A failover request waits up to TurnLimit for an unrelated in-flight proposal, instead of failing with
@@ -14,9 +17,9 @@ func TestRequestWaitsForInFlightProposal(t *testing.T) {
 		b.commit(formCommand("m", addr1, addr2))
 		b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2", "s3"}})
 		w := b.m.watch("m")
-		*w.node(addr2) = *candidate(b.now, addr2, nil)
+		*w.Server(addr2) = *candidate(b.now, addr2, nil)
 		setting := Set{Name: "m", Edits: []Edit{{"parallel-syncs", []string{"2"}}}}
-		b.m.propose(w, setting)
+		w.Propose(setting)
 		other = Command{ID: w.proposal.id, From: "s1", At: b.now, Body: setting}
 		b.all = nil
 		if b.step(FailoverRequest{At: b.now, Master: "m", Token: 7}); formatActions[Answer](b.got) != "" {
@@ -32,7 +35,7 @@ func TestRequestWaitsForInFlightProposal(t *testing.T) {
 				b.step(Committed{At: b.now, Index: 3, Command: p.Command})
 			}
 		}
-		if got := formatActions[Answer](b.all); got != "{7 }" || b.m.watch("m").claim() == nil {
+		if got := formatActions[Answer](b.all); got != "{7 }" || b.m.watch("m").Claim() == nil {
 			t.Errorf("reply = %q", got)
 		}
 	})
@@ -47,7 +50,7 @@ func TestRequestWaitsForInFlightProposal(t *testing.T) {
 	t.Run("other proposal hangs", func(t *testing.T) {
 		b, other := begin(t)
 		for end := b.now.Add(TurnLimit); b.now.Before(end); {
-			b.now = b.now.Add(stallThreshold / 2)
+			b.now = b.now.Add(clock.StallThreshold / 2)
 			b.step(Tick{At: b.now})
 		}
 		if got := formatActions[Answer](b.all); !strings.HasPrefix(got, "{7 NOQUORUM") {
@@ -69,10 +72,10 @@ func TestRequestWaitsForAnElection(t *testing.T) {
 		b.all = nil
 		b.step(FailoverRequest{At: b.now, Master: "m", Token: 7})
 		for end := b.now.Add(takes); b.now.Before(end); {
-			b.now = b.now.Add(stallThreshold / 2)
+			b.now = b.now.Add(clock.StallThreshold / 2)
 			b.step(Tick{At: b.now})
 		}
-		*b.m.watch("m").node(addr2) = *candidate(b.now, addr2, nil)
+		*b.m.watch("m").Server(addr2) = *candidate(b.now, addr2, nil)
 		b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: voters})
 		for _, a := range b.got {
 			if p, ok := a.(Propose); ok {
@@ -81,10 +84,38 @@ func TestRequestWaitsForAnElection(t *testing.T) {
 		}
 		return b
 	}
-	if b := elect(t, TurnLimit*3/4); formatActions[Answer](b.all) != "{7 }" || b.m.watch("m").claim() == nil {
+	if b := elect(t, TurnLimit*3/4); formatActions[Answer](b.all) != "{7 }" || b.m.watch("m").Claim() == nil {
 		t.Errorf("reply after a short election = %q", formatActions[Answer](b.all))
 	}
-	if b := elect(t, TurnLimit); formatActions[Answer](b.all) != "{7 "+noQuorum+"}" || b.m.watch("m").claim() != nil {
+	if b := elect(t, TurnLimit); formatActions[Answer](b.all) != "{7 "+noQuorum+"}" || b.m.watch("m").Claim() != nil {
 		t.Errorf("reply after a long election = %q", formatActions[Answer](b.all))
+	}
+}
+
+// candidate returns a healthy replica, modified by edit.
+func candidate(now time.Time, addr Addr, edit func(*monitor.Server)) *monitor.Server {
+	n := &monitor.Server{ID: Node{Master: "m", Addr: addr}, Role: RoleSlave, RunID: "b"}
+	n.Up, n.LastValid, n.LastReply = true, now, now
+	n.Info = Info{Role: RoleSlave, Priority: 100, Offset: 1000, MasterLinkUp: true}
+	n.InfoAt, n.InfoSentAt = now, now
+	if edit != nil {
+		edit(n)
+	}
+	return n
+}
+
+// A request for an ineligible replica fails with the reason.
+func TestUnsuitableTarget(t *testing.T) {
+	b := newFixture(t, nil)
+	b.commit(formCommand("m", addr1, addr2, addr3))
+	b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1"}})
+	*b.m.watch("m").Server(addr2) = *candidate(b.now, addr2, func(n *monitor.Server) { n.Info.Priority = 0 })
+	b.step(FailoverRequest{At: b.now, Master: "m", Token: 1, Wanted: Wanted{To: addr2}, refreshed: true})
+	if got, want := formatActions[Answer](b.got), "{1 NOGOODSLAVE 10.0.0.2:6379 cannot be promoted: priority 0}"; got != want {
+		t.Errorf("reply = %s, want %s", got, want)
+	}
+	b.step(FailoverRequest{At: b.now, Master: "m", Token: 2, refreshed: true})
+	if got, want := formatActions[Answer](b.got), "{2 NOGOODSLAVE No suitable replica to promote}"; got != want {
+		t.Errorf("reply = %s, want %s", got, want)
 	}
 }

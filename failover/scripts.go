@@ -18,13 +18,13 @@ func (m *Machine) setScript(ev SetScript) {
 		return
 	}
 	var s Settings
-	s.SetScripts(m.scripts[w.name])
+	s.SetScripts(m.scripts[w.Name])
 	if s.Set(ev.Edit) != nil {
 		return
 	}
-	m.scripts[w.name] = s.Scripts()
+	m.scripts[w.Name] = s.Scripts()
 	w.check = scriptCheck{} // discard the previous script's result
-	m.announceSet(Set{Name: w.name, Edits: []Edit{ev.Edit}})
+	m.announceSet(Set{Name: w.Name, Edits: []Edit{ev.Edit}})
 	m.dirty = true
 }
 

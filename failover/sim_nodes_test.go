@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover/internal/sequence"
 )
 
 // This file simulates data nodes.
@@ -134,7 +136,7 @@ func (w *simulation) execute(n *simNode, c []string) string {
 			if n.features == "none" || n.features == "nopause" {
 				return "NOPERM this user has no permissions to run the 'client|pause' command"
 			}
-			n.pausedUntil = w.now.Add(maxWritePause)
+			n.pausedUntil = w.now.Add(sequence.MaxWritePause)
 		}
 		if c[1] == "UNPAUSE" {
 			n.pausedUntil = time.Time{}
@@ -155,7 +157,7 @@ func (w *simulation) handOver(n *simNode, c []string) string {
 		return ""
 	}
 	to, _ := ParseAddr(c[2] + ":" + c[3])
-	n.pausedUntil = w.now.Add(maxWritePause)
+	n.pausedUntil = w.now.Add(sequence.MaxWritePause)
 	n.handoverUntil = n.pausedUntil
 	w.after(w.delay(3*time.Millisecond), func() {
 		t := w.node(to)

@@ -25,7 +25,7 @@ func newSteadyFixture(t *testing.T) *steadyFixture {
 		c.feed([]Addr{addr1, addr2}, LinkUp{At: c.now, Node: Node{Master: "m", Addr: addr}})
 	}
 	c.feed(nil, LinkUp{At: c.now, Node: Node{Sentinel: "s2"}})
-	// Get past newLinkPeriod, during which new connections poll INFO every second.
+	// Get past NewLinkPeriod, during which new connections poll INFO every second.
 	c.advance(20*time.Second, addr1, addr2)
 	return c
 }
@@ -101,7 +101,7 @@ func TestReplicaPollingRate(t *testing.T) {
 func TestIsolatedLeaderDelaysClaim(t *testing.T) {
 	silence := func(t *testing.T, responsive ...Addr) *steadyFixture {
 		c := newSteadyFixture(t)
-		for !c.m.watch("m").master.sdown.down {
+		for !c.m.watch("m").Master.SDown.Down {
 			c.advance(10*time.Millisecond, responsive...)
 		}
 		c.all = nil
@@ -112,7 +112,7 @@ func TestIsolatedLeaderDelaysClaim(t *testing.T) {
 		t.Error("no claim although a replica responds")
 	}
 	c := silence(t)
-	if c.m.watch("m").node(addr2).sdown.down {
+	if c.m.watch("m").Server(addr2).SDown.Down {
 		t.Fatal("the replica is down as early as the master")
 	}
 	if c.advance(500 * time.Millisecond); formatActions[Propose](c.all) != "" {
@@ -133,7 +133,7 @@ func TestNewReplicaIsKnownWithinASecond(t *testing.T) {
 			t.Fatal("replica not proposed within a second")
 		}
 	}
-	if c.m.watch("m").node(addr3) == nil {
+	if c.m.watch("m").Server(addr3) == nil {
 		t.Error("something else was proposed")
 	}
 }

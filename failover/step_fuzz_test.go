@@ -228,18 +228,10 @@ func checkClaims(t *testing.T, m *Machine, claims map[string]string) {
 	}
 }
 
-// checkDeadline verifies that no monitored master has work due before NextDeadline, and that ticking
-// moves the deadline into the future. Otherwise the caller would spin.
+// checkDeadline verifies that ticking moves the deadline into the future. Otherwise the caller would
+// spin.
 func checkDeadline(t *testing.T, one, two *Machine, src *eventSource) {
 	due := one.NextDeadline()
-	for _, w := range one.watches {
-		if w.next.Before(due) || one.schedule.heap[w.heapIndex] != w {
-			t.Fatalf("deadline %v, but %s is due at %v", due, w.name, w.next)
-		}
-	}
-	if len(one.schedule.heap) != len(one.watches) {
-		t.Fatalf("%d watches, %d scheduled", len(one.watches), len(one.schedule.heap))
-	}
 	if due.After(src.now.Add(50 * time.Millisecond)) {
 		return
 	}

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/failover/internal/clock"
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/promotion"
+	"github.com/vedette-ha/vedette/failover/internal/sequence"
 )
 
 // The automatic failover of an ODOWN master can be suppressed by an operator (Pause), by
@@ -13,10 +15,9 @@ import (
 // outage.
 
 const (
-	vetoRetryDelay      = 10 * time.Second // delay before the script is rerun after a veto
-	approvalTTL         = 5 * time.Second  // how long the script's approval is valid
-	checkTimeout        = 10 * time.Second // timeout for the script's result
-	scriptFollowerDelay = 2 * time.Second  // how long followers wait for the Raft leader to run the script
+	vetoRetryDelay = 10 * time.Second // delay before the script is rerun after a veto
+	approvalTTL    = 5 * time.Second  // how long the script's approval is valid
+	checkTimeout   = 10 * time.Second // timeout for the script's result
 )
 
 // scriptCheck is the state of the pre-failover script.
@@ -28,31 +29,19 @@ type scriptCheck struct {
 	veto      string    // reason, if the last run vetoed
 }
 
-// mayStart reports whether this sentinel may propose an automatic failover of w now.
-func (m *Machine) mayStart(w *watch) bool {
-	if reason, until := m.suppression(w); reason != "" {
-		if !until.IsZero() {
-			w.wakeAt(until)
-		}
-		m.recordRefusal(w, reason)
-		return false
-	}
-	return m.scriptApproves(w)
-}
-
 // suppression returns why automatic failover of w is suppressed, or "" if it is not. until is zero if
 // the end is unknown.
 func (m *Machine) suppression(w *watch) (reason string, until time.Time) {
-	if left, paused := m.pausedFor(m.now, w); paused {
+	if left, paused := m.pausedFor(m.now(), w); paused {
 		if left > 0 {
-			until = m.now.Add(left)
+			until = m.now().Add(left)
 		}
 		return "paused", until
 	}
 	if left := m.minIntervalLeft(w); left > 0 {
-		return "failover-min-interval", m.now.Add(left)
+		return "failover-min-interval", m.now().Add(left)
 	}
-	if w.check.veto != "" && m.now.Before(w.check.due) {
+	if w.check.veto != "" && m.now().Before(w.check.due) {
 		return vetoPrefix + w.check.veto, w.check.due
 	}
 	return "", time.Time{}
@@ -69,9 +58,9 @@ func (m *Machine) recordCommitTime(c Command) {
 	s := m.commitTimes[c.Master()]
 	switch c.Body.(type) {
 	case Pause:
-		s.paused = m.now
+		s.paused = m.now()
 	case Switch:
-		s.switched = m.now
+		s.switched = m.now()
 	default:
 		return
 	}
@@ -89,7 +78,7 @@ func (m *Machine) since(now, seen, agreed time.Time) time.Duration {
 
 // pausedFor returns the remaining time of a failover pause. A negative value means until Resume.
 func (m *Machine) pausedFor(now time.Time, w *watch) (left time.Duration, paused bool) {
-	p := w.agreed.Paused
+	p := w.Agreed.Paused
 	switch {
 	case p == nil:
 		return 0, false
@@ -97,7 +86,7 @@ func (m *Machine) pausedFor(now time.Time, w *watch) (left time.Duration, paused
 		return -time.Millisecond, true
 	}
 	length := p.Until.Sub(p.Since)
-	left = min(length, length-m.since(now, m.commitTimes[w.name].paused, p.Since))
+	left = min(length, length-m.since(now, m.commitTimes[w.Name].paused, p.Since))
 	return left, left > 0
 }
 
@@ -105,11 +94,11 @@ func (m *Machine) pausedFor(now time.Time, w *watch) (left time.Duration, paused
 // interval in the future indicates a wrong clock and is ignored, so that a dead master is still
 // replaced.
 func (m *Machine) minIntervalLeft(w *watch) time.Duration {
-	last, minimum := w.agreed.SwitchedAt, w.settings().FailoverMinInterval
+	last, minimum := w.Agreed.SwitchedAt, w.Settings().FailoverMinInterval
 	if last.IsZero() {
 		return 0
 	}
-	since := m.since(m.now, m.commitTimes[w.name].switched, last)
+	since := m.since(m.now(), m.commitTimes[w.Name].switched, last)
 	if since <= -minimum {
 		return 0
 	}
@@ -123,13 +112,13 @@ func (m *Machine) recordRefusal(w *watch, reason string) {
 	if w.refused == reason || !m.isLeader() && !strings.HasPrefix(reason, vetoPrefix) {
 		return
 	}
-	m.propose(w, m.refusal(w, &Attempt{}, reason))
+	w.Propose(m.refusal(w, &Attempt{}, reason))
 }
 
 // refusal returns the command that records why the failover c was not started.
 func (m *Machine) refusal(w *watch, c *Attempt, reason string) Refuse {
-	c.Evidence = m.evidence(w)
-	return Refuse{Name: w.name, Addr: w.agreed.Addr, Manual: c.Manual, Why: reason, Evidence: c.Evidence, Candidates: m.candidates(w, c)}
+	c.Evidence = w.Evidence()
+	return Refuse{Name: w.Name, Addr: w.Agreed.Addr, Manual: c.Manual, Why: reason, Evidence: c.Evidence, Candidates: w.judge.Candidates(promotion.RequestOf(c), c.Evidence.MasterOffset)}
 }
 
 // onRefusal handles a committed record of why a failover was not started. A veto by one sentinel's
@@ -138,17 +127,17 @@ func (m *Machine) onRefusal(w *watch, b *Refuse) {
 	if b.Manual {
 		return
 	}
-	if name, ok := strings.CutPrefix(b.Why, supervisedAs); ok {
-		w.supervision.name, w.supervision.recorded = name, true
+	if name, ok := strings.CutPrefix(b.Why, monitor.SupervisedAs); ok {
+		w.StandbyRecorded(name)
 		return
 	}
 	w.refused = b.Why
-	m.masterEvent(Warning, "-failover-refused", w, "#"+b.Why)
+	w.MasterEvent(Warning, "-failover-refused", "#"+b.Why)
 	if text, ok := strings.CutPrefix(b.Why, vetoPrefix); ok {
-		w.check.veto, w.check.due = text, m.now.Add(vetoRetryDelay)
+		w.check.veto, w.check.due = text, m.now().Add(vetoRetryDelay)
 		w.check.allowed = time.Time{}
 		if !m.isLeader() {
-			w.check.due = w.check.due.Add(scriptFollowerDelay)
+			w.check.due = w.check.due.Add(sequence.ScriptFollowerDelay)
 		}
 	}
 }
@@ -156,28 +145,28 @@ func (m *Machine) onRefusal(w *watch, b *Refuse) {
 // scriptApproves reports whether the pre-failover script is unset or has recently approved. Otherwise
 // it starts the script.
 func (m *Machine) scriptApproves(w *watch) bool {
-	path, c := m.scripts[w.name].PreFailover, &w.check
-	if path == "" || !c.allowed.IsZero() && m.now.Sub(c.allowed) < approvalTTL {
+	path, c := m.scripts[w.Name].PreFailover, &w.check
+	if path == "" || !c.allowed.IsZero() && m.now().Sub(c.allowed) < approvalTTL {
 		return true
 	}
 	if c.token != 0 {
-		if due := c.startedAt.Add(checkTimeout); m.now.Before(due) {
-			w.wakeAt(due)
+		if due := c.startedAt.Add(checkTimeout); m.now().Before(due) {
+			w.WakeAt(due)
 			return false
 		}
 	}
-	if m.now.Before(c.due) {
-		w.wakeAt(c.due)
+	if m.now().Before(c.due) {
+		w.WakeAt(c.due)
 		return false
 	}
 	m.seq++
-	c.token, c.startedAt = m.seq, m.now
-	addr := m.Shown(w.agreed.Addr)
-	m.emit(RunCheck{Token: c.token, Master: w.name, Path: path, Args: []string{
-		w.name, addr.Host, strconv.Itoa(addr.Port), strconv.FormatUint(w.agreed.ConfigEpoch, 10),
-		string(m.classifyFault(w, w.master)),
+	c.token, c.startedAt = m.seq, m.now()
+	addr := m.Shown(w.Agreed.Addr)
+	m.emit(RunCheck{Token: c.token, Master: w.Name, Path: path, Args: []string{
+		w.Name, addr.Host, strconv.Itoa(addr.Port), strconv.FormatUint(w.Agreed.ConfigEpoch, 10),
+		string(w.ClassifyFault(w.Master)),
 	}})
-	w.wakeAt(m.now.Add(checkTimeout))
+	w.WakeAt(m.now().Add(checkTimeout))
 	return false
 }
 
@@ -189,9 +178,9 @@ func (m *Machine) checkDone(ev CheckDone) {
 		}
 		w.check.token = 0
 		if ev.Allowed {
-			w.check.allowed, w.check.veto = m.now, ""
+			w.check.allowed, w.check.veto = m.now(), ""
 		} else {
-			w.check.veto, w.check.due, w.refused = ev.Text, m.now.Add(vetoRetryDelay), ""
+			w.check.veto, w.check.due, w.refused = ev.Text, m.now().Add(vetoRetryDelay), ""
 		}
 		m.reconcile(w)
 		return
@@ -200,49 +189,40 @@ func (m *Machine) checkDone(ev CheckDone) {
 
 // syncPause publishes the start or end of a failover pause.
 func (m *Machine) syncPause(w *watch, old *Master) {
-	prev, cur := old.Paused, w.agreed.Paused
+	prev, cur := old.Paused, w.Agreed.Paused
 	switch {
 	case cur != nil && (prev == nil || *prev != *cur):
 		until := "resume"
 		if !cur.Until.IsZero() {
 			until = cur.Until.UTC().Format(time.RFC3339)
 		}
-		w.refused, w.paused = "", true
-		m.masterEvent(Warning, "+failover-paused", w, "until", until)
+		w.refused = ""
+		w.SetPaused(true)
+		w.MasterEvent(Warning, "+failover-paused", "until", until)
 	case cur == nil:
 		m.endPause(w)
 	}
 }
 
 func (m *Machine) endPause(w *watch) {
-	if w.paused {
-		w.paused = false
-		if n := w.master; n.stoppedInPause != "" && n.stoppedInPause == n.runID {
-			w.notBefore = clock.Later(w.notBefore, m.now.Add(confirmWait)) // the master may still be starting
+	if w.Paused {
+		w.SetPaused(false)
+		if n := w.Master; n.StoppedInPause != "" && n.StoppedInPause == n.RunID {
+			w.seq.Postpone(m.now().Add(promotion.ConfirmWait)) // the master may still be starting
 		}
-		m.masterEvent(Warning, "-failover-paused", w)
+		w.MasterEvent(Warning, "-failover-paused")
 	}
 }
 
 // checkPauseExpiry ends a timed pause that has expired.
 func (m *Machine) checkPauseExpiry(w *watch) {
-	if !w.paused {
+	if !w.Paused {
 		return
 	}
-	left, paused := m.pausedFor(m.now, w)
+	left, paused := m.pausedFor(m.now(), w)
 	if !paused {
 		m.endPause(w)
 	} else if left > 0 {
-		w.wakeAt(m.now.Add(left))
+		w.WakeAt(m.now().Add(left))
 	}
-}
-
-// hasReplica reports whether addr is a known replica of w.
-func (m *Machine) hasReplica(w *watch, addr Addr) bool {
-	for _, n := range w.nodes {
-		if n.isReplica() && m.sameAddr(n.id.Addr, addr) {
-			return true
-		}
-	}
-	return false
 }

@@ -28,8 +28,8 @@ func TestMinIntervalAndWrongClocks(t *testing.T) {
 			b.m.wall = func(t time.Time) time.Time { return t.Add(c.ours) }
 			b.commit(formCommand("m", addr1, addr2))
 			w := b.m.watch("m")
-			w.agreed.Settings.FailoverMinInterval = time.Minute
-			w.agreed.SwitchedAt = b.now.Add(c.switched)
+			w.Agreed.Settings.FailoverMinInterval = time.Minute
+			w.Agreed.SwitchedAt = b.now.Add(c.switched)
 			reason, until := b.m.suppression(w)
 			if held := reason != ""; held != c.held {
 				t.Errorf("suppressed = %v (%q), want %v", held, reason, c.held)

@@ -33,15 +33,15 @@ func (m *Machine) TakeoverRisk() string {
 
 // peerUnreachable reports whether a sentinel neither responds nor refuses connections.
 func (m *Machine) peerUnreachable(id string) bool {
-	switch p := m.peer(id); {
+	switch p := m.mon.Peer(id); {
 	case id == m.id:
 		return false
 	case p == nil:
 		return true
-	case p.up:
-		return m.now.Sub(p.lastReply) >= CutOffAfter
+	case p.Up:
+		return m.now().Sub(p.LastReply) >= CutOffAfter
 	default:
-		return p.fault != FaultRefused
+		return p.Fault != FaultRefused
 	}
 }
 
@@ -61,9 +61,9 @@ func (m *Machine) TakeoverRefusal(name string, r FailoverRequest) string {
 // whether r would be accepted now.
 func (m *Machine) Replacing(name string, old Addr, r FailoverRequest) (begun, possible bool) {
 	w := m.watch(name)
-	next := w.agreed.Addr
-	if c := w.claimBeforeSwitch(); c != nil && !c.Target.IsZero() {
+	next := w.Agreed.Addr
+	if c := w.ClaimBeforeSwitch(); c != nil && !c.Target.IsZero() {
 		next = c.Target
 	}
-	return next != old && (r.To.IsZero() || m.sameAddr(r.To, next)), m.requestError(w, &r) == "" && m.outnumbersForeign(w)
+	return next != old && (r.To.IsZero() || m.names.SameAddr(r.To, next)), m.requestError(w, &r) == "" && w.OutnumbersForeign()
 }

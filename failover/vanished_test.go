@@ -19,7 +19,7 @@ func TestUnresolvedMasterIsDownIfReplicasLostIt(t *testing.T) {
 			b.step(LinkUp{At: b.now, Node: node}).step(PingReply{At: b.now, Node: node, Reply: ReplyPong})
 			b.step(InfoReply{At: b.now, Node: node, Info: Info{Role: RoleSlave, MasterAddr: addr1, MasterLinkUp: tc.linksUp[i]}})
 		}
-		if got := b.m.abstains(b.m.watch("m")); got != tc.abstains {
+		if got := b.m.watch("m").Abstains(); got != tc.abstains {
 			t.Errorf("replication links up %v: abstains %t, want %t", tc.linksUp, got, tc.abstains)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -82,7 +83,7 @@ type InstanceView struct {
 func (m *Machine) Names() []string {
 	names := make([]string, 0, len(m.watches))
 	for _, w := range m.watches {
-		names = append(names, w.name)
+		names = append(names, w.Name)
 	}
 	return names
 }
@@ -94,30 +95,30 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 		return MasterView{}, false
 	}
 	v := MasterView{
-		InstanceView: m.instanceView(w, now, w.master),
-		ConfigEpoch:  w.agreed.ConfigEpoch,
-		NumOthers:    len(w.peerViews),
-		Settings:     w.agreed.Settings.Clone(),
-		Claim:        w.agreed.Clone().Claim,
+		InstanceView: m.instanceView(w, now, w.Master),
+		ConfigEpoch:  w.Agreed.ConfigEpoch,
+		NumOthers:    len(w.PeerViews),
+		Settings:     w.Agreed.Settings.Clone(),
+		Claim:        w.Agreed.Clone().Claim,
 	}
 	v.NotInForce, v.Ignored = m.NotInForce(name), m.Ignored(now, name)
-	if v.NoLoss = m.noLossState(w); v.NoLoss == "" && m.noLossPending(w) {
+	if v.NoLoss = w.noLoss.State(); v.NoLoss == "" && m.noLossPending(w) {
 		v.NoLoss = "starting"
 	}
-	if v.NoLoss != "" && w.agreed.Safety != nil {
-		v.Copies = slices.Clone(w.agreed.Safety.Set)
+	if v.NoLoss != "" && w.Agreed.Safety != nil {
+		v.Copies = slices.Clone(w.Agreed.Safety.Set)
 	}
-	v.Settings.SetScripts(m.scripts[w.name])
-	v.Name = w.name
+	v.Settings.SetScripts(m.scripts[w.Name])
+	v.Name = w.Name
 	v.PausedFor, v.Paused = m.pausedFor(now, w)
 	v.Flags, v.CutOff = w.masterFlags(), m.quorumLost(now)
-	v.FailoverState = w.failoverState()
-	v.ODown = w.odown
-	if w.odown {
-		v.ODownTime = now.Sub(w.odownSince)
+	v.FailoverState = w.seq.RedisState()
+	v.ODown = w.ODown
+	if w.ODown {
+		v.ODownTime = now.Sub(w.ODownSince)
 	}
-	for _, n := range w.nodes {
-		if m.isAdvertised(w, n) {
+	for _, n := range w.Servers {
+		if w.IsAdvertised(n) {
 			v.NumSlaves++
 		}
 	}
@@ -139,51 +140,35 @@ func (m *Machine) quorumLost(now time.Time) bool {
 
 // announceQuorum publishes the loss or recovery of the Raft quorum.
 func (m *Machine) announceQuorum() {
-	lost := m.quorumLost(m.now)
+	lost := m.quorumLost(m.now())
 	if lost == m.noQuorumAnnounced {
 		return
 	}
 	m.noQuorumAnnounced = lost
 	if lost {
-		m.publish(Warning, "+no-quorum", "#no majority of the sentinels can be reached", nil)
+		m.publish(Warning, "+no-quorum", "#no majority of the sentinels can be reached", "")
 		return
 	}
-	m.publish(Warning, "-no-quorum", "#a majority of the sentinels can be reached", nil)
+	m.publish(Warning, "-no-quorum", "#a majority of the sentinels can be reached", "")
 }
 
 // masterFlags returns the flags field. It contains only Redis flags, because tools compare the whole
 // field. failover_in_progress is cleared as soon as the new master is committed, because clients reject
 // a master with that flag.
 func (w *watch) masterFlags() string {
-	n := w.master
+	n := w.Master
 	f := flags{}
-	f.add(n.sdown.down, "s_down")
-	f.add(w.odown, "o_down")
+	f.add(n.SDown.Down, "s_down")
+	f.add(w.ODown, "o_down")
 	f.add(true, "master")
-	f.add(!n.up, "disconnected")
-	f.add(w.claimBeforeSwitch() != nil, "failover_in_progress")
-	c := w.claimBeforeSwitch()
+	f.add(!n.Up, "disconnected")
+	f.add(w.ClaimBeforeSwitch() != nil, "failover_in_progress")
+	c := w.ClaimBeforeSwitch()
 	f.add(c != nil && c.Manual && !c.Coordinated, "force_failover")
 	f.add(c != nil && c.Coordinated, "coordinated_failover")
-	f.add(n.scriptKillSent, "script_kill_sent")
-	f.add(n.rebooted, "master_reboot")
+	f.add(n.ScriptKillSent, "script_kill_sent")
+	f.add(n.Rebooted, "master_reboot")
 	return f.String()
-}
-
-// failoverState returns the equivalent Redis failover-state, or "" if no failover is running.
-func (w *watch) failoverState() string {
-	c := w.agreed.Claim
-	switch {
-	case c == nil:
-		return ""
-	case c.Step == StepClaimed:
-		return "select_slave"
-	case c.Step == StepSwitched:
-		return "reconf_slaves"
-	case w.run != nil && w.run.promotionSent:
-		return "wait_promotion"
-	}
-	return "send_slaveof_noone"
 }
 
 // Replicas returns the data for SENTINEL REPLICAS, including unannounced replicas.
@@ -193,19 +178,19 @@ func (m *Machine) Replicas(now time.Time, name string) []ReplicaView {
 		return nil
 	}
 	var views []ReplicaView
-	for _, n := range w.nodes {
-		if !m.isAdvertised(w, n) {
+	for _, n := range w.Servers {
+		if !w.IsAdvertised(n) {
 			continue
 		}
 		v := ReplicaView{
 			InstanceView:     m.instanceView(w, now, n),
-			MasterLinkDown:   n.info.MasterLinkDown,
-			MasterLinkUp:     n.info.MasterLinkUp,
-			MasterHost:       n.info.MasterAddr.Host,
-			MasterPort:       n.info.MasterAddr.Port,
-			Priority:         n.info.Priority,
-			Offset:           n.info.Offset,
-			ReplicaAnnounced: n.info.Announced,
+			MasterLinkDown:   n.Info.MasterLinkDown,
+			MasterLinkUp:     n.Info.MasterLinkUp,
+			MasterHost:       n.Info.MasterAddr.Host,
+			MasterPort:       n.Info.MasterAddr.Port,
+			Priority:         n.Info.Priority,
+			Offset:           n.Info.Offset,
+			ReplicaAnnounced: n.Info.Announced,
 		}
 		if v.MasterHost == "" {
 			v.MasterHost = "?"
@@ -216,17 +201,16 @@ func (m *Machine) Replicas(now time.Time, name string) []ReplicaView {
 	return views
 }
 
-func (w *watch) replicaFlags(n *node) string {
-	c := w.claimBeforeSwitch()
+func (w *watch) replicaFlags(n *monitor.Server) string {
+	c := w.ClaimBeforeSwitch()
 	f := flags{}
-	f.add(n.sdown.down, "s_down")
+	f.add(n.SDown.Down, "s_down")
 	f.add(true, "slave")
-	f.add(!n.up, "disconnected")
-	f.add(c != nil && c.Target == n.id.Addr, "promoted")
-	f.add(n.reconf == reconfSent, "reconf_sent")
-	f.add(n.reconf == reconfInprog, "reconf_inprog")
-	f.add(n.reconf == reconfDone, "reconf_done")
-	f.add(n.scriptKillSent, "script_kill_sent")
+	f.add(!n.Up, "disconnected")
+	f.add(c != nil && c.Target == n.ID.Addr, "promoted")
+	reconf := w.seq.ReplicaFlag(n)
+	f.add(reconf != "", reconf)
+	f.add(n.ScriptKillSent, "script_kill_sent")
 	return f.String()
 }
 
@@ -236,17 +220,18 @@ func (m *Machine) Sentinels(now time.Time, name string) []SentinelView {
 	if w == nil {
 		return nil
 	}
-	views := make([]SentinelView, 0, len(w.peerViews))
-	for _, s := range w.peerViews {
+	leader, epoch := w.seq.LastElection()
+	views := make([]SentinelView, 0, len(w.PeerViews))
+	for _, s := range w.PeerViews {
 		v := SentinelView{
 			InstanceView:     m.peerInstanceView(now, w, s),
-			LastHello:        now.Sub(s.lastHello),
-			VotedLeader:      w.voted,
-			VotedLeaderEpoch: w.votedIn,
-			Foreign:          s.peer.foreign,
-			Voter:            s.peer.voter,
+			LastHello:        now.Sub(s.LastHello),
+			VotedLeader:      leader,
+			VotedLeaderEpoch: epoch,
+			Foreign:          s.Peer.Foreign,
+			Voter:            s.Peer.Voter,
 		}
-		if w.voted == "" || s.peer.foreign {
+		if leader == "" || s.Peer.Foreign {
 			v.VotedLeader, v.VotedLeaderEpoch = "?", 0
 		}
 		views = append(views, v)
@@ -257,70 +242,64 @@ func (m *Machine) Sentinels(now time.Time, name string) []SentinelView {
 // EachSentinel calls f with the ID and announced address of every peer that monitors the master.
 func (m *Machine) EachSentinel(name string, f func(id string, addr Addr)) {
 	if w := m.watch(name); w != nil {
-		for _, s := range w.peerViews {
-			f(s.peer.id, m.Shown(s.peer.addr))
+		for _, s := range w.PeerViews {
+			f(s.Peer.ID, m.Shown(s.Peer.Addr))
 		}
 	}
 }
 
-func (m *Machine) peerInstanceView(now time.Time, w *watch, s *peerView) InstanceView {
-	v := healthView(now, &s.peer.health, s.sdown)
-	v.Node, v.Name, v.RunID, v.Addr = s.peer.node(), s.peer.id, s.peer.id, m.Shown(s.peer.addr)
-	v.DownAfter = w.settings().DownAfter
+func (m *Machine) peerInstanceView(now time.Time, w *watch, s *monitor.PeerView) InstanceView {
+	v := healthView(now, &s.Peer.Link, s.SDown)
+	v.Node, v.Name, v.RunID, v.Addr = s.Peer.LinkID(), s.Peer.ID, s.Peer.ID, m.Shown(s.Peer.Addr)
+	v.DownAfter = w.Settings().DownAfter
 	v.LinkRefcount = 0
 	for _, x := range m.watches {
-		if x.peerView(s.peer.id) != nil {
+		if x.PeerView(s.Peer.ID) != nil {
 			v.LinkRefcount++
 		}
 	}
 	f := flags{}
-	f.add(s.sdown.down, "s_down")
+	f.add(s.SDown.Down, "s_down")
 	f.add(true, "sentinel")
-	f.add(!s.peer.up, "disconnected")
-	_, down := m.reportsDown(w, s, now)
+	f.add(!s.Peer.Up, "disconnected")
+	_, down := w.ReportsDown(s, now)
 	f.add(down, "master_down")
 	v.Flags = f.String()
 	return v
 }
 
-func (m *Machine) instanceView(w *watch, now time.Time, n *node) InstanceView {
-	v := healthView(now, &n.health, n.sdown)
-	v.Node, v.Addr, v.RunID = n.id, m.Shown(n.id.Addr), n.runID
+func (m *Machine) instanceView(w *watch, now time.Time, n *monitor.Server) InstanceView {
+	v := healthView(now, &n.Link, n.SDown)
+	v.Node, v.Addr, v.RunID = n.ID, m.Shown(n.ID.Addr), n.RunID
 	v.Name = v.Addr.String()
-	v.Pending += len(n.pendingInfos)
+	v.Pending += len(n.PendingInfos)
 	v.LinkRefcount = 1
-	v.DownAfter = w.settings().DownAfter
-	v.RoleReported = n.reported
-	v.RoleTime = now.Sub(n.reportedAt)
-	v.Trouble = n.lastTrouble
-	if !n.infoAt.IsZero() {
-		v.InfoRefresh = now.Sub(n.infoAt)
+	v.DownAfter = w.Settings().DownAfter
+	v.RoleReported = n.ReportedRole
+	v.RoleTime = now.Sub(n.ReportedAt)
+	v.Trouble = n.LastTrouble
+	if !n.InfoAt.IsZero() {
+		v.InfoRefresh = now.Sub(n.InfoAt)
 	}
 	return v
 }
 
-func healthView(now time.Time, h *health, d sdownState) InstanceView {
+func healthView(now time.Time, h *monitor.Link, d monitor.SDown) InstanceView {
 	v := InstanceView{
-		LastOKPing:    now.Sub(h.lastValid),
-		LastPingReply: now.Sub(h.lastReply),
-		SDown:         d.down,
+		LastOKPing:    now.Sub(h.LastValid),
+		LastPingReply: now.Sub(h.LastReply),
+		SDown:         d.Down,
 	}
-	if !h.awaitingSince.IsZero() {
-		v.LastPingSent = now.Sub(h.awaitingSince)
+	if !h.AwaitingSince.IsZero() {
+		v.LastPingSent = now.Sub(h.AwaitingSince)
 	}
-	if d.down {
-		v.SDownTime = now.Sub(d.since)
+	if d.Down {
+		v.SDownTime = now.Sub(d.Since)
 	}
-	if h.inFlight {
+	if h.InFlight {
 		v.Pending = 1
 	}
 	return v
-}
-
-// KnowsSentinel reports whether id is a peer that monitors any of our masters.
-func (m *Machine) KnowsSentinel(id string) bool {
-	p := m.peer(id)
-	return p != nil && m.sharesMaster(p)
 }
 
 // Usable returns the counts for SENTINEL CKQUORUM: responsive sentinels with a writable disk, and all
@@ -336,15 +315,15 @@ func (m *Machine) Usable(name string) (usable, known int) {
 	// A wiped sentinel has a new ID, but also replies to PINGs sent to its old ID. The old ID counts
 	// toward the cluster size as long as it is a voter.
 	taken := map[Addr]bool{}
-	for _, s := range w.peerViews {
-		p := s.peer
-		replaced := p.atOurAddr || taken[p.addr]
-		if !replaced || p.voter {
+	for _, s := range w.PeerViews {
+		p := s.Peer
+		replaced := p.AtOurAddr || taken[p.Addr]
+		if !replaced || p.Voter {
 			known++
 		}
-		if !replaced && !s.sdown.down && (p.up || !p.addr.IsZero()) && !slices.Contains(m.quorum.Full, p.id) {
+		if !replaced && !s.SDown.Down && (p.Up || !p.Addr.IsZero()) && !slices.Contains(m.quorum.Full, p.ID) {
 			usable++
-			taken[p.addr] = !p.addr.IsZero()
+			taken[p.Addr] = !p.Addr.IsZero()
 		}
 	}
 	return usable, known
@@ -352,13 +331,13 @@ func (m *Machine) Usable(name string) (usable, known int) {
 
 // MasterDown implements SENTINEL IS-MASTER-DOWN-BY-ADDR: it reports whether the master at addr is
 // SDOWN. It is false in tilt mode and while this sentinel cannot judge, for example because its
-// password is wrong (see abstains).
+// password is wrong (see Abstains).
 func (m *Machine) MasterDown(addr Addr) bool {
-	if !m.tiltSince.IsZero() {
+	if m.clock.InTilt() {
 		return false
 	}
 	for _, w := range m.watches {
-		if m.sameAddr(w.agreed.Addr, addr) && w.master.sdown.down && !m.abstains(w) {
+		if m.names.SameAddr(w.Agreed.Addr, addr) && w.Master.SDown.Down && !w.Abstains() {
 			return true
 		}
 	}

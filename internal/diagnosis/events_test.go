@@ -13,7 +13,7 @@ import (
 func TestEventsHaveDescriptions(t *testing.T) {
 	event := regexp.MustCompile(`"([+-][a-z]{3,}(?:-[a-z]+)*)"`)
 	seen := 0
-	for _, pattern := range []string{"../../failover/*.go", "../../sentinel/*.go"} {
+	for _, pattern := range []string{"../../failover/*.go", "../../failover/internal/*/*.go", "../../sentinel/*.go"} {
 		files, _ := filepath.Glob(pattern)
 		for _, file := range files {
 			text, err := os.ReadFile(file)

@@ -1,0 +1,153 @@
+package commands
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/state"
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// RoleChange returns the transaction that makes n a replica of addr, or a master if addr is
+// zero. It disconnects clients so that they rediscover the master. A manual failover leaves subscribers
+// to DisconnectSubscribers.
+func RoleChange(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr) [][]string {
+	// A Redis Cluster node needs no CLIENT KILL or CONFIG REWRITE: it redirects its clients, and
+	// persists the change before replying.
+	if rs.Agreed.Shard != nil {
+		cmds := [][]string{Shard(rs, n, addr)}
+		if rs.Agreed.NoLossActive() && n.Info.NoLoss.Copy != "" { // set the replication role before the slot ownership
+			cmds = append(Replication(rs, n, addr), cmds...)
+		}
+		return cmds
+	}
+	s := rs.Settings()
+	cmds := Replication(rs, n, addr)
+	if !addr.IsZero() {
+		cmds = append(cmds, PermitSync(rs, n)...)
+	}
+	tx := slices.Concat([][]string{{s.Command("MULTI")}}, AbortFailover(rs, n), cmds, [][]string{
+		{s.Command("CONFIG"), "REWRITE"},
+		{s.Command("CLIENT"), "KILL", "TYPE", "normal"},
+	})
+	if c := rs.Claim(); c == nil || !c.Manual {
+		tx = append(tx, []string{s.Command("CLIENT"), "KILL", "TYPE", "pubsub"})
+	}
+	return append(tx, []string{s.Command("EXEC")})
+}
+
+// Replication returns the commands that make n a replica of addr, or a master if addr is zero.
+func Replication(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr) [][]string {
+	addr = rs.Shown(addr)
+	s, supported := rs.Settings(), n.Info.NoLoss.Copy != ""
+	switch {
+	case rs.Agreed.NoLossActive() && supported && addr.IsZero():
+		return [][]string{NoLossLead(rs, n)}
+	case rs.Agreed.NoLossActive() && supported:
+		return [][]string{noLossCommand(rs, "FOLLOW", addr.Host, strconv.Itoa(addr.Port))}
+	}
+	host, port := addr.Host, strconv.Itoa(addr.Port)
+	if addr.IsZero() {
+		host, port = "NO", "ONE"
+	}
+	slaveof := []string{s.Command("SLAVEOF"), host, port}
+	if n.Info.NoLoss.On && !s.NoLoss && rs.Agreed.Safety != nil { // n was unreachable when no-loss mode was disabled
+		return [][]string{NoLossOff(rs), slaveof}
+	}
+	if master := &rs.Master.Info; !addr.IsZero() && master.Skipped > 0 && !master.Dataset.Known() && n.Info.ReplID != master.ReplID {
+		// A diverged Redis replica was promoted. Give n a new replication ID to force a full sync.
+		return [][]string{slaveof, {s.Command("SLAVEOF"), "NO", "ONE"}, slaveof}
+	}
+	return [][]string{slaveof}
+}
+
+// Shard returns the command that makes n a replica of addr, or the shard's master if addr is
+// zero.
+func Shard(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr) []string {
+	shard := rs.Agreed.Shard
+	epoch := shard.Epoch
+	if c := rs.ClaimBeforeSwitch(); c != nil && n.ID.Addr == c.Target {
+		epoch = c.ShardEpoch
+	}
+	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
+	build := func(subcommand string, args ...string) []string {
+		if n.Info.Shard.NamedOrders {
+			args = append(args, "NODE", rs.NodeID(n))
+		}
+		return append([]string{rs.Settings().Command("CLUSTER"), subcommand, rs.Replicated().Cluster, number(epoch / state.EpochsPerChange), number(epoch)}, args...)
+	}
+	if addr.IsZero() {
+		return build("LEAD", number(n.Info.Shard.Question), shard.Slots)
+	}
+	id := ""
+	if leader := rs.Server(addr); leader != nil {
+		id = rs.NodeID(leader)
+	}
+	return build("FOLLOW", id)
+}
+
+// noLossCommand builds a NOLOSS subcommand for the current term. Using subcommands lets a server's ACL
+// allow them all with one rule.
+func noLossCommand(rs *monitor.ReplicaSet, subcommand string, args ...string) []string {
+	return append([]string{rs.Settings().Command("NOLOSS"), subcommand, strconv.FormatUint(rs.Agreed.Term(), 10)}, args...)
+}
+
+// NoLossLead returns the command that makes n the active master of the current term.
+func NoLossLead(rs *monitor.ReplicaSet, n *monitor.Server) []string {
+	return append(noLossCommand(rs, "LEAD", n.Info.NoLoss.Copy), assignmentArgs(rs)...)
+}
+
+// NoLossSet returns the command that updates the master's in-sync set.
+func NoLossSet(rs *monitor.ReplicaSet) []string {
+	return append(noLossCommand(rs, "SET"), assignmentArgs(rs)...)
+}
+
+// NoLossOff returns the command that disables no-loss mode.
+func NoLossOff(rs *monitor.ReplicaSet) []string { return noLossCommand(rs, "OFF") }
+
+// assignmentArgs returns the arguments of NOLOSS LEAD and SET: the set version, the required replica
+// acknowledgments, the acknowledgment timeout, the read mode and the members.
+func assignmentArgs(rs *monitor.ReplicaSet) []string {
+	s, set := rs.Agreed.Safety, rs.Settings()
+	minimum := 0
+	if s.Kept {
+		minimum = set.MinCopies() - 1
+	}
+	args := []string{strconv.FormatUint(s.Version, 10), strconv.Itoa(minimum), state.Milliseconds(set.Patience()), cmp.Or(set.Reads, state.ReadsConfirm)}
+	for _, c := range s.Set {
+		args = append(args, info.Copy{Addr: rs.Shown(c.Addr), ID: c.ID}.String())
+	}
+	return args
+}
+
+// Arguments of REPLICAOF GUARD, besides a replication ID.
+const (
+	GuardHold = "HOLD" // keep an unconfirmed master waiting
+	GuardOff  = "OFF"
+)
+
+// Guard returns REPLICAOF GUARD with the given argument.
+func Guard(rs *monitor.ReplicaSet, arg string) []string {
+	return []string{rs.Settings().Command("SLAVEOF"), "GUARD", arg}
+}
+
+// PermitSync returns the command that lets n sync only from the master recorded in the Raft log, if
+// n supports that command. Otherwise SLAVEOF makes n sync from whichever process has the master's
+// address when n connects.
+func PermitSync(rs *monitor.ReplicaSet, n *monitor.Server) [][]string {
+	if n.Info.Guard == "" || rs.Agreed.Lineage == nil {
+		return nil
+	}
+	return [][]string{Guard(rs, rs.Agreed.Lineage.Chain.ID())}
+}
+
+// AbortFailover returns FAILOVER ABORT if n needs it. It must share a transaction with a following REPLICAOF,
+// or the server would acknowledge its blocked writes in between.
+func AbortFailover(rs *monitor.ReplicaSet, n *monitor.Server) [][]string {
+	if !monitor.InFailover(&n.Info) {
+		return nil
+	}
+	return [][]string{{rs.Settings().Command("FAILOVER"), "ABORT"}}
+}
