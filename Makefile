@@ -108,6 +108,7 @@ nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make ch
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(ONE_BUILD) -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' ./integration -args -long -backup.rounds 20 -random.seed 0
+	$(ONE_BUILD) -timeout 1h -run TestRandomHistories ./internal/backup -args -backup.histories 2000
 	$(ONE_BUILD) -timeout 1h -run 'TestLong(Procedures|RestartSupervised)' ./integration -args -long -all-procedures
 	$(ONE_BUILD) -timeout 30m -run TestGrayFailures ./integration -args -gray
 	$(GO) test -timeout 24h ./internal/proxy/session -run RandomPrograms -args -programs $(SEEDS)

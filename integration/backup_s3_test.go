@@ -118,3 +118,44 @@ func TestLongBackupReportsS3Faults(t *testing.T) {
 		})
 	}
 }
+
+// `backup run` waits for a store that is down, and works and restarts in a bucket that forbids deletions
+// and overwrites.
+func TestLongBackupToALockedBucket(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	master := startVedette(t, "--repl-diskless-sync-delay", "0")
+	b, proxy := startS3Backups(t, master)
+	c := dial(t, master)
+	proxy.Set(s3test.Down)
+	run := b.start("run", "--keep-last", "1")
+	awaitOutput(run, "Waiting for the store")
+	proxy.Set(s3test.Locked)
+	for round, stop := range []func(*process){func(p *process) { p.stop() }, (*process).Kill, func(p *process) { p.stop() }} {
+		awaitOutput(run, "Recording the replication stream")
+		for i := range 2 {
+			c.do("SET", fmt.Sprint(round, ":", i), "v")
+			b.mark(master.Addr())
+		}
+		if round == 0 {
+			b.fails("another `vedette backup run`", "run")
+			b.create()
+		}
+		if stop(run); strings.Contains(run.out.String(), `"level":"error"`) {
+			t.Errorf("run %d has logged an error:\n%s", round, run.out)
+		}
+		if round < 2 {
+			run = b.start("run", "--keep-last", "1")
+		}
+	}
+	b.must("prune", "--keep-last", "1")
+	b.must("verify")
+	contentsOf(t, master.Addr()).check(t, "from a locked bucket", b.restored(vedette))
+
+	proxy.Set(s3test.Healthy) // the lock has expired
+	b.must("prune", "--keep-last", "1")
+	if l := b.list(); len(l.Backups) != 1 {
+		t.Errorf("want 1 backup: %+v", l)
+	}
+	contentsOf(t, master.Addr()).check(t, "after pruning", b.restored(vedette))
+}

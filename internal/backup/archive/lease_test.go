@@ -12,17 +12,21 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/objects"
 )
 
 // writeOnceStore fails the test if an object is overwritten. If locked, it also refuses deletions.
 type writeOnceStore struct {
 	objects.Store
-	t             *testing.T
-	locked        bool
-	names         sync.Map
-	puts, deletes atomic.Int64
+	t                   *testing.T
+	locked              bool
+	names               sync.Map
+	puts, gets, deletes atomic.Int64
+}
+
+func (s *writeOnceStore) Get(ctx context.Context, name string, limit int64) (io.ReadCloser, error) {
+	s.gets.Add(1)
+	return s.Store.Get(ctx, name, limit)
 }
 
 func (s *writeOnceStore) Put(ctx context.Context, name string, content io.ReaderAt, size int64) error {
@@ -139,19 +143,4 @@ func TestLeaseOfAnEarlierRelease(t *testing.T) {
 			time.Sleep(legacyMaxAge)
 		}
 	})
-}
-
-// Under a bucket lock, merging succeeds without sending a deletion for every small segment.
-func TestMergeInALockedBucket(t *testing.T) {
-	f := newFixture(t, Keys{})
-	s := &writeOnceStore{Store: f.Store, t: t, locked: true}
-	f.Store = s
-	f.fill()
-	var replaced []string
-	check(t, f.spool.Merge(t.Context(), true, func(_ *catalog.Segment, names []string) { replaced = names }))
-	if len(replaced) < 2 || s.deletes.Load() != 1 {
-		t.Errorf("%d deletions for %d replaced segments", s.deletes.Load(), len(replaced))
-	}
-	f.wantRestorable(1)
-	f.wantIntact()
 }

@@ -179,20 +179,24 @@ func (l *Loader) load(ctx context.Context, dirs ...string) (*Index, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err = l.readDescriptions(ctx, listed); err == nil {
-			return l.index(listed), nil
+		needed, err := l.withoutReplaced(ctx, listed)
+		if err == nil {
+			err = l.readDescriptions(ctx, needed)
+		}
+		if err == nil {
+			return l.index(listed, needed), nil
 		} else if !errors.Is(err, fs.ErrNotExist) || listing == maxListings {
 			return nil, err
 		}
 	}
 }
 
-func (l *Loader) index(listed []objects.Object) *Index {
+func (l *Loader) index(listed, needed []objects.Object) *Index {
 	x := &Index{objects: listed}
 	var backups []*catalog.Backup
 	var segments []*catalog.Segment
 	sizes := sizesOf(x.objects)
-	for _, o := range x.objects {
+	for _, o := range needed {
 		switch v := l.read[o].(type) {
 		case *Damage:
 			if isNote(o.Name) { // it holds no data

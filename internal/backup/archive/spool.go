@@ -32,8 +32,6 @@ const (
 	// MaxSpooled limits the bytes that wait for the store, and maxWindows the open files.
 	MaxSpooled = 1 << 30
 	maxWindows = 500
-
-	mergedSuffix = ".merged" + segmentSuffix
 )
 
 // ErrSpoolFull means that the store has not kept up with the stream.
@@ -53,6 +51,7 @@ type Spool struct {
 // window is a sequence of parts that can be stored as one segment.
 type window struct {
 	file    *os.File
+	tag     string
 	parts   []*catalog.Segment // each describes one sealed part in file
 	size    int64
 	closed  bool
@@ -117,7 +116,7 @@ func (s *Spool) windowFor(part *catalog.Segment) (*window, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.windows = append(s.windows, &window{file: f})
+	s.windows = append(s.windows, &window{file: f, tag: newWindowTag()})
 	return s.windows[len(s.windows)-1], nil
 }
 
@@ -144,7 +143,7 @@ func (s *Spool) Store(ctx context.Context, all bool) (*catalog.Segment, error) {
 	parts, first := w.parts, w.stored
 	s.mu.Unlock()
 
-	segment, err := s.archive.putSegment(ctx, w.file, parts, first, segmentSuffix)
+	segment, err := s.archive.putSegment(ctx, w.file, parts, first, w.tag+segmentSuffix)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +169,7 @@ func (s *Spool) Merge(ctx context.Context, all bool, merged func(segment *catalo
 		}
 		var replaced []string
 		if len(w.objects) > 1 {
-			segment, err := s.archive.putSegment(ctx, w.file, w.parts, 0, mergedSuffix)
+			segment, err := s.archive.putSegment(ctx, w.file, w.parts, 0, w.tag+mergedSuffix)
 			if err != nil {
 				return err
 			}
