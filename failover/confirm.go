@@ -82,8 +82,10 @@ func (m *Machine) onConfirm(w *watch, b Confirm) {
 // confirmation.
 func (m *Machine) masterInfoCurrent(w *watch) bool {
 	n := w.Master
-	return n.HasLiveInfo() && w.RepliedRecently(n) && !n.InfoSentAt.Before(w.MasterChangedAt) && !n.Info.Loading &&
-		(n.Info.Role == RoleMaster || w.Agreed.NoLossActive() && w.Unconfirmed() || w.Displaced()) && monitor.DatasetOf(&n.Info).Known()
+	current := w.Responsive(n) && !n.InfoSentAt.Before(w.MasterChangedAt) && !n.Info.Loading
+	awaitsRole := w.Agreed.NoLossActive() && w.Unconfirmed()
+	hasRole := n.Info.Role == RoleMaster || awaitsRole || w.Displaced()
+	return current && hasRole && monitor.DatasetOf(&n.Info).Known()
 }
 
 // mayConfirm reports whether this sentinel may propose Confirm. Followers do so, after a delay, only if
@@ -92,7 +94,8 @@ func (m *Machine) mayConfirm(w *watch) bool {
 	if m.state != m.log {
 		return false // the Raft log has not been replayed yet
 	}
-	return m.isLeader() || m.quorum.PreLineage && m.now().Sub(clock.Later(w.Master.FirstSeenAt, w.MasterChangedAt)) >= promotion.ConfirmWait
+	leaderMayBeTooOld := m.quorum.PreLineage && m.now().Sub(clock.Later(w.Master.FirstSeenAt, w.MasterChangedAt)) >= promotion.ConfirmWait
+	return m.isLeader() || leaderMayBeTooOld
 }
 
 // confirmation builds the Confirm for the master's current dataset. A non-empty outcome adds a history

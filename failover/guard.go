@@ -14,11 +14,9 @@ import (
 // REPLICAOF GUARD <arg>. The replication ID of the master confirmed in the Raft log lets that master
 // serve, or a replica sync from it. HOLD keeps an unconfirmed master waiting. OFF disables the guard.
 
-const (
-	// guardRetry is the resend interval for REPLICAOF GUARD. It is shorter than the minimum
-	// startup-gate-timeout, which limits how long a newly started master waits for the sentinels.
-	guardRetry = 500 * time.Millisecond
-)
+// guardRetry is the resend interval for REPLICAOF GUARD. It is shorter than the minimum
+// startup-gate-timeout, which limits how long a newly started master waits for the sentinels.
+const guardRetry = 500 * time.Millisecond
 
 // sentGuard is the last REPLICAOF GUARD command sent to a node.
 type sentGuard struct {

@@ -31,7 +31,8 @@ func (m *Machine) learn(r LearnReplica) {
 // proposeLearned proposes the next batch, unless one is in flight.
 func (m *Machine) proposeLearned() {
 	l := &m.learnBatch
-	if len(l.next) == 0 || m.quorum.Leader == "" || l.id != "" && m.now().Sub(l.at) < m.proposalTimeout() {
+	inFlight := l.id != "" && m.now().Sub(l.at) < m.proposalTimeout()
+	if len(l.next) == 0 || m.quorum.Leader == "" || inFlight {
 		return
 	}
 	n := min(len(l.next), maxLearnBatch)

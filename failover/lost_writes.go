@@ -25,7 +25,8 @@ func (m *Machine) measureLostWrites(w *watch, n *monitor.Server) {
 	}
 	note := func(c *Attempt, bytes int64) {
 		// In no-loss mode the writes that only one server has were never acknowledged.
-		acknowledged := !w.Agreed.NoLossEnforced() || !n.Info.NoLoss.On && n.Info.Role == RoleMaster
+		servedAlone := !n.Info.NoLoss.On && n.Info.Role == RoleMaster
+		acknowledged := !w.Agreed.NoLossEnforced() || servedAlone
 		if c != nil && bytes > c.Loss && (acknowledged || c.Loss != 0) {
 			m.pendingLoss[w.Name] = state.LostWrites{Name: w.Name, ID: c.ID, Addr: n.ID.Addr, Bytes: bytes}
 		}
@@ -47,7 +48,12 @@ func (m *Machine) measureLostWrites(w *watch, n *monitor.Server) {
 		return
 	}
 	c, bytes := m.divergedAt(w, demoted.Chain), valid.Lacks(demoted)
-	if c != nil && (bytes > 0 || c.OldRunID == n.RunID || c.OldRunID == n.Info.LastRunID && n.Info.LastStop == lineage.StopClean) {
+	if c == nil {
+		return
+	}
+	// Only the old master's complete data proves that nothing was lost.
+	savedByOldMaster := c.OldRunID == n.Info.LastRunID && n.Info.LastStop == lineage.StopClean
+	if bytes > 0 || c.OldRunID == n.RunID || savedByOldMaster {
 		note(c, bytes)
 	}
 }

@@ -178,7 +178,7 @@ func TestUnformedThenFormed(t *testing.T) {
 		"+switch-master m 10.0.0.1 6379 10.0.0.2 6379",
 		"+slave slave 10.0.0.1:6379 10.0.0.1 6379 @ m 10.0.0.2 6379",
 	)
-	b.step(Local{At: b.now, Command: Command{At: b.now, Body: Set{Name: "m", Edits: []Edit{{"quorum", []string{"3"}}}}}})
+	b.step(Local{At: b.now, Command: Command{At: b.now, Body: Set{Name: "m", Edits: []Edit{{Option: "quorum", Values: []string{"3"}}}}}})
 	b.published("+set master m 10.0.0.2 6379 quorum 3")
 	form := formCommand("m", addr2, addr1)
 	form.Masters[0].ConfigEpoch = 4
@@ -317,7 +317,7 @@ func (b *fixture) runFor(d time.Duration) {
 // Warnings about a master run the notification script. A switch also runs the client-reconfig script.
 func TestScriptsAreRun(t *testing.T) {
 	form := formCommand("m", addr1, addr2)
-	form.Masters[0].Settings.SetScripts(Scripts{"/foreign", "/foreign", "/foreign"})
+	form.Masters[0].Settings.SetScripts(Scripts{Notification: "/foreign", ClientReconfig: "/foreign", PreFailover: "/foreign"})
 	b := newFixture(t, nil)
 	b.m.scripts["m"] = Scripts{Notification: "/notify", ClientReconfig: "/reconf"}
 	b.commit(form)
@@ -338,14 +338,14 @@ func TestSettingsTakeEffect(t *testing.T) {
 	b := newFixture(t, nil)
 	b.commit(formCommand("m", addr1))
 	b.commit(Set{Name: "m", Edits: []Edit{
-		{"auth-pass", []string{"secret"}}, {"rename-command", []string{"ping", "pong"}},
+		{Option: "auth-pass", Values: []string{"secret"}}, {Option: "rename-command", Values: []string{"ping", "pong"}},
 	}})
 	b.published("+set master m 10.0.0.1 6379 auth-pass ******", "+set master m 10.0.0.1 6379 rename-command ping pong")
 	if got := formatActions[Connect](b.got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 100ms { secret AUTH CLIENT SUBSCRIBE}}" {
 		t.Errorf("connect %s", got)
 	}
 	rename := func(old, name string) *fixture {
-		return b.commit(Set{Name: "m", Edits: []Edit{{"rename-command", []string{old, name}}}})
+		return b.commit(Set{Name: "m", Edits: []Edit{{Option: "rename-command", Values: []string{old, name}}}})
 	}
 	if got := formatActions[Connect](rename("slaveof", "follow").got); got != "" {
 		t.Errorf("connect %s", got)

@@ -105,8 +105,8 @@ func (m *Machine) Sought(name string) (Addr, bool) {
 // adopts it if it is a master of no other deployment. This is safe only if no failover was ever
 // attempted, because an aborted one may have promoted its target.
 func (m *Machine) redirect(w *watch, n *monitor.Server) {
-	if w.Agreed.Shard != nil || w.Agreed.ConfigEpoch > 0 || w.Agreed.Decided || w.Agreed.Failed > 0 || w.Claim() != nil ||
-		w.RestartedAsReplica() || w.ObserveOnly() || monitor.HandingOver(&w.Master.Info) {
+	everFailedOver := w.Agreed.ConfigEpoch > 0 || w.Agreed.Decided || w.Agreed.Failed > 0 || w.Claim() != nil
+	if w.Agreed.Shard != nil || everFailedOver || w.RestartedAsReplica() || w.ObserveOnly() || monitor.HandingOver(&w.Master.Info) {
 		return
 	}
 	if n == w.Master && n.Info.Role == RoleSlave && !n.Info.MasterAddr.IsZero() {

@@ -14,7 +14,7 @@ import (
 // The degraded and blocked states are published after a delay, and recovery is published too.
 func TestNoLossAlerts(t *testing.T) {
 	b := newFixture(t, nil)
-	b.commit(formCommand("m", addr1, addr2, addr3)).commit(Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}})
+	b.commit(formCommand("m", addr1, addr2, addr3)).commit(Set{Name: "m", Edits: []Edit{{Option: "no-loss", Values: []string{"yes"}}}})
 	b.commit(state.StartTerm{Name: "m", Copy: copyA})
 	version, stuck := uint64(0), false
 	set := func(reason string, copies ...Copy) {
@@ -59,7 +59,7 @@ func TestNoLossAlerts(t *testing.T) {
 func TestBlockedMasterIsPolledOften(t *testing.T) {
 	for _, stuck := range []bool{false, true} {
 		b := newFixture(t, nil)
-		b.commit(formCommand("m", addr1)).commit(Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}})
+		b.commit(formCommand("m", addr1)).commit(Set{Name: "m", Edits: []Edit{{Option: "no-loss", Values: []string{"yes"}}}})
 		b.commit(state.StartTerm{Name: "m", Copy: copyA})
 		node := Node{Master: "m", Addr: addr1}
 		b.step(LinkUp{At: b.now, Node: node})

@@ -17,7 +17,7 @@ import (
 func TestWhyNamesOutOfSyncReplica(t *testing.T) {
 	on := []Body{
 		formCommand("m", addr1, addr2, addr3),
-		Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}},
+		Set{Name: "m", Edits: []Edit{{Option: "no-loss", Values: []string{"yes"}}}},
 		state.StartTerm{Name: "m", Copy: copyA},
 	}
 	all := state.ChangeInSyncSet{Name: "m", Term: 1, Set: []Copy{copyA, copyB, copyC}}

@@ -9,8 +9,8 @@ import (
 )
 
 // A new master's settings from sentinel.conf take effect immediately, with two exceptions. No-loss
-// settings are proposed later, once the guarantee can be met, because a new Raft log has no in-sync set
-// (see withoutNoLoss). And if the sentinels' files differ, one file wins and the other sentinels report
+// settings are proposed later, once the guarantee can be met, because a new Raft log has no in-sync set.
+// And if the sentinels' files differ, one file wins and the other sentinels report
 // their settings as ignored.
 
 // Asked holds a master's non-default settings from sentinel.conf, which may not be in effect yet.

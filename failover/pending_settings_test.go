@@ -12,8 +12,8 @@ import (
 // No-loss mode from sentinel.conf is enabled as soon as possible. Until then, the sentinel reports what
 // blocks it.
 func TestNoLossFromConfigFile(t *testing.T) {
-	yes := Set{Name: "m", Edits: []Edit{{"no-loss", []string{"yes"}}}}
-	no := Set{Name: "m", Edits: []Edit{{"no-loss", []string{"no"}}}}
+	yes := Set{Name: "m", Edits: []Edit{{Option: "no-loss", Values: []string{"yes"}}}}
+	no := Set{Name: "m", Edits: []Edit{{Option: "no-loss", Values: []string{"no"}}}}
 	fresh := Standing{Copy: "aa"}
 	for name, c := range map[string]struct {
 		standing Standing // the master's no-loss state
@@ -86,8 +86,8 @@ func TestNoLossFromConfigFile(t *testing.T) {
 func TestConflictingConfigFiles(t *testing.T) {
 	b := newFixture(t, nil)
 	b.m = New(Config{ID: "s1", Boot: "1", Now: baseTime, Asked: map[string]Asked{"m": {Edits: []Edit{
-		{"quorum", []string{"2"}}, {"down-after-milliseconds", []string{"5000"}}, {"auth-pass", []string{"secret"}},
-		{"rename-command", []string{"CONFIG", "c1"}}, {"parallel-syncs", []string{"1"}},
+		{Option: "quorum", Values: []string{"2"}}, {Option: "down-after-milliseconds", Values: []string{"5000"}}, {Option: "auth-pass", Values: []string{"secret"}},
+		{Option: "rename-command", Values: []string{"CONFIG", "c1"}}, {Option: "parallel-syncs", Values: []string{"1"}},
 	}}}})
 	b.commit(formCommand("m", addr1)).step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2"}})
 	const reason = " #set in sentinel.conf, but the cluster-wide value is "
@@ -110,7 +110,7 @@ func TestConflictingConfigFiles(t *testing.T) {
 	if got, want := ignored(), "[{down-after-milliseconds [5000] 30000} {auth-pass [******] none} {rename-command [CONFIG c1] none}]"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	b.commit(Set{Name: "m", Edits: []Edit{{"down-after-milliseconds", []string{"7000"}}, {"auth-pass", []string{"x"}}}})
+	b.commit(Set{Name: "m", Edits: []Edit{{Option: "down-after-milliseconds", Values: []string{"7000"}}, {Option: "auth-pass", Values: []string{"x"}}}})
 	if got, want := ignored(), "[{rename-command [CONFIG c1] none}]"; got != want {
 		t.Errorf("after SENTINEL SET: got  %s\nwant %s", got, want)
 	}

@@ -11,7 +11,7 @@ import (
 // newest data is still known after a full shutdown. Idle Vedette servers add nothing to the Raft log.
 
 const (
-	// Interval between samples of a master's offsets, a little less than replPollInterval.
+	// Interval between samples of a master's offsets, a little less than the interval of INFO replication.
 	samplePeriod = 800 * time.Millisecond
 	// The sampling interval grows with the number of masters, to bound the Raft log's write rate.
 	samplePerMaster = 10 * time.Millisecond

@@ -174,7 +174,7 @@ func (rp *repairer) reinstateDue() (due time.Time, ok bool) {
 		return due, false
 	case rp.RestartedAsReplica():
 		return due, rp.HasCurrentInfo(n)
-	case !rp.ReplLinkDown(n) || rp.judge.ReplicaIsNewer() || n.Info.Keys == 0 && rp.judge.ExpectsData(monitor.RoleGrace, n):
+	case !rp.ReplLinkDown(n), rp.judge.ReplicaIsNewer(), n.Info.Keys == 0 && rp.judge.ExpectsData(monitor.RoleGrace, n):
 		return due, false
 	}
 	if due, cycle := rp.ReplicationCycle(); cycle {

@@ -18,7 +18,7 @@ func TestRequestWaitsForInFlightProposal(t *testing.T) {
 		b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2", "s3"}})
 		w := b.m.watch("m")
 		*w.Server(addr2) = *candidate(b.now, addr2, nil)
-		setting := Set{Name: "m", Edits: []Edit{{"parallel-syncs", []string{"2"}}}}
+		setting := Set{Name: "m", Edits: []Edit{{Option: "parallel-syncs", Values: []string{"2"}}}}
 		w.Propose(setting)
 		other = Command{ID: w.proposal.id, From: "s1", At: b.now, Body: setting}
 		b.all = nil

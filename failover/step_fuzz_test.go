@@ -174,7 +174,7 @@ func checkEventSequence(t *testing.T, b []byte) {
 	one, two := New(config), New(config)
 	start := Committed{At: baseTime, Index: 1, Command: Command{ID: "form", At: baseTime, Body: Form{
 		Cluster: "c", Masters: []Master{{Name: "m", Addr: addr1, Settings: DefaultSettings(2),
-			Replicas: []Replica{{addr2, "a"}, {addr3, "b"}}}}}}}
+			Replicas: []Replica{{Addr: addr2, RunID: "a"}, {Addr: addr3, RunID: "b"}}}}}}}
 	src.log = 1
 	one.Step(start)
 	two.Step(start)

@@ -109,7 +109,8 @@ func (m *Machine) minIntervalLeft(w *watch) time.Duration {
 // reason. Only the Raft leader does so, except for a veto by the pre-failover script, which is known
 // only to the sentinel that ran it.
 func (m *Machine) recordRefusal(w *watch, reason string) {
-	if w.refused == reason || !m.isLeader() && !strings.HasPrefix(reason, vetoPrefix) {
+	oursToRecord := m.isLeader() || strings.HasPrefix(reason, vetoPrefix)
+	if w.refused == reason || !oursToRecord {
 		return
 	}
 	w.Propose(m.refusal(w, &Attempt{}, reason))
@@ -146,7 +147,8 @@ func (m *Machine) onRefusal(w *watch, b *Refuse) {
 // it starts the script.
 func (m *Machine) scriptApproves(w *watch) bool {
 	path, c := m.scripts[w.Name].PreFailover, &w.check
-	if path == "" || !c.allowed.IsZero() && m.now().Sub(c.allowed) < approvalTTL {
+	approved := !c.allowed.IsZero() && m.now().Sub(c.allowed) < approvalTTL
+	if path == "" || approved {
 		return true
 	}
 	if c.token != 0 {

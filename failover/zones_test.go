@@ -18,7 +18,7 @@ func zonedWatch(t *testing.T, zones []string, options ...string) *watch {
 	m := New(Config{ID: "s1", Now: now})
 	w := m.newWatch(&Master{Name: "m", Settings: DefaultSettings(2)})
 	for pair := range slices.Chunk(options, 2) {
-		if err := w.Agreed.Settings.Set(Edit{pair[0], pair[1:]}); err != nil {
+		if err := w.Agreed.Settings.Set(Edit{Option: pair[0], Values: pair[1:]}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // RoleChange returns the transaction that makes n a replica of addr, or a master if addr is
 // zero. It disconnects clients so that they rediscover the master. A manual failover leaves subscribers
-// to DisconnectSubscribers.
+// connected for now.
 func RoleChange(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr) [][]string {
 	// A Redis Cluster node needs no CLIENT KILL or CONFIG REWRITE: it redirects its clients, and
 	// persists the change before replying.

@@ -17,7 +17,8 @@ func (rs *ReplicaSet) IsAlias(n *Server) bool {
 	if n == rs.Master || n.RunID == "" {
 		return false
 	}
-	return n.RunID == rs.Master.RunID || rs.mayHaveAliases && rs.canonicalNode(n.RunID) != n
+	duplicatesReplica := rs.mayHaveAliases && rs.canonicalNode(n.RunID) != n
+	return n.RunID == rs.Master.RunID || duplicatesReplica
 }
 
 // canonicalNode returns the first responsive node with the run ID, or else the first node with it.
@@ -37,7 +38,9 @@ func (rs *ReplicaSet) canonicalNode(runID string) (first *Server) { // nil if th
 // setRunID records the run ID of n and checks for aliases.
 func (w *Watch) setRunID(n *Server, runID string) {
 	n.RunID = runID
-	w.mayHaveAliases = w.mayHaveAliases || runID != "" && slices.ContainsFunc(w.Servers, func(o *Server) bool { return o != n && o.RunID == runID })
+	if runID != "" && slices.ContainsFunc(w.Servers, func(o *Server) bool { return o != n && o.RunID == runID }) {
+		w.mayHaveAliases = true
+	}
 }
 
 // Without replica-announce-ip, a master lists a replica at the source address of its connection. Behind a
@@ -90,8 +93,14 @@ func (rs *ReplicaSet) cannotBeListed(n *Server) bool {
 	if !n.IsReplica() || !n.Up || n.InfoAt.IsZero() || n.RunID == "" {
 		return false
 	}
-	return n.RunID == rs.Master.RunID || n.MemberRunID == "" && !rs.WasMaster(n.ID.Addr) &&
-		(n.Info.Role != info.RoleSlave || n.Info.MasterLinkUp && !rs.followsOurs(n))
+	if n.RunID == rs.Master.RunID {
+		return true
+	}
+	if n.MemberRunID != "" || rs.WasMaster(n.ID.Addr) {
+		return false
+	}
+	replicatesElsewhere := n.Info.MasterLinkUp && !rs.followsOurs(n)
+	return n.Info.Role != info.RoleSlave || replicatesElsewhere
 }
 
 // IsAdvertised reports whether clients are told about n as a replica.

@@ -74,7 +74,8 @@ func (n *Server) forgetFailedChecks() {
 // shows that a failover would help.
 func (w *Watch) unreachableForClients(n *Server) bool {
 	return n.checks.failing && slices.ContainsFunc(w.Servers, func(o *Server) bool {
-		return !o.Probe && o.Up && o.checks.servedAt.After(n.checks.firstFailed) && !w.IsAlias(o) && (n != w.Master || w.assessor.AllowedByConfig(o))
+		served := !o.Probe && o.Up && o.checks.servedAt.After(n.checks.firstFailed) && !w.IsAlias(o)
+		return served && (n != w.Master || w.assessor.AllowedByConfig(o))
 	})
 }
 

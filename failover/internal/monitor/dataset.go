@@ -36,7 +36,8 @@ func (rs *ReplicaSet) DataOf(n *Server) Data {
 	h := Data{Dataset: DatasetOf(&n.Info), Keys: n.Info.Keys,
 		Member: n.InSync || n.Info.Guard == lineage.GuardRefusing, served: n.Info.Guard == lineage.GuardUnconfirmed}
 	if l := rs.Agreed.Lineage; l != nil {
-		h.Chain, h.Member = h.Chain.Graft(l.Chain), h.Member || n.Info.Role == info.RoleSlave && n.WasReplica
+		stillReplica := n.Info.Role == info.RoleSlave && n.WasReplica
+		h.Chain, h.Member = h.Chain.Graft(l.Chain), h.Member || stillReplica
 		h.Anonymous = n.Info.Forgetful && !n.Info.Dataset.Known() && !h.Empty && !rs.InLineage(h.Dataset)
 	}
 	return h
@@ -62,13 +63,19 @@ func (rs *ReplicaSet) Newer(a, b Data) bool {
 	switch {
 	case a.Anonymous || b.Anonymous: // only key counts can be compared
 		if rs.InLineage(a.Dataset) {
-			return 10*b.Keys < 9*a.Keys || rs.Settings().EmptyMasterGuard && b.Keys < a.Keys
+			guarded := rs.Settings().EmptyMasterGuard && b.Keys < a.Keys
+			return 10*b.Keys < 9*a.Keys || guarded
 		}
 		return !rs.InLineage(b.Dataset) && FarMore(a.Keys, b.Keys)
 	case !rs.InLineage(a.Dataset) && !rs.InLineage(b.Dataset):
 		_, related := lineage.Shared(a.Dataset, b.Dataset)
-		r := lineage.Compare(a.Dataset, b.Dataset)
-		return r == lineage.Ahead && (related || a.Member) || r == lineage.Unrelated && a.Member && FarMore(a.Keys, b.Keys)
+		switch lineage.Compare(a.Dataset, b.Dataset) {
+		case lineage.Ahead:
+			return related || a.Member
+		case lineage.Unrelated:
+			return a.Member && FarMore(a.Keys, b.Keys)
+		}
+		return false
 	}
 	x, y := l.ClipAbandoned(a.Dataset), l.ClipAbandoned(b.Dataset)
 	r := lineage.Compare(x, y)
@@ -92,8 +99,8 @@ func (rs *ReplicaSet) Uninterrupted(n *Server) bool {
 	}
 	at, _ := rs.Position(n)
 	l := rs.Agreed.Lineage
-	return n.InSync || at.RunID == n.RunID ||
-		l != nil && n.Info.Role == info.RoleSlave && n.Info.MasterLinkDown >= 0 && n.Info.ReplID == l.Chain.ID()
+	syncedSinceStart := l != nil && n.Info.Role == info.RoleSlave && n.Info.MasterLinkDown >= 0 && n.Info.ReplID == l.Chain.ID()
+	return n.InSync || at.RunID == n.RunID || syncedSinceStart
 }
 
 // RestartedCleanly reports whether n has loaded the dataset that the confirmed master saved in a
@@ -107,7 +114,8 @@ func (rs *ReplicaSet) RestartedCleanly(n *Server) bool {
 // its INFO is merely more recent.
 func (rs *ReplicaSet) SyncedFromMaster(n *Server) bool {
 	data, master := DatasetOf(&n.Info), &rs.Master.Info
-	return master.Role == info.RoleMaster && (data.Chain.Has(master.ReplID) || rs.FollowsMaster(n) && n.Info.MasterLinkUp && !rs.InLineage(data))
+	tookNewHistory := rs.FollowsMaster(n) && n.Info.MasterLinkUp && !rs.InLineage(data)
+	return master.Role == info.RoleMaster && (data.Chain.Has(master.ReplID) || tookNewHistory)
 }
 
 // IsUpToDateReplica reports whether n replicated without a restart up to the master's last recorded

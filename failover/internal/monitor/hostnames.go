@@ -8,9 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-const (
-	maxHostnames = 4096 // size of the host name cache
-)
+const maxHostnames = 4096 // size of the host name cache
 
 // Hostnames matches host names with IP addresses, since a node may be known by either. The zero value is
 // ready to use.

@@ -13,11 +13,11 @@ import (
 // A node's address may be reassigned to an unrelated server. Making a server a replica destroys its
 // data, so sentinels first check that it belongs to the replica set.
 
-// identity classifies whether the server at a node's address belongs to the replica set.
-type identity int
+// Identity classifies whether the server at a node's address belongs to the replica set.
+type Identity int
 
 const (
-	Member           identity = iota // a member; its role is repaired immediately
+	Member           Identity = iota // a member; its role is repaired immediately
 	ManuallyPromoted                 // a member that an operator promoted
 	PossibleMember                   // possibly a member
 	Foreign                          // not a member; reported, but never reconfigured
@@ -35,17 +35,18 @@ type foreignMaster struct {
 
 // Identify classifies the server at the address of n by its run ID, lineage, master, replicas and key
 // count, and by other sentinels' hello messages.
-func (rs *ReplicaSet) Identify(n *Server) identity {
+func (rs *ReplicaSet) Identify(n *Server) Identity {
 	in := &n.Info
 	own := n.RunID == n.MemberRunID && n.RunID != ""
-	isMaster := n == rs.Master || n.RunID != "" && n.RunID == rs.Master.RunID
-	if !isMaster && !n.InfoAt.IsZero() && (rs.WrongAddress(n) != "" || rs.JoinedOtherDeployment(n) != "") {
+	aliasOfMaster := n.RunID != "" && n.RunID == rs.Master.RunID
+	switch {
+	case n == rs.Master, n.InfoAt.IsZero():
+		return Member
+	case !aliasOfMaster && (rs.WrongAddress(n) != "" || rs.JoinedOtherDeployment(n) != ""):
 		return Foreign
-	}
-	if n == rs.Master || n.InfoAt.IsZero() || own && in.Role != info.RoleMaster || rs.FollowsMaster(n) {
+	case own && in.Role != info.RoleMaster, rs.FollowsMaster(n):
 		return Member // common case
-	}
-	if rs.Agreed.Shard != nil && in.Shard.Log == rs.Replicated().Cluster {
+	case rs.Agreed.Shard != nil && in.Shard.Log == rs.Replicated().Cluster:
 		return rs.IdentifyInCluster(n)
 	}
 	// n may have been promoted by a failover that then abandoned it.
@@ -53,13 +54,14 @@ func (rs *ReplicaSet) Identify(n *Server) identity {
 	former := abandoned || rs.WasMaster(n.ID.Addr)
 	// An unknown replication ID proves nothing if the server changes it on restart, or was master too
 	// briefly to report it. Compare key counts instead.
-	similar := !in.Dataset.Known() && (in.Forgetful || former && !n.reportedReplID) && n.similarKeyCount()
+	brieflyMaster := former && !n.reportedReplID
+	similar := !in.Dataset.Known() && (in.Forgetful || brieflyMaster) && n.similarKeyCount()
 	switch {
 	case in.Role == info.RoleMaster && rs.ServesOtherSet(n) != "", rs.provablyUnrelated(n):
 		return Foreign
 	case own && n.WasReplica && !abandoned:
 		return ManuallyPromoted
-	case own || rs.SharesHistory(n) || in.Role != info.RoleMaster && rs.followsOurs(n):
+	case own, rs.SharesHistory(n), in.Role != info.RoleMaster && rs.followsOurs(n):
 		return Member
 	case former && (in.Keys == 0 || similar):
 		return Member // a returning master; if empty, it has nothing to lose
@@ -93,9 +95,10 @@ const uptimeMargin = 3 * time.Second
 // may have written after an empty restart prove nothing.
 func (rs *ReplicaSet) provablyUnrelated(n *Server) bool {
 	in, last, l := &n.Info, &n.lastMember, rs.Agreed.Lineage
-	wasVedette := last.vedette || last.runID == "" && rs.Agreed.NoLossEnforced()
-	if !wasVedette || l == nil || n.RunID == last.runID || in.Role != info.RoleMaster || in.Keys == 0 || in.ReplID == "" ||
-		in.NoLoss.On || rs.SharesHistory(n) {
+	presumedVedette := last.runID == "" && rs.Agreed.NoLossEnforced()
+	wasVedette := last.vedette || presumedVedette
+	newMasterWithData := n.RunID != last.runID && in.Role == info.RoleMaster && in.Keys != 0 && in.ReplID != ""
+	if !wasVedette || l == nil || !newMasterWithData || in.NoLoss.On || rs.SharesHistory(n) {
 		return false
 	}
 	if _, related := lineage.Shared(DatasetOf(in), last.data); related {
@@ -122,8 +125,8 @@ func (n *Server) IdentityChangedAt() time.Time { return clock.Later(n.ReportedAt
 
 // SharesHistory reports whether n and the master have a current or former replication ID in common.
 func (rs *ReplicaSet) SharesHistory(n *Server) bool {
-	return rs.InLineage(DatasetOf(&n.Info)) || n.Info.ReplID != "" && slices.Contains(rs.replIDs, n.Info.ReplID) ||
-		n.Info.ReplID2 != "" && slices.Contains(rs.replIDs, n.Info.ReplID2)
+	seenOnMaster := func(id string) bool { return id != "" && slices.Contains(rs.replIDs, id) }
+	return rs.InLineage(DatasetOf(&n.Info)) || seenOnMaster(n.Info.ReplID) || seenOnMaster(n.Info.ReplID2)
 }
 
 // KnowsHistory reports whether any replication ID of the master is known.
@@ -203,7 +206,8 @@ func (w *Watch) recordMembership(n *Server) {
 	}
 	follows := w.FollowsMaster(n)
 	n.WasReplica = n.WasReplica || follows
-	if n == w.Master || follows || w.SharesHistory(n) && w.ServesOtherSet(n) == "" {
+	switch {
+	case n == w.Master, follows, w.SharesHistory(n) && w.ServesOtherSet(n) == "":
 		n.MemberRunID = n.RunID
 	}
 	if w.SharesHistory(n) {

@@ -45,7 +45,7 @@ func TestIdentify(t *testing.T) {
 		name string
 		info info.Server
 		n    func(n *Server)
-		want identity
+		want Identity
 
 		former bool // the node was the master once
 	}{

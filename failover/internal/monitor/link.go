@@ -20,7 +20,7 @@ type Link struct {
 	Up         bool
 	EverUp     bool
 	pubsub     bool      // the Pub/Sub link of a data node is up
-	ChangedAt  time.Time // when up last changed
+	ChangedAt  time.Time // when Up last changed
 	Fault      Fault     // cause of the last disconnect or failed dial
 	unresolved bool      // the link is down and the host name does not resolve
 	// Certificate describes a TLS certificate rejection, if any. A client may learn of it only after

@@ -10,9 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-const (
-	maxPeers = 1024 // limit on sentinels discovered through hello messages
-)
+const maxPeers = 1024 // limit on sentinels discovered through hello messages
 
 // Monitor tracks the data servers and the peers of one sentinel.
 type Monitor struct {

@@ -9,9 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-const (
-	reportExpiry = 5 // lifetime of a peer's report, in units of AskPeriod
-)
+const reportExpiry = 5 // lifetime of a peer's report, in units of AskPeriod
 
 // UpdateODown marks the master objectively down while a quorum of sentinels, including this one,
 // reports it SDOWN. It reports whether that has changed.

@@ -58,7 +58,8 @@ func (w *Watch) NoteOtherDeployment(n *Server, h Hello) {
 	o.heardAt = w.Now()
 	for _, x := range w.Servers {
 		// Duplicates are dropped, so n is only one of the servers that may have delivered the message.
-		if w.SameAddr(x.Info.MasterAddr, h.Master) || w.SameAddr(x.Info.MasterAddr, n.ID.Addr) || x.Info.MasterLinkUp && !w.SharesHistory(x) {
+		syncedElsewhere := x.Info.MasterLinkUp && !w.SharesHistory(x)
+		if w.SameAddr(x.Info.MasterAddr, h.Master) || w.SameAddr(x.Info.MasterAddr, n.ID.Addr) || syncedElsewhere {
 			x.upstreamSet = foreignMaster{set: h.Name, at: w.Now()}
 		}
 	}
@@ -102,6 +103,7 @@ func (rs *ReplicaSet) MayAdopt(n *Server) bool {
 		return false
 	}
 	listening := clock.Later(clock.Later(n.FirstSeenAt, n.ChangedAt), rs.Master.FollowsAt)
-	return !rs.hasSupervised() || !n.Probe && rs.Identify(n) != Foreign ||
-		n.pubsub && rs.mon.clock.Reliable() && rs.Now().Sub(listening) >= listenPeriods*rs.Timers().PublishPeriod
+	isMember := !n.Probe && rs.Identify(n) != Foreign
+	heardNoOthers := n.pubsub && rs.mon.clock.Reliable() && rs.Now().Sub(listening) >= listenPeriods*rs.Timers().PublishPeriod
+	return !rs.hasSupervised() || isMember || heardNoOthers
 }

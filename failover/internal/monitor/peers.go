@@ -11,11 +11,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-const (
-	// Limit on the hello messages sent directly to one sentinel per hello period. Data nodes relay the
-	// rest.
-	maxHellosPerPeer = 64
-)
+// Limit on the hello messages sent directly to one sentinel per hello period. Data nodes relay the
+// rest.
+const maxHellosPerPeer = 64
 
 // reachabilityTTL is how long a peer's count of reachable servers stays valid: 2.5 reporting intervals.
 const reachabilityTTL = 2500 * time.Millisecond
@@ -27,16 +25,16 @@ type Peer struct {
 	Addr       info.Addr
 	Foreign    bool
 	Voter      bool
-	Registered bool      // introduced by a Peer event
+	Registered bool      // introduced by RegisterPeer
 	Refusal    string    // its error reply to our join request, if any
-	masters    []string  // masters it monitors, from Peer.Masters; not updated by hellos
+	masters    []string  // masters it monitors, from PeerInfo.Masters; not updated by hellos
 	next       time.Time // when PollPeer is due
 	hellosSent int       // round-robin position in the list of masters
 
 	AtOurAddr bool // this sentinel has taken over the peer's address
 
 	Reachable   int       // number of data nodes the peer can reach
-	reachableAt time.Time // when reachable was reported
+	reachableAt time.Time // when Reachable was reported
 	pingFrom    time.Time // earliest time at which a tick sends the next PING
 }
 
@@ -326,8 +324,8 @@ func (w *Watch) addPeerView(p *Peer) {
 
 // ensurePeerView adds p to the set if p is a voter or is known to monitor that master.
 func (w *Watch) ensurePeerView(p *Peer) {
-	all := p.Voter || p.Registered && p.masters == nil && !p.Foreign
-	watches := all || slices.Contains(p.masters, w.Name)
+	registeredForAll := p.Registered && p.masters == nil && !p.Foreign
+	watches := p.Voter || registeredForAll || slices.Contains(p.masters, w.Name)
 	if watches && w.PeerView(p.ID) == nil {
 		w.addPeerView(p)
 	}

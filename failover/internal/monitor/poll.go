@@ -17,9 +17,7 @@ const (
 	directHelloPeriods = 5
 )
 
-const (
-	confirmPoll = 25 * time.Millisecond // INFO interval while a restarted master is loading
-)
+const confirmPoll = 25 * time.Millisecond // INFO interval while a restarted master is loading
 
 // maxPendingInfos limits the outstanding INFO requests per node.
 const maxPendingInfos = 8
@@ -53,6 +51,7 @@ func (w *Watch) pollInfo(n *Server, period time.Duration) {
 	w.WakeAt(w.Now().Add(period))
 }
 
+// InfoPeriod returns the normal INFO interval for n.
 func (w *Watch) InfoPeriod(n *Server) time.Duration {
 	slow := w.Timers().InfoPeriod
 	fast := min(slow, time.Second)
@@ -134,7 +133,10 @@ func (w *Watch) infoNeeded(n *Server) bool {
 // master can fail. The full INFO is too large to poll this often. If there is a Raft leader, only it
 // polls; followers learn from the Raft log.
 func (w *Watch) pollReplication(n *Server) {
-	if n != w.Master || w.Replicated().Formed() && w.Raft().Leader != "" && !w.Raft().IsLeader {
+	if n != w.Master {
+		return
+	}
+	if raft := w.Raft(); raft.Leader != "" && !raft.IsLeader && w.Replicated().Formed() {
 		return
 	}
 	due := clock.Later(n.LastInfoRequest, n.lastReplPoll).Add(replPollInterval)
@@ -148,16 +150,9 @@ func (w *Watch) pollReplication(n *Server) {
 	w.RequestReplicationInfo(n)
 }
 
-// sendHello publishes a hello message on a data node. It skips a server whose writes may be paused by a
-// failover, because PUBLISH would block the link.
+// sendHello publishes a hello message on a data node.
 func (w *Watch) sendHello(n *Server) {
-	if n.Probe && !n.FromConfig || w.supervision.standby || InFailover(&n.Info) {
-		return
-	}
-	if w.followsOutsider(n) && (n == w.Master || w.JoinedOtherDeployment(n) != "") || w.WrongAddress(n) != "" {
-		return // another deployment's sentinels could take the message for a failover of theirs
-	}
-	if c := w.ClaimBeforeSwitch(); c != nil && c.Manual && n == w.Master || n.checks.failing && w.Claim() != nil {
+	if !w.mayPublishOn(n) {
 		return
 	}
 	if w.Now().Before(n.helloDue) {
@@ -171,6 +166,20 @@ func (w *Watch) sendHello(n *Server) {
 	}
 	n.skippedHellos = 0
 	w.mon.host.SayHello(n.ID, w.Settings().Command("PUBLISH"), &w.Agreed)
+}
+
+func (rs *ReplicaSet) mayPublishOn(n *Server) bool {
+	c := rs.ClaimBeforeSwitch()
+	switch {
+	case n.Probe && !n.FromConfig, rs.supervision.standby:
+	// A failover may have paused the server's writes, and PUBLISH would block the link.
+	case InFailover(&n.Info), c != nil && c.Manual && n == rs.Master, n.checks.failing && rs.Claim() != nil:
+	// Another deployment's sentinels could take the message for a failover of theirs.
+	case rs.followsOutsider(n) && (n == rs.Master || rs.JoinedOtherDeployment(n) != ""), rs.WrongAddress(n) != "":
+	default:
+		return true
+	}
+	return false
 }
 
 // hellosReplicated reports whether replication delivers our hello messages to n, so that direct ones

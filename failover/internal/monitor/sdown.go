@@ -146,7 +146,8 @@ func (w *Watch) Abstains() bool {
 // renamed command, unresolvable host name or TLS certificate. An error reply proves that the server is
 // alive, but only for the down-after period.
 func (w *Watch) misconfigured(n *Server) bool {
-	if !n.Up && n.Fault == FaultName && !w.replicasLostMaster() || n.Certificate != "" {
+	ourResolverFails := !n.Up && n.Fault == FaultName && !w.replicasLostMaster()
+	if ourResolverFails || n.Certificate != "" {
 		return true
 	}
 	if !n.LastClass.IsAuthError() && n.LastClass != ReplyUnknown {

@@ -12,9 +12,9 @@ import (
 type Server struct {
 	Link
 	ID         Node
-	Role       info.Role // assigned role; info.Role is the reported one
-	Probe      bool      // membership unconfirmed (see redirect): never promoted or shown to clients
-	FromConfig bool      // probed because sentinel.conf names it; see tryConfiguredAddr
+	Role       info.Role // assigned role; Info.Role is the reported one
+	Probe      bool      // membership unconfirmed: never promoted or shown to clients
+	FromConfig bool      // probed because sentinel.conf names it
 	removed    bool      // no longer monitored
 	SDown      SDown
 
@@ -34,20 +34,20 @@ type Server struct {
 	InSync          bool // seen in sync with the current master
 	Info            info.Server
 	InfoClass       Reply       // error class of the last INFO reply; ReplyOther on success
-	InfoAt          time.Time   // when info was received; zero if never
-	InfoSentAt      time.Time   // when info was requested, which bounds its age
+	InfoAt          time.Time   // when Info was received; zero if never
+	InfoSentAt      time.Time   // when Info was requested, which bounds its age
 	PendingInfos    []time.Time // send times of outstanding INFO requests, oldest first
 	LastInfoRequest time.Time
 	lastReplPoll    time.Time // when INFO replication was last sent
 	skippedHellos   int       // direct hellos skipped because replication delivers them
 	UpdatedAt       time.Time // time of discovery, or of the last run ID or role change
 	ReportedRole    info.Role // role from INFO; initially the assigned role
-	ReportedAt      time.Time // when reported last changed
-	FollowsAt       time.Time // when info.MasterAddr last changed
+	ReportedAt      time.Time // when ReportedRole last changed
+	FollowsAt       time.Time // when Info.MasterAddr last changed
 	Rebooted        bool
 	rebootedAt      time.Time
 	ScriptKillSent  bool
-	NoLossInfoAt    time.Time // when info.NoLoss was received
+	NoLossInfoAt    time.Time // when Info.NoLoss was received
 
 	FirstSeenAt time.Time // when the process first responded to this sentinel
 	// TermAtStart is the no-loss term when the server's current process was first seen. The previous
@@ -70,6 +70,7 @@ func (n *Server) HasLiveInfo() bool {
 	return n.Up && !n.InfoAt.IsZero() && !n.InfoSentAt.Before(n.ChangedAt)
 }
 
+// Zone returns the availability zone that n reports, or "".
 func (n *Server) Zone() string { return n.Info.Placement.Zone }
 
 // Copy returns n as a member of an in-sync set.

@@ -10,9 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-const (
-	MaxMasterInfoAge = 20 * time.Second // replicas are reconfigured only if the master's last INFO is newer than this
-)
+const MaxMasterInfoAge = 20 * time.Second // replicas are reconfigured only if the master's last INFO is newer than this
 
 // ReplicaSet is the topology of one replica set, as this sentinel sees it. Only this package modifies it,
 // through [Watch]. None of its methods has a side effect.
@@ -228,7 +226,9 @@ func (rs *ReplicaSet) replicasLostMaster() (lost bool) {
 		if n.HasLiveInfo() && n.Info.MasterLinkUp {
 			return false
 		}
-		lost = lost || rs.ReplLinkDown(n) && rs.FollowsMaster(n)
+		if rs.ReplLinkDown(n) && rs.FollowsMaster(n) {
+			lost = true
+		}
 	}
 	return lost
 }

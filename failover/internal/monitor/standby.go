@@ -75,8 +75,16 @@ func (rs *ReplicaSet) established() bool { return rs.Agreed.ConfigEpoch > 0 || r
 // are enough.
 func (rs *ReplicaSet) ObserveOnly() bool {
 	s, in := &rs.supervision, &rs.Master.Info
-	return rs.Claim() == nil && (s.standby || s.probation && !s.since.IsZero() &&
-		(s.recorded || rs.Agreed.Lineage == nil && (in.Role == info.RoleSlave || in.Guard == lineage.GuardOn)))
+	switch {
+	case rs.Claim() != nil:
+		return false
+	case s.standby:
+		return true
+	case !s.probation, s.since.IsZero():
+		return false
+	}
+	looksSupervised := rs.Agreed.Lineage == nil && (in.Role == info.RoleSlave || in.Guard == lineage.GuardOn)
+	return s.recorded || looksSupervised
 }
 
 // Supervisor returns the name under which another sentinel cluster runs this master's failovers, or ""

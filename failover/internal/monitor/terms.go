@@ -28,12 +28,15 @@ func (rs *ReplicaSet) ForeignSupervised(n *Server) bool {
 // then lost from its Raft log, as in a disk rollback.
 func (rs *ReplicaSet) AheadOfLog(n *Server) bool {
 	s, noLoss := rs.Agreed.Safety, &n.Info.NoLoss
-	return rs.Agreed.NoLossEnforced() && noLoss.On && generation.Of(noLoss.Term) == generation.Of(s.Term) &&
-		(noLoss.Term > s.Term && (noLoss.Leads || n.Info.Role == info.RoleSlave) || noLoss.Term == s.Term && noLoss.Leads && noLoss.Version > s.Version) &&
-		!rs.OfOtherShard(n)
+	if !rs.Agreed.NoLossEnforced() || !noLoss.On || generation.Of(noLoss.Term) != generation.Of(s.Term) {
+		return false
+	}
+	laterTerm := noLoss.Term > s.Term && (noLoss.Leads || n.Info.Role == info.RoleSlave)
+	laterSet := noLoss.Term == s.Term && noLoss.Leads && noLoss.Version > s.Version
+	return (laterTerm || laterSet) && !rs.OfOtherShard(n)
 }
 
-// OfOtherShard reports whether n has another shard's data. Its no-loss term is then meaningless for w,
+// OfOtherShard reports whether n has another shard's data. Its no-loss term is then meaningless here,
 // although all shards draw their terms from the same range.
 func (rs *ReplicaSet) OfOtherShard(n *Server) bool {
 	d := DatasetOf(&n.Info)
@@ -74,11 +77,15 @@ func (rs *ReplicaSet) MovedMaster(n *Server) bool {
 // IdentifyInCluster decides whether n, a Redis Cluster node whose failovers these sentinels run,
 // belongs to the shard of the set. Its epoch or replication history may show that it belongs to another
 // shard.
-func (rs *ReplicaSet) IdentifyInCluster(n *Server) identity {
+func (rs *ReplicaSet) IdentifyInCluster(n *Server) Identity {
 	data := DatasetOf(&n.Info)
 	for _, other := range rs.mon.watches {
-		if s := other.Agreed.Shard; other.ReplicaSet != rs && s != nil && s.Cluster == rs.Agreed.Shard.Cluster &&
-			(s.Epoch == n.Info.Shard.Epoch || other.InLineage(data) && !rs.InLineage(data)) {
+		s := other.Agreed.Shard
+		if other.ReplicaSet == rs || s == nil || s.Cluster != rs.Agreed.Shard.Cluster {
+			continue
+		}
+		hasItsHistory := other.InLineage(data) && !rs.InLineage(data)
+		if s.Epoch == n.Info.Shard.Epoch || hasItsHistory {
 			return Foreign
 		}
 	}

@@ -33,7 +33,7 @@ const (
 	FaultUnreachable              // no route, network down, TLS handshake refused, …
 	FaultName                     // the host name never resolved
 	FaultAuth                     // the node refuses our credentials or permissions
-	FaultClosed                   // closed by us, see [Reconnect]
+	FaultClosed                   // closed by us, to reconnect
 	FaultCertificate              // one side does not accept the TLS certificate of the other
 )
 
@@ -57,4 +57,5 @@ func (r Reply) valid() bool {
 	return r == ReplyPong || r == ReplyLoading || r == ReplyMasterDown
 }
 
+// IsAuthError reports whether the server rejects the sentinel's credentials or permissions.
 func (r Reply) IsAuthError() bool { return r == ReplyNoAuth || r == ReplyNoPerm }

@@ -267,9 +267,7 @@ func (w *Watch) SyncReplicas() {
 	}
 }
 
-const (
-	probeTimeout = 10 * time.Second // how long a probed node has to confirm that it is a replica
-)
+const probeTimeout = 10 * time.Second // how long a probed node has to confirm that it is a replica
 
 // ResolveProbes accepts the probed nodes that replicate from the master, and drops the others after
 // probeTimeout.

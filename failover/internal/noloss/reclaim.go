@@ -17,7 +17,9 @@ func (rc *Reconciler) Reclaim(processID string) state.Body {
 	record, f := &rc.Agreed, rc.Agreed.Former
 	switch {
 	case slices.ContainsFunc(rc.Servers, rc.AheadOfLog):
-	case f == nil || !f.Master.NoLossActive() || f.Master.Shard != nil && rc.Agreed.Shard == nil:
+	case f == nil, !f.Master.NoLossActive():
+		return nil
+	case f.Master.Shard != nil && rc.Agreed.Shard == nil: // the shard is recovered first
 		return nil
 	case slices.ContainsFunc(rc.Servers, func(n *monitor.Server) bool { return rc.ForeignSupervised(n) }):
 		record = &f.Master
@@ -42,7 +44,8 @@ func (rc *Reconciler) Reclaim(processID string) state.Body {
 	if i := slices.IndexFunc(current, func(n *monitor.Server) bool { return n.Info.NoLoss.Leads }); i >= 0 {
 		n := current[i]
 		b.Addr, b.Safety.Leader, b.Safety.Set = n.ID.Addr, n.Copy(), n.Info.NoLoss.Set
-		if !enough(b.Safety.Set) || rc.Agreed.Shard != nil && n != rc.Master {
+		contradictsShardMap := rc.Agreed.Shard != nil && n != rc.Master
+		if !enough(b.Safety.Set) || contradictsShardMap {
 			return nil
 		}
 		return b

@@ -196,12 +196,14 @@ type assignment struct {
 func (rc *Reconciler) sendTermToReplicas() {
 	for _, n := range rc.Servers {
 		noLoss := &n.Info.NoLoss
-		if !n.IsReplica() || !n.Up || noLoss.Copy == "" || noLoss.On && noLoss.Term >= rc.Agreed.Term() || !rc.FollowsMaster(n) || n.Info.Loading {
+		hasTerm := noLoss.On && noLoss.Term >= rc.Agreed.Term()
+		ready := n.IsReplica() && n.Up && noLoss.Copy != "" && rc.FollowsMaster(n) && !n.Info.Loading
+		if hasTerm || !ready {
 			continue
 		}
 		if noLoss.Fenced && rc.Master.LastValid.Before(n.FirstSeenAt) {
 			// Keep n from replicating while the master may be down, so that the offset of n stays
-			// final; see inSyncRivals.
+			// final for the promotion rule.
 			continue
 		}
 		if rc.Agreed.Shard != nil && n.Info.Shard.Log == "" {

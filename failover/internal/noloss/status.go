@@ -85,8 +85,8 @@ func (rc *Reconciler) announceGuaranteeWaived(prev, cur *state.Safety) {
 	}
 }
 
-// NoLossState returns "superseded" if another sentinel cluster supervises the master, and
-// [Master.NoLossState] otherwise.
+// State returns "superseded" if another sentinel cluster supervises the master, and
+// [state.Master.NoLossState] otherwise.
 func (rc *Reconciler) State() string {
 	if rc.Settings().NoLoss && rc.ForeignSupervised(rc.Master) {
 		return "superseded"
@@ -121,7 +121,8 @@ func (rc *Reconciler) UpdateAlerts() {
 	status, c := rc.State(), &rc.alert
 	blocked := status == "blocked"
 	degraded := blocked || status == "degraded"
-	if blocked && !c.blocked || degraded && !c.degraded {
+	newlyBlocked, newlyDegraded := blocked && !c.blocked, degraded && !c.degraded
+	if newlyBlocked || newlyDegraded {
 		if c.since.IsZero() {
 			c.since = rc.Now()
 		}

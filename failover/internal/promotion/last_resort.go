@@ -87,15 +87,18 @@ func (j *Judge) Supersedes(n *monitor.Server) bool {
 	if l := j.Agreed.Lineage; r == lineage.Unrelated && l != nil && l.Presumed && !data.Member {
 		return false // a new replica with data from elsewhere
 	}
-	return r == lineage.Ahead || r == lineage.Unrelated && monitor.FarMore(data.Keys, master.Keys)
+	masterStartedEmpty := r == lineage.Unrelated && monitor.FarMore(data.Keys, master.Keys)
+	return r == lineage.Ahead || masterStartedEmpty
 }
 
 // IsFailbackCandidate reports whether n must be compared with the master before its data is
 // overwritten, because the master was chosen although newer data might exist.
 func (j *Judge) IsFailbackCandidate(n *monitor.Server) bool {
-	return j.LastResort && !j.Agreed.NoLossEnforced() && n.IsReplica() && n.HasLiveInfo() && !n.Info.Loading && !n.Info.MasterLinkUp &&
-		j.AllowedByConfig(n) && !j.Unconfirmed() && !j.DataOf(n).Chain.Has(j.Master.Info.ReplID) &&
-		j.Identify(n) != monitor.Foreign
+	if !j.LastResort || j.Agreed.NoLossEnforced() || j.Unconfirmed() {
+		return false
+	}
+	returned := n.IsReplica() && n.HasLiveInfo() && !n.Info.Loading && !n.Info.MasterLinkUp
+	return returned && j.AllowedByConfig(n) && !j.DataOf(n).Chain.Has(j.Master.Info.ReplID) && j.Identify(n) != monitor.Foreign
 }
 
 // shouldFailBack reports whether a returning server has better data than a master that was chosen

@@ -24,10 +24,9 @@ func (j *Judge) Best(r Request) *monitor.Server {
 // compare orders two eligible replicas, best first. The first criterion that tells them apart decides.
 func (j *Judge) compare(r Request, a, b *monitor.Server) int {
 	return cmp.Or(
-		// Accepting data loss admits empty replicas.
-		trueFirst(r.AcceptLoss && a.Info.Keys > 0, r.AcceptLoss && b.Info.Keys > 0),
+		r.dataFirst(a, b),
 		// A replica that has skipped commands has diverged.
-		trueFirst(a.Info.Skipped == 0, b.Info.Skipped == 0),
+		cmp.Compare(min(a.Info.Skipped, 1), min(b.Info.Skipped, 1)),
 		j.newestFirst(a, b),
 		// Without a working disk, a master soon rejects writes.
 		trueFirst(diskWorks(a), diskWorks(b)),
@@ -38,6 +37,14 @@ func (j *Judge) compare(r Request, a, b *monitor.Server) int {
 		compareRunID(a.RunID, b.RunID),
 		a.ID.Addr.Compare(b.ID.Addr),
 	)
+}
+
+// dataFirst sorts replicas with data before empty ones, which are eligible only if loss is accepted.
+func (r Request) dataFirst(a, b *monitor.Server) int {
+	if !r.AcceptLoss {
+		return 0
+	}
+	return cmp.Compare(min(b.Info.Keys, 1), min(a.Info.Keys, 1))
 }
 
 func trueFirst(a, b bool) int {
@@ -64,7 +71,7 @@ func (j *Judge) newestFirst(a, b *monitor.Server) int {
 		return j.Newer(j.DataOf(a), j.DataOf(b))
 	}
 	switch {
-	case !j.Master.SDown.Down || j.InSyncMember(a) && j.InSyncMember(b):
+	case !j.Master.SDown.Down, j.InSyncMember(a) && j.InSyncMember(b):
 	case before(a, b):
 		return -1
 	case before(b, a):

@@ -35,8 +35,8 @@ func (j *Judge) MasterStale() bool {
 	if !j.Unconfirmed() {
 		return j.shouldFailBack()
 	}
-	return !n.Info.Loading && !j.IsOperatorRestore() && slices.ContainsFunc(j.AwaitedRivals(n), func(r rival) bool {
-		return r.known && (j.HasCurrentInfo(r.Server) || !j.awaitingOffsets())
+	return !n.Info.Loading && !j.IsOperatorRestore() && slices.ContainsFunc(j.AwaitedRivals(n), func(r Rival) bool {
+		return r.Known && (j.HasCurrentInfo(r.Server) || !j.awaitingOffsets())
 	})
 }
 
@@ -54,8 +54,9 @@ func (j *Judge) awaitingOffsets() bool {
 	return !j.RestartedCleanly(j.Master) && slices.ContainsFunc(j.Servers, func(n *monitor.Server) bool {
 		limit := clock.Later(since, n.UpdatedAt).Add(ConfirmWait)
 		dialing := !n.Up && n.Fault == monitor.FaultLost
-		expected := n.IsReplica() && !n.SDown.Down && j.Now().Before(limit) &&
-			(dialing || n.Up && (!n.HasLiveInfo() || n.InfoSentAt.Before(since)))
+		reported := n.HasLiveInfo() && !n.InfoSentAt.Before(since)
+		awaitingInfo := n.Up && !reported
+		expected := n.IsReplica() && !n.SDown.Down && j.Now().Before(limit) && (dialing || awaitingInfo)
 		if expected {
 			j.recheck(limit)
 		}
@@ -82,7 +83,7 @@ func (j *Judge) IsOperatorRestore() bool {
 	n, l := j.Master, j.Agreed.Lineage
 	announced := n.StoppedInPause != "" && n.StoppedInPause == n.FormerRunID
 	switch in := &n.Info; {
-	case l == nil || !j.Unconfirmed() || !n.FirstSeenInPause && !announced:
+	case l == nil, !j.Unconfirmed(), !n.FirstSeenInPause && !announced:
 		return false
 	case in.Loading:
 		return true
@@ -94,7 +95,7 @@ func (j *Judge) IsOperatorRestore() bool {
 		// way.
 		return !j.DataOf(n).Contains(l.DatasetAt(l.Written)) &&
 			!slices.ContainsFunc(j.Servers, func(r *monitor.Server) bool { return r.Info.Guard != "" })
-	case in.LastRunID == l.RunID || in.LastRunID != "" && in.LastRunID == n.FormerRunID:
+	case in.LastRunID == l.RunID, in.LastRunID != "" && in.LastRunID == n.FormerRunID:
 		return in.LastStop == lineage.StopReplaced
 	}
 	// The whole data directory was replaced, so rely on the master's announcement of a graceful stop.

@@ -11,10 +11,10 @@ import (
 
 // This file determines which servers have, or may have, newer data than a candidate for master.
 
-// rival is a server that has, or may have, newer data than a candidate for master.
-type rival struct {
+// Rival is a server that has, or may have, newer data than a candidate for master.
+type Rival struct {
 	Server *monitor.Server
-	known  bool      // newer data is proven, not merely possible
+	Known  bool      // newer data is proven, not merely possible
 	Until  time.Time // how long the candidate waits; zero means indefinitely
 }
 
@@ -25,17 +25,18 @@ const absentGrace = 10 * time.Second
 
 // AwaitedRivals returns the servers with possibly newer data that n must still wait for. While
 // failovers are paused for maintenance, the master waits indefinitely for those known to be newer.
-func (j *Judge) AwaitedRivals(n *monitor.Server) []rival {
-	if !j.Master.SDown.Down && !j.Unconfirmed() && !j.InSyncMember(n) || j.Supersedes(n) {
+func (j *Judge) AwaitedRivals(n *monitor.Server) []Rival {
+	canCatchUp := !j.Master.SDown.Down && !j.Unconfirmed() && !j.InSyncMember(n)
+	if canCatchUp || j.Supersedes(n) {
 		return nil
 	}
 	if n != j.Master && j.presumedServing() && !j.Agreed.NoLossEnforced() {
 		return nil
 	}
-	var awaited []rival
+	var awaited []Rival
 	for _, r := range j.Rivals(n) {
 		switch {
-		case r.Until.IsZero(), r.known && j.Paused && n == j.Master:
+		case r.Until.IsZero(), r.Known && j.Paused && n == j.Master:
 			r.Until = time.Time{}
 		case j.Now().Before(r.Until):
 			j.recheck(r.Until)
@@ -51,12 +52,16 @@ func (j *Judge) AwaitedRivals(n *monitor.Server) []rival {
 // n.
 func (j *Judge) NewerDataMayExist(n *monitor.Server) bool {
 	l := j.Agreed.Lineage
-	return len(j.Rivals(n)) > 0 || l != nil && !j.InSyncMember(n) && j.Newer(j.RecordedAt(l.Settled), j.DataOf(n))
+	if len(j.Rivals(n)) > 0 {
+		return true
+	}
+	return l != nil && !j.InSyncMember(n) && j.Newer(j.RecordedAt(l.Settled), j.DataOf(n))
 }
 
 // Rivals returns the servers that may have newer data than n, highest recorded offset first.
-func (j *Judge) Rivals(n *monitor.Server) (rivals []rival) {
-	if j.Agreed.NoLossEnforced() && !j.Settings().PreferAvailability || j.InSyncMember(n) {
+func (j *Judge) Rivals(n *monitor.Server) (rivals []Rival) {
+	onlyMembersCount := j.Agreed.NoLossEnforced() && !j.Settings().PreferAvailability
+	if onlyMembersCount || j.InSyncMember(n) {
 		return j.inSyncRivals(n)
 	}
 	for _, other := range j.Servers {
@@ -67,7 +72,7 @@ func (j *Judge) Rivals(n *monitor.Server) (rivals []rival) {
 			rivals = append(rivals, r)
 		}
 	}
-	slices.SortStableFunc(rivals, func(a, b rival) int {
+	slices.SortStableFunc(rivals, func(a, b Rival) int {
 		x, _ := j.Position(a.Server)
 		y, _ := j.Position(b.Server)
 		return cmp.Compare(y.Acked, x.Acked)
@@ -76,7 +81,7 @@ func (j *Judge) Rivals(n *monitor.Server) (rivals []rival) {
 }
 
 // checkRival reports whether other may have newer data than n.
-func (j *Judge) checkRival(n, other *monitor.Server) (r rival, ok bool) {
+func (j *Judge) checkRival(n, other *monitor.Server) (r Rival, ok bool) {
 	l, data := j.Agreed.Lineage, j.DataOf(n)
 	if l != nil && j.Uninterrupted(n) && data.Contains(l.DatasetAt(l.Settled)) {
 		return r, false // replication lag does not delay a failover; Best picks the newest
@@ -85,7 +90,7 @@ func (j *Judge) checkRival(n, other *monitor.Server) (r rival, ok bool) {
 	if j.Master.SDown.Down {
 		since = clock.Later(since, j.Master.SDown.Since)
 	}
-	r = rival{Server: other, known: true}
+	r = Rival{Server: other, Known: true}
 	if j.HasCurrentInfo(other) {
 		// Limit the wait, unless n is the master and the server with newer data can be promoted
 		// instead.
@@ -104,10 +109,11 @@ func (j *Judge) checkRival(n, other *monitor.Server) (r rival, ok bool) {
 		}
 		return r, true
 	}
-	r.known, r.Until = false, n.FirstSeenAt.Add(min(absentGrace, timeout))
+	r.Known, r.Until = false, n.FirstSeenAt.Add(min(absentGrace, timeout))
 	// If n lacks writes that the Raft log records, the server that has them may return at any address.
 	missing := j.Newer(j.RecordedAt(l.Written), data)
-	return r, (missing || at.Sent >= l.Written) && !slices.ContainsFunc(j.Servers, func(x *monitor.Server) bool { return j.IsUpToDateReplica(x) })
+	mayHaveMore := missing || at.Sent >= l.Written
+	return r, mayHaveMore && !slices.ContainsFunc(j.Servers, j.IsUpToDateReplica)
 }
 
 // In no-loss mode, the in-sync set lists each server by copy ID, which identifies its copy of the
@@ -119,7 +125,8 @@ func (j *Judge) checkRival(n, other *monitor.Server) (r rival, ok bool) {
 // Recovered reports whether n loaded its data from disk and has not been master or caught up with one
 // since.
 func (j *Judge) Recovered(n *monitor.Server) bool {
-	return n.Info.NoLoss.Recovered || n == j.Master && j.Agreed.Lineage != nil && j.Unconfirmed()
+	restartedMaster := n == j.Master && j.Agreed.Lineage != nil && j.Unconfirmed()
+	return n.Info.NoLoss.Recovered || restartedMaster
 }
 
 // inSyncRivals returns the servers that may have newer data than n in no-loss mode.
@@ -127,10 +134,13 @@ func (j *Judge) Recovered(n *monitor.Server) bool {
 // A master that is still running may count an acknowledgment that n sent before restarting. Another
 // in-sync member's offset is therefore final only if it is that master or can no longer replicate: it
 // is fenced, or the master of its term has stepped down.
-func (j *Judge) inSyncRivals(n *monitor.Server) []rival {
+func (j *Judge) inSyncRivals(n *monitor.Server) []Rival {
 	s := j.Agreed.Safety
-	if !j.Recovered(n) || j.RestartedCleanly(n) && s.Leader.ID == n.Info.NoLoss.Copy {
-		return nil
+	if !j.Recovered(n) {
+		return nil // its data never depended on a disk
+	}
+	if j.RestartedCleanly(n) && s.Leader.ID == n.Info.NoLoss.Copy {
+		return nil // it is the master of this term, with all that it saved
 	}
 	leader := j.ServerOf(s.Leader)
 	deposed := leader != nil && j.HasCurrentInfo(leader) && !leader.Info.NoLoss.Leads
@@ -138,28 +148,30 @@ func (j *Judge) inSyncRivals(n *monitor.Server) []rival {
 	if deposed {
 		since = clock.Later(since, leader.FirstSeenAt)
 	}
-	var newer, unverified []rival
+	var newer, unverified []Rival
 	compared, verified := 1, false
 	for _, c := range s.Set {
 		other := j.ServerOf(c)
 		if other == n || other == nil {
 			continue
 		}
-		switch noLoss, ahead := &other.Info.NoLoss, j.Newer(j.DataOf(other), j.DataOf(n)); {
+		noLoss, ahead := &other.Info.NoLoss, j.Newer(j.DataOf(other), j.DataOf(n))
+		lostItsMaster := deposed && noLoss.Term >= s.Term
+		switch {
 		case !j.HasCurrentInfo(other) || other.InfoSentAt.Before(since):
-			unverified = append(unverified, rival{Server: other})
+			unverified = append(unverified, Rival{Server: other})
 		case noLoss.Copy != c.ID:
 			// After a full sync, the other server has a new ID that the in-sync set does not list, but
 			// its newer data still counts.
 			if ahead && (noLoss.Recovered || j.Uninterrupted(other)) {
-				unverified = append(unverified, rival{Server: other, known: true})
+				unverified = append(unverified, Rival{Server: other, Known: true})
 			}
 		case ahead:
-			newer = append(newer, rival{Server: other, known: true})
-		case noLoss.Fenced || noLoss.Leads || deposed && noLoss.Term >= s.Term || j.noActiveMaster():
+			newer = append(newer, Rival{Server: other, Known: true})
+		case noLoss.Fenced, noLoss.Leads, lostItsMaster, j.noActiveMaster(): // its offset is final
 			compared, verified = compared+1, verified || !j.Recovered(other)
 		default:
-			unverified = append(unverified, rival{Server: other, known: !j.Recovered(other)}) // a member that did not restart needs no verification
+			unverified = append(unverified, Rival{Server: other, Known: !j.Recovered(other)}) // a member that did not restart needs no verification
 		}
 	}
 	if verified || compared >= j.Settings().Copies() {

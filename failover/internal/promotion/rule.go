@@ -227,7 +227,7 @@ func (j *Judge) MasterData() Verdict {
 // server has, or may have, newer data.
 func (j *Judge) AgainstRivals(n *monitor.Server) Verdict {
 	switch awaited := j.AwaitedRivals(n); {
-	case slices.ContainsFunc(awaited, func(r rival) bool { return r.known }):
+	case slices.ContainsFunc(awaited, func(r Rival) bool { return r.Known }):
 		return Behind
 	case len(awaited) > 0:
 		return Unverified

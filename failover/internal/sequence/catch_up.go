@@ -189,8 +189,11 @@ func (q *Sequence) stopWrites(c *state.Attempt, o *coordination) {
 	if o.began.IsZero() {
 		o.began = q.Now()
 	}
+	// In no-loss mode and in a shard, only the sentinels may assign the master role.
+	canHandOver := !o.noHandOver && !q.Master.ServesOldClients() && !q.Agreed.NoLossActive() && q.Agreed.Shard == nil
+	prefersHandOver := q.Master.Info.Vedette || o.noPause
 	switch {
-	case !q.Master.ServesOldClients() && !o.noHandOver && (q.Master.Info.Vedette || o.noPause) && !q.Agreed.NoLossActive() && q.Agreed.Shard == nil:
+	case canHandOver && prefersHandOver:
 		q.requestHandover(c, o)
 	case !o.noPause:
 		q.pause(o, coordPausing)

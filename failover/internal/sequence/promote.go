@@ -12,10 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-const (
-	// How long to wait for an unresponsive replica selected for promotion, if another one is eligible.
-	targetTimeout = 2 * time.Second
-)
+// How long to wait for an unresponsive replica selected for promotion, if another one is eligible.
+const targetTimeout = 2 * time.Second
 
 // resendDelay is the delay before a command is repeated after a transient error.
 const resendDelay = 100 * time.Millisecond

@@ -159,11 +159,13 @@ func (q *Sequence) finish(c *state.Attempt, timeout bool) {
 // the new one, disconnects its clients so that they rediscover the master, and ends its write pause.
 func (q *Sequence) demoteOldMaster() {
 	c, r := q.Claim(), q.run
-	if r.oldMasterDemoted || !c.Manual && r.coord.paused.IsZero() {
+	wasAlive := c.Manual || !r.coord.paused.IsZero()
+	if r.oldMasterDemoted || !wasAlive {
 		return
 	}
 	old, s := q.Server(c.Old), q.Settings()
-	if old == nil || !old.Up || old.SDown.Down && !old.ServesOldClients() || !q.holdsLease() {
+	reachable := old != nil && old.Up && (!old.SDown.Down || old.ServesOldClients())
+	if !reachable || !q.holdsLease() {
 		return // repair demotes the old master when it returns
 	}
 	r.oldMasterDemoted = true

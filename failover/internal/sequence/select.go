@@ -10,9 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
-const (
-	freshInfoWait = 250 * time.Millisecond // wait for the replicas' INFO before selecting a target
-)
+const freshInfoWait = 250 * time.Millisecond // wait for the replicas' INFO before selecting a target
 
 // Suffixes of the -failover-abort-… events.
 const (

@@ -65,8 +65,7 @@ type Master struct {
 	Claim *Attempt `json:"claim,omitempty"`
 	// Decided is set once this sentinel cluster has failed the master over.
 	Decided bool `json:"decided,omitempty"`
-	// Failed counts aborted failovers since the master last changed, for exponential backoff (see
-	// retryDelay).
+	// Failed counts aborted failovers since the master last changed, for exponential backoff.
 	Failed int `json:"failed,omitempty"`
 	// Abandoned lists former failover targets that may have been promoted anyway. They are demoted if
 	// they report the master role.
@@ -244,6 +243,7 @@ func (a *Agreed) Apply(index uint64, c Command) Result {
 	return r
 }
 
+// CachedResult returns the result of the proposal with the given ID, if it was applied recently.
 func (a *Agreed) CachedResult(id string) (Result, bool) {
 	if id == "" {
 		return Result{}, false
@@ -317,6 +317,7 @@ func (a *Agreed) Clone() *Agreed {
 	return &c
 }
 
+// Clone returns an independent copy of m. Only immutable values are shared.
 func (m Master) Clone() Master {
 	m.Settings = m.Settings.Clone()
 	m.Replicas = slices.Clone(m.Replicas)
@@ -348,6 +349,7 @@ func ReadSnapshot(b []byte) (*Agreed, error) {
 	return &a, nil
 }
 
+// Replica returns the known replica at addr, or nil.
 func (m *Master) Replica(addr Addr) *Replica {
 	for i := range m.Replicas {
 		if m.Replicas[i].Addr == addr {

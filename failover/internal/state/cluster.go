@@ -220,7 +220,8 @@ func (b ClusterEnd) master() string { return b.Name }
 
 func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 	c := a.Redis(b.Name)
-	if c == nil || c.Change != b.Change || c.Ending() || b.GivesUp && c.Given > 0 {
+	switch {
+	case c == nil, c.Change != b.Change, c.Ending(), b.GivesUp && c.Given > 0:
 		return Result{Reason: Outdated}
 	}
 	c.Change++

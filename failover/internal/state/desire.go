@@ -77,4 +77,5 @@ func (a *Agreed) UsesDesired() bool {
 	return false
 }
 
+// NotFormed explains why a change is impossible before bootstrap.
 const NotFormed = "the sentinel cluster is not bootstrapped yet"

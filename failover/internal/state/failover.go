@@ -33,8 +33,8 @@ func (a *Agreed) matchAttempt(s Precondition, steps ...Step) (*Master, Result) {
 	if m == nil {
 		return nil, Result{Reason: NoSuchMaster}
 	}
-	if m.Claim == nil || m.Claim.Precondition(s.Name) != s ||
-		len(steps) > 0 && !slices.Contains(steps, m.Claim.Step) {
+	stepAllowed := len(steps) == 0 || slices.Contains(steps, s.Step)
+	if m.Claim == nil || m.Claim.Precondition(s.Name) != s || !stepAllowed {
 		return nil, Result{Reason: Outdated}
 	}
 	return m, Result{}
@@ -64,7 +64,7 @@ func (b Claim) apply(a *Agreed, e Command) Result {
 		return Result{Reason: NoSuchMaster}
 	case m.Addr != b.Addr || m.ConfigEpoch != b.ConfigEpoch:
 		return Result{Reason: Outdated}
-	case m.Claim != nil && (m.Claim.Step != StepSwitched || b.Manual):
+	case m.switchPending(), m.Claim != nil && b.Manual:
 		return Result{Reason: Claimed}
 	case b.Claimant == "":
 		return Result{Reason: BadValue, Text: "claimant"}
@@ -270,8 +270,8 @@ func (b Takeover) apply(a *Agreed, e Command) Result {
 }
 
 // Adopt changes a master's address without a failover by this cluster. Why is "redirect" (the
-// configured server is a replica of Addr), "foreign" (a Redis Sentinel failed over), "moved" (see
-// moved.go) or "operator".
+// configured server is a replica of Addr), "foreign" (a Redis Sentinel failed over), "moved" (the
+// whole deployment has new addresses) or "operator".
 type Adopt struct {
 	Name        string `json:"name"`
 	Old         Addr   `json:"old"` // must be the current address

@@ -27,6 +27,7 @@ func (r *Record) LostBytes() int64 {
 	return r.Loss
 }
 
+// Adopted reports whether the master changed without a failover by this sentinel cluster.
 func (r *Record) Adopted() bool { return strings.HasPrefix(r.Outcome, "adopted") }
 
 // UpdatedAt returns when r last changed. A loss may be measured long after the record ended.

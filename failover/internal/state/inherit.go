@@ -67,7 +67,10 @@ func (a *Agreed) succeeds(o *Origin, now time.Time) bool {
 	if o == nil || !o.FormedAt.Before(a.FormedAt) || now.Sub(a.FormedAt) > inheritWindow {
 		return false
 	}
-	return a.Origin == nil || a.Origin.FormedAt.Equal(o.FormedAt) && a.Origin.Index < o.Index
+	if a.Origin == nil {
+		return true
+	}
+	return a.Origin.FormedAt.Equal(o.FormedAt) && a.Origin.Index < o.Index
 }
 
 // Join returns the commands that merge a joining sentinel's local state into a. The Inherit is nil
@@ -90,7 +93,8 @@ func (a *Agreed) Join(local *Agreed, now time.Time) (Merge, *Inherit) {
 		if from != nil {
 			b.add(local, in, m, succeeds)
 		}
-		if m != nil && !succeeds && (from != nil || m.Lineage != nil && now.Sub(a.FormedAt) > bootstrapWindow) {
+		established := m != nil && m.Lineage != nil && now.Sub(a.FormedAt) > bootstrapWindow
+		if m != nil && !succeeds && (from != nil || established) {
 			// Cap the config epoch, so that one joining sentinel cannot replace the cluster's master.
 			in.ConfigEpoch = min(in.ConfigEpoch, m.ConfigEpoch)
 		}
@@ -137,7 +141,7 @@ func (b *Inherit) add(local *Agreed, in Master, m *Master, succeeds bool) {
 			former.Cluster = local.Redis(in.Shard.Cluster)
 		}
 	}
-	if former != nil && (m == nil || former.newer(m) && (m.Former == nil || former.newer(&m.Former.Master))) {
+	if former != nil && former.addsTo(m) {
 		b.Former = append(b.Former, *former)
 	}
 	switch {
@@ -154,11 +158,25 @@ func (b *Inherit) add(local *Agreed, in Master, m *Master, succeeds bool) {
 	}
 }
 
+// addsTo reports whether f is newer than m, which may be nil, and than what m has already inherited.
+func (f *Former) addsTo(m *Master) bool {
+	if m == nil {
+		return true
+	}
+	return f.newer(m) && (m.Former == nil || f.newer(&m.Former.Master))
+}
+
 // newer reports whether f has a later term, in-sync set or shard epoch than m.
 func (f *Former) newer(m *Master) bool {
 	in := &f.Master
-	return in.Shard != nil && (m.Shard == nil || in.Shard.Epoch > m.Shard.Epoch) ||
-		in.NoLossActive() && (in.Term() > m.Term() || in.Term() == m.Term() && m.NoLossActive() && in.Safety.Version > m.Safety.Version)
+	if in.Shard != nil && (m.Shard == nil || in.Shard.Epoch > m.Shard.Epoch) {
+		return true
+	}
+	if !in.NoLossActive() {
+		return false
+	}
+	laterSet := in.Term() == m.Term() && m.NoLossActive() && in.Safety.Version > m.Safety.Version
+	return in.Term() > m.Term() || laterSet
 }
 
 // differences returns the options that two records of a master disagree on.

@@ -56,6 +56,7 @@ func (l *Lineage) DatasetAt(offset int64) lineage.Dataset {
 	return lineage.Dataset{Chain: l.Chain, Offset: offset, Written: offset, Empty: l.Empty}
 }
 
+// Replica returns the recorded offsets of the replica at addr.
 func (p *Positions) Replica(addr Addr) (Position, bool) {
 	i := slices.IndexFunc(p.Replicas, func(r Position) bool { return r.Addr == addr })
 	if i < 0 {

@@ -50,6 +50,7 @@ func (a *Agreed) FindSwitch(name string, match func(*Attempt) bool) *Attempt {
 	return nil
 }
 
+// LastSwitch returns the newest failover that committed a new master, or nil.
 func (a *Agreed) LastSwitch(name string) *Attempt {
 	return a.FindSwitch(name, func(*Attempt) bool { return true })
 }
@@ -100,7 +101,8 @@ func (r *Record) recent(now time.Time) bool {
 func (a *Agreed) AccountsFor(b Discard, now time.Time) bool {
 	for i := range a.History {
 		r := &a.History[i]
-		if r.Name == b.Name && !r.Switched.IsZero() && r.recent(now) && (r.Loss >= b.Bytes || r.Manual && r.Loss != 0) {
+		operatorsChoice := r.Manual && r.Loss != 0
+		if r.Name == b.Name && !r.Switched.IsZero() && r.recent(now) && (r.Loss >= b.Bytes || operatorsChoice) {
 			return true
 		}
 	}

@@ -165,7 +165,9 @@ func (b Remove) apply(a *Agreed, e Command) Result {
 		return Result{Reason: NoSuchMaster}
 	}
 	m := &a.Masters[i]
-	if m.Shard != nil && m.Shard.Slots != "" || m.Shard == nil && a.supervisedCluster(b.Name) != nil {
+	ownsSlots := m.Shard != nil && m.Shard.Slots != ""
+	becomingShards := m.Shard == nil && a.supervisedCluster(b.Name) != nil
+	if ownsSlots || becomingShards {
 		return Result{Reason: BadValue, Text: "its cluster has to be given back first"}
 	}
 	if m.Claim != nil {

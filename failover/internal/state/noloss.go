@@ -47,6 +47,8 @@ const (
 	maxReasonLen = 100 // length of ChangeInSyncSet.Why in bytes
 )
 
+func (s *Safety) isAt(term, version uint64) bool { return s.Term == term && s.Version == version }
+
 // NoLossEnforced reports whether the no-loss guarantee is in effect, which restricts promotion to the
 // in-sync set.
 func (m *Master) NoLossEnforced() bool { return m.Settings.NoLoss && m.Safety != nil && m.Safety.Kept }
@@ -122,9 +124,11 @@ func (m *Master) applyNoLossEdit(e Edit, from *NoLossStart) {
 	if from != nil {
 		highestSeen = from.Heard
 	}
-	switch {
-	case !m.Settings.NoLoss && (m.Safety != nil || highestSeen > 0),
-		m.Settings.NoLoss && (!m.NoLossActive() || generation.Of(highestSeen) > generation.Of(m.Term())):
+	wasEverOn := m.Safety != nil || highestSeen > 0
+	superseded := generation.Of(highestSeen) > generation.Of(m.Term())
+	ends := !m.Settings.NoLoss && wasEverOn
+	begins := m.Settings.NoLoss && (!m.NoLossActive() || superseded)
+	if ends || begins {
 		m.Safety = &Safety{Term: highestSeen}
 	}
 }
@@ -227,7 +231,7 @@ func (b ChangeInSyncSet) apply(a *Agreed, _ Command) Result {
 	switch {
 	case m == nil:
 		return Result{Reason: NoSuchMaster}
-	case !m.NoLossActive() || (m.Safety.Term != b.Term || m.Safety.Version != b.Version) && !failpoint.Enabled(failpoint.OldRequest):
+	case !m.NoLossActive(), !m.Safety.isAt(b.Term, b.Version) && !failpoint.Enabled(failpoint.OldRequest):
 		return Result{Reason: Outdated}
 	}
 	s, minimum := m.Safety, m.Settings.MinCopies()
@@ -242,7 +246,8 @@ func (b ChangeInSyncSet) apply(a *Agreed, _ Command) Result {
 	}
 	next := *s
 	next.Set, next.Version, next.Why = slices.Clone(b.Set), s.Version+1, b.Why
-	next.Kept = s.Kept || len(b.Set) >= m.Settings.Copies() && !b.OneZone
+	suffices := len(b.Set) >= m.Settings.Copies() && !b.OneZone
+	next.Kept = s.Kept || suffices
 	m.Safety = &next
 	return Result{}
 }

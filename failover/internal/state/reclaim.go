@@ -24,7 +24,7 @@ func (b ReclaimNoLoss) apply(a *Agreed, e Command) Result {
 	case m == nil:
 		return Result{Reason: NoSuchMaster}
 	case (m.Safety == nil) != (b.Seen == nil),
-		b.Seen != nil && (m.Safety.Term != b.Seen.Term || m.Safety.Version != b.Seen.Version || m.Safety.Leader != b.Seen.Leader):
+		b.Seen != nil && (!m.Safety.isAt(b.Seen.Term, b.Seen.Version) || m.Safety.Leader != b.Seen.Leader):
 		return Result{Reason: Outdated}
 	case b.Addr.IsZero() || len(b.Safety.Set) == 0:
 		return Result{Reason: BadValue, Text: "in-sync set"}
@@ -80,7 +80,8 @@ func (b ReclaimShards) apply(a *Agreed, e Command) Result {
 		m := a.Master(f.Master.Name)
 		return m == nil || !(&Master{Shard: m.Shard, Former: &f}).AwaitsShard()
 	}
-	if b.Log == "" || a.Supervises() && a.Cluster != b.Log || slices.ContainsFunc(b.Shards, outdated) {
+	usesOtherID := a.Supervises() && a.Cluster != b.Log
+	if b.Log == "" || usesOtherID || slices.ContainsFunc(b.Shards, outdated) {
 		return Result{Reason: Outdated}
 	}
 	a.Cluster = b.Log

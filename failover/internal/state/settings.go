@@ -443,4 +443,5 @@ func sortedKeys(m map[string]string) []string {
 	return keys
 }
 
+// Milliseconds formats a duration for a directive or a command.
 func Milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

@@ -28,7 +28,7 @@ func (b TransferSlots) master() string { return b.Name }
 func (b TransferSlots) apply(a *Agreed, _ Command) Result {
 	m := a.Master(b.Name)
 	switch {
-	case m == nil || m.Shard == nil || m.Shard.Epoch != b.Epoch && !failpoint.Enabled(failpoint.OldGive):
+	case m == nil, m.Shard == nil, !m.Shard.inEpoch(b.Epoch):
 		return Result{Reason: Outdated}
 	case m.switchPending():
 		return Result{Reason: Claimed}
@@ -40,7 +40,7 @@ func (b TransferSlots) apply(a *Agreed, _ Command) Result {
 	switch to := a.ShardAt(cluster, b.To); {
 	case b.To.IsZero() || to == b.Name || err != nil: // invalid, but the source still gets a new epoch
 	case b.Slots != "":
-		if t := a.Master(to); t != nil && (t.Shard.Epoch == b.Led || failpoint.Enabled(failpoint.OldGive)) && !t.switchPending() && m.removeSlots(slots) {
+		if t := a.Master(to); t != nil && t.Shard.inEpoch(b.Led) && !t.switchPending() && m.removeSlots(slots) {
 			t.addSlots(slots)
 			t.setShardEpoch(a.epochForTarget(t))
 			successor = to
@@ -52,6 +52,10 @@ func (b TransferSlots) apply(a *Agreed, _ Command) Result {
 	m.setShardEpoch(a.epochForTarget(m))
 	m.Shard.Successor = successor
 	return Result{}
+}
+
+func (s *Shard) inEpoch(epoch uint64) bool {
+	return s.Epoch == epoch || failpoint.Enabled(failpoint.OldGive)
 }
 
 // ShardAt returns the name of the cluster's shard whose master is at addr, or "".

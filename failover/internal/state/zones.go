@@ -44,6 +44,7 @@ func (s *Settings) UsesZones() bool {
 	return s.PreferZones != "" || s.ExcludeZones != "" || s.OnlyZones != "" || s.OtherZone
 }
 
+// ZoneRules returns the zone options that apply to promotion.
 func (s *Settings) ZoneRules() diagnosis.ZoneRules {
 	return diagnosis.ZoneRules{Prefer: s.PreferZones, Exclude: s.ExcludeZones, Only: s.OnlyZones}
 }
