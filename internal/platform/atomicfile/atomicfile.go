@@ -60,7 +60,11 @@ func WriteBytes(path string, o Options, contents []byte) error {
 
 func createTemp(path string, o Options) (*os.File, error) {
 	if o.Temp != "" {
-		return os.OpenFile(o.Temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, o.Perm)
+		// What is there is replaced, never opened: the directory's owner may have put a link there.
+		if err := syscall.Unlink(o.Temp); err != nil && err != syscall.ENOENT {
+			return nil, &fs.PathError{Op: "open", Path: o.Temp, Err: err}
+		}
+		return os.OpenFile(o.Temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, o.Perm)
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.tmp")
 	if err != nil || o.Perm == 0o600 { // os.CreateTemp already uses mode 0600

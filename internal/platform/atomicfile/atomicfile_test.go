@@ -59,3 +59,17 @@ func TestWriteTruncatesAbandonedTempFile(t *testing.T) {
 	}
 	wantContents(t, path, "new")
 }
+
+// Root also writes into directories of other users, who can put a link in the place of the temporary file.
+func TestWriteReplacesALinkAtTemp(t *testing.T) {
+	for _, link := range []func(target, name string) error{os.Symlink, os.Link} {
+		dir := t.TempDir()
+		path, other := filepath.Join(dir, "file"), filepath.Join(dir, "other")
+		o := Options{Perm: 0o600, Temp: path + ".new"}
+		if err := errors.Join(os.WriteFile(other, []byte("other"), 0o600), link(other, o.Temp), WriteBytes(path, o, []byte("new"))); err != nil {
+			t.Fatal(err)
+		}
+		wantContents(t, path, "new")
+		wantContents(t, other, "other")
+	}
+}
