@@ -119,8 +119,8 @@ func (d *Data) definitions(ctx context.Context) (defs definitions, err error) {
 		if !first.isPending() {
 			return nil
 		}
-		return eachCommand(ctx, first.Dataset, func(name string, _ [][]byte, encoded []byte) (err error) {
-			defines := name == "FUNCTION" || name == "MODULE" || strings.HasPrefix(name, "FT.") && !strings.HasPrefix(name, "FT.SUG")
+		return eachCommand(ctx, first.Dataset, func(name string, args [][]byte, encoded []byte) (err error) {
+			defines := changesDefinitions(name, args)
 			if found = found || defines; defines || name == "SELECT" || name == "FLUSHALL" || name == "FLUSHDB" {
 				_, err = w.Write(encoded)
 			}
@@ -152,6 +152,15 @@ func (d *Data) definitions(ctx context.Context) (defs definitions, err error) {
 		return defs, fmt.Errorf("load the functions, indexes and modules in a scratch server: %w", err)
 	}
 	return defs, nil
+}
+
+// changesDefinitions reports whether a command changes a function library, a search index or a module. MODULE
+// APPLY and the commands for suggestions write keys instead.
+func changesDefinitions(name string, args [][]byte) bool {
+	if name == "MODULE" {
+		return len(args) > 1 && !resp.Is(args[1], "APPLY")
+	}
+	return name == "FUNCTION" || strings.HasPrefix(name, "FT.") && !strings.HasPrefix(name, "FT.SUG")
 }
 
 // checkDefinitions adds to f the definitions that d lacks, and checks that the user may load the new ones.

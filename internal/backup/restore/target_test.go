@@ -332,3 +332,17 @@ func TestReplayOfRandomCommands(t *testing.T) {
 		})
 	}
 }
+
+// The check of the definitions has no keys, so it must not execute the writes to custom types.
+func TestCheckSkipsWritesToCustomTypes(t *testing.T) {
+	t.Parallel()
+	s := start(t, "enable-module-command yes")
+	s.record(func() {
+		s.do("MODULE APPLY k counter-1 1 1 f v 0")
+		s.do("DEL k")
+		s.do("MODULE APPLY k counter-2 1 1 f v 0")
+	})
+	if _, err := s.fetch(restore.Point{}).Check(t.Context(), s.target(), false); err != nil {
+		t.Error(err)
+	}
+}
