@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -95,5 +96,17 @@ func TestVerifyFindsASnapshotThatDoesNotLoad(t *testing.T) {
 		if c.Close(); !names(w.rehearse().Unrestorable, b.Shards[0].Object) {
 			t.Errorf("%s: %+v", name, w.rehearse().Verification)
 		}
+	}
+}
+
+// A fault of this host, such as a full work directory, says nothing about the backup.
+func TestVerifyDoesNotBlameTheBackupForItsWorkDirectory(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.fill()
+	v := &restore.Verification{Verification: w.verify()}
+	w.Archive.Progress = func(string, int64, int64) { _ = os.RemoveAll(w.Archive.WorkDir) }
+	if err := v.Rehearse(t.Context(), w.Archive); err == nil || !strings.Contains(err.Error(), "--work-dir") || !v.OK() {
+		t.Errorf("%v; unrestorable: %v", err, v.Unrestorable)
 	}
 }

@@ -86,6 +86,12 @@ func isObstacle(err error) bool {
 	return errors.As(err, &refusal) && (strings.HasPrefix(refusal.Error(), "ERR Cannot restore") || strings.HasPrefix(refusal.Error(), "ERR An upload"))
 }
 
+// rejectsData reports whether err says that a server has received an upload, and cannot load it.
+func rejectsData(err error) bool {
+	var refusal *resp.Error
+	return errors.As(err, &refusal) && strings.HasPrefix(refusal.Error(), "ERR The restore failed")
+}
+
 func (u *upload) close() { u.conn.Close() }
 
 // send sends a command, if there is one, and reads replies until at most inFlight are outstanding.

@@ -24,7 +24,7 @@ type Verification struct {
 }
 
 // Rehearse restores everything that has passed v into a scratch server, one shard at a time, and adds the
-// failures to v. It skips what it has no key for.
+// failures to v. It skips what it has no key for. An error means that this host could not finish.
 func (v *Verification) Rehearse(ctx context.Context, a *archive.Archive) error {
 	memory := availableMemory()
 	for _, plan := range v.Catalog.Rehearsals() {
@@ -66,8 +66,13 @@ func (v *Verification) rehearse(ctx context.Context, a *archive.Archive, plan ca
 	v.Replayed++
 	object := plan.Shards[0].Snapshot.Object
 	err = data.EachScratch(ctx, func(Scratch) error { return nil })
-	if err == nil || ctx.Err() != nil || slices.ContainsFunc(v.Unrestorable, func(d *archive.Damage) bool { return d.Object == object }) {
+	switch {
+	case err == nil, ctx.Err() != nil:
 		return context.Cause(ctx)
+	case !rejectsData(err):
+		return fmt.Errorf("cannot replay %s in a scratch server (--work-dir selects another directory, and --no-replay skips this): %w", object, err)
+	case slices.ContainsFunc(v.Unrestorable, func(d *archive.Damage) bool { return d.Object == object }):
+		return nil
 	}
 	v.Catalog = v.Catalog.Without(object)
 	v.Unrestorable = append(v.Unrestorable, &archive.Damage{Object: object,
