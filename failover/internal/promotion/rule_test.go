@@ -136,3 +136,27 @@ func TestVerdictsAgreeOnAckedWrites(t *testing.T) {
 		}
 	}
 }
+
+// With no-loss-prefer availability, a master that has lost its data starts a new term only if no in-sync
+// member survives, and no replica is eligible.
+func TestWaivedGuaranteePrefersReplicas(t *testing.T) {
+	for _, c := range []struct {
+		name                    string
+		replica                 func(*monitor.Server)
+		wantMaster, wantReplica Verdict
+	}{
+		{"a member survives", func(n *monitor.Server) { n.Info.NoLoss.Copy = "bb" }, LacksAckedWrites, Eligible},
+		{"the replica has lost its data too", nil, LacksAckedWrites, Eligible},
+		{"the replica is down", func(n *monitor.Server) { n.SDown.Down = true }, Eligible, Down},
+	} {
+		j := newTestJudge()
+		j.Master = healthyReplica(addr1, func(n *monitor.Server) { n.Role, n.RunID = info.RoleMaster, "m" })
+		n := healthyReplica(addr2, c.replica)
+		j.Servers = []*monitor.Server{j.Master, n}
+		j.Agreed.Settings.NoLoss, j.Agreed.Settings.PreferAvailability = true, true
+		j.Agreed.Safety = &state.Safety{Term: 1, Kept: true, Set: []info.Copy{{Addr: addr1, ID: "aa"}, {Addr: addr2, ID: "bb"}}}
+		if master, replica := j.NewTerm(), j.Replica(n, Request{}); master != c.wantMaster || replica != c.wantReplica {
+			t.Errorf("%s: master %q, replica %q; want %q, %q", c.name, master, replica, c.wantMaster, c.wantReplica)
+		}
+	}
+}
