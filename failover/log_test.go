@@ -35,11 +35,6 @@ func (l *testLog) m() *Master { return l.Master("m") }
 
 func (l *testLog) precondition() Stand { return l.m().Claim.Precondition("m") }
 
-func (l *testLog) claimBy(id string) Result {
-	m := l.m()
-	return l.do(Claim{Name: "m", Addr: m.Addr, ConfigEpoch: m.ConfigEpoch, Claimant: id})
-}
-
 var (
 	copyA = Copy{Addr: addr1, ID: "aa"}
 	copyB = Copy{Addr: addr2, ID: "bb"}
