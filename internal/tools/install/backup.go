@@ -146,7 +146,7 @@ func (in *backupInstaller) checkLocation(context.Context) error {
 
 // locationEntries returns the names that backups create in their location.
 func locationEntries() []string {
-	return []string{"backups", "stream", "config", "writers", "writer.json"}
+	return []string{"backups", "stream", "config", "notes", "writers", "writer.json"}
 }
 
 // checkBinary verifies that the host's binary can run the bundle's command. It is not replaced, since that
