@@ -14,12 +14,6 @@ type host struct{ m *Machine }
 
 func (h host) State() *Agreed { return h.m.state }
 
-func (h host) Raft() monitor.RaftStatus {
-	m := h.m
-	return monitor.RaftStatus{ID: m.id, IsLeader: m.isLeader(), Leader: m.quorum.Leader, LeaderSince: m.leaderSince,
-		Voters: m.quorum.Voters, PreInherit: m.quorum.PreInherit}
-}
-
 func (h host) Connect(id Node, addr Addr, redial time.Duration, s *Settings) {
 	a := Connect{Node: id, Addr: addr, Every: redial}
 	if s != nil {

@@ -103,7 +103,7 @@ func New(c Config) *Machine {
 		scripts: scripts, configuredAddrs: maps.Clone(c.Filed), pending: asked,
 		commitTimes: map[string]commitTimes{}, pendingLoss: map[string]state.LostWrites{},
 	}
-	m.mon = monitor.New(m.clock, m.names, host{m})
+	m.mon = monitor.New(c.ID, m.clock, m.names, host{m})
 	m.assumeSwitches(c.Logged)
 	return m
 }

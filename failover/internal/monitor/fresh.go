@@ -64,7 +64,7 @@ func (w *Watch) TrackContact() {
 }
 
 func (mon *Monitor) isMajority(sentinels int) bool {
-	return sentinels > len(mon.host.Raft().Voters)/2
+	return sentinels > len(mon.raft.Voters)/2
 }
 
 // FreshODown reports whether the quorum is reached without votes that a partition may have caused.

@@ -23,7 +23,6 @@ type testHost struct {
 }
 
 func (h *testHost) State() *state.Agreed                                  { return &h.state }
-func (*testHost) Raft() RaftStatus                                        { return RaftStatus{ID: "s1"} }
 func (*testHost) Connect(Node, info.Addr, time.Duration, *state.Settings) {}
 
 // newTestSet monitors a master at addr1 with the given replicas.
@@ -33,7 +32,7 @@ func newTestSet(replicas ...info.Addr) *Watch {
 		master.Replicas = append(master.Replicas, state.Replica{Addr: addr})
 	}
 	c := clock.New(baseTime, clock.Timers{PingPeriod: time.Second, InfoPeriod: 10 * time.Second, PublishPeriod: 2 * time.Second})
-	w := New(c, &Hostnames{}, &testHost{state: state.Agreed{Cluster: "c", Masters: []state.Master{master}}}).Add(&master)
+	w := New("s1", c, &Hostnames{}, &testHost{state: state.Agreed{Cluster: "c", Masters: []state.Master{master}}}).Add(&master)
 	w.Start(nil)
 	return w
 }

@@ -17,6 +17,7 @@ type Monitor struct {
 	clock *clock.Clock
 	names *Hostnames
 	host  Host
+	raft  RaftStatus
 
 	watches  []*Watch // sorted by name
 	schedule schedule // the same, ordered by next deadline
@@ -27,7 +28,6 @@ type Monitor struct {
 type Host interface {
 	// State returns the replicated state in effect.
 	State() *state.Agreed
-	Raft() RaftStatus
 
 	// Connect opens the links to a node. s is nil for a sentinel.
 	Connect(id Node, addr info.Addr, redial time.Duration, s *state.Settings)
@@ -59,9 +59,9 @@ type RaftStatus struct {
 	PreInherit bool
 }
 
-// New returns a monitor without replica sets or peers.
-func New(c *clock.Clock, names *Hostnames, host Host) *Monitor {
-	return &Monitor{clock: c, names: names, host: host}
+// New returns the monitor of the sentinel with the given ID, without replica sets or peers.
+func New(id string, c *clock.Clock, names *Hostnames, host Host) *Monitor {
+	return &Monitor{clock: c, names: names, host: host, raft: RaftStatus{ID: id}}
 }
 
 // Add schedules a new replica set. The caller then calls [Watch.Start].

@@ -92,10 +92,10 @@ func (mon *Monitor) RegisterPeer(in PeerInfo) {
 	}
 }
 
-// SyncVoters makes every Raft voter a peer. It returns the IDs of the peers that were known only as voters,
-// and no longer are.
-func (mon *Monitor) SyncVoters() (former []string) {
-	raft := mon.host.Raft()
+// RaftChanged records the status of the Raft cluster, and makes every voter a peer. It returns the IDs of the
+// peers that were known only as voters, and no longer are.
+func (mon *Monitor) RaftChanged(raft RaftStatus) (former []string) {
+	mon.raft = raft
 	for _, id := range raft.Voters {
 		if id != raft.ID && mon.Peer(id) == nil {
 			mon.addPeer(id)

@@ -52,7 +52,7 @@ func (rs *ReplicaSet) Timers() *clock.Timers { return &rs.mon.clock.Timers }
 func (rs *ReplicaSet) Replicated() *state.Agreed { return rs.mon.host.State() }
 
 // Raft returns this sentinel's view of the Raft cluster.
-func (rs *ReplicaSet) Raft() RaftStatus { return rs.mon.host.Raft() }
+func (rs *ReplicaSet) Raft() *RaftStatus { return &rs.mon.raft }
 
 // Settings returns the master's replicated settings.
 func (rs *ReplicaSet) Settings() *state.Settings { return &rs.Agreed.Settings }

@@ -272,6 +272,9 @@ const probeTimeout = 10 * time.Second // how long a probed node has to confirm t
 // ResolveProbes accepts the probed nodes that replicate from the master, and drops the others after
 // probeTimeout.
 func (w *Watch) ResolveProbes() {
+	if !slices.ContainsFunc(w.Servers, (*Server).isReplicaProbe) {
+		return // the common case needs no copy of the list
+	}
 	for _, n := range slices.Clone(w.Servers) {
 		if !n.isReplicaProbe() {
 			continue

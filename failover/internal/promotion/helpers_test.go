@@ -23,7 +23,6 @@ type testHost struct {
 }
 
 func (h *testHost) State() *state.Agreed                                          { return &h.state }
-func (*testHost) Raft() monitor.RaftStatus                                        { return monitor.RaftStatus{ID: "s1"} }
 func (*testHost) Connect(monitor.Node, info.Addr, time.Duration, *state.Settings) {}
 
 // newTestSet monitors a master at addr1 with the given replicas.
@@ -33,7 +32,7 @@ func newTestSet(replicas ...info.Addr) *monitor.Watch {
 		master.Replicas = append(master.Replicas, state.Replica{Addr: addr})
 	}
 	c := clock.New(baseTime, clock.Timers{PingPeriod: time.Second, InfoPeriod: 10 * time.Second, PublishPeriod: 2 * time.Second})
-	w := monitor.New(c, &monitor.Hostnames{}, &testHost{state: state.Agreed{Cluster: "c", Masters: []state.Master{master}}}).Add(&master)
+	w := monitor.New("s1", c, &monitor.Hostnames{}, &testHost{state: state.Agreed{Cluster: "c", Masters: []state.Master{master}}}).Add(&master)
 	w.Start(nil)
 	return w
 }
