@@ -139,16 +139,15 @@ type ConfigDamage struct {
 	Earlier time.Time
 }
 
-// LoadConfig returns the users and settings that were in effect at t, or the newest if t is zero. It
+// LoadConfig reads the element of configs that was in effect at t, or the newest if t is zero. It
 // returns nil if there are none. It never settles for older ones, which may have a revoked password.
-func LoadConfig(ctx context.Context, a *archive.Archive, t time.Time) (*Config, error) {
-	configs, err := a.Configs(ctx)
+func LoadConfig(ctx context.Context, a *archive.Archive, configs []archive.StoredConfig, t time.Time) (*Config, error) {
 	i := len(configs) - 1
 	if !t.IsZero() {
 		i = archive.InEffect(configs, t)
 	}
-	if err != nil || i < 0 {
-		return nil, err
+	if i < 0 {
+		return nil, nil
 	}
 	c := &Config{Time: configs[i].Time}
 	content, err := a.ReadConfig(ctx, configs[i].Object)
@@ -162,8 +161,10 @@ func LoadConfig(ctx context.Context, a *archive.Archive, t time.Time) (*Config, 
 		return nil, fmt.Errorf("read the users and settings: %w", err)
 	}
 	d := ConfigDamage{error: err}
-	if i > 0 {
-		d.Earlier = configs[i-1].Time
+	for _, earlier := range configs[:i] {
+		if !earlier.Missing {
+			d.Earlier = earlier.Time
+		}
 	}
 	return nil, d
 }

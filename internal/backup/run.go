@@ -244,6 +244,8 @@ func (r *runner) backupReason(now time.Time) string {
 		return "there is none yet"
 	case now.Sub(newest.Time) >= r.Every, newest.Time.Sub(now) > r.Every:
 		return "scheduled"
+	case r.Archive.Keys.DifferFrom(newest): // a restore would otherwise need the old key and the new one
+		return "the encryption keys have changed"
 	case r.NewSource && r.inLoss.Load():
 		return "--new-source accepts the data loss"
 	case slices.ContainsFunc(r.recordedIDs(), func(id string) bool { return gapNeedsBackup(c, id, now) }):

@@ -195,17 +195,19 @@ func (r *rebuilding) checkHostsAreDown(hosts []bundle.Host, others []string) err
 // loadConfig returns the users and settings for data as of a time, or nil. They are the latest, because
 // applications have the latest passwords. Those after a data loss are an empty deployment's.
 func (r *rebuilding) loadConfig(dataTime time.Time) (*desired.Export, error) {
-	at := r.configAt
-	if at.IsZero() {
-		index, err := r.archive.Load(r.c.Context)
-		if err != nil {
-			return nil, err
-		}
-		if loss := index.Loss(); loss != nil && !dataTime.After(loss.Before) {
-			at = loss.Before
-		}
+	index, err := r.archive.Load(r.c.Context)
+	if err != nil {
+		return nil, err
 	}
-	config, err := backup.LoadConfig(r.c.Context, r.archive, at)
+	history, err := r.archive.ConfigHistory(r.c.Context, index)
+	if err != nil {
+		return nil, err
+	}
+	at := r.configAt
+	if loss := index.Loss(); at.IsZero() && loss != nil && !dataTime.After(loss.Before) {
+		at = loss.Before
+	}
+	config, err := backup.LoadConfig(r.c.Context, r.archive, history, at)
 	if damage, ok := errors.AsType[backup.ConfigDamage](err); ok && damage.Earlier.IsZero() {
 		r.say(fmt.Sprintf("Warning: %v.", err))
 		return nil, nil

@@ -19,7 +19,8 @@ func missingConfigText(ctx context.Context, a *archive.Archive, target *source.S
 	if a.Store == nil {
 		return nil
 	}
-	stored, err := backup.LoadConfig(ctx, a, at)
+	configs, _ := a.Configs(ctx) // the result is only advice
+	stored, err := backup.LoadConfig(ctx, a, configs, at)
 	if err != nil {
 		return []string{"", fmt.Sprintf("Warning: the backup's users and settings were not compared with this deployment's: %v.", err)}
 	}

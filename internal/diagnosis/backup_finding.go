@@ -41,10 +41,10 @@ func (ck *checker) checkBackups() {
 			"Otherwise take one now, adding your usual encryption and S3 options", ck.backupCommand("backup create", b.Name, r.Location))
 	case silent:
 		// No command starts it: with the default retention, it could delete backups that must be kept.
-		found.advise("Start it again with its usual options; under systemd, the unit is vedette-backup. "+
+		found.advise("Start it again with its usual options; under systemd, the unit is vedette-backup or vedette-backup-MASTER. "+
 			"Only if you have stopped it permanently, clear this finding", ck.onEverySentinel(forget)...)
 	default:
-		found.advise("Fix the fault that the log of vedette backup run shows; under systemd, see journalctl -u vedette-backup. It retries automatically.")
+		found.advise("Fix the fault that the log of vedette backup run shows; under systemd, see journalctl -u 'vedette-backup*'. It retries automatically.")
 	}
 }
 

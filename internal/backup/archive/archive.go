@@ -22,6 +22,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"sync/atomic"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
@@ -43,6 +44,8 @@ type Archive struct {
 	// WorkDir holds temporary files. They are unlinked while open, so a crash leaves nothing behind.
 	WorkDir  string
 	Progress Progress
+
+	lastConfig atomic.Pointer[string] // the newest object that PutConfig has stored
 }
 
 // Progress receives the state of a long step, from any goroutine. total is 0 if it is unknown. A nil
@@ -147,6 +150,7 @@ func (a *Archive) CheckWritable(ctx context.Context) error {
 // PutBackup stores the captured snapshots, which correspond to b.Shards, and then the manifest.
 func (a *Archive) PutBackup(ctx context.Context, b *catalog.Backup, captures []*Capture) error {
 	b.Format, b.Encrypted = catalog.Format, a.Keys.Encrypts()
+	b.Recipients, b.Config = a.Keys.recipientIDs(), a.currentConfig()
 	for i, c := range captures {
 		s := &b.Shards[i]
 		s.Object = path.Join(backupsDir, fmt.Sprintf("%s.%d.rdb.zst", b.ID, i))

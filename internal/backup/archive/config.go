@@ -17,8 +17,8 @@ import (
 )
 
 // This file stores a deployment's users and settings. Each object is complete, and is in effect from the
-// time in its name until the next one's. No manifest refers to them, so versions that do not know them
-// ignore them.
+// time in its name until the next one's. Manifests and segment headers name the latest one, so that its
+// loss is noticed. Versions that do not know them ignore them.
 
 const (
 	configDir    = "config"
@@ -49,24 +49,86 @@ func (a *Archive) PutConfig(ctx context.Context, t time.Time, content []byte) (s
 	if err != nil {
 		return "", err
 	}
-	return name, a.putBytes(ctx, name, append(header, payload.Bytes()...))
+	if err := a.putBytes(ctx, name, append(header, payload.Bytes()...)); err != nil {
+		return "", err
+	}
+	if name > a.currentConfig() { // a backup stores what it read before its snapshot
+		a.lastConfig.Store(&name)
+	}
+	return name, nil
+}
+
+func (a *Archive) currentConfig() string {
+	if name := a.lastConfig.Load(); name != nil {
+		return *name
+	}
+	return ""
 }
 
 // StoredConfig is an object with users and settings.
 type StoredConfig struct {
 	Object string
 	Time   time.Time
+	// Missing is set if a manifest or a segment names the object, but the store lacks it.
+	Missing bool
+}
+
+func parseConfigName(name string) (StoredConfig, bool) {
+	t, ours := timeOf(name)
+	return StoredConfig{Object: name, Time: t}, ours && path.Dir(name) == configDir && strings.HasSuffix(name, configSuffix)
 }
 
 // Configs lists the stored users and settings, oldest first.
 func (a *Archive) Configs(ctx context.Context) (configs []StoredConfig, err error) {
 	listed, err := a.Store.List(ctx, configDir)
 	for _, o := range listed {
-		if t, ours := timeOf(o.Name); ours && path.Dir(o.Name) == configDir && strings.HasSuffix(o.Name, configSuffix) {
-			configs = append(configs, StoredConfig{o.Name, t})
+		if c, ok := parseConfigName(o.Name); ok {
+			configs = append(configs, c)
 		}
 	}
 	return configs, err
+}
+
+// ConfigHistory is like [Archive.Configs], but includes the missing objects. x is the archive's index.
+func (a *Archive) ConfigHistory(ctx context.Context, x *Index) ([]StoredConfig, error) {
+	stored, err := a.Configs(ctx)
+	if history := withMissing(stored, x.Catalog); err != nil || len(history) == len(stored) {
+		return history, err
+	}
+	// A prune may have run since x was loaded, and a writer since the listing.
+	if x, err = a.Load(ctx); err != nil {
+		return nil, err
+	}
+	stored, err = a.Configs(ctx)
+	return withMissing(stored, x.Catalog), err
+}
+
+// withMissing adds to stored the objects that c names, except those that pruning has deleted.
+func withMissing(stored []StoredConfig, c *catalog.Catalog) []StoredConfig {
+	known, all := map[string]bool{}, slices.Clone(stored)
+	for _, s := range stored {
+		known[s.Object] = true
+	}
+	add := func(name string) {
+		if config, ok := parseConfigName(name); ok && !known[name] {
+			config.Missing, known[name] = true, true
+			all = append(all, config)
+		}
+	}
+	for _, b := range c.Backups {
+		add(b.Config)
+	}
+	for _, s := range c.Segments {
+		add(s.Config)
+	}
+	slices.SortFunc(all, func(a, b StoredConfig) int { return strings.Compare(a.Object, b.Object) })
+	if len(c.Backups) == 0 {
+		return stored
+	}
+	oldest, _ := timeOf(c.Backups[0].ID)
+	needed := max(0, InEffect(all, oldest))
+	replaced := slices.DeleteFunc(slices.Clone(all[:needed]), func(config StoredConfig) bool { return config.Missing })
+	return append(replaced, all[needed:]...)
 }
 
 // ConfigTimes returns the times of [Archive.Configs].
@@ -130,8 +192,8 @@ func decodeConfig(object string, stored []byte, keys Keys) ([]byte, error) {
 }
 
 // verifyConfigs adds the unusable objects to v. Without the key, it verifies only their checksums.
-func (a *Archive) verifyConfigs(ctx context.Context, v *Verification) error {
-	configs, err := a.Configs(ctx)
+func (a *Archive) verifyConfigs(ctx context.Context, x *Index, v *Verification) error {
+	configs, err := a.ConfigHistory(ctx, x)
 	if err != nil {
 		return err
 	}
@@ -139,7 +201,7 @@ func (a *Archive) verifyConfigs(ctx context.Context, v *Verification) error {
 		var d *Damage
 		switch _, err := a.ReadConfig(ctx, c.Object); {
 		case errors.As(err, &d):
-			if !d.IsMissing() { // a prune has deleted it since the listing
+			if c.Missing || !d.IsMissing() { // otherwise a prune has deleted it since the listing
 				v.Damaged = append(v.Damaged, d)
 			}
 		case errors.Is(err, ErrWrongIdentity):

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"filippo.io/age"
 
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/objects"
 )
 
@@ -40,7 +42,7 @@ func TestDamagedConfig(t *testing.T) {
 		flipped[i] ^= 1
 		for _, content := range [][]byte{flipped, stored[:i]} {
 			var v Verification
-			if err := errors.Join(os.WriteFile(filepath.Join(dir, name), content, 0o600), a.verifyConfigs(t.Context(), &v)); err != nil || len(v.Damaged) != 1 {
+			if err := errors.Join(os.WriteFile(filepath.Join(dir, name), content, 0o600), a.verifyConfigs(t.Context(), must(a.Load(t.Context())), &v)); err != nil || len(v.Damaged) != 1 {
 				t.Fatalf("byte %d: %v, %v", i, v.Damaged, err)
 			}
 		}
@@ -81,4 +83,48 @@ func FuzzDecodeConfig(f *testing.F) {
 			t.Errorf("accepted %q", got)
 		}
 	})
+}
+
+// The loss of any users and settings that a later object names is damage, unless pruning has deleted them.
+func TestMissingConfigIsNoticed(t *testing.T) {
+	f := newFixture(t, Keys{})
+	var names []string
+	for round := range 4 {
+		f.write(60)
+		names = append(names, must(f.PutConfig(t.Context(), f.now, []byte("{}"))))
+		if round%2 == 0 {
+			must(f.backUp())
+		}
+		f.write(60)
+		check(t, f.store())
+	}
+	for _, name := range names {
+		undo := edit(t, filepath.Join(f.dir, name), func([]byte) []byte { return nil })
+		if v := must(f.Verify(t.Context(), "")); len(v.Damaged) != 1 || v.Damaged[0].Object != name || !v.Damaged[0].IsMissing() {
+			t.Errorf("without %s: %v", name, v.Damaged)
+		}
+		undo()
+	}
+	must(f.Prune(t.Context(), catalog.Retention{Last: 1}, f.now, false))
+	if left := must(f.Configs(t.Context())); len(left) != 2 {
+		t.Errorf("pruning has left %v", left)
+	}
+	f.wantIntact()
+}
+
+func TestChangedKeysAreNoticed(t *testing.T) {
+	a, b := newKeys(), newKeys()
+	both := Keys{recipients: slices.Concat(a.recipients, b.recipients)}
+	all := []Keys{{}, a, b, both}
+	for i, old := range all {
+		stored := must(newFixture(t, old).backUp())
+		for j, keys := range all {
+			if keys.DifferFrom(stored) != (i != j) {
+				t.Errorf("keys %d against a backup with keys %d", j, i)
+			}
+		}
+	}
+	if both.DifferFrom(must(newFixture(t, Keys{recipients: slices.Concat(b.recipients, a.recipients)}).backUp())) {
+		t.Error("the order of the keys matters")
+	}
 }

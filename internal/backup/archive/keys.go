@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/vedette-ha/vedette/internal/backup/catalog"
 )
 
 // Keys holds the age keys of an archive. The zero value writes without encryption.
@@ -54,6 +57,22 @@ func ParseKeys(recipients, identityFiles []string) (k Keys, err error) {
 
 // Encrypts reports whether new objects are encrypted.
 func (k Keys) Encrypts() bool { return len(k.recipients) > 0 }
+
+// recipientIDs returns the value of [catalog.Backup.Recipients]. A whole post-quantum key has 2000 characters.
+func (k Keys) recipientIDs() (ids []string) {
+	for _, r := range k.recipients {
+		if key, ok := r.(fmt.Stringer); ok {
+			ids = append(ids, fmt.Sprintf("%.24s", key))
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// DifferFrom reports whether b is known to be encrypted for other keys than new objects are.
+func (k Keys) DifferFrom(b *catalog.Backup) bool {
+	return b.Encrypted != k.Encrypts() || b.Recipients != nil && !slices.Equal(b.Recipients, k.recipientIDs())
+}
 
 // Errors of reading an encrypted object. Neither means that it is damaged.
 var (

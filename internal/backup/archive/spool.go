@@ -226,7 +226,7 @@ func (a *Archive) putSegment(ctx context.Context, file *os.File, parts []*catalo
 	if _, err := io.Copy(sum, payload); err != nil {
 		return nil, err
 	}
-	s.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	s.SHA256, s.Config = hex.EncodeToString(sum.Sum(nil)), a.currentConfig()
 	header, err := wrap(s)
 	if err != nil {
 		return nil, err

@@ -78,7 +78,7 @@ func (a *Archive) Verify(ctx context.Context, id string) (*Verification, error) 
 	}
 	v.Lost = append(x.Lost(), v.Lost...)
 	v.addBarriers(x.Catalog)
-	return v, a.verifyConfigs(ctx, v)
+	return v, a.verifyConfigs(ctx, x, v)
 }
 
 // MissingBefore returns the damage for an element of [catalog.Catalog.Missing].

@@ -56,6 +56,8 @@ type Segment struct {
 	Migrating bool     `json:"migrating,omitempty"`
 	Nodes     []string `json:"nodes,omitempty"` // cluster node IDs of the shard
 
+	Config string `json:"config,omitempty"` // see [Backup.Config]
+
 	Encrypted bool    `json:"encrypted"`
 	Parts     []int64 `json:"parts"`  // sizes of the payload's parts, each compressed on its own
 	SHA256    string  `json:"sha256"` // of the payload

@@ -17,8 +17,12 @@ type Backup struct {
 	// Accepted is set if an operator chose this data, by restoring it or with --new-source. See [Loss].
 	Accepted bool `json:"accepted,omitempty"`
 	// Encrypted is set if the snapshots are encrypted with age.
-	Encrypted bool       `json:"encrypted"`
-	Shards    []Snapshot `json:"shards"`
+	Encrypted bool `json:"encrypted"`
+	// Recipients holds the sorted beginnings of the public keys. Earlier releases omit it.
+	Recipients []string `json:"recipients,omitempty"`
+	// Config is the last object with users and settings that the writer had stored, if any.
+	Config string     `json:"config,omitempty"`
+	Shards []Snapshot `json:"shards"`
 }
 
 // Snapshot describes the RDB file of one shard. A replica set has one shard.
