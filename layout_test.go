@@ -170,6 +170,9 @@ func allowedImports() map[string][]string {
 		"sentinel/parse":    {"failover", "internal/info", "internal/lineage"},
 		"sentinel/journal":  {"failover"},
 
+		// Components of package server. They see sessions only through interfaces.
+		"server/internal/blocking": {"internal/ordered", "internal/resp", "internal/text/bit", "replication", "server/command", "server/config", "server/keyspace", "server/loop"},
+
 		// The failover core. See failover/DESIGN.md.
 		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},
 		"failover/internal/clock":     {},

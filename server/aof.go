@@ -68,7 +68,7 @@ func (h aofHost) DropWaiting() {
 // Synced wakes clients blocked in WAITAOF and, on a replica, sends an ACK to the master.
 func (h aofHost) Synced() {
 	s := h.s
-	s.checkWaiters()
+	s.acks.Serve()
 	if s.isReplica() {
 		s.repl.SendAck()
 		s.applyReplActions()
@@ -101,7 +101,7 @@ func (s *Server) inheritStreamDB() {
 // appendOnlyChanged applies CONFIG SET appendonly.
 func (s *Server) appendOnlyChanged() error {
 	if !s.cfg.AppendOnly {
-		s.failLocalWaits()
+		s.acks.AOFDisabled()
 	}
 	return s.aof.Switch(s.running != nil && s.running.inExec)
 }

@@ -1,13 +1,13 @@
 package server
 
 import (
-	"container/list"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/internal/blocking"
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
@@ -35,9 +35,9 @@ type blocked struct {
 	timedOut func() // writes the timeout reply; nil if CLIENT UNBLOCK does not apply
 
 	cmd   *command.Command
-	args  [][]byte      // a copy made by command.CopyArgs
-	spent time.Duration // execution time so far
-	wait  *keyWait      // set if kind is blockedKeys
+	args  [][]byte       // a copy made by command.CopyArgs
+	spent time.Duration  // execution time so far
+	wait  *blocking.Wait // set if kind is blockedKeys
 }
 
 func (c *session) isBlocked() bool { return c.blocked != nil }
@@ -129,7 +129,7 @@ func (c *session) runPostponed(b *blocked) {
 	if c.runOnce(cmd, b.args, err); c.blocked == nil {
 		c.resume()
 	}
-	s.serveReady()
+	s.keyWaits.Serve()
 }
 
 // endWait writes the reply to the blocked command and unblocks the session.
@@ -183,204 +183,28 @@ func (s *Server) failWaits() {
 	})
 }
 
-// keyWaits indexes the sessions blocked on keys, by database and key.
-type keyWaits struct {
-	keys           []map[string]*keyQueue
-	deleteWaitKeys int        // number of queues with deleteWaiters > 0
-	ready          []readyKey // served after the current command finishes
-	serving        bool
-}
+// keyWaiter adapts a session to blocking.KeyClient.
+type keyWaiter struct{ c *session }
 
-type readyKey struct {
-	db  int
-	key string
-}
+func (w keyWaiter) Paused() bool { return w.c.srv.pausedFor(w.c, w.c.blocked.cmd) }
 
-// keyQueue is the FIFO queue of sessions blocked on one key.
-type keyQueue struct {
-	waits         list.List // elements are *keyWait
-	deleteWaiters int       // number of waits with wakeOnDelete set
-	ready         bool      // the key is in keyWaits.ready
-}
-
-// keyWait is the state of one session that is blocked on keys.
-type keyWait struct {
-	c            *session
-	db           int
-	kind         keyspace.Kind
-	wakeOnDelete bool
-	finalArgs    [][]byte // arguments to use if the key is deleted; nil keeps the original
-	keys         []string
-	elements     []*list.Element // position in each key's queue
-	retry        *loop.Timer     // re-executes the command after command.Wait.Retry
-}
-
-// add appends w to the queue of each key, ignoring duplicate keys.
-func (k *keyWaits) add(w *keyWait, keys [][]byte) {
-	if k.keys[w.db] == nil {
-		k.keys[w.db] = make(map[string]*keyQueue)
-	}
-	for _, key := range keys {
-		q := k.keys[w.db][string(key)]
-		if q == nil {
-			q = new(keyQueue)
-			k.keys[w.db][string(key)] = q
-		} else if q.waits.Back().Value == w {
-			continue
-		}
-		w.keys = append(w.keys, string(key))
-		w.elements = append(w.elements, q.waits.PushBack(w))
-		if w.wakeOnDelete {
-			if q.deleteWaiters++; q.deleteWaiters == 1 {
-				k.deleteWaitKeys++
-			}
-		}
-	}
-}
-
-// remove deletes w from all its queues.
-func (k *keyWaits) remove(w *keyWait) {
-	for i, key := range w.keys {
-		q := k.keys[w.db][key]
-		q.waits.Remove(w.elements[i])
-		if w.wakeOnDelete {
-			if q.deleteWaiters--; q.deleteWaiters == 0 {
-				k.deleteWaitKeys--
-			}
-		}
-		if q.waits.Len() == 0 {
-			delete(k.keys[w.db], key)
-		}
-	}
-	w.keys, w.elements = nil, nil
-}
-
-// retryAfter signals w's keys after delay, so that the command is retried.
-func (s *Server) retryAfter(w *keyWait, delay time.Duration) {
-	w.retry = s.loop.After(delay, func() {
-		for _, key := range w.keys {
-			s.signal(w.db, []byte(key))
-		}
-		s.serveReady()
-	})
-}
-
-func (s *Server) endKeyWait(w *keyWait) {
-	s.loop.Cancel(w.retry)
-	s.keyWaits.remove(w)
-}
-
-// count returns the number of keys with blocked clients.
-func (k *keyWaits) count() (n int) {
-	for _, keys := range k.keys {
-		n += len(keys)
-	}
-	return n
-}
-
-// signal marks a modified key as ready if its new state could unblock a client.
-func (s *Server) signal(db int, key []byte) {
-	q := s.keyWaits.keys[db][string(key)]
-	if q == nil || q.ready {
+func (w keyWaiter) Retry(args [][]byte) {
+	c := w.c
+	if c.srv.loop.Poller.HungUp(c.conn) {
+		c.scheduleClose(closePeerHangup) // an element popped for a dead client would be lost
 		return
 	}
-	e, ok := s.space.DB(db).Stored(key)
-	switch {
-	case ok && waitable(e.Kind()):
-	case q.deleteWaiters > 0: // the key was deleted or changed type
-	default:
-		return
+	if args != nil {
+		c.blocked.args = args
 	}
-	s.keyWaits.markReady(q, db, key)
-}
-
-// signalDeleted is like signal, for a key that is about to be deleted.
-func (s *Server) signalDeleted(db int, key []byte) {
-	if q := s.keyWaits.keys[db][string(key)]; q != nil && q.deleteWaiters > 0 && !q.ready {
-		s.keyWaits.markReady(q, db, key)
-	}
-}
-
-// signalAll signals every key with blocked clients after a database is flushed or replaced.
-func (s *Server) signalAll(db int) {
-	for key := range s.keyWaits.keys[db] {
-		s.signal(db, []byte(key))
-	}
-}
-
-func (k *keyWaits) markReady(q *keyQueue, db int, key []byte) {
-	q.ready = true
-	k.ready = append(k.ready, readyKey{db, string(key)})
-}
-
-// waitable reports whether blocking commands exist for values of kind k.
-func waitable(k keyspace.Kind) bool {
-	return k == keyspace.List || k == keyspace.ZSet || k == keyspace.Stream || k == keyspace.Series
-}
-
-// serveReady retries the commands blocked on ready keys, including keys that those commands make ready.
-// It is called between commands.
-func (s *Server) serveReady() {
-	k := &s.keyWaits
-	if len(k.ready) == 0 || k.serving || s.loading != nil {
-		return
-	}
-	k.serving = true
-	var held []readyKey
-	for len(k.ready) > 0 {
-		ready := k.ready
-		k.ready = nil
-		for _, r := range ready {
-			if s.serveKey(r) {
-				held = append(held, r)
-			}
-		}
-	}
-	k.ready = held // these keys are retried when the client pause ends
-	k.serving = false
-}
-
-// serveKey retries the commands blocked on one key in FIFO order. It reports whether any was skipped
-// because of a client pause.
-func (s *Server) serveKey(r readyKey) (held bool) {
-	q := s.keyWaits.keys[r.db][r.key]
-	if q == nil {
-		return false
-	}
-	q.ready = false
-	key := []byte(r.key)
-	el := q.waits.Front()
-	for left := q.waits.Len(); left > 0 && el != nil; left-- {
-		w := el.Value.(*keyWait)
-		el = el.Next()
-		e, ok := s.space.DB(r.db).Peek(key)
-		if !ok && q.deleteWaiters == 0 {
-			return held
-		}
-		switch {
-		case !w.wakeOnDelete && !(ok && e.Kind() == w.kind):
-		case s.pausedFor(w.c, w.c.blocked.cmd):
-			held = true
-		case s.loop.Poller.HungUp(w.c.conn):
-			w.c.scheduleClose(closePeerHangup) // an element popped for a dead client would be lost
-		default:
-			if !ok && w.finalArgs != nil {
-				w.c.blocked.args = w.finalArgs
-			}
-			w.c.retryBlocked()
-		}
-	}
-	if held {
-		q.ready = true
-	}
-	return held
+	c.retryBlocked()
 }
 
 // retryBlocked re-executes a command that is blocked on keys. The command either replies or blocks
 // again.
 func (c *session) retryBlocked() {
 	s, b := c.srv, c.blocked
-	s.endKeyWait(b.wait)
+	s.keyWaits.Remove(b.wait)
 	c.blocked = nil
 	s.blockedCount--
 	c.retrying = b
@@ -399,4 +223,32 @@ func (c *session) callOnTimeout(b *blocked, args [][]byte) {
 	c.retrying = b
 	c.srv.call(c, b.cmd, args)
 	c.retrying = nil
+}
+
+// ackHost adapts the server to blocking.AckHost.
+type ackHost struct{ s *Server }
+
+func (h ackHost) Client(ctx *command.Ctx) blocking.AckClient { return ackWaiter{sessionOf(ctx)} }
+func (h ackHost) IsReplica() bool                            { return h.s.isReplica() }
+
+func (h ackHost) Acked(offset replication.Offset, fsynced bool) (n int) {
+	for _, r := range h.s.repl.Replicas() {
+		n += bit.Of(r.Acked(offset, fsynced) && countsForWait(r))
+	}
+	return n
+}
+
+func (h ackHost) Fsynced(offset replication.Offset) bool {
+	at, complete := h.s.aof.Synced()
+	return complete && at >= offset
+}
+
+// ackWaiter adapts a session to blocking.AckClient.
+type ackWaiter struct{ *session }
+
+func (c ackWaiter) Written() replication.Offset { return c.written.At }
+func (c ackWaiter) Unblock(reply func() error)  { c.completeWait(reply) }
+
+func (c ackWaiter) Block(timeout time.Duration, ended, timedOut func()) {
+	c.blockFor(&blocked{kind: blockedAcks, onCancel: ended, timedOut: timedOut}, timeout)
 }

@@ -108,7 +108,7 @@ func (s *Server) beginBusy(took time.Duration) {
 	b.on, b.rbuf = true, s.rbuf
 	s.rbuf = make([]byte, readSize)
 	b.cmd, b.mono, b.wall = s.cmdMono, s.loop.TurnMono, s.loop.TurnWall
-	s.keyWaits.serving = true
+	s.keyWaits.Suspend()
 	if s.master != nil && s.master != run.client && !s.master.isBlocked() {
 		s.master.block(&blocked{kind: blockedBusy})
 	}
@@ -122,7 +122,7 @@ func (s *Server) endBusy() {
 	}
 	b.on, s.rbuf, b.rbuf = false, b.rbuf, nil
 	s.cmdMono, s.loop.TurnMono, s.loop.TurnWall = b.cmd, b.mono, b.wall
-	s.keyWaits.serving = false
+	s.keyWaits.Resume()
 	if m := s.master; m != nil && m.isBlocked() && m.blocked.kind == blockedBusy {
 		m.unblock()
 	}

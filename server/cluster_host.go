@@ -134,7 +134,7 @@ func (c *session) AwaitDisk(timeout time.Duration) error {
 		c.out.Status("OK") // no AOF fsync to wait for
 		return nil
 	}
-	w := &waiter{c: c, offset: c.written.At, aof: true, local: 1}
-	s.aof.Hasten(w.offset)
-	return s.wait(&c.ctx, w, timeout)
+	s.aof.Hasten(c.written.At)
+	s.acks.AwaitFsync(&c.ctx, timeout)
+	return nil
 }

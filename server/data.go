@@ -43,7 +43,7 @@ func (s *Server) cmdFlushDB(ctx *command.Ctx) error {
 	s.logFlush(ctx, s.space.DB(ctx.DBIndex).Len())
 	ctx.AddDirty(s.space.Flush(ctx.DBIndex, async))
 	s.invalidateAll()
-	s.signalAll(ctx.DBIndex)
+	s.keyWaits.SignalAll(ctx.DBIndex)
 	ctx.Effect(ctx.Args...) // even if empty: replicas may still have keys that expired here
 	ctx.Out.Status("OK")
 	return nil
@@ -116,7 +116,7 @@ func (s *Server) deleteAll(async bool) {
 	s.dirty += s.space.FlushAll(async)
 	s.invalidateAll()
 	for i := range s.space.Databases() {
-		s.signalAll(i)
+		s.keyWaits.SignalAll(i)
 	}
 }
 
@@ -152,8 +152,8 @@ func (s *Server) swapDB(a, b int) {
 	s.touchAll(b, s.space.DB(a))
 	s.space.SwapDB(a, b)
 	s.invalidateAll()
-	s.signalAll(a)
-	s.signalAll(b)
+	s.keyWaits.SignalAll(a)
+	s.keyWaits.SignalAll(b)
 	if a == indexes.DB || b == indexes.DB {
 		s.indexes.Rescan()
 	}

@@ -38,8 +38,8 @@ func (c *session) run(args [][]byte) {
 	}
 	c.runOnce(cmd, args, err)
 	// For the master link, session.streamed serves the blocked clients instead.
-	if len(s.keyWaits.ready) > 0 && c.class != classMaster {
-		s.serveReady()
+	if c.class != classMaster {
+		s.keyWaits.Serve()
 	}
 }
 

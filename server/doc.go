@@ -13,6 +13,10 @@
 //
 // Subpackages do not depend on sessions. Those that need the server define a Host interface,
 // implemented by the adapters in aof.go, cluster_host.go, scripting_host.go, search.go and migrate.go.
+// The components under internal own their state in the same way. Each has one file here that connects it
+// to the sessions:
+//
+//   - blocking (blocking.go): clients that wait for keys or acknowledgements
 //
 // # Loading
 //
@@ -22,12 +26,6 @@
 // commands that only fill one collection are also prebuilt; if the key turns out to exist, they are
 // replayed instead. Unless clients are served during the load, memory is allocated in huge pages,
 // because page faults on small pages take a quarter of the CPU time.
-//
-// # Blocking commands
-//
-// A command that blocks on keys, such as BLPOP, joins a queue for each key. Modifying the key marks it
-// as ready. After the modifying command or transaction completes, the blocked commands are re-executed
-// in FIFO order.
 //
 // # Memory
 //

@@ -193,7 +193,7 @@ func (s *Server) stepEviction() {
 	if s.evicting.pending {
 		s.evicting.pending = false
 		s.performEvictions()
-		s.serveReady() // wake commands that unblock when their key is deleted
+		s.keyWaits.Serve() // wake commands that unblock when their key is deleted
 	}
 }
 

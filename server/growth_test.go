@@ -56,7 +56,7 @@ func (h looplessServer) exec(c *session, argv ...string) {
 	c.consume(request(argv...))
 	h.resumeSessions()
 	h.loop.RunTimers()
-	h.serveReady()
+	h.keyWaits.Serve()
 	h.sendBroadcasts()
 	h.flushOutputs()
 	h.evictSessions()

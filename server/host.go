@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/blocking"
 )
 
 // This file implements [command.Host], the services that commands need besides key access and replies.
@@ -18,7 +19,7 @@ func (s *Server) Effect(db int, args ...[]byte) {
 // Touch implements command.Host. It invalidates WATCHes on the key and schedules clients blocked on it
 // to be served after this command.
 func (s *Server) Touch(db int, key []byte) {
-	s.Ready(db, key)
+	s.keyWaits.Signal(db, key)
 	if s.indexes.On() {
 		s.indexes.Touch(db, key)
 	}
@@ -41,9 +42,7 @@ func (s *Server) Touch(db int, key []byte) {
 
 // Ready implements command.Host. It signals the clients blocked on key, without invalidating WATCHes.
 func (s *Server) Ready(db int, key []byte) {
-	if len(s.keyWaits.keys[db]) > 0 {
-		s.signal(db, key)
-	}
+	s.keyWaits.Signal(db, key)
 }
 
 // Notify implements command.Host. It publishes a keyspace notification if notify-keyspace-events
@@ -77,7 +76,7 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 	b := c.retrying
 	if b == nil {
 		b = &blocked{kind: blockedKeys, timedOut: func() { c.out.NullArray() }}
-		b.onCancel = func() { s.endKeyWait(b.wait) }
+		b.onCancel = func() { s.keyWaits.Remove(b.wait) }
 		c.blockFor(b, w.Timeout)
 	} else {
 		c.block(b) // the original timeout keeps running
@@ -85,16 +84,13 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 	if w.Args != nil {
 		b.args = command.CopyArgs(w.Args)
 	}
-	b.wait = &keyWait{c: c, db: ctx.DBIndex, kind: w.Kind, wakeOnDelete: w.OrGone}
+	b.wait = &blocking.Wait{Client: keyWaiter{c}, DB: ctx.DBIndex, Kind: w.Kind, WakeOnDelete: w.OrGone}
 	if w.AtEnd != nil {
 		last := command.CopyArgs(w.AtEnd)
-		b.wait.finalArgs = last
+		b.wait.FinalArgs = last
 		b.timedOut = func() { c.callOnTimeout(b, last) }
 	}
-	s.keyWaits.add(b.wait, w.Keys)
-	if w.Retry > 0 {
-		s.retryAfter(b.wait, w.Retry)
-	}
+	s.keyWaits.Add(b.wait, w.Keys, w.Retry)
 	return true
 }
 

@@ -169,8 +169,8 @@ func (s *Server) infoClients(b []byte) []byte {
 		"watching_clients", watching,
 		"clients_in_timeout_table", timed,
 		"total_watched_keys", watchedKeys,
-		"total_blocking_keys", s.keyWaits.count(),
-		"total_blocking_keys_on_nokey", s.keyWaits.deleteWaitKeys,
+		"total_blocking_keys", s.keyWaits.Len(),
+		"total_blocking_keys_on_nokey", s.keyWaits.LenWakeOnDelete(),
 	)
 	return s.paused.appendInfo(b, s.loop.TurnWall)
 }

@@ -147,7 +147,7 @@ func (s *Server) endLoading(err error) {
 		l.into.Close()
 	}
 	for i := range s.space.Databases() {
-		s.signalAll(i)
+		s.keyWaits.SignalAll(i)
 	}
 	result, err := l.End(err)
 	s.indexes.Rescan()

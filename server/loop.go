@@ -62,7 +62,7 @@ func (s *Server) finishIteration() {
 	s.stepLoading()     // before replication, which waits for the load to finish
 	s.stepReplication() // before output: decides what each replica is sent
 	s.stepCluster()     // after replication: advertises the replication offset
-	s.serveReady()      // after every step that can unblock commands
+	s.keyWaits.Serve()  // after every step that can unblock commands
 	s.indexes.Step()    // after the steps that modify keys
 	s.stepSliced()      // after indexing, so that queries see the changes
 	s.stepSnapshot()    // after commands, so that this iteration's requests share a snapshot

@@ -242,9 +242,7 @@ func (s *Server) touchExpired(db int, key []byte) {
 	if s.caches.sessions > 0 {
 		s.trackedKeyChanged(key, nil)
 	}
-	if len(s.keyWaits.keys[db]) > 0 {
-		s.signalDeleted(db, key)
-	}
+	s.keyWaits.SignalDeleted(db, key)
 	if watching := s.watched[db][string(key)]; watching != nil {
 		for _, w := range watching.All() {
 			w.touch(false)

@@ -113,7 +113,7 @@ func (s *Server) endPauses() {
 		s.demotion.holding, s.demotion.grace = false, false
 	}
 	unblockAll(&s.paused.waiting)
-	s.serveReady()
+	s.keyWaits.Serve()
 }
 
 // unblockAll resumes the postponed sessions. Commands that are still paused are postponed again.

@@ -12,7 +12,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
-	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -40,8 +39,6 @@ type replicationState struct {
 	skipped     skipped  // replicated commands that failed
 	dirtyAtSync int      // Server.dirty at the end of the last full sync
 	ackDue      bool     // send the master an ACK in this iteration
-	getAcks     bool     // a client is waiting for replica acknowledgements
-	waiters     ordered.Map[*session, *waiter]
 
 	gate   gate
 	marker marker
@@ -173,8 +170,7 @@ func (s *Server) stepReplication() {
 	if s.woken.CompareAndSwap(true, false) {
 		s.wakeReplicas()
 	}
-	if s.getAcks {
-		s.getAcks = false
+	if s.acks.TakeRequest() {
 		s.repl.RequestAcks()
 		s.wakeReplicas()
 	}

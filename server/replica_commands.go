@@ -1,10 +1,7 @@
 package server
 
 import (
-	"time"
-
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 )
@@ -19,8 +16,6 @@ func (s *Server) replicationCommands() []command.Row {
 		{Name: "SYNC", Run: s.cmdSync},
 		{Name: "REPLCONF", Run: s.cmdReplconf},
 		{Name: "NOLOSS", Run: s.cmdNoLoss},
-		{Name: "WAIT", Run: s.cmdWait},
-		{Name: "WAITAOF", Run: s.cmdWaitAOF},
 	}...)
 }
 
@@ -127,127 +122,6 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		ctx.Out.Status("OK")
 	}
 	s.applyReplActions()
-	s.checkWaiters()
+	s.acks.Serve()
 	return nil
-}
-
-// waiter is a session blocked in WAIT or WAITAOF.
-type waiter struct {
-	c        *session
-	offset   replication.Offset
-	replicas int
-	aof      bool // WAITAOF: replicas must have fsynced the offset
-	local    int  // WAITAOF: 1 if the local AOF must be fsynced too
-}
-
-// localAcks returns 1 if the local AOF is fsynced up to w.offset, and 0 otherwise.
-func (s *Server) localAcks(w *waiter) int {
-	at, complete := s.aof.Synced()
-	return bit.Of(complete && at >= w.offset)
-}
-
-// waitSatisfied reports whether w has enough acknowledgments.
-func (s *Server) waitSatisfied(w *waiter) bool {
-	return s.acked(w) >= w.replicas && (w.local == 0 || s.localAcks(w) >= w.local)
-}
-
-// acked returns the number of replicas that have acknowledged w.offset.
-func (s *Server) acked(w *waiter) int {
-	n := 0
-	for _, r := range s.repl.Replicas() {
-		n += bit.Of(r.Acked(w.offset, w.aof) && countsForWait(r))
-	}
-	return n
-}
-
-var errWaitOnReplica = resp.Errorf("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
-
-// WAIT numreplicas timeout
-func (s *Server) cmdWait(ctx *command.Ctx) error {
-	if s.isReplica() {
-		return errWaitOnReplica
-	}
-	n, ok := resp.ParseInt(ctx.Args[1])
-	if !ok {
-		return resp.ErrNotInteger
-	}
-	timeout, err := ctx.TimeoutMillis(ctx.Args[2])
-	if err != nil {
-		return err
-	}
-	w := &waiter{c: sessionOf(ctx), offset: sessionOf(ctx).written.At, replicas: int(n)}
-	return s.wait(ctx, w, timeout)
-}
-
-var errNoLocalFile = resp.Errorf("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
-
-// WAITAOF numlocal numreplicas timeout
-func (s *Server) cmdWaitAOF(ctx *command.Ctx) error {
-	local, ok := resp.ParseInt(ctx.Args[1])
-	if !ok {
-		return resp.ErrNotInteger
-	}
-	if local < 0 || local > 1 {
-		return resp.Errorf("ERR value is out of range, value must between 0 and 1")
-	}
-	n, ok := resp.ParseInt(ctx.Args[2])
-	if !ok || n < 0 {
-		return resp.Errorf("ERR value is out of range, must be positive")
-	}
-	timeout, err := ctx.TimeoutMillis(ctx.Args[3])
-	if err != nil {
-		return err
-	}
-	if s.isReplica() {
-		return resp.Errorf("ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local and are not propagated.")
-	}
-	if local > 0 && !s.cfg.AppendOnly {
-		return errNoLocalFile
-	}
-	w := &waiter{c: sessionOf(ctx), offset: sessionOf(ctx).written.At, replicas: int(n), aof: true, local: int(local)}
-	return s.wait(ctx, w, timeout)
-}
-
-// wait replies immediately if possible. Otherwise it blocks the session until w is satisfied or the
-// timeout expires.
-func (s *Server) wait(ctx *command.Ctx, w *waiter, timeout time.Duration) error {
-	if s.waitSatisfied(w) || !w.c.MayWait() {
-		s.writeWaitReply(w)
-		return nil
-	}
-	w.c.blockFor(&blocked{
-		kind:     blockedAcks,
-		onCancel: func() { s.waiters.Delete(w.c) },
-		timedOut: func() { s.writeWaitReply(w) },
-	}, timeout)
-	s.waiters.Set(w.c, w)
-	s.getAcks = true
-	return nil
-}
-
-// writeWaitReply replies with the current acknowledgment counts.
-func (s *Server) writeWaitReply(w *waiter) {
-	if w.aof {
-		w.c.out.Array(2)
-		w.c.out.Int(int64(s.localAcks(w)))
-	}
-	w.c.out.Int(int64(s.acked(w)))
-}
-
-// checkWaiters unblocks the WAIT and WAITAOF clients that have enough acknowledgments.
-func (s *Server) checkWaiters() {
-	for _, w := range s.waiters.All() {
-		if s.waitSatisfied(w) {
-			w.c.endWait(w.c.blocked.timedOut)
-		}
-	}
-}
-
-// failLocalWaits fails the WAITAOF calls that need the local AOF, after it is disabled.
-func (s *Server) failLocalWaits() {
-	for _, w := range s.waiters.All() {
-		if w.local > 0 {
-			w.c.failWait(errNoLocalFile)
-		}
-	}
 }

@@ -123,7 +123,7 @@ func (s *Server) probeForeign(f *foreignReplica, name string, first bool) {
 			case supported:
 				f.proven[name] = true
 				f.unproven--
-				s.checkWaiters()
+				s.acks.Serve()
 			case unsupported:
 				f.diverged = true
 				s.log.Warn().Str("replica", f.addr).Str("command", name).Msg("A replica does not support a replicated command: " +

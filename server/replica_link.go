@@ -115,7 +115,7 @@ func (c *session) streamed(p []byte, isCommand bool) {
 		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing || unknown)
 		s.applied(p, framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT" || c.ranTableMessage()))
 		// Serve blocked clients last, so that their writes follow the master's command in the AOF.
-		s.serveReady()
+		s.keyWaits.Serve()
 	}
 }
 

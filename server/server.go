@@ -25,6 +25,7 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/indexes"
+	"github.com/vedette-ha/vedette/server/internal/blocking"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -143,7 +144,8 @@ type Server struct {
 	demotion        demotion
 	blockedCount    int
 	sliced          []*slicedWork // time-sliced work of blocked clients
-	keyWaits        keyWaits
+	keyWaits        *blocking.Keys
+	acks            *blocking.Acks
 	watched         []watchers
 	buffers         buffers
 	httpWarnedAt    time.Duration // last warning about an HTTP request, as server uptime
@@ -245,8 +247,9 @@ func New(o Options) (*Server, error) {
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
 	s.watched = make([]watchers, s.cfg.Databases)
-	s.keyWaits.keys = make([]map[string]*keyQueue, s.cfg.Databases)
 	s.space = keyspace.New(s.keyspaceOptions())
+	s.keyWaits = blocking.NewKeys(&s.loop, s.space, func() bool { return s.loading != nil })
+	s.acks = blocking.NewAcks(ackHost{s}, s.cfg)
 	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
 	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
@@ -333,6 +336,7 @@ func (s *Server) families() [][]command.Row {
 		s.datasetCommands(),
 		s.migrate.Commands(),
 		s.replicationCommands(),
+		s.acks.Commands(),
 		s.node.Commands(),
 		s.indexes.Commands(),
 	}

@@ -187,7 +187,7 @@ func (s *Server) drainAndStop(opt config.ShutdownOn, timeout time.Duration) bool
 	}
 	s.shutdown = pending
 	s.setPause(&s.paused.shutdown, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + indefinitePauseMs})
-	s.getAcks = true
+	s.acks.Request()
 	pending.deadline = s.loop.Mono() + timeout
 	pending.timer = s.loop.After(shutdownPollInterval, s.awaitReplicas)
 	s.log.Info().Msg("Waiting for replicas before shutting down.")
