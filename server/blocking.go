@@ -50,6 +50,10 @@ func (c *session) MayWait() bool {
 	return !c.inExec && !c.deniesBlocking() && c.class != classMaster && c.class != classReplica
 }
 
+// deniesBlocking reports whether the session is internal. Such sessions have no connection and cannot
+// block.
+func (c *session) deniesBlocking() bool { return c.conn == nil }
+
 // Wrote implements command.Client. It records the current replication offset as the client's last
 // write, for WAIT.
 func (c *session) Wrote() { c.written.At = c.srv.repl.Stream().Offset() }

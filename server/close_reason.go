@@ -83,7 +83,7 @@ func (c *session) close(reason closeReason) {
 	s.unauthenticated.Remove(&c.unauthEntry)
 	c.cancelBlock()
 	s.unwatchAll(c)
-	s.unsubscribeAll(c)
+	s.pubsub.UnsubscribeAll(c)
 	s.setTracking(c, tracking.Mode{})
 	s.removeMonitor(c)
 	s.replicationClosed(c)

@@ -82,26 +82,16 @@ func (h nodeHost) Released() { unblockAll(&h.s.paused.forSlots) }
 
 func (h nodeHost) Publish(channel, message []byte, sharded bool) {
 	if sharded {
-		h.s.pubsub.PublishShard(channel, message, h.s.deliver)
+		h.s.pubsub.PublishShard(channel, message)
 	} else {
-		h.s.publish(channel, message)
+		h.s.pubsub.Publish(channel, message)
 	}
 }
 
 func (h nodeHost) Left(elsewhere func(name string) bool) {
 	s := h.s
 	s.redirectWaiting()
-	for _, name := range s.pubsub.Names(frontend.Shards) {
-		if !elsewhere(name) {
-			continue
-		}
-		for _, c := range s.pubsub.Sessions(frontend.Shards, name) {
-			o := s.pushTo(c)
-			s.pubsub.Unsubscribe(o, c, &c.subs, frontend.Shards, [][]byte{[]byte(name)})
-			s.pushed(c, o)
-			c.updateClass()
-		}
-	}
+	s.pubsub.DropShardChannels(elsewhere)
 	var affected []*session
 	for key, watching := range s.watched[0] {
 		if elsewhere(key) {

@@ -158,7 +158,7 @@ func cmdReset(ctx *command.Ctx) error {
 		return resp.Errorf("ERR can only reset normal connections")
 	}
 	s.discard(c)
-	s.unsubscribeAll(c)
+	s.pubsub.UnsubscribeAll(c)
 	s.setTracking(c, tracking.Mode{})
 	s.removeMonitor(c)
 	s.discardUpload(c, "the client sent RESET")

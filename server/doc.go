@@ -17,6 +17,7 @@
 // to the sessions:
 //
 //   - blocking (blocking.go): clients that wait for keys or acknowledgements
+//   - pubsub (pubsub.go): subscriptions and keyspace notifications
 //
 // # Loading
 //

@@ -28,7 +28,7 @@ func (s *Server) beginHandover(opt config.ShutdownOn) bool {
 	supervised := s.repl.Monitored() || s.cluster != nil && s.cluster.LogDecides()
 	if !supervised || s.isReplica() || s.repl.Gated() || s.repl.AckedBy(0) == 0 ||
 		opt&config.ShutdownNow != 0 || timeout == 0 ||
-		s.publish([]byte(frontend.HelloChannel), []byte(lineage.NoteHandover)) == 0 {
+		s.pubsub.Publish([]byte(frontend.HelloChannel), []byte(lineage.NoteHandover)) == 0 {
 		return false
 	}
 	s.log.Info().Msg("Asking the sentinels to promote a replica before shutting down.")

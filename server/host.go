@@ -1,11 +1,10 @@
 package server
 
 import (
-	"strconv"
-
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/blocking"
+	"github.com/vedette-ha/vedette/server/internal/pubsub"
 )
 
 // This file implements [command.Host], the services that commands need besides key access and replies.
@@ -48,23 +47,23 @@ func (s *Server) Ready(db int, key []byte) {
 // Notify implements command.Host. It publishes a keyspace notification if notify-keyspace-events
 // enables its class.
 func (s *Server) Notify(class command.Class, event string, key []byte, db int) {
-	on := s.notify
-	if on&class == 0 || s.replaying && s.restore != nil || s.cluster != nil && s.cluster.Arriving(key) {
-		return
+	if s.notify&class != 0 && s.notifies(key) {
+		s.pubsub.NotifyKey(s.notify, event, key, db)
 	}
-	var buf [64]byte
-	if on&command.Keyspace != 0 {
-		ch := append(buf[:0], "__keyspace@"...)
-		ch = strconv.AppendInt(ch, int64(db), 10)
-		ch = append(append(ch, "__:"...), key...)
-		s.publish(ch, []byte(event))
+}
+
+// NotifyFields publishes field-level keyspace notifications for a hash.
+func (s *Server) NotifyFields(event string, key []byte, fields [][]byte, db int) {
+	if on := s.notify; on&command.Hash != 0 && on&pubsub.FieldClasses != 0 && s.notifies(key) {
+		s.pubsub.NotifyFields(on, event, key, fields, db)
 	}
-	if on&command.Keyevent != 0 {
-		ch := append(buf[:0], "__keyevent@"...)
-		ch = strconv.AppendInt(ch, int64(db), 10)
-		ch = append(append(ch, "__:"...), event...)
-		s.publish(ch, key)
-	}
+}
+
+// notifies reports whether subscribers may learn of a change to key. They may not while a restore or a
+// slot import builds it.
+func (s *Server) notifies(key []byte) bool {
+	restoring := s.replaying && s.restore != nil
+	return !restoring && (s.cluster == nil || !s.cluster.Arriving(key))
 }
 
 // Block implements command.Host.

@@ -110,7 +110,7 @@ func (s *Server) recordGracefulStop() {
 		return
 	}
 	s.writeMarker(s.marker.file.Path(), fmt.Sprintf(stopFormat, s.runID, s.repl.Dataset(), fileStamp(s.rdbPath()), s.cfg.AppendOnly))
-	s.publish([]byte(frontend.HelloChannel), []byte(lineage.NoteStopped+s.runID))
+	s.pubsub.Publish([]byte(frontend.HelloChannel), []byte(lineage.NoteStopped+s.runID))
 }
 
 // appendLineageInfo appends the INFO replication fields that sentinels use to assess this server's

@@ -162,7 +162,7 @@ func (n *noLoss) step() {
 	}
 	if s.repl.Wishes() && s.loop.TurnMono-n.proposedAt >= proposalInterval {
 		n.proposedAt = s.loop.TurnMono
-		s.publish([]byte(frontend.HelloChannel), []byte("noloss"))
+		s.pubsub.Publish([]byte(frontend.HelloChannel), []byte("noloss"))
 	}
 }
 

@@ -28,6 +28,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/blocking"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
+	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -134,7 +135,7 @@ type Server struct {
 	yielded         []*session
 	closeQueue      []*session // closed at the end of the iteration
 	monitors        []*session
-	pubsub          frontend.Subscribers[*session]
+	pubsub          *pubsub.Broker[*session]
 	users           *acl.Users
 	authThrottle    acl.AuthThrottle
 	passwords       passwords.Watcher
@@ -246,6 +247,7 @@ func New(o Options) (*Server, error) {
 	s.listeners.TLSHandshake, s.listeners.OnAccept = s.tlsHandshake, s.enqueueAccepted
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
+	s.pubsub = pubsub.New(pubsubHost{s}, s.deliver)
 	s.watched = make([]watchers, s.cfg.Databases)
 	s.space = keyspace.New(s.keyspaceOptions())
 	s.keyWaits = blocking.NewKeys(&s.loop, s.space, func() bool { return s.loading != nil })

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -73,7 +74,7 @@ func (s *Server) applyConfig() {
 		SharedIntegers:    c.MaxMemory == 0 || !c.MaxMemoryPolicy.LFU() && !c.MaxMemoryPolicy.LRU(),
 		Cluster:           c.ClusterEnabled,
 		NotifyOverwrites:  c.NotifyKeyspaceEvents&(command.Overwritten|command.TypeChanged) != 0,
-		NotifyFields:      c.NotifyKeyspaceEvents&fieldEventClasses != 0,
+		NotifyFields:      c.NotifyKeyspaceEvents&pubsub.FieldClasses != 0,
 		StreamIdmpSeconds: c.StreamIdmpDuration,
 		StreamIdmpMaxSize: c.StreamIdmpMaxSize,
 		NotifyNew:         c.NotifyKeyspaceEvents&command.NewKey != 0,

@@ -36,7 +36,7 @@ func (s *Server) announceFileFaults() {
 	if faults := s.files.Faults(); faults != s.files.announced {
 		s.files.announced = faults
 		if s.repl.Keeping() || s.repl.Monitored() {
-			s.publish([]byte(frontend.HelloChannel), []byte(lineage.NoteFiles))
+			s.pubsub.Publish([]byte(frontend.HelloChannel), []byte(lineage.NoteFiles))
 		}
 	}
 }
