@@ -173,6 +173,7 @@ func allowedImports() map[string][]string {
 		// Components of package server. They see sessions only through interfaces.
 		"server/internal/blocking": {"internal/ordered", "internal/resp", "internal/text/bit", "replication", "server/command", "server/config", "server/keyspace", "server/loop"},
 		"server/internal/pubsub":   {"internal/frontend", "internal/resp", "internal/text/glob", "server/command"},
+		"server/internal/held":     {"server/appendonly"},
 
 		// The failover core. See failover/DESIGN.md.
 		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},

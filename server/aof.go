@@ -20,7 +20,7 @@ type aofHost struct{ s *Server }
 func (h aofHost) StreamDB() int                      { return h.s.streamDB() }
 func (h aofHost) Loading() bool                      { return h.s.hasPartialData() }
 func (h aofHost) Saving() bool                       { return h.s.snap.saving() }
-func (h aofHost) Waiting() int                       { return len(h.s.held.sessions) + len(h.s.pendingOut) }
+func (h aofHost) Waiting() int                       { return h.s.held.Len() + len(h.s.pendingOut) }
 func (h aofHost) Release()                           { h.s.release() }
 func (h aofHost) ErrChanged()                        { h.s.updateWriteErr() }
 func (h aofHost) Rewritten()                         { h.s.missing.Accepted() }
@@ -43,11 +43,15 @@ func (h aofHost) GiveUpBase(r *appendonly.Rewrite) {
 }
 
 func (h aofHost) Flushed(fsyncID int) (repeated int) {
-	for _, sessions := range [...][]*session{h.s.held.sessions, h.s.pendingOut} {
-		for _, c := range sessions {
-			repeated += bit.Of(c.lastFsync == fsyncID-1 && fsyncID > 1)
-			c.lastFsync = fsyncID
-		}
+	count := func(c *session) {
+		repeated += bit.Of(c.lastFsync == fsyncID-1 && fsyncID > 1)
+		c.lastFsync = fsyncID
+	}
+	for _, o := range h.s.held.All() {
+		count(o.Client)
+	}
+	for _, c := range h.s.pendingOut {
+		count(c)
 	}
 	return repeated
 }

@@ -48,7 +48,11 @@ func TestFsyncCountsRepeatClients(t *testing.T) {
 		{[]*session{a}, []*session{a, c}, 1},
 		{[]*session{a, b}, []*session{c}, 2},
 	} {
-		s.held.sessions, s.pendingOut = flush.held, flush.pending
+		s.held.TakeAll()
+		for _, c := range flush.held {
+			s.hold(c)
+		}
+		s.pendingOut = flush.pending
 		if got := (aofHost{s}).Flushed(1 + i); got != flush.again {
 			t.Errorf("fsync %d: %d repeat clients, want %d", 1+i, got, flush.again)
 		}

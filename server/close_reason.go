@@ -80,6 +80,7 @@ func (c *session) close(reason closeReason) {
 		e.Msg(closeReasonInfo[reason].text)
 	}
 	c.closed = true
+	c.hold.Close()
 	s.unauthenticated.Remove(&c.unauthEntry)
 	c.cancelBlock()
 	s.unwatchAll(c)

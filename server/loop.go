@@ -167,8 +167,8 @@ func (s *Server) handle(ev *netpoll.Event) {
 		return
 	}
 	// Leave newly queued output to flushOutputs, because it may have to wait until its writes are
-	// durable. See heldSessions.
-	if ev.Writable && (c.held || !c.outQueued) {
+	// durable. See package held.
+	if ev.Writable && (c.hold.Held() || !c.outQueued) {
 		c.flush()
 	}
 	switch {
@@ -245,7 +245,7 @@ func (s *Server) flushOutputs() {
 		case c == scriptClient:
 			waits = true
 		case s.mustHold(c):
-			s.hold(c) // outQueued stays set until endHold
+			s.hold(c) // outQueued stays set until the hold ends
 		default:
 			c.outQueued = false
 			c.flush()

@@ -253,11 +253,11 @@ func (n *noLoss) closeOverdue() {
 	s := n.srv
 	limit := time.Duration(s.cfg.NoLossTimeout) * time.Millisecond
 	safe, closed := n.confirmedOffset(), 0
-	for _, c := range s.held.sessions {
-		if s.loop.TurnMono-c.heldAt < limit {
+	for _, o := range s.held.All() {
+		if s.loop.TurnMono-o.Since() < limit {
 			break
 		}
-		if !c.closed && !c.awaitsFullSync && c.awaitOffset.At > safe {
+		if c := o.Client; !c.closed && !c.awaitsFullSync && o.Await().At > safe {
 			c.close(closeUnconfirmed)
 			closed++
 		}
@@ -298,10 +298,10 @@ func (n *noLoss) appendInfo(b []byte) []byte {
 	if !n.isMaster {
 		return b
 	}
-	held := 0
-	for _, c := range n.srv.held.sessions {
-		held += c.pendingBytes()
+	pending := 0
+	for _, o := range n.srv.held.All() {
+		pending += o.Client.pendingBytes()
 	}
 	return fmt.Appendf(b, "noloss_held_clients:%d\r\nnoloss_held_bytes:%d\r\nnoloss_wait_usec_p99:%d\r\n",
-		len(n.srv.held.sessions), held, n.waits.Percentile(99).Microseconds())
+		n.srv.held.Len(), pending, n.waits.Percentile(99).Microseconds())
 }

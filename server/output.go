@@ -21,8 +21,8 @@ func (c *session) queueOutput() {
 
 // flush writes as much output as the socket accepts, and registers for writability if some remains.
 func (c *session) flush() {
-	if c.held {
-		if c.write(c.releasedEnd - c.sent) {
+	if c.hold.Held() {
+		if c.write(c.hold.ReleasedEnd() - c.sent) {
 			c.setWantWrite(false)
 		}
 		return
@@ -131,7 +131,8 @@ func (c *session) dropFull() {
 	c.full.bufs = c.full.bufs[1:]
 	c.full.bytes -= len(buf)
 	c.full.capacity -= cap(buf)
-	c.sent, c.releasedEnd, c.heldEnd = 0, c.releasedEnd-len(buf), c.heldEnd-len(buf)
+	c.sent = 0
+	c.hold.Shift(len(buf))
 	c.srv.recycle(buf)
 }
 

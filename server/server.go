@@ -27,6 +27,7 @@ import (
 	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/internal/blocking"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
+	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -130,7 +131,7 @@ type Server struct {
 	sessions        ordered.Map[uint64, *session] // by id
 	lastSessionID   uint64
 	pendingOut      []*session
-	held            heldSessions
+	held            held.Queue[*session]
 	resumed         []*session
 	yielded         []*session
 	closeQueue      []*session // closed at the end of the iteration

@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/replies"
 )
@@ -66,14 +67,7 @@ type session struct {
 	// awaitsFullSync exempts held output from timeouts, because the in-sync replicas need a full sync
 	// before they can acknowledge it.
 	awaitsFullSync bool
-
-	// Held output; see heldSessions. Output up to releasedEnd may be sent. Output up to heldEnd is
-	// released once awaitOffset is durable. While held is set, the session is in Server.held exactly
-	// once, and sent <= releasedEnd <= heldEnd <= outputEnd().
-	held                 bool
-	releasedEnd, heldEnd int
-	awaitOffset          appendonly.Place
-	heldAt               time.Duration // start of the hold, as server uptime
+	hold           held.Output[*session] // while it is held, it is in Server.held exactly once
 
 	// Identity and authentication.
 	attrs         frontend.ClientAttrs
@@ -169,7 +163,7 @@ func (s *Server) newSession() *session {
 	c := &session{srv: s, id: s.lastSessionID, created: s.loop.TurnWall, lastActive: s.loop.TurnWall,
 		fit: replies.NewFit()}
 	c.ctx = command.Ctx{Out: &c.out, Lookups: &s.lookups, Space: s.space, DB: s.space.DB(0), Host: s, Opt: &s.opt, Streams: &s.streams, LZF: &s.lzf, Dumps: &s.dumps, Session: c}
-	c.out.Room = c
+	c.out.Room, c.hold.Client = c, c
 	c.resetAuth()
 	return c
 }

@@ -1,0 +1,97 @@
+// Package held queues the replies that are withheld until the writes they depend on are durable.
+//
+// A reply depends on the replication stream up to some offset: the client's own write, or another client's
+// write that it read. The reply is released once that offset is fsynced (with appendfsync always) and
+// acknowledged by the in-sync replicas (in no-loss mode). Replies produced in the meantime form the next
+// batch; otherwise a client that keeps sending would starve.
+//
+// The package does no I/O and never calls the server, which decides what to hold and what is durable.
+package held
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/server/appendonly"
+)
+
+// Output is the hold state of the output of one client, of type C. Positions are byte offsets into the
+// client's buffered output.
+//
+// Output up to releasedEnd may be sent. Output up to heldEnd is released once await is durable. Invariant
+// while held is set: sent <= releasedEnd <= heldEnd <= the end of the output.
+type Output[C any] struct {
+	Client C
+
+	held, closed         bool
+	releasedEnd, heldEnd int
+	await                appendonly.Place
+	since                time.Duration
+}
+
+// Held reports whether the output is between [Output.Begin] and its complete release.
+func (o *Output[C]) Held() bool { return o.held }
+
+// ReleasedEnd returns the position up to which held output may be sent.
+func (o *Output[C]) ReleasedEnd() int { return o.releasedEnd }
+
+// Await returns the position that must be durable before the current batch is released.
+func (o *Output[C]) Await() appendonly.Place { return o.await }
+
+// Since returns when the current batch was queued, as server uptime.
+func (o *Output[C]) Since() time.Duration { return o.since }
+
+// Begin withholds the output after position sent. The caller must then call [Queue.Add].
+func (o *Output[C]) Begin(sent int) { o.held, o.releasedEnd = true, sent }
+
+// Release releases the current batch, given the end of the output. It reports whether that ends the hold.
+// If not, the caller must pass o to [Queue.Add] again.
+func (o *Output[C]) Release(end int) (all bool) {
+	o.releasedEnd, o.held = o.heldEnd, o.heldEnd != end
+	return !o.held
+}
+
+// Shift adjusts the positions after the first n bytes of the output, which were sent, are freed.
+func (o *Output[C]) Shift(n int) { o.releasedEnd, o.heldEnd = o.releasedEnd-n, o.heldEnd-n }
+
+// Close records that the client has disconnected, so that it no longer delays those behind it.
+func (o *Output[C]) Close() { o.closed = true }
+
+// Queue holds outputs in the order in which they become durable. The zero value is empty.
+type Queue[C any] struct{ outputs []*Output[C] }
+
+// Add queues o's output up to position end as a batch that waits for await. now is the server's uptime.
+func (q *Queue[C]) Add(o *Output[C], end int, await appendonly.Place, now time.Duration) {
+	o.heldEnd, o.await, o.since = end, await, now
+	q.outputs = append(q.outputs, o)
+}
+
+// Postpone queues an output that was taken but cannot be released yet. Its batch stays the same.
+func (q *Queue[C]) Postpone(o *Output[C]) { q.outputs = append(q.outputs, o) }
+
+// Len returns the number of queued outputs.
+func (q *Queue[C]) Len() int { return len(q.outputs) }
+
+// All returns the queued outputs, oldest first. The caller must not modify the slice.
+func (q *Queue[C]) All() []*Output[C] { return q.outputs }
+
+// TakeDurable removes and returns the oldest outputs that wait for nothing beyond safe, or are closed.
+func (q *Queue[C]) TakeDurable(safe appendonly.Place) []*Output[C] {
+	n := 0
+	for n < len(q.outputs) && (q.outputs[n].closed || !safe.Before(q.outputs[n].await)) {
+		n++
+	}
+	if n == 0 {
+		return nil
+	}
+	taken := slices.Clone(q.outputs[:n])
+	q.outputs = slices.Delete(q.outputs, 0, n)
+	return taken
+}
+
+// TakeAll removes and returns all outputs. They stay held.
+func (q *Queue[C]) TakeAll() []*Output[C] {
+	taken := q.outputs
+	q.outputs = nil
+	return taken
+}
