@@ -174,6 +174,7 @@ func allowedImports() map[string][]string {
 		"server/internal/blocking": {"internal/ordered", "internal/resp", "internal/text/bit", "replication", "server/command", "server/config", "server/keyspace", "server/loop"},
 		"server/internal/pubsub":   {"internal/frontend", "internal/resp", "internal/text/glob", "server/command"},
 		"server/internal/held":     {"server/appendonly"},
+		"server/internal/proxied":  {"internal/failpoint", "internal/proxy/resume", "internal/resp", "server/config", "server/loop"},
 
 		// The failover core. See failover/DESIGN.md.
 		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},

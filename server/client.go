@@ -244,7 +244,7 @@ const (
 
 // memory estimates the session's memory usage in bytes.
 func (c *session) memory() int {
-	n := sessionSize + cap(c.in) + c.full.capacity + cap(c.out.Buf) + c.parser.Held() + c.multi.memory() + c.resumable.memory()
+	n := sessionSize + cap(c.in) + c.full.capacity + cap(c.out.Buf) + c.parser.Held() + c.multi.memory() + c.resumable.Memory()
 	if c.blocked != nil {
 		n += argumentBytes(c.blocked.args)
 	}

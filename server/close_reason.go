@@ -91,7 +91,7 @@ func (c *session) close(reason closeReason) {
 	c.endMigrationImport()
 	s.discardUpload(c, "the client disconnected")
 	if c.resumable != nil {
-		s.detach(c, reason)
+		s.proxies.Detach(c.resumable, s.proxyEnding(reason))
 	}
 	if c.conn != nil {
 		c.conn.Close()

@@ -40,7 +40,7 @@ func (s *Server) cron() {
 	s.expireCycle()
 	s.space.Maintain(s.loop.Within(maintenanceBudget))
 	s.sessionsCron()
-	s.sweepProxySessions()
+	s.proxies.Sweep()
 	s.limitTrackingTable()
 	s.sampleRates()
 	s.saveCron()
@@ -118,7 +118,7 @@ func (s *Server) expireCycle() {
 	if s.activeExpire && len(s.localExpires) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
 		s.expireLocal(s.loop.Within(maintenanceBudget))
 	}
-	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete || s.proxies.resubscribing(s.loop.TurnMono) {
+	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete || s.proxies.Resubscribing() {
 		return
 	}
 	start := s.loop.Mono()

@@ -208,7 +208,7 @@ func (r *restore) load(from loader.Source, may codePermissions, check func() err
 // and the buffers of waiting clients do not count, because the restore ends their use.
 func (r *restore) checkMemory(multiple float64) error {
 	s := r.srv
-	needed := s.usedMemory() - s.buffers.total() - s.repl.Stream().Memory() - s.proxies.table.Memory()
+	needed := s.usedMemory() - s.buffers.total() - s.repl.Stream().Memory() - s.proxies.TableMemory()
 	if limit := s.cfg.MaxMemory; limit > 0 && float64(needed) > multiple*float64(limit) {
 		return fmt.Errorf("the dataset needs at least %d bytes, and maxmemory is %d", needed, limit)
 	}

@@ -113,7 +113,7 @@ func (c *session) afterReply(cmd *command.Command, mark int) {
 	c.execReplied = false
 	if c.resumable != nil {
 		c.logReply(mark)
-		c.resumable.logged = false
+		c.resumable.EndRequest()
 	}
 	c.appendPendingPushes()
 	c.checkHardLimit()

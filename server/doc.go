@@ -19,6 +19,7 @@
 //   - blocking (blocking.go): clients that wait for keys or acknowledgements
 //   - pubsub (pubsub.go): subscriptions and keyspace notifications
 //   - held (hold.go): replies that wait for an fsync or for the in-sync replicas
+//   - proxied (proxy.go): resumable sessions of the proxy, and their receipts
 //
 // # Loading
 //

@@ -42,7 +42,7 @@ func (c *session) account() {
 		n = c.memory()
 	}
 	if r := c.resumable; r != nil {
-		c.srv.proxies.account(r, min(r.memory(), n))
+		c.srv.proxies.Account(r, min(r.Memory(), n))
 	}
 	evictable := c.evictable()
 	if kind == c.countedAs && evictable == c.countedEvictable && !c.closed && n|c.counted < 1<<evictionBucketMin {

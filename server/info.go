@@ -262,7 +262,7 @@ func (s *Server) infoReplication(b []byte) []byte {
 	if s.cluster != nil {
 		b = s.cluster.AppendInfo(b)
 	}
-	return s.appendLineageInfo(s.proxies.appendInfo(s.noLoss.appendInfo(b)))
+	return s.appendLineageInfo(s.proxies.AppendInfo(s.noLoss.appendInfo(b)))
 }
 
 func (s *Server) infoCommandStats(b []byte) []byte {

@@ -43,7 +43,7 @@ func (p *player) Libraries(sources [][]byte) error {
 
 func (p *player) Indexes(commands [][]byte) {
 	merge := p.policy == script.Replace
-	p.s.proxies.table.Clear() // commands also restores the table of proxy sessions
+	p.s.proxies.Clear() // commands also restores the table of proxy sessions
 	p.s.defineIndexes(p.s.code.DefineModules(commands, merge), merge)
 }
 

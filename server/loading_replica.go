@@ -45,7 +45,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 			}
 		case !o.staged:
 			s.indexes.Clear()
-			s.proxies.table.Clear()
+			s.proxies.Clear()
 			s.space.FlushAll(true)
 			s.localExpires = nil
 		}
@@ -55,7 +55,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 
 // dropData empties all databases before another dataset is loaded.
 func (s *Server) dropData() {
-	s.proxies.table.Clear()
+	s.proxies.Clear()
 	s.dropKeysAndIndexes()
 }
 

@@ -30,7 +30,7 @@ func (s *Server) measureMemory() *memory.Use {
 // overhead. The counters are maintained incrementally, so it is cheap enough to call for every command.
 func (s *Server) usedMemory() int64 {
 	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() +
-		s.proxies.table.Memory() + memory.Startup
+		s.proxies.TableMemory() + memory.Startup
 }
 
 // footprint returns the keyspace statistics, including search index memory, for GC tuning.
@@ -44,7 +44,7 @@ func (s *Server) footprint() keyspace.Stats {
 // notCounted returns the part of usedMemory that is exempt from maxmemory: pending replica output, which
 // evicting keys would only increase, and the receipts of proxy sessions, which have their own limit.
 func (s *Server) notCounted() int64 {
-	return s.buffers.replicas + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.receiptMemory()
+	return s.buffers.replicas + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.ReceiptMemory()
 }
 
 // replicationMemory returns the bytes used by replica sessions and by the backlog. If there are

@@ -72,7 +72,7 @@ func (s *Server) resumeMonitored() {
 		m.lastStop = lineage.StopClean
 	case hadAOF && s.cfg.AppendOnly, stamp != fileStamp(s.rdbPath()):
 		m.lastStop = lineage.StopReplaced
-		s.proxies.table.Clear() // proxy sessions must not resume on a restored backup
+		s.proxies.Clear() // proxy sessions must not resume on a restored backup
 	default:
 		m.lastStop = lineage.StopUnsaved
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
+	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
@@ -201,7 +202,7 @@ type Server struct {
 	migrate      *migrate.Sender
 	replicationState
 	noLoss  noLoss
-	proxies proxySessions
+	proxies *proxied.Sessions
 	node    *node.Node // provides the CLUSTER commands, even outside cluster mode
 	cluster *node.Node // same as node in cluster mode, otherwise nil
 	indexes *indexes.Set
@@ -249,6 +250,7 @@ func New(o Options) (*Server, error) {
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
 	s.pubsub = pubsub.New(pubsubHost{s}, s.deliver)
+	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
 	s.watched = make([]watchers, s.cfg.Databases)
 	s.space = keyspace.New(s.keyspaceOptions())
 	s.keyWaits = blocking.NewKeys(&s.loop, s.space, func() bool { return s.loading != nil })

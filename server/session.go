@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/held"
+	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/replies"
 )
@@ -108,7 +109,9 @@ type session struct {
 	fanout  fanoutState
 
 	// Connections from a proxy.
-	resumable     *resumableSession
+	resumable     *proxied.Session
+	fullAtReply   int  // full.bytes at the start of the current reply
+	pipelining    bool // execute is running, and consume flushes the effects when it returns
 	proxiedRemote bool // the proxy's client is on another host
 
 	// Counters and limits.
@@ -274,13 +277,11 @@ func (c *session) consume(fresh []byte) {
 		buf = c.in
 	}
 	c.sharedBytes = len(fresh)
-	r := c.resumable
-	if r != nil {
-		r.pipelining = true
-	}
+	resumable := c.resumable != nil
+	c.pipelining = resumable
 	used := c.execute(buf)
-	if r != nil {
-		r.pipelining = false
+	if resumable {
+		c.pipelining = false
 		c.srv.flushEffects()
 	}
 	c.sharedBytes = 0
@@ -336,8 +337,8 @@ func (c *session) execute(buf []byte) (used int) {
 			c.offerInput(buf, used, n)
 			c.run(args)
 			c.endInputOffer()
-		} else if c.resumable != nil {
-			c.applyMarker(buf[used : used+n])
+		} else if c.resumable != nil && c.srv.proxies.ApplyMarker(c.resumable, buf[used:used+n]) {
+			c.resumable, c.pipelining = nil, false
 		}
 		if c.isBlocked() && c.blocked.kind == blockedPaused {
 			return used // the command is parsed again when the pause ends

@@ -1,0 +1,243 @@
+package server
+
+import (
+	"net/netip"
+
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/proxy/resume"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/proxied"
+	"github.com/vedette-ha/vedette/server/persist"
+)
+
+// proxyHost adapts the server to proxied.Host.
+type proxyHost struct{ s *Server }
+
+func (h proxyHost) IsReplica() bool          { return h.s.isReplica() }
+func (h proxyHost) NotPrimaryReason() string { return h.s.notPrimaryReason() }
+func (h proxyHost) EnoughReplicas() bool     { return h.s.enoughReplicas() }
+func (h proxyHost) Flush()                   { h.s.flushEffects() }
+
+// MayAnnounce is false during a pause or a busy script.
+func (h proxyHost) MayAnnounce() bool {
+	return h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone && !h.s.scripts.busy.on
+}
+
+func (h proxyHost) Announce(message []byte) {
+	s := h.s
+	changes := s.effects.changes
+	s.propagate(toReplicas, max(s.streamDB(), 0), pingName, message)
+	s.effects.changes = changes
+}
+
+// proxyConn adapts a session to proxied.Conn.
+type proxyConn struct{ c *session }
+
+func (p proxyConn) RunsScript() bool { return p.c == p.c.srv.scripts.run.client }
+func (p proxyConn) Close()           { p.c.close(closePeerHangup) }
+
+var errProxyCluster = resp.NewError("ERR The proxy does not support Redis Cluster. Connect with a cluster client")
+
+// PROXY.ATTACH client-address [secret generation first-request table-id]
+//
+// The command needs authentication, but no ACL permission. With only an address it replies OK.
+// Otherwise it opens or resumes a session and replies with the table ID, the run ID, whether every
+// acknowledged write survives a failover, the number after the session's last recorded request, and
+// the stored replies, which are null if the outcome of the requests in flight is unknown.
+func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
+	c := sessionOf(ctx)
+	client, err := netip.ParseAddrPort(string(ctx.Args[1]))
+	// The client address from the proxy is not verified, so it may mark a session as remote but never
+	// as local.
+	c.proxiedRemote = c.proxiedRemote || err == nil && !client.Addr().IsLoopback()
+	switch {
+	case s.cluster != nil:
+		return errProxyCluster
+	case s.protected() && c.proxiedRemote:
+		c.closeAfter(closeNoAuth)
+		return frontend.ErrProtected
+	case !c.authSatisfied():
+		return resp.ErrNoAuth
+	case err != nil, len(ctx.Args) != 2 && len(ctx.Args) != 6, c.resumable != nil, c.class != classNormal:
+		return resp.ErrSyntax
+	case len(ctx.Args) == 2:
+		ctx.Out.Status("OK")
+		return nil
+	}
+	generation, ok1 := resp.ParseInt(ctx.Args[3])
+	first, ok2 := resp.ParseInt(ctx.Args[4])
+	if !ok1 || !ok2 || first < 0 || len(ctx.Args[5]) != len(resume.ID{}) {
+		return resp.ErrSyntax
+	}
+	if c.resumable, err = s.proxies.Attach(proxyConn{c}, resume.SessionID(ctx.Args[2]), generation); err != nil {
+		return err
+	}
+	s.writeResumption(c, resume.ID(ctx.Args[5]), uint64(first), generation)
+	return nil
+}
+
+// writeResumption writes the reply to PROXY.ATTACH. The reply reveals data, so in no-loss mode it waits
+// for replica ACKs, like the reply to a read.
+func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64, generation int64) {
+	r := s.proxies.Resume(c.resumable, tableID, c.user.Name(), first)
+	c.out.Array(5)
+	c.out.Bulk(r.Table[:])
+	c.out.BulkString(s.runID)
+	c.out.Int(int64(bit.Of(s.noLoss.isMaster && !s.noLoss.alone)))
+	c.out.Int(int64(r.Next))
+	if r.Known {
+		c.out.Bulk(r.Replies)
+	} else {
+		c.out.Null()
+	}
+	if first > 0 || len(r.Replies) > 0 {
+		c.Wrote() // WAIT covers the session's writes on earlier connections
+	}
+	c.accessedKeys = s.noLoss.isMaster && !failpoint.Enabled(failpoint.ResumeNotHeld)
+	if c.accessedKeys && generation > 1 {
+		// Treat this as a read that replicas must confirm: a deposed master must not tell the proxy
+		// that a request was not executed.
+		s.noLoss.lastRead = s.repl.Stream().Offset()
+	}
+}
+
+// proxyEnding returns what closing a proxy's connection for the given reason means for its session.
+func (s *Server) proxyEnding(reason closeReason) proxied.Ending {
+	switch reason {
+	case closeQuit: // the proxy sends QUIT only when it has all earlier replies
+		return proxied.Finished
+	case closePeerHangup, closeDemoted, closeDeposed, closeUnconfirmed, closeShutdown:
+		return proxied.Interrupted
+	}
+	// A sentinel disconnects all clients on a role change, which must not end their proxy sessions.
+	if s.running != nil && s.running.sentinel {
+		return proxied.Interrupted
+	}
+	return proxied.Terminated
+}
+
+// updateProxySessions disconnects the proxies after a demotion, so that they resume on the new master.
+func (s *Server) updateProxySessions(master bool) {
+	if s.proxies.RoleChanged(master); master {
+		return
+	}
+	s.eachSession(func(c *session) {
+		switch {
+		case c.resumable == nil:
+		case c == s.running:
+			c.closeAfter(closeDemoted)
+		default:
+			c.close(closeDemoted)
+		}
+	})
+}
+
+var pingName = []byte("PING")
+
+// maxSharedReceiptBytes limits the size of the pipelined writes that are propagated with a single
+// receipt, the replicated record of their replies.
+const maxSharedReceiptBytes = 32 << 10
+
+// startReply prepares the output buffer and returns the position at which the next reply starts.
+func (c *session) startReply() (mark int) {
+	c.borrowOutput()
+	if c.resumable != nil {
+		c.fullAtReply = c.full.bytes
+	}
+	return len(c.out.Buf)
+}
+
+// logReply saves the reply that starts at output position mark for the session's next receipt.
+func (c *session) logReply(mark int) {
+	if c.full.bytes != c.fullAtReply || mark >= len(c.out.Buf) { // the reply spans buffers, or comes later
+		c.resumable.LogMissing()
+	} else {
+		c.resumable.LogReply(c.out.Buf[mark:])
+	}
+}
+
+// callResumable executes a command of a proxy session and saves its reply before its writes are
+// propagated. It reports whether propagation may wait, so that the replies to pipelined writes are
+// replicated in one message (a receipt).
+func (s *Server) callResumable(c *session, cmd *command.Command, args [][]byte, mark int) (deferFlush bool) {
+	r, e := c.resumable, &s.effects
+	// depth > 0 means that a script is busy. No other command can write then, so no reply is saved.
+	if !r.Numbering() || e.depth > 0 {
+		s.call(c, cmd, args)
+		return false
+	}
+	deferFlush = c.pipelining && isPlainWrite(cmd) && len(e.stream.buf) < maxSharedReceiptBytes
+	if !deferFlush || e.owner != c {
+		s.flushEffects()
+	}
+	e.owner = c
+	s.call(c, cmd, args)
+	switch {
+	case failpoint.Enabled(failpoint.ReadsNotRecorded) && !e.wrote && !c.awaitsReply():
+		r.LogReply(nil)
+	case !c.awaitsReply():
+		c.logReply(mark)
+	case c.blocked.kind != blockedKeys && cmd.Has(command.Write):
+		// The command writes in several steps, as MIGRATE does. Record its reply as missing, so that
+		// the proxy does not resend it after a failover.
+		c.logReply(mark)
+		e.wrote = true
+	}
+	return deferFlush
+}
+
+// isPlainWrite reports whether cmd only modifies keys, and so does not depend on earlier effects having
+// reached the replication stream.
+func isPlainWrite(cmd *command.Command) bool {
+	return cmd.Has(command.Write) && !cmd.Has(frontend.Blocking) && cmd.Added == nil &&
+		(cmd.Has(command.Fast) || cmd.Name == "SET" || cmd.Name == "DEL" || cmd.Name == "SETEX" || cmd.Name == "MSET")
+}
+
+// flushWithReceipt propagates the pending commands of a proxy session. If they change data, the
+// session's unacknowledged replies (its receipt) are propagated in the same transaction.
+func (s *Server) flushWithReceipt() bool {
+	e := &s.effects
+	c, wrote := e.owner, e.wrote
+	e.owner, e.wrote = nil, false
+	if r := c.resumable; wrote && !failpoint.Enabled(failpoint.NoReceipts) {
+		if failpoint.Enabled(failpoint.ReceiptNotAtomic) {
+			s.flushEffects()
+		}
+		receipt := s.proxies.Record(r, c.user.Name())
+		s.propagate(toAll, max(e.stream.db, 0), pingName, receipt)
+	}
+	grew := s.flushEffects()
+	if grew {
+		c.Wrote()
+	}
+	return grew
+}
+
+// handleStreamMessage handles an internal message, which is carried as the argument of a PING from the
+// master, the AOF or an RDB file.
+func (s *Server) handleStreamMessage(message []byte) {
+	if resume.IsMessage(message) {
+		s.proxies.Apply(message)
+	} else {
+		s.handleSlotMessage(string(message))
+	}
+}
+
+// ranTableMessage reports whether the session's last command only updated the table of proxy sessions.
+func (c *session) ranTableMessage() bool {
+	return c.lastCmd.Name == "PING" && len(c.ctx.Args) == 2 && resume.IsMessage(c.ctx.Args[1])
+}
+
+// datasetAux returns the RDB aux fields that belong to the dataset: those of indexAux, and the table of
+// proxy sessions.
+func (s *Server) datasetAux() []persist.Aux {
+	aux := s.indexAux()
+	for message := range s.proxies.Snapshot() {
+		aux = append(aux, persist.Aux{Key: rdb.AuxSessions, Value: string(resp.AppendCommand(nil, pingName, message))})
+	}
+	return aux
+}
