@@ -175,6 +175,7 @@ func allowedImports() map[string][]string {
 		"server/internal/pubsub":   {"internal/frontend", "internal/resp", "internal/text/glob", "server/command"},
 		"server/internal/held":     {"server/appendonly"},
 		"server/internal/proxied":  {"internal/failpoint", "internal/proxy/resume", "internal/resp", "server/config", "server/loop"},
+		"server/internal/compat":   {"internal/client", "internal/encoding/rdb", "internal/resp", "replication", "server/command", "server/keyspace", "server/loop"},
 
 		// The failover core. See failover/DESIGN.md.
 		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},

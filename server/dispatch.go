@@ -404,7 +404,7 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	}
 	if n := ctx.Dirty(); n > 0 {
 		s.dirty += n
-		s.checkForeign(ctx, cmd, args)
+		s.compat.Wrote(ctx, cmd, args)
 		if ctx.Effects() == 0 {
 			s.Effect(ctx.DBIndex, args...)
 		}

@@ -20,6 +20,7 @@
 //   - pubsub (pubsub.go): subscriptions and keyspace notifications
 //   - held (hold.go): replies that wait for an fsync or for the in-sync replicas
 //   - proxied (proxy.go): resumable sessions of the proxy, and their receipts
+//   - compat (replica.go): what Redis and Valkey replicas can apply
 //
 // # Loading
 //

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"net"
 	"os"
 	"sync/atomic"
 	"time"
@@ -14,23 +15,21 @@ import (
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
 // replicationState connects the event loop to replication.Node. The Node is a state machine that emits
 // actions, and this file executes them.
 type replicationState struct {
-	formatProbes map[probeKey]error // cached RDB version probes; nil accepts the replica
-	foreign      foreignReplicas
-	repl         *replication.Node
-	attempts     map[*replication.Attempt]context.CancelFunc
-	woken        atomic.Bool // snapshot data is ready to send to replicas
+	compat   *compat.Checker
+	repl     *replication.Node
+	attempts map[*replication.Attempt]context.CancelFunc
+	woken    atomic.Bool // snapshot data is ready to send to replicas
 
 	// restoredHistory is set if the replication ID and offset were loaded with the dataset, which
 	// allows a partial resync.
 	restoredHistory bool
-
-	newer newerWrites
 
 	master      *session // the master link; nil if disconnected
 	masterDB    int      // database selected by the master's stream
@@ -72,7 +71,22 @@ func (s *Server) initReplication() {
 		FieldTTLs:  func() bool { return s.space.RDBVersion() == rdb.VersionFieldTTL },
 		MasterNode: masterNode,
 	})
+	s.compat = compat.New(compatHost{s}, &s.log, &s.loop, s.space, s.repl)
 }
+
+// compatHost adapts the server to compat.Host.
+type compatHost struct{ s *Server }
+
+func (compatHost) StateOf(r *replication.Replica) *compat.Replica { return r.Owner.(*session).foreign }
+func (h compatHost) Proven()                                      { h.s.acks.Serve() }
+func (h compatHost) ForLog(err error) error                       { return h.s.forLog(err) }
+
+func (h compatHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return h.s.dialMaster(ctx, network, addr)
+}
+
+// countsForWait reports whether a replica's ACKs can be trusted.
+func countsForWait(r *replication.Replica) bool { return r.Owner.(*session).foreign.Trusted() }
 
 // replicaAddress returns the address that this server announces to its master. With an empty ip, the
 // master uses the connection's source address.
@@ -166,7 +180,7 @@ func (s *Server) replicationTick() {
 // stepReplication runs once per event-loop iteration. It handles ACK requests, advances the replication
 // state machine and queues replica output.
 func (s *Server) stepReplication() {
-	s.dropOutdatedReplicas()
+	s.compat.DropOutdated()
 	if s.woken.CompareAndSwap(true, false) {
 		s.wakeReplicas()
 	}

@@ -64,7 +64,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 	if c.class == classReplica {
 		return nil // already a replica; Redis does not reply either
 	}
-	args, err := s.syncRequest(c, ctx.Args)
+	args, err := s.compat.SyncRequest(&c.peer, c.listeningAddr(), ctx.Args)
 	if err != nil {
 		return err
 	}
@@ -77,13 +77,21 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 	}
 	c.replica, c.class = r, classReplica
 	if !c.peer.IsVedette() && !c.peer.Observer && !c.peer.RDBOnly {
-		s.registerForeign(c)
+		c.foreign = s.compat.Register(c.listeningAddr(), r.State() != replication.Online)
 	}
 	if s.cfg.ReplDisableTCPNoDelay {
 		c.conn.SetNoDelay(false)
 	}
 	s.applyReplActions()
 	return nil
+}
+
+// listeningAddr returns the address at which to probe a replica.
+func (c *session) listeningAddr() string {
+	own := c.peer
+	// Ignore REPLCONF ip-address, which would let a client make this server connect to any host.
+	own.IP = ""
+	return own.Addr(c.addr())
 }
 
 // REPLCONF option value [option value ...]

@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/node"
@@ -102,7 +103,7 @@ type session struct {
 	peer       replication.Peer        // attributes announced with REPLCONF
 	written    appendonly.Place        // replication and AOF position after the last write
 	replica    *replication.Replica    // set while this is a replica's connection
-	foreign    *foreignReplica         // set for a non-Vedette replica
+	foreign    *compat.Replica         // set for a non-Vedette replica
 	masterLink *replication.MasterConn // set while this is the master link
 
 	cluster node.ClientState

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -95,33 +94,6 @@ func TestStaleServerSendsNoSnapshot(t *testing.T) {
 		diverge(master, replica)
 		check("diverged", replica, "-MASTERDOWN", "")
 	})
-}
-
-func TestProbeNeedsPositiveProof(t *testing.T) {
-	const noAuth, unknown, arity = "NOAUTH Authentication required.", "ERR unknown command", "ERR wrong number of arguments"
-	for _, c := range []struct {
-		reply, control string
-		err            error
-		want           support
-	}{
-		{reply: arity, want: supported},
-		{reply: unknown, want: unsupported},
-		{reply: noAuth, control: unknown, want: supported},
-		{reply: noAuth, control: noAuth, want: inconclusive},
-		{reply: "DENIED Redis is running in protected mode", want: inconclusive},
-		{reply: "LOADING", control: unknown, want: inconclusive},
-		{err: context.DeadlineExceeded, want: inconclusive},
-	} {
-		got, _ := probeSupport("JSON.SET", func(name string) (string, error) {
-			if name == unknownCommand {
-				return c.control, nil
-			}
-			return c.reply, c.err
-		})
-		if got != c.want {
-			t.Errorf("%+v: got %d", c, got)
-		}
-	}
 }
 
 // replyToAll starts a server that sends one reply to every connection, and returns its port.

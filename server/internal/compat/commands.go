@@ -1,10 +1,9 @@
-package server
+package compat
 
 import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -13,24 +12,18 @@ import (
 // command has been replicated, its acknowledgements count only after a probe has proved that it knows
 // that command. A replica that lacks the command has diverged until its next full sync.
 
-// foreignReplicas tracks which Redis and Valkey replicas can be trusted.
-type foreignReplicas struct {
-	byAddr map[string]*foreignReplica // includes disconnected replicas, which may resync partially
-	// writes counts the writes by module commands, and lastWrite has the count at each command's latest
-	// write. A replica keeps them too, because it may be promoted.
-	writes    uint64
-	lastWrite map[string]uint64
-}
-
-// foreignReplica is the probe state of one replica since its last full sync.
-type foreignReplica struct {
+// Replica is the probe state of one replica since its last full sync.
+type Replica struct {
 	addr     string
 	proven   map[string]bool // by command name; false until a probe succeeds
 	unproven int
 	diverged bool
-	// checked is foreignReplicas.writes when the replica's full sync began, or when it was last checked.
+	// checked is Checker.writes when the replica's full sync began, or when it was last checked.
 	checked uint64
 }
+
+// Trusted reports whether the replica's ACKs count. f is nil for a Vedette replica.
+func (f *Replica) Trusted() bool { return f == nil || f.unproven == 0 && !f.diverged }
 
 const (
 	maxForeignReplicas = 1024
@@ -58,97 +51,98 @@ func moduleCommandFor(kind keyspace.Kind) string {
 	}[kind]
 }
 
-// registerForeign attaches probe state to a newly connected non-Vedette replica.
-func (s *Server) registerForeign(c *session) {
-	all := &s.foreign
-	if all.byAddr == nil || len(all.byAddr) >= maxForeignReplicas {
-		all.byAddr = map[string]*foreignReplica{}
+// Register returns the probe state of a Redis or Valkey replica that has just connected, and listens at
+// addr. full is set if it gets a full sync.
+func (k *Checker) Register(addr string, full bool) *Replica {
+	if k.byAddr == nil || len(k.byAddr) >= maxForeignReplicas {
+		k.byAddr = map[string]*Replica{}
 	}
-	addr, full := c.listeningAddr(), c.replica.State() != replication.Online
-	if all.byAddr[addr] == nil || full {
-		all.byAddr[addr] = &foreignReplica{addr: addr, proven: map[string]bool{}}
+	if k.byAddr[addr] == nil || full {
+		k.byAddr[addr] = &Replica{addr: addr, proven: map[string]bool{}}
 	}
-	if c.foreign = all.byAddr[addr]; full {
-		c.foreign.checked = all.writes
+	f := k.byAddr[addr]
+	if full {
+		f.checked = k.writes
 	}
-	s.probeNewCommands(c.foreign)
+	k.probeNewCommands(f)
+	return f
 }
 
-// checkForeign runs after every write, and probes the non-Vedette replicas if it needs a module.
-func (s *Server) checkForeign(ctx *command.Ctx, cmd *command.Command, args [][]byte) {
-	all, name := &s.foreign, ""
-	if all.byAddr != nil {
-		s.newer.inIteration = max(s.newer.inIteration, s.space.RDBVersion())
+// Wrote runs after every write, and probes the non-Vedette replicas if it needs a module.
+func (k *Checker) Wrote(ctx *command.Ctx, cmd *command.Command, args [][]byte) {
+	name := ""
+	if k.byAddr != nil {
+		k.newer.inIteration = max(k.newer.inIteration, k.space.RDBVersion())
 	}
 	if needsModule(cmd.Group()) {
 		name = cmd.Name
 	} else if cmd.Name == "RESTORE" || cmd.Name == "RESTORE-ASKING" {
-		if e, ok := s.space.DB(ctx.DBIndex).Peek(args[1]); ok {
+		if e, ok := k.space.DB(ctx.DBIndex).Peek(args[1]); ok {
 			name = moduleCommandFor(e.Kind())
 		}
 	}
 	if name == "" {
 		return
 	}
-	if all.lastWrite == nil {
-		all.lastWrite = map[string]uint64{}
+	if k.lastWrite == nil {
+		k.lastWrite = map[string]uint64{}
 	}
-	all.writes++
-	all.lastWrite[name] = all.writes
-	for _, r := range s.repl.Replicas() {
-		if f := r.Owner.(*session).foreign; f != nil {
-			s.probeNewCommands(f)
+	k.writes++
+	k.lastWrite[name] = k.writes
+	for _, r := range k.repl.Replicas() {
+		if f := k.host.StateOf(r); f != nil {
+			k.probeNewCommands(f)
 		}
 	}
 }
 
 // probeNewCommands probes f for the module commands that it has not been probed for, but has been sent.
-func (s *Server) probeNewCommands(f *foreignReplica) {
-	for name, last := range s.foreign.lastWrite {
+func (k *Checker) probeNewCommands(f *Replica) {
+	for name, last := range k.lastWrite {
 		if _, probed := f.proven[name]; !probed && last > f.checked {
 			f.proven[name] = false
 			f.unproven++
-			s.probeForeign(f, name, true)
+			k.probeForeign(f, name, true)
 		}
 	}
-	f.checked = s.foreign.writes
+	f.checked = k.writes
 }
 
 // probeForeign probes f for a command until the result is conclusive, or f is replaced.
-func (s *Server) probeForeign(f *foreignReplica, name string, first bool) {
-	s.loop.Go(func() {
-		result, reply := probeSupport(name, func(name string) (string, error) { return s.sendProbe(f.addr, name) })
-		s.loop.Post(func() {
+func (k *Checker) probeForeign(f *Replica, name string, first bool) {
+	k.loop.Go(func() {
+		result, reply := probeSupport(name, func(name string) (string, error) { return k.sendProbe(f.addr, name) })
+		k.loop.Post(func() {
 			switch result {
 			case supported:
 				f.proven[name] = true
 				f.unproven--
-				s.acks.Serve()
+				k.host.Proven()
 			case unsupported:
 				f.diverged = true
-				s.log.Warn().Str("replica", f.addr).Str("command", name).Msg("A replica does not support a replicated command: " +
+				k.log.Warn().Str("replica", f.addr).Str("command", name).Msg("A replica does not support a replicated command: " +
 					"it has diverged, and does not count for WAIT until its next full synchronization")
 			default:
 				if first {
-					s.log.Warn().Str("replica", f.addr).Str("command", name).Str("reply", reply).
+					k.log.Warn().Str("replica", f.addr).Str("command", name).Str("reply", reply).
 						Msg("Cannot verify that a replica supports a replicated command: it does not count for WAIT or FAILOVER meanwhile")
 				}
-				s.loop.After(probeRetryDelay, func() { s.retryProbe(f, name) })
+				k.loop.After(probeRetryDelay, func() { k.retryProbe(f, name) })
 			}
 		})
 	})
 }
 
 // retryProbe repeats a probe, but only while the replica is connected: its address may be reused.
-func (s *Server) retryProbe(f *foreignReplica, name string) {
-	for _, r := range s.repl.Replicas() {
-		if r.Owner.(*session).foreign == f {
-			s.probeForeign(f, name, false)
+func (k *Checker) retryProbe(f *Replica, name string) {
+	for _, r := range k.repl.Replicas() {
+		if k.host.StateOf(r) == f {
+			k.probeForeign(f, name, false)
 			return
 		}
 	}
-	if s.foreign.byAddr[f.addr] == f {
-		s.loop.After(probeRetryDelay, func() { s.retryProbe(f, name) })
+	if k.byAddr[f.addr] == f {
+		k.loop.After(probeRetryDelay, func() { k.retryProbe(f, name) })
 	}
 }
 
@@ -180,10 +174,4 @@ func probeSupport(name string, send func(name string) (string, error)) (support,
 		}
 	}
 	return inconclusive, reply
-}
-
-// countsForWait reports whether a replica's ACKs can be trusted.
-func countsForWait(r *replication.Replica) bool {
-	f := r.Owner.(*session).foreign
-	return f == nil || f.unproven == 0 && !f.diverged
 }

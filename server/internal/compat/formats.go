@@ -1,12 +1,10 @@
-package server
+package compat
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
@@ -63,17 +61,17 @@ func (w *newerWrites) neededFrom(offset int64) int {
 	return rdb.Version
 }
 
-// syncRequest returns the PSYNC arguments to use, forcing a full sync if the replica cannot apply the
-// backlog. It returns an error if the replica must be rejected for now.
-func (s *Server) syncRequest(c *session, args [][]byte) ([][]byte, error) {
-	if err := s.checkRDBVersion(c, s.space.RDBVersion()); err != nil {
+// SyncRequest returns the PSYNC arguments to use, forcing a full sync if the replica cannot apply the
+// backlog. It returns an error if the replica must be rejected for now. The replica listens at addr.
+func (k *Checker) SyncRequest(peer *replication.Peer, addr string, args [][]byte) ([][]byte, error) {
+	if err := k.checkRDBVersion(peer, addr, k.space.RDBVersion()); err != nil {
 		return nil, err
 	}
 	q, err := replication.ParseRequest(args)
-	if err != nil || q.Failover || s.repl.Stream().Decide(q) != replication.Continues {
+	if err != nil || q.Failover || k.repl.Stream().Decide(q) != replication.Continues {
 		return args, nil
 	}
-	switch err := s.checkRDBVersion(c, s.newer.neededFrom(q.Offset)); err {
+	switch err := k.checkRDBVersion(peer, addr, k.newer.neededFrom(q.Offset)); err {
 	case nil, errProbing:
 		return args, err
 	}
@@ -85,80 +83,69 @@ var errProbing = resp.Errorf("NOMASTERLINK Checking whether this replica support
 // checkRDBVersion returns an error unless the replica is known to support the RDB version. The
 // NOMASTERLINK prefix makes the replica retry later; any other error would make it fall back to SYNC
 // immediately.
-func (s *Server) checkRDBVersion(c *session, version int) error {
-	key := probeKey{c.listeningAddr(), version}
-	if c.peer.RDBVersion() >= key.version {
+func (k *Checker) checkRDBVersion(peer *replication.Peer, addr string, version int) error {
+	key := probeKey{addr, version}
+	if peer.RDBVersion() >= key.version {
 		return nil
 	}
-	if _, ok := s.formatProbes[key]; !ok {
-		s.probeFormat(key, &c.peer)
+	if _, ok := k.formatProbes[key]; !ok {
+		k.probeFormat(key, peer)
 	}
-	err := s.formatProbes[key]
+	err := k.formatProbes[key]
 	if err == nil {
-		c.peer.MaxRDB = key.version
+		peer.MaxRDB = key.version
 	}
 	return err
 }
 
-// dropOutdatedReplicas disconnects replicas that may not support this iteration's writes, before the
+// DropOutdated disconnects replicas that may not support this iteration's writes, before the
 // writes are sent. Compatible replicas reconnect, pass the probe and resync partially.
-func (s *Server) dropOutdatedReplicas() {
-	w, offset := &s.newer, s.repl.Stream().Offset()
+func (k *Checker) DropOutdated() {
+	w, offset := &k.newer, k.repl.Stream().Offset()
 	if offset == w.checked {
 		return
 	}
-	version := max(s.space.RDBVersion(), w.inIteration)
+	version := max(k.space.RDBVersion(), w.inIteration)
 	if w.checked, w.inIteration = offset, 0; version > rdb.Version {
 		w.until[version] = offset
-		s.repl.DropBelow(version, s.loop.Now())
+		k.repl.DropBelow(version, k.loop.Now())
 	}
-}
-
-// listeningAddr returns the address at which to probe a replica.
-func (c *session) listeningAddr() string {
-	own := c.peer
-	// Ignore REPLCONF ip-address, which would let a client make this server connect to any host.
-	own.IP = ""
-	return own.Addr(c.addr())
 }
 
 // probeFormat finds out whether a replica supports an RDB version.
-func (s *Server) probeFormat(key probeKey, peer *replication.Peer) {
-	if s.formatProbes == nil {
-		s.formatProbes = make(map[probeKey]error)
-	}
+func (k *Checker) probeFormat(key probeKey, peer *replication.Peer) {
 	if peer.IsValkey() {
-		s.probed(key, false, "it is Valkey "+peer.Version)
+		k.probed(key, false, "it is Valkey "+peer.Version)
 		return
 	}
-	s.formatProbes[key] = errProbing
-	s.loop.Go(func() {
-		reply, err := s.sendProbe(key.addr, probeCommand(key.version))
+	k.formatProbes[key] = errProbing
+	k.loop.Go(func() {
+		reply, err := k.sendProbe(key.addr, probeCommand(key.version))
 		if err != nil {
 			reply = err.Error()
 		}
-		s.loop.Post(func() { s.probed(key, strings.Contains(reply, "wrong number of arguments"), reply) })
+		k.loop.Post(func() { k.probed(key, strings.Contains(reply, "wrong number of arguments"), reply) })
 	})
 }
 
-func (s *Server) probed(key probeKey, supported bool, reason string) {
+func (k *Checker) probed(key probeKey, supported bool, reason string) {
 	var refusal error
 	if !supported {
-		refusal = resp.Errorf("NOMASTERLINK This replica does not support the data set: %s %s", s.exampleOf(key.version), rdb.Requirement(key.version))
+		refusal = resp.Errorf("NOMASTERLINK This replica does not support the data set: %s %s", k.exampleOf(key.version), rdb.Requirement(key.version))
 	}
-	if !supported && s.space.RDBVersion() >= key.version {
-		s.log.Warn().Str("replica", key.addr).Str("answer", reason).Err(s.forLog(refusal)).Msg("Replica refused")
+	if !supported && k.space.RDBVersion() >= key.version {
+		k.log.Warn().Str("replica", key.addr).Str("answer", reason).Err(k.host.ForLog(refusal)).Msg("Replica refused")
 	}
-	s.formatProbes[key] = refusal
-	s.loop.After(probeLifetime, func() { delete(s.formatProbes, key) })
+	k.formatProbes[key] = refusal
+	k.loop.After(probeLifetime, func() { delete(k.formatProbes, key) })
 }
 
 // exampleOf returns the start of an error message about data that needs an RDB version. It names a key
 // if a short scan finds one.
-func (s *Server) exampleOf(version int) string {
+func (k *Checker) exampleOf(version int) string {
 	text, left := "it holds", exampleScanLimit
-	for i := 0; i < s.space.Databases() && left > 0; i++ {
-		s.space.DB(i).Each(func(e keyspace.Entry) bool {
+	for i := 0; i < k.space.Databases() && left > 0; i++ {
+		k.space.DB(i).Each(func(e keyspace.Entry) bool {
 			if left--; (keyspace.Value{Object: e.Object()}).RDBVersion() == version {
 				text, left = fmt.Sprintf("key %.64q in database %d is", e.Key(), i), 0
 			}
@@ -166,20 +153,4 @@ func (s *Server) exampleOf(version int) string {
 		})
 	}
 	return text
-}
-
-// sendProbe sends a command without arguments and returns the text of the error reply.
-func (s *Server) sendProbe(addr, name string) (string, error) {
-	ctx, stop := context.WithTimeout(s.loop.Context(), formatProbeTimeout)
-	defer stop()
-	conn, err := client.Dial(ctx, "tcp", addr, client.Options{Dial: s.dialMaster})
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	v, err := conn.Do(ctx, name)
-	if refused := v.Err(); refused != nil {
-		return refused.Error(), nil
-	}
-	return "", err
 }
