@@ -171,11 +171,12 @@ func allowedImports() map[string][]string {
 		"sentinel/journal":  {"failover"},
 
 		// Components of package server. They see sessions only through interfaces.
-		"server/internal/blocking": {"internal/ordered", "internal/resp", "internal/text/bit", "replication", "server/command", "server/config", "server/keyspace", "server/loop"},
-		"server/internal/pubsub":   {"internal/frontend", "internal/resp", "internal/text/glob", "server/command"},
-		"server/internal/held":     {"server/appendonly"},
-		"server/internal/proxied":  {"internal/failpoint", "internal/proxy/resume", "internal/resp", "server/config", "server/loop"},
-		"server/internal/compat":   {"internal/client", "internal/encoding/rdb", "internal/resp", "replication", "server/command", "server/keyspace", "server/loop"},
+		"server/internal/blocking":   {"internal/ordered", "internal/resp", "internal/text/bit", "replication", "server/command", "server/config", "server/keyspace", "server/loop"},
+		"server/internal/pubsub":     {"internal/frontend", "internal/resp", "internal/text/glob", "server/command"},
+		"server/internal/held":       {"server/appendonly"},
+		"server/internal/proxied":    {"internal/failpoint", "internal/proxy/resume", "internal/resp", "server/config", "server/loop"},
+		"server/internal/compat":     {"internal/client", "internal/encoding/rdb", "internal/resp", "replication", "server/command", "server/keyspace", "server/loop"},
+		"server/internal/masterlink": {"internal/resp", "internal/tlsconfig", "replication", "server/appendonly", "server/command", "server/config", "server/loop", "server/persist/aof"},
 
 		// The failover core. See failover/DESIGN.md.
 		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},

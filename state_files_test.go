@@ -39,7 +39,7 @@ func fileWriters() map[string]string {
 		"server/dataset_upload.go:Server.beginUpload":     temporary,
 		"server/persist/spill.go:spill.open":              temporary,
 		"server/process/oom.go:OOMScore.Set":              "a kernel setting",
-		"server/replica_link.go:Server.loadFromMaster":    rdb,
+		"server/internal/masterlink/link.go:Link.Load":    rdb,
 		"server/node/file.go:nodesFile.relock":            nodes,
 		"server/node/file.go:nodesFile.write":             nodes,
 		"server/persist/aof/fs.go:Disk.Link":              aof,

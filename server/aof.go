@@ -11,7 +11,6 @@ import (
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/persist"
-	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
 // aofHost adapts the server to appendonly.Host.
@@ -83,23 +82,9 @@ func (h aofHost) Synced() {
 // command needs a SELECT.
 func (s *Server) streamDB() int {
 	if s.isReplica() {
-		return s.masterDB
+		return s.link.DB()
 	}
 	return s.repl.Stream().DB()
-}
-
-// inheritStreamDB makes the master link, the stream and the AOF agree on the selected database after a
-// demotion, because a partial resync does not repeat the SELECT.
-func (s *Server) inheritStreamDB() {
-	stream := s.repl.Stream()
-	if stream.DB() >= 0 {
-		s.masterDB, s.noMasterDB = stream.DB(), false
-		return
-	}
-	stream.SetDB(s.masterDB)
-	if s.masterDB != 0 && s.aof.Follows() { // the current AOF file may have no SELECT yet
-		s.aof.Insert(aof.AppendSelect(nil, s.masterDB))
-	}
 }
 
 // appendOnlyChanged applies CONFIG SET appendonly.

@@ -195,3 +195,11 @@ func (s *Server) removeKeys(index int, keys [][]byte) {
 		s.Notify(command.Generic, "del", key, index)
 	}
 }
+
+// usableDatabases returns the number of databases that SELECT accepts.
+func (s *Server) usableDatabases() int {
+	if s.cfg.ClusterEnabled {
+		return 1
+	}
+	return s.space.Databases()
+}

@@ -21,6 +21,7 @@
 //   - held (hold.go): replies that wait for an fsync or for the in-sync replicas
 //   - proxied (proxy.go): resumable sessions of the proxy, and their receipts
 //   - compat (replica.go): what Redis and Valkey replicas can apply
+//   - masterlink (replica_link.go): connecting to the master, full syncs, and the position in its stream
 //
 // # Loading
 //

@@ -257,7 +257,7 @@ func (s *Server) infoStats(b []byte) []byte {
 func (s *Server) infoReplication(b []byte) []byte {
 	b = s.repl.AppendInfo(b, time.Now())
 	if s.isReplica() {
-		b = fmt.Appendf(b, "slave_skipped_commands:%d\r\n", s.skippedCommands())
+		b = fmt.Appendf(b, "slave_skipped_commands:%d\r\n", s.link.SkippedCommands())
 	}
 	if s.cluster != nil {
 		b = s.cluster.AppendInfo(b)

@@ -35,11 +35,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 	s.load(o, func(l loaded, err error) {
 		switch {
 		case err == nil:
-			s.masterDB, s.noMasterDB = l.At.DB, l.StreamDB >= s.usableDatabases()
-			if s.noMasterDB {
-				s.masterDB = 0
-			}
-			s.skipped = skipped{}
+			s.link.Synced(l.At.DB, l.StreamDB)
 			if l.Trail.Dataset.Known() {
 				full.Dataset = new(l.Trail.Dataset)
 			}

@@ -135,7 +135,7 @@ func (s *Server) restoreHistory(l *loaded) {
 	}
 	// A restarted master whose role is unconfirmed also needs the stream's selected database: it may be
 	// demoted and resync from this position.
-	s.masterDB, s.noMasterDB = l.At.DB, l.StreamDB >= s.usableDatabases()
+	s.link.RestoreDB(l.At.DB, l.StreamDB)
 	if !asMaster {
 		stream.SetDB(l.At.DB)
 		s.restoredHistory = true

@@ -16,28 +16,23 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/compat"
+	"github.com/vedette-ha/vedette/server/internal/masterlink"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
 // replicationState connects the event loop to replication.Node. The Node is a state machine that emits
 // actions, and this file executes them.
 type replicationState struct {
-	compat   *compat.Checker
-	repl     *replication.Node
-	attempts map[*replication.Attempt]context.CancelFunc
-	woken    atomic.Bool // snapshot data is ready to send to replicas
+	compat *compat.Checker
+	repl   *replication.Node
+	woken  atomic.Bool // snapshot data is ready to send to replicas
 
 	// restoredHistory is set if the replication ID and offset were loaded with the dataset, which
 	// allows a partial resync.
 	restoredHistory bool
 
-	master      *session // the master link; nil if disconnected
-	masterDB    int      // database selected by the master's stream
-	noMasterDB  bool     // the selected database does not exist here; masterDB is 0
-	unapplied   []byte   // stream bytes of the master's open transaction
-	skipped     skipped  // replicated commands that failed
-	dirtyAtSync int      // Server.dirty at the end of the last full sync
-	ackDue      bool     // send the master an ACK in this iteration
+	link   *masterlink.Link
+	master *session // the connection to the master; nil if disconnected
 
 	gate   gate
 	marker marker
@@ -48,7 +43,6 @@ type replicationState struct {
 const replicaVersion = "9.0.0"
 
 func (s *Server) initReplication() {
-	s.attempts = make(map[*replication.Attempt]context.CancelFunc)
 	var masterNode func() string
 	if s.cfg.ClusterEnabled {
 		masterNode = s.masterNode
@@ -188,10 +182,7 @@ func (s *Server) stepReplication() {
 		s.repl.RequestAcks()
 		s.wakeReplicas()
 	}
-	if s.ackDue {
-		s.ackDue = false
-		s.repl.SendAck()
-	}
+	s.link.SendDueAck()
 	s.repl.Turn(s.loop.Now())
 	s.applyReplActions()
 }
@@ -201,11 +192,9 @@ func (s *Server) applyReplActions() {
 	for _, a := range s.repl.Take() {
 		switch a := a.(type) {
 		case replication.Connect:
-			s.runAttempt(a.Attempt)
+			s.link.Connect(a.Attempt)
 		case replication.Cancel:
-			if cancel := s.attempts[a.Attempt]; cancel != nil {
-				cancel()
-			}
+			s.link.Cancel(a.Attempt)
 		case replication.OpenMaster:
 			s.openMaster(a.Link)
 		case replication.CloseMaster:
@@ -213,7 +202,7 @@ func (s *Server) applyReplActions() {
 		case replication.SendAck:
 			s.sendAck(a.Bytes)
 		case replication.Load:
-			s.loadFromMaster(a.Full)
+			s.link.Load(a.Full)
 		case replication.CloseReplica:
 			s.closeReplica(a.Replica)
 		case replication.PauseWrites:
@@ -244,11 +233,11 @@ func (s *Server) roleChanged(master bool) {
 	s.updateDemotion(master)
 	s.updateProxySessions(master)
 	if !master {
-		s.inheritStreamDB()
+		s.link.InheritDB()
 		s.failWaits()
 	} else {
 		s.localExpires = nil // a master's expire cycle covers these keys
-		s.aof.Resume(s.dirty != s.dirtyAtSync)
+		s.link.ResumeAOF()
 	}
 }
 

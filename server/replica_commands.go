@@ -101,7 +101,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		if len(ctx.Args) > 2 {
 			s.repl.AckRequested(ctx.Args[2], s.loop.Started.Add(s.loop.Mono()))
 		}
-		s.ackDue = true // deferred so that the ACK offset includes this command
+		s.link.ScheduleAck() // deferred so that the ACK offset includes this command
 		return nil
 	}
 	if len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "noloss") {

@@ -2,53 +2,29 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net"
-	"os"
-	"path/filepath"
-	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// runAttempt connects to the master on a new goroutine.
-func (s *Server) runAttempt(a *replication.Attempt) {
-	if s.stopping() {
-		return
-	}
-	ctx, cancel := context.WithCancel(s.loop.Context())
-	s.attempts[a] = cancel
-	host, port := s.repl.Master()
-	s.loop.Go(func() {
-		defer cancel()
-		o, err := a.Run(ctx)
-		inHandshake := a.State() == replication.LinkHandshake
-		if !s.loop.Post(func() { s.attempted(a, o, err) }) {
-			o.Discard()
-		}
-		// The TLS diagnosis may take a second, so it runs after the result is posted.
-		if err != nil && inHandshake && !s.secureLinks.Load() {
-			s.diagnoseTLSMismatch(ctx, net.JoinHostPort(host, strconv.Itoa(port)), err)
-		}
-	})
+// linkHost adapts the server to masterlink.Host.
+type linkHost struct{ s *Server }
+
+func (h linkHost) Stopping() bool         { return h.s.stopping() }
+func (h linkHost) UsesTLS() bool          { return h.s.secureLinks.Load() }
+func (h linkHost) ApplyActions()          { h.s.applyReplActions() }
+func (h linkHost) PostponeRewrite()       { h.s.postponeRewrite() }
+func (h linkHost) Changes() int           { return h.s.dirty }
+func (h linkHost) ForLog(err error) error { return h.s.forLog(err) }
+
+func (h linkHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return h.s.dialMaster(ctx, network, addr)
 }
 
-// diagnoseTLSMismatch logs a hint if the handshake failed because the master expects TLS.
-func (s *Server) diagnoseTLSMismatch(ctx context.Context, addr string, err error) {
-	var mismatch tlsconfig.TLSMismatchError
-	if errors.As(tlsconfig.ProbeMismatch(ctx, s.dialMaster, "tcp", addr, err), &mismatch) {
-		s.log.Warn().Msgf("Cannot connect to MASTER %s: %s. Set tls-replication yes, or replicate from its plaintext port", addr, mismatch)
-		s.loop.Post(func() { s.repl.Explain(mismatch.Error()) })
-	}
-}
-
-func (s *Server) attempted(a *replication.Attempt, o replication.Outcome, err error) {
-	delete(s.attempts, a)
-	s.repl.Attempted(a, o, err, s.loop.Now())
-	s.applyReplActions()
+func (h linkHost) Load(path string, full *replication.FullSync, done func(error)) {
+	h.s.loadReplica(path, full, done)
 }
 
 // openMaster creates the session for an established master link.
@@ -62,7 +38,7 @@ func (s *Server) openMaster(link *replication.MasterConn) {
 	}
 	conn.SetKeepAlive(time.Duration(s.cfg.TCPKeepAlive) * time.Second)
 	c.conn, c.class, c.masterLink, c.authenticated = conn, classMaster, link, true
-	c.selectDB(s.masterDB)
+	c.selectDB(s.link.DB())
 	s.addSession(c)
 	s.master = c
 	if len(link.Buffered) > 0 {
@@ -82,12 +58,11 @@ func (s *Server) closeMaster() {
 	}
 }
 
-// forgetMaster clears the master link state. It keeps masterDB, because a partial resync does not
-// repeat the SELECT.
+// forgetMaster removes the references to the master's session.
 func (s *Server) forgetMaster() {
 	s.master.masterLink = nil
 	s.master = nil
-	s.unapplied = nil // the master will resend the incomplete transaction
+	s.link.Disconnected()
 }
 
 // sendAck queues an ACK on the master link.
@@ -112,80 +87,34 @@ func (c *session) streamed(p []byte, isCommand bool) {
 		framing := !isCommand || c.lastCmd != nil && (c.lastCmd.Name == "PING" && c.multi == nil && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
 		framing = framing || c.lastCmd != nil && c.lastCmd.Parent != nil && c.lastCmd.Parent.Name == "CLUSTER" && !c.lastCmd.Has(command.Write)
 		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // an unknown command would make the AOF unloadable
-		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing || unknown)
-		s.applied(p, framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT" || c.ranTableMessage()))
+		s.aof.Applied(s.link.Offset(), p, framing || unknown)
+		noChange := framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT" || c.ranTableMessage())
+		if s.link.Applied(p, c.ctx.DBIndex, c.multi != nil, noChange) {
+			s.wakeReplicas()
+		}
 		// Serve blocked clients last, so that their writes follow the master's command in the AOF.
 		s.keyWaits.Serve()
 	}
 }
 
-// applied appends executed bytes of the master's stream to the local backlog. A transaction is appended
-// only once complete. noChange means that p modifies no data.
-func (s *Server) applied(p []byte, noChange bool) {
-	c := s.master
-	s.masterDB = c.ctx.DBIndex
-	if c.multi != nil || len(s.unapplied) > 0 {
-		s.unapplied = append(s.unapplied, p...)
-		p = s.unapplied
-		noChange = false
+// recordSkipped records a failed command if it came from the master.
+func (c *session) recordSkipped(cmd *command.Command, args [][]byte, err error) {
+	if s := c.srv; c.class == classMaster {
+		s.stats.unexpectedErrors++
+		s.noLoss.diverged = true
+		s.link.Skip(cmd, args, err)
 	}
-	if c.multi != nil {
-		return
-	}
-	if noChange {
-		s.repl.AppliedMessages(p, s.masterDB)
-	} else {
-		s.repl.Applied(p, s.masterDB)
-	}
-	s.unapplied = s.unapplied[:0]
-	s.ackDue = s.ackDue || s.repl.Keeping() // in no-loss mode the master waits for this ACK
-	s.wakeReplicas()
 }
 
-// loadFromMaster renames a received snapshot to dbfilename and loads it incrementally, replacing the
-// dataset.
-func (s *Server) loadFromMaster(full *replication.FullSync) {
-	path := filepath.Join(s.cfg.Dir, s.cfg.DBFilename)
-	s.postponeRewrite()
-	keep := s.aof.Suspend()
-	ctx, stop := context.WithCancel(s.loop.Context())
-	alive := make(chan struct{})
-	s.loop.Go(func() {
-		defer close(alive)
-		full.Conn.KeepAlive(ctx)
-	})
-	done := func(err error) {
-		stop()
-		s.dirtyAtSync = s.dirty
-		s.loop.Go(func() { // wait for the keepalive goroutine without blocking the event loop
-			<-alive
-			if !s.loop.Post(func() { s.loadedFromMaster(full, err) }) {
-				replication.Outcome{Full: full}.Discard()
-			}
-		})
+// haltsStream stops replication and returns true if a replicated command can be neither executed nor
+// skipped. err is the result of the dispatch checks.
+func (s *Server) haltsStream(cmd *command.Command, args [][]byte, err error) bool {
+	cause := s.link.Admit(cmd, args, err)
+	if cause == "" {
+		return false
 	}
-	s.loop.Go(func() {
-		err := os.Rename(full.Path, path)
-		if err == nil {
-			keep(path)
-		}
-		s.loop.Post(func() {
-			if err != nil {
-				s.log.Warn().Msgf("Failed trying to rename the temp DB into %s in MASTER <-> REPLICA synchronization: %s",
-					s.cfg.DBFilename, err)
-				full.Remove()
-				done(err)
-				return
-			}
-			s.loadReplica(path, full, done)
-		})
-	})
-}
-
-func (s *Server) loadedFromMaster(full *replication.FullSync, err error) {
-	s.repl.Loaded(full, err, s.loop.Now())
-	if err == nil {
-		s.aof.Resume(s.dirty != s.dirtyAtSync)
-	}
-	s.applyReplActions()
+	s.stats.unexpectedErrors++
+	s.noLoss.diverged = true
+	s.link.Halt(cause)
+	return true
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
+	"github.com/vedette-ha/vedette/server/internal/masterlink"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -268,6 +269,7 @@ func New(o Options) (*Server, error) {
 	s.initPersistence()
 	s.noLoss.srv = s
 	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
+	s.link = masterlink.New(linkHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof, s.usableDatabases())
 	if s.aof.OnBlocked(s.blockedOnDisk); !o.Virtual {
 		s.stats.stalls.CPUTime = cpuTime
 	}
