@@ -177,6 +177,7 @@ func allowedImports() map[string][]string {
 		"server/internal/proxied":    {"internal/failpoint", "internal/proxy/resume", "internal/resp", "server/config", "server/loop"},
 		"server/internal/compat":     {"internal/client", "internal/encoding/rdb", "internal/resp", "replication", "server/command", "server/keyspace", "server/loop"},
 		"server/internal/masterlink": {"internal/resp", "internal/tlsconfig", "replication", "server/appendonly", "server/command", "server/config", "server/loop", "server/persist/aof"},
+		"server/internal/loading":    {"internal/info", "server/command", "server/keyspace", "server/loader", "server/loop"},
 
 		// The failover core. See failover/DESIGN.md.
 		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},

@@ -47,7 +47,7 @@ func (s *Server) cron() {
 	s.updateAOFMarker(false)
 	s.aof.Cron()
 	s.announceFileFaults()
-	s.logLoadProgress()
+	s.loads.LogProgress()
 	s.collector.Tune(s.footprint(), s.cfg.MaxMemory)
 	s.flushEffects()
 }
@@ -115,7 +115,7 @@ func (s *Server) closeIfIdle(c *session) bool {
 
 // expireCycle runs active expiration, if the server's role and state allow it.
 func (s *Server) expireCycle() {
-	if s.activeExpire && len(s.localExpires) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
+	if s.activeExpire && len(s.localExpires) > 0 && !s.loads.Active() && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
 		s.expireLocal(s.loop.Within(maintenanceBudget))
 	}
 	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete || s.proxies.Resubscribing() {

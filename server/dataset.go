@@ -157,7 +157,7 @@ func (s *Server) checkRestore(c *session, cmd *command.Command) error {
 	switch {
 	case s.restore != nil:
 		return errRestoreRunning
-	case s.loading != nil:
+	case s.loads.Active():
 		return resp.ErrLoading
 	}
 	return refuseRestore(s.restoreObstacle())

@@ -41,7 +41,7 @@ func NewReplayChecker() (*ReplayChecker, error) {
 		"cf.loadchunk", "cms.initbydim", "cms.initbyprob", "topk.reserve", "tdigest.create", "module|restore"} {
 		s.table.Named([]byte(name)).Run = func(*command.Ctx) error { return nil }
 	}
-	p := s.newPlayer(loadOptions{Source: loader.Source{AppendOnly: []loader.Part{}}})
+	p := s.newPlayer(loader.Source{AppendOnly: []loader.Part{}})
 	s.running = p.c // as during a load, no key expires
 	return &ReplayChecker{player: restorePlayer{player: p, may: codePermissions{functions: true, modules: true}}}, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
@@ -82,7 +83,7 @@ func (s *Server) restoreState() restoreState {
 }
 
 // hasPartialData reports whether the keyspace may be incomplete, and so must not be saved.
-func (s *Server) hasPartialData() bool { return s.loading != nil || s.restoreState() == restoreLoading }
+func (s *Server) hasPartialData() bool { return s.loads.Active() || s.restoreState() == restoreLoading }
 
 // checkDuringRestore refuses the administrative commands that a load refuses, for the whole restore. They
 // include all commands that start a snapshot, a role change or a slot migration.
@@ -194,10 +195,8 @@ func (r *restore) loadUpload() {
 func (r *restore) load(from loader.Source, may codePermissions, check func() error, done func(error)) {
 	s := r.srv
 	s.dropKeysAndIndexes()
-	o := loadOptions{Source: from, check: check}
-	p := &restorePlayer{player: s.newPlayer(o), may: may, keepModules: !r.rollingBack}
-	o.player = p
-	s.load(o, func(_ loaded, err error) {
+	p := &restorePlayer{player: s.newPlayer(from), may: may, keepModules: !r.rollingBack}
+	s.loads.Start(loading.Options{Source: from, Player: p, Check: check}, func(_ loading.Result, err error) {
 		if !s.loop.Stopped {
 			done(cmp.Or(p.err, err))
 		}

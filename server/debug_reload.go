@@ -34,7 +34,7 @@ func (s *Server) cmdDebugReload(ctx *command.Ctx) error {
 	if flush {
 		s.dropData()
 	}
-	if _, err := s.loadNow(loadOptions{Source: o}); err != nil {
+	if err := s.loadNow(o); err != nil {
 		s.log.Warn().Msg(err.Error())
 		return resp.Errorf("ERR Error trying to load the RDB dump, check server logs.")
 	}
@@ -58,7 +58,7 @@ func (s *Server) cmdDebugLoadAOF(ctx *command.Ctx) error {
 		s.snap.job.abort()
 	}
 	s.dropData()
-	if _, err := s.loadNow(loadOptions{Source: loader.Source{AppendOnly: parts, KeepExpired: true}}); err != nil {
+	if err := s.loadNow(loader.Source{AppendOnly: parts, KeepExpired: true}); err != nil {
 		s.log.Warn().Msg(err.Error())
 		return errLoadAOF
 	}

@@ -306,7 +306,7 @@ func (s *Server) checkServerState(lacks command.Flags) error {
 	if s.masterDownAndStrict() && lacks&command.Stale != 0 {
 		return resp.ErrMasterDown
 	}
-	if s.loading != nil && s.loading.refuses(lacks) {
+	if s.loads.Refuses(lacks) {
 		return resp.ErrLoading
 	}
 	if s.scripts.busy.on && lacks&command.AllowBusy != 0 {
@@ -329,7 +329,7 @@ func (s *Server) checkProtected(c *session, cmd *command.Command) error {
 
 // unrestricted reports whether the server is in its normal state, in which no reads are rejected.
 func (s *Server) unrestricted() bool {
-	return s.loading == nil && s.restore == nil && !s.noLoss.rejecting && !s.scripts.busy.on && !s.save.rejectsWrites() && (s.cfg.ReplicaServeStale || !s.masterDownAndStrict())
+	return !s.loads.Active() && s.restore == nil && !s.noLoss.rejecting && !s.scripts.busy.on && !s.save.rejectsWrites() && (s.cfg.ReplicaServeStale || !s.masterDownAndStrict())
 }
 
 // subscribedOnly reports whether the session is in RESP2 subscriber mode, which allows only a few

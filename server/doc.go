@@ -22,15 +22,7 @@
 //   - proxied (proxy.go): resumable sessions of the proxy, and their receipts
 //   - compat (replica.go): what Redis and Valkey replicas can apply
 //   - masterlink (replica_link.go): connecting to the master, full syncs, and the position in its stream
-//
-// # Loading
-//
-// Package loader uses two goroutines: one decodes files, the other builds large collections. The event
-// loop inserts the keys, replays AOF commands (loading_player.go), and serves clients in between.
-// Clients are blocked for the first 100 ms, so a short load causes no -LOADING errors. Consecutive
-// commands that only fill one collection are also prebuilt; if the key turns out to exist, they are
-// replayed instead. Unless clients are served during the load, memory is allocated in huge pages,
-// because page faults on small pages take a quarter of the CPU time.
+//   - loading (loading.go): the load in progress. The server chooses the files and replays AOF commands
 //
 // # Memory
 //

@@ -132,7 +132,7 @@ func (s *Server) probe(check func() string) http.HandlerFunc {
 // notReadyReason returns the reason the server cannot serve data, or "" if it is ready.
 func (s *Server) notReadyReason() string {
 	switch {
-	case s.loading != nil:
+	case s.loads.Active():
 		return "loading the data set"
 	case s.scripts.busy.on:
 		return "busy running a script"
@@ -151,7 +151,7 @@ func (s *Server) notPrimaryReason() string {
 	switch {
 	case s.isReplica():
 		return "the server is a replica"
-	case s.loading != nil:
+	case s.loads.Active():
 		return "the server is loading its dataset"
 	case s.repl.Gated():
 		return "the server is waiting for the sentinels to confirm it as master"

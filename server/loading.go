@@ -3,165 +3,43 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"maps"
-	"slices"
-	"time"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
 
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loader"
+	"github.com/vedette-ha/vedette/server/persist/aof"
+	"github.com/vedette-ha/vedette/server/script"
 )
 
-// loading is the state of a dataset load.
-//
-// Package loader decodes the files on other goroutines. The event loop inserts keys for one time slice
-// per iteration and serves clients in between. Most commands get -LOADING, unless the old dataset
-// remains readable during the load.
-type loading struct {
-	*loader.Load
-	o        loadOptions
-	into     *keyspace.Space
-	player   *player
-	began    time.Duration
-	started  int64 // Unix seconds
-	stop     context.CancelFunc
-	done     func(loaded, error)
-	loggedAt time.Duration // time of the last progress log line, as server uptime
-}
+// loadHost adapts the server to loading.Host.
+type loadHost struct{ s *Server }
 
-// loadOptions specifies what to load and how.
-type loadOptions struct {
-	loader.Source
-	staged bool // load into a separate keyspace, then swap it in
-	serve  bool // with staged: keep serving the old dataset during the load
+func (h loadHost) ForLog(err error) error { return h.s.forLog(err) }
 
-	player *restorePlayer // replaces the default player; may be nil
-	check  func() error   // called after each time slice to abort the load; may be nil
-}
-
-// loaded is the result of a load.
-type loaded struct {
-	loader.Result
-	commands int // number of AOF commands replayed
-	took     time.Duration
-}
-
-const (
-	// loadSlice is the time spent loading per event-loop iteration. It can be longer than other time
-	// slices because clients only get -LOADING anyway.
-	loadSlice = time.Millisecond
-	// loadBlockTimeout is how long a load blocks clients before they start getting -LOADING.
-	loadBlockTimeout = 100 * time.Millisecond
-)
-
-// busy reports whether decoded data is ready to insert, in which case the event loop must not sleep.
-func (l *loading) busy() bool { return l != nil && l.Ready() }
-
-// refuses reports whether a command that lacks the given flags is rejected during this load.
-func (l *loading) refuses(lacks command.Flags) bool {
-	if l.o.serve {
-		return lacks&command.NoAsyncLoading == 0
-	}
-	return lacks&command.Loading != 0
-}
-
-// load starts loading a dataset and calls done on the event loop with the result. Unless o.staged is
-// set, it loads into the live keyspace, which must be empty unless merging, and an error leaves partial
-// data behind.
-//
-// load blocks for up to loadBlockTimeout so that short loads cause no -LOADING errors. done may
-// therefore be called before load returns.
-func (s *Server) load(o loadOptions, done func(loaded, error)) {
-	if l := s.beginLoading(o, s.loop.Poller.Wake, done); !o.serve {
-		s.endLoading(l.Wait(loadBlockTimeout, s.loop.Within(loadBlockTimeout)))
-	}
-}
-
-// beginLoading starts decoding the files. wake is called when data is ready to insert.
-func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, error)) *loading {
-	if s.loading != nil {
-		panic("server: a load is already in progress")
-	}
-	ctx, stop := context.WithCancel(s.loop.Context())
-	l := &loading{o: o, into: s.space, began: s.loop.Mono(), started: s.loop.TurnWall / 1000, stop: stop, done: done}
-	var play loader.Player
-	if o.player != nil {
-		l.player, play = o.player.player, o.player
-	} else {
-		l.player = s.newPlayer(o)
-		play = l.player
-	}
-	if o.staged {
-		l.into = s.space.Beside()
-	}
-	// Allocate in huge pages unless clients are served during the load; see loader.Settings.Served.
-	l.into.Fill(!o.serve)
-	l.Load = loader.New(o.Source, loader.Settings{
+func (h loadHost) Settings() loader.Settings {
+	s := h.s
+	return loader.Settings{
 		Limits:       s.valueLimits(),
 		Policy:       s.cfg.MaxMemoryPolicy,
 		Now:          s.loop.TurnWall,
 		SkipChecksum: !s.cfg.RDBChecksum || s.debug.skipChecksums,
 		Truncated:    s.cfg.AOFLoadTruncated,
 		KeyDelay:     keyDelay(s.cfg.KeyLoadDelay),
-		Served:       o.serve,
-	}, l.into, play, wake)
-	s.loop.Go(func() { l.Decode(ctx) })
-	s.loading = l
-	return l
+	}
 }
 
-// stepLoading inserts decoded data for one time slice.
-func (s *Server) stepLoading() {
-	l := s.loading
-	if l == nil {
-		return
-	}
-	err := l.Step(s.loop.Within(loadSlice))
-	if err == nil && l.o.check != nil {
-		err = l.o.check()
-	}
-	s.endLoading(err)
-}
-
-// loadNow loads synchronously, blocking the event loop.
-func (s *Server) loadNow(o loadOptions) (out loaded, failed error) {
-	l := s.beginLoading(o, func() {}, func(l loaded, err error) { out, failed = l, err })
-	s.endLoading(l.All())
-	return out, failed
-}
-
-// endLoading finishes the load and calls its callback. err is io.EOF on success. If err is nil, the
-// load is still running and endLoading does nothing.
-func (s *Server) endLoading(err error) {
-	if err == nil {
-		return
-	}
-	l := s.loading
-	l.stop()
-	s.loading = nil
-	l.into.Fill(false)
-	if whole := errors.Is(err, io.EOF); l.o.staged && whole {
-		s.replaceData(l.into)
-	} else if l.o.staged {
-		l.into.Close()
-	}
-	for i := range s.space.Databases() {
-		s.keyWaits.SignalAll(i)
-	}
-	result, err := l.End(err)
-	s.indexes.Rescan()
-	out := loaded{Result: result, commands: l.player.ran, took: s.loop.Mono() - l.began}
-	s.save.loadedKeys, s.save.loadExpired = out.Keys, out.Expired
-	if err == nil {
-		s.missing.Accepted()
-		s.logLoaded(out)
-	}
-	l.done(out, s.forLog(err))
-}
-
-// replaceData swaps in a staged keyspace.
-func (s *Server) replaceData(with *keyspace.Space) {
+func (h loadHost) Replace(with *keyspace.Space) {
+	s := h.s
 	for i := range s.space.Databases() {
 		s.touchAll(i, with.DB(i))
 	}
@@ -169,37 +47,309 @@ func (s *Server) replaceData(with *keyspace.Space) {
 	s.invalidateAll()
 }
 
-// logLoaded logs the same lines as Redis after an RDB load.
-func (s *Server) logLoaded(l loaded) {
-	if l.Version != "" {
-		s.log.Info().Msgf("Loading RDB produced by version %s", l.Version)
+func (h loadHost) KeysLoaded() {
+	for i := range h.s.space.Databases() {
+		h.s.keyWaits.SignalAll(i)
 	}
-	if l.Created > 0 {
-		s.log.Info().Msgf("RDB age %d seconds", max(s.loop.TurnWall/1000-l.Created, 0))
-	}
-	if l.UsedMemory > 0 {
-		s.log.Info().Msgf("RDB memory usage when created %.2f Mb", float64(l.UsedMemory)/(1<<20))
-	}
-	for _, what := range slices.Sorted(maps.Keys(l.Dropped)) {
-		s.log.Warn().Int("count", l.Dropped[what]).Msg("Dropped while loading: " + what)
-	}
-	s.log.Info().Msgf("Done loading RDB, keys loaded: %d, keys expired: %d.", l.Keys, l.Expired)
 }
 
-// loadLogInterval is the interval between progress log lines.
-const loadLogInterval = 5 * time.Second
+func (h loadHost) Ended(succeeded bool) {
+	h.s.indexes.Rescan()
+	if succeeded {
+		h.s.missing.Accepted()
+	}
+}
 
-// logLoadProgress logs the progress of a long load.
-func (s *Server) logLoadProgress() {
-	l, now := s.loading, s.loop.Mono()
-	if l == nil || now-max(l.loggedAt, l.began) < loadLogInterval {
+// loadNow loads into the live keyspace, blocking the event loop.
+func (s *Server) loadNow(from loader.Source) error {
+	return s.loads.Run(loading.Options{Source: from, Player: s.newPlayer(from)})
+}
+
+// maxCollectedDels limits the bytes of DEL commands buffered for keys found expired during a load.
+const maxCollectedDels = 64 << 20
+
+var errFatalLoad = errors.New("Fatal error loading the DB, check server logs. Exiting.") //nolint:staticcheck // Redis's log line
+
+// failAtStart logs a fatal startup error and stops the server.
+func (s *Server) failAtStart(err error) {
+	for _, line := range loader.LogLines(err) {
+		s.log.Error().Msg(line)
+	}
+	s.stopErr = errFatalLoad
+	s.loop.Stopped = true
+}
+
+// loadAtStart loads the AOF or RDB file, if any, and then calls ready. Commands allowed during loading
+// are served in the meantime. If loading fails, the server exits and leaves the files untouched.
+func (s *Server) loadAtStart(ready func()) {
+	if !s.cfg.AppendOnly {
+		s.loadSnapshotAtStart(ready)
 		return
 	}
-	l.loggedAt = now
-	p := l.Progress()
-	if p.Total == 0 || p.Bytes == 0 {
+	switch parts, reopen, err := s.aof.Find(); {
+	case err != nil:
+		s.failAtStart(err)
+	case reopen != nil:
+		s.loadAOF(parts, reopen, ready)
+	default:
+		s.missing.InsteadOfAppended()
+		s.loadSnapshotAtStart(func() {
+			if err := s.aof.Found(s.save.loadedFrom); err != nil {
+				s.failAtStart(fmt.Errorf("create the AOF: %w", err))
+				return
+			}
+			ready()
+		})
+	}
+}
+
+// loadAOF loads the AOF and then calls reopen to open it for appending.
+func (s *Server) loadAOF(parts []loader.Part, reopen func(cut *aof.Error) error, ready func()) {
+	if !s.cfg.ReplicaOf.IsZero() { // never report the master role, even while loading
+		s.repl.FollowAfterLoad(s.cfg.ReplicaOf.Host, s.cfg.ReplicaOf.Port)
+	}
+	from := loader.Source{Path: filepath.Dir(parts[0].Path), AppendOnly: parts, KeepExpired: true}
+	p := s.newPlayer(from)
+	s.loads.Start(loading.Options{Source: from, Player: p}, func(l loading.Result, err error) {
+		if err != nil {
+			s.failAtStart(err)
+			return
+		}
+		s.logTruncation(l.Cut, parts)
+		s.noLoss.loadedAOF = l.Trail.Dataset.Known()
+		s.restoreHistory(&l)
+		if l.Keys == 0 && p.ran == 0 {
+			s.missing.EmptyAppended()
+		}
+		if err := reopen(l.Cut); err != nil {
+			s.failAtStart(fmt.Errorf("reopen the AOF: %w", err))
+			return
+		}
+		s.log.Info().Msgf("DB loaded from append only file: %.3f seconds", l.Took.Seconds())
+		ready()
+	})
+}
+
+// logTruncation logs the same warnings as Redis for a truncated AOF.
+func (s *Server) logTruncation(cut *aof.Error, parts []loader.Part) {
+	if cut == nil {
 		return
 	}
-	left := time.Duration(float64(now-l.began) * float64(p.Total-p.Bytes) / float64(p.Bytes))
-	s.log.Info().Msgf("Loading: %d%% of %d MB, about %d seconds left", p.Bytes*100/p.Total, p.Total>>20, int(left.Seconds()))
+	name := parts[len(parts)-1].Name
+	s.log.Warn().Msgf("!!! Warning: short read while loading the AOF file %s!!!", name)
+	s.log.Warn().Msgf("!!! Truncating the AOF %s at offset %d !!! (%s)", name, cut.Offset, cut.Reason)
+	s.log.Warn().Msgf("AOF %s loaded anyway because aof-load-truncated is enabled", name)
+}
+
+// loadSnapshotAtStart loads the RDB file, if it exists, and then calls ready.
+func (s *Server) loadSnapshotAtStart(ready func()) {
+	// A restarted master that awaits confirmation of its role (the startup gate) may turn out to be a
+	// replica, so it expires nothing until then.
+	gated := s.marker.found || s.cluster != nil && s.cluster.StartsGated()
+	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || gated}
+	if !o.KeepExpired {
+		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxCollectedDels))
+	}
+	if _, err := os.Stat(o.Path); errors.Is(err, fs.ErrNotExist) {
+		s.missing.NoFile()
+		ready()
+		return
+	}
+	if !s.cfg.ReplicaOf.IsZero() { // never report the master role, even while loading
+		s.repl.FollowAfterLoad(s.cfg.ReplicaOf.Host, s.cfg.ReplicaOf.Port)
+	}
+	s.loads.Start(loading.Options{Source: o, Player: s.newPlayer(o)}, func(l loading.Result, err error) {
+		if err != nil {
+			s.failAtStart(err)
+			return
+		}
+		s.save.loadedFrom = o.Path
+		s.log.Info().Msgf("DB loaded from disk: %.3f seconds", l.Took.Seconds())
+		s.restoreHistory(&l)
+		ready()
+	})
+}
+
+// restoreHistory restores the replication ID and offset from the loaded data, so that both masters and
+// replicas can partially resync after a restart.
+func (s *Server) restoreHistory(l *loading.Result) {
+	s.noLoss.loaded = replPosition{replication.ReplID(l.At.ID), replication.Offset(l.At.Offset)}
+	asMaster := s.cfg.ReplicaOf.IsZero()
+	stream, recorded := s.repl.Stream(), l.Trail.Dataset
+	switch {
+	case l.At.ID == "" || l.At.Offset < 0 || asMaster && l.Expired > len(l.Dels):
+		if recorded.Known() {
+			stream.RestoreAtLeast(recorded, l.Trail.Extra)
+		}
+		return
+	case recorded.Chain.ID() == l.At.ID && recorded.Offset == l.At.Offset:
+		stream.RestoreDataset(recorded, asMaster)
+	default:
+		stream.Restore(replication.ReplID(l.At.ID), replication.Offset(l.At.Offset), asMaster)
+	}
+	// A restarted master whose role is unconfirmed also needs the stream's selected database: it may be
+	// demoted and resync from this position.
+	s.link.RestoreDB(l.At.DB, l.StreamDB)
+	if !asMaster {
+		stream.SetDB(l.At.DB)
+		s.restoredHistory = true
+		return
+	}
+	for _, e := range l.Dels { // replicas still have the keys that expired during the downtime
+		s.Effect(e.DB, s.expireCommand(), e.Key)
+		s.flushEffects()
+	}
+}
+
+// verifySnapshot validates a received RDB file before the current dataset is discarded. It runs on the
+// goroutine of a replication attempt.
+func (s *Server) verifySnapshot(ctx context.Context, path string) error {
+	// The number of databases never changes, so it is safe to read outside the event loop.
+	return loader.Verify(ctx, path, s.usableDatabases())
+}
+
+// precheckSnapshot is like verifySnapshot for a snapshot that is still arriving.
+func (s *Server) precheckSnapshot(ctx context.Context, snapshot io.Reader) error {
+	return loader.Precheck(ctx, snapshot, s.usableDatabases())
+}
+
+// loadReplica loads the master's verified snapshot and calls done. By default it flushes the dataset
+// first, and an error leaves it empty. With repl-diskless-load swapdb the old dataset survives an
+// error, and stays readable during the load if the replication ID is unchanged.
+func (s *Server) loadReplica(path string, full *replication.FullSync, done func(error)) {
+	sameHistory := full.ReplID == s.repl.Stream().ID()
+	beside := s.cfg.ReplDisklessLoad == config.DisklessLoadSwapDB
+	o := loading.Options{Source: loader.Source{Path: path, KeepExpired: true}, Staged: beside, Serve: beside && sameHistory}
+	if !o.Staged {
+		s.dropData()
+	}
+	s.node.ResetMigrating()
+	o.Player = s.newPlayer(o.Source)
+	s.loads.Start(o, func(l loading.Result, err error) {
+		switch {
+		case err == nil:
+			s.link.Synced(l.At.DB, l.StreamDB)
+			if l.Trail.Dataset.Known() {
+				full.Dataset = new(l.Trail.Dataset)
+			}
+		case !o.Staged:
+			s.indexes.Clear()
+			s.proxies.Clear()
+			s.space.FlushAll(true)
+			s.localExpires = nil
+		}
+		done(err)
+	})
+}
+
+// dropData empties all databases before another dataset is loaded.
+func (s *Server) dropData() {
+	s.proxies.Clear()
+	s.dropKeysAndIndexes()
+}
+
+// dropKeysAndIndexes is like dropData, but keeps the table of proxy sessions.
+func (s *Server) dropKeysAndIndexes() {
+	s.indexes.Clear()
+	for i := range s.space.Databases() {
+		s.touchAll(i, nil)
+	}
+	s.space.FlushAll(true)
+	s.localExpires = nil
+	s.invalidateAll()
+}
+
+// player implements loader.Player. It restores function libraries and indexes, and replays AOF commands
+// through an internal session.
+type player struct {
+	s       *Server
+	c       *session // nil unless loading an AOF
+	policy  script.Policy
+	lookups command.Lookups
+	ran     int // commands replayed
+	failed  int // commands that returned an error
+}
+
+func (s *Server) newPlayer(from loader.Source) *player {
+	p := &player{s: s, policy: script.Clear}
+	if from.Merge {
+		p.policy = script.Replace
+	}
+	if from.AppendOnly != nil {
+		p.c = s.newSession()
+		s.lastSessionID-- // internal sessions do not consume a client ID
+		p.c.class, p.c.authenticated = classMaster, true
+		p.c.ctx.Lookups = &p.lookups
+	}
+	return p
+}
+
+func (p *player) Libraries(sources [][]byte) error {
+	return p.s.code.RestoreFunctions(sources, p.policy)
+}
+
+func (p *player) Indexes(commands [][]byte) {
+	merge := p.policy == script.Replace
+	p.s.proxies.Clear() // commands also restores the table of proxy sessions
+	p.s.defineIndexes(p.s.code.DefineModules(commands, merge), merge)
+}
+
+func (p *player) Select(db int) { p.c.selectDB(db) }
+
+func (p *player) Selected() *keyspace.DB { return p.c.ctx.DB }
+
+func (p *player) Spared(commands, elements int) {
+	p.ran += commands
+	p.s.dirty += elements
+}
+
+func (p *player) Run(args [][]byte) error {
+	cmd, err := p.find(args)
+	if err != nil || cmd.Name == "MULTI" || cmd.Name == "EXEC" {
+		return err
+	}
+	if err = p.execute(cmd, args); err == nil {
+		return nil
+	}
+	var replyErr *resp.Error
+	if cmd.Name == "SELECT" || cmd.Name == "SWAPDB" || !errors.As(err, &replyErr) {
+		return fmt.Errorf("%s: %w", cmd.Name, err)
+	}
+	if p.failed++; p.failed <= 10 {
+		p.s.log.Warn().Str("command", cmd.Name).Str("error", err.Error()).Msg("A command failed during AOF replay")
+	}
+	return nil
+}
+
+// find looks up a command by its original name and checks its arity.
+func (p *player) find(args [][]byte) (*command.Command, error) {
+	cmd := p.s.table.Original(args[0])
+	if cmd != nil && cmd.IsContainer() && len(args) > 1 {
+		cmd = cmd.Sub(args[1])
+	}
+	switch {
+	case cmd == nil || cmd.Run == nil:
+		return nil, loader.UnknownCommand(args[0][:min(len(args[0]), 128)])
+	case !cmd.ArityOK(len(args)):
+		return nil, fmt.Errorf("wrong number of arguments: the command %s with %d arguments", cmd.Name, len(args))
+	}
+	return cmd, nil
+}
+
+// execute runs a command without propagating it, and returns its error, if any.
+func (p *player) execute(cmd *command.Command, args [][]byte) error {
+	s, ctx := p.s, &p.c.ctx
+	p.ran++
+	ctx.Begin(cmd, args)
+	ctx.Now, ctx.Obey, ctx.Scratch = s.loop.TurnWall, true, s.scratch[:0]
+	p.c.out.Buf = p.c.out.Buf[:0]
+	s.replaying = true
+	err := cmd.Run(ctx)
+	s.replaying = false
+	s.dirty += ctx.Dirty() // these changes are not in the RDB file yet
+	s.reclaimScratch(ctx)
+	if err == nil && len(p.c.out.Buf) > 0 && p.c.out.Buf[0] == '-' {
+		err = errors.New(strings.TrimSpace(string(p.c.out.Buf)))
+	}
+	return err
 }

@@ -31,14 +31,14 @@ func BenchmarkLoading(b *testing.B) {
 	if err := os.WriteFile(path("commands"), mixedWrites(500_000), 0o644); err != nil {
 		b.Fatal(err)
 	}
-	commands := func(name string) loadOptions {
-		return loadOptions{Source: loader.Source{Path: cfg.Dir, KeepExpired: true,
-			AppendOnly: []loader.Part{{Disk: aof.Disk{}, Path: path(name), Name: name, Last: true}}}}
+	commands := func(name string) loader.Source {
+		return loader.Source{Path: cfg.Dir, KeepExpired: true,
+			AppendOnly: []loader.Part{{Disk: aof.Disk{}, Path: path(name), Name: name, Last: true}}}
 	}
-	load := func(b *testing.B, o loadOptions) {
+	load := func(b *testing.B, o loader.Source) {
 		s.startIteration()
 		s.dropData()
-		if _, err := s.loadNow(o); err != nil {
+		if err := s.loadNow(o); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -57,8 +57,8 @@ func BenchmarkLoading(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	for name, o := range map[string]loadOptions{
-		"commands": commands("commands"), "rewritten": commands("rewritten"), "snapshot": {Source: loader.Source{Path: s.rdbPath()}},
+	for name, o := range map[string]loader.Source{
+		"commands": commands("commands"), "rewritten": commands("rewritten"), "snapshot": {Path: s.rdbPath()},
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

@@ -106,7 +106,7 @@ func valuesOf(t *testing.T, s *Server, commands []byte) (values map[string]strin
 	s.dropData()
 	before := s.dirty
 	parts := []loader.Part{{Disk: aof.Disk{}, Path: path, Name: "commands", Last: true}}
-	if _, err := s.loadNow(loadOptions{Source: loader.Source{Path: s.cfg.Dir, KeepExpired: true, AppendOnly: parts}}); err != nil {
+	if err := s.loadNow(loader.Source{Path: s.cfg.Dir, KeepExpired: true, AppendOnly: parts}); err != nil {
 		t.Fatal(err)
 	}
 	values = map[string]string{}

@@ -59,7 +59,7 @@ func (s *Server) finishIteration() {
 	s.runInbox()        // first: later steps use the results of background work
 	s.resumeYielded()   // executes commands, so it precedes the remaining steps
 	s.loop.RunTimers()  // before output, so that timer output is sent in this iteration
-	s.stepLoading()     // before replication, which waits for the load to finish
+	s.loads.Step()      // before replication, which waits for the load to finish
 	s.stepReplication() // before output: decides what each replica is sent
 	s.stepCluster()     // after replication: advertises the replication offset
 	s.keyWaits.Serve()  // after every step that can unblock commands
@@ -100,7 +100,7 @@ func (s *Server) adjustIOThreads(now time.Duration) {
 
 // pollTimeout returns how long the poller may block. It is zero while work is pending.
 func (s *Server) pollTimeout() time.Duration {
-	if s.snap.scanning() || s.loading.busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.accepted) > 0 ||
+	if s.snap.scanning() || s.loads.Busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.accepted) > 0 ||
 		s.evicting.pending || s.indexes.Busy() || s.hasSlicedWork() {
 		return 0
 	}

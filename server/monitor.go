@@ -36,7 +36,7 @@ func (s *Server) removeMonitor(c *session) {
 
 // feedMonitors sends an executed command to all MONITOR clients.
 func (s *Server) feedMonitors(c *session, cmd *command.Command, args [][]byte) {
-	if s.loading == nil && !cmd.Has(command.Admin|command.SkipMonitor) {
+	if !s.loads.Active() && !cmd.Has(command.Admin|command.SkipMonitor) {
 		s.showMonitors(c, cmd, args)
 	}
 }

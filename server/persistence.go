@@ -26,8 +26,7 @@ type saves struct {
 	writeErr  error // returned to writes while RDB or AOF persistence is failing
 	scheduled bool  // a background save is scheduled
 
-	loadedKeys, loadExpired int    // key counts from the last load
-	loadedFrom              string // RDB file loaded at startup, or ""
+	loadedFrom string // RDB file loaded at startup, or ""
 }
 
 // saveRetrySeconds is the delay before an automatic save is retried after a failure.
@@ -173,7 +172,7 @@ func (s *Server) saved(j *snapshotJob, err error) {
 
 // saveCron starts a background save if one is scheduled or a save point is reached.
 func (s *Server) saveCron() {
-	if s.snap.saving() || s.loading != nil || s.restore != nil {
+	if s.snap.saving() || s.loads.Active() || s.restore != nil {
 		return
 	}
 	now := s.loop.TurnWall / 1000
@@ -217,7 +216,7 @@ func (s *Server) dropFileSnapshot() {
 // saveFlushed synchronously saves the empty dataset after FLUSHALL if save points are configured, so
 // that the keys do not reappear after a crash.
 func (s *Server) saveFlushed() {
-	if len(s.cfg.SavePoints) == 0 || s.loading != nil {
+	if len(s.cfg.SavePoints) == 0 || s.loads.Active() {
 		return
 	}
 	enc := s.encodeEmpty(nil) // independent of any running snapshot

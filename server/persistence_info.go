@@ -9,11 +9,11 @@ import (
 )
 
 func (s *Server) infoPersistence(b []byte) []byte {
-	inPlace := s.loading != nil && !s.loading.o.serve
+	loadedKeys, loadExpired := s.loads.LastCounts()
 	keys, keysTotal, part := s.snap.progress()
 	b = info.Append(b,
-		"loading", bit.Of(inPlace),
-		"async_loading", bit.Of(s.loading != nil && !inPlace),
+		"loading", bit.Of(s.loads.Active() && !s.loads.Serving()),
+		"async_loading", bit.Of(s.loads.Serving()),
 		"current_cow_peak", 0, // there is no fork, so no pages are copied
 		"current_cow_size", 0,
 		"current_cow_size_age", 0,
@@ -28,8 +28,8 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"rdb_current_bgsave_time_sec", s.snap.seconds(s.loop.Mono()),
 		"rdb_saves", s.stats.rdbSaves,
 		"rdb_last_cow_size", 0,
-		"rdb_last_load_keys_expired", s.save.loadExpired,
-		"rdb_last_load_keys_loaded", s.save.loadedKeys,
+		"rdb_last_load_keys_expired", loadExpired,
+		"rdb_last_load_keys_loaded", loadedKeys,
 	)
 	b = info.Append(s.aof.AppendInfo(b),
 		"aof_last_cow_size", 0,
@@ -58,30 +58,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	if s.cfg.AppendOnly {
 		b = s.aof.AppendSizes(b)
 	}
-	if s.loading != nil {
-		b = s.loading.appendInfo(b, s.loop.Mono())
-	}
-	return b
-}
-
-// appendInfo appends the load progress fields of INFO.
-func (l *loading) appendInfo(b []byte, now time.Duration) []byte {
-	p := l.Progress()
-	part, eta := 0.0, int64(1)
-	if p.Total > 0 {
-		part = float64(p.Bytes) * 100 / float64(p.Total)
-	}
-	if elapsed := (now - l.began).Seconds(); elapsed >= 1 && p.Bytes > 0 {
-		eta = int64(elapsed * float64(p.Total-p.Bytes) / float64(p.Bytes))
-	}
-	return info.Append(b,
-		"loading_start_time", l.started,
-		"loading_total_bytes", p.Total,
-		"loading_rdb_used_mem", p.UsedMemory,
-		"loading_loaded_bytes", p.Bytes,
-		"loading_loaded_perc", fmt.Sprintf("%.2f", part),
-		"loading_eta_seconds", eta,
-	)
+	return s.loads.AppendInfo(b)
 }
 
 // progress returns the current snapshot's written keys, total keys and percent complete.

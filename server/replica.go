@@ -253,7 +253,7 @@ func (s *Server) updateReplicaOfConfig() {
 // for the master's DEL, and during a pause, when the dataset and offset must not change.
 func (s *Server) expirePolicy() keyspace.ExpirePolicy {
 	switch {
-	case s.running != nil && (s.running.class == classMaster || s.running.isMigrationSource()), s.loading != nil && !s.loading.o.staged:
+	case s.running != nil && (s.running.class == classMaster || s.running.isMigrationSource()), s.loads.InPlace():
 		return keyspace.ExpireKeep
 	case s.isReplica(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
 		return keyspace.ExpireHide

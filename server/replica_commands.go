@@ -108,7 +108,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
 		return s.cmdNoLossHandshake(ctx, c)
 	}
-	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "lineage") && s.loading == nil {
+	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "lineage") && !s.loads.Active() {
 		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
 		ctx.Out.Status(s.repl.Stream().Dataset().String())
 		return nil
@@ -116,7 +116,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "cluster-node") && s.cluster != nil {
 		// The reply would be misleading: only after loading does a restarted master mark its role as
 		// unconfirmed (the startup gate).
-		if s.loading != nil {
+		if s.loads.Active() {
 			return resp.ErrLoading
 		}
 		ctx.Out.Status(s.repl.DescribeNode(s.cluster.Myself().ID, s.space.DB(0).Len()))

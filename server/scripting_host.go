@@ -17,7 +17,7 @@ func (h scriptHost) ByClient() bool        { return h.running != nil && h.runnin
 func (h scriptHost) Now() int64            { return h.execNow }
 
 func (h scriptHost) Monitor(ctx *command.Ctx) {
-	if len(h.monitors) > 0 && h.loading == nil {
+	if len(h.monitors) > 0 && !h.loads.Active() {
 		h.showMonitors(sessionOf(ctx), ctx.Cmd, ctx.Args)
 	}
 }

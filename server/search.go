@@ -20,7 +20,7 @@ var _ indexes.Host = indexHost{}
 
 func (h indexHost) Mono() time.Duration { return h.s.loop.Mono() }
 
-func (h indexHost) Loading() bool { return h.s.loading != nil }
+func (h indexHost) Loading() bool { return h.s.loads.Active() }
 
 func (h indexHost) After(d time.Duration, do func()) (cancel func()) {
 	t := h.s.loop.After(d, func() {
@@ -37,7 +37,7 @@ func (h indexHost) Room() int64 {
 }
 
 func (h indexHost) MayDelete() bool {
-	return !h.s.isReplica() && h.s.loading == nil && !h.s.noLoss.rejecting && h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone
+	return !h.s.isReplica() && !h.s.loads.Active() && !h.s.noLoss.rejecting && h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone
 }
 
 func (h indexHost) Delete(keys [][]byte) { h.s.removeKeys(indexes.DB, keys) }
@@ -52,7 +52,7 @@ func (h indexHost) MayUse(ctx *command.Ctx, prefix []byte, writes bool) bool {
 }
 
 func (h indexHost) Configure(ctx *command.Ctx, name, value string) error {
-	by := config.SetContext{Loading: h.s.loading != nil, Local: sessionOf(ctx).isLocal()}
+	by := config.SetContext{Loading: h.s.loads.Active(), Local: sessionOf(ctx).isLocal()}
 	if err := h.s.cfg.Set([]config.Pair{{Name: name, Value: value}}, by); err != nil {
 		return err
 	}

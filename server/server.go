@@ -29,6 +29,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
+	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/internal/masterlink"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
@@ -191,8 +192,8 @@ type Server struct {
 	space        *keyspace.Space
 	localExpires localExpires
 	evicting     evicting
-	dirty        int      // changes since the last save
-	loading      *loading // non-nil during a load
+	dirty        int // changes since the last save
+	loads        *loading.Runner
 	save         saves
 	snap         snapshots
 	aof          *appendonly.File
@@ -254,7 +255,8 @@ func New(o Options) (*Server, error) {
 	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
 	s.watched = make([]watchers, s.cfg.Databases)
 	s.space = keyspace.New(s.keyspaceOptions())
-	s.keyWaits = blocking.NewKeys(&s.loop, s.space, func() bool { return s.loading != nil })
+	s.loads = loading.New(loadHost{s}, &s.log, &s.loop, s.space)
+	s.keyWaits = blocking.NewKeys(&s.loop, s.space, s.loads.Active)
 	s.acks = blocking.NewAcks(ackHost{s}, s.cfg)
 	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
