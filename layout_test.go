@@ -178,6 +178,8 @@ func allowedImports() map[string][]string {
 		"server/internal/compat":     {"internal/client", "internal/encoding/rdb", "internal/resp", "replication", "server/command", "server/keyspace", "server/loop"},
 		"server/internal/masterlink": {"internal/resp", "internal/tlsconfig", "replication", "server/appendonly", "server/command", "server/config", "server/loop", "server/persist/aof"},
 		"server/internal/loading":    {"internal/info", "server/command", "server/keyspace", "server/loader", "server/loop"},
+		"server/internal/restore":    {"internal/encoding/rdb", "internal/resp", "internal/slot", "replication", "server/appendonly", "server/command", "server/config", "server/internal/loading", "server/internal/rescue", "server/keyspace", "server/loader", "server/loop", "server/persist/aof"},
+		"server/internal/rescue":     {},
 
 		// The failover core. See failover/DESIGN.md.
 		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},

@@ -87,7 +87,7 @@ func (h scriptHost) Poll() error {
 // loads. An error aborts the load.
 func (h scriptHost) LoadOn() error {
 	h.loop.Answer()
-	return cmp.Or(h.checkShutdownSignal(), h.restore.checkCodeTime())
+	return cmp.Or(h.checkShutdownSignal(), h.restores.CheckCodeTime())
 }
 
 // checkShutdownSignal returns an error once a signal has requested shutdown.

@@ -89,7 +89,7 @@ func (c *session) close(reason closeReason) {
 	s.removeMonitor(c)
 	s.replicationClosed(c)
 	c.endMigrationImport()
-	s.discardUpload(c, "the client disconnected")
+	s.restores.DiscardUpload(uploader{c}, "the client disconnected")
 	if c.resumable != nil {
 		s.proxies.Detach(c.resumable, s.proxyEnding(reason))
 	}

@@ -52,7 +52,7 @@ func (h nodeHost) DeleteAll() { h.s.deleteAll(true) }
 
 func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, cancel func(), err error) {
 	s := h.s
-	if s.snap.saving() || s.loads.Active() || s.restore != nil {
+	if s.snap.saving() || s.loads.Active() || s.restores.Running() {
 		return nil, nil, keyspace.ErrSnapshotOpen
 	}
 	j, err := s.beginSnapshot(replication.Slots)

@@ -44,7 +44,7 @@ func (s *Server) cmdConfigSet(ctx *command.Ctx) error {
 		names = append(names, string(ctx.Args[i]))
 		pairs = append(pairs, config.Pair{Name: names[len(names)-1], Value: string(ctx.Args[i+1])})
 	}
-	by := config.SetContext{Loading: s.loads.Active() || s.restore != nil, Local: sessionOf(ctx).isLocal()}
+	by := config.SetContext{Loading: s.loads.Active() || s.restores.Running(), Local: sessionOf(ctx).isLocal()}
 	if err := s.cfg.Set(pairs, by); err != nil {
 		return err
 	}

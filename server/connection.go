@@ -161,7 +161,7 @@ func cmdReset(ctx *command.Ctx) error {
 	s.pubsub.UnsubscribeAll(c)
 	s.setTracking(c, tracking.Mode{})
 	s.removeMonitor(c)
-	s.discardUpload(c, "the client sent RESET")
+	s.restores.DiscardUpload(uploader{c}, "the client sent RESET")
 	c.selectDB(0)
 	c.attrs.Reset()
 	c.ctx.NoTouch = false

@@ -203,3 +203,11 @@ func (s *Server) usableDatabases() int {
 	}
 	return s.space.Databases()
 }
+
+// keyCount returns the number of keys in all databases.
+func (s *Server) keyCount() (keys int) {
+	for i := range s.space.Databases() {
+		keys += s.space.DB(i).Len()
+	}
+	return keys
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/restore"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/script"
@@ -18,7 +19,8 @@ import (
 // the command as a restore does, but on an empty dataset, so it needs no memory for the data. It cannot
 // find a failure that only some data causes. It is not safe for concurrent use.
 type ReplayChecker struct {
-	player  restorePlayer
+	player  *player
+	filter  *restore.Player // passes on to player what a restore accepts
 	checked int
 }
 
@@ -43,17 +45,17 @@ func NewReplayChecker() (*ReplayChecker, error) {
 	}
 	p := s.newPlayer(loader.Source{AppendOnly: []loader.Part{}})
 	s.running = p.c // as during a load, no key expires
-	return &ReplayChecker{player: restorePlayer{player: p, may: codePermissions{functions: true, modules: true}}}, nil
+	return &ReplayChecker{player: p, filter: restore.NewPlayer(p, restore.Permissions{Functions: true, Modules: true})}, nil
 }
 
 // Check returns the error with which a restore would fail at the command args, or nil. The error may quote
 // an argument.
 func (c *ReplayChecker) Check(args [][]byte) error {
-	err := c.player.Run(args)
+	err := c.filter.Run(args)
 	if err != nil && len(args) > 2 && strings.Contains(err.Error(), "NOGROUP") {
 		// These commands look for their consumer group before they parse their options.
-		_ = c.player.Run([][]byte{[]byte("XGROUP"), []byte("CREATE"), args[1], args[2], []byte("0"), []byte("MKSTREAM")})
-		err = c.player.Run(args)
+		_ = c.filter.Run([][]byte{[]byte("XGROUP"), []byte("CREATE"), args[1], args[2], []byte("0"), []byte("MKSTREAM")})
+		err = c.filter.Run(args)
 	}
 	c.clear(args)
 	if err == nil || missingState.MatchString(err.Error()) {

@@ -13,6 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/rescue"
+	"github.com/vedette-ha/vedette/server/internal/restore"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
@@ -32,13 +34,13 @@ func TestFailedRollbackExitsWithoutSaving(t *testing.T) {
 		_, _ = c.conn.Write(fmt.Appendf(resp.AppendCommandString(nil, "DATASET", "APPEND", string(file)),
 			"DATASET COMMIT %d %d\r\n", len(file), crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli))))
 		time.Sleep(500 * time.Millisecond)
-		rescued, _ := filepath.Glob(filepath.Join(dir, "*"+rescueInfix+"*"))
+		rescued, _ := filepath.Glob(filepath.Join(dir, "*"+rescue.Infix+"*"))
 		if len(rescued) != 1 || os.Remove(rescued[0]) != nil {
 			t.Fatalf("rescue files: %v\n%s", rescued, f.log)
 		}
 		<-f.done
 		saved := fmt.Sprint(contentsOf(t, filepath.Join(dir, "dump.rdb")))
-		if f.srv.stopErr != errRescueLoad || !strings.Contains(saved, "old") || strings.Contains(saved, "new") {
+		if f.srv.stopErr != restore.ErrRescueLoad || !strings.Contains(saved, "old") || strings.Contains(saved, "new") {
 			t.Errorf("exited with %v, and saved %s", f.srv.stopErr, saved)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/debugging"
+	"github.com/vedette-ha/vedette/server/internal/restore"
 )
 
 // debugCommands returns the DEBUG subcommands that need server state; package debugging has others.
@@ -23,8 +24,8 @@ func (s *Server) debugCommands() []command.Row {
 
 // DEBUG subcommand [argument ...]
 func (s *Server) cmdDebug(ctx *command.Ctx) error {
-	if s.restore != nil { // several subcommands replace the dataset or its replication ID
-		return errRestoring
+	if s.restores.Running() { // several subcommands replace the dataset or its replication ID
+		return restore.ErrRestoring
 	}
 	for _, r := range slices.Concat(s.debugCommands(), debugging.Commands(s.cfg, &s.log), s.node.DebugCommands(), s.debugSwitches(), s.crashCommands()) {
 		if resp.Is(ctx.Args[1], r.Name) {

@@ -269,7 +269,7 @@ func (s *Server) checkCommand(c *session, cmd *command.Command, args [][]byte) e
 	if err := s.checkServerState(c.missingFlags(cmd)); err != nil {
 		return err
 	}
-	if s.restore != nil {
+	if s.restores.Running() {
 		if err := c.checkDuringRestore(cmd); err != nil {
 			return err
 		}
@@ -329,7 +329,7 @@ func (s *Server) checkProtected(c *session, cmd *command.Command) error {
 
 // unrestricted reports whether the server is in its normal state, in which no reads are rejected.
 func (s *Server) unrestricted() bool {
-	return !s.loads.Active() && s.restore == nil && !s.noLoss.rejecting && !s.scripts.busy.on && !s.save.rejectsWrites() && (s.cfg.ReplicaServeStale || !s.masterDownAndStrict())
+	return !s.loads.Active() && !s.restores.Running() && !s.noLoss.rejecting && !s.scripts.busy.on && !s.save.rejectsWrites() && (s.cfg.ReplicaServeStale || !s.masterDownAndStrict())
 }
 
 // subscribedOnly reports whether the session is in RESP2 subscriber mode, which allows only a few

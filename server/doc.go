@@ -23,6 +23,7 @@
 //   - compat (replica.go): what Redis and Valkey replicas can apply
 //   - masterlink (replica_link.go): connecting to the master, full syncs, and the position in its stream
 //   - loading (loading.go): the load in progress. The server chooses the files and replays AOF commands
+//   - restore (restore.go): DATASET, which replaces the dataset with an upload
 //
 // # Memory
 //

@@ -62,7 +62,7 @@ func (s *Server) NotifyFields(event string, key []byte, fields [][]byte, db int)
 // notifies reports whether subscribers may learn of a change to key. They may not while a restore or a
 // slot import builds it.
 func (s *Server) notifies(key []byte) bool {
-	restoring := s.replaying && s.restore != nil
+	restoring := s.replaying && s.restores.Running()
 	return !restoring && (s.cluster == nil || !s.cluster.Arriving(key))
 }
 

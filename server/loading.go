@@ -304,11 +304,11 @@ func (p *player) Spared(commands, elements int) {
 }
 
 func (p *player) Run(args [][]byte) error {
-	cmd, err := p.find(args)
+	cmd, err := p.Find(args)
 	if err != nil || cmd.Name == "MULTI" || cmd.Name == "EXEC" {
 		return err
 	}
-	if err = p.execute(cmd, args); err == nil {
+	if err = p.Execute(cmd, args); err == nil {
 		return nil
 	}
 	var replyErr *resp.Error
@@ -321,8 +321,8 @@ func (p *player) Run(args [][]byte) error {
 	return nil
 }
 
-// find looks up a command by its original name and checks its arity.
-func (p *player) find(args [][]byte) (*command.Command, error) {
+// Find looks up a command by its original name and checks its arity.
+func (p *player) Find(args [][]byte) (*command.Command, error) {
 	cmd := p.s.table.Original(args[0])
 	if cmd != nil && cmd.IsContainer() && len(args) > 1 {
 		cmd = cmd.Sub(args[1])
@@ -336,8 +336,8 @@ func (p *player) find(args [][]byte) (*command.Command, error) {
 	return cmd, nil
 }
 
-// execute runs a command without propagating it, and returns its error, if any.
-func (p *player) execute(cmd *command.Command, args [][]byte) error {
+// Execute runs a command without propagating it, and returns its error, if any.
+func (p *player) Execute(cmd *command.Command, args [][]byte) error {
 	s, ctx := p.s, &p.c.ctx
 	p.ran++
 	ctx.Begin(cmd, args)

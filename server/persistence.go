@@ -172,7 +172,7 @@ func (s *Server) saved(j *snapshotJob, err error) {
 
 // saveCron starts a background save if one is scheduled or a save point is reached.
 func (s *Server) saveCron() {
-	if s.snap.saving() || s.loads.Active() || s.restore != nil {
+	if s.snap.saving() || s.loads.Active() || s.restores.Running() {
 		return
 	}
 	now := s.loop.TurnWall / 1000

@@ -36,8 +36,8 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"module_fork_in_progress", 0,
 		"module_fork_last_cow_size", 0,
 	)
-	if state := s.restoreState(); state != restoreNone {
-		b = info.Append(b, "vedette_restore_state", string(state))
+	if state := s.restores.State(); state != "" {
+		b = info.Append(b, "vedette_restore_state", state)
 	}
 	if s.missing.File != "" {
 		b = info.Append(b, "vedette_started_without", s.missing.File)

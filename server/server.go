@@ -33,6 +33,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/masterlink"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
+	"github.com/vedette-ha/vedette/server/internal/restore"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -198,9 +199,8 @@ type Server struct {
 	snap         snapshots
 	aof          *appendonly.File
 	missing      *missing.Notes
-	upload       *upload  // non-nil between DATASET BEGIN and COMMIT
-	restore      *restore // non-nil while DATASET COMMIT runs
-	replaying    bool     // an AOF command is being replayed
+	restores     *restore.Manager
+	replaying    bool // an AOF command is being replayed
 	migrate      *migrate.Sender
 	replicationState
 	noLoss  noLoss
@@ -251,27 +251,14 @@ func New(o Options) (*Server, error) {
 	s.listeners.TLSHandshake, s.listeners.OnAccept = s.tlsHandshake, s.enqueueAccepted
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
-	s.pubsub = pubsub.New(pubsubHost{s}, s.deliver)
-	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
 	s.watched = make([]watchers, s.cfg.Databases)
-	s.space = keyspace.New(s.keyspaceOptions())
-	s.loads = loading.New(loadHost{s}, &s.log, &s.loop, s.space)
-	s.keyWaits = blocking.NewKeys(&s.loop, s.space, s.loads.Active)
-	s.acks = blocking.NewAcks(ackHost{s}, s.cfg)
-	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
-	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
-	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
-	s.initReplication()
-	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
-	s.migrate = migrate.New(migrateHost{s}, &s.loop)
+	s.initComponents()
 	s.table = command.NewTable(s.refuseStaleReads(s.families())...)
 	s.enableFanout()
 	s.scripts.read, s.scripts.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
 	s.workerSem = newWorkerSemaphore()
 	s.initPersistence()
 	s.noLoss.srv = s
-	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
-	s.link = masterlink.New(linkHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof, s.usableDatabases())
 	if s.aof.OnBlocked(s.blockedOnDisk); !o.Virtual {
 		s.stats.stalls.CPUTime = cpuTime
 	}
@@ -305,6 +292,25 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// initComponents creates the keyspace and the components, each after those that it uses.
+func (s *Server) initComponents() {
+	s.pubsub = pubsub.New(pubsubHost{s}, s.deliver)
+	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
+	s.space = keyspace.New(s.keyspaceOptions())
+	s.loads = loading.New(loadHost{s}, &s.log, &s.loop, s.space)
+	s.keyWaits = blocking.NewKeys(&s.loop, s.space, s.loads.Active)
+	s.acks = blocking.NewAcks(ackHost{s}, s.cfg)
+	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
+	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
+	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
+	s.initReplication()
+	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
+	s.migrate = migrate.New(migrateHost{s}, &s.loop)
+	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
+	s.link = masterlink.New(linkHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof, s.usableDatabases())
+	s.restores = restore.New(restoreHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.aof, s.loads)
 }
 
 // families returns the command table entries, grouped by family.
@@ -342,7 +348,7 @@ func (s *Server) families() [][]command.Row {
 		s.hotkeys.Commands(),
 		{{Name: "CLUSTER FANOUT", Run: s.cmdClusterFanout}},
 		s.persistenceCommands(),
-		s.datasetCommands(),
+		s.restores.Commands(),
 		s.migrate.Commands(),
 		s.replicationCommands(),
 		s.acks.Commands(),

@@ -1,4 +1,4 @@
-package server
+package restore
 
 import (
 	"errors"
@@ -21,8 +21,8 @@ const maxPendingUpload = 4 << 20
 //
 // The event loop collects bytes in pending while at most one background job uses the file.
 type upload struct {
-	srv      *Server
-	client   *session
+	m        *Manager
+	client   Client
 	activeAt time.Duration // time of the client's last command, as server uptime
 
 	file     *os.File // nil until it is created, and after close
@@ -38,11 +38,11 @@ type upload struct {
 }
 
 // beginUpload starts an upload and replies to c once its file exists.
-func (s *Server) beginUpload(c *session) {
-	u := &upload{srv: s, client: c, activeAt: s.loop.TurnMono}
-	s.upload = u
-	s.log.Info().Str("client", c.identity()).Msg("Restore: receiving an upload")
-	dir := s.cfg.Dir
+func (m *Manager) beginUpload(c Client) {
+	u := &upload{m: m, client: c, activeAt: m.loop.TurnMono}
+	m.upload = u
+	m.log.Info().Str("client", c.Identity()).Msg("Restore: receiving an upload")
+	dir := m.cfg.Dir
 	var file *os.File
 	u.inBackground(func() (err error) {
 		if file, err = os.CreateTemp(dir, "temp-upload-*"); err != nil {
@@ -54,21 +54,21 @@ func (s *Server) beginUpload(c *session) {
 }
 
 // uploadOf returns c's upload.
-func (s *Server) uploadOf(c *session) (*upload, error) {
-	u := s.upload
+func (m *Manager) uploadOf(c Client) (*upload, error) {
+	u := m.upload
 	if u == nil || u.client != c {
 		return nil, errNoUpload
 	}
-	u.activeAt = s.loop.TurnMono
+	u.activeAt = m.loop.TurnMono
 	return u, nil
 }
 
-// discardUpload deletes c's upload, if it has one.
-func (s *Server) discardUpload(c *session, reason string) {
-	if u := s.upload; u != nil && u.client == c {
-		s.upload = nil
+// DiscardUpload deletes c's upload, if it has one.
+func (m *Manager) DiscardUpload(c Client, reason string) {
+	if u := m.upload; u != nil && u.client == c {
+		m.upload = nil
 		u.close()
-		s.log.Info().Str("client", c.identity()).Str("reason", reason).Msg("Restore: upload discarded")
+		m.log.Info().Str("client", c.Identity()).Str("reason", reason).Msg("Restore: upload discarded")
 	}
 }
 
@@ -90,7 +90,7 @@ func (u *upload) advance() {
 	case u.written != nil:
 		written := u.written
 		u.written = nil
-		u.client.conn.PauseRead(false)
+		u.client.PauseRead(false)
 		written()
 	}
 }
@@ -109,9 +109,9 @@ func (u *upload) writePending() {
 // discarded once its client has been told.
 func (u *upload) inBackground(job func() error, done func()) {
 	u.busy = true
-	u.srv.loop.Go(func() {
+	u.m.loop.Go(func() {
 		err := job()
-		u.srv.loop.Post(func() {
+		u.m.loop.Post(func() {
 			u.busy = false
 			done()
 			if err != nil {
@@ -125,10 +125,10 @@ func (u *upload) inBackground(job func() error, done func()) {
 // whenWritten stops reading from the client until all its bytes are in the file or a write has failed,
 // and then calls do. It does not call do if the upload is discarded first.
 func (u *upload) whenWritten(do func()) {
-	u.client.conn.PauseRead(true)
+	u.client.PauseRead(true)
 	u.written = func() {
 		if do(); u.err != nil {
-			u.srv.discardUpload(u.client, u.err.Error())
+			u.m.DiscardUpload(u.client, u.err.Error())
 		}
 	}
 	if !u.busy {
@@ -142,7 +142,7 @@ func (u *upload) replyWhenWritten() {
 	u.whenWritten(func() {
 		reply(func() error {
 			if u.err == nil {
-				u.client.out.Status("OK")
+				u.client.Out().Status("OK")
 			}
 			return u.err
 		})
@@ -169,7 +169,7 @@ func (u *upload) close() {
 	u.closed, u.pending, u.written = true, nil, nil
 	if file := u.file; file != nil && !u.busy {
 		u.file = nil
-		u.srv.loop.Go(func() { file.Close() }) // freeing a large file is slow
+		u.m.loop.Go(func() { file.Close() }) // freeing a large file is slow
 	}
 }
 

@@ -1,4 +1,4 @@
-package server
+package rescue
 
 import (
 	"errors"
@@ -20,7 +20,7 @@ func TestPruneRescueFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pruneRescueFiles(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "dump.rdb.alone-5"), 3)
+	Prune(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "dump.rdb.alone-5"), 3)
 	var left []string
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
@@ -40,7 +40,7 @@ func TestUnfinishedRescueFilesAreRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pruneRescueFiles(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, names[2]), 3)
+	Prune(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, names[2]), 3)
 	for i, name := range names {
 		if _, err := os.Stat(filepath.Join(dir, name)); (err != nil) != (i == 0) {
 			t.Errorf("%s: %v", name, err)

@@ -1,4 +1,4 @@
-package server
+package restore
 
 import (
 	"cmp"
@@ -6,18 +6,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
-	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/loading"
+	"github.com/vedette-ha/vedette/server/internal/rescue"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
@@ -32,17 +30,17 @@ import (
 // replaced atomically with snapshots that have the new replication history. So a crash leaves the old
 // dataset or the new one, and no write runs on the new one before it is on disk.
 type restore struct {
-	srv    *Server
+	m      *Manager
 	state  restoreState
 	log    zerolog.Logger
 	upload *upload
 	slots  *slot.Set // nil outside cluster mode
-	may    codePermissions
+	may    Permissions
 	reply  command.Answer
 
 	rescuePath  string
 	keepRescue  bool
-	dirty       int // Server.dirty before the load
+	changes     int // Host.Changes before the load
 	rollingBack bool
 }
 
@@ -50,7 +48,6 @@ type restore struct {
 type restoreState string
 
 const (
-	restoreNone      restoreState = ""
 	restoreUploading restoreState = "uploading"
 	restoreRescuing  restoreState = "rescuing"
 	restoreLoading   restoreState = "loading"
@@ -68,66 +65,28 @@ const (
 const maxRestoreCodeTime = 5 * time.Second
 
 var (
-	errRestoring  = resp.NewError("LOADING The dataset is being restored")
-	errRescueLoad = errors.New("a restore failed, and the previous dataset cannot be loaded from its rescue file")
+	// ErrRestoring is the reply to a command that must not run during a restore.
+	ErrRestoring = resp.NewError("LOADING The dataset is being restored")
+	// ErrRescueLoad is the cause of the exit after a failed rollback.
+	ErrRescueLoad = errors.New("a restore failed, and the previous dataset cannot be loaded from its rescue file")
 )
 
-func (s *Server) restoreState() restoreState {
-	switch {
-	case s.restore != nil:
-		return s.restore.state
-	case s.upload != nil:
-		return restoreUploading
-	}
-	return restoreNone
-}
-
-// hasPartialData reports whether the keyspace may be incomplete, and so must not be saved.
-func (s *Server) hasPartialData() bool { return s.loads.Active() || s.restoreState() == restoreLoading }
-
-// checkDuringRestore refuses the administrative commands that a load refuses, for the whole restore. They
-// include all commands that start a snapshot, a role change or a slot migration.
-func (c *session) checkDuringRestore(cmd *command.Command) error {
-	if cmd.Name == "PSYNC" || cmd.Name == "SYNC" || cmd.Parent != nil && cmd.Parent.Name == "DATASET" {
-		return nil
-	}
-	if c.effectiveFlags(cmd)&command.Admin != 0 && c.missingFlags(cmd)&command.Loading != 0 {
-		return errRestoring
-	}
-	return nil
-}
-
 // beginRestore pauses writes and saves the current dataset to a rescue file.
-func (s *Server) beginRestore(u *upload, slots *slot.Set, reply command.Answer) {
-	r := &restore{srv: s, state: restoreRescuing, upload: u, slots: slots, reply: reply,
-		log: s.log.With().Str("client", u.client.identity()).Logger(), may: u.client.codePermissions(),
-		rescuePath: rescuePath(s.rdbPath(), time.Now()), keepRescue: s.cfg.RescueFiles > 0 && !s.isEmpty()}
-	s.restore = r
-	s.repl.BeginRestore()
-	s.setPause(&s.paused.restore, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + indefinitePauseMs})
-	s.aof.Hasten(s.repl.Stream().Offset())
+func (m *Manager) beginRestore(u *upload, slots *slot.Set, reply command.Answer) {
+	r := &restore{m: m, state: restoreRescuing, upload: u, slots: slots, reply: reply,
+		log: m.log.With().Str("client", u.client.Identity()).Logger(), may: u.client.CodePermissions(),
+		rescuePath: rescue.Path(m.host.RDBPath(), time.Now()), keepRescue: m.cfg.RescueFiles > 0 && !m.host.IsEmpty()}
+	m.running = r
+	m.repl.BeginRestore()
+	m.host.PauseWrites()
+	m.aof.Hasten(m.repl.Stream().Offset())
 	r.log.Warn().Int64("bytes", u.size).Str("file", r.rescuePath).Msg("Restore: writes are paused; saving the current dataset to a rescue file")
-	s.abortSnapshot()
-	r.snapshot(r.rescuePath, false, func(_ *snapshotJob, err error) { r.rescued(err) })
-}
-
-// snapshot saves the dataset to path and calls done. If shared is set, replicas may get the file too.
-func (r *restore) snapshot(path string, shared bool, done func(*snapshotJob, error)) {
-	j, err := r.srv.beginSnapshot(replication.Local)
-	if err != nil {
-		done(nil, err)
-		return
-	}
-	j.path, j.restoreDone = path, done
-	if shared {
-		j.sync = r.srv.repl.OfferSnapshot()
-	}
-	j.seal()
+	m.host.SaveRescueFile(r.rescuePath, r.rescued)
 }
 
 // inBackground runs job on a goroutine, and then done on the event loop unless the server has stopped.
 func (r *restore) inBackground(job func() error, done func(error)) {
-	l := &r.srv.loop
+	l := r.m.loop
 	l.Go(func() {
 		err := job()
 		l.Post(func() {
@@ -145,7 +104,7 @@ func (r *restore) rescued(err error) {
 		r.fail(fmt.Errorf("write the rescue file: %w", err))
 		return
 	}
-	rdb, saves := r.srv.rdbPath(), len(r.srv.cfg.SavePoints) > 0
+	rdb, saves := r.m.host.RDBPath(), len(r.m.cfg.SavePoints) > 0
 	r.inBackground(func() error {
 		if !saves {
 			return nil
@@ -173,12 +132,10 @@ func replaceWithLink(path, target string) error {
 }
 
 func (r *restore) loadUpload() {
-	s := r.srv
-	r.state, r.dirty = restoreLoading, s.dirty
+	m := r.m
+	r.state, r.changes = restoreLoading, m.host.Changes()
 	r.log.Info().Msg("Restore: loading the upload")
-	for _, w := range slices.Clone(s.sliced) { // they would continue on another dataset
-		w.c.failWait(errRestoring)
-	}
+	m.host.FailQueries(ErrRestoring)
 	r.load(r.upload.source(), r.may, func() error { return r.checkMemory(maxRestoringMemory) }, func(err error) {
 		if err == nil {
 			err = r.checkResult()
@@ -192,48 +149,38 @@ func (r *restore) loadUpload() {
 }
 
 // load replaces the dataset with the contents of from, and calls done unless the server has stopped.
-func (r *restore) load(from loader.Source, may codePermissions, check func() error, done func(error)) {
-	s := r.srv
-	s.dropKeysAndIndexes()
-	p := &restorePlayer{player: s.newPlayer(from), may: may, keepModules: !r.rollingBack}
-	s.loads.Start(loading.Options{Source: from, Player: p, Check: check}, func(_ loading.Result, err error) {
-		if !s.loop.Stopped {
+func (r *restore) load(from loader.Source, may Permissions, check func() error, done func(error)) {
+	m := r.m
+	m.host.DropData()
+	p := &Player{Replayer: m.host.NewReplayer(from), may: may, keepModules: !r.rollingBack}
+	m.loads.Start(loading.Options{Source: from, Player: p, Check: check}, func(_ loading.Result, err error) {
+		if !m.loop.Stopped {
 			done(cmp.Or(p.err, err))
 		}
 	})
 }
 
-// checkMemory returns an error if the dataset needs more than the given multiple of maxmemory. The backlog
-// and the buffers of waiting clients do not count, because the restore ends their use.
+// checkMemory returns an error if the dataset needs more than the given multiple of maxmemory.
 func (r *restore) checkMemory(multiple float64) error {
-	s := r.srv
-	needed := s.usedMemory() - s.buffers.total() - s.repl.Stream().Memory() - s.proxies.TableMemory()
-	if limit := s.cfg.MaxMemory; limit > 0 && float64(needed) > multiple*float64(limit) {
+	m := r.m
+	needed := m.host.DatasetMemory()
+	if limit := m.cfg.MaxMemory; limit > 0 && float64(needed) > multiple*float64(limit) {
 		return fmt.Errorf("the dataset needs at least %d bytes, and maxmemory is %d", needed, limit)
-	}
-	return nil
-}
-
-// checkCodeTime returns an error once a function library of the upload has blocked the event loop for too
-// long. r may be nil.
-func (r *restore) checkCodeTime() error {
-	if r != nil && !r.rollingBack && r.srv.loop.Mono()-r.srv.loop.TurnMono > maxRestoreCodeTime {
-		return resp.Errorf("ERR A function library takes longer than %s to load", maxRestoreCodeTime)
 	}
 	return nil
 }
 
 // checkResult returns an error unless the loaded upload may become the dataset.
 func (r *restore) checkResult() error {
-	s := r.srv
-	if err := cmp.Or(s.restoreObstacle(), s.checkRestoreSlots(r.slots), r.checkMemory(maxRestoredMemory)); err != nil {
+	m := r.m
+	if err := cmp.Or(m.host.Obstacle(), m.checkRestoreSlots(r.slots), r.checkMemory(maxRestoredMemory)); err != nil {
 		return err
 	}
 	if r.slots == nil {
 		return nil
 	}
 	for n, own := range r.slots {
-		if !own && s.space.DB(0).SlotLen(n) > 0 {
+		if !own && m.space.DB(0).SlotLen(n) > 0 {
 			return fmt.Errorf("the upload has keys of slot %d, which belongs to another node", n)
 		}
 	}
@@ -243,24 +190,24 @@ func (r *restore) checkResult() error {
 // rollBack loads the previous dataset from the rescue file. If that fails, the server exits without
 // saving.
 func (r *restore) rollBack(cause error) {
-	s := r.srv
-	r.log.Warn().Err(s.forLog(cause)).Msg("Restore: the upload cannot be used; loading the rescue file")
+	m := r.m
+	r.log.Warn().Err(m.host.ForLog(cause)).Msg("Restore: the upload cannot be used; loading the rescue file")
 	r.rollingBack = true
 	from := loader.Source{Path: r.rescuePath, KeepExpired: true}
-	r.load(from, codePermissions{functions: true, modules: true}, nil, func(err error) {
+	r.load(from, Permissions{Functions: true, Modules: true}, nil, func(err error) {
 		if err != nil {
 			r.log.Error().Err(err).Str("file", r.rescuePath).Msg("Restore: cannot load the rescue file; exiting without saving")
-			s.stopErr, s.loop.Stopped = errRescueLoad, true
+			m.host.Exit(ErrRescueLoad)
 			return
 		}
-		s.dirty = r.dirty
+		m.host.SetChanges(r.changes)
 		r.fail(cause)
 	})
 }
 
 // fail ends a restore that has changed nothing.
 func (r *restore) fail(cause error) {
-	r.log.Warn().Err(r.srv.forLog(cause)).Msg("Restore failed: the dataset is unchanged")
+	r.log.Warn().Err(r.m.host.ForLog(cause)).Msg("Restore failed: the dataset is unchanged")
 	r.keepRescue = false
 	r.end(func() error {
 		return resp.Errorf("ERR The restore failed, and the dataset is unchanged: %s", describeLoadError(cause))
@@ -281,24 +228,24 @@ func describeLoadError(err error) string {
 
 // commit makes the loaded upload the dataset, under a new replication ID, and saves it.
 func (r *restore) commit() {
-	s := r.srv
+	m := r.m
 	r.state = restoreSaving
 	r.upload.close()
-	linkBase := s.aof.Suspend()
-	s.repl.CommitRestore(s.loop.Now())
-	s.applyReplActions()
-	s.dirty++
-	r.log.Warn().Int("keys", s.keyCount()).Str("replid", string(s.repl.Stream().ID())).Msg("Restore: the dataset is replaced; saving it")
-	path, saves, offset := s.rdbPath(), len(s.cfg.SavePoints) > 0, s.repl.Stream().Offset()
+	linkBase := m.aof.Suspend()
+	m.repl.CommitRestore(m.loop.Now())
+	m.host.ApplyReplActions()
+	m.host.SetChanges(m.host.Changes() + 1)
+	r.log.Warn().Int("keys", m.host.KeyCount()).Str("replid", string(m.repl.Stream().ID())).Msg("Restore: the dataset is replaced; saving it")
+	path, saves, offset := m.host.RDBPath(), len(m.cfg.SavePoints) > 0, m.repl.Stream().Offset()
 	finish := func(rdbErr error, linked bool) {
-		s.aof.Rebuild(linked, func(aofErr error) { r.saved(int64(offset), cmp.Or(aofErr, rdbErr)) })
+		m.aof.Rebuild(linked, func(aofErr error) { r.saved(int64(offset), cmp.Or(aofErr, rdbErr)) })
 	}
 	r.inBackground(func() error { _, err := os.Stat(path); return err }, func(missing error) {
 		if !saves && missing != nil {
 			finish(nil, false)
 			return
 		}
-		r.saveRDB(path, func(err error) {
+		m.host.SaveRDB(path, func(err error) {
 			if err != nil {
 				finish(err, false)
 				return
@@ -308,22 +255,11 @@ func (r *restore) commit() {
 	})
 }
 
-// saveRDB is like BGSAVE, and calls done with the result.
-func (r *restore) saveRDB(path string, done func(error)) {
-	s := r.srv
-	s.stats.rdbSaves++
-	s.save.lastTry = s.loop.TurnWall / 1000
-	r.snapshot(path, true, func(j *snapshotJob, err error) {
-		s.saved(j, err)
-		done(err)
-	})
-}
-
 // saved ends a restore that has replaced the dataset at the given replication offset. err is the reason
 // why the dataset is not on disk, or nil.
 func (r *restore) saved(offset int64, err error) {
-	s, c := r.srv, r.upload.client
-	if s.loop.Stopped {
+	m, c := r.m, r.upload.client
+	if m.loop.Stopped {
 		return
 	}
 	rescueFile := ""
@@ -335,50 +271,41 @@ func (r *restore) saved(offset int64, err error) {
 	} else {
 		r.log.Warn().Str("rescue_file", rescueFile).Msg("Restore finished")
 	}
-	keys := s.keyCount()
+	keys := m.host.KeyCount()
 	r.end(func() error {
-		c.Wrote()
-		c.AwaitCopies()
-		c.awaitsFullSync = c.accessedKeys
+		c.AwaitFullSync()
 		if err != nil {
 			return resp.Errorf("ERR The dataset is restored, but could not be saved, so a restart may undo the restore: %s", err)
 		}
-		c.out.Map(4)
-		c.out.BulkString("keys")
-		c.out.Int(int64(keys))
-		c.out.BulkString("rescue-file")
-		c.out.BulkString(rescueFile)
-		c.out.BulkString("replid")
-		c.out.BulkString(string(s.repl.Stream().ID()))
-		c.out.BulkString("offset")
-		c.out.Int(offset)
+		out := c.Out()
+		out.Map(4)
+		out.BulkString("keys")
+		out.Int(int64(keys))
+		out.BulkString("rescue-file")
+		out.BulkString(rescueFile)
+		out.BulkString("replid")
+		out.BulkString(string(m.repl.Stream().ID()))
+		out.BulkString("offset")
+		out.Int(offset)
 		return nil
 	})
 }
 
 // end rotates or removes the rescue file, replies and resumes writes.
 func (r *restore) end(reply func() error) {
-	s := r.srv
+	m := r.m
 	r.upload.close()
-	rdb, keep := s.rdbPath(), s.cfg.RescueFiles
+	rdb, keep := m.host.RDBPath(), m.cfg.RescueFiles
 	r.inBackground(func() error { // deleting large files is slow
 		if !r.keepRescue {
 			return os.Remove(r.rescuePath)
 		}
-		pruneRescueFiles(rdb, r.rescuePath, keep)
+		rescue.Prune(rdb, r.rescuePath, keep)
 		return nil
 	}, func(error) {
-		s.restore = nil
-		s.repl.EndRestore()
+		m.running = nil
+		m.repl.EndRestore()
 		r.reply(reply)
-		s.unpause(&s.paused.restore)
+		m.host.ResumeWrites()
 	})
-}
-
-// keyCount returns the number of keys in all databases.
-func (s *Server) keyCount() (keys int) {
-	for i := range s.space.Databases() {
-		keys += s.space.DB(i).Len()
-	}
-	return keys
 }

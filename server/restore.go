@@ -1,0 +1,171 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/restore"
+	"github.com/vedette-ha/vedette/server/loader"
+)
+
+// restoreHost adapts the server to restore.Host.
+type restoreHost struct{ s *Server }
+
+func (h restoreHost) Client(ctx *command.Ctx) restore.Client { return uploader{sessionOf(ctx)} }
+func (h restoreHost) ResumeWrites()                          { h.s.unpause(&h.s.paused.restore) }
+func (h restoreHost) ApplyReplActions()                      { h.s.applyReplActions() }
+func (h restoreHost) Exit(cause error)                       { h.s.stopErr, h.s.loop.Stopped = cause, true }
+func (h restoreHost) ForLog(err error) error                 { return h.s.forLog(err) }
+func (h restoreHost) IsEmpty() bool                          { return h.s.isEmpty() }
+func (h restoreHost) KeyCount() int                          { return h.s.keyCount() }
+func (h restoreHost) Changes() int                           { return h.s.dirty }
+func (h restoreHost) SetChanges(n int)                       { h.s.dirty = n }
+func (h restoreHost) RDBPath() string                        { return h.s.rdbPath() }
+func (h restoreHost) DropData()                              { h.s.dropKeysAndIndexes() }
+
+func (h restoreHost) Obstacle() error {
+	s := h.s
+	others := s.paused
+	others.restore = frontend.Pause{}
+	stale := s.repl.Stale(replication.Writes, s.loop.Now())
+	switch {
+	case s.isReplica(), s.cluster != nil && !s.cluster.Myself().IsMaster():
+		return errors.New("this server is a replica")
+	// A master that lacks replicas may restore: it acknowledges that only once they have the dataset.
+	case stale != replication.NotStale && stale != replication.LacksReplicas:
+		return errors.New("this master is waiting for its role to be confirmed")
+	case s.repl.FailoverState() != replication.NoFailover:
+		return errors.New("a failover is in progress")
+	case s.shutdown != nil:
+		return errors.New("the server is shutting down")
+	case s.cluster != nil && s.cluster.SlotsInTransit():
+		return errors.New("a slot is being migrated or is open")
+	case others.kind(s.loop.TurnWall) != frontend.PauseNone:
+		return errors.New("writes are paused by a failover, CLIENT PAUSE or MIGRATE")
+	}
+	return nil
+}
+
+func (h restoreHost) PauseWrites() {
+	h.s.setPause(&h.s.paused.restore, frontend.Pause{Kind: frontend.PauseWrite, Until: h.s.loop.TurnWall + indefinitePauseMs})
+}
+
+func (h restoreHost) FailQueries(err error) {
+	for _, w := range slices.Clone(h.s.sliced) {
+		w.c.failWait(err)
+	}
+}
+
+func (h restoreHost) DatasetMemory() int64 {
+	s := h.s
+	return s.usedMemory() - s.buffers.total() - s.repl.Stream().Memory() - s.proxies.TableMemory()
+}
+
+func (h restoreHost) Slots() *slot.Set {
+	own := new(slot.Set)
+	for n := range own {
+		own[n] = h.s.cluster.Held().Has(n)
+	}
+	return own
+}
+
+func (h restoreHost) SaveRescueFile(path string, done func(error)) {
+	h.s.abortSnapshot()
+	h.snapshot(path, false, func(_ *snapshotJob, err error) { done(err) })
+}
+
+func (h restoreHost) SaveRDB(path string, done func(error)) {
+	s := h.s
+	s.stats.rdbSaves++
+	s.save.lastTry = s.loop.TurnWall / 1000
+	h.snapshot(path, true, func(j *snapshotJob, err error) {
+		s.saved(j, err)
+		done(err)
+	})
+}
+
+// snapshot saves the dataset to path and calls done. If shared is set, replicas may get the file too.
+func (h restoreHost) snapshot(path string, shared bool, done func(*snapshotJob, error)) {
+	j, err := h.s.beginSnapshot(replication.Local)
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	j.path, j.restoreDone = path, done
+	if shared {
+		j.sync = h.s.repl.OfferSnapshot()
+	}
+	j.seal()
+}
+
+func (h restoreHost) NewReplayer(from loader.Source) restore.Replayer { return h.s.newPlayer(from) }
+
+// The following methods complete restore.Replayer.
+
+func (p *player) Limits() *resp.Limits         { return &p.s.limitsStream }
+func (p *player) HasModule(args [][]byte) bool { return p.s.code.HasModule(args) }
+
+func (p *player) HasLibrary(source []byte) bool {
+	return slices.ContainsFunc(p.s.code.Engine.Codes(), func(code []byte) bool { return bytes.Equal(code, source) })
+}
+
+func (p *player) Define(commands [][]byte, keepModules bool) {
+	p.s.defineIndexes(p.s.code.DefineModules(commands, keepModules), false)
+}
+
+// uploader adapts a session to restore.Client.
+type uploader struct{ *session }
+
+func (c uploader) Out() *resp.Writer { return &c.out }
+func (c uploader) Addr() string      { return c.addr() }
+func (c uploader) Identity() string  { return c.identity() }
+func (c uploader) Blocked() bool     { return c.isBlocked() }
+func (c uploader) PauseRead(on bool) { c.conn.PauseRead(on) }
+
+func (c uploader) MayWriteAll(cmd *command.Command) bool {
+	for db := range c.srv.usableDatabases() {
+		if !c.permits(func(u *acl.User) bool { return u.HasPrefix(cmd.ID, db, "", true) }) {
+			return false
+		}
+	}
+	return true
+}
+
+func (c uploader) CodePermissions() restore.Permissions {
+	may := func(container, sub string) bool {
+		parent := c.srv.table.Original([]byte(container))
+		cmd := parent.Sub([]byte(sub))
+		return slices.Contains(c.srv.table.All(), parent) && // rename-command has not disabled it
+			!(cmd.Has(command.Protected) && c.srv.checkProtected(c.session, cmd) != nil) &&
+			c.aclDenial(cmd, [][]byte{[]byte(container), []byte(sub)}, 0).Reason == acl.Allowed
+	}
+	return restore.Permissions{Functions: may("FUNCTION", "LOAD"), Modules: may("MODULE", "RESTORE")}
+}
+
+func (c uploader) AwaitFullSync() {
+	c.Wrote()
+	c.AwaitCopies()
+	c.awaitsFullSync = c.accessedKeys
+}
+
+// hasPartialData reports whether the keyspace may be incomplete, and so must not be saved.
+func (s *Server) hasPartialData() bool { return s.loads.Active() || s.restores.Loading() }
+
+// checkDuringRestore refuses the administrative commands that a load refuses, for the whole restore. They
+// include all commands that start a snapshot, a role change or a slot migration.
+func (c *session) checkDuringRestore(cmd *command.Command) error {
+	if cmd.Name == "PSYNC" || cmd.Name == "SYNC" || cmd.Parent != nil && cmd.Parent.Name == "DATASET" {
+		return nil
+	}
+	if c.effectiveFlags(cmd)&command.Admin != 0 && c.missingFlags(cmd)&command.Loading != 0 {
+		return restore.ErrRestoring
+	}
+	return nil
+}
