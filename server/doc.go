@@ -13,8 +13,8 @@
 //
 // Subpackages do not depend on sessions. Those that need the server define a Host interface,
 // implemented by the adapters in aof.go, cluster_host.go, scripting_host.go, search.go and migrate.go.
-// The components under internal own their state in the same way. Each has one file here that connects it
-// to the sessions:
+// These components under internal also own their state. The file in parentheses connects each to the
+// sessions:
 //
 //   - blocking (blocking.go): clients that wait for keys or acknowledgements
 //   - pubsub (pubsub.go): subscriptions and keyspace notifications
