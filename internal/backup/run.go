@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/objects"
 	"github.com/vedette-ha/vedette/internal/backup/source"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
@@ -97,7 +98,7 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 	if _, err := j.checkArchive(ctx); err != nil {
 		return err
 	}
-	lease, err := j.Archive.Acquire(ctx)
+	lease, err := j.acquire(ctx, s.Keep)
 	if err != nil {
 		return err
 	}
@@ -133,6 +134,20 @@ func (j *Job) Run(ctx context.Context, s Schedule) error {
 		return cause
 	}
 	return err
+}
+
+// acquire takes the lease. If the store is too full for that, it prunes first.
+func (j *Job) acquire(ctx context.Context, keep catalog.Retention) (*archive.Lease, error) {
+	lease, err := j.Archive.Acquire(ctx)
+	if !errors.Is(err, objects.ErrUnavailable) {
+		return lease, err
+	}
+	p, pruneErr := j.Archive.Prune(ctx, keep, time.Now(), false)
+	if pruneErr != nil || p.Bytes == 0 {
+		return nil, err
+	}
+	j.Log.Info().Int("backups", len(p.Backups)).Int("segments", p.Segments).Int64("bytes", p.Bytes).Msg("Pruned to make room")
+	return j.Archive.Acquire(ctx)
 }
 
 // outcome records the result of an attempt, and logs it if it differs from the last one.

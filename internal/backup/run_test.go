@@ -1,12 +1,17 @@
 package backup
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
+	"github.com/vedette-ha/vedette/internal/backup/objects"
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
@@ -26,5 +31,39 @@ func TestOnlyUnplannedGapsDelayABackup(t *testing.T) {
 		if !gapNeedsBackup(c, id, now.Add(maxRetryDelay)) {
 			t.Errorf("after %q, the backup is never due", gap)
 		}
+	}
+}
+
+// fullStore refuses writes until something has been deleted.
+type fullStore struct {
+	objects.Store
+	freed atomic.Bool
+}
+
+func (s *fullStore) Put(ctx context.Context, name string, content io.ReaderAt, size int64) error {
+	if !s.freed.Load() {
+		return objects.ErrUnavailable
+	}
+	return s.Store.Put(ctx, name, content, size)
+}
+
+func (s *fullStore) Delete(ctx context.Context, name string) error {
+	s.freed.Store(true)
+	return s.Store.Delete(ctx, name)
+}
+
+func TestRunPrunesAFullStoreToStart(t *testing.T) {
+	f := newFixture(t)
+	must(f.Create(t.Context()))
+	newest := must(f.Create(t.Context()))
+	f.Archive.Store = &fullStore{Store: f.store}
+	if _, err := f.acquire(t.Context(), catalog.Retention{Last: 2}); !errors.Is(err, objects.ErrUnavailable) || len(f.index().Backups) != 2 {
+		t.Fatalf("with nothing to prune: %v", err)
+	}
+	if _, err := f.acquire(t.Context(), catalog.Retention{Last: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if left := f.index().Backups; len(left) != 1 || left[0].ID != newest.ID {
+		t.Errorf("backups that are left: %v", left)
 	}
 }

@@ -24,9 +24,11 @@ const (
 func Await(ctx context.Context, log zerolog.Logger, try func() error) error {
 	logged := map[string]bool{}
 	for since := time.Now(); ; {
-		err, message := try(), "Waiting for the deployment"
+		began := time.Now()
+		err, message, pause := try(), "Waiting for the deployment", awaitPeriod
 		if errors.Is(err, objects.ErrUnavailable) {
-			message = "Waiting for the store"
+			// An attempt may read the whole index of a store that is merely full.
+			message, pause = "Waiting for the store", min(max(pause, time.Since(began)), awaitLogPeriod)
 		} else if !errors.As(err, new(client.UnavailableError)) {
 			return err
 		}
@@ -38,7 +40,7 @@ func Await(ctx context.Context, log zerolog.Logger, try func() error) error {
 			logged[err.Error()] = true
 			log.Warn().Err(err).Msg(message)
 		}
-		if !Sleep(ctx, awaitPeriod) {
+		if !Sleep(ctx, pause) {
 			return context.Cause(ctx)
 		}
 	}
