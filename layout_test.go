@@ -50,7 +50,7 @@ func allowedImports() map[string][]string {
 	return map[string][]string{
 		"":                               {"internal/cli", "internal/platform/proctitle"},
 		"internal/cli":                   {"server", "server/node", "server/persist/inspect", "server/wasm", "sentinel", "internal/"},
-		"internal/diagnosis":             {"internal/desired", "internal/text/plural", "internal/info", "internal/text/bit"},
+		"internal/diagnosis":             {"internal/desired", "internal/text/plural", "internal/info", "internal/text/bit", "internal/text/human", "internal/text/shellquote"},
 		"internal/tools/licences":        {},
 		"server":                         {"server/", "replication", "internal/"},
 		"server/config":                  {"server/command", "internal/"},
@@ -94,7 +94,7 @@ func allowedImports() map[string][]string {
 		"replication":                    {"internal/client", "internal/platform/errno", "internal/info", "internal/lineage", "internal/failpoint", "internal/resp", "internal/encoding/rdb", "internal/lineage/generation", "internal/text/bit"},
 		"sentinel":                       {"sentinel/quorum", "sentinel/internal/backupstate", "sentinel/internal/reconcile", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
 		"sentinel/overview":              {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
-		"sentinel/dashboard":             {"internal/text/plural", "sentinel/overview", "internal/diagnosis", "internal/text/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
+		"sentinel/dashboard":             {"internal/text/plural", "sentinel/overview", "internal/diagnosis", "internal/text/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web", "internal/text/human"},
 		"sentinel/internal/membership":   {"internal/text/bit"},
 		"sentinel/internal/backupstate":  {"internal/diagnosis", "internal/platform/durable"},
 		"sentinel/internal/boltcheck":    {},
@@ -102,6 +102,8 @@ func allowedImports() map[string][]string {
 		"integration":                    {"internal/"},
 		"internal/acl":                   {"internal/text/conf", "internal/platform/errno", "internal/text/glob", "internal/ordered", "internal/acl/passwords", "internal/resp"},
 		"internal/discovery":             {"internal/resp", "internal/text/bit"},
+		"internal/text/human":            {},
+		"internal/text/shellquote":       {},
 		"internal/text/bit":              {},
 		"internal/encoding/bitpack":      {},
 		"internal/tools/child":           {},
@@ -218,12 +220,12 @@ func allowedImports() map[string][]string {
 		"integration/internal/chaos/schedule": {"internal/reference"},
 
 		// Operator tools.
-		"internal/tools/admin":        {"internal/client", "internal/discovery", "internal/desired", "internal/desired/remote", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards"},
+		"internal/tools/admin":        {"internal/client", "internal/discovery", "internal/desired", "internal/desired/remote", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards", "internal/text/human"},
 		"internal/tools/audit":        {"internal/acl", "internal/frontend", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/text/conf", "internal/info", "internal/acl/passwords", "internal/resp", "internal/text/bit"},
-		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
+		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit", "internal/text/human"},
 		"internal/tools/demo":         {"internal/reference", "internal/tools/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/tools/loopback", "internal/resp", "internal/tools/screen", "internal/text/bit"},
 		"internal/tools/dev":          {"internal/client", "internal/resp", "internal/text/bit", "internal/tools/admin", "internal/tools/child", "internal/tools/loopback"},
-		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin"},
+		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin", "internal/text/shellquote"},
 		"internal/tools/drill/runner": {"internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/report": {"internal/platform/atomicfile", "internal/tools/admin", "internal/tools/drill", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/probe":  {"internal/client", "internal/tools/admin", "internal/tools/drill", "internal/tools/shards", "internal/resp", "internal/slot"},
@@ -239,7 +241,7 @@ func allowedImports() map[string][]string {
 		"internal/tools/service":      {},
 		"internal/tools/screen":       {"internal/resp"},
 		"internal/tools/sh":           {},
-		"internal/tools/shards":       {"internal/acl", "internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/slot"},
+		"internal/tools/shards":       {"internal/acl", "internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/slot", "internal/text/human"},
 		"internal/tools/shell":        {"internal/platform/atomicfile", "internal/client", "internal/text/conf", "internal/platform/errno", "internal/info", "internal/resp"},
 		"internal/tools/top":          {"internal/tools/admin", "internal/client", "internal/tools/console", "internal/resp", "internal/tools/screen"},
 
@@ -446,7 +448,7 @@ func TestDecisionsArePure(t *testing.T) {
 	pure := []string{"bytes", "cmp", "container/heap", "crypto/sha256", "encoding/base64", "encoding/hex", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
 		module + "/internal/text/bit", module + "/internal/desired", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot", module + "/internal/ordered",
-		module + "/internal/lineage", module + "/internal/text/plural", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
+		module + "/internal/lineage", module + "/internal/text/plural", module + "/internal/text/human", module + "/internal/text/shellquote", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
 		if !strings.HasPrefix(name, "failover/internal/") && !slices.Contains([]string{"failover", "internal/desired", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {

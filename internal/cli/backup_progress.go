@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // progressLine shows the progress of long steps: as one line that is rewritten on a terminal, and
@@ -34,9 +34,9 @@ func (p *progressLine) report(step string, done, total int64) {
 	}
 	switch {
 	case total > 0:
-		step += fmt.Sprintf(": %d %% of %s", 100*done/total, diagnosis.FormatSize(total))
+		step += fmt.Sprintf(": %d %% of %s", 100*done/total, human.Size(total))
 	case done > 0:
-		step += ": " + diagnosis.FormatSize(done)
+		step += ": " + human.Size(done)
 	}
 	if p.showing = p.terminal; p.terminal {
 		fmt.Fprint(p.out, "\r\x1b[K"+step)

@@ -12,9 +12,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/restore"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 func keyCount(n int64) string {
@@ -26,7 +27,7 @@ func keyCount(n int64) string {
 
 func createdText(b *catalog.Backup, location string, took time.Duration) []string {
 	lines := []string{fmt.Sprintf("Stored backup %s in %s: %s, %s, in %s.", b.ID, location, keyCount(b.Keys()),
-		diagnosis.FormatSize(b.Size()), diagnosis.FormatDuration(took))}
+		human.Size(b.Size()), human.Duration(took))}
 	for i := range b.Shards {
 		s := &b.Shards[i]
 		lines = append(lines, fmt.Sprintf("  %s from %s (%s), as of %s", keyCount(s.Keys), s.Server, s.Version, catalog.FormatTime(s.Time)))
@@ -103,7 +104,7 @@ func (l listing) text(now time.Time) []string {
 	if n := len(l.Backups); n > 0 {
 		head = fmt.Sprintf("%s: %s of %s", l.Location, plural.Count(n, "backup"), resp.Printable(backup.DescribeSource(l.Backups[n-1])))
 	}
-	switch size := diagnosis.FormatSize(l.StreamBytes); {
+	switch size := human.Size(l.StreamBytes); {
 	case len(l.Backups) == 0 && l.Segments > 0:
 		head += fmt.Sprintf(". Its %s of stream cannot be restored without one.", size)
 	case len(l.Backups) == 0:
@@ -114,7 +115,7 @@ func (l listing) text(now time.Time) []string {
 	var abandoned []string
 	for _, b := range l.Abandoned {
 		abandoned = append(abandoned, fmt.Sprintf("%s of replication ID %.8s after offset %d\tto recover: %s --match PATTERN",
-			diagnosis.FormatSize(b.Bytes), b.ReplID, b.Fork, restoreAt(l.Location, b.Until)))
+			human.Size(b.Bytes), b.ReplID, b.Fork, restoreAt(l.Location, b.Until)))
 	}
 	var configs []string
 	if n := len(l.Configs); n > 0 {
@@ -132,8 +133,8 @@ func (l listing) text(now time.Time) []string {
 
 func (l listing) backupRows(now time.Time) (rows []string) {
 	for _, b := range l.Backups {
-		row := fmt.Sprintf("%s\t%s\t%s ago\t%s\t%s", b.ID, catalog.FormatTime(b.Time), diagnosis.FormatDuration(now.Sub(b.Time)),
-			keyCount(b.Keys()), diagnosis.FormatSize(b.Size()))
+		row := fmt.Sprintf("%s\t%s\t%s ago\t%s\t%s", b.ID, catalog.FormatTime(b.Time), human.Duration(now.Sub(b.Time)),
+			keyCount(b.Keys()), human.Size(b.Size()))
 		if b.Shards[0].Slots != "" {
 			row += "\t" + plural.Count(len(b.Shards), "shard")
 		}
@@ -153,12 +154,12 @@ func (l listing) backupRows(now time.Time) (rows []string) {
 
 func (l listing) rangeRows(now time.Time) (rows []string) {
 	for i, r := range l.Ranges {
-		rows = append(rows, fmt.Sprintf("%s to %s (%s ago)", catalog.FormatTime(r.From), catalog.FormatTime(r.To), diagnosis.FormatDuration(now.Sub(r.To))))
+		rows = append(rows, fmt.Sprintf("%s to %s (%s ago)", catalog.FormatTime(r.From), catalog.FormatTime(r.To), human.Duration(now.Sub(r.To))))
 		if slices.ContainsFunc(l.Backups, func(b *catalog.Backup) bool { return b.Keys() < 0 && r.Contains(b.Time) }) {
 			rows[len(rows)-1] += ", except from the backups that Vedette cannot load"
 		}
 		if i < len(l.Gaps) {
-			rows = append(rows, fmt.Sprintf("  gap of %s: %s", diagnosis.FormatDuration(l.Gaps[i].To.Sub(l.Gaps[i].From)), resp.Printable(l.Gaps[i].Reason)))
+			rows = append(rows, fmt.Sprintf("  gap of %s: %s", human.Duration(l.Gaps[i].To.Sub(l.Gaps[i].From)), resp.Printable(l.Gaps[i].Reason)))
 		}
 	}
 	return rows
@@ -179,7 +180,7 @@ func (l listing) flushRows() (rows []string) {
 			advice = "to undo: " + restoreAt(l.Location, f.Before)
 		case !f.LastRestorable.IsZero():
 			advice = fmt.Sprintf("IN A GAP: the nearest data is %s older, and lacks any writes or restores in between: %s",
-				diagnosis.FormatDuration(f.Time.Sub(f.LastRestorable)), restoreAt(l.Location, f.LastRestorable))
+				human.Duration(f.Time.Sub(f.LastRestorable)), restoreAt(l.Location, f.LastRestorable))
 		}
 		switch {
 		case f.Shards > 0:
@@ -195,7 +196,7 @@ func (l listing) flushRows() (rows []string) {
 }
 
 func restoreAt(location string, t time.Time) string {
-	return "vedette restore " + diagnosis.ShellQuote(location) + " --at " + catalog.FormatTime(t)
+	return "vedette restore " + shellquote.Quote(location) + " --at " + catalog.FormatTime(t)
 }
 
 func lossRows(l *catalog.Loss, location string) []string {
@@ -205,7 +206,7 @@ func lossRows(l *catalog.Loss, location string) []string {
 	return []string{
 		"The deployment " + l.Counts() + ". The earlier data is not pruned until you decide.",
 		"To bring it back: " + restoreAt(location, l.Before),
-		"To accept the loss: vedette backup create " + diagnosis.ShellQuote(location) + " --new-source",
+		"To accept the loss: vedette backup create " + shellquote.Quote(location) + " --new-source",
 	}
 }
 
@@ -228,7 +229,7 @@ func lostRows(lost []catalog.Range) (rows []string) {
 }
 
 func verifiedText(v *restore.Verification) []string {
-	what := fmt.Sprintf("%s and %s (%s)", plural.Count(v.Backups, "backup"), plural.Count(v.Segments, "stream segment"), diagnosis.FormatSize(v.Bytes))
+	what := fmt.Sprintf("%s and %s (%s)", plural.Count(v.Backups, "backup"), plural.Count(v.Segments, "stream segment"), human.Size(v.Bytes))
 	head := "Verified " + what + ": all intact."
 	switch problems := plural.Count(len(v.Damaged)+len(v.Unrestorable), "problem"); {
 	case len(v.Damaged) > 0:
@@ -260,7 +261,7 @@ func prunedText(p *archive.Pruned, location string, dryRun bool) []string {
 		verb = "Would delete"
 	}
 	head := fmt.Sprintf("%s %s, %s and %s (%s).", verb, plural.Count(len(p.Backups), "backup"), plural.Count(p.Segments, "stream segment"),
-		plural.Count(p.Leftovers, "leftover object"), diagnosis.FormatSize(p.Bytes))
+		plural.Count(p.Leftovers, "leftover object"), human.Size(p.Bytes))
 	if p.Protected > 0 {
 		head += fmt.Sprintf(" The store protects %s from deletion; a later prune will try again.", plural.Count(p.Protected, "more object"))
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tools/dev"
 )
 
@@ -148,5 +148,5 @@ func devAddresses(s dev.Status) string {
   Faults     vedette dev crash|freeze|failover|heal%s
              or send the same words to redis://127.0.0.1:%d
   Tools      vedette status --profile %s
-`, s.URL, password, s.Dashboard, dev.DashboardLogin, port, s.ControlPort, diagnosis.ShellQuote(s.Profile))
+`, s.URL, password, s.Dashboard, dev.DashboardLogin, port, s.ControlPort, shellquote.Quote(s.Profile))
 }

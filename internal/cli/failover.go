@@ -15,6 +15,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/console"
 )
@@ -122,9 +123,9 @@ func failOverMaster(c *cli.Context, d *admin.Deployment, std Streams, p *admin.S
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("%s. Run vedette why %s for details", withFlagNames(withAuthHint(err).Error()), admin.ShellQuote(m.Name))
+		return fmt.Errorf("%s. Run vedette why %s for details", withFlagNames(withAuthHint(err).Error()), shellquote.Quote(m.Name))
 	case !f.Succeeded():
-		return fmt.Errorf("%s is still the master: %s. Run vedette why %s for details", f.Old, admin.Printable(diagnosis.DescribeOutcome(f.Outcome)), admin.ShellQuote(m.Name))
+		return fmt.Errorf("%s is still the master: %s. Run vedette why %s for details", f.Old, admin.Printable(diagnosis.DescribeOutcome(f.Outcome)), shellquote.Quote(m.Name))
 	}
 	printLinef(std.Out, "%s is now the master, %s.", f.New, diagnosis.Loss(f.Lost))
 	if f.Lost > 0 {

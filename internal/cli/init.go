@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/desired"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
 	"github.com/vedette-ha/vedette/internal/tools/service"
@@ -223,7 +223,7 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 	printBackupStep(std, d, append(notes, backupIntro)...)
 	_ = printApplicationStep(std, d, applicationIntro) // the next call reports a closed output
 	return printLines(std.Out, []string{"",
-		"Tools:         export VEDETTE_PROFILE=" + diagnosis.ShellQuote(absolute(d.File(bundle.ProfileFile))),
+		"Tools:         export VEDETTE_PROFILE=" + shellquote.Quote(absolute(d.File(bundle.ProfileFile))),
 		fmt.Sprintf("Applications:  redis://:PASSWORD@127.0.0.1:%d (see %s)", bundle.ProxyPort, d.File(bundle.ApplicationDir+"/"+bundle.ReadmeFile)),
 		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(reference.Dashboard)))})
 }
@@ -269,7 +269,7 @@ func printApplicationStep(std Streams, d *bundle.Directory, intro string) error 
 }
 
 func installLine(host, path string) string {
-	return fmt.Sprintf("  ssh root@%s vedette install - < %s", host, diagnosis.ShellQuote(path))
+	return fmt.Sprintf("  ssh root@%s vedette install - < %s", host, shellquote.Quote(path))
 }
 
 func changeDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode string, hosts []bundle.Host) error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -42,7 +43,7 @@ Manual failovers still work. If NAME is a supervised Redis Cluster, all its shar
 				return err
 			}
 			printLinef(std.Out, "Automatic failovers of %s are paused%s. To resume: vedette resume %s",
-				admin.Printable(m.Name), until, admin.ShellQuote(m.Name))
+				admin.Printable(m.Name), until, shellquote.Quote(m.Name))
 		}
 		return nil
 	})

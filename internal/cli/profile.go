@@ -16,6 +16,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/profile"
 )
@@ -155,7 +156,7 @@ func connectionArgs(c *cli.Context) string {
 		case isSwitch:
 			args += " --" + name + "=false"
 		default:
-			args += " --" + name + " " + diagnosis.ShellQuote(value)
+			args += " --" + name + " " + shellquote.Quote(value)
 		}
 	}
 	return args

@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/restore"
 	"github.com/vedette-ha/vedette/internal/backup/source"
-	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 func restoreCommand(std Streams) *cli.Command {
@@ -329,7 +329,7 @@ func (r *restoration) merge(data *restore.Data, target *restore.Target) error {
 	}
 	if r.print(""); saved > 0 {
 		r.result.RescueFile = path
-		r.print(fmt.Sprintf("Saved the current values of %s. To bring those back: vedette restore %s --match '*'", keyCount(saved), admin.ShellQuote(path)))
+		r.print(fmt.Sprintf("Saved the current values of %s. To bring those back: vedette restore %s --match '*'", keyCount(saved), shellquote.Quote(path)))
 	}
 	merged, err := selection.Write(ctx)
 	if r.result.Merged = &merged; err != nil {

@@ -8,10 +8,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup"
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/restore"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
-	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // noticeableAge is how much older than the requested time the data may be without a warning.
@@ -19,7 +19,7 @@ const noticeableAge = 2 * time.Second
 
 // pointText describes the verified data of a restore.
 func pointText(location string, s restore.Summary, p restore.Point, now time.Time) []string {
-	asOf := fmt.Sprintf("%s (%s ago)", catalog.FormatTime(s.Time), diagnosis.FormatDuration(now.Sub(s.Time)))
+	asOf := fmt.Sprintf("%s (%s ago)", catalog.FormatTime(s.Time), human.Duration(now.Sub(s.Time)))
 	if s.Backup == nil {
 		return []string{fmt.Sprintf("Verified %s: %s, last modified %s.", location, keyCount(s.Keys), asOf)}
 	}
@@ -37,7 +37,7 @@ func pointText(location string, s restore.Summary, p restore.Point, now time.Tim
 		lines = append(lines, "  without any later writes from the stream")
 	}
 	if age := p.At.Sub(s.Time); !p.At.IsZero() && age > noticeableAge {
-		lines = append(lines, fmt.Sprintf("! The backup process was behind or idle: writes in the %s before the requested time, if any, may be missing.", diagnosis.FormatDuration(age)))
+		lines = append(lines, fmt.Sprintf("! The backup process was behind or idle: writes in the %s before the requested time, if any, may be missing.", human.Duration(age)))
 	}
 	if n := len(s.Flushes); n > 0 {
 		text := fmt.Sprintf("! The writes include %s at %s.", s.Flushes[n-1].Command, catalog.FormatTime(s.Flushes[n-1].Time))
@@ -110,7 +110,7 @@ func findingsText(f restore.Findings) (lines []string) {
 
 // writtenText describes the files of --to-dir.
 func writtenText(dir string, w restore.Written, version int, aof bool) []string {
-	what, start := w.Path, "vedette server --dir "+admin.ShellQuote(dir)
+	what, start := w.Path, "vedette server --dir "+shellquote.Quote(dir)
 	if w.Keys >= 0 {
 		what += " with " + keyCount(w.Keys)
 	}
@@ -132,7 +132,7 @@ func replacedText(r restore.Replaced, took time.Duration) []string {
 		}
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", m.Master, keyCount(m.Keys), rescue))
 	}
-	lines := table(fmt.Sprintf("Restored %s in %s:", keyCount(keys), diagnosis.FormatDuration(took)), rows)
+	lines := table(fmt.Sprintf("Restored %s in %s:", keyCount(keys), human.Duration(took)), rows)
 	if r.Replicas > 0 {
 		lines = append(lines, plural.CountForm(r.Replicas, "replica has", "replicas have")+" the restored data. Any that is offline gets it when it returns.")
 	}

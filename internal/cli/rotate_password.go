@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/reference"
-	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tools/manage"
 )
 
@@ -73,7 +73,7 @@ func rotatePassword(c *cli.Context, g *manage.Group, std Streams) error {
 			"and install the backup bundle. It needs no restart.", reference.ServerBackupHost)
 	}
 	if !c.Bool("finish") && !confirmRevocation(c, r, std) {
-		printLinef(std.Out, "The old password is still valid. To revoke it: vedette rotate-password %s --finish --master %s", admin.ShellQuote(r.User), admin.ShellQuote(g.Name))
+		printLinef(std.Out, "The old password is still valid. To revoke it: vedette rotate-password %s --finish --master %s", shellquote.Quote(r.User), shellquote.Quote(g.Name))
 		return nil
 	}
 	if err := r.Revoke(c.Context); err != nil {

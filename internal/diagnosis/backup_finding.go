@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // KindBackupStale is the kind of the finding about stale backups. Its Master is the name under which
@@ -26,12 +29,12 @@ func (ck *checker) checkBackups() {
 	found.Master = b.Name
 	silent := b.judgedAt(ck.f.At).Sub(r.LastReported) > backupReplacedAfter
 	if r.scheduled() && silent {
-		found.impact("The process vedette backup run has stopped reporting (last report: " + formatTime(r.LastReported) + ").")
+		found.impact("The process vedette backup run has stopped reporting (last report: " + human.Time(r.LastReported) + ").")
 	}
 	if r.Error != "" {
 		found.impact("The last attempt failed: " + strings.TrimRight(r.Error, ".") + ".")
 	}
-	forget := "SENTINEL BACKUP " + ShellQuote(b.Name) + " FORGET"
+	forget := "SENTINEL BACKUP " + shellquote.Quote(b.Name) + " FORGET"
 	switch {
 	case stale == BackupAfterLoss:
 		found.advise("If the loss is acceptable, run vedette backup create with --new-source. Otherwise restore the earlier data, adding your usual key and S3 options",
@@ -55,13 +58,13 @@ func staleBackupCause(name string, r *BackupRecord, stale string) string {
 	case r.ID == "":
 		return fmt.Sprintf("No good backup of %s in %s has been reported.", name, r.Location)
 	case stale == BackupAfterLoss:
-		return fmt.Sprintf("The backups in %s show that %s has lost its data: it restarted nearly empty after %s.", r.Location, name, formatTime(r.BeforeLoss))
+		return fmt.Sprintf("The backups in %s show that %s has lost its data: it restarted nearly empty after %s.", r.Location, name, human.Time(r.BeforeLoss))
 	case stale == BackupStreamStalled:
 		return fmt.Sprintf("The continuous backup of %s in %s has stalled (recovery point: %s). Later writes cannot be restored from it.",
-			name, r.Location, formatTime(r.RecoveryPoint))
+			name, r.Location, human.Time(r.RecoveryPoint))
 	}
 	return fmt.Sprintf("The last good backup of %s in %s is more than %s old (taken: %s).",
-		name, r.Location, FormatDuration(r.maxAge()), formatTime(r.Taken))
+		name, r.Location, human.Duration(r.maxAge()), human.Time(r.Taken))
 }
 
 // backupCommand returns a shell command that works on a location. It has a placeholder for a location
@@ -70,7 +73,7 @@ func (ck *checker) backupCommand(subcommand, name, location string) string {
 	if !strings.HasPrefix(location, "/") && !strings.HasPrefix(location, "s3://") {
 		location = "DEST"
 	}
-	command := "vedette " + subcommand + " " + ShellQuote(location) + " --master " + ShellQuote(name)
+	command := "vedette " + subcommand + " " + shellquote.Quote(location) + " --master " + shellquote.Quote(name)
 	if ck.f.Via != "" {
 		command += " --sentinel " + ck.f.Via
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // DefinitionKind is a kind of state that applications expect on every shard but that Redis Cluster does
@@ -56,7 +58,7 @@ func addrList(nodes []*ClusterNode) string {
 	if len(nodes) > maxNamed {
 		names = append(names, fmt.Sprint(len(nodes)-maxNamed, " more"))
 	}
-	return joinAnd(names)
+	return human.List(names)
 }
 
 // CompareDefinitions compares the ACL users of all nodes, and the other definitions of all masters.

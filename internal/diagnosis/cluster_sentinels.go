@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 const (
@@ -47,7 +48,7 @@ func (ck *clusterChecker) checkSupervisors() {
 	}
 	for _, addr := range slices.Sorted(maps.Keys(heard)) {
 		if h := heard[addr]; h.Silent() && (alive < minSentinels || h.Age < peerCleanup) {
-			ck.report("sentinel-silent", addr, fmt.Sprintf("No node has heard from the sentinel %s for %s.", addr, FormatDuration(h.Age))).
+			ck.report("sentinel-silent", addr, fmt.Sprintf("No node has heard from the sentinel %s for %s.", addr, human.Duration(h.Age))).
 				impact(fmt.Sprintf("Sentinels still active: %d.", alive)).advise("Restart or replace it.")
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // correlate merges findings with a common root cause, such as a wrong password that every server
@@ -30,7 +32,7 @@ func (ck *checker) correlate() {
 		if len(also) == 0 {
 			continue
 		}
-		first.impact("This also affects " + joinAnd(also) + ".")
+		first.impact("This also affects " + human.List(also) + ".")
 		ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.Kind == kind && f != first })
 	}
 }

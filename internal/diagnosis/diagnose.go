@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // Diagnose returns the findings for a replica set, most severe first.
@@ -110,7 +111,7 @@ func cliCommand(addr, command string) string {
 	if err != nil {
 		return "vedette cli " + command
 	}
-	return fmt.Sprintf("vedette cli -h %s -p %s %s", ShellQuote(host), port, command)
+	return fmt.Sprintf("vedette cli -h %s -p %s %s", shellquote.Quote(host), port, command)
 }
 
 // sentinelCommand returns the shell command that sends a SENTINEL subcommand to the reporting sentinel.
@@ -133,7 +134,7 @@ func (ck *checker) toolCommand(command string, options ...string) string {
 	return strings.Join(words, " ")
 }
 
-func (ck *checker) name() string { return ShellQuote(ck.f.Name) }
+func (ck *checker) name() string { return shellquote.Quote(ck.f.Name) }
 
 // addReplicaCommand returns the shell command that makes addr a replica of the master.
 func (ck *checker) addReplicaCommand(addr string) string {
@@ -165,64 +166,10 @@ func (ck *checker) clustered() bool { return ck.f.Cluster != "" || ck.f.Master.I
 
 // monitoredName returns the shell-quoted name for SENTINEL REMOVE and MONITOR. For a shard, that is the
 // cluster's name.
-func (ck *checker) monitoredName() string { return ShellQuote(cmp.Or(ck.f.Cluster, ck.f.Name)) }
-
-// ShellQuote quotes s for a POSIX shell, if necessary.
-func ShellQuote(s string) string {
-	plain := func(r rune) bool {
-		return r < 0x80 && (unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_.:/@%+=,", r))
-	}
-	if s != "" && !strings.HasPrefix(s, "-") && !strings.ContainsFunc(s, func(r rune) bool { return !plain(r) }) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// FormatDuration formats d for display, such as "17 s" or "2 h 5 min".
-func FormatDuration(d time.Duration) string {
-	switch {
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", max(0, d.Milliseconds()))
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
-	}
-	return fmt.Sprintf("%d days", int(d.Hours()/24))
-}
-
-// FormatSize formats a byte count for display, such as "1.5 MB".
-func FormatSize(n int64) string {
-	const unit = 1024
-	if n < unit {
-		return fmt.Sprintf("%d B", max(n, 0))
-	}
-	f, names := float64(n)/unit, []string{"KB", "MB", "GB", "TB"}
-	for f >= unit && len(names) > 1 {
-		f, names = f/unit, names[1:]
-	}
-	if f < 10 {
-		return fmt.Sprintf("%.1f %s", f, names[0])
-	}
-	return fmt.Sprintf("%.0f %s", f, names[0])
-}
+func (ck *checker) monitoredName() string { return shellquote.Quote(cmp.Or(ck.f.Cluster, ck.f.Name)) }
 
 // withHeadroom returns 1.5 times n bytes as a CONFIG SET value in megabytes.
 func withHeadroom(n int64) string {
 	const mb = 1 << 20
 	return fmt.Sprintf("%dmb", (n+n/2)/mb+1)
-}
-
-// joinAnd joins names as "a, b and c".
-func joinAnd(names []string) string {
-	switch n := len(names); n {
-	case 0:
-		return ""
-	case 1:
-		return names[0]
-	default:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // maxDriftFindings limits the findings about drift, of which vedette config diff lists all.
@@ -31,7 +33,7 @@ func (ck *checker) checkConfig() {
 	}
 	if c.Rotating != "" {
 		ck.report("rotation", "", fmt.Sprintf("The password of the user %q is being rotated, and the old one is still valid.", c.Rotating)).
-			advise("When all clients use the new password", ck.managementCommand("rotate-password", ShellQuote(c.Rotating), "--finish"))
+			advise("When all clients use the new password", ck.managementCommand("rotate-password", shellquote.Quote(c.Rotating), "--finish"))
 	}
 	if c.Unread != "" {
 		ck.report("drift-unchecked", "", "The users and settings of the servers were not compared: "+strings.TrimSuffix(c.Unread, ".")+".").
@@ -65,7 +67,7 @@ func (ck *checker) checkProgress() (failed bool) {
 		}
 	}
 	if len(unsaved) > 0 {
-		ck.report("not-saved", "", "The managed settings and users are not saved on "+joinAnd(unsaved)+": "+reason+".").
+		ck.report("not-saved", "", "The managed settings and users are not saved on "+human.List(unsaved)+": "+reason+".").
 			impact("After a restart, the old ones apply until the sentinels have reconnected.").advise("Make the configuration file writable, or put the same values in it.")
 	}
 	return failed
@@ -81,9 +83,9 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 		}
 	}
 	if len(others) > 0 {
-		cause += " It also differs on " + joinAnd(others) + "."
+		cause += " It also differs on " + human.List(others) + "."
 	}
-	found, name := ck.report("drift", "", cause), ShellQuote(d.Name)
+	found, name := ck.report("drift", "", cause), shellquote.Quote(d.Name)
 	if found.Health = Healthy; d.Harmful {
 		found.Health = Degraded
 		found.impact("Clients can notice this after a failover.")
@@ -100,7 +102,7 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 	case !desired.Manageable(d.Name):
 		found.advise("Set it on each server with CONFIG SET and CONFIG REWRITE. If the difference is intended", ck.managementCommand("config ignore", name))
 	default:
-		found.advise("Unless this is intended (see vedette config ignore), give every server the master's value", ck.managementCommand("config set", name, ShellQuote(d.MasterValue)))
+		found.advise("Unless this is intended (see vedette config ignore), give every server the master's value", ck.managementCommand("config set", name, shellquote.Quote(d.MasterValue)))
 	}
 }
 
@@ -110,9 +112,9 @@ func (ck *checker) setCommand(addr, name, value string) string {
 	c, item := &ck.f.Config, desired.Item{Kind: desired.KindSetting, Name: name}
 	createsDrift := c.Compared && !ck.f.Unrecorded && addr == ck.f.Master.Addr && desired.DriftIsHarmful(name) && !slices.Contains(c.Ignored, item)
 	if createsDrift || slices.Contains(c.Managed, item) {
-		return ck.managementCommand("config set", name, ShellQuote(value))
+		return ck.managementCommand("config set", name, shellquote.Quote(value))
 	}
-	return cliCommand(addr, "CONFIG SET "+name+" "+ShellQuote(value))
+	return cliCommand(addr, "CONFIG SET "+name+" "+shellquote.Quote(value))
 }
 
 // managementCommand returns the shell command that runs vedette config, user or rotate-password.

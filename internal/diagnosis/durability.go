@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // fileFaultsText describes the files in faults ("name=reason,…") other than the one that is already
@@ -19,7 +20,7 @@ func fileFaultsText(subject, faults, reported string) string {
 	if files == nil {
 		return ""
 	}
-	return subject + " has no up-to-date copy on disk of its " + joinAnd(files) + "."
+	return subject + " has no up-to-date copy on disk of its " + human.List(files) + "."
 }
 
 const (
@@ -53,7 +54,7 @@ func (ck *checker) checkDurability() {
 	}
 	for _, setting := range settings {
 		name, _, _ := strings.Cut(setting, " ")
-		f := ck.report("not-durable", "", "No-loss mode runs with "+setting+" on "+joinAnd(addrs[setting])+".").
+		f := ck.report("not-durable", "", "No-loss mode runs with "+setting+" on "+human.List(addrs[setting])+".").
 			impact("A power failure of all servers can lose acknowledged writes, and recovery needs an operator.")
 		restore := ck.managementCommand("config set", name, desired.DurableValue(name))
 		if !lowered[setting] || slices.Contains(ck.f.Config.Ignored, desired.Item{Kind: desired.KindSetting, Name: name}) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // A failure domain is a host or a zone: a group of processes that can fail together. This file finds
@@ -101,7 +102,7 @@ func machineName(members []process) string {
 	for _, group := range groupBy(members, func(p process) string { return hostOf(p.addr) }) {
 		hosts = append(hosts, hostOf(group[0].addr))
 	}
-	return "the host that runs " + joinAnd(hosts)
+	return "the host that runs " + human.List(hosts)
 }
 
 // effectOfLoss describes what happens if only rest is left of all processes, and how to prevent it. It

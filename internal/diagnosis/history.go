@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"cmp"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // This file translates the codes in history records for display. The codes themselves are stored in the
@@ -34,7 +36,7 @@ func DescribeStep(step, detail string) string {
 	case "old master back":
 		return "found that the old master " + strings.Replace(detail, "bytes alone", "bytes of unreplicated writes", 1)
 	case Restarted, Restored, Discarded:
-		return "recorded that " + lowerFirst(Rollback(step, detail))
+		return "recorded that " + human.LowerFirst(Rollback(step, detail))
 	}
 	if detail != "" {
 		step += ": " + detail

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // Line is a per-master sentinel.conf directive that is ignored because the configuration that the
@@ -35,7 +37,7 @@ func (ck *checker) reportIgnored(s *Sentinel, l Line) {
 		where = "this sentinel"
 	}
 	for i, v := range l.Values {
-		values[i] = ShellQuote(v)
+		values[i] = shellquote.Quote(v)
 	}
 	args := strings.Join(values, " ")
 	cause := fmt.Sprintf("A directive in sentinel.conf is ignored by %s: sentinel %s %s %s.", where, l.Option, ck.f.Name, strings.Join(l.Values, " "))

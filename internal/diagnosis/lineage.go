@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // Findings about servers whose data is older or newer than the set's, or has diverged from it.
@@ -42,7 +44,7 @@ func failedWrites(i *Info) int64 {
 
 // acceptDataCommand returns the shell command that makes the dataset at addr authoritative.
 func (ck *checker) acceptDataCommand(addr string) string {
-	return ck.sentinelCommand("ACCEPT-DATA %s %s %s", ck.name(), ShellQuote(hostOf(addr)), portOf(addr))
+	return ck.sentinelCommand("ACCEPT-DATA %s %s %s", ck.name(), shellquote.Quote(hostOf(addr)), portOf(addr))
 }
 
 // keepMasterAdvice explains how to keep a master that restarted with older data. Commands that choose
@@ -65,7 +67,7 @@ func (ck *checker) checkAwaited() {
 }
 
 func (ck *checker) awaitedText() string {
-	text := "The sentinels wait for " + joinAnd(ck.f.Awaited) + ", which may have newer data."
+	text := "The sentinels wait for " + human.List(ck.f.Awaited) + ", which may have newer data."
 	for _, r := range ck.f.Replicas {
 		if r.Unfit == "priority 0" && slices.Contains(ck.f.Awaited, r.Addr) {
 			text += " " + r.Addr + " is running, but has replica-priority 0."
@@ -78,7 +80,7 @@ func (ck *checker) awaitedText() string {
 	case ck.f.suppressed() || ck.f.Undecided.Code != "":
 		return text
 	}
-	return text + " In " + FormatDuration(ck.f.AwaitedFor) + " they continue without that data."
+	return text + " In " + human.Duration(ck.f.AwaitedFor) + " they continue without that data."
 }
 
 func (ck *checker) awaitedAdvice() string {
@@ -171,6 +173,6 @@ func (ck *checker) fullSyncCommands(addr string) []string {
 	if ck.clustered() {
 		return ck.resyncCommands(addr)
 	}
-	follow := ShellQuote("REPLICAOF " + hostOf(ck.f.Master.Addr) + " " + portOf(ck.f.Master.Addr))
+	follow := shellquote.Quote("REPLICAOF " + hostOf(ck.f.Master.Addr) + " " + portOf(ck.f.Master.Addr))
 	return []string{`printf '%s\n' MULTI 'REPLICAOF NO ONE' ` + follow + " EXEC | " + strings.TrimSpace(cliCommand(addr, ""))}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // LossWindow is how long lost writes are reported after the loss was recorded or measured.
@@ -54,7 +56,7 @@ func Loss(bytes int64) string {
 	case bytes == 0:
 		return "nothing lost"
 	}
-	return "at least " + FormatSize(bytes) + " lost"
+	return "at least " + human.Size(bytes) + " lost"
 }
 
 // Rollback describes a history record in which writes may have been lost without a failover (see
@@ -103,7 +105,7 @@ func (ck *checker) checkLosses() {
 	var measured, unknown []string
 	for i := range ck.f.Losses {
 		if r := &ck.f.Losses[i]; r.Lost > 0 {
-			measured = append(measured, "at least "+FormatSize(r.Lost)+" "+r.lossContext())
+			measured = append(measured, "at least "+human.Size(r.Lost)+" "+r.lossContext())
 		} else {
 			unknown = append(unknown, r.lossContext())
 		}
@@ -125,7 +127,7 @@ func (r *Attempt) lossContext() string {
 		text := Rollback(r.Outcome, r.Old)
 		what = "when " + strings.ToLower(text[:1]) + text[1:]
 	}
-	return fmt.Sprintf("%s (history record %d, %s)", what, r.ID, formatTime(r.SwitchedAt))
+	return fmt.Sprintf("%s (history record %d, %s)", what, r.ID, human.Time(r.SwitchedAt))
 }
 
 func listLosses(items []string) string {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // ExcessPermissions names the commands with which a sentinel's user could join the sentinel cluster,
@@ -38,7 +40,7 @@ func (ck *checker) checkSentinelUsers() {
 			if commands[e.User] == nil {
 				users = append(users, e)
 			}
-			commands[e.User] = append(commands[e.User], cliCommand(s.Addr, "ACL SETUSER "+ShellQuote(e.User)+e.fix()))
+			commands[e.User] = append(commands[e.User], cliCommand(s.Addr, "ACL SETUSER "+shellquote.Quote(e.User)+e.fix()))
 		}
 	}
 	for _, e := range users {
@@ -51,10 +53,10 @@ func (ck *checker) checkSentinelUsers() {
 // fix returns the ACL rules that remove the permissions, quoted for a shell.
 func (e ExcessPermissions) fix() (rules string) {
 	for _, command := range e.Commands {
-		rules += " " + ShellQuote("-"+command)
+		rules += " " + shellquote.Quote("-"+command)
 	}
 	if slices.Contains(e.Commands, "sentinel|raft") {
-		rules += " " + ShellQuote("+sentinel|raft-status")
+		rules += " " + shellquote.Quote("+sentinel|raft-status")
 	}
 	return rules
 }

@@ -6,6 +6,9 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // Error prefixes of SENTINEL CKQUORUM, which checks whether a failover would succeed now.
@@ -39,7 +42,7 @@ func (ck *checker) checkReadiness() {
 	}
 	if f.suppressed() {
 		advice, commands := ck.suppressedAdvice()
-		ck.report(f.Held.Code, "", upperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
+		ck.report(f.Held.Code, "", human.UpperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
 	}
 	ck.checkCandidates()
 	ck.checkSpareReplicas()
@@ -91,12 +94,12 @@ func (ck *checker) reportNoQuorum() {
 			unavailable = append(unavailable, s.Addr)
 		}
 	}
-	kind, cause := f.Undecided.Code, upperFirst(ck.noQuorumText())
+	kind, cause := f.Undecided.Code, human.UpperFirst(ck.noQuorumText())
 	if f.quorumBlocksBootstrap() {
 		kind = HighQuorum
 	}
 	if kind == NoMajority && len(unavailable) > 0 && !f.Leaderless() { // during an election, missing peers are not the cause
-		cause = fmt.Sprintf("Sentinels unavailable (%d of %d): %s.", len(unavailable), len(f.Sentinels), joinAnd(unavailable))
+		cause = fmt.Sprintf("Sentinels unavailable (%d of %d): %s.", len(unavailable), len(f.Sentinels), human.List(unavailable))
 		for _, addr := range unavailable {
 			ck.drop(addr)
 		}
@@ -118,15 +121,13 @@ func (ck *checker) reportNoQuorum() {
 	}
 }
 
-func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
-
 // noQuorumText explains why the sentinels cannot authorize a failover, in a sentence that starts in
 // lower case.
 func (ck *checker) noQuorumText() string {
 	f := ck.f
 	switch f.Undecided.Code {
 	case Tilt:
-		return "this sentinel stalled and is in TILT mode: it takes no action for another " + FormatDuration(f.Undecided.For) + "."
+		return "this sentinel stalled and is in TILT mode: it takes no action for another " + human.Duration(f.Undecided.For) + "."
 	case Behind:
 		return "this sentinel has not caught up with its peers since it started: it takes no action, and its view may be stale."
 	case Forming:
@@ -194,7 +195,7 @@ func (ck *checker) noQuorumAdvice() (advice string, command string) {
 		return "Retry in a few seconds.", ""
 	}
 	if full := f.sentinelsWithDiskFault(); len(full) > 0 {
-		return fmt.Sprintf("Free disk space on %s, or repair the disks.", joinAnd(full)), ""
+		return fmt.Sprintf("Free disk space on %s, or repair the disks.", human.List(full)), ""
 	}
 	if f.Master.Down {
 		return "Start the sentinels that are down. Only if they are permanently lost and not running anywhere", ck.toolCommand("failover", "--takeover")
@@ -206,7 +207,7 @@ func (ck *checker) suppressedText() string {
 	h := &ck.f.Held
 	remaining := ""
 	if h.For > 0 {
-		remaining = " for another " + FormatDuration(h.For)
+		remaining = " for another " + human.Duration(h.For)
 	}
 	switch h.Code {
 	case Paused:
@@ -221,7 +222,7 @@ func (ck *checker) suppressedText() string {
 	case ScriptPending:
 		return "the pre-failover-script is still running"
 	case Retry:
-		return "the last attempt failed, and the next one begins in " + FormatDuration(h.For)
+		return "the last attempt failed, and the next one begins in " + human.Duration(h.For)
 	case NeverReached:
 		return "this sentinel has not reached any server of the replica set since it started"
 	}
@@ -291,7 +292,7 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 	case "priority 0":
 		return f.advise("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))
 	case UnfitZone:
-		return f.advise("Add a replica to the active site, or switch to the standby site", ck.toolCommand("failover", "--zone", ShellQuote(cmp.Or(r.Info.Placement.Zone, "ZONE"))))
+		return f.advise("Add a replica to the active site, or switch to the standby site", ck.toolCommand("failover", "--zone", shellquote.Quote(cmp.Or(r.Info.Placement.Zone, "ZONE"))))
 	case "follows another history":
 		return f.advise("Force a full sync", ck.resyncCommands(r.Addr)...)
 	case "lacks answered writes":
@@ -339,7 +340,7 @@ func (s *Server) WhyUnfit() string {
 		}
 		return "it has never synchronized with the master"
 	case "master link down too long":
-		return "its replication link went down " + FormatDuration(s.LinkDown) + " ago, so its data is stale"
+		return "its replication link went down " + human.Duration(s.LinkDown) + " ago, so its data is stale"
 	case "lacks answered writes":
 		if s.Copy == CopyUnsupported {
 			return s.WhyNoCopy()

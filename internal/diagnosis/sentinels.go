@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"fmt"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // isCredentialError reports whether text describes wrong or missing credentials.
@@ -99,7 +101,7 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 	case s.Down || s.Asked && s.Answer != "" && !s.Up:
 		text := subject + " is not responding."
 		if s.Silent >= unresponsiveAfter {
-			text = fmt.Sprintf("%s has not responded for %s.", subject, FormatDuration(s.Silent))
+			text = fmt.Sprintf("%s has not responded for %s.", subject, human.Duration(s.Silent))
 		}
 		ck.report("sentinel-silent", s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.NonVoter && ck.f.Undecided.Code == "" && ck.f.voters() < faultTolerantVoters:
@@ -126,7 +128,7 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 			impact("A failover needs three disk writes, or about nine if the Raft leader also fails.").advise("Move its directory to a faster or less busy disk.")
 	}
 	if s.FullIn > 0 && s.Store == "" {
-		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of the sentinel %s will be full in %s at the current rate.", s.Addr, FormatDuration(s.FullIn))).impact("The sentinel will then be unable to vote.").advise("Free disk space.")
+		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of the sentinel %s will be full in %s at the current rate.", s.Addr, human.Duration(s.FullIn))).impact("The sentinel will then be unable to vote.").advise("Free disk space.")
 	}
 	if s.Master != "" && s.Master != ck.f.Master.Addr && s.State != "no-quorum" {
 		ck.report("disagree", s.Addr, fmt.Sprintf("%s directs clients to %s instead of %s.", subject, s.Master, ck.f.Master.Addr)).advise("The majority's view is authoritative. Check whether this sentinel is partitioned from its peers.")
@@ -165,7 +167,7 @@ func (f *Facts) majorityStopped() bool {
 }
 
 func (ck *checker) reportStoreFault(s *Sentinel, subject string) {
-	text := map[string]string{"full": "The disk of " + lowerFirst(subject) + " is full", "stalled": "The disk of " + lowerFirst(subject) + " is stalled"}[s.Store]
+	text := map[string]string{"full": "The disk of " + human.LowerFirst(subject) + " is full", "stalled": "The disk of " + human.LowerFirst(subject) + " is stalled"}[s.Store]
 	if text == "" {
 		text = subject + " cannot write to its disk"
 	}
@@ -174,8 +176,6 @@ func (ck *checker) reportStoreFault(s *Sentinel, subject string) {
 	}
 	ck.report("sentinel-disk", s.Addr, text+".").impact("The sentinel cannot vote until this is fixed.").advise("Free disk space or repair the disk. The sentinel recovers automatically.")
 }
-
-func lowerFirst(subject string) string { return strings.ToLower(subject[:1]) + subject[1:] }
 
 // reportPeerRejection reports a peer that denies access to the reporting sentinel.
 func (ck *checker) reportPeerRejection(s *Sentinel) {
@@ -201,7 +201,7 @@ func StandbyText(name string) string {
 
 func (ck *checker) reportStandby() {
 	name := ck.f.Undecided.Text
-	found := ck.report(Standby, "", upperFirst(StandbyText(name))).impact("This sentinel does not reconfigure them, and starts no failover.")
+	found := ck.report(Standby, "", human.UpperFirst(StandbyText(name))).impact("This sentinel does not reconfigure them, and starts no failover.")
 	if found.Code = NoQuorum; name == "" {
 		found.advise("Retry in a few seconds.")
 		return

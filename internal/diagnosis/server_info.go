@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
@@ -63,7 +64,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 		if i.PausedAll {
 			impact = "All commands are blocked."
 		}
-		ck.report("client-pause", s.Addr, fmt.Sprintf("CLIENT PAUSE is in effect on %s for another %s.", lowerFirst(subject), FormatDuration(i.Paused))).impact(impact).
+		ck.report("client-pause", s.Addr, fmt.Sprintf("CLIENT PAUSE is in effect on %s for another %s.", human.LowerFirst(subject), human.Duration(i.Paused))).impact(impact).
 			advise("To end the pause", cliCommand(s.Addr, "CLIENT UNPAUSE"))
 	}
 	if i.Cluster && ck.f.Cluster == "" && s.Addr == ck.f.Master.Addr {
@@ -127,16 +128,16 @@ func (ck *checker) checkMemory(s *Server, subject string) {
 		if i.Policy != "noeviction" {
 			reason = "no key has a TTL, so maxmemory-policy " + i.Policy + " cannot evict any"
 		}
-		ck.report("memory-full", s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, FormatSize(i.MemoryMax), reason)).impact("Writes fail with OOM.").
+		ck.report("memory-full", s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, human.Size(i.MemoryMax), reason)).impact("Writes fail with OOM.").
 			advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryMax, i.MemoryCounted))))
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && float64(i.MemoryCounted) >= 0.9*float64(i.MemoryMax):
-		ck.report("memory-soon", s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, FormatSize(i.MemoryCounted), FormatSize(i.MemoryMax))).
+		ck.report("memory-soon", s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, human.Size(i.MemoryCounted), human.Size(i.MemoryMax))).
 			impact("Writes will fail at the limit.").advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(i.MemoryMax)))
 	case i.MemorySystem > 0 && float64(i.MemoryProcess) >= 0.9*float64(i.MemorySystem):
-		ck.report("machine-full", s.Addr, fmt.Sprintf("%s uses %s of its host's %s of memory.", subject, FormatSize(i.MemoryProcess), FormatSize(i.MemorySystem))).
+		ck.report("machine-full", s.Addr, fmt.Sprintf("%s uses %s of its host's %s of memory.", subject, human.Size(i.MemoryProcess), human.Size(i.MemorySystem))).
 			impact("The OOM killer may terminate it.").advise("Set maxmemory below the host's memory", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb")))
 	case i.MemorySystem > 0 && i.MemoryMax > i.MemorySystem:
-		ck.report("machine-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its host has only %s.", subject, FormatSize(i.MemoryMax), FormatSize(i.MemorySystem))).
+		ck.report("machine-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its host has only %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemorySystem))).
 			impact("The host would run out of memory before the limit is reached.").advise("Lower the limit", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb"))).Health = Healthy
 	}
 }
@@ -151,7 +152,7 @@ func (ck *checker) checkReplicaMaxmemory(s *Server, subject string, evicts bool)
 	if evicts {
 		impact = "If promoted, it will evict keys until the dataset fits."
 	}
-	ck.report("memory-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, FormatSize(i.MemoryMax), FormatSize(i.MemoryCounted))).impact(impact).
+	ck.report("memory-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemoryCounted))).impact(impact).
 		advise("Raise the limit", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryCounted, ck.f.Master.Info.MemoryMax))))
 }
 
@@ -163,19 +164,15 @@ func (ck *checker) checkCertExpiry(addr, subject string, at time.Time) {
 	if at.IsZero() || left > 30*day {
 		return
 	}
-	text := fmt.Sprintf("%s has a TLS certificate that expires in %s, on %s.", subject, FormatDuration(left), formatTime(at))
+	text := fmt.Sprintf("%s has a TLS certificate that expires in %s, on %s.", subject, human.Duration(left), human.Time(at))
 	if left < 0 {
-		text = fmt.Sprintf("%s has a TLS certificate that expired on %s.", subject, formatTime(at))
+		text = fmt.Sprintf("%s has a TLS certificate that expired on %s.", subject, human.Time(at))
 	}
 	f := ck.report("certificate-soon", addr, text).advise("Replace its tls-cert-file and tls-key-file. No restart is needed." + renewalHint)
 	if left > 7*day {
 		f.Health = Healthy
 	}
 }
-
-// formatTime formats t as RFC 3339 in UTC. The console and dashboard convert such timestamps to local
-// time.
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
 	direction := "ahead of"
@@ -186,7 +183,7 @@ func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
 	if ck.f.Via != "" {
 		reference = "that of " + ck.f.Via
 	}
-	ck.report("clock", addr, fmt.Sprintf("The clock of %s is %s %s %s.", addr, FormatDuration(skew), direction, reference)).
+	ck.report("clock", addr, fmt.Sprintf("The clock of %s is %s %s %s.", addr, human.Duration(skew), direction, reference)).
 		impact("Log timestamps and key expiration are wrong on one of the hosts.").advise("Check time synchronization on both hosts", "timedatectl status")
 }
 
@@ -204,7 +201,7 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 	}
 	ck.checkDiskSpace(s, subject)
 	if t.Resumed >= int64(syncsWarn*max(1, len(ck.f.Replicas))) {
-		ck.report("link-breaks", s.Addr, fmt.Sprintf("Replicas of %s have reconnected %d times in the last few minutes.", lowerFirst(subject), t.Resumed)).
+		ck.report("link-breaks", s.Addr, fmt.Sprintf("Replicas of %s have reconnected %d times in the last few minutes.", human.LowerFirst(subject), t.Resumed)).
 			advise("Check the network between them. Their log files show when the links dropped.")
 	}
 	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, "memory-full") {
@@ -217,7 +214,7 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 			advise("Its log file lists them. To raise the limit", ck.setCommand(s.Addr, "client-output-buffer-limit", "pubsub 256mb 64mb 60"))
 	}
 	if t.Misled >= readOnlyErrorsWarn && s.Role == "slave" {
-		ck.report("misled", s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", lowerFirst(subject), t.Misled)).
+		ck.report("misled", s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", human.LowerFirst(subject), t.Misled)).
 			advise("Clients must get the master's address from the sentinels", ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name()))
 	}
 }
@@ -236,12 +233,12 @@ func (ck *checker) checkDiskSpace(s *Server, subject string) {
 	switch {
 	case i.SaveFailed != "": // covered by reportDiskFault
 	case s.Trend.DiskFullIn > 0 && i.DiskFree >= minDiskFree:
-		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s will be full in %s at the current rate (%s free).", lowerFirst(subject), FormatDuration(s.Trend.DiskFullIn), FormatSize(i.DiskFree))).
+		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s will be full in %s at the current rate (%s free).", human.LowerFirst(subject), human.Duration(s.Trend.DiskFullIn), human.Size(i.DiskFree))).
 			impact("It will then be unable to save its data, and may reject writes.").advise("Free disk space.")
 	case i.DiskFree > 0 && i.DiskFree < minDiskFree:
-		ck.report("disk-soon", s.Addr, "The disk of "+lowerFirst(subject)+" is full.").impact("The next save will fail, and the server may then reject writes.").advise("Free disk space.")
+		ck.report("disk-soon", s.Addr, "The disk of "+human.LowerFirst(subject)+" is full.").impact("The next save will fail, and the server may then reject writes.").advise("Free disk space.")
 	case i.DiskFree > 0 && i.DiskFree < i.Memory/2:
-		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s has only %s free, and its dataset uses %s of memory.", lowerFirst(subject), FormatSize(i.DiskFree), FormatSize(i.Memory))).
+		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s has only %s free, and its dataset uses %s of memory.", human.LowerFirst(subject), human.Size(i.DiskFree), human.Size(i.Memory))).
 			impact("The next save may fail.").advise("Free disk space.")
 	}
 }
@@ -345,12 +342,12 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 	case !s.LinkUp && s.LinkDown != 0 && m.Up && !m.Down:
 		ck.reportLinkDown(s, subject)
 	case listed && link.Online && link.AckAge > maxAckAge:
-		ck.report("unheard", s.Addr, fmt.Sprintf("The master has received no acknowledgment from the replica %s for %s.", s.Addr, FormatDuration(link.AckAge))).
+		ck.report("unheard", s.Addr, fmt.Sprintf("The master has received no acknowledgment from the replica %s for %s.", s.Addr, human.Duration(link.AckAge))).
 			advise("Check the replica's load and its network path to the master.")
 	case s.LinkUp && s.Lag >= maxLag, !s.LagKnown && listed && link.Online && lag > maxLagBytes:
-		behind := FormatSize(lag)
+		behind := human.Size(lag)
 		if s.LagKnown {
-			behind = "at least " + FormatDuration(s.Lag)
+			behind = "at least " + human.Duration(s.Lag)
 		}
 		f := ck.report("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", subject, behind)).
 			advise("Check the replica's load and its network path to the master.")
@@ -373,7 +370,7 @@ func (ck *checker) reportWrongMaster(s *Server, subject string) {
 	f := ck.report("elsewhere", s.Addr, fmt.Sprintf("%s replicates from %s, which is not the master.", subject, s.Follows)).
 		advise("If this is intended, remove it with SENTINEL RESET "+ck.name()+". Otherwise, move it back now"+replacesData, ck.repointCommands(s.Addr)...)
 	if s.BackIn > 0 {
-		f.impact("The sentinels will point it back to the master in " + FormatDuration(s.BackIn) + ".")
+		f.impact("The sentinels will point it back to the master in " + human.Duration(s.BackIn) + ".")
 	}
 }
 
@@ -427,7 +424,7 @@ func (ck *checker) reportLinkDown(s *Server, subject string) {
 	}
 	since := "."
 	if s.LinkDown >= time.Second {
-		since = " for " + FormatDuration(s.LinkDown) + "."
+		since = " for " + human.Duration(s.LinkDown) + "."
 	}
 	f := ck.report("unlinked", s.Addr, subject+" has been disconnected from its master"+since)
 	if since == "." {

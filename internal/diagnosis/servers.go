@@ -5,6 +5,9 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // unresponsiveAfter is how long a reply may be outstanding without a finding. It matches the ping
@@ -27,7 +30,7 @@ func (ck *checker) checkAvailability(s *Server, subject string) *Finding {
 	if s.Trouble == "loading" || s.Info.Loading && s.Up {
 		f := ck.report("loading", s.Addr, subject+" is loading its data.").advise("Wait for loading to complete.")
 		if s.Info.LoadingLeft > 0 {
-			f.impact("Estimated time remaining: " + FormatDuration(s.Info.LoadingLeft) + ".")
+			f.impact("Estimated time remaining: " + human.Duration(s.Info.LoadingLeft) + ".")
 		}
 		return f
 	}
@@ -117,7 +120,7 @@ func (ck *checker) reportAccessDenied(s *Server, subject string) *Finding {
 	if strings.HasPrefix(s.Text, "NOPERM") {
 		f := ck.report("permission", s.Addr, fmt.Sprintf("%s denies a permission to the sentinels' ACL user: %s.", subject, strings.TrimRight(s.Text, ".")))
 		if user, command := parseNoPerm(s.Text); command != "" {
-			return f.advise("Grant the permission", cliCommand(s.Addr, "ACL SETUSER "+ShellQuote(user)+" "+ShellQuote("+"+command)))
+			return f.advise("Grant the permission", cliCommand(s.Addr, "ACL SETUSER "+shellquote.Quote(user)+" "+shellquote.Quote("+"+command)))
 		}
 		return f.advise("To find the denied command", cliCommand(s.Addr, "ACL LOG 1"))
 	}
@@ -138,7 +141,7 @@ func (ck *checker) passwordAdvice(s *Server) string {
 	}
 	if m := &ck.f.Master; s.Addr != m.Addr && m.Trouble != "denied" {
 		return "All servers of a replica set need the same password: change this replica's requirepass or ACL user to match the master's. " +
-			"To use the replica's password instead, set requirepass and masterauth on every server, then " + lowerFirst(advice)
+			"To use the replica's password instead, set requirepass and masterauth on every server, then " + human.LowerFirst(advice)
 	}
 	return advice
 }
@@ -195,7 +198,7 @@ func (ck *checker) checkRole(s *Server, subject string) *Finding {
 		f := ck.report("stranger", s.Addr, subject+" is gone: a foreign server has taken over its address, and will not be reconfigured.")
 		return ck.adviseForeign(f, "Only if no other replica set or application uses that server, add it", ck.addReplicaCommand(s.Addr))
 	case s.Raised > 0:
-		return ck.report("raised", s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, FormatDuration(s.Raised))).
+		return ck.report("raised", s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, human.Duration(s.Raised))).
 			advise("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))
 	case s.Trouble == "empty":
 		return ck.report("empty", s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
@@ -218,7 +221,7 @@ func (ck *checker) checkRole(s *Server, subject string) *Finding {
 func (ck *checker) reportUnresponsive(s *Server, subject string) *Finding {
 	since := ""
 	if s.Silent >= unresponsiveAfter {
-		since = " for " + FormatDuration(s.Silent)
+		since = " for " + human.Duration(s.Silent)
 	}
 	f := ck.report("silent", s.Addr, subject+" has not responded"+since+".")
 	if since == "" {
@@ -237,7 +240,7 @@ func (ck *checker) addCountdown(f *Finding, s *Server, state string) *Finding {
 	if s.Addr == ck.f.Master.Addr && ck.f.Next != "" && ck.f.Undecided.Code == "" && ck.f.Held.Code == "" {
 		suffix = ". Then, if enough sentinels agree, " + ck.f.Next + " will be promoted."
 	}
-	return f.impact("If it stays " + state + ", it will be marked down in " + FormatDuration(s.CountsIn) + suffix)
+	return f.impact("If it stays " + state + ", it will be marked down in " + human.Duration(s.CountsIn) + suffix)
 }
 
 // reportDiskFault reports a server that cannot write its RDB file, AOF or nodes.conf.

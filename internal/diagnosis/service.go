@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // This file judges service from the client's side. The sentinels' measurements ([Service]) show that it
@@ -55,7 +56,7 @@ func (ck *checker) seenBy(list []sighting) string {
 		names = append(names, cmp.Or(s.by, "this sentinel"))
 	}
 	slices.Sort(names)
-	return "Measured by " + joinAnd(names) + "."
+	return "Measured by " + human.List(names) + "."
 }
 
 // checkService runs the client-side checks on a server. unavailable is the finding of checkAvailability,
@@ -93,7 +94,7 @@ func (ck *checker) checkPartialPartition(s *Server, subject string) {
 	}
 	if len(names) > 0 {
 		slices.Sort(names)
-		ck.report("partial-partition", s.Addr, fmt.Sprintf("%s responds to some sentinels, but not to %s.", subject, joinAnd(names))).
+		ck.report("partial-partition", s.Addr, fmt.Sprintf("%s responds to some sentinels, but not to %s.", subject, human.List(names))).
 			impact("Clients and replicas on those hosts may be unable to reach it, now or after a failover.").
 			advise("Check firewalls and routes between these hosts. For that sentinel's view", cliCommand(names[0], "SENTINEL WHY "+ck.name()))
 	}
@@ -123,7 +124,7 @@ func (s *Server) clientImpact(ofMaster string) string {
 // delaysText describes delays as in "400 ms on average, and up to 2 s". It has no counts, so that
 // [Finding.Steady] stays the same.
 func delaysText(d info.Delays) string {
-	return fmt.Sprintf("%s on average, and up to %s", FormatDuration(d.Mean), FormatDuration(d.Longest))
+	return fmt.Sprintf("%s on average, and up to %s", human.Duration(d.Mean), human.Duration(d.Longest))
 }
 
 // checkWritePause infers CLIENT PAUSE WRITE on a Redis server, which does not report it in INFO. The pause
@@ -142,9 +143,9 @@ const diskAdvice = "Check the disk and other I/O on it (iostat -x 1, dmesg)."
 
 func (ck *checker) checkDiskLatency(s *Server, subject string) {
 	var f *Finding
-	switch i, disk := &s.Info, "The disk of "+lowerFirst(subject); {
+	switch i, disk := &s.Info, "The disk of "+human.LowerFirst(subject); {
 	case i.DiskPending >= diskHungAfter:
-		f = ck.report("disk-hung", s.Addr, fmt.Sprintf("%s is hung: a write or fsync has not returned for %s.", disk, FormatDuration(i.DiskPending))).
+		f = ck.report("disk-hung", s.Addr, fmt.Sprintf("%s is hung: a write or fsync has not returned for %s.", disk, human.Duration(i.DiskPending))).
 			impact(s.clientImpact("Writes are not persisted, and with the AOF enabled they block."))
 	case i.SlowFsyncs.Sustained:
 		f = ck.report("disk-slow", s.Addr, fmt.Sprintf("%s is too slow: fsync takes %s.", disk, delaysText(i.SlowFsyncs))).
@@ -267,7 +268,7 @@ func (ck *checker) checkNetwork() {
 		affected = append(affected, p.to)
 	}
 	ck.report("network", about, fmt.Sprintf("The network %s %s: PING repeatedly takes %s.", where, fault, delaysText(first.delays))).
-		impact("Replies from " + joinAnd(slices.Compact(slices.Sorted(slices.Values(affected)))) + " are delayed.").
+		impact("Replies from " + human.List(slices.Compact(slices.Sorted(slices.Values(affected)))) + " are delayed.").
 		advise("Check the interfaces and the path for drops and saturation (ip -s link, mtr).")
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // This file reports what the sentinels' connection checks find; see [Check].
@@ -28,10 +30,10 @@ func (ck *checker) checkNewConnections(s *Server, subject string) {
 	}
 	var f *Finding
 	if d := slow[0].SlowConnects; d.Cause == StageResolve {
-		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS is slow or unreliable: resolving the name of %s takes %s.", lowerFirst(subject), delaysText(d))).
+		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS is slow or unreliable: resolving the name of %s takes %s.", human.LowerFirst(subject), delaysText(d))).
 			advise("Check the name servers in /etc/resolv.conf.")
 	} else {
-		f = ck.report("slow-connections", s.Addr, fmt.Sprintf("New connections to %s are often slow or fail: they take %s.", lowerFirst(subject), delaysText(d))).
+		f = ck.report("slow-connections", s.Addr, fmt.Sprintf("New connections to %s are often slow or fail: they take %s.", human.LowerFirst(subject), delaysText(d))).
 			advise(listenerAdvice)
 	}
 	f.impact("Existing connections are not affected.").impact(ck.seenBy(slow))
@@ -52,10 +54,10 @@ func (ck *checker) reportFailedChecks(s *Server, subject string, failed []sighti
 		f = ck.reportCertError(s.Addr, subject, e.Text)
 		f.Cause = fmt.Sprintf("%s fails the TLS handshake of new connections: %s.", subject, e.Text)
 	case e.Stage == StageResolve:
-		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS lookups for %s fail: %s.", lowerFirst(subject), e.Text)).
+		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS lookups for %s fail: %s.", human.LowerFirst(subject), e.Text)).
 			impact("Clients that use this name cannot connect.").advise("Check the DNS record, and the name servers in /etc/resolv.conf.")
 	case e.OtherIP != "":
-		f = ck.report("wrong-server", s.Addr, fmt.Sprintf("The name of %s now resolves to %s, where connections fail: %s.", lowerFirst(subject), e.OtherIP, e.Text)).
+		f = ck.report("wrong-server", s.Addr, fmt.Sprintf("The name of %s now resolves to %s, where connections fail: %s.", human.LowerFirst(subject), e.OtherIP, e.Text)).
 			impact("Clients that use this name cannot connect.").advise(wrongServerAdvice)
 	default:
 		f = ck.reportNoConnections(s, subject)
@@ -90,9 +92,9 @@ func (ck *checker) reportWrongServer(s *Server, subject string, wrong []sighting
 			other = "the replica " + ck.f.Replicas[i].Addr
 		}
 	}
-	cause := fmt.Sprintf("New connections to %s reach %s instead.", lowerFirst(subject), other)
+	cause := fmt.Sprintf("New connections to %s reach %s instead.", human.LowerFirst(subject), other)
 	if r.Name != "" {
-		cause = fmt.Sprintf("The name %s of %s resolves to %s, which is %s.", r.Name, lowerFirst(subject), r.IP, other)
+		cause = fmt.Sprintf("The name %s of %s resolves to %s, which is %s.", r.Name, human.LowerFirst(subject), r.IP, other)
 	}
 	impact := "Clients that connect now use the wrong server."
 	if s.Addr == ck.f.Master.Addr && r.Role == "slave" {

@@ -6,6 +6,9 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // checkReplicaSet checks each sentinel and server, then derives the impact on the replica set.
@@ -98,7 +101,7 @@ func (ck *checker) reportTwoNames(m *Server) *Server {
 	newer := cmp.Or(m.Newer, names[1])
 	ck.report("two-names", m.Addr, fmt.Sprintf("%s is the master of two replica sets, %s and %s: the same servers are monitored under two names.", m.Addr, names[0], names[1])).
 		impact("Each name is failed over independently.").
-		advise("Remove the name that clients do not use. If that is "+newer, ck.sentinelCommand("REMOVE %s", ShellQuote(newer)))
+		advise("Remove the name that clients do not use. If that is "+newer, ck.sentinelCommand("REMOVE %s", shellquote.Quote(newer)))
 	return &stripped
 }
 
@@ -225,10 +228,10 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		found.impact(fmt.Sprintf("Failover has not started. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
 			advise("If this persists, check that the other sentinels run the same version and can reach all servers of the replica set.")
 	case f.Votes < f.Quorum && len(alive) > 0 && found.Kind == "no-connections":
-		found.impact("No failover is started, because " + joinAnd(alive) + " can still connect.").Health = Degraded
+		found.impact("No failover is started, because " + human.List(alive) + " can still connect.").Health = Degraded
 	case f.Votes < f.Quorum && len(alive) > 0:
 		found.Kind, found.Health = "master-unseen", Degraded
-		found.Cause = fmt.Sprintf("The master %s is not responding to this sentinel, but responds to %s.", m.Addr, joinAnd(alive))
+		found.Cause = fmt.Sprintf("The master %s is not responding to this sentinel, but responds to %s.", m.Addr, human.List(alive))
 		found.impact("No failover is started.").advise("Check the network between this sentinel and the master.")
 	case f.Votes < f.Quorum:
 		found.impact(fmt.Sprintf("Failover is not possible. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
@@ -269,7 +272,7 @@ func (ck *checker) explainNoCandidate(found *Finding) {
 		return
 	}
 	if ck.f.CarelessIn > 0 {
-		found.impact("An unreachable server may have the data. Unless it returns within " + FormatDuration(ck.f.CarelessIn) + ", a replica will be promoted without that data.")
+		found.impact("An unreachable server may have the data. Unless it returns within " + human.Duration(ck.f.CarelessIn) + ", a replica will be promoted without that data.")
 	}
 	found.advise(trimPeriods(baseAdvice)+". If its data is permanently lost, promote the best available replica", ck.toolCommand("failover", "--accept-data-loss"))
 }
@@ -287,9 +290,9 @@ func (ck *checker) progressText() string {
 	case r.Step == "switched":
 		return fmt.Sprintf("%s has been promoted, and the other replicas are being reconfigured.", r.New)
 	case r.New != "":
-		return fmt.Sprintf("%s is being promoted: the failover began %s ago.", r.New, FormatDuration(r.Since))
+		return fmt.Sprintf("%s is being promoted: the failover began %s ago.", r.New, human.Duration(r.Since))
 	}
-	return fmt.Sprintf("A replica is being selected: the failover began %s ago.", FormatDuration(r.Since))
+	return fmt.Sprintf("A replica is being selected: the failover began %s ago.", human.Duration(r.Since))
 }
 
 // mergeByHost combines the findings for a host on which all servers and sentinels are unresponsive.
@@ -334,7 +337,7 @@ func (ck *checker) mergeByHost() {
 }
 
 func hostDownText(host string, addrs []string) string {
-	return fmt.Sprintf("The host %s is unreachable: %s are not responding.", host, joinAnd(addrs))
+	return fmt.Sprintf("The host %s is unreachable: %s are not responding.", host, human.List(addrs))
 }
 
 // repeatsWarn is the number of automatic failovers per hour, or of retries of one failover, that

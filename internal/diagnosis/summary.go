@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // Lines returns the SENTINEL WHY reply: one line per problem, most severe first, followed by recent
@@ -75,7 +77,7 @@ func lastFailoverText(f *Facts) string {
 	if r == nil {
 		return "No failover has been recorded."
 	}
-	ref := fmt.Sprintf("(history record %d, %s)", r.ID, formatTime(r.EndedAt))
+	ref := fmt.Sprintf("(history record %d, %s)", r.ID, human.Time(r.EndedAt))
 	if r.SwitchedAt.IsZero() {
 		return fmt.Sprintf("Last attempt to fail over %s %s: %s.", r.Old, ref, DescribeOutcome(r.Outcome))
 	}

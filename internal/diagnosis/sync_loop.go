@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // syncLoopOverAfter is how long after the last full sync a loop has ended, if all replicas are in sync.
@@ -38,7 +40,7 @@ func (ck *checker) checkSyncLoop(m *Server, subject string) {
 		f.advise("Raise the limit", raiseLimit)
 	}
 	if len(looping) > 0 {
-		f.impact("Not in sync: " + joinAnd(looping) + ".")
+		f.impact("Not in sync: " + human.List(looping) + ".")
 	}
 	ck.dropKinds(m.Addr, "slow-readers", "link-breaks")
 	for _, addr := range looping {

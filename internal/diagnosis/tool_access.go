@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // credentialsAdvice is the remedy when a sentinel rejects the tool's credentials.
@@ -143,12 +145,12 @@ func DiagnoseNoView(sentinels []Sentinel, name string, known []string) []Finding
 			advise("Pass a sentinel's address with --sentinel (default port 26379)."))
 	}
 	if len(refusing) > 0 {
-		return ck.all(ck.report("no-sentinel", "", "No sentinel grants access to this tool, so the status is unknown: "+joinAnd(refusing)+".").advise(credentialsAdvice))
+		return ck.all(ck.report("no-sentinel", "", "No sentinel grants access to this tool, so the status is unknown: "+human.List(refusing)+".").advise(credentialsAdvice))
 	}
-	if advice := certificateAdvice(joinAnd(unreachable)); advice != "" {
-		return ck.all(ck.report("no-sentinel", "", "The TLS handshake with the sentinels fails, so the status is unknown: "+joinAnd(unreachable)+".").advise(advice))
+	if advice := certificateAdvice(human.List(unreachable)); advice != "" {
+		return ck.all(ck.report("no-sentinel", "", "The TLS handshake with the sentinels fails, so the status is unknown: "+human.List(unreachable)+".").advise(advice))
 	}
-	return ck.all(ck.report("no-sentinel", "", "No sentinel is responding, so the masters cannot be located: "+joinAnd(unreachable)+".").
+	return ck.all(ck.report("no-sentinel", "", "No sentinel is responding, so the masters cannot be located: "+human.List(unreachable)+".").
 		advise("Start the sentinels, or specify others with --sentinel."))
 }
 

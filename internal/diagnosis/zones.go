@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
 // UnfitZone is the [Server.Unfit] code of a standby replica, which only an operator can promote.
@@ -69,7 +71,7 @@ func (ck *checker) checkZones() {
 		if zone == "" {
 			found.advise("Set its zone", cliCommand(f.Master.Addr, "CONFIG SET availability-zone ZONE"))
 		} else {
-			found.advise("If it should stay there, make its site the active one", ck.toolCommand("failover", "--zone", ShellQuote(zone)))
+			found.advise("If it should stay there, make its site the active one", ck.toolCommand("failover", "--zone", shellquote.Quote(zone)))
 		}
 	}
 	for _, rule := range [][2]string{{"prefer-zones", f.Zones.Prefer}, {"exclude-zones", f.Zones.Exclude}, {"only-zones", f.Zones.Only}} {

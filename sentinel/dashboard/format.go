@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
@@ -20,7 +21,7 @@ func templateFuncs() template.FuncMap {
 		"path":      url.PathEscape,
 		"bytes":     bytesText,
 		"seconds":   secondsText,
-		"duration":  diagnosis.FormatDuration,
+		"duration":  human.Duration,
 		"count":     countText,
 		"health":    healthText,
 		"down":      downText,

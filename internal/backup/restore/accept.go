@@ -9,9 +9,9 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/backup/source"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 const (
@@ -81,7 +81,7 @@ func (r *receiver) checkSizes() error {
 		return nil
 	}
 	return fmt.Errorf("key %.64q in database %d takes %s, which is too large for %s. %s", r.largest.name, r.largest.db,
-		diagnosis.FormatSize(r.maxBulk), r.addr, r.sizeAdvice(r.maxBulk+int64(len(r.largest.name))))
+		human.Size(r.maxBulk), r.addr, r.sizeAdvice(r.maxBulk+int64(len(r.largest.name))))
 }
 
 // sizeAdvice says how to make the master accept a transaction of the given size.
@@ -135,7 +135,7 @@ func (r *receiver) rehearse(ctx context.Context, keys []key) error {
 		return fmt.Errorf("%s: %w", r.addr, refusal)
 	case err != nil && ctx.Err() == nil && !r.knowsLimits() && size > minSizeLimit:
 		return fmt.Errorf("%s closed the connection during a transaction of %s, probably because of a size limit. %s",
-			r.addr, diagnosis.FormatSize(size), r.sizeAdvice(max(size, batchBytes)))
+			r.addr, human.Size(size), r.sizeAdvice(max(size, batchBytes)))
 	}
 	return source.ServerError(r.addr, err)
 }

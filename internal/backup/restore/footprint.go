@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/backup/source"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/text/conf"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/server"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -53,7 +53,7 @@ func (d *Data) checkKeys(ctx context.Context, t *Target, multiple float64) (warn
 	}
 	for i, m := range t.Masters {
 		needed := footprints[i].bytes()
-		text := fmt.Sprintf("needs about %s on %s, where maxmemory is %s", diagnosis.FormatSize(needed), m.Addr, diagnosis.FormatSize(m.MemoryMax))
+		text := fmt.Sprintf("needs about %s on %s, where maxmemory is %s", human.Size(needed), m.Addr, human.Size(m.MemoryMax))
 		switch {
 		case m.MemoryMax == 0, needed <= m.MemoryMax:
 		case float64(needed) > multiple*footprintError*float64(m.MemoryMax):

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/backup/source"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // Typical overheads in a server's memory, in bytes.
@@ -41,7 +41,7 @@ func (s *Selection) CheckMemory() error {
 	for i, m := range s.target.Masters {
 		if free := m.MemoryMax - m.MemoryCounted; m.MemoryMax > 0 && s.added[i] > max(free, 0) {
 			return fmt.Errorf("the keys need about %s, but %s has %s left below maxmemory (policy %s)",
-				diagnosis.FormatSize(s.added[i]), m.Addr, diagnosis.FormatSize(free), m.Policy)
+				human.Size(s.added[i]), m.Addr, human.Size(free), m.Policy)
 		}
 	}
 	return nil

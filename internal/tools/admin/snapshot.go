@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // Snapshot is the state of a deployment at one time, as reported by its sentinels and data servers.
@@ -71,7 +72,7 @@ func (s *Span) UnmarshalJSON(text []byte) error {
 }
 
 // String returns the duration rounded down, as in "5 min".
-func (s Span) String() string { return diagnosis.FormatDuration(time.Duration(s)) }
+func (s Span) String() string { return human.Duration(time.Duration(s)) }
 
 // Node holds the fields common to masters and replicas. Addr through DownFor come from the sentinels.
 // The statistics come from the node's INFO or, if it cannot be queried, from a sentinel's cached copy.

@@ -40,7 +40,7 @@ func TestSnapshotJSONRoundTrip(t *testing.T) {
 	}
 }
 
-// Untrusted names cannot inject terminal escape sequences or break out of shell quoting.
+// Untrusted names cannot inject terminal escape sequences.
 func TestUntrustedTextIsEscaped(t *testing.T) {
 	for text, want := range map[string]string{
 		"cache":          "cache",
@@ -51,11 +51,6 @@ func TestUntrustedTextIsEscaped(t *testing.T) {
 	} {
 		if got := Printable(text); got != want {
 			t.Errorf("Printable(%q) = %q, want %q", text, got, want)
-		}
-	}
-	for name, want := range map[string]string{"my-master": "my-master", "-x": "'-x'", "a b": "'a b'", "it's": `'it'\''s'`, "": "''"} {
-		if got := ShellQuote(name); got != want {
-			t.Errorf("ShellQuote(%q) = %s, want %s", name, got, want)
 		}
 	}
 }

@@ -1,12 +1,6 @@
 package admin
 
-import (
-	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/resp"
-)
+import "github.com/vedette-ha/vedette/internal/resp"
 
 // Printable escapes control characters in s; see [resp.Printable].
 func Printable(s string) string { return resp.Printable(s) }
-
-// ShellQuote quotes s for a POSIX shell, if necessary.
-func ShellQuote(s string) string { return diagnosis.ShellQuote(s) }

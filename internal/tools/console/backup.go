@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -21,10 +22,10 @@ func (s Style) backupLines(indent string, now time.Time, m *admin.Master) []stri
 func backupCell(now time.Time, b *diagnosis.BackupStatus) cell {
 	c := cell{"none yet", plain}
 	if b.ID != "" {
-		c.text = diagnosis.FormatDuration(now.Sub(b.Taken)) + " ago"
+		c.text = human.Duration(now.Sub(b.Taken)) + " ago"
 	}
 	if b.RecoveryPoint.After(b.Taken) {
-		c.text += ", restorable to " + diagnosis.FormatDuration(now.Sub(b.RecoveryPoint)) + " ago"
+		c.text += ", restorable to " + human.Duration(now.Sub(b.RecoveryPoint)) + " ago"
 	}
 	c.text += ", " + admin.Printable(b.Location)
 	if b.Error != "" {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
@@ -84,7 +85,7 @@ func nodeState(n *admin.ShardNode, replica bool) cell {
 	case !n.LinkUp:
 		return cell{"link down", yellow}
 	case n.Lag > 0:
-		return cell{diagnosis.FormatSize(n.Lag) + " behind", green}
+		return cell{human.Size(n.Lag) + " behind", green}
 	}
 	return cell{"in sync", green}
 }

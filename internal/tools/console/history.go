@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -116,7 +117,7 @@ func (s Style) steps(f *admin.Failover) (lines []string) {
 			text = "excluded: " + diagnosis.DescribeExclusion(c.Excluded)
 		}
 		if c.Lag > 0 {
-			text += ", " + diagnosis.FormatSize(c.Lag) + " behind"
+			text += ", " + human.Size(c.Lag) + " behind"
 		}
 		table = append(table, []cell{{c.Addr, plain}, {text, plain}})
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -88,7 +88,7 @@ func (v *Live) replicaSetLines(s Style, m *admin.Master) []string {
 		row := []string{role + " " + n.Addr, state.text, lag, "", "", "", ""}
 		if n.Answered {
 			const kb = 1024
-			row = append(row[:3], formatCount(n.Ops), formatCount(n.Clients), diagnosis.FormatSize(n.Memory), diagnosis.FormatSize(int64((n.InKBps+n.OutKBps)*kb)))
+			row = append(row[:3], formatCount(n.Ops), formatCount(n.Clients), human.Size(n.Memory), human.Size(int64((n.InKBps+n.OutKBps)*kb)))
 		}
 		table, states = append(table, row), append(states, state)
 	}
@@ -104,7 +104,7 @@ func (v *Live) replicaSetLines(s Style, m *admin.Master) []string {
 		case !r.Up:
 			lag = downtime(&r.Node)
 		case r.Lag >= 0:
-			lag = diagnosis.FormatSize(r.Lag)
+			lag = human.Size(r.Lag)
 		}
 		add(&r.Node, "replica", liveState(r), lag)
 	}

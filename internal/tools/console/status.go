@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
@@ -124,7 +125,7 @@ func summaryRow(now time.Time, m *admin.Master, h admin.Health) []cell {
 		replicas = fmt.Sprintf("%d of %d %s eligible for promotion", eligible, n, plural.Form(n, "replica", "replicas"))
 	}
 	if b := m.Backup; b != nil && b.ID != "" {
-		replicas += ", last backup " + diagnosis.FormatDuration(now.Sub(b.Taken)) + " ago"
+		replicas += ", last backup " + human.Duration(now.Sub(b.Taken)) + " ago"
 	}
 	return []cell{{admin.Printable(m.Name), bold}, healthCell(m, h), {m.Addr, plain}, {replicas, plain}}
 }
@@ -199,9 +200,9 @@ func loadText(n *admin.Node) string {
 	if n.Version == "" {
 		return ""
 	}
-	text := fmt.Sprintf("%s commands/s, %s %s, %s", formatCount(n.Ops), formatCount(n.Clients), plural.Form(int(n.Clients), "client", "clients"), diagnosis.FormatSize(n.Memory))
+	text := fmt.Sprintf("%s commands/s, %s %s, %s", formatCount(n.Ops), formatCount(n.Clients), plural.Form(int(n.Clients), "client", "clients"), human.Size(n.Memory))
 	if n.MaxMemory > 0 {
-		text += " of " + diagnosis.FormatSize(n.MaxMemory)
+		text += " of " + human.Size(n.MaxMemory)
 	}
 	if n.LoopBusy >= minBusyPercent {
 		text += fmt.Sprintf(", event loop %.0f %% busy", n.LoopBusy)
@@ -228,7 +229,7 @@ func replicaState(r *admin.Replica) cell {
 	case !r.LinkUp:
 		return cell{"link down", yellow}
 	case r.Lag > 0:
-		return cell{diagnosis.FormatSize(r.Lag) + " behind", green}
+		return cell{human.Size(r.Lag) + " behind", green}
 	case r.Lag < 0:
 		return cell{"connected", green}
 	}

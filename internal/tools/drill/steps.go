@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -107,7 +108,7 @@ func (m *Machine) standbySite() []step {
 	return []step{
 		{title: "requesting a failover", timeout: switchTimeout, actions: func() []Action {
 			m.recordFault(&fault{what: "the standby site is active", undo: &back, timeout: m.recoveryTimeout(), check: func() string { return m.checkMasterZone(home) },
-				help: fmt.Sprintf("vedette failover %s --zone %s moves the master back.", admin.ShellQuote(m.name), admin.ShellQuote(home))})
+				help: fmt.Sprintf("vedette failover %s --zone %s moves the master back.", shellquote.Quote(m.name), shellquote.Quote(home))})
 			return []Action{away}
 		}},
 		m.awaitSwitch(switchTimeout),

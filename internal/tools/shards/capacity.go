@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
 // memoryUsage describes a node's memory use. Sizes are in bytes.
@@ -37,7 +37,7 @@ func (u memoryUsage) checkFits(bytes int64) error {
 	}
 	return fmt.Errorf("the data would not fit: %s uses %s of its maxmemory of %s, and would receive about %s. "+
 		"No keys were moved. Raise its maxmemory, or override this estimate with --skip-memory-check",
-		u.addr, diagnosis.FormatSize(u.used), diagnosis.FormatSize(u.limit), diagnosis.FormatSize(bytes))
+		u.addr, human.Size(u.used), human.Size(u.limit), human.Size(bytes))
 }
 
 // CheckCapacity returns an error if the transfers would take a target over its maxmemory. keys holds the number of
