@@ -125,6 +125,7 @@ func allowedImports() map[string][]string {
 		"internal/tools/loopback":        {"internal/client", "internal/platform/atomicfile", "internal/reference", "internal/reference/ca", "internal/resp", "internal/tlsconfig", "internal/tools/admin", "internal/tools/child", "internal/tools/profile", "internal/tools/shards"},
 		"internal/lua":                   {},
 		"internal/encoding/lzf":          {},
+		"internal/testsupport/golden":    {},
 		"internal/testsupport/memnet":    {},
 		"internal/failpoint":             {},
 		"internal/ordered":               {},
