@@ -226,7 +226,7 @@ func allowedImports() map[string][]string {
 		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit", "internal/text/human"},
 		"internal/tools/demo":         {"internal/reference", "internal/tools/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/tools/loopback", "internal/resp", "internal/tools/screen", "internal/text/bit"},
 		"internal/tools/dev":          {"internal/client", "internal/resp", "internal/text/bit", "internal/tools/admin", "internal/tools/child", "internal/tools/loopback"},
-		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin", "internal/text/shellquote"},
+		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin", "internal/text/shellquote", "internal/diagnosis"},
 		"internal/tools/drill/runner": {"internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/report": {"internal/platform/atomicfile", "internal/tools/admin", "internal/tools/drill", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/probe":  {"internal/client", "internal/tools/admin", "internal/tools/drill", "internal/tools/shards", "internal/resp", "internal/slot"},

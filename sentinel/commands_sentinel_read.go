@@ -192,7 +192,7 @@ func sentinelCkquorum(ctx context.Context, c *session, args [][]byte) error {
 	}
 	text, ok := quorumText(usable, known, quorum, findings)
 	for i := range findings {
-		if findings[i].Kind == "secret" {
+		if findings[i].Is(diagnosis.KindSecretMismatch) {
 			text = strings.TrimSuffix(text, ".") + ". " + findings[i].Line()
 		}
 	}
@@ -214,7 +214,7 @@ func quorumText(usable, known, quorum int, findings []diagnosis.Finding) (text s
 	if usable < known/2+1 {
 		missing = append(missing, "Not enough available Sentinels to reach the majority and authorize a failover")
 	}
-	if len(missing) > 0 && !slices.ContainsFunc(findings, func(f diagnosis.Finding) bool { return f.Kind == diagnosis.Standby }) {
+	if len(missing) > 0 && !slices.ContainsFunc(findings, func(f diagnosis.Finding) bool { return f.Is(diagnosis.KindStandby) }) {
 		return "NOQUORUM " + n + strings.Join(missing, ". "), false
 	}
 	code := ""

@@ -80,7 +80,7 @@ func rollingRestart(c *cli.Context, selected *admin.Deployment, std Streams) err
 
 func checkRestartOptions(o *rolling.Options) error {
 	for _, kind := range o.Ignore {
-		if !slices.ContainsFunc(diagnosis.Kinds(), func(k diagnosis.KindInfo) bool { return k.Kind == kind }) {
+		if !diagnosis.Kind(kind).Known() {
 			return usagef("--ignore: %q is not a kind of finding; vedette status --json shows the kinds", kind)
 		}
 	}

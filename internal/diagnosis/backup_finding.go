@@ -9,13 +9,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
-// KindBackupStale is the kind of the finding about stale backups. Its Master is the name under which
-// they were reported, so all shards of a cluster yield the same finding. It never has a Code, because
-// it does not affect failover.
-const KindBackupStale = "backup-stale"
-
 // checkBackups reports stale backups. The text has absolute times, so that it stays the same as a metric
-// label.
+// label. The finding's Master is the name under which the backups were reported, so all shards of a cluster
+// yield the same finding.
 func (ck *checker) checkBackups() {
 	b := ck.f.Backups
 	if b == nil || len(b.Records) == 0 {

@@ -62,11 +62,11 @@ func (ck *clusterChecker) checkClusterDown() {
 		addr = ck.c.Nodes[i].Addr
 	}
 	if i := slices.IndexFunc(ck.c.Nodes, func(n ClusterNode) bool { return n.Addr == addr }); i >= 0 && ck.c.Nodes[i].Info.Guard == GuardWaiting {
-		ck.report("cluster-down", addr, fmt.Sprintf("%s has restarted and rejects requests until its data has been compared with its replicas'.", addr)).
+		ck.report(KindClusterDown, addr, fmt.Sprintf("%s has restarted and rejects requests until its data has been compared with its replicas'.", addr)).
 			advise("Start its replicas. Do not remove any: they may have newer data.")
 		return
 	}
-	ck.report("cluster-down", addr, fmt.Sprintf("%s reports CLUSTERDOWN although all slots are assigned.", addr)).
+	ck.report(KindClusterDown, addr, fmt.Sprintf("%s reports CLUSTERDOWN although all slots are assigned.", addr)).
 		impact("It may be unable to reach a majority of the masters, or it has just started.").
 		advise("Check the network between the nodes, including the cluster bus ports. For another node's view", "vedette status --cluster HOST:PORT")
 }
@@ -95,12 +95,12 @@ func (ck *clusterChecker) checkSlotCoverage() {
 		unassigned++
 	}
 	if unassigned == SlotCount {
-		ck.report("slots-free", "", "No slots are assigned: the cluster is not set up.").impact("All commands on keys fail with CLUSTERDOWN.").
+		ck.report(KindSlotsUnassigned, "", "No slots are assigned: the cluster is not set up.").impact("All commands on keys fail with CLUSTERDOWN.").
 			advise("For a single-node cluster", cliCommand(ck.c.Via, "CLUSTER ADDSLOTSRANGE 0 16383")+". For several nodes: vedette cluster create HOST:PORT …")
 		return
 	}
 	if unassigned > 0 {
-		ck.report("slots-free", "", fmt.Sprintf("%s no owner: %s.", slotsHaveText(unassigned), formatRanges(gaps))).impact(ck.clusterDownImpact()).advise("Assign them to the existing masters", ck.fixCommand())
+		ck.report(KindSlotsUnassigned, "", fmt.Sprintf("%s no owner: %s.", slotsHaveText(unassigned), formatRanges(gaps))).impact(ck.clusterDownImpact()).advise("Assign them to the existing masters", ck.fixCommand())
 	}
 }
 
@@ -145,10 +145,10 @@ func (ck *clusterChecker) checkShards() {
 		case n.Is("fail"), n.Is("fail?") && (ck.supervised() || !ck.hasMajority()):
 			ck.reportFailedMaster(n, ck.candidates(n))
 		case n.Is("fail?"):
-			ck.report("master-unseen", n.Addr, fmt.Sprintf("%s is not responding to %s.", n.Addr, ck.c.Via)).impact("If a majority of the masters agree, a replica will be promoted.").
+			ck.report(KindMasterUnseen, n.Addr, fmt.Sprintf("%s is not responding to %s.", n.Addr, ck.c.Via)).impact("If a majority of the masters agree, a replica will be promoted.").
 				advise("Wait a few seconds. If this persists, check the network between the two nodes.")
 		case hasReplicas && len(ck.c.Replicas(n.ID)) == 0:
-			ck.report("no-replica", n.Addr, n.Addr+" has no replica.").impact(fmt.Sprintf("If it fails, its %d slots become unavailable.", n.Count())).
+			ck.report(KindNoReplica, n.Addr, n.Addr+" has no replica.").impact(fmt.Sprintf("If it fails, its %d slots become unavailable.", n.Count())).
 				advise("Add a replica", "vedette cluster add --replica "+ck.c.Via+" NEW-HOST:PORT")
 		}
 	}
@@ -166,7 +166,7 @@ func (ck *clusterChecker) candidates(n *ClusterNode) (alive []*ClusterNode) {
 
 // reportFailedMaster reports a slot-owning master that has failed and has not been failed over.
 func (ck *clusterChecker) reportFailedMaster(n *ClusterNode, replicas []*ClusterNode) {
-	f := ck.report("cluster-master-down", n.Addr, fmt.Sprintf("%s has failed, and its %d slots are unavailable: %s.", n.Addr, n.Count(), formatRanges(n.Slots))).impact(ck.clusterDownImpact())
+	f := ck.report(KindClusterMasterDown, n.Addr, fmt.Sprintf("%s has failed, and its %d slots are unavailable: %s.", n.Addr, n.Count(), formatRanges(n.Slots))).impact(ck.clusterDownImpact())
 	slices.SortStableFunc(replicas, func(a, b *ClusterNode) int {
 		return cmp.Or(bit.Of(a.Diverged())-bit.Of(b.Diverged()), cmp.Compare(b.Info.MasterOffset, a.Info.MasterOffset))
 	})
@@ -223,7 +223,7 @@ func (ck *clusterChecker) checkVoterCount() {
 	switch {
 	case !replicas || alive < all || ck.supervised():
 	case all < 3:
-		ck.report("few-masters", "", fmt.Sprintf("Only %s slots. Automatic failover is impossible, because a majority of the masters must survive to vote.", plural.CountForm(all, "master has", "masters have"))).
+		ck.report(KindFewMasters, "", fmt.Sprintf("Only %s slots. Automatic failover is impossible, because a majority of the masters must survive to vote.", plural.CountForm(all, "master has", "masters have"))).
 			advise("Add masters until there are three, and rebalance the slots", "vedette cluster add "+ck.c.Via+" NEW-HOST:PORT")
 	}
 }
@@ -260,7 +260,7 @@ func (ck *clusterChecker) checkOpenSlots() {
 		if len(sides[p]) == 1 {
 			pronoun = "Its"
 		}
-		ck.report("slots-open", "", cause).impact(pronoun+" keys are split between the nodes: commands may miss them or fail with TRYAGAIN.").
+		ck.report(KindSlotsOpen, "", cause).impact(pronoun+" keys are split between the nodes: commands may miss them or fail with TRYAGAIN.").
 			advise("If no migration is running, one was interrupted. To complete it", ck.fixCommand())
 	}
 }
@@ -295,31 +295,31 @@ func (ck *clusterChecker) replied(id string) bool {
 func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	switch {
 	case n.Is("noaddr"):
-		ck.report("node-lost", "", fmt.Sprintf("The address of node %s is unknown.", n.ID)).advise("If it is permanently gone, remove it", ck.removeCommand(n))
+		ck.report(KindNodeLost, "", fmt.Sprintf("The address of node %s is unknown.", n.ID)).advise("If it is permanently gone, remove it", ck.removeCommand(n))
 	case n.Is("handshake"):
-		ck.report("node-joins", n.Addr, fmt.Sprintf("%s is joining the cluster but has not completed the handshake.", n.Addr)).advise(fmt.Sprintf("If this persists, check its address and that its cluster bus port %s is open.", n.Bus))
+		ck.report(KindNodeJoining, n.Addr, fmt.Sprintf("%s is joining the cluster but has not completed the handshake.", n.Addr)).advise(fmt.Sprintf("If this persists, check its address and that its cluster bus port %s is open.", n.Bus))
 	case n.InMinority && ck.isFailing(n.ID) && ck.hasMajority():
-		ck.report("node-down", n.Addr, n.Addr+" is partitioned: it replies to this tool, but cannot reach a majority of the masters.").
+		ck.report(KindNodeDown, n.Addr, n.Addr+" is partitioned: it replies to this tool, but cannot reach a majority of the masters.").
 			impact("Its data may be stale.").advise("Check the network between the nodes, including the cluster bus ports.")
 	case (n.Is("fail") || n.Is("fail?") && n.Refusal != "") && len(n.Slots) == 0 && !ck.isFailing(n.Master):
-		f := ck.report("node-down", n.Addr, n.Addr+" has failed.")
+		f := ck.report(KindNodeDown, n.Addr, n.Addr+" has failed.")
 		if m := ck.c.Node(n.Master); m != nil && len(ck.candidates(m)) == 0 {
 			f.impact(fmt.Sprintf("It was the only replica of %s: if that master fails, its %d slots become unavailable.", m.Addr, m.Count()))
 		}
 		f.advise("Restart it. If it is permanently gone, remove it", ck.removeCommand(n))
 	case n.Asked && n.Refusal != "" && !n.Is("fail") && !n.Is("fail?"):
-		ck.report("not-reached", n.Addr, fmt.Sprintf("%s responds to the other nodes but not to this tool: %s.", n.Addr, n.Refusal)).
+		ck.report(KindToolCannotReach, n.Addr, fmt.Sprintf("%s responds to the other nodes but not to this tool: %s.", n.Addr, n.Refusal)).
 			advise("It may only be reachable from their network. If it requires authentication, use --user and --password-file.")
 	}
 	if n.Differs > 0 {
-		ck.report("views-differ", n.Addr, fmt.Sprintf("%s reports a different owner for %s than %s does.", n.Addr, plural.Count(n.Differs, "slot"), ck.c.Via)).
+		ck.report(KindViewsDiffer, n.Addr, fmt.Sprintf("%s reports a different owner for %s than %s does.", n.Addr, plural.Count(n.Differs, "slot"), ck.c.Via)).
 			impact("Clients may be redirected in a loop.").advise("This normally clears within seconds of a change. If it persists, check the cluster bus link between the two nodes.")
 	}
 	if !n.Info.Known() {
 		return
 	}
 	if held := n.Info.HeldSlots; held > 0 {
-		ck.report("slots-held", n.Addr, fmt.Sprintf("%s is blocking %s until the outcome of a migration is known.", n.Addr, plural.Count(int(held), "slot"))).
+		ck.report(KindSlotsBlocked, n.Addr, fmt.Sprintf("%s is blocking %s until the outcome of a migration is known.", n.Addr, plural.Count(int(held), "slot"))).
 			impact("Commands on these slots fail with TRYAGAIN.").
 			advise("Restore its connection to the target, and to a majority of the sentinels or masters", cliCommand(n.Addr, "CLUSTER GETSLOTMIGRATIONS"))
 	}
@@ -327,7 +327,7 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	if n.Master != "" {
 		subject = "The replica " + n.Addr
 		if reason := n.Info.LinkError; reason != "" && !ck.isFailing(n.Master) && !ck.checkIncompatible(n.Addr, reason, subject) {
-			f := ck.report("unlinked", n.Addr, fmt.Sprintf("%s is disconnected from its master: %s.", subject, strings.TrimRight(reason, ".")))
+			f := ck.report(KindLinkDown, n.Addr, fmt.Sprintf("%s is disconnected from its master: %s.", subject, strings.TrimRight(reason, ".")))
 			if strings.Contains(reason, "lacks writes") {
 				f.advise("It keeps its newer data, and will replace the master. Do not restart or remove it.")
 			} else {
@@ -348,7 +348,7 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 
 // reportDivergedNode reports a replica for which [ClusterNode.Diverged] is true.
 func (ck *clusterChecker) reportDivergedNode(n *ClusterNode, subject string) {
-	f := ck.report("differs", n.Addr, divergedText(subject, &n.Info)).impact("Promoting it would lose those writes.")
+	f := ck.report(KindDiverged, n.Addr, divergedText(subject, &n.Info)).impact("Promoting it would lose those writes.")
 	switch {
 	case ck.isFailing(n.Master):
 		f.advise("Its log file lists the commands. Do not resynchronize it until the shard has a working master.")

@@ -105,11 +105,11 @@ func (ck *clusterChecker) checkDefinitions() {
 	for _, d := range CompareDefinitions(ck.c.Nodes) {
 		switch {
 		case d.Harmless():
-			ck.report("users-differ", "", d.String()).advise("If that is not intended, compare ACL GETUSER on both.")
+			ck.report(KindUsersDiffer, "", d.String()).advise("If that is not intended, compare ACL GETUSER on both.")
 		case len(d.Differs) > 0:
-			ck.report("shards-differ", "", d.String()).impact("The same command may give different results on different shards.").advise("Choose a version, and install it on all nodes.")
+			ck.report(KindShardsDiffer, "", d.String()).impact("The same command may give different results on different shards.").advise("Choose a version, and install it on all nodes.")
 		default:
-			ck.report("shards-differ", "", d.String()).impact("Commands that use it fail on those nodes.").advise("Delete it everywhere, or copy it", ck.fixCommand())
+			ck.report(KindShardsDiffer, "", d.String()).impact("Commands that use it fail on those nodes.").advise("Delete it everywhere, or copy it", ck.fixCommand())
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (ck *clusterChecker) checkSupervisors() {
 		}
 	}
 	if masters > 0 && !confirmed {
-		ck.report("sentinels-down", "", "No sentinel has confirmed a master recently: a majority of the supervising sentinels is down or unreachable.").
+		ck.report(KindSentinelsDown, "", "No sentinel has confirmed a master recently: a majority of the supervising sentinels is down or unreachable.").
 			impact("No master can be failed over, and no slot can migrate.").
 			advise("Restart them. If they are permanently lost", "vedette cluster free "+ck.c.Via)
 	}
@@ -48,7 +48,7 @@ func (ck *clusterChecker) checkSupervisors() {
 	}
 	for _, addr := range slices.Sorted(maps.Keys(heard)) {
 		if h := heard[addr]; h.Silent() && (alive < minSentinels || h.Age < peerCleanup) {
-			ck.report("sentinel-silent", addr, fmt.Sprintf("No node has heard from the sentinel %s for %s.", addr, human.Duration(h.Age))).
+			ck.report(KindSentinelUnresponsive, addr, fmt.Sprintf("No node has heard from the sentinel %s for %s.", addr, human.Duration(h.Age))).
 				impact(fmt.Sprintf("Sentinels still active: %d.", alive)).advise("Restart or replace it.")
 		}
 	}

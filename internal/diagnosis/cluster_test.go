@@ -71,7 +71,7 @@ func TestDiagnoseCluster(t *testing.T) {
 				t.Errorf("first finding: %s\nall findings: %+v", got, found)
 			}
 			for _, f := range found {
-				if rankOf(f.Kind) < 0 || f.Advice == "" {
+				if !f.kind().Known() || f.Advice == "" {
 					t.Errorf("unknown kind or missing advice: %+v", f)
 				}
 			}

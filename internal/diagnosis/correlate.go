@@ -14,12 +14,16 @@ import (
 func (ck *checker) correlate() {
 	ck.correlateClockSkew()
 	ck.correlateReplicaAuth()
-	for _, kind := range []string{"password", "permission", "renamed", "certificate", "tls", "protected", "flaps", "dns"} {
+	for _, row := range catalog {
+		if row.traits&grouped == 0 {
+			continue
+		}
+		kind := row.Kind
 		var first *Finding
 		var also []string
 		for _, f := range ck.found {
 			switch {
-			case f.Kind != kind:
+			case !f.Is(kind):
 			case first == nil || f.About == ck.f.Master.Addr:
 				if first != nil {
 					also = append(also, first.About)
@@ -33,15 +37,15 @@ func (ck *checker) correlate() {
 			continue
 		}
 		first.impact("This also affects " + human.List(also) + ".")
-		ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.Kind == kind && f != first })
+		ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.Is(kind) && f != first })
 	}
 }
 
 // correlateReplicaAuth merges the findings for a master that has no replica and sees repeated
 // authentication failures. A new replica with a wrong masterauth explains both.
 func (ck *checker) correlateReplicaAuth() {
-	noReplica := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.Kind == "no-replica" })
-	authFailures := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.Kind == "logins" && f.About == ck.f.Master.Addr })
+	noReplica := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.Is(KindNoReplica) })
+	authFailures := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.Is(KindAuthFailures) && f.About == ck.f.Master.Addr })
 	if len(ck.f.Replicas) > 0 || noReplica < 0 || authFailures < 0 {
 		return
 	}
@@ -70,7 +74,7 @@ func (ck *checker) correlateClockSkew() {
 		others++
 	}
 	for _, f := range ck.found {
-		if f.Kind == "clock" {
+		if f.Is(KindClockSkew) {
 			skewed = append(skewed, f)
 		}
 	}
@@ -85,5 +89,5 @@ func (ck *checker) correlateClockSkew() {
 	skewed[0].Cause = fmt.Sprintf("%s has a clock that differs from all the others.", own)
 	skewed[0].Consequence = "Its log timestamps are wrong."
 	skewed[0].advise("Check time synchronization on its host", "timedatectl status")
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.Kind == "clock" && f != skewed[0] })
+	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.Is(KindClockSkew) && f != skewed[0] })
 }

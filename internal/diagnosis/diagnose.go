@@ -44,7 +44,7 @@ func DiagnoseServer(at time.Time, s Server) []Finding {
 func (ck *checker) results() []Finding {
 	found := make([]Finding, 0, len(ck.found))
 	for _, finding := range ck.found {
-		if finding.Master == "" && !kindInfoOf(finding.Kind).shared && !ck.isSentinel(finding.About) {
+		if finding.Master == "" && !finding.kind().has(shared) && !ck.isSentinel(finding.About) {
 			finding.Master = ck.f.Name
 		}
 		finding.finish()
@@ -63,7 +63,7 @@ func (ck *checker) isSentinel(addr string) bool {
 // Sort orders findings by descending severity, then by their position in [Kinds].
 func Sort(found []Finding) {
 	slices.SortStableFunc(found, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(b.Health, a.Health), cmp.Compare(rankOf(a.Kind), rankOf(b.Kind)))
+		return cmp.Or(cmp.Compare(b.Health, a.Health), cmp.Compare(a.kind().rank(), b.kind().rank()))
 	})
 }
 
@@ -79,8 +79,8 @@ type checker struct {
 }
 
 // report adds a finding with the default severity of its kind, and returns it for chaining.
-func (ck *checker) report(kind, about, cause string) *Finding {
-	found := &Finding{Kind: kind, Health: kindInfoOf(kind).health, About: about, Cause: cause}
+func (ck *checker) report(kind Kind, about, cause string) *Finding {
+	found := &Finding{Kind: string(kind), Health: kind.info().health, About: about, Cause: cause}
 	ck.found = append(ck.found, found)
 	return found
 }
@@ -88,7 +88,9 @@ func (ck *checker) report(kind, about, cause string) *Finding {
 // findingFor returns the first finding about addr that affects the health status. It falls back to the
 // root cause in explainedBy, and may return nil. Mere slowness explains no other fault, so it is skipped.
 func (ck *checker) findingFor(addr string) *Finding {
-	i := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.About == addr && addr != "" && f.Health > Healthy && !f.isSlowness() })
+	i := slices.IndexFunc(ck.found, func(f *Finding) bool {
+		return f.About == addr && addr != "" && f.Health > Healthy && !f.kind().has(slowness)
+	})
 	if i < 0 {
 		return ck.explainedBy[addr]
 	}

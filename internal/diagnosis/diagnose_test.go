@@ -39,7 +39,7 @@ func (s *Sentinel) markDown(refused bool) {
 type faultCase struct {
 	name   string
 	edit   func(f *Facts)
-	kind   string // expected Kind
+	kind   Kind
 	cause  string // expected prefix of Cause
 	impact string // expected Consequence; not checked if empty
 	advice string // expected substring of Advice
@@ -56,7 +56,7 @@ func (s *faultCase) test(t *testing.T) {
 		t.Fatal("no findings")
 	}
 	first := found[0]
-	if first.Kind != s.kind || !strings.HasPrefix(first.Cause, s.cause) || !strings.Contains(first.Advice, s.advice) {
+	if !first.Is(s.kind) || !strings.HasPrefix(first.Cause, s.cause) || !strings.Contains(first.Advice, s.advice) {
 		t.Errorf("%s: %s\n-> %s", first.Kind, first.Text, first.Advice)
 	}
 	if s.impact != "" && first.Consequence != s.impact {
@@ -67,7 +67,7 @@ func (s *faultCase) test(t *testing.T) {
 		if finding.Health > Healthy {
 			n++
 		}
-		if rankOf(finding.Kind) < 0 {
+		if !finding.kind().Known() {
 			t.Errorf("the kind %s is not in the table", finding.Kind)
 		}
 	}

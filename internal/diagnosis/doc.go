@@ -8,6 +8,8 @@
 // querying the servers directly. SENTINEL WHY and CKQUORUM, `vedette status`, the dashboard, metrics
 // and alerts all show these findings.
 //
+// kinds.go is the catalog of the kinds of findings.
+//
 // Each root cause yields one finding; its symptoms are suppressed. servers.go, server_info.go and
 // sentinels.go check individual processes, and set.go derives the impact on the replica set. The
 // package does no I/O and reads no clock.

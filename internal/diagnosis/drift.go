@@ -32,11 +32,11 @@ func (ck *checker) checkConfig() {
 		}
 	}
 	if c.Rotating != "" {
-		ck.report("rotation", "", fmt.Sprintf("The password of the user %q is being rotated, and the old one is still valid.", c.Rotating)).
+		ck.report(KindRotation, "", fmt.Sprintf("The password of the user %q is being rotated, and the old one is still valid.", c.Rotating)).
 			advise("When all clients use the new password", ck.managementCommand("rotate-password", shellquote.Quote(c.Rotating), "--finish"))
 	}
 	if c.Unread != "" {
-		ck.report("drift-unchecked", "", "The users and settings of the servers were not compared: "+strings.TrimSuffix(c.Unread, ".")+".").
+		ck.report(KindDriftUnchecked, "", "The users and settings of the servers were not compared: "+strings.TrimSuffix(c.Unread, ".")+".").
 			advise("Give the sentinels' ACL user the permissions +config|get +acl|list +acl|getuser.")
 	}
 }
@@ -45,7 +45,7 @@ func (ck *checker) checkConfig() {
 // rejected login.
 func (ck *checker) explainsDrift(d desired.Difference) bool {
 	return (d.Kind == desired.KindUser || d.Name == "masterauth") && slices.ContainsFunc(ck.found, func(f *Finding) bool {
-		return (f.Kind == "password" || f.Kind == "masterauth") && (f.About == d.Server || f.About == d.Master)
+		return f.Is(KindPassword, KindMasterAuth) && (f.About == d.Server || f.About == d.Master)
 	})
 }
 
@@ -59,7 +59,7 @@ func (ck *checker) checkProgress() (failed bool) {
 		case p.Error != "":
 			failed = true
 			if ck.findingFor(p.Addr) == nil {
-				ck.report("not-applied", p.Addr, "The sentinels cannot apply the managed settings and users to "+p.Addr+": "+strings.TrimSuffix(p.Error, ".")+".").
+				ck.report(KindNotApplied, p.Addr, "The sentinels cannot apply the managed settings and users to "+p.Addr+": "+strings.TrimSuffix(p.Error, ".")+".").
 					advise("They retry every second. Remove the cause, or change what is managed with vedette config and vedette user.")
 			}
 		case p.Unsaved != "":
@@ -67,7 +67,7 @@ func (ck *checker) checkProgress() (failed bool) {
 		}
 	}
 	if len(unsaved) > 0 {
-		ck.report("not-saved", "", "The managed settings and users are not saved on "+human.List(unsaved)+": "+reason+".").
+		ck.report(KindNotSaved, "", "The managed settings and users are not saved on "+human.List(unsaved)+": "+reason+".").
 			impact("After a restart, the old ones apply until the sentinels have reconnected.").advise("Make the configuration file writable, or put the same values in it.")
 	}
 	return failed
@@ -85,7 +85,7 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 	if len(others) > 0 {
 		cause += " It also differs on " + human.List(others) + "."
 	}
-	found, name := ck.report("drift", "", cause), shellquote.Quote(d.Name)
+	found, name := ck.report(KindDrift, "", cause), shellquote.Quote(d.Name)
 	if found.Health = Healthy; d.Harmful {
 		found.Health = Degraded
 		found.impact("Clients can notice this after a failover.")

@@ -31,7 +31,7 @@ const (
 // checkFiles reports the files of a server or sentinel that are lost, or whose last write failed.
 func (ck *checker) checkFiles(addr, subject, faults, reported string) {
 	if text := fileFaultsText(subject, faults, reported); text != "" {
-		ck.report("file-lost", addr, text).impact(fileFaultImpact).advise(fileFaultAdvice)
+		ck.report(KindFileLost, addr, text).impact(fileFaultImpact).advise(fileFaultAdvice)
 	}
 }
 
@@ -54,7 +54,7 @@ func (ck *checker) checkDurability() {
 	}
 	for _, setting := range settings {
 		name, _, _ := strings.Cut(setting, " ")
-		f := ck.report("not-durable", "", "No-loss mode runs with "+setting+" on "+human.List(addrs[setting])+".").
+		f := ck.report(KindNotDurable, "", "No-loss mode runs with "+setting+" on "+human.List(addrs[setting])+".").
 			impact("A power failure of all servers can lose acknowledged writes, and recovery needs an operator.")
 		restore := ck.managementCommand("config set", name, desired.DurableValue(name))
 		if !lowered[setting] || slices.Contains(ck.f.Config.Ignored, desired.Item{Kind: desired.KindSetting, Name: name}) {

@@ -33,7 +33,7 @@ func (ck *checker) checkFailureDomains() {
 	for _, d := range failureDomains(all) {
 		rest := slices.DeleteFunc(slices.Clone(all), func(p process) bool { return slices.Contains(d.members, p) })
 		if effect, advice := ck.f.effectOfLoss(all, rest); effect != "" {
-			ck.report("single-point", "", "Losing "+d.name+" would "+effect+".").advise(advice)
+			ck.report(KindSinglePoint, "", "Losing "+d.name+" would "+effect+".").advise(advice)
 		}
 	}
 }

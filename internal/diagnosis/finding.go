@@ -36,7 +36,8 @@ func (h *Health) UnmarshalText(text []byte) error {
 
 // Finding describes one problem, its impact and its remedy.
 type Finding struct {
-	Kind   string `json:"kind"`   // one of [Kinds]
+	// Kind is the text of a [Kind]; test it with [Finding.Is]. Package overview has released it as a string.
+	Kind   string `json:"kind"`
 	Health Health `json:"health"` // severity; Healthy for a hint
 	Master string `json:"master"` // master name; empty if not specific to one replica set
 	About  string `json:"about"`  // host:port of a server or sentinel, or empty
@@ -51,9 +52,24 @@ type Finding struct {
 	// Code is set if the problem prevents a failover. It is the error prefix of SENTINEL CKQUORUM.
 	Code string `json:"code,omitempty"`
 
-	// in a finding about an unreachable host (kind "machine"), the affected addresses
+	// in a finding about an unreachable host ([KindHostDown]), the affected addresses
 	unresponsive []string
 }
+
+// Is reports whether f is of one of the kinds.
+func (f *Finding) Is(kinds ...Kind) bool { return slices.Contains(kinds, f.kind()) }
+
+// IsLoss reports whether f is about writes that were lost or may have been.
+func (f *Finding) IsLoss() bool { return f.kind().has(dataLoss) }
+
+// CountsRecentEvents reports whether f counts events of the last minutes or hour, such as restarts, and
+// so outlasts them.
+func (f *Finding) CountsRecentEvents() bool { return f.kind().has(recurrence) }
+
+func (f *Finding) kind() Kind { return Kind(f.Kind) }
+
+// reclassify changes the kind of f, but not its severity.
+func (f *Finding) reclassify(kind Kind) { f.Kind = string(kind) }
 
 // Line returns the whole finding as one line.
 func (f *Finding) Line() string { return strings.TrimSpace(f.Text + " " + f.Advice) }
@@ -87,7 +103,7 @@ func Merge(found []Finding) []Finding {
 		host := hostOf(f.About)
 		i, known := first[host]
 		switch {
-		case f.Kind != "machine" || len(f.unresponsive) == 0:
+		case !f.Is(KindHostDown) || len(f.unresponsive) == 0:
 		case known:
 			merged[i].mergeHost(&f)
 			continue
@@ -104,7 +120,7 @@ func Merge(found []Finding) []Finding {
 	}
 	// Drop findings about an unresponsive sentinel if its whole host is already reported. They come
 	// from replica sets with no data server on that host.
-	merged = slices.DeleteFunc(merged, func(f Finding) bool { return f.Kind == "sentinel-silent" && covered[f.About] })
+	merged = slices.DeleteFunc(merged, func(f Finding) bool { return f.Is(KindSentinelUnresponsive) && covered[f.About] })
 	Sort(merged)
 	return merged
 }

@@ -32,7 +32,7 @@ func (ck *checker) checkReplicaAddresses() {
 		if a.Why == AddressLoopback {
 			cause = "a loopback address means a different server on each host"
 		}
-		ck.report("replica-address", a.Addr, fmt.Sprintf("The master lists a replica at %s, but %s. A service mesh or NAT may hide the replica's address.", a.Addr, cause)).
+		ck.report(KindReplicaAddress, a.Addr, fmt.Sprintf("The master lists a replica at %s, but %s. A service mesh or NAT may hide the replica's address.", a.Addr, cause)).
 			impact("That address is never promoted or given to clients.").
 			advise("To fix this, " + announceAdvice + ", and restart the replicas.")
 	}
@@ -48,7 +48,7 @@ func (ck *checker) checkCopyIDs() {
 		if first, ok := seen[s.CopyID]; !ok {
 			seen[s.CopyID] = s
 		} else if first.Info.RunID != s.Info.RunID { // otherwise one server has two addresses
-			ck.report("duplicate-copy-id", s.Addr, fmt.Sprintf("The servers %s and %s have the same copy ID, %s: one was cloned from the other.", first.Addr, s.Addr, s.CopyID)).
+			ck.report(KindDuplicateCopyID, s.Addr, fmt.Sprintf("The servers %s and %s have the same copy ID, %s: one was cloned from the other.", first.Addr, s.Addr, s.CopyID)).
 				impact("The sentinels cannot tell which one is in sync, so a failover can lose acknowledged writes.").
 				advise("While the master is up, stop both servers, or only the replica if one is the master. Delete dump.rdb.no-loss in each stopped server's directory, and start it again.")
 		}
@@ -64,7 +64,7 @@ func (ck *checker) checkDeployment(s *Server, subject string) *Finding {
 	if s.Addr == ck.f.Master.Addr {
 		undo = ": " + cliCommand(s.Addr, "REPLICAOF NO ONE")
 	}
-	return ck.report("other-deployment", s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, which is monitored as %s.", subject, s.Follows, s.JoinedSet)).
+	return ck.report(KindOtherDeployment, s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, which is monitored as %s.", subject, s.Follows, s.JoinedSet)).
 		impact("The sentinels neither adopt that master nor reconfigure this server. A full sync replaces its data.").
 		advise("If the move is intended, remove it from these sentinels with SENTINEL RESET, or the whole replica set with SENTINEL REMOVE. " +
 			"Otherwise, take it back" + undo + ", then SENTINEL RESET on the other replica set. Restore a backup if the data was replaced.")
@@ -83,7 +83,7 @@ func (ck *checker) adviseForeign(f *Finding, alternative string, commands ...str
 // suggestAnnouncing returns f, which may be nil. It extends f if the replica r is connected to the master
 // but unreachable at the address that the master lists.
 func (ck *checker) suggestAnnouncing(r *Server, f *Finding) *Finding {
-	if f != nil && r.NeverReached && (f.Kind == "refused" || f.Kind == "silent") && ck.f.Master.Up && ck.f.Master.Info.ReplicaLinks[r.Addr].Online {
+	if f != nil && r.NeverReached && f.Is(KindRefused, KindUnresponsive) && ck.f.Master.Up && ck.f.Master.Info.ReplicaLinks[r.Addr].Online {
 		f.impact("The master reports it as connected. If NAT hides its address, " + announceAdvice + ".")
 	}
 	return f

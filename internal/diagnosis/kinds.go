@@ -2,173 +2,344 @@ package diagnosis
 
 import "slices"
 
-// KindInfo describes a kind of finding.
+// Kind is a kind of finding. Its text appears in JSON, metrics and alerts, and must not change.
+//
+// To add a kind, declare it below, give it a row in the catalog, and report it from a check.
+type Kind string
+
+// KindInfo is everything that is known about a kind.
 type KindInfo struct {
-	Kind        string
+	Kind        Kind
+	health      Health // the default severity, which a check may override
+	traits      trait
 	Description string // for the table in docs/troubleshooting.md
-	// health is the default severity. Individual checks may override it.
-	health Health
-	shared bool // not specific to one replica set
 }
 
-// Kinds lists all kinds of findings, the most important first.
-func Kinds() []KindInfo { return kinds[:] }
+// trait is a set of properties that decide how the findings of a kind are handled.
+type trait uint8
 
-var kinds = [...]KindInfo{
-	{"cut-off", "the queried sentinel is partitioned from the majority, so its view is unreliable", Partitioned, true},
-	{"disk-hung", "a write or fsync on a server has not returned for five seconds", Degraded, false},
-	{"sentinel-disk", "a sentinel cannot write to its disk, so it cannot vote", Degraded, true},
-	{"no-sentinel", "no sentinel responds or grants access to the tool", Down, true},
-	{"no-set", "the sentinels do not monitor such a master", Down, true},
-	{"slots-free", "a Redis Cluster has unassigned slots", Down, true},
-	{"cluster-master-down", "a Redis Cluster master is down, and no replica was promoted", Down, true},
-	{"slots-held", "a slot migration in a Redis Cluster has stalled during its handover", Down, true},
-	{"cluster-down", "a Redis Cluster node replies `CLUSTERDOWN`, usually because it cannot reach a majority of the masters", Down, true},
-	{"master-down", "the master is down", Down, false},
-	{"stale", "the master restarted with older data than another server has, or is recorded to have", Degraded, false},
-	{"awaited", "the sentinels wait for a server that may have newer data", Degraded, false},
-	{"guard-waiting", "a restarted master accepts no writes until a sentinel confirms its role", Degraded, false},
-	{"guard-refusing", "a replica refuses to synchronize because its master lacks its data", Degraded, false},
-	{kindWritesLost, "a loss of writes was recorded within the last hour; the health of the set is not affected", Healthy, false},
-	{kindLossUnknown, "a failover, restart or restore of the last hour may have lost writes; the health of the set is not affected", Healthy, false},
-	{"machine", "all servers and sentinels on a host are unresponsive", Degraded, false},
-	{"master-unseen", "the master responds to other sentinels, but not to this one", Degraded, false},
-	{"no-connections", "a server responds on existing connections, but accepts no new ones", Degraded, false},
-	{"wrong-server", "a server's name or address leads new connections elsewhere", Degraded, false},
-	{"blocked", "no-loss mode: writes are blocked because too few replicas are in sync", Down, false},
-	{"memory-full", "`maxmemory` is reached and no key can be evicted, so writes fail; or a replica's limit is too low for the dataset", Degraded, false},
-	{"disk", "a server cannot write its files", Degraded, false},
-	{"file-lost", "a file that a server or sentinel needs after a restart was deleted, replaced or truncated, or its last write failed", Degraded, false},
-	{"few-replicas", "the master rejects writes because `min-replicas-to-write` is not met", Degraded, false},
-	{"busy", "a long-running script is blocking a server", Degraded, false},
-	{"handover", "a `FAILOVER` command is still in progress on a server", Degraded, false},
-	{"client-pause", "`CLIENT PAUSE` is in effect", Degraded, false},
-	{"disk-slow", "slow AOF writes or fsyncs delay clients", Degraded, false},
-	{"slow-commands", "slow commands repeatedly block a server", Degraded, false},
-	{"sync-again", "a replica is in a full sync loop", Degraded, false},
-	{"stalls", "a server's event loop stalls repeatedly, for lack of CPU time or from overload", Degraded, false},
-	{"network", "packet loss or network latency delays replies", Degraded, false},
-	{"password", "a server rejects the sentinels' credentials", Degraded, false},
-	{"permission", "the sentinels' ACL user lacks a permission on a server", Degraded, false},
-	{"renamed", "`PING` or `INFO` is renamed on a server", Degraded, false},
-	{"certificate", "TLS certificate verification fails", Degraded, false},
-	{"tls", "only one side of a connection uses TLS", Degraded, false},
-	{"protected", "`protected-mode` rejects remote connections", Degraded, false},
-	{"clients-full", "`maxclients` is reached or nearly reached", Degraded, false},
-	{"wrong-port", "the process at a server's address is not a data server", Degraded, false},
-	{"unresolved", "the host name of a server does not resolve", Degraded, false},
-	{"error", "a server replies with an error", Degraded, false},
-	{"refused", "connections to a server are refused", Degraded, false},
-	{"silent", "a server is not responding", Degraded, false},
-	{"empty", "a server restarted with an empty dataset", Degraded, false},
-	{"raised", "a replica was promoted manually", Degraded, false},
-	{"other-set", "a server now belongs to another replica set", Degraded, false},
-	{"other-deployment", "a server replicates from another deployment's master", Degraded, false},
-	{"replica-address", "a replica appears at an address that is not its own", Degraded, false},
-	{"stranger", "a foreign server has taken over a member's address", Degraded, false},
-	{"duplicate-copy-id", "no-loss mode: two running servers have the same copy ID, so a failover can lose acknowledged writes", Degraded, false},
-	{"role", "a server reports an unexpected role", Degraded, false},
-	{"elsewhere", "a replica replicates from a server other than the master", Degraded, false},
-	{"loading", "a server is loading its dataset", Degraded, false},
-	{"partial-partition", "a server responds to some sentinels, but not to all", Degraded, false},
-	{"sentinel-connections", "a sentinel cannot open new connections", Degraded, true},
-	{"dns", "lookups of a responsive server's name fail or are slow", Degraded, false},
-	{"slow-connections", "new connections to a server are often slow or fail", Degraded, false},
-	{"slow", "a server repeatedly replies slowly, for an unknown reason", Degraded, false},
-	{"proxy", "a proxy does not serve its clients", Degraded, false},
-	{"same-address", "several sentinels announce the same address", Degraded, true},
-	{"no-majority", "too few sentinels are available to authorize a failover", Degraded, false},
-	{"high-quorum", "the quorum is higher than the number of sentinels", Degraded, false},
-	{"forming", "the sentinels have not formed a cluster yet", Degraded, false},
-	{"behind", "a sentinel has not caught up with its peers since it started", Degraded, true},
-	{"tilt", "a sentinel stalled and is in TILT mode", Degraded, true},
-	{"standby", "another sentinel cluster supervises these servers under another name", Degraded, false},
-	{"outvoted", "passive mode: Redis Sentinels control failovers", Degraded, false},
-	{"paused", "automatic failovers are paused", Degraded, false},
-	{"veto", "the `pre-failover-script` vetoed a failover", Degraded, false},
-	{"interval", "`failover-min-interval` delays the next failover", Healthy, false},
-	{"slots-open", "a slot migration is in progress or was interrupted", Degraded, true},
-	{"views-differ", "two Redis Cluster nodes disagree on the owner of a slot", Degraded, true},
-	{"node-down", "a Redis Cluster node is partitioned, or has no slots and is down", Degraded, true},
-	{"node-lost", "the address of a Redis Cluster node is unknown", Degraded, true},
-	{"sentinels-down", "the sentinels that supervise a Redis Cluster have lost their majority", Degraded, true},
-	{"shards-differ", "a function library, module, search index or ACL user is missing on a node of a Redis Cluster, or differs", Degraded, true},
-	{"replica-colocated", "a replica in a Redis Cluster is on its master's host", Degraded, true},
-	{"few-masters", "a Redis Cluster has too few masters for automatic failover", Degraded, true},
-	{"failover", "a failover is in progress", Degraded, false},
-	{"no-replica", "the master has no replica to fail over to", Degraded, false},
-	{"no-spare-replica", "`min-replicas-to-write` needs every replica, so one failure would stop writes", Degraded, false},
-	{"masterauth", "a replica cannot authenticate with its master", Degraded, false},
-	{"incompatible", "a replica cannot load its master's snapshot or apply its replication stream", Degraded, false},
-	{"unlinked", "a replica is disconnected from its master", Degraded, false},
-	{"syncing", "a replica is performing a full sync", Degraded, false},
-	{"unfit", "a replica is not eligible for promotion", Degraded, false},
-	{"unheard", "the master receives no acknowledgments from a replica", Degraded, false},
-	{"lags", "a replica has high replication lag", Degraded, false},
-	{"differs", "a replica has diverged: it failed to apply replicated commands", Degraded, false},
-	{"copies", "no-loss mode: one more failure will block writes", Degraded, false},
-	{"not-durable", "no-loss mode: a setting such as `appendfsync no` has ended the power-failure guarantee; a hint if the servers never had it", Degraded, false},
-	{"not-applied", "the sentinels cannot apply a managed setting or user to a server", Degraded, false},
-	{"drift", "a user or setting differs between the servers, so a failover would change what clients see; a hint if it is harmless", Degraded, false},
-	{"zone", "the master is in a standby zone, or no in-sync replica is in the other zone that no-loss mode requires", Degraded, false},
-	{"not-in-force", "a `sentinel.conf` setting cannot take effect yet", Degraded, false},
-	{"superseded", "no-loss mode is controlled by another sentinel cluster", Degraded, false},
-	{"failovers", "the replica set fails over repeatedly", Degraded, false},
-	{"tries", "failover attempts fail repeatedly", Degraded, false},
-	{"restarts", "a server is in a restart loop", Degraded, false},
-	{"flaps", "a server is intermittently unresponsive", Degraded, false},
-	{"link-breaks", "replication links drop repeatedly", Degraded, false},
-	{"logins", "a server sees repeated authentication failures, possibly from a new replica", Degraded, false},
-	{"misled", "clients write to a replica", Degraded, false},
-	{"slow-readers", "slow clients are disconnected for exceeding the output buffer limit", Degraded, false},
-	{"rejected", "a server has rejected connections recently", Degraded, false},
-	{"memory-soon", "`maxmemory` will be reached, and no key can be evicted", Degraded, false},
-	{"machine-full", "a server uses nearly all of its host's memory", Degraded, false},
-	{"sentinel-disk-slow", "a sentinel's disk is slow, which delays failovers", Degraded, true},
-	{"disk-soon", "a disk will be full soon", Degraded, false},
-	{"clock", "clocks are skewed between hosts", Degraded, true},
-	{"cluster", "the master belongs to a Redis Cluster that these sentinels do not supervise", Degraded, false},
-	{"sentinel-certificate", "sentinels do not accept each other's TLS certificates", Degraded, true},
-	{"sentinel-refuses", "a sentinel denies access to a peer", Degraded, true},
-	{"sentinel-tls", "only one of two sentinels uses TLS", Degraded, true},
-	{"sentinel-refused", "a sentinel is not running", Degraded, true},
-	{"sentinel-silent", "a sentinel is not responding", Degraded, true},
-	{"sentinel-slow", "a sentinel repeatedly replies slowly", Degraded, true},
-	{"sentinel-cut-off", "a sentinel is partitioned from its peers", Degraded, true},
-	{"sentinel-forming", "a sentinel has not joined the sentinel cluster", Degraded, true},
-	{"disagree", "a sentinel directs clients to a different master", Degraded, false},
-	{"twins", "two sentinels have the same `myid`", Degraded, true},
-	{"secret", "a sentinel has a different `cluster-secret`", Degraded, true},
-	{"foreign-sentinel", "a sentinel of another deployment replies at a known address", Degraded, false},
-	{"two-names", "one replica set is monitored under two names", Degraded, true},
-	{"contested", "another sentinel cluster also monitors the master", Degraded, false},
-	{"certificate-soon", "a TLS certificate expires soon", Degraded, true},
-	{KindBackupStale, "the last good backup is overdue, a continuous backup has stalled, or no backup has succeeded", Degraded, false},
-	{"guard-unconfirmed", "a restarted master accepts writes although no sentinel has confirmed its role", Healthy, false},
-	{"writable", "a replica accepts client writes", Healthy, false},
-	{"not-let-in", "a server or sentinel denies access to the tool", Healthy, false},
-	{"not-reached", "a server or sentinel is up, but the tool cannot reach it", Healthy, false},
-	{"names", "the tool cannot resolve some host names", Healthy, true},
-	{"node-joins", "a node joining a Redis Cluster has not completed the handshake", Healthy, true},
-	{"users-differ", "an ACL user has different rules or passwords on two nodes of a Redis Cluster", Healthy, true},
-	{"excess-permissions", "a sentinel's ACL user for tools or applications can pose as a sentinel", Healthy, true},
-	{"line-ignored", "a `sentinel.conf` directive is overridden by the replicated state", Healthy, false},
-	{"rotation", "a password rotation is not finished", Healthy, false},
-	{"not-saved", "a server cannot save the managed settings and users, so they are applied again after each restart", Healthy, false},
-	{"drift-unchecked", "neither the sentinels nor the tool may read the servers' settings and users", Healthy, false},
-	{"single-point", "losing one host or zone would take the replica set down, or prevent failovers", Healthy, false},
-	{"zone-unused", "a zone setting names a zone that has no server", Healthy, false},
-	{"few-sentinels", "there are fewer than three sentinels", Healthy, true},
-	{"sentinel-joins", "a sentinel has just started", Healthy, true},
+const (
+	shared     trait = 1 << iota // is not specific to one replica set
+	grouped                      // is reported once for all the servers of a replica set that have it
+	slowness                     // is about a process that works, but slowly, and so explains no other fault
+	recurrence                   // counts recent events, which planned restarts also cause
+	dataLoss                     // is shown next to the health status, which describes only current service
+)
+
+// Kinds returns the catalog, the most important kind first.
+func Kinds() []KindInfo { return slices.Clone(catalog[:]) }
+
+// Known reports whether k is in the catalog. A newer sentinel may send other kinds. They keep their
+// text, count as Degraded and have no traits.
+func (k Kind) Known() bool { return k.rank() >= 0 }
+
+// rank returns the position of k in the catalog, or -1.
+func (k Kind) rank() int {
+	return slices.IndexFunc(catalog[:], func(row KindInfo) bool { return row.Kind == k })
 }
 
-func rankOf(kind string) int {
-	return slices.IndexFunc(kinds[:], func(r KindInfo) bool { return r.Kind == kind })
-}
-
-func kindInfoOf(kind string) KindInfo {
-	if i := rankOf(kind); i >= 0 {
-		return kinds[i]
+func (k Kind) info() KindInfo {
+	if i := k.rank(); i >= 0 {
+		return catalog[i]
 	}
-	return KindInfo{Kind: kind, health: Degraded}
+	return KindInfo{Kind: k, health: Degraded}
 }
+
+func (k Kind) has(t trait) bool { return k.info().traits&t != 0 }
+
+var catalog = [...]KindInfo{
+	{KindPartitioned, Partitioned, shared, "the queried sentinel is partitioned from the majority, so its view is unreliable"},
+	{KindDiskHung, Degraded, 0, "a write or fsync on a server has not returned for five seconds"},
+	{KindSentinelDisk, Degraded, shared, "a sentinel cannot write to its disk, so it cannot vote"},
+	{KindNoSentinel, Down, shared, "no sentinel responds or grants access to the tool"},
+	{KindUnknownMaster, Down, shared, "the sentinels do not monitor such a master"},
+	{KindSlotsUnassigned, Down, shared, "a Redis Cluster has unassigned slots"},
+	{KindClusterMasterDown, Down, shared, "a Redis Cluster master is down, and no replica was promoted"},
+	{KindSlotsBlocked, Down, shared, "a slot migration in a Redis Cluster has stalled during its handover"},
+	{KindClusterDown, Down, shared, "a Redis Cluster node replies `CLUSTERDOWN`, usually because it cannot reach a majority of the masters"},
+	{KindMasterDown, Down, 0, "the master is down"},
+	{KindStaleMaster, Degraded, 0, "the master restarted with older data than another server has, or is recorded to have"},
+	{KindAwaitingServer, Degraded, 0, "the sentinels wait for a server that may have newer data"},
+	{KindGuardWaiting, Degraded, 0, "a restarted master accepts no writes until a sentinel confirms its role"},
+	{KindGuardRefusing, Degraded, 0, "a replica refuses to synchronize because its master lacks its data"},
+	{KindWritesLost, Healthy, dataLoss, "a loss of writes was recorded within the last hour; the health of the set is not affected"},
+	{KindLossUnknown, Healthy, dataLoss, "a failover, restart or restore of the last hour may have lost writes; the health of the set is not affected"},
+	{KindHostDown, Degraded, 0, "all servers and sentinels on a host are unresponsive"},
+	{KindMasterUnseen, Degraded, 0, "the master responds to other sentinels, but not to this one"},
+	{KindNoConnections, Degraded, 0, "a server responds on existing connections, but accepts no new ones"},
+	{KindWrongServer, Degraded, 0, "a server's name or address leads new connections elsewhere"},
+	{KindWritesBlocked, Down, 0, "no-loss mode: writes are blocked because too few replicas are in sync"},
+	{KindMemoryFull, Degraded, 0, "`maxmemory` is reached and no key can be evicted, so writes fail; or a replica's limit is too low for the dataset"},
+	{KindDiskError, Degraded, 0, "a server cannot write its files"},
+	{KindFileLost, Degraded, 0, "a file that a server or sentinel needs after a restart was deleted, replaced or truncated, or its last write failed"},
+	{KindFewReplicas, Degraded, 0, "the master rejects writes because `min-replicas-to-write` is not met"},
+	{KindBusy, Degraded, 0, "a long-running script is blocking a server"},
+	{KindHandover, Degraded, 0, "a `FAILOVER` command is still in progress on a server"},
+	{KindClientPause, Degraded, 0, "`CLIENT PAUSE` is in effect"},
+	{KindDiskSlow, Degraded, slowness, "slow AOF writes or fsyncs delay clients"},
+	{KindSlowCommands, Degraded, slowness, "slow commands repeatedly block a server"},
+	{KindFullSyncLoop, Degraded, recurrence, "a replica is in a full sync loop"},
+	{KindStalls, Degraded, slowness, "a server's event loop stalls repeatedly, for lack of CPU time or from overload"},
+	{KindNetwork, Degraded, slowness, "packet loss or network latency delays replies"},
+	{KindPassword, Degraded, grouped, "a server rejects the sentinels' credentials"},
+	{KindPermission, Degraded, grouped, "the sentinels' ACL user lacks a permission on a server"},
+	{KindRenamedCommand, Degraded, grouped, "`PING` or `INFO` is renamed on a server"},
+	{KindCertificate, Degraded, grouped, "TLS certificate verification fails"},
+	{KindTLSMismatch, Degraded, grouped, "only one side of a connection uses TLS"},
+	{KindProtectedMode, Degraded, grouped, "`protected-mode` rejects remote connections"},
+	{KindClientsFull, Degraded, 0, "`maxclients` is reached or nearly reached"},
+	{KindWrongPort, Degraded, 0, "the process at a server's address is not a data server"},
+	{KindUnresolved, Degraded, 0, "the host name of a server does not resolve"},
+	{KindErrorReply, Degraded, 0, "a server replies with an error"},
+	{KindRefused, Degraded, 0, "connections to a server are refused"},
+	{KindUnresponsive, Degraded, 0, "a server is not responding"},
+	{KindEmptyRestart, Degraded, 0, "a server restarted with an empty dataset"},
+	{KindManuallyPromoted, Degraded, 0, "a replica was promoted manually"},
+	{KindOtherSet, Degraded, 0, "a server now belongs to another replica set"},
+	{KindOtherDeployment, Degraded, 0, "a server replicates from another deployment's master"},
+	{KindReplicaAddress, Degraded, 0, "a replica appears at an address that is not its own"},
+	{KindForeignServer, Degraded, 0, "a foreign server has taken over a member's address"},
+	{KindDuplicateCopyID, Degraded, 0, "no-loss mode: two running servers have the same copy ID, so a failover can lose acknowledged writes"},
+	{KindWrongRole, Degraded, 0, "a server reports an unexpected role"},
+	{KindWrongMaster, Degraded, 0, "a replica replicates from a server other than the master"},
+	{KindLoading, Degraded, 0, "a server is loading its dataset"},
+	{KindPartialPartition, Degraded, 0, "a server responds to some sentinels, but not to all"},
+	{KindSentinelConnections, Degraded, shared, "a sentinel cannot open new connections"},
+	{KindDNS, Degraded, slowness | grouped, "lookups of a responsive server's name fail or are slow"},
+	{KindSlowConnections, Degraded, slowness, "new connections to a server are often slow or fail"},
+	{KindSlow, Degraded, slowness, "a server repeatedly replies slowly, for an unknown reason"},
+	{KindProxy, Degraded, 0, "a proxy does not serve its clients"},
+	{KindSameAddress, Degraded, shared, "several sentinels announce the same address"},
+	{KindNoMajority, Degraded, 0, "too few sentinels are available to authorize a failover"},
+	{KindHighQuorum, Degraded, 0, "the quorum is higher than the number of sentinels"},
+	{KindForming, Degraded, 0, "the sentinels have not formed a cluster yet"},
+	{KindSentinelBehind, Degraded, shared, "a sentinel has not caught up with its peers since it started"},
+	{KindTilt, Degraded, shared, "a sentinel stalled and is in TILT mode"},
+	{KindStandby, Degraded, 0, "another sentinel cluster supervises these servers under another name"},
+	{KindPassiveMode, Degraded, 0, "passive mode: Redis Sentinels control failovers"},
+	{KindPaused, Degraded, 0, "automatic failovers are paused"},
+	{KindVeto, Degraded, 0, "the `pre-failover-script` vetoed a failover"},
+	{KindMinInterval, Healthy, 0, "`failover-min-interval` delays the next failover"},
+	{KindSlotsOpen, Degraded, shared, "a slot migration is in progress or was interrupted"},
+	{KindViewsDiffer, Degraded, shared, "two Redis Cluster nodes disagree on the owner of a slot"},
+	{KindNodeDown, Degraded, shared, "a Redis Cluster node is partitioned, or has no slots and is down"},
+	{KindNodeLost, Degraded, shared, "the address of a Redis Cluster node is unknown"},
+	{KindSentinelsDown, Degraded, shared, "the sentinels that supervise a Redis Cluster have lost their majority"},
+	{KindShardsDiffer, Degraded, shared, "a function library, module, search index or ACL user is missing on a node of a Redis Cluster, or differs"},
+	{KindReplicaColocated, Degraded, shared, "a replica in a Redis Cluster is on its master's host"},
+	{KindFewMasters, Degraded, shared, "a Redis Cluster has too few masters for automatic failover"},
+	{KindFailover, Degraded, 0, "a failover is in progress"},
+	{KindNoReplica, Degraded, 0, "the master has no replica to fail over to"},
+	{KindNoSpareReplica, Degraded, 0, "`min-replicas-to-write` needs every replica, so one failure would stop writes"},
+	{KindMasterAuth, Degraded, 0, "a replica cannot authenticate with its master"},
+	{KindIncompatible, Degraded, 0, "a replica cannot load its master's snapshot or apply its replication stream"},
+	{KindLinkDown, Degraded, 0, "a replica is disconnected from its master"},
+	{KindSyncing, Degraded, 0, "a replica is performing a full sync"},
+	{KindIneligible, Degraded, 0, "a replica is not eligible for promotion"},
+	{KindNoAcks, Degraded, 0, "the master receives no acknowledgments from a replica"},
+	{KindLag, Degraded, 0, "a replica has high replication lag"},
+	{KindDiverged, Degraded, 0, "a replica has diverged: it failed to apply replicated commands"},
+	{KindNoSpareInSync, Degraded, 0, "no-loss mode: one more failure will block writes"},
+	{KindNotDurable, Degraded, 0, "no-loss mode: a setting such as `appendfsync no` has ended the power-failure guarantee; a hint if the servers never had it"},
+	{KindNotApplied, Degraded, 0, "the sentinels cannot apply a managed setting or user to a server"},
+	{KindDrift, Degraded, 0, "a user or setting differs between the servers, so a failover would change what clients see; a hint if it is harmless"},
+	{KindZone, Degraded, 0, "the master is in a standby zone, or no in-sync replica is in the other zone that no-loss mode requires"},
+	{KindSettingPending, Degraded, 0, "a `sentinel.conf` setting cannot take effect yet"},
+	{KindSuperseded, Degraded, 0, "no-loss mode is controlled by another sentinel cluster"},
+	{KindRepeatedFailovers, Degraded, recurrence, "the replica set fails over repeatedly"},
+	{KindFailedAttempts, Degraded, 0, "failover attempts fail repeatedly"},
+	{KindRestartLoop, Degraded, recurrence, "a server is in a restart loop"},
+	{KindFlapping, Degraded, grouped, "a server is intermittently unresponsive"},
+	{KindLinkBreaks, Degraded, recurrence, "replication links drop repeatedly"},
+	{KindAuthFailures, Degraded, 0, "a server sees repeated authentication failures, possibly from a new replica"},
+	{KindWritesToReplica, Degraded, recurrence, "clients write to a replica"},
+	{KindSlowReaders, Degraded, 0, "slow clients are disconnected for exceeding the output buffer limit"},
+	{KindConnectionsRejected, Degraded, 0, "a server has rejected connections recently"},
+	{KindMemorySoon, Degraded, 0, "`maxmemory` will be reached, and no key can be evicted"},
+	{KindHostMemoryFull, Degraded, 0, "a server uses nearly all of its host's memory"},
+	{KindSentinelDiskSlow, Degraded, shared, "a sentinel's disk is slow, which delays failovers"},
+	{KindDiskSoon, Degraded, 0, "a disk will be full soon"},
+	{KindClockSkew, Degraded, shared, "clocks are skewed between hosts"},
+	{KindUnsupervisedCluster, Degraded, 0, "the master belongs to a Redis Cluster that these sentinels do not supervise"},
+	{KindSentinelCertificate, Degraded, shared, "sentinels do not accept each other's TLS certificates"},
+	{KindSentinelDeniesPeer, Degraded, shared, "a sentinel denies access to a peer"},
+	{KindSentinelTLSMismatch, Degraded, shared, "only one of two sentinels uses TLS"},
+	{KindSentinelRefused, Degraded, shared, "a sentinel is not running"},
+	{KindSentinelUnresponsive, Degraded, shared, "a sentinel is not responding"},
+	{KindSentinelSlow, Degraded, shared | slowness, "a sentinel repeatedly replies slowly"},
+	{KindSentinelPartitioned, Degraded, shared, "a sentinel is partitioned from its peers"},
+	{KindSentinelForming, Degraded, shared, "a sentinel has not joined the sentinel cluster"},
+	{KindSentinelDisagrees, Degraded, 0, "a sentinel directs clients to a different master"},
+	{KindDuplicateID, Degraded, shared, "two sentinels have the same `myid`"},
+	{KindSecretMismatch, Degraded, shared, "a sentinel has a different `cluster-secret`"},
+	{KindForeignSentinel, Degraded, 0, "a sentinel of another deployment replies at a known address"},
+	{KindTwoNames, Degraded, shared, "one replica set is monitored under two names"},
+	{KindContested, Degraded, 0, "another sentinel cluster also monitors the master"},
+	{KindCertificateSoon, Degraded, shared, "a TLS certificate expires soon"},
+	{KindBackupStale, Degraded, 0, "the last good backup is overdue, a continuous backup has stalled, or no backup has succeeded"},
+	{KindGuardUnconfirmed, Healthy, 0, "a restarted master accepts writes although no sentinel has confirmed its role"},
+	{KindWritableReplica, Healthy, 0, "a replica accepts client writes"},
+	{KindToolDenied, Healthy, 0, "a server or sentinel denies access to the tool"},
+	{KindToolCannotReach, Healthy, 0, "a server or sentinel is up, but the tool cannot reach it"},
+	{KindToolCannotResolve, Healthy, shared, "the tool cannot resolve some host names"},
+	{KindNodeJoining, Healthy, shared, "a node joining a Redis Cluster has not completed the handshake"},
+	{KindUsersDiffer, Healthy, shared, "an ACL user has different rules or passwords on two nodes of a Redis Cluster"},
+	{KindExcessPermissions, Healthy, shared, "a sentinel's ACL user for tools or applications can pose as a sentinel"},
+	{KindDirectiveIgnored, Healthy, 0, "a `sentinel.conf` directive is overridden by the replicated state"},
+	{KindRotation, Healthy, 0, "a password rotation is not finished"},
+	{KindNotSaved, Healthy, 0, "a server cannot save the managed settings and users, so they are applied again after each restart"},
+	{KindDriftUnchecked, Healthy, 0, "neither the sentinels nor the tool may read the servers' settings and users"},
+	{KindSinglePoint, Healthy, 0, "losing one host or zone would take the replica set down, or prevent failovers"},
+	{KindZoneUnused, Healthy, 0, "a zone setting names a zone that has no server"},
+	{KindFewSentinels, Healthy, shared, "there are fewer than three sentinels"},
+	{KindSentinelJoining, Healthy, shared, "a sentinel has just started"},
+}
+
+// The kinds, in the order of the catalog.
+const (
+	KindPartitioned          Kind = "cut-off"
+	KindDiskHung             Kind = "disk-hung"
+	KindSentinelDisk         Kind = "sentinel-disk"
+	KindNoSentinel           Kind = "no-sentinel"
+	KindUnknownMaster        Kind = "no-set"
+	KindSlotsUnassigned      Kind = "slots-free"
+	KindClusterMasterDown    Kind = "cluster-master-down"
+	KindSlotsBlocked         Kind = "slots-held"
+	KindClusterDown          Kind = "cluster-down"
+	KindMasterDown           Kind = "master-down"
+	KindStaleMaster          Kind = "stale"
+	KindAwaitingServer       Kind = "awaited"
+	KindGuardWaiting         Kind = "guard-waiting"
+	KindGuardRefusing        Kind = "guard-refusing"
+	KindWritesLost           Kind = "writes-lost"
+	KindLossUnknown          Kind = "loss-unknown"
+	KindHostDown             Kind = "machine"
+	KindMasterUnseen         Kind = "master-unseen"
+	KindNoConnections        Kind = "no-connections"
+	KindWrongServer          Kind = "wrong-server"
+	KindWritesBlocked        Kind = "blocked"
+	KindMemoryFull           Kind = "memory-full"
+	KindDiskError            Kind = "disk"
+	KindFileLost             Kind = "file-lost"
+	KindFewReplicas          Kind = "few-replicas"
+	KindBusy                 Kind = "busy"
+	KindHandover             Kind = "handover"
+	KindClientPause          Kind = "client-pause"
+	KindDiskSlow             Kind = "disk-slow"
+	KindSlowCommands         Kind = "slow-commands"
+	KindFullSyncLoop         Kind = "sync-again"
+	KindStalls               Kind = "stalls"
+	KindNetwork              Kind = "network"
+	KindPassword             Kind = "password"
+	KindPermission           Kind = "permission"
+	KindRenamedCommand       Kind = "renamed"
+	KindCertificate          Kind = "certificate"
+	KindTLSMismatch          Kind = "tls"
+	KindProtectedMode        Kind = "protected"
+	KindClientsFull          Kind = "clients-full"
+	KindWrongPort            Kind = "wrong-port"
+	KindUnresolved           Kind = "unresolved"
+	KindErrorReply           Kind = "error"
+	KindRefused              Kind = "refused"
+	KindUnresponsive         Kind = "silent"
+	KindEmptyRestart         Kind = "empty"
+	KindManuallyPromoted     Kind = "raised"
+	KindOtherSet             Kind = "other-set"
+	KindOtherDeployment      Kind = "other-deployment"
+	KindReplicaAddress       Kind = "replica-address"
+	KindForeignServer        Kind = "stranger"
+	KindDuplicateCopyID      Kind = "duplicate-copy-id"
+	KindWrongRole            Kind = "role"
+	KindWrongMaster          Kind = "elsewhere"
+	KindLoading              Kind = "loading"
+	KindPartialPartition     Kind = "partial-partition"
+	KindSentinelConnections  Kind = "sentinel-connections"
+	KindDNS                  Kind = "dns"
+	KindSlowConnections      Kind = "slow-connections"
+	KindSlow                 Kind = "slow"
+	KindProxy                Kind = "proxy"
+	KindSameAddress          Kind = "same-address"
+	KindNoMajority           Kind = "no-majority"
+	KindHighQuorum           Kind = "high-quorum"
+	KindForming              Kind = "forming"
+	KindSentinelBehind       Kind = "behind"
+	KindTilt                 Kind = "tilt"
+	KindStandby              Kind = "standby"
+	KindPassiveMode          Kind = "outvoted"
+	KindPaused               Kind = "paused"
+	KindVeto                 Kind = "veto"
+	KindMinInterval          Kind = "interval"
+	KindSlotsOpen            Kind = "slots-open"
+	KindViewsDiffer          Kind = "views-differ"
+	KindNodeDown             Kind = "node-down"
+	KindNodeLost             Kind = "node-lost"
+	KindSentinelsDown        Kind = "sentinels-down"
+	KindShardsDiffer         Kind = "shards-differ"
+	KindReplicaColocated     Kind = "replica-colocated"
+	KindFewMasters           Kind = "few-masters"
+	KindFailover             Kind = "failover"
+	KindNoReplica            Kind = "no-replica"
+	KindNoSpareReplica       Kind = "no-spare-replica"
+	KindMasterAuth           Kind = "masterauth"
+	KindIncompatible         Kind = "incompatible"
+	KindLinkDown             Kind = "unlinked"
+	KindSyncing              Kind = "syncing"
+	KindIneligible           Kind = "unfit"
+	KindNoAcks               Kind = "unheard"
+	KindLag                  Kind = "lags"
+	KindDiverged             Kind = "differs"
+	KindNoSpareInSync        Kind = "copies"
+	KindNotDurable           Kind = "not-durable"
+	KindNotApplied           Kind = "not-applied"
+	KindDrift                Kind = "drift"
+	KindZone                 Kind = "zone"
+	KindSettingPending       Kind = "not-in-force"
+	KindSuperseded           Kind = "superseded"
+	KindRepeatedFailovers    Kind = "failovers"
+	KindFailedAttempts       Kind = "tries"
+	KindRestartLoop          Kind = "restarts"
+	KindFlapping             Kind = "flaps"
+	KindLinkBreaks           Kind = "link-breaks"
+	KindAuthFailures         Kind = "logins"
+	KindWritesToReplica      Kind = "misled"
+	KindSlowReaders          Kind = "slow-readers"
+	KindConnectionsRejected  Kind = "rejected"
+	KindMemorySoon           Kind = "memory-soon"
+	KindHostMemoryFull       Kind = "machine-full"
+	KindSentinelDiskSlow     Kind = "sentinel-disk-slow"
+	KindDiskSoon             Kind = "disk-soon"
+	KindClockSkew            Kind = "clock"
+	KindUnsupervisedCluster  Kind = "cluster"
+	KindSentinelCertificate  Kind = "sentinel-certificate"
+	KindSentinelDeniesPeer   Kind = "sentinel-refuses"
+	KindSentinelTLSMismatch  Kind = "sentinel-tls"
+	KindSentinelRefused      Kind = "sentinel-refused"
+	KindSentinelUnresponsive Kind = "sentinel-silent"
+	KindSentinelSlow         Kind = "sentinel-slow"
+	KindSentinelPartitioned  Kind = "sentinel-cut-off"
+	KindSentinelForming      Kind = "sentinel-forming"
+	KindSentinelDisagrees    Kind = "disagree"
+	KindDuplicateID          Kind = "twins"
+	KindSecretMismatch       Kind = "secret"
+	KindForeignSentinel      Kind = "foreign-sentinel"
+	KindTwoNames             Kind = "two-names"
+	KindContested            Kind = "contested"
+	KindCertificateSoon      Kind = "certificate-soon"
+	KindBackupStale          Kind = "backup-stale"
+	KindGuardUnconfirmed     Kind = "guard-unconfirmed"
+	KindWritableReplica      Kind = "writable"
+	KindToolDenied           Kind = "not-let-in"
+	KindToolCannotReach      Kind = "not-reached"
+	KindToolCannotResolve    Kind = "names"
+	KindNodeJoining          Kind = "node-joins"
+	KindUsersDiffer          Kind = "users-differ"
+	KindExcessPermissions    Kind = "excess-permissions"
+	KindDirectiveIgnored     Kind = "line-ignored"
+	KindRotation             Kind = "rotation"
+	KindNotSaved             Kind = "not-saved"
+	KindDriftUnchecked       Kind = "drift-unchecked"
+	KindSinglePoint          Kind = "single-point"
+	KindZoneUnused           Kind = "zone-unused"
+	KindFewSentinels         Kind = "few-sentinels"
+	KindSentinelJoining      Kind = "sentinel-joins"
+)

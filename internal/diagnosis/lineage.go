@@ -62,7 +62,7 @@ func (ck *checker) checkAwaited() {
 	}
 	text := ck.awaitedText()
 	if master := ck.findingFor(ck.f.Master.Addr); master == nil || !strings.Contains(master.Consequence, text) {
-		ck.report("awaited", "", text).advise(ck.awaitedAdvice())
+		ck.report(KindAwaitingServer, "", text).advise(ck.awaitedAdvice())
 	}
 }
 
@@ -121,13 +121,13 @@ func (ck *checker) recoveryAdvice(addr string) string {
 func (ck *checker) checkGuard(s *Server, subject string) {
 	switch s.Info.Guard {
 	case GuardWaiting:
-		ck.report("guard-waiting", s.Addr, subject+" accepts no writes until a sentinel confirms its role.").
+		ck.report(KindGuardWaiting, s.Addr, subject+" accepts no writes until a sentinel confirms its role.").
 			advise("If this persists, check that a majority of the sentinels is running and can reach all servers of the replica set.")
 	case GuardUnconfirmed:
-		ck.report("guard-unconfirmed", s.Addr, subject+" accepts writes although no sentinel has confirmed its role since it started.").
+		ck.report(KindGuardUnconfirmed, s.Addr, subject+" accepts writes although no sentinel has confirmed its role since it started.").
 			impact("Another server may have newer data.").advise("Check that a majority of the sentinels is running and can reach it.")
 	case GuardRefusing:
-		ck.report("guard-refusing", s.Addr, subject+" refuses to synchronize: it has data that its master lacks.").advise(ck.refusingAdvice(s))
+		ck.report(KindGuardRefusing, s.Addr, subject+" refuses to synchronize: it has data that its master lacks.").advise(ck.refusingAdvice(s))
 	}
 }
 
@@ -152,7 +152,7 @@ func divergedText(subject string, i *Info) string {
 
 // reportDiverged reports a replica for which [Server.Diverged] is true.
 func (ck *checker) reportDiverged(s *Server, subject string) {
-	f := ck.report("differs", s.Addr, divergedText(subject, &s.Info))
+	f := ck.report(KindDiverged, s.Addr, divergedText(subject, &s.Info))
 	switch {
 	case ck.f.Master.Down:
 		f.advise("Its log file lists the commands. Do not resynchronize it until the replica set has a working master.")

@@ -18,38 +18,38 @@ func TestLineageFindings(t *testing.T) {
 	unfit := func(reason string) func(*Facts) { return func(f *Facts) { f.Replicas[1].Unfit = reason } }
 	reports := func(fields string) func(*Facts) { return func(f *Facts) { f.Replicas[1].setInfo(fields) } }
 	for _, s := range []faultCase{
-		{name: "stale", edit: stale, kind: "stale", cause: master + "restarted with older data", impact: "10.0.0.2:6379 is about to be promoted."},
-		{name: "stale before the others agree", edit: func(f *Facts) { stale(f); f.Votes = 1 }, kind: "stale", advice: "other sentinels"},
+		{name: "stale", edit: stale, kind: KindStaleMaster, cause: master + "restarted with older data", impact: "10.0.0.2:6379 is about to be promoted."},
+		{name: "stale before the others agree", edit: func(f *Facts) { stale(f); f.Votes = 1 }, kind: KindStaleMaster, advice: "other sentinels"},
 		{name: "stale and paused", edit: func(f *Facts) { stale(f); f.Held.Code = Paused },
-			kind: "stale", advice: "ACCEPT-DATA m 10.0.0.1 6379. To keep the newer data of a replica: vedette resume m"},
+			kind: KindStaleMaster, advice: "ACCEPT-DATA m 10.0.0.1 6379. To keep the newer data of a replica: vedette resume m"},
 		{name: "empty and paused", edit: func(f *Facts) { stale(f); f.Master.Trouble, f.Held.Code = "empty", Paused },
-			kind: "empty", advice: "ACCEPT-DATA m 10.0.0.1 6379"},
+			kind: KindEmptyRestart, advice: "ACCEPT-DATA m 10.0.0.1 6379"},
 		{name: "awaited replica is down", edit: func(f *Facts) { await(f); f.Replicas[1].markDown("refused") }, count: 2,
-			kind: "stale", advice: "Start " + other, impact: "The sentinels wait for 10.0.0.3:6379, which may have newer data. They continue only when that data is available or an operator decides."},
+			kind: KindStaleMaster, advice: "Start " + other, impact: "The sentinels wait for 10.0.0.3:6379, which may have newer data. They continue only when that data is available or an operator decides."},
 		{name: "awaited replica loads", edit: func(f *Facts) { await(f); f.Replicas[1].Trouble = "loading" }, count: 2,
-			kind: "stale", advice: "Wait until " + other + " has loaded"},
+			kind: KindStaleMaster, advice: "Wait until " + other + " has loaded"},
 		{name: "awaited replica has priority 0", edit: func(f *Facts) { await(f); f.Replicas[1].Unfit = "priority 0" }, count: 2,
-			kind: "stale", advice: "-h 10.0.0.3 -p 6379 CONFIG SET replica-priority 100"},
-		{name: "awaited and paused", edit: func(f *Facts) { await(f); f.Held.Code = Paused }, count: 2, kind: "stale", advice: "vedette resume"},
+			kind: KindStaleMaster, advice: "-h 10.0.0.3 -p 6379 CONFIG SET replica-priority 100"},
+		{name: "awaited and paused", edit: func(f *Facts) { await(f); f.Held.Code = Paused }, count: 2, kind: KindStaleMaster, advice: "vedette resume"},
 		{name: "awaited master", edit: func(f *Facts) {
 			f.Master.markDown("refused")
 			f.Votes, f.Next, f.Careless, f.Awaited, f.AwaitedFor = 3, "", true, []string{f.Master.Addr}, time.Minute
-		}, kind: "master-down", advice: "--accept-data-loss", impact: "The sentinels wait for 10.0.0.1:6379, which may have newer data. In 1 min they continue without that data."},
+		}, kind: KindMasterDown, advice: "--accept-data-loss", impact: "The sentinels wait for 10.0.0.1:6379, which may have newer data. In 1 min they continue without that data."},
 		{name: "awaited by a gated master", edit: func(f *Facts) { f.Awaited = []string{other}; f.Master.setInfo("vedette_guard:waiting") }, count: 2,
-			kind: "awaited", advice: "ACCEPT-DATA m HOST PORT"},
-		{name: "waiting", edit: func(f *Facts) { f.Master.setInfo("vedette_guard:waiting") }, kind: "guard-waiting", cause: master + "accepts no writes"},
-		{name: "unconfirmed", edit: func(f *Facts) { f.Master.setInfo("vedette_guard:unconfirmed") }, kind: "guard-unconfirmed", hint: true},
+			kind: KindAwaitingServer, advice: "ACCEPT-DATA m HOST PORT"},
+		{name: "waiting", edit: func(f *Facts) { f.Master.setInfo("vedette_guard:waiting") }, kind: KindGuardWaiting, cause: master + "accepts no writes"},
+		{name: "unconfirmed", edit: func(f *Facts) { f.Master.setInfo("vedette_guard:unconfirmed") }, kind: KindGuardUnconfirmed, hint: true},
 		{name: "refusing", edit: func(f *Facts) {
 			f.Replicas[1].setInfo("vedette_guard:refusing")
 			f.Replicas[1].LinkUp, f.Replicas[1].LinkDown = false, time.Minute
-		}, kind: "guard-refusing", advice: "-h 10.0.0.3 -p 6379 REPLICAOF 10.0.0.1 6379"},
-		{name: "diverged Vedette", edit: reports("vedette_version:1\r\nvedette_guard:on\r\nslave_skipped_commands:2"), kind: "differs", advice: "automatically"},
-		{name: "diverged Redis", edit: reports("unexpected_error_replies:2"), kind: "differs", cause: replica + "could not execute 2 commands",
+		}, kind: KindGuardRefusing, advice: "-h 10.0.0.3 -p 6379 REPLICAOF 10.0.0.1 6379"},
+		{name: "diverged Vedette", edit: reports("vedette_version:1\r\nvedette_guard:on\r\nslave_skipped_commands:2"), kind: KindDiverged, advice: "automatically"},
+		{name: "diverged Redis", edit: reports("unexpected_error_replies:2"), kind: KindDiverged, cause: replica + "could not execute 2 commands",
 			advice: `printf '%s\n' MULTI 'REPLICAOF NO ONE' 'REPLICAOF 10.0.0.1 6379' EXEC | vedette cli -h 10.0.0.3 -p 6379; vedette cli -h 10.0.0.3 -p 6379 CONFIG RESETSTAT`},
-		{name: "diverged without a counter", edit: unfit("diverged from its master"), kind: "differs", cause: replica + "has diverged"},
-		{name: "lacks newer writes", edit: unfit("lacks newer writes"), kind: "unfit", cause: replica + "cannot be promoted: it lacks writes"},
-		{name: "no newer", edit: unfit("no newer than the master"), kind: "unfit", cause: replica + "cannot be promoted: its data is no newer"},
-		{name: "not verified", edit: unfit("restarted and not verified"), kind: "unfit", advice: "second copy"},
+		{name: "diverged without a counter", edit: unfit("diverged from its master"), kind: KindDiverged, cause: replica + "has diverged"},
+		{name: "lacks newer writes", edit: unfit("lacks newer writes"), kind: KindIneligible, cause: replica + "cannot be promoted: it lacks writes"},
+		{name: "no newer", edit: unfit("no newer than the master"), kind: KindIneligible, cause: replica + "cannot be promoted: its data is no newer"},
+		{name: "not verified", edit: unfit("restarted and not verified"), kind: KindIneligible, advice: "second copy"},
 	} {
 		t.Run(s.name, s.test)
 	}

@@ -18,14 +18,6 @@ const (
 	Discarded = "discarded" // another server discarded writes that the master lacks
 )
 
-// Kinds of findings about past data loss. Their severity is Healthy, because the health status
-// describes current service and scripts wait on it. Unlike other Healthy findings, they are shown next
-// to the health status.
-const (
-	kindWritesLost  = "writes-lost"
-	kindLossUnknown = "loss-unknown"
-)
-
 const maxLossesListed = 3 // data loss events listed in one finding
 
 // RescueAdvice says where lost writes may still be found.
@@ -35,9 +27,6 @@ const RescueAdvice = "Vedette servers save a rescue file before discarding write
 func KeepsMaster(outcome string) bool {
 	return outcome == Restarted || outcome == Restored || outcome == Discarded
 }
-
-// IsLoss reports whether f is about writes that were lost or may have been.
-func (f *Finding) IsLoss() bool { return f.Kind == kindWritesLost || f.Kind == kindLossUnknown }
 
 // RecordLoss formats the data loss of any history record. A restore discards the later writes on
 // purpose, so its record counts none as lost, which does not mean that they still exist.
@@ -111,11 +100,11 @@ func (ck *checker) checkLosses() {
 		}
 	}
 	if len(measured) > 0 {
-		ck.report(kindWritesLost, "", "Writes were lost: "+listLosses(measured)+".").
+		ck.report(KindWritesLost, "", "Writes were lost: "+listLosses(measured)+".").
 			advise(RescueAdvice+" Details", ck.toolCommand("history"))
 	}
 	if len(unknown) > 0 {
-		ck.report(kindLossUnknown, "", "Writes may have been lost "+listLosses(unknown)+".").impact("The amount is unknown.").
+		ck.report(KindLossUnknown, "", "Writes may have been lost "+listLosses(unknown)+".").impact("The amount is unknown.").
 			advise("If a server is still down, start it, so that the sentinels can compare its data. "+RescueAdvice+" Details", ck.toolCommand("history"))
 	}
 }

@@ -15,7 +15,7 @@ func (ck *checker) checkNoLoss() {
 	ck.checkCopyIDs()
 	c := ck.f.Copies
 	if text := ck.f.NotInForce; text != "" && ck.f.Undecided.Code != Forming {
-		ck.report("not-in-force", "", text).advise("The setting takes effect automatically once this is resolved.")
+		ck.report(KindSettingPending, "", text).advise("The setting takes effect automatically once this is resolved.")
 		return
 	}
 	if c == nil || c.State == "safe" || c.State == "" {
@@ -28,16 +28,16 @@ func (ck *checker) checkNoLoss() {
 		ck.reportSuperseded()
 		return
 	}
-	kind, impact := "copies", ""
+	kind, impact := KindNoSpareInSync, ""
 	switch {
 	case c.State == "starting" && c.OtherZone:
 		impact = fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers, in two zones.", c.Need)
 	case c.State == "blocked" && c.OtherZone:
-		kind, impact = "blocked", fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers in two zones (no-loss-other-zone).", c.Need)
+		kind, impact = KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers in two zones (no-loss-other-zone).", c.Need)
 	case c.State == "starting":
 		impact = fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers.", c.Need)
 	case c.State == "blocked":
-		kind, impact = "blocked", fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers, including the master.", c.Need)
+		kind, impact = KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers, including the master.", c.Need)
 	case c.Prefer:
 		impact = fmt.Sprintf("One more failure can lose acknowledged writes. In-sync servers required: %d. Available: %d.", c.Need, c.Have)
 	default:
@@ -65,7 +65,8 @@ func (ck *checker) checkNoLoss() {
 	}
 	switch {
 	case first != nil && c.State == "blocked":
-		first.Kind, first.Health = kind, Down
+		first.reclassify(kind)
+		first.Health = Down
 		first.impact(impact)
 		if !c.Prefer && !c.OtherZone {
 			first.impact("If no server can return, add a replica, or give up the guarantee with SENTINEL SET " + ck.name() + " no-loss-prefer availability.")
@@ -83,7 +84,7 @@ func (ck *checker) checkNoLoss() {
 }
 
 func (ck *checker) reportOutOfSync(r *Server) *Finding {
-	f := ck.report("copies", r.Addr, "The replica "+r.Addr+" is not in the in-sync set: "+r.WhyNoCopy()+".")
+	f := ck.report(KindNoSpareInSync, r.Addr, "The replica "+r.Addr+" is not in the in-sync set: "+r.WhyNoCopy()+".")
 	switch r.Copy {
 	case CopyUnsupported:
 		return f.advise("Upgrade it to the master's version.")
@@ -146,10 +147,10 @@ func (ck *checker) reportLastInSync() {
 		r := &ck.f.Replicas[i]
 		switch r.Copy {
 		case CopyLost:
-			ck.report("copies", r.Addr, "The replica "+r.Addr+" had every acknowledged write, but may have lost some in a restart.")
+			ck.report(KindNoSpareInSync, r.Addr, "The replica "+r.Addr+" had every acknowledged write, but may have lost some in a restart.")
 		case CopyUnavailable:
 			if r.HadAll {
-				ck.report("copies", r.Addr, "The replica "+r.Addr+" has every acknowledged write, but is not responding.").
+				ck.report(KindNoSpareInSync, r.Addr, "The replica "+r.Addr+" has every acknowledged write, but is not responding.").
 					advise("Start it or check its network. The replica set recovers automatically when it returns.")
 			}
 		}
@@ -160,7 +161,7 @@ func (ck *checker) reportLastInSync() {
 func (ck *checker) reportSuperseded() {
 	c := ck.f.Copies
 	if c.NeverLed {
-		ck.report("blocked", "", "The master is not serving clients: it is configured with no-loss yes, and no sentinel has activated it as master.").
+		ck.report(KindWritesBlocked, "", "The master is not serving clients: it is configured with no-loss yes, and no sentinel has activated it as master.").
 			advise("Enable no-loss mode on these sentinels", ck.sentinelCommand("SET %s no-loss yes", ck.name()))
 		return
 	}
@@ -168,7 +169,7 @@ func (ck *checker) reportSuperseded() {
 	if c.Led {
 		detail = "these sentinels have been superseded"
 	}
-	f := ck.report("superseded", "", "No-loss mode was enabled by another sentinel cluster, or before this one lost its state: "+detail+".")
+	f := ck.report(KindSuperseded, "", "No-loss mode was enabled by another sentinel cluster, or before this one lost its state: "+detail+".")
 	if ck.f.Master.Down {
 		f.advise("Disable no-loss mode on all reachable servers", ck.sentinelCommand("SET %s no-loss no", ck.name()))
 		return

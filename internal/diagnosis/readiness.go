@@ -28,13 +28,13 @@ func (ck *checker) checkReadiness() {
 		return
 	}
 	if f.Running != nil {
-		if !slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Kind == "blocked" }) { // then waiting would not help
-			ck.report("failover", "", "A failover of "+f.Name+" is in progress. "+ck.progressText()).advise("Wait for the failover to complete.")
+		if !slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Is(KindWritesBlocked) }) { // then waiting would not help
+			ck.report(KindFailover, "", "A failover of "+f.Name+" is in progress. "+ck.progressText()).advise("Wait for the failover to complete.")
 		}
 		return
 	}
 	cloned := f.Undecided.Code == Forming && slices.ContainsFunc(f.Sentinels, func(s Sentinel) bool { return s.Self && s.Twin != "" })
-	explained := cloned || slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Kind == "same-address" })
+	explained := cloned || slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Is(KindSameAddress) })
 	if f.Undecided.Code != "" && !explained {
 		ck.reportNoQuorum()
 	} else if reason := ck.unusableSentinelFinding(); f.lacksVoters() && !explained && reason != nil {
@@ -42,7 +42,7 @@ func (ck *checker) checkReadiness() {
 	}
 	if f.suppressed() {
 		advice, commands := ck.suppressedAdvice()
-		ck.report(f.Held.Code, "", human.UpperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
+		ck.report(Kind(f.Held.Code), "", human.UpperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
 	}
 	ck.checkCandidates()
 	ck.checkSpareReplicas()
@@ -52,7 +52,7 @@ func (ck *checker) checkReadiness() {
 func (ck *checker) checkSpareReplicas() {
 	m, replicas := &ck.f.Master, int64(len(ck.f.Replicas))
 	if need := m.Info.MinReplicas; replicas > 0 && need >= replicas && !m.lacksReplicas() {
-		ck.report("no-spare-replica", "", fmt.Sprintf("min-replicas-to-write is %d, and the master has no more replicas than that.", need)).
+		ck.report(KindNoSpareReplica, "", fmt.Sprintf("min-replicas-to-write is %d, and the master has no more replicas than that.", need)).
 			impact("If any server fails, writes are rejected, even after a failover.").
 			advise("Add a replica, or lower the setting", ck.setCommand(m.Addr, "min-replicas-to-write", fmt.Sprint(replicas-1)))
 	}
@@ -94,23 +94,23 @@ func (ck *checker) reportNoQuorum() {
 			unavailable = append(unavailable, s.Addr)
 		}
 	}
-	kind, cause := f.Undecided.Code, human.UpperFirst(ck.noQuorumText())
+	kind, cause := Kind(f.Undecided.Code), human.UpperFirst(ck.noQuorumText())
 	if f.quorumBlocksBootstrap() {
-		kind = HighQuorum
+		kind = KindHighQuorum
 	}
-	if kind == NoMajority && len(unavailable) > 0 && !f.Leaderless() { // during an election, missing peers are not the cause
+	if kind == KindNoMajority && len(unavailable) > 0 && !f.Leaderless() { // during an election, missing peers are not the cause
 		cause = fmt.Sprintf("Sentinels unavailable (%d of %d): %s.", len(unavailable), len(f.Sentinels), human.List(unavailable))
 		for _, addr := range unavailable {
 			ck.drop(addr)
 		}
 	}
 	found := ck.report(kind, "", cause).impact("Automatic failover is not possible.").advise(ck.noQuorumAdvice())
-	if found.Code = NoQuorum; kind == HighQuorum && f.Undecided.Code == Forming {
+	if found.Code = NoQuorum; kind == KindHighQuorum && f.Undecided.Code == Forming {
 		found.advise("Start the remaining sentinels. If there are none, lower the quorum on each", ck.broadcastCommands(fmt.Sprintf("SENTINEL SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1))...)
 	}
 	// Sentinels discover each other through the master, so a wrong auth-pass keeps them from forming a
 	// cluster.
-	if kind == Forming && f.Master.Trend.BadLogins >= authFailuresWarn {
+	if kind == KindForming && f.Master.Trend.BadLogins >= authFailuresWarn {
 		found.Cause += " The master reports repeated authentication failures, possibly from other sentinels."
 		host := cmp.Or(f.Master.authFailureHost(), "HOST")
 		addr := net.JoinHostPort(host, ck.sentinelPort())
@@ -249,12 +249,12 @@ func (ck *checker) suppressedAdvice() (string, []string) {
 // checkCandidates reports replicas that are ineligible for promotion, and the lack of any eligible one.
 func (ck *checker) checkCandidates() {
 	f := ck.f
-	if found := ck.findingFor(f.Master.Addr); found != nil && found.Kind == "wrong-port" && len(f.Replicas) == 0 {
+	if found := ck.findingFor(f.Master.Addr); found != nil && found.Is(KindWrongPort) && len(f.Replicas) == 0 {
 		found.Code = NoGoodReplica // the monitored address is not a data server
 		return
 	}
 	if len(f.Replicas) == 0 && !f.Master.Down {
-		ck.report("no-replica", "", "The master "+f.Master.Addr+" has no replica to fail over to.").
+		ck.report(KindNoReplica, "", "The master "+f.Master.Addr+" has no replica to fail over to.").
 			advise("Add a replica: " + ck.addReplicaCommand("HOST:PORT")).Code = NoGoodReplica
 		return
 	}
@@ -274,7 +274,7 @@ func (ck *checker) checkCandidates() {
 		}
 	}
 	if f.Next == "" && first == nil && !f.Master.Down {
-		ck.report("no-replica", "", "No replica is currently eligible for promotion.").advise("Retry in a few seconds.").Code = NoGoodReplica
+		ck.report(KindNoReplica, "", "No replica is currently eligible for promotion.").advise("Retry in a few seconds.").Code = NoGoodReplica
 	}
 }
 
@@ -287,7 +287,7 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 			return nil // the reason is transient or harmless, and another replica can be promoted
 		}
 	}
-	f := ck.report("unfit", r.Addr, "The replica "+r.Addr+" cannot be promoted: "+r.WhyUnfit()+".")
+	f := ck.report(KindIneligible, r.Addr, "The replica "+r.Addr+" cannot be promoted: "+r.WhyUnfit()+".")
 	switch r.Unfit {
 	case "priority 0":
 		return f.advise("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))

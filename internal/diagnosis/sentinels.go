@@ -28,25 +28,25 @@ func (ck *checker) checkSentinels() {
 			if s.Addr == s.Twin {
 				text = fmt.Sprintf("The sentinel %s has the same myid as another sentinel: it is a clone.", s.Twin)
 			}
-			ck.report("twins", s.Twin, text).impact("The duplicate cannot vote.").
+			ck.report(KindDuplicateID, s.Twin, text).impact("The duplicate cannot vote.").
 				advise("Stop the duplicate, delete all files in its directory except sentinel.conf, remove the sentinel myid line, and restart it.")
 		}
 		for _, l := range s.Ignored {
 			ck.reportIgnored(s, l)
 		}
 		if s.Unproven {
-			ck.report("secret", s.Addr, "The sentinel "+s.Addr+" has a different cluster-secret from its peers, or none.").impact("It remains a member for now.").
+			ck.report(KindSecretMismatch, s.Addr, "The sentinel "+s.Addr+" has a different cluster-secret from its peers, or none.").impact("It remains a member for now.").
 				advise("Set the same secret as on its peers", cliCommand(s.Addr, "SENTINEL CONFIG SET cluster-secret SECRET"))
 		}
 	}
 	ck.checkDuplicateAddress()
 	ck.checkSentinelUsers()
 	for _, addr := range ck.f.Foreign {
-		ck.report("secret", addr, "The sentinel at "+addr+" failed cluster-secret authentication and cannot vote.").
+		ck.report(KindSecretMismatch, addr, "The sentinel at "+addr+" failed cluster-secret authentication and cannot vote.").
 			advise("If it belongs to this sentinel cluster", cliCommand(addr, "SENTINEL CONFIG SET cluster-secret SECRET"))
 	}
 	if ck.f.Contested {
-		ck.report("contested", "", "Another sentinel cluster also monitors "+ck.f.Name+" and may fail it over independently.").
+		ck.report(KindContested, "", "Another sentinel cluster also monitors "+ck.f.Name+" and may fail it over independently.").
 			advise("A sentinel can belong to only one cluster: run a separate sentinel for each replica set. To list this cluster's members", ck.sentinelCommand("RAFT STATUS")).Code = NoQuorum
 	}
 }
@@ -61,7 +61,7 @@ func (ck *checker) checkDuplicateAddress() {
 			seen[addr] = true
 			continue
 		}
-		found := ck.report("same-address", addr, "More than one sentinel announces the address "+addr+".").
+		found := ck.report(KindSameAddress, addr, "More than one sentinel announces the address "+addr+".").
 			advise("In containers or behind NAT, set sentinel announce-ip and sentinel announce-port in each sentinel.conf to an address that its peers can reach.")
 		if ck.f.Undecided.Code != "" {
 			found.impact("They cannot discover each other, so automatic failover is not possible.").Code = NoQuorum
@@ -84,59 +84,59 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 	subject := s.subject()
 	switch {
 	case s.OtherDeployment:
-		ck.report("foreign-sentinel", s.Addr, subject+" belongs to another deployment, which also has a master named "+ck.f.Name+". It is ignored.").
+		ck.report(KindForeignSentinel, s.Addr, subject+" belongs to another deployment, which also has a master named "+ck.f.Name+". It is ignored.").
 			impact("Client libraries that ask it are sent to the other deployment.").
 			advise("Remove the address from the clients' lists of sentinels, or move that sentinel. A different sentinel password for each deployment prevents this.")
 	case s.Store != "":
 		ck.reportStoreFault(s, subject)
 	case s.Text != "":
-		ck.reportCertError(s.Addr, subject, s.Text).Kind = "sentinel-certificate"
+		ck.reportCertError(s.Addr, subject, s.Text).reclassify(KindSentinelCertificate)
 	case s.Refusal != "":
 		ck.reportPeerRejection(s)
 	case s.Language != "":
-		ck.report("sentinel-tls", s.Addr, subject+" is unreachable: "+s.Language+".").
+		ck.report(KindSentinelTLSMismatch, s.Addr, subject+" is unreachable: "+s.Language+".").
 			advise("TLS between sentinels requires tls-replication yes and tls-port. Set both on all sentinels, or on none.")
 	case s.Refused && !s.Up:
-		ck.report("sentinel-refused", s.Addr, subject+" is not running: connection refused.").advise("Start it. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
+		ck.report(KindSentinelRefused, s.Addr, subject+" is not running: connection refused.").advise("Start it. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.Down || s.Asked && s.Answer != "" && !s.Up:
 		text := subject + " is not responding."
 		if s.Silent >= unresponsiveAfter {
 			text = fmt.Sprintf("%s has not responded for %s.", subject, human.Duration(s.Silent))
 		}
-		ck.report("sentinel-silent", s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
+		ck.report(KindSentinelUnresponsive, s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.NonVoter && ck.f.Undecided.Code == "" && ck.f.voters() < faultTolerantVoters:
 		ck.reportNotJoined(s, subject).impact("Until it has, a failover needs every other sentinel.")
 	case s.Joining:
-		ck.report("sentinel-joins", s.Addr, subject+" has just started and is joining the sentinel cluster.")
+		ck.report(KindSentinelJoining, s.Addr, subject+" has just started and is joining the sentinel cluster.")
 	// Not a partition: the quorum is lost because the peers are stopped, so this sentinel gets no
 	// finding.
 	case s.State == "no-quorum" && ck.f.majorityStopped():
 	case s.Asked && s.State == "no-quorum":
-		ck.report("sentinel-cut-off", s.Addr, subject+" cannot reach a majority of the sentinels: it takes no action, and its view may be stale.").
+		ck.report(KindSentinelPartitioned, s.Addr, subject+" cannot reach a majority of the sentinels: it takes no action, and its view may be stale.").
 			advise("Check that the other sentinels are running, and its network connection to them.")
 	case ck.f.Undecided.Code == Forming && (s.Self || s.State == Forming): // reportNoQuorum covers all sentinels in one finding
 	case s.Asked && s.State == "forming":
 		ck.reportNotJoined(s, subject)
 	case s.Tilt:
-		ck.report("tilt", s.Addr, subject+" stalled and is in TILT mode: it takes no action for 30 seconds.").advise("Check the load on its host.")
+		ck.report(KindTilt, s.Addr, subject+" stalled and is in TILT mode: it takes no action for 30 seconds.").advise("Check the load on its host.")
 	}
 	if s.Store == "" {
 		ck.checkFiles(s.Addr, subject, s.FileFaults, "")
 	}
 	if s.SlowWrites > 0 && s.Store == "" {
-		ck.report("sentinel-disk-slow", s.Addr, fmt.Sprintf("The disk of the sentinel %s is slow: a write takes %d ms.", s.Addr, s.SlowWrites.Milliseconds())).
+		ck.report(KindSentinelDiskSlow, s.Addr, fmt.Sprintf("The disk of the sentinel %s is slow: a write takes %d ms.", s.Addr, s.SlowWrites.Milliseconds())).
 			impact("A failover needs three disk writes, or about nine if the Raft leader also fails.").advise("Move its directory to a faster or less busy disk.")
 	}
 	if s.FullIn > 0 && s.Store == "" {
-		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of the sentinel %s will be full in %s at the current rate.", s.Addr, human.Duration(s.FullIn))).impact("The sentinel will then be unable to vote.").advise("Free disk space.")
+		ck.report(KindDiskSoon, s.Addr, fmt.Sprintf("The disk of the sentinel %s will be full in %s at the current rate.", s.Addr, human.Duration(s.FullIn))).impact("The sentinel will then be unable to vote.").advise("Free disk space.")
 	}
 	if s.Master != "" && s.Master != ck.f.Master.Addr && s.State != "no-quorum" {
-		ck.report("disagree", s.Addr, fmt.Sprintf("%s directs clients to %s instead of %s.", subject, s.Master, ck.f.Master.Addr)).advise("The majority's view is authoritative. Check whether this sentinel is partitioned from its peers.")
+		ck.report(KindSentinelDisagrees, s.Addr, fmt.Sprintf("%s directs clients to %s instead of %s.", subject, s.Master, ck.f.Master.Addr)).advise("The majority's view is authoritative. Check whether this sentinel is partitioned from its peers.")
 	}
 }
 
 func (ck *checker) reportNotJoined(s *Sentinel, subject string) *Finding {
-	f := ck.report("sentinel-forming", s.Addr, subject+" has not joined the sentinel cluster yet.").advise("All sentinels must monitor the same master and be able to reach each other.")
+	f := ck.report(KindSentinelForming, s.Addr, subject+" has not joined the sentinel cluster yet.").advise("All sentinels must monitor the same master and be able to reach each other.")
 	if s.Waits != "" {
 		f.Cause = subject + " has not joined the sentinel cluster yet: it is waiting " + s.Waits + "."
 	}
@@ -174,12 +174,12 @@ func (ck *checker) reportStoreFault(s *Sentinel, subject string) {
 	if s.StoreText != "" && s.Store != "full" {
 		text += ": " + strings.TrimRight(s.StoreText, ".")
 	}
-	ck.report("sentinel-disk", s.Addr, text+".").impact("The sentinel cannot vote until this is fixed.").advise("Free disk space or repair the disk. The sentinel recovers automatically.")
+	ck.report(KindSentinelDisk, s.Addr, text+".").impact("The sentinel cannot vote until this is fixed.").advise("Free disk space or repair the disk. The sentinel recovers automatically.")
 }
 
 // reportPeerRejection reports a peer that denies access to the reporting sentinel.
 func (ck *checker) reportPeerRejection(s *Sentinel) {
-	f := ck.report("sentinel-refuses", s.Addr, fmt.Sprintf("The sentinel %s denies access to this sentinel: %s.", s.Addr, strings.TrimRight(s.Refusal, ".")))
+	f := ck.report(KindSentinelDeniesPeer, s.Addr, fmt.Sprintf("The sentinel %s denies access to this sentinel: %s.", s.Addr, strings.TrimRight(s.Refusal, ".")))
 	switch {
 	case strings.Contains(s.Refusal, "cluster-secret"):
 		f.advise("Set the peers' secret on this sentinel", ck.sentinelCommand("CONFIG SET cluster-secret SECRET"))
@@ -201,7 +201,7 @@ func StandbyText(name string) string {
 
 func (ck *checker) reportStandby() {
 	name := ck.f.Undecided.Text
-	found := ck.report(Standby, "", human.UpperFirst(StandbyText(name))).impact("This sentinel does not reconfigure them, and starts no failover.")
+	found := ck.report(KindStandby, "", human.UpperFirst(StandbyText(name))).impact("This sentinel does not reconfigure them, and starts no failover.")
 	if found.Code = NoQuorum; name == "" {
 		found.advise("Retry in a few seconds.")
 		return

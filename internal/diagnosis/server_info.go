@@ -47,7 +47,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 	}
 	ck.checkFiles(s.Addr, subject, i.FileFaults, i.SaveFailed)
 	if i.ClientsMax > 0 && float64(i.Clients) >= nearLimitRatio*float64(i.ClientsMax) {
-		f := ck.report("clients-full", s.Addr, fmt.Sprintf("%s has %d clients, and maxclients is %d.", subject, i.Clients, i.ClientsMax))
+		f := ck.report(KindClientsFull, s.Addr, fmt.Sprintf("%s has %d clients, and maxclients is %d.", subject, i.Clients, i.ClientsMax))
 		raise := ck.setCommand(s.Addr, "maxclients", fmt.Sprint(2*i.ClientsMax))
 		if f.impact("Connections over the limit are rejected, including the sentinels'."); i.Clients < i.ClientsMax {
 			f.advise("Check clients for connection leaks. Meanwhile, raise the limit", raise)
@@ -56,7 +56,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 		}
 	}
 	if i.FailoverStage() != "" {
-		ck.report("handover", s.Addr, fmt.Sprintf("%s is executing a FAILOVER command: %s.", subject, i.FailoverStage())).impact("Writes are blocked.").
+		ck.report(KindHandover, s.Addr, fmt.Sprintf("%s is executing a FAILOVER command: %s.", subject, i.FailoverStage())).impact("Writes are blocked.").
 			advise("If it does not complete", cliCommand(s.Addr, "FAILOVER ABORT"))
 	}
 	if i.Paused > unresponsiveAfter && i.FailoverStage() == "" && ck.f.Running == nil {
@@ -64,7 +64,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 		if i.PausedAll {
 			impact = "All commands are blocked."
 		}
-		ck.report("client-pause", s.Addr, fmt.Sprintf("CLIENT PAUSE is in effect on %s for another %s.", human.LowerFirst(subject), human.Duration(i.Paused))).impact(impact).
+		ck.report(KindClientPause, s.Addr, fmt.Sprintf("CLIENT PAUSE is in effect on %s for another %s.", human.LowerFirst(subject), human.Duration(i.Paused))).impact(impact).
 			advise("To end the pause", cliCommand(s.Addr, "CLIENT UNPAUSE"))
 	}
 	if i.Cluster && ck.f.Cluster == "" && s.Addr == ck.f.Master.Addr {
@@ -81,7 +81,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 // reportUnsupervised reports a master that belongs to a Redis Cluster but is not monitored as a shard.
 // supervised is set if the node already lets some sentinel cluster run its failovers.
 func (ck *checker) reportUnsupervised(s *Server, subject string, supervised bool) {
-	f, remove := ck.report("cluster", s.Addr, subject+" is a node of a Redis Cluster."), ck.sentinelCommand("REMOVE %s", ck.name())
+	f, remove := ck.report(KindUnsupervisedCluster, s.Addr, subject+" is a node of a Redis Cluster."), ck.sentinelCommand("REMOVE %s", ck.name())
 	if supervised {
 		f.impact("It is in supervised mode, but is not yet a shard under this name: neither its cluster nor these sentinels will fail it over.").
 			advise("If this persists, it is supervised under another name or by other sentinels. If those are permanently gone, as after SENTINEL RAFT TAKEOVER, "+
@@ -105,7 +105,7 @@ func (ck *checker) checkPasswordChanged(s *Server, subject string) {
 	if strings.HasPrefix(s.LockedOut, "NOAUTH") {
 		cause = subject + " requires a password, but the sentinels have none configured."
 	}
-	f := ck.report("password", s.Addr, cause).impact("Their existing connections work, but they will be unable to reconnect.")
+	f := ck.report(KindPassword, s.Addr, cause).impact("Their existing connections work, but they will be unable to reconnect.")
 	advice := ck.passwordAdvice(s)
 	if s.Addr == ck.f.Master.Addr && len(ck.f.Replicas) > 0 {
 		f.impact("The same applies to replicas with an outdated masterauth.")
@@ -128,16 +128,16 @@ func (ck *checker) checkMemory(s *Server, subject string) {
 		if i.Policy != "noeviction" {
 			reason = "no key has a TTL, so maxmemory-policy " + i.Policy + " cannot evict any"
 		}
-		ck.report("memory-full", s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, human.Size(i.MemoryMax), reason)).impact("Writes fail with OOM.").
+		ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, human.Size(i.MemoryMax), reason)).impact("Writes fail with OOM.").
 			advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryMax, i.MemoryCounted))))
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && float64(i.MemoryCounted) >= 0.9*float64(i.MemoryMax):
-		ck.report("memory-soon", s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, human.Size(i.MemoryCounted), human.Size(i.MemoryMax))).
+		ck.report(KindMemorySoon, s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, human.Size(i.MemoryCounted), human.Size(i.MemoryMax))).
 			impact("Writes will fail at the limit.").advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(i.MemoryMax)))
 	case i.MemorySystem > 0 && float64(i.MemoryProcess) >= 0.9*float64(i.MemorySystem):
-		ck.report("machine-full", s.Addr, fmt.Sprintf("%s uses %s of its host's %s of memory.", subject, human.Size(i.MemoryProcess), human.Size(i.MemorySystem))).
+		ck.report(KindHostMemoryFull, s.Addr, fmt.Sprintf("%s uses %s of its host's %s of memory.", subject, human.Size(i.MemoryProcess), human.Size(i.MemorySystem))).
 			impact("The OOM killer may terminate it.").advise("Set maxmemory below the host's memory", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb")))
 	case i.MemorySystem > 0 && i.MemoryMax > i.MemorySystem:
-		ck.report("machine-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its host has only %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemorySystem))).
+		ck.report(KindHostMemoryFull, s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its host has only %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemorySystem))).
 			impact("The host would run out of memory before the limit is reached.").advise("Lower the limit", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb"))).Health = Healthy
 	}
 }
@@ -152,7 +152,7 @@ func (ck *checker) checkReplicaMaxmemory(s *Server, subject string, evicts bool)
 	if evicts {
 		impact = "If promoted, it will evict keys until the dataset fits."
 	}
-	ck.report("memory-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemoryCounted))).impact(impact).
+	ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemoryCounted))).impact(impact).
 		advise("Raise the limit", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryCounted, ck.f.Master.Info.MemoryMax))))
 }
 
@@ -168,7 +168,7 @@ func (ck *checker) checkCertExpiry(addr, subject string, at time.Time) {
 	if left < 0 {
 		text = fmt.Sprintf("%s has a TLS certificate that expired on %s.", subject, human.Time(at))
 	}
-	f := ck.report("certificate-soon", addr, text).advise("Replace its tls-cert-file and tls-key-file. No restart is needed." + renewalHint)
+	f := ck.report(KindCertificateSoon, addr, text).advise("Replace its tls-cert-file and tls-key-file. No restart is needed." + renewalHint)
 	if left > 7*day {
 		f.Health = Healthy
 	}
@@ -183,7 +183,7 @@ func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
 	if ck.f.Via != "" {
 		reference = "that of " + ck.f.Via
 	}
-	ck.report("clock", addr, fmt.Sprintf("The clock of %s is %s %s %s.", addr, human.Duration(skew), direction, reference)).
+	ck.report(KindClockSkew, addr, fmt.Sprintf("The clock of %s is %s %s %s.", addr, human.Duration(skew), direction, reference)).
 		impact("Log timestamps and key expiration are wrong on one of the hosts.").advise("Check time synchronization on both hosts", "timedatectl status")
 }
 
@@ -191,30 +191,30 @@ func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
 func (ck *checker) checkTrends(s *Server, subject string) {
 	t := &s.Trend
 	if t.Restarts >= restartsWarn {
-		ck.report("restarts", s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", subject, t.Restarts)).
+		ck.report(KindRestartLoop, s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", subject, t.Restarts)).
 			advise("Check its log file before each restart, and dmesg for OOM kills.")
 	}
 	// A server that is still near maxclients gets the clients-full finding instead.
 	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearLimitRatio*float64(i.ClientsMax) {
-		ck.report("rejected", s.Addr, fmt.Sprintf("%s has rejected %s in the last few minutes.", subject, plural.Count(int(t.Rejected), "connection"))).
+		ck.report(KindConnectionsRejected, s.Addr, fmt.Sprintf("%s has rejected %s in the last few minutes.", subject, plural.Count(int(t.Rejected), "connection"))).
 			advise("Raise maxclients, or look for clients that connect too often", ck.setCommand(s.Addr, "maxclients", fmt.Sprint(max(10000, 2*s.Info.ClientsMax))))
 	}
 	ck.checkDiskSpace(s, subject)
 	if t.Resumed >= int64(syncsWarn*max(1, len(ck.f.Replicas))) {
-		ck.report("link-breaks", s.Addr, fmt.Sprintf("Replicas of %s have reconnected %d times in the last few minutes.", human.LowerFirst(subject), t.Resumed)).
+		ck.report(KindLinkBreaks, s.Addr, fmt.Sprintf("Replicas of %s have reconnected %d times in the last few minutes.", human.LowerFirst(subject), t.Resumed)).
 			advise("Check the network between them. Their log files show when the links dropped.")
 	}
-	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, "memory-full") {
-		ck.dropKinds(s.Addr, "memory-soon")
-		ck.report("memory-full", s.Addr, subject+" rejects commands with OOM: it cannot free enough memory within maxmemory.").
+	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, KindMemoryFull) {
+		ck.dropKinds(s.Addr, KindMemorySoon)
+		ck.report(KindMemoryFull, s.Addr, subject+" rejects commands with OOM: it cannot free enough memory within maxmemory.").
 			advise("Raise the limit", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(s.Info.MemoryMax, s.Info.Memory))))
 	}
 	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
-		ck.report("slow-readers", s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
+		ck.report(KindSlowReaders, s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
 			advise("Its log file lists them. To raise the limit", ck.setCommand(s.Addr, "client-output-buffer-limit", "pubsub 256mb 64mb 60"))
 	}
 	if t.Misled >= readOnlyErrorsWarn && s.Role == "slave" {
-		ck.report("misled", s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", human.LowerFirst(subject), t.Misled)).
+		ck.report(KindWritesToReplica, s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", human.LowerFirst(subject), t.Misled)).
 			advise("Clients must get the master's address from the sentinels", ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name()))
 	}
 }
@@ -222,7 +222,7 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 // checkFlapping reports a server that responds now but has often been unresponsive.
 func (ck *checker) checkFlapping(s *Server, subject string) {
 	if s.Silences >= flapsWarn {
-		ck.report("flaps", s.Addr, fmt.Sprintf("%s is intermittently unresponsive: %d times in the last ten minutes.", subject, s.Silences)).
+		ck.report(KindFlapping, s.Addr, fmt.Sprintf("%s is intermittently unresponsive: %d times in the last ten minutes.", subject, s.Silences)).
 			advise("Check the load on its host, and the network between it and this sentinel.")
 	}
 }
@@ -233,12 +233,12 @@ func (ck *checker) checkDiskSpace(s *Server, subject string) {
 	switch {
 	case i.SaveFailed != "": // covered by reportDiskFault
 	case s.Trend.DiskFullIn > 0 && i.DiskFree >= minDiskFree:
-		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s will be full in %s at the current rate (%s free).", human.LowerFirst(subject), human.Duration(s.Trend.DiskFullIn), human.Size(i.DiskFree))).
+		ck.report(KindDiskSoon, s.Addr, fmt.Sprintf("The disk of %s will be full in %s at the current rate (%s free).", human.LowerFirst(subject), human.Duration(s.Trend.DiskFullIn), human.Size(i.DiskFree))).
 			impact("It will then be unable to save its data, and may reject writes.").advise("Free disk space.")
 	case i.DiskFree > 0 && i.DiskFree < minDiskFree:
-		ck.report("disk-soon", s.Addr, "The disk of "+human.LowerFirst(subject)+" is full.").impact("The next save will fail, and the server may then reject writes.").advise("Free disk space.")
+		ck.report(KindDiskSoon, s.Addr, "The disk of "+human.LowerFirst(subject)+" is full.").impact("The next save will fail, and the server may then reject writes.").advise("Free disk space.")
 	case i.DiskFree > 0 && i.DiskFree < i.Memory/2:
-		ck.report("disk-soon", s.Addr, fmt.Sprintf("The disk of %s has only %s free, and its dataset uses %s of memory.", human.LowerFirst(subject), human.Size(i.DiskFree), human.Size(i.Memory))).
+		ck.report(KindDiskSoon, s.Addr, fmt.Sprintf("The disk of %s has only %s free, and its dataset uses %s of memory.", human.LowerFirst(subject), human.Size(i.DiskFree), human.Size(i.Memory))).
 			impact("The next save may fail.").advise("Free disk space.")
 	}
 }
@@ -265,12 +265,12 @@ func (ck *checker) reportMinReplicas(s *Server, subject string) {
 	}
 	for i := range ck.f.Replicas {
 		if r := &ck.f.Replicas[i]; r.Role == "slave" && r.Follows != "" && r.Follows != s.Addr {
-			ck.report("elsewhere", r.Addr, fmt.Sprintf("The replica %s replicates from %s, which is not the master.", r.Addr, r.Follows)).impact(text).
+			ck.report(KindWrongMaster, r.Addr, fmt.Sprintf("The replica %s replicates from %s, which is not the master.", r.Addr, r.Follows)).impact(text).
 				advise("Point it to the master, which replaces any data that the master lacks", ck.repointCommands(r.Addr)...)
 			return
 		}
 	}
-	ck.report("few-replicas", s.Addr, subject+" rejects writes with NOREPLICAS: "+detail).
+	ck.report(KindFewReplicas, s.Addr, subject+" rejects writes with NOREPLICAS: "+detail).
 		advise("Start a replica. Meanwhile, to accept writes with less redundancy", ck.setCommand(s.Addr, "min-replicas-to-write", fmt.Sprint(s.Info.GoodReplicas)))
 }
 
@@ -278,7 +278,7 @@ func (ck *checker) reportMinReplicas(s *Server, subject string) {
 // a new replica with a wrong masterauth, which cannot be discovered.
 func (ck *checker) checkAuthFailures(s *Server, subject string) {
 	known := func(f *Finding) bool {
-		return slices.Contains([]string{"masterauth", "password", "unlinked", "sentinel-refuses", "not-let-in", Forming}, f.Kind)
+		return f.Is(KindMasterAuth, KindPassword, KindLinkDown, KindSentinelDeniesPeer, KindToolDenied, KindForming)
 	}
 	if s.Trend.BadLogins < authFailuresWarn || slices.ContainsFunc(ck.found, known) {
 		return
@@ -288,11 +288,11 @@ func (ck *checker) checkAuthFailures(s *Server, subject string) {
 		return // replicas keep reconnecting, and each attempt begins with a PING that gets NOAUTH
 	}
 	if from == "" {
-		ck.report("logins", s.Addr, fmt.Sprintf("%s reports repeated authentication failures: %d in the last minute.", subject, s.Trend.BadLogins)).
+		ck.report(KindAuthFailures, s.Addr, fmt.Sprintf("%s reports repeated authentication failures: %d in the last minute.", subject, s.Trend.BadLogins)).
 			advise("The source is an application, or a new replica with a wrong masterauth. To find its address", cliCommand(s.Addr, "ACL LOG 1"))
 		return
 	}
-	f := ck.report("logins", s.Addr, fmt.Sprintf("%s reports repeated authentication failures from %s: %d in the last minute.", subject, from, s.Trend.BadLogins))
+	f := ck.report(KindAuthFailures, s.Addr, fmt.Sprintf("%s reports repeated authentication failures from %s: %d in the last minute.", subject, from, s.Trend.BadLogins))
 	hasSentinel, hasServer := ck.rolesOnHost(from)
 	switch {
 	case hasSentinel && hasServer:
@@ -327,7 +327,7 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 	lag := m.Info.MasterOffset - link.Offset
 	switch {
 	case s.MovedTo != "":
-		f := ck.report("other-set", s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, %s.", subject, s.Follows, s.MovedTo)).
+		f := ck.report(KindOtherSet, s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, %s.", subject, s.Follows, s.MovedTo)).
 			impact(fmt.Sprintf("It no longer has the data of %s and cannot be promoted.", ck.f.Name))
 		ck.adviseForeign(f, "Only if "+s.MovedTo+" does not need it, move it back", ck.repointCommands(s.Addr)...)
 	case s.Follows != "" && s.Follows != m.Addr && s.Role == "slave" && (!s.LinkUp || s.Unfit == "follows another history") && ck.isForeign(s.Follows):
@@ -336,20 +336,20 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 	// Checked before Syncing, because an incompatible replica keeps retrying the full sync.
 	case !s.LinkUp && ck.checkIncompatible(s.Addr, s.Info.LinkError, subject):
 	case s.Syncing:
-		ck.report("syncing", s.Addr, subject+" is performing a full sync.").advise("Wait for the sync to complete.")
+		ck.report(KindSyncing, s.Addr, subject+" is performing a full sync.").advise("Wait for the sync to complete.")
 	case !s.LinkUp && listed && !link.Online && s.Info.LinkError == "" && m.Up:
-		ck.report("syncing", s.Addr, subject+" is waiting for the master to start a full sync.").advise("Wait for the sync to complete.")
+		ck.report(KindSyncing, s.Addr, subject+" is waiting for the master to start a full sync.").advise("Wait for the sync to complete.")
 	case !s.LinkUp && s.LinkDown != 0 && m.Up && !m.Down:
 		ck.reportLinkDown(s, subject)
 	case listed && link.Online && link.AckAge > maxAckAge:
-		ck.report("unheard", s.Addr, fmt.Sprintf("The master has received no acknowledgment from the replica %s for %s.", s.Addr, human.Duration(link.AckAge))).
+		ck.report(KindNoAcks, s.Addr, fmt.Sprintf("The master has received no acknowledgment from the replica %s for %s.", s.Addr, human.Duration(link.AckAge))).
 			advise("Check the replica's load and its network path to the master.")
 	case s.LinkUp && s.Lag >= maxLag, !s.LagKnown && listed && link.Online && lag > maxLagBytes:
 		behind := human.Size(lag)
 		if s.LagKnown {
 			behind = "at least " + human.Duration(s.Lag)
 		}
-		f := ck.report("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", subject, behind)).
+		f := ck.report(KindLag, s.Addr, fmt.Sprintf("%s is %s behind its master.", subject, behind)).
 			advise("Check the replica's load and its network path to the master.")
 		if ck.f.Next == s.Addr || ck.f.Next == "" {
 			f.impact("If the master fails now, those writes will be lost.")
@@ -361,13 +361,13 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 		ck.reportDiverged(s, subject)
 	}
 	if s.Info.Writable {
-		ck.report("writable", s.Addr, subject+" accepts client writes, which never reach the master.").advise("If this is not intended", cliCommand(s.Addr, "CONFIG SET replica-read-only yes"))
+		ck.report(KindWritableReplica, s.Addr, subject+" accepts client writes, which never reach the master.").advise("If this is not intended", cliCommand(s.Addr, "CONFIG SET replica-read-only yes"))
 	}
 }
 
 // reportWrongMaster reports a replica that was pointed to a server outside the replica set.
 func (ck *checker) reportWrongMaster(s *Server, subject string) {
-	f := ck.report("elsewhere", s.Addr, fmt.Sprintf("%s replicates from %s, which is not the master.", subject, s.Follows)).
+	f := ck.report(KindWrongMaster, s.Addr, fmt.Sprintf("%s replicates from %s, which is not the master.", subject, s.Follows)).
 		advise("If this is intended, remove it with SENTINEL RESET "+ck.name()+". Otherwise, move it back now"+replacesData, ck.repointCommands(s.Addr)...)
 	if s.BackIn > 0 {
 		f.impact("The sentinels will point it back to the master in " + human.Duration(s.BackIn) + ".")
@@ -392,8 +392,8 @@ func (ck *checker) checkMasterCert(s *Server, subject string) bool {
 	}
 	text := subject + " cannot replicate from it as a result."
 	for _, f := range ck.found {
-		if f.About == ck.f.Master.Addr && (f.Kind == "certificate-soon" || f.Kind == "certificate") {
-			f.Kind = "certificate"
+		if f.About == ck.f.Master.Addr && f.Is(KindCertificateSoon, KindCertificate) {
+			f.reclassify(KindCertificate)
 			f.impact(text)
 			ck.explainedBy[s.Addr] = f
 			return true
@@ -411,7 +411,7 @@ func (ck *checker) checkIncompatible(addr, linkError, subject string) bool {
 	if !strings.HasPrefix(linkError, info.SnapshotUnreadable) && !strings.HasPrefix(linkError, info.StreamUnusable) {
 		return false
 	}
-	ck.report("incompatible", addr, fmt.Sprintf("%s does not replicate: %s.", subject, strings.TrimRight(linkError, "."))).
+	ck.report(KindIncompatible, addr, fmt.Sprintf("%s does not replicate: %s.", subject, strings.TrimRight(linkError, "."))).
 		impact("It retries with exponential backoff, and each attempt costs the master a snapshot.").
 		advise("Fix the cause. `vedette migrate check` lists the unsupported data and features on a master.")
 	return true
@@ -426,17 +426,17 @@ func (ck *checker) reportLinkDown(s *Server, subject string) {
 	if s.LinkDown >= time.Second {
 		since = " for " + human.Duration(s.LinkDown) + "."
 	}
-	f := ck.report("unlinked", s.Addr, subject+" has been disconnected from its master"+since)
+	f := ck.report(KindLinkDown, s.Addr, subject+" has been disconnected from its master"+since)
 	if since == "." {
 		f.Cause = subject + " is disconnected from its master."
 	}
 	switch reason := s.Info.LinkError; {
 	case isCredentialError(reason):
-		f.Kind = "masterauth"
+		f.reclassify(KindMasterAuth)
 		f.Cause = fmt.Sprintf("%s cannot authenticate with its master: masterauth is wrong or missing (%s).", subject, reason)
 		f.advise("Set the master's password on the replica", cliCommand(s.Addr, "CONFIG SET masterauth PASSWORD"))
 	case reason == "" && ck.f.Master.Trend.BadLogins >= authFailuresWarn:
-		f.Kind = "masterauth"
+		f.reclassify(KindMasterAuth)
 		f.Cause = subject + " cannot authenticate with its master, which reports repeated authentication failures: masterauth is wrong or missing."
 		f.advise("Set the master's password on the replica", cliCommand(s.Addr, "CONFIG SET masterauth PASSWORD"))
 	case reason != "":

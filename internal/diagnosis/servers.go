@@ -28,7 +28,7 @@ func (ck *checker) checkAvailability(s *Server, subject string) *Finding {
 		return f
 	}
 	if s.Trouble == "loading" || s.Info.Loading && s.Up {
-		f := ck.report("loading", s.Addr, subject+" is loading its data.").advise("Wait for loading to complete.")
+		f := ck.report(KindLoading, s.Addr, subject+" is loading its data.").advise("Wait for loading to complete.")
 		if s.Info.LoadingLeft > 0 {
 			f.impact("Estimated time remaining: " + human.Duration(s.Info.LoadingLeft) + ".")
 		}
@@ -48,7 +48,7 @@ func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 	text := s.Text
 	switch s.Trouble {
 	case "refused":
-		f := ck.report("refused", s.Addr, subject+" is not running: connection refused.").advise("Start it.")
+		f := ck.report(KindRefused, s.Addr, subject+" is not running: connection refused.").advise("Start it.")
 		return ck.addCountdown(f, s, "unreachable")
 	case "busy":
 		kill := "SCRIPT KILL"
@@ -59,15 +59,15 @@ func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 		if s.Addr == ck.f.Master.Addr {
 			lastResort += ", which triggers a failover"
 		}
-		return ck.report("busy", s.Addr, subject+" is blocked by a long-running script.").
+		return ck.report(KindBusy, s.Addr, subject+" is blocked by a long-running script.").
 			advise("Kill the script. If the reply is UNKILLABLE, it has already written data and "+lastResort, cliCommand(s.Addr, kill))
 	case "denied":
 		return ck.reportAccessDenied(s, subject)
 	case "renamed_command":
-		return ck.report("renamed", s.Addr, subject+" does not recognize PING or INFO: the command has been renamed.").
+		return ck.report(KindRenamedCommand, s.Addr, subject+" does not recognize PING or INFO: the command has been renamed.").
 			advise("Configure the new name on the sentinels", ck.sentinelCommand("SET %s rename-command PING NAME", ck.name()))
 	case "unresolved":
-		return ck.report("unresolved", s.Addr, subject+" is unreachable: its host name does not resolve.").
+		return ck.report(KindUnresolved, s.Addr, subject+" is unreachable: its host name does not resolve.").
 			advise("Check DNS or /etc/hosts on the sentinels' hosts.")
 	case "certificate":
 		return ck.reportCertError(s.Addr, subject, text)
@@ -82,16 +82,16 @@ func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 	case text == OtherProtocol:
 		return ck.reportWrongPort(s, subject+" is not a data server: another service is listening on this port.")
 	case strings.Contains(text, "max number of clients"):
-		return ck.report("clients-full", s.Addr, subject+" accepts no more connections: maxclients is reached.").
+		return ck.report(KindClientsFull, s.Addr, subject+" accepts no more connections: maxclients is reached.").
 			advise("Stop unneeded clients, then raise the limit", cliCommand(s.Addr, "CONFIG SET maxclients 10000"))
 	case strings.HasPrefix(text, "DENIED"):
-		return ck.report("protected", s.Addr, subject+" rejects remote connections: protected-mode is on, and no password is set.").
+		return ck.report(KindProtectedMode, s.Addr, subject+" rejects remote connections: protected-mode is on, and no password is set.").
 			advise("Run on its host", cliCommand("127.0.0.1:"+portOf(s.Addr), "CONFIG SET protected-mode no"))
 	case strings.Contains(text, "TLS"):
-		return ck.report("tls", s.Addr, subject+" is unreachable: "+text+".").
+		return ck.report(KindTLSMismatch, s.Addr, subject+" is unreachable: "+text+".").
 			advise("Enable TLS on both sides or neither: check tls-replication in sentinel.conf, and tls-port or port on the server.")
 	case text != "":
-		return ck.report("error", s.Addr, fmt.Sprintf("%s replies with an error: %s.", subject, strings.TrimRight(text, "."))).
+		return ck.report(KindErrorReply, s.Addr, fmt.Sprintf("%s replies with an error: %s.", subject, strings.TrimRight(text, "."))).
 			advise("Check its log file, and that the address is correct.")
 	}
 	return nil
@@ -99,7 +99,7 @@ func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 
 // reportWrongPort reports an address at which something other than a data server is listening.
 func (ck *checker) reportWrongPort(s *Server, cause string) *Finding {
-	f := ck.report("wrong-port", s.Addr, cause)
+	f := ck.report(KindWrongPort, s.Addr, cause)
 	if s.Addr != ck.f.Master.Addr {
 		return f.advise("Remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	}
@@ -118,7 +118,7 @@ func portOf(addr string) string {
 
 func (ck *checker) reportAccessDenied(s *Server, subject string) *Finding {
 	if strings.HasPrefix(s.Text, "NOPERM") {
-		f := ck.report("permission", s.Addr, fmt.Sprintf("%s denies a permission to the sentinels' ACL user: %s.", subject, strings.TrimRight(s.Text, ".")))
+		f := ck.report(KindPermission, s.Addr, fmt.Sprintf("%s denies a permission to the sentinels' ACL user: %s.", subject, strings.TrimRight(s.Text, ".")))
 		if user, command := parseNoPerm(s.Text); command != "" {
 			return f.advise("Grant the permission", cliCommand(s.Addr, "ACL SETUSER "+shellquote.Quote(user)+" "+shellquote.Quote("+"+command)))
 		}
@@ -128,7 +128,7 @@ func (ck *checker) reportAccessDenied(s *Server, subject string) *Finding {
 	if strings.HasPrefix(s.Text, "NOAUTH") {
 		cause = subject + " requires a password, but the sentinels have none configured."
 	}
-	return ck.report("password", s.Addr, cause).
+	return ck.report(KindPassword, s.Addr, cause).
 		advise(ck.passwordAdvice(s), ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
 }
 
@@ -178,7 +178,7 @@ func (ck *checker) reportCertError(addr, subject, text string) *Finding {
 	if text == "" {
 		text = "TLS certificate verification failed"
 	}
-	f := ck.report("certificate", addr, subject+" is unreachable: "+text+".")
+	f := ck.report(KindCertificate, addr, subject+" is unreachable: "+text+".")
 	if strings.Contains(text, "of this side") {
 		return f.advise("Either the sentinels' tls-cert-file or its tls-ca-cert-file is wrong. Replace that file; no restart is needed.")
 	}
@@ -192,20 +192,20 @@ func (ck *checker) reportCertError(addr, subject, text string) *Finding {
 func (ck *checker) checkRole(s *Server, subject string) *Finding {
 	switch {
 	case s.OtherSet != "":
-		f := ck.report("other-set", s.Addr, fmt.Sprintf("%s is the master of another replica set, %s. It will not be reconfigured.", subject, s.OtherSet))
+		f := ck.report(KindOtherSet, s.Addr, fmt.Sprintf("%s is the master of another replica set, %s. It will not be reconfigured.", subject, s.OtherSet))
 		return ck.adviseForeign(f, "Only if the data of "+s.OtherSet+" is no longer needed, move it back", ck.addReplicaCommand(s.Addr))
 	case s.Trouble == "stranger":
-		f := ck.report("stranger", s.Addr, subject+" is gone: a foreign server has taken over its address, and will not be reconfigured.")
+		f := ck.report(KindForeignServer, s.Addr, subject+" is gone: a foreign server has taken over its address, and will not be reconfigured.")
 		return ck.adviseForeign(f, "Only if no other replica set or application uses that server, add it", ck.addReplicaCommand(s.Addr))
 	case s.Raised > 0:
-		return ck.report("raised", s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, human.Duration(s.Raised))).
+		return ck.report(KindManuallyPromoted, s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, human.Duration(s.Raised))).
 			advise("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))
 	case s.Trouble == "empty":
-		return ck.report("empty", s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
+		return ck.report(KindEmptyRestart, s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
 	case s.Trouble == "stale":
-		return ck.report("stale", s.Addr, subject+" restarted with older data than the replica set had.").advise("Start any server that has newer data. " + ck.keepMasterAdvice())
+		return ck.report(KindStaleMaster, s.Addr, subject+" restarted with older data than the replica set had.").advise("Start any server that has newer data. " + ck.keepMasterAdvice())
 	case s.Addr == ck.f.Master.Addr && s.outsideInSyncSet():
-		return ck.report("master-down", s.Addr, subject+" responds, but may have lost acknowledged writes in a restart.").advise("Start any server that is still down.")
+		return ck.report(KindMasterDown, s.Addr, subject+" responds, but may have lost acknowledged writes in a restart.").advise("Start any server that is still down.")
 	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot persist a role change
 		return ck.reportDiskFault(s, subject)
 	case s.Trouble == "wrong_role":
@@ -213,7 +213,7 @@ func (ck *checker) checkRole(s *Server, subject string) *Finding {
 		if role == "" {
 			role = "server with an unexpected role"
 		}
-		return ck.report("role", s.Addr, subject+" reports that it is a "+role+".").advise("The sentinels correct this automatically.")
+		return ck.report(KindWrongRole, s.Addr, subject+" reports that it is a "+role+".").advise("The sentinels correct this automatically.")
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ func (ck *checker) reportUnresponsive(s *Server, subject string) *Finding {
 	if s.Silent >= unresponsiveAfter {
 		since = " for " + human.Duration(s.Silent)
 	}
-	f := ck.report("silent", s.Addr, subject+" has not responded"+since+".")
+	f := ck.report(KindUnresponsive, s.Addr, subject+" has not responded"+since+".")
 	if since == "" {
 		f.Cause = subject + " is not responding."
 	}
@@ -249,7 +249,7 @@ func (ck *checker) reportDiskFault(s *Server, subject string) *Finding {
 	if file == "" {
 		file = "files"
 	}
-	f := ck.report("disk", s.Addr, subject+" cannot write its "+file+": its disk is full or failing.")
+	f := ck.report(KindDiskError, s.Addr, subject+" cannot write its "+file+": its disk is full or failing.")
 	hasSpace := s.Info.DiskFree > 2*s.Info.Memory
 	if hasSpace {
 		f.Cause = subject + " cannot write its " + file + ", although its disk has free space."

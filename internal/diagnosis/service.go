@@ -22,11 +22,6 @@ const diskHungAfter = 5 * time.Second
 // without a responsible command are common on a busy host.
 const severeStall = 300 * time.Millisecond
 
-// isSlowness reports whether f is about a process that works, but slowly.
-func (f *Finding) isSlowness() bool {
-	return slices.Contains([]string{"disk-slow", "slow-commands", "stalls", "network", "dns", "slow-connections", "slow", "sentinel-slow"}, f.Kind)
-}
-
 // sighting is one sentinel's measurement of a server.
 type sighting struct {
 	Service
@@ -62,7 +57,7 @@ func (ck *checker) seenBy(list []sighting) string {
 // checkService runs the client-side checks on a server. unavailable is the finding of checkAvailability,
 // or nil. A reply that is overdue right now is just a symptom of sustained slowness.
 func (ck *checker) checkService(s *Server, subject string, unavailable *Finding) {
-	if unavailable != nil && (unavailable.Kind != "silent" || s.Down) {
+	if unavailable != nil && (!unavailable.Is(KindUnresponsive) || s.Down) {
 		return
 	}
 	before, paths := len(ck.found), len(ck.slowPaths)
@@ -77,9 +72,9 @@ func (ck *checker) checkService(s *Server, subject string, unavailable *Finding)
 		ck.checkPartialPartition(s, subject)
 	}
 	if len(ck.found) > before || len(ck.slowPaths) > paths {
-		ck.dropKinds(s.Addr, "flaps")
+		ck.dropKinds(s.Addr, KindFlapping)
 		if s.Silent < overdueAsSymptom {
-			ck.dropKinds(s.Addr, "silent")
+			ck.dropKinds(s.Addr, KindUnresponsive)
 		}
 	}
 }
@@ -94,7 +89,7 @@ func (ck *checker) checkPartialPartition(s *Server, subject string) {
 	}
 	if len(names) > 0 {
 		slices.Sort(names)
-		ck.report("partial-partition", s.Addr, fmt.Sprintf("%s responds to some sentinels, but not to %s.", subject, human.List(names))).
+		ck.report(KindPartialPartition, s.Addr, fmt.Sprintf("%s responds to some sentinels, but not to %s.", subject, human.List(names))).
 			impact("Clients and replicas on those hosts may be unable to reach it, now or after a failover.").
 			advise("Check firewalls and routes between these hosts. For that sentinel's view", cliCommand(names[0], "SENTINEL WHY "+ck.name()))
 	}
@@ -104,13 +99,13 @@ func (ck *checker) checkPartialPartition(s *Server, subject string) {
 const overdueAsSymptom = 5 * time.Second
 
 // dropKinds removes the findings of the given kinds about addr.
-func (ck *checker) dropKinds(addr string, kinds ...string) {
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.About == addr && slices.Contains(kinds, f.Kind) })
+func (ck *checker) dropKinds(addr string, kinds ...Kind) {
+	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.About == addr && f.Is(kinds...) })
 }
 
 // has reports whether there is a finding of one of the kinds about addr that affects the health status.
-func (ck *checker) has(addr string, kinds ...string) bool {
-	return slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.About == addr && f.Health > Healthy && slices.Contains(kinds, f.Kind) })
+func (ck *checker) has(addr string, kinds ...Kind) bool {
+	return slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.About == addr && f.Health > Healthy && f.Is(kinds...) })
 }
 
 // clientImpact returns ofMaster for the master, and for a replica says what a failover would bring.
@@ -130,12 +125,12 @@ func delaysText(d info.Delays) string {
 // checkWritePause infers CLIENT PAUSE WRITE on a Redis server, which does not report it in INFO. The pause
 // blocks the sentinels' hello messages and with them their links, while new connections are served.
 func (ck *checker) checkWritePause(s *Server, subject string) {
-	if s.Info.Vedette || ck.f.Running != nil || ck.has(s.Addr, "client-pause", "handover") ||
+	if s.Info.Vedette || ck.f.Running != nil || ck.has(s.Addr, KindClientPause, KindHandover) ||
 		2*len(ck.sightings(s, func(v *Service) bool { return v.LinkBlocked })) <= len(ck.f.Sentinels) {
 		return
 	}
-	ck.dropKinds(s.Addr, "silent")
-	ck.report("client-pause", s.Addr, subject+" serves reads but blocks the sentinels' PUBLISH: CLIENT PAUSE WRITE seems to be in effect.").
+	ck.dropKinds(s.Addr, KindUnresponsive)
+	ck.report(KindClientPause, s.Addr, subject+" serves reads but blocks the sentinels' PUBLISH: CLIENT PAUSE WRITE seems to be in effect.").
 		impact("Writes are blocked.").advise("To end the pause", cliCommand(s.Addr, "CLIENT UNPAUSE"))
 }
 
@@ -145,16 +140,16 @@ func (ck *checker) checkDiskLatency(s *Server, subject string) {
 	var f *Finding
 	switch i, disk := &s.Info, "The disk of "+human.LowerFirst(subject); {
 	case i.DiskPending >= diskHungAfter:
-		f = ck.report("disk-hung", s.Addr, fmt.Sprintf("%s is hung: a write or fsync has not returned for %s.", disk, human.Duration(i.DiskPending))).
+		f = ck.report(KindDiskHung, s.Addr, fmt.Sprintf("%s is hung: a write or fsync has not returned for %s.", disk, human.Duration(i.DiskPending))).
 			impact(s.clientImpact("Writes are not persisted, and with the AOF enabled they block."))
 	case i.SlowFsyncs.Sustained:
-		f = ck.report("disk-slow", s.Addr, fmt.Sprintf("%s is too slow: fsync takes %s.", disk, delaysText(i.SlowFsyncs))).
+		f = ck.report(KindDiskSlow, s.Addr, fmt.Sprintf("%s is too slow: fsync takes %s.", disk, delaysText(i.SlowFsyncs))).
 			impact(s.clientImpact("Writes are delayed, or persisted late."))
 	case i.Stalls.Sustained && i.Stalls.Cause == info.StallDisk:
-		f = ck.report("disk-slow", s.Addr, fmt.Sprintf("%s is too slow: AOF writes block the server for %s.", disk, delaysText(i.Stalls))).
+		f = ck.report(KindDiskSlow, s.Addr, fmt.Sprintf("%s is too slow: AOF writes block the server for %s.", disk, delaysText(i.Stalls))).
 			impact(s.clientImpact("All clients wait meanwhile."))
 	case s.Trend.SlowFlushes >= slowFsyncsWarn: // Redis and older versions report nothing better
-		f = ck.report("disk-slow", s.Addr, fmt.Sprintf("%s is too slow: fsync delayed writes %d times in the last few minutes.", disk, s.Trend.SlowFlushes))
+		f = ck.report(KindDiskSlow, s.Addr, fmt.Sprintf("%s is too slow: fsync delayed writes %d times in the last few minutes.", disk, s.Trend.SlowFlushes))
 	default:
 		return
 	}
@@ -183,7 +178,7 @@ func (ck *checker) checkStalls(s *Server, subject string) {
 	if d.Cause == info.StallCPU {
 		reason = "its process gets no CPU time"
 	}
-	f := ck.report("stalls", s.Addr, fmt.Sprintf("%s stalls repeatedly, for %s: %s.", subject, delaysText(d), reason)).
+	f := ck.report(KindStalls, s.Addr, fmt.Sprintf("%s stalls repeatedly, for %s: %s.", subject, delaysText(d), reason)).
 		impact(s.clientImpact("All clients wait meanwhile."))
 	ck.adviseLeaving(f, s, "Check its host for CPU contention, CPU limits, swapping and VM pauses, and the server for overload.")
 }
@@ -193,7 +188,7 @@ func (ck *checker) checkSlowCommands(s *Server, subject string, d info.Delays) b
 	name, ok := strings.CutPrefix(d.Cause, info.StallCommand)
 	if ok {
 		name = strings.ToUpper(strings.ReplaceAll(name, "|", " "))
-		ck.report("slow-commands", s.Addr, fmt.Sprintf("%s is repeatedly blocked by slow %s commands, for %s.", subject, name, delaysText(d))).
+		ck.report(KindSlowCommands, s.Addr, fmt.Sprintf("%s is repeatedly blocked by slow %s commands, for %s.", subject, name, delaysText(d))).
 			impact(s.clientImpact("All clients wait meanwhile.")).
 			advise("Stop or rewrite those commands. To find their arguments and clients", cliCommand(s.Addr, "SLOWLOG GET 5"))
 	}
@@ -228,10 +223,10 @@ func (ck *checker) checkLatency(s *Server, subject string) {
 		}
 	}
 	paths := pathsOf(s.Addr, slow)
-	if ck.slowPaths = append(ck.slowPaths, paths...); len(slow) == 0 || len(paths) > 0 || ck.has(s.Addr, "client-pause", "handover") {
+	if ck.slowPaths = append(ck.slowPaths, paths...); len(slow) == 0 || len(paths) > 0 || ck.has(s.Addr, KindClientPause, KindHandover) {
 		return
 	}
-	ck.report("slow", s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", subject, delaysText(slow[0].SlowReplies))).
+	ck.report(KindSlow, s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", subject, delaysText(slow[0].SlowReplies))).
 		impact(s.clientImpact("Clients see the same latency.")).impact(ck.seenBy(slow)).
 		advise("The cause is unknown. Check the load on its host, the network, and whether CLIENT PAUSE is in use. To look for slow commands", cliCommand(s.Addr, "SLOWLOG GET 5"))
 }
@@ -242,13 +237,13 @@ func (ck *checker) checkNetwork() {
 	for i := range ck.f.Sentinels {
 		s := &ck.f.Sentinels[i]
 		slow := ck.sightings(&Server{Addr: s.Addr, Service: Service{SlowReplies: s.SlowReplies}}, hasSlowReplies)
-		if len(slow) == 0 || s.Down || ck.has(s.Addr, "tilt") {
+		if len(slow) == 0 || s.Down || ck.has(s.Addr, KindTilt) {
 			continue
 		}
 		if found := pathsOf(s.Addr, slow); len(found) > 0 {
 			paths = append(paths, found...)
 		} else {
-			ck.report("sentinel-slow", s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", s.subject(), delaysText(slow[0].SlowReplies))).
+			ck.report(KindSentinelSlow, s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", s.subject(), delaysText(slow[0].SlowReplies))).
 				impact("Failovers and clients that query it may be delayed.").advise("Check the load on its host.")
 		}
 	}
@@ -267,7 +262,7 @@ func (ck *checker) checkNetwork() {
 	for _, p := range paths {
 		affected = append(affected, p.to)
 	}
-	ck.report("network", about, fmt.Sprintf("The network %s %s: PING repeatedly takes %s.", where, fault, delaysText(first.delays))).
+	ck.report(KindNetwork, about, fmt.Sprintf("The network %s %s: PING repeatedly takes %s.", where, fault, delaysText(first.delays))).
 		impact("Replies from " + human.List(slices.Compact(slices.Sorted(slices.Values(affected)))) + " are delayed.").
 		advise("Check the interfaces and the path for drops and saturation (ip -s link, mtr).")
 }
@@ -303,11 +298,11 @@ func (ck *checker) mainProcessOn(host string) string {
 func (ck *checker) checkProxies() {
 	for _, o := range append([]Observation{{By: ck.f.Via, ProxyFault: ck.f.ProxyFault}}, ck.f.Observations...) {
 		if s := (Sentinel{Addr: o.By}); o.ProxyFault != "" {
-			ck.report("proxy", o.By, fmt.Sprintf("%s runs no proxy for %s: %s.", s.subject(), ck.f.Name, o.ProxyFault)).
+			ck.report(KindProxy, o.By, fmt.Sprintf("%s runs no proxy for %s: %s.", s.subject(), ck.f.Name, o.ProxyFault)).
 				impact("Clients of that port are not served.").advise("Its log file has the reason, such as a port that is in use. The sentinel retries every few seconds.").Master = ck.f.Name
 		}
 	}
-	if ck.has(ck.f.Master.Addr, "master-down", "no-connections", "clients-full", "silent", "refused", "loading") {
+	if ck.has(ck.f.Master.Addr, KindMasterDown, KindNoConnections, KindClientsFull, KindUnresponsive, KindRefused, KindLoading) {
 		return // the proxies only wait for the master
 	}
 	for _, p := range ck.f.StuckProxies {
@@ -315,7 +310,7 @@ func (ck *checker) checkProxies() {
 		if p.Master != ck.f.Master.Addr {
 			reason = "it routes to " + cmp.Or(p.Master, "no server") + " instead of the master"
 		}
-		ck.report("proxy", p.Addr, fmt.Sprintf("The proxy %s does not serve its clients: %s.", p.Addr, reason)).
+		ck.report(KindProxy, p.Addr, fmt.Sprintf("The proxy %s does not serve its clients: %s.", p.Addr, reason)).
 			advise("Check its log file, and the network from its host to the master and the sentinels.")
 	}
 }

@@ -17,7 +17,7 @@ func (ck *checker) checkNewConnections(s *Server, subject string) {
 		ck.reportWrongServer(s, subject, wrong)
 		return
 	}
-	if ck.has(s.Addr, "clients-full", "client-pause", "password", "certificate", "certificate-soon", "slow-commands", "stalls") {
+	if ck.has(s.Addr, KindClientsFull, KindClientPause, KindPassword, KindCertificate, KindCertificateSoon, KindSlowCommands, KindStalls) {
 		return // the cause is already named
 	}
 	if failed := ck.sightings(s, func(v *Service) bool { return v.Failure != nil }); len(failed) > 0 {
@@ -30,10 +30,10 @@ func (ck *checker) checkNewConnections(s *Server, subject string) {
 	}
 	var f *Finding
 	if d := slow[0].SlowConnects; d.Cause == StageResolve {
-		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS is slow or unreliable: resolving the name of %s takes %s.", human.LowerFirst(subject), delaysText(d))).
+		f = ck.report(KindDNS, s.Addr, fmt.Sprintf("DNS is slow or unreliable: resolving the name of %s takes %s.", human.LowerFirst(subject), delaysText(d))).
 			advise("Check the name servers in /etc/resolv.conf.")
 	} else {
-		f = ck.report("slow-connections", s.Addr, fmt.Sprintf("New connections to %s are often slow or fail: they take %s.", human.LowerFirst(subject), delaysText(d))).
+		f = ck.report(KindSlowConnections, s.Addr, fmt.Sprintf("New connections to %s are often slow or fail: they take %s.", human.LowerFirst(subject), delaysText(d))).
 			advise(listenerAdvice)
 	}
 	f.impact("Existing connections are not affected.").impact(ck.seenBy(slow))
@@ -45,8 +45,8 @@ func (ck *checker) reportFailedChecks(s *Server, subject string, failed []sighti
 	var f *Finding
 	switch e, by := failed[0].Failure, (Sentinel{Addr: failed[0].by}); {
 	case e.Stage == StageLocal:
-		if !ck.has(by.Addr, "sentinel-connections") {
-			ck.report("sentinel-connections", by.Addr, fmt.Sprintf("%s cannot open new connections: %s.", by.subject(), e.Text)).
+		if !ck.has(by.Addr, KindSentinelConnections) {
+			ck.report(KindSentinelConnections, by.Addr, fmt.Sprintf("%s cannot open new connections: %s.", by.subject(), e.Text)).
 				impact("It cannot verify the servers, or reconnect to them.").advise("Check its file descriptor limit, and its host's routes and free ports (ss -s).")
 		}
 		return
@@ -54,10 +54,10 @@ func (ck *checker) reportFailedChecks(s *Server, subject string, failed []sighti
 		f = ck.reportCertError(s.Addr, subject, e.Text)
 		f.Cause = fmt.Sprintf("%s fails the TLS handshake of new connections: %s.", subject, e.Text)
 	case e.Stage == StageResolve:
-		f = ck.report("dns", s.Addr, fmt.Sprintf("DNS lookups for %s fail: %s.", human.LowerFirst(subject), e.Text)).
+		f = ck.report(KindDNS, s.Addr, fmt.Sprintf("DNS lookups for %s fail: %s.", human.LowerFirst(subject), e.Text)).
 			impact("Clients that use this name cannot connect.").advise("Check the DNS record, and the name servers in /etc/resolv.conf.")
 	case e.OtherIP != "":
-		f = ck.report("wrong-server", s.Addr, fmt.Sprintf("The name of %s now resolves to %s, where connections fail: %s.", human.LowerFirst(subject), e.OtherIP, e.Text)).
+		f = ck.report(KindWrongServer, s.Addr, fmt.Sprintf("The name of %s now resolves to %s, where connections fail: %s.", human.LowerFirst(subject), e.OtherIP, e.Text)).
 			impact("Clients that use this name cannot connect.").advise(wrongServerAdvice)
 	default:
 		f = ck.reportNoConnections(s, subject)
@@ -75,7 +75,7 @@ func (ck *checker) reportNoConnections(s *Server, subject string) *Finding {
 			cause, advice = subject+" accepts no new connections: protected-mode is on, and no password is set", "Set a password, or turn protected-mode off."
 		}
 	}
-	return ck.report("no-connections", s.Addr, cause+".").
+	return ck.report(KindNoConnections, s.Addr, cause+".").
 		impact(s.clientImpact("Existing connections still work, but no client can connect or reconnect.")).advise(advice)
 }
 
@@ -100,5 +100,5 @@ func (ck *checker) reportWrongServer(s *Server, subject string, wrong []sighting
 	if s.Addr == ck.f.Master.Addr && r.Role == "slave" {
 		impact = "Clients that connect now get READONLY errors."
 	}
-	ck.report("wrong-server", s.Addr, cause).impact(impact).impact(ck.seenBy(wrong)).advise(wrongServerAdvice)
+	ck.report(KindWrongServer, s.Addr, cause).impact(impact).impact(ck.seenBy(wrong)).advise(wrongServerAdvice)
 }

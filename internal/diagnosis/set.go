@@ -91,7 +91,7 @@ func (ck *checker) reportTwoNames(m *Server) *Server {
 	// The master's second name is that of its whole Redis Cluster. It was monitored under that name
 	// before the sentinels began to monitor each shard separately.
 	if m.OtherSet == ck.f.Cluster {
-		ck.report("two-names", m.Addr, "A sentinel treats the cluster "+ck.f.Cluster+" as a single master: its version cannot supervise a Redis Cluster.").
+		ck.report(KindTwoNames, m.Addr, "A sentinel treats the cluster "+ck.f.Cluster+" as a single master: its version cannot supervise a Redis Cluster.").
 			impact("It cannot give clients the masters of the shards.").advise("Upgrade all sentinels to this version, and restart the outdated one.")
 		return &stripped
 	}
@@ -99,7 +99,7 @@ func (ck *checker) reportTwoNames(m *Server) *Server {
 	// Sort the names, so that diagnosing either replica set yields the same finding and remedy.
 	slices.Sort(names)
 	newer := cmp.Or(m.Newer, names[1])
-	ck.report("two-names", m.Addr, fmt.Sprintf("%s is the master of two replica sets, %s and %s: the same servers are monitored under two names.", m.Addr, names[0], names[1])).
+	ck.report(KindTwoNames, m.Addr, fmt.Sprintf("%s is the master of two replica sets, %s and %s: the same servers are monitored under two names.", m.Addr, names[0], names[1])).
 		impact("Each name is failed over independently.").
 		advise("Remove the name that clients do not use. If that is "+newer, ck.sentinelCommand("REMOVE %s", shellquote.Quote(newer)))
 	return &stripped
@@ -123,7 +123,7 @@ func (ck *checker) checkPartitioned() bool {
 		case s.Self:
 			self = s.Addr
 			if s.Store != "" { // the disk fault is the root cause
-				ck.keepOnly("sentinel-disk")
+				ck.keepOnly(KindSentinelDisk)
 				return true
 			}
 		// A peer that responds to this sentinel or to the command-line tool does not count as
@@ -149,11 +149,11 @@ func (ck *checker) checkPartitioned() bool {
 		subject += " (" + self + ")"
 	}
 	if f.Undecided.Code == Behind && len(unresponsive) == 0 {
-		found := ck.report("cut-off", self, subject+" has not caught up with the Raft log: it takes no action, and its view may be stale.")
+		found := ck.report(KindPartitioned, self, subject+" has not caught up with the Raft log: it takes no action, and its view may be stale.")
 		found.advise("Query another sentinel, or retry in a few seconds.").Code = NoQuorum
 		return true
 	}
-	found := ck.report("cut-off", self, subject+" is partitioned from its peers: it takes no action, and its view may be stale.")
+	found := ck.report(KindPartitioned, self, subject+" is partitioned from its peers: it takes no action, and its view may be stale.")
 	if found.Code = NoQuorum; len(unresponsive) == 0 {
 		found.advise("Query another sentinel.")
 		return true
@@ -174,28 +174,28 @@ func joinComma(addrs []string) (text string) {
 }
 
 // keepOnly removes the findings of all other kinds.
-func (ck *checker) keepOnly(kind string) {
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.Kind != kind })
+func (ck *checker) keepOnly(kind Kind) {
+	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return !f.Is(kind) })
 }
 
 // explainMasterDown extends found, the finding about a master that is down, with the progress of the
 // failover or what prevents it.
 func (ck *checker) explainMasterDown(found *Finding) {
 	f, m := ck.f, &ck.f.Master
-	baseAdvice, baseCommands, refused := found.Advice, found.Commands, found.Kind == "refused"
+	baseAdvice, baseCommands, refused := found.Advice, found.Commands, found.Is(KindRefused)
 	found.Health, found.Consequence = Down, ""
-	if found.Kind == "refused" || found.Kind == "silent" {
-		found.Kind = "master-down"
+	if found.Is(KindRefused, KindUnresponsive) {
+		found.reclassify(KindMasterDown)
 	}
 	alive := ck.peersSeeingMaster()
 	switch {
-	case found.Kind == "wrong-port":
-	case found.Kind == "unresolved" && f.Held.Code == Rejected:
+	case found.Is(KindWrongPort):
+	case found.Is(KindUnresolved) && f.Held.Code == Rejected:
 		found.impact("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
-	case f.Held.Code == Rejected || f.Held.Code == NeverReached && found.Kind != "master-down":
+	case f.Held.Code == Rejected || f.Held.Code == NeverReached && !found.Is(KindMasterDown):
 		found.impact("It is still responding, so no failover is started.")
 		// Only the sentinel may be locked out: clients with valid credentials are still served.
-		if !slices.Contains([]string{"certificate", "tls"}, found.Kind) {
+		if !found.Is(KindCertificate, KindTLSMismatch) {
 			found.Health = Degraded
 		}
 	case f.Running != nil:
@@ -227,10 +227,11 @@ func (ck *checker) explainMasterDown(found *Finding) {
 	case f.Votes < f.Quorum && (m.rolledBack() || m.Trouble == "loading"):
 		found.impact(fmt.Sprintf("Failover has not started. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
 			advise("If this persists, check that the other sentinels run the same version and can reach all servers of the replica set.")
-	case f.Votes < f.Quorum && len(alive) > 0 && found.Kind == "no-connections":
+	case f.Votes < f.Quorum && len(alive) > 0 && found.Is(KindNoConnections):
 		found.impact("No failover is started, because " + human.List(alive) + " can still connect.").Health = Degraded
 	case f.Votes < f.Quorum && len(alive) > 0:
-		found.Kind, found.Health = "master-unseen", Degraded
+		found.reclassify(KindMasterUnseen)
+		found.Health = Degraded
 		found.Cause = fmt.Sprintf("The master %s is not responding to this sentinel, but responds to %s.", m.Addr, human.List(alive))
 		found.impact("No failover is started.").advise("Check the network between this sentinel and the master.")
 	case f.Votes < f.Quorum:
@@ -322,8 +323,8 @@ func (ck *checker) mergeByHost() {
 		if first == nil {
 			continue
 		}
-		if first.Kind != "master-down" {
-			first.Kind = "machine"
+		if !first.Is(KindMasterDown) {
+			first.reclassify(KindHostDown)
 			first.unresponsive = addrs
 			first.Cause = hostDownText(host, addrs)
 			first.advise("Check the host and its network.")
@@ -349,11 +350,11 @@ const repeatsWarn = 3
 func (ck *checker) checkStability() {
 	f := ck.f
 	if f.Failovers >= repeatsWarn {
-		ck.report("failovers", "", fmt.Sprintf("%s has been failed over %d times within the last hour.", f.Name, f.Failovers)).
+		ck.report(KindRepeatedFailovers, "", fmt.Sprintf("%s has been failed over %d times within the last hour.", f.Name, f.Failovers)).
 			advise("To see the cause of each failover", ck.toolCommand("history"))
 	}
 	if r := f.Last; r != nil && r.Repeats >= repeatsWarn && r.New == "" && f.At.Sub(r.EndedAt) < 10*time.Minute && f.Master.Down {
-		ck.report("tries", "", fmt.Sprintf("A failover was attempted %d times with the same outcome: %s.", r.Repeats+1, r.Outcome)).
+		ck.report(KindFailedAttempts, "", fmt.Sprintf("A failover was attempted %d times with the same outcome: %s.", r.Repeats+1, r.Outcome)).
 			advise("To see the steps of the last attempt", ck.toolCommand("history"))
 	}
 	if n := len(f.Sentinels); n < 3 && n > 0 && f.Undecided.Code != Forming {
@@ -361,6 +362,6 @@ func (ck *checker) checkStability() {
 		if n == 1 {
 			text = "There is only one sentinel: if it fails, automatic failover is not possible."
 		}
-		ck.report("few-sentinels", "", text).advise("Run three sentinels on separate hosts.")
+		ck.report(KindFewSentinels, "", text).advise("Run three sentinels on separate hosts.")
 	}
 }

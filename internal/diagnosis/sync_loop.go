@@ -17,14 +17,14 @@ func (ck *checker) checkSyncLoop(m *Server, subject string) {
 	t, replicas := &m.Trend, int64(max(1, len(ck.f.Replicas)))
 	var looping []string
 	for i := range ck.f.Replicas {
-		if addr := ck.f.Replicas[i].Addr; ck.has(addr, "syncing", "unlinked") {
+		if addr := ck.f.Replicas[i].Addr; ck.has(addr, KindSyncing, KindLinkDown) {
 			looping = append(looping, addr)
 		}
 	}
 	overruns := t.Cuts >= 2 && t.FullSyncs >= 2
 	switch {
 	// These explain the loop better.
-	case ck.replicaHasDiskFault(), slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Kind == "incompatible" }):
+	case ck.replicaHasDiskFault(), slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Is(KindIncompatible) }):
 		return
 	case len(looping) == 0 && (t.FullSyncs < syncsWarn*replicas && !overruns || t.SinceFullSync > syncLoopOverAfter):
 		return
@@ -32,7 +32,7 @@ func (ck *checker) checkSyncLoop(m *Server, subject string) {
 		return
 	}
 	raiseLimit := ck.setCommand(m.Addr, "client-output-buffer-limit", "replica 1gb 512mb 120")
-	f := ck.report("sync-again", m.Addr, fmt.Sprintf("%s has served %d full syncs in the last few minutes: a replica is in a sync loop.", subject, t.FullSyncs)).
+	f := ck.report(KindFullSyncLoop, m.Addr, fmt.Sprintf("%s has served %d full syncs in the last few minutes: a replica is in a sync loop.", subject, t.FullSyncs)).
 		advise("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog",
 			raiseLimit, ck.setCommand(m.Addr, "repl-backlog-size", "256mb"))
 	if overruns {
@@ -42,9 +42,9 @@ func (ck *checker) checkSyncLoop(m *Server, subject string) {
 	if len(looping) > 0 {
 		f.impact("Not in sync: " + human.List(looping) + ".")
 	}
-	ck.dropKinds(m.Addr, "slow-readers", "link-breaks")
+	ck.dropKinds(m.Addr, KindSlowReaders, KindLinkBreaks)
 	for _, addr := range looping {
-		ck.dropKinds(addr, "syncing", "unlinked")
+		ck.dropKinds(addr, KindSyncing, KindLinkDown)
 		ck.explainedBy[addr] = f
 	}
 }

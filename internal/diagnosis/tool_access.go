@@ -27,11 +27,11 @@ func (ck *checker) checkToolAccess() {
 			continue
 		}
 		if IsAuthError(s.Refusal) {
-			ck.report("not-let-in", s.Addr, fmt.Sprintf("%s denied access to this tool, so its statistics may be stale: %s.", s.Addr, s.Refusal)).
+			ck.report(KindToolDenied, s.Addr, fmt.Sprintf("%s denied access to this tool, so its statistics may be stale: %s.", s.Addr, s.Refusal)).
 				advise("Pass credentials with --data-user and --data-password-file.")
 			continue
 		}
-		ck.report("not-reached", s.Addr, fmt.Sprintf("%s responds to the sentinels but not to this tool: %s.", s.Addr, s.Refusal)).advise(connectivityAdvice(s.Refusal))
+		ck.report(KindToolCannotReach, s.Addr, fmt.Sprintf("%s responds to the sentinels but not to this tool: %s.", s.Addr, s.Refusal)).advise(connectivityAdvice(s.Refusal))
 	}
 	for i := range ck.f.Sentinels {
 		s := &ck.f.Sentinels[i]
@@ -40,15 +40,15 @@ func (ck *checker) checkToolAccess() {
 		}
 		switch {
 		case IsAuthError(s.Answer):
-			ck.report("not-let-in", s.Addr, fmt.Sprintf("The sentinel %s denied access to this tool: %s.", s.Addr, s.Answer)).advise(credentialsAdvice)
+			ck.report(KindToolDenied, s.Addr, fmt.Sprintf("The sentinel %s denied access to this tool: %s.", s.Addr, s.Answer)).advise(credentialsAdvice)
 		case s.Up && isUnresolved(s.Answer):
 			names = append(names, hostOf(s.Addr))
 		case s.Up:
-			ck.report("not-reached", s.Addr, fmt.Sprintf("The sentinel %s responds to its peers but not to this tool: %s.", s.Addr, s.Answer)).advise(connectivityAdvice(s.Answer))
+			ck.report(KindToolCannotReach, s.Addr, fmt.Sprintf("The sentinel %s responds to its peers but not to this tool: %s.", s.Addr, s.Answer)).advise(connectivityAdvice(s.Answer))
 		}
 	}
 	if slices.Sort(names); len(names) > 0 {
-		ck.report("names", "", "Some statistics are missing because these host names do not resolve here: "+strings.Join(slices.Compact(names), ", ")+".").
+		ck.report(KindToolCannotResolve, "", "Some statistics are missing because these host names do not resolve here: "+strings.Join(slices.Compact(names), ", ")+".").
 			advise("Add them to /etc/hosts, or run this tool in the servers' network.")
 	}
 }
@@ -131,7 +131,7 @@ func DiagnoseNoView(sentinels []Sentinel, name string, known []string) []Finding
 			if len(known) > 0 {
 				advice = "Specify a known master, or add this one with SENTINEL MONITOR."
 			}
-			return ck.all(ck.report("no-set", "", "The sentinels do not monitor "+describeUnknownMaster(name, known)+".").advise(advice))
+			return ck.all(ck.report(KindUnknownMaster, "", "The sentinels do not monitor "+describeUnknownMaster(name, known)+".").advise(advice))
 		case IsDataServerReply(s.Answer):
 			dataServers = append(dataServers, s.Addr+" is a data server, not a sentinel.")
 		case IsAuthError(s.Answer):
@@ -141,16 +141,16 @@ func DiagnoseNoView(sentinels []Sentinel, name string, known []string) []Finding
 		}
 	}
 	if len(dataServers) > 0 {
-		return ck.all(ck.report("no-sentinel", "", strings.Join(dataServers, " ")).
+		return ck.all(ck.report(KindNoSentinel, "", strings.Join(dataServers, " ")).
 			advise("Pass a sentinel's address with --sentinel (default port 26379)."))
 	}
 	if len(refusing) > 0 {
-		return ck.all(ck.report("no-sentinel", "", "No sentinel grants access to this tool, so the status is unknown: "+human.List(refusing)+".").advise(credentialsAdvice))
+		return ck.all(ck.report(KindNoSentinel, "", "No sentinel grants access to this tool, so the status is unknown: "+human.List(refusing)+".").advise(credentialsAdvice))
 	}
 	if advice := certificateAdvice(human.List(unreachable)); advice != "" {
-		return ck.all(ck.report("no-sentinel", "", "The TLS handshake with the sentinels fails, so the status is unknown: "+human.List(unreachable)+".").advise(advice))
+		return ck.all(ck.report(KindNoSentinel, "", "The TLS handshake with the sentinels fails, so the status is unknown: "+human.List(unreachable)+".").advise(advice))
 	}
-	return ck.all(ck.report("no-sentinel", "", "No sentinel is responding, so the masters cannot be located: "+human.List(unreachable)+".").
+	return ck.all(ck.report(KindNoSentinel, "", "No sentinel is responding, so the masters cannot be located: "+human.List(unreachable)+".").
 		advise("Start the sentinels, or specify others with --sentinel."))
 }
 

@@ -67,7 +67,7 @@ func (ck *checker) checkZones() {
 		}
 	}
 	if zone := zones[0]; !f.Zones.Allows(zone) && f.Running == nil && !f.Master.Down {
-		found := ck.report("zone", "", "The master "+f.Master.Addr+" is in a standby zone.").impact("An automatic failover would move it to another site.")
+		found := ck.report(KindZone, "", "The master "+f.Master.Addr+" is in a standby zone.").impact("An automatic failover would move it to another site.")
 		if zone == "" {
 			found.advise("Set its zone", cliCommand(f.Master.Addr, "CONFIG SET availability-zone ZONE"))
 		} else {
@@ -77,13 +77,13 @@ func (ck *checker) checkZones() {
 	for _, rule := range [][2]string{{"prefer-zones", f.Zones.Prefer}, {"exclude-zones", f.Zones.Exclude}, {"only-zones", f.Zones.Only}} {
 		for _, zone := range SplitZones(rule[1]) {
 			if !slices.Contains(zones, zone) {
-				ck.report("zone-unused", "", fmt.Sprintf("%s names the zone %q, which has no server.", rule[0], zone)).
+				ck.report(KindZoneUnused, "", fmt.Sprintf("%s names the zone %q, which has no server.", rule[0], zone)).
 					advise("Check the spelling, and availability-zone on the servers.")
 			}
 		}
 	}
 	if c := f.Copies; c != nil && c.OtherZone && c.State != "blocked" && !f.Master.Down && !SpansZones(inSync) {
-		ck.report("zone", "", "no-loss-other-zone is set, but no in-sync replica is known to be outside the master's zone.").
+		ck.report(KindZone, "", "no-loss-other-zone is set, but no in-sync replica is known to be outside the master's zone.").
 			impact("Losing that zone can lose acknowledged writes.").advise("Start a replica in another zone, and check availability-zone on the servers.")
 	}
 }

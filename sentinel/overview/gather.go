@@ -59,7 +59,7 @@ func (v View) Master(name string) (Master, bool) {
 		if f.Code != "" {
 			out.Problems = append(out.Problems, Problem{f.Code, f.Line()})
 		}
-		if f.Kind == "certificate-soon" || f.Kind == "not-in-force" {
+		if f.Is(diagnosis.KindCertificateSoon, diagnosis.KindSettingPending) {
 			out.Warnings = append(out.Warnings, f.Line())
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -34,7 +33,7 @@ func TestShardsShareOneBackupFinding(t *testing.T) {
 	var p Snapshot
 	for i, name := range []string{"orders", "orders", "users"} {
 		// A report may arrive between the queries about two shards, so their texts can differ.
-		p.addFindings([]Warning{{Kind: diagnosis.KindBackupStale, Master: name, Cause: string(rune('a' + i))}})
+		p.addFindings([]Warning{{Kind: "backup-stale", Master: name, Cause: string(rune('a' + i))}})
 	}
 	if len(p.Warnings) != 2 {
 		t.Errorf("want one finding per name: %+v", p.Warnings)

@@ -191,7 +191,7 @@ func queryResults(views []*sentinelView) (list []diagnosis.Sentinel) {
 func (p *Snapshot) addFindings(found []diagnosis.Finding) {
 	for _, f := range found {
 		if !slices.ContainsFunc(p.Warnings, func(w Warning) bool {
-			if f.Kind == diagnosis.KindBackupStale {
+			if f.Is(diagnosis.KindBackupStale) {
 				return w.Kind == f.Kind && w.Master == f.Master
 			}
 			return f.Master == "" && w.Kind == f.Kind && w.About == f.About && w.Cause == f.Cause

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
@@ -74,7 +75,7 @@ func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, caps Capabil
 	m := p.Master(name)
 	if m == nil {
 		for i := range p.Warnings {
-			if w := &p.Warnings[i]; w.Kind == "no-set" || w.Kind == "no-sentinel" {
+			if w := &p.Warnings[i]; w.Is(diagnosis.KindUnknownMaster, diagnosis.KindNoSentinel) {
 				plan.add(Halt, w.Advice, "%s", w.Text)
 				return plan
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
@@ -82,26 +83,21 @@ func (s *state) refusal(o *Policy, list []process) error {
 	return nil
 }
 
-// describesPast reports whether a kind of finding counts recent events, which rolling restarts also
-// cause. Such findings are shown, but do not stop a restart.
-func describesPast(kind string) bool {
-	return slices.Contains([]string{"failovers", "restarts", "link-breaks", "sync-again", "misled"}, kind)
-}
-
 // excludedOnPurpose reports whether w is about a replica with replica-priority 0, while another replica
 // can be promoted.
 func (s *state) excludedOnPurpose(w *admin.Warning) bool {
 	m := s.Master(w.Master)
-	return w.Kind == "unfit" && w.Code == "" && m != nil &&
+	return w.Is(diagnosis.KindIneligible) && w.Code == "" && m != nil &&
 		slices.ContainsFunc(m.Replicas, func(r admin.Replica) bool { return r.Addr == w.About && r.Priority == 0 })
 }
 
-// ready returns nil if any one process can be restarted now, or else the reason.
+// ready returns nil if any one process can be restarted now, or else the reason. Findings that count
+// recent events do not stop a restart, because rolling restarts also cause them.
 func (s *state) ready(o *Policy) error {
 	for i := range s.Warnings {
 		w := &s.Warnings[i]
-		accepted := o.AllowDowntime && (w.Kind == "copies" || w.Kind == "no-replica") || s.excludedOnPurpose(w)
-		if w.Health > admin.Healthy && !describesPast(w.Kind) && !accepted && !slices.Contains(o.Ignore, w.Kind) {
+		accepted := o.AllowDowntime && w.Is(diagnosis.KindNoSpareInSync, diagnosis.KindNoReplica) || s.excludedOnPurpose(w)
+		if w.Health > admin.Healthy && !w.CountsRecentEvents() && !accepted && !slices.Contains(o.Ignore, w.Kind) {
 			return fmt.Errorf("%s (finding %q)", w.Line(), w.Kind)
 		}
 	}
