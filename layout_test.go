@@ -50,7 +50,8 @@ func allowedImports() map[string][]string {
 	return map[string][]string{
 		"":                               {"internal/cli", "internal/platform/proctitle"},
 		"internal/cli":                   {"server", "server/node", "server/persist/inspect", "server/wasm", "sentinel", "internal/"},
-		"internal/diagnosis":             {"internal/desired", "internal/text/plural", "internal/info", "internal/text/bit", "internal/text/human", "internal/text/shellquote"},
+		"internal/topology":              {"internal/desired", "internal/info", "internal/text/human"},
+		"internal/diagnosis":             {"internal/desired", "internal/text/plural", "internal/info", "internal/text/bit", "internal/text/human", "internal/text/shellquote", "internal/topology"},
 		"internal/tools/licences":        {},
 		"server":                         {"server/", "replication", "internal/"},
 		"server/config":                  {"server/command", "internal/"},
@@ -93,10 +94,10 @@ func allowedImports() map[string][]string {
 		"server/persist":                 {"internal/platform/atomicfile", "server/codec", "server/keyspace", "internal/encoding/rdb"},
 		"replication":                    {"internal/client", "internal/platform/errno", "internal/info", "internal/lineage", "internal/failpoint", "internal/resp", "internal/encoding/rdb", "internal/lineage/generation", "internal/text/bit"},
 		"sentinel":                       {"sentinel/quorum", "sentinel/internal/backupstate", "sentinel/internal/reconcile", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
-		"sentinel/overview":              {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
-		"sentinel/dashboard":             {"internal/text/plural", "sentinel/overview", "internal/diagnosis", "internal/text/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web", "internal/text/human"},
+		"sentinel/overview":              {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info", "internal/topology"},
+		"sentinel/dashboard":             {"internal/text/plural", "sentinel/overview", "internal/diagnosis", "internal/text/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web", "internal/text/human", "internal/topology"},
 		"sentinel/internal/membership":   {"internal/text/bit"},
-		"sentinel/internal/backupstate":  {"internal/diagnosis", "internal/platform/durable"},
+		"sentinel/internal/backupstate":  {"internal/platform/durable", "internal/topology"},
 		"sentinel/internal/boltcheck":    {},
 		"sentinel/quorum":                {"failover", "internal/platform/durable", "sentinel/internal/boltcheck", "sentinel/internal/membership", "internal/client", "internal/info", "internal/resp", "internal/text/bit"},
 		"integration":                    {"internal/"},
@@ -185,18 +186,18 @@ func allowedImports() map[string][]string {
 		"server/internal/rescue":     {},
 
 		// The failover core. See failover/DESIGN.md.
-		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage"},
+		"failover":                    {"failover/internal/", "internal/info", "internal/diagnosis", "internal/lineage", "internal/topology"},
 		"failover/internal/clock":     {},
-		"failover/internal/state":     {"failover/internal/clock", "internal/desired", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage", "internal/lineage/generation", "internal/slot"},
-		"failover/internal/monitor":   {"failover/internal/clock", "failover/internal/state", "internal/diagnosis", "internal/info", "internal/lineage", "internal/lineage/generation"},
-		"failover/internal/promotion": {"failover/internal/clock", "failover/internal/monitor", "failover/internal/state", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage"},
+		"failover/internal/state":     {"failover/internal/clock", "internal/desired", "internal/failpoint", "internal/info", "internal/lineage", "internal/lineage/generation", "internal/slot", "internal/topology"},
+		"failover/internal/monitor":   {"failover/internal/clock", "failover/internal/state", "internal/info", "internal/lineage", "internal/lineage/generation", "internal/topology"},
+		"failover/internal/promotion": {"failover/internal/clock", "failover/internal/monitor", "failover/internal/state", "internal/failpoint", "internal/info", "internal/lineage", "internal/topology"},
 		"failover/internal/commands":  {"failover/internal/monitor", "failover/internal/state", "internal/info"},
 		"failover/internal/sequence":  {"failover/internal/clock", "failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/info"},
-		"failover/internal/noloss":    {"failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/diagnosis", "internal/failpoint", "internal/info", "internal/lineage/generation"},
+		"failover/internal/noloss":    {"failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/failpoint", "internal/info", "internal/lineage/generation", "internal/topology"},
 		"failover/internal/shards":    {"failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/failpoint", "internal/info"},
 
 		// Backup and restore.
-		"internal/backup":         {"internal/backup/", "internal/desired", "internal/diagnosis", "internal/lineage", "internal/resp"},
+		"internal/backup":         {"internal/backup/", "internal/desired", "internal/lineage", "internal/resp", "internal/topology"},
 		"internal/backup/archive": {"internal/backup/catalog", "internal/backup/objects", "internal/backup/stream", "internal/encoding/rdb", "internal/lineage", "internal/resp"},
 		"internal/backup/catalog": {"internal/lineage", "internal/slot"},
 		"internal/backup/restore": {"server", "server/codec", "server/keyspace", "server/memory", "server/persist/inspect", "internal/"},
@@ -221,9 +222,9 @@ func allowedImports() map[string][]string {
 		"integration/internal/chaos/schedule": {"internal/reference"},
 
 		// Operator tools.
-		"internal/tools/admin":        {"internal/client", "internal/discovery", "internal/desired", "internal/desired/remote", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards", "internal/text/human"},
-		"internal/tools/audit":        {"internal/acl", "internal/frontend", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/text/conf", "internal/info", "internal/acl/passwords", "internal/resp", "internal/text/bit"},
-		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit", "internal/text/human"},
+		"internal/tools/admin":        {"internal/client", "internal/discovery", "internal/desired", "internal/desired/remote", "internal/diagnosis", "internal/info", "internal/resp", "internal/tlsconfig", "internal/text/bit", "internal/tools/shards", "internal/text/human", "internal/topology"},
+		"internal/tools/audit":        {"internal/acl", "internal/frontend", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/text/conf", "internal/info", "internal/acl/passwords", "internal/resp", "internal/text/bit", "internal/topology"},
+		"internal/tools/console":      {"internal/text/plural", "internal/diagnosis", "internal/tools/admin", "internal/tools/audit", "internal/text/human", "internal/topology"},
 		"internal/tools/demo":         {"internal/reference", "internal/tools/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/tools/loopback", "internal/resp", "internal/tools/screen", "internal/text/bit"},
 		"internal/tools/dev":          {"internal/client", "internal/resp", "internal/text/bit", "internal/tools/admin", "internal/tools/child", "internal/tools/loopback"},
 		"internal/tools/drill":        {"internal/text/bit", "internal/text/plural", "internal/tools/admin", "internal/text/shellquote", "internal/diagnosis"},
@@ -236,7 +237,7 @@ func allowedImports() map[string][]string {
 		"internal/reference":          {"internal/text/conf"},
 		"internal/reference/ca":       {},
 		"internal/tools/bundle":       {"internal/acl", "internal/desired", "internal/encoding/rdb", "internal/lineage", "internal/info", "internal/reference", "internal/reference/ca", "internal/acl/passwords", "internal/client", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/profile"},
-		"internal/tools/install":      {"internal/desired", "internal/diagnosis", "internal/tools/manage", "internal/acl", "internal/reference", "internal/client", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle", "internal/tools/service"},
+		"internal/tools/install":      {"internal/desired", "internal/tools/manage", "internal/acl", "internal/reference", "internal/client", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle", "internal/tools/service", "internal/topology"},
 		"internal/tools/update":       {"internal/reference", "internal/client", "internal/desired", "internal/desired/remote", "internal/resp", "internal/text/conf", "internal/tools/admin", "internal/tools/bundle"},
 		"internal/tools/rolling":      {"internal/client", "internal/diagnosis", "internal/info", "internal/platform/atomicfile", "internal/resp", "internal/text/bit", "internal/text/plural", "internal/tools/admin", "internal/tools/service"},
 		"internal/tools/service":      {},
@@ -246,7 +247,7 @@ func allowedImports() map[string][]string {
 		"internal/tools/shell":        {"internal/platform/atomicfile", "internal/client", "internal/text/conf", "internal/platform/errno", "internal/info", "internal/resp"},
 		"internal/tools/top":          {"internal/tools/admin", "internal/client", "internal/tools/console", "internal/resp", "internal/tools/screen"},
 
-		"internal/tools/drill/recovery": {"internal/backup", "internal/backup/", "internal/client", "internal/diagnosis", "internal/text/plural", "internal/tools/admin", "internal/tools/drill", "internal/tools/drill/runner"},
+		"internal/tools/drill/recovery": {"internal/backup", "internal/backup/", "internal/client", "internal/text/plural", "internal/tools/admin", "internal/tools/drill", "internal/tools/drill/runner", "internal/topology"},
 
 		"integration/embedded/pair": {"server"}, // public API only
 		"server/persist/aof":        {"server/codec", "server/keyspace/stream", "internal/"},
@@ -448,15 +449,15 @@ func TestDependenciesAreConfined(t *testing.T) {
 func TestDecisionsArePure(t *testing.T) {
 	pure := []string{"bytes", "cmp", "container/heap", "crypto/sha256", "encoding/base64", "encoding/hex", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
-		module + "/internal/text/bit", module + "/internal/desired", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot", module + "/internal/ordered",
+		module + "/internal/text/bit", module + "/internal/desired", module + "/internal/diagnosis", module + "/internal/topology", module + "/internal/info", module + "/internal/lineage/generation", module + "/internal/slot", module + "/internal/ordered",
 		module + "/internal/lineage", module + "/internal/text/plural", module + "/internal/text/human", module + "/internal/text/shellquote", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
-		if !strings.HasPrefix(name, "failover/internal/") && !slices.Contains([]string{"failover", "internal/desired", "internal/diagnosis", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
+		if !strings.HasPrefix(name, "failover/internal/") && !slices.Contains([]string{"failover", "internal/desired", "internal/diagnosis", "internal/topology", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if !slices.Contains(pure, imp) && !strings.HasPrefix(imp, module+"/failover/internal/") && (imp != "net" || name != "internal/diagnosis") { // for net.SplitHostPort
+			if !slices.Contains(pure, imp) && !strings.HasPrefix(imp, module+"/failover/internal/") && (imp != "net" || name != "internal/diagnosis" && name != "internal/topology") { // for parsing addresses
 				t.Errorf("%s imports %s", name, imp)
 			}
 		}

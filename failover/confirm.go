@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/promotion"
 	"github.com/vedette-ha/vedette/failover/internal/state"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // A process at the master's address is the master only once a Raft entry (Confirm) accepts its dataset.
@@ -47,9 +47,9 @@ func (m *Machine) confirmMaster(w *watch) {
 		w.Propose(m.confirmation(w, ""))
 	case w.judge.Restarted() != promotion.Eligible:
 	case w.judge.IsOperatorRestore():
-		w.Propose(m.confirmation(w, diagnosis.Restored))
+		w.Propose(m.confirmation(w, topology.Restored))
 	default:
-		w.Propose(m.confirmation(w, diagnosis.Restarted))
+		w.Propose(m.confirmation(w, topology.Restarted))
 	}
 }
 
@@ -62,13 +62,13 @@ func (m *Machine) adoptFormerReplica(w *watch) {
 	case n.Info.Shard.Epoch == shard.Epoch:
 		w.Propose(state.TransferSlots{Name: w.Name, Epoch: shard.Epoch})
 	default:
-		w.Propose(m.confirmation(w, diagnosis.Restarted))
+		w.Propose(m.confirmation(w, topology.Restarted))
 	}
 }
 
 // onConfirm publishes an event if b records that the master was restored from a backup or lost data.
 func (m *Machine) onConfirm(w *watch, b Confirm) {
-	if b.Outcome == diagnosis.Restored {
+	if b.Outcome == topology.Restored {
 		w.MasterEvent(Warning, "+data-accepted")
 	}
 	if b.Loss > 0 {
@@ -107,18 +107,18 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 		b.Previous = l.RunID
 	}
 	switch {
-	case outcome == diagnosis.Restored:
+	case outcome == topology.Restored:
 		b.Outcome, b.Loss, b.Copy = outcome, w.judge.KnownLoss(n), n.Info.NoLoss.Copy
 	case l == nil:
 		b.Lineage.Presumed = n.Info.Guard == lineage.GuardWaiting || n.Info.Guard == lineage.GuardUnconfirmed
 		if stop := n.Info.LastStop; b.Lineage.Presumed && stop != lineage.StopClean && stop != lineage.StopUnknown {
 			// The loss is unknown, because the master's offset before its restart was never recorded.
-			b.Outcome, b.Loss = diagnosis.Restarted, state.UnknownBytes
+			b.Outcome, b.Loss = topology.Restarted, state.UnknownBytes
 		}
 	case outcome == "" && n.Info.Restored && !l.Chain.Has(n.Info.ReplID):
 		// The running master has restored a backup. That is a write like any other: it extends the
 		// replication history, so nothing is lost, and the in-sync set remains valid.
-		b.Outcome = diagnosis.Restored
+		b.Outcome = topology.Restored
 	case outcome == "":
 		b.Lineage.Provisional, b.Lineage.Presumed = l.Provisional, l.Presumed
 	case w.RestartedCleanly(n), w.judge.InSyncMember(n) && len(w.judge.Rivals(n)) == 0:
@@ -148,5 +148,5 @@ func (m *Machine) AcceptData(name string, addr Addr) (Body, error) {
 	case !w.Unconfirmed() && !w.judge.LacksAckedWrites(w.Master) && !w.LastResort:
 		return m.confirmation(w, ""), nil // the dataset is already authoritative
 	}
-	return m.confirmation(w, diagnosis.Restored), nil
+	return m.confirmation(w, topology.Restored), nil
 }

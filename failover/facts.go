@@ -9,17 +9,17 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/promotion"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Facts returns this sentinel's view of a replica set as input for package diagnosis, or nil if the
 // name is unknown. The caller adds the sentinel's own address and INFO.
-func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
+func (m *Machine) Facts(now time.Time, name string) *topology.Set {
 	w := m.watch(name)
 	if w == nil {
 		return nil
 	}
-	f := &diagnosis.Facts{
+	f := &topology.Set{
 		At: m.wall(now), Name: w.Name, Epoch: w.Agreed.ConfigEpoch, Quorum: w.Settings().Quorum, Votes: w.Votes(),
 		Master: m.serverFacts(now, w, w.Master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
@@ -33,7 +33,7 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		if w.IsAdvertised(n) {
 			f.Replicas = append(f.Replicas, m.serverFacts(now, w, n))
 		} else if why := w.WrongAddress(n); why != "" && n.IsReplica() && n.Listed {
-			f.WrongAddresses = append(f.WrongAddresses, diagnosis.WrongAddress{Addr: m.displayAddr(n.ID.Addr), Why: why})
+			f.WrongAddresses = append(f.WrongAddresses, topology.WrongAddress{Addr: m.displayAddr(n.ID.Addr), Why: why})
 		}
 	}
 	if best := w.judge.Best(promotion.Request{}); best != nil {
@@ -56,7 +56,7 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 }
 
 // awaitedFacts lists the servers with possibly newer data that delay the best candidate's promotion.
-func (m *Machine) awaitedFacts(now time.Time, f *diagnosis.Facts, w *watch) {
+func (m *Machine) awaitedFacts(now time.Time, f *topology.Set, w *watch) {
 	n := w.judge.Best(promotion.Request{Wanted: Wanted{AcceptLoss: true}})
 	if w.Unconfirmed() && w.HasCurrentInfo(w.Master) && !w.judge.LacksAckedWrites(w.Master) && (n == nil || !w.Newer(w.DataOf(n), w.DataOf(w.Master))) {
 		n = w.Master
@@ -81,13 +81,13 @@ func (m *Machine) displayAddr(a Addr) string {
 	return m.Shown(a).String()
 }
 
-func (m *Machine) attemptFacts(c *Attempt) *diagnosis.Attempt {
-	return &diagnosis.Attempt{ID: c.ID, Old: m.displayAddr(c.Old), New: m.displayAddr(c.Target), By: m.sentinelName(c.Claimant),
+func (m *Machine) attemptFacts(c *Attempt) *topology.Attempt {
+	return &topology.Attempt{ID: c.ID, Old: m.displayAddr(c.Old), New: m.displayAddr(c.Target), By: m.sentinelName(c.Claimant),
 		Step: string(c.Step), Manual: c.Manual, Lost: c.Loss, SwitchedAt: c.Switched}
 }
 
-func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) diagnosis.Server {
-	s := diagnosis.Server{
+func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) topology.Server {
+	s := topology.Server{
 		Addr: m.displayAddr(n.ID.Addr), Up: n.Up, Down: n.SDown.Down, Trouble: string(w.ClassifyFault(n)), Text: n.Certificate,
 		Role: n.ReportedRole.String(), LinkUp: n.Info.MasterLinkUp || n.InfoAt.IsZero(), LinkDown: n.Info.MasterLinkDown,
 		Syncing: n.Info.Syncing, Follows: m.displayAddr(n.Info.MasterAddr), Silences: n.Stalls.Count(now),
@@ -110,7 +110,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) diagno
 	}
 	if n == w.Master {
 		if n.Up && w.judge.LacksAckedWrites(n) {
-			s.Copy = diagnosis.CopyLost
+			s.Copy = topology.CopyLost
 		}
 		return s
 	}
@@ -142,58 +142,58 @@ func (m *Machine) newerName(a, b string) string {
 
 // decisionBlocker returns why this sentinel could not commit a failover now, or the zero Reason if it
 // could.
-func (m *Machine) decisionBlocker(now time.Time, w *watch) (reason diagnosis.Reason) {
+func (m *Machine) decisionBlocker(now time.Time, w *watch) (reason topology.Reason) {
 	since, tilt := m.Tilt()
 	_, known := m.Usable(w.Name)
 	switch {
 	case w.OnStandby(), w.ObserveOnly() && m.state.Formed():
-		return diagnosis.Reason{Code: diagnosis.Standby, Text: w.Supervisor()}
+		return topology.Reason{Code: topology.Standby, Text: w.Supervisor()}
 	case tilt:
-		return diagnosis.Reason{Code: diagnosis.Tilt, For: m.clock.Timers.TiltPeriod - now.Sub(since)}
+		return topology.Reason{Code: topology.Tilt, For: m.clock.Timers.TiltPeriod - now.Sub(since)}
 	case m.quorum.Behind:
-		reason.Code = diagnosis.Behind
+		reason.Code = topology.Behind
 	case !m.state.Formed() && known == 1 && w.Settings().Quorum == 1: // a single sentinel is about to bootstrap
 	case !m.state.Formed():
-		return diagnosis.Reason{Code: diagnosis.Forming, Text: m.withAddresses(m.quorum.Waits)}
+		return topology.Reason{Code: topology.Forming, Text: m.withAddresses(m.quorum.Waits)}
 	case m.quorum.Leader == "":
-		reason.Code = diagnosis.NoMajority
+		reason.Code = topology.NoMajority
 	case !w.OutnumbersForeign():
-		reason.Code = diagnosis.Outvoted
+		reason.Code = topology.Outvoted
 	case w.Settings().Quorum > known:
-		reason.Code = diagnosis.HighQuorum
+		reason.Code = topology.HighQuorum
 	}
 	return reason
 }
 
 // suppressionFacts returns why an automatic failover is suppressed or delayed, or the zero Reason if it
 // is not.
-func (m *Machine) suppressionFacts(now time.Time, w *watch) diagnosis.Reason {
+func (m *Machine) suppressionFacts(now time.Time, w *watch) topology.Reason {
 	if w.Master.SDown.Down {
 		switch {
 		case !w.Reached:
-			return diagnosis.Reason{Code: diagnosis.NeverReached}
+			return topology.Reason{Code: topology.NeverReached}
 		case w.Abstains():
-			return diagnosis.Reason{Code: diagnosis.Rejected}
+			return topology.Reason{Code: topology.Rejected}
 		}
 	}
 	reason, until := m.suppression(w)
-	r := diagnosis.Reason{}
+	r := topology.Reason{}
 	if !until.IsZero() {
 		r.For = max(0, until.Sub(now))
 	}
 	veto, vetoed := strings.CutPrefix(reason, vetoPrefix)
 	switch {
 	case vetoed:
-		r.Code, r.Text = diagnosis.Veto, veto
+		r.Code, r.Text = topology.Veto, veto
 	case reason == "paused":
-		r.Code = diagnosis.Paused
+		r.Code = topology.Paused
 	case reason != "":
-		r.Code = diagnosis.Interval
+		r.Code = topology.Interval
 	case !w.ODown:
 	case w.check.token != 0:
-		r.Code = diagnosis.ScriptPending
+		r.Code = topology.ScriptPending
 	case now.Before(w.seq.BackoffEnd()) && w.judge.Best(promotion.Request{}) != nil:
-		r = diagnosis.Reason{Code: diagnosis.Retry, For: w.seq.BackoffEnd().Sub(now)}
+		r = topology.Reason{Code: topology.Retry, For: w.seq.BackoffEnd().Sub(now)}
 	}
 	return r
 }
@@ -203,16 +203,16 @@ func (m *Machine) lacksVote(id string) bool {
 	return m.quorum.Formed && !slices.Contains(m.quorum.Voters, id)
 }
 
-func (m *Machine) sentinelFacts(now time.Time, w *watch) []diagnosis.Sentinel {
-	self := diagnosis.Sentinel{Self: true, Up: true, SaysDown: w.Master.SDown.Down, ClockOff: m.quorum.Clocks[m.id],
+func (m *Machine) sentinelFacts(now time.Time, w *watch) []topology.Sentinel {
+	self := topology.Sentinel{Self: true, Up: true, SaysDown: w.Master.SDown.Down, ClockOff: m.quorum.Clocks[m.id],
 		Ignored: m.Ignored(now, w.Name), NonVoter: m.lacksVote(m.id)}
 	if slices.Contains(m.quorum.Full, m.id) {
 		self.Store = "full"
 	}
-	all := []diagnosis.Sentinel{self}
+	all := []topology.Sentinel{self}
 	for _, s := range w.PeerViews {
 		p := s.Peer
-		one := diagnosis.Sentinel{Addr: m.sentinelName(p.ID), ID: p.ID, Up: p.Up, Down: s.SDown.Down, Refusal: p.Refusal, Text: p.Certificate,
+		one := topology.Sentinel{Addr: m.sentinelName(p.ID), ID: p.ID, Up: p.Up, Down: s.SDown.Down, Refusal: p.Refusal, Text: p.Certificate,
 			Refused: !p.Up && p.Fault == FaultRefused, ClockOff: m.quorum.Clocks[p.ID],
 			Unproven: p.Up && slices.Contains(m.quorum.Lacking, p.ID), NonVoter: !p.Foreign && m.lacksVote(p.ID)}
 		if !p.AwaitingSince.IsZero() {
@@ -227,7 +227,7 @@ func (m *Machine) sentinelFacts(now time.Time, w *watch) []diagnosis.Sentinel {
 	return all
 }
 
-func (m *Machine) noLossFacts(w *watch) *diagnosis.Copies {
+func (m *Machine) noLossFacts(w *watch) *topology.Copies {
 	state := w.noLoss.State()
 	if w.ForeignSupervised(w.Master) {
 		state = "superseded"
@@ -235,7 +235,7 @@ func (m *Machine) noLossFacts(w *watch) *diagnosis.Copies {
 	if state == "" {
 		return nil
 	}
-	c := &diagnosis.Copies{State: state, Need: w.Settings().Copies(), Prefer: w.Settings().PreferAvailability,
+	c := &topology.Copies{State: state, Need: w.Settings().Copies(), Prefer: w.Settings().PreferAvailability,
 		NeverLed: w.noLoss.HighestTerm() == 0, Led: w.Agreed.NoLossActive(), OtherZone: w.Settings().OtherZone}
 	if w.Agreed.Safety != nil {
 		c.Have = len(w.Agreed.Safety.Set)
@@ -253,7 +253,7 @@ func (m *Machine) outOfSyncCode(w *watch, n *monitor.Server) string {
 	}
 	if w.Agreed.NoLossEnforced() && n.Up && !n.InfoAt.IsZero() && w.Master.SDown.Down {
 		if i := slices.IndexFunc(w.Agreed.Safety.Set, func(c Copy) bool { return m.names.SameAddr(c.Addr, n.ID.Addr) }); i >= 0 && w.Agreed.Safety.Set[i].ID != n.Info.NoLoss.Copy {
-			return diagnosis.CopyLost
+			return topology.CopyLost
 		}
 	}
 	if code := w.noLoss.CannotSyncCode(n); code != "" {
@@ -261,9 +261,9 @@ func (m *Machine) outOfSyncCode(w *watch, n *monitor.Server) string {
 	}
 	switch {
 	case !n.Info.NoLoss.On:
-		return diagnosis.CopyPending
+		return topology.CopyPending
 	case w.Agreed.Safety == nil || !w.Agreed.Safety.Has(n.Info.NoLoss.Copy):
-		return diagnosis.CopyBehind
+		return topology.CopyBehind
 	}
 	return ""
 }

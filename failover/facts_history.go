@@ -3,11 +3,11 @@ package failover
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // historyFacts sets f.Last, f.Failovers and f.Losses.
-func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
+func (m *Machine) historyFacts(f *topology.Set, w *watch) {
 	// Include a failover that is still running: its writes were lost when the master changed, and
 	// repointing the replicas can take until failover-timeout.
 	if c := w.Claim(); c != nil && !c.Switched.IsZero() && c.Loss != 0 {
@@ -19,10 +19,10 @@ func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
 			continue
 		}
 		switched := !r.Switched.IsZero()
-		if switched && r.LostBytes() != 0 && f.At.Sub(r.UpdatedAt()) < diagnosis.LossWindow {
+		if switched && r.LostBytes() != 0 && f.At.Sub(r.UpdatedAt()) < topology.LossWindow {
 			f.Losses = append(f.Losses, *m.recordFacts(r))
 		}
-		if diagnosis.KeepsMaster(r.Outcome) {
+		if topology.KeepsMaster(r.Outcome) {
 			continue
 		}
 		if f.Last == nil {
@@ -34,7 +34,7 @@ func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
 	}
 }
 
-func (m *Machine) recordFacts(r *Record) *diagnosis.Attempt {
+func (m *Machine) recordFacts(r *Record) *topology.Attempt {
 	a := m.attemptFacts(&r.Attempt)
 	a.Outcome, a.Repeats, a.EndedAt, a.Lost = r.Outcome, r.Repeats, r.Ended, r.LostBytes()
 	return a

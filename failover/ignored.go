@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // ignoredTTL is how long SENTINEL commands report an ignored directive. By then, sentinel.conf has been
@@ -34,7 +34,7 @@ func (w *watch) forgetIgnored(e Edit) {
 }
 
 // Ignored returns a master's sentinel.conf directives that the replicated state overrides.
-func (m *Machine) Ignored(now time.Time, name string) (lines []diagnosis.Line) {
+func (m *Machine) Ignored(now time.Time, name string) (lines []topology.Line) {
 	w := m.watch(name)
 	if w == nil {
 		return nil
@@ -43,7 +43,7 @@ func (m *Machine) Ignored(now time.Time, name string) (lines []diagnosis.Line) {
 		if now.Sub(i.at) >= ignoredTTL {
 			continue
 		}
-		line := diagnosis.Line{Option: i.Option, Values: i.Values}
+		line := topology.Line{Option: i.Option, Values: i.Values}
 		if i.Option == "monitor" {
 			line.Values = append(slices.Clone(i.Values), strconv.Itoa(w.Settings().Quorum))
 			line.Instead = m.displayAddr(w.Agreed.Addr)

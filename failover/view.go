@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // MasterView holds the fields of SENTINEL MASTER, in reply order. Durations are relative to the query
@@ -30,7 +30,7 @@ type MasterView struct {
 	// NotInForce describes any settings from sentinel.conf that are not in effect yet.
 	NotInForce string
 	// Ignored lists the sentinel.conf directives that the replicated state overrides.
-	Ignored []diagnosis.Line
+	Ignored []topology.Line
 }
 
 // ReplicaView is one entry of SENTINEL REPLICAS.

@@ -5,21 +5,21 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // maxExcessUsers limits the users that one sentinel reports.
 const maxExcessUsers = 8
 
 // excessPermissions lists the users that are meant for limited access, but can act as a sentinel.
-func (s *Sentinel) excessPermissions() []diagnosis.ExcessPermissions {
+func (s *Sentinel) excessPermissions() []topology.ExcessPermissions {
 	peer, _ := s.peerAuth()
 	return reviewUsers(s.users, cmp.Or(peer, acl.DefaultUser))
 }
 
 // reviewUsers implements excessPermissions. peer is the user with which sentinels log in to each other.
-func reviewUsers(users *acl.Users, peer string) (found []diagnosis.ExcessPermissions) {
+func reviewUsers(users *acl.Users, peer string) (found []topology.ExcessPermissions) {
 	for _, name := range users.Names() {
 		u := users.Get(name)
 		if u == nil || !u.Enabled() || name == peer || isAdministrator(u) {
@@ -30,7 +30,7 @@ func reviewUsers(users *acl.Users, peer string) (found []diagnosis.ExcessPermiss
 			commands = append(commands, "publish")
 		}
 		if len(commands) > 0 && len(found) < maxExcessUsers {
-			found = append(found, diagnosis.ExcessPermissions{User: name, Commands: commands})
+			found = append(found, topology.ExcessPermissions{User: name, Commands: commands})
 		}
 	}
 	return found

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/internal/backupstate"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
@@ -58,7 +58,7 @@ func sentinelBackupStatus(ctx context.Context, c *session, args [][]byte) error 
 	return c.replyBackups(ctx, string(args[2]))
 }
 
-func parseBackupReport(text []byte, now time.Time) (r diagnosis.BackupReport, err error) {
+func parseBackupReport(text []byte, now time.Time) (r topology.BackupReport, err error) {
 	if len(text) > maxBackupReportBytes {
 		return r, fmt.Errorf("it exceeds %d bytes", maxBackupReportBytes)
 	}
@@ -69,7 +69,7 @@ func parseBackupReport(text []byte, now time.Time) (r diagnosis.BackupReport, er
 }
 
 func (c *session) replyBackups(ctx context.Context, name string) error {
-	var b *diagnosis.Backups
+	var b *topology.Backups
 	if err := c.s.withBackupTarget(ctx, name, func(lp *loop) { b = lp.backupsOf(name) }); err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (lp *loop) isBackupTarget(name string) bool {
 
 // backupsOf returns the backups of a master or cluster, or nil. The backups of a cluster cover all of
 // its shards.
-func (lp *loop) backupsOf(name string) *diagnosis.Backups {
+func (lp *loop) backupsOf(name string) *topology.Backups {
 	if m := lp.m.Agreed().Master(name); m != nil && m.Shard != nil {
 		if b := lp.s.backups.Get(m.Shard.Cluster); b != nil {
 			return b

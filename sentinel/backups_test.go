@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/console"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // openAdmin returns a client whose only seed is the first sentinel.
@@ -20,8 +20,8 @@ func openAdmin(w *testEnv) *admin.Deployment {
 	return admin.Open(admin.Access{Sentinels: []string{"10.0.2.1:26379"}, Sentinel: o, Node: o})
 }
 
-func goodBackup(id string) diagnosis.BackupReport {
-	return diagnosis.BackupReport{Location: "s3://bucket/m", ID: id, Taken: time.Now(), Bytes: 2048}
+func goodBackup(id string) topology.BackupReport {
+	return topology.BackupReport{Location: "s3://bucket/m", ID: id, Taken: time.Now(), Bytes: 2048}
 }
 
 // heldBackup returns the ID of the newest backup in a sentinel's reply to SENTINEL BACKUP GET.
@@ -36,7 +36,7 @@ func heldBackup(w *testEnv, x *testSentinel, name string) string {
 	if v.IsNull() {
 		return ""
 	}
-	var b diagnosis.Backups
+	var b topology.Backups
 	if err := json.Unmarshal(v.Bytes(), &b); err != nil {
 		w.t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestClusterBackupsCoverAllShards(t *testing.T) {
 	withShards(t, 3, func(w *testEnv, _ *fakeCluster) {
 		d := openAdmin(w)
 		defer d.Close()
-		if err := d.ReportBackup(w.t.Context(), "orders", diagnosis.BackupReport{Location: "/b", Error: "full"}); err != nil {
+		if err := d.ReportBackup(w.t.Context(), "orders", topology.BackupReport{Location: "/b", Error: "full"}); err != nil {
 			t.Fatal(err)
 		}
 		if why, err := w.sentinels[0].do("SENTINEL WHY orders"); strings.Count(why, "No good backup of orders") != 1 {

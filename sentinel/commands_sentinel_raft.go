@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
@@ -139,7 +139,7 @@ func sentinelRaftStatus(_ context.Context, c *session, _ [][]byte) error {
 	f.num("foreign-sentinels", int64(st.Foreign))
 	f.text("cluster-secret", st.Secret)
 	if excess := c.s.excessPermissions(); len(excess) > 0 {
-		f.text("excess-permissions", diagnosis.EncodeExcess(excess))
+		f.text("excess-permissions", topology.EncodeExcess(excess))
 	}
 	w := &c.w
 	w.Map(len(f)/2 + 1)

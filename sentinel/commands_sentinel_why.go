@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // SENTINEL WHY name. It diagnoses a replica set or Redis Cluster and suggests fixes.
@@ -44,7 +45,7 @@ func (c *session) whyCluster(ctx context.Context, name string) ([]string, error)
 		return nil, err
 	}
 	w := c.s.ownFacts()
-	var shards []*diagnosis.Facts
+	var shards []*topology.Set
 	for _, shard := range names { // one event-loop iteration per shard
 		err := c.withMaster(ctx, []byte(shard), func(lp *loop, m *failover.Master) { shards = append(shards, lp.facts(w, m.Name)) })
 		if err != nil && err != errNoSuchMaster { // the shard may have been removed
@@ -54,7 +55,7 @@ func (c *session) whyCluster(ctx context.Context, name string) ([]string, error)
 	return diagnosis.ClusterLines(name, shards), nil
 }
 
-// SENTINEL FACTS name. It returns the [diagnosis.Facts] behind SENTINEL WHY as JSON, for tools that add
+// SENTINEL FACTS name. It returns the [topology.Set] behind SENTINEL WHY as JSON, for tools that add
 // their own observations.
 func sentinelFacts(ctx context.Context, c *session, args [][]byte) error {
 	f, err := c.facts(ctx, args[2])
@@ -76,7 +77,7 @@ const (
 )
 
 // facts refreshes the INFO of a replica set and returns the input for its diagnosis.
-func (c *session) facts(ctx context.Context, name []byte) (f *diagnosis.Facts, err error) {
+func (c *session) facts(ctx context.Context, name []byte) (f *topology.Set, err error) {
 	w, set := c.s.ownFacts(), ""
 	if err := c.withMaster(ctx, name, func(_ *loop, m *failover.Master) { set = m.Name }); err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
@@ -60,7 +61,7 @@ func (c *connectionCheck) enter(stage string) {
 
 // checkConnection performs c and stores the results in it.
 func (s *Sentinel) checkConnection(ctx context.Context, c *connectionCheck) {
-	c.stage, c.stageBegan = diagnosis.StageResolve, c.began
+	c.stage, c.stageBegan = topology.StageResolve, c.began
 	defer func() { c.enter(c.stage) }()
 	host, port, _ := net.SplitHostPort(c.node.command.Address())
 	ips, err := s.lookupUncached(ctx, host)
@@ -70,7 +71,7 @@ func (s *Sentinel) checkConnection(ctx context.Context, c *connectionCheck) {
 	if net.ParseIP(host) == nil {
 		c.name, c.moved = host, !slices.Contains(ips, s.resolver.Last(host))
 	}
-	c.enter(diagnosis.StageConnect)
+	c.enter(topology.StageConnect)
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	conn, err := s.dialAny(ctx, c, ips, port)
@@ -78,7 +79,7 @@ func (s *Sentinel) checkConnection(ctx context.Context, c *connectionCheck) {
 		return
 	}
 	defer conn.Close()
-	c.enter(diagnosis.StageReply)
+	c.enter(topology.StageReply)
 	c.err = s.identifyServer(ctx, c, conn)
 }
 
@@ -178,7 +179,7 @@ func isAny(err error, targets ...error) bool {
 // unanswered reports whether the server's address refused or ignored the connection. A connection that
 // is closed without a reply does not count, because that is also how maxclients can appear.
 func (c *connectionCheck) unanswered() bool {
-	return c.stage != diagnosis.StageResolve && !c.moved && !c.replied &&
+	return c.stage != topology.StageResolve && !c.moved && !c.replied &&
 		isAny(c.err, syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ETIMEDOUT, context.DeadlineExceeded, os.ErrDeadlineExceeded)
 }
 
@@ -187,14 +188,14 @@ func (c *connectionCheck) result(runID string) diagnosis.Check {
 	r := diagnosis.Check{Took: c.took, Slowest: c.slowest}
 	switch {
 	case isLocalFault(c.err):
-		r.Failure = &diagnosis.CheckFailure{Stage: diagnosis.StageLocal, Text: client.Reason(c.err)}
+		r.Failure = &topology.CheckFailure{Stage: topology.StageLocal, Text: client.Reason(c.err)}
 	case c.err != nil:
-		r.Failure = &diagnosis.CheckFailure{Stage: c.stage, Text: client.Reason(c.err), Certificate: tlsconfig.DescribeCertError(c.err) != ""}
+		r.Failure = &topology.CheckFailure{Stage: c.stage, Text: client.Reason(c.err), Certificate: tlsconfig.DescribeCertError(c.err) != ""}
 		if c.moved {
 			r.Failure.OtherIP = c.ip
 		}
 	case runID != "" && c.info.RunID != "" && c.info.RunID != runID:
-		r.Reached = &diagnosis.Responder{Name: c.name, IP: c.ip, RunID: strings.Clone(c.info.RunID), Role: c.info.RoleName()}
+		r.Reached = &topology.Responder{Name: c.name, IP: c.ip, RunID: strings.Clone(c.info.RunID), Role: c.info.RoleName()}
 	}
 	return r
 }

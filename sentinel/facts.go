@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // ownFacts holds diagnostic data about this sentinel, plus its peers' addresses. Collecting it may
 // block, so that is done outside the event loop.
 type ownFacts struct {
 	name func(id string) string // maps a sentinel ID to host:port
-	self diagnosis.Sentinel
+	self topology.Sentinel
 	// duplicateIDs maps a myid to the address of a second sentinel that uses it.
 	duplicateIDs map[string]string
 	placements   map[string]info.Placement // of the peers, by myid
@@ -23,7 +23,7 @@ type ownFacts struct {
 func (s *Sentinel) ownFacts() ownFacts {
 	w := ownFacts{name: s.peerNames(), duplicateIDs: s.quorum.Twins(), placements: s.quorum.Placements()}
 	st := s.quorum.Status()
-	w.self = diagnosis.Sentinel{Addr: s.announcedAddr(), Self: true, Up: true, Store: st.Store.Kind, StoreText: st.Store.Text, Twin: w.duplicateIDs[s.id]}
+	w.self = topology.Sentinel{Addr: s.announcedAddr(), Self: true, Up: true, Store: st.Store.Kind, StoreText: st.Store.Text, Twin: w.duplicateIDs[s.id]}
 	w.self.FullIn, w.self.SlowWrites = s.diskSpace.fullIn(), s.quorum.SlowWrites()
 	w.self.Placement, w.self.Excess = s.placement(), s.excessPermissions()
 	w.self.FileFaults = s.files.Faults()
@@ -34,7 +34,7 @@ func (s *Sentinel) ownFacts() ownFacts {
 }
 
 // facts returns the diagnostic data for a replica set, or nil if the name is unknown.
-func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
+func (lp *loop) facts(w ownFacts, name string) *topology.Set {
 	f := lp.m.Facts(time.Now(), name)
 	if f == nil {
 		return nil
@@ -65,7 +65,7 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 }
 
 // addLinkFacts adds the node's last error reply and cached INFO to s.
-func (lp *loop) addLinkFacts(s *diagnosis.Server, node failover.Node) {
+func (lp *loop) addLinkFacts(s *topology.Server, node failover.Node) {
 	n := lp.links[node]
 	if n == nil {
 		return

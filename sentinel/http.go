@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 	"github.com/vedette-ha/vedette/internal/tools/drill/store"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/sentinel/dashboard"
 	"github.com/vedette-ha/vedette/sentinel/overview"
@@ -94,7 +95,7 @@ func (o *dashboardSource) State(ctx context.Context) (*overview.State, error) {
 func (lp *loop) view(w ownFacts) overview.View {
 	return overview.View{
 		Now: time.Now(), Wall: lp.s.opts.Wall, Machine: lp.m, Name: w.name,
-		Facts: func(name string) *diagnosis.Facts { return lp.facts(w, name) },
+		Facts: func(name string) *topology.Set { return lp.facts(w, name) },
 		Server: func(n failover.Node) (failover.Info, time.Time) {
 			if l := lp.links[n]; l != nil {
 				return l.parsedInfo, l.infoAt

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // fields holds the alternating names and values of a reply such as SENTINEL MASTER. The order matches
@@ -95,7 +95,7 @@ func masterFields(v failover.MasterView) (f fields) {
 		f.text("not-in-force", v.NotInForce)
 	}
 	if len(v.Ignored) > 0 {
-		f.text("ignored-lines", diagnosis.EncodeLines(v.Ignored))
+		f.text("ignored-lines", topology.EncodeLines(v.Ignored))
 	}
 	f.trouble(v.InstanceView)
 	return f

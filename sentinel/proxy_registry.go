@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/proxy"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
@@ -95,12 +95,12 @@ func plannedEpoch(state *failover.Agreed, name string) uint64 {
 }
 
 // proxyFacts describes a master's proxies, sorted by address.
-func (lp *loop) proxyFacts(name string) (list []diagnosis.Proxy) {
+func (lp *loop) proxyFacts(name string) (list []topology.Proxy) {
 	for _, r := range lp.liveProxies(name) {
-		list = append(list, diagnosis.Proxy{ID: r.ID, Addr: net.JoinHostPort(r.Host, strconv.Itoa(r.Port)), ReadPort: r.ReadPort,
+		list = append(list, topology.Proxy{ID: r.ID, Addr: net.JoinHostPort(r.Host, strconv.Itoa(r.Port)), ReadPort: r.ReadPort,
 			Version: r.Version, Master: r.Master, Clients: r.Clients, Waiting: r.Waiting, Local: r.Local, Embedded: r.embedded})
 	}
-	slices.SortFunc(list, func(a, b diagnosis.Proxy) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(list, func(a, b topology.Proxy) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.ID, b.ID)) })
 	return list
 }
 
@@ -144,7 +144,7 @@ func sentinelProxy(ctx context.Context, c *session, args [][]byte) error {
 
 // SENTINEL PROXIES name
 func sentinelProxies(ctx context.Context, c *session, args [][]byte) error {
-	var list []diagnosis.Proxy
+	var list []topology.Proxy
 	if err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) { list = lp.proxyFacts(m.Name) }); err != nil {
 		return err
 	}

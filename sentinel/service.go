@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file measures nodes from the client's side: it times PING on the established link, and schedules
@@ -108,7 +109,7 @@ const steadyAfter = observationTTL + minCheckInterval
 func (v *nodeService) steady(now time.Time) bool { return now.Sub(v.changedAt) >= steadyAfter }
 
 // measure returns what this sentinel reports to its peers about a server.
-func (n *nodeLinks) measure(now time.Time) diagnosis.Service {
+func (n *nodeLinks) measure(now time.Time) topology.Service {
 	service := n.service.tracker.Service(now)
 	service.Unreachable = !n.responsive && n.service.steady(now)
 	return service
@@ -234,9 +235,9 @@ func (v *nodeService) networkCause(n *nodeLinks, took time.Duration) string {
 	stats, before := n.command.TCPStats(), v.retransmits
 	switch v.retransmits = stats.Retransmits; {
 	case stats.RTT >= took/2:
-		return diagnosis.CauseDelay
+		return topology.CauseDelay
 	case stats.Retransmits > before:
-		return diagnosis.CauseLoss
+		return topology.CauseLoss
 	}
 	return ""
 }

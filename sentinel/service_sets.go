@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -38,7 +38,7 @@ type setService struct {
 }
 
 type peerObservation struct {
-	diagnosis.Observation
+	topology.Observation
 	from, master string
 	at           time.Time
 }
@@ -61,7 +61,7 @@ func (lp *loop) reviewSet(m *failover.Master, now time.Time) {
 	}
 	set.reviewedAt = now
 	lp.trackProxies(set, m, now)
-	o := diagnosis.Observation{ProxyFault: lp.proxyFault(m.Name), Servers: map[string]diagnosis.Service{}}
+	o := topology.Observation{ProxyFault: lp.proxyFault(m.Name), Servers: map[string]topology.Service{}}
 	for _, node := range lp.nodesOf(m) {
 		if n := lp.links[node]; n != nil {
 			if service := n.measure(now); service.Impaired() {
@@ -113,7 +113,7 @@ func (lp *loop) storeObservation(o peerObservation, now time.Time) {
 }
 
 // addServiceFacts adds the client-side measurements to f. nodes are the master and the replicas of f.
-func (lp *loop) addServiceFacts(f *diagnosis.Facts, w ownFacts, nodes []failover.Node) {
+func (lp *loop) addServiceFacts(f *topology.Set, w ownFacts, nodes []failover.Node) {
 	now, set := time.Now(), lp.serviceOf(f.Name)
 	f.ProxyFault = lp.proxyFault(f.Name)
 	for _, p := range f.Proxies {
@@ -131,7 +131,7 @@ func (lp *loop) addServiceFacts(f *diagnosis.Facts, w ownFacts, nodes []failover
 		if now.Sub(o.at) > observationTTL {
 			continue
 		}
-		shown := diagnosis.Observation{By: w.name(id), ProxyFault: o.ProxyFault, Servers: map[string]diagnosis.Service{}}
+		shown := topology.Observation{By: w.name(id), ProxyFault: o.ProxyFault, Servers: map[string]topology.Service{}}
 		for _, node := range nodes { // sentinels may differ in announce-hostnames
 			if service, ok := o.Servers[node.Addr.String()]; ok {
 				n := lp.links[node]

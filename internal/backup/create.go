@@ -18,7 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup/archive"
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/source"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Job backs up one source into one archive.
@@ -183,8 +183,8 @@ func (j *Job) logLoss(l *catalog.Loss) {
 }
 
 // describe returns the report for the sentinels. Any argument may be nil.
-func (j *Job) describe(newest *catalog.Backup, loss *catalog.Loss, failure error) diagnosis.BackupReport {
-	r := diagnosis.BackupReport{Location: j.Archive.Store.String()}
+func (j *Job) describe(newest *catalog.Backup, loss *catalog.Loss, failure error) topology.BackupReport {
+	r := topology.BackupReport{Location: j.Archive.Store.String()}
 	if newest != nil {
 		r.ID, r.Taken, r.Bytes, r.RecoveryPoint = newest.ID, newest.Time, newest.Size(), newest.Time
 	}
@@ -200,7 +200,7 @@ func (j *Job) describe(newest *catalog.Backup, loss *catalog.Loss, failure error
 	return r
 }
 
-func (j *Job) report(ctx context.Context, r diagnosis.BackupReport) error {
+func (j *Job) report(ctx context.Context, r topology.BackupReport) error {
 	if j.Source.Name == "" {
 		return nil
 	}

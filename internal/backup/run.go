@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/objects"
 	"github.com/vedette-ha/vedette/internal/backup/source"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Schedule configures continuous backup.
@@ -358,7 +358,7 @@ func (r *runner) reportRegularly(ctx context.Context) {
 }
 
 // status returns the report for the sentinels.
-func (r *runner) status() diagnosis.BackupReport {
+func (r *runner) status() topology.BackupReport {
 	r.mu.Lock()
 	c, missing := r.currentLocked(), r.missing
 	failure := cmp.Or(r.failures[storing], r.failures[backingUp], missing, r.failures[pruning], r.failures[auditing], r.failures[readingBack])

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // status waits for a leader election to finish, but reports a lost majority immediately.
@@ -21,16 +21,16 @@ func TestStatusWaitsForAnElection(t *testing.T) {
 	}{{"an election", true, 2}, {"no majority", false, 1}} {
 		t.Run(c.name, func(t *testing.T) {
 			var polls atomic.Int32
-			addr := fakeSentinel(t, func() diagnosis.Facts {
-				f := diagnosis.Facts{Name: "m", Quorum: 2, Sentinels: []diagnosis.Sentinel{{Self: true, Up: true},
+			addr := fakeSentinel(t, func() topology.Set {
+				f := topology.Set{Name: "m", Quorum: 2, Sentinels: []topology.Sentinel{{Self: true, Up: true},
 					{Addr: "b:26379", Up: c.othersRun, Refused: !c.othersRun}, {Addr: "c:26379", Up: c.othersRun, Refused: !c.othersRun}}}
 				if polls.Add(1) == 1 {
-					f.Undecided.Code = diagnosis.NoMajority
+					f.Undecided.Code = topology.NoMajority
 				}
 				return f
 			})
 			_, out, errs := run(t, "vedette", "status", "--json", "--timeout", "1m", "--sentinel", addr)
-			if polls.Load() != c.polls || strings.Contains(out, diagnosis.NoMajority) == c.othersRun {
+			if polls.Load() != c.polls || strings.Contains(out, topology.NoMajority) == c.othersRun {
 				t.Errorf("after %d polls: %s%s", polls.Load(), out, errs)
 			}
 		})
@@ -39,7 +39,7 @@ func TestStatusWaitsForAnElection(t *testing.T) {
 
 // fakeSentinel starts a fake Vedette sentinel that serves the given facts for an unreachable master
 // named m.
-func fakeSentinel(t *testing.T, facts func() diagnosis.Facts) (addr string) {
+func fakeSentinel(t *testing.T, facts func() topology.Set) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

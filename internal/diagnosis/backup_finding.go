@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // checkBackups reports stale backups. The text has absolute times, so that it stays the same as a metric
@@ -17,14 +18,14 @@ func (ck *checker) checkBackups() {
 	if b == nil || len(b.Records) == 0 {
 		return
 	}
-	r, stale := b.judge(ck.f.At)
+	r, stale := b.Judge(ck.f.At)
 	if stale == "" {
 		return
 	}
 	found := ck.report(KindBackupStale, "", staleBackupCause(b.Name, &r, stale))
 	found.Master = b.Name
-	silent := b.judgedAt(ck.f.At).Sub(r.LastReported) > backupReplacedAfter
-	if r.scheduled() && silent {
+	silent := b.StoppedReporting(&r, ck.f.At)
+	if r.Scheduled() && silent {
 		found.impact("The process vedette backup run has stopped reporting (last report: " + human.Time(r.LastReported) + ").")
 	}
 	if r.Error != "" {
@@ -32,10 +33,10 @@ func (ck *checker) checkBackups() {
 	}
 	forget := "SENTINEL BACKUP " + shellquote.Quote(b.Name) + " FORGET"
 	switch {
-	case stale == BackupAfterLoss:
+	case stale == topology.BackupAfterLoss:
 		found.advise("If the loss is acceptable, run vedette backup create with --new-source. Otherwise restore the earlier data, adding your usual key and S3 options",
 			ck.backupCommand("restore", b.Name, r.Location)+" --at "+r.BeforeLoss.UTC().Format(time.RFC3339Nano))
-	case !r.scheduled():
+	case !r.Scheduled():
 		found.advise("If you have stopped taking backups, send "+forget+" to every sentinel. "+
 			"Otherwise take one now, adding your usual encryption and S3 options", ck.backupCommand("backup create", b.Name, r.Location))
 	case silent:
@@ -47,20 +48,20 @@ func (ck *checker) checkBackups() {
 	}
 }
 
-func staleBackupCause(name string, r *BackupRecord, stale string) string {
+func staleBackupCause(name string, r *topology.BackupRecord, stale string) string {
 	switch {
-	case stale == BackupMissing:
+	case stale == topology.BackupMissing:
 		return fmt.Sprintf("Backup data of %s has disappeared from %s or is unusable, and no new backup has replaced it yet.", name, r.Location)
 	case r.ID == "":
 		return fmt.Sprintf("No good backup of %s in %s has been reported.", name, r.Location)
-	case stale == BackupAfterLoss:
+	case stale == topology.BackupAfterLoss:
 		return fmt.Sprintf("The backups in %s show that %s has lost its data: it restarted nearly empty after %s.", r.Location, name, human.Time(r.BeforeLoss))
-	case stale == BackupStreamStalled:
+	case stale == topology.BackupStreamStalled:
 		return fmt.Sprintf("The continuous backup of %s in %s has stalled (recovery point: %s). Later writes cannot be restored from it.",
 			name, r.Location, human.Time(r.RecoveryPoint))
 	}
 	return fmt.Sprintf("The last good backup of %s in %s is more than %s old (taken: %s).",
-		name, r.Location, human.Duration(r.maxAge()), human.Time(r.Taken))
+		name, r.Location, human.Duration(r.MaxAge()), human.Time(r.Taken))
 }
 
 // backupCommand returns a shell command that works on a location. It has a placeholder for a location

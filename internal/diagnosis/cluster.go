@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // SlotCount is the number of hash slots in a Redis Cluster.
@@ -68,7 +70,7 @@ type OpenSlot struct {
 func (n *ClusterNode) Is(flag string) bool { return slices.Contains(n.Flags, flag) }
 
 // Diverged reports whether the node is a replica that failed to apply, or skipped, a replicated write.
-func (n *ClusterNode) Diverged() bool { return n.Master != "" && failedWrites(&n.Info) > 0 }
+func (n *ClusterNode) Diverged() bool { return n.Master != "" && topology.FailedWrites(&n.Info) > 0 }
 
 // Count returns the number of slots that the node owns.
 func (n *ClusterNode) Count() (count int) {

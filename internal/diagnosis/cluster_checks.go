@@ -9,11 +9,12 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // DiagnoseCluster returns the findings for a Redis Cluster, most severe first.
 func DiagnoseCluster(c *Cluster) []Finding {
-	ck := clusterChecker{checker{f: &Facts{At: c.At, Via: c.Via}}, c}
+	ck := clusterChecker{checker{f: &topology.Set{At: c.At, Via: c.Via}}, c}
 	ck.checkSlotCoverage()
 	ck.checkShards()
 	ck.checkVoterCount()
@@ -338,7 +339,7 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	info := n.Info
 	// Hide cluster mode from checkInfo, which would report it as a problem.
 	info.Cluster = false
-	s := &Server{Addr: n.Addr, Role: info.RoleName(), Info: info}
+	s := &topology.Server{Addr: n.Addr, Role: info.RoleName(), Info: info}
 	if n.Diverged() {
 		ck.reportDivergedNode(n, subject)
 	}

@@ -49,7 +49,7 @@ func (ck *checker) correlateReplicaAuth() {
 	if len(ck.f.Replicas) > 0 || noReplica < 0 || authFailures < 0 {
 		return
 	}
-	host := cmp.Or(ck.f.Master.authFailureHost(), "HOST")
+	host := cmp.Or(authFailureHost(&ck.f.Master), "HOST")
 	ck.found[authFailures].impact("It has no replica to fail over to.").
 		advise("If the source is a new replica, its masterauth is wrong. Otherwise, add a replica. To fix the password",
 			cliCommand(net.JoinHostPort(host, "PORT"), "CONFIG SET masterauth PASSWORD")).Code = NoGoodReplica

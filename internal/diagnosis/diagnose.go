@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Diagnose returns the findings for a replica set, most severe first.
-func Diagnose(f *Facts) []Finding {
+func Diagnose(f *topology.Set) []Finding {
 	ck := &checker{f: f, explainedBy: map[string]*Finding{}}
 	ck.checkReplicaSet()
 	ck.checkLosses()
@@ -21,17 +22,17 @@ func Diagnose(f *Facts) []Finding {
 }
 
 // DiagnoseServer returns the findings for a single server, without knowledge of its replica set.
-func DiagnoseServer(at time.Time, s Server) []Finding {
+func DiagnoseServer(at time.Time, s topology.Server) []Finding {
 	subject := "The master " + s.Addr
 	if s.Role = s.Info.RoleName(); s.Role == "slave" {
 		subject = "The replica " + s.Addr
 	}
-	ck := &checker{f: &Facts{At: at, Master: Server{Addr: s.Addr}}, explainedBy: map[string]*Finding{}}
+	ck := &checker{f: &topology.Set{At: at, Master: topology.Server{Addr: s.Addr}}, explainedBy: map[string]*Finding{}}
 	if ck.checkAvailability(&s, subject) == nil {
 		ck.checkInfo(&s, subject)
 		ck.checkService(&s, subject, nil)
 		ck.checkSyncLoop(&s, subject)
-		if s.Role == "master" && s.lacksReplicas() {
+		if s.Role == "master" && s.LacksReplicas() {
 			ck.reportMinReplicas(&s, subject)
 		}
 		if s.Info.LinkError != "" && s.Info.Guard != GuardRefusing {
@@ -57,7 +58,7 @@ func (ck *checker) results() []Finding {
 // isSentinel reports whether addr belongs to a sentinel. Findings about a sentinel apply to all replica
 // sets.
 func (ck *checker) isSentinel(addr string) bool {
-	return addr != "" && addr != ck.f.Master.Addr && slices.ContainsFunc(ck.f.Sentinels, func(s Sentinel) bool { return s.Addr == addr })
+	return addr != "" && addr != ck.f.Master.Addr && slices.ContainsFunc(ck.f.Sentinels, func(s topology.Sentinel) bool { return s.Addr == addr })
 }
 
 // Sort orders findings by descending severity, then by their position in [Kinds].
@@ -70,7 +71,7 @@ func Sort(found []Finding) {
 // checker collects findings about one replica set. Its methods take a subject such as "The master
 // 10.0.0.1:6379", which starts their messages.
 type checker struct {
-	f     *Facts
+	f     *topology.Set
 	found []*Finding
 	// explainedBy maps a server's address to a finding about another server that is the root cause of
 	// its state.

@@ -7,38 +7,39 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 const mb = 1 << 20
 
 // healthyFacts returns a healthy replica set as seen by the sentinel at 10.0.0.1.
-func healthyFacts() *Facts {
-	server := func(addr, role string) Server {
-		return Server{Addr: addr, Role: role, Up: true, LinkUp: true, Info: Info{Role: info.ParseRole(role), GoodReplicas: -1, Policy: "noeviction"}}
+func healthyFacts() *topology.Set {
+	server := func(addr, role string) topology.Server {
+		return topology.Server{Addr: addr, Role: role, Up: true, LinkUp: true, Info: Info{Role: info.ParseRole(role), GoodReplicas: -1, Policy: "noeviction"}}
 	}
-	sentinel := func(addr string) Sentinel { return Sentinel{Addr: addr, Up: true} }
-	f := &Facts{
+	sentinel := func(addr string) topology.Sentinel { return topology.Sentinel{Addr: addr, Up: true} }
+	f := &topology.Set{
 		At: time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC), Name: "m", Via: "10.0.0.1:26379", Quorum: 2, Next: "10.0.0.2:6379",
 		Master:    server("10.0.0.1:6379", "master"),
-		Replicas:  []Server{server("10.0.0.2:6379", "slave"), server("10.0.0.3:6379", "slave")},
-		Sentinels: []Sentinel{sentinel("10.0.0.1:26379"), sentinel("10.0.0.2:26379"), sentinel("10.0.0.3:26379")},
+		Replicas:  []topology.Server{server("10.0.0.2:6379", "slave"), server("10.0.0.3:6379", "slave")},
+		Sentinels: []topology.Sentinel{sentinel("10.0.0.1:26379"), sentinel("10.0.0.2:26379"), sentinel("10.0.0.3:26379")},
 	}
 	f.Sentinels[0].Self = true
 	return f
 }
 
-func (s *Server) markDown(fault string) {
+func markDown(s *topology.Server, fault string) {
 	s.Up, s.Down, s.Trouble, s.Silent = false, true, fault, 9*time.Second
 }
 
-func (s *Sentinel) markDown(refused bool) {
+func markSentinelDown(s *topology.Sentinel, refused bool) {
 	s.Up, s.Down, s.Refused, s.Silent = false, true, refused, 9*time.Second
 }
 
 // faultCase injects a fault into healthy facts and describes the expected first finding.
 type faultCase struct {
 	name   string
-	edit   func(f *Facts)
+	edit   func(f *topology.Set)
 	kind   Kind
 	cause  string // expected prefix of Cause
 	impact string // expected Consequence; not checked if empty
@@ -92,20 +93,20 @@ func TestHealthySet(t *testing.T) {
 // In a cluster summary, a shard's finding is prefixed with its name, and a sentinel's finding appears
 // only once.
 func TestCluster(t *testing.T) {
-	var shards []*Facts
+	var shards []*topology.Set
 	for _, name := range []string{"m/1", "m/2", "m/3"} {
 		f := healthyFacts()
 		f.Name, f.Sentinels[1].Store = name, "full"
 		shards = append(shards, f)
 	}
-	shards[2].Master.markDown("refused")
+	markDown(&shards[2].Master, "refused")
 	shards[2].Votes = 3
 	lines := ClusterLines("m", shards)
 	want := []string{"m/3: The master 10.0.0.1:6379 is not running", "The disk of the sentinel 10.0.0.2:26379 is full", "0 of the 3 shards of m are healthy."}
 	if !slices.EqualFunc(lines, want, strings.HasPrefix) {
 		t.Errorf("%q", lines)
 	}
-	if lines = ClusterLines("m", []*Facts{healthyFacts(), healthyFacts()}); len(lines) != 1 || lines[0] != "2 of the 2 shards of m are healthy." {
+	if lines = ClusterLines("m", []*topology.Set{healthyFacts(), healthyFacts()}); len(lines) != 1 || lines[0] != "2 of the 2 shards of m are healthy." {
 		t.Errorf("%q", lines)
 	}
 }
@@ -113,16 +114,16 @@ func TestCluster(t *testing.T) {
 // A server without a known replica set is diagnosed from its INFO alone.
 func TestDiagnoseServer(t *testing.T) {
 	i := Info{Role: info.RoleSlave, GoodReplicas: -1, Policy: "noeviction", LinkError: "WRONGPASS invalid username-password pair"}
-	found := DiagnoseServer(healthyFacts().At, Server{Addr: "10.0.0.2:6379", Up: true, Info: i})
+	found := DiagnoseServer(healthyFacts().At, topology.Server{Addr: "10.0.0.2:6379", Up: true, Info: i})
 	if len(found) != 1 || found[0].Kind != "masterauth" || found[0].Commands[0] != "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET masterauth PASSWORD" {
 		t.Errorf("%+v", found)
 	}
 	i.Role, i.LinkError, i.MemoryMax, i.MemoryCounted = info.RoleMaster, "", 100*mb, 100*mb
-	if found = DiagnoseServer(healthyFacts().At, Server{Addr: "10.0.0.2:6379", Up: true, Info: i}); len(found) != 1 || found[0].Kind != "memory-full" {
+	if found = DiagnoseServer(healthyFacts().At, topology.Server{Addr: "10.0.0.2:6379", Up: true, Info: i}); len(found) != 1 || found[0].Kind != "memory-full" {
 		t.Errorf("%+v", found)
 	}
 	i.MemoryCounted = 0
-	if found = DiagnoseServer(healthyFacts().At, Server{Addr: "10.0.0.2:6379", Up: true, Info: i}); len(found) > 0 {
+	if found = DiagnoseServer(healthyFacts().At, topology.Server{Addr: "10.0.0.2:6379", Up: true, Info: i}); len(found) > 0 {
 		t.Errorf("%+v", found)
 	}
 }
@@ -149,9 +150,9 @@ func TestMergeHostAcrossSets(t *testing.T) {
 	for _, name := range []string{"orders/1", "orders/2", "orders/3"} {
 		f := healthyFacts()
 		f.Name = name
-		f.Sentinels[2].markDown(false)
+		markSentinelDown(&f.Sentinels[2], false)
 		if name != "orders/2" {
-			f.Replicas[1].markDown("silent")
+			markDown(&f.Replicas[1], "silent")
 		}
 		if name == "orders/3" {
 			f.Replicas = f.Replicas[1:]

@@ -3,10 +3,8 @@
 //
 //	findings := diagnosis.Diagnose(&facts) // most severe first; empty if healthy
 //
-// [Facts] is a snapshot of a replica set: one sentinel's view, each server's INFO, and connection
-// errors. That sentinel is called the reporting sentinel. The command-line tools add what they learn by
-// querying the servers directly. SENTINEL WHY and CKQUORUM, `vedette status`, the dashboard, metrics
-// and alerts all show these findings.
+// The input is a [topology.Set] or a [Cluster]. SENTINEL WHY and CKQUORUM, `vedette status`, the dashboard,
+// metrics and alerts all show these findings.
 //
 // kinds.go is the catalog of the kinds of findings.
 //

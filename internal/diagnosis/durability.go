@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // fileFaultsText describes the files in faults ("name=reason,…") other than the one that is already
@@ -36,7 +37,7 @@ func (ck *checker) checkFiles(addr, subject, faults, reported string) {
 }
 
 func (ck *checker) hasFileFault() bool {
-	return ck.f.Master.Info.FileFaults != "" || slices.ContainsFunc(ck.f.Replicas, func(s Server) bool { return s.Info.FileFaults != "" })
+	return ck.f.Master.Info.FileFaults != "" || slices.ContainsFunc(ck.f.Replicas, func(s topology.Server) bool { return s.Info.FileFaults != "" })
 }
 
 // checkDurability reports each setting that keeps no-loss mode from surviving a power failure. It is only
@@ -44,7 +45,7 @@ func (ck *checker) hasFileFault() bool {
 func (ck *checker) checkDurability() {
 	var settings []string
 	addrs, lowered := map[string][]string{}, map[string]bool{}
-	for _, s := range append([]Server{ck.f.Master}, ck.f.Replicas...) {
+	for _, s := range append([]topology.Server{ck.f.Master}, ck.f.Replicas...) {
 		if setting := s.Info.VolatileSetting; setting != "" && !s.Down {
 			if addrs[setting] == nil {
 				settings = append(settings, setting)

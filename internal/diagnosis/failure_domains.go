@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // A failure domain is a host or a zone: a group of processes that can fail together. This file finds
@@ -15,7 +16,7 @@ import (
 type process struct {
 	addr   string
 	place  info.Placement
-	server *Server // nil for a sentinel
+	server *topology.Server // nil for a sentinel
 }
 
 type failureDomain struct {
@@ -26,22 +27,22 @@ type failureDomain struct {
 // checkFailureDomains reports each host or zone whose loss would stop the replica set. It describes
 // the intended layout, so it is skipped while a process is missing.
 func (ck *checker) checkFailureDomains() {
-	all, complete := ck.f.processes()
+	all, complete := processesOf(ck.f)
 	if !complete || len(ck.f.Replicas) == 0 || ck.f.Running != nil {
 		return
 	}
 	for _, d := range failureDomains(all) {
 		rest := slices.DeleteFunc(slices.Clone(all), func(p process) bool { return slices.Contains(d.members, p) })
-		if effect, advice := ck.f.effectOfLoss(all, rest); effect != "" {
+		if effect, advice := effectOfLoss(ck.f, all, rest); effect != "" {
 			ck.report(KindSinglePoint, "", "Losing "+d.name+" would "+effect+".").advise(advice)
 		}
 	}
 }
 
 // processes lists the servers, master first, and the sentinels. complete is false if any is down.
-func (f *Facts) processes() (all []process, complete bool) {
+func processesOf(f *topology.Set) (all []process, complete bool) {
 	complete = true
-	add := func(s *Server) {
+	add := func(s *topology.Server) {
 		all = append(all, process{s.Addr, s.Info.Placement, s})
 		complete = complete && s.Up && !s.Down
 	}
@@ -107,7 +108,7 @@ func machineName(members []process) string {
 
 // effectOfLoss describes what happens if only rest is left of all processes, and how to prevent it. It
 // returns "" if the replica set continues and can still fail over.
-func (f *Facts) effectOfLoss(all, rest []process) (effect, advice string) {
+func effectOfLoss(f *topology.Set, all, rest []process) (effect, advice string) {
 	const moveSentinel, moveReplica = "Move a sentinel to another host or zone.", "Run a replica on another host or in another zone."
 	var sentinels, candidates, standbys int
 	var inSyncZones []string
@@ -121,12 +122,12 @@ func (f *Facts) effectOfLoss(all, rest []process) (effect, advice string) {
 		case s != &f.Master && s.Unfit != "priority 0":
 			candidates++
 		}
-		if p.server.Copy != CopyUnsupported {
+		if p.server.Copy != topology.CopyUnsupported {
 			inSyncZones = append(inSyncZones, p.place.Zone)
 		}
 	}
 	masterLost, serverLost := !slices.Contains(rest, all[0]), len(rest)-sentinels < 1+len(f.Replicas)
-	noMajority, noLoss := sentinels < f.votersNeeded(), cmp.Or(f.Copies, &Copies{})
+	noMajority, noLoss := sentinels < f.VotersNeeded(), cmp.Or(f.Copies, &topology.Copies{})
 	down := "take " + f.Name + " down: "
 	switch {
 	case len(rest) == 0:
@@ -141,7 +142,7 @@ func (f *Facts) effectOfLoss(all, rest []process) (effect, advice string) {
 		return down + "too few sentinels would remain to shrink the in-sync set", moveSentinel
 	case serverLost && !noLoss.Prefer && len(inSyncZones) < noLoss.Need:
 		return down + "too few in-sync servers would remain for no-loss mode", moveReplica
-	case serverLost && !noLoss.Prefer && noLoss.OtherZone && !SpansZones(inSyncZones):
+	case serverLost && !noLoss.Prefer && noLoss.OtherZone && !topology.SpansZones(inSyncZones):
 		return down + "no-loss-other-zone would block writes", "Run a replica in a third zone."
 	case noMajority && len(f.Sentinels) >= 3:
 		return "leave too few sentinels for a failover of " + f.Name, moveSentinel

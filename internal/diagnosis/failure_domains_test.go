@@ -7,24 +7,25 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // layout builds healthy facts. Each word places one process as HOST[/ZONE], where HOST is a digit. The
 // first server is the master.
-func layout(servers, sentinels string) *Facts {
-	f := &Facts{Name: "m", Quorum: 2}
+func layout(servers, sentinels string) *topology.Set {
+	f := &topology.Set{Name: "m", Quorum: 2}
 	place := func(word string, port int) (string, info.Placement) {
 		host, zone, _ := strings.Cut(word, "/")
 		return fmt.Sprintf("10.0.0.%s:%d", host, port), info.Placement{Zone: zone}
 	}
 	for i, word := range strings.Fields(servers) {
-		s := Server{Up: true, Info: Info{Role: info.RoleSlave}}
+		s := topology.Server{Up: true, Info: Info{Role: info.RoleSlave}}
 		s.Addr, s.Info.Placement = place(word, 6379+i)
 		f.Replicas = append(f.Replicas, s)
 	}
 	f.Master, f.Replicas = f.Replicas[0], f.Replicas[1:]
 	for i, word := range strings.Fields(sentinels) {
-		s := Sentinel{Up: true}
+		s := topology.Sentinel{Up: true}
 		s.Addr, s.Placement = place(word, 26379+i)
 		f.Sentinels = append(f.Sentinels, s)
 	}
@@ -32,10 +33,10 @@ func layout(servers, sentinels string) *Facts {
 }
 
 func TestSinglePointsOfFailure(t *testing.T) {
-	noLoss := func(f *Facts) { f.Copies = &Copies{Need: 2} }
+	noLoss := func(f *topology.Set) { f.Copies = &topology.Copies{Need: 2} }
 	for _, c := range []struct {
 		servers, sentinels string
-		edit               func(*Facts)
+		edit               func(*topology.Set)
 		want               []string
 	}{
 		{"1/a 2/b 3/c", "1/a 2/b 3/c", noLoss, nil},
@@ -46,12 +47,12 @@ func TestSinglePointsOfFailure(t *testing.T) {
 		{"2 1 3", "1 1 2", noLoss, []string{"the host 10.0.0.1 would take m down: too few sentinels would remain to shrink the in-sync set"}},
 		{"1/a 2/a 3/b", "1/a 2/a 3/b", nil, []string{"the zone a would take m down: too few sentinels would remain to replace the master"}},
 		{"1/a 2/b 3/b", "1/a 2/b 4/c", noLoss, []string{"the zone b would take m down: too few in-sync servers would remain for no-loss mode"}},
-		{"1/a 2/a 3/b", "1/a 3/b 4/c", func(f *Facts) { f.Replicas[1].Unfit = UnfitZone }, []string{"the zone a would take m down: only standby replicas would remain"}},
-		{"1/a 2/a 3/b 4/b", "1/a 3/b 5/c", func(f *Facts) { f.Copies = &Copies{Need: 2, OtherZone: true} },
+		{"1/a 2/a 3/b", "1/a 3/b 4/c", func(f *topology.Set) { f.Replicas[1].Unfit = topology.UnfitZone }, []string{"the zone a would take m down: only standby replicas would remain"}},
+		{"1/a 2/a 3/b 4/b", "1/a 3/b 5/c", func(f *topology.Set) { f.Copies = &topology.Copies{Need: 2, OtherZone: true} },
 			[]string{"the zone a would take m down: no-loss-other-zone would block writes", "the zone b would take m down: no-loss-other-zone would block writes"}},
-		{"1 2", "3 4 5", func(f *Facts) { f.Master.Info.Placement.HostID, f.Replicas[0].Info.Placement.HostID = "x", "x" },
+		{"1 2", "3 4 5", func(f *topology.Set) { f.Master.Info.Placement.HostID, f.Replicas[0].Info.Placement.HostID = "x", "x" },
 			[]string{"the host that runs 10.0.0.1 and 10.0.0.2 would take m down: no replica that can be promoted would remain"}},
-		{"1 1 1", "1 1 1", func(f *Facts) { f.Replicas[0].Up = false }, nil},
+		{"1 1 1", "1 1 1", func(f *topology.Set) { f.Replicas[0].Up = false }, nil},
 	} {
 		ck := &checker{f: layout(c.servers, c.sentinels)}
 		if c.edit != nil {
@@ -69,11 +70,13 @@ func TestSinglePointsOfFailure(t *testing.T) {
 }
 
 func TestZoneSettingsThatDoNotMatchTheServers(t *testing.T) {
-	for want, edit := range map[string]func(*Facts){
-		"":                                    func(f *Facts) { f.Zones = ZoneRules{Prefer: "a", Exclude: "b"} },
-		`exclude-zones names the zone "B"`:    func(f *Facts) { f.Zones.Exclude = "B" },
-		"10.0.0.1:6379 is in a standby zone":  func(f *Facts) { f.Zones.Only = "b" },
-		"no in-sync replica is known to be o": func(f *Facts) { f.Copies, f.Replicas[1].Copy = &Copies{OtherZone: true}, CopyBehind },
+	for want, edit := range map[string]func(*topology.Set){
+		"":                                   func(f *topology.Set) { f.Zones = topology.ZoneRules{Prefer: "a", Exclude: "b"} },
+		`exclude-zones names the zone "B"`:   func(f *topology.Set) { f.Zones.Exclude = "B" },
+		"10.0.0.1:6379 is in a standby zone": func(f *topology.Set) { f.Zones.Only = "b" },
+		"no in-sync replica is known to be o": func(f *topology.Set) {
+			f.Copies, f.Replicas[1].Copy = &topology.Copies{OtherZone: true}, topology.CopyBehind
+		},
 	} {
 		ck := &checker{f: layout("1/a 2/a 3/b", "1 2 3")}
 		edit(ck.f)
@@ -87,17 +90,17 @@ func TestZoneSettingsThatDoNotMatchTheServers(t *testing.T) {
 // HEALTHY requires that writes continue after a failover, and a replica set that serves nothing is down.
 func TestHealthOfWritePolicies(t *testing.T) {
 	for _, c := range []struct {
-		edit   func(*Facts)
+		edit   func(*topology.Set)
 		kind   string
 		health Health
 	}{
-		{func(f *Facts) { f.Master.Info.MinReplicas, f.Master.Info.GoodReplicas = 2, 2 }, "no-spare-replica", Degraded},
-		{func(f *Facts) {
-			f.Copies, f.Replicas[1].Copy, f.Replicas[1].Unfit = &Copies{State: "safe", Need: 2}, CopyUnsupported, "lacks answered writes"
+		{func(f *topology.Set) { f.Master.Info.MinReplicas, f.Master.Info.GoodReplicas = 2, 2 }, "no-spare-replica", Degraded},
+		{func(f *topology.Set) {
+			f.Copies, f.Replicas[1].Copy, f.Replicas[1].Unfit = &topology.Copies{State: "safe", Need: 2}, topology.CopyUnsupported, "lacks answered writes"
 		}, "unfit", Healthy},
-		{func(f *Facts) {
-			f.Copies = &Copies{State: "blocked", Need: 2}
-			f.Replicas[0].Copy, f.Replicas[1].Copy = CopyBehind, CopyBehind
+		{func(f *topology.Set) {
+			f.Copies = &topology.Copies{State: "blocked", Need: 2}
+			f.Replicas[0].Copy, f.Replicas[1].Copy = topology.CopyBehind, topology.CopyBehind
 		}, "blocked", Down},
 	} {
 		ck := &checker{f: layout("1 2 3", "1 2 3")}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file translates the codes in history records for display. The codes themselves are stored in the
@@ -35,7 +36,7 @@ func DescribeStep(step, detail string) string {
 		return "failed back to " + detail + " to recover its writes"
 	case "old master back":
 		return "found that the old master " + strings.Replace(detail, "bytes alone", "bytes of unreplicated writes", 1)
-	case Restarted, Restored, Discarded:
+	case topology.Restarted, topology.Restored, topology.Discarded:
 		return "recorded that " + human.LowerFirst(Rollback(step, detail))
 	}
 	if detail != "" {
@@ -74,5 +75,5 @@ func DescribeExclusion(code string) string {
 		"silent":                    "it did not respond",
 		"restarted":                 "it restarted",
 		"unknown":                   "it is no longer a known replica",
-	}[code], (&Server{Unfit: code}).WhyUnfit())
+	}[code], (&topology.Server{Unfit: code}).WhyUnfit())
 }

@@ -2,34 +2,17 @@ package diagnosis
 
 import (
 	"fmt"
-	"net"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
-
-// WrongAddress is an address at which a master lists a replica that is not there.
-type WrongAddress struct{ Addr, Why string }
-
-// Values of [WrongAddress.Why].
-const (
-	AddressLoopback    = "loopback"
-	AddressOtherServer = "other-server"
-)
-
-// UnfitAddress excludes a replica with a [WrongAddress] from promotion.
-const UnfitAddress = "not its own address"
 
 const announceAdvice = "set replica-announce-ip and replica-announce-port on every server to an address that sentinels and clients can reach"
-
-// IsLoopback reports whether host is a loopback address, or localhost. The failover logic calls it on every
-// event, so other hosts are rejected without parsing.
-func IsLoopback(host string) bool {
-	return host == "localhost" || (strings.HasPrefix(host, "127.") || strings.Contains(host, ":")) && net.ParseIP(host).IsLoopback()
-}
 
 func (ck *checker) checkReplicaAddresses() {
 	for _, a := range ck.f.WrongAddresses {
 		cause := "another server replies there"
-		if a.Why == AddressLoopback {
+		if a.Why == topology.AddressLoopback {
 			cause = "a loopback address means a different server on each host"
 		}
 		ck.report(KindReplicaAddress, a.Addr, fmt.Sprintf("The master lists a replica at %s, but %s. A service mesh or NAT may hide the replica's address.", a.Addr, cause)).
@@ -40,9 +23,9 @@ func (ck *checker) checkReplicaAddresses() {
 
 // checkCopyIDs reports running servers that have the same copy ID.
 func (ck *checker) checkCopyIDs() {
-	seen := map[string]Server{}
-	for _, s := range append([]Server{ck.f.Master}, ck.f.Replicas...) {
-		if s.CopyID == "" || !s.Up || s.Down || s.Silent >= unresponsiveAfter {
+	seen := map[string]topology.Server{}
+	for _, s := range append([]topology.Server{ck.f.Master}, ck.f.Replicas...) {
+		if s.CopyID == "" || !s.Up || s.Down || s.Silent >= topology.UnresponsiveAfter {
 			continue
 		}
 		if first, ok := seen[s.CopyID]; !ok {
@@ -56,7 +39,7 @@ func (ck *checker) checkCopyIDs() {
 }
 
 // checkDeployment reports a server that replicates from another deployment, or returns nil.
-func (ck *checker) checkDeployment(s *Server, subject string) *Finding {
+func (ck *checker) checkDeployment(s *topology.Server, subject string) *Finding {
 	if s.JoinedSet == "" {
 		return nil
 	}
@@ -82,7 +65,7 @@ func (ck *checker) adviseForeign(f *Finding, alternative string, commands ...str
 
 // suggestAnnouncing returns f, which may be nil. It extends f if the replica r is connected to the master
 // but unreachable at the address that the master lists.
-func (ck *checker) suggestAnnouncing(r *Server, f *Finding) *Finding {
+func (ck *checker) suggestAnnouncing(r *topology.Server, f *Finding) *Finding {
 	if f != nil && r.NeverReached && f.Is(KindRefused, KindUnresponsive) && ck.f.Master.Up && ck.f.Master.Info.ReplicaLinks[r.Addr].Online {
 		f.impact("The master reports it as connected. If NAT hides its address, " + announceAdvice + ".")
 	}

@@ -1,37 +1,15 @@
 package diagnosis
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// Line is a per-master sentinel.conf directive that is ignored because the configuration that the
-// sentinels share through Raft has a different value.
-type Line struct {
-	Option  string   `json:"option"`
-	Values  []string `json:"values"`  // arguments after the master name, with passwords masked
-	Instead string   `json:"instead"` // the value in effect
-}
-
-// EncodeLines encodes lines as JSON, for [DecodeLines].
-func EncodeLines(lines []Line) string {
-	text, _ := json.Marshal(lines) // marshaling strings cannot fail
-	return string(text)
-}
-
-// DecodeLines is the inverse of [EncodeLines]. It returns nil for invalid input.
-func DecodeLines(text string) (lines []Line) {
-	if json.Unmarshal([]byte(text), &lines) != nil {
-		return nil
-	}
-	return lines
-}
-
 // reportIgnored reports a directive that s ignores.
-func (ck *checker) reportIgnored(s *Sentinel, l Line) {
+func (ck *checker) reportIgnored(s *topology.Sentinel, l topology.Line) {
 	where, values := "the sentinel "+s.Addr, make([]string, len(l.Values))
 	if s.Addr == "" {
 		where = "this sentinel"

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 var update = flag.Bool("update", false, "write the table of kinds into docs/troubleshooting.md")
@@ -97,9 +99,9 @@ func TestCatalogMatchesChecks(t *testing.T) {
 	}
 }
 
-// reasonCodes returns the codes of a [Reason] that are reported as the kind with the same text.
+// reasonCodes returns the codes of a [topology.Reason] that are reported as the kind with the same text.
 func reasonCodes() []string {
-	return []string{Tilt, Behind, Forming, NoMajority, Outvoted, Standby, HighQuorum, Paused, Interval, Veto}
+	return []string{topology.Tilt, topology.Behind, topology.Forming, topology.NoMajority, topology.Outvoted, topology.Standby, topology.HighQuorum, topology.Paused, topology.Interval, topology.Veto}
 }
 
 func TestReasonCodesAreKinds(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Findings about servers whose data is older or newer than the set's, or has diverged from it.
@@ -19,28 +20,6 @@ const (
 	GuardUnconfirmed = "unconfirmed" // a master accepts writes because confirmation timed out
 	GuardRefusing    = "refusing"    // a replica keeps data that its master lacks
 )
-
-// Values of [Server.Unfit] that result from comparing datasets.
-const (
-	UnfitBehind     = "lacks newer writes"
-	UnfitDiverged   = "diverged from its master"
-	UnfitNoNewer    = "no newer than the master"
-	UnfitUnverified = "restarted and not verified"
-)
-
-// rolledBack reports whether a master restarted with older data, or with none.
-func (s *Server) rolledBack() bool { return s.Trouble == "stale" || s.Trouble == "empty" }
-
-// Diverged reports whether a replica failed to apply, or skipped, a replicated write.
-func (s *Server) Diverged() bool { return s.Unfit == UnfitDiverged || failedWrites(&s.Info) > 0 }
-
-// failedWrites returns the number of replicated commands that a replica failed to apply.
-func failedWrites(i *Info) int64 {
-	if i.Vedette || i.SkippedCommands > 0 {
-		return i.SkippedCommands
-	}
-	return i.UnexpectedErrors
-}
 
 // acceptDataCommand returns the shell command that makes the dataset at addr authoritative.
 func (ck *checker) acceptDataCommand(addr string) string {
@@ -77,7 +56,7 @@ func (ck *checker) awaitedText() string {
 	case ck.f.AwaitedFor <= 0:
 		return text + " They continue only when that data is available or an operator decides."
 	// Omit the remaining wait time, because no failover could start when it ends.
-	case ck.f.suppressed() || ck.f.Undecided.Code != "":
+	case ck.f.Suppressed() || ck.f.Undecided.Code != "":
 		return text
 	}
 	return text + " In " + human.Duration(ck.f.AwaitedFor) + " they continue without that data."
@@ -94,9 +73,9 @@ func (ck *checker) awaitedAdvice() string {
 // recoveryAdvice says how to recover the server at addr, whose possibly newer data the sentinels are
 // waiting for.
 func (ck *checker) recoveryAdvice(addr string) string {
-	servers := append([]Server{ck.f.Master}, ck.f.Replicas...)
-	var s Server // a server that is no longer listed counts as unreachable
-	if i := slices.IndexFunc(servers, func(s Server) bool { return s.Addr == addr }); i >= 0 {
+	servers := append([]topology.Server{ck.f.Master}, ck.f.Replicas...)
+	var s topology.Server // a server that is no longer listed counts as unreachable
+	if i := slices.IndexFunc(servers, func(s topology.Server) bool { return s.Addr == addr }); i >= 0 {
 		s = servers[i]
 	}
 	switch {
@@ -118,7 +97,7 @@ func (ck *checker) recoveryAdvice(addr string) string {
 
 // checkGuard reports a master that no sentinel has confirmed since it started, or a replica that
 // refuses to sync because its master lacks some of its data.
-func (ck *checker) checkGuard(s *Server, subject string) {
+func (ck *checker) checkGuard(s *topology.Server, subject string) {
 	switch s.Info.Guard {
 	case GuardWaiting:
 		ck.report(KindGuardWaiting, s.Addr, subject+" accepts no writes until a sentinel confirms its role.").
@@ -131,7 +110,7 @@ func (ck *checker) checkGuard(s *Server, subject string) {
 	}
 }
 
-func (ck *checker) refusingAdvice(s *Server) string {
+func (ck *checker) refusingAdvice(s *topology.Server) string {
 	switch {
 	case ck.f.Name == "":
 		return "Keep it running. Run vedette status to see the recovery options."
@@ -144,14 +123,14 @@ func (ck *checker) refusingAdvice(s *Server) string {
 const resyncsByItself = "It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version."
 
 func divergedText(subject string, i *Info) string {
-	if n := failedWrites(i); n > 0 {
+	if n := topology.FailedWrites(i); n > 0 {
 		return fmt.Sprintf("%s could not execute %s from its master, so its data has diverged.", subject, plural.Count(int(n), "command"))
 	}
 	return subject + " has diverged from its master."
 }
 
-// reportDiverged reports a replica for which [Server.Diverged] is true.
-func (ck *checker) reportDiverged(s *Server, subject string) {
+// reportDiverged reports a replica for which [topology.Server.Diverged] is true.
+func (ck *checker) reportDiverged(s *topology.Server, subject string) {
 	f := ck.report(KindDiverged, s.Addr, divergedText(subject, &s.Info))
 	switch {
 	case ck.f.Master.Down:

@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"fmt"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // blockedAfterSwitch is how long a promoted master may wait for its replicas before writes count as
@@ -14,7 +16,7 @@ const blockedAfterSwitch = 3 * time.Second
 func (ck *checker) checkNoLoss() {
 	ck.checkCopyIDs()
 	c := ck.f.Copies
-	if text := ck.f.NotInForce; text != "" && ck.f.Undecided.Code != Forming {
+	if text := ck.f.NotInForce; text != "" && ck.f.Undecided.Code != topology.Forming {
 		ck.report(KindSettingPending, "", text).advise("The setting takes effect automatically once this is resolved.")
 		return
 	}
@@ -83,47 +85,19 @@ func (ck *checker) checkNoLoss() {
 	}
 }
 
-func (ck *checker) reportOutOfSync(r *Server) *Finding {
+func (ck *checker) reportOutOfSync(r *topology.Server) *Finding {
 	f := ck.report(KindNoSpareInSync, r.Addr, "The replica "+r.Addr+" is not in the in-sync set: "+r.WhyNoCopy()+".")
 	switch r.Copy {
-	case CopyUnsupported:
+	case topology.CopyUnsupported:
 		return f.advise("Upgrade it to the master's version.")
-	case CopySyncing, CopyBehind:
+	case topology.CopySyncing, topology.CopyBehind:
 		return f.advise("Wait: it joins automatically once it has caught up.")
-	case CopyDisconnected:
+	case topology.CopyDisconnected:
 		return f.advise("Check its log file.")
-	case CopyPending:
+	case topology.CopyPending:
 		return f.advise("If this persists, either it cannot write to its data directory (see its log file) or the sentinels' ACL user lacks a permission", cliCommand(r.Addr, "ACL SETUSER USER +noloss"))
 	}
 	return f.advise("Start it.")
-}
-
-// WhyNoCopy explains why a replica is not in the in-sync set of no-loss mode. It returns "" for a
-// member.
-func (s *Server) WhyNoCopy() string {
-	switch s.Copy {
-	case CopyUnsupported:
-		return "its version does not support no-loss mode"
-	case CopySyncing:
-		return "a full sync is in progress"
-	case CopyDisconnected:
-		return "it is disconnected from the master"
-	case CopyPending:
-		return "it has not entered no-loss mode yet"
-	case CopyBehind:
-		return "it lacks acknowledged writes"
-	case CopyLost:
-		return "it may have lost acknowledged writes in a restart"
-	case CopyUnavailable:
-		return s.faultText()
-	}
-	return ""
-}
-
-// outsideInSyncSet reports whether the master s counts as down only because a crash has cost it its place
-// in the in-sync set.
-func (s *Server) outsideInSyncSet() bool {
-	return s.Copy == CopyLost && s.Down && s.Trouble == "" && s.Silent < unresponsiveAfter
 }
 
 // adviseAfterCrash explains how to resume if no server can prove that it has every acknowledged write.
@@ -146,9 +120,9 @@ func (ck *checker) reportLastInSync() {
 	for i := range ck.f.Replicas {
 		r := &ck.f.Replicas[i]
 		switch r.Copy {
-		case CopyLost:
+		case topology.CopyLost:
 			ck.report(KindNoSpareInSync, r.Addr, "The replica "+r.Addr+" had every acknowledged write, but may have lost some in a restart.")
-		case CopyUnavailable:
+		case topology.CopyUnavailable:
 			if r.HadAll {
 				ck.report(KindNoSpareInSync, r.Addr, "The replica "+r.Addr+" has every acknowledged write, but is not responding.").
 					advise("Start it or check its network. The replica set recovers automatically when it returns.")

@@ -1,38 +1,17 @@
 package diagnosis
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
-
-// ExcessPermissions names the commands with which a sentinel's user could join the sentinel cluster,
-// although it is neither an administrator nor the user of the peers.
-type ExcessPermissions struct {
-	User     string   `json:"user"`
-	Commands []string `json:"commands"` // ACL names
-}
-
-// EncodeExcess encodes list as JSON, for [DecodeExcess].
-func EncodeExcess(list []ExcessPermissions) string {
-	text, _ := json.Marshal(list) // marshaling strings cannot fail
-	return string(text)
-}
-
-// DecodeExcess is the inverse of [EncodeExcess]. It returns nil for invalid input.
-func DecodeExcess(text string) (list []ExcessPermissions) {
-	if json.Unmarshal([]byte(text), &list) != nil {
-		return nil
-	}
-	return list
-}
 
 // checkSentinelUsers reports each user with excess permissions once, for all sentinels that have it.
 func (ck *checker) checkSentinelUsers() {
-	var users []ExcessPermissions
+	var users []topology.ExcessPermissions
 	commands := map[string][]string{} // the fix on each sentinel, by user
 	for i := range ck.f.Sentinels {
 		s := &ck.f.Sentinels[i]
@@ -40,7 +19,7 @@ func (ck *checker) checkSentinelUsers() {
 			if commands[e.User] == nil {
 				users = append(users, e)
 			}
-			commands[e.User] = append(commands[e.User], cliCommand(s.Addr, "ACL SETUSER "+shellquote.Quote(e.User)+e.fix()))
+			commands[e.User] = append(commands[e.User], cliCommand(s.Addr, "ACL SETUSER "+shellquote.Quote(e.User)+restrictingRules(e)))
 		}
 	}
 	for _, e := range users {
@@ -50,8 +29,8 @@ func (ck *checker) checkSentinelUsers() {
 	}
 }
 
-// fix returns the ACL rules that remove the permissions, quoted for a shell.
-func (e ExcessPermissions) fix() (rules string) {
+// restrictingRules returns the ACL rules that remove the permissions, quoted for a shell.
+func restrictingRules(e topology.ExcessPermissions) (rules string) {
 	for _, command := range e.Commands {
 		rules += " " + shellquote.Quote("-"+command)
 	}

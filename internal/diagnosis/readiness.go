@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Error prefixes of SENTINEL CKQUORUM, which checks whether a failover would succeed now.
@@ -33,14 +34,14 @@ func (ck *checker) checkReadiness() {
 		}
 		return
 	}
-	cloned := f.Undecided.Code == Forming && slices.ContainsFunc(f.Sentinels, func(s Sentinel) bool { return s.Self && s.Twin != "" })
+	cloned := f.Undecided.Code == topology.Forming && slices.ContainsFunc(f.Sentinels, func(s topology.Sentinel) bool { return s.Self && s.Twin != "" })
 	explained := cloned || slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Is(KindSameAddress) })
 	if f.Undecided.Code != "" && !explained {
 		ck.reportNoQuorum()
-	} else if reason := ck.unusableSentinelFinding(); f.lacksVoters() && !explained && reason != nil {
-		reason.impact("Automatic failover is not possible: " + f.lacksVotersText())
+	} else if reason := ck.unusableSentinelFinding(); f.LacksVoters() && !explained && reason != nil {
+		reason.impact("Automatic failover is not possible: " + lacksVotersText(f))
 	}
-	if f.suppressed() {
+	if f.Suppressed() {
 		advice, commands := ck.suppressedAdvice()
 		ck.report(Kind(f.Held.Code), "", human.UpperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
 	}
@@ -51,28 +52,15 @@ func (ck *checker) checkReadiness() {
 // checkSpareReplicas reports a min-replicas-to-write that the master's successor could not meet.
 func (ck *checker) checkSpareReplicas() {
 	m, replicas := &ck.f.Master, int64(len(ck.f.Replicas))
-	if need := m.Info.MinReplicas; replicas > 0 && need >= replicas && !m.lacksReplicas() {
+	if need := m.Info.MinReplicas; replicas > 0 && need >= replicas && !m.LacksReplicas() {
 		ck.report(KindNoSpareReplica, "", fmt.Sprintf("min-replicas-to-write is %d, and the master has no more replicas than that.", need)).
 			impact("If any server fails, writes are rejected, even after a failover.").
 			advise("Add a replica, or lower the setting", ck.setCommand(m.Addr, "min-replicas-to-write", fmt.Sprint(replicas-1)))
 	}
 }
 
-// suppressed reports whether an operator or a setting prevents failovers from starting.
-func (f *Facts) suppressed() bool {
-	return f.Held.Code == Paused || f.Held.Code == Interval || f.Held.Code == Veto
-}
-
-// lacksVoters reports whether too few sentinels are usable to authorize a failover. They may still have
-// a Raft leader.
-func (f *Facts) lacksVoters() bool {
-	return len(f.Sentinels) > 0 && f.usableSentinels() < f.votersNeeded()
-}
-
-func (f *Facts) votersNeeded() int { return max(f.Quorum, len(f.Sentinels)/2+1) }
-
-func (f *Facts) lacksVotersText() string {
-	return fmt.Sprintf("it requires %d working sentinels, and has %d.", f.votersNeeded(), f.usableSentinels())
+func lacksVotersText(f *topology.Set) string {
+	return fmt.Sprintf("it requires %d working sentinels, and has %d.", f.VotersNeeded(), f.UsableSentinels())
 }
 
 // unusableSentinelFinding returns the finding about the first sentinel that cannot vote, or nil.
@@ -95,7 +83,7 @@ func (ck *checker) reportNoQuorum() {
 		}
 	}
 	kind, cause := Kind(f.Undecided.Code), human.UpperFirst(ck.noQuorumText())
-	if f.quorumBlocksBootstrap() {
+	if f.QuorumBlocksBootstrap() {
 		kind = KindHighQuorum
 	}
 	if kind == KindNoMajority && len(unavailable) > 0 && !f.Leaderless() { // during an election, missing peers are not the cause
@@ -105,14 +93,14 @@ func (ck *checker) reportNoQuorum() {
 		}
 	}
 	found := ck.report(kind, "", cause).impact("Automatic failover is not possible.").advise(ck.noQuorumAdvice())
-	if found.Code = NoQuorum; kind == KindHighQuorum && f.Undecided.Code == Forming {
+	if found.Code = NoQuorum; kind == KindHighQuorum && f.Undecided.Code == topology.Forming {
 		found.advise("Start the remaining sentinels. If there are none, lower the quorum on each", ck.broadcastCommands(fmt.Sprintf("SENTINEL SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1))...)
 	}
 	// Sentinels discover each other through the master, so a wrong auth-pass keeps them from forming a
 	// cluster.
 	if kind == KindForming && f.Master.Trend.BadLogins >= authFailuresWarn {
 		found.Cause += " The master reports repeated authentication failures, possibly from other sentinels."
-		host := cmp.Or(f.Master.authFailureHost(), "HOST")
+		host := cmp.Or(authFailureHost(&f.Master), "HOST")
 		addr := net.JoinHostPort(host, ck.sentinelPort())
 		if addr == f.Via { // another sentinel on this host; its port is unknown
 			addr = net.JoinHostPort(host, "PORT")
@@ -126,31 +114,31 @@ func (ck *checker) reportNoQuorum() {
 func (ck *checker) noQuorumText() string {
 	f := ck.f
 	switch f.Undecided.Code {
-	case Tilt:
+	case topology.Tilt:
 		return "this sentinel stalled and is in TILT mode: it takes no action for another " + human.Duration(f.Undecided.For) + "."
-	case Behind:
+	case topology.Behind:
 		return "this sentinel has not caught up with its peers since it started: it takes no action, and its view may be stale."
-	case Forming:
-		if f.quorumBlocksBootstrap() {
+	case topology.Forming:
+		if f.QuorumBlocksBootstrap() {
 			return fmt.Sprintf("the quorum is %d, and there are only %d sentinels: they have not formed a cluster yet.", f.Quorum, len(f.Sentinels))
 		}
 		if f.Undecided.Text != "" {
 			return "the sentinels have not formed a cluster yet: this one is waiting " + f.Undecided.Text + "."
 		}
 		return "the sentinels have not formed a cluster yet."
-	case Outvoted:
+	case topology.Outvoted:
 		return "at least half of the sentinels are Redis Sentinels: they control failovers, and this sentinel is passive."
-	case HighQuorum:
+	case topology.HighQuorum:
 		return fmt.Sprintf("the quorum is %d, but there are only %d sentinels.", f.Quorum, len(f.Sentinels))
 	}
 	if f.Leaderless() {
 		return "the sentinels currently have no Raft leader."
 	}
-	return fmt.Sprintf("only %d of %d sentinels can vote, which is not a majority.", f.usableSentinels(), len(f.Sentinels))
+	return fmt.Sprintf("only %d of %d sentinels can vote, which is not a majority.", f.UsableSentinels(), len(f.Sentinels))
 }
 
 // sentinelsWithDiskFault returns the addresses of the sentinels that cannot write to their Raft store.
-func (f *Facts) sentinelsWithDiskFault() (addrs []string) {
+func sentinelsWithDiskFault(f *topology.Set) (addrs []string) {
 	for i := range f.Sentinels {
 		if s := &f.Sentinels[i]; s.Store != "" {
 			addrs = append(addrs, s.Addr)
@@ -159,42 +147,22 @@ func (f *Facts) sentinelsWithDiskFault() (addrs []string) {
 	return addrs
 }
 
-func (f *Facts) usableSentinels() (n int) {
-	for i := range f.Sentinels {
-		if f.Sentinels[i].Usable() {
-			n++
-		}
-	}
-	return n
-}
-
-// quorumBlocksBootstrap reports whether the sentinels cannot form a cluster because the quorum exceeds
-// their number. A sentinel with no known peers is assumed to be still discovering them.
-func (f *Facts) quorumBlocksBootstrap() bool {
-	return f.Undecided.Code == Forming && len(f.Sentinels) > 1 && f.Quorum > len(f.Sentinels)
-}
-
-// Leaderless reports whether enough sentinels are available but they have yet to elect a Raft leader.
-func (f *Facts) Leaderless() bool {
-	return f.Undecided.Code == NoMajority && f.usableSentinels() >= max(len(f.Sentinels)/2+1, f.Quorum)
-}
-
 func (ck *checker) noQuorumAdvice() (advice string, command string) {
 	f := ck.f
 	switch f.Undecided.Code {
-	case Tilt:
+	case topology.Tilt:
 		return "Check the load on its host.", ""
-	case Forming:
+	case topology.Forming:
 		return "All sentinels must monitor the same master, and be able to reach the servers and each other.", ""
-	case HighQuorum:
+	case topology.HighQuorum:
 		return "Lower the quorum to a majority", ck.sentinelCommand("SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1)
-	case Outvoted:
+	case topology.Outvoted:
 		return "Stop the Redis Sentinels when you want Vedette to take control.", ""
 	}
 	if f.Leaderless() {
 		return "Retry in a few seconds.", ""
 	}
-	if full := f.sentinelsWithDiskFault(); len(full) > 0 {
+	if full := sentinelsWithDiskFault(f); len(full) > 0 {
 		return fmt.Sprintf("Free disk space on %s, or repair the disks.", human.List(full)), ""
 	}
 	if f.Master.Down {
@@ -210,20 +178,20 @@ func (ck *checker) suppressedText() string {
 		remaining = " for another " + human.Duration(h.For)
 	}
 	switch h.Code {
-	case Paused:
+	case topology.Paused:
 		if remaining == "" {
 			remaining = " indefinitely"
 		}
 		return "automatic failovers of " + ck.f.Name + " are paused" + remaining
-	case Interval:
+	case topology.Interval:
 		return "the next failover of " + ck.f.Name + " is delayed by failover-min-interval" + remaining
-	case Veto:
+	case topology.Veto:
 		return "the pre-failover-script of " + ck.f.Name + " vetoed the failover: " + strings.TrimRight(h.Text, ".")
-	case ScriptPending:
+	case topology.ScriptPending:
 		return "the pre-failover-script is still running"
-	case Retry:
+	case topology.Retry:
 		return "the last attempt failed, and the next one begins in " + human.Duration(h.For)
-	case NeverReached:
+	case topology.NeverReached:
 		return "this sentinel has not reached any server of the replica set since it started"
 	}
 	return "the master is running, and the sentinels may be misconfigured"
@@ -231,16 +199,16 @@ func (ck *checker) suppressedText() string {
 
 func (ck *checker) suppressedAdvice() (string, []string) {
 	switch ck.f.Held.Code {
-	case Paused:
-		if ck.f.Master.rolledBack() {
+	case topology.Paused:
+		if ck.f.Master.RolledBack() {
 			return ck.keepMasterAdvice() + " To keep the newer data of a replica", []string{ck.toolCommand("resume")}
 		}
 		return "To resume automatic failovers", []string{ck.toolCommand("resume")}
-	case Interval:
+	case topology.Interval:
 		return "To fail over anyway", []string{ck.toolCommand("failover", "--force")}
-	case Veto:
+	case topology.Veto:
 		return "Check the script's conditions. To fail over anyway", []string{ck.toolCommand("failover", "--force")}
-	case NeverReached:
+	case topology.NeverReached:
 		return "Start the master if it is not running. Otherwise, check the network between this sentinel and the servers.", nil
 	}
 	return "", nil
@@ -280,9 +248,9 @@ func (ck *checker) checkCandidates() {
 
 // reportIneligible reports a replica that responds but cannot be promoted. It returns nil if there is
 // nothing to report.
-func (ck *checker) reportIneligible(r *Server) *Finding {
+func (ck *checker) reportIneligible(r *topology.Server) *Finding {
 	switch r.Unfit {
-	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette", UnfitZone:
+	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette", topology.UnfitZone:
 		if ck.f.Next != "" {
 			return nil // the reason is transient or harmless, and another replica can be promoted
 		}
@@ -291,21 +259,21 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 	switch r.Unfit {
 	case "priority 0":
 		return f.advise("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))
-	case UnfitZone:
+	case topology.UnfitZone:
 		return f.advise("Add a replica to the active site, or switch to the standby site", ck.toolCommand("failover", "--zone", shellquote.Quote(cmp.Or(r.Info.Placement.Zone, "ZONE"))))
 	case "follows another history":
 		return f.advise("Force a full sync", ck.resyncCommands(r.Addr)...)
 	case "lacks answered writes":
-		if r.Copy != CopyUnsupported {
+		if r.Copy != topology.CopyUnsupported {
 			return f.advise("Wait until it has caught up.")
 		}
 		if ck.f.Next != "" {
 			f.Health = Healthy
 		}
 		return f.advise("To make it a candidate, replace it with a Vedette server of the master's version.")
-	case UnfitBehind, UnfitNoNewer:
+	case topology.UnfitBehind, topology.UnfitNoNewer:
 		return f.advise("It catches up once it replicates from a master with the newest data.")
-	case UnfitUnverified:
+	case topology.UnfitUnverified:
 		return f.advise("Start the other servers of the replica set: data recovered from disk must be compared with a second copy.")
 	case "empty, as the master is":
 		return f.advise("Restore a backup.")
@@ -313,76 +281,4 @@ func (ck *checker) reportIneligible(r *Server) *Finding {
 		return f.advise("Add a Vedette server as a replica.")
 	}
 	return f.advise("Check its log file.")
-}
-
-// WhyUnfit explains why a replica cannot be promoted. It returns "" for an eligible replica.
-func (s *Server) WhyUnfit() string {
-	switch s.Unfit {
-	case "s_down", "disconnected", "no valid ping reply", "info too old":
-		return s.faultText()
-	case "failed as target":
-		return "an attempt to promote it failed"
-	case "not the one asked for":
-		return "the operator requested another replica"
-	case "known by another address":
-		return "it is already listed under another address"
-	case "the master itself":
-		return "its address belongs to the master"
-	case UnfitAddress:
-		return "its real address is unknown; set replica-announce-ip"
-	case "priority 0":
-		return "its replica-priority is 0"
-	case UnfitZone:
-		return "it is in a standby zone"
-	case "never in sync":
-		if s.Syncing {
-			return "a full sync is in progress"
-		}
-		return "it has never synchronized with the master"
-	case "master link down too long":
-		return "its replication link went down " + human.Duration(s.LinkDown) + " ago, so its data is stale"
-	case "lacks answered writes":
-		if s.Copy == CopyUnsupported {
-			return s.WhyNoCopy()
-		}
-		return "it is not in the in-sync set, so it may lack acknowledged writes"
-	case UnfitBehind:
-		return "it lacks writes that another server is known to have"
-	case UnfitDiverged:
-		return "it has diverged from its master"
-	case UnfitNoNewer:
-		return "its data is no newer than the master's"
-	case UnfitUnverified:
-		return "it restarted, and its data has not been verified"
-	case "obeys other sentinels":
-		return "its no-loss mode is controlled by another sentinel cluster"
-	case "follows another history":
-		return "its data comes from another master"
-	case "empty, as the master is":
-		return "it is empty, like the master"
-	case "no Vedette":
-		return "only Vedette servers can be promoted in a supervised cluster"
-	case "does not obey the sentinels":
-		return "it is not supervised by the sentinels yet"
-	}
-	return s.Unfit
-}
-
-// faultText returns a short clause explaining why the server is unavailable.
-func (s *Server) faultText() string {
-	text := map[string]string{
-		"refused": "it is not running", "loading": "it is loading its data", "busy": "it is blocked by a script",
-		"disk_error": "it cannot write to its disk", "denied": "it rejects the sentinels' credentials",
-		"renamed_command": "it does not recognize PING or INFO", "unresolved": "its host name does not resolve",
-		"wrong_role": "it reports an unexpected role", "empty": "it restarted with an empty dataset",
-		"stale": "it restarted with older data", "no_connections": "it accepts no new connections",
-		"stranger": "a foreign server has taken over its address",
-	}[s.Trouble]
-	switch {
-	case s.Trouble == "certificate" && s.Text != "":
-		return s.Text
-	case text != "":
-		return text
-	}
-	return "it is not responding"
 }

@@ -3,25 +3,27 @@ package diagnosis
 import (
 	"cmp"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Anything that prevents a failover yields a CKQUORUM error, whether the master is up or down.
 func TestCkquorumErrorPrefix(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		edit func(f *Facts)
+		edit func(f *topology.Set)
 		want string
 	}{
-		{"ready for failover", func(*Facts) {}, ""},
-		{"failover in progress", func(f *Facts) { f.Running = &Attempt{} }, ""},
-		{"the sentinel has just started", func(f *Facts) { f.Undecided.Code = Behind }, NoQuorum},
-		{"TILT mode", func(f *Facts) { f.Undecided.Code = Tilt }, NoQuorum},
-		{"failovers are paused", func(f *Facts) { f.Held.Code = Paused }, OnHold},
+		{"ready for failover", func(*topology.Set) {}, ""},
+		{"failover in progress", func(f *topology.Set) { f.Running = &topology.Attempt{} }, ""},
+		{"the sentinel has just started", func(f *topology.Set) { f.Undecided.Code = topology.Behind }, NoQuorum},
+		{"TILT mode", func(f *topology.Set) { f.Undecided.Code = topology.Tilt }, NoQuorum},
+		{"failovers are paused", func(f *topology.Set) { f.Held.Code = topology.Paused }, OnHold},
 	} {
 		for _, dead := range []bool{false, true} {
 			f := healthyFacts()
 			if tt.edit(f); dead {
-				f.Master.markDown("refused")
+				markDown(&f.Master, "refused")
 				f.Votes = 3
 			}
 			got := ""

@@ -3,29 +3,31 @@ package diagnosis
 import (
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // The remedy addresses the root cause, not one of its symptoms.
 func TestRemedyAddressesCause(t *testing.T) {
 	const noAuth = "NOAUTH Authentication required."
 	for _, c := range []faultCase{
-		{name: "master never started", edit: func(f *Facts) {
-			f.Master.markDown("refused")
-			f.Held.Code, f.Undecided.Code = NeverReached, Forming
+		{name: "master never started", edit: func(f *topology.Set) {
+			markDown(&f.Master, "refused")
+			f.Held.Code, f.Undecided.Code = topology.NeverReached, topology.Forming
 			f.Replicas, f.Next, f.Sentinels = nil, "", f.Sentinels[:1]
 		}, kind: KindMasterDown, advice: "Start the master"},
-		{name: "password on one replica", edit: func(f *Facts) {
-			f.Replicas[1].markDown("denied")
+		{name: "password on one replica", edit: func(f *topology.Set) {
+			markDown(&f.Replicas[1], "denied")
 			f.Replicas[1].Text = noAuth
 		}, kind: KindPassword, advice: "same password"},
-		{name: "password on one connected replica", edit: func(f *Facts) {
+		{name: "password on one connected replica", edit: func(f *topology.Set) {
 			f.Replicas[1].LockedOut = noAuth
 		}, kind: KindPassword, advice: "same password"},
-		{name: "two sentinels stopped", edit: func(f *Facts) {
-			f.Undecided.Code = NoMajority
+		{name: "two sentinels stopped", edit: func(f *topology.Set) {
+			f.Undecided.Code = topology.NoMajority
 			f.Sentinels[0].Asked, f.Sentinels[0].State = true, "no-quorum"
-			f.Sentinels[1].markDown(true)
-			f.Sentinels[2].markDown(true)
+			markSentinelDown(&f.Sentinels[1], true)
+			markSentinelDown(&f.Sentinels[2], true)
 		}, kind: KindNoMajority, advice: "Start the sentinels"},
 	} {
 		t.Run(c.name, c.test)
@@ -35,12 +37,12 @@ func TestRemedyAddressesCause(t *testing.T) {
 // Advice about a server with foreign data leads with the harmless remedy, and warns before REPLICAOF.
 func TestForeignDataIsNotReplacedWithoutWarning(t *testing.T) {
 	const other = "10.0.0.9:6379"
-	for name, edit := range map[string]func(*Server){
-		"master of another set":  func(r *Server) { r.Trouble, r.OtherSet = "stranger", "cache" },
-		"foreign server":         func(r *Server) { r.Trouble = "stranger" },
-		"replica in another set": func(r *Server) { r.MovedTo, r.Follows = "cache", other },
-		"another deployment":     func(r *Server) { r.JoinedSet, r.Follows = "cache", other },
-		"unknown master":         func(r *Server) { r.Follows, r.Unfit = other, "follows another history" },
+	for name, edit := range map[string]func(*topology.Server){
+		"master of another set":  func(r *topology.Server) { r.Trouble, r.OtherSet = "stranger", "cache" },
+		"foreign server":         func(r *topology.Server) { r.Trouble = "stranger" },
+		"replica in another set": func(r *topology.Server) { r.MovedTo, r.Follows = "cache", other },
+		"another deployment":     func(r *topology.Server) { r.JoinedSet, r.Follows = "cache", other },
+		"unknown master":         func(r *topology.Server) { r.Follows, r.Unfit = other, "follows another history" },
 	} {
 		f := healthyFacts()
 		edit(&f.Replicas[0])

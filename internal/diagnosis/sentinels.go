@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // isCredentialError reports whether text describes wrong or missing credentials.
@@ -17,9 +18,9 @@ func (ck *checker) checkSentinels() {
 	for i := range ck.f.Sentinels {
 		s := &ck.f.Sentinels[i]
 		ck.checkSentinel(s)
-		ck.checkCertExpiry(s.Addr, s.subject(), s.Expires)
+		ck.checkCertExpiry(s.Addr, sentinelSubject(s), s.Expires)
 		if skew := max(s.ClockOff, -s.ClockOff); skew >= clockSkewWarn && !s.Self {
-			ck.reportClockSkew(s.Addr, s.subject(), s.ClockOff)
+			ck.reportClockSkew(s.Addr, sentinelSubject(s), s.ClockOff)
 		}
 		if s.Twin != "" {
 			text := fmt.Sprintf("The sentinels %s and %s have the same myid: one was cloned from the other.", s.Addr, s.Twin)
@@ -70,9 +71,9 @@ func (ck *checker) checkDuplicateAddress() {
 	}
 }
 
-// subject names s at the start of a message. A sentinel does not know its own address until its first
+// sentinelSubject names s at the start of a message. A sentinel does not know its own address until its first
 // connection.
-func (s *Sentinel) subject() string {
+func sentinelSubject(s *topology.Sentinel) string {
 	if s.Addr == "" {
 		return "This sentinel"
 	}
@@ -80,8 +81,8 @@ func (s *Sentinel) subject() string {
 }
 
 // checkSentinel runs the per-sentinel checks.
-func (ck *checker) checkSentinel(s *Sentinel) {
-	subject := s.subject()
+func (ck *checker) checkSentinel(s *topology.Sentinel) {
+	subject := sentinelSubject(s)
 	switch {
 	case s.OtherDeployment:
 		ck.report(KindForeignSentinel, s.Addr, subject+" belongs to another deployment, which also has a master named "+ck.f.Name+". It is ignored.").
@@ -100,21 +101,21 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 		ck.report(KindSentinelRefused, s.Addr, subject+" is not running: connection refused.").advise("Start it. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	case s.Down || s.Asked && s.Answer != "" && !s.Up:
 		text := subject + " is not responding."
-		if s.Silent >= unresponsiveAfter {
+		if s.Silent >= topology.UnresponsiveAfter {
 			text = fmt.Sprintf("%s has not responded for %s.", subject, human.Duration(s.Silent))
 		}
 		ck.report(KindSentinelUnresponsive, s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
-	case s.NonVoter && ck.f.Undecided.Code == "" && ck.f.voters() < faultTolerantVoters:
+	case s.NonVoter && ck.f.Undecided.Code == "" && ck.f.Voters() < faultTolerantVoters:
 		ck.reportNotJoined(s, subject).impact("Until it has, a failover needs every other sentinel.")
 	case s.Joining:
 		ck.report(KindSentinelJoining, s.Addr, subject+" has just started and is joining the sentinel cluster.")
 	// Not a partition: the quorum is lost because the peers are stopped, so this sentinel gets no
 	// finding.
-	case s.State == "no-quorum" && ck.f.majorityStopped():
+	case s.State == "no-quorum" && ck.f.MajorityStopped():
 	case s.Asked && s.State == "no-quorum":
 		ck.report(KindSentinelPartitioned, s.Addr, subject+" cannot reach a majority of the sentinels: it takes no action, and its view may be stale.").
 			advise("Check that the other sentinels are running, and its network connection to them.")
-	case ck.f.Undecided.Code == Forming && (s.Self || s.State == Forming): // reportNoQuorum covers all sentinels in one finding
+	case ck.f.Undecided.Code == topology.Forming && (s.Self || s.State == topology.Forming): // reportNoQuorum covers all sentinels in one finding
 	case s.Asked && s.State == "forming":
 		ck.reportNotJoined(s, subject)
 	case s.Tilt:
@@ -135,7 +136,7 @@ func (ck *checker) checkSentinel(s *Sentinel) {
 	}
 }
 
-func (ck *checker) reportNotJoined(s *Sentinel, subject string) *Finding {
+func (ck *checker) reportNotJoined(s *topology.Sentinel, subject string) *Finding {
 	f := ck.report(KindSentinelForming, s.Addr, subject+" has not joined the sentinel cluster yet.").advise("All sentinels must monitor the same master and be able to reach each other.")
 	if s.Waits != "" {
 		f.Cause = subject + " has not joined the sentinel cluster yet: it is waiting " + s.Waits + "."
@@ -146,27 +147,7 @@ func (ck *checker) reportNotJoined(s *Sentinel, subject string) *Finding {
 // faultTolerantVoters is the smallest Raft cluster that tolerates a failure.
 const faultTolerantVoters = 3
 
-func (f *Facts) voters() (n int) {
-	for i := range f.Sentinels {
-		if !f.Sentinels[i].NonVoter {
-			n++
-		}
-	}
-	return n
-}
-
-// majorityStopped reports whether so many sentinels refuse connections that the rest are no majority.
-func (f *Facts) majorityStopped() bool {
-	stopped := 0
-	for i := range f.Sentinels {
-		if s := &f.Sentinels[i]; s.Refused && !s.Up {
-			stopped++
-		}
-	}
-	return 2*stopped >= len(f.Sentinels)
-}
-
-func (ck *checker) reportStoreFault(s *Sentinel, subject string) {
+func (ck *checker) reportStoreFault(s *topology.Sentinel, subject string) {
 	text := map[string]string{"full": "The disk of " + human.LowerFirst(subject) + " is full", "stalled": "The disk of " + human.LowerFirst(subject) + " is stalled"}[s.Store]
 	if text == "" {
 		text = subject + " cannot write to its disk"
@@ -178,7 +159,7 @@ func (ck *checker) reportStoreFault(s *Sentinel, subject string) {
 }
 
 // reportPeerRejection reports a peer that denies access to the reporting sentinel.
-func (ck *checker) reportPeerRejection(s *Sentinel) {
+func (ck *checker) reportPeerRejection(s *topology.Sentinel) {
 	f := ck.report(KindSentinelDeniesPeer, s.Addr, fmt.Sprintf("The sentinel %s denies access to this sentinel: %s.", s.Addr, strings.TrimRight(s.Refusal, ".")))
 	switch {
 	case strings.Contains(s.Refusal, "cluster-secret"):
@@ -190,7 +171,7 @@ func (ck *checker) reportPeerRejection(s *Sentinel) {
 	}
 }
 
-// StandbyText explains that another sentinel cluster supervises the servers ([Standby]). name is the
+// StandbyText explains that another sentinel cluster supervises the servers ([topology.Standby]). name is the
 // master's name in that cluster.
 func StandbyText(name string) string {
 	if name == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file holds the checks based on a responsive server's INFO reply.
@@ -34,7 +35,7 @@ const (
 )
 
 // checkInfo runs the INFO-based checks on a responsive server.
-func (ck *checker) checkInfo(s *Server, subject string) {
+func (ck *checker) checkInfo(s *topology.Server, subject string) {
 	i := &s.Info
 	if !i.Known() {
 		return
@@ -59,7 +60,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 		ck.report(KindHandover, s.Addr, fmt.Sprintf("%s is executing a FAILOVER command: %s.", subject, i.FailoverStage())).impact("Writes are blocked.").
 			advise("If it does not complete", cliCommand(s.Addr, "FAILOVER ABORT"))
 	}
-	if i.Paused > unresponsiveAfter && i.FailoverStage() == "" && ck.f.Running == nil {
+	if i.Paused > topology.UnresponsiveAfter && i.FailoverStage() == "" && ck.f.Running == nil {
 		impact := "Writes are blocked."
 		if i.PausedAll {
 			impact = "All commands are blocked."
@@ -80,7 +81,7 @@ func (ck *checker) checkInfo(s *Server, subject string) {
 
 // reportUnsupervised reports a master that belongs to a Redis Cluster but is not monitored as a shard.
 // supervised is set if the node already lets some sentinel cluster run its failovers.
-func (ck *checker) reportUnsupervised(s *Server, subject string, supervised bool) {
+func (ck *checker) reportUnsupervised(s *topology.Server, subject string, supervised bool) {
 	f, remove := ck.report(KindUnsupervisedCluster, s.Addr, subject+" is a node of a Redis Cluster."), ck.sentinelCommand("REMOVE %s", ck.name())
 	if supervised {
 		f.impact("It is in supervised mode, but is not yet a shard under this name: neither its cluster nor these sentinels will fail it over.").
@@ -96,7 +97,7 @@ func (ck *checker) reportUnsupervised(s *Server, subject string, supervised bool
 }
 
 // checkPasswordChanged reports a password that was changed while the sentinels were connected.
-func (ck *checker) checkPasswordChanged(s *Server, subject string) {
+func (ck *checker) checkPasswordChanged(s *topology.Server, subject string) {
 	// All servers share one auth-pass, so a finding about the master also covers its replicas.
 	if s.LockedOut == "" || s.Role == "slave" && ck.f.Master.LockedOut != "" {
 		return
@@ -115,7 +116,7 @@ func (ck *checker) checkPasswordChanged(s *Server, subject string) {
 }
 
 // checkMemory compares memory usage with maxmemory and with the host's memory.
-func (ck *checker) checkMemory(s *Server, subject string) {
+func (ck *checker) checkMemory(s *topology.Server, subject string) {
 	i := &s.Info
 	// Only the allkeys-* policies evict keys without a TTL.
 	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.VolatileKeys > 0
@@ -143,7 +144,7 @@ func (ck *checker) checkMemory(s *Server, subject string) {
 }
 
 // checkReplicaMaxmemory reports a replica whose maxmemory is too low for its master's dataset.
-func (ck *checker) checkReplicaMaxmemory(s *Server, subject string, evicts bool) {
+func (ck *checker) checkReplicaMaxmemory(s *topology.Server, subject string, evicts bool) {
 	i := &s.Info
 	if masterLimit := ck.f.Master.Info.MemoryMax; masterLimit > 0 && masterLimit <= i.MemoryMax {
 		return // the master's maxmemory is at least as tight, so the master is reported instead
@@ -188,7 +189,7 @@ func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
 }
 
 // checkTrends reports recurring problems, detected from the growth of INFO counters.
-func (ck *checker) checkTrends(s *Server, subject string) {
+func (ck *checker) checkTrends(s *topology.Server, subject string) {
 	t := &s.Trend
 	if t.Restarts >= restartsWarn {
 		ck.report(KindRestartLoop, s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", subject, t.Restarts)).
@@ -220,7 +221,7 @@ func (ck *checker) checkTrends(s *Server, subject string) {
 }
 
 // checkFlapping reports a server that responds now but has often been unresponsive.
-func (ck *checker) checkFlapping(s *Server, subject string) {
+func (ck *checker) checkFlapping(s *topology.Server, subject string) {
 	if s.Silences >= flapsWarn {
 		ck.report(KindFlapping, s.Addr, fmt.Sprintf("%s is intermittently unresponsive: %d times in the last ten minutes.", subject, s.Silences)).
 			advise("Check the load on its host, and the network between it and this sentinel.")
@@ -228,7 +229,7 @@ func (ck *checker) checkFlapping(s *Server, subject string) {
 }
 
 // checkDiskSpace reports a disk that is full or filling up.
-func (ck *checker) checkDiskSpace(s *Server, subject string) {
+func (ck *checker) checkDiskSpace(s *topology.Server, subject string) {
 	i := &s.Info
 	switch {
 	case i.SaveFailed != "": // covered by reportDiskFault
@@ -243,15 +244,9 @@ func (ck *checker) checkDiskSpace(s *Server, subject string) {
 	}
 }
 
-// lacksReplicas reports whether a master rejects writes because min-replicas-to-write is not met.
-func (s *Server) lacksReplicas() bool {
-	i := &s.Info
-	return i.GoodReplicas == 0 || i.GoodReplicas > 0 && (i.GoodReplicas < i.MinReplicas || s.Trend.Lonely > 0)
-}
-
 // reportMinReplicas reports that min-replicas-to-write is not met. If a faulty replica is the cause,
 // the impact is appended to that replica's finding.
-func (ck *checker) reportMinReplicas(s *Server, subject string) {
+func (ck *checker) reportMinReplicas(s *topology.Server, subject string) {
 	detail := "min-replicas-to-write is not met (no replica is within min-replicas-max-lag)."
 	if n := s.Info.GoodReplicas; n > 0 {
 		detail = fmt.Sprintf("min-replicas-to-write is not met (replicas within min-replicas-max-lag: %d).", n)
@@ -276,14 +271,14 @@ func (ck *checker) reportMinReplicas(s *Server, subject string) {
 
 // checkAuthFailures reports repeated authentication failures on a server. They may be the only sign of
 // a new replica with a wrong masterauth, which cannot be discovered.
-func (ck *checker) checkAuthFailures(s *Server, subject string) {
+func (ck *checker) checkAuthFailures(s *topology.Server, subject string) {
 	known := func(f *Finding) bool {
 		return f.Is(KindMasterAuth, KindPassword, KindLinkDown, KindSentinelDeniesPeer, KindToolDenied, KindForming)
 	}
 	if s.Trend.BadLogins < authFailuresWarn || slices.ContainsFunc(ck.found, known) {
 		return
 	}
-	from := s.authFailureHost()
+	from := authFailureHost(s)
 	if from == "" && ck.f.Master.Down {
 		return // replicas keep reconnecting, and each attempt begins with a PING that gets NOAUTH
 	}
@@ -306,7 +301,7 @@ func (ck *checker) checkAuthFailures(s *Server, subject string) {
 
 // authFailureHost returns the source host of the last authentication failure, or "" if the server does
 // not report it.
-func (s *Server) authFailureHost() string {
+func authFailureHost(s *topology.Server) string {
 	if net.ParseIP(s.Info.AuthFailureHost).IsLoopback() {
 		return hostOf(s.Addr)
 	}
@@ -315,13 +310,13 @@ func (s *Server) authFailureHost() string {
 
 // rolesOnHost reports whether host runs a sentinel, and whether it runs a server of the replica set.
 func (ck *checker) rolesOnHost(host string) (sentinel, server bool) {
-	sentinel = slices.ContainsFunc(ck.f.Sentinels, func(s Sentinel) bool { return hostOf(s.Addr) == host })
-	server = slices.ContainsFunc(ck.f.Replicas, func(s Server) bool { return hostOf(s.Addr) == host })
+	sentinel = slices.ContainsFunc(ck.f.Sentinels, func(s topology.Sentinel) bool { return hostOf(s.Addr) == host })
+	server = slices.ContainsFunc(ck.f.Replicas, func(s topology.Server) bool { return hostOf(s.Addr) == host })
 	return sentinel, server || hostOf(ck.f.Master.Addr) == host
 }
 
 // checkReplication checks a replica's upstream address, link state and lag.
-func (ck *checker) checkReplication(s *Server, subject string) {
+func (ck *checker) checkReplication(s *topology.Server, subject string) {
 	m := &ck.f.Master
 	link, listed := m.Info.ReplicaLinks[s.Addr]
 	lag := m.Info.MasterOffset - link.Offset
@@ -366,7 +361,7 @@ func (ck *checker) checkReplication(s *Server, subject string) {
 }
 
 // reportWrongMaster reports a replica that was pointed to a server outside the replica set.
-func (ck *checker) reportWrongMaster(s *Server, subject string) {
+func (ck *checker) reportWrongMaster(s *topology.Server, subject string) {
 	f := ck.report(KindWrongMaster, s.Addr, fmt.Sprintf("%s replicates from %s, which is not the master.", subject, s.Follows)).
 		advise("If this is intended, remove it with SENTINEL RESET "+ck.name()+". Otherwise, move it back now"+replacesData, ck.repointCommands(s.Addr)...)
 	if s.BackIn > 0 {
@@ -386,7 +381,7 @@ func (ck *checker) isForeign(addr string) bool {
 
 // checkMasterCert reports whether a replica's link is down because it rejects the master's TLS
 // certificate. If so, it attributes the finding to the master.
-func (ck *checker) checkMasterCert(s *Server, subject string) bool {
+func (ck *checker) checkMasterCert(s *topology.Server, subject string) bool {
 	if !strings.Contains(s.Info.LinkError, "its TLS certificate") || ck.f.Master.Addr == s.Addr {
 		return false
 	}
@@ -418,7 +413,7 @@ func (ck *checker) checkIncompatible(addr, linkError, subject string) bool {
 }
 
 // reportLinkDown reports a replica that is disconnected from a healthy master.
-func (ck *checker) reportLinkDown(s *Server, subject string) {
+func (ck *checker) reportLinkDown(s *topology.Server, subject string) {
 	if ck.checkMasterCert(s, subject) || ck.checkIncompatible(s.Addr, s.Info.LinkError, subject) {
 		return
 	}

@@ -4,23 +4,19 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// unresponsiveAfter is how long a reply may be outstanding without a finding. It matches the ping
-// interval.
-const unresponsiveAfter = time.Second
-
-// OtherProtocol is the [Server.Text] of a server whose replies are not RESP. It must not change,
+// OtherProtocol is the [topology.Server.Text] of a server whose replies are not RESP. It must not change,
 // because other Vedette versions match on it.
 const OtherProtocol = "it does not speak Redis's protocol"
 
 // checkAvailability reports why a server is unavailable, or returns nil if it is available. It adds at
 // most one finding, since any others would be symptoms.
-func (ck *checker) checkAvailability(s *Server, subject string) *Finding {
+func (ck *checker) checkAvailability(s *topology.Server, subject string) *Finding {
 	if f := ck.checkDeployment(s, subject); f != nil {
 		return f
 	}
@@ -37,14 +33,14 @@ func (ck *checker) checkAvailability(s *Server, subject string) *Finding {
 	if f := ck.checkRole(s, subject); f != nil {
 		return f
 	}
-	if s.Down || s.Silent >= unresponsiveAfter || s.Trouble == "silent" {
+	if s.Down || s.Silent >= topology.UnresponsiveAfter || s.Trouble == "silent" {
 		return ck.reportUnresponsive(s, subject)
 	}
 	return nil
 }
 
 // checkErrors reports a server's connection error or error reply. It returns nil if there is none.
-func (ck *checker) checkErrors(s *Server, subject string) *Finding {
+func (ck *checker) checkErrors(s *topology.Server, subject string) *Finding {
 	text := s.Text
 	switch s.Trouble {
 	case "refused":
@@ -98,7 +94,7 @@ func (ck *checker) checkErrors(s *Server, subject string) *Finding {
 }
 
 // reportWrongPort reports an address at which something other than a data server is listening.
-func (ck *checker) reportWrongPort(s *Server, cause string) *Finding {
+func (ck *checker) reportWrongPort(s *topology.Server, cause string) *Finding {
 	f := ck.report(KindWrongPort, s.Addr, cause)
 	if s.Addr != ck.f.Master.Addr {
 		return f.advise("Remove it", ck.sentinelCommand("RESET %s", ck.name()))
@@ -116,7 +112,7 @@ func portOf(addr string) string {
 	return port
 }
 
-func (ck *checker) reportAccessDenied(s *Server, subject string) *Finding {
+func (ck *checker) reportAccessDenied(s *topology.Server, subject string) *Finding {
 	if strings.HasPrefix(s.Text, "NOPERM") {
 		f := ck.report(KindPermission, s.Addr, fmt.Sprintf("%s denies a permission to the sentinels' ACL user: %s.", subject, strings.TrimRight(s.Text, ".")))
 		if user, command := parseNoPerm(s.Text); command != "" {
@@ -134,9 +130,9 @@ func (ck *checker) reportAccessDenied(s *Server, subject string) *Finding {
 
 // passwordAdvice introduces the command that sets auth-pass. One auth-pass serves the whole replica
 // set, so changing it to suit one replica could lock the sentinels out of the master.
-func (ck *checker) passwordAdvice(s *Server) string {
+func (ck *checker) passwordAdvice(s *topology.Server) string {
 	advice := "Set the password on any one sentinel (it applies to all, except those with auth-pass-file or auth-pass-env)"
-	if ck.f.Undecided.Code == Forming {
+	if ck.f.Undecided.Code == topology.Forming {
 		advice = "Set the password on each sentinel, because they do not share settings until they form a cluster"
 	}
 	if m := &ck.f.Master; s.Addr != m.Addr && m.Trouble != "denied" {
@@ -160,7 +156,7 @@ func parseNoPerm(text string) (user, command string) {
 // broadcastCommands returns the shell commands that apply a setting to all sentinels. One suffices once
 // they have formed a cluster; until then, settings are not replicated.
 func (ck *checker) broadcastCommands(command string) (commands []string) {
-	if ck.f.Undecided.Code == Forming {
+	if ck.f.Undecided.Code == topology.Forming {
 		for i := range ck.f.Sentinels {
 			if s := &ck.f.Sentinels[i]; s.Addr != "" {
 				commands = append(commands, cliCommand(s.Addr, command))
@@ -189,7 +185,7 @@ func (ck *checker) reportCertError(addr, subject, text string) *Finding {
 }
 
 // checkRole reports a responsive server with the wrong identity, role or dataset.
-func (ck *checker) checkRole(s *Server, subject string) *Finding {
+func (ck *checker) checkRole(s *topology.Server, subject string) *Finding {
 	switch {
 	case s.OtherSet != "":
 		f := ck.report(KindOtherSet, s.Addr, fmt.Sprintf("%s is the master of another replica set, %s. It will not be reconfigured.", subject, s.OtherSet))
@@ -204,7 +200,7 @@ func (ck *checker) checkRole(s *Server, subject string) *Finding {
 		return ck.report(KindEmptyRestart, s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
 	case s.Trouble == "stale":
 		return ck.report(KindStaleMaster, s.Addr, subject+" restarted with older data than the replica set had.").advise("Start any server that has newer data. " + ck.keepMasterAdvice())
-	case s.Addr == ck.f.Master.Addr && s.outsideInSyncSet():
+	case s.Addr == ck.f.Master.Addr && s.OutsideInSyncSet():
 		return ck.report(KindMasterDown, s.Addr, subject+" responds, but may have lost acknowledged writes in a restart.").advise("Start any server that is still down.")
 	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot persist a role change
 		return ck.reportDiskFault(s, subject)
@@ -218,9 +214,9 @@ func (ck *checker) checkRole(s *Server, subject string) *Finding {
 	return nil
 }
 
-func (ck *checker) reportUnresponsive(s *Server, subject string) *Finding {
+func (ck *checker) reportUnresponsive(s *topology.Server, subject string) *Finding {
 	since := ""
-	if s.Silent >= unresponsiveAfter {
+	if s.Silent >= topology.UnresponsiveAfter {
 		since = " for " + human.Duration(s.Silent)
 	}
 	f := ck.report(KindUnresponsive, s.Addr, subject+" has not responded"+since+".")
@@ -232,7 +228,7 @@ func (ck *checker) reportUnresponsive(s *Server, subject string) *Finding {
 
 // addCountdown appends to f when the server will be marked down, and which replica would then be
 // promoted.
-func (ck *checker) addCountdown(f *Finding, s *Server, state string) *Finding {
+func (ck *checker) addCountdown(f *Finding, s *topology.Server, state string) *Finding {
 	if s.Down || s.CountsIn <= 0 {
 		return f
 	}
@@ -244,7 +240,7 @@ func (ck *checker) addCountdown(f *Finding, s *Server, state string) *Finding {
 }
 
 // reportDiskFault reports a server that cannot write its RDB file, AOF or nodes.conf.
-func (ck *checker) reportDiskFault(s *Server, subject string) *Finding {
+func (ck *checker) reportDiskFault(s *topology.Server, subject string) *Finding {
 	file := s.Info.SaveFailed
 	if file == "" {
 		file = "files"

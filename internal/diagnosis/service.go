@@ -9,9 +9,10 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// This file judges service from the client's side. The sentinels' measurements ([Service]) show that it
+// This file judges service from the client's side. The sentinels' measurements ([topology.Service]) show that it
 // is degraded. The server's own account ([info.Responsiveness]) and the kernel's TCP statistics name the
 // cause. Without a cause, the measurement itself is the finding.
 
@@ -24,12 +25,12 @@ const severeStall = 300 * time.Millisecond
 
 // sighting is one sentinel's measurement of a server.
 type sighting struct {
-	Service
+	topology.Service
 	by string // the sentinel's address; may be empty for the reporting sentinel
 }
 
 // sightings returns all measurements of s that match, the reporting sentinel's first.
-func (ck *checker) sightings(s *Server, match func(*Service) bool) (list []sighting) {
+func (ck *checker) sightings(s *topology.Server, match func(*topology.Service) bool) (list []sighting) {
 	if match(&s.Service) {
 		list = append(list, sighting{s.Service, ck.f.Via})
 	}
@@ -56,7 +57,7 @@ func (ck *checker) seenBy(list []sighting) string {
 
 // checkService runs the client-side checks on a server. unavailable is the finding of checkAvailability,
 // or nil. A reply that is overdue right now is just a symptom of sustained slowness.
-func (ck *checker) checkService(s *Server, subject string, unavailable *Finding) {
+func (ck *checker) checkService(s *topology.Server, subject string, unavailable *Finding) {
 	if unavailable != nil && (!unavailable.Is(KindUnresponsive) || s.Down) {
 		return
 	}
@@ -80,7 +81,7 @@ func (ck *checker) checkService(s *Server, subject string, unavailable *Finding)
 }
 
 // checkPartialPartition reports a server that responds to the reporting sentinel, but not to all others.
-func (ck *checker) checkPartialPartition(s *Server, subject string) {
+func (ck *checker) checkPartialPartition(s *topology.Server, subject string) {
 	var names []string
 	for _, o := range ck.f.Observations {
 		if o.Servers[s.Addr].Unreachable {
@@ -109,7 +110,7 @@ func (ck *checker) has(addr string, kinds ...Kind) bool {
 }
 
 // clientImpact returns ofMaster for the master, and for a replica says what a failover would bring.
-func (s *Server) clientImpact(ofMaster string) string {
+func clientImpact(s *topology.Server, ofMaster string) string {
 	if s.Role != "slave" {
 		return ofMaster
 	}
@@ -124,9 +125,9 @@ func delaysText(d info.Delays) string {
 
 // checkWritePause infers CLIENT PAUSE WRITE on a Redis server, which does not report it in INFO. The pause
 // blocks the sentinels' hello messages and with them their links, while new connections are served.
-func (ck *checker) checkWritePause(s *Server, subject string) {
+func (ck *checker) checkWritePause(s *topology.Server, subject string) {
 	if s.Info.Vedette || ck.f.Running != nil || ck.has(s.Addr, KindClientPause, KindHandover) ||
-		2*len(ck.sightings(s, func(v *Service) bool { return v.LinkBlocked })) <= len(ck.f.Sentinels) {
+		2*len(ck.sightings(s, func(v *topology.Service) bool { return v.LinkBlocked })) <= len(ck.f.Sentinels) {
 		return
 	}
 	ck.dropKinds(s.Addr, KindUnresponsive)
@@ -136,18 +137,18 @@ func (ck *checker) checkWritePause(s *Server, subject string) {
 
 const diskAdvice = "Check the disk and other I/O on it (iostat -x 1, dmesg)."
 
-func (ck *checker) checkDiskLatency(s *Server, subject string) {
+func (ck *checker) checkDiskLatency(s *topology.Server, subject string) {
 	var f *Finding
 	switch i, disk := &s.Info, "The disk of "+human.LowerFirst(subject); {
 	case i.DiskPending >= diskHungAfter:
 		f = ck.report(KindDiskHung, s.Addr, fmt.Sprintf("%s is hung: a write or fsync has not returned for %s.", disk, human.Duration(i.DiskPending))).
-			impact(s.clientImpact("Writes are not persisted, and with the AOF enabled they block."))
+			impact(clientImpact(s, "Writes are not persisted, and with the AOF enabled they block."))
 	case i.SlowFsyncs.Sustained:
 		f = ck.report(KindDiskSlow, s.Addr, fmt.Sprintf("%s is too slow: fsync takes %s.", disk, delaysText(i.SlowFsyncs))).
-			impact(s.clientImpact("Writes are delayed, or persisted late."))
+			impact(clientImpact(s, "Writes are delayed, or persisted late."))
 	case i.Stalls.Sustained && i.Stalls.Cause == info.StallDisk:
 		f = ck.report(KindDiskSlow, s.Addr, fmt.Sprintf("%s is too slow: AOF writes block the server for %s.", disk, delaysText(i.Stalls))).
-			impact(s.clientImpact("All clients wait meanwhile."))
+			impact(clientImpact(s, "All clients wait meanwhile."))
 	case s.Trend.SlowFlushes >= slowFsyncsWarn: // Redis and older versions report nothing better
 		f = ck.report(KindDiskSlow, s.Addr, fmt.Sprintf("%s is too slow: fsync delayed writes %d times in the last few minutes.", disk, s.Trend.SlowFlushes))
 	default:
@@ -157,13 +158,13 @@ func (ck *checker) checkDiskLatency(s *Server, subject string) {
 }
 
 // adviseLeaving sets the advice for a fault of the host of s. For a master it offers a failover.
-func (ck *checker) adviseLeaving(f *Finding, s *Server, advice string) {
+func (ck *checker) adviseLeaving(f *Finding, s *topology.Server, advice string) {
 	if f.advise(advice); s.Addr == ck.f.Master.Addr && ck.f.Next != "" {
 		f.advise(advice+" To move the clients to a replica", ck.toolCommand("failover"))
 	}
 }
 
-func (ck *checker) checkStalls(s *Server, subject string) {
+func (ck *checker) checkStalls(s *topology.Server, subject string) {
 	d := s.Info.Stalls
 	if !d.Sustained || d.Cause == info.StallDisk {
 		return
@@ -179,17 +180,17 @@ func (ck *checker) checkStalls(s *Server, subject string) {
 		reason = "its process gets no CPU time"
 	}
 	f := ck.report(KindStalls, s.Addr, fmt.Sprintf("%s stalls repeatedly, for %s: %s.", subject, delaysText(d), reason)).
-		impact(s.clientImpact("All clients wait meanwhile."))
+		impact(clientImpact(s, "All clients wait meanwhile."))
 	ck.adviseLeaving(f, s, "Check its host for CPU contention, CPU limits, swapping and VM pauses, and the server for overload.")
 }
 
 // checkSlowCommands adds a finding and returns true if a command is the cause of d.
-func (ck *checker) checkSlowCommands(s *Server, subject string, d info.Delays) bool {
+func (ck *checker) checkSlowCommands(s *topology.Server, subject string, d info.Delays) bool {
 	name, ok := strings.CutPrefix(d.Cause, info.StallCommand)
 	if ok {
 		name = strings.ToUpper(strings.ReplaceAll(name, "|", " "))
 		ck.report(KindSlowCommands, s.Addr, fmt.Sprintf("%s is repeatedly blocked by slow %s commands, for %s.", subject, name, delaysText(d))).
-			impact(s.clientImpact("All clients wait meanwhile.")).
+			impact(clientImpact(s, "All clients wait meanwhile.")).
 			advise("Stop or rewrite those commands. To find their arguments and clients", cliCommand(s.Addr, "SLOWLOG GET 5"))
 	}
 	return ok
@@ -201,12 +202,12 @@ type slowPath struct {
 	delays   info.Delays
 }
 
-func hasSlowReplies(v *Service) bool { return v.SlowReplies.Sustained }
+func hasSlowReplies(v *topology.Service) bool { return v.SlowReplies.Sustained }
 
 // pathsOf returns the paths to addr on which the network explains the slow replies.
 func pathsOf(addr string, slow []sighting) (paths []slowPath) {
 	for _, v := range slow {
-		if cause := v.SlowReplies.Cause; cause == CauseLoss || cause == CauseDelay {
+		if cause := v.SlowReplies.Cause; cause == topology.CauseLoss || cause == topology.CauseDelay {
 			paths = append(paths, slowPath{v.by, addr, v.SlowReplies})
 		}
 	}
@@ -215,7 +216,7 @@ func pathsOf(addr string, slow []sighting) (paths []slowPath) {
 
 // checkLatency reports slow replies that the server itself does not explain. checkNetwork reports those
 // that the network explains.
-func (ck *checker) checkLatency(s *Server, subject string) {
+func (ck *checker) checkLatency(s *topology.Server, subject string) {
 	slow := ck.sightings(s, hasSlowReplies)
 	for _, v := range slow {
 		if ck.checkSlowCommands(s, subject, v.SlowReplies) {
@@ -227,7 +228,7 @@ func (ck *checker) checkLatency(s *Server, subject string) {
 		return
 	}
 	ck.report(KindSlow, s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", subject, delaysText(slow[0].SlowReplies))).
-		impact(s.clientImpact("Clients see the same latency.")).impact(ck.seenBy(slow)).
+		impact(clientImpact(s, "Clients see the same latency.")).impact(ck.seenBy(slow)).
 		advise("The cause is unknown. Check the load on its host, the network, and whether CLIENT PAUSE is in use. To look for slow commands", cliCommand(s.Addr, "SLOWLOG GET 5"))
 }
 
@@ -236,14 +237,14 @@ func (ck *checker) checkNetwork() {
 	paths := ck.slowPaths
 	for i := range ck.f.Sentinels {
 		s := &ck.f.Sentinels[i]
-		slow := ck.sightings(&Server{Addr: s.Addr, Service: Service{SlowReplies: s.SlowReplies}}, hasSlowReplies)
+		slow := ck.sightings(&topology.Server{Addr: s.Addr, Service: topology.Service{SlowReplies: s.SlowReplies}}, hasSlowReplies)
 		if len(slow) == 0 || s.Down || ck.has(s.Addr, KindTilt) {
 			continue
 		}
 		if found := pathsOf(s.Addr, slow); len(found) > 0 {
 			paths = append(paths, found...)
 		} else {
-			ck.report(KindSentinelSlow, s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", s.subject(), delaysText(slow[0].SlowReplies))).
+			ck.report(KindSentinelSlow, s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", sentinelSubject(s), delaysText(slow[0].SlowReplies))).
 				impact("Failovers and clients that query it may be delayed.").advise("Check the load on its host.")
 		}
 	}
@@ -251,7 +252,7 @@ func (ck *checker) checkNetwork() {
 		return
 	}
 	first, fault := paths[0], "is losing packets"
-	if first.delays.Cause == CauseDelay {
+	if first.delays.Cause == topology.CauseDelay {
 		fault = "is congested or has high latency"
 	}
 	where, about := "between "+cmp.Or(first.from, "this sentinel")+" and "+first.to, first.to
@@ -296,9 +297,9 @@ func (ck *checker) mainProcessOn(host string) string {
 
 // checkProxies reports proxies that do not serve their clients.
 func (ck *checker) checkProxies() {
-	for _, o := range append([]Observation{{By: ck.f.Via, ProxyFault: ck.f.ProxyFault}}, ck.f.Observations...) {
-		if s := (Sentinel{Addr: o.By}); o.ProxyFault != "" {
-			ck.report(KindProxy, o.By, fmt.Sprintf("%s runs no proxy for %s: %s.", s.subject(), ck.f.Name, o.ProxyFault)).
+	for _, o := range append([]topology.Observation{{By: ck.f.Via, ProxyFault: ck.f.ProxyFault}}, ck.f.Observations...) {
+		if s := (topology.Sentinel{Addr: o.By}); o.ProxyFault != "" {
+			ck.report(KindProxy, o.By, fmt.Sprintf("%s runs no proxy for %s: %s.", sentinelSubject(&s), ck.f.Name, o.ProxyFault)).
 				impact("Clients of that port are not served.").advise("Its log file has the reason, such as a port that is in use. The sentinel retries every few seconds.").Master = ck.f.Name
 		}
 	}

@@ -6,30 +6,31 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file reports what the sentinels' connection checks find; see [Check].
 
 // checkNewConnections reports a responsive server on which new connections fail, are slow or reach
 // another process.
-func (ck *checker) checkNewConnections(s *Server, subject string) {
-	if wrong := ck.sightings(s, func(v *Service) bool { return v.Reached != nil }); len(wrong) > 0 {
+func (ck *checker) checkNewConnections(s *topology.Server, subject string) {
+	if wrong := ck.sightings(s, func(v *topology.Service) bool { return v.Reached != nil }); len(wrong) > 0 {
 		ck.reportWrongServer(s, subject, wrong)
 		return
 	}
 	if ck.has(s.Addr, KindClientsFull, KindClientPause, KindPassword, KindCertificate, KindCertificateSoon, KindSlowCommands, KindStalls) {
 		return // the cause is already named
 	}
-	if failed := ck.sightings(s, func(v *Service) bool { return v.Failure != nil }); len(failed) > 0 {
+	if failed := ck.sightings(s, func(v *topology.Service) bool { return v.Failure != nil }); len(failed) > 0 {
 		ck.reportFailedChecks(s, subject, failed)
 		return
 	}
-	slow := ck.sightings(s, func(v *Service) bool { return v.SlowConnects.Sustained })
+	slow := ck.sightings(s, func(v *topology.Service) bool { return v.SlowConnects.Sustained })
 	if len(slow) == 0 || len(ck.sightings(s, hasSlowReplies)) > 0 {
 		return
 	}
 	var f *Finding
-	if d := slow[0].SlowConnects; d.Cause == StageResolve {
+	if d := slow[0].SlowConnects; d.Cause == topology.StageResolve {
 		f = ck.report(KindDNS, s.Addr, fmt.Sprintf("DNS is slow or unreliable: resolving the name of %s takes %s.", human.LowerFirst(subject), delaysText(d))).
 			advise("Check the name servers in /etc/resolv.conf.")
 	} else {
@@ -41,19 +42,19 @@ func (ck *checker) checkNewConnections(s *Server, subject string) {
 
 const listenerAdvice = "Check its log file, its listener and accept queue (ss -ltn), its file descriptor limit, and firewalls and connection tracking on the path."
 
-func (ck *checker) reportFailedChecks(s *Server, subject string, failed []sighting) {
+func (ck *checker) reportFailedChecks(s *topology.Server, subject string, failed []sighting) {
 	var f *Finding
-	switch e, by := failed[0].Failure, (Sentinel{Addr: failed[0].by}); {
-	case e.Stage == StageLocal:
+	switch e, by := failed[0].Failure, (topology.Sentinel{Addr: failed[0].by}); {
+	case e.Stage == topology.StageLocal:
 		if !ck.has(by.Addr, KindSentinelConnections) {
-			ck.report(KindSentinelConnections, by.Addr, fmt.Sprintf("%s cannot open new connections: %s.", by.subject(), e.Text)).
+			ck.report(KindSentinelConnections, by.Addr, fmt.Sprintf("%s cannot open new connections: %s.", sentinelSubject(&by), e.Text)).
 				impact("It cannot verify the servers, or reconnect to them.").advise("Check its file descriptor limit, and its host's routes and free ports (ss -s).")
 		}
 		return
 	case e.Certificate:
 		f = ck.reportCertError(s.Addr, subject, e.Text)
 		f.Cause = fmt.Sprintf("%s fails the TLS handshake of new connections: %s.", subject, e.Text)
-	case e.Stage == StageResolve:
+	case e.Stage == topology.StageResolve:
 		f = ck.report(KindDNS, s.Addr, fmt.Sprintf("DNS lookups for %s fail: %s.", human.LowerFirst(subject), e.Text)).
 			impact("Clients that use this name cannot connect.").advise("Check the DNS record, and the name servers in /etc/resolv.conf.")
 	case e.OtherIP != "":
@@ -66,9 +67,9 @@ func (ck *checker) reportFailedChecks(s *Server, subject string, failed []sighti
 }
 
 // reportNoConnections reports a server that works on existing connections only.
-func (ck *checker) reportNoConnections(s *Server, subject string) *Finding {
+func (ck *checker) reportNoConnections(s *topology.Server, subject string) *Finding {
 	cause, advice := subject+" accepts no new connections", listenerAdvice
-	if failed := ck.sightings(s, func(v *Service) bool { return v.Failure != nil }); len(failed) > 0 {
+	if failed := ck.sightings(s, func(v *topology.Service) bool { return v.Failure != nil }); len(failed) > 0 {
 		text := strings.TrimRight(failed[0].Failure.Text, ".")
 		cause += ": " + text
 		if strings.HasPrefix(text, "DENIED") { // the reply is a whole paragraph
@@ -76,12 +77,12 @@ func (ck *checker) reportNoConnections(s *Server, subject string) *Finding {
 		}
 	}
 	return ck.report(KindNoConnections, s.Addr, cause+".").
-		impact(s.clientImpact("Existing connections still work, but no client can connect or reconnect.")).advise(advice)
+		impact(clientImpact(s, "Existing connections still work, but no client can connect or reconnect.")).advise(advice)
 }
 
 const wrongServerAdvice = "Correct the DNS record, /etc/hosts entry or address translation."
 
-func (ck *checker) reportWrongServer(s *Server, subject string, wrong []sighting) {
+func (ck *checker) reportWrongServer(s *topology.Server, subject string, wrong []sighting) {
 	r := wrong[0].Reached
 	other := "another server (a " + cmp.Or(strings.Replace(r.Role, "slave", "replica", 1), "process") + ")"
 	if m := &ck.f.Master; m.Info.RunID == r.RunID {

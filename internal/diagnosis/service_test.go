@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 func sustainedBy(cause string) Delays {
@@ -14,29 +15,29 @@ func sustainedBy(cause string) Delays {
 // serviceFaults are the cases of TestFaults that client-side measurements reveal.
 func serviceFaults() []faultCase {
 	return []faultCase{
-		{name: "slow commands explain latency and an overdue reply", edit: func(f *Facts) {
+		{name: "slow commands explain latency and an overdue reply", edit: func(f *topology.Set) {
 			f.Master.Info.Stalls, f.Master.Service.SlowReplies, f.Master.Silent = sustainedBy("cmd_client|list"), sustainedBy(""), 2*time.Second
 		}, kind: KindSlowCommands, cause: "The master 10.0.0.1:6379 is repeatedly blocked by slow CLIENT LIST commands, for 400 ms", advice: "SLOWLOG GET"},
-		{name: "a starved replica", edit: func(f *Facts) { f.Replicas[0].Info.Stalls = sustainedBy(info.StallCPU) },
+		{name: "a starved replica", edit: func(f *topology.Set) { f.Replicas[0].Info.Stalls = sustainedBy(info.StallCPU) },
 			kind: KindStalls, cause: "The replica 10.0.0.2:6379 stalls repeatedly", advice: "CPU"},
-		{name: "a hung disk", edit: func(f *Facts) { f.Master.Info.DiskPending = 9 * time.Second },
+		{name: "a hung disk", edit: func(f *topology.Set) { f.Master.Info.DiskPending = 9 * time.Second },
 			kind: KindDiskHung, cause: "The disk of the master 10.0.0.1:6379 is hung", advice: "vedette failover m"},
-		{name: "latency that only a peer measures", edit: func(f *Facts) {
-			f.Observations = []Observation{{By: "10.0.0.3:26379", Servers: map[string]Service{f.Master.Addr: {SlowReplies: sustainedBy("")}}}}
+		{name: "latency that only a peer measures", edit: func(f *topology.Set) {
+			f.Observations = []topology.Observation{{By: "10.0.0.3:26379", Servers: map[string]topology.Service{f.Master.Addr: {SlowReplies: sustainedBy("")}}}}
 		}, kind: KindSlow, cause: "The master 10.0.0.1:6379 is slow", advice: "unknown", impact: "Clients see the same latency. Measured by 10.0.0.3:26379."},
-		{name: "packet loss at the reporting sentinel's host", edit: func(f *Facts) {
-			f.Replicas[0].Service.SlowReplies, f.Sentinels[2].SlowReplies = sustainedBy(CauseLoss), sustainedBy(CauseLoss)
+		{name: "packet loss at the reporting sentinel's host", edit: func(f *topology.Set) {
+			f.Replicas[0].Service.SlowReplies, f.Sentinels[2].SlowReplies = sustainedBy(topology.CauseLoss), sustainedBy(topology.CauseLoss)
 		}, kind: KindNetwork, cause: "The network of the host 10.0.0.1 is losing packets", advice: "mtr"},
-		{name: "slowness does not hide rejected writes", edit: func(f *Facts) {
+		{name: "slowness does not hide rejected writes", edit: func(f *topology.Set) {
 			f.Replicas[0].Service.SlowReplies, f.Master.Info.GoodReplicas, f.Master.Info.MinReplicas = sustainedBy(""), 2, 3
 		}, kind: KindFewReplicas, cause: "The master 10.0.0.1:6379 rejects writes", advice: "min-replicas-to-write", count: 2},
-		{name: "a replica makes no progress", edit: func(f *Facts) { f.Replicas[0].Lag, f.Replicas[0].LagKnown = 7*time.Second, true },
+		{name: "a replica makes no progress", edit: func(f *topology.Set) { f.Replicas[0].Lag, f.Replicas[0].LagKnown = 7*time.Second, true },
 			kind: KindLag, cause: "The replica 10.0.0.2:6379 is at least 7 s behind", advice: "network"},
-		{name: "a resync loop has one finding, its cause", edit: func(f *Facts) {
+		{name: "a resync loop has one finding, its cause", edit: func(f *topology.Set) {
 			f.Master.Trend.FullSyncs, f.Master.Trend.Cuts = 3, 6
 			f.Replicas[0].LinkUp, f.Replicas[0].Syncing, f.Replicas[0].Unfit = false, true, "never in sync"
 		}, kind: KindFullSyncLoop, cause: "The master 10.0.0.1:6379 keeps disconnecting a replica that exceeds client-output-buffer-limit", advice: "CONFIG SET"},
-		{name: "a proxy without a master", edit: func(f *Facts) { f.StuckProxies = []Proxy{{Addr: "10.0.0.9:6390"}} },
+		{name: "a proxy without a master", edit: func(f *topology.Set) { f.StuckProxies = []topology.Proxy{{Addr: "10.0.0.9:6390"}} },
 			kind: KindProxy, cause: "The proxy 10.0.0.9:6390 does not serve its clients: it routes to no server", advice: "log file"},
 	}
 }

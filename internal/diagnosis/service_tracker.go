@@ -4,75 +4,19 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
-
-// Service is a sentinel's client-side measurement of one server or peer.
-type Service struct {
-	// Latency and ConnectTime are the durations of the last PING and the last successful connection check.
-	Latency, ConnectTime time.Duration
-	SlowReplies          info.Delays `json:",omitzero"` // slow PINGs on the established link
-	SlowConnects         info.Delays `json:",omitzero"` // slow or failed checks while PING was fast
-	// Failure is set if the last checks have all failed while PING was fast.
-	Failure *CheckFailure `json:",omitempty"`
-	// Reached is set if new connections to the server's address reach another process.
-	Reached *Responder `json:",omitempty"`
-	// LinkBlocked is set if new connections are served while the established link waits for a reply.
-	LinkBlocked bool `json:",omitzero"`
-	// Unreachable is set if the server has given no valid reply to PING for a while.
-	Unreachable bool `json:",omitzero"`
-}
-
-// Impaired reports whether s shows a fault.
-func (s *Service) Impaired() bool {
-	return s.SlowReplies.Sustained || s.SlowConnects.Sustained || s.Failure != nil || s.Reached != nil || s.LinkBlocked || s.Unreachable
-}
-
-// Causes in [Service.SlowReplies], taken from the kernel's TCP statistics.
-const (
-	CauseLoss  = "loss"  // segments were retransmitted
-	CauseDelay = "delay" // the kernel's round-trip time explains the latency
-)
-
-// Stages of a connection check. They are the causes in [Service.SlowConnects].
-const (
-	StageLocal   = "local" // the sentinel cannot create a socket
-	StageResolve = "dns"
-	StageConnect = "connect" // TCP and TLS handshakes
-	StageReply   = "reply"
-)
-
-// CheckFailure describes why a new connection was not served.
-type CheckFailure struct {
-	Stage, Text string
-	// OtherIP is set if the server's name no longer resolves to the address of the established link.
-	OtherIP     string
-	Certificate bool // Text describes a TLS certificate error
-}
-
-// Responder identifies the process that replied on a new connection.
-type Responder struct {
-	Name        string // the host name that resolved to IP; empty if the server is known by IP address
-	IP          string
-	RunID, Role string
-}
 
 // Check is the result of resolving a server's name, connecting, authenticating and reading INFO.
 type Check struct {
 	Took    time.Duration
-	Slowest string        // the stage that took longest
-	Failure *CheckFailure // nil on success
-	Reached *Responder    // set if an unexpected process replied
+	Slowest string                 // the stage that took longest
+	Failure *topology.CheckFailure // nil on success
+	Reached *topology.Responder    // set if an unexpected process replied
 	// Overtook is set if the check succeeded while an earlier PING on the link was still unanswered.
 	Overtook bool
 	// Excused is set if a slow PING or a stall of the sentinel accounts for Took.
 	Excused bool
-}
-
-// Observation is what a peer sentinel measures for a replica set. It lists only impaired processes.
-type Observation struct {
-	By         string             // the peer's address
-	Servers    map[string]Service `json:",omitempty"` // servers and sentinels, by address
-	ProxyFault string             `json:",omitempty"` // see [Facts.ProxyFault]
 }
 
 const (
@@ -102,7 +46,7 @@ func (s *symptom) add(seen bool) {
 	}
 }
 
-// ServiceTracker keeps the bounded history behind a [Service]. The zero value is ready to use.
+// ServiceTracker keeps the bounded history behind a [topology.Service]. The zero value is ready to use.
 type ServiceTracker struct {
 	latency, connectTime time.Duration
 	fastest              time.Duration // lowest PING latency
@@ -110,10 +54,10 @@ type ServiceTracker struct {
 	replies, connects    info.DelayLog
 
 	failures int // consecutive failed checks
-	failure  *CheckFailure
+	failure  *topology.CheckFailure
 
 	wrong, overtaking symptom
-	reached           *Responder // the last wrong responder
+	reached           *topology.Responder // the last wrong responder
 }
 
 // SlowReply reports whether a PING that took this long is slow.
@@ -163,8 +107,8 @@ func (t *ServiceTracker) AddCheck(at time.Time, c Check, interval time.Duration)
 func (t *ServiceTracker) Disconnected() { t.failures, t.wrong = 0, symptom{} }
 
 // Service summarizes the history.
-func (t *ServiceTracker) Service(now time.Time) Service {
-	s := Service{Latency: t.latency, ConnectTime: t.connectTime, SlowReplies: t.replies.Summary(now), SlowConnects: t.connects.Summary(now)}
+func (t *ServiceTracker) Service(now time.Time) topology.Service {
+	s := topology.Service{Latency: t.latency, ConnectTime: t.connectTime, SlowReplies: t.replies.Summary(now), SlowConnects: t.connects.Summary(now)}
 	if t.failures >= checksToReport {
 		s.Failure = t.failure
 	}

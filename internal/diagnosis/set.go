@@ -9,13 +9,14 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // checkReplicaSet checks each sentinel and server, then derives the impact on the replica set.
 func (ck *checker) checkReplicaSet() {
 	// Another sentinel cluster supervises these servers. Report only that, since other advice would
 	// interfere with it.
-	if ck.f.Undecided.Code == Standby {
+	if ck.f.Undecided.Code == topology.Standby {
 		ck.reportStandby()
 		return
 	}
@@ -64,7 +65,7 @@ func (ck *checker) checkReplicaSet() {
 	if !faulty {
 		ck.checkSyncLoop(m, subject)
 	}
-	if m := &ck.f.Master; !faulty && m.Info.Known() && m.lacksReplicas() {
+	if m := &ck.f.Master; !faulty && m.Info.Known() && m.LacksReplicas() {
 		ck.reportMinReplicas(m, subject)
 	}
 	ck.checkAwaited()
@@ -85,7 +86,7 @@ func (ck *checker) checkReplicaSet() {
 
 // reportTwoNames reports a master that is also monitored under another name. It returns a copy of m
 // with OtherSet cleared.
-func (ck *checker) reportTwoNames(m *Server) *Server {
+func (ck *checker) reportTwoNames(m *topology.Server) *topology.Server {
 	stripped := *m
 	stripped.OtherSet = ""
 	// The master's second name is that of its whole Redis Cluster. It was monitored under that name
@@ -114,7 +115,7 @@ func (ck *checker) drop(addr string) {
 // If so, a finding about that replaces the findings about its peers.
 func (ck *checker) checkPartitioned() bool {
 	f := ck.f
-	if f.Undecided.Code != NoMajority && f.Undecided.Code != Behind {
+	if f.Undecided.Code != topology.NoMajority && f.Undecided.Code != topology.Behind {
 		return false
 	}
 	self, refused, unresponsive := "", []string{}, []string{}
@@ -135,7 +136,7 @@ func (ck *checker) checkPartitioned() bool {
 			unresponsive = append(unresponsive, s.Addr)
 		}
 	}
-	if f.Undecided.Code == NoMajority && len(unresponsive) < len(f.Sentinels)/2+1 {
+	if f.Undecided.Code == topology.NoMajority && len(unresponsive) < len(f.Sentinels)/2+1 {
 		// The unreachable peers cannot form a majority without this sentinel either. reportNoQuorum
 		// covers that case.
 		return false
@@ -148,7 +149,7 @@ func (ck *checker) checkPartitioned() bool {
 	if self != "" {
 		subject += " (" + self + ")"
 	}
-	if f.Undecided.Code == Behind && len(unresponsive) == 0 {
+	if f.Undecided.Code == topology.Behind && len(unresponsive) == 0 {
 		found := ck.report(KindPartitioned, self, subject+" has not caught up with the Raft log: it takes no action, and its view may be stale.")
 		found.advise("Query another sentinel, or retry in a few seconds.").Code = NoQuorum
 		return true
@@ -190,9 +191,9 @@ func (ck *checker) explainMasterDown(found *Finding) {
 	alive := ck.peersSeeingMaster()
 	switch {
 	case found.Is(KindWrongPort):
-	case found.Is(KindUnresolved) && f.Held.Code == Rejected:
+	case found.Is(KindUnresolved) && f.Held.Code == topology.Rejected:
 		found.impact("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
-	case f.Held.Code == Rejected || f.Held.Code == NeverReached && !found.Is(KindMasterDown):
+	case f.Held.Code == topology.Rejected || f.Held.Code == topology.NeverReached && !found.Is(KindMasterDown):
 		found.impact("It is still responding, so no failover is started.")
 		// Only the sentinel may be locked out: clients with valid credentials are still served.
 		if !found.Is(KindCertificate, KindTLSMismatch) {
@@ -200,7 +201,7 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		}
 	case f.Running != nil:
 		found.impact(ck.progressText()).advise("Wait for the failover to complete.")
-	case f.Undecided.Code == Forming && f.Held.Code == NeverReached:
+	case f.Undecided.Code == topology.Forming && f.Held.Code == topology.NeverReached:
 		found.impact("Failover is not possible: the sentinels discover the replicas and each other through the master, and this one has never reached it.").Code = NoQuorum
 		advice := "Start the master"
 		if !refused {
@@ -214,17 +215,17 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		switch {
 		case advice == "":
 			advice, commands = baseAdvice, baseCommands
-		case refused && f.Held.Code == NeverReached: // connection refused, so the network works
+		case refused && f.Held.Code == topology.NeverReached: // connection refused, so the network works
 			advice, commands = trimPeriods(baseAdvice)+". If the address is wrong, monitor the correct one", ck.remonitorCommands()
 		}
 		found.impact("Failover has not started: "+ck.suppressedText()+".").advise(advice, commands...)
-		if f.suppressed() {
+		if f.Suppressed() {
 			found.Code = OnHold
 		}
-	case len(f.Awaited) > 0 && f.Next == "" && f.Votes >= f.Quorum && !f.lacksVoters():
+	case len(f.Awaited) > 0 && f.Next == "" && f.Votes >= f.Quorum && !f.LacksVoters():
 		found.impact(ck.awaitedText()).advise(ck.awaitedAdvice()).Code = NoGoodReplica
 	// The master responds, so a network fault does not explain the missing down votes.
-	case f.Votes < f.Quorum && (m.rolledBack() || m.Trouble == "loading"):
+	case f.Votes < f.Quorum && (m.RolledBack() || m.Trouble == "loading"):
 		found.impact(fmt.Sprintf("Failover has not started. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
 			advise("If this persists, check that the other sentinels run the same version and can reach all servers of the replica set.")
 	case f.Votes < f.Quorum && len(alive) > 0 && found.Is(KindNoConnections):
@@ -237,8 +238,8 @@ func (ck *checker) explainMasterDown(found *Finding) {
 	case f.Votes < f.Quorum:
 		found.impact(fmt.Sprintf("Failover is not possible. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
 			advise("Start the sentinels that are down.")
-	case f.lacksVoters():
-		found.impact("Failover is not possible: " + f.lacksVotersText()).advise(ck.noQuorumAdvice())
+	case f.LacksVoters():
+		found.impact("Failover is not possible: " + lacksVotersText(f)).advise(ck.noQuorumAdvice())
 	case f.Next == "":
 		ck.explainNoCandidate(found)
 	default:
@@ -260,7 +261,7 @@ func (ck *checker) peersSeeingMaster() (names []string) {
 func (ck *checker) explainNoCandidate(found *Finding) {
 	baseAdvice := found.Advice
 	found.Code = NoGoodReplica
-	if ck.f.Master.outsideInSyncSet() {
+	if ck.f.Master.OutsideInSyncSet() {
 		ck.adviseAfterCrash(found.impact("No replica is known to have them all either."))
 		return
 	}
@@ -307,7 +308,7 @@ func (ck *checker) mergeByHost() {
 			unresponsive[host] = append(unresponsive[host], addr)
 		}
 	}
-	servers := append([]Server{ck.f.Master}, ck.f.Replicas...)
+	servers := append([]topology.Server{ck.f.Master}, ck.f.Replicas...)
 	for i := range servers {
 		note(servers[i].Addr, servers[i].Up, servers[i].Down, servers[i].Trouble != "silent" && servers[i].Trouble != "")
 	}
@@ -357,7 +358,7 @@ func (ck *checker) checkStability() {
 		ck.report(KindFailedAttempts, "", fmt.Sprintf("A failover was attempted %d times with the same outcome: %s.", r.Repeats+1, r.Outcome)).
 			advise("To see the steps of the last attempt", ck.toolCommand("history"))
 	}
-	if n := len(f.Sentinels); n < 3 && n > 0 && f.Undecided.Code != Forming {
+	if n := len(f.Sentinels); n < 3 && n > 0 && f.Undecided.Code != topology.Forming {
 		text := fmt.Sprintf("There are only %d sentinels: if one fails, automatic failover is not possible.", n)
 		if n == 1 {
 			text = "There is only one sentinel: if it fails, automatic failover is not possible."

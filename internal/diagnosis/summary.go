@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Lines returns the SENTINEL WHY reply: one line per problem, most severe first, followed by recent
 // data loss, the current master, hints and the last failover.
-func Lines(f *Facts) []string {
+func Lines(f *topology.Set) []string {
 	found := Diagnose(f)
 	var lines, losses, hints []string
 	health := Healthy
@@ -42,7 +43,7 @@ func Lines(f *Facts) []string {
 
 // ClusterLines returns the SENTINEL WHY reply for a supervised Redis Cluster: the problems of all
 // shards, most severe first, and the number of healthy shards.
-func ClusterLines(name string, shards []*Facts) (lines []string) {
+func ClusterLines(name string, shards []*topology.Set) (lines []string) {
 	var found []Finding
 	numHealthy := 0
 	for _, f := range shards {
@@ -64,7 +65,7 @@ func ClusterLines(name string, shards []*Facts) (lines []string) {
 	return append(lines, fmt.Sprintf("%d of the %d shards of %s are healthy.", numHealthy, len(shards), name))
 }
 
-func healthyText(f *Facts) string {
+func healthyText(f *topology.Set) string {
 	if f.Next == "" {
 		return f.Name + " is healthy."
 	}
@@ -72,7 +73,7 @@ func healthyText(f *Facts) string {
 }
 
 // lastFailoverText summarizes the most recent failover in one sentence.
-func lastFailoverText(f *Facts) string {
+func lastFailoverText(f *topology.Set) string {
 	r := f.Last
 	if r == nil {
 		return "No failover has been recorded."

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // syncLoopOverAfter is how long after the last full sync a loop has ended, if all replicas are in sync.
@@ -13,7 +14,7 @@ const syncLoopOverAfter = 15 * time.Second
 
 // checkSyncLoop reports repeated full syncs. The finding replaces its symptoms on the master and on the
 // replicas, so that the cause comes first.
-func (ck *checker) checkSyncLoop(m *Server, subject string) {
+func (ck *checker) checkSyncLoop(m *topology.Server, subject string) {
 	t, replicas := &m.Trend, int64(max(1, len(ck.f.Replicas)))
 	var looping []string
 	for i := range ck.f.Replicas {
@@ -52,5 +53,5 @@ func (ck *checker) checkSyncLoop(m *Server, subject string) {
 // replicaHasDiskFault reports whether any replica cannot write to disk, which would explain repeated
 // full syncs.
 func (ck *checker) replicaHasDiskFault() bool {
-	return slices.ContainsFunc(ck.f.Replicas, func(s Server) bool { return s.Trouble == "disk_error" || s.Info.SaveFailed != "" })
+	return slices.ContainsFunc(ck.f.Replicas, func(s topology.Server) bool { return s.Trouble == "disk_error" || s.Info.SaveFailed != "" })
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // credentialsAdvice is the remedy when a sentinel rejects the tool's credentials.
@@ -16,7 +17,7 @@ const credentialsAdvice = "Pass credentials with --user and --password-file."
 // query.
 func (ck *checker) checkToolAccess() {
 	var names []string
-	servers := append([]Server{ck.f.Master}, ck.f.Replicas...)
+	servers := append([]topology.Server{ck.f.Master}, ck.f.Replicas...)
 	for i := range servers {
 		s := &servers[i]
 		if !s.Asked || s.Refusal == "" || !s.Up || ck.findingFor(s.Addr) != nil {
@@ -121,8 +122,8 @@ func describeUnknownMaster(name string, known []string) string {
 
 // DiagnoseNoView explains why none of the queried sentinels returned a view of the replica set.
 // name is the requested master, if any, and known lists the monitored ones.
-func DiagnoseNoView(sentinels []Sentinel, name string, known []string) []Finding {
-	ck := &checker{f: &Facts{Sentinels: sentinels}}
+func DiagnoseNoView(sentinels []topology.Sentinel, name string, known []string) []Finding {
+	ck := &checker{f: &topology.Set{Sentinels: sentinels}}
 	var refusing, unreachable, dataServers []string
 	for i := range sentinels {
 		switch s := &sentinels[i]; {

@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // A sentinel that fails the TLS handshake is running, so starting it is no remedy.
@@ -13,7 +15,7 @@ func TestAdviceWithoutAnySentinel(t *testing.T) {
 		"its TLS certificate was signed by an untrusted CA":                        "--cacert",
 		"it does not accept the TLS certificate of this side: expired certificate": "--cert and --key",
 	} {
-		found := DiagnoseNoView([]Sentinel{{Addr: "10.0.0.1:26379", Answer: answer}}, "m", nil)
+		found := DiagnoseNoView([]topology.Sentinel{{Addr: "10.0.0.1:26379", Answer: answer}}, "m", nil)
 		if len(found) != 1 || !strings.Contains(found[0].Advice, want) {
 			t.Errorf("%s: %+v, want the advice %q", answer, found, want)
 		}

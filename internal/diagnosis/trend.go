@@ -3,24 +3,9 @@ package diagnosis
 import (
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/topology"
 )
-
-// Trend holds the increase of a server's INFO counters over the last few minutes.
-type Trend struct {
-	Restarts    int
-	FullSyncs   int64         // full syncs served
-	Resumed     int64         // partial resyncs served
-	Cuts        int64         // disconnections for exceeding the output buffer limit
-	Rejected    int64         // rejected connections
-	SlowFlushes int64         // delayed AOF fsyncs
-	DiskFullIn  time.Duration // estimated time until the disk is full; 0 unless soon
-	// Authentication failures, READONLY errors and NOREPLICAS errors, respectively. They cover only the
-	// last minute, so that an operator quickly sees whether a fix worked.
-	BadLogins, Misled, Lonely int64
-
-	OOM           int64         `json:",omitzero"` // OOM errors, over the same period
-	SinceFullSync time.Duration `json:",omitzero"` // time since FullSyncs last increased
-}
 
 const (
 	longWindow  = 5 * time.Minute  // window length for most counters; the span covered is up to twice this
@@ -28,7 +13,7 @@ const (
 	quietPeriod = 5 * time.Second  // error replies count as resolved after this long without a new one
 )
 
-// TrendTracker keeps the INFO samples needed to compute a server's [Trend]. The zero value is ready to
+// TrendTracker keeps the INFO samples needed to compute a server's [topology.Trend]. The zero value is ready to
 // use.
 type TrendTracker struct {
 	runID       string // run ID in the latest sample
@@ -98,7 +83,7 @@ func (p *TrendTracker) Add(at time.Time, i *Info) {
 }
 
 // Trend returns the changes between the recorded baselines and i.
-func (p *TrendTracker) Trend(at time.Time, i *Info) (t Trend) {
+func (p *TrendTracker) Trend(at time.Time, i *Info) (t topology.Trend) {
 	for _, r := range p.restarts {
 		if !r.IsZero() && at.Sub(r) < 2*longWindow {
 			t.Restarts++

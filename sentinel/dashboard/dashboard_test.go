@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 	"github.com/vedette-ha/vedette/internal/tools/drill/store"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -45,7 +45,7 @@ func newFakeSource() *fakeSource {
 				Name: xssPayload, Addr: "10.0.0.1:6379", Status: overview.StatusOK, Flags: "master", Node: up, Next: "10.0.0.2:6379",
 				Sentinels: overview.Sentinels{Known: 3, Usable: 3, Quorum: 2, Spare: 1},
 				Problems:  []overview.Problem{{Code: "PAUSED", Text: xssPayload}}, Warnings: []string{xssPayload}, Why: []string{xssPayload},
-				Backup: &diagnosis.BackupStatus{Name: xssPayload, Stale: diagnosis.BackupOverdue, BackupReport: diagnosis.BackupReport{
+				Backup: &topology.BackupStatus{Name: xssPayload, Stale: topology.BackupOverdue, BackupReport: topology.BackupReport{
 					Location: xssPayload, ID: xssPayload, Taken: at, Bytes: 1, RecoveryPoint: at, EveryMs: 1, Streaming: true, Error: xssPayload}},
 				Replicas: []overview.Replica{
 					{Addr: "10.0.0.2:6379", Flags: "slave", Node: up, LinkUp: true, LagBytes: 2000, LagSeconds: 3, Next: true},

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -172,7 +173,7 @@ func phaseBars(f overview.Failover) (out []phaseBar) {
 	if begin.IsZero() {
 		begin = f.Started
 	}
-	if end.IsZero() || f.Switched.IsZero() || !end.After(begin) || diagnosis.KeepsMaster(f.Outcome) {
+	if end.IsZero() || f.Switched.IsZero() || !end.After(begin) || topology.KeepsMaster(f.Outcome) {
 		return nil
 	}
 	whole := end.Sub(begin).Seconds()
@@ -222,7 +223,7 @@ func reasonText(f overview.Failover) string {
 		}
 	}
 	switch {
-	case diagnosis.KeepsMaster(f.Outcome):
+	case topology.KeepsMaster(f.Outcome):
 		return diagnosis.Rollback(f.Outcome, f.Old) + ". This was not a failover."
 	case f.Kind == "manual":
 		return "Requested by an operator."

@@ -4,18 +4,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 func TestLossIsNeverGreen(t *testing.T) {
 	for _, c := range []struct {
 		lost         int64
-		total        diagnosis.LossTotal
+		total        topology.LossTotal
 		text, metric string
 	}{
-		{0, diagnosis.LossTotal{}, "nothing lost", ""},
-		{1, diagnosis.LossTotal{Bytes: 1}, "at least 1 B lost", "vedette_sentinel_master_recent_lost_bytes"},
-		{-1, diagnosis.LossTotal{Unknown: 1}, "loss unknown", "vedette_sentinel_master_recent_unknown_losses"},
+		{0, topology.LossTotal{}, "nothing lost", ""},
+		{1, topology.LossTotal{Bytes: 1}, "at least 1 B lost", "vedette_sentinel_master_recent_lost_bytes"},
+		{-1, topology.LossTotal{Unknown: 1}, "loss unknown", "vedette_sentinel_master_recent_unknown_losses"},
 	} {
 		s := newFakeSource()
 		s.failover.Lost, s.state.Masters[0].RecentLoss = c.lost, c.total

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -48,10 +48,10 @@ func OfCluster(now time.Time, self string, st quorum.Status, peers []quorum.Peer
 
 // Judge updates each peer's Alive field from the diagnostic data, so that it agrees with the findings:
 // a peer with an overdue reply is not alive.
-func (c *Cluster) Judge(seen []diagnosis.Sentinel) {
+func (c *Cluster) Judge(seen []topology.Sentinel) {
 	for i := range c.Members {
 		m := &c.Members[i]
-		if at := slices.IndexFunc(seen, func(s diagnosis.Sentinel) bool { return s.ID == m.ID }); at >= 0 && !m.Self {
+		if at := slices.IndexFunc(seen, func(s topology.Sentinel) bool { return s.ID == m.ID }); at >= 0 && !m.Self {
 			m.Alive = seen[at].Answers()
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Failovers returns up to count failovers: those in progress, then finished ones, newest first. An
@@ -66,7 +66,7 @@ func (v View) sentinelName(id string) string {
 // KindOf classifies a history record as automatic, manual, adopted, refused, removed, restarted,
 // restored or discarded.
 func KindOf(r *failover.Record) string {
-	for _, kind := range []string{"adopted", "refused", "removed", diagnosis.Restarted, diagnosis.Restored, diagnosis.Discarded} {
+	for _, kind := range []string{"adopted", "refused", "removed", topology.Restarted, topology.Restored, topology.Discarded} {
 		if strings.HasPrefix(r.Outcome, kind) {
 			return kind
 		}
@@ -103,7 +103,7 @@ func (v View) Finished(after time.Time) (out []Finished) {
 	history := v.Machine.Agreed().History
 	for i := len(history) - 1; i >= 0 && history[i].Ended.After(after); i-- {
 		r := &history[i]
-		if diagnosis.KeepsMaster(r.Outcome) {
+		if topology.KeepsMaster(r.Outcome) {
 			continue
 		}
 		outcome, _, _ := strings.Cut(r.Outcome, ":")

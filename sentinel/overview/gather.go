@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // View gives access to the state owned by the sentinel's event loop.
@@ -25,7 +26,7 @@ type View struct {
 	// Beyond returns when a master's replication offset was first seen to exceed offset; see [Offsets].
 	Beyond func(master failover.Node, offset int64) (at time.Time, ok bool)
 	// Facts returns the diagnostic data for a master.
-	Facts func(name string) *diagnosis.Facts
+	Facts func(name string) *topology.Set
 	// Name maps a sentinel ID to its display name, host:port.
 	Name func(id string) string
 }
@@ -111,7 +112,7 @@ func (v View) node(i failover.InstanceView, s *info.Server, at time.Time) Node {
 	return n
 }
 
-func (v View) replica(m failover.MasterView, r failover.ReplicaView, master *info.Server, masterAt time.Time, facts *diagnosis.Server) Replica {
+func (v View) replica(m failover.MasterView, r failover.ReplicaView, master *info.Server, masterAt time.Time, facts *topology.Server) Replica {
 	server, at := v.server(r.Node)
 	out := Replica{
 		Addr: r.Addr.String(), Flags: r.Flags, Node: v.node(r.InstanceView, server, at),

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/testsupport/golden"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // The /api/v1 JSON of a master, and the data behind SENTINEL MASTER and REPLICAS: before any reply, in
@@ -35,7 +35,7 @@ func TestMasterJSON(t *testing.T) {
 		v := View{Now: now, Machine: m, Wall: func(at time.Time) time.Time { return at },
 			Server: func(n failover.Node) (failover.Info, time.Time) { return last[n].Info, last[n].At },
 			Beyond: func(failover.Node, int64) (time.Time, bool) { return now.Add(-time.Minute), true },
-			Facts: func(name string) *diagnosis.Facts {
+			Facts: func(name string) *topology.Set {
 				f := m.Facts(now, name)
 				f.Master.Info, f.Replicas[0].Info, f.Replicas[1].Info = last[nodes[0]].Info, last[nodes[1]].Info, last[nodes[2]].Info
 				return f

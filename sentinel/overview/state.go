@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // State is a snapshot of a sentinel, its Raft cluster and its masters.
@@ -52,7 +53,7 @@ type Master struct {
 	Sentinels Sentinels  `json:"sentinels"`
 	Replicas  []Replica  `json:"replicas"`
 	// Proxies lists the proxies that are registered with this sentinel.
-	Proxies []diagnosis.Proxy `json:"proxies,omitempty"`
+	Proxies []topology.Proxy `json:"proxies,omitempty"`
 	// Next is the replica that would be promoted now, empty if none could be.
 	Next string `json:"next,omitempty"`
 	// Health is the worst severity in Findings, which lists the replica set's problems, most important
@@ -64,9 +65,9 @@ type Master struct {
 	// Warnings lists conditions that need attention soon, such as an expiring certificate.
 	Warnings []string `json:"warnings,omitempty"`
 	// RecentLoss totals the data loss of the last hour. It affects neither Status nor Health.
-	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
+	RecentLoss topology.LossTotal `json:"recent_loss"`
 	// Backup summarizes the backup reports that this sentinel holds. It is nil if there are none.
-	Backup *diagnosis.BackupStatus `json:"backup,omitempty"`
+	Backup *topology.BackupStatus `json:"backup,omitempty"`
 
 	Paused      bool       `json:"paused"`
 	PausedUntil *time.Time `json:"paused_until,omitempty"` // nil for an indefinite pause

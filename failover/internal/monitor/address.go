@@ -3,8 +3,8 @@ package monitor
 import (
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // A server may be known by two addresses, for example by host name and by IP address, or because it has
@@ -54,9 +54,9 @@ func (rs *ReplicaSet) WrongAddress(n *Server) string {
 	case n == rs.Master || rs.Agreed.Shard != nil: // cluster nodes are identified by node ID
 		return ""
 	case rs.mon.names.isLoopback(n.ID.Addr) && !rs.onSingleHost(n):
-		return diagnosis.AddressLoopback
+		return topology.AddressLoopback
 	case n.RunID != "" && n.RunID == n.unlistedRunID && (n.RunID != n.MemberRunID || rs.IsAlias(n)):
-		return diagnosis.AddressOtherServer
+		return topology.AddressOtherServer
 	}
 	return ""
 }

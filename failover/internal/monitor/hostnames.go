@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 const maxHostnames = 4096 // size of the host name cache
@@ -49,7 +49,7 @@ func (h *Hostnames) SameAddr(a, b info.Addr) bool {
 	return a.Port == b.Port && !a.IsZero() && h.ip(a.Host) == h.ip(b.Host)
 }
 
-func (h *Hostnames) isLoopback(a info.Addr) bool { return diagnosis.IsLoopback(h.ip(a.Host)) }
+func (h *Hostnames) isLoopback(a info.Addr) bool { return topology.IsLoopback(h.ip(a.Host)) }
 
 func (h *Hostnames) ip(host string) string {
 	if ip, ok := h.ips[host]; ok {

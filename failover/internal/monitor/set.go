@@ -6,8 +6,8 @@ import (
 
 	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/state"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 const MaxMasterInfoAge = 20 * time.Second // replicas are reconfigured only if the master's last INFO is newer than this
@@ -319,7 +319,7 @@ func (rs *ReplicaSet) SpansZones(set []info.Copy) bool {
 	for i, c := range set {
 		zones[i] = rs.ZoneOf(c)
 	}
-	return diagnosis.SpansZones(zones)
+	return topology.SpansZones(zones)
 }
 
 // NeededForZones reports whether the in-sync set would lack a required second zone without the member

@@ -5,7 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/state"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file checks changes to the no-loss settings against the state of the servers.
@@ -94,7 +94,7 @@ func (rc *Reconciler) StopsWrites(s *state.Settings) string {
 
 // cannotSyncReason describes why a replica cannot join the in-sync set. It returns "" if it can.
 func (rc *Reconciler) cannotSyncReason(n *monitor.Server) string {
-	s := diagnosis.Server{Trouble: string(rc.host.ClassifyFault(n)), Text: n.Certificate, Copy: rc.CannotSyncCode(n)}
+	s := topology.Server{Trouble: string(rc.host.ClassifyFault(n)), Text: n.Certificate, Copy: rc.CannotSyncCode(n)}
 	return s.WhyNoCopy()
 }
 
@@ -103,13 +103,13 @@ func (rc *Reconciler) cannotSyncReason(n *monitor.Server) string {
 func (rc *Reconciler) CannotSyncCode(n *monitor.Server) string {
 	switch {
 	case rc.host.ClassifyFault(n) != state.TroubleNone, !n.Up, n.SDown.Down, n.InfoAt.IsZero():
-		return diagnosis.CopyUnavailable
+		return topology.CopyUnavailable
 	case n.Info.NoLoss.Copy == "":
-		return diagnosis.CopyUnsupported
+		return topology.CopyUnsupported
 	case n.Info.Syncing:
-		return diagnosis.CopySyncing
+		return topology.CopySyncing
 	case !n.Info.MasterLinkUp || !rc.FollowsMaster(n):
-		return diagnosis.CopyDisconnected
+		return topology.CopyDisconnected
 	}
 	return ""
 }

@@ -5,8 +5,8 @@ import (
 
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/state"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Servers report their availability-zone in INFO. Zones restrict and rank the candidates for promotion,
@@ -58,7 +58,7 @@ func (rc *Reconciler) otherZoneObjection(s *state.Settings, suitable func(*monit
 			zones = append(zones, n.Zone())
 		}
 	}
-	if !s.OtherZone || diagnosis.SpansZones(zones) {
+	if !s.OtherZone || topology.SpansZones(zones) {
 		return ""
 	}
 	return "no-loss-other-zone requires in-sync servers in two zones: set availability-zone on the servers"

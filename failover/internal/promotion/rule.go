@@ -7,9 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/state"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file is the promotion rule: it answers "may this server be master?". Each function checks its cases
@@ -29,7 +29,7 @@ const (
 	Alias           Verdict = "known by another address"
 	NotAClusterNode Verdict = "no Vedette"
 	Unsupervised    Verdict = "does not obey the sentinels"
-	WrongAddress    Verdict = diagnosis.UnfitAddress
+	WrongAddress    Verdict = topology.UnfitAddress
 	ForeignServer   Verdict = "another server has its address"
 	OtherSupervisor Verdict = "obeys other sentinels"
 
@@ -37,7 +37,7 @@ const (
 	FailedAsTarget Verdict = "failed as target"
 	NotRequested   Verdict = "not the one asked for"
 	PriorityZero   Verdict = "priority 0"
-	StandbyZone    Verdict = diagnosis.UnfitZone
+	StandbyZone    Verdict = topology.UnfitZone
 
 	// Whether it is alive.
 	Down         Verdict = "s_down"
@@ -47,12 +47,12 @@ const (
 
 	// What data it has.
 	LacksAckedWrites Verdict = state.ReasonLacksWrites
-	Behind           Verdict = diagnosis.UnfitBehind
-	Unverified       Verdict = diagnosis.UnfitUnverified
+	Behind           Verdict = topology.UnfitBehind
+	Unverified       Verdict = topology.UnfitUnverified
 	NeverSynced      Verdict = "never in sync"
 	OtherHistory     Verdict = "follows another history"
-	Diverged         Verdict = diagnosis.UnfitDiverged
-	OlderThanMaster  Verdict = diagnosis.UnfitNoNewer
+	Diverged         Verdict = topology.UnfitDiverged
+	OlderThanMaster  Verdict = topology.UnfitNoNewer
 	LinkDownTooLong  Verdict = "master link down too long"
 
 	// Only for the server at the master's address.

@@ -3,9 +3,9 @@ package state
 import (
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Lineage records a replica set's authoritative replication history and each server's offset in it. It
@@ -109,7 +109,7 @@ func (b Confirm) apply(a *Agreed, e Command) Result {
 	a.Records++
 	r := Attempt{
 		ID: a.Records, Claimant: e.From, Epoch: m.ConfigEpoch, Old: m.Addr, Target: m.Addr, TargetID: b.Lineage.RunID,
-		Manual: b.Outcome == diagnosis.Restored, Step: StepSwitched, Started: e.At, Switched: e.At,
+		Manual: b.Outcome == topology.Restored, Step: StepSwitched, Started: e.At, Switched: e.At,
 		Evidence: Evidence{MasterOffset: UnknownBytes}, Loss: b.Loss, ReplID: b.Lineage.Chain.ID(),
 	}
 	r.note(e.At, b.Outcome, e.From, m.Addr.String())

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // LostWrites records the writes lost in a failover: the number of bytes that only the returning server at
@@ -75,7 +75,7 @@ func (b Discard) apply(a *Agreed, e Command) Result {
 	case a.AccountsFor(b, e.At):
 		return Result{Reason: Outdated}
 	}
-	if r := a.lastRecord(b.Name); r != nil && r.Outcome == diagnosis.Discarded && r.recent(e.At) {
+	if r := a.lastRecord(b.Name); r != nil && r.Outcome == topology.Discarded && r.recent(e.At) {
 		// Update the recent record instead of adding one: chained replicas each report the same
 		// discarded writes.
 		r.Old, r.Loss, r.Ended = b.Addr, b.Bytes, e.At
@@ -86,8 +86,8 @@ func (b Discard) apply(a *Agreed, e Command) Result {
 		ID: a.Records, Claimant: e.From, Epoch: m.ConfigEpoch, Old: b.Addr, Target: m.Addr, Step: StepSwitched,
 		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: UnknownBytes}, Loss: b.Bytes,
 	}
-	r.note(e.At, diagnosis.Discarded, e.From, b.Addr.String())
-	a.appendHistory(Record{Name: b.Name, Attempt: r, Ended: e.At, Outcome: diagnosis.Discarded})
+	r.note(e.At, topology.Discarded, e.From, b.Addr.String())
+	a.appendHistory(Record{Name: b.Name, Attempt: r, Ended: e.At, Outcome: topology.Discarded})
 	return Result{}
 }
 

@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // maxZoneListBytes limits the value of a zone option.
@@ -21,7 +21,7 @@ func IsZone(name string) bool {
 // zoneOption returns an option whose value is a comma-separated list of zones.
 func zoneOption(name string, field func(s *Settings) *string) option {
 	return option{name, 1, func(s *Settings, v []string) bool {
-		zones := diagnosis.SplitZones(v[0])
+		zones := topology.SplitZones(v[0])
 		valid := len(v[0]) <= maxZoneListBytes && !slices.ContainsFunc(zones, func(zone string) bool { return !IsZone(zone) })
 		if valid {
 			*field(s) = strings.Join(zones, ",")
@@ -45,8 +45,8 @@ func (s *Settings) UsesZones() bool {
 }
 
 // ZoneRules returns the zone options that apply to promotion.
-func (s *Settings) ZoneRules() diagnosis.ZoneRules {
-	return diagnosis.ZoneRules{Prefer: s.PreferZones, Exclude: s.ExcludeZones, Only: s.OnlyZones}
+func (s *Settings) ZoneRules() topology.ZoneRules {
+	return topology.ZoneRules{Prefer: s.PreferZones, Exclude: s.ExcludeZones, Only: s.OnlyZones}
 }
 
 // ActivateZone returns the edits after which the sentinels may promote in zone: none, or those that swap

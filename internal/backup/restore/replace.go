@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/backup/source"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Target is a running deployment, as it was before the restore.
@@ -181,7 +181,7 @@ func (t *Target) restoreRecords(ctx context.Context) int64 {
 	}
 	var latest int64
 	for _, r := range records {
-		if r.Outcome == diagnosis.Restored && (r.Master == t.Source.Name || strings.HasPrefix(r.Master, t.Source.Name+"/")) {
+		if r.Outcome == topology.Restored && (r.Master == t.Source.Name || strings.HasPrefix(r.Master, t.Source.Name+"/")) {
 			latest = max(latest, r.ID)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // maxBackupRecipients limits the sentinels that one report is sent to.
@@ -20,7 +20,7 @@ const maxBackupRecipients = 64
 // ReportBackup sends r concurrently to the seed sentinels and their peers. name is a master or a
 // supervised Redis Cluster. Sentinels that do not know the command are ignored. It returns an error if
 // no sentinel accepted the report, unless all that replied are such sentinels.
-func (d *Deployment) ReportBackup(ctx context.Context, name string, r diagnosis.BackupReport) error {
+func (d *Deployment) ReportBackup(ctx context.Context, name string, r topology.BackupReport) error {
 	text, err := json.Marshal(r.Normalized())
 	if err != nil {
 		return fmt.Errorf("report the backup: %w", err)
@@ -126,7 +126,7 @@ func isUnknownSubcommand(reply string) bool {
 
 // fetchBackups returns what a Vedette sentinel holds about the backups of its masters, by master name.
 // The value is nil if no backup was reported, and absent if the sentinel did not say.
-func (d *Deployment) fetchBackups(ctx context.Context, a *sentinelView) map[string]*diagnosis.Backups {
+func (d *Deployment) fetchBackups(ctx context.Context, a *sentinelView) map[string]*topology.Backups {
 	if len(a.masters) == 0 {
 		return nil
 	}
@@ -135,9 +135,9 @@ func (d *Deployment) fetchBackups(ctx context.Context, a *sentinelView) map[stri
 		commands = append(commands, []any{"SENTINEL", "BACKUP-STATUS", m["name"]})
 	}
 	replies, _ := d.querySentinel(ctx, a.addr, commands...) // after a failure, the other sentinels count
-	held := map[string]*diagnosis.Backups{}
+	held := map[string]*topology.Backups{}
 	for i, v := range replies {
-		var b *diagnosis.Backups
+		var b *topology.Backups
 		if v.IsNull() || v.Err() == nil && json.Unmarshal(v.Bytes(), &b) == nil {
 			held[a.masters[i]["name"]] = b.Checked()
 		}
@@ -147,12 +147,12 @@ func (d *Deployment) fetchBackups(ctx context.Context, a *sentinelView) map[stri
 
 // mergeBackups adds what the other sentinels hold to the facts from m's source, which may have missed
 // reports, and sets m.Backup. It returns true if that changes the diagnosis.
-func (m *Master) mergeBackups(f *diagnosis.Facts, views []*sentinelView) (changed bool) {
+func (m *Master) mergeBackups(f *topology.Set, views []*sentinelView) (changed bool) {
 	f.Backups = f.Backups.Checked()
 	before := f.Backups.Status(f.At)
 	for _, a := range views {
 		b, replied := a.backups[m.Name]
-		f.Backups = diagnosis.MergeBackups(f.Backups, b)
+		f.Backups = topology.MergeBackups(f.Backups, b)
 		m.TracksBackups = m.TracksBackups || replied
 	}
 	m.Backup = f.Backups.Status(f.At)

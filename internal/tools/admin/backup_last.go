@@ -6,16 +6,16 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // LastBackup returns what the seed sentinels hold of the reports of `vedette backup create` about location.
 // It is the zero value if they hold none.
-func (d *Deployment) LastBackup(ctx context.Context, name, location string) (last diagnosis.BackupReport, err error) {
-	var held *diagnosis.Backups
+func (d *Deployment) LastBackup(ctx context.Context, name, location string) (last topology.BackupReport, err error) {
+	var held *topology.Backups
 	var errs []error
 	for _, addr := range d.access.Sentinels {
-		var b *diagnosis.Backups
+		var b *topology.Backups
 		v, err := d.Sentinel(ctx, addr, "SENTINEL", "BACKUP", name, "GET")
 		if err == nil && !v.IsNull() {
 			err = json.Unmarshal(v.Bytes(), &b)
@@ -23,7 +23,7 @@ func (d *Deployment) LastBackup(ctx context.Context, name, location string) (las
 		if err != nil {
 			errs = append(errs, err)
 		}
-		held = diagnosis.MergeBackups(held, b.Checked())
+		held = topology.MergeBackups(held, b.Checked())
 	}
 	if len(errs) > 0 && len(errs) == len(d.access.Sentinels) {
 		return last, fmt.Errorf("ask the sentinels for the last backup: %w", errors.Join(errs...))

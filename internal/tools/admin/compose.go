@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // fields holds the name-value pairs of a SENTINEL MASTERS entry or an INFO reply.
@@ -145,7 +146,7 @@ func (r *report) compose(nodes map[string]nodeReply) Master {
 		Failover: f["failover-state"], Paused: f["failover-paused-for"] != "" || f.flag("failover_paused"), PausedFor: f.ms("failover-paused-for"),
 		Replaceable: r.ckquorum.Err() == nil, Verdict: r.ckquorum.Text(),
 		DownAfter: f.ms("down-after-milliseconds"), Timeout: f.ms("failover-timeout"),
-		Replicas: []Replica{}, Why: []string{}, Proxies: []diagnosis.Proxy{},
+		Replicas: []Replica{}, Why: []string{}, Proxies: []topology.Proxy{},
 		Last: lastFailover(records(r.history, sentinelAddrs(r.source.raft))),
 	}
 	if r.err != nil {
@@ -166,7 +167,7 @@ func (r *report) compose(nodes map[string]nodeReply) Master {
 
 // setEligibility copies from f why the replica cannot be promoted, and whether its data has diverged
 // from the master's.
-func (r *Replica) setEligibility(f *diagnosis.Facts) {
+func (r *Replica) setEligibility(f *topology.Set) {
 	for i := range f.Replicas {
 		if f.Replicas[i].Addr == r.Addr {
 			r.Unfit, r.Diverged, r.Standby = f.Replicas[i].WhyUnfit(), f.Replicas[i].Diverged(), f.Replicas[i].Standby()
@@ -175,9 +176,9 @@ func (r *Replica) setEligibility(f *diagnosis.Facts) {
 }
 
 // queryResults returns each sentinel's query error, for diagnosis when none of them reported a master.
-func queryResults(views []*sentinelView) (list []diagnosis.Sentinel) {
+func queryResults(views []*sentinelView) (list []topology.Sentinel) {
 	for _, a := range views {
-		s := diagnosis.Sentinel{Addr: a.addr, Asked: true}
+		s := topology.Sentinel{Addr: a.addr, Asked: true}
 		if a.err != nil {
 			s.Answer = client.Reason(a.err)
 		}

@@ -5,9 +5,9 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/desired/remote"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Server returns the data server at addr, for reading its settings and users.
@@ -38,7 +38,7 @@ func (d *Deployment) readConfig(ctx context.Context, addr string, in info.Server
 
 // mergeConfig replaces the sentinel's comparison of the servers with a current one, if this tool may read
 // their settings and users.
-func mergeConfig(f *diagnosis.Facts, nodes map[string]nodeReply) {
+func mergeConfig(f *topology.Set, nodes map[string]nodeReply) {
 	servers := []*desired.Server{nodes[f.Master.Addr].config}
 	if servers[0] == nil {
 		return

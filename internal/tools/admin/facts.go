@@ -13,12 +13,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // facts merges the view of the sentinel that supplied r with the replies of all other sentinels and
 // servers. A Vedette sentinel supplies its own Facts; for Redis Sentinel they are derived from the
 // standard replies.
-func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views []*sentinelView) *diagnosis.Facts {
+func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views []*sentinelView) *topology.Set {
 	f := r.facts
 	if f == nil {
 		f = r.deriveFacts(m)
@@ -42,7 +43,7 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 		// Of two sentinels with the same myid, the clone is the one that has not joined the sentinel
 		// cluster.
 		for i := range p.Sentinels {
-			if s := &p.Sentinels[i]; peer.Twin != "" && s.ID == peer.ID && s.State == diagnosis.Forming {
+			if s := &p.Sentinels[i]; peer.Twin != "" && s.ID == peer.ID && s.State == topology.Forming {
 				s.Known = peer.Twin
 			}
 		}
@@ -69,7 +70,7 @@ func reachedRemotely(views []*sentinelView) bool {
 }
 
 // mergeNodeReply updates s with the result of querying the server directly.
-func mergeNodeReply(s *diagnosis.Server, nodes map[string]nodeReply) {
+func mergeNodeReply(s *topology.Server, nodes map[string]nodeReply) {
 	t, ok := nodes[s.Addr]
 	if !ok {
 		return
@@ -98,7 +99,7 @@ func mergeNodeReply(s *diagnosis.Server, nodes map[string]nodeReply) {
 
 // classifyError derives a fault from a query error. The sentinels may not have detected it yet, and
 // Redis Sentinel does not report fault kinds.
-func classifyError(s *diagnosis.Server, err error) {
+func classifyError(s *topology.Server, err error) {
 	var replyErr *resp.Error
 	switch {
 	case errors.As(err, &replyErr) && replyErr.Prefix() == "BUSY":
@@ -113,18 +114,18 @@ func classifyError(s *diagnosis.Server, err error) {
 }
 
 // mergeSentinelView updates list with the result of querying one sentinel directly.
-func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, source bool) []diagnosis.Sentinel {
-	i := slices.IndexFunc(list, func(s diagnosis.Sentinel) bool {
+func mergeSentinelView(list []topology.Sentinel, a *sentinelView, m *Master, source bool) []topology.Sentinel {
+	i := slices.IndexFunc(list, func(s topology.Sentinel) bool {
 		return s.Self && source || !s.Self && (s.Addr == a.addr || a.id != "" && s.ID == a.id)
 	})
-	if i >= 0 && list[i].Twin != "" && list[i].Addr != a.addr && a.info["raft_state"] == diagnosis.Forming {
+	if i >= 0 && list[i].Twin != "" && list[i].Addr != a.addr && a.info["raft_state"] == topology.Forming {
 		return list // the duplicate myid is already reported
 	}
 	if i < 0 && a.master(m.Name) == nil && !errors.Is(a.err, discovery.ErrForeign) {
 		return list // this sentinel does not monitor m
 	}
 	if i < 0 {
-		list = append(list, diagnosis.Sentinel{Addr: a.addr, Up: a.err == nil, Self: source})
+		list = append(list, topology.Sentinel{Addr: a.addr, Up: a.err == nil, Self: source})
 		i = len(list) - 1
 	}
 	s := &list[i]
@@ -140,7 +141,7 @@ func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, so
 	s.State, s.Waits, s.Tilt = a.info["raft_state"], a.info["raft_waits"], a.info["sentinel_tilt"] == "1"
 	s.Joining = a.joining()
 	excess, _ := a.raft.Lookup("excess-permissions")
-	s.Excess = diagnosis.DecodeExcess(excess.Text())
+	s.Excess = topology.DecodeExcess(excess.Text())
 	if s.Store = a.info["raft_store"]; s.Store == "ok" {
 		s.Store = ""
 	}
@@ -154,7 +155,7 @@ func mergeSentinelView(list []diagnosis.Sentinel, a *sentinelView, m *Master, so
 	if known := a.master(m.Name); known != nil {
 		s.Master = known.addr()
 		if !source {
-			s.Ignored = diagnosis.DecodeLines(known["ignored-lines"])
+			s.Ignored = topology.DecodeLines(known["ignored-lines"])
 		}
 	}
 	return list
@@ -166,9 +167,9 @@ func (a *sentinelView) joining() bool {
 }
 
 // deriveFacts builds Facts from the fields that Redis Sentinel also reports.
-func (r *report) deriveFacts(m *Master) *diagnosis.Facts {
-	f := &diagnosis.Facts{Unrecorded: true, Name: m.Name, Epoch: uint64(m.Epoch), Quorum: m.Quorum, Master: r.server(m, r.master),
-		Sentinels: []diagnosis.Sentinel{{Addr: r.source.addr, Self: true, Up: true, SaysDown: r.master.flag("s_down")}}}
+func (r *report) deriveFacts(m *Master) *topology.Set {
+	f := &topology.Set{Unrecorded: true, Name: m.Name, Epoch: uint64(m.Epoch), Quorum: m.Quorum, Master: r.server(m, r.master),
+		Sentinels: []topology.Sentinel{{Addr: r.source.addr, Self: true, Up: true, SaysDown: r.master.flag("s_down")}}}
 	if m.Agreed {
 		f.Votes = m.Quorum
 	}
@@ -180,26 +181,26 @@ func (r *report) deriveFacts(m *Master) *diagnosis.Facts {
 		}
 	}
 	for _, x := range r.sentinels {
-		f.Sentinels = append(f.Sentinels, diagnosis.Sentinel{Addr: x.addr(), Up: !x.flag("disconnected"), Down: x.flag("s_down"),
+		f.Sentinels = append(f.Sentinels, topology.Sentinel{Addr: x.addr(), Up: !x.flag("disconnected"), Down: x.flag("s_down"),
 			SaysDown: x.flag("master_down"), Silent: time.Duration(x.ms("last-ping-sent"))})
 	}
 	if m.Failover != "" && m.Failover != "none" {
-		f.Running = &diagnosis.Attempt{Old: m.Addr}
+		f.Running = &topology.Attempt{Old: m.Addr}
 	}
 	if m.Paused {
-		f.Held = diagnosis.Reason{Code: diagnosis.Paused, For: max(0, time.Duration(m.PausedFor))}
+		f.Held = topology.Reason{Code: topology.Paused, For: max(0, time.Duration(m.PausedFor))}
 	}
 	if !m.Replaceable && strings.HasPrefix(m.Verdict, "NOQUORUM") {
-		f.Undecided.Code = diagnosis.NoMajority
+		f.Undecided.Code = topology.NoMajority
 		if len(f.Sentinels) < m.Quorum {
-			f.Undecided.Code = diagnosis.HighQuorum
+			f.Undecided.Code = topology.HighQuorum
 		}
 	}
 	return f
 }
 
-func (r *report) server(m *Master, x fields) diagnosis.Server {
-	s := diagnosis.Server{Addr: x.addr(), Role: x["role-reported"], Up: !x.flag("disconnected"), Down: x.flag("s_down"), Trouble: x["trouble"],
+func (r *report) server(m *Master, x fields) topology.Server {
+	s := topology.Server{Addr: x.addr(), Role: x["role-reported"], Up: !x.flag("disconnected"), Down: x.flag("s_down"), Trouble: x["trouble"],
 		LinkUp: x["master-link-status"] == "ok" || x["master-link-status"] == "", LinkDown: time.Duration(x.ms("master-link-down-time"))}
 	if s.Trouble == "" {
 		s.Trouble = faultFlag(x["flags"])

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/desired"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // sentinelView holds the replies of one sentinel.
@@ -24,9 +24,9 @@ type sentinelView struct {
 	info    fields      // raw INFO, for the sentinel-specific fields
 	process info.Server // parsed INFO, for the fields shared with data servers
 	masters []fields
-	entries []resp.Value                  // the unparsed reply to SENTINEL MASTERS
-	raft    resp.Value                    // SENTINEL RAFT STATUS; Vedette only
-	backups map[string]*diagnosis.Backups // see fetchBackups
+	entries []resp.Value                 // the unparsed reply to SENTINEL MASTERS
+	raft    resp.Value                   // SENTINEL RAFT STATUS; Vedette only
+	backups map[string]*topology.Backups // see fetchBackups
 
 	monitored []string // names of all masters, including those not requested
 }
@@ -42,7 +42,7 @@ type report struct {
 	cache     resp.Value // INFO-CACHE
 	why       resp.Value
 	history   resp.Value
-	facts     *diagnosis.Facts // SENTINEL FACTS; nil if unsupported
+	facts     *topology.Set // SENTINEL FACTS; nil if unsupported
 }
 
 // nodeReply is the result of querying a data server.
@@ -218,8 +218,8 @@ func (d *Deployment) fetchReport(ctx context.Context, w *sentinelView, name stri
 	return r
 }
 
-func factsOf(v resp.Value, name string) *diagnosis.Facts {
-	f := &diagnosis.Facts{}
+func factsOf(v resp.Value, name string) *topology.Set {
+	f := &topology.Set{}
 	if v.Err() != nil || json.Unmarshal(v.Bytes(), f) != nil || f.Name != name {
 		return nil
 	}
@@ -238,7 +238,7 @@ func (r *report) clientsPaused(addr string) bool {
 	if r.facts == nil {
 		return false
 	}
-	return slices.ContainsFunc(append([]diagnosis.Server{r.facts.Master}, r.facts.Replicas...), func(s diagnosis.Server) bool {
+	return slices.ContainsFunc(append([]topology.Server{r.facts.Master}, r.facts.Replicas...), func(s topology.Server) bool {
 		return s.Addr == addr && s.Up && s.Info.PausedAll && s.Info.Paused > 0
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Snapshot is the state of a deployment at one time, as reported by its sentinels and data servers.
@@ -115,28 +116,28 @@ type Master struct {
 	// Cluster is the supervised Redis Cluster of which this is a shard, if any.
 	Cluster string `json:"cluster,omitempty"`
 	Node
-	Agreed      bool                `json:"agreed"`      // objectively down (o_down)
-	Epoch       int64               `json:"epoch"`       // config-epoch
-	Quorum      int                 `json:"quorum"`      // sentinels required to declare it down
-	Watching    int                 `json:"sentinels"`   // number of sentinels that monitor it
-	Failover    string              `json:"failover"`    // state of the failover in progress, or ""
-	Paused      bool                `json:"paused"`      // automatic failovers are paused
-	PausedFor   Span                `json:"paused_ms"`   // -1 ms means until SENTINEL RESUME
-	Replaceable bool                `json:"replaceable"` // a failover would succeed now
-	Verdict     string              `json:"verdict"`     // the SENTINEL CKQUORUM reply
-	Replicas    []Replica           `json:"replicas"`
-	Last        *Failover           `json:"last_failover"` // nil if none is recorded
-	Why         []string            `json:"why"`           // the SENTINEL WHY reply
-	DownAfter   Span                `json:"down_after_ms"`
-	Timeout     Span                `json:"failover_timeout_ms"`
-	Zones       diagnosis.ZoneRules `json:"zones,omitzero"`
+	Agreed      bool               `json:"agreed"`      // objectively down (o_down)
+	Epoch       int64              `json:"epoch"`       // config-epoch
+	Quorum      int                `json:"quorum"`      // sentinels required to declare it down
+	Watching    int                `json:"sentinels"`   // number of sentinels that monitor it
+	Failover    string             `json:"failover"`    // state of the failover in progress, or ""
+	Paused      bool               `json:"paused"`      // automatic failovers are paused
+	PausedFor   Span               `json:"paused_ms"`   // -1 ms means until SENTINEL RESUME
+	Replaceable bool               `json:"replaceable"` // a failover would succeed now
+	Verdict     string             `json:"verdict"`     // the SENTINEL CKQUORUM reply
+	Replicas    []Replica          `json:"replicas"`
+	Last        *Failover          `json:"last_failover"` // nil if none is recorded
+	Why         []string           `json:"why"`           // the SENTINEL WHY reply
+	DownAfter   Span               `json:"down_after_ms"`
+	Timeout     Span               `json:"failover_timeout_ms"`
+	Zones       topology.ZoneRules `json:"zones,omitzero"`
 	// RecentLoss sums up the writes lost in the last hour. It does not affect Health.
-	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
+	RecentLoss topology.LossTotal `json:"recent_loss"`
 	// Proxies lists the proxies that send heartbeats to the sentinel named in the Source field.
 	// Their addresses are unverified: connect only to those that [Deployment.Proxies] trusts.
-	Proxies []diagnosis.Proxy `json:"proxies"`
+	Proxies []topology.Proxy `json:"proxies"`
 	// Backup combines the backup reports that the sentinels hold. It is nil if there are none.
-	Backup *diagnosis.BackupStatus `json:"backup"`
+	Backup *topology.BackupStatus `json:"backup"`
 	// TracksBackups is false if no sentinel replied to SENTINEL BACKUP-STATUS.
 	TracksBackups bool `json:"-"`
 	// Drift lists how the users and settings of the replicas differ from the master's.
@@ -212,7 +213,7 @@ type Failover struct {
 }
 
 // Succeeded reports whether a replica was promoted.
-func (f *Failover) Succeeded() bool { return !f.Switched.IsZero() && !diagnosis.KeepsMaster(f.Outcome) }
+func (f *Failover) Succeeded() bool { return !f.Switched.IsZero() && !topology.KeepsMaster(f.Outcome) }
 
 // Candidate is a replica that was considered for promotion.
 type Candidate struct {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // SwitchRequest describes a manual failover. The fields from To onward are Vedette extensions, which
@@ -135,7 +135,7 @@ func (d *Deployment) awaitFailover(ctx context.Context, r SwitchRequest, before 
 			if !running && (historyMark{f.ID, f.Repeats}) == before {
 				break // this record and the rest predate the request
 			}
-			if diagnosis.KeepsMaster(f.Outcome) {
+			if topology.KeepsMaster(f.Outcome) {
 				continue
 			}
 			for ; seen < len(f.Steps); seen++ {

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file adds runtime findings if the configured server or sentinel is running.
@@ -46,7 +47,7 @@ func (l Live) diagnoseServer(ctx context.Context, f file) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	v, err := conn.Do(ctx, "INFO")
-	s := diagnosis.Server{Addr: addr, Up: err == nil}
+	s := topology.Server{Addr: addr, Up: err == nil}
 	if err != nil {
 		s.Text = client.Reason(err)
 	} else {

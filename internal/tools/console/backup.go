@@ -3,9 +3,9 @@ package console
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // backupLines describes the backups of m. It returns nothing if the sentinels do not track backups.
@@ -19,7 +19,7 @@ func (s Style) backupLines(indent string, now time.Time, m *admin.Master) []stri
 	return nil
 }
 
-func backupCell(now time.Time, b *diagnosis.BackupStatus) cell {
+func backupCell(now time.Time, b *topology.BackupStatus) cell {
 	c := cell{"none yet", plain}
 	if b.ID != "" {
 		c.text = human.Duration(now.Sub(b.Taken)) + " ago"

@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // History lists failovers, the newest first, with the steps of each if details is set.
@@ -63,7 +64,7 @@ func summary(f *admin.Failover) string {
 	if f.Lost > 0 {
 		end += " " + diagnosis.RescueAdvice
 	}
-	if diagnosis.KeepsMaster(f.Outcome) {
+	if topology.KeepsMaster(f.Outcome) {
 		return diagnosis.Rollback(f.Outcome, f.Old) + ", " + diagnosis.RecordLoss(f.Outcome, f.Lost) + end
 	}
 	var parts []string

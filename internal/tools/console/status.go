@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // With more than maxDetailedMasters masters, each healthy one is collapsed to one line.
@@ -82,7 +83,7 @@ func countProminent(p *admin.Snapshot) int {
 	return n
 }
 
-func recentLoss(p *admin.Snapshot) (total diagnosis.LossTotal) {
+func recentLoss(p *admin.Snapshot) (total topology.LossTotal) {
 	for i := range p.Masters {
 		total.Bytes += p.Masters[i].RecentLoss.Bytes
 		total.Unknown += p.Masters[i].RecentLoss.Unknown
@@ -155,7 +156,7 @@ func withZone(addr, zone string) string {
 	return addr + " (" + admin.Printable(zone) + ")"
 }
 
-func proxyRow(p *diagnosis.Proxy, master string) []cell {
+func proxyRow(p *topology.Proxy, master string) []cell {
 	state := cell{"up", green}
 	text := fmt.Sprintf("%s %s", formatCount(int64(p.Clients)), plural.Form(p.Clients, "client", "clients"))
 	if p.Waiting > 0 {

@@ -14,11 +14,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/bundle"
 	"github.com/vedette-ha/vedette/internal/tools/service"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // backupUser runs the backups. It is not "vedette-backup", which is the dynamic user of the unit in
@@ -284,7 +284,7 @@ func (in *backupInstaller) awaitService(ctx context.Context, since time.Time) er
 	}
 	d := admin.Open(access)
 	defer d.Close()
-	var report *diagnosis.BackupRecord
+	var report *topology.BackupRecord
 	err = in.await(ctx, "a backup", func() (done bool, err error) {
 		if report, err = in.latestReport(ctx, d); bundle.IsWrongPassword(err) {
 			return true, rejected(reference.BackupHostUser, reference.SentinelBackupHost)
@@ -310,7 +310,7 @@ func (in *backupInstaller) awaitService(ctx context.Context, since time.Time) er
 }
 
 // latestReport returns what `vedette backup run` has last told the sentinels about the bundle's location.
-func (in *backupInstaller) latestReport(ctx context.Context, d *admin.Deployment) (*diagnosis.BackupRecord, error) {
+func (in *backupInstaller) latestReport(ctx context.Context, d *admin.Deployment) (*topology.BackupRecord, error) {
 	if _, _, err := bundle.AskForMaster(ctx, d); err != nil {
 		return nil, err
 	}
@@ -318,7 +318,7 @@ func (in *backupInstaller) latestReport(ctx context.Context, d *admin.Deployment
 	if err != nil {
 		return nil, err
 	}
-	var backups diagnosis.Backups
+	var backups topology.Backups
 	_ = json.Unmarshal(v.Bytes(), &backups) // the reply is null before the first report
 	for i := range backups.Records {
 		if r := &backups.Records[i]; r.EveryMs > 0 && strings.TrimSuffix(r.Location, "/") == in.b.Backup.Location {

@@ -19,8 +19,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/platform/durable"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 const (
@@ -40,8 +40,8 @@ const (
 
 // file is the JSON content of the state file.
 type file struct {
-	Version int                  `json:"version"`
-	Backups []*diagnosis.Backups `json:"backups"` // sorted by name, each with AsOf set
+	Version int                 `json:"version"`
+	Backups []*topology.Backups `json:"backups"` // sorted by name, each with AsOf set
 }
 
 // Store holds the reports by master or cluster name. It is safe for concurrent use, and only Open and
@@ -55,7 +55,7 @@ type Store struct {
 	changed  chan struct{}
 
 	mu      sync.Mutex // guards what follows; not held during I/O
-	backups map[string]*diagnosis.Backups
+	backups map[string]*topology.Backups
 	changes uint64 // counts modifications
 
 	// The fields below belong to Run, and describe the file.
@@ -68,7 +68,7 @@ type Store struct {
 // logged and ignored, because it must not keep a sentinel from starting. now is the wall clock.
 func Open(path string, now func() time.Time, log zerolog.Logger, files *durable.Set) *Store {
 	s := &Store{path: path, now: now, log: log, graceEnd: time.Now().Add(resumeGrace), savedAt: time.Now(),
-		changed: make(chan struct{}, 1), backups: map[string]*diagnosis.Backups{}}
+		changed: make(chan struct{}, 1), backups: map[string]*topology.Backups{}}
 	if path == "" {
 		return s
 	}
@@ -107,12 +107,12 @@ func (s *Store) load() error {
 	return nil
 }
 
-// Report records r, which must have passed [diagnosis.BackupReport.Check].
-func (s *Store) Report(name string, r diagnosis.BackupReport) {
+// Report records r, which must have passed [topology.BackupReport.Check].
+func (s *Store) Report(name string, r topology.BackupReport) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.backups[name]
-	merged := diagnosis.MergeBackups(old, diagnosis.NewBackups(name, r, s.now()))
+	merged := topology.MergeBackups(old, topology.NewBackups(name, r, s.now()))
 	if old != nil {
 		merged.AsOf = old.AsOf // r may be a one-off, while the reports of `backup run` have yet to resume
 	}
@@ -121,16 +121,16 @@ func (s *Store) Report(name string, r diagnosis.BackupReport) {
 }
 
 // Get returns the backups of name, or nil.
-func (s *Store) Get(name string) *diagnosis.Backups {
+func (s *Store) Get(name string) *topology.Backups {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.current(name)
 }
 
 // current is Get for callers that hold s.mu.
-func (s *Store) current(name string) *diagnosis.Backups {
+func (s *Store) current(name string) *topology.Backups {
 	if b := s.backups[name]; b != nil && !b.AsOf.IsZero() && time.Now().After(s.graceEnd) {
-		s.backups[name] = &diagnosis.Backups{Name: name, Records: b.Records}
+		s.backups[name] = &topology.Backups{Name: name, Records: b.Records}
 	}
 	return s.backups[name]
 }
@@ -159,7 +159,7 @@ func (s *Store) noteChange() {
 	}
 }
 
-func (s *Store) snapshot() (list []*diagnosis.Backups, changes uint64) {
+func (s *Store) snapshot() (list []*topology.Backups, changes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(s.backups)) {
@@ -204,8 +204,8 @@ func (s *Store) saveIfNeeded(checkpoint bool) {
 	s.savedAt, s.savedChanges, s.savedDigest = time.Now(), changes, current
 }
 
-func (s *Store) save(list []*diagnosis.Backups, now time.Time) error {
-	f := file{Version: fileVersion, Backups: []*diagnosis.Backups{}}
+func (s *Store) save(list []*topology.Backups, now time.Time) error {
+	f := file{Version: fileVersion, Backups: []*topology.Backups{}}
 	for _, b := range list {
 		saved := *b
 		if saved.AsOf.IsZero() {
@@ -222,7 +222,7 @@ func (s *Store) save(list []*diagnosis.Backups, now time.Time) error {
 
 // digest describes what a crash must not lose: the good backups, the schedules, the failures and
 // whether the backups are stale. Routine reports do not change it.
-func digest(list []*diagnosis.Backups, now time.Time) string {
+func digest(list []*topology.Backups, now time.Time) string {
 	var lines []string
 	for _, b := range list {
 		lines = append(lines, fmt.Sprintln(b.Name, b.Status(now).Stale))

@@ -13,8 +13,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/platform/durable"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 func open(path string, log zerolog.Logger) *Store {
@@ -60,7 +60,7 @@ func read(path string) []byte {
 // heartbeats reports as `backup run` does, for the given time.
 func heartbeats(s *Store, taken time.Time, d time.Duration) {
 	for range d / (5 * time.Second) {
-		s.Report("m", diagnosis.BackupReport{Location: "/b", ID: "b", Taken: taken, RecoveryPoint: time.Now(), EveryMs: 86_400_000, Streaming: true})
+		s.Report("m", topology.BackupReport{Location: "/b", ID: "b", Taken: taken, RecoveryPoint: time.Now(), EveryMs: 86_400_000, Streaming: true})
 		time.Sleep(5 * time.Second)
 	}
 }
@@ -79,15 +79,15 @@ func TestRestartNeitherRaisesNorClearsAnAlarm(t *testing.T) {
 		defer stop()
 		heartbeats(s, taken, 4*time.Minute)
 		resumed, abandoned := afterCrash(t, path, 0), afterCrash(t, path, 0)
-		resumed.Report("m", diagnosis.BackupReport{Location: "/other", Error: "a one-off does not end the grace period"})
+		resumed.Report("m", topology.BackupReport{Location: "/other", Error: "a one-off does not end the grace period"})
 		time.Sleep(resumeGrace / 2)
 		wantStale(t, "before reports resume", resumed, "")
 		heartbeats(resumed, taken, time.Minute)
 		wantStale(t, "after they resume", resumed, "")
-		wantStale(t, "if they do not resume", abandoned, diagnosis.BackupStreamStalled)
+		wantStale(t, "if they do not resume", abandoned, topology.BackupStreamStalled)
 
-		wantStale(t, "without a restart", s, diagnosis.BackupStreamStalled)
-		wantStale(t, "restarted during an alarm", afterCrash(t, path, time.Minute), diagnosis.BackupStreamStalled)
+		wantStale(t, "without a restart", s, topology.BackupStreamStalled)
+		wantStale(t, "restarted during an alarm", afterCrash(t, path, time.Minute), topology.BackupStreamStalled)
 		heartbeats(s, taken, 5*time.Second)
 		wantStale(t, "restarted after an alarm", afterCrash(t, path, time.Hour), "")
 	})

@@ -11,8 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/backup"
 	"github.com/vedette-ha/vedette/internal/backup/catalog"
 	"github.com/vedette-ha/vedette/internal/backup/source"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Deployment is what could be learned about the live deployment. After a disaster, that is nothing.
@@ -23,8 +23,8 @@ type Deployment struct {
 	name       string
 	cluster    bool
 	sentinels  []string
-	backups    *diagnosis.Backups // nil if none were reported
-	masters    []*source.State    // nil unless all have replied
+	backups    *topology.Backups // nil if none were reported
+	masters    []*source.State   // nil unless all have replied
 	mastersErr error
 }
 
@@ -45,9 +45,9 @@ func Observe(ctx context.Context, conns *admin.Deployment) *Deployment {
 		if err == nil || v.Err() != nil {
 			d.sentinels = append(d.sentinels, s.Addr)
 		}
-		var b *diagnosis.Backups
+		var b *topology.Backups
 		if err == nil && json.Unmarshal(v.Bytes(), &b) == nil {
-			d.backups = diagnosis.MergeBackups(d.backups, b.Checked())
+			d.backups = topology.MergeBackups(d.backups, b.Checked())
 		}
 	}
 	return d
@@ -74,7 +74,7 @@ func (d *Deployment) Location() (string, error) {
 
 // reports returns true if the sentinels hold a backup report about location.
 func (d *Deployment) reports(location string) bool {
-	return d.backups != nil && slices.ContainsFunc(d.backups.Records, func(r diagnosis.BackupRecord) bool { return r.Location == location })
+	return d.backups != nil && slices.ContainsFunc(d.backups.Records, func(r topology.BackupRecord) bool { return r.Location == location })
 }
 
 // produced reports whether b is a backup of d.

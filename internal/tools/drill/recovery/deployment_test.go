@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 func TestSentinelsCannotNameAHost(t *testing.T) {
@@ -13,7 +13,7 @@ func TestSentinelsCannotNameAHost(t *testing.T) {
 		"relative": false, "https://example.com/b": false, "s3://example.com:9000/b": false,
 		"s3://b/p?endpoint=example.com": false, "s3://example.com#/p": false,
 	} {
-		d := Deployment{backups: diagnosis.NewBackups("m", diagnosis.BackupReport{Location: location}, time.Now())}
+		d := Deployment{backups: topology.NewBackups("m", topology.BackupReport{Location: location}, time.Now())}
 		if _, err := d.Location(); (err == nil) != want {
 			t.Errorf("%s: %v", location, err)
 		}

@@ -1,4 +1,4 @@
-package diagnosis
+package topology
 
 import (
 	"cmp"
@@ -47,18 +47,18 @@ func (b *Backups) Status(now time.Time) *BackupStatus {
 		}
 	}
 	var judged BackupRecord
-	judged, s.Stale = b.judge(now)
+	judged, s.Stale = b.Judge(now)
 	s.EveryMs, s.Streaming, s.Error, s.BeforeLoss = judged.EveryMs, judged.Streaming, judged.Error, judged.BeforeLoss
 	s.Missing = judged.Missing
 	return s
 }
 
-// judge decides whether the backups are stale, for the finding, the metric and thereby the alert. It
+// Judge decides whether the backups are stale, for the finding, the metric and thereby the alert. It
 // returns the record that the decision rests on.
 //
 // Once `backup run` has reported, only the current runs count, and each must be up to date. Otherwise a
 // recent one-off backup to any location is enough.
-func (b *Backups) judge(now time.Time) (judged BackupRecord, stale string) {
+func (b *Backups) Judge(now time.Time) (judged BackupRecord, stale string) {
 	now = b.judgedAt(now)
 	runs := b.currentRuns()
 	if len(runs) == 0 {
@@ -78,6 +78,11 @@ func (b *Backups) judge(now time.Time) (judged BackupRecord, stale string) {
 	return judged, ""
 }
 
+// StoppedReporting reports whether the process behind r, one of b.Records, no longer sends reports.
+func (b *Backups) StoppedReporting(r *BackupRecord, now time.Time) bool {
+	return b.judgedAt(now).Sub(r.LastReported) > backupReplacedAfter
+}
+
 // judgedAt returns the time at which the records are evaluated. See [Backups.AsOf].
 func (b *Backups) judgedAt(now time.Time) time.Time {
 	if b.AsOf.IsZero() {
@@ -90,7 +95,7 @@ func (b *Backups) judgedAt(now time.Time) time.Time {
 // concurrently with it.
 func (b *Backups) currentRuns() (runs []BackupRecord) {
 	for _, r := range b.Records {
-		if r.scheduled() && (len(runs) == 0 || runs[0].LastReported.Sub(r.LastReported) < backupReplacedAfter) {
+		if r.Scheduled() && (len(runs) == 0 || runs[0].LastReported.Sub(r.LastReported) < backupReplacedAfter) {
 			runs = append(runs, r)
 		}
 	}
@@ -113,7 +118,7 @@ func (r *BackupRecord) staleness(now time.Time) string {
 	switch {
 	case !r.BeforeLoss.IsZero():
 		return BackupAfterLoss
-	case now.Sub(taken) > r.maxAge():
+	case now.Sub(taken) > r.MaxAge():
 		return BackupOverdue
 	case r.Streaming && now.Sub(point) > maxRecoveryPointAge:
 		return BackupStreamStalled
@@ -133,7 +138,7 @@ func (b *Backups) MaxDataAge(location string) time.Duration {
 		case r.Streaming:
 			return maxRecoveryPointAge
 		default:
-			return r.maxAge()
+			return r.MaxAge()
 		}
 	}
 	return 0
@@ -142,8 +147,8 @@ func (b *Backups) MaxDataAge(location string) time.Duration {
 // Every returns the interval between scheduled backups, or 0 if no schedule is known.
 func (r *BackupReport) Every() time.Duration { return time.Duration(r.EveryMs) * time.Millisecond }
 
-// maxAge returns the age at which a backup is overdue.
-func (r *BackupReport) maxAge() time.Duration {
+// MaxAge returns the age at which a backup is overdue.
+func (r *BackupReport) MaxAge() time.Duration {
 	if r.EveryMs == 0 {
 		return maxUnscheduledBackupAge
 	}

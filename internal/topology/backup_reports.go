@@ -1,4 +1,4 @@
-package diagnosis
+package topology
 
 import (
 	"cmp"
@@ -87,8 +87,8 @@ func (r BackupReport) Normalized() BackupReport {
 	return r
 }
 
-// scheduled reports whether r comes from `backup run`.
-func (r *BackupReport) scheduled() bool { return r.EveryMs > 0 || r.Streaming }
+// Scheduled reports whether r comes from `backup run`.
+func (r *BackupReport) Scheduled() bool { return r.EveryMs > 0 || r.Streaming }
 
 // keepNewest takes the good backup and the recovery point from other, where they are newer.
 func (r *BackupReport) keepNewest(other *BackupReport) {
@@ -164,7 +164,7 @@ func MergeBackups(a, b *Backups) *Backups {
 // add merges r into b, which must not be shared yet.
 func (b *Backups) add(r BackupRecord) {
 	if i := slices.IndexFunc(b.Records, func(old BackupRecord) bool {
-		return old.Location == r.Location && old.scheduled() == r.scheduled()
+		return old.Location == r.Location && old.Scheduled() == r.Scheduled()
 	}); i >= 0 {
 		older := b.Records[i]
 		if older.LastReported.After(r.LastReported) {
@@ -188,7 +188,7 @@ func (b *Backups) add(r BackupRecord) {
 // evict drops the least recently reported record, but never the current schedule, the newest backup or
 // the newest recovery point.
 func (b *Backups) evict() {
-	schedule := slices.IndexFunc(b.Records, func(r BackupRecord) bool { return r.scheduled() })
+	schedule := slices.IndexFunc(b.Records, func(r BackupRecord) bool { return r.Scheduled() })
 	newest, restorable := b.latest(takenOf), b.latest(recoveryPointOf)
 	i := len(b.Records) - 1
 	for i == schedule || i == newest || i == restorable {

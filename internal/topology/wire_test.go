@@ -1,4 +1,4 @@
-package diagnosis
+package topology
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ func TestReleasedFieldsRemain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	current := jsonFields("", reflect.TypeFor[Facts]())
+	current := jsonFields("", reflect.TypeFor[Set]())
 	for line := range strings.Lines(string(released)) {
 		if line = strings.TrimSpace(line); !slices.Contains(current, line) {
 			t.Errorf("missing: %s", line)

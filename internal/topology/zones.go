@@ -1,0 +1,46 @@
+package topology
+
+import (
+	"slices"
+	"strings"
+)
+
+// ZoneRules holds a master's prefer-zones, exclude-zones and only-zones settings. Each is a
+// comma-separated list.
+type ZoneRules struct {
+	Prefer  string `json:"prefer,omitempty"`
+	Exclude string `json:"exclude,omitempty"`
+	Only    string `json:"only,omitempty"`
+}
+
+// SplitZones returns the zones in a comma-separated list.
+func SplitZones(list string) []string {
+	if list == "" {
+		return nil
+	}
+	zones := strings.Split(list, ",")
+	for i := range zones {
+		zones[i] = strings.TrimSpace(zones[i])
+	}
+	return zones
+}
+
+// Allows reports whether the sentinels may choose a master in zone, which is "" for a server without one.
+func (r ZoneRules) Allows(zone string) bool {
+	return !slices.Contains(SplitZones(r.Exclude), zone) && (r.Only == "" || slices.Contains(SplitZones(r.Only), zone))
+}
+
+// Rank returns the position of zone among the preferred zones. All other zones share the last rank.
+func (r ZoneRules) Rank(zone string) int {
+	preferred := SplitZones(r.Prefer)
+	if i := slices.Index(preferred, zone); i >= 0 {
+		return i
+	}
+	return len(preferred)
+}
+
+// SpansZones reports whether zones has two different names. An empty name is not a zone.
+func SpansZones(zones []string) bool {
+	named := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool { return zone == "" })
+	return slices.ContainsFunc(named, func(zone string) bool { return zone != named[0] })
+}
