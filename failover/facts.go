@@ -12,8 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// Facts returns this sentinel's view of a replica set as input for package diagnosis, or nil if the
-// name is unknown. The caller adds the sentinel's own address and INFO.
+// Facts returns this sentinel's description of a replica set, or nil if the name is unknown. The
+// caller adds the sentinel's own address and INFO.
 func (m *Machine) Facts(now time.Time, name string) *topology.Set {
 	w := m.watch(name)
 	if w == nil {
@@ -87,11 +87,10 @@ func (m *Machine) attemptFacts(c *Attempt) *topology.Attempt {
 }
 
 func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) topology.Server {
-	s := topology.Server{
-		Addr: m.displayAddr(n.ID.Addr), Up: n.Up, Down: n.SDown.Down, Trouble: string(w.ClassifyFault(n)), Text: n.Certificate,
-		Role: n.ReportedRole.String(), LinkUp: n.Info.MasterLinkUp || n.InfoAt.IsZero(), LinkDown: n.Info.MasterLinkDown,
-		Syncing: n.Info.Syncing, Follows: m.displayAddr(n.Info.MasterAddr), Silences: n.Stalls.Count(now),
-	}
+	s := topology.NewServer(m.entry(now, w, n))
+	s.Trouble, s.Text = string(w.ClassifyFault(n)), n.Certificate // the entry has the last fault that was published
+	s.LinkUp = s.LinkUp || n.InfoAt.IsZero()                      // without INFO, the link is not known to be down
+	s.Syncing, s.Follows, s.Silences = n.Info.Syncing, m.displayAddr(n.Info.MasterAddr), n.Stalls.Count(now)
 	if m.names.SameAddr(n.Info.MasterAddr, w.Agreed.Addr) {
 		s.Follows = m.displayAddr(w.Agreed.Addr) // n may know the master by another name
 	}

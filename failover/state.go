@@ -1,6 +1,9 @@
 package failover
 
-import "github.com/vedette-ha/vedette/failover/internal/state"
+import (
+	"github.com/vedette-ha/vedette/failover/internal/state"
+	"github.com/vedette-ha/vedette/internal/topology"
+)
 
 // This file exports package state under the released names. For the fields and methods of a type, see the
 // type that it is an alias of, as in: go doc ./failover/internal/state Master
@@ -114,7 +117,7 @@ type Takeover = state.Takeover
 type Adopt = state.Adopt
 
 // Trouble classifies an instance's fault in more detail than s_down.
-type Trouble = state.Trouble
+type Trouble = topology.Trouble
 
 // Evidence holds what the sentinel that started a failover observed at that time.
 type Evidence = state.Evidence
@@ -268,21 +271,21 @@ const MaxCommandBytes = state.MaxCommandBytes
 
 // Fault classes.
 const (
-	TroubleNone          = state.TroubleNone
-	TroubleRefused       = state.TroubleRefused
-	TroubleSilent        = state.TroubleSilent
-	TroubleLoading       = state.TroubleLoading
-	TroubleBusy          = state.TroubleBusy
-	TroubleDisk          = state.TroubleDisk
-	TroubleDenied        = state.TroubleDenied
-	TroubleRenamed       = state.TroubleRenamed
-	TroubleName          = state.TroubleName
-	TroubleCert          = state.TroubleCert
-	TroubleRole          = state.TroubleRole
-	TroubleEmpty         = state.TroubleEmpty
-	TroubleStale         = state.TroubleStale
-	TroubleStranger      = state.TroubleStranger
-	TroubleNoConnections = state.TroubleNoConnections
+	TroubleNone          = topology.TroubleNone
+	TroubleRefused       = topology.TroubleRefused
+	TroubleSilent        = topology.TroubleSilent
+	TroubleLoading       = topology.TroubleLoading
+	TroubleBusy          = topology.TroubleBusy
+	TroubleDisk          = topology.TroubleDisk
+	TroubleDenied        = topology.TroubleDenied
+	TroubleRenamed       = topology.TroubleRenamed
+	TroubleName          = topology.TroubleName
+	TroubleCert          = topology.TroubleCert
+	TroubleRole          = topology.TroubleRole
+	TroubleEmpty         = topology.TroubleEmpty
+	TroubleStale         = topology.TroubleStale
+	TroubleStranger      = topology.TroubleStranger
+	TroubleNoConnections = topology.TroubleNoConnections
 )
 
 // Default per-master settings, as in Redis.

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -34,16 +35,7 @@ type MasterView struct {
 }
 
 // ReplicaView is one entry of SENTINEL REPLICAS.
-type ReplicaView struct {
-	InstanceView
-	MasterLinkDown   time.Duration // master-link-down-time
-	MasterLinkUp     bool          // master-link-status ok|err
-	MasterHost       string        // "?" if unknown
-	MasterPort       int
-	Priority         int
-	Offset           int64
-	ReplicaAnnounced bool
-}
+type ReplicaView = topology.Entry
 
 // SentinelView is one entry of SENTINEL SENTINELS.
 type SentinelView struct {
@@ -56,28 +48,7 @@ type SentinelView struct {
 }
 
 // InstanceView holds the fields common to masters, replicas and sentinels.
-type InstanceView struct {
-	Node          Node // identifies the link
-	Name          string
-	Addr          Addr   // announced address
-	RunID         string // empty if unknown
-	Flags         string // comma-joined, in Redis's order
-	Pending       int    // link-pending-commands
-	LinkRefcount  int
-	FailoverState string        // omitted if empty
-	LastPingSent  time.Duration // 0 if no PING is outstanding
-	LastOKPing    time.Duration // since the last valid reply
-	LastPingReply time.Duration // since the last reply
-	SDown         bool
-	SDownTime     time.Duration
-	ODown         bool
-	ODownTime     time.Duration
-	DownAfter     time.Duration
-	InfoRefresh   time.Duration // age of the last INFO; 0 if there was none
-	RoleReported  Role
-	RoleTime      time.Duration // role-reported-time
-	Trouble       Trouble       // omitted if TroubleNone
-}
+type InstanceView = topology.InstanceView
 
 // Names returns the names of the monitored masters, sorted.
 func (m *Machine) Names() []string {
@@ -95,7 +66,7 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 		return MasterView{}, false
 	}
 	v := MasterView{
-		InstanceView: m.instanceView(w, now, w.Master),
+		InstanceView: m.entry(now, w, w.Master).InstanceView,
 		ConfigEpoch:  w.Agreed.ConfigEpoch,
 		NumOthers:    len(w.PeerViews),
 		Settings:     w.Agreed.Settings.Clone(),
@@ -109,14 +80,8 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 		v.Copies = slices.Clone(w.Agreed.Safety.Set)
 	}
 	v.Settings.SetScripts(m.scripts[w.Name])
-	v.Name = w.Name
 	v.PausedFor, v.Paused = m.pausedFor(now, w)
-	v.Flags, v.CutOff = w.masterFlags(), m.quorumLost(now)
-	v.FailoverState = w.seq.RedisState()
-	v.ODown = w.ODown
-	if w.ODown {
-		v.ODownTime = now.Sub(w.ODownSince)
-	}
+	v.CutOff = m.quorumLost(now)
 	for _, n := range w.Servers {
 		if w.IsAdvertised(n) {
 			v.NumSlaves++
@@ -179,24 +144,9 @@ func (m *Machine) Replicas(now time.Time, name string) []ReplicaView {
 	}
 	var views []ReplicaView
 	for _, n := range w.Servers {
-		if !w.IsAdvertised(n) {
-			continue
+		if w.IsAdvertised(n) {
+			views = append(views, m.entry(now, w, n))
 		}
-		v := ReplicaView{
-			InstanceView:     m.instanceView(w, now, n),
-			MasterLinkDown:   n.Info.MasterLinkDown,
-			MasterLinkUp:     n.Info.MasterLinkUp,
-			MasterHost:       n.Info.MasterAddr.Host,
-			MasterPort:       n.Info.MasterAddr.Port,
-			Priority:         n.Info.Priority,
-			Offset:           n.Info.Offset,
-			ReplicaAnnounced: n.Info.Announced,
-		}
-		if v.MasterHost == "" {
-			v.MasterHost = "?"
-		}
-		v.Flags = w.replicaFlags(n)
-		views = append(views, v)
 	}
 	return views
 }
@@ -268,20 +218,31 @@ func (m *Machine) peerInstanceView(now time.Time, w *watch, s *monitor.PeerView)
 	return v
 }
 
-func (m *Machine) instanceView(w *watch, now time.Time, n *monitor.Server) InstanceView {
-	v := healthView(now, &n.Link, n.SDown)
-	v.Node, v.Addr, v.RunID = n.ID, m.Shown(n.ID.Addr), n.RunID
-	v.Name = v.Addr.String()
-	v.Pending += len(n.PendingInfos)
-	v.LinkRefcount = 1
-	v.DownAfter = w.Settings().DownAfter
-	v.RoleReported = n.ReportedRole
-	v.RoleTime = now.Sub(n.ReportedAt)
-	v.Trouble = n.LastTrouble
+// entry returns the part of a server's description that SENTINEL MASTER and REPLICAS show. Clients poll
+// those, so it involves no promotion verdict; see serverFacts for the rest.
+func (m *Machine) entry(now time.Time, w *watch, n *monitor.Server) topology.Entry {
+	e := topology.Entry{InstanceView: healthView(now, &n.Link, n.SDown),
+		MasterLinkDown: n.Info.MasterLinkDown, MasterLinkUp: n.Info.MasterLinkUp,
+		MasterHost: cmp.Or(n.Info.MasterAddr.Host, "?"), MasterPort: n.Info.MasterAddr.Port,
+		Priority: n.Info.Priority, Offset: n.Info.Offset, ReplicaAnnounced: n.Info.Announced}
+	e.Node, e.Addr, e.RunID = n.ID, m.Shown(n.ID.Addr), n.RunID
+	e.Pending += len(n.PendingInfos)
+	e.LinkRefcount = 1
+	e.DownAfter = w.Settings().DownAfter
+	e.RoleReported, e.RoleTime = n.ReportedRole, now.Sub(n.ReportedAt)
+	e.Trouble = n.LastTrouble
 	if !n.InfoAt.IsZero() {
-		v.InfoRefresh = now.Sub(n.InfoAt)
+		e.InfoRefresh = now.Sub(n.InfoAt)
 	}
-	return v
+	if n != w.Master {
+		e.Name, e.Flags = e.Addr.String(), w.replicaFlags(n)
+		return e
+	}
+	e.Name, e.Flags, e.FailoverState = w.Name, w.masterFlags(), w.seq.RedisState()
+	if e.ODown = w.ODown; e.ODown {
+		e.ODownTime = now.Sub(w.ODownSince)
+	}
+	return e
 }
 
 func healthView(now time.Time, h *monitor.Link, d monitor.SDown) InstanceView {

@@ -55,17 +55,18 @@ func (lp *loop) facts(w ownFacts, name string) *topology.Set {
 			s.Language = n.tlsMismatch
 		}
 	}
-	nodes := lp.nodesOf(lp.m.Agreed().Master(name)) // the master, then the replicas in f.Replicas order
-	lp.addLinkFacts(&f.Master, nodes[0])
-	for i := range f.Replicas {
-		lp.addLinkFacts(&f.Replicas[i], nodes[i+1])
+	var nodes []failover.Node
+	for _, s := range f.Servers() {
+		lp.addLinkFacts(s)
+		nodes = append(nodes, s.Entry.Node)
 	}
 	lp.addServiceFacts(f, w, nodes)
 	return f
 }
 
-// addLinkFacts adds the node's last error reply and cached INFO to s.
-func (lp *loop) addLinkFacts(s *topology.Server, node failover.Node) {
+// addLinkFacts adds the last error reply and the cached INFO of s.
+func (lp *loop) addLinkFacts(s *topology.Server) {
+	node := s.Entry.Node
 	n := lp.links[node]
 	if n == nil {
 		return

@@ -8,6 +8,9 @@ import (
 
 // Server is a master or replica of the replica set.
 type Server struct {
+	// Entry is not part of the JSON: the tools read it from the standard replies, which every sentinel has.
+	Entry Entry `json:"-"`
+
 	Addr string
 	Role string // self-reported: "master" or "slave"
 	Up   bool   // responds to the reporting sentinel
@@ -92,6 +95,12 @@ type Trend struct {
 	OOM           int64         `json:",omitzero"` // OOM errors, over the same period
 	SinceFullSync time.Duration `json:",omitzero"` // time since FullSyncs last increased
 }
+
+// Available reports whether the reporting sentinel is connected to s and has not marked it down.
+func (s *Server) Available() bool { return s.Up && !s.Down }
+
+// Replied reports whether a tool queried s with success, so that Info is current and complete.
+func (s *Server) Replied() bool { return s.Asked && s.Refusal == "" }
 
 // Standby reports whether s is a replica that only an operator can promote because of its zone.
 func (s *Server) Standby() bool { return s.Unfit == UnfitZone }

@@ -65,6 +65,15 @@ type Set struct {
 	StuckProxies []Proxy       `json:",omitempty"` // proxies that have not served their clients for a while
 }
 
+// Servers returns the master, and then the replicas.
+func (s *Set) Servers() []*Server {
+	list := append(make([]*Server, 0, 1+len(s.Replicas)), &s.Master)
+	for i := range s.Replicas {
+		list = append(list, &s.Replicas[i])
+	}
+	return list
+}
+
 // Proxy is a proxy that sends heartbeats to the reporting sentinel.
 type Proxy struct {
 	ID       string `json:"id"`

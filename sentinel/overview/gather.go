@@ -3,7 +3,6 @@ package overview
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -25,13 +24,14 @@ type View struct {
 	Info func(failover.Node) (text string, at time.Time)
 	// Beyond returns when a master's replication offset was first seen to exceed offset; see [Offsets].
 	Beyond func(master failover.Node, offset int64) (at time.Time, ok bool)
-	// Facts returns the diagnostic data for a master.
+	// Facts returns the description of a replica set, based on [failover.Machine.Facts].
 	Facts func(name string) *topology.Set
 	// Name maps a sentinel ID to its display name, host:port.
 	Name func(id string) string
 }
 
-// Master returns one master, false if there is none of that name.
+// Master returns one master, false if there is none of that name. The servers are projections of the
+// replica set's description; the pause and the failover record come from the replicated state.
 func (v View) Master(name string) (Master, bool) {
 	m, ok := v.Machine.Master(v.Now, name)
 	if !ok {
@@ -39,16 +39,14 @@ func (v View) Master(name string) (Master, bool) {
 	}
 	usable, known := v.Machine.Usable(name)
 	facts := v.Facts(name)
-	masterInfo, at := v.server(m.Node)
 	out := Master{
-		Name: name, Addr: m.Addr.String(), Flags: m.Flags, ConfigEpoch: m.ConfigEpoch,
-		Node: v.node(m.InstanceView, masterInfo, at), DownAfter: m.Settings.DownAfter.Seconds(),
-		Sentinels: Sentinels{Known: known, Usable: usable, Quorum: m.Settings.Quorum, Votes: facts.Votes,
-			Spare: usable - max(m.Settings.Quorum, known/2+1)},
+		Name: name, Addr: facts.Master.Addr, Flags: facts.Master.Entry.Flags, ConfigEpoch: facts.Epoch,
+		Node: v.node(&facts.Master), DownAfter: m.Settings.DownAfter.Seconds(),
+		Sentinels: Sentinels{Known: known, Usable: usable, Quorum: facts.Quorum, Votes: facts.Votes,
+			Spare: usable - max(facts.Quorum, known/2+1)},
 		Next: facts.Next, Proxies: facts.Proxies, Paused: m.Paused, RecentLoss: facts.RecentLoss(), Backup: facts.Backups.Status(facts.At),
 		Replicas: []Replica{}, Problems: []Problem{}, Findings: diagnosis.Diagnose(facts),
 	}
-	out.Latency, out.ConnectTime = facts.Master.Service.Latency, facts.Master.Service.ConnectTime
 	if m.SDown {
 		out.DownSince = new(v.Wall(v.Now).Add(-m.SDownTime))
 	}
@@ -68,9 +66,8 @@ func (v View) Master(name string) (Master, bool) {
 		r := failover.Record{Name: name, Attempt: *m.Claim, Outcome: "running"}
 		out.Failover = new(v.failover(&r))
 	}
-	for i, r := range v.Machine.Replicas(v.Now, name) {
-		out.Replicas = append(out.Replicas, v.replica(m, r, masterInfo, at, &facts.Replicas[i]))
-		out.Replicas[i].Next = facts.Next == facts.Replicas[i].Addr
+	for i := range facts.Replicas {
+		out.Replicas = append(out.Replicas, v.replica(facts, &facts.Replicas[i]))
 	}
 	out.Status = statusOf(&out, m)
 	return out, true
@@ -100,8 +97,9 @@ func (v View) server(n failover.Node) (*info.Server, time.Time) {
 	return &s, at
 }
 
-func (v View) node(i failover.InstanceView, s *info.Server, at time.Time) Node {
-	n := Node{Up: !i.SDown && !strings.Contains(","+i.Flags+",", ",disconnected,"), Trouble: string(i.Trouble),
+func (v View) node(server *topology.Server) Node {
+	s, at := v.server(server.Entry.Node)
+	n := Node{Up: server.Available(), Trouble: string(server.Entry.Trouble), Latency: server.Service.Latency, ConnectTime: server.Service.ConnectTime,
 		Version: s.Version, Clients: -1, Ops: -1, Memory: cmp.Or(s.Memory, -1), Offset: -1, InfoFrom: -1}
 	if s.Known() {
 		n.Clients, n.Ops, n.Offset = s.Load.Clients, s.Load.OpsPerSecond, s.MasterOffset
@@ -112,21 +110,20 @@ func (v View) node(i failover.InstanceView, s *info.Server, at time.Time) Node {
 	return n
 }
 
-func (v View) replica(m failover.MasterView, r failover.ReplicaView, master *info.Server, masterAt time.Time, facts *topology.Server) Replica {
-	server, at := v.server(r.Node)
+func (v View) replica(set *topology.Set, s *topology.Server) Replica {
 	out := Replica{
-		Addr: r.Addr.String(), Flags: r.Flags, Node: v.node(r.InstanceView, server, at),
-		LinkUp: r.MasterLinkUp, Priority: r.Priority, Unfit: facts.WhyUnfit(), Diverged: facts.Diverged(),
+		Addr: s.Addr, Flags: s.Entry.Flags, Node: v.node(s), LinkUp: s.Entry.MasterLinkUp, Priority: s.Entry.Priority,
+		Unfit: s.WhyUnfit(), Next: set.Next == s.Addr, Diverged: s.Diverged(),
 	}
-	out.Latency, out.ConnectTime = facts.Service.Latency, facts.Service.ConnectTime
-	out.LagBytes, out.LagSeconds = v.lag(m.Node, r, master, masterAt)
+	out.LagBytes, out.LagSeconds = v.lag(set.Master.Entry.Node, &s.Entry)
 	return out
 }
 
 // lag returns a replica's replication lag, or -1 if unknown. It prefers the master's INFO, which
 // samples both offsets at the same instant. For a disconnected replica, seconds is the time since its
 // link went down.
-func (v View) lag(node failover.Node, r failover.ReplicaView, master *info.Server, masterAt time.Time) (bytes int64, seconds float64) {
+func (v View) lag(node failover.Node, r *topology.Entry) (bytes int64, seconds float64) {
+	master, masterAt := v.server(node)
 	if !master.Known() || master.MasterOffset < 0 {
 		return -1, -1
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/failover/internal/state"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // PING on an established link does not show whether clients can connect. The caller therefore checks
@@ -82,5 +82,5 @@ func (w *Watch) unreachableForClients(n *Server) bool {
 // ServesOldClients reports whether n accepts no new connections but still responds on existing ones. As
 // a master it still acknowledges writes, so a failover must pause them first.
 func (n *Server) ServesOldClients() bool {
-	return n.checks.failing && n.Up && n.LastTrouble == state.TroubleNoConnections
+	return n.checks.failing && n.Up && n.LastTrouble == topology.TroubleNoConnections
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 const (
@@ -14,44 +15,44 @@ const (
 )
 
 // ClassifyFault returns the current fault of n, or TroubleNone.
-func (w *Watch) ClassifyFault(n *Server) state.Trouble {
+func (w *Watch) ClassifyFault(n *Server) topology.Trouble {
 	responsive := w.RepliedRecently(n)
 	switch {
 	case n.Certificate != "":
-		return state.TroubleCert
+		return topology.TroubleCert
 	case !n.Up && n.unresolved:
-		return state.TroubleName
+		return topology.TroubleName
 	case !n.Up && n.Fault == FaultRefused:
-		return state.TroubleRefused
+		return topology.TroubleRefused
 	case responsive && (n.denied || n.InfoClass.IsAuthError()):
-		return state.TroubleDenied
+		return topology.TroubleDenied
 	case responsive && (n.LastClass == ReplyUnknown || n.InfoClass == ReplyUnknown):
-		return state.TroubleRenamed
+		return topology.TroubleRenamed
 	}
 	if due := n.unresponsiveAt(w.Settings()); !due.IsZero() && !w.Now().Before(due) {
-		return state.TroubleSilent
+		return topology.TroubleSilent
 	}
 	switch {
 	case w.Identify(n) == Foreign:
-		return state.TroubleStranger
+		return topology.TroubleStranger
 	case n == w.Master && w.assessor.MasterStale():
 		if n.Info.Keys == 0 {
-			return state.TroubleEmpty
+			return topology.TroubleEmpty
 		}
-		return state.TroubleStale
+		return topology.TroubleStale
 	case n.LastClass == ReplyLoading:
-		return state.TroubleLoading
+		return topology.TroubleLoading
 	case n.LastClass == ReplyBusy:
-		return state.TroubleBusy
+		return topology.TroubleBusy
 	case n.LastClass == ReplyMisconf || n.Info.DiskError:
-		return state.TroubleDisk
+		return topology.TroubleDisk
 	case n.checks.failing && n.Up:
-		return state.TroubleNoConnections
+		return topology.TroubleNoConnections
 	case !n.InfoAt.IsZero() && n.ReportedRole != n.Role && n.ReportedRole != info.RoleUnknown &&
 		w.Now().Sub(n.ReportedAt) >= wrongRoleGrace:
-		return state.TroubleRole
+		return topology.TroubleRole
 	}
-	return state.TroubleNone
+	return topology.TroubleNone
 }
 
 // unresponsiveAt returns when n becomes unresponsive, or zero if no reply is outstanding. Any reply
@@ -62,7 +63,7 @@ func (n *Server) unresponsiveAt(s *state.Settings) time.Time {
 		return time.Time{}
 	}
 	since := clock.Later(n.AwaitingSince, n.LastReply)
-	if n.Up && n.LastTrouble != state.TroubleSilent {
+	if n.Up && n.LastTrouble != topology.TroubleSilent {
 		since = clock.Later(since, n.ChangedAt)
 	}
 	return since.Add(s.DownAfter / unresponsiveDivisor)
@@ -81,19 +82,19 @@ func (w *Watch) AnnounceFaults() {
 		if fault == n.LastTrouble {
 			continue
 		}
-		if fault == state.TroubleSilent {
+		if fault == topology.TroubleSilent {
 			if ok, retryAt := w.mon.clock.MayTimeOut(w.Now()); !ok {
 				w.WakeAt(retryAt)
 				continue
 			}
 		}
-		if n.LastTrouble != state.TroubleNone {
+		if n.LastTrouble != topology.TroubleNone {
 			w.ServerEvent(Notice, "-trouble", n, "#"+string(n.LastTrouble))
 		}
-		if fault != state.TroubleNone {
+		if fault != topology.TroubleNone {
 			w.ServerEvent(Notice, "+trouble", n, "#"+string(fault))
 		}
-		if fault == state.TroubleSilent && w.Settings().DownAfter > stallMinDownAfter {
+		if fault == topology.TroubleSilent && w.Settings().DownAfter > stallMinDownAfter {
 			n.Stalls.note(w.Now())
 		}
 		n.LastTrouble = fault

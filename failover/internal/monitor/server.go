@@ -4,8 +4,8 @@ import (
 	"maps"
 	"time"
 
-	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Server is what this sentinel has observed of one data server. Only this package modifies it.
@@ -24,11 +24,11 @@ type Server struct {
 	unlistedRunID   string // a process at this address that was not that replica
 	memberKeys      int64  // key count of the process with MemberRunID
 	lastMember      lastMember
-	WasReplica      bool          // this process has replicated from the current master
-	foreign         foreignMaster // set if another replica set names this node as master
-	upstreamSet     foreignMaster // set if other sentinels monitor the server that this node replicates from
-	reportedReplID  bool          // it reported a replication ID when it was last master
-	LastTrouble     state.Trouble // last published fault
+	WasReplica      bool             // this process has replicated from the current master
+	foreign         foreignMaster    // set if another replica set names this node as master
+	upstreamSet     foreignMaster    // set if other sentinels monitor the server that this node replicates from
+	reportedReplID  bool             // it reported a replication ID when it was last master
+	LastTrouble     topology.Trouble // last published fault
 	Stalls          stallHistory
 	checks          connectionChecks
 	InSync          bool // seen in sync with the current master

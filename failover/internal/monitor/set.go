@@ -138,7 +138,7 @@ func (rs *ReplicaSet) ClaimBeforeSwitch() *state.Attempt {
 // healthy reports whether the master has no fault and no failover is running.
 func (rs *ReplicaSet) healthy() bool {
 	n := rs.Master
-	return n.Up && n.LastTrouble == state.TroubleNone && !n.SDown.Down && rs.Claim() == nil
+	return n.Up && n.LastTrouble == topology.TroubleNone && !n.SDown.Down && rs.Claim() == nil
 }
 
 // MasterLooksSane reports whether replicas may be pointed at the master. The master must have reported

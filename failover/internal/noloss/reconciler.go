@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // maxNoLossInfoAge is the maximum age of a master's in-sync set request when it is proposed. The master
@@ -32,7 +33,7 @@ type Reconciler struct {
 
 // Host is what the reconciler needs from the rest of the state machine.
 type Host interface {
-	ClassifyFault(n *monitor.Server) state.Trouble
+	ClassifyFault(n *monitor.Server) topology.Trouble
 	// AllInfoFresh reports whether every server is down or has fresh INFO, and requests what is missing.
 	AllInfoFresh() bool
 

@@ -102,7 +102,7 @@ func (rc *Reconciler) cannotSyncReason(n *monitor.Server) string {
 // can.
 func (rc *Reconciler) CannotSyncCode(n *monitor.Server) string {
 	switch {
-	case rc.host.ClassifyFault(n) != state.TroubleNone, !n.Up, n.SDown.Down, n.InfoAt.IsZero():
+	case rc.host.ClassifyFault(n) != topology.TroubleNone, !n.Up, n.SDown.Down, n.InfoAt.IsZero():
 		return topology.CopyUnavailable
 	case n.Info.NoLoss.Copy == "":
 		return topology.CopyUnsupported

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // Cluster is a snapshot of a Redis Cluster, as reported by its nodes.
@@ -187,7 +188,9 @@ func composeCluster(f *diagnosis.Cluster, nodes map[string]nodeReply) *Cluster {
 // shardNode combines a node's own INFO with its liveness as seen by the cluster.
 func shardNode(n *diagnosis.ClusterNode, nodes map[string]nodeReply) ShardNode {
 	host, port, _ := net.SplitHostPort(n.Addr)
-	s := ShardNode{ID: n.ID, Name: n.Name, Node: node(fields{"ip": host, "port": port, "flags": strings.Join(n.Flags, ",")}, nodes, nil)}
+	server := topology.Server{Addr: net.JoinHostPort(host, port), Entry: fields{"flags": strings.Join(n.Flags, ",")}.entry()}
+	mergeNodeReply(&server, nodes)
+	s := ShardNode{ID: n.ID, Name: n.Name, Node: projectNode(&server, nil)}
 	s.Up = !n.Is("fail") && !n.Is("fail?") && !n.Is("noaddr")
 	s.LinkUp, s.Diverged = n.Info.MasterLinkUp, n.Diverged()
 	return s

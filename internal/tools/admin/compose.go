@@ -41,6 +41,21 @@ func (f fields) flag(name string) bool {
 	return slices.Contains(strings.Split(f["flags"], ","), name)
 }
 
+// entry parses a server's entry in SENTINEL MASTERS or REPLICAS, as far as the tools use it.
+func (f fields) entry() topology.Entry {
+	ms := func(name string) time.Duration { return time.Duration(f.ms(name)) }
+	return topology.Entry{
+		InstanceView: topology.InstanceView{
+			Addr: info.Addr{Host: f["ip"], Port: int(f.int("port"))}, RunID: f["runid"], Flags: f["flags"],
+			LastPingSent: ms("last-ping-sent"), SDown: f.flag("s_down"), SDownTime: ms("s-down-time"), DownAfter: ms("down-after-milliseconds"),
+			RoleReported: info.ParseRole(f["role-reported"]), Trouble: topology.Trouble(cmp.Or(f["trouble"], faultFlag(f["flags"]))),
+		},
+		MasterLinkDown: ms("master-link-down-time"), MasterLinkUp: f["master-link-status"] == "ok",
+		MasterHost: f["master-host"], MasterPort: int(f.int("master-port")),
+		Priority: int(f.int("slave-priority")), Offset: f.int("slave-repl-offset"),
+	}
+}
+
 func toFields(v resp.Value) fields {
 	f := fields{}
 	for i := 0; i+1 < len(v.Array); i += 2 {
@@ -108,12 +123,9 @@ func compose(now time.Time, requested string, views []*sentinelView, reports []*
 	p := &Snapshot{At: now, Masters: []Master{}, Warnings: []Warning{}} // non-nil, to encode as [] in JSON
 	p.Sentinels = sentinels(views, reports)
 	for _, r := range reports {
-		m := r.compose(nodes)
+		m := r.summary()
 		f := p.facts(&m, r, nodes, views)
-		for i := range m.Replicas {
-			m.Replicas[i].setEligibility(f)
-		}
-		m.RecentLoss, m.Cluster, m.Drift = f.RecentLoss(), f.Cluster, f.Config.Drift()
+		m.project(f, r, nodes)
 		p.electing = p.electing || f.Leaderless()
 		whyOutdated := m.mergeBackups(f, views)
 		found := diagnosis.Diagnose(f)
@@ -137,11 +149,11 @@ func compose(now time.Time, requested string, views []*sentinelView, reports []*
 	return p
 }
 
-func (r *report) compose(nodes map[string]nodeReply) Master {
+// summary returns what the standard replies say about the replica set as a whole.
+func (r *report) summary() Master {
 	f := r.master
-	cache := r.cachedInfo()
 	m := Master{
-		Source: r.source.addr, Name: f["name"], Node: node(f, nodes, cache), Agreed: f.flag("o_down"),
+		Source: r.source.addr, Name: f["name"], Agreed: f.flag("o_down"),
 		Epoch: f.int("config-epoch"), Quorum: int(f.int("quorum")), Watching: int(f.int("num-other-sentinels")) + 1,
 		Failover: f["failover-state"], Paused: f["failover-paused-for"] != "" || f.flag("failover_paused"), PausedFor: f.ms("failover-paused-for"),
 		Replaceable: r.ckquorum.Err() == nil, Verdict: r.ckquorum.Text(),
@@ -152,27 +164,10 @@ func (r *report) compose(nodes map[string]nodeReply) Master {
 	if r.err != nil {
 		m.Replaceable, m.Verdict = false, "no sentinel replied to the failover readiness check: "+client.Reason(r.err)
 	}
-	if r.facts != nil {
-		m.Proxies, m.Zones = append(m.Proxies, r.facts.Proxies...), r.facts.Zones
-	}
 	for _, line := range r.why.Array {
 		m.Why = append(m.Why, line.Text())
 	}
-	for _, f := range r.replicas {
-		m.Replicas = append(m.Replicas, replica(&m, f, node(f, nodes, cache), nodes[m.Addr].info, nodes[f.addr()].info))
-	}
-	slices.SortFunc(m.Replicas, func(a, b Replica) int { return byAddr(a.Addr, b.Addr) })
 	return m
-}
-
-// setEligibility copies from f why the replica cannot be promoted, and whether its data has diverged
-// from the master's.
-func (r *Replica) setEligibility(f *topology.Set) {
-	for i := range f.Replicas {
-		if f.Replicas[i].Addr == r.Addr {
-			r.Unfit, r.Diverged, r.Standby = f.Replicas[i].WhyUnfit(), f.Replicas[i].Diverged(), f.Replicas[i].Standby()
-		}
-	}
 }
 
 // queryResults returns each sentinel's query error, for diagnosis when none of them reported a master.
@@ -211,85 +206,6 @@ func byAddr(a, b string) int {
 	nA, _ := strconv.Atoi(portA)
 	nB, _ := strconv.Atoi(portB)
 	return cmp.Or(strings.Compare(hostA, hostB), nA-nB)
-}
-
-// cachedInfo returns the source sentinel's cached INFO of each data server, by run ID.
-func (r *report) cachedInfo() map[string]*info.Server {
-	cache := map[string]*info.Server{}
-	if len(r.cache.Array) < 2 {
-		return cache
-	}
-	for _, e := range r.cache.Array[1].Array {
-		if len(e.Array) == 2 && !e.Array[1].IsNull() {
-			s := info.ParseServer(e.Array[1].Text(), time.Time{})
-			cache[s.RunID] = &s
-		}
-	}
-	return cache
-}
-
-// node builds a Node from a sentinel's fields and the server's INFO.
-func node(f fields, nodes map[string]nodeReply, cache map[string]*info.Server) Node {
-	n := Node{Addr: f.addr(), RunID: f["runid"], Flags: f["flags"], Trouble: f["trouble"],
-		Up: !f.flag("s_down") && !f.flag("disconnected"), DownFor: f.ms("s-down-time"), Offset: -1}
-	if n.Trouble == "" {
-		n.Trouble = faultFlag(f["flags"])
-	}
-	t := nodes[n.Addr]
-	s := t.info
-	switch {
-	case t.err != nil:
-		n.Refusal = client.Reason(t.err)
-		s = cache[n.RunID]
-	default:
-		n.Answered = s != nil
-		// A sentinel that has just started flags healthy nodes as disconnected until it connects.
-		n.Up = n.Up || n.Answered && !f.flag("s_down") && n.Trouble == ""
-	}
-	if s == nil {
-		return n
-	}
-	n.Version, n.Role, n.Loading, n.Guard = s.Version, s.RoleName(), s.Loading, string(s.Guard)
-	switch s.Role {
-	case info.RoleMaster:
-		n.Offset = s.MasterOffset
-	case info.RoleSlave:
-		n.Offset = s.Offset
-	}
-	n.Clients, n.Ops = max(s.Load.Clients, 0), max(s.Load.OpsPerSecond, 0)
-	n.LoopBusy, n.Busiest, n.InKBps, n.OutKBps = s.Load.LoopBusy, s.Load.ThreadBusy, s.Load.InKBps, s.Load.OutKBps
-	n.Memory, n.MaxMemory, n.Keys = s.Memory, s.MemoryMax, s.Keys
-	n.SaveError, n.CertificateExpires, n.Placement = s.SaveFailed, s.CertificateExpires, s.Placement
-	return n
-}
-
-// replica builds a Replica. master and own are the INFO of the master and the replica, and may be nil.
-// They take precedence over f, which Redis Sentinel refreshes only every ten seconds.
-func replica(m *Master, f fields, n Node, master, own *info.Server) Replica {
-	r := Replica{Node: n, Follows: net.JoinHostPort(f["master-host"], f["master-port"]),
-		LinkUp: f["master-link-status"] == "ok", LinkDown: f.ms("master-link-down-time"),
-		Priority: int(f.int("slave-priority")), Lag: -1, Silent: -Span(time.Millisecond)}
-	if own != nil && own.Role == info.RoleSlave {
-		r.Follows = own.MasterAddr.String()
-		if r.LinkUp = own.MasterLinkUp; r.LinkUp {
-			r.LinkDown = 0
-		}
-	}
-	if master == nil {
-		return r
-	}
-	link, connected := master.ReplicaLinks[n.Addr]
-	if r.Syncing = connected && !link.Online; link.Online {
-		r.Silent = Span(link.AckAge)
-	}
-	switch {
-	case m.Offset < 0 || !m.Answered:
-	case n.Answered && n.Offset >= 0:
-		r.Lag = max(0, m.Offset-n.Offset)
-	case connected && link.Offset >= 0:
-		r.Lag = max(0, m.Offset-link.Offset)
-	}
-	return r
 }
 
 // sentinels lists all seed and discovered sentinels, including unreachable ones.

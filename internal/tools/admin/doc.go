@@ -8,6 +8,6 @@
 //	v, err = d.Data(ctx, p.Masters[0].Addr, "INFO")
 //
 // It works with both Vedette sentinels and Redis Sentinel; Vedette-only fields are left empty for the
-// latter. access.go manages connections, inspect.go sends the queries, compose.go builds a [Snapshot]
-// from the replies, and facts.go prepares the input for package diagnosis. The last two do no I/O.
+// latter. access.go manages connections, inspect.go sends the queries, facts.go merges the replies into a
+// [topology.Set], and compose.go and project.go make a [Snapshot] of it. The last three do no I/O.
 package admin

@@ -17,7 +17,7 @@ import (
 )
 
 // facts merges the view of the sentinel that supplied r with the replies of all other sentinels and
-// servers. A Vedette sentinel supplies its own Facts; for Redis Sentinel they are derived from the
+// servers. A Vedette sentinel supplies its own description; for Redis Sentinel it is derived from the
 // standard replies.
 func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views []*sentinelView) *topology.Set {
 	f := r.facts
@@ -48,9 +48,8 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 			}
 		}
 	}
-	mergeNodeReply(&f.Master, nodes)
-	for i := range f.Replicas {
-		mergeNodeReply(&f.Replicas[i], nodes)
+	for _, s := range f.Servers() {
+		mergeNodeReply(s, nodes)
 	}
 	mergeConfig(f, nodes)
 	for _, a := range views {
@@ -166,16 +165,17 @@ func (a *sentinelView) joining() bool {
 	return a.err == nil && a.uptimeScore() == 0 && (state == "no-quorum" || state == "forming")
 }
 
-// deriveFacts builds Facts from the fields that Redis Sentinel also reports.
+// deriveFacts describes the replica set with the fields that Redis Sentinel also reports.
 func (r *report) deriveFacts(m *Master) *topology.Set {
-	f := &topology.Set{Unrecorded: true, Name: m.Name, Epoch: uint64(m.Epoch), Quorum: m.Quorum, Master: r.server(m, r.master),
+	f := &topology.Set{Unrecorded: true, Name: m.Name, Epoch: uint64(m.Epoch), Quorum: m.Quorum, Master: deriveServer(r.master.entry()),
 		Sentinels: []topology.Sentinel{{Addr: r.source.addr, Self: true, Up: true, SaysDown: r.master.flag("s_down")}}}
+	f.Master.LinkUp = true // a master has no link that could be down
 	if m.Agreed {
 		f.Votes = m.Quorum
 	}
 	for _, x := range r.replicas {
-		s := r.server(m, x)
-		s.Unfit = ineligibleCode(m, x)
+		s := deriveServer(x.entry())
+		s.Unfit = ineligibleCode(&s.Entry, &f.Master.Entry)
 		if f.Replicas = append(f.Replicas, s); s.Unfit == "" && f.Next == "" {
 			f.Next = s.Addr
 		}
@@ -185,7 +185,7 @@ func (r *report) deriveFacts(m *Master) *topology.Set {
 			SaysDown: x.flag("master_down"), Silent: time.Duration(x.ms("last-ping-sent"))})
 	}
 	if m.Failover != "" && m.Failover != "none" {
-		f.Running = &topology.Attempt{Old: m.Addr}
+		f.Running = &topology.Attempt{Old: f.Master.Addr}
 	}
 	if m.Paused {
 		f.Held = topology.Reason{Code: topology.Paused, For: max(0, time.Duration(m.PausedFor))}
@@ -199,14 +199,10 @@ func (r *report) deriveFacts(m *Master) *topology.Set {
 	return f
 }
 
-func (r *report) server(m *Master, x fields) topology.Server {
-	s := topology.Server{Addr: x.addr(), Role: x["role-reported"], Up: !x.flag("disconnected"), Down: x.flag("s_down"), Trouble: x["trouble"],
-		LinkUp: x["master-link-status"] == "ok" || x["master-link-status"] == "", LinkDown: time.Duration(x.ms("master-link-down-time"))}
-	if s.Trouble == "" {
-		s.Trouble = faultFlag(x["flags"])
-	}
-	if sent := time.Duration(x.ms("last-ping-sent")); sent > 0 {
-		s.Silent, s.CountsIn = sent, max(0, time.Duration(m.DownAfter)-sent)
+func deriveServer(e topology.Entry) topology.Server {
+	s := topology.NewServer(e)
+	if e.LastPingSent > 0 {
+		s.Silent, s.CountsIn = e.LastPingSent, max(0, e.DownAfter-e.LastPingSent)
 	}
 	return s
 }
@@ -217,19 +213,17 @@ const maxLinkDownFactor = 10
 
 // ineligibleCode applies Redis Sentinel's promotion rules to a replica. It returns why the replica
 // cannot be promoted, as a code that SENTINEL HISTORY also uses, or "" if it can.
-func ineligibleCode(m *Master, f fields) string {
-	down := f.ms("master-link-down-time")
-	linked := f["master-link-status"] == "ok"
+func ineligibleCode(e, master *topology.Entry) string {
 	switch {
-	case f.flag("s_down"):
+	case e.SDown:
 		return "s_down"
-	case f.flag("disconnected"):
+	case !e.Connected():
 		return "disconnected"
-	case f["slave-priority"] == "0":
+	case e.Priority == 0:
 		return "priority 0"
-	case !linked && down < 0 && f.int("slave-repl-offset") <= 1:
+	case !e.MasterLinkUp && e.MasterLinkDown < 0 && e.Offset <= 1:
 		return "never in sync"
-	case down > m.DownFor+maxLinkDownFactor*m.DownAfter:
+	case e.MasterLinkDown > master.SDownTime+maxLinkDownFactor*master.DownAfter:
 		return "master link down too long"
 	}
 	return ""

@@ -238,7 +238,7 @@ func (r *report) clientsPaused(addr string) bool {
 	if r.facts == nil {
 		return false
 	}
-	return slices.ContainsFunc(append([]topology.Server{r.facts.Master}, r.facts.Replicas...), func(s topology.Server) bool {
+	return slices.ContainsFunc(r.facts.Servers(), func(s *topology.Server) bool {
 		return s.Addr == addr && s.Up && s.Info.PausedAll && s.Info.Paused > 0
 	})
 }
