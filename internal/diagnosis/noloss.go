@@ -30,21 +30,7 @@ func (ck *checker) checkNoLoss() {
 		ck.reportSuperseded()
 		return
 	}
-	kind, impact := KindNoSpareInSync, ""
-	switch {
-	case c.State == "starting" && c.OtherZone:
-		impact = fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers, in two zones.", c.Need)
-	case c.State == "blocked" && c.OtherZone:
-		kind, impact = KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers in two zones (no-loss-other-zone).", c.Need)
-	case c.State == "starting":
-		impact = fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers.", c.Need)
-	case c.State == "blocked":
-		kind, impact = KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers, including the master.", c.Need)
-	case c.Prefer:
-		impact = fmt.Sprintf("One more failure can lose acknowledged writes. In-sync servers required: %d. Available: %d.", c.Need, c.Have)
-	default:
-		impact = "If one more in-sync server fails, no-loss mode will block writes."
-	}
+	kind, impact := noLossImpact(c)
 	if ck.f.Master.Down {
 		ck.reportLastInSync()
 		return
@@ -83,6 +69,23 @@ func (ck *checker) checkNoLoss() {
 	default:
 		ck.report(kind, "", impact).advise("Check the lag of each replica to find the one that is not acknowledging writes", cliCommand(ck.f.Master.Addr, "INFO replication"))
 	}
+}
+
+// noLossImpact returns what the state of no-loss mode, which is not safe, means for writes.
+func noLossImpact(c *topology.Copies) (kind Kind, impact string) {
+	switch {
+	case c.State == "starting" && c.OtherZone:
+		return KindNoSpareInSync, fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers, in two zones.", c.Need)
+	case c.State == "blocked" && c.OtherZone:
+		return KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers in two zones (no-loss-other-zone).", c.Need)
+	case c.State == "starting":
+		return KindNoSpareInSync, fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers.", c.Need)
+	case c.State == "blocked":
+		return KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers, including the master.", c.Need)
+	case c.Prefer:
+		return KindNoSpareInSync, fmt.Sprintf("One more failure can lose acknowledged writes. In-sync servers required: %d. Available: %d.", c.Need, c.Have)
+	}
+	return KindNoSpareInSync, "If one more in-sync server fails, no-loss mode will block writes."
 }
 
 func (ck *checker) reportOutOfSync(r *topology.Server) *Finding {
