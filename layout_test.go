@@ -213,7 +213,7 @@ func allowedImports() map[string][]string {
 
 		// Replay of the failover state machine.
 		"integration/internal/replay":           {"failover", "integration/internal/replay/recording"},
-		"integration/internal/replay/recording": {"failover"},
+		"integration/internal/replay/recording": {"failover", "internal/topology"},
 
 		// The chaos harness.
 		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/reference", "internal/reference/ca", "internal/tlsconfig", "internal/tools/profile", "internal/tools/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // The queries are run after each warning, and every queryInterval events. The replicated state is larger, and
@@ -75,9 +76,19 @@ func query(m *failover.Machine, now time.Time) []any {
 		}
 		strict := master.Settings
 		strict.OtherZone, strict.PreferAvailability = true, false
-		add(m.Replicas(now, name), m.Sentinels(now, name), m.Facts(now, name), m.Members(name), m.MasterDown(master.Addr),
+		add(m.Replicas(now, name), m.Sentinels(now, name), withoutEntries(m.Facts(now, name)), m.Members(name), m.MasterDown(master.Addr),
 			m.Standby(name), m.NoLossBeginning(name), m.NoLossObjection(name, &master.Settings), m.StopsWrites(name, &strict),
 			m.TakeoverRefusal(name, failover.FailoverRequest{Force: true}))
 	}
 	return results
+}
+
+// withoutEntries clears what the results of Master and Replicas already cover.
+func withoutEntries(set *topology.Set) *topology.Set {
+	if set != nil {
+		for _, s := range set.Servers() {
+			s.Entry = topology.Entry{}
+		}
+	}
+	return set
 }
