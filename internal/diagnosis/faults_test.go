@@ -85,11 +85,11 @@ func sentinelFaults() []faultCase {
 			f.Sentinels[0].Twin, f.Undecided.Code = "10.0.0.9:26379", topology.Forming
 		}, kind: KindDuplicateID, cause: "The sentinels 10.0.0.1:26379 and 10.0.0.9:26379 have the same myid", advice: "myid"},
 		{name: "a sentinel.conf names another address", edit: func(f *topology.Set) {
-			f.Sentinels[1].Ignored = []topology.Line{{"monitor", []string{"10.0.0.7", "6379", "2"}, "10.0.0.1:6379"}}
+			f.Sentinels[1].Ignored = []topology.Line{{Option: "monitor", Values: []string{"10.0.0.7", "6379", "2"}, Instead: "10.0.0.1:6379"}}
 		}, kind: KindDirectiveIgnored, cause: "A directive in sentinel.conf is ignored by the sentinel 10.0.0.2:26379: sentinel monitor m 10.0.0.7 6379 2.",
 			advice: "SENTINEL MONITOR m 10.0.0.7 6379 2", hint: true},
 		{name: "a sentinel.conf has another password", edit: func(f *topology.Set) {
-			f.Sentinels[0].Ignored = []topology.Line{{"auth-pass", []string{"******"}, "another one"}}
+			f.Sentinels[0].Ignored = []topology.Line{{Option: "auth-pass", Values: []string{"******"}, Instead: "another one"}}
 		}, kind: KindDirectiveIgnored, cause: "A directive in sentinel.conf is ignored by the sentinel 10.0.0.1:26379: sentinel auth-pass m ******.",
 			advice: "SENTINEL SET m auth-pass PASSWORD", hint: true},
 		{name: "duplicate announced address", edit: func(f *topology.Set) {
