@@ -277,6 +277,10 @@ func (n *Node) putOnline(r *Replica, now time.Time) {
 	}
 	r.state, r.ackAt = Online, now
 	r.wantAck, r.streaming = diskless, !diskless
+	if n.noLoss.member(r.copyID) != nil {
+		// The snapshot may have carried this member past the pending lease marker, so its ACK is no promise.
+		n.noLoss.lease.markerEnd = 0
+	}
 	n.logf(Notice, "Synchronization with replica %s succeeded", r.Name())
 }
 

@@ -25,7 +25,7 @@ type lease struct {
 	// requestedAt is the time just before the master last asked its replicas to renew the lease.
 	requestedAt time.Time
 	// markerEnd is the stream offset after the last lease renewal request. It is 0 once all in-sync
-	// replicas have acknowledged that request.
+	// replicas have acknowledged that request, or one may have skipped it in a full sync.
 	markerEnd Offset
 	expiresAt time.Time // no other server can become master before this time
 }

@@ -65,3 +65,40 @@ func TestPromiseNotToLead(t *testing.T) {
 	restarted.now = restarted.now.Add(promiseDuration)
 	restarted.execNoLoss(lead, "")
 }
+
+// A member that keeps its copy ID through a full sync never receives a lease marker that precedes the
+// snapshot. Its ACK of the snapshot is therefore no promise.
+func TestFullSyncGrantsNoLease(t *testing.T) {
+	w := newActiveMaster(t, 0)
+	w.conf.DisklessDelay = 0
+	r := w.connectSyncedReplica(2, "aa")
+	w.proposedSet()
+	w.commitProposal(1, 1)
+	w.drop(r, w.now)
+	w.RenewLease(w.now)
+	requestedAt := w.now
+
+	p := modernPeer
+	if _, err := w.Meet(&p, splitArgs("1 aa aa")); err != nil {
+		t.Fatal(err)
+	}
+	r = w.replica(2, "PSYNC ? -1", p)
+	for r.State() == WaitStart {
+		w.advance(10 * time.Millisecond)
+	}
+	w.syncs[len(w.syncs)-1].Transfer.Finish(nil)
+	drain(r)
+	w.Turn(w.now)
+	w.ackTo(r, w.stream.Offset())
+	if w.Confirmed() != w.stream.Offset() || w.now.Sub(requestedAt) >= leaseDuration {
+		t.Fatalf("the replica is %v after %v", r.State(), w.now.Sub(requestedAt))
+	}
+	if w.Leased(w.now) {
+		t.Error("lease is valid although the replica has not received the marker")
+	}
+	w.advance(leaseRenewInterval)
+	w.RenewLease(w.now)
+	if w.ackTo(r, w.stream.Offset()); !w.Leased(w.now) {
+		t.Error("the next marker grants no lease")
+	}
+}
