@@ -196,6 +196,14 @@ func allowedImports() map[string][]string {
 		"failover/internal/noloss":    {"failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/failpoint", "internal/info", "internal/lineage/generation", "internal/topology"},
 		"failover/internal/shards":    {"failover/internal/commands", "failover/internal/monitor", "failover/internal/promotion", "failover/internal/state", "internal/failpoint", "internal/info"},
 
+		// Executable specifications, for tests only. They share no code with what they specify.
+		"internal/testsupport/modelcheck":   {},
+		"failover/internal/model/noloss":    {"internal/testsupport/modelcheck"},
+		"failover/internal/model/lease":     {"internal/testsupport/modelcheck"},
+		"failover/internal/model/authority": {"internal/testsupport/modelcheck"},
+		"failover/internal/model/migration": {"internal/testsupport/modelcheck"},
+		"internal/proxy/model":              {"internal/testsupport/modelcheck"},
+
 		// Backup and restore.
 		"internal/backup":         {"internal/backup/", "internal/desired", "internal/lineage", "internal/resp", "internal/topology"},
 		"internal/backup/archive": {"internal/backup/catalog", "internal/backup/objects", "internal/backup/stream", "internal/encoding/rdb", "internal/lineage", "internal/resp"},
@@ -412,6 +420,17 @@ func TestRequiredLibrariesAreInTheBinary(t *testing.T) {
 	}
 }
 
+// Every model imports the checker, so none is in the binary if the checker is not.
+func TestModelsAreNotInTheBinary(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", ".").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if slices.Contains(strings.Fields(string(out)), module+"/internal/testsupport/modelcheck") {
+		t.Error("the binary contains a model or the model checker")
+	}
+}
+
 // Each third-party dependency is imported only by its designated packages.
 func TestDependenciesAreConfined(t *testing.T) {
 	importers := map[string][]string{
@@ -453,6 +472,9 @@ func TestDecisionsArePure(t *testing.T) {
 		module + "/internal/lineage", module + "/internal/text/plural", module + "/internal/text/human", module + "/internal/text/shellquote", module + "/server/cluster/wire", module + "/internal/failpoint"} // failpoint is a no-op without its build tag
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		if strings.HasPrefix(name, "failover/internal/model/") {
+			continue
+		}
 		if !strings.HasPrefix(name, "failover/internal/") && !slices.Contains([]string{"failover", "internal/desired", "internal/diagnosis", "internal/topology", "server/cluster", "internal/lineage", "sentinel/internal/membership", "internal/backup/catalog"}, name) {
 			continue
 		}

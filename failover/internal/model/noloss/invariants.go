@@ -1,0 +1,64 @@
+package noloss
+
+import "github.com/vedette-ha/vedette/internal/testsupport/modelcheck"
+
+func invariants() []modelcheck.Property[state] {
+	return []modelcheck.Property[state]{
+		// What clients see. Every reply is a function of a prefix of one stream, so these two imply
+		// linearizability for all data types.
+		{Name: "SingleHistory", Holds: func(s state) bool { return !s.forked }},
+		{Name: "FreshReads", Holds: func(s state) bool { return !s.staleRead }},
+		// Why they hold.
+		{Name: "MembersHaveAckedWrites", Holds: membersHaveAckedWrites},
+		{Name: "MasterAwaitsMembers", Holds: masterAwaitsMembers},
+		{Name: "OneMasterPerTerm", Holds: oneMasterPerTerm},
+	}
+}
+
+// A server whose copy ID is in the committed in-sync set has every acknowledged write.
+func membersHaveAckedWrites(s state) bool {
+	for i := range numServers {
+		if s.current().set.has(s.copyOf(i)) && !s.servers[i].data.contains(s.acknowledged) {
+			return false
+		}
+	}
+	return true
+}
+
+// The master of the current term waits for at least the committed in-sync set.
+func masterAwaitsMembers(s state) bool {
+	now := s.current()
+	m := s.servers[now.master.server()].active
+	return m.term != now.term || m.members().has(now.set)
+}
+
+func oneMasterPerTerm(s state) bool {
+	for i := range numServers {
+		for j := range i {
+			if s.servers[i].leads() && s.servers[i].active.term == s.servers[j].active.term {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// bug is a deliberate departure from the protocol. The tests require that each violates an invariant.
+type bug string
+
+const (
+	promoteAnyReplica   bug = "promote a replica outside the in-sync set"
+	reuseTerm           bug = "select a second target in the same term"
+	commitStaleProposal bug = "commit a proposal for an older term or version"
+	resumeTerm          bug = "resume a term after a restart"
+	followOldTerm       bug = "replicate from the master of an older term"
+	replyBeforeAcks     bug = "acknowledge a write without ACKs"
+	skipDisconnected    bug = "stop waiting for a member without a Raft entry"
+	awaitOnlyCommitted  bug = "do not wait for a proposed member"
+	joinBeforeCatchUp   bug = "propose a replica that has not caught up"
+	readLocally         bug = "reply to a read immediately with confirmed data"
+	readUnconfirmed     bug = "reply to a read immediately with unconfirmed data"
+	readWithoutBarrier  bug = "hold a read only until its data is confirmed"
+	keepDivergedTail    bug = "continue the stream after diverging"
+	keepCopyID          bug = "keep the copy ID after losing data"
+)

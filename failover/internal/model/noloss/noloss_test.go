@@ -1,0 +1,58 @@
+package noloss
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/modelcheck"
+)
+
+func verify(t *testing.T, sizes ...spec) {
+	for _, c := range sizes {
+		t.Run(fmt.Sprintf("%+v", c), c.model().Verify)
+	}
+}
+
+func TestModel(t *testing.T) {
+	verify(t,
+		spec{Writes: 2, Failovers: 1, Proposals: 2},
+		spec{Writes: 2, Failovers: 1, Proposals: 1, Reads: true},
+		spec{Writes: 2, Failovers: 2},
+		spec{Writes: 1, Failovers: 1, Proposals: 1, Crashes: 1},
+		spec{Writes: 1, Failovers: 1, Proposals: 1, Restarts: 1, Resyncs: 1, Durable: true},
+	)
+}
+
+func TestLargeModel(t *testing.T) {
+	modelcheck.NeedLarge(t)
+	verify(t,
+		spec{Writes: 2, Failovers: 2, Proposals: 1},
+		spec{Writes: 3, Failovers: 1, Proposals: 2, Reads: true},
+		spec{Writes: 2, Failovers: 1, Proposals: 2, Crashes: 1},
+		spec{Writes: 2, Failovers: 1, Proposals: 2, Restarts: 1, Durable: true},
+	)
+}
+
+func TestSeededBugs(t *testing.T) {
+	for _, tt := range []struct {
+		spec
+		violates string
+	}{
+		{spec{Bug: promoteAnyReplica, Writes: 1, Failovers: 1, Proposals: 1}, "MembersHaveAckedWrites"},
+		{spec{Bug: reuseTerm, Failovers: 2}, "OneMasterPerTerm"},
+		{spec{Bug: commitStaleProposal, Proposals: 2}, "MasterAwaitsMembers"},
+		{spec{Bug: resumeTerm, Proposals: 2, Restarts: 1}, "MasterAwaitsMembers"},
+		{spec{Bug: followOldTerm, Writes: 1, Failovers: 1, Durable: true}, "MembersHaveAckedWrites"},
+		{spec{Bug: replyBeforeAcks, Writes: 1}, "MembersHaveAckedWrites"},
+		{spec{Bug: skipDisconnected, Writes: 1, Failovers: 1}, "MembersHaveAckedWrites"},
+		{spec{Bug: awaitOnlyCommitted, Writes: 1, Proposals: 2}, "MembersHaveAckedWrites"},
+		{spec{Bug: joinBeforeCatchUp, Writes: 1, Proposals: 2}, "MembersHaveAckedWrites"},
+		{spec{Bug: readLocally, Writes: 1, Failovers: 1}, "FreshReads"},
+		{spec{Bug: readUnconfirmed, Writes: 1, Reads: true}, "MembersHaveAckedWrites"},
+		{spec{Bug: readWithoutBarrier, Writes: 1, Failovers: 1, Reads: true}, "FreshReads"},
+		{spec{Bug: keepDivergedTail, Writes: 2, Failovers: 1}, "MembersHaveAckedWrites"},
+		{spec{Bug: keepCopyID, Writes: 1, Crashes: 1}, "MembersHaveAckedWrites"},
+	} {
+		t.Run(string(tt.Bug), func(t *testing.T) { tt.model().Expect(t, tt.violates) })
+	}
+}
