@@ -102,8 +102,7 @@ const (
 	takeover
 )
 
-func (c claim) isAssignment() bool { return c.by == log1 || c.by == log2 }
-func (l source) String() string    { return "Raft log " + string('0'+rune(l)) }
+func (l source) String() string { return "Raft log " + string('0'+rune(l)) }
 
 // An epoch packs the change number, a count of assignments and a count of the nodes' own increments. The
 // implementation reserves 24 bits for assignments and 16 for increments.
