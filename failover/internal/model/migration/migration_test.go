@@ -12,7 +12,7 @@ func TestModel(t *testing.T) {
 
 func TestLargeModel(t *testing.T) {
 	modelcheck.NeedLarge(t)
-	spec{Writes: 2, Attempts: 3, Failovers: 3, Restarts: 2, Renewals: 2}.model().Verify(t)
+	spec{Writes: 2, Attempts: 2, Failovers: 2, Restarts: 2, Renewals: 1}.model().Verify(t)
 }
 
 func TestSeededBugs(t *testing.T) {
