@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 
@@ -112,9 +111,7 @@ func (h restoreHost) NewReplayer(from loader.Source) restore.Replayer { return h
 func (p *player) Limits() *resp.Limits         { return &p.s.limitsStream }
 func (p *player) HasModule(args [][]byte) bool { return p.s.code.HasModule(args) }
 
-func (p *player) HasLibrary(source []byte) bool {
-	return slices.ContainsFunc(p.s.code.Engine.Codes(), func(code []byte) bool { return bytes.Equal(code, source) })
-}
+func (p *player) LibrarySources() [][]byte { return p.s.code.Engine.Codes() }
 
 func (p *player) Define(commands [][]byte, keepModules bool) {
 	p.s.defineIndexes(p.s.code.DefineModules(commands, keepModules), false)

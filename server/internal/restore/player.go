@@ -1,8 +1,10 @@
 package restore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
@@ -18,8 +20,8 @@ type Replayer interface {
 	Execute(cmd *command.Command, args [][]byte) error
 	// Limits returns the protocol limits for the commands stored in a file.
 	Limits() *resp.Limits
-	// HasLibrary reports whether the function library with this source is loaded.
-	HasLibrary(source []byte) bool
+	// LibrarySources returns a copy of the source of each loaded function library.
+	LibrarySources() [][]byte
 	// HasModule reports whether the module that a MODULE RESTORE command defines is loaded.
 	HasModule(args [][]byte) bool
 	// Define replaces the search indexes and modules with those that commands define. With keepModules,
@@ -55,8 +57,9 @@ var (
 
 // Libraries loads the file's function libraries.
 func (p *Player) Libraries(sources [][]byte) error {
+	present := p.LibrarySources()
 	for _, source := range sources {
-		if !p.may.Functions && !p.HasLibrary(source) {
+		if !p.may.Functions && !slices.ContainsFunc(present, func(code []byte) bool { return bytes.Equal(code, source) }) {
 			return errRestoreFunctions
 		}
 	}
