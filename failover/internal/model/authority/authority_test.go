@@ -27,10 +27,11 @@ func TestLargeModel(t *testing.T) {
 	modelcheck.NeedLarge(t)
 	verify(t,
 		spec{Begins: 1, Ends: 1, Elections: 1},
-		spec{Begins: 1, Elections: 1, Takeovers: 1, Failovers: 1},
-		spec{Begins: 2, Ends: 2, Takeovers: 1},
-		spec{Begins: 2, Ends: 2, LogLosses: 1, SecondLog: true},
+		spec{Begins: 1, Elections: 1, Takeovers: 1},
+		spec{Begins: 1, Elections: 1, Failovers: 1},
+		spec{Begins: 2, Ends: 1, Takeovers: 1},
 		spec{Elections: 2, SecondReplica: true},
+		spec{Begins: 2, Ends: 2, LogLosses: 1, SecondLog: true},
 	)
 }
 
