@@ -13,10 +13,10 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false
 ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 
 # The race detector needs a separate build. It skips the integration tests, which it slows down
-# tenfold, and three slow packages whose code and tests start no goroutines. -cpu 1 avoids a race
+# tenfold, and the models and three slow packages, whose code and tests start no goroutines. -cpu 1 avoids a race
 # detector crash when two timers in a testing/synctest bubble fire concurrently
 # (https://go.dev/issue/78156).
-RACE_PACKAGES = $(GO) list ./... | grep -vE '/integration|/(server/cluster|internal/lua|keyspace/json)$$'
+RACE_PACKAGES = $(GO) list ./... | grep -vE '/integration|/model(/|$$)|/(server/cluster|internal/lua|keyspace/json)$$'
 RACE = $(GO) test -pgo=off -vet=off -timeout 15m -race -cpu 1
 # These packages are slow under the race detector, so only make nightly applies it to them.
 NIGHTLY_RACE = /(server/(search|search/vector|indexes|wasm|keyspace)|proxy/session)$$
@@ -114,6 +114,7 @@ nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make ch
 	$(GO) test -timeout 24h ./internal/proxy/session -run RandomPrograms -args -programs $(SEEDS)
 	$(ONE_BUILD) -timeout 1h -run '^TestProxy' ./integration -args -proxy.all -random.commands 100000
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
+	$(GO) test -p 1 -timeout 1h -run LargeModel ./failover/internal/model/... ./internal/proxy/model -args -large
 	$(GO) test -timeout 24h ./sentinel/internal/membership -run Model -args -more-faults 1
 	rm -rf bin/old && mkdir bin/old && git archive e3a198b | tar -x -C bin/old && cd bin/old && $(GO) build -buildvcs=false -o ../vedette-old .
 	rm -rf bin/old
