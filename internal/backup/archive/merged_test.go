@@ -1,6 +1,10 @@
 package archive
 
 import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -43,4 +47,33 @@ func TestReplacedSegmentsInALockedBucket(t *testing.T) {
 	if left := slices.DeleteFunc(must(s.List(t.Context(), streamDir)), func(o objects.Object) bool { return isMerged(o.Name) }); len(left) > 0 {
 		t.Errorf("%d small segments are left", len(left))
 	}
+}
+
+// corruptingStore alters the last byte of each merged segment, but reports success.
+type corruptingStore struct{ objects.Store }
+
+func (s corruptingStore) Put(ctx context.Context, name string, content io.ReaderAt, size int64) error {
+	stored := must(io.ReadAll(io.NewSectionReader(content, 0, size)))
+	if isMerged(name) {
+		stored[size-1] ^= 1
+	}
+	return s.Store.Put(ctx, name, bytes.NewReader(stored), size)
+}
+
+func TestMergeKeepsSegmentsUnlessTheirReplacementIsIntact(t *testing.T) {
+	f := newFixture(t, Keys{})
+	f.Store = corruptingStore{f.Store}
+	f.fill()
+	before := f.files()
+	merge := func() error {
+		return f.spool.Merge(t.Context(), true, func(*catalog.Segment, []string) { t.Error("a damaged segment has replaced others") })
+	}
+	if err := merge(); !errors.As(err, new(*Damage)) {
+		t.Errorf("Merge = %v", err)
+	}
+	check(t, merge()) // the window is not uploaded again
+	if after := f.files(); !slices.Equal(after, before) {
+		t.Errorf("the objects have changed from %v to %v", before, after)
+	}
+	f.wantRestorable(1)
 }

@@ -21,7 +21,7 @@ import (
 
 // A Spool stores what it has received about once per second, which keeps the recovery point recent. To
 // keep the number of objects small, it stores each window of a few minutes again as one segment, and
-// then deletes the small ones, unless the bucket is locked.
+// deletes the small ones once it has read that back, unless the bucket is locked.
 const (
 	windowPeriod = 5 * time.Minute
 	windowBytes  = 64 << 20
@@ -167,30 +167,42 @@ func (s *Spool) Merge(ctx context.Context, all bool, merged func(segment *catalo
 		if w == nil {
 			return nil
 		}
-		var replaced []string
+		var segment *catalog.Segment
+		var err error
 		if len(w.objects) > 1 {
-			segment, err := s.archive.putSegment(ctx, w.file, w.parts, 0, w.tag+mergedSuffix)
-			if err != nil {
+			if segment, err = s.archive.putSegment(ctx, w.file, w.parts, 0, w.tag+mergedSuffix); err != nil {
 				return err
 			}
-			replaced = w.objects
-			merged(segment, replaced)
 		}
 		s.mu.Lock()
 		s.windows = s.windows[1:]
 		s.mu.Unlock()
 		w.file.Close()
-		if err := s.deleteReplaced(ctx, replaced); err != nil { // the next prune deletes what remains
+		if segment == nil {
+			continue
+		}
+		// After an error from here on, the next prune deletes whatever is a duplicate.
+		if err := s.readBack(ctx, segment); err != nil {
+			return err
+		}
+		merged(segment, w.objects)
+		if err := s.deleteReplaced(ctx, w.objects); err != nil {
 			return err
 		}
 	}
 }
 
+// readBack verifies a merged segment before it replaces others, and deletes it if it is damaged.
+func (s *Spool) readBack(ctx context.Context, segment *catalog.Segment) error {
+	err := s.archive.CheckSegment(ctx, segment)
+	if d, ok := errors.AsType[*Damage](err); ok && !d.Unreadable {
+		_ = s.archive.Store.Delete(ctx, segment.Object) // the bucket may be locked
+	}
+	return err
+}
+
 // deleteReplaced deletes segments, oldest first. If the first is protected, so are the others.
 func (s *Spool) deleteReplaced(ctx context.Context, names []string) error {
-	if len(names) == 0 {
-		return nil
-	}
 	err := s.archive.Store.Delete(ctx, names[0])
 	if err == nil {
 		err = s.archive.Delete(ctx, names[1:])
