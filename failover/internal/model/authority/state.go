@@ -63,7 +63,7 @@ type raftLog struct {
 	newest          claim
 
 	// The change numbers for which CLUSTER OBEY and CLUSTER FREE are in flight, as bit sets.
-	obeys, frees uint8
+	pendingObey, pendingFree uint8
 
 	lost bool
 	// History variables.

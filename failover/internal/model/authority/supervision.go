@@ -45,7 +45,7 @@ func (c spec) raftSteps(s *state, l source, next *successors) {
 	}
 	if s.logLosses < c.LogLosses {
 		t := *s
-		*t.log(l) = raftLog{lost: true, obeys: log.obeys, frees: log.frees}
+		*t.log(l) = raftLog{lost: true, pendingObey: log.pendingObey, pendingFree: log.pendingFree}
 		t.logLosses++
 		next.Step(t, "%v is lost", l)
 	}
@@ -64,7 +64,7 @@ func (s *state) nextChange() (last uint8) {
 func (c spec) begin(s state, l source, change uint8) state {
 	log := s.log(l)
 	log.phase, log.change, log.named = collecting, change, nodeB.set()|nodeC.set()
-	log.obeys |= 1 << change
+	log.pendingObey |= 1 << change
 	if c.Bug == readBeforePromise {
 		log.merge(s.nodes[nodeB])
 	}
@@ -95,7 +95,7 @@ func (c spec) commitMap(s state, l source) state {
 	passedOver := !s.all(func(i id, n node) bool {
 		return log.promised&i.set() == 0 || n.owner != i || n.ownerEpoch <= log.newest.epoch
 	})
-	*log = raftLog{phase: supervising, change: log.change, obeys: log.obeys, frees: log.frees, passedOver: passedOver}
+	*log = raftLog{phase: supervising, change: log.change, pendingObey: log.pendingObey, pendingFree: log.pendingFree, passedOver: passedOver}
 	return s
 }
 
@@ -138,7 +138,7 @@ func (s state) timeOut(l source) state {
 func (s state) end(l source) state {
 	log := s.log(l)
 	change := log.change + 1
-	*log = raftLog{phase: releasing, change: change, obeys: log.obeys, frees: log.frees | 1<<change}
+	*log = raftLog{phase: releasing, change: change, pendingObey: log.pendingObey, pendingFree: log.pendingFree | 1<<change}
 	s.ends++
 	return s
 }
@@ -146,7 +146,7 @@ func (s state) end(l source) state {
 func (c spec) forget(s state, l source) state {
 	log := s.log(l)
 	if log.phase, log.change = idle, 0; c.Bug == forgetBeforeRelease {
-		log.frees = 0
+		log.pendingFree = 0
 	}
 	return s
 }
@@ -159,11 +159,11 @@ func (c spec) changeSteps(s *state, l source, i id, next *successors) {
 	for change := uint8(1); change <= maxChange; change++ {
 		newer := change > n.change || c.Bug == ignoreChangeNumber
 		aboveEpochs := change > n.currentEpoch.change() || c.Bug == ignoreChangeNumber || c.Bug == abortRaisesEpoch
-		if log.obeys&(1<<change) != 0 && newer && aboveEpochs && (ours || c.Bug == obeyAnyLog) {
-			next.Step(c.obey(*s, l, i, change), "%v executes CLUSTER OBEY %d from %v", i, change, l)
+		if log.pendingObey&(1<<change) != 0 && newer && aboveEpochs && (ours || c.Bug == obeyAnyLog) {
+			next.Step(c.executeObey(*s, l, i, change), "%v executes CLUSTER OBEY %d from %v", i, change, l)
 		}
-		if log.frees&(1<<change) != 0 && newer && ours {
-			next.Step(c.free(*s, l, i, change), "%v executes CLUSTER FREE %d from %v", i, change, l)
+		if log.pendingFree&(1<<change) != 0 && newer && ours {
+			next.Step(c.executeFree(*s, l, i, change), "%v executes CLUSTER FREE %d from %v", i, change, l)
 		}
 	}
 	if log.lost && n.supervisor == l {
@@ -173,7 +173,7 @@ func (c spec) changeSteps(s *state, l source, i id, next *successors) {
 	}
 }
 
-func (c spec) obey(s state, l source, i id, change uint8) state {
+func (c spec) executeObey(s state, l source, i id, change uint8) state {
 	n, log := &s.nodes[i], s.log(l)
 	if n.supervisor, n.change = l, change; c.Bug != countLateVotes {
 		n.election, n.votes = 0, 0
@@ -186,9 +186,9 @@ func (c spec) obey(s state, l source, i id, change uint8) state {
 	return s
 }
 
-// free delivers the final assignment, if there was a slot map. An unsupervised node only records the
+// executeFree delivers the final assignment, if there was a slot map. An unsupervised node only records the
 // change number, so that it rejects a delayed CLUSTER OBEY.
-func (c spec) free(s state, l source, i id, change uint8) state {
+func (c spec) executeFree(s state, l source, i id, change uint8) state {
 	if s.nodes[i].supervisor == unsupervised {
 		s.nodes[i].change = change
 		return s
