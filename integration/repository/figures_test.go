@@ -29,9 +29,9 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 			t.Fatal(err)
 		}
 		if strings.Contains(cell, "no recovery") {
-			return fmt.Sprintf("over %d s", int(ms/1000))
+			return fmt.Sprintf("a client was still blocked when the run ended after %d s", int(ms/1000))
 		}
-		return fmt.Sprintf("%.2f s", ms/1000)
+		return fmt.Sprintf("%.0f ms", ms)
 	}
 	const failed, lost = 0, 1
 	count := func(cell string, which int) string { return strings.Split(cell, ", ")[which] }
@@ -42,6 +42,9 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 	add("Master killed: longest pause", pause(killed[1]), pause(killed[4]))
 	add("Master killed: errors of ten clients", count(killed[3], failed), count(killed[5], failed))
 	add("Master's host frozen: longest pause", pause(frozen[1]), pause(frozen[4]))
+	replica := faults[row(faults, "A replica's host powered off")]
+	add("A replica's host lost: longest pause", pause(replica[1]), pause(replica[4]))
+	add("Planned failover: longest pause", pause(planned[1]), pause(planned[4]))
 	add("Planned failover: acknowledged writes lost", count(planned[3], lost), count(planned[5], lost))
 	for _, command := range []string{"SET", "GET"} {
 		i := row(throughput, command)
@@ -53,6 +56,11 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 	old := regexp.MustCompile(`\| Measurement .*\n(\|.*\n)+`).Find(readme)
 	if old == nil {
 		t.Fatal("the README has no table of measurements", err)
+	}
+	_, notes, _ := strings.Cut(readFile(t, "docs/reference/figures.md"), "<!-- bench faults -->")
+	pairs := regexp.MustCompile(`Pairs: \d+`).FindString(notes)
+	if strings.Contains(string(readme), "Each fault row is a single run") != (pairs == "Pairs: 1") {
+		t.Errorf("the README misstates the number of runs; the faults suite has %q", pairs)
 	}
 	golden.Text(t, "README.md", strings.Replace(string(readme), string(old), table, 1))
 }
