@@ -74,6 +74,9 @@ type Options struct {
 	// Turn, if set, is called before each event-loop iteration and periodically during a busy script.
 	// It serves as a liveness heartbeat. Simulations may block in it.
 	Turn func()
+	// Trace, if set, is called before Turn with the text of INFO replication. Simulations use it to check
+	// invariants after each event-loop iteration.
+	Trace func(replicationInfo string)
 	// Wall, if set, maps time.Now to the server's wall-clock time, to simulate clock jumps.
 	Wall func(time.Time) time.Time
 	// StartupGrace is how long a master delays writes after startup if no marker file says that
@@ -261,6 +264,9 @@ func New(o Options) (*Server, error) {
 	s.loop.Init(o.Wall)
 	s.listeners = frontend.NewListeners(&s.log)
 	s.listeners.TLSHandshake, s.listeners.OnAccept = s.tlsHandshake, s.enqueueAccepted
+	if o.Trace != nil {
+		s.onIteration = func() { o.Trace(string(s.info([][]byte{[]byte("replication")}))); o.Turn() }
+	}
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
 	s.watched = make([]watchers, s.cfg.Databases)
