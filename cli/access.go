@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/admin/profile"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
@@ -272,7 +273,7 @@ func (s *connSettings) roleOf(addr string) profile.Role {
 
 // readsPipe reports whether a password or certificate comes from a pipe, which can be read only once.
 func (s *connSettings) readsPipe() bool {
-	return slices.ContainsFunc(profile.Options(), func(o profile.Option) bool { return o.IsPath && isPipe(s.value(o.Name)) })
+	return slices.ContainsFunc(profile.Options(), func(o profile.Option) bool { return o.IsPath && fscheck.IsPipe(s.value(o.Name)) })
 }
 
 // reloadCredentials makes every new connection read the password and certificate files again. If that

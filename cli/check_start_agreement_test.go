@@ -24,6 +24,20 @@ func writeFiles(t *testing.T, dir string, pairs ...string) {
 	}
 }
 
+// describeTree lists the mode, size and modification time of everything in dir.
+func describeTree(t *testing.T, dir string) (list string) {
+	err := filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
+		if err == nil {
+			list += fmt.Sprintln(path, info.Mode(), info.Size(), info.ModTime())
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
 // reallyStarts reports whether a process becomes ready, which is when it writes its PID file.
 func reallyStarts(t *testing.T, role, dir string) (ready bool, log string) {
 	r, w, err := os.Pipe()
@@ -62,6 +76,10 @@ func TestCheckStartAgreesWithTheStart(t *testing.T) {
 		{both, "logfile conf/log"},
 		{both, "port 0"},
 		{both, "unixsocket s"},
+		{both, "bind -192.0.2.1"},
+		{both, "bind 192.0.2.1\nport 0\nunixsocket s"},
+		{"sentinel", "sentinel monitor m 127.0.0.1 $BUS 1\nsentinel notification-script m gone"},
+		{"server", aof, "appendonly.aof", "", manifest, "file appendonly.aof seq 1 type b\n"},
 		{both, "unixsocket gone/s"},
 		{both, "unixsocket conf"},
 		{both, "unixsocket conf/s"},
@@ -70,6 +88,7 @@ func TestCheckStartAgreesWithTheStart(t *testing.T) {
 		{both, "aclfile users", "users", "garbage"},
 		{both, "tls-port $BUS"},
 		{both, "rename-command pong x"},
+		{both, "rename-command client|list x"},
 		{both, "rename-command flushall ''"},
 		{both, "rename-command ping info"},
 		{both, "rename-command ping ''\nrename-command ping ''"},
@@ -110,7 +129,11 @@ func TestCheckStartAgreesWithTheStart(t *testing.T) {
 				}
 				writeFiles(t, dir, files...)
 				t.Chdir(dir)
+				before := describeTree(t, dir)
 				status, verdict, _ := run(t, "vedette", "check-start", role, "conf")
+				if after := describeTree(t, dir); after != before {
+					t.Errorf("%q: the check changed\n%sinto\n%s", c[1:], before, after)
+				}
 				if ready, log := reallyStarts(t, role, dir); ready != (status == 0) {
 					t.Errorf("%q: %sbut ready is %t:\n%s", c[1:], verdict, ready, log)
 				}

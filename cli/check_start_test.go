@@ -35,6 +35,7 @@ func TestStartCheckNamesWhatIsUnusable(t *testing.T) {
 		{dataServer, "tls-port 1\ntls-auth-clients no\ntls-cert-file " + expired + "\ntls-key-file " + key, "", expired + " expired"},
 	} {
 		dir := t.TempDir()
+		t.Chdir(dir)
 		file := filepath.Join(dir, "conf")
 		err := os.WriteFile(file, []byte("dir "+dir+"\n"+c.conf+"\n"), 0o600)
 		if link := filepath.Join(dir, c.unusable); err == nil && c.unusable != "" {
@@ -45,7 +46,7 @@ func TestStartCheckNamesWhatIsUnusable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = checkStart(invocation{role: c.role, file: file}, nil, func(string) error { return nil }, nil, nil)
+		err = checkStart(invocation{role: c.role, file: file}, nil)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q %s: got %v, want %q", c.conf, c.unusable, err, c.want)
 		}
@@ -75,7 +76,7 @@ func TestStartReasonHidesAPasswordInPlaceOfAMasterName(t *testing.T) {
 	if err := os.WriteFile(file, []byte("sentinel monitor m 127.0.0.1 6379 2\nsentinel auth-pass hunter2 m\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err := checkStart(invocation{role: sentinelNode, file: file}, nil, func(string) error { return nil }, nil, nil)
+	err := checkStart(invocation{role: sentinelNode, file: file}, nil)
 	if reason := startReason(err); strings.Contains(reason, "hunter2") || !strings.Contains(reason, "conf:2: No such master") {
 		t.Error(reason)
 	}

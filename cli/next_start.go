@@ -19,12 +19,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/exits"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/platform/pressure"
 	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/internal/topology"
-	"github.com/vedette-ha/vedette/sentinel"
-	"github.com/vedette-ha/vedette/server"
 )
 
 // This file has a running process check that it would start again, and record why it ends.
@@ -114,40 +113,34 @@ func (p *process) startChecker(b *installedBinary) func(context.Context) error {
 		inv.file = absolute(inv.file)
 	}
 	inv.workDir, inv.stdin, inv.options = b.dir, false, p.stdin+"\n"+inv.options
-	if isPipe(inv.file) {
+	if fscheck.IsPipe(inv.file) {
 		return func(ctx context.Context) error { _, err := b.check(ctx); return err }
 	}
-	var scanner dataScanner
 	configDir := filepath.Dir(inv.file)
 	device := deviceOf(configDir)
-	intact, _ := readStart(inv.file, conf.MaxFileBytes)
+	intact, _ := fscheck.ReadStart(inv.file, conf.MaxFileBytes)
 	return func(ctx context.Context) error {
 		replaced, err := b.check(ctx)
 		if err != nil {
 			return err
 		}
-		if text, err := readStart(inv.file, conf.MaxFileBytes); err == nil && isTruncated(text, intact) {
+		if text, err := fscheck.ReadStart(inv.file, conf.MaxFileBytes); err == nil && isTruncated(text, intact) {
 			return fmt.Errorf("%s is empty or truncated, so it would start without all of its settings and users", inv.file)
 		} else if err == nil {
 			intact = text
 		}
 		var conflict error // with the running state, which the installed binary cannot judge
-		err = checkStart(inv, nil, func(string) error { return nil }, func(next *server.Config) {
-			scanner.watch(ctx, next, signals.Of(&p.log.Logger).RequestStartCheck)
-			conflict = p.serverCheck.Run(ctx, next)
-		}, func(next *sentinel.Config) {
-			if !filepath.IsAbs(next.Dir) {
-				next.MissingScripts = nil // they were looked up from the wrong directory
-			}
-			conflict = p.sentinelCheck.Run(ctx, next)
-		})
+		next, err := loadPlan(inv, nil)
+		if err == nil {
+			conflict, err = next.compare(ctx, p), checkPlan(next)
+		}
 		if err != nil || replaced {
 			err = b.checkStart(ctx, inv, err)
 		}
 		if _, missing := os.Stat(inv.file); inv.file != "" && errors.Is(missing, fs.ErrNotExist) && deviceOf(configDir) != device {
 			return fmt.Errorf("the directory %s %s", configDir, info.DirectoryGone)
 		}
-		return cmp.Or(err, conflict, scanner.err())
+		return cmp.Or(err, conflict)
 	}
 }
 
@@ -182,12 +175,6 @@ func isTruncated(text, intact []byte) bool {
 	lost, isPrefix := bytes.CutPrefix(intact, text)
 	restOfLine, following, _ := bytes.Cut(lost, []byte("\n"))
 	return isPrefix && len(lost) > 0 && (len(text) == 0 || text[len(text)-1] != '\n' && len(bytes.TrimSpace(restOfLine)) > 0 && len(following) > 0)
-}
-
-// isPipe reports whether path can be read only once.
-func isPipe(path string) bool {
-	st, err := os.Stat(path)
-	return err == nil && !st.Mode().IsRegular() && !st.IsDir()
 }
 
 // beginExitRecord takes over the exit record of the previous run. It must be called before the process changes

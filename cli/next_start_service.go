@@ -17,8 +17,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin/profile"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/exits"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/proxy"
 )
 
 // This file has the start checks and exit records of the services that flags and a profile configure: the proxy
@@ -59,40 +61,33 @@ func (p *process) watchService(ctx context.Context, check func(context.Context) 
 	})
 }
 
-// proxyStartChecker returns a check that repeats the steps of runProxy, except for listening.
+// proxyStartChecker returns a check that prepares the proxy again, but does not listen.
 func proxyStartChecker(initial *connSettings) func(context.Context) error {
-	c := initial.c
 	return settingsChecker(initial, true, func(s *connSettings) error {
-		noReloads, cancel := context.WithCancel(c.Context)
+		for _, flag := range []string{"migrate-to", "tls-cert-file", "tls-key-file", "tls-ca-cert-file"} {
+			if fscheck.IsPipe(s.c.String(flag)) {
+				o, err := proxyOptions(s)
+				return cmp.Or(err, proxy.CheckStart(o))
+			}
+		}
+		noReloads, cancel := context.WithCancel(s.c.Context)
 		cancel()
-		o, err := proxyOptions(s)
-		if o.Log = zerolog.Nop(); err == nil && !isPipe(c.String("migrate-to")) {
-			_, err = proxyMigrationTarget(noReloads, c, &o)
-		}
-		files := tlsconfig.Files{Cert: c.String("tls-cert-file"), Key: c.String("tls-key-file"), CACert: c.String("tls-ca-cert-file")}
-		switch {
-		case err != nil || isPipe(files.Cert) || isPipe(files.Key) || isPipe(files.CACert):
-		case files.Cert == "":
-			err = secureProxyPorts(noReloads, s, &o)
-		default:
-			id, openErr := tlsconfig.Open(files)
-			err = checkIdentity(files.Cert, id, openErr)
-		}
+		o, id, err := prepareProxy(noReloads, s, zerolog.Nop())
 		if err != nil {
 			return err
 		}
-		return checkSocketPath(o.UnixSocket)
+		return cmp.Or(id.CheckUsable(false), proxy.CheckStart(o))
 	})
 }
 
 // backupStartChecker returns a check of the settings, keys and store options. It sends the store no request.
 func backupStartChecker(initial *connSettings, location string) func(context.Context) error {
 	return settingsChecker(initial, false, func(s *connSettings) (err error) {
-		if !slices.ContainsFunc(repeatedValues(s.c, "encrypt-to"), isPipe) {
+		if !slices.ContainsFunc(repeatedValues(s.c, "encrypt-to"), fscheck.IsPipe) {
 			_, err = openStore(s.c, location, newProgressLine(io.Discard))
 		}
 		if err == nil && !strings.Contains(location, "://") {
-			err = checkWritable(location)
+			err = fscheck.Writable(location)
 		}
 		return err
 	})
@@ -104,7 +99,7 @@ func settingsChecker(initial *connSettings, needsMaster bool, load func(*connSet
 	provenAt := time.Now()
 	return func(ctx context.Context) (err error) {
 		s, began := *initial, time.Now()
-		if path := cmp.Or(s.profile.Link, s.profile.Path); path != "" && !isPipe(path) {
+		if path := cmp.Or(s.profile.Link, s.profile.Path); path != "" && !fscheck.IsPipe(path) {
 			if s.profile, err = profile.Load(path); err != nil {
 				return err
 			}

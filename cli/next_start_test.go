@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -28,7 +27,7 @@ func wantReason(t *testing.T, edit string, err error, want string) {
 }
 
 // startChecked runs a server or sentinel with a relative dir and include. expect checks it after an edit.
-func startChecked(t *testing.T, start func(*process, context.Context) int, r role, lines string) (p *process, port string, expect func(edit, want string)) {
+func startChecked(t *testing.T, r role, lines string) (p *process, port string, expect func(edit, want string)) {
 	dir, port := t.TempDir(), fmt.Sprint(redistest.FreePort(t))
 	text := "include *.inc\nbind 127.0.0.1\nport " + port + "\n" + lines + "\n"
 	writeFiles(t, dir, "conf", text, "a.inc", "dir data\n", "data/other/x", "")
@@ -36,7 +35,7 @@ func startChecked(t *testing.T, start func(*process, context.Context) int, r rol
 	t.Setenv(asMain, "1")
 	p = &process{inv: invocation{role: r, file: "conf"}, args: []string{"vedette"}, std: Streams{Out: io.Discard, Err: io.Discard}}
 	check, done := p.startChecker(findInstalledBinary("", Streams{Title: func(string) {}})), make(chan int)
-	go func() { done <- start(p, t.Context()) }()
+	go func() { done <- p.run(t.Context()) }()
 	t.Cleanup(func() { <-done })
 	eventually(t, "it is ready", p.heartbeat.ready.Load)
 	return p, port, func(edit, want string) {
@@ -51,7 +50,7 @@ func startChecked(t *testing.T, start func(*process, context.Context) int, r rol
 }
 
 func TestServerComparesItsNextStartWithItsState(t *testing.T) {
-	p, port, expect := startChecked(t, (*process).server, dataServer, "appendonly yes\nsave ''\nunixsocket s")
+	p, port, expect := startChecked(t, dataServer, "appendonly yes\nsave ''\nunixsocket s")
 	expect("databases 1\ndir other", "") // it has no keys yet
 	run(t, "vedette", "cli", "--profile", "none", "-p", port, "-n", "3", "set", "k", "v")
 	expect("", "")
@@ -74,8 +73,8 @@ func TestServerComparesItsNextStartWithItsState(t *testing.T) {
 }
 
 func TestReplicaTriesItsNextLogin(t *testing.T) {
-	_, master, _ := startChecked(t, (*process).server, dataServer, "save ''\nuser default on >old >new ~* &* +@all\nshutdown-timeout 0")
-	_, _, expect := startChecked(t, (*process).server, dataServer, "save ''\nmasterauth old\nreplicaof 127.0.0.1 "+master)
+	_, master, _ := startChecked(t, dataServer, "save ''\nuser default on >old >new ~* &* +@all\nshutdown-timeout 0")
+	_, _, expect := startChecked(t, dataServer, "save ''\nmasterauth old\nreplicaof 127.0.0.1 "+master)
 	expect("masterauth new\ndir other", "")
 	expect("masterauth wrong", "rejects")
 	expect("masterauth ''", "rejects")
@@ -83,7 +82,7 @@ func TestReplicaTriesItsNextLogin(t *testing.T) {
 }
 
 func TestSentinelChecksItsNextPortsAndScripts(t *testing.T) {
-	_, _, expect := startChecked(t, (*process).sentinel, sentinelNode, "sentinel rewrite-config no")
+	_, _, expect := startChecked(t, sentinelNode, "sentinel rewrite-config no")
 	monitor := "dir " + t.TempDir() + "\nsentinel monitor m 127.0.0.1 " + scriptedServer(t) + " 1\n"
 	expect(monitor, "")
 	expect(monitor+"sentinel proxy-port m "+scriptedServer(t), "already in use")

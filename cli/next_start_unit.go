@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 )
 
 // maxUnitBytes bounds what is read of a unit file.
@@ -64,7 +66,7 @@ func (u *serviceUnit) read() (map[string]string, error) {
 	dropIns = slices.CompactFunc(dropIns, func(a, b string) bool { return filepath.Base(a) == filepath.Base(b) })
 	settings := map[string]string{}
 	for _, path := range append([]string{main}, dropIns...) {
-		text, err := readStart(path, maxUnitBytes)
+		text, err := fscheck.ReadStart(path, maxUnitBytes)
 		if err != nil || path == main && len(text) == 0 {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/exits"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -69,15 +70,17 @@ func runInvocation(ctx context.Context, inv invocation, args []string, std Strea
 		}
 		p.stdin = string(text)
 	}
-	if inv.role == sentinelNode {
-		return p.sentinel(ctx)
-	}
-	return p.server(ctx)
+	return p.run(ctx)
 }
 
-// run applies the process settings (daemonizing, directory, logging, PID file), creates the node with
-// start, and runs it. It returns the exit status.
-func (p *process) run(ctx context.Context, s settings, start func(ready func()) (node, error)) int {
+// run loads the configuration, applies the process settings (daemonizing, directory, logging, PID file),
+// and runs the node. It returns the exit status.
+func (p *process) run(ctx context.Context) int {
+	pl, err := loadPlan(p.inv, strings.NewReader(p.stdin))
+	if err != nil {
+		return p.fail(err)
+	}
+	s := pl.settings()
 	p.settings = s
 	sup := supervisorOf(s.supervised, os.Getenv)
 	daemon := daemonFromEnv()
@@ -111,7 +114,7 @@ func (p *process) run(ctx context.Context, s settings, start func(ready func()) 
 	}
 	pid := pidFile{path: p.pidFile}
 	defer pid.remove()
-	n, err := start(func() {
+	n, err := pl.start(ctx, p, func() {
 		// Write the PID file only after binding. Until then, it may belong to a process that holds the
 		// port.
 		if err := pid.write(); err != nil {
@@ -214,13 +217,6 @@ func (p *process) fail(err error) int {
 	return 1
 }
 
-func absolute(path string) string {
-	if abs, err := filepath.Abs(path); err == nil {
-		return abs
-	}
-	return path
-}
-
 // redisError is an error whose text matches Redis's, including its capitalization.
 type redisError string
 
@@ -238,3 +234,5 @@ func strerror(err error) string {
 	s := err.Error()
 	return strings.ToUpper(s[:1]) + s[1:]
 }
+
+func absolute(path string) string { return fscheck.Abs(path) }

@@ -10,11 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/proxyproto"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy"
 )
 
@@ -89,25 +91,18 @@ func (p *process) proxy(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o, err := proxyOptions(settings)
-	if err != nil {
-		return err
-	}
 	log, err := newLogging(logSettings{}, false, p.std.Out)
 	if err != nil {
 		return err
 	}
-	o.Log, p.log = log.Logger, log
+	p.log = log
 	reloading, stop := context.WithCancel(c.Context)
 	defer stop()
-	if err := secureProxyPorts(reloading, settings, &o); err != nil {
+	o, _, err := prepareProxy(reloading, settings, log.Logger)
+	if err != nil {
 		return err
 	}
-	secureProxyUpstream(reloading, settings, &o)
 	p.watchService(reloading, proxyStartChecker(settings))
-	if o.MigrateTo, err = proxyMigrationTarget(reloading, c, &o); err != nil {
-		return err
-	}
 	o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())
 	var alive heartbeat
 	sup := supervisorOf("auto", os.Getenv)
@@ -128,6 +123,21 @@ func (p *process) proxy(c *cli.Context) error {
 	}
 	log.Info().Msg("The proxy has shut down")
 	return nil
+}
+
+// prepareProxy reads the flags and the files that they name, for a start and for its check. Certificates are
+// reloaded until ctx is canceled. id is nil unless clients use TLS.
+func prepareProxy(ctx context.Context, settings *connSettings, log zerolog.Logger) (o proxy.Options, id *tlsconfig.Identity, err error) {
+	if o, err = proxyOptions(settings); err != nil {
+		return o, nil, err
+	}
+	o.Log = log
+	if id, err = secureProxyPorts(ctx, settings, &o); err != nil {
+		return o, nil, err
+	}
+	secureProxyUpstream(ctx, settings, &o)
+	o.MigrateTo, err = proxyMigrationTarget(ctx, settings.c, &o)
+	return o, id, err
 }
 
 func proxyOptions(settings *connSettings) (proxy.Options, error) {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"io"
 	"net"
 	"strings"
@@ -53,10 +52,8 @@ func TestProxyRequiresClientCertificates(t *testing.T) {
 		t.Cleanup(func() { ln.Close() })
 		var o proxy.Options
 		app := cli.App{Flags: proxyFlags(), HideHelp: true, Action: func(c *cli.Context) (err error) {
-			settings := &connSettings{c: c}
-			o, err = proxyOptions(settings)
-			secureProxyUpstream(t.Context(), settings, &o)
-			return errors.Join(err, secureProxyPorts(t.Context(), settings, &o))
+			o, _, err = prepareProxy(t.Context(), &connSettings{c: c}, zerolog.Nop())
+			return err
 		}}
 		if err := app.Run(append([]string{"proxy", "--master", "m", "--cacert", ca.File, "--tls-ca-cert-file", ca.File, "--tls-cert-file", cert, "--tls-key-file", key}, own...)); err != nil {
 			t.Fatal(err)

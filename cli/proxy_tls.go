@@ -30,30 +30,31 @@ func proxyTLSFlags() []cli.Flag {
 const tlsSessionTimeout = 5 * time.Minute
 
 // secureProxyPorts configures TLS for clients, and reloads the certificates until ctx is canceled.
-func secureProxyPorts(ctx context.Context, settings *connSettings, o *proxy.Options) error {
+func secureProxyPorts(ctx context.Context, settings *connSettings, o *proxy.Options) (*tlsconfig.Identity, error) {
 	c := settings.c
 	files := tlsconfig.Files{Cert: c.String("tls-cert-file"), Key: c.String("tls-key-file"), CACert: c.String("tls-ca-cert-file"), SessionTimeout: tlsSessionTimeout}
 	switch guarded := settings.value("cert") != "" && !c.Bool("lend-certificate"); {
 	case guarded && o.UnixSocket != "":
-		return usagef("clients of --unixsocket have no certificate, and would reach the data servers with the proxy's --cert; allow that with --lend-certificate")
+		return nil, usagef("clients of --unixsocket have no certificate, and would reach the data servers with the proxy's --cert; allow that with --lend-certificate")
 	case guarded && files.CACert == "":
-		return usagef("any client could reach the data servers with the proxy's --cert; require client certificates with " +
+		return nil, usagef("any client could reach the data servers with the proxy's --cert; require client certificates with " +
 			"--tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --lend-certificate")
 	case files.Cert+files.Key+files.CACert == "":
-		return nil
+		return nil, nil
 	case files.Cert == "" || files.Key == "":
-		return usagef("TLS for clients requires --tls-cert-file and --tls-key-file (see vedette proxy --help)")
+		return nil, usagef("TLS for clients requires --tls-cert-file and --tls-key-file (see vedette proxy --help)")
 	case files.CACert != "":
 		files.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	id, err := tlsconfig.Open(files)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	id.Tell(&o.Log, nil)
+	log := o.Log
+	id.Tell(&log, nil)
 	o.TLSHandshake = id.Greet
-	go reloadCertificates(ctx, id, &o.Log)
-	return nil
+	go reloadCertificates(ctx, id, &log)
+	return id, nil
 }
 
 // upstreamReloadInterval is how often the proxy rereads --cert, --key and the CAs.
@@ -80,6 +81,7 @@ func secureProxyUpstream(ctx context.Context, settings *connSettings, o *proxy.O
 	o.BundleSerial = func() int { return ca.ClientBundleSerial(current.Load()) }
 	o.DialServer = dialTCP
 	o.Sentinel.TLS, o.Sentinel.Dial = nil, o.SecureServer(dialTCP)
+	log := o.Log
 	go func() {
 		var logged string
 		for tick := time.Tick(upstreamReloadInterval); ; {
@@ -93,7 +95,7 @@ func secureProxyUpstream(ctx context.Context, settings *connSettings, o *proxy.O
 				logged = ""
 			} else if err.Error() != logged {
 				logged = err.Error()
-				o.Log.Warn().Err(err).Msg("Cannot reload the upstream TLS certificates; keeping the current ones")
+				log.Warn().Err(err).Msg("Cannot reload the upstream TLS certificates; keeping the current ones")
 			}
 		}
 	}()

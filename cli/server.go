@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -55,34 +54,34 @@ func runNode(c *cli.Context, r role, all []string, std Streams) error {
 	return statusError(runInvocation(c.Context, inv, all, std))
 }
 
-// server runs a data server.
-func (p *process) server(ctx context.Context) int {
-	ds, err := p.inv.directives(strings.NewReader(p.stdin))
-	if err != nil {
-		return p.fail(err)
+type serverPlan struct{ cfg *server.Config }
+
+func (s serverPlan) settings() settings { return processSettings(s.cfg) }
+
+func (s serverPlan) check() error { return server.CheckStart(s.cfg) }
+
+func (s serverPlan) compare(ctx context.Context, p *process) error {
+	return p.serverCheck.Run(ctx, s.cfg)
+}
+
+func (s serverPlan) start(_ context.Context, p *process, ready func()) (node, error) {
+	cfg := s.cfg
+	role := 'M'
+	if !cfg.ReplicaOf.IsZero() {
+		role = 'S'
 	}
-	cfg, err := server.LoadConfig(p.inv.file, ds)
-	if err != nil {
-		return p.fail(err)
+	mode, shown := "standalone", ""
+	if cfg.ClusterEnabled {
+		mode, shown = "cluster", "[cluster]"
 	}
-	return p.run(ctx, processSettings(cfg), func(ready func()) (node, error) {
-		role := 'M'
-		if !cfg.ReplicaOf.IsZero() {
-			role = 'S'
-		}
-		mode, shown := "standalone", ""
-		if cfg.ClusterEnabled {
-			mode, shown = "cluster", "[cluster]"
-		}
-		p.logBanner(role, mode, cfg.Port, cfg)
-		p.setTitle(cfg, cfg.Port, shown)
-		cfg.OnChange(func() error { p.setTitle(cfg, cfg.Port, shown); return nil }, "proc-title-template")
-		cfg.OnChange(func() error { p.log.level.set(cfg.Get("loglevel")[0].Value); return nil },
-			"loglevel")
-		return server.New(server.Options{
-			Config: cfg, Log: p.log.Logger, Build: buildVersion(), Ready: ready, RoleChanged: p.setLogRole,
-			Turn: p.heartbeat.beat, StartupGrace: server.DefaultStartupGrace,
-		})
+	p.logBanner(role, mode, cfg.Port, cfg)
+	p.setTitle(cfg, cfg.Port, shown)
+	cfg.OnChange(func() error { p.setTitle(cfg, cfg.Port, shown); return nil }, "proc-title-template")
+	cfg.OnChange(func() error { p.log.level.set(cfg.Get("loglevel")[0].Value); return nil },
+		"loglevel")
+	return server.New(server.Options{
+		Config: cfg, Log: p.log.Logger, Build: buildVersion(), Ready: ready, RoleChanged: p.setLogRole,
+		Turn: p.heartbeat.beat, StartupGrace: server.DefaultStartupGrace,
 	})
 }
 

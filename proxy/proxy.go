@@ -203,14 +203,7 @@ func (x *Proxy) openPort(ctx context.Context, number int, readOnly bool, serving
 	listeners := frontend.NewListeners(&x.opts.Log)
 	listeners.TLSHandshake, listeners.OnAccept, listeners.Listen = limitHandshakes(&x.opts), p.admit, x.opts.Listen
 	listeners.LoadBalancers = x.opts.LoadBalancers
-	cfg := frontend.ListenConfig{Port: number, Bind: x.opts.Bind, Backlog: listenBacklog}
-	if !readOnly {
-		cfg.UnixSocket, cfg.UnixSocketPerm = x.opts.UnixSocket, x.opts.UnixSocketPerm
-	}
-	if x.opts.TLSHandshake != nil {
-		cfg.Port, cfg.TLSPort = 0, number
-	}
-	err = listeners.Open(ctx, cfg)
+	err = listeners.Open(ctx, x.opts.listenConfig(number, readOnly))
 	serving.Go(func() {
 		<-ctx.Done()
 		listeners.Close()
@@ -262,4 +255,21 @@ func (x *Proxy) awaitLoops() {
 	for _, l := range loopsOf(x.ports) {
 		l.call(func() {})
 	}
+}
+
+func (o *Options) listenConfig(number int, readOnly bool) frontend.ListenConfig {
+	cfg := frontend.ListenConfig{Port: number, Bind: o.Bind, Backlog: listenBacklog}
+	if !readOnly {
+		cfg.UnixSocket, cfg.UnixSocketPerm = o.UnixSocket, o.UnixSocketPerm
+	}
+	if o.TLSHandshake != nil {
+		cfg.Port, cfg.TLSPort = 0, number
+	}
+	return cfg
+}
+
+// CheckStart returns an error if a proxy could not listen on the addresses or the Unix socket of o. It does not
+// detect ports in use, so that proxy may be running.
+func CheckStart(o Options) error {
+	return o.listenConfig(cmp.Or(o.Port, o.ReadPort), o.Port == 0).Check()
 }

@@ -24,7 +24,7 @@ import (
 func (s *Sentinel) httpPort() *web.Port {
 	return &web.Port{Handler: func() http.Handler { return dashboard.New(&dashboardSource{s}) }, Admit: s.admitHTTP, Log: s.log,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
-			listen := s.listenConfig()
+			listen := listenConfig(&s.opts.Config)
 			listen.Kind = "http"
 			return s.listeners.ListenOn(ctx, listen, port)
 		}}

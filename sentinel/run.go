@@ -68,7 +68,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	s.listeners.OnAccept = func(conn net.Conn) { wg.Go(func() { s.serve(ctx, conn) }) }
 	s.listeners.LoadBalancers = s.opts.Config.ProxyProtocolFrom
-	if err := s.listeners.Open(ctx, s.listenConfig()); err != nil {
+	if err := s.listeners.Open(ctx, listenConfig(&s.opts.Config)); err != nil {
 		return err
 	}
 	if err := s.openHTTP(ctx); err != nil {
@@ -190,8 +190,7 @@ func (s *Sentinel) configuredAddrs() map[string]failover.Addr {
 }
 
 // listenConfig returns the addresses and ports for clients.
-func (s *Sentinel) listenConfig() frontend.ListenConfig {
-	c := &s.opts.Config
+func listenConfig(c *Config) frontend.ListenConfig {
 	return frontend.ListenConfig{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: listenBacklog,
 		UnixSocket: c.UnixSocket, UnixSocketPerm: c.UnixSocketPerm}
 }

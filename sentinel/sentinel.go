@@ -154,12 +154,17 @@ const maxJobs = 256
 // New creates a sentinel and opens its Raft store. [Sentinel.Run] starts the sentinel and closes the
 // store on exit.
 func New(o Options) (*Sentinel, error) {
-	o = withDefaults(o)
+	p, err := prepare(o)
+	if err != nil {
+		return nil, err
+	}
+	o = p.opts
 	var recorder *signals.Recorder
 	o.Log, recorder = signals.Attach(o.Log)
 	s := &Sentinel{
 		opts: o, log: o.Log, signals: recorder, config: o.Config, started: time.Now(),
-		table:       portCommands(),
+		table:       p.table,
+		users:       p.users,
 		listeners:   frontend.NewListeners(&o.Log),
 		reports:     make(chan any, reportQueueSize),
 		peerReports: make(chan any, peerQueueSize),
@@ -175,19 +180,11 @@ func New(o Options) (*Sentinel, error) {
 			return o.Listen(ctx, host, port)
 		}
 	}
-	for _, d := range o.Config.Renamed {
-		if err := s.table.Rename(d.Args[0], d.Args[1]); err != nil {
-			return nil, d.Errorf("%w", err)
-		}
-	}
 	id, err := randomHex(o.Random, 20)
 	if err != nil {
 		return nil, err
 	}
 	s.runID = id
-	if s.users, err = newUsers(&o.Config); err != nil {
-		return nil, err
-	}
 	files, _ := clientLimits(&o.Config, frontend.MaxClientsForFileLimit())
 	s.clients = newClients(min(frontend.LimitClients(o.Config.MaxClients, &o.Log), files), s.users)
 	s.resolver = link.Names{Lookup: o.Lookup, News: func(ctx context.Context, host, ip string) {

@@ -24,7 +24,7 @@ func (s *Server) initHeartbeats() {
 	h := &s.heartbeats
 	h.vitals.RunID, h.vitals.Now, h.vitals.Disk, h.vitals.Master = s.runID, s.loop.Mono, s.aof.Ops, s.link.DescribeMaster
 	allows := func(name string) func(*acl.User) bool {
-		r := s.table.Named([]byte(name)).ACLRequest([][]byte{[]byte(name)}, nil)
+		r := s.table.Original([]byte(name)).ACLRequest([][]byte{[]byte(name)}, nil)
 		return func(u *acl.User) bool { return u.Check(&r).Reason == acl.Allowed }
 	}
 	// A heartbeat reveals less than INFO or PSYNC.

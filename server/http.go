@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/board"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/startup"
 	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/metrics"
 )
@@ -20,7 +21,7 @@ import (
 func (s *Server) httpPort() *web.Port {
 	return &web.Port{Handler: s.httpHandler, Admit: s.admit, Log: s.log,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
-			listenCfg := s.listenConfig()
+			listenCfg := startup.ListenConfig(s.cfg)
 			listenCfg.Kind = "http"
 			return s.listeners.ListenOn(ctx, listenCfg, port)
 		}}

@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/startup"
 )
 
 // infoSection is one section of INFO. Sections marked extra appear only when requested by name, or with
@@ -129,7 +130,7 @@ func (s *Server) infoServer(b []byte) []byte {
 	for _, f := range s.listeners.Info() {
 		b = info.Append(b, f[0], f[1])
 	}
-	if id := s.identity.Load(); id != nil && s.tlsWanted() {
+	if id := s.identity.Load(); id != nil && startup.UsesTLS(s.cfg) {
 		b = info.Append(b, "tls_certificate_expires", id.Expires().Unix())
 	}
 	return b

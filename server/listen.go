@@ -3,18 +3,12 @@ package server
 import (
 	"errors"
 	"net"
-	"os"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/server/internal/startup"
 )
 
 // This file configures the client listeners, which package frontend implements.
-
-func (s *Server) listenConfig() frontend.ListenConfig {
-	c := s.cfg
-	return frontend.ListenConfig{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: c.TCPBacklog,
-		UnixSocket: c.UnixSocket, UnixSocketPerm: os.FileMode(c.UnixSocketPerm)}
-}
 
 // listen starts accepting connections on Options.Listeners or, by default, on the configured addresses.
 func (s *Server) listen() error {
@@ -22,7 +16,7 @@ func (s *Server) listen() error {
 	s.listeners.LoadBalancers = s.cfg.ProxyProtocolFrom
 	if s.customListeners != nil {
 		s.listeners.Use(s.loop.Context(), s.customListeners)
-	} else if err := s.listeners.Open(s.loop.Context(), s.listenConfig()); err != nil {
+	} else if err := s.listeners.Open(s.loop.Context(), startup.ListenConfig(s.cfg)); err != nil {
 		return err
 	}
 	if s.cluster == nil || s.customListeners != nil && s.customBus == nil { // no cluster bus
@@ -35,7 +29,7 @@ func (s *Server) listen() error {
 // configuration is rolled back and the hook runs again.
 func (s *Server) relisten(errText string, rebind bool) func() error {
 	return func() error {
-		if s.customListeners == nil && s.listeners.Reconfigure(s.loop.Context(), s.listenConfig(), rebind) != nil {
+		if s.customListeners == nil && s.listeners.Reconfigure(s.loop.Context(), startup.ListenConfig(s.cfg), rebind) != nil {
 			return errors.New(errText)
 		}
 		return s.openHTTP()
@@ -47,7 +41,7 @@ func (s *Server) relistenTLS() error {
 	if s.customListeners != nil {
 		return nil
 	}
-	if s.identity.Load() == nil || !s.tlsWanted() {
+	if s.identity.Load() == nil || !startup.UsesTLS(s.cfg) {
 		if err := s.tlsChanged(); err != nil {
 			return err
 		}

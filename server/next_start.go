@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/startup"
 )
 
 const (
@@ -29,10 +30,16 @@ const (
 	loginRetryInterval = 80 * time.Second
 )
 
+// CheckStart returns an error if a server would not start with c. It runs the preparation of [New], and probes
+// the files and addresses. It changes no file and accepts no connection, so that server may be running. It does
+// not detect ports in use, and reads only the beginning of each data file.
+func CheckStart(c *Config) error { return startup.Check(c) }
+
 // startChecker compares the configuration of the next start with the running server. A mere difference is no
-// fault, because it may be an edit that awaits a restart. Package cli does the checks that need no running server.
+// fault, because it may be an edit that awaits a restart. [CheckStart] does the checks that need no running server.
 type startChecker struct {
-	s *Server
+	s       *Server
+	scanner startup.Scanner
 
 	// The last login to the master: its address, user and password, and its time and result.
 	login    [3]string
@@ -48,6 +55,11 @@ type runningState struct {
 }
 
 func (c *startChecker) check(ctx context.Context, next *config.Config) error {
+	c.scanner.Watch(ctx, next, c.s.signals.RequestStartCheck)
+	return cmp.Or(c.compare(ctx, next), c.scanner.Err())
+}
+
+func (c *startChecker) compare(ctx context.Context, next *config.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
 	s, state := c.s, make(chan *runningState, 1)
@@ -113,7 +125,7 @@ func (c *startChecker) checkLogin(ctx context.Context, now, next *config.Config)
 		return nil
 	}
 	// If this server's own password changes to the same one, all servers are being changed together.
-	users, err := newUsers(next)
+	users, err := startup.Users(next)
 	if err != nil || next.MasterAuth != "" && isPasswordOf(users, cmp.Or(next.MasterUser, acl.DefaultUser), next.MasterAuth) {
 		return nil
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net"
 	"os"
 	"sync/atomic"
@@ -36,6 +35,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/internal/restore"
+	"github.com/vedette-ha/vedette/server/internal/startup"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -286,26 +286,20 @@ func New(o Options) (*Server, error) {
 	s.applyConfig()
 	s.registerHooks()
 	s.http = s.httpPort()
-	if err := s.initUsers(); err != nil {
-		return nil, err
+	prepared, err := startup.Prepare(s.cfg, s.table.Rename)
+	if err != nil {
+		return nil, startup.AsRedisError(err, &s.log)
 	}
+	s.initUsers(prepared.Users)
 	s.initHeartbeats()
 	s.cfg.WatchPasswords(&s.passwords)
-	if err := s.configureTLS(); err != nil {
-		return nil, errors.New("Failed to configure TLS. Check logs for more info.")
-	}
-	for _, d := range s.cfg.RenamedCommands {
-		if err := s.table.Rename(d.Args[0], d.Args[1]); err != nil {
-			return nil, d.Errorf("%w", err)
-		}
-	}
+	s.useIdentity(prepared.Identity)
 	s.activeExpire = true
 	s.debug.replyPeakPeriod = replies.PeakPeriod
 	s.startIteration()
 	if err := s.openCluster(); err != nil {
 		return nil, err
 	}
-	var err error
 	if o.Virtual {
 		s.loop.Poller = netpoll.NewChannelPoller()
 	} else if s.loop.Poller, err = netpoll.NewPoller(); err != nil {

@@ -7,34 +7,35 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/server/internal/startup"
 )
 
 // This file sets up TLS for tls-port, the master link and MIGRATE. Package tlsconfig manages the
 // certificates. Handshakes run on separate goroutines.
 
-// tlsWanted reports whether anything uses TLS.
-func (s *Server) tlsWanted() bool {
-	return s.cfg.TLSPort > 0 || s.cfg.TLS.Replication || s.cfg.TLS.Cluster
-}
-
 // configureTLS loads the certificates. If the new ones are incomplete or invalid, the old ones stay in
 // use.
 func (s *Server) configureTLS() error {
-	if !s.tlsWanted() {
-		s.secureLinks.Store(false)
-		s.secureBus.Store(false)
-		s.identity.Store(nil)
-		return nil
-	}
-	id, err := s.cfg.Identity()
+	id, err := startup.Identity(s.cfg)
 	if err != nil {
 		s.log.Warn().Msg(err.Error())
 		return err
 	}
+	s.useIdentity(id)
+	return nil
+}
+
+// useIdentity applies the TLS directives with the given certificates, which are nil if nothing uses TLS.
+func (s *Server) useIdentity(id *tlsconfig.Identity) {
+	if id == nil {
+		s.secureLinks.Store(false)
+		s.secureBus.Store(false)
+		s.identity.Store(nil)
+		return
+	}
 	id.Tell(&s.log, s.identity.Swap(id))
 	s.secureLinks.Store(s.cfg.TLS.Replication)
 	s.secureBus.Store(s.cfg.TLS.Cluster)
-	return nil
 }
 
 // tlsChanged applies CONFIG SET of a TLS directive.

@@ -2,39 +2,24 @@ package server
 
 import (
 	"crypto/rand"
-	"fmt"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/config"
 )
 
 // This file enforces the ACL rules of package acl before each command, and closes sessions whose user
 // loses a permission they are using.
 
-func newUsers(c *config.Config) (*acl.Users, error) {
-	return acl.NewFrom(frontend.RoleServer.ACL(), acl.Setup{
-		AllChannels: c.ACLPubsubDefault == "allchannels", MaxLogLen: int(c.ACLLogMaxLen),
-		Password: c.RequirePass, PasswordAt: c.PasswordAt("requirepass"), File: c.ACLFile, Lines: c.Users,
-	})
-}
-
-// initUsers creates the configured ACL users.
-func (s *Server) initUsers() error {
+// initUsers adopts the ACL users, and applies later configuration changes to them.
+func (s *Server) initUsers(users *acl.Users) {
 	c := s.cfg
-	users, err := newUsers(c)
-	if err != nil {
-		return fmt.Errorf("Aborting Redis startup because of ACL errors: %w", err)
-	}
 	s.users = users
 	s.cfg.OnChange(func() error { users.SetPasswordAt(c.PasswordAt("requirepass"), c.RequirePass); return nil }, "requirepass")
 	s.cfg.OnChange(func() error { users.Configure(c.ACLPubsubDefault == "allchannels", int(c.ACLLogMaxLen)); return nil },
 		"acl-pubsub-default", "acllog-max-len")
 	s.cfg.UserLines = s.userLines
-	return nil
 }
 
 // userLines returns the "user" lines for CONFIG REWRITE, or nil if aclfile is set.

@@ -10,10 +10,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 )
 
 // StartCheck lets a running server or sentinel compare its state with the configuration, of type C, that its
@@ -42,6 +44,56 @@ func RegisterStartCheck[C any](ctx context.Context, check func(context.Context, 
 	if s, ok := ctx.Value(startCheckKey[C]{}).(*StartCheck[C]); ok {
 		s.check.Store(&check)
 	}
+}
+
+// Check returns an error if [Listeners.Open] would fail even with free ports. It resolves no host name.
+func (p ListenConfig) Check() error {
+	usesTCP := p.Port != 0 || p.TLSPort != 0
+	if p.UnixSocket == "" && !usesTCP {
+		return errors.New("it has no port, tls-port or unixsocket")
+	}
+	usable := p.UnixSocket != ""
+	for _, addr := range p.Bind {
+		switch host, optional := strings.CutPrefix(addr, "-"); {
+		case !usesTCP:
+		case !lacksAddress(host):
+			usable = true
+		case !optional:
+			return fmt.Errorf("this host does not have the address %s of its bind directive", host)
+		}
+	}
+	if !usable {
+		return errors.New("this host has none of the addresses of its bind directive")
+	}
+	return fscheck.SocketPath(p.UnixSocket)
+}
+
+// lacksAddress reports whether host is an IP address that this machine does not have.
+func lacksAddress(host string) bool {
+	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
+		return false
+	}
+	// A UDP socket needs the address as a listener does, but accepts no connections.
+	conn, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+	if err == nil {
+		conn.Close()
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL)
+}
+
+// ScratchRenamer returns [Table.Rename] of a table that has the role's implemented commands, but no handlers.
+// The table is built on first use.
+func (r Role) ScratchRenamer() func(old, name string) error {
+	table := sync.OnceValue(func() *Table[struct{}] {
+		var rows []Row[struct{}]
+		for _, d := range r.Docs() {
+			if d.Summary != "" {
+				rows = append(rows, Row[struct{}]{Name: d.Name})
+			}
+		}
+		return NewTable(r, rows)
+	})
+	return func(old, name string) error { return table().Rename(old, name) }
 }
 
 // CheckNewPorts returns an error if one of ports is privileged or in use. It skips 0. The ports in own may be in

@@ -100,3 +100,19 @@ func (id *Identity) Dialer(dial Dial) Dial {
 		return Connect(ctx, dial, network, addr, conf)
 	}
 }
+
+// CheckUsable returns an error if peers would reject the certificate now. If the process dials its peers with
+// TLS, its CAs must cover the deployment's certificates; otherwise they may be meant for client certificates
+// only. A nil Identity passes.
+func (id *Identity) CheckUsable(dialsPeers bool) error {
+	switch {
+	case id == nil:
+	case id.Expires().Before(time.Now()):
+		return fmt.Errorf("the TLS certificate %s expired on %s, so peers would reject it", id.files.Cert, id.Expires().UTC().Format(time.DateTime))
+	case time.Until(id.ValidFrom()) > time.Minute: // the issuer's clock may be a little ahead
+		return fmt.Errorf("the TLS certificate %s is not valid before %s, so peers would reject it", id.files.Cert, id.ValidFrom().UTC().Format(time.DateTime))
+	case dialsPeers:
+		return id.CheckAsPeer()
+	}
+	return nil
+}

@@ -20,11 +20,10 @@ func (a *File) Find() (parts []loader.Part, resume func(cut *aof.Error) error, e
 		return nil, nil, err
 	}
 	single := filepath.Join(a.cfg.Dir, a.cfg.AppendFilename)
-	info, err := os.Stat(single)
-	switch {
-	case !a.dir.Empty() && !(err == nil && a.dir.Unmoved()):
+	switch fromManifest, fromSingle := a.dir.Source(single); {
+	case fromManifest:
 		return a.parts(), a.resumeAppending, nil
-	case err == nil && info.Mode().IsRegular() && info.Size() > 0:
+	case fromSingle:
 		a.log.Info().Msgf("%s is an AOF from Redis 6 or older; after loading, it becomes the base file in %s", single, a.cfg.AppendDirname)
 		part := loader.Part{Disk: a.Disk, Path: single, Name: a.cfg.AppendFilename, Last: true}
 		return []loader.Part{part}, func(cut *aof.Error) error { return a.migrateLegacyFile(single, cut) }, nil

@@ -1,13 +1,38 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/cluster"
+	"github.com/vedette-ha/vedette/server/config"
 )
+
+// CheckStart returns an error if [Node.Open] or [Node.Listen] would fail with c. It neither locks nor writes
+// nodes.conf.
+func CheckStart(c *config.Config) error {
+	if !c.ClusterEnabled {
+		return nil
+	}
+	n, path := &Node{cfg: c}, nodesPath(c)
+	if _, err := n.clusterConfig(); err != nil {
+		return err
+	}
+	if bus := n.busPort(); bus == c.Port || bus == c.TLSPort {
+		return fmt.Errorf("the cluster bus cannot use port %d; set another cluster-port", bus)
+	}
+	if text, _ := fscheck.ReadStart(path, conf.MaxFileBytes); len(text) > 0 {
+		if _, err := CheckFile(text); err != nil {
+			return &fs.PathError{Op: "parse", Path: path, Err: err}
+		}
+	}
+	return cmp.Or(fscheck.Creatable("write to", path), n.busAddrs().Check())
+}
 
 // CheckFile validates the contents of a nodes.conf. On error it also returns the line number, or 0 if
 // no single line is at fault.

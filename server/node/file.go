@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/cluster"
+	"github.com/vedette-ha/vedette/server/config"
 )
 
 // nodesFile writes nodes.conf in the background at the request of the cluster.State.
@@ -50,10 +51,7 @@ func (n *Node) Watch(files *durable.Set) {
 // openFile locks nodes.conf and loads it.
 func (n *Node) openFile(conf cluster.Config, opt cluster.Options) error {
 	f := &n.file
-	f.node, f.path = n, n.cfg.ClusterConfigFile
-	if !filepath.IsAbs(f.path) {
-		f.path = filepath.Join(n.cfg.Dir, f.path)
-	}
+	f.node, f.path = n, nodesPath(n.cfg)
 	switch err := f.relock(); {
 	case errors.Is(err, errNodesInUse):
 		return fmt.Errorf("Sorry, the cluster configuration file %s %w This is %s", n.cfg.ClusterConfigFile, err, f.path)
@@ -252,4 +250,11 @@ func stripPath(err error) error {
 		return path.Err
 	}
 	return err
+}
+
+func nodesPath(c *config.Config) string {
+	if filepath.IsAbs(c.ClusterConfigFile) {
+		return c.ClusterConfigFile
+	}
+	return filepath.Join(c.Dir, c.ClusterConfigFile)
 }

@@ -446,3 +446,13 @@ func (f *Folder) Adopt(path string) error {
 	}
 	return f.commit(m)
 }
+
+// Source reports from where a start loads the AOF: the files of the manifest, or single, which is the path of
+// an AOF from Redis 6 or older. If neither, there is no AOF.
+func (f *Folder) Source(single string) (fromManifest, fromSingle bool) {
+	info, err := os.Stat(single)
+	if !f.Empty() && !(err == nil && f.Unmoved()) {
+		return true, false
+	}
+	return false, err == nil && info.Mode().IsRegular() && info.Size() > 0
+}

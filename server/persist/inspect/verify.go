@@ -6,7 +6,6 @@ import (
 	"errors"
 	"hash/crc64"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
@@ -26,8 +25,11 @@ func ManifestFiles(dir, dirname, filename string) (paths []string, err error) {
 		return nil, err
 	}
 	single := filepath.Join(dir, filename) // from Redis 6
-	if st, err := os.Stat(single); err == nil && st.Mode().IsRegular() && st.Size() > 0 && (d.Empty() || d.Unmoved()) {
+	switch fromManifest, fromSingle := d.Source(single); {
+	case fromSingle:
 		return []string{single}, nil
+	case !fromManifest:
+		return nil, nil
 	}
 	m := d.Manifest()
 	for _, e := range m.Files() {

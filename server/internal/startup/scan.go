@@ -1,4 +1,4 @@
-package cli
+package startup
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/server"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/persist/inspect"
 )
 
@@ -24,9 +24,9 @@ const (
 	minScanRest = 3 * time.Second
 )
 
-// dataScanner validates a running server's data files in the background, in passes that each start over.
-type dataScanner struct {
-	cfg     atomic.Pointer[server.Config] // of the next start
+// Scanner validates a running server's data files in the background, in passes that each start over.
+type Scanner struct {
+	cfg     atomic.Pointer[config.Config] // of the next start
 	corrupt atomic.Pointer[corruption]    // the result of the last pass
 }
 
@@ -36,9 +36,9 @@ type corruption struct {
 	offset int64
 }
 
-// watch sets the configuration whose files are scanned. The first call starts the scan, which ends with ctx and
+// Watch sets the configuration whose files are scanned. The first call starts the scan, which ends with ctx and
 // calls found when it has a new corruption.
-func (s *dataScanner) watch(ctx context.Context, cfg *server.Config, found func()) {
+func (s *Scanner) Watch(ctx context.Context, cfg *config.Config, found func()) {
 	if s.cfg.Swap(cfg) != nil {
 		return
 	}
@@ -53,7 +53,7 @@ func (s *dataScanner) watch(ctx context.Context, cfg *server.Config, found func(
 	}()
 }
 
-func (s *dataScanner) pass(ctx context.Context) *corruption {
+func (s *Scanner) pass(ctx context.Context) *corruption {
 	paths, _ := dataFiles(s.cfg.Load()) // the start check reports that error
 	for _, path := range paths {
 		// A server truncates and repeats a failed write, so one reading may mix two states of the file.
@@ -66,8 +66,8 @@ func (s *dataScanner) pass(ctx context.Context) *corruption {
 	return nil
 }
 
-// err returns the corruption that the last pass found, unless a rewrite has replaced that file.
-func (s *dataScanner) err() error {
+// Err returns the corruption that the last pass found, unless a rewrite has replaced that file.
+func (s *Scanner) Err() error {
 	c, cfg := s.corrupt.Load(), s.cfg.Load()
 	if c == nil {
 		return nil
@@ -78,7 +78,7 @@ func (s *dataScanner) err() error {
 	return corruptFileError(cfg, c.path, c.offset)
 }
 
-func corruptFileError(cfg *server.Config, path string, offset int64) error {
+func corruptFileError(cfg *config.Config, path string, offset int64) error {
 	what := info.CorruptRDB
 	if cfg.AppendOnly {
 		what = info.CorruptAOF
