@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/backup"
+	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/exits"
 )
 
@@ -135,11 +137,16 @@ not count for WAIT or min-replicas-to-write. Only one may run for each location.
 			if err != nil {
 				return err
 			}
-			p := beginService(std, exits.BackupKey(location))
-			if err = p.backUp(c, location); errors.As(err, new(Signal)) {
+			env := daemonEnv(os.Args, std)
+			if env.Out = std.Err; c.Bool("json") {
+				env.Out = &progressLine{out: std.Err} // is not a terminal
+			}
+			service := daemon.BeginService(env, exits.BackupKey(location))
+			started, err := backUp(c, std, service, location)
+			if errors.As(err, new(Signal)) {
 				err = nil
 			}
-			if p.end(err); err != nil && p.log != nil { // it has started, so this is no usage error
+			if service.End(err); err != nil && started { // this is no usage error
 				printError(std, err)
 				err = exitStatus(1)
 			}
@@ -149,37 +156,26 @@ not count for WAIT or min-replicas-to-write. Only one may run for each location.
 }
 
 // backUp is the body of `vedette backup run`.
-func (p *process) backUp(c *cli.Context, location string) error {
-	s, err := openStore(c, location, newProgressLine(p.std.Err))
+func backUp(c *cli.Context, std Streams, service *daemon.Service, location string) (started bool, err error) {
+	s, err := openStore(c, location, newProgressLine(std.Err))
 	if err != nil {
-		return err
+		return false, err
 	}
 	schedule := backup.Schedule{Stream: !c.Bool("no-stream")}
 	if schedule.Every, err = parsePeriod("--every", c.String("every")); err != nil {
-		return err
+		return false, err
 	}
 	if schedule.Every < time.Second {
-		return usagef("--every must be at least 1s")
+		return false, usagef("--every must be at least 1s")
 	}
 	if schedule.Keep, err = parseRetention(c, defaultKeep); err != nil {
-		return err
+		return false, err
 	}
-	out := p.std.Err
-	if c.Bool("json") {
-		out = &progressLine{out: out} // is not a terminal
-	}
-	if p.log, err = newLogging(logSettings{level: "notice"}, false, out); err != nil {
-		return err
-	}
-	return backup.Await(c.Context, p.log.Logger, func() error {
+	return true, backup.Await(c.Context, service.Log(), func() error {
 		return withSourceSettings(c, func(d *backup.Deployment, settings *connSettings) error {
-			watching, stop := context.WithCancel(c.Context)
-			defer stop()
-			p.exit.SetReady()
-			p.watchService(watching, backupStartChecker(settings, location))
 			job := newJob(c, d, s)
-			job.Log = p.log.Logger
-			return job.Run(c.Context, schedule)
+			job.Log = service.Log()
+			return service.RunJob(c.Context, func() error { return job.Run(c.Context, schedule) }, backupStartChecker(settings, location))
 		})
 	})
 }

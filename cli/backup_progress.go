@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 // progressLine shows the progress of long steps: as one line that is rewritten on a terminal, and
@@ -21,7 +22,7 @@ type progressLine struct {
 }
 
 func newProgressLine(out io.Writer) *progressLine {
-	return &progressLine{out: out, terminal: isTerminal(out), next: time.Now().Add(time.Second / 2)}
+	return &progressLine{out: out, terminal: screen.IsTerminal(out), next: time.Now().Add(time.Second / 2)}
 }
 
 // report is a [backup.Options.Progress].

@@ -1,18 +1,11 @@
 package cli
 
 import (
-	"errors"
-	"io/fs"
-	"strings"
-
 	"github.com/urfave/cli/v2"
 
-	"github.com/vedette-ha/vedette/internal/signals"
+	"github.com/vedette-ha/vedette/cli/internal/daemon"
+	"github.com/vedette-ha/vedette/cli/internal/startcheck"
 )
-
-// cannotStart precedes the reason in the output of `vedette check-start`. Running processes of other versions
-// look for it.
-const cannotStart = "It would not start: "
 
 func checkStartCommand(std Streams) *cli.Command {
 	return &cli.Command{
@@ -37,27 +30,15 @@ Running processes do the same every few seconds, and vedette status reports the 
 				return usagef("expected server or sentinel (see vedette check-start --help)")
 			}
 			inv := parseInvocation(args[1:])
-			if inv.role = dataServer; args[0] == "sentinel" {
-				inv.role = sentinelNode
+			if inv.Role = daemon.DataServer; args[0] == "sentinel" {
+				inv.Role = daemon.Sentinel
 			}
-			if err := checkStart(inv, std.In); err != nil {
-				printLinef(std.Out, "%s%s", cannotStart, startReason(err))
+			if err := daemon.CheckStart(inv, std.In); err != nil {
+				printLinef(std.Out, "%s%s", startcheck.CannotStart, startcheck.Reason(err))
 				return statusError(1)
 			}
 			printLinef(std.Out, "It would start.")
 			return nil
 		},
 	}
-}
-
-// startReason describes a fatal error without quoting a configuration file, which may have passwords.
-func startReason(err error) string {
-	var path *fs.PathError
-	// If the arguments of auth-pass are swapped, the name of the unknown master is the password.
-	reason, _, _ := strings.Cut(signals.Redact(err.Error()), " with specified name: ")
-	reason = strings.Replace(reason, " (did you mean (redacted)?)", "", 1)
-	if errors.As(err, &path) && !strings.Contains(reason, path.Path) {
-		reason += " (" + path.Path + ")"
-	}
-	return reason
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 	"github.com/vedette-ha/vedette/server"
 )
 
@@ -221,7 +222,7 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 			s.Network = "tcp" + version
 		}
 	}
-	s.Format = formatOf(c, isTerminal(std.Out))
+	s.Format = formatOf(c, screen.IsTerminal(std.Out))
 	json := s.Format.Style == shell.JSON || s.Format.Style == shell.QuotedJSON
 	s.Options.RESP3 = (c.Bool("3") || json) && !c.Bool("2")
 	s.Options.AuthOptional = false // tell the user if the server needs no password
@@ -244,7 +245,7 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 // askPassword reads a password without echoing it. It prompts only if the input is a terminal.
 func askPassword(std Streams) (string, error) {
 	in, ok := std.In.(*os.File)
-	if !ok || !isTerminal(in) {
+	if !ok || !screen.IsTerminal(in) {
 		line, err := bufio.NewReader(std.In).ReadString('\n')
 		if err == io.EOF {
 			err = nil

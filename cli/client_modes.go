@@ -16,13 +16,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/errno"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/conf"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 // runShell runs `vedette cli` in the mode that its flags select, and returns the exit status.
 func runShell(c *cli.Context, s *shell.Session, std Streams) int {
 	in, _ := std.In.(*os.File)
 	argv := c.Args().Slice()
-	interactive := len(argv) == 0 && c.String("eval") == "" && in != nil && isTerminal(in)
+	interactive := len(argv) == 0 && c.String("eval") == "" && in != nil && screen.IsTerminal(in)
 	fail := func(err error) int {
 		var refused *resp.Error
 		if errors.As(err, &refused) {
@@ -154,7 +155,7 @@ func latency(c *cli.Context, s *shell.Session, std Streams) (bool, error) {
 	if c.Float64("interval") > 0 {
 		span = intervalFlag(c)
 	}
-	live := isTerminal(std.Out) && s.Format.Style != shell.Raw && s.Format.Style != shell.CSV
+	live := screen.IsTerminal(std.Out) && s.Format.Style != shell.Raw && s.Format.Style != shell.CSV
 	return true, s.Latency(c.Context, live, history, span)
 }
 

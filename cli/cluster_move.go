@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/admin/shards"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 func moveCommand(std Streams) *cli.Command {
@@ -177,7 +178,7 @@ func transfer(c *cli.Context, std Streams, a *shards.Admin, addr string, plan pl
 		return err
 	}
 	defer shards.CloseMasters(masters)
-	progress := &progressBar{out: std.Out, live: isTerminal(std.Out)}
+	progress := &progressBar{out: std.Out, live: screen.IsTerminal(std.Out)}
 	if c.Bool("json") {
 		progress = &progressBar{out: io.Discard}
 	}

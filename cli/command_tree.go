@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 // This file arranges the commands, and applies the conventions that they share. TestCommandConventions checks them.
@@ -134,7 +136,7 @@ func addConfirmation(command *cli.Command, question func(*cli.Context) string, s
 	command.Flags = append(command.Flags, &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"})
 	action := command.Action
 	command.Action = func(c *cli.Context) error {
-		asks := question(c) != "" && !c.Bool("yes") && !c.Bool("dry-run") && isTerminal(std.In)
+		asks := question(c) != "" && !c.Bool("yes") && !c.Bool("dry-run") && screen.IsTerminal(std.In)
 		if asks && !confirm(Streams{In: std.In, Out: std.Err})(question(c)+" [y/N] ") {
 			return errors.New("nothing was changed")
 		}

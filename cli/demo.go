@@ -11,6 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/demo"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 func demoCommand(std Streams) *cli.Command {
@@ -107,7 +109,7 @@ func demoOptionsOf(c *cli.Context, std Streams) (demo.Options, error) {
 	o := demo.Options{
 		DownAfter: c.Duration("down-after"), Keep: c.Bool("keep"), JSON: c.Bool("json"), Version: buildVersion(),
 		NoLoss: c.Bool("no-loss"), Events: c.Bool("events"),
-		NoColor: c.Bool("no-color") || os.Getenv("NO_COLOR") != "", Terminal: isTerminal(std.Out),
+		NoColor: c.Bool("no-color") || os.Getenv("NO_COLOR") != "", Terminal: screen.IsTerminal(std.Out),
 	}
 	if err := optionsOnly(c); err != nil {
 		return o, err
@@ -130,7 +132,7 @@ func demoOptionsOf(c *cli.Context, std Streams) (demo.Options, error) {
 		if o.Data, err = exec.LookPath(name); err != nil {
 			return o, usagef("--binary-data: %v", err)
 		}
-		o.Data = absolute(o.Data)
+		o.Data = fscheck.Abs(o.Data)
 	}
 	return o, nil
 }

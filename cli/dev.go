@@ -13,6 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/dev"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
@@ -79,7 +81,7 @@ func runDev(c *cli.Context, std Streams) error {
 		o.Events, o.Ready = std.Err, func(s dev.Status) { _ = json.NewEncoder(std.Out).Encode(s) }
 	}
 	ctx := c.Context
-	if isTerminal(std.Out) { // closing the terminal must not leave the ports occupied
+	if screen.IsTerminal(std.Out) { // closing the terminal must not leave the ports occupied
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
@@ -108,7 +110,7 @@ func devOptions(c *cli.Context) (o dev.Options, err error) {
 		chosen = append(chosen, *p.port)
 	}
 	if o.Dir = c.String("dir"); o.Dir != "" {
-		o.Dir = absolute(o.Dir)
+		o.Dir = fscheck.Abs(o.Dir)
 	} else if c.IsSet("dir") {
 		return o, usagef("--dir is empty, so the data would not be kept")
 	}

@@ -227,7 +227,7 @@ func drillScreen(c *cli.Context, std Streams, cancel context.CancelCauseFunc) *s
 	if c.Bool("json") { // keep stdout for the JSON report
 		out = std.Err
 	}
-	return screen.New(out, isTerminal(out), !c.Bool("no-color") && os.Getenv("NO_COLOR") == "", cancel)
+	return screen.New(out, screen.IsTerminal(out), !c.Bool("no-color") && os.Getenv("NO_COLOR") == "", cancel)
 }
 
 func runDrill(c *cli.Context, o runner.Options, std Streams) error {
@@ -259,7 +259,7 @@ func runDrill(c *cli.Context, o runner.Options, std Streams) error {
 	case c.Bool("dry-run"):
 		return nil
 	}
-	if in, ok := std.In.(*os.File); ok && !c.Bool("yes") && !isTerminal(in) {
+	if in, ok := std.In.(*os.File); ok && !c.Bool("yes") && !screen.IsTerminal(in) {
 		return usagef("cannot ask for confirmation without a terminal; use --yes")
 	}
 	question := fmt.Sprintf("  Begin %s on %s, master %s? [y/N] ", o.Scenario, admin.Printable(name), addr)
@@ -419,7 +419,7 @@ func drillCompareCommand(std Streams) *cli.Command {
 			if err != nil {
 				return err
 			}
-			scr := screen.New(std.Out, isTerminal(std.Out), os.Getenv("NO_COLOR") == "", nil)
+			scr := screen.New(std.Out, screen.IsTerminal(std.Out), os.Getenv("NO_COLOR") == "", nil)
 			scr.Print(report.Compare(a, b, scr.Paint)...)
 			return nil
 		},

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
@@ -108,7 +109,7 @@ func failOverMaster(c *cli.Context, d *admin.Deployment, std Streams, p *admin.S
 	}
 	warnAboutDrift(std.Out, m, r)
 	if !c.Bool("yes") {
-		if in, ok := std.In.(*os.File); ok && !isTerminal(in) {
+		if in, ok := std.In.(*os.File); ok && !screen.IsTerminal(in) {
 			return usagef("cannot ask for confirmation without a terminal; use --yes")
 		}
 		if !confirm(std)(failoverQuestion(m, r)) {

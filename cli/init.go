@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
@@ -251,7 +252,7 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 	printBackupStep(std, d, append(notes, backupIntro)...)
 	_ = printApplicationStep(std, d, applicationIntro) // the next call reports a closed output
 	return printLines(std.Out, []string{"",
-		"Tools:         export VEDETTE_PROFILE=" + shellquote.Quote(absolute(d.File(bundle.ProfileFile))),
+		"Tools:         export VEDETTE_PROFILE=" + shellquote.Quote(fscheck.Abs(d.File(bundle.ProfileFile))),
 		fmt.Sprintf("Applications:  redis://:PASSWORD@127.0.0.1:%d (see %s)", bundle.ProxyPort, d.File(bundle.ApplicationDir+"/"+bundle.ReadmeFile)),
 		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(reference.Dashboard)))})
 }

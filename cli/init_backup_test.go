@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 )
 
 const (
@@ -21,7 +23,7 @@ func (s initSite) checkBackupUnit(want ...string) {
 		}
 	}
 	if analyze, err := exec.LookPath("systemd-analyze"); err == nil {
-		if out, err := exec.Command(analyze, "verify", "--man=no", absolute(backupUnit)).CombinedOutput(); err != nil || len(out) > 0 {
+		if out, err := exec.Command(analyze, "verify", "--man=no", fscheck.Abs(backupUnit)).CombinedOutput(); err != nil || len(out) > 0 {
 			s.Errorf("systemd-analyze: %v\n%s", err, out)
 		}
 	}
@@ -29,7 +31,7 @@ func (s initSite) checkBackupUnit(want ...string) {
 
 func TestBackupBundleForDirectory(t *testing.T) {
 	s := newInitSite(t)
-	store := absolute("store")
+	store := fscheck.Abs("store")
 	s.expect(0, initThree+" --backup "+store, "BACKUP-HOST vedette install - < vedette-deploy/bundles/backup.tar")
 	key := s.read("vedette-deploy/secrets/backup.key")
 	for name, text := range readTree(t, "vedette-deploy") {
@@ -68,7 +70,7 @@ func TestBackupBundleForS3(t *testing.T) {
 	s.expect(0, toS3+"--s3-credentials keys --s3-sse AES256", "backup.tar")
 	s.expect(0, "init --backup s3://bucket/other", "has the S3 keys in")
 	s.expect(0, installBackup, "not started")
-	keys := absolute("h/etc/vedette-backup/mymaster/secrets/s3-credentials")
+	keys := fscheck.Abs("h/etc/vedette-backup/mymaster/secrets/s3-credentials")
 	s.checkBackupUnit("AWS_SHARED_CREDENTIALS_FILE="+keys, "s3://bucket/other --s3-endpoint=http://127.0.0.1:9 ", "--s3-sse=AES256")
 	if text := s.read(keys); !strings.Contains(text, "= wanted") || strings.Contains(text, "unwanted") {
 		t.Errorf("the keys: %s", text)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 )
 
 // initSite is a working directory for init and install. No process is started, so nothing listens on its
@@ -29,7 +30,7 @@ func newInitSite(t *testing.T) initSite {
 		}
 		s.ports = append(s.ports, flag, fmt.Sprint(port))
 	}
-	units := absolute("../deploy/systemd")
+	units := fscheck.Abs("../deploy/systemd")
 	dir, err := os.MkdirTemp("", "site") // the path of t.TempDir can be too long for a Unix socket
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +138,7 @@ func TestInstallNeverOverwrites(t *testing.T) {
 	if conf := s.read("h/var/lib/vedette/server.conf"); strings.Contains(conf, "replicaof") || !strings.Contains(conf, "availability-zone a\n") {
 		t.Errorf("the initial master's configuration:\n%s", conf)
 	}
-	if unit := s.read("h/etc/systemd/system/vedette-server.service"); !strings.Contains(unit, "\nUser=vedette\n") || !strings.Contains(unit, "ExecStart="+absolute("h/usr/local/bin/vedette")) {
+	if unit := s.read("h/etc/systemd/system/vedette-server.service"); !strings.Contains(unit, "\nUser=vedette\n") || !strings.Contains(unit, "ExecStart="+fscheck.Abs("h/usr/local/bin/vedette")) {
 		t.Errorf("the unit:\n%s", unit)
 	}
 	kept := []string{"h/var/lib/vedette/server.conf", "h/usr/local/bin/vedette", "h/etc/systemd/system/vedette-server.service", "h/etc/vedette/secrets/server-admin.password"}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/install"
 	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/cli/internal/startcheck"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
@@ -155,7 +156,7 @@ func validateConf(role, text string) error {
 	}
 	err = load(name, ds)
 	if bad, ok := errors.AsType[*conf.Error](err); ok {
-		return fmt.Errorf("%s: %q: %w", name, redactSecrets(bad.Text), bad.Err)
+		return fmt.Errorf("%s: %q: %w", name, startcheck.RedactSecrets(bad.Text), bad.Err)
 	}
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 )
 
 const installApplication = "install vedette-deploy/bundles/application.tar --root h "
@@ -17,14 +19,14 @@ func TestInstallApplicationBundle(t *testing.T) {
 	s := newInitSite(t)
 	s.expect(0, initThree, "APPLICATION-HOST vedette install - < vedette-deploy/bundles/application.tar")
 	port := s.ports[1]
-	s.expect(0, installApplication+"--port "+port, "--port "+port+" --unixsocket "+absolute("h/var/lib/vedette-proxy/mymaster.sock"))
+	s.expect(0, installApplication+"--port "+port, "--port "+port+" --unixsocket "+fscheck.Abs("h/var/lib/vedette-proxy/mymaster.sock"))
 	const unitPath = "h/etc/systemd/system/vedette-proxy-mymaster.service"
 	unit := s.read(unitPath)
 	if !strings.Contains(unit, "\nUser=vedette-local-proxy\n") || !strings.Contains(unit, "\nProtectSystem=strict\n") || strings.Contains(unit, "EnvironmentFile") {
 		t.Errorf("the unit:\n%s", unit)
 	}
 	if analyze, err := exec.LookPath("systemd-analyze"); err == nil {
-		if out, err := exec.Command(analyze, "verify", "--man=no", absolute(unitPath)).CombinedOutput(); err != nil || len(out) > 0 {
+		if out, err := exec.Command(analyze, "verify", "--man=no", fscheck.Abs(unitPath)).CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("systemd-analyze: %v\n%s", err, out)
 		}
 	}
@@ -66,7 +68,7 @@ func TestInstallProxiesOfTwoDeployments(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.expect(0, second+"--name queue --port "+s.ports[3], "queue.sock")
-	s.expect(0, second, "--port "+s.ports[3]+" --unixsocket "+absolute("h/var/lib/vedette-proxy/queue.sock"))
+	s.expect(0, second, "--port "+s.ports[3]+" --unixsocket "+fscheck.Abs("h/var/lib/vedette-proxy/queue.sock"))
 }
 
 func TestInstallApplicationRefusesAndWritesNothing(t *testing.T) {

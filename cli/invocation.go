@@ -2,32 +2,14 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
-
-// role is the kind of node that a process runs.
-type role int
-
-const (
-	dataServer role = iota
-	sentinelNode
-)
-
-// invocation is a parsed server or sentinel command line, in either invocation style.
-type invocation struct {
-	role    role
-	asRedis bool   // use Redis's log format and startup messages
-	file    string // configuration file, or ""
-	stdin   bool   // read more configuration from standard input
-	options string // --directive arguments, converted to configuration lines
-	workDir string // the base of a relative include or dir, if not the working directory
-}
 
 // redisProgram returns the Redis binary that a program name refers to, or "". It also accepts variants
 // such as redis-server-7 and valkey-server.
@@ -66,7 +48,7 @@ func shiftProgramName(args []string) []string {
 // parseRedisStyle parses a Redis-style command line: the program is named redis-server or
 // redis-sentinel, or the form is `vedette FILE …`, `vedette --port …` or `vedette -`. ok is false
 // for vedette's subcommands and its help and version flags.
-func parseRedisStyle(args []string, subcommands []string) (inv invocation, ok bool) {
+func parseRedisStyle(args []string, subcommands []string) (inv daemon.Invocation, ok bool) {
 	name := redisProgram(args[0])
 	if name != "redis-server" && name != "redis-sentinel" {
 		if len(args) < 2 || slices.Contains(subcommands, args[1]) || isHelp(args[1]) ||
@@ -75,9 +57,9 @@ func parseRedisStyle(args []string, subcommands []string) (inv invocation, ok bo
 		}
 	}
 	inv = parseInvocation(args[1:])
-	inv.asRedis = true
+	inv.AsRedis = true
 	if name == "redis-sentinel" || slices.Contains(args[1:], "--sentinel") {
-		inv.role = sentinelNode
+		inv.Role = daemon.Sentinel
 	}
 	return inv, true
 }
@@ -98,15 +80,15 @@ func isVersion(arg string) bool { return arg == "-v" || arg == "--version" }
 // parseInvocation parses [FILE] [--directive value …] [-] as redis-server does. Directives become
 // configuration lines: "--port 7000" becomes `port "7000"`. An argument that starts with two dashes
 // begins a new directive, unless the previous one has no value yet.
-func parseInvocation(args []string) invocation {
-	var inv invocation
+func parseInvocation(args []string) daemon.Invocation {
+	var inv daemon.Invocation
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-		inv.file, args = args[0], args[1:]
+		inv.File, args = args[0], args[1:]
 	}
 	var o optionLines
 	for i, arg := range args {
-		if arg == "-" && (i == 0 && inv.file == "" || i == len(args)-1) {
-			inv.stdin = true
+		if arg == "-" && (i == 0 && inv.File == "" || i == len(args)-1) {
+			inv.Stdin = true
 			continue
 		}
 		next := ""
@@ -115,7 +97,7 @@ func parseInvocation(args []string) invocation {
 		}
 		o.add(arg, next, i == len(args)-1)
 	}
-	inv.options = o.text()
+	inv.Options = o.text()
 	return inv
 }
 
@@ -156,50 +138,6 @@ func (o *optionLines) value(quoted string) {
 }
 
 func (o *optionLines) text() string { return strings.Join(o.lines, "\n") }
-
-// Pseudo file names for error positions.
-const (
-	fromStdin   = "standard input"
-	fromOptions = "the command line"
-)
-
-// protectedModeEnv is the environment variable that sets the default for protected-mode.
-const protectedModeEnv = "VEDETTE_PROTECTED_MODE"
-
-// directives reads the configuration from the file, standard input and the command line, in increasing
-// order of precedence.
-func (inv invocation) directives(stdin io.Reader) ([]conf.Directive, error) {
-	var all []conf.Directive
-	if mode := os.Getenv(protectedModeEnv); mode != "" {
-		ds, err := conf.Parse(protectedModeEnv, "protected-mode "+conf.Quote(mode))
-		if err != nil {
-			return nil, err
-		}
-		all = ds
-	}
-	if _, err := os.Stat(inv.workDir); err == nil {
-		all = append(all, conf.Directive{Name: "dir", Args: []string{inv.workDir}})
-	}
-	if inv.file != "" {
-		ds, err := conf.LoadIn(inv.workDir, inv.file)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, ds...)
-	}
-	if inv.stdin {
-		ds, err := conf.LoadReader(fromStdin, stdin)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, ds...)
-	}
-	ds, err := conf.ParseIn(inv.workDir, fromOptions, inv.options)
-	if err != nil {
-		return nil, err
-	}
-	return append(all, ds...), nil
-}
 
 // usageError reports an invalid command line.
 type usageError struct{ text string }

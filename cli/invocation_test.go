@@ -5,38 +5,39 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 func TestParseInvocation(t *testing.T) {
 	tests := []struct {
 		args []string
-		want invocation
+		want daemon.Invocation
 	}{
-		{nil, invocation{}},
-		{[]string{"redis.conf"}, invocation{file: "redis.conf"}},
-		{[]string{"redis.conf", "--port", "1"}, invocation{file: "redis.conf", options: `port "1"`}},
-		{[]string{"--port", "1", "--hz", "2"}, invocation{options: "port \"1\"\nhz \"2\""}},
-		{[]string{"--save", "900", "1", "300", "10"}, invocation{options: `save "900" "1" "300" "10"`}},
-		{[]string{"--save 900 1"}, invocation{options: `save 900 1`}},
-		{[]string{"--save", ""}, invocation{options: `save ""`}},
-		{[]string{"--save"}, invocation{options: `save ""`}},
-		{[]string{"--save", "--port", "1"}, invocation{options: "save \"\"\nport \"1\""}},
-		{[]string{"--requirepass", "--x", "--port", "1"}, invocation{options: "requirepass \"--x\"\nport \"1\""}},
-		{[]string{"--appendonly", "yes", "--"}, invocation{options: "appendonly \"yes\"\n"}},
-		{[]string{"--", "port", "1"}, invocation{options: ` "port" "1"`}},
-		{[]string{"s.conf", "--sentinel"}, invocation{file: "s.conf"}},
-		{[]string{"s.conf", "--sentinel", "--port", "1"}, invocation{file: "s.conf", options: `port "1"`}},
-		{[]string{"-"}, invocation{stdin: true}},
-		{[]string{"-", "--port", "1"}, invocation{stdin: true, options: `port "1"`}},
-		{[]string{"--port", "1", "-"}, invocation{stdin: true, options: `port "1"`}},
-		{[]string{"f", "-"}, invocation{file: "f", stdin: true}},
-		{[]string{"f", "-", "--port", "1"}, invocation{file: "f", options: " \"-\"\nport \"1\""}},
-		{[]string{"-x"}, invocation{options: ` "-x"`}},
+		{nil, daemon.Invocation{}},
+		{[]string{"redis.conf"}, daemon.Invocation{File: "redis.conf"}},
+		{[]string{"redis.conf", "--port", "1"}, daemon.Invocation{File: "redis.conf", Options: `port "1"`}},
+		{[]string{"--port", "1", "--hz", "2"}, daemon.Invocation{Options: "port \"1\"\nhz \"2\""}},
+		{[]string{"--save", "900", "1", "300", "10"}, daemon.Invocation{Options: `save "900" "1" "300" "10"`}},
+		{[]string{"--save 900 1"}, daemon.Invocation{Options: `save 900 1`}},
+		{[]string{"--save", ""}, daemon.Invocation{Options: `save ""`}},
+		{[]string{"--save"}, daemon.Invocation{Options: `save ""`}},
+		{[]string{"--save", "--port", "1"}, daemon.Invocation{Options: "save \"\"\nport \"1\""}},
+		{[]string{"--requirepass", "--x", "--port", "1"}, daemon.Invocation{Options: "requirepass \"--x\"\nport \"1\""}},
+		{[]string{"--appendonly", "yes", "--"}, daemon.Invocation{Options: "appendonly \"yes\"\n"}},
+		{[]string{"--", "port", "1"}, daemon.Invocation{Options: ` "port" "1"`}},
+		{[]string{"s.conf", "--sentinel"}, daemon.Invocation{File: "s.conf"}},
+		{[]string{"s.conf", "--sentinel", "--port", "1"}, daemon.Invocation{File: "s.conf", Options: `port "1"`}},
+		{[]string{"-"}, daemon.Invocation{Stdin: true}},
+		{[]string{"-", "--port", "1"}, daemon.Invocation{Stdin: true, Options: `port "1"`}},
+		{[]string{"--port", "1", "-"}, daemon.Invocation{Stdin: true, Options: `port "1"`}},
+		{[]string{"f", "-"}, daemon.Invocation{File: "f", Stdin: true}},
+		{[]string{"f", "-", "--port", "1"}, daemon.Invocation{File: "f", Options: " \"-\"\nport \"1\""}},
+		{[]string{"-x"}, daemon.Invocation{Options: ` "-x"`}},
 	}
 	for _, tt := range tests {
 		got := parseInvocation(tt.args)
-		got.options, tt.want.options = trimLines(got.options), trimLines(tt.want.options)
+		got.Options, tt.want.Options = trimLines(got.Options), trimLines(tt.want.Options)
 		if got != tt.want {
 			t.Errorf("%q\n got %+v\nwant %+v", tt.args, got, tt.want)
 		}
@@ -81,7 +82,7 @@ func TestParseRedisStyle(t *testing.T) {
 	}
 	for _, tt := range tests {
 		inv, ok := parseRedisStyle(shiftProgramName(strings.Fields(tt.args)), subcommands)
-		if ok != tt.ok || ok && ((inv.role == sentinelNode) != tt.sentinel || !inv.asRedis) {
+		if ok != tt.ok || ok && ((inv.Role == daemon.Sentinel) != tt.sentinel || !inv.AsRedis) {
 			t.Errorf("%s: %+v, %v", tt.args, inv, ok)
 		}
 	}
@@ -89,7 +90,7 @@ func TestParseRedisStyle(t *testing.T) {
 
 func TestDirectivesOfAnInvocation(t *testing.T) {
 	inv := parseInvocation([]string{"--port", "1", "-"})
-	ds, err := inv.directives(strings.NewReader("# c\nhz 5\nport 2\n"))
+	ds, err := inv.Directives(strings.NewReader("# c\nhz 5\nport 2\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,12 +111,12 @@ func FuzzOptionValue(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, val string) {
 		inv := parseInvocation([]string{"--requirepass", val, "--port", "1"})
-		ds, err := inv.directives(nil)
+		ds, err := inv.Directives(nil)
 		if err != nil || len(ds) != 2 || !slices.Equal(ds[0].Args, []string{val}) ||
 			ds[1].Name != "port" {
 			t.Fatalf("%q became %+v, %v", val, ds, err)
 		}
 		// Arbitrary arguments must not cause a panic.
-		_, _ = conf.Parse("", parseInvocation([]string{val, "--" + val, val}).options)
+		_, _ = conf.Parse("", parseInvocation([]string{val, "--" + val, val}).Options)
 	})
 }

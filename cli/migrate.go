@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/migration"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 // Exit statuses of vedette migrate. As with diff, 1 is a result and 2 is a failure.
@@ -82,7 +83,7 @@ func migrateEndpoints(c *cli.Context, n int) (all []migration.Endpoint, err erro
 
 // migrateProgress prints a line per second, or redraws one on a terminal. Call end before other output.
 func migrateProgress(c *cli.Context, std Streams) (show migration.Progress, end func()) {
-	bar, last := &progressBar{out: std.Err, live: isTerminal(std.Err)}, time.Now()
+	bar, last := &progressBar{out: std.Err, live: screen.IsTerminal(std.Err)}, time.Now()
 	return func(done, total int64) {
 		if !c.Bool("quiet") && time.Since(last) >= time.Second {
 			last = time.Now()

@@ -13,9 +13,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/startcheck"
+	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/exits"
-	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -23,78 +24,6 @@ func wantReason(t *testing.T, edit string, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 		t.Errorf("%q: got %v, want %q", edit, err, want)
-	}
-}
-
-// startChecked runs a server or sentinel with a relative dir and include. expect checks it after an edit.
-func startChecked(t *testing.T, r role, lines string) (p *process, port string, expect func(edit, want string)) {
-	dir, port := t.TempDir(), fmt.Sprint(redistest.FreePort(t))
-	text := "include *.inc\nbind 127.0.0.1\nport " + port + "\n" + lines + "\n"
-	writeFiles(t, dir, "conf", text, "a.inc", "dir data\n", "data/other/x", "")
-	t.Chdir(dir)
-	t.Setenv(asMain, "1")
-	p = &process{inv: invocation{role: r, file: "conf"}, args: []string{"vedette"}, std: Streams{Out: io.Discard, Err: io.Discard}}
-	check, done := p.startChecker(findInstalledBinary("", Streams{Title: func(string) {}})), make(chan int)
-	go func() { done <- p.run(t.Context()) }()
-	t.Cleanup(func() { <-done })
-	eventually(t, "it is ready", p.heartbeat.ready.Load)
-	return p, port, func(edit, want string) {
-		t.Helper()
-		writeFiles(t, dir, "conf", text+edit+"\n")
-		err := check(t.Context())
-		if err == nil && want != "" { // a check that times out passes
-			eventually(t, edit+" is reported", func() bool { err = check(t.Context()); return err != nil })
-		}
-		wantReason(t, edit, err, want)
-	}
-}
-
-func TestServerComparesItsNextStartWithItsState(t *testing.T) {
-	p, port, expect := startChecked(t, dataServer, "appendonly yes\nsave ''\nunixsocket s")
-	expect("databases 1\ndir other", "") // it has no keys yet
-	run(t, "vedette", "cli", "--profile", "none", "-p", port, "-n", "3", "set", "k", "v")
-	expect("", "")
-	expect("databases 4\nmaxmemory 1gb", "")
-	expect("databases 3", "database 3 has keys")
-	expect("dir other", "would be empty")
-	expect("appendonly no\nsave 60 1", "would be empty")
-	expect("appendonly no", "")
-	expect(fmt.Sprint("http-port ", port, "\nport ", redistest.FreePort(t)), "")
-	expect("port "+scriptedServer(t), "already in use")
-	expect("include gone", "gone")
-
-	recorder := signals.Of(&p.log.Logger)
-	for _, gone := range []bool{false, true} {
-		if p.checkUnixSocket(recorder); strings.Contains(fmt.Sprint(recorder.Notable()), info.SignalUnixSocket) != gone {
-			t.Errorf("gone is %t: %v", gone, recorder.Notable())
-		}
-		_ = os.Remove("s")
-	}
-}
-
-func TestReplicaTriesItsNextLogin(t *testing.T) {
-	_, master, _ := startChecked(t, dataServer, "save ''\nuser default on >old >new ~* &* +@all\nshutdown-timeout 0")
-	_, _, expect := startChecked(t, dataServer, "save ''\nmasterauth old\nreplicaof 127.0.0.1 "+master)
-	expect("masterauth new\ndir other", "")
-	expect("masterauth wrong", "rejects")
-	expect("masterauth ''", "rejects")
-	expect("masterauth later\nrequirepass later", "")
-}
-
-func TestSentinelChecksItsNextPortsAndScripts(t *testing.T) {
-	_, _, expect := startChecked(t, sentinelNode, "sentinel rewrite-config no")
-	monitor := "dir " + t.TempDir() + "\nsentinel monitor m 127.0.0.1 " + scriptedServer(t) + " 1\n"
-	expect(monitor, "")
-	expect(monitor+"sentinel proxy-port m "+scriptedServer(t), "already in use")
-	expect(monitor+"sentinel notification-script m gone", "non existing")
-}
-
-func TestTruncationDiffersFromAnEdit(t *testing.T) {
-	const intact = "port 7000\nhz 100\n"
-	for text, want := range map[string]bool{"": true, "port 70": true, "port 7000": false, "port 7000\n": false, "port 7000\nhz 10": false, intact: false, "hz 1": false} {
-		if isTruncated([]byte(text), []byte(intact)) != want {
-			t.Errorf("%q: want %t", text, want)
-		}
 	}
 }
 
@@ -162,5 +91,23 @@ func TestBackupLeavesItsExitReason(t *testing.T) {
 	}
 	if e := exits.ReadBackup(dir, location); e == nil || e.Failures != 2 || !e.Starting || !strings.Contains(e.Reason, "--encrypt-to") {
 		t.Errorf("%+v", e)
+	}
+}
+
+func TestProxyStartCheckLogsIn(t *testing.T) {
+	const denied = "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
+	sentinel := func(replies ...string) string { return "127.0.0.1:" + scriptedServer(t, replies...) }
+	for _, c := range []struct {
+		sentinels          []string
+		accepted, rejected bool
+	}{
+		{[]string{sentinel(denied)}, false, true},
+		{[]string{sentinel(denied), sentinel("+OK\r\n", "+PONG\r\n")}, true, false},
+		{[]string{sentinel("-ERR max number of clients reached\r\n")}, false, false},
+	} {
+		accepted, err := startcheck.Login{Sentinels: c.sentinels}.Try(t.Context(), admin.Access{Sentinels: c.sentinels, Sentinel: client.Options{Password: "hunter"}, Timeout: time.Minute}, "profile", false)
+		if accepted != c.accepted || (err != nil) != c.rejected {
+			t.Errorf("%+v: got %t, %v", c, accepted, err)
+		}
 	}
 }

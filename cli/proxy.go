@@ -13,8 +13,8 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/proxyproto"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy"
@@ -80,49 +80,24 @@ func proxyFlags() []cli.Flag {
 }
 
 func runProxy(c *cli.Context, std Streams) error {
-	p := beginService(std, fmt.Sprint("proxy ", c.StringSlice("bind"), c.Int("port")))
-	err := p.proxy(c)
-	p.end(err)
+	service := daemon.BeginService(daemonEnv(os.Args, std), fmt.Sprint("proxy ", c.StringSlice("bind"), c.Int("port")))
+	err := serveProxy(c, service)
+	service.End(err)
 	return err
 }
 
-func (p *process) proxy(c *cli.Context) error {
+func serveProxy(c *cli.Context, service *daemon.Service) error {
 	settings, err := deploymentSettings(c)
 	if err != nil {
 		return err
 	}
-	log, err := newLogging(logSettings{}, false, p.std.Out)
-	if err != nil {
-		return err
-	}
-	p.log = log
 	reloading, stop := context.WithCancel(c.Context)
 	defer stop()
-	o, _, err := prepareProxy(reloading, settings, log.Logger)
+	o, _, err := prepareProxy(reloading, settings, service.Log())
 	if err != nil {
 		return err
 	}
-	p.watchService(reloading, proxyStartChecker(settings))
-	o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())
-	var alive heartbeat
-	sup := supervisorOf("auto", os.Getenv)
-	o.Ready = func() {
-		log.Info().Str("version", buildVersion()).Str("master", o.Master).Strs("bind", o.Bind).Int("port", o.Port).Msg("Ready to accept connections")
-		alive.ready.Store(true)
-		p.exit.Announce(append([]string{"*"}, o.Bind...), o.Port) // sentinels may know it by an address that it does not bind
-		p.exit.SetReady()
-		sup.notify("READY=1\nSTATUS=Ready to accept connections\n")
-	}
-	if sup.enabled() {
-		o.Alive = alive.beat
-		defer startWatchdog(&alive, watchdogPeriod(os.Getenv), sup.notify)()
-	}
-	defer sup.notifyOnStop(c.Context)()
-	if err := proxy.New(o).Run(c.Context); err != nil {
-		return err
-	}
-	log.Info().Msg("The proxy has shut down")
-	return nil
+	return service.RunProxy(c.Context, o, proxyStartChecker(settings))
 }
 
 // prepareProxy reads the flags and the files that they name, for a start and for its check. Certificates are
@@ -135,7 +110,7 @@ func prepareProxy(ctx context.Context, settings *connSettings, log zerolog.Logge
 	if id, err = secureProxyPorts(ctx, settings, &o); err != nil {
 		return o, nil, err
 	}
-	secureProxyUpstream(ctx, settings, &o)
+	daemon.SecureProxyUpstream(ctx, settings.tlsConfig, &o)
 	o.MigrateTo, err = proxyMigrationTarget(ctx, settings.c, &o)
 	return o, id, err
 }
@@ -209,22 +184,4 @@ func invalidProxyOption(o *proxy.Options) string {
 		return "--threads must be between 1 and " + strconv.Itoa(proxy.MaxThreads)
 	}
 	return ""
-}
-
-// proxyReservedFiles is the number of file descriptors left for sentinels, health checks and HTTP.
-const proxyReservedFiles = 96
-
-// limitProxyClients returns o.MaxClients, or less if that needs more than the given file descriptors.
-func limitProxyClients(o *proxy.Options, files int) int {
-	const perThread = 12 // a poller and its tunnels
-	files -= 2 * max(o.Threads-1, 0) * perThread
-	perClient := 2
-	if o.ReadPort != 0 {
-		perClient *= 2 // the limit applies to each port
-	}
-	n := min(o.MaxClients, max((files-proxyReservedFiles)/perClient, 1))
-	if n < o.MaxClients {
-		o.Log.Warn().Int("requested", o.MaxClients).Int("maxclients", n).Msg("Reduced maxclients to fit the limit of open files; raise it with ulimit -n")
-	}
-	return n
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/admin/profile"
 	"github.com/vedette-ha/vedette/proxy"
 )
@@ -34,6 +35,6 @@ func proxyMigrationTarget(ctx context.Context, c *cli.Context, own *proxy.Option
 	o := &proxy.Options{Master: cmp.Or(p.Values["master"], own.Master), Sentinels: p.Sentinels, Sentinel: a.Sentinel,
 		ServerUser: a.Node.Username, ServerPassword: a.Node.Password, ServerReload: passwordOnly(a.Node.Reload), Log: own.Log}
 	o.Sentinel.Reload = passwordOnly(a.Sentinel.Reload)
-	secureProxyUpstream(ctx, settings, o)
+	daemon.SecureProxyUpstream(ctx, settings.tlsConfig, o)
 	return o, nil
 }

@@ -78,9 +78,3 @@ func TestProxyRequiresClientCertificates(t *testing.T) {
 		nc.Close()
 	}
 }
-
-func TestProxyClientsFitTheFileLimit(t *testing.T) {
-	if n := limitProxyClients(&proxy.Options{MaxClients: 1000, ReadPort: 1, Log: zerolog.Nop()}, proxyReservedFiles+400); n != 100 {
-		t.Errorf("maxclients = %d", n)
-	}
-}

@@ -3,15 +3,11 @@ package cli
 import (
 	"context"
 	"crypto/tls"
-	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/netpoll"
-	"github.com/vedette-ha/vedette/internal/reference/ca"
+	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy"
 )
@@ -50,73 +46,6 @@ func secureProxyPorts(ctx context.Context, settings *connSettings, o *proxy.Opti
 	if err != nil {
 		return nil, err
 	}
-	log := o.Log
-	id.Tell(&log, nil)
-	o.TLSHandshake = id.Greet
-	go reloadCertificates(ctx, id, &log)
+	daemon.SecureProxyPorts(ctx, id, o)
 	return id, nil
-}
-
-// upstreamReloadInterval is how often the proxy rereads --cert, --key and the CAs.
-const upstreamReloadInterval = time.Second
-
-// secureProxyUpstream makes the proxy dial data servers and sentinels with o.Sentinel.TLS, if that is
-// set, and reloads the certificates until ctx is canceled.
-func secureProxyUpstream(ctx context.Context, settings *connSettings, o *proxy.Options) {
-	if o.Sentinel.TLS == nil {
-		return
-	}
-	var current atomic.Pointer[tls.Config]
-	current.Store(o.Sentinel.TLS)
-	o.SecureServer = func(dial client.DialFunc) client.DialFunc {
-		return func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conf := current.Load().Clone()
-			if conf.ServerName == "" {
-				conf.ServerName, _, _ = net.SplitHostPort(addr)
-			}
-			anonymous := len(conf.Certificates) == 0 && conf.GetClientCertificate == nil
-			return tlsconfig.Connect(ctx, asTLSTransport(dial, anonymous), network, addr, conf)
-		}
-	}
-	o.BundleSerial = func() int { return ca.ClientBundleSerial(current.Load()) }
-	o.DialServer = dialTCP
-	o.Sentinel.TLS, o.Sentinel.Dial = nil, o.SecureServer(dialTCP)
-	log := o.Log
-	go func() {
-		var logged string
-		for tick := time.Tick(upstreamReloadInterval); ; {
-			select {
-			case <-tick:
-			case <-ctx.Done():
-				return
-			}
-			if conf, err := settings.tlsConfig(); err == nil {
-				current.Store(conf)
-				logged = ""
-			} else if err.Error() != logged {
-				logged = err.Error()
-				log.Warn().Err(err).Msg("Cannot reload the upstream TLS certificates; keeping the current ones")
-			}
-		}
-	}()
-}
-
-func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
-	return (&net.Dialer{KeepAlive: 15 * time.Second}).DialContext(ctx, network, addr)
-}
-
-// dialTLSTransport opens the transport of a TLS connection that a poller can serve without goroutines.
-func dialTLSTransport(ctx context.Context, network, addr string) (net.Conn, error) {
-	return asTLSTransport(dialTCP, false)(ctx, network, addr)
-}
-
-// asTLSTransport wraps the connections of dial in a [netpoll.TLSTransport].
-func asTLSTransport(dial client.DialFunc, anonymous bool) tlsconfig.Dial {
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		nc, err := dial(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		return &netpoll.TLSTransport{Conn: nc, Anonymous: anonymous}, nil
-	}
 }

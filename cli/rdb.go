@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/text/screen"
 	"github.com/vedette-ha/vedette/server/persist/inspect"
 )
 
@@ -89,7 +90,7 @@ type fileProgress struct {
 
 // progress returns the callback that draws the bar, or nil if standard error is not a terminal.
 func (b *fileProgress) progress() inspect.Progress {
-	if !isTerminal(b.std.Err) {
+	if !screen.IsTerminal(b.std.Err) {
 		return nil
 	}
 	return b.show

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/sentinel"
 	"github.com/vedette-ha/vedette/server"
 )
@@ -52,7 +53,7 @@ Failovers in progress are aborted.
     vedette sentinel-recover --alone --yes /etc/vedette/sentinel.conf`
 
 func recoverSentinel(file string, alone, yes bool, out io.Writer) error {
-	c, err := sentinel.ReadConf(absolute(file))
+	c, err := sentinel.ReadConf(fscheck.Abs(file))
 	if err != nil {
 		return err
 	}

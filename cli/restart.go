@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 func restartCommand(std Streams) *cli.Command {
@@ -68,7 +69,7 @@ func rollingRestart(c *cli.Context, selected *admin.Deployment, std Streams) err
 	if err := checkRestartOptions(&o); err != nil {
 		return usagef("%s (see vedette restart --help)", err)
 	}
-	if in, ok := std.In.(*os.File); ok && !isTerminal(in) && !c.Bool("yes") && !o.DryRun {
+	if in, ok := std.In.(*os.File); ok && !screen.IsTerminal(in) && !c.Bool("yes") && !o.DryRun {
 		return usagef("cannot ask for confirmation without a terminal; use --yes")
 	}
 	if p := selected.Inspect(c.Context); len(p.Masters) == 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/backup"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 func restoreCommand(std Streams) *cli.Command {
@@ -138,7 +139,7 @@ func confirmRestore(c *cli.Context, std Streams, question string) (bool, error) 
 	if c.Bool("yes") {
 		return true, nil
 	}
-	if in, isFile := std.In.(*os.File); isFile && !isTerminal(in) {
+	if in, isFile := std.In.(*os.File); isFile && !screen.IsTerminal(in) {
 		return false, usagef("cannot ask for confirmation without a terminal; use --yes")
 	}
 	return confirmStart(c.Context, std, "\n"+question+" [y/N] "), nil

@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/console"
 	"github.com/vedette-ha/vedette/cli/internal/top"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 func statusCommand(std Streams) *cli.Command {
@@ -56,7 +57,7 @@ func statusCommand(std Streams) *cli.Command {
 					}
 				}
 				return healthExit(show(std.Out, p, screenStyle(std.Out)), p.Health)
-			case !c.Bool("json") && isTerminal(std.In) && isTerminal(std.Out):
+			case !c.Bool("json") && screen.IsTerminal(std.In) && screen.IsTerminal(std.Out):
 				last, err := top.Run(c.Context, d, topOptions(c, std))
 				return healthExit(err, last)
 			}
@@ -155,7 +156,7 @@ func watchStatus(ctx context.Context, d *admin.Deployment, std Streams, every ti
 // TERM=dumb.
 func screenStyle(out io.Writer) (s console.Style) {
 	f, ok := out.(*os.File)
-	if !ok || !isTerminal(out) {
+	if !ok || !screen.IsTerminal(out) {
 		return s
 	}
 	if width, _, err := term.GetSize(int(f.Fd())); err == nil {

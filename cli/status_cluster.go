@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/console"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 // clusterStatus prints the status of a Redis Cluster, once or, with --watch, until interrupted. The last
@@ -77,7 +78,7 @@ func showCluster(std Streams, c *admin.Cluster, asJSON, watch bool) error {
 	if asJSON {
 		return writeJSON(std.Out, c)
 	}
-	if watch && isTerminal(std.Out) {
+	if watch && screen.IsTerminal(std.Out) {
 		fmt.Fprint(std.Out, clearScreen)
 	}
 	return printLines(std.Out, console.Cluster(c, screenStyle(std.Out)))

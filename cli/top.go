@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/top"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
 func topCommand(std Streams) *cli.Command {
@@ -30,7 +31,7 @@ func topCommand(std Streams) *cli.Command {
 			if err != nil {
 				return err
 			}
-			if !isTerminal(std.Out) {
+			if !screen.IsTerminal(std.Out) {
 				return errors.New("top requires a terminal; use vedette status --watch instead")
 			}
 			d := admin.Open(a)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vedette-ha/vedette/backup"
 	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/cli/internal/systemd"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
@@ -206,7 +207,7 @@ func (in *backupInstaller) writeFiles(ctx context.Context) error {
 	}
 	binary, err := in.ensureBinary(false)
 	if err == nil {
-		err = in.writeUnit(in.process(), func(unit string) string { return in.adaptUnit(unit, binary) })
+		err = in.writeUnit(in.process(), func(u *systemd.Unit) { in.adaptUnit(u, binary) })
 	}
 	if err != nil {
 		return err
@@ -242,34 +243,26 @@ func (in *backupInstaller) ownLocation(user owner) error {
 }
 
 // adaptUnit turns the unit of a manually installed backup into that of the bundle.
-func (in *backupInstaller) adaptUnit(unit, binary string) string {
+func (in *backupInstaller) adaptUnit(u *systemd.Unit, binary string) {
 	dir := in.b.Backup.Location
 	below := func(parents ...string) bool {
 		return slices.ContainsFunc(parents, func(parent string) bool { return strings.HasPrefix(dir+"/", parent+"/") })
 	}
-	return editLines(unit, func(line string) string {
-		switch key, _, _ := strings.Cut(line, "="); {
-		case strings.HasPrefix(key, "Environment"), key == "StateDirectoryMode", strings.HasPrefix(line, "#"):
-			return ""
-		case key == "Description":
-			return "Description=Vedette backups of " + in.name
-		case key == "Wants" && in.b.Backup.IsDirectory():
-			return line + "\nRequiresMountsFor=" + dir
-		case key == "ExecStart":
-			return "ExecStart=" + in.command(binary)
-		case key == "CacheDirectory":
-			return "CacheDirectory=" + in.process().Unit()
-		case key == "StateDirectory" && in.b.Backup.IsDirectory():
-			return "ReadWritePaths=" + dir
-		case key == "StateDirectory", key == "PrivateTmp" && below("/tmp", "/var/tmp"):
-			return ""
-		case key == "ProtectHome" && below("/home", "/root", "/run/user"):
-			return "ProtectHome=read-only"
-		case key == "DynamicUser": // which could not read renewed certificates
-			return "User=" + backupUser + "\nRemoveIPC=yes"
-		}
-		return line
-	})
+	u.Set("Unit", "Description", "Vedette backups of "+in.name)
+	u.Remove("Service", "Environment", "EnvironmentFile", "StateDirectory", "StateDirectoryMode")
+	u.Set("Service", "ExecStart", in.command(binary))
+	u.Set("Service", "CacheDirectory", in.process().Unit())
+	setFixedUser(u, backupUser)
+	if in.b.Backup.IsDirectory() {
+		u.Add("Unit", "RequiresMountsFor", dir)
+		u.Add("Service", "ReadWritePaths", dir)
+	}
+	if below("/tmp", "/var/tmp") {
+		u.Remove("Service", "PrivateTmp")
+	}
+	if below("/home", "/root", "/run/user") {
+		u.Set("Service", "ProtectHome", "read-only")
+	}
 }
 
 // awaitService waits until the process has reported a good backup to the sentinels since a time.

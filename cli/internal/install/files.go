@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/cli/internal/systemd"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
@@ -69,14 +70,19 @@ func (in *installer) writeUnits(ctx context.Context, installed bool) error {
 	if err != nil {
 		return err
 	}
-	// A fixed user can read the renewed certificates, which a dynamic one cannot.
-	adapt := strings.NewReplacer(defaultBinary, binary, "/var/lib/", in.Root+"/var/lib/",
-		"DynamicUser=yes", "User="+serviceUser+"\nRemoveIPC=yes\nStateDirectoryMode=0750")
+	paths := strings.NewReplacer(defaultBinary, binary, "/var/lib/", in.Root+"/var/lib/")
+	adapt := func(u *systemd.Unit) {
+		for name, value := range u.Service() {
+			u.Set("Service", name, paths.Replace(value))
+		}
+		setFixedUser(u, serviceUser)
+		u.Set("Service", "StateDirectoryMode", "0750")
+	}
 	for _, c := range in.components() {
 		if installed && exists(in.unitPath(c.Process)) {
 			continue
 		}
-		if err := in.writeUnit(c.Process, adapt.Replace); err != nil {
+		if err := in.writeUnit(c.Process, adapt); err != nil {
 			return err
 		}
 	}

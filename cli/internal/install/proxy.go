@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/cli/internal/systemd"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
@@ -129,14 +130,15 @@ func (in *proxyInstaller) chooseName(context.Context) error {
 	return nil
 }
 
-var portArgument = regexp.MustCompile(`(?m)^ExecStart=.* --port[ =](\d+)`)
+var portArgument = regexp.MustCompile(`.* --port[ =](\d+)`)
 
 // unitPort returns the port in the unit of a local proxy, or 0. The unit is the only record of it.
 func (o *Options) unitPort(name string) int {
 	text, _ := os.ReadFile(o.unitPath(service.Process{Role: service.Proxy, Instance: name}))
+	unit, _ := systemd.ParseUnit(text) // the settings before an invalid line still count
 	port := 0
-	if m := portArgument.FindSubmatch(text); m != nil {
-		port, _ = strconv.Atoi(string(m[1]))
+	if m := portArgument.FindStringSubmatch(unit.Service()["ExecStart"]); m != nil {
+		port, _ = strconv.Atoi(m[1])
 	}
 	return port
 }
@@ -219,7 +221,7 @@ func (in *proxyInstaller) writeFiles(ctx context.Context) error {
 	}
 	binary, err := in.ensureBinary(false)
 	if err == nil && !exists(in.unitPath(in.process())) {
-		err = in.writeUnit(in.process(), func(unit string) string { return in.adaptUnit(unit, binary) })
+		err = in.writeUnit(in.process(), func(u *systemd.Unit) { in.adaptUnit(u, binary) })
 	}
 	if err != nil {
 		return err
@@ -228,18 +230,10 @@ func (in *proxyInstaller) writeFiles(ctx context.Context) error {
 }
 
 // adaptUnit turns the unit of a manually installed proxy into that of a local one.
-func (in *proxyInstaller) adaptUnit(unit, binary string) string {
-	return editLines(unit, func(line string) string {
-		switch key, _, _ := strings.Cut(line, "="); {
-		case key == "EnvironmentFile" || strings.HasPrefix(line, "#"):
-			return ""
-		case key == "Description":
-			return "Description=Vedette local proxy for " + in.name
-		case key == "ExecStart":
-			return "ExecStart=" + binary + " " + in.arguments()
-		case key == "DynamicUser": // which could not read renewed certificates
-			return "User=" + proxyUser + "\nRemoveIPC=yes\nStateDirectory=" + filepath.Base(bundle.ProxySocketDir)
-		}
-		return line
-	})
+func (in *proxyInstaller) adaptUnit(u *systemd.Unit, binary string) {
+	u.Set("Unit", "Description", "Vedette local proxy for "+in.name)
+	u.Remove("Service", "EnvironmentFile")
+	u.Set("Service", "ExecStart", binary+" "+in.arguments())
+	setFixedUser(u, proxyUser)
+	u.Set("Service", "StateDirectory", filepath.Base(bundle.ProxySocketDir))
 }

@@ -13,10 +13,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/cli/internal/systemd"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
@@ -157,13 +157,24 @@ func (o *Options) unitPath(p service.Process) string {
 }
 
 // writeUnit writes the unit of p: the one in deploy/systemd for its role, after adapt.
-func (o *Options) writeUnit(p service.Process, adapt func(unit string) string) error {
+func (o *Options) writeUnit(p service.Process, adapt func(*systemd.Unit)) error {
 	text, err := fs.ReadFile(o.Units, service.Process{Role: p.Role}.Unit()+".service")
 	if err != nil {
 		return err
 	}
-	_, unit, _ := strings.Cut(string(text), "[Unit]") // drop the instructions for a manual installation
-	return o.put(o.unitPath(p), []byte("# Written by vedette install.\n[Unit]"+adapt(unit)), 0o644, owner{-1, -1})
+	unit, err := systemd.ParseUnit(text)
+	if err != nil {
+		return err
+	}
+	adapt(&unit)
+	return o.put(o.unitPath(p), []byte("# Written by vedette install.\n"+unit.String()), 0o644, owner{-1, -1})
+}
+
+// setFixedUser replaces the unit's dynamic user, which could not read renewed certificates.
+func setFixedUser(u *systemd.Unit, user string) {
+	u.Remove("Service", "DynamicUser")
+	u.Set("Service", "User", user)
+	u.Set("Service", "RemoveIPC", "yes")
 }
 
 func (o *Options) reloadUnits(ctx context.Context) error {

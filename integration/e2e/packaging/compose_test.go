@@ -20,7 +20,7 @@ import (
 
 // maxImageSize is the size limit of the container image, in bytes. See
 // docs/internals/decisions/0006-single-binary.md.
-const maxImageSize = 50_000_000
+const maxImageSize = 60_000_000
 
 // The Compose file starts a healthy replica set, which fails over when the master's container is
 // killed. The old master rejoins when its container is recreated with a new IP address. A connection

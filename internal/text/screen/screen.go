@@ -186,3 +186,16 @@ func (s *Screen) put(text string) {
 		s.onError = nil
 	}
 }
+
+// IsTerminal reports whether stream is a file that refers to a terminal.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	raw, err := f.SyscallConn() // unlike Fd, it leaves the file's mode unchanged
+	if err == nil && raw.Control(func(fd uintptr) { _, err = unix.IoctlGetWinsize(int(fd), unix.TIOCGWINSZ) }) != nil {
+		return false
+	}
+	return err == nil
+}

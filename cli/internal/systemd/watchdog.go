@@ -1,10 +1,11 @@
-package cli
+package systemd
 
 import (
-	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 )
 
 // systemd's watchdog kills a service that stops sending keep-alives. They are sent only while the
@@ -40,22 +41,16 @@ func (p *heartbeat) nextMessage() string {
 	case !p.beating.Swap(false):
 		return ""
 	case p.ready.Load():
-		return "WATCHDOG=1"
+		return daemon.SdNotifyWatchdog
 	}
 	return "EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(extendBy.Microseconds(), 10)
 }
 
 // watchdogPeriod returns systemd's watchdog timeout for this process, or 0 if it is disabled; see
 // sd_watchdog_enabled(3).
-func watchdogPeriod(getenv func(string) string) time.Duration {
-	if pid := getenv("WATCHDOG_PID"); pid != "" && pid != strconv.Itoa(os.Getpid()) {
-		return 0
-	}
-	us, err := strconv.ParseInt(getenv("WATCHDOG_USEC"), 10, 64)
-	if err != nil || us <= 0 {
-		return 0
-	}
-	return time.Duration(us) * time.Microsecond
+func watchdogPeriod() time.Duration {
+	period, _ := daemon.SdWatchdogEnabled(false) // 0 for an invalid value
+	return period
 }
 
 // startWatchdog periodically passes p's messages to notify, until the returned function is called.

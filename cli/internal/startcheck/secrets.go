@@ -1,17 +1,20 @@
-package cli
+package startcheck
 
 import (
+	"errors"
+	"io/fs"
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 const redacted = "(redacted)"
 
-// redactSecrets masks the passwords in a configuration line, so that it can be quoted in an error
+// RedactSecrets masks the passwords in a configuration line, so that it can be quoted in an error
 // message.
-func redactSecrets(line string) string {
+func RedactSecrets(line string) string {
 	words := strings.Fields(line)
 	if len(words) > 1 && strings.EqualFold(words[0], "sentinel") {
 		words = words[1:]
@@ -55,4 +58,16 @@ func redactACLPasswords(line string) string {
 		return line
 	}
 	return strings.Join(words, " ")
+}
+
+// Reason describes a fatal error without quoting a configuration file, which may have passwords.
+func Reason(err error) string {
+	var path *fs.PathError
+	// If the arguments of auth-pass are swapped, the name of the unknown master is the password.
+	reason, _, _ := strings.Cut(signals.Redact(err.Error()), " with specified name: ")
+	reason = strings.Replace(reason, " (did you mean (redacted)?)", "", 1)
+	if errors.As(err, &path) && !strings.Contains(reason, path.Path) {
+		reason += " (" + path.Path + ")"
+	}
+	return reason
 }

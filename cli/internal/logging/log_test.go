@@ -1,4 +1,4 @@
-package cli
+package logging
 
 import (
 	"bytes"
@@ -43,7 +43,7 @@ func TestRedisLines(t *testing.T) {
 // A missing syslog daemon, as in most containers, does not prevent startup.
 func TestSyslogMayBeMissing(t *testing.T) {
 	var out bytes.Buffer
-	l, err := newLogging(logSettings{level: "notice", syslog: true, ident: "vedette-test", facility: "local7"}, false, &out)
+	l, err := New(Settings{Level: "notice", Syslog: true, Ident: "vedette-test", Facility: "local7"}, false, &out)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,11 +74,11 @@ func TestLevelFilter(t *testing.T) {
 		"warning": "warn", "nothing": "",
 	} {
 		var out bytes.Buffer
-		l, err := newLogging(logSettings{level: "notice"}, false, &out)
+		l, err := New(Settings{Level: "notice"}, false, &out)
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.level.set(name) // change the level at run time
+		l.SetLevel(name) // change the level at run time
 		l.Trace().Msg("")
 		l.Debug().Msg("")
 		l.Info().Msg("")
@@ -98,7 +98,7 @@ func TestLevelFilter(t *testing.T) {
 // After rotation, the next line recreates the log file.
 func TestLogFileMayBeRotated(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
-	l, err := newLogging(logSettings{level: "notice", file: path}, true, nil)
+	l, err := New(Settings{Level: "notice", File: path}, true, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,8 +116,8 @@ func TestLogFileMayBeRotated(t *testing.T) {
 }
 
 func TestLogFileMustBeWritable(t *testing.T) {
-	_, err := newLogging(logSettings{file: filepath.Join(t.TempDir(), "no", "log")}, true, nil)
+	_, err := New(Settings{File: filepath.Join(t.TempDir(), "no", "log")}, true, nil)
 	if err == nil || !strings.HasPrefix(err.Error(), "Can't open the log file: ") {
-		t.Errorf("newLogging = %v", err)
+		t.Errorf("New = %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package daemon
 
 import (
 	"fmt"
@@ -9,12 +9,12 @@ import (
 // setTitle sets the process title according to set-proc-title and proc-title-template. mode is
 // "[cluster]", "[sentinel]" or empty.
 func (p *process) setTitle(cfg *server.Config, port int, mode string) {
-	if p.std.Title == nil || !cfg.SetProcTitle {
+	if p.env.Title == nil || !cfg.SetProcTitle {
 		return
 	}
-	name := p.args[0]
-	if !p.inv.asRedis && len(p.args) > 1 {
-		name += " " + p.args[1]
+	name := p.env.Args[0]
+	if !p.inv.AsRedis && len(p.env.Args) > 1 {
+		name += " " + p.env.Args[1]
 	}
 	listen := cfg.UnixSocket
 	shown := port
@@ -35,5 +35,5 @@ func (p *process) setTitle(cfg *server.Config, port int, mode string) {
 	title, _ := server.ExpandTitle(cfg.ProcTitleTemplate, map[string]string{
 		"title": name, "listen-addr": listen, "server-mode": mode, "port": fmt.Sprint(port),
 		"tls-port": fmt.Sprint(cfg.TLSPort), "unixsocket": cfg.UnixSocket, "config-file": file})
-	p.std.Title(title)
+	p.env.Title(title)
 }

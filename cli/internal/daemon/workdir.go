@@ -1,4 +1,4 @@
-package cli
+package daemon
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 )
 
 // workDirOwnerWarning returns a warning if the working directory is not writable because another user
@@ -15,7 +17,7 @@ func workDirOwnerWarning() string {
 	if !errors.Is(unix.Access(".", unix.W_OK), syscall.EACCES) {
 		return ""
 	}
-	dir := absolute(".")
+	dir := fscheck.Abs(".")
 	info, err := os.Stat(dir)
 	if err != nil {
 		return ""

@@ -1,4 +1,4 @@
-package cli
+package startcheck
 
 import (
 	"fmt"
@@ -19,6 +19,7 @@ func TestEditedUnit(t *testing.T) {
 		{unit, start + "\nUser=nonexistent\nDynamicUser=yes", "<nil>"},
 		{unit, start + "\nUser=nonexistent", "missing account"},
 		{unit, "", "masked"},
+		{unit, "[Unit]\n" + start, "has no ExecStart"},
 		{unit, start + " \\\n --bad 1", "new ExecStart of " + unit + ": bad directive"},
 		{unit, "ExecStart=/nonexistent server", "missing file"},
 		{unit + ".d/a.conf", "ExecStart=\n" + start + " --bad 1", "bad directive"},
@@ -33,21 +34,24 @@ func TestEditedUnit(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		write(lib, unit, start+"\nUser=root")
-		write(lib, "check-start", `case "$*" in *--bad*) echo '`+cannotStart+`bad directive'; exit 1; esac`)
-		if findServiceUnit([]string{etc, lib}, []string{"/bin/sh", "server", "b.conf"}) != nil {
+		write(lib, unit, "[Service]\n"+start+"\nUser=root")
+		write(lib, "check-start", `case "$*" in *--bad*) echo '`+CannotStart+`bad directive'; exit 1; esac`)
+		if FindUnit([]string{etc, lib}, []string{"/bin/sh", "server", "b.conf"}) != nil {
 			t.Fatal("found the unit of another process")
 		}
-		u := findServiceUnit([]string{etc, lib}, []string{"/bin/sh", "server", "a.conf"})
+		u := FindUnit([]string{etc, lib}, []string{"/bin/sh", "server", "a.conf"})
+		if c.text != "" {
+			c.text = "[Service]\n" + c.text
+		}
 		write(etc, c.file, c.text)
-		if got := fmt.Sprint(u.check(t.Context(), &installedBinary{path: "/bin/sh", dir: lib})); !strings.Contains(got, c.want) {
+		if got := fmt.Sprint(u.Check(t.Context(), &Binary{path: "/bin/sh", dir: lib})); !strings.Contains(got, c.want) {
 			t.Errorf("%q: got %s, want %s", c.text, got, c.want)
 		}
 	}
 }
 
 func TestDeletedUnit(t *testing.T) {
-	if u := (serviceUnit{dirs: []string{t.TempDir()}, name: "vedette-server.service"}); u.check(t.Context(), nil) == nil {
+	if u := (Unit{dirs: []string{t.TempDir()}, name: "vedette-server.service"}); u.Check(t.Context(), nil) == nil {
 		t.Error("a deleted unit would start")
 	}
 }

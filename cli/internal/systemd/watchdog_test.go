@@ -1,4 +1,4 @@
-package cli
+package systemd
 
 import (
 	"os"
@@ -54,8 +54,9 @@ func TestWatchdogPeriod(t *testing.T) {
 		{"30000000", strconv.Itoa(os.Getpid()), 30 * time.Second},
 		{"30000000", "1", 0},
 	} {
-		env := map[string]string{"WATCHDOG_USEC": tt.usec, "WATCHDOG_PID": tt.pid}
-		if got := watchdogPeriod(func(k string) string { return env[k] }); got != tt.want {
+		t.Setenv("WATCHDOG_USEC", tt.usec)
+		t.Setenv("WATCHDOG_PID", tt.pid)
+		if got := watchdogPeriod(); got != tt.want {
 			t.Errorf("%+v: %v", tt, got)
 		}
 	}

@@ -1,8 +1,9 @@
-package cli
+package daemon
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"os"
 
@@ -21,25 +22,25 @@ type plan interface {
 	compare(ctx context.Context, p *process) error
 }
 
-const errNoSentinelFile = redisError("Sentinel needs config file on disk to save state. Exiting...")
+var errNoSentinelFile = errors.New("Sentinel needs config file on disk to save state. Exiting...")
 
-func loadPlan(inv invocation, stdin io.Reader) (plan, error) {
-	if inv.role == sentinelNode && inv.file == "" {
+func loadPlan(inv Invocation, stdin io.Reader) (plan, error) {
+	if inv.Role == Sentinel && inv.File == "" {
 		return nil, errNoSentinelFile
 	}
-	ds, err := inv.directives(stdin)
+	ds, err := inv.Directives(stdin)
 	if err != nil {
 		return nil, err
 	}
-	if inv.role == sentinelNode {
-		return loadSentinelPlan(inv.file, ds)
+	if inv.Role == Sentinel {
+		return loadSentinelPlan(inv.File, ds)
 	}
-	cfg, err := server.LoadConfig(inv.file, ds)
+	cfg, err := server.LoadConfig(inv.File, ds)
 	return serverPlan{cfg}, err
 }
 
-// checkStart returns an error if inv would not start. Like a start, it changes the working directory to dir.
-func checkStart(inv invocation, stdin io.Reader) error {
+// CheckStart returns an error if inv would not start. Like a start, it changes the working directory to dir.
+func CheckStart(inv Invocation, stdin io.Reader) error {
 	pl, err := loadPlan(inv, stdin)
 	if err != nil {
 		return err
@@ -51,5 +52,5 @@ func checkStart(inv invocation, stdin io.Reader) error {
 }
 
 func checkPlan(pl plan) error {
-	return cmp.Or(fscheck.Creatable("open the log file", pl.settings().log.file), pl.check())
+	return cmp.Or(fscheck.Creatable("open the log file", pl.settings().log.File), pl.check())
 }

@@ -1,4 +1,4 @@
-package cli
+package daemon
 
 import (
 	"context"
@@ -8,9 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
+	"github.com/vedette-ha/vedette/cli/internal/logging"
+	"github.com/vedette-ha/vedette/cli/internal/startcheck"
+	"github.com/vedette-ha/vedette/cli/internal/systemd"
 	"github.com/vedette-ha/vedette/internal/exits"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/platform/errno"
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/signals"
@@ -21,7 +26,7 @@ import (
 
 // settings holds the process-level directives of a server or sentinel.
 type settings struct {
-	log        logSettings
+	log        logging.Settings
 	dir        string // working directory; "" leaves it unchanged
 	daemonize  bool
 	supervised string // no, auto, systemd, upstart
@@ -36,35 +41,38 @@ type node interface {
 	Run(ctx context.Context) error
 }
 
+// Env describes the OS process and its program.
+type Env struct {
+	Args     []string // full command line, re-executed when daemonizing
+	In       io.Reader
+	Out, Err io.Writer
+	// Title sets the process title. It is nil if the program is not vedette, as in a test; there are then
+	// no exit records and no checks of the next start.
+	Title             func(string)
+	Version, Revision string
+}
+
 // process holds the state of the OS process that runs a node, a proxy or backups.
 type process struct {
 	settings
-	inv       invocation
-	args      []string // full command line, re-executed when daemonizing
-	stdin     string   // configuration read from standard input
-	std       Streams
-	log       *logging
-	heartbeat heartbeat // event loop liveness, for the systemd watchdog
-	exit      *exits.Record
-	binary    *installedBinary // nil in tests
+	env      Env
+	inv      Invocation
+	stdin    string // configuration read from standard input
+	log      *logging.Log
+	notifier *systemd.Notifier
+	ready    atomic.Bool // it accepts clients
+	exit     *exits.Record
+	binary   *startcheck.Binary // nil in tests
 
 	serverCheck   frontend.StartCheck[*server.Config]
 	sentinelCheck frontend.StartCheck[*sentinel.Config]
 }
 
-// runRedisStyle is the entry point for redis-server and redis-sentinel command lines.
-func runRedisStyle(ctx context.Context, inv invocation, args []string, std Streams) int {
-	if len(args) > 1 && (isVersion(args[1]) || isHelp(args[1])) {
-		return redisInfo(args, std)
-	}
-	return runInvocation(ctx, inv, args, std)
-}
-
-// runInvocation runs the server or sentinel that inv describes and returns the exit status.
-func runInvocation(ctx context.Context, inv invocation, args []string, std Streams) int {
-	p := &process{inv: inv, args: args, std: std}
-	if inv.stdin {
-		text, err := io.ReadAll(io.LimitReader(std.In, conf.MaxFileBytes+1))
+// Run runs the server or sentinel that inv describes and returns the exit status.
+func Run(ctx context.Context, inv Invocation, env Env) int {
+	p := &process{inv: inv, env: env}
+	if inv.Stdin {
+		text, err := io.ReadAll(io.LimitReader(env.In, conf.MaxFileBytes+1))
 		if err != nil {
 			return p.fail(fmt.Errorf("read standard input: %w", err))
 		}
@@ -82,14 +90,14 @@ func (p *process) run(ctx context.Context) int {
 	}
 	s := pl.settings()
 	p.settings = s
-	sup := supervisorOf(s.supervised, os.Getenv)
+	p.notifier = systemd.NewNotifier(s.supervised)
 	daemon := daemonFromEnv()
-	if s.daemonize && !sup.enabled() && daemon == nil {
+	if s.daemonize && !p.notifier.Enabled() && daemon == nil {
 		return p.detach(ctx)
 	}
 	p.beginExitRecord()
 	var check func(context.Context) error
-	if p.binary = findInstalledBinary(p.args[0], p.std); p.binary != nil {
+	if p.binary = p.env.binary(); p.binary != nil {
 		check = p.startChecker(p.binary)
 	}
 	for _, port := range s.ports {
@@ -100,7 +108,7 @@ func (p *process) run(ctx context.Context) int {
 	if err := p.enterDir(); err != nil {
 		return p.fail(err)
 	}
-	log, err := newLogging(p.settings.log, p.inv.asRedis, p.std.Out)
+	log, err := logging.New(p.settings.log, p.inv.AsRedis, p.env.Out)
 	if err != nil {
 		return p.fail(err)
 	}
@@ -118,63 +126,70 @@ func (p *process) run(ctx context.Context) int {
 		// Write the PID file only after binding. Until then, it may belong to a process that holds the
 		// port.
 		if err := pid.write(); err != nil {
-			log.Warn().Msgf("Failed to write PID file: %s", strerror(err))
+			log.Warn().Msgf("Failed to write PID file: %s", errno.Error(err))
 		}
-		daemon.ready(p.settings.log.file)
-		p.heartbeat.ready.Store(true)
-		p.exit.SetReady()
-		sup.notify("READY=1\nSTATUS=Ready to accept connections\n")
+		daemon.ready(p.settings.log.File)
+		p.setReady()
 	})
 	if err != nil {
 		return p.abort(err, daemon)
 	}
-	if sup.enabled() {
-		defer startWatchdog(&p.heartbeat, watchdogPeriod(os.Getenv), sup.notify)()
-	}
-	defer sup.notifyOnStop(ctx)()
-	if err := n.Run(p.serverCheck.Attach(p.sentinelCheck.Attach(ctx))); err != nil {
+	if err := p.notifier.Supervise(p.serverCheck.Attach(p.sentinelCheck.Attach(ctx)), n.Run); err != nil {
 		return p.abort(err, daemon)
 	}
 	p.exit.Stop()
 	return 0
 }
 
+func (p *process) setReady() {
+	p.ready.Store(true)
+	p.exit.SetReady()
+	p.notifier.Ready()
+}
+
+func (e Env) binary() *startcheck.Binary {
+	if e.Title == nil {
+		return nil
+	}
+	return startcheck.FindBinary(e.Args[0])
+}
+
 // enterDir changes to dir and makes the log file path absolute.
 func (p *process) enterDir() error {
 	if p.dir != "" {
 		if err := os.Chdir(p.dir); err != nil {
-			return redisError(fmt.Sprintf("Can't chdir to '%s': %s", p.dir, strerror(err)))
+			return fmt.Errorf("Can't chdir to '%s': %s", p.dir, errno.Error(err))
 		}
 	}
-	if p.settings.log.file == "" {
+	if p.settings.log.File == "" {
 		return nil
 	}
-	abs, err := filepath.Abs(p.settings.log.file)
-	p.settings.log.file = abs
+	abs, err := filepath.Abs(p.settings.log.File)
+	p.settings.log.File = abs
 	return err
 }
 
 // logStartup logs Redis's startup messages, if the Redis log format is in use.
 func (p *process) logStartup() {
-	if !p.inv.asRedis {
+	if !p.inv.AsRedis {
 		return
 	}
 	p.log.Info().Msg("oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo")
 	p.log.Info().Msgf("Redis version=%s, bits=64, commit=%s, modified=0, pid=%d, just started",
-		server.Version, shortRevision(), os.Getpid())
-	if p.inv.file != "" || p.inv.stdin || p.inv.options != "" {
+		server.Version, p.env.Revision, os.Getpid())
+	if p.inv.File != "" || p.inv.Stdin || p.inv.Options != "" {
 		p.log.Info().Msg("Configuration loaded")
 		return
 	}
 	p.log.Warn().Msgf("Warning: no config file specified, using the default config. "+
-		"In order to specify a config file use %s /path/to/redis.conf", p.args[0])
+		"In order to specify a config file use %s /path/to/redis.conf", p.env.Args[0])
 }
 
 // abort logs a fatal error from creating or running the node, and returns the exit status. The error is
 // also printed to standard error if a daemon's parent is still waiting, or if it refers to a
 // configuration line.
 func (p *process) abort(err error, d *daemon) int {
-	reason := startReason(err)
+	reason := startcheck.Reason(err)
 	// Some errors only refer to the log, as in Redis.
 	if logged := signals.Of(&p.log.Logger).Latest(); logged != "" && strings.Contains(reason, "Check logs") {
 		reason = strings.TrimSuffix(reason, "Check logs for more info.") + logged
@@ -188,7 +203,7 @@ func (p *process) abort(err error, d *daemon) int {
 		return p.fail(err)
 	}
 	if d.parentWaiting() {
-		fmt.Fprintln(p.std.Err, err)
+		fmt.Fprintln(p.env.Err, err)
 	}
 	return 1
 }
@@ -199,40 +214,20 @@ func (p *process) fail(err error) int {
 	var line *conf.Error
 	var open *os.PathError
 	p.beginExitRecord()
-	p.exit.Fail(startReason(err))
+	p.exit.Fail(startcheck.Reason(err))
 	printf := func(format string, args ...any) {
-		fmt.Fprint(p.std.Err, resp.PrintableLines(fmt.Sprintf(format, args...)))
+		fmt.Fprint(p.env.Err, resp.PrintableLines(fmt.Sprintf(format, args...)))
 	}
 	switch {
 	case errors.As(err, &line):
 		printf("\n*** FATAL CONFIG FILE ERROR (Vedette %s, Redis %s) ***\n"+
 			"Reading the configuration file, at line %d of %s\n>>> '%s'\n%v\n",
-			buildVersion(), server.Version, line.Pos.Line, line.Pos.File, redactSecrets(line.Text), line.Err)
-	case errors.As(err, &open) && open.Path == p.inv.file:
+			p.env.Version, server.Version, line.Pos.Line, line.Pos.File, startcheck.RedactSecrets(line.Text), line.Err)
+	case errors.As(err, &open) && open.Path == p.inv.File:
 		printf("Fatal error, can't open config file '%s': %s\n",
-			absolute(p.inv.file), strerror(open.Err))
+			fscheck.Abs(p.inv.File), errno.Error(open.Err))
 	default:
 		printf("*** FATAL: %v\n", err)
 	}
 	return 1
 }
-
-// redisError is an error whose text matches Redis's, including its capitalization.
-type redisError string
-
-func (e redisError) Error() string { return string(e) }
-
-// strerror returns the innermost error's text, capitalized as by strerror(3).
-func strerror(err error) string {
-	for {
-		inner := errors.Unwrap(err)
-		if inner == nil {
-			break
-		}
-		err = inner
-	}
-	s := err.Error()
-	return strings.ToUpper(s[:1]) + s[1:]
-}
-
-func absolute(path string) string { return fscheck.Abs(path) }

@@ -1,4 +1,6 @@
-package cli
+// Package logging writes the log of a daemon: as JSON, as text on a terminal or in the Redis format, to a
+// stream, a file or syslog.
+package logging
 
 import (
 	"fmt"
@@ -9,48 +11,48 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"golang.org/x/sys/unix"
 
+	"github.com/vedette-ha/vedette/internal/platform/errno"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
-// logSettings holds the logging directives of a server or sentinel.
-type logSettings struct {
-	level    string // loglevel
-	file     string // logfile, absolute; "" is standard output
-	syslog   bool
-	ident    string
-	facility string
+// Settings holds the logging directives of a server or sentinel.
+type Settings struct {
+	Level    string // loglevel
+	File     string // logfile, absolute; "" is standard output
+	Syslog   bool
+	Ident    string
+	Facility string
 }
 
-// logging is the process's logger, with handles to the parts that change at run time.
-type logging struct {
+// Log is the process's logger, with handles to the parts that change at run time.
+type Log struct {
 	zerolog.Logger
 	level *levelFilter
 	lines *redisLines // nil unless the Redis log format is used
 }
 
-// newLogging creates the logger. It uses the Redis log format if asRedis is set, colored text on a
+// New creates the logger. It uses the Redis log format if asRedis is set, colored text on a
 // terminal, and JSON otherwise.
-func newLogging(s logSettings, asRedis bool, stdout io.Writer) (*logging, error) {
+func New(s Settings, asRedis bool, stdout io.Writer) (*Log, error) {
 	out := stdout
-	if s.file != "" {
-		f := reopeningFile{s.file}
+	if s.File != "" {
+		f := reopeningFile{s.File}
 		if err := f.check(); err != nil {
 			return nil, err
 		}
 		out = f
 	}
-	l := &logging{level: &levelFilter{}}
-	l.level.set(s.level)
+	l := &Log{level: &levelFilter{}}
+	l.level.set(s.Level)
 	var w io.Writer
 	switch {
 	case asRedis:
 		l.lines = newRedisLines(out, os.Getpid())
 		w = l.lines
-	case isTerminal(out):
+	case screen.IsTerminal(out):
 		shown := func(v any) string { return resp.Printable(fmt.Sprint(v)) }
 		w = zerolog.ConsoleWriter{Out: out, TimeFormat: "15:04:05.000", FormatFieldValue: shown,
 			FormatMessage: func(v any) string {
@@ -63,7 +65,7 @@ func newLogging(s logSettings, asRedis bool, stdout io.Writer) (*logging, error)
 		w = out
 	}
 	var syslogErr error
-	if s.syslog {
+	if s.Syslog {
 		var sw io.Writer
 		if sw, syslogErr = newSyslog(s); syslogErr == nil {
 			w = zerolog.MultiLevelWriter(w, sw)
@@ -78,6 +80,23 @@ func newLogging(s logSettings, asRedis bool, stdout io.Writer) (*logging, error)
 	}
 	l.Logger = log
 	return l, nil
+}
+
+// SetLevel applies a value of loglevel. It is safe for concurrent use.
+func (l *Log) SetLevel(name string) { l.level.set(name) }
+
+// SetRole sets the role letter of the Redis log format: M, S or X. Other formats ignore it.
+func (l *Log) SetRole(letter rune) {
+	if l.lines != nil {
+		l.lines.setRole(letter)
+	}
+}
+
+// Banner writes text unformatted in the Redis log format. Other formats omit it.
+func (l *Log) Banner(text string) {
+	if l.lines != nil {
+		l.lines.raw(text)
+	}
 }
 
 // timestamp adds the time, to the millisecond, to JSON events.
@@ -142,7 +161,7 @@ func (f reopeningFile) open() (*os.File, error) {
 func (f reopeningFile) check() error {
 	file, err := f.open()
 	if err != nil {
-		return redisError("Can't open the log file: " + strerror(err))
+		return fmt.Errorf("Can't open the log file: %v", errno.Error(err))
 	}
 	return file.Close()
 }
@@ -157,23 +176,11 @@ func (f reopeningFile) Write(line []byte) (int, error) {
 	return file.Write(line)
 }
 
-func isTerminal(stream any) bool {
-	f, ok := stream.(*os.File)
-	if !ok {
-		return false
-	}
-	raw, err := f.SyscallConn() // unlike Fd, it leaves the file's mode unchanged
-	if err == nil && raw.Control(func(fd uintptr) { _, err = unix.IoctlGetWinsize(int(fd), unix.TIOCGWINSZ) }) != nil {
-		return false
-	}
-	return err == nil
-}
-
 // syslogWriter sends events to syslog as plain text.
 type syslogWriter struct{ w *syslog.Writer }
 
-func newSyslog(s logSettings) (io.Writer, error) {
-	w, err := syslog.New(facility(s.facility)|syslog.LOG_NOTICE, s.ident)
+func newSyslog(s Settings) (io.Writer, error) {
+	w, err := syslog.New(facility(s.Facility)|syslog.LOG_NOTICE, s.Ident)
 	if err != nil {
 		return nil, fmt.Errorf("open syslog: %w", err)
 	}

@@ -1,7 +1,6 @@
-package cli
+package startcheck
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,14 +11,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+	"github.com/vedette-ha/vedette/cli/internal/systemd"
 )
 
-// maxUnitBytes bounds what is read of a unit file.
-const maxUnitBytes = 64 << 10
-
-// serviceUnit is the systemd unit that has started this process.
-type serviceUnit struct {
+// Unit is the systemd unit that has started this process.
+type Unit struct {
 	dirs []string // in order of precedence
 	name string
 	args []string // of the running process
@@ -28,16 +24,12 @@ type serviceUnit struct {
 	localAccount bool
 }
 
-func unitDirs() []string {
-	return []string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
-}
-
-// findServiceUnit returns the unit whose ExecStart is exactly args, or nil.
-func findServiceUnit(dirs, args []string) *serviceUnit {
+// FindUnit returns the unit whose ExecStart is exactly args, or nil.
+func FindUnit(dirs, args []string) *Unit {
 	for _, dir := range dirs {
 		paths, _ := filepath.Glob(filepath.Join(dir, "vedette*.service"))
 		for _, path := range paths {
-			u := &serviceUnit{dirs: dirs, name: filepath.Base(path), args: args}
+			u := &Unit{dirs: dirs, name: filepath.Base(path), args: args}
 			if settings, err := u.read(); err == nil && slices.Equal(strings.Fields(settings["ExecStart"]), args) {
 				u.localAccount = settings["User"] != "" && checkAccount(settings) == nil
 				return u
@@ -47,40 +39,15 @@ func findServiceUnit(dirs, args []string) *serviceUnit {
 	return nil
 }
 
-// read returns the last value of each setting in the unit and its drop-ins.
-func (u *serviceUnit) read() (map[string]string, error) {
-	var main string
-	var dropIns []string
-	for _, dir := range u.dirs {
-		path := filepath.Join(dir, u.name)
-		if _, err := os.Lstat(path); err == nil {
-			main = cmp.Or(main, path)
-		}
-		found, _ := filepath.Glob(path + ".d/*.conf")
-		dropIns = append(dropIns, found...)
-	}
-	if main == "" {
-		return nil, nil
-	}
-	slices.SortStableFunc(dropIns, func(a, b string) int { return cmp.Compare(filepath.Base(a), filepath.Base(b)) })
-	dropIns = slices.CompactFunc(dropIns, func(a, b string) bool { return filepath.Base(a) == filepath.Base(b) })
-	settings := map[string]string{}
-	for _, path := range append([]string{main}, dropIns...) {
-		text, err := fscheck.ReadStart(path, maxUnitBytes)
-		if err != nil || path == main && len(text) == 0 {
-			return nil, err
-		}
-		for line := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", " ")) {
-			key, value, _ := strings.Cut(line, "=")
-			settings[strings.TrimSpace(key)] = strings.TrimSpace(value)
-		}
-	}
-	return settings, nil
+// read returns the service's settings, including those of drop-ins.
+func (u *Unit) read() (map[string]string, error) {
+	unit, err := systemd.LoadUnit(u.dirs, u.name)
+	return unit.Service(), err
 }
 
-// check returns an error if systemd could not start the unit as it is on disk. It does not judge values that
+// Check returns an error if systemd could not start the unit as it is on disk. It does not judge values that
 // systemd expands or unquotes. u may be nil.
-func (u *serviceUnit) check(ctx context.Context, b *installedBinary) error {
+func (u *Unit) Check(ctx context.Context, b *Binary) error {
 	if u == nil {
 		return nil
 	}
@@ -111,7 +78,7 @@ func (u *serviceUnit) check(ctx context.Context, b *installedBinary) error {
 	switch args[1] {
 	case "server", "sentinel":
 		out, _ := b.run(ctx, "", append([]string{"check-start"}, args[1:]...)...)
-		if reason, failed := strings.CutPrefix(out, cannotStart); failed {
+		if reason, failed := strings.CutPrefix(out, CannotStart); failed {
 			return fmt.Errorf("with the new ExecStart of %s: %s", u.name, strings.TrimSpace(reason))
 		}
 	case "proxy":

@@ -1,4 +1,4 @@
-package cli
+package startcheck
 
 import "testing"
 
@@ -18,7 +18,7 @@ func TestRedactSecrets(t *testing.T) {
 		"user a on >\"x":                        "user (redacted)",
 		"sentinel monitor m 127.0.0.1 pass 2 3": "sentinel monitor m 127.0.0.1 pass 2 3",
 	} {
-		if got := redactSecrets(line); got != want {
+		if got := RedactSecrets(line); got != want {
 			t.Errorf("%s\n is %s, want %s", line, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package cli
+package daemon
 
 import (
 	"context"
@@ -31,15 +31,15 @@ func (p *process) detach(ctx context.Context) int {
 		return p.fail(fmt.Errorf("daemonize: %w", err))
 	}
 	defer r.Close()
-	cmd := exec.Command(exe, p.args[1:]...)
-	cmd.Args[0] = p.args[0]
+	cmd := exec.Command(exe, p.env.Args[1:]...)
+	cmd.Args[0] = p.env.Args[0]
 	cmd.Env = append(os.Environ(), daemonEnv+"=3")
 	cmd.ExtraFiles = []*os.File{w}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if p.inv.stdin {
+	if p.inv.Stdin {
 		cmd.Stdin = strings.NewReader(p.stdin)
 	}
-	if f, ok := p.std.Err.(*os.File); ok {
+	if f, ok := p.env.Err.(*os.File); ok {
 		cmd.Stderr = f // so that startup errors reach the user
 	}
 	err = cmd.Start()

@@ -1,0 +1,102 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/reference/ca"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/proxy"
+)
+
+// certReloadInterval is how often the certificate files are checked for changes.
+const certReloadInterval = time.Second
+
+func reloadCertificates(ctx context.Context, id *tlsconfig.Identity, log *zerolog.Logger) {
+	for tick := time.Tick(certReloadInterval); ctx.Err() == nil; {
+		select {
+		case <-tick:
+			id.Renew(log)
+		case <-ctx.Done():
+		}
+	}
+}
+
+// SecureProxyPorts makes the proxy accept clients with id, and reloads the certificates until ctx is canceled.
+func SecureProxyPorts(ctx context.Context, id *tlsconfig.Identity, o *proxy.Options) {
+	log := o.Log
+	id.Tell(&log, nil)
+	o.TLSHandshake = id.Greet
+	go reloadCertificates(ctx, id, &log)
+}
+
+// upstreamReloadInterval is how often the proxy rereads --cert, --key and the CAs.
+const upstreamReloadInterval = time.Second
+
+// SecureProxyUpstream makes the proxy dial data servers and sentinels with o.Sentinel.TLS, if that is
+// set, and reloads the certificates until ctx is canceled.
+func SecureProxyUpstream(ctx context.Context, reload func() (*tls.Config, error), o *proxy.Options) {
+	if o.Sentinel.TLS == nil {
+		return
+	}
+	var current atomic.Pointer[tls.Config]
+	current.Store(o.Sentinel.TLS)
+	o.SecureServer = func(dial client.DialFunc) client.DialFunc {
+		return func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conf := current.Load().Clone()
+			if conf.ServerName == "" {
+				conf.ServerName, _, _ = net.SplitHostPort(addr)
+			}
+			anonymous := len(conf.Certificates) == 0 && conf.GetClientCertificate == nil
+			return tlsconfig.Connect(ctx, asTLSTransport(dial, anonymous), network, addr, conf)
+		}
+	}
+	o.BundleSerial = func() int { return ca.ClientBundleSerial(current.Load()) }
+	o.DialServer = dialTCP
+	o.Sentinel.TLS, o.Sentinel.Dial = nil, o.SecureServer(dialTCP)
+	log := o.Log
+	go func() {
+		var logged string
+		for tick := time.Tick(upstreamReloadInterval); ; {
+			select {
+			case <-tick:
+			case <-ctx.Done():
+				return
+			}
+			if conf, err := reload(); err == nil {
+				current.Store(conf)
+				logged = ""
+			} else if err.Error() != logged {
+				logged = err.Error()
+				log.Warn().Err(err).Msg("Cannot reload the upstream TLS certificates; keeping the current ones")
+			}
+		}
+	}()
+}
+
+func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
+	return (&net.Dialer{KeepAlive: 15 * time.Second}).DialContext(ctx, network, addr)
+}
+
+// dialTLSTransport opens the transport of a TLS connection that a poller can serve without goroutines.
+func dialTLSTransport(ctx context.Context, network, addr string) (net.Conn, error) {
+	return asTLSTransport(dialTCP, false)(ctx, network, addr)
+}
+
+// asTLSTransport wraps the connections of dial in a [netpoll.TLSTransport].
+func asTLSTransport(dial client.DialFunc, anonymous bool) tlsconfig.Dial {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		nc, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return &netpoll.TLSTransport{Conn: nc, Anonymous: anonymous}, nil
+	}
+}
