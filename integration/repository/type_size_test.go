@@ -33,7 +33,6 @@ func outsizedTypes() map[string]typeSize {
 		"replication.Node":                     {210, 21},
 		"sentinel.Sentinel":                    {111, 44},
 		"sentinel.loop":                        {119, 28},
-		"sentinel/quorum.Quorum":               {228, 54},
 		"server.Server":                        {476, 120},
 		"server.session":                       {185, 85},
 		"server/appendonly.File":               {107, 29},

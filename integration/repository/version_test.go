@@ -14,8 +14,8 @@ func TestFormatsMatchTheRelease(t *testing.T) {
 	release := constantIn(t, "cli/version.go", "release")
 	want := []string{
 		release,
-		constantIn(t, "sentinel/quorum/removals.go", "currentLevel"),
-		constantIn(t, "sentinel/quorum/store.go", "storeVersion"),
+		constantIn(t, "sentinel/internal/featurelevel/featurelevel.go", "Current"),
+		constantIn(t, "sentinel/internal/raftstore/meta.go", "Version"),
 		constantIn(t, "backup/internal/catalog/catalog.go", "Format"),
 		constantIn(t, "internal/reference/bundle/spec.go", "witnessFormat"),
 		constantIn(t, "internal/drill/report.go", "Format"),

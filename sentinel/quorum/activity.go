@@ -1,10 +1,8 @@
 package quorum
 
 import (
-	"context"
-	"errors"
 	"maps"
-	"slices"
+	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -12,6 +10,7 @@ import (
 
 // activity tracks recent commits, so that non-urgent disk writes can avoid delaying a failover.
 type activity struct {
+	mu sync.Mutex // guards the fields below
 	// decision is the Raft index of the last committed command, not counting those that only record
 	// replication offsets (failover.Progress).
 	decision   uint64
@@ -38,19 +37,19 @@ func burstGap(masters int) time.Duration {
 	return min(time.Duration(masters/100)*100*time.Millisecond, time.Second)
 }
 
-func (q *Quorum) recordActivity(c Commit) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
+func (a *activity) record(c Commit, masters int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if _, routine := c.Command.Body.(failover.Progress); routine {
-		q.activity.progressAt = time.Now()
+		a.progressAt = time.Now()
 		return
 	}
-	q.activity.decision = c.Index
+	a.decision = c.Index
 	if c.Result.OK() {
-		q.activity.trackFailover(c.Command)
+		a.trackFailover(c.Command)
 	}
-	if _, switched := c.Command.Body.(failover.Switch); switched && q.state != nil {
-		q.activity.burstUntil = time.Now().Add(burstGap(int(q.state.masters.Load())))
+	if _, switched := c.Command.Body.(failover.Switch); switched {
+		a.burstUntil = time.Now().Add(burstGap(masters))
 	}
 }
 
@@ -77,71 +76,18 @@ func (a *activity) trackFailover(c failover.Command) {
 	a.failovers[name] = step
 }
 
-// failingOver reports whether clients are waiting for a failover that is making progress.
-func (q *Quorum) failingOver() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	limit := q.timing().withDisk(proposeTimeout)
-	maps.DeleteFunc(q.activity.failovers, func(_ string, s failoverStep) bool {
+// failingOver reports whether clients are waiting for a failover that has made progress within limit.
+func (a *activity) failingOver(limit time.Duration) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.DeleteFunc(a.failovers, func(_ string, s failoverStep) bool {
 		return time.Since(s.at) >= limit || s.switched && time.Since(s.at) >= reconnectTime
 	})
-	return len(q.activity.failovers) > 0 || time.Now().Before(q.activity.burstUntil)
+	return len(a.failovers) > 0 || time.Now().Before(a.burstUntil)
 }
 
-// YieldToFailover blocks until clients no longer wait for a failover, for at most the proposal timeout.
-// Call it before a non-urgent disk write.
-func (q *Quorum) YieldToFailover(ctx context.Context) {
-	ctx, cancel := q.proposalContext(ctx)
-	defer cancel()
-	for _, state := q.cluster(); state != nil && ctx.Err() == nil; {
-		next := state.index.Load() + 1
-		if !q.failingOver() {
-			return
-		}
-		waitCtx, cancel := context.WithTimeout(ctx, reconnectTime)
-		state.await(waitCtx, next)
-		cancel()
-	}
-}
-
-var errClaimed = errors.New("the failover is already claimed")
-
-// admitClaim filters proposals before they reach the Raft log. It rejects a sentinel's request to run
-// an automatic failover if another sentinel has already won that right, because the extra write would
-// delay the winner. All other entries are admitted. Call release once the proposal completes.
-func (q *Quorum) admitClaim(ctx context.Context, entry []byte) (release func(), err error) {
-	c, _ := failover.DecodeCommand(entry)
-	claim, ok := c.Body.(failover.Claim)
-	if !ok || claim.Manual {
-		return func() {}, nil
-	}
-	ours := make(chan struct{})
-	for {
-		other, pending := q.claims.LoadOrStore(claim.Name, ours)
-		if !pending {
-			break
-		}
-		select {
-		case <-other.(chan struct{}):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
-	release = func() { q.claims.Delete(claim.Name); close(ours) }
-	if _, state := q.cluster(); state != nil && state.claimedBefore(claim.Name, c.ID) {
-		release()
-		return nil, errClaimed
-	}
-	return release, nil
-}
-
-// claimedBefore reports whether a sentinel is already running a failover of the named master and has
-// not yet switched masters. It returns false if id is a retried proposal, which must receive its
-// original result.
-func (r *replicatedState) claimedBefore(name, id string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	m := r.agreed.Master(name)
-	return m != nil && m.Claim != nil && m.Claim.Step != failover.StepSwitched &&
-		!slices.ContainsFunc(r.agreed.Answers, func(a failover.Answered) bool { return a.ID == id })
+func (a *activity) last() (decision uint64, progressAt time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.decision, a.progressAt
 }

@@ -11,7 +11,7 @@ import (
 // Rewrites of sentinel.conf and of the saved state wait for the last of several concurrent failovers, not
 // for the first.
 func TestConcurrentFailoversKeepTheDisk(t *testing.T) {
-	q := &Quorum{cfg: Config{Store: &Store{}}}
+	a := new(activity)
 	for i, step := range []struct {
 		body failover.Body
 		want bool
@@ -21,8 +21,8 @@ func TestConcurrentFailoversKeepTheDisk(t *testing.T) {
 		{failover.Switch{Stand: failover.Stand{Name: "a"}}, true},
 		{failover.Abort{Stand: failover.Stand{Name: "b"}}, false},
 	} {
-		q.recordActivity(Commit{Command: failover.Command{Body: step.body}})
-		if got := q.failingOver(); got != step.want {
+		a.record(Commit{Command: failover.Command{Body: step.body}}, 2)
+		if got := a.failingOver(time.Hour); got != step.want {
 			t.Errorf("after step %d: failingOver = %v", i, got)
 		}
 	}
@@ -31,18 +31,18 @@ func TestConcurrentFailoversKeepTheDisk(t *testing.T) {
 // Clients of a no-loss master wait for its replicas, so the failover keeps the disk after its switch.
 func TestNoLossFailoverKeepsTheDiskAfterTheSwitch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, stand := &Quorum{cfg: Config{Store: &Store{}}}, failover.Stand{Name: "a"}
-		commit := func(b failover.Body) { q.recordActivity(Commit{Command: failover.Command{Body: b}}) }
+		a, stand := new(activity), failover.Stand{Name: "a"}
+		commit := func(b failover.Body) { a.record(Commit{Command: failover.Command{Body: b}}, 1) }
 		for name, release := range map[string]func(){
 			"the end":        func() { commit(failover.End{Stand: stand}) },
 			"the time limit": func() { time.Sleep(reconnectTime) },
 		} {
 			commit(failover.Claim{Name: "a"})
 			commit(failover.Select{Stand: stand, Copy: "c"})
-			if commit(failover.Switch{Stand: stand}); !q.failingOver() {
+			if commit(failover.Switch{Stand: stand}); !a.failingOver(time.Hour) {
 				t.Errorf("the disk was released before %s", name)
 			}
-			if release(); q.failingOver() {
+			if release(); a.failingOver(time.Hour) {
 				t.Errorf("the disk was not released after %s", name)
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/peers"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 )
 
 // Three sentinels started together with an unmodified sentinel.conf form one cluster within three
@@ -106,7 +108,7 @@ func TestCompetingBootstrapCandidates(t *testing.T) {
 		b.nodes[2].discover(b.nodes[3])
 		b.nodes[3].discover(b.nodes[2])
 		time.Sleep(time.Minute)
-		promisedTo := func(n *testNode) string { return n.q.readMeta().Promise.Candidate[:1] }
+		promisedTo := func(n *testNode) string { return n.q.local.Meta().Promise.Candidate[:1] }
 		if promisedTo(b.nodes[1]) != "1" || promisedTo(b.nodes[3]) != "3" {
 			t.Fatalf("promises: 2 to %s, 4 to %s", promisedTo(b.nodes[1]), promisedTo(b.nodes[3]))
 		}
@@ -187,8 +189,8 @@ func TestPromiseIsDurable(t *testing.T) {
 		b.nodes[0].discover(b.nodes[2])
 		b.nodes[2].discover(b.nodes[0])
 		time.Sleep(3 * time.Second)
-		given := b.nodes[2].q.readMeta().Promise
-		if myIDOf(given.Candidate) != b.nodes[0].id {
+		given := b.nodes[2].q.local.Meta().Promise
+		if peers.MyIDOf(given.Candidate) != b.nodes[0].id {
 			t.Fatalf("3 promised to %q", given.Candidate)
 		}
 		b.nodes[0].kill()
@@ -198,11 +200,11 @@ func TestPromiseIsDurable(t *testing.T) {
 		b.nodes[1].discover(b.nodes[2])
 		b.nodes[2].discover(b.nodes[1])
 		time.Sleep(10 * time.Second)
-		if p := b.nodes[2].q.readMeta().Promise; p != given {
+		if p := b.nodes[2].q.local.Meta().Promise; p != given {
 			t.Fatalf("3 promised to %q while bound to %q", p.Candidate, given.Candidate)
 		}
 		b.await(time.Minute, "released", func() bool {
-			return myIDOf(b.nodes[2].q.readMeta().Promise.Candidate) == b.nodes[1].id
+			return peers.MyIDOf(b.nodes[2].q.local.Meta().Promise.Candidate) == b.nodes[1].id
 		})
 	})
 }
@@ -218,7 +220,7 @@ func TestFounderComesBackLate(t *testing.T) {
 		// lowest ID, but the peers may agree to join another one first.
 		i := -1
 		b.await(2*time.Second, "founded", func() bool {
-			i = slices.IndexFunc(b.nodes, func(n *testNode) bool { return n.q.readMeta().Founder == n.id })
+			i = slices.IndexFunc(b.nodes, func(n *testNode) bool { return n.q.local.Meta().Founder == n.id })
 			return i >= 0
 		})
 		founder, others := b.nodes[i], slices.Delete(slices.Clone(b.nodes), i, i+1)
@@ -237,12 +239,12 @@ func TestFounderKilledAtItsFirstTerm(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		founder := b.nodes[0]
 		founder.start()
-		meta := *founder.q.readMeta()
+		meta := *founder.q.local.Meta()
 		founder.kill()
 		meta.Cluster, meta.Key, meta.Founder, meta.Need = strings.Repeat("c", 40), make([]byte, 64), meta.MyID, 2
-		store := founder.disk.Open()
-		check(t, store.saveMeta(&meta))
-		check(t, store.stable.SetUint64([]byte(keyCurrentTerm), 1))
+		store := founder.disk.Open().store
+		check(t, store.SaveMeta(&meta))
+		check(t, store.Stable.SetUint64([]byte(raftstore.KeyCurrentTerm), 1))
 		b.startAll()
 		b.announceAll()
 		b.await(10*time.Second, "formed", func() bool { return formed(b.nodes...) })
@@ -260,8 +262,8 @@ func TestHighestConfigEpochWins(t *testing.T) {
 		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		for _, n := range b.nodes {
-			_, state := n.q.cluster()
-			m := state.clone().Master("m")
+			_, state := n.q.raft.current()
+			m := state.Clone().Master("m")
 			if m.Addr != newer.Masters[0].Addr || m.ConfigEpoch != 7 {
 				t.Errorf("%d: master is %v of epoch %d", n.n, m.Addr, m.ConfigEpoch)
 			}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -104,7 +103,7 @@ func TestOutdatedMemberCatchesUp(t *testing.T) {
 		cluster, leader := b.formAll(), b.leader()
 		others := slices.DeleteFunc(slices.Clone(b.nodes), func(n *testNode) bool { return n == leader })
 		absent := others[0]
-		server := absent.q.readMeta().serverID()
+		server := absent.q.local.Meta().ServerID()
 		absent.kill()
 		for _, n := range others[1:] {
 			n.kill()
@@ -116,7 +115,7 @@ func TestOutdatedMemberCatchesUp(t *testing.T) {
 		absent.start()
 		b.runFor(15 * time.Second)
 		b.wantConverged(cluster)
-		if absent.q.readMeta().serverID() != server {
+		if absent.q.local.Meta().ServerID() != server {
 			t.Error("the outdated member discarded its Raft log")
 		}
 	})
@@ -150,7 +149,7 @@ func TestMinorityClusterYields(t *testing.T) {
 		check(t, err)
 		time.Sleep(20 * time.Second)
 		b.wantConverged(cluster)
-		if _, state := b.nodes[4].q.cluster(); state.clone().Master("m").Addr == elsewhere {
+		if _, state := b.nodes[4].q.raft.current(); state.Clone().Master("m").Addr == elsewhere {
 			t.Error("the minority has deposed the master")
 		}
 	})
@@ -216,9 +215,9 @@ func TestRolledBackToSoleVoter(t *testing.T) {
 			founder.start()
 			b.runFor(2 * time.Second)
 		}
-		server := b.nodes[1].q.readMeta().serverID()
+		server := b.nodes[1].q.local.Meta().ServerID()
 		b.wantConverged(cluster)
-		if b.nodes[1].q.readMeta().serverID() != server {
+		if b.nodes[1].q.local.Meta().ServerID() != server {
 			t.Error("a healthy sentinel has discarded its log")
 		}
 	})
@@ -251,23 +250,4 @@ func (b *testCluster) bootstrapInPartition(some []*testNode) {
 		n.discover(some...)
 	}
 	b.await(10*time.Second, "a second cluster", func() bool { return formed(some...) })
-}
-
-// ForgetAbsent must keep a newly discovered peer. On a single CPU, ForgetAbsent always runs before the
-// first handshake with that peer starts.
-func TestNewPeerIsNotAbsent(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
-		b.formThree()
-		time.Sleep(2 * DefaultCleanupAfter)
-		q, id := b.nodes[0].q, strings.Repeat("9", 40)
-		q.mu.Lock()
-		q.peerLocked(id)
-		q.mu.Unlock()
-		if q.ForgetAbsent(id) {
-			t.Fatal("the peer was forgotten before it could reply")
-		}
-		if time.Sleep(DefaultCleanupAfter); !q.ForgetAbsent(id) {
-			t.Error("a peer that never replied was not forgotten")
-		}
-	})
 }

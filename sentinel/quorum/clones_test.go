@@ -3,6 +3,8 @@ package quorum
 import (
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/sentinel/internal/peers"
 )
 
 // A sentinel on a cloned host is detected while both run and discards its Raft log; the original
@@ -23,10 +25,10 @@ func TestCloneDiscardsRaftLog(t *testing.T) {
 			first.discover(three...)
 			time.Sleep(3 * time.Second)
 		}
-		if first.q.readMeta().Cluster == "" || len(b.nodes[0].q.Twins()) > 0 {
+		if first.q.local.Meta().Cluster == "" || len(b.nodes[0].q.Twins()) > 0 {
 			t.Fatalf("a restart was mistaken for a clone: %v", b.nodes[0].q.Twins())
 		}
-		server := first.q.readMeta().serverID()
+		server := first.q.local.Meta().ServerID()
 		second.id, second.disk = first.id, first.disk.Copy()
 		second.start()
 		second.discover(three...)
@@ -36,7 +38,7 @@ func TestCloneDiscardsRaftLog(t *testing.T) {
 		})
 		// Wait until the clone's process is presumed dead. Until then its address may be attributed to
 		// the original sentinel.
-		time.Sleep(processExpiry)
+		time.Sleep(peers.ProcessExpiry)
 		for range 60 {
 			time.Sleep(time.Second)
 			b.nodes[0].q.Heard(first.id, first.addr(), "", "")
@@ -44,7 +46,7 @@ func TestCloneDiscardsRaftLog(t *testing.T) {
 				t.Fatalf("the clone's hello message was accepted: %s", at)
 			}
 		}
-		if !formed(three...) || first.q.readMeta().serverID() != server || second.q.Status().Cluster != "" {
+		if !formed(three...) || first.q.local.Meta().ServerID() != server || second.q.Status().Cluster != "" {
 			t.Errorf("first: %+v\nsecond: %+v", first.q.Status(), second.q.Status())
 		}
 	})

@@ -6,20 +6,23 @@
 // acts on them. Raft traffic shares the sentinel port, so the caller passes peer requests to
 // [Quorum.HandleCommand] and [Quorum.HandleConn].
 //
-// Suggested reading order:
+// [Quorum] connects components that own their state. These are packages under sentinel/internal:
 //
-//   - quorum.go and status.go: the [Quorum] type and its status;
-//   - propose.go and state.go: proposing and applying commands;
-//   - view.go and history.go: the inputs of package membership, which decides membership changes;
-//   - loop.go, join.go, admit.go and leave.go: executing those changes;
-//   - merge.go: merging a new member's state; members.go: operator commands;
-//   - port.go, handshake.go and conn.go: the peer protocol and the upgrade to a Raft stream;
-//   - raft.go and transport.go: wrappers around hashicorp/raft ("the library");
-//   - store.go and write_monitor.go: the Raft store and its health;
-//   - recover.go: recovery from the permanent loss of a majority;
-//   - directives.go and edits.go: detecting operator edits to sentinel.conf.
+//   - raftstore: the Raft store, its metadata and its health;
+//   - raftnode: the Raft server and its state machine;
+//   - peerconn: the transport and its authentication;
+//   - peers: handshakes, and what they show about the other sentinels;
+//   - membership: the rules for bootstrapping, leaving and reconfiguring a cluster;
+//   - featurelevel: which commands the members can apply;
+//   - confedits: operator edits to sentinel.conf.
 //
-// No other package depends on the Raft library or the store format.
+// This package coordinates them. Suggested reading order:
+//
+//   - quorum.go, status.go and port.go: the API and the requests of peers;
+//   - raft_server.go and propose.go: running Raft and committing commands;
+//   - lifecycle.go, then bootstrap.go, join.go, merge.go and leave.go: this sentinel's own membership;
+//   - reconfigure.go: the leader's changes to the membership of others;
+//   - takeover.go and recover.go: recovery from the permanent loss of a majority.
 //
 // Source: https://raft.github.io/raft.pdf
 package quorum

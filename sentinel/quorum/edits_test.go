@@ -1,195 +1,13 @@
 package quorum
 
 import (
-	"errors"
-	"fmt"
-	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"github.com/vedette-ha/vedette/failover"
 )
-
-// TestEditsAfterRewrites checks which differences in sentinel.conf count as operator edits after
-// successful and failed rewrites.
-func TestEditsAfterRewrites(t *testing.T) {
-	lines := func(quorum int) [][]string { return DirectivesOf(fileState("m", quorum, 0)) }
-	for _, c := range []struct {
-		name    string
-		written []int // quorum value of each rewrite; negative if the rewrite failed
-		file    int   // quorum in the file at the next start; initially 2
-		edits   int
-	}{
-		{"nothing happened", nil, 2, 0},
-		{"a rewrite", []int{3}, 3, 0},
-		{"rewrite reverted by hand", []int{3}, 2, 1},
-		{"a rewrite, and the same template again", []int{3}, 2, 0},
-		{"a rewrite, and a changed template", []int{3}, 4, 1},
-		{"a rewrite that failed", []int{-3}, 2, 0},
-		{"several failed rewrites", []int{-3, -4}, 2, 0},
-		{"failed rewrite, then successful rewrite", []int{-3, 4}, 4, 0},
-		{"successful rewrite, then failed rewrite", []int{3, -4}, 3, 0},
-		{"failed rewrite that reached the disk", []int{-3}, 3, 0},
-		{"edit after a failed rewrite", []int{-3}, 5, 1},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			disk := NewMemoryDisk()
-			open := func(quorum int) *Quorum {
-				q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: fileState("m", quorum, 0), Log: zerolog.Nop(),
-					Acquainted: !strings.Contains(c.name, "template")})
-				if err != nil {
-					t.Fatal(err)
-				}
-				return q
-			}
-			q := open(2)
-			errs := []error{q.markFileApplied(lines(2))}
-			for _, quorum := range c.written {
-				errs = append(errs, q.SaveDirectives(lines(max(quorum, -quorum))))
-				if quorum > 0 {
-					errs = append(errs, q.FileWritten())
-				}
-			}
-			for _, err := range append(errs, q.cfg.Store.close()) {
-				if err != nil {
-					t.Fatal(err)
-				}
-			}
-			if edits := open(c.file).Edits(); len(edits) != c.edits {
-				t.Errorf("edits: %+v", edits)
-			}
-		})
-	}
-}
-
-// An edit that was already applied is not proposed again, even if the file could not be rewritten
-// since.
-func TestAppliedEditIsNotRepeated(t *testing.T) {
-	disk := NewMemoryDisk()
-	open := func(file *failover.Agreed) *Quorum {
-		q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: file, Log: zerolog.Nop()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return q
-	}
-	lines := func(quorum int) [][]string { return DirectivesOf(fileState("m", quorum, 0)) }
-	q := open(fileState("m", 2, 0))
-	for _, err := range []error{q.markFileApplied(lines(2)), q.cfg.Store.close()} {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	q = open(fileState("m", 3, 0))
-	for _, err := range []error{ // the rewrites fail
-		q.SaveDirectives(lines(3)), q.markFileApplied(lines(3)), q.SaveDirectives(lines(4)), q.cfg.Store.close(),
-	} {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if edits := open(fileState("m", 3, 0)).Edits(); len(edits) != 0 {
-		t.Errorf("edits: %+v", edits)
-	}
-}
-
-// Only changes since the file was last read or written count as edits.
-func TestFileEdits(t *testing.T) {
-	const before = "monitor m 127.0.0.1 6379 2\ndown-after-milliseconds m 5000\nrename-command m CONFIG c1\n"
-	set := func(edits ...failover.Edit) failover.Body { return failover.Set{Name: "m", Edits: edits} }
-	edit := func(option string, values ...string) failover.Edit {
-		return failover.Edit{Option: option, Values: values}
-	}
-	for _, c := range []struct {
-		name, now string
-		want      []failover.Body
-	}{
-		{"nothing", before, nil},
-		{"another address", strings.Replace(before, "6379", "6380", 1), nil},
-		{"quorum", strings.Replace(before, "6379 2", "6379 3", 1), []failover.Body{set(edit("quorum", "3"))}},
-		{"value", strings.Replace(before, "5000", "7000", 1), []failover.Body{set(edit("down-after-milliseconds", "7000"))}},
-		{"line removed", "monitor m 127.0.0.1 6379 2\n", []failover.Body{
-			set(edit("down-after-milliseconds", "30000")), set(edit("rename-command", "CONFIG", "CONFIG"))}},
-		{"line added", before + "auth-user m bob\n", []failover.Body{set(edit("auth-user", "bob"))}},
-		{"renamed again", strings.Replace(before, "c1", "c2", 1), []failover.Body{set(edit("rename-command", "CONFIG", "c2"))}},
-		{"removed and added", "monitor n 127.0.0.1 6379 2\n", []failover.Body{
-			failover.Remove{Name: "m", Now: true},
-			failover.Monitor{Name: "n", Addr: failover.Addr{Host: "127.0.0.1", Port: 6379}, Settings: failover.DefaultSettings(2)}}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			read := func(text string) *failover.Agreed {
-				var a failover.Agreed
-				for line := range strings.Lines(text) {
-					words := strings.Fields(line)
-					var b failover.Body = failover.Set{Name: words[1], Edits: []failover.Edit{edit(words[0], words[2:]...)}}
-					if words[0] == "monitor" {
-						port, _ := strconv.Atoi(words[3])
-						quorum, _ := strconv.Atoi(words[4])
-						b = failover.Monitor{Name: words[1], Addr: failover.Addr{Host: words[2], Port: port}, Settings: failover.DefaultSettings(quorum)}
-					}
-					if r := a.Apply(0, failover.Command{Body: b}); !r.OK() {
-						t.Fatalf("%s: %+v", line, r)
-					}
-				}
-				return &a
-			}
-			now := read(c.now)
-			var got []failover.Body
-			state := read(before)
-			for _, cmd := range fileEdits(DirectivesOf(read(before)), DirectivesOf(now), now, time.Time{}) {
-				got = append(got, cmd.Body)
-				if r := state.Apply(0, cmd); !r.OK() {
-					t.Errorf("%s refused: %+v", cmd.Kind(), r)
-				}
-			}
-			if !reflect.DeepEqual(got, c.want) {
-				t.Errorf("got  %+v\nwant %+v", got, c.want)
-			}
-		})
-	}
-}
-
-// Edits to the sentinel.conf directives for no-loss mode (synchronous replication) are not proposed to
-// Raft directly. The failover state machine applies them when it can, including edits still pending at
-// the last shutdown.
-func TestNoLossEditsAreDeferred(t *testing.T) {
-	disk := NewMemoryDisk()
-	open := func(edit func(s *failover.Settings)) *Quorum {
-		file := fileState("m", 2, 0)
-		edit(&file.Masters[0].Settings)
-		q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: file, Log: zerolog.Nop()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return q
-	}
-	for _, c := range []struct {
-		name string
-		file func(s *failover.Settings)
-		want string
-	}{
-		{"new file", func(s *failover.Settings) { s.NoLoss = true }, "{[{quorum [2]} {no-loss [yes]}] []}"},
-		{"unchanged file", func(s *failover.Settings) { s.NoLoss = true }, "{[{no-loss [yes]}] []}"},
-		{"one more line", func(s *failover.Settings) { s.NoLoss, s.MinAckReplicas = true, 2 }, "{[{min-ack-replicas [2]} {no-loss [yes]}] [min-ack-replicas]}"},
-		{"lines removed", func(*failover.Settings) {}, "{[{min-ack-replicas [1]} {no-loss [no]}] [min-ack-replicas no-loss]}"},
-	} {
-		q := open(c.file)
-		if got := fmt.Sprint(q.Asked()["m"]); got != c.want {
-			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
-		}
-		if edits := q.Edits(); len(edits) > 0 {
-			t.Errorf("%s: %+v", c.name, edits)
-		}
-		if err := errors.Join(q.SaveDirectives(DirectivesOf(q.cfg.Initial)), q.FileWritten(), q.cfg.Store.close()); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // An edit to one sentinel's file is replicated to all sentinels, but stale values in that file are not.
 func TestOperatorEditsReachAll(t *testing.T) {
@@ -209,15 +27,15 @@ func TestOperatorEditsReachAll(t *testing.T) {
 		n.discover(b.nodes...)
 		b.await(5*time.Second, "followed", func() bool {
 			for _, n := range b.nodes {
-				_, state := n.q.cluster()
-				if state == nil || !state.released.Load() || state.clone().Master("m").Settings.ParallelSyncs != 5 {
+				_, state := n.q.raft.current()
+				if state == nil || !state.Released() || state.Clone().Master("m").Settings.ParallelSyncs != 5 {
 					return false
 				}
 			}
 			return true
 		})
-		_, state := n.q.cluster()
-		if s := state.clone().Master("m").Settings; s.FailoverTimeout != time.Minute {
+		_, state := n.q.raft.current()
+		if s := state.Clone().Master("m").Settings; s.FailoverTimeout != time.Minute {
 			t.Errorf("the file's old failover-timeout won: %v", s.FailoverTimeout)
 		}
 	})
@@ -242,8 +60,8 @@ func TestNewMasterIsKnownElsewhere(t *testing.T) {
 		n.start()
 		n.discover(b.nodes...)
 		b.await(5*time.Second, "followed", func() bool {
-			_, state := b.nodes[2].q.cluster()
-			x := state.clone().Master("x")
+			_, state := b.nodes[2].q.raft.current()
+			x := state.Clone().Master("x")
 			return x != nil && x.Addr.Host == "10.0.1.8" && x.Settings.ParallelSyncs == 5 && x.Settings.AuthUser == "bob" && len(n.q.Edits()) == 0
 		})
 	})
@@ -260,8 +78,8 @@ func TestRemovalNeedsMajorityOfFiles(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		state := func(n *testNode) *failover.Agreed {
-			_, state := n.q.cluster()
-			return state.clone()
+			_, state := n.q.raft.current()
+			return state.Clone()
 		}
 		restart := func(n *testNode) { // restart with the master "extra" deleted from the file
 			if err := n.q.SaveDirectives(DirectivesOf(state(n))); err != nil {
@@ -312,8 +130,8 @@ func TestEmptyFileRemovesNothing(t *testing.T) {
 			n.discover(b.nodes...)
 			time.Sleep(5 * time.Second)
 			for _, n := range b.nodes {
-				_, state := n.q.cluster()
-				if state == nil || !state.released.Load() || state.clone().Master("m") == nil {
+				_, state := n.q.raft.current()
+				if state == nil || !state.Released() || state.Clone().Master("m") == nil {
 					t.Errorf("sentinel %d forgot its master", n.n)
 				}
 			}
@@ -327,17 +145,17 @@ func TestStoreIsNotBehindTheFile(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		n := b.follower()
-		addr := n.q.localState().Master("m").Addr
+		addr := n.q.local.State().Master("m").Addr
 		for epoch := range uint64(3) { // repeat so that a coincidental tick cannot make the test pass
 			next := failover.Addr{Host: addr.Host, Port: addr.Port + 1}
 			adopt := failover.Adopt{Name: "m", Old: addr, Addr: next, ConfigEpoch: epoch + 1, Why: "redirect"}
 			if r, err := n.q.Propose(t.Context(), failover.Command{At: time.Now(), Body: adopt}); err != nil || !r.OK() {
 				t.Fatalf("%+v, %v", r, err)
 			}
-			if err := n.q.SaveDirectives(DirectivesOf(n.q.localState())); err != nil {
+			if err := n.q.SaveDirectives(DirectivesOf(n.q.local.State())); err != nil {
 				t.Fatal(err)
 			}
-			stored, err := failover.ReadSnapshot(n.q.readMeta().Local)
+			stored, err := failover.ReadSnapshot(n.q.local.Meta().Local)
 			if err != nil {
 				t.Fatalf("the store has no state: %v", err)
 			}
@@ -346,21 +164,6 @@ func TestStoreIsNotBehindTheFile(t *testing.T) {
 			}
 		}
 	})
-}
-
-// A template is a sentinel.conf that no sentinel has rewritten. The first one that a Raft store sees
-// has no predecessor to compare with, so a setting missing from it is not reset.
-func TestFirstTemplateResetsNothing(t *testing.T) {
-	disk, rewritten := NewMemoryDisk(), fileState("m", 2, 0)
-	rewritten.Masters[0].Settings.ParallelSyncs = 7
-	q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: rewritten, Acquainted: true, Log: zerolog.Nop()})
-	check(t, err)
-	check(t, q.markFileApplied(DirectivesOf(rewritten)))
-	q, err = New(Config{Store: disk.Open(), Initial: fileState("m", 3, 0), Log: zerolog.Nop()})
-	check(t, err)
-	if edits := q.Edits(); len(edits) != 1 || configLine(edits[0]) != "sentinel quorum m 3" {
-		t.Errorf("edits: %+v", edits)
-	}
 }
 
 // At startup, no peer has announced its Raft log format yet. That must not discard an edit that needs a recent one.
@@ -377,8 +180,8 @@ func TestEditWaitsForThePeersVersions(t *testing.T) {
 			n.start()
 			n.discover(b.nodes...)
 			b.await(10*time.Second, option+" is set", func() bool {
-				_, state := b.nodes[0].q.cluster()
-				return state.clone().Master("m").Settings.Matches(edit)
+				_, state := b.nodes[0].q.raft.current()
+				return state.Clone().Master("m").Settings.Matches(edit)
 			})
 		})
 	}
@@ -411,7 +214,7 @@ func TestOlderVersionReplaysTheOptionsThatItKnows(t *testing.T) {
 		if s := older.Master("m").Settings; !s.NoLoss || s.Quorum != 3 {
 			t.Errorf("an older version has %+v", s)
 		}
-		if _, state := n.q.cluster(); state.clone().Master("m").Settings.FastDetection != "auto" {
+		if _, state := n.q.raft.current(); state.Clone().Master("m").Settings.FastDetection != "auto" {
 			t.Error("the last value of fast-detection did not win")
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftnode"
 )
 
 // A crashed leader is replaced as soon as the followers detect the crash. The first to detect it must
@@ -21,7 +21,7 @@ func TestElectionIsQuick(t *testing.T) {
 
 func TestElectionAfterPartition(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
-		if percentile := b.measureElections(b.isolate)[45]; percentile > maxLeaderSilence+100*time.Millisecond {
+		if percentile := b.measureElections(b.isolate)[45]; percentile > raftnode.MaxLeaderSilence+100*time.Millisecond {
 			t.Errorf("90th percentile election time is %v", percentile)
 		}
 	})
@@ -43,25 +43,8 @@ func TestElectionAfterCommit(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // the followers are told of the commit
 			b.isolate(leader)
 		})
-		if percentile := took[40]; percentile > maxLeaderSilence+electionTimeout/2 {
+		if percentile := took[40]; percentile > raftnode.MaxLeaderSilence+raftnode.ElectionTimeout/2 {
 			t.Errorf("80th percentile election time is %v", percentile)
-		}
-	})
-}
-
-// Voters campaign one after another in rank order. In a large cluster, the last one may be the only
-// voter with an up-to-date log, so its pre-vote must still complete within the election timeout.
-func TestLastRankedCandidateBeatsTimeout(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
-		b.formThree()
-		node, _ := b.follower().q.cluster()
-		other := node.others()[0]
-		node.t.campaignRank.Store(30)
-		start := time.Now()
-		err := node.t.RequestPreVote(raft.ServerID(other.ID), target(other.ID, other.Addr),
-			&raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, &raft.RequestPreVoteResponse{})
-		if took := time.Since(start); err != nil || took >= electionTimeout {
-			t.Errorf("after %v: %v", took, err)
 		}
 	})
 }
@@ -82,8 +65,8 @@ func (b *testCluster) measureElections(beforeKill func(leader *testNode)) []time
 		if n.q == nil {
 			return false
 		}
-		node, _ := n.q.cluster()
-		return node != nil && node.isLeader()
+		node, _ := n.q.raft.current()
+		return node != nil && node.IsLeader()
 	}
 	var took []time.Duration
 	for range 50 {

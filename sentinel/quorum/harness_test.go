@@ -22,9 +22,28 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/sentinel/internal/peerconn"
 )
 
 const idA, idB = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fileState returns the state of a sentinel.conf with one master.
+func fileState(name string, quorum int, epoch uint64) *failover.Agreed {
+	var a failover.Agreed
+	a.Apply(0, failover.Command{Body: failover.Monitor{
+		Name: name, Addr: failover.Addr{Host: "10.0.1.1", Port: 6379},
+		Settings: failover.DefaultSettings(quorum),
+	}})
+	a.Masters[0].ConfigEpoch, a.Epoch = epoch, epoch
+	return &a
+}
 
 // testCluster runs several Quorums on an in-memory network inside a synctest bubble. Their ports serve
 // only SENTINEL RAFT.
@@ -61,6 +80,9 @@ type testNode struct {
 	cleanup    time.Duration
 	file       *failover.Agreed
 
+	// logHook, if set, receives what the sentinel logs after its next start.
+	logHook func(level zerolog.Level, message string)
+
 	q    *Quorum
 	life *memnet.Life
 	stop context.CancelFunc
@@ -73,7 +95,7 @@ type testNode struct {
 	learnedAt map[string]time.Time
 	conns     sync.WaitGroup
 
-	rejectedConns atomic.Int32 // Raft connections rejected with errNotMember
+	rejectedConns atomic.Int32 // Raft connections rejected with peerconn.ErrNotMember
 }
 
 func newTestCluster(t *testing.T, size, quorum int) *testCluster {
@@ -86,17 +108,6 @@ func newTestCluster(t *testing.T, size, quorum int) *testCluster {
 		})
 	}
 	return b
-}
-
-// fileState returns the state of a sentinel.conf with one master.
-func fileState(name string, quorum int, epoch uint64) *failover.Agreed {
-	var a failover.Agreed
-	a.Apply(0, failover.Command{Body: failover.Monitor{
-		Name: name, Addr: failover.Addr{Host: "10.0.1.1", Port: 6379},
-		Settings: failover.DefaultSettings(quorum),
-	}})
-	a.Masters[0].ConfigEpoch, a.Epoch = epoch, epoch
-	return &a
 }
 
 func (b *testCluster) startAll() {
@@ -152,6 +163,9 @@ func (n *testNode) start() {
 	if n.b.log {
 		log = zerolog.New(zerolog.ConsoleWriter{Out: testWriter{n.b.t, n.b.start}, NoColor: true,
 			PartsExclude: []string{"time"}}).With().Int("n", n.n).Logger().Level(zerolog.InfoLevel)
+	}
+	if hook := n.logHook; hook != nil {
+		log = log.Level(zerolog.InfoLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, level zerolog.Level, message string) { hook(level, message) }))
 	}
 	life := memnet.NewLife(n.host)
 	n.life = life
@@ -251,14 +265,14 @@ func (n *testNode) session(ctx context.Context, q *Quorum, conn net.Conn) {
 			continue
 		}
 		rest := buf[used:]
-		if strings.EqualFold(string(args[2]), subProve) {
+		if strings.EqualFold(string(args[2]), peerconn.SubProve) {
 			if next, err := q.HandleProof(ctx, conn, args[2:], rest); err == nil {
 				n.session(ctx, q, next)
 			}
 			return
 		}
-		if strings.EqualFold(string(args[2]), subConnect) {
-			if errors.Is(q.HandleConn(conn, args[2:], rest), errNotMember) {
+		if strings.EqualFold(string(args[2]), peerconn.SubConnect) {
+			if errors.Is(q.HandleConn(conn, args[2:], rest), peerconn.ErrNotMember) {
 				n.rejectedConns.Add(1)
 			}
 			return
@@ -281,7 +295,7 @@ func (b *testCluster) await(within time.Duration, what string, cond func() bool)
 		if time.Now().After(deadline) {
 			for _, n := range b.nodes {
 				if n.q != nil {
-					b.t.Logf("%d: %+v waits for %q", n.n, n.q.Status(), n.q.waitsFor)
+					b.t.Logf("%d: %+v", n.n, n.q.Status())
 				}
 			}
 			b.t.Fatalf("%v: timed out waiting for: %s", time.Since(b.start), what)
@@ -326,10 +340,10 @@ func (n *testNode) monitor(name string) (failover.Result, error) {
 // names returns the sorted names of the masters that n knows.
 func (n *testNode) names() []string {
 	names := []string{}
-	if _, state := n.q.cluster(); state != nil && state.released.Load() {
-		names = state.clone().Names()
+	if _, state := n.q.raft.current(); state != nil && state.Released() {
+		names = state.Clone().Names()
 	} else {
-		names = append(names, n.q.localState().Names()...)
+		names = append(names, n.q.local.State().Names()...)
 	}
 	slices.Sort(names)
 	return names

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/rs/zerolog"
 )
 
 // runFor advances time by d while delivering hello messages periodically.
@@ -228,11 +230,18 @@ func TestTwoClusters(t *testing.T) {
 // A sentinel that lost its store comes back as a new voter in place of the old one.
 func TestLostStore(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+		for _, n := range b.nodes {
+			n.logHook = func(level zerolog.Level, message string) {
+				if level == zerolog.ErrorLevel {
+					t.Errorf("sentinel %d logged an error: %s", n.n, message)
+				}
+			}
+		}
 		b.startAll()
 		b.announceAll()
 		b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		n := b.nodes[1]
-		old := n.q.readMeta().serverID()
+		old := n.q.local.Meta().ServerID()
 		n.kill()
 		n.disk.Erase()
 		n.start()
@@ -252,11 +261,6 @@ func TestLostStore(t *testing.T) {
 		if more := n.rejectedConns.Load() - before; more > 0 {
 			t.Errorf("the old server ID is still dialed %d times per minute", more)
 		}
-		for _, other := range b.nodes {
-			if len(other.q.loggedOnce) > 0 {
-				t.Errorf("sentinel %d logged errors: %v", other.n, other.q.loggedOnce)
-			}
-		}
 	})
 }
 
@@ -271,7 +275,7 @@ func TestFounderLosesItsStore(t *testing.T) {
 		if reason := b.checkCommits("before"); reason != "" {
 			t.Fatal(reason)
 		}
-		meta := b.leader().q.readMeta()
+		meta := b.leader().q.local.Meta()
 		founder := b.nodes[slices.IndexFunc(b.nodes, func(n *testNode) bool { return n.id == meta.Founder })]
 		withOthers := func(change func(a, b string)) {
 			for _, n := range b.nodes {
@@ -285,14 +289,14 @@ func TestFounderLosesItsStore(t *testing.T) {
 		withOthers(b.net.Cut)
 		founder.start()
 		call, err := json.Marshal(joinRequest{Cluster: meta.Cluster, Key: meta.Key, Founder: meta.Founder,
-			Need: meta.Need, Ready: true, Server: founder.q.readMeta().serverID()})
+			Need: meta.Need, Ready: true, Server: founder.q.local.Meta().ServerID()})
 		check(t, err)
-		_, err = founder.q.handleJoin(t.Context(), call)
+		_, err = founder.q.lifecycle.handleJoin(t.Context(), call)
 		check(t, err)
 		for _, when := range []string{"after joining", "after a restart", "after a second restart"} {
 			b.runFor(2 * time.Second)
-			if node, _ := founder.q.cluster(); node.isLeader() || node.lastIndex() > 0 {
-				t.Errorf("%s: the founder has %d log entries, leader=%v; want an empty follower", when, node.lastIndex(), node.isLeader())
+			if node, _ := founder.q.raft.current(); node.IsLeader() || node.LastIndex() > 0 {
+				t.Errorf("%s: the founder has %d log entries, leader=%v; want an empty follower", when, node.LastIndex(), node.IsLeader())
 			}
 			founder.kill()
 			founder.start()
@@ -319,7 +323,7 @@ func TestReplacementWithoutAnAddressIsKept(t *testing.T) {
 		n.id, n.addrUnknown = strings.Repeat("e", 40), true
 		n.start()
 		time.Sleep(10 * time.Second)
-		if got := b.nodes[0].q.addrOf(n.q.readMeta().serverID()); got != n.addr() {
+		if got := b.nodes[0].q.peers.AddrOf(n.q.local.Meta().ServerID()); got != n.addr() {
 			t.Errorf("the replacement's address is %q", got)
 		}
 	})

@@ -2,55 +2,73 @@ package quorum
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/featurelevel"
+	"github.com/vedette-ha/vedette/sentinel/internal/peerconn"
+	"github.com/vedette-ha/vedette/sentinel/internal/peers"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftnode"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 )
+
+// proposeTimeout bounds a proposal, including forwarding to the leader, with the default raft-election-timeout and
+// a fast disk.
+const proposeTimeout = 1800 * time.Millisecond
+
+// proposer commits commands: locally before a cluster exists, and afterward through the Raft leader. It is safe for
+// concurrent use.
+type proposer struct {
+	local  *raftstore.Local
+	raft   *raftServer
+	peers  *peers.Table
+	conns  *peerconn.Transport
+	tasks  *taskGroup
+	random randomSource
+
+	// claims tracks the requests to run a failover that are being committed. It maps a master name to a
+	// channel that is closed when the proposal completes.
+	claims sync.Map
+}
 
 // proposeRetryDelay is the delay between proposal attempts while there is no established leader.
 const proposeRetryDelay = 20 * time.Millisecond
 
-// Propose commits c to the replicated state and returns the result of applying it. It assigns c an ID
-// if it has none. It fails with ErrNoQuorum within two seconds plus [Quorum.Slack], or with ctx's
-// error. The goroutine that reads Commits must not call it, because applying c may block until that
-// channel is drained.
-func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Result, error) {
-	q.stamp(&c)
-	ctx, cancel := q.proposalContext(ctx)
+// propose implements [Quorum.Propose].
+func (pr *proposer) propose(ctx context.Context, c failover.Command) (failover.Result, error) {
+	pr.stamp(&c)
+	ctx, cancel := pr.raft.proposalContext(ctx)
 	defer cancel()
-	if results, err := q.applyLocally(ctx, c); results != nil || err != nil {
+	if results, err := pr.applyLocally(ctx, c); results != nil || err != nil {
 		return append(results, failover.Result{})[0], err
 	}
-	if reason := q.unsupportedReason(c); reason != "" {
+	if reason := pr.gate().UnsupportedReason(c); reason != "" {
 		return failover.Result{Reason: failover.TooNew, Text: reason}, nil
 	}
-	entry, err := detectionEditsLast(c).Encode()
+	entry, err := featurelevel.DetectionEditsLast(c).Encode()
 	if err != nil {
 		return failover.Result{}, err
 	}
-	p, err := q.commitEntry(ctx, entry)
+	p, err := pr.commitEntry(ctx, entry)
 	return p.Result, err
 }
 
-// ProposeAll is like Propose for several commands. A sentinel that is in no cluster yet persists its
-// state once for the whole batch.
-func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results []failover.Result, err error) {
+// proposeAll implements [Quorum.ProposeAll].
+func (pr *proposer) proposeAll(ctx context.Context, cs []failover.Command) (results []failover.Result, err error) {
 	for i := range cs {
-		q.stamp(&cs[i])
+		pr.stamp(&cs[i])
 	}
-	localCtx, cancel := q.proposalContext(ctx)
+	localCtx, cancel := pr.raft.proposalContext(ctx)
 	defer cancel()
-	if results, err := q.applyLocally(localCtx, cs...); results != nil || err != nil {
+	if results, err := pr.applyLocally(localCtx, cs...); results != nil || err != nil {
 		return results, err
 	}
 	for _, c := range cs {
-		r, err := q.Propose(ctx, c)
+		r, err := pr.propose(ctx, c)
 		if err != nil {
 			return results, err
 		}
@@ -60,14 +78,14 @@ func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results
 }
 
 // stamp fills in c's ID and proposer, and converts its timestamp to the median clock of the sentinels.
-func (q *Quorum) stamp(c *failover.Command) {
+func (pr *proposer) stamp(c *failover.Command) {
 	if c.ID == "" {
-		c.ID = q.random(12)
+		c.ID = pr.random.hex(12)
 	}
 	if c.From == "" {
-		c.From = q.cfg.MyID
+		c.From = pr.local.Meta().MyID
 	}
-	c.At = q.clusterTime(c.At)
+	c.At = pr.peers.ClusterTime(c.At)
 }
 
 // proposalResult is the Raft index and result of a committed proposal.
@@ -78,29 +96,29 @@ type proposalResult struct {
 
 // commitEntry commits an entry and waits until it is applied locally, so that the proposer reads its
 // own write.
-func (q *Quorum) commitEntry(ctx context.Context, entry []byte) (proposalResult, error) {
-	p, err := retryUntilLeader(ctx, q, func() (proposalResult, error) { return q.submit(ctx, entry) })
+func (pr *proposer) commitEntry(ctx context.Context, entry []byte) (proposalResult, error) {
+	p, err := retryUntilLeader(ctx, pr.tasks.done, func() (proposalResult, error) { return pr.submit(ctx, entry) })
 	if err != nil {
 		return p, err
 	}
-	if _, state := q.cluster(); state != nil {
-		state.await(ctx, p.Index) // already committed, so a timeout is not an error
+	if _, state := pr.raft.current(); state != nil {
+		state.Await(ctx, p.Index) // already committed, so a timeout is not an error
 	}
 	return p, nil
 }
 
-// retryUntilLeader retries try as long as it fails with errNotLeader or errLostLeader.
-func retryUntilLeader[T any](ctx context.Context, q *Quorum, try func() (T, error)) (T, error) {
+// retryUntilLeader retries try as long as it fails with raftnode.ErrNotLeader or raftnode.ErrLostLeader.
+func retryUntilLeader[T any](ctx context.Context, done <-chan struct{}, try func() (T, error)) (T, error) {
 	for {
 		v, err := try()
-		if err == nil || !errors.Is(err, errNotLeader) && !errors.Is(err, errLostLeader) {
+		if err == nil || !errors.Is(err, raftnode.ErrNotLeader) && !errors.Is(err, raftnode.ErrLostLeader) {
 			return v, err
 		}
 		select {
 		case <-time.After(proposeRetryDelay):
 		case <-ctx.Done():
 			return v, context.Cause(ctx)
-		case <-q.done:
+		case <-done:
 			return v, ErrStopping
 		}
 	}
@@ -108,87 +126,40 @@ func retryUntilLeader[T any](ctx context.Context, q *Quorum, try func() (T, erro
 
 // applyLocally applies commands to the local state of a sentinel that is in no cluster yet. It returns
 // nil results if the commands must go through Raft.
-func (q *Quorum) applyLocally(ctx context.Context, cs ...failover.Command) (results []failover.Result, err error) {
-	if _, state := q.cluster(); state != nil && state.released.Load() {
+func (pr *proposer) applyLocally(ctx context.Context, cs ...failover.Command) (results []failover.Result, err error) {
+	if _, state := pr.raft.current(); state != nil && state.Released() {
 		return nil, nil
 	}
-	select {
-	case <-q.storeLock:
-	case <-q.done:
-		return nil, ErrStopping
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	if err := pr.local.LockContext(ctx); err != nil {
+		return nil, err
 	}
-	defer q.unlockStore()
-	if _, state := q.cluster(); q.readMeta().Merged || state != nil && state.released.Load() {
+	defer pr.local.Unlock()
+	if _, state := pr.raft.current(); pr.local.Meta().Merged || state != nil && state.Released() {
 		return nil, nil
 	}
-	next := q.localState().Clone()
+	next := pr.local.State().Clone()
 	for _, c := range cs {
 		results = append(results, next.Apply(0, c))
 	}
-	if err := q.storeLocal(next); err != nil {
+	if err := pr.local.SaveState(next); err != nil {
 		return results, err
 	}
 	for i, c := range cs {
-		q.deliverCommit(Commit{Command: c, Result: results[i]})
+		pr.raft.deliver(Commit{Command: c, Result: results[i]})
 	}
 	return results, nil
 }
 
-// storeLocal persists and installs next as the state of a sentinel that is in no cluster yet. The
-// caller holds storeLock.
-func (q *Quorum) storeLocal(next *failover.Agreed) error {
-	b, err := next.Snapshot()
-	if err != nil {
-		return err
-	}
-	if err := q.updateMeta(func(m *storeMeta) error { m.Local = b; return nil }); err != nil {
-		return err
-	}
-	q.mu.Lock()
-	q.local = next
-	q.mu.Unlock()
-	return nil
-}
-
-func (q *Quorum) localState() *failover.Agreed {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.local
-}
-
-// cluster returns the Raft node and its state machine, or nils if Raft is not running.
-func (q *Quorum) cluster() (*raftNode, *replicatedState) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.node, q.state
-}
-
-// deliverCommit sends c to the sentinel's event loop. A new master address also wakes the membership
-// loop, which saves it, and so does the end of a failover that may have delayed that.
-func (q *Quorum) deliverCommit(c Commit) {
-	q.recordActivity(c)
-	select {
-	case q.commits <- c:
-	case <-q.done:
-	}
-	switch c.Command.Body.(type) {
-	case failover.Switch, failover.End, failover.Adopt:
-		signal(q.wake)
-	}
-}
-
 // submit proposes an entry directly on the leader, or forwards it from a follower.
-func (q *Quorum) submit(ctx context.Context, entry []byte) (proposalResult, error) {
-	node, _ := q.cluster()
+func (pr *proposer) submit(ctx context.Context, entry []byte) (proposalResult, error) {
+	node, _ := pr.raft.current()
 	if node == nil {
-		return proposalResult{}, errNotLeader // this sentinel has just left its cluster
+		return proposalResult{}, raftnode.ErrNotLeader // this sentinel has just left its cluster
 	}
-	if node.isLeader() {
-		return q.proposeAsLeader(ctx, node, entry)
+	if node.IsLeader() {
+		return pr.proposeAsLeader(ctx, node, entry)
 	}
-	v, err := q.forwardToLeader(ctx, node, subPropose, "", entry)
+	v, err := pr.forwardToLeader(ctx, node, peerconn.SubPropose, "", entry)
 	if err != nil {
 		return proposalResult{}, err
 	}
@@ -201,21 +172,21 @@ func (q *Quorum) submit(ctx context.Context, entry []byte) (proposalResult, erro
 
 // proposeAsLeader appends an entry and waits for its result. The proposal runs on its own goroutine and
 // may outlive ctx, so that a hung disk does not block the caller.
-func (q *Quorum) proposeAsLeader(ctx context.Context, node *raftNode, entry []byte) (proposalResult, error) {
+func (pr *proposer) proposeAsLeader(ctx context.Context, node *raftnode.Node, entry []byte) (proposalResult, error) {
 	type outcome struct {
 		index  uint64
 		result any
 		err    error
 	}
 	done := make(chan outcome, 1)
-	if !q.spawn(func() {
-		release, err := q.admitClaim(ctx, entry)
+	if !pr.tasks.spawn(func() {
+		release, err := pr.admitClaim(ctx, entry)
 		if err != nil {
 			done <- outcome{err: err}
 			return
 		}
 		defer release()
-		index, result, err := node.propose(entry, proposeTimeout+q.Slack())
+		index, result, err := node.Propose(entry, proposeTimeout+pr.raft.slack())
 		done <- outcome{index, result, err}
 	}) {
 		return proposalResult{}, ErrStopping
@@ -231,89 +202,107 @@ func (q *Quorum) proposeAsLeader(ctx context.Context, node *raftNode, entry []by
 	}
 }
 
-// RefusedError is the text of a peer's error reply.
-type RefusedError string
-
-func (e RefusedError) Error() string { return string(e) }
-
-// Ask sends a request, such as a lease renewal, to the Raft leader without writing to the Raft log. The
-// leader serves it with Config.Answer. Ask fails with ErrUnformed, ErrNoQuorum, ctx's error or the
-// leader's error reply.
-func (q *Quorum) Ask(ctx context.Context, kind string, body []byte) ([]byte, error) {
-	ctx, cancel := q.proposalContext(ctx)
-	defer cancel()
-	return retryUntilLeader(ctx, q, func() ([]byte, error) {
-		node, _ := q.cluster()
-		switch {
-		case node == nil:
-			return nil, ErrUnformed
-		case node.isLeader():
-			return q.handleAsk(kind, body)
-		}
-		return q.forwardToLeader(ctx, node, subAsk, kind, body)
-	})
-}
-
-// forwardToLeader sends a request to the Raft leader. Transport failures are returned as errNotLeader
+// forwardToLeader sends a request to the Raft leader. Transport failures are returned as raftnode.ErrNotLeader
 // so that the caller retries.
-func (q *Quorum) forwardToLeader(ctx context.Context, node *raftNode, sub, kind string, body []byte) ([]byte, error) {
-	leader := node.leader()
-	if leader == "" || leader == node.id {
-		return nil, errNotLeader
+func (pr *proposer) forwardToLeader(ctx context.Context, node *raftnode.Node, sub, kind string, body []byte) ([]byte, error) {
+	leader := node.Leader()
+	if leader == "" || leader == node.ID() {
+		return nil, raftnode.ErrNotLeader
 	}
-	addr := q.addrOf(leader)
+	addr := pr.peers.AddrOf(leader)
 	if addr == "" {
-		return nil, errNotLeader
+		return nil, raftnode.ErrNotLeader
 	}
-	if sub == subPropose { // it is idempotent, so it need not wait for a frozen leader that has a successor
-		tenure := node.currentTenure()
-		if tenure.leader != leader {
-			return nil, errNotLeader
+	if sub == peerconn.SubPropose { // it is idempotent, so it need not wait for a frozen leader that has a successor
+		tenure := node.CurrentTenure()
+		if tenure.Leader != leader {
+			return nil, raftnode.ErrNotLeader
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(tenure.ctx, cancel)()
+		defer context.AfterFunc(tenure.Context, cancel)()
 	}
-	meta := q.readMeta()
-	v, err := q.pool.do(ctx, addr, "SENTINEL", "RAFT", sub, meta.Cluster, leader, kind, body,
-		requestMAC(meta.Key, sub, meta.Cluster, leader, kind, string(body)))
+	v, err := pr.conns.Do(ctx, addr, identityOf(pr.local.Meta()).SignRequest(sub, leader, kind, body)...)
 	if err == nil {
 		return v.Bytes(), nil
 	}
-	if isReply(err) && err.Error() != replyNotLeader && err.Error() != ReplyUnproven {
+	if peerconn.IsReply(err) && err.Error() != replyNotLeader && err.Error() != ReplyUnproven {
 		return nil, RefusedError(err.Error())
 	}
-	return nil, errNotLeader
+	return nil, raftnode.ErrNotLeader
 }
 
 // replyNotLeader tells a member to retry with another leader. Peers of all versions compare the exact
 // text, so it must not change.
 const replyNotLeader = "NOTLEADER this sentinel does not lead"
 
-// requestMAC returns the HMAC of a request's fields under the cluster key.
-func requestMAC(key []byte, fields ...string) string {
-	mac := hmac.New(sha256.New, key)
-	for _, s := range fields {
-		fmt.Fprintf(mac, "%d:%s,", len(s), s)
+func (pr *proposer) handlePropose(ctx context.Context, entry []byte) ([]byte, error) {
+	ctx, cancel := pr.raft.proposalContext(ctx)
+	defer cancel()
+	node, _ := pr.raft.current()
+	if node == nil {
+		return nil, raftnode.ErrNotLeader
 	}
-	return hex.EncodeToString(mac.Sum(nil))
+	p, err := pr.proposeAsLeader(ctx, node, entry)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(p)
 }
 
-// Verify returns nil if a majority confirms this sentinel's Raft leadership after the call starts.
-func (q *Quorum) Verify(ctx context.Context) error {
-	node, _ := q.cluster()
-	if node == nil {
-		return ErrUnformed
-	}
-	done := make(chan error, 1)
-	if !q.spawn(func() { done <- node.verify() }) {
-		return ErrStopping
-	}
-	select {
-	case err := <-done:
+// commitInternal commits a command that originates in this package and waits until it is applied
+// locally.
+func (pr *proposer) commitInternal(ctx context.Context, b failover.Body) error {
+	ctx, cancel := pr.raft.proposalContext(ctx)
+	defer cancel()
+	entry, err := failover.Command{ID: pr.random.hex(12), From: pr.local.Meta().MyID, At: pr.peers.ClusterTime(time.Now()), Body: b}.Encode()
+	if err != nil {
 		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
+	if _, err = pr.commitEntry(ctx, entry); err != nil {
+		return err
+	}
+	return context.Cause(ctx) // after a timeout the entry may not be applied locally yet
+}
+
+var errClaimed = errors.New("the failover is already claimed")
+
+// admitClaim filters proposals before they reach the Raft log. It rejects a sentinel's request to run
+// an automatic failover if another sentinel has already won that right, because the extra write would
+// delay the winner. All other entries are admitted. Call release once the proposal completes.
+func (pr *proposer) admitClaim(ctx context.Context, entry []byte) (release func(), err error) {
+	c, _ := failover.DecodeCommand(entry)
+	claim, ok := c.Body.(failover.Claim)
+	if !ok || claim.Manual {
+		return func() {}, nil
+	}
+	ours := make(chan struct{})
+	for {
+		other, pending := pr.claims.LoadOrStore(claim.Name, ours)
+		if !pending {
+			break
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	release = func() { pr.claims.Delete(claim.Name); close(ours) }
+	if _, state := pr.raft.current(); state != nil && state.ClaimedBefore(claim.Name, c.ID) {
+		release()
+		return nil, errClaimed
+	}
+	return release, nil
+}
+
+// gate describes the feature levels of the current cluster.
+func (pr *proposer) gate() *featurelevel.Gate {
+	g := &featurelevel.Gate{MemberBelow: pr.peers.MemberBelowLevel, Master: func(string) *failover.Master { return nil }}
+	if _, state := pr.raft.current(); state != nil {
+		g.Required = state.Level()
+		g.Master = func(name string) *failover.Master { return state.Clone().Master(name) }
+	}
+	return g
 }

@@ -4,12 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
-	"net"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -17,6 +13,12 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/sentinel/internal/confedits"
+	"github.com/vedette-ha/vedette/sentinel/internal/featurelevel"
+	"github.com/vedette-ha/vedette/sentinel/internal/peerconn"
+	"github.com/vedette-ha/vedette/sentinel/internal/peers"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftnode"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 )
 
 // Errors of [Quorum.Propose] and [Quorum.Ask].
@@ -25,14 +27,21 @@ var (
 	// proposeTimeout. It may still be committed. Retrying with the same ID is idempotent.
 	ErrNoQuorum = errors.New("no quorum of sentinels")
 	// ErrStopping means that this sentinel is shutting down.
-	ErrStopping = errors.New("the sentinel is shutting down")
+	ErrStopping = raftstore.ErrStopping
 	// ErrUnformed means that there is no Raft leader because no cluster has been bootstrapped yet.
 	ErrUnformed = errors.New("no cluster of sentinels is formed")
 )
 
-// commitQueueSize is the number of commits buffered for the sentinel's event loop. A full queue blocks
-// the local state machine instead of dropping commits, so the event loop must never block on Propose.
-const commitQueueSize = 256
+// Bounds of raft-election-timeout. The default is also the minimum: a shorter timeout would expire
+// between the heartbeats of a leader that uses the default.
+const (
+	DefaultElectionTimeout = raftnode.ElectionTimeout
+	MaxElectionTimeout     = time.Minute
+)
+
+// DefaultCleanupAfter is how long a voter may be unresponsive before it is removed. It exceeds the time
+// of a host reboot.
+const DefaultCleanupAfter = time.Minute
 
 // Config configures a Quorum. Its functions are called concurrently and must not call back into the
 // Quorum.
@@ -40,7 +49,7 @@ type Config struct {
 	MyID  string // 40 hex digits; if empty, read from the store or generated
 	Store *Store // the Quorum takes ownership
 	// Initial is the state parsed from sentinel.conf. State in the store takes precedence (see
-	// [Quorum.Local]), except for operator edits (see [fileEdits]).
+	// [Quorum.Local]), except for operator edits (see [Quorum.Edits]).
 	Initial *failover.Agreed
 	// Announce returns the host:port at which peers reach this sentinel, or "" while it is unknown.
 	Announce func() string
@@ -87,96 +96,35 @@ type Config struct {
 // Until a cluster exists, Propose applies commands to a durable local state, which is later merged into
 // the replicated state.
 type Quorum struct {
-	cfg       Config
-	log       zerolog.Logger
-	commits   chan Commit   // never closed
-	changed   chan struct{} // signaled when Status may have changed
-	wake      chan struct{} // wakes the membership loop
-	takeovers chan chan error
-	done      chan struct{} // closed when Run ends; stops proposals and commit delivery
-	storeLock chan struct{} // semaphore that serializes changes to the store and the Raft node
-	pool      connPool
-	started   time.Time
-	diskSpace diskSpace
-	tasks     sync.WaitGroup // goroutines of Run, HandleCommand and Propose
-	// claims tracks the requests to run a failover that are being committed. It maps a master name to a
-	// channel that is closed when the proposal completes.
-	claims          sync.Map
-	lastReadAtStart [][]string // sentinel.conf directives recorded before this start
-	// loggedSwitches holds the masters whose address at startup was newer in the Raft log than in the
-	// saved state.
+	wakeups
+	store        *raftstore.Store
+	local        *raftstore.Local
+	keys         *peerconn.Keyring
+	conns        *peerconn.Transport
+	peers        *peers.Table
+	prober       *peers.Prober
+	edits        *confedits.Tracker
+	raft         *raftServer
+	proposer     *proposer
+	reconfigurer *reconfigurer
+	saver        *saver
+	secrets      *secrets
+	lifecycle    *lifecycle
+	tasks        *taskGroup
+
+	answer         func(kind string, body []byte) ([]byte, error) // Config.Answer
 	loggedSwitches []failover.Master
-	asked          map[string]failover.Asked
-
-	bootID          string       // random ID of this process
-	electionTimeout atomic.Int64 // raft-election-timeout; see SetElectionTimeout
-
-	mu              sync.Mutex // guards the fields below; never held during I/O
-	meta            *storeMeta // persisted metadata; copy-on-write
-	local           *failover.Agreed
-	omitted         []omission
-	edits           []failover.Command // uncommitted sentinel.conf edits
-	peers           map[string]*peer   // by myid
-	node            *raftNode          // nil while this sentinel is in no cluster
-	state           *replicatedState   // node's state machine
-	dataNodeUpSince time.Time          // zero if no data node is reachable
-	waitsFor        string             // last logged reason why bootstrap is waiting
-	lastLeader      string             // myid of the last logged Raft leader
-	leaderChangedAt time.Time
-	openedAt        time.Time // when node was started
-	warned          bool      // the current leaderless period has been logged
-	busy            bool      // a goroutine is running [Quorum.backgroundTasks]
-	pending         bool      // more tasks became due while busy
-	replayIndex     uint64    // index of the last command in the Raft log when node was started
-	// lastDecision is the Raft index of the last committed command as of the previous tick, and is used
-	// to detect an idle log. Commands that only record replication offsets (failover.Progress) do not
-	// count.
-	lastDecision uint64
-	savedState   *replicatedState // state machine from which meta.Local was last saved
-	savedIndex   uint64           // applied index of savedState when it was saved
-	// savedEpochSum is the sum of all masters' config epochs at the last save. A different sum means
-	// that a master's address has changed.
-	savedEpochSum uint64
-	nextSave      time.Time // earliest time of the next save
-	activity      activity
-	joined        map[string]joinReply
-	// probationEnd ends a short period after this sentinel bootstraps a cluster. During that period,
-	// newly discovered peers may show that the cluster includes only a minority of the sentinels.
-	probationEnd time.Time
-	lostPeers    lostPeers
-	closed       bool            // no new tasks may start
-	loggedOnce   map[string]bool // keys already passed to logOnce
-
-	keys          []*authKey // accepted keys, the configured one first; copy-on-write
-	keysChangedAt time.Time
-	// peerKeyChangedAt is when any peer last announced a change of its cluster-secret.
-	peerKeyChangedAt time.Time
-	priorAddrs       []string       // peer addresses known before the cluster-secret was set
-	rejected         []rejectedPeer // sentinels that recently failed to authenticate
-	duplicates       map[string]duplicate
-	cloned           bool // a peer reported that this sentinel's store is a clone
-	streams          map[*raftStream]bool
 }
 
 // Commit is one change to the replicated state. All sentinels receive commits in the same order.
-type Commit struct {
-	Index   uint64 // Raft log index; 0 before a cluster is formed
-	Command failover.Command
-	Result  failover.Result
-	// State is set instead of Command when the whole state is replaced: after log replay at startup,
-	// when a cluster forms, and when a lagging follower installs a snapshot. The receiver owns it.
-	State *failover.Agreed
-	// Replayed is true if State was committed before this process started, so no events should be
-	// published for it.
-	Replayed bool
-}
+type Commit = raftnode.Commit
 
 // New loads cfg.Store and takes ownership of it. The caller must call Run, which closes the store on
 // exit. If New fails, it closes the store itself.
 func New(cfg Config) (*Quorum, error) {
 	q, err := newQuorum(cfg)
 	if err != nil {
-		return nil, errors.Join(err, cfg.Store.close())
+		return nil, errors.Join(err, cfg.Store.Close())
 	}
 	return q, nil
 }
@@ -195,112 +143,66 @@ func newQuorum(cfg Config) (*Quorum, error) {
 		cfg.HelloPeriod = 2 * time.Second
 	}
 	q := &Quorum{
-		cfg:     cfg,
-		log:     cfg.Log,
-		commits: make(chan Commit, commitQueueSize),
-		changed: make(chan struct{}, 1),
-		wake:    make(chan struct{}, 1),
-		done:    make(chan struct{}),
-
-		takeovers: make(chan chan error),
-
-		storeLock:  make(chan struct{}, 1),
-		started:    time.Now(),
-		peers:      map[string]*peer{},
-		loggedOnce: map[string]bool{},
-		streams:    map[*raftStream]bool{},
+		wakeups: wakeups{wake: make(chan struct{}, 1), changed: make(chan struct{}, 1)},
+		store:   cfg.Store.store, keys: new(peerconn.Keyring), tasks: &taskGroup{done: make(chan struct{})}, answer: cfg.Answer,
 	}
-	q.electionTimeout.Store(int64(cfg.ElectionTimeout))
-	q.bootID = q.random(8)
-	q.pool.options = q.peerOptions
-	q.storeLock <- struct{}{}
-	if err := q.readStore(); err != nil {
-		return nil, err
-	}
-	if err := q.readKeys(); err != nil {
-		return nil, err
-	}
-	q.lastReadAtStart, q.edits = q.meta.LastRead, q.findEdits()
-	return q, nil
-}
-
-// readStore loads the metadata and local state, or initializes a new store.
-func (q *Quorum) readStore() error {
-	m, err := q.cfg.Store.readMeta()
-	if err != nil {
-		return err
-	}
-	switch {
-	case q.cfg.MyID != "":
-	case m != nil:
-		q.cfg.MyID = m.MyID
-	default:
-		q.cfg.MyID = q.random(20)
-	}
-	if m == nil || m.MyID != q.cfg.MyID {
-		if m != nil {
-			q.log.Warn().Str("store", m.MyID).Str("myid", q.cfg.MyID).
-				Msg("replacing the Raft store, which belongs to a sentinel with another myid")
-		}
-		m = &storeMeta{Version: storeVersion, MyID: q.cfg.MyID}
-	}
-	if m.Incarnation == "" {
-		next := *m
-		next.Incarnation = q.random(8)
-		if m = &next; m.Cluster == "" {
-			if err := q.cfg.Store.clearRaftState(); err != nil {
-				return err
-			}
-		}
-		if err := q.cfg.Store.saveMeta(m); err != nil {
-			return err
-		}
-	}
-	q.meta, q.local = m, q.cfg.Initial.Clone()
-	if len(m.Local) > 0 {
-		if q.local, err = failover.ReadSnapshot(m.Local); err != nil {
-			return fmt.Errorf("read the sentinel's store: %w", err)
-		}
-	}
-	for id, addr := range m.Peers {
-		q.peers[id] = &peer{id: id, addr: addr}
-	}
-	if m.Merged {
-		q.loggedSwitches = q.readSwitches()
-	}
-	return nil
-}
-
-// readSwitches returns the masters whose address in the Raft log is newer than in the saved copy of the
-// state. A new address is in the Raft log before it is published to clients, and in the saved copy only
-// afterward.
-func (q *Quorum) readSwitches() []failover.Master {
-	logged, err := q.cfg.Store.replayLog()
-	if err != nil {
-		return nil // Quorum.resume handles an unreadable Raft log later
-	}
-	return slices.DeleteFunc(logged.agreed.Masters, func(m failover.Master) bool {
-		copied := q.local.Master(m.Name)
-		return copied == nil || copied.ConfigEpoch >= m.ConfigEpoch
+	random := randomSource{cfg.Random}
+	bootID := random.hex(8)
+	local, err := raftstore.Load(q.store, raftstore.LoadOptions{
+		MyID: cfg.MyID, Initial: cfg.Initial, RandomHex: random.hex, Done: q.tasks.done, Log: cfg.Log,
 	})
+	if err != nil {
+		return nil, err
+	}
+	q.local, q.loggedSwitches = local, local.LoggedSwitches()
+	q.assemble(cfg, random, bootID)
+	return q, q.secrets.load(cfg.Secret, cfg.Acquainted)
+}
+
+// assemble creates the components, each after those that it depends on.
+func (q *Quorum) assemble(cfg Config, random randomSource, bootID string) {
+	q.edits = confedits.New(confedits.Config{
+		File: cfg.Initial, Acquainted: cfg.Acquainted, Local: q.local, EditsDone: cfg.EditsDone,
+		StartupGrace: peers.FreshPeriods * cfg.HelloPeriod, RetryDelay: cfg.HelloPeriod, RandomHex: random.hex, Log: cfg.Log,
+	})
+	q.peers = peers.NewTable(peers.Config{
+		Local: q.local, Keys: q.keys, BootID: bootID, Announce: cfg.Announce, Placement: cfg.Placement, KnownAddrs: slices.Clone(cfg.KnownAddrs),
+		Expect: cfg.Expect, CleanupAfter: cfg.CleanupAfter, HelloPeriod: cfg.HelloPeriod, Wall: cfg.Wall, Log: cfg.Log,
+		Wake: func() { signal(q.wake) }, Changed: func() { signal(q.changed) }, PeerKeyChanged: func() { q.conns.CloseIdle() },
+	})
+	q.conns = peerconn.New(peerconn.Config{Keys: q.keys, Policy: q.peers, Options: cfg.Options, RandomHex: random.hex})
+	q.prober = &peers.Prober{Table: q.peers, Send: q.conns.Do, Dropped: q.edits.Dropped, StoreFault: q.store.Fault}
+	q.secrets = &secrets{
+		wakeups: q.wakeups, local: q.local, keys: q.keys, peers: q.peers, conns: q.conns, certificates: cfg.Certificates, log: cfg.Log,
+	}
+	q.raft = &raftServer{
+		wakeups: q.wakeups, store: q.store, local: q.local, peers: q.peers, conns: q.conns, tasks: q.tasks,
+		announce: cfg.Announce, log: cfg.Log, commits: make(chan Commit, commitQueueSize),
+	}
+	q.raft.electionTimeout.Store(int64(cfg.ElectionTimeout))
+	q.saver = &saver{local: q.local, raft: q.raft, peers: q.peers, log: cfg.Log}
+	q.proposer = &proposer{local: q.local, raft: q.raft, peers: q.peers, conns: q.conns, tasks: q.tasks, random: random}
+	q.reconfigurer = &reconfigurer{
+		wakeups: q.wakeups, local: q.local, raft: q.raft, peers: q.peers, prober: q.prober, conns: q.conns, keys: q.keys, log: cfg.Log,
+	}
+	q.lifecycle = &lifecycle{
+		wakeups: q.wakeups, store: q.store, local: q.local, raft: q.raft, peers: q.peers, prober: q.prober,
+		proposer: q.proposer, reconfigurer: q.reconfigurer, saver: q.saver, secrets: q.secrets, tasks: q.tasks,
+		helloPeriod: cfg.HelloPeriod, isMaster: cfg.IsMaster, sawRoom: cfg.SawRoom, random: random, log: cfg.Log,
+		takeovers: make(chan chan error),
+	}
 }
 
 // MyID returns this sentinel's ID.
-func (q *Quorum) MyID() string { return q.cfg.MyID }
-
-// ReadBefore returns the sentinel.conf directives as last read or written before this start, in the
-// format of [DirectivesOf]. It returns nil on the first start.
-func (q *Quorum) ReadBefore() [][]string { return q.lastReadAtStart }
+func (q *Quorum) MyID() string { return q.local.Meta().MyID }
 
 // Local returns a copy of the startup state: the last saved state, or else that of sentinel.conf. If
 // this sentinel belongs to a cluster, the state's Cluster field is set even if the state was saved
 // before it joined. This prevents the sentinel from acting alone before it has replayed the Raft log.
 func (q *Quorum) Local() *failover.Agreed {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	a := q.local.Clone()
+	a := q.local.State().Clone()
 	if a.Cluster == "" {
-		a.Cluster = q.meta.Cluster
+		a.Cluster = q.local.Meta().Cluster
 	}
 	return a
 }
@@ -309,144 +211,123 @@ func (q *Quorum) Local() *failover.Agreed {
 // saved state ([Quorum.Local]). The Raft entries with those addresses may be uncommitted.
 func (q *Quorum) LoggedSwitches() []failover.Master { return q.loggedSwitches }
 
-// signal does a non-blocking send on c.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // Run bootstraps or joins the cluster and maintains its membership until ctx is done. It returns after
 // all goroutines have exited and the store is closed.
 func (q *Quorum) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
-	err := q.resume()
-	q.spawn(func() { q.proposeEdits(ctx) })
+	err := q.lifecycle.resume()
+	q.tasks.spawn(func() { q.edits.Run(ctx, q.editsCluster()) })
 	if err == nil {
-		err = q.loop(ctx)
+		err = q.lifecycle.run(ctx)
 	}
 	stop()
-	q.mu.Lock()
-	q.closed = true
-	q.mu.Unlock()
-	close(q.done)
-	q.pool.close()
-	<-q.storeLock            // acquire directly, because lockStore may fail once done is closed
-	q.saveLocalStateLocked() // save the commits since the last save
-	q.unlockStore()
-	err = errors.Join(err, q.closeNode())
-	q.tasks.Wait()
-	return errors.Join(err, q.cfg.Store.close())
+	q.tasks.stop()
+	q.conns.Close()
+	q.local.LockAtShutdown()
+	q.saver.saveLocked() // save the commits since the last save
+	q.local.Unlock()
+	err = errors.Join(err, q.raft.close())
+	q.tasks.running.Wait()
+	return errors.Join(err, q.store.Close())
 }
 
 // Commits returns the channel of changes to the replicated state. One goroutine must drain it
 // continuously. It is never closed.
-func (q *Quorum) Commits() <-chan Commit { return q.commits }
+func (q *Quorum) Commits() <-chan Commit { return q.raft.commits }
 
 // Changed returns a channel that is signaled when Status or Peers may have changed.
 func (q *Quorum) Changed() <-chan struct{} { return q.changed }
 
-// peerOptions returns the options for peer connections, including cluster-secret authentication.
-func (q *Quorum) peerOptions() client.Options {
-	o := q.cfg.Options()
-	if o.Dial == nil {
-		o.Dial = (&net.Dialer{}).DialContext
-	}
-	o.Dial = q.Dialer(o.Dial)
-	return o
+// Propose commits c to the replicated state and returns the result of applying it. It assigns c an ID
+// if it has none. It fails with ErrNoQuorum within two seconds plus [Quorum.Slack], or with ctx's
+// error. The goroutine that reads Commits must not call it, because applying c may block until that
+// channel is drained.
+func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Result, error) {
+	return q.proposer.propose(ctx, c)
 }
 
-// addrOf returns a server's last announced address, or "" if it is unknown.
-func (q *Quorum) addrOf(server string) string {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.addrOfLocked(server, "")
+// ProposeAll is like Propose for several commands. A sentinel that is in no cluster yet persists its
+// state once for the whole batch.
+func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results []failover.Result, err error) {
+	return q.proposer.proposeAll(ctx, cs)
 }
 
-// storeFaultLocked returns the kind of store fault that a server last reported, or "".
-func (q *Quorum) storeFaultLocked(server string) string {
-	if server == q.meta.serverID() {
-		return q.storeFault().Kind
+// RefusedError is the text of a peer's error reply.
+type RefusedError string
+
+func (e RefusedError) Error() string { return string(e) }
+
+// Ask sends a request, such as a lease renewal, to the Raft leader without writing to the Raft log. The
+// leader serves it with Config.Answer. Ask fails with ErrUnformed, ErrNoQuorum, ctx's error or the
+// leader's error reply.
+func (q *Quorum) Ask(ctx context.Context, kind string, body []byte) ([]byte, error) {
+	ctx, cancel := q.raft.proposalContext(ctx)
+	defer cancel()
+	return retryUntilLeader(ctx, q.tasks.done, func() ([]byte, error) {
+		node, _ := q.raft.current()
+		switch {
+		case node == nil:
+			return nil, ErrUnformed
+		case node.IsLeader():
+			return q.handleAsk(kind, body)
+		}
+		return q.proposer.forwardToLeader(ctx, node, peerconn.SubAsk, kind, body)
+	})
+}
+
+// Verify returns nil if a majority confirms this sentinel's Raft leadership after the call starts.
+func (q *Quorum) Verify(ctx context.Context) error {
+	node, _ := q.raft.current()
+	if node == nil {
+		return ErrUnformed
 	}
-	if p := q.peers[myIDOf(server)]; p != nil && p.handshake.Server == server {
-		return p.handshake.Store
+	done := make(chan error, 1)
+	if !q.tasks.spawn(func() { done <- node.Verify() }) {
+		return ErrStopping
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// YieldToFailover blocks until clients no longer wait for a failover, for at most the proposal timeout.
+// Call it before a non-urgent disk write.
+func (q *Quorum) YieldToFailover(ctx context.Context) {
+	ctx, cancel := q.raft.proposalContext(ctx)
+	defer cancel()
+	for _, state := q.raft.current(); state != nil && ctx.Err() == nil; {
+		next := state.Index() + 1
+		if !q.raft.failingOver() {
+			return
+		}
+		waitCtx, cancel := context.WithTimeout(ctx, reconnectTime)
+		state.Await(waitCtx, next)
+		cancel()
+	}
+}
+
+// SetElectionTimeout changes raft-election-timeout; 0 is the default. Raft restarts in the
+// background, since the library cannot change the lease of a running server.
+func (q *Quorum) SetElectionTimeout(d time.Duration) {
+	q.raft.electionTimeout.Store(int64(d))
+	signal(q.wake)
+}
+
+// Slack returns the extra time, in whole seconds, that proposals currently get for a slow disk or a
+// longer election timeout.
+func (q *Quorum) Slack() time.Duration { return q.raft.slack() }
+
+// Reason returns reason, for use in a command's Why field, if all members support that field. Otherwise
+// it returns "", because older members would ignore the field and record a different history than the
+// rest.
+func (q *Quorum) Reason(reason string) string {
+	if q.supportsReasons() {
+		return reason
 	}
 	return ""
 }
 
-func (q *Quorum) addrOfLocked(server, fallback string) string {
-	if server == q.meta.serverID() {
-		return q.cfg.Announce()
-	}
-	p := q.peers[myIDOf(server)]
-	if p == nil || p.addr == "" || p.handshake.Server != "" && p.handshake.Server != server {
-		return fallback
-	}
-	return p.addr
-}
-
-func (q *Quorum) readMeta() *storeMeta {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.meta
-}
-
-// lockStore acquires storeLock, or returns false if Run has ended. The lock is a channel because it is
-// held during disk I/O.
-func (q *Quorum) lockStore() bool {
-	select {
-	case <-q.storeLock:
-		return true
-	case <-q.done:
-		return false
-	}
-}
-
-func (q *Quorum) unlockStore() { q.storeLock <- struct{}{} }
-
-// updateMeta calls edit on a shallow copy of the metadata, then persists and installs the copy. An
-// error from edit aborts the update. The caller holds storeLock.
-func (q *Quorum) updateMeta(edit func(m *storeMeta) error) error {
-	next := *q.readMeta()
-	if err := edit(&next); err != nil {
-		return err
-	}
-	if err := q.cfg.Store.saveMeta(&next); err != nil {
-		return err
-	}
-	q.mu.Lock()
-	q.meta = &next
-	q.mu.Unlock()
-	return nil
-}
-
-// spawn runs f on a goroutine that Run waits for. It returns false during shutdown.
-func (q *Quorum) spawn(f func()) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.closed {
-		return false
-	}
-	q.tasks.Go(f)
-	return true
-}
-
-// logOnce logs an error once per key. It is for conditions that persist until an operator intervenes.
-func (q *Quorum) logOnce(key string, log func(e *zerolog.Event)) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.logOnceLocked(key, log)
-}
-
-// logOnceLocked is logOnce for callers that hold mu. Logging does not block.
-func (q *Quorum) logOnceLocked(key string, log func(e *zerolog.Event)) {
-	if q.loggedOnce[key] || len(q.loggedOnce) >= maxLogOnceKeys {
-		return
-	}
-	q.loggedOnce[key] = true
-	log(q.log.Error())
-}
-
-// maxLogOnceKeys bounds loggedOnce, because remote peers can generate unlimited keys.
-const maxLogOnceKeys = 1024
+func (q *Quorum) supportsReasons() bool { return q.peers.MemberBelowLevel(featurelevel.Reasons) == "" }

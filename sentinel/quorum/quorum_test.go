@@ -5,11 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftnode"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 )
 
 // formThree starts three sentinels and waits until they are one cluster.
@@ -93,14 +99,14 @@ func TestSlowDiskIsMeasuredAgain(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		slow := b.follower()
-		slow.disk.SetDelay(slowWrite)
+		slow.disk.SetDelay(raftstore.SlowWrite)
 		for _, name := range []string{"x", "y", "z"} {
 			if _, err := b.leader().monitor(name); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)
 		}
-		if time.Sleep(2 * progressSaveDelay); slow.q.SlowWrites() < slowWrite {
+		if time.Sleep(2 * progressSaveDelay); slow.q.SlowWrites() < raftstore.SlowWrite {
 			t.Fatal("the slow disk is not reported")
 		}
 		slow.disk.SetDelay(0)
@@ -196,20 +202,29 @@ func TestLeaderDies(t *testing.T) {
 // All sentinels observe a leader change immediately.
 func TestLeaderChangeIsObservedImmediately(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+		var observed [3]atomic.Bool
+		for i, n := range b.nodes {
+			n.logHook = func(_ zerolog.Level, message string) {
+				if strings.Contains(message, "Raft leader") {
+					observed[i].Store(message == "the sentinels elected a Raft leader")
+				}
+			}
+		}
 		b.formThree()
 		for range 5 {
 			time.Sleep(time.Second)
+			for i := range observed {
+				observed[i].Store(false)
+			}
 			old := b.leader()
 			if err := old.q.HandOver(""); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Millisecond) // wait for the new leader's first heartbeat
-			for _, n := range b.nodes {
-				n.q.mu.Lock()
-				if leader := myIDOf(n.q.node.leader()); leader == "" || n.q.lastLeader != leader {
-					t.Errorf("%s: leader is %q, last observed %q", n.q.cfg.MyID, leader, n.q.lastLeader)
+			for i, n := range b.nodes {
+				if leader := n.q.Status().Leader; leader == "" || leader == old.id || !observed[i].Load() {
+					t.Errorf("%s: leader is %q, observed: %v", n.id, leader, observed[i].Load())
 				}
-				n.q.mu.Unlock()
 			}
 		}
 	})
@@ -226,7 +241,7 @@ func TestLeaderPartitioned(t *testing.T) {
 				b.net.Cut(old.host.IP(), n.host.IP())
 			}
 		}
-		time.Sleep(leaderLease + 150*time.Millisecond)
+		time.Sleep(raftnode.LeaderLease + 150*time.Millisecond)
 		if old.q.Status().Leading {
 			t.Error("still leading after its lease")
 		}
@@ -345,7 +360,7 @@ func TestSwitchSurvivesCrash(t *testing.T) {
 		b.stopAll()
 		for _, n := range b.nodes {
 			n.start()
-			if m := n.q.localState().Master("m"); m == nil || m.Addr != next {
+			if m := n.q.local.State().Master("m"); m == nil || m.Addr != next {
 				t.Errorf("sentinel %d starts with %+v", n.n, m)
 			}
 		}
@@ -418,11 +433,11 @@ func TestFollowerFarBehind(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		node, _ := leader.q.cluster()
-		if err := node.r.Snapshot().Error(); err != nil {
+		node, _ := leader.q.raft.current()
+		if err := node.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
-		if first, _ := leader.q.cfg.Store.logs.FirstIndex(); first < 100 {
+		if first, _ := leader.q.store.Logs.FirstIndex(); first < 100 {
 			t.Fatalf("the log still starts at %d", first)
 		}
 		away.start()

@@ -9,13 +9,15 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
+	"github.com/vedette-ha/vedette/sentinel/internal/peers"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 )
 
 // Recovery restores a sentinel whose cluster has permanently lost its majority and cannot commit. It
 // operates on the Raft store of a stopped sentinel.
 type Recovery struct {
-	stores *Store
-	meta   *storeMeta
+	stores *raftstore.Store
+	meta   *raftstore.Meta
 	random io.Reader
 	local  *failover.Agreed // local state after leaving the cluster
 
@@ -29,21 +31,21 @@ type Recovery struct {
 // OpenRecovery opens the Raft store of the sentinel with the given dir and port. The caller must Close
 // it.
 func OpenRecovery(dir string, port int) (*Recovery, error) {
-	st, err := openIntactStore(dir, port)
+	st, err := raftstore.OpenIntact(dir, port)
 	if err != nil {
 		return nil, err
 	}
 	r, err := newRecovery(st)
 	if err != nil {
-		return nil, errors.Join(err, st.close())
+		return nil, errors.Join(err, st.Close())
 	}
 	return r, nil
 }
 
-func newRecovery(st *Store) (*Recovery, error) { return readRecovery(st, rand.Reader) }
+func newRecovery(st *raftstore.Store) (*Recovery, error) { return readRecovery(st, rand.Reader) }
 
-func readRecovery(st *Store, random io.Reader) (*Recovery, error) {
-	meta, err := st.readMeta()
+func readRecovery(st *raftstore.Store, random io.Reader) (*Recovery, error) {
+	meta, err := st.ReadMeta()
 	if err != nil {
 		return nil, err
 	}
@@ -54,15 +56,15 @@ func readRecovery(st *Store, random io.Reader) (*Recovery, error) {
 	if meta.Cluster == "" {
 		return r, nil
 	}
-	replayed, err := st.replayLog()
+	replayed, err := st.ReplayLog()
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range replayed.members {
-		r.Members = append(r.Members, myIDOf(m.ID))
+	for _, m := range replayed.Servers {
+		r.Members = append(r.Members, peers.MyIDOf(string(m.ID)))
 	}
 	slices.Sort(r.Members)
-	r.Agreed = latestState(replayed.agreed, meta)
+	r.Agreed = latestState(replayed.Agreed, meta)
 	r.dropClaims()
 	return r, nil
 }
@@ -79,7 +81,7 @@ func (r *Recovery) dropClaims() {
 
 // latestState returns the state replayed from the Raft log or, if this sentinel never finished joining,
 // its saved local state.
-func latestState(log *failover.Agreed, meta *storeMeta) *failover.Agreed {
+func latestState(log *failover.Agreed, meta *raftstore.Meta) *failover.Agreed {
 	if log.Formed() && meta.Merged {
 		return log
 	}
@@ -90,7 +92,7 @@ func latestState(log *failover.Agreed, meta *storeMeta) *failover.Agreed {
 }
 
 // Close releases the store.
-func (r *Recovery) Close() error { return r.stores.close() }
+func (r *Recovery) Close() error { return r.stores.Close() }
 
 // Forget removes the sentinel from its cluster but keeps its masters, settings, replicas and epochs. It
 // then bootstraps a new cluster as usual, once a quorum of sentinels is available. If alone is set, it
@@ -114,9 +116,6 @@ type departure struct {
 // then outrank any that the old one committed, or may still commit, without this sentinel.
 const epochGap = 1000
 
-// maxSuperseded limits the number of superseded cluster IDs that a sentinel remembers.
-const maxSuperseded = 16
-
 // depart resets the store, either to no cluster or to a new single-member cluster.
 func (r *Recovery) depart(d departure) error {
 	incarnation, err1 := randomHex(r.random, 8)
@@ -127,7 +126,7 @@ func (r *Recovery) depart(d departure) error {
 	}
 	// Save the metadata first, so that the next start finishes the cleanup after a crash.
 	m := *r.meta
-	m.Supersedes = appendSuperseded(m.superseded(), d.lost...)
+	m.Supersedes = raftstore.AppendSuperseded(m.Superseded(), d.lost...)
 	r.local = r.Agreed.Detach(d.reason == membership.Diverged || d.reason == membership.Outranked)
 	if len(d.lost) > 0 || d.reason == membership.Stranded && m.Merged {
 		r.local.Epoch += epochGap
@@ -138,30 +137,19 @@ func (r *Recovery) depart(d departure) error {
 	}
 	m.Cluster, m.Key, m.Founder, m.Joined, m.Need, m.Ready, m.Merged = "", nil, "", false, 0, false, false
 	m.Promise, m.Incarnation, m.Local, m.Peers = membership.Promise{}, "", local, d.peers
-	if err := r.stores.saveMeta(&m); err != nil {
+	if err := r.stores.SaveMeta(&m); err != nil {
 		return err
 	}
-	if err := r.stores.clearRaftState(); err != nil {
+	if err := r.stores.ClearRaftState(); err != nil {
 		return err
 	}
 	next := m
 	if next.Incarnation = incarnation; d.alone {
 		next.Cluster, next.Key, next.Founder, next.Need, next.Ready = cluster, []byte(key), m.MyID, 1, true
 	}
-	if err := r.stores.saveMeta(&next); err != nil {
+	if err := r.stores.SaveMeta(&next); err != nil {
 		return err
 	}
 	r.meta = &next
 	return nil
-}
-
-// appendSuperseded appends cluster IDs without duplicates and keeps the newest maxSuperseded.
-func appendSuperseded(old []string, more ...string) []string {
-	all := slices.Clone(old)
-	for _, c := range more {
-		if c != "" && !slices.Contains(all, c) {
-			all = append(all, c)
-		}
-	}
-	return all[max(0, len(all)-maxSuperseded):]
 }

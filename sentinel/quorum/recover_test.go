@@ -9,7 +9,7 @@ import (
 // recover runs an offline recovery on the store of a stopped sentinel.
 func (n *testNode) recover(alone bool) *Recovery {
 	n.b.t.Helper()
-	st := n.disk.Open()
+	st := n.disk.Open().store
 	r, err := newRecovery(st)
 	if err != nil {
 		n.b.t.Fatal(err)
@@ -120,12 +120,12 @@ func TestRecoverWithOthers(t *testing.T) {
 func TestNothingToRecover(t *testing.T) {
 	simulate(t, 1, 2, func(t *testing.T, b *testCluster) {
 		n := b.nodes[0]
-		if _, err := newRecovery(n.disk.Open()); err == nil {
+		if _, err := newRecovery(n.disk.Open().store); err == nil {
 			t.Error("recovery accepted an empty store")
 		}
 		n.start()
 		n.kill()
-		r, err := newRecovery(n.disk.Open())
+		r, err := newRecovery(n.disk.Open().store)
 		if err != nil || r.Cluster != "" || r.Forget(true) == nil {
 			t.Errorf("%+v, %v", r, err)
 		}

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/rs/zerolog"
 )
 
 // awaitReplay returns the masters in the first state that n delivers.
@@ -25,6 +27,9 @@ func TestSlowReplayDeliversNoOldCommits(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
 		n := b.nodes[0]
+		node, _ := b.leader().q.raft.current()
+		_, _, err := node.Propose([]byte("unreadable"), time.Second)
+		check(t, err)
 		for _, name := range []string{"first", "last"} {
 			if _, err := n.monitor(name); err != nil {
 				t.Fatal(err)
@@ -32,15 +37,22 @@ func TestSlowReplayDeliversNoOldCommits(t *testing.T) {
 		}
 		b.stopAll()
 		n.commits = nil
+		resume := make(chan struct{})
+		n.logHook = func(_ zerolog.Level, message string) {
+			if message == "cannot decode a Raft log entry" {
+				<-resume // simulate CPU starvation of the apply goroutine
+			}
+		}
 		n.start()
-		var state *replicatedState
-		b.await(time.Second, "started", func() bool { _, state = n.q.cluster(); return state != nil })
-		<-state.applyLock // simulate CPU starvation of the apply goroutine
 		b.nodes[1].start()
 		b.nodes[2].start()
 		b.announceAll()
 		time.Sleep(10 * time.Second)
-		state.applyLock <- struct{}{}
+		select {
+		case resume <- struct{}{}:
+		default:
+			t.Fatal("the replay was not delayed")
+		}
 		if names := n.awaitReplay(); !slices.Contains(names, "last") {
 			t.Errorf("the replay ends with %v", names)
 		}
@@ -61,14 +73,14 @@ func TestReplayOfTruncatedLog(t *testing.T) {
 				b.net.Cut(old.host.IP(), n.host.IP())
 			}
 		}
-		node, _ := old.q.cluster()
-		before := node.lastIndex()
+		node, _ := old.q.raft.current()
+		before := node.LastIndex()
 		var proposing sync.WaitGroup
 		for i := range 5 {
 			proposing.Go(func() { _, _ = old.monitor(fmt.Sprint("lost", i)) })
 		}
 		proposing.Wait()
-		if uncommitted := node.lastIndex() - before; uncommitted < 3 {
+		if uncommitted := node.LastIndex() - before; uncommitted < 3 {
 			t.Fatalf("the leader has only %d unreplicated entries", uncommitted)
 		}
 		old.kill()
@@ -93,14 +105,14 @@ func TestReplayOfSnapshotEndingInUndecodableEntry(t *testing.T) {
 		if _, err := leader.monitor("kept"); err != nil {
 			t.Fatal(err)
 		}
-		node, _ := leader.q.cluster()
-		unread, _, err := node.propose([]byte("unreadable"), time.Second)
+		node, _ := leader.q.raft.current()
+		unread, _, err := node.Propose([]byte("unreadable"), time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
-		node, state := n.q.cluster()
-		state.await(t.Context(), unread)
-		if err := node.r.Snapshot().Error(); err != nil {
+		node, state := n.q.raft.current()
+		state.Await(t.Context(), unread)
+		if err := node.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
 		n.kill()

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/internal/peerconn"
+	"github.com/vedette-ha/vedette/sentinel/internal/peers"
 )
 
 const theSecret, newSecret = "correct horse battery staple", "four other words altogether"
@@ -130,23 +132,23 @@ func TestRogueWithoutSecret(t *testing.T) {
 		b.announceAll()
 		b.await(20*time.Second, "formed", func() bool { return formed(b.nodes...) && secretRequired(b.nodes...) })
 		victim, rogue := b.nodes[0], b.net.Host("10.0.0.66")
-		meta := victim.q.readMeta()
+		meta := victim.q.local.Meta()
 		conn, err := rogue.Dial(t.Context(), "tcp", victim.addr())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		g, _ := json.Marshal(handshake{Version: handshakeVersion, ID: idA, Server: idA + "-1", Addr: "10.0.0.66:26379",
+		g, _ := json.Marshal(peers.Handshake{Version: peers.HandshakeVersion, ID: idA, Server: idA + "-1", Addr: "10.0.0.66:26379",
 			Cluster: "x", Ready: true, Voters: 9, Decided: true, Supersedes: []string{meta.Cluster}})
-		member := b.nodes[1].q.localHandshake()
+		member := b.nodes[1].q.prober.LocalHandshake()
 		member.Addr = "10.0.0.66:26379"
 		m, _ := json.Marshal(member)
 		for _, args := range [][]string{
-			{subHello, string(g)},
-			{subHello, string(m)},
-			{subJoin, "{}"},
-			{subPropose, meta.Cluster, meta.serverID(), "", "{}", "0"},
-			{subAsk, meta.Cluster, meta.serverID(), removeKind, idA, "0"},
+			{peerconn.SubHello, string(g)},
+			{peerconn.SubHello, string(m)},
+			{peerconn.SubJoin, "{}"},
+			{peerconn.SubPropose, meta.Cluster, meta.ServerID(), "", "{}", "0"},
+			{peerconn.SubAsk, meta.Cluster, meta.ServerID(), removeKind, idA, "0"},
 		} {
 			var w, reply resp.Writer
 			w.Array(2 + len(args))
@@ -194,7 +196,7 @@ func TestReplayedHello(t *testing.T) {
 			t.Errorf("an unauthenticated peer was accepted at %s", at)
 		}
 		time.Sleep(5 * time.Second)
-		if got := a.q.addrOf(moved.q.readMeta().serverID()); got != moved.addr() || !formed(b.nodes...) {
+		if got := a.q.peers.AddrOf(moved.q.local.Meta().ServerID()); got != moved.addr() || !formed(b.nodes...) {
 			t.Errorf("the peer's address is %s", got)
 		}
 	})
@@ -229,12 +231,15 @@ func TestRelayLearnsNothing(t *testing.T) {
 			captured <- traffic
 		}()
 		q := b.nodes[0].q
-		g, err := q.exchangeHandshake(t.Context(), "10.0.0.66:26379")
-		if err != nil || g.ID != b.nodes[1].id || g.Addr != b.nodes[1].addr() || g.key == "" {
+		g, err := q.prober.Exchange(t.Context(), "10.0.0.66:26379")
+		if err != nil || g.ID != b.nodes[1].id || g.Addr != b.nodes[1].addr() {
 			t.Errorf("handshake through the relay: %+v, %v", g, err)
 		}
-		q.pool.closeIdle()
-		if traffic := string(<-captured); !strings.Contains(traffic, subProve) || strings.Contains(traffic, subHello) {
+		if reply, _ := q.conns.Do(t.Context(), "10.0.0.66:26379", "SENTINEL", "RAFT", peerconn.SubHello); reply.Key == "" {
+			t.Error("the connection is not authenticated")
+		}
+		q.conns.CloseIdle()
+		if traffic := string(<-captured); !strings.Contains(traffic, peerconn.SubProve) || strings.Contains(traffic, peerconn.SubHello) {
 			t.Errorf("the relay captured %q", traffic)
 		}
 	})

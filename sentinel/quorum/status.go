@@ -1,12 +1,13 @@
 package quorum
 
 import (
-	"maps"
-	"slices"
+	"cmp"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/sentinel/internal/featurelevel"
+	"github.com/vedette-ha/vedette/sentinel/internal/peers"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 )
 
 // Status is a snapshot of the cluster status for SENTINEL commands, INFO and the failover state
@@ -96,32 +97,6 @@ func (st Status) Health() string {
 	return HealthOK
 }
 
-// StoreTrouble describes a write fault of the Raft store.
-type StoreTrouble struct {
-	Kind string // StoreFailing, StoreStalled, StoreFull, or empty
-	Text string // error message
-}
-
-const (
-	StoreFailing = "failing" // writes fail: the disk is full, or broken
-	StoreStalled = "stalled" // a write is hanging
-	StoreFull    = "full"    // the disk is full, and no write has failed yet
-)
-
-// Stops reports whether the fault prevents the sentinel from taking part in consensus.
-func (t StoreTrouble) Stops() bool { return t.Kind == StoreFailing || t.Kind == StoreStalled }
-
-// fault reports failing or stalled writes, or returns the zero value.
-func (w *writeMonitor) fault() StoreTrouble {
-	if err := w.failure(); err != nil {
-		return StoreTrouble{StoreFailing, err.Error()}
-	}
-	if w.stalled() > stallLimit+writesPerTimeout*w.latency() {
-		return StoreTrouble{Kind: StoreStalled}
-	}
-	return StoreTrouble{}
-}
-
 // Member is one server of the cluster.
 type Member struct {
 	ID       string // myid
@@ -131,133 +106,65 @@ type Member struct {
 	Store    string // last reported StoreTrouble.Kind; "" if healthy
 }
 
-// PeerKind is a peer's implementation, as determined by the handshake.
-type PeerKind int
-
-const (
-	PeerUnknown PeerKind = iota // not reached yet, or authentication failed
-	PeerOurs
-	PeerForeign // a Redis or Valkey Sentinel
-)
-
-// PeerInfo describes another sentinel.
-type PeerInfo struct {
-	ID     string // myid
-	Addr   string // last announced address
-	Kind   PeerKind
-	Member bool // the peer is in the Raft configuration
-	Seen   time.Time
-	// Refusal is the peer's error reply to the last handshake, or "" if it succeeded.
-	Refusal string
-	// Proof is an opaque value that changes whenever a new connection to the peer might authenticate
-	// with a different key.
-	Proof string
-}
-
-// Placements returns the host and zone that each peer last reported, by myid.
-func (q *Quorum) Placements() map[string]info.Placement {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	places := make(map[string]info.Placement, len(q.peers))
-	for id, p := range q.peers {
-		places[id] = p.handshake.Placement
-	}
-	return places
-}
-
 // Status returns the current cluster status.
 func (q *Quorum) Status() Status {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	s := Status{Cluster: q.meta.Cluster, Store: q.storeFault()}
-	voters := 1
-	if q.node != nil {
-		s.Formed = q.state.released.Load()
-		s.Leader = myIDOf(q.node.leader())
-		s.Leading = q.node.isLeader()
-		if s.Leading && (s.Store.Kind == StoreFailing || q.node.t.shouldYieldLeadership()) {
-			// Report no leader: the disk fault will make this server step down shortly.
-			s.Leader, s.Leading = "", false
-		}
-		s.Term, s.Commit = q.node.term(), q.node.commitIndex()
-		s.Appointed = s.Leading && q.node.transferTerm.Load() == s.Term
-		if s.LastContact = q.node.lastContact(); s.Leading {
-			s.LastContact = time.Now()
-		}
-		for _, m := range q.node.configuration() {
-			s.Members = append(s.Members, Member{myIDOf(m.ID), m.ID, q.addrOfLocked(m.ID, m.Addr), m.Voter, q.storeFaultLocked(m.ID)})
-		}
-		voters = max(voters, q.node.voters())
+	s := q.raft.status()
+	if !q.local.Meta().Ready {
+		s.Waits = q.lifecycle.waitReason()
 	}
-	s.Behind = q.meta.Ready && !s.Formed
-	if !q.meta.Ready {
-		s.Waits = q.waitsFor
-	}
-	if s.Formed && q.state.level.Load() < levelNoLoss {
-		s.Outdated = q.memberBelowLevelLocked(levelNoLoss)
-	}
-	s.Mixed = q.memberBelowLevelLocked(levelGive) != ""
-	s.PreLineage, s.PreInherit = q.knownBelowLevelLocked(levelLineage), q.knownBelowLevelLocked(levelInherit)
-	s.PreDetection = q.knownBelowLevelLocked(levelDetection)
-	for _, p := range q.peers {
-		if g := &p.handshake; s.Leader == "" && q.responds(p) && g.Cluster == s.Cluster && g.Ready && g.HasLeader && p.lastMessage.Sub(q.leaderChangedAt) > time.Second {
-			s.LeaderElsewhere = max(s.LeaderElsewhere, p.addr)
-		}
-	}
-	s.ClockAhead, s.Clocks = q.clockAheadLocked(), q.skewedClocksLocked()
-	s.Contested = q.contestedLocked()
-	s.Lacking, s.Strangers = q.secretMismatchesLocked(q.node), q.rejectedAddrsLocked()
-	switch {
-	case len(q.keys) > 1:
+	switch keys := q.keys.Load(); {
+	case keys.Rotating():
 		s.Secret = SecretChanging
-	case q.joinNeedsAuthLocked():
+	case keys.RequiredToJoin():
 		s.Secret = SecretRequired
 	default:
 		s.Secret = SecretNone
 	}
-	s.Foreign = q.foreignLocked()
-	s.Minority = s.Foreign > 0 && voters <= s.Foreign
 	return s
 }
 
-// foreignLocked counts the live Redis and Valkey Sentinels. The caller holds mu.
-func (q *Quorum) foreignLocked() (alive int) {
-	for _, p := range q.peers {
-		if p.kind == PeerForeign && time.Since(p.lastReply) < foreignAlivePeriods*q.cfg.HelloPeriod {
-			alive++
+// status returns the Status without Waits and Secret. Raft neither starts nor stops meanwhile.
+func (r *raftServer) status() Status {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	meta := r.local.Meta()
+	s := Status{Cluster: meta.Cluster, Store: r.store.Fault()}
+	voters := 1
+	if r.node != nil {
+		s.Formed = r.state.Released()
+		s.Leader = peers.MyIDOf(r.node.Leader())
+		s.Leading = r.node.IsLeader()
+		if s.Leading && (s.Store.Kind == raftstore.Failing || r.node.Yielding()) {
+			// Report no leader: the disk fault will make this server step down shortly.
+			s.Leader, s.Leading = "", false
 		}
-	}
-	return alive
-}
-
-// foreignAlivePeriods is the number of hello periods for which a Redis or Valkey Sentinel counts as
-// alive after its last reply.
-const foreignAlivePeriods = 5
-
-// Peers returns the known sentinels, sorted by ID. If the cluster-secret is required, it omits
-// unauthenticated non-members.
-func (q *Quorum) Peers() []PeerInfo {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	members := map[string]bool{}
-	if q.node != nil {
-		for _, m := range q.node.configuration() {
-			members[myIDOf(m.ID)] = true
+		s.Term, s.Commit = r.node.Term(), r.node.CommitIndex()
+		s.Appointed = s.Leading && r.node.AppointedIn(s.Term)
+		if s.LastContact = r.node.LastContact(); s.Leading {
+			s.LastContact = time.Now()
 		}
-	}
-	own := ""
-	for _, k := range q.keys {
-		own += "," + k.fingerprint
-	}
-	infos := make([]PeerInfo, 0, len(q.peers))
-	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
-		p := q.peers[id]
-		if q.authRequiredLocked() && !members[id] && p.handshake.key == "" {
-			// Skip a peer that is known from a hello message but has not proved that it has the
-			// cluster-secret.
-			continue
+		for _, m := range r.node.Configuration() {
+			member := Member{peers.MyIDOf(m.ID), m.ID, r.peers.AddrOf(m.ID), m.Voter, s.Store.Kind}
+			if m.ID != meta.ServerID() {
+				member.Addr, member.Store = cmp.Or(member.Addr, m.Addr), r.peers.StoreFaultOf(m.ID)
+			}
+			s.Members = append(s.Members, member)
 		}
-		infos = append(infos, PeerInfo{id, p.addr, p.kind, members[id], p.lastReply, p.refusal, p.handshake.Secret + own})
+		voters = max(voters, r.node.Voters())
 	}
-	return infos
+	s.Behind = meta.Ready && !s.Formed
+	if s.Formed && r.state.Level() < featurelevel.NoLoss {
+		s.Outdated = r.peers.MemberBelowLevel(featurelevel.NoLoss)
+	}
+	s.Mixed = r.peers.MemberBelowLevel(featurelevel.Give) != ""
+	s.PreLineage, s.PreInherit = r.peers.KnownBelowLevel(featurelevel.Lineage), r.peers.KnownBelowLevel(featurelevel.Inherit)
+	s.PreDetection = r.peers.KnownBelowLevel(featurelevel.Detection)
+	seen := r.peers.Summary()
+	if s.Leader == "" {
+		s.LeaderElsewhere = seen.LeaderElsewhere
+	}
+	s.ClockAhead, s.Clocks, s.Contested = seen.ClockAhead, seen.Clocks, seen.Contested
+	s.Lacking, s.Strangers, s.Foreign = seen.Lacking, seen.Rejected, seen.Foreign
+	s.Minority = s.Foreign > 0 && voters <= s.Foreign
+	return s
 }

@@ -109,22 +109,3 @@ func TestConfiguredElectionTimeout(t *testing.T) {
 		}
 	})
 }
-
-// The Raft leader keeps its role if only one follower finds its connections to the leader closed or
-// refused.
-func TestOneFollowerCannotElectEarly(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
-		b.formAll()
-		leader := b.leader()
-		term := leader.q.Status().Term
-		for _, n := range b.nodes {
-			node, _ := n.q.cluster()
-			node.addrOf = func(string) string { return leader.host.IP() + ":1" }
-			signal(node.stream.hangUps)
-			time.Sleep(2 * time.Second)
-		}
-		if st := leader.q.Status(); !st.Leading || st.Term != term || !formed(b.nodes...) {
-			t.Errorf("after term %d: %+v", term, st)
-		}
-	})
-}

@@ -1,0 +1,36 @@
+package featurelevel
+
+import (
+	"testing"
+
+	"github.com/vedette-ha/vedette/failover"
+)
+
+// An older member blocks a feature, unless the state already uses it.
+func TestGate(t *testing.T) {
+	noLoss := failover.Set{Edits: []failover.Edit{{Option: "no-loss"}}}
+	inUse := failover.Agreed{Masters: []failover.Master{{Settings: failover.Settings{NoLoss: true}}}}
+	for i, c := range []struct {
+		body    failover.Body
+		state   failover.Agreed
+		oldest  int
+		allowed bool
+	}{
+		{body: failover.Reset{}, allowed: true},
+		{body: noLoss, oldest: NoLoss - 1},
+		{body: noLoss, oldest: NoLoss, allowed: true},
+		{body: noLoss, state: inUse, allowed: true},
+		{body: failover.Migrate{}, state: inUse, oldest: Migration - 1},
+		{body: failover.Desire{}, oldest: Desired - 1},
+	} {
+		g := Gate{Required: Required(&c.state), MemberBelow: func(level int) string {
+			if c.oldest < level {
+				return "old:1"
+			}
+			return ""
+		}}
+		if reason := g.UnsupportedReason(failover.Command{Body: c.body}); (reason == "") != c.allowed {
+			t.Errorf("case %d: %q", i, reason)
+		}
+	}
+}
