@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -250,4 +251,37 @@ func (b *testCluster) bootstrapInPartition(some []*testNode) {
 		n.discover(some...)
 	}
 	b.await(10*time.Second, "a second cluster", func() bool { return formed(some...) })
+}
+
+// Two of four voters are removed in quick succession, one of them with a conflicting Raft log. A follower still has
+// their last handshakes, which report a leader and four voters. It must not take them for a competing cluster.
+func TestTwoRemovedVotersAreNoRivalCluster(t *testing.T) {
+	simulate(t, 4, 2, func(t *testing.T, b *testCluster) {
+		b.formAll()
+		leader := b.leader()
+		followers := slices.DeleteFunc(slices.Clone(b.nodes), func(n *testNode) bool { return n == leader })
+		healthy, removed := followers[0], followers[1:]
+		server := healthy.q.local.Meta().ServerID()
+		for _, n := range b.nodes { // no routine handshake is due during the removals
+			n.q.peers.ScheduleHandshakes()
+		}
+		time.Sleep(100 * time.Millisecond)
+
+		last := removed[0].q.prober.LocalHandshake()
+		last.Applied.Digest++
+		text, err := json.Marshal(last)
+		check(t, err)
+		_, err = healthy.q.prober.HandleHello("", text)
+		check(t, err)
+		for _, n := range removed {
+			n.kill()
+			check(t, leader.q.RemoveAbsent(t.Context()))
+		}
+		leader.q.peers.ScheduleHandshakes() // the follower learns that the leader counts two voters
+		time.Sleep(10 * time.Second)
+
+		if healthy.q.local.Meta().ServerID() != server || !formed(leader, healthy) {
+			t.Errorf("the healthy follower left its cluster: %+v", healthy.q.Status())
+		}
+	})
 }

@@ -63,12 +63,12 @@ func (v View) outrankedBy(p Peer) bool {
 	ours, theirs := v.withMaxLiveVoters(), p.Cluster
 	// A former voter that continues alone on a rolled-back log is effectively a separate cluster with
 	// the same ID.
-	split := p.Conflicts && !v.isMember(p.Server)
+	split := p.Conflicts && !v.isMember(p.Server) && !p.JustRemoved
 	if theirs.Voters == 0 || theirs.ID == ours.ID && !split || slices.Contains(ours.Supersedes, theirs.ID) {
 		return false
 	}
 	if theirs.ID == ours.ID {
-		// p also counts the voters that it shares with us, such as those that have just removed it.
+		// p also counts the voters that it shares with us.
 		theirs.Live = min(theirs.Live, v.countSplitPeers())
 	}
 	switch tentative := !ours.Ready || ours.Voters == 1 && !ours.Decided; {
@@ -88,7 +88,7 @@ func (v View) outrankedBy(p Peer) bool {
 // countSplitPeers counts the peers that have our cluster ID, but not our Raft log or configuration.
 func (v View) countSplitPeers() (n int) {
 	for _, p := range v.Peers {
-		n += bit.Of(p.Cluster.ID == v.Cluster.ID && (p.Conflicts || !v.isMember(p.Server)))
+		n += bit.Of(p.Cluster.ID == v.Cluster.ID && !p.JustRemoved && (p.Conflicts || !v.isMember(p.Server)))
 	}
 	return n
 }

@@ -82,6 +82,9 @@ type Peer struct {
 	Replicates  bool // it has applied entries of its cluster
 	SameMasters bool // it monitors all of our masters
 	Conflicts   bool // its applied entries conflict with the local ones
+	// JustRemoved is set if the peer was removed from our configuration, and may not have noticed that when it sent
+	// its last handshake. The leader and the voters that it reports may then be ours.
+	JustRemoved bool
 }
 
 // Action is a kind of [Step].

@@ -6,7 +6,6 @@ package peers
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +26,7 @@ type Raft interface {
 	Leader() string
 	IsLeader() bool
 	Term() uint64
+	Timing() raftnode.Timing
 	LastPosition() membership.Position
 }
 
@@ -117,7 +117,8 @@ type peer struct {
 	processes       []peerProcess // processes that have claimed this myid; see clones.go
 	nextHandshake   time.Time     // zero means immediately
 	inFlight        bool          // a handshake is in progress
-	member          bool          // it has been seen in the Raft configuration
+	memberID        string        // the server ID with which it was last seen in the Raft configuration, if any
+	removedAt       time.Time     // when memberID was first missing from the configuration; zero while it is in it
 	// tooOld is set if the peer's Vedette version cannot read the cluster's Raft log, so it cannot
 	// join; see tooOldLocked.
 	tooOld bool
@@ -296,12 +297,9 @@ func (t *Table) DropRemoved(node Raft) {
 	ms := node.Configuration()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.trackMembersLocked(ms)
 	for id, p := range t.peers {
-		isMember := slices.ContainsFunc(ms, func(m raftnode.Member) bool { return MyIDOf(m.ID) == id })
-		switch {
-		case isMember:
-			p.member = true
-		case p.member && !t.repliedRecently(p):
+		if !p.removedAt.IsZero() && !t.repliedRecently(p) {
 			delete(t.peers, id)
 			t.cfg.Changed()
 		}

@@ -35,6 +35,7 @@ type fakeRaft string
 func (fakeRaft) ID() string                        { return serverOf("a") }
 func (fakeRaft) Leader() string                    { return serverOf("b") }
 func (fakeRaft) IsLeader() bool                    { return false }
+func (fakeRaft) Timing() raftnode.Timing           { return raftnode.Timing{Election: raftnode.ElectionTimeout} }
 func (fakeRaft) Term() uint64                      { return 1 }
 func (fakeRaft) LastPosition() membership.Position { return membership.Position{} }
 
@@ -139,5 +140,39 @@ func TestNewPeerIsNotAbsent(t *testing.T) {
 		if time.Sleep(table.cfg.CleanupAfter); !table.ForgetAbsent(id) {
 			t.Error("a peer that never replied was not forgotten")
 		}
+	})
+}
+
+// Only a handshake from well after its removal shows that a former member has a leader of its own. A peer that was
+// never a member counts immediately.
+func TestRemovedMemberNeedsANewHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newTestTable(t)
+		hear := func() {
+			for _, name := range []string{"b", "c", "d"} {
+				table.applyHandshake(handshakeOf(name, 3), true)
+			}
+		}
+		expect := func(voters fakeRaft, want string) {
+			t.Helper()
+			got := ""
+			for _, p := range table.View(voters, table.state).Peers {
+				if p.JustRemoved {
+					got += p.Server[:1]
+				}
+			}
+			if got != want {
+				t.Errorf("just removed: %q, want %q", got, want)
+			}
+		}
+		hear()
+		expect("abc", "")
+		expect("ab", "c")
+		time.Sleep(raftnode.MaxLeaderSilence)
+		hear()
+		time.Sleep(3 * time.Second)
+		expect("ab", "c")
+		hear()
+		expect("ab", "")
 	})
 }

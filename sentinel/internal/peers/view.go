@@ -18,6 +18,7 @@ func (t *Table) View(node Raft, state *raftnode.State) membership.View {
 	members, last := node.Configuration(), node.LastPosition()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.trackMembersLocked(members)
 	v := membership.View{
 		Self: node.ID(), Cluster: t.clusterLocked(node, state, members), Last: last, Leading: node.IsLeader(),
 		Merged: t.meta().Merged, Truncated: state.Truncated(),
@@ -46,11 +47,29 @@ func (t *Table) View(node Raft, state *raftnode.State) membership.View {
 		v.Peers = append(v.Peers, membership.Peer{
 			Server: g.Server, Cluster: g.cluster(), Last: g.Last, Legacy: g.Level < featurelevel.Inherit, Replicates: g.Index > 0,
 			Admissible:  v.Leading && !voter && (g.key != "" || !t.keys().RequiredToJoin()) && !t.tooOldLocked(p),
+			JustRemoved: p.justRemoved(node.Timing()),
 			SameMasters: !ours && t.monitorsSameMastersLocked(p),
 			Conflicts:   ours && (state.Conflicts(g.Applied) || soleVoter && g.Applied.Index > last.Index),
 		})
 	}
 	return v
+}
+
+// trackMembersLocked records which peers are in the Raft configuration, and when they leave it. The caller holds mu.
+func (t *Table) trackMembersLocked(members []raftnode.Member) {
+	for id, p := range t.peers {
+		if i := slices.IndexFunc(members, func(m raftnode.Member) bool { return MyIDOf(m.ID) == id }); i >= 0 {
+			p.memberID, p.removedAt = members[i].ID, time.Time{}
+		} else if p.memberID != "" && p.removedAt.IsZero() {
+			p.removedAt = time.Now()
+		}
+	}
+}
+
+// justRemoved reports whether p's last handshake may predate its noticing that it was removed. A server that gets no
+// more heartbeats forgets its leader within three election timeouts.
+func (p *peer) justRemoved(timing raftnode.Timing) bool {
+	return !p.removedAt.IsZero() && p.handshake.Server == p.memberID && p.lastMessage.Sub(p.removedAt) < 3*timing.Election+HandshakeTimeout
 }
 
 // hasOtherServerID reports whether p recently sent a handshake with a Raft server ID other than server.
