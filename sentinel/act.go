@@ -87,7 +87,7 @@ func (lp *loop) ping(a failover.Ping) {
 	if n == nil || !n.command.Send(pingTag{}, []any{a.Command}) {
 		return
 	}
-	n.service.sentPing(time.Now())
+	n.service.SentPing(time.Now())
 	if _, waits := lp.pendingPings[n.command]; !waits {
 		lp.pendingPings[n.command] = &pendingPing{overdue: time.Now().Add(a.Patience)}
 	}

@@ -39,7 +39,7 @@ func (lp *loop) facts(w ownFacts, name string) *topology.Set {
 	if f == nil {
 		return nil
 	}
-	f.Proxies, f.Backups = lp.proxyFacts(name), lp.backupsOf(name)
+	f.Proxies, f.Backups = lp.proxies.List(name), lp.backupsOf(name)
 	f.Config = lp.configReport(name)
 	f.Via, f.NotLed = w.self.Addr, lp.clusterErrors[name]
 	for i := range f.Sentinels {
@@ -65,7 +65,7 @@ func (lp *loop) facts(w ownFacts, name string) *topology.Set {
 	}
 	lp.addServiceFacts(f, w, nodes)
 	lp.addReports(f, w)
-	f.Path, f.History = topology.Path{GoneProxies: lp.goneProxies(name), PortFaults: lp.portFaults(name)}, lp.historyFacts(f)
+	f.Path, f.History = topology.Path{GoneProxies: lp.proxies.Gone(name), PortFaults: lp.proxies.PortFaults(name)}, lp.historyFacts(f)
 	return f
 }
 
@@ -91,8 +91,8 @@ func (lp *loop) addLinkFacts(s *topology.Server) {
 	if strings.HasPrefix(s.Text, "NOAUTH") && lp.s.credentialsFor(node, n.settings.get().Greeting).pass != "" {
 		s.Text = "WRONGPASS" // NOAUTH despite a configured password means that AUTH failed
 	}
-	if s.Service = n.service.tracker.Service(time.Now()); n.responsive {
-		s.LockedOut = n.service.lockedOut
+	if s.Service = n.service.Service(time.Now()); n.responsive {
+		s.LockedOut = n.service.LockedOut()
 	}
 	if !n.infoAt.IsZero() {
 		s.Info, s.Trend = n.parsedInfo, n.history.Trend(n.infoAt, &n.parsedInfo)

@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/dashboard"
+	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -26,21 +27,13 @@ func (o *dashboardSource) withSet(ctx context.Context, name string, f func(*loop
 	return dashboard.ErrNoMaster{Name: name}
 }
 
-func (t *setTimeline) anonymous(since time.Time) []topology.Change {
-	changes := t.changes.Recent(since)
-	for i := range changes {
-		changes[i].By = ""
-	}
-	return changes
-}
-
 // Chart returns the history of a replica set over the span that ends now.
 func (o *dashboardSource) Chart(ctx context.Context, name string, span time.Duration) (overview.Chart, error) {
 	var c overview.Chart
 	if err := o.withSet(ctx, name, func(lp *loop, _ *failover.Master) {
-		set, now := lp.serviceOf(name), o.s.wallNow()
-		c = set.history.Chart(now, span)
-		c.Changes = set.timeline.anonymous(now.Add(-span))
+		set, now := lp.histories.Of(name), o.s.wallNow()
+		c = set.Charts.Chart(now, span)
+		c.Changes = set.Anonymous(now.Add(-span))
 	}); err != nil {
 		return overview.Chart{}, err
 	}
@@ -53,7 +46,7 @@ func (o *dashboardSource) Timeline(ctx context.Context, name string) ([]topology
 	if err := o.s.refreshInfo(ctx, name); err != nil {
 		return nil, err
 	}
-	if err := o.withSet(ctx, name, func(lp *loop, _ *failover.Master) { changes = lp.serviceOf(name).timeline.anonymous(time.Time{}) }); err != nil {
+	if err := o.withSet(ctx, name, func(lp *loop, _ *failover.Master) { changes = lp.histories.Of(name).Anonymous(time.Time{}) }); err != nil {
 		return nil, err
 	}
 	return changes, nil
@@ -82,7 +75,7 @@ func (o *dashboardSource) Busiest(ctx context.Context, name string) ([]overview.
 	}); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, healthcheck.Timeout)
 	defer cancel()
 	for i := range list {
 		b := &list[i]

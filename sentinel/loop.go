@@ -9,6 +9,9 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
+	"github.com/vedette-ha/vedette/sentinel/internal/history"
+	"github.com/vedette-ha/vedette/sentinel/internal/proxyreg"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
@@ -39,7 +42,6 @@ type loop struct {
 	m            *failover.Machine
 	trace        func(failover.Event) // see Options.Trace; may be nil
 	ctx          context.Context      // parent context of links and background jobs
-	started      time.Time
 	links        map[failover.Node]*nodeLinks
 	sentinels    map[string]*nodeLinks       // the subset of links that go to peers, by ID
 	pendingPings map[*link.Link]*pendingPing // PINGs awaiting a reply
@@ -49,10 +51,10 @@ type loop struct {
 	expiryUrgency   int                      // last published urgency of the TLS certificate's expiry
 	quorum          failover.Quorum          // Raft status last passed to the state machine
 	peers           map[string]failover.Peer // peer states last passed to the state machine
-	proxies         map[string]*proxyGroup   // by master name
-	services        map[string]*setService   // by master name
-	expedited       checkBudget
-	timelineChanged bool                    // since the history was last saved
+	proxies         *proxyreg.Registry
+	services        map[string]*setService // by master name
+	checks          healthcheck.Schedule
+	histories       history.Store
 	onAnswer        map[uint64]func(string) // callbacks for failover.Answer, by request token
 	onRenew         map[uint64]func(bool)   // callbacks for failover.AnswerRenew, by request token
 	renewals        renewals
@@ -73,8 +75,9 @@ type loop struct {
 func (lp *loop) run(ctx context.Context) error {
 	tick := time.NewTimer(0)
 	defer tick.Stop()
-	lp.started = time.Now()
-	lp.step(failover.Tick{At: lp.started}) // the first tick starts monitoring the configured masters
+	started := time.Now()
+	lp.checks.Origin = started
+	lp.step(failover.Tick{At: started}) // the first tick starts monitoring the configured masters
 	var polled time.Time
 	for {
 		lp.s.opts.Turn()
@@ -218,7 +221,7 @@ func (lp *loop) commit(c quorum.Commit) {
 	default:
 		lp.step(failover.Committed{At: now, Index: c.Index, Command: c.Command})
 	}
-	lp.proxies[c.Command.Master()].notify()
+	lp.proxies.Group(c.Command.Master()).Notify()
 	lp.forgetUnseenPeers(c.Command)
 	lp.forgetRemovedBackups(c)
 	lp.recordCommit(c)

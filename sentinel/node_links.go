@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
@@ -36,7 +37,7 @@ type nodeLinks struct {
 	infoError  string // error reply to the last INFO, if any
 	// tlsMismatch is the connection error if only one side used TLS.
 	tlsMismatch string
-	service     nodeService
+	service     healthcheck.Node
 	history     diagnosis.TrendTracker
 	// offsets samples a master's replication offset over time, to measure replication lag.
 	offsets       overview.Offsets
@@ -136,11 +137,10 @@ func (lp *loop) disconnect(node failover.Node) {
 		n.stop()
 	}
 	n.unsubscribe()
-	if n.service.timer != nil {
-		n.service.timer.Stop()
-	}
+	lp.checks.Stop(&n.service)
 	if lp.m.Agreed().Master(node.Master) == nil {
 		delete(lp.services, node.Master)
+		lp.histories.Forget(node.Master)
 	}
 	lp.setResponsive(node, false)
 	delete(lp.links, node)
@@ -164,7 +164,7 @@ func (lp *loop) isCurrent(l *link.Link) bool {
 func (lp *loop) cacheInfo(node failover.Node, at time.Time, text string, parsed info.Server) {
 	n := lp.links[node]
 	if n.parsedInfo.RunID != parsed.RunID && n.parsedInfo.RunID != "" {
-		n.service.tracker = diagnosis.ServiceTracker{} // a new process starts with a clean record
+		n.service.Restarted()
 	}
 	n.info, n.infoAt = text, at
 	previous := n.parsedInfo

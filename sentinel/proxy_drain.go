@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
+	"github.com/vedette-ha/vedette/sentinel/internal/proxyreg"
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
@@ -33,7 +34,7 @@ type proxyDrain struct {
 	name string
 
 	// Set by begin, on the event loop.
-	group         *proxyGroup
+	group         *proxyreg.Group
 	order         proxymsg.DrainOrder
 	old           failover.Addr
 	links         *nodeLinks // monitoring links to the old master
@@ -48,7 +49,7 @@ func (s *Sentinel) withDrainedProxies(ctx context.Context, name string, start fu
 	started, drain := make(chan bool, 1), false
 	defer close(started)
 	if err := s.do(ctx, func(lp *loop) {
-		if drain = len(lp.liveProxies(name)) > 0; drain {
+		if drain = len(lp.proxies.Live(name)) > 0; drain {
 			s.wg.Go(func() {
 				if <-started {
 					(&proxyDrain{s: s, name: name}).run(lp.ctx)
@@ -87,7 +88,7 @@ func (d *proxyDrain) check(ctx context.Context, f func(*loop, *failover.Master))
 	var next <-chan struct{}
 	if err := d.s.withMaster(ctx, d.name, func(lp *loop, m *failover.Master) {
 		f(lp, m)
-		next = lp.proxies[d.name].nextChange()
+		next = lp.proxies.Group(d.name).NextChange()
 	}); err != nil {
 		return nil, err
 	}
@@ -120,16 +121,16 @@ func (d *proxyDrain) await(ctx context.Context, limit time.Duration, done func(*
 // drain is active.
 func (d *proxyDrain) begin(lp *loop, m *failover.Master) bool {
 	view, _ := lp.m.Master(time.Now(), m.Name)
-	g, links := lp.proxies[m.Name], lp.links[view.Node]
+	g, links := lp.proxies.Group(m.Name), lp.links[view.Node]
 	switch {
 	case g == nil || m.Claim == nil || m.Claim.Step == failover.StepSwitched || view.SDown || links == nil || !links.responsive:
 		return true
-	case g.order.Active || m.Claim.Step == failover.StepClaimed:
+	case g.Order.Active || m.Claim.Step == failover.StepClaimed:
 		return false
 	}
 	lp.token++
-	g.order = proxymsg.DrainOrder{ID: d.s.runID + "-" + strconv.FormatUint(lp.token, 10), Active: true, FromEpoch: m.ConfigEpoch}
-	d.group, d.order, d.old, d.links, d.clientCommand = g, g.order, m.Addr, links, m.Settings.Command("CLIENT")
+	g.Order = proxymsg.DrainOrder{ID: d.s.runID + "-" + strconv.FormatUint(lp.token, 10), Active: true, FromEpoch: m.ConfigEpoch}
+	d.group, d.order, d.old, d.links, d.clientCommand = g, g.Order, m.Addr, links, m.Settings.Command("CLIENT")
 	return true
 }
 
@@ -165,7 +166,7 @@ func (d *proxyDrain) awaitQuiet(ctx context.Context) bool {
 // connections that are in a blocking command on the old master.
 func (d *proxyDrain) progress(lp *loop, m *failover.Master) (quiet bool, blocked []int64) {
 	quiet = true
-	for _, r := range lp.liveProxies(d.name) {
+	for _, r := range lp.proxies.Live(d.name) {
 		quiet = quiet && r.Drain == d.order.ID && r.Busy == 0
 		// Client IDs are per server, so accept only those from a proxy that is connected to the old
 		// master.
@@ -176,7 +177,7 @@ func (d *proxyDrain) progress(lp *loop, m *failover.Master) (quiet bool, blocked
 	return quiet, blocked
 }
 
-func (lp *loop) routesTo(r *registration, addr failover.Addr) bool {
+func (lp *loop) routesTo(r *proxyreg.Registration, addr failover.Addr) bool {
 	return r.Master == addr.String() || r.Master == lp.m.Shown(addr).String()
 }
 
@@ -214,7 +215,7 @@ func (d *proxyDrain) followed(lp *loop, m *failover.Master) bool {
 	if m.Addr == d.old {
 		return true
 	}
-	for _, r := range lp.liveProxies(d.name) {
+	for _, r := range lp.proxies.Live(d.name) {
 		// Skip a proxy that never acknowledged the drain: awaitQuiet has already timed out on it.
 		if r.Drain == d.order.ID && (!lp.routesTo(r, m.Addr) || r.Subscribers > 0) {
 			return false
@@ -224,7 +225,7 @@ func (d *proxyDrain) followed(lp *loop, m *failover.Master) bool {
 }
 
 func (d *proxyDrain) end(lp *loop) {
-	order, state := &d.group.order, lp.m.Agreed()
+	order, state := &d.group.Order, lp.m.Agreed()
 	order.Active = false
 	m := state.Master(d.name)
 	if m == nil || m.Addr == d.old {

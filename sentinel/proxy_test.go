@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/topology"
+	"github.com/vedette-ha/vedette/sentinel/internal/proxyreg"
 )
 
 // connectFakeProxy returns a function that sends a heartbeat to the first sentinel.
@@ -46,12 +47,12 @@ func TestProxyRegistryIsBounded(t *testing.T) {
 				t.Errorf("accepted %+v", h)
 			}
 		}
-		for i := range maxProxies + 1 {
-			if _, err := send(proxymsg.Heartbeat{ID: strconv.Itoa(i)}); (err != nil) != (i == maxProxies) {
+		for i := range proxyreg.MaxProxies + 1 {
+			if _, err := send(proxymsg.Heartbeat{ID: strconv.Itoa(i)}); (err != nil) != (i == proxyreg.MaxProxies) {
 				t.Fatalf("proxy %d: %v", i, err)
 			}
 		}
-		if time.Sleep(proxyTTL + 1); !empty() {
+		if time.Sleep(proxyreg.TTL + 1); !empty() {
 			t.Error("the registrations did not expire")
 		}
 		if _, err := send(proxymsg.Heartbeat{ID: "x"}); err != nil || empty() {
@@ -104,7 +105,7 @@ func TestEmbeddedProxyFollowsTheSentinelsSettings(t *testing.T) {
 			x.start()
 			w.await(time.Second, "the proxy's heartbeat", func() (ok bool) {
 				_ = x.s.do(w.t.Context(), func(lp *loop) {
-					list := lp.proxyFacts("m")
+					list := lp.proxies.List("m")
 					ok = len(list) == 1 && list[0].Master == "10.0.1.1:6379"
 				})
 				return ok
@@ -182,7 +183,7 @@ func TestEmbeddedRegistrationIsNotReplaced(t *testing.T) {
 		x.start()
 		var list []topology.Proxy
 		isRegistered := func() bool {
-			_ = x.s.do(w.t.Context(), func(lp *loop) { list = lp.proxyFacts("m") })
+			_ = x.s.do(w.t.Context(), func(lp *loop) { list = lp.proxies.List("m") })
 			return len(list) == 1
 		}
 		// The first heartbeat may arrive before the sentinel has learned its own address.
@@ -200,9 +201,9 @@ func TestVanishedProxyIsForgottenWithItsSentinel(t *testing.T) {
 		send(proxymsg.Heartbeat{ID: "standalone", Port: 1, Probe: &proxymsg.Probe{}})
 		send(proxymsg.Heartbeat{ID: "embedded", Port: 2, Probe: &proxymsg.Probe{}, Sentinel: "removed"})
 		c.Close()
-		time.Sleep(goneAfter)
+		time.Sleep(proxyreg.GoneAfter)
 		_ = w.sentinels[0].s.do(w.t.Context(), func(lp *loop) {
-			if gone := lp.goneProxies("m"); len(gone) != 1 || gone[0].ID != "standalone" {
+			if gone := lp.proxies.Gone("m"); len(gone) != 1 || gone[0].ID != "standalone" {
 				t.Errorf("got %+v", gone)
 			}
 		})

@@ -51,9 +51,9 @@ func (lp *loop) handleReport(ev any) {
 		if lp.isCurrent(ev.node.command) {
 			lp.handleCheckDue(ev.node, now)
 		}
-	case *connectionCheck:
+	case checkDone:
 		if lp.isCurrent(ev.node.command) {
-			lp.handleCheck(ev, now)
+			lp.handleCheck(ev.node, ev.check, now)
 		}
 	case peerObservation:
 		lp.storeObservation(ev, now)
@@ -95,7 +95,7 @@ func (lp *loop) linkUp(l *link.Link, now time.Time) {
 		lp.step(failover.PubSubUp{At: now, Node: node})
 		return
 	}
-	lp.links[node].service.linkUp(now)
+	lp.links[node].service.LinkUp(now)
 	lp.links[node].retryHeartbeats()
 	if ip := l.LocalIP(); ip != "" {
 		lp.s.setOwnIP(ip)
@@ -113,7 +113,7 @@ func (lp *loop) linkDown(ev link.Down, now time.Time) {
 		return
 	}
 	lp.setResponsive(ev.Link.Node, false)
-	lp.links[ev.Link.Node].service.linkDown(ev.Fault())
+	lp.links[ev.Link.Node].service.LinkDown(ev.Fault())
 	lp.logCertError(ev)
 	lp.recordDisconnectReason(ev)
 	lp.step(failover.LinkDown{
@@ -175,7 +175,7 @@ func (lp *loop) handleReply(ev link.Reply, now time.Time) {
 	case busiestTag:
 		tag <- last
 	case commandStatsTag:
-		lp.links[node].service.commands.update(now, last.Text())
+		lp.links[node].service.RecordCommandStats(now, last.Text())
 	case sendTag:
 		lp.step(failover.SendReply{At: now, Node: node, Seq: tag.seq, Err: firstError(tag.commands, ev.Values)})
 	case downTag:
@@ -206,8 +206,7 @@ func (lp *loop) handlePingReply(l *link.Link, v resp.Value, now time.Time) {
 	}
 	n := lp.links[l.Node]
 	lp.syncHeartbeats(n)
-	sent := n.service.pingSent
-	n.service.pingSent = time.Time{}
+	sent := n.service.TakePing()
 	lp.step(failover.PingReply{At: now, Node: l.Node, Reply: class}) // first, so that it detects a stall of this process
 	lp.timePing(n, sent, now)
 }
@@ -303,7 +302,8 @@ func (lp *loop) setResponsive(node failover.Node, responsive bool) {
 	if n.responsive == responsive {
 		return
 	}
-	n.responsive, n.service.changedAt = responsive, time.Now()
+	n.responsive = responsive
+	n.service.ResponsivenessChanged(time.Now())
 	if node.IsSentinel() {
 		return
 	}

@@ -98,14 +98,14 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	}
 	boot, err := randomHex(s.opts.Random, 8)
 	lp := s.newLoop(ctx, boot)
-	history := lp.openHistory()
+	historyFile := s.openHistory(&lp.histories)
 	wg.Go(func() { s.review(ctx) })
-	wg.Go(func() { s.keepSaved(ctx, history) })
+	wg.Go(func() { historyFile.Run(ctx, s.snapshotHistory) })
 	if err == nil {
 		err = lp.run(ctx)
 	}
-	lastHistory := lp.snapshotHistory()
-	wg.Go(func() { history.save(lastHistory) })
+	lastHistory := lp.histories.Snapshot(lp.m.Names(), true)
+	wg.Go(func() { historyFile.Save(lastHistory) })
 	s.stop(err)
 	err = context.Cause(ctx)
 	graceful := errors.Is(err, errShutdown) || errors.Is(err, context.Canceled)
@@ -170,14 +170,16 @@ func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 	if s.opts.Trace != nil {
 		trace = s.opts.Trace(config)
 	}
-	return &loop{
+	lp := &loop{
 		s: s, ctx: ctx, m: failover.New(config), trace: trace,
 		services:    map[string]*setService{},
 		unseenPeers: slices.Clone(s.opts.Config.Known),
 		links:       map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
-		pendingPings: map[*link.Link]*pendingPing{}, peers: map[string]failover.Peer{}, proxies: map[string]*proxyGroup{},
+		pendingPings: map[*link.Link]*pendingPing{}, peers: map[string]failover.Peer{},
 		onAnswer: map[uint64]func(string){}, onRenew: map[uint64]func(bool){}, clusterJobs: map[string]bool{}, clusterErrors: map[string]string{},
 	}
+	lp.proxies = lp.newProxyRegistry()
+	return lp
 }
 
 // configuredAddrs are the addresses of the masters in sentinel.conf.

@@ -25,6 +25,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/sentinel/internal/backupstate"
 	"github.com/vedette-ha/vedette/sentinel/internal/reconcile"
+	"github.com/vedette-ha/vedette/sentinel/internal/relay"
 	"github.com/vedette-ha/vedette/sentinel/journal"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -118,6 +119,7 @@ type Sentinel struct {
 	confFile     confFile
 	drills       *store.Store // drill reports; nil with in-memory storage
 	backups      *backupstate.Store
+	relays       *relay.Relay
 	reconciler   *reconcile.Reconciler
 
 	embeddedProxies sync.Map // the running *proxy.Proxy of each master with a proxy-port
@@ -139,7 +141,6 @@ type Sentinel struct {
 
 	peerReports chan any     // see enqueuePeerReport; never closed
 	reporting   atomic.Int64 // number of goroutines in enqueueReport
-	relays      atomic.Int64 // number of connections that are being relayed
 
 	mu     sync.Mutex // guards what follows
 	config Config     // live configuration, updated by SENTINEL CONFIG SET
@@ -187,6 +188,7 @@ func New(o Options) (*Sentinel, error) {
 	s.runID = id
 	files, _ := clientLimits(&o.Config, frontend.MaxClientsForFileLimit())
 	s.clients = newClients(min(frontend.LimitClients(o.Config.MaxClients, &o.Log), files), s.users)
+	s.relays = relay.New(s.dialPlain, s.clients.max)
 	s.resolver = link.Names{Lookup: o.Lookup, News: func(ctx context.Context, host, ip string) {
 		s.enqueueReport(ctx, resolved{host, ip})
 	}}

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/topology"
+	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -21,8 +22,6 @@ import (
 // peers, so that all of them reach the same diagnosis. These reports never affect a failover.
 
 const (
-	// observationTTL outlasts a few lost reports, which are repeated every minCheckInterval.
-	observationTTL      = 4 * minCheckInterval
 	maxObservationBytes = 64 << 10
 	// proxyStuckAfter is longer than a planned failover may hold clients.
 	proxyStuckAfter = 6 * time.Second
@@ -30,9 +29,7 @@ const (
 
 // setService is the measurement state of a replica set, which outlives its masters.
 type setService struct {
-	history       overview.History
-	timeline      setTimeline
-	startRecorded bool // timeline has the start of this sentinel
+	startRecorded bool // the timeline has the start of this sentinel
 	reviewedAt    time.Time
 	reported      bool                       // the last report to the peers listed a fault
 	observations  map[string]peerObservation // by sentinel ID
@@ -58,12 +55,12 @@ func (lp *loop) serviceOf(name string) *setService {
 // reviewSet tracks the proxies of a replica set, and reports faults to the peers.
 func (lp *loop) reviewSet(m *failover.Master, now time.Time) {
 	set := lp.serviceOf(m.Name)
-	if now.Sub(set.reviewedAt) < suspectCheckInterval {
+	if now.Sub(set.reviewedAt) < healthcheck.SuspectInterval {
 		return
 	}
 	set.reviewedAt = now
 	lp.trackProxies(set, m, now)
-	o := topology.Observation{ProxyFault: lp.proxyFault(m.Name), PartitionedProxies: lp.partitionedProxies(m.Name), PortFaults: lp.portFaults(m.Name),
+	o := topology.Observation{ProxyFault: lp.proxyFault(m.Name), PartitionedProxies: lp.proxies.Partitioned(m.Name), PortFaults: lp.proxies.PortFaults(m.Name),
 		Servers: map[string]topology.Service{}}
 	for _, node := range lp.nodesOf(m) {
 		if n := lp.links[node]; n != nil {
@@ -73,7 +70,7 @@ func (lp *loop) reviewSet(m *failover.Master, now time.Time) {
 		}
 	}
 	for id, n := range lp.sentinels {
-		if service := n.service.tracker.Service(now); service.Impaired() {
+		if service := n.service.Service(now); service.Impaired() {
 			o.Servers[id] = service // the receiver knows its address
 		}
 	}
@@ -111,7 +108,7 @@ func (lp *loop) storeObservation(o peerObservation, now time.Time) {
 	if set.observations == nil {
 		set.observations = map[string]peerObservation{}
 	}
-	maps.DeleteFunc(set.observations, func(_ string, o peerObservation) bool { return now.Sub(o.at) > observationTTL })
+	maps.DeleteFunc(set.observations, func(_ string, o peerObservation) bool { return now.Sub(o.at) > healthcheck.ReportTTL })
 	o.at, o.Reports = now, topology.BoundReports(o.Reports)
 	set.observations[o.from] = o
 }
@@ -127,19 +124,19 @@ func (lp *loop) addServiceFacts(f *topology.Set, w ownFacts, nodes []failover.No
 	}
 	for i := range f.Sentinels {
 		if n := lp.sentinels[f.Sentinels[i].ID]; n != nil {
-			f.Sentinels[i].SlowReplies = n.service.tracker.Service(now).SlowReplies
+			f.Sentinels[i].SlowReplies = n.service.Service(now).SlowReplies
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(set.observations)) {
 		o := set.observations[id]
-		if now.Sub(o.at) > observationTTL {
+		if now.Sub(o.at) > healthcheck.ReportTTL {
 			continue
 		}
 		shown := topology.Observation{By: w.name(id), ProxyFault: o.ProxyFault, PartitionedProxies: o.PartitionedProxies, PortFaults: o.PortFaults, Servers: map[string]topology.Service{}}
 		for _, node := range nodes { // sentinels may differ in announce-hostnames
 			if service, ok := o.Servers[node.Addr.String()]; ok {
 				n := lp.links[node]
-				service.Unreachable = service.Unreachable && n != nil && n.responsive && n.service.steady(now)
+				service.Unreachable = service.Unreachable && n != nil && n.responsive && n.service.Steady(now)
 				shown.Servers[lp.m.Shown(node.Addr).String()] = service
 			}
 		}
@@ -191,7 +188,7 @@ func (lp *loop) trackProxies(set *setService, m *failover.Master, now time.Time)
 	if n := lp.links[failover.Node{Master: m.Name, Addr: m.Addr}]; m.Claim != nil || n == nil || !n.responsive {
 		return
 	}
-	for id, p := range lp.liveProxies(m.Name) {
+	for id, p := range lp.proxies.Live(m.Name) {
 		toReplica := slices.ContainsFunc(lp.nodesOf(m)[1:], func(n failover.Node) bool { return lp.m.Shown(n.Addr).String() == p.Master })
 		if p.Master != "" && !toReplica && 2*p.Waiting <= p.Clients {
 			continue
@@ -210,7 +207,7 @@ func (lp *loop) historyOf(node failover.Node) *overview.History {
 	if m := lp.m.Agreed().Master(node.Master); m == nil || node.IsSentinel() || m.Addr != node.Addr {
 		return nil
 	}
-	return &lp.serviceOf(node.Master).history
+	return &lp.histories.Of(node.Master).Charts
 }
 
 func (lp *loop) recordLatency(node failover.Node, now time.Time, took time.Duration) {

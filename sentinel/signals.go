@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/topology"
+	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
 )
 
 // This file collects what processes report about their own faults: the signals of this sentinel, its peers,
@@ -120,8 +121,8 @@ func (lp *loop) unresponsiveProcesses() (list []unresponsiveProcess) {
 	for _, r := range lp.s.backups.Silent(backupReportTTL) {
 		list = append(list, unresponsiveProcess{role: topology.RoleBackup, addr: r.Location, lastSeen: r.LastReported})
 	}
-	for name := range lp.proxies {
-		for _, p := range lp.goneProxies(name) {
+	for _, name := range lp.proxies.Masters() {
+		for _, p := range lp.proxies.Gone(name) {
 			if p.Sentinel == "" {
 				list = append(list, unresponsiveProcess{role: topology.RoleProxy, addr: p.Addr, lastSeen: p.LastSeen})
 			}
@@ -152,14 +153,14 @@ func (lp *loop) addReports(f *topology.Set, w ownFacts) {
 	add(w.self.Addr, lp.s.ownReports())
 	set := lp.serviceOf(f.Name)
 	for _, id := range slices.Sorted(maps.Keys(set.observations)) {
-		if o := set.observations[id]; time.Since(o.at) <= observationTTL {
+		if o := set.observations[id]; time.Since(o.at) <= healthcheck.ReportTTL {
 			add(w.name(id), o.Reports)
 		}
 	}
-	proxies, reported := lp.liveProxies(f.Name), map[bool]int{}
+	proxies, reported := lp.proxies.Live(f.Name), map[bool]int{}
 	for _, p := range f.Proxies {
 		// The signals of an embedded proxy are its sentinel's.
-		if r := proxies[p.ID]; r != nil && !r.embedded && len(r.Signals) > 0 && reported[p.Local] < maxProxyReports {
+		if r := proxies[p.ID]; r != nil && !r.Embedded && len(r.Signals) > 0 && reported[p.Local] < maxProxyReports {
 			reported[p.Local]++
 			f.Reports = append(f.Reports, topology.Report{Role: topology.RoleProxy, Addr: p.Addr, Local: p.Local, Signals: info.BoundSignals(slices.Clone(r.Signals))})
 		}

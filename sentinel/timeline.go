@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/topology"
+	"github.com/vedette-ha/vedette/sentinel/internal/history"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -32,21 +34,9 @@ const (
 	minClockSkew = 2 * time.Second
 )
 
-// setTimeline is the timeline of one replica set.
-type setTimeline struct {
-	changes topology.Timeline
-	sentAt  map[string]time.Time // by sentinel ID: when that peer was sent the current changes
-	onsets  map[string]time.Time // see [topology.History]
-}
-
 func (lp *loop) recordChanges(name string, changes ...topology.Change) {
-	if len(changes) == 0 || lp.m.Agreed().Master(name) == nil {
-		return
-	}
-	t := &lp.serviceOf(name).timeline
-	if merged, changed := t.changes.Merge(changes...); changed {
-		t.changes, t.sentAt = merged, nil
-		lp.timelineChanged = true
+	if len(changes) > 0 && lp.m.Agreed().Master(name) != nil {
+		lp.histories.Record(name, changes...)
 	}
 }
 
@@ -87,12 +77,12 @@ func (lp *loop) recordOwnStart(name string, set *setService) {
 
 // recordCommit adds the changes that a commit has made to the replicated state.
 func (lp *loop) recordCommit(c quorum.Commit) {
-	history := lp.m.Agreed().History
+	records := lp.m.Agreed().History
 	if c.State == nil {
-		history = history[max(0, len(history)-2):] // a commit may end one record and add another
+		records = records[max(0, len(records)-2):] // a commit may end one record and add another
 	}
-	for i := range history {
-		lp.recordHistory(&history[i])
+	for i := range records {
+		lp.recordHistory(&records[i])
 	}
 	var texts []string
 	switch body := c.Command.Body.(type) {
@@ -134,7 +124,7 @@ func (lp *loop) recordHistory(r *failover.Record) {
 	default:
 		return
 	}
-	if set := lp.services[r.Name]; set == nil || !set.timeline.changes.Has(c.ID) {
+	if !lp.histories.Has(r.Name, c.ID) {
 		lp.recordChanges(r.Name, c)
 	}
 }
@@ -144,21 +134,16 @@ func (lp *loop) shareTimelines(now time.Time) {
 	budget := maxTimelinesPerRound
 	for i := range lp.m.Agreed().Masters {
 		name := lp.m.Agreed().Masters[i].Name
-		set := lp.serviceOf(name)
-		lp.recordOwnStart(name, set)
+		lp.recordOwnStart(name, lp.serviceOf(name))
+		set := lp.histories.Of(name)
 		var text []byte
 		for id, n := range lp.sentinels {
-			t := &set.timeline
-			if budget == 0 || len(t.changes) == 0 || !n.responsive || lp.peers[id].Foreign || t.sentAt[id].After(n.service.linkedAt) {
+			if budget == 0 || !n.responsive || lp.peers[id].Foreign || !set.TakeUnsent(id, n.service.LinkedAt(), now) {
 				continue
 			}
 			if text == nil {
-				text, _ = json.Marshal(t.changes) // Merge has checked the times
+				text, _ = json.Marshal(set.Timeline()) // Merge has checked the times
 			}
-			if t.sentAt == nil {
-				t.sentAt = map[string]time.Time{}
-			}
-			t.sentAt[id] = now
 			n.command.Send(nil, []any{"SENTINEL", "RAFT", "TIMELINE", lp.s.id, name, text}) // older versions reply with an error
 		}
 		if text != nil {
@@ -188,9 +173,9 @@ type peerTimeline struct {
 
 // historyFacts returns the recent changes of a replica set, and when its findings began.
 func (lp *loop) historyFacts(f *topology.Set) topology.History {
-	t := &lp.serviceOf(f.Name).timeline
-	changes := t.changes.Recent(f.At.Add(-changesInFactsFor))
-	return topology.History{Changes: changes[:min(len(changes), maxChangesInFacts)], Onsets: t.onsets}
+	t := lp.histories.Of(f.Name)
+	changes := t.Timeline().Recent(f.At.Add(-changesInFactsFor))
+	return topology.History{Changes: changes[:min(len(changes), maxChangesInFacts)], Onsets: t.Onsets}
 }
 
 // noteOnsets diagnoses the replica sets, so that a finding cites no change that came after it.
@@ -210,6 +195,28 @@ func (lp *loop) noteOnsets(w ownFacts) {
 				onsets[finding.Key()] = cmp.Or(f.Onsets[finding.Key()], f.At)
 			}
 		}
-		lp.serviceOf(name).timeline.onsets = onsets
+		lp.histories.Of(name).Onsets = onsets
 	}
+}
+
+// openHistory loads the saved charts and timelines into store. It returns nil with in-memory storage.
+func (s *Sentinel) openHistory(store *history.Store) *history.File {
+	if s.opts.Disk != nil {
+		return nil
+	}
+	path := filepath.Join(s.opts.Config.Dir, fmt.Sprintf("vedette-history-%d.json", s.opts.Config.StorePort()))
+	file := history.NewFile(path, s.files)
+	if err := file.Load(store); err != nil {
+		s.log.Info().Err(err).Str("file", path).Msg("cannot read the saved charts and changes: ignoring them")
+	}
+	return file
+}
+
+// snapshotHistory calls [history.Store.Snapshot] on the event loop. It returns nil during shutdown.
+func (s *Sentinel) snapshotHistory(ctx context.Context, always bool) []history.SavedSet {
+	var sets []history.SavedSet
+	if s.do(ctx, func(lp *loop) { sets = lp.histories.Snapshot(lp.m.Names(), always) }) != nil {
+		return nil
+	}
+	return sets
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/topology"
+	"github.com/vedette-ha/vedette/sentinel/internal/history"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -53,17 +54,14 @@ func TestHistoryFileIsLoaded(t *testing.T) {
 	withEnv(t, func(w *testEnv) {
 		time.Sleep(time.Minute)
 		running := w.sentinels[0].s
-		var sets []savedSet
-		if err := running.do(w.t.Context(), func(lp *loop) { sets = lp.snapshotHistory() }); err != nil {
-			t.Fatal(err)
-		}
+		sets := running.snapshotHistory(w.t.Context(), true)
 		s := &Sentinel{opts: Options{Config: Config{Dir: t.TempDir()}}, files: running.files}
-		before, after := &loop{s: s, services: map[string]*setService{}}, &loop{s: s, services: map[string]*setService{}}
-		before.openHistory().save(sets)
-		after.openHistory()
-		set := after.serviceOf("m")
-		if chart := set.history.Chart(time.Now(), time.Hour); len(chart.Series[overview.Latency.String()]) < 4 || len(set.timeline.changes) == 0 || !reflect.DeepEqual(set.timeline.changes, sets[0].Timeline) {
-			t.Errorf("loaded %v and %v", chart, set.timeline.changes)
+		var before, after history.Store
+		s.openHistory(&before).Save(sets)
+		s.openHistory(&after)
+		set := after.Of("m")
+		if chart := set.Charts.Chart(time.Now(), time.Hour); len(chart.Series[overview.Latency.String()]) < 4 || len(set.Timeline()) == 0 || !reflect.DeepEqual(set.Timeline(), sets[0].Timeline) {
+			t.Errorf("loaded %v and %v", chart, set.Timeline())
 		}
 	})
 }

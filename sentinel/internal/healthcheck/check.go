@@ -1,4 +1,10 @@
-package sentinel
+// Package healthcheck measures servers from the client's side. It times PING on the established link, and runs
+// connection checks.
+//
+// A [Check] does what a new client does: it resolves the server's name, connects, performs the TLS handshake and
+// authenticates. INFO then shows which process replied. An established link notices a fault in none of these steps.
+// A [Schedule] decides when checks run, and a [Node] judges their results. Package failover decides what follows.
+package healthcheck
 
 import (
 	"context"
@@ -19,22 +25,26 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
-// A connection check does what a new client does: it resolves the server's name, connects, performs the
-// TLS handshake and authenticates. INFO then shows which process replied. An established link notices a
-// fault in none of these steps. This file does the I/O; service.go schedules checks and judges them.
-
-// checkTimeout bounds the DNS lookup, and separately the rest of a check. It allows for one SYN
+// Timeout bounds the DNS lookup, and separately the rest of a check. It allows for one SYN
 // retransmission, and for a server that delays AUTH by a second after failed logins.
-const checkTimeout = 2 * time.Second
+const Timeout = 2 * time.Second
 
-// connectionCheck is one check, with its inputs and results.
-type connectionCheck struct {
-	node        *nodeLinks
-	number      int    // counts the node's checks
-	infoCommand string // after rename-command
+// Target describes how to connect to one server.
+type Target struct {
+	Addr        string // host:port
+	InfoCommand string // after rename-command
+	// Login returns the current AUTH commands, and the command that names the connection.
+	Login  func() (auth []link.Opening, setName []any)
+	Dial   client.DialFunc
+	Lookup func(ctx context.Context, host string) ([]string, error)
+	LastIP func(host string) string // the address that the established links use
+}
 
-	began       time.Time
-	took        time.Duration
+// Check is one check, with its results.
+type Check struct {
+	number      int // counts the node's checks
+	Began       time.Time
+	Took        time.Duration
 	stage       string // the current stage, which is the failed one if err is set
 	stageBegan  time.Time
 	slowest     string
@@ -46,52 +56,52 @@ type connectionCheck struct {
 	replied    bool   // the server sent at least one reply
 	authFailed bool   // an AUTH command failed, possibly without harm
 	lockedOut  string // the error, if the connection is left unauthenticated
-	info       info.Server
+	Info       info.Server
 	err        error
 }
 
 // enter ends the current stage and begins the next.
-func (c *connectionCheck) enter(stage string) {
+func (c *Check) enter(stage string) {
 	now := time.Now()
 	if took := now.Sub(c.stageBegan); took >= c.slowestTook {
 		c.slowest, c.slowestTook = c.stage, took
 	}
-	c.stage, c.stageBegan, c.took = stage, now, now.Sub(c.began)
+	c.stage, c.stageBegan, c.Took = stage, now, now.Sub(c.Began)
 }
 
-// checkConnection performs c and stores the results in it.
-func (s *Sentinel) checkConnection(ctx context.Context, c *connectionCheck) {
-	c.stage, c.stageBegan = topology.StageResolve, c.began
+// Run performs c and stores the results in it.
+func (t *Target) Run(ctx context.Context, c *Check) {
+	c.stage, c.stageBegan = topology.StageResolve, c.Began
 	defer func() { c.enter(c.stage) }()
-	host, port, _ := net.SplitHostPort(c.node.command.Address())
-	ips, err := s.lookupUncached(ctx, host)
+	host, port, _ := net.SplitHostPort(t.Addr)
+	ips, err := t.lookupUncached(ctx, host)
 	if c.err = err; err != nil {
 		return
 	}
 	if net.ParseIP(host) == nil {
-		c.name, c.moved = host, !slices.Contains(ips, s.resolver.Last(host))
+		c.name, c.moved = host, !slices.Contains(ips, t.LastIP(host))
 	}
 	c.enter(topology.StageConnect)
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	conn, err := s.dialAny(ctx, c, ips, port)
+	conn, err := t.dialAny(ctx, c, ips, port)
 	if c.err = err; err != nil {
 		return
 	}
 	defer conn.Close()
 	c.enter(topology.StageReply)
-	c.err = s.identifyServer(ctx, c, conn)
+	c.err = t.identifyServer(ctx, c, conn)
 }
 
 // lookupUncached bypasses the links' DNS cache. That cache hides failures, and a wrong address in it
 // would be announced to clients.
-func (s *Sentinel) lookupUncached(ctx context.Context, host string) ([]string, error) {
+func (t *Target) lookupUncached(ctx context.Context, host string) ([]string, error) {
 	if net.ParseIP(host) != nil {
 		return []string{host}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	ips, err := s.resolver.Lookup(ctx, host)
+	ips, err := t.Lookup(ctx, host)
 	if err == nil && len(ips) == 0 {
 		err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
@@ -100,19 +110,19 @@ func (s *Sentinel) lookupUncached(ctx context.Context, host string) ([]string, e
 
 // dialAny tries each address in turn, as clients do. Successive checks start with different addresses,
 // so that all of them are verified.
-func (s *Sentinel) dialAny(ctx context.Context, c *connectionCheck, ips []string, port string) (conn *client.Conn, err error) {
+func (t *Target) dialAny(ctx context.Context, c *Check, ips []string, port string) (conn *client.Conn, err error) {
 	deadline, _ := ctx.Deadline()
 	for i := range ips {
 		c.ip = ips[(c.number+i)%len(ips)]
 		dialCtx, cancel := context.WithTimeout(ctx, time.Until(deadline)/time.Duration(len(ips)-i))
 		var dialErr error
 		conn, dialErr = client.Dial(dialCtx, "tcp", net.JoinHostPort(c.ip, port), client.Options{
-			Dial: s.opts.Dial, Limits: link.ReaderLimits(), BufferBytes: link.BufferBytes, Hurry: true,
+			Dial: t.Dial, Limits: link.ReaderLimits(), BufferBytes: link.BufferBytes, Hurry: true,
 		})
 		if cancel(); dialErr == nil {
 			return conn, nil
 		}
-		if err == nil || isLocalFault(err) { // such as an IPv6 address on a host without IPv6
+		if err == nil || IsLocalFault(err) { // such as an IPv6 address on a host without IPv6
 			err = dialErr
 		}
 	}
@@ -121,12 +131,11 @@ func (s *Sentinel) dialAny(ctx context.Context, c *connectionCheck, ips []string
 
 // identifyServer authenticates and reads INFO, in one round trip. Redis before 7 accepts only one
 // section per INFO.
-func (s *Sentinel) identifyServer(ctx context.Context, c *connectionCheck, conn *client.Conn) error {
-	g := c.node.settings.get().Greeting
-	commands := c.node.settings.authCommands(s.credentialsFor(c.node.command.Node, g), g.Auth)
+func (t *Target) identifyServer(ctx context.Context, c *Check, conn *client.Conn) error {
+	commands, setName := t.Login()
 	auths := len(commands)
-	commands = append(commands, link.Opening{Args: []any{g.Client, "SETNAME", s.clientName("check")}},
-		link.Opening{Args: []any{c.infoCommand, "server"}}, link.Opening{Args: []any{c.infoCommand, "replication"}})
+	commands = append(commands, link.Opening{Args: setName},
+		link.Opening{Args: []any{t.InfoCommand, "server"}}, link.Opening{Args: []any{t.InfoCommand, "replication"}})
 	for _, command := range commands {
 		if err := conn.Send(command.Args...); err != nil {
 			return err
@@ -156,7 +165,7 @@ func (s *Sentinel) identifyServer(ctx context.Context, c *connectionCheck, conn 
 			}
 		}
 	}
-	c.info = info.ParseServer(text, time.Time{})
+	c.Info = info.ParseServer(text, time.Time{})
 	return nil
 }
 
@@ -167,8 +176,8 @@ func isRejection(err *resp.Error) bool {
 		tlsconfig.MismatchFromReply([]byte("-"+err.Error()+"\r\n")) != nil
 }
 
-// isLocalFault reports whether this process or its host lacks the means to connect.
-func isLocalFault(err error) bool {
+// IsLocalFault reports whether this process or its host lacks the means to connect.
+func IsLocalFault(err error) bool {
 	return isAny(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT, syscall.ENETUNREACH)
 }
 
@@ -178,24 +187,51 @@ func isAny(err error, targets ...error) bool {
 
 // unanswered reports whether the server's address refused or ignored the connection. A connection that
 // is closed without a reply does not count, because that is also how maxclients can appear.
-func (c *connectionCheck) unanswered() bool {
+func (c *Check) unanswered() bool {
 	return c.stage != topology.StageResolve && !c.moved && !c.replied &&
 		isAny(c.err, syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ETIMEDOUT, context.DeadlineExceeded, os.ErrDeadlineExceeded)
 }
 
 // result returns the outcome for diagnosis. runID identifies the process on the established link.
-func (c *connectionCheck) result(runID string) diagnosis.Check {
-	r := diagnosis.Check{Took: c.took, Slowest: c.slowest}
+func (c *Check) result(runID string) diagnosis.Check {
+	r := diagnosis.Check{Took: c.Took, Slowest: c.slowest}
 	switch {
-	case isLocalFault(c.err):
+	case IsLocalFault(c.err):
 		r.Failure = &topology.CheckFailure{Stage: topology.StageLocal, Text: client.Reason(c.err)}
 	case c.err != nil:
 		r.Failure = &topology.CheckFailure{Stage: c.stage, Text: client.Reason(c.err), Certificate: tlsconfig.DescribeCertError(c.err) != ""}
 		if c.moved {
 			r.Failure.OtherIP = c.ip
 		}
-	case runID != "" && c.info.RunID != "" && c.info.RunID != runID:
-		r.Reached = &topology.Responder{Name: c.name, IP: c.ip, RunID: strings.Clone(c.info.RunID), Role: c.info.RoleName()}
+	case runID != "" && c.Info.RunID != "" && c.Info.RunID != runID:
+		r.Reached = &topology.Responder{Name: c.name, IP: c.ip, RunID: strings.Clone(c.Info.RunID), Role: c.Info.RoleName()}
 	}
 	return r
+}
+
+// MovedName returns the server's host name if the check reached it at an address that the links do not use, or "".
+func (c *Check) MovedName() string {
+	if c.moved && c.Info.RunID != "" {
+		return c.name
+	}
+	return ""
+}
+
+// CheckPort connects and disconnects without sending anything, which counts as neither a handshake nor a login.
+func CheckPort(ctx context.Context, dial client.DialFunc, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	conn, err := dial(ctx, "tcp", addr)
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}
+
+// DescribeLocalFault explains an error for which IsLocalFault is true.
+func DescribeLocalFault(err error) string {
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return "its host has no free local port"
+	}
+	return client.Reason(err)
 }
