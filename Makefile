@@ -27,6 +27,9 @@ NIGHTLY_RACE = /(server/(search|search/vector|indexes|wasm|keyspace)|proxy/inter
 CONCURRENT = $(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTestImports}}' $$($(RACE_PACKAGES)) \
   | grep -E '[[ ](context|net|sync|sync/atomic|testing/synctest)[] ]|/(servertest|vedettetest)[] ]|^[^ ]*/keyspace/(dict|hash|list|zset) ' | cut -d' ' -f1
 
+# What the programs in scripts/ share with this file. They split each value into words.
+SCRIPT_ENV = GO='$(GO)' MAKE='$(MAKE)' ONE_BUILD='$(ONE_BUILD)' RACE='$(RACE)' E2E='$(E2E)'
+
 .PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel animation profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
@@ -64,20 +67,8 @@ test-e2e:
 test-sim:
 	$(ONE_BUILD) -timeout 15m ./integration/sim
 
-# Every stage runs even if an earlier one fails.
 test-long: build ## run the slow tests: test-integration, race detector, more seeds, crashes, upgrades, fault injection, a sample of chaos
-	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
-	try 'integration' $(MAKE) --no-print-directory test-integration; \
-	try 'race detector' $(RACE) $$($(CONCURRENT) | grep -vE '$(NIGHTLY_RACE)'); \
-	try 'failpoints' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover/... ./sentinel ./server/cluster ./server/keyspace; \
-	try 'versitygw' $(MAKE) --no-print-directory bin/versitygw; \
-	try 'object stores' env $(ONE_BUILD) ./backup/internal/objects -run '^TestLong' -args -long; \
-	try 'long integration' env $(ONE_BUILD) -timeout 30m $(E2E) -run '^Test(Long|Random|KilledAtAnyInstant)' \
-	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
-	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
-	  -args -long -from 31 -seeds 100 -noloss-seeds 100 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40; \
-	try 'chaos' $(MAKE) --no-print-directory chaos BINARY=vedette MODE=default,no-loss,cluster,supervised,proxy RESTORES=4 CHAOSFLAGS='-sample -parallel 2'; \
-	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
+	@$(SCRIPT_ENV) scripts/test-long.sh $$($(CONCURRENT) | grep -vE '$(NIGHTLY_RACE)')
 
 # The S3 server for the long tests has its own module, to keep its dependencies out of go.mod. It is
 # compiled without optimization, except for the packages that share the tests' build cache.
@@ -108,10 +99,7 @@ test-kubernetes: $(if $(BINARY),,build) bin/kube bin/kubernetes.test ## test the
 RUNS     ?= 100
 PACKAGES ?= ./...
 test-again: ## find flaky tests: run the suite RUNS=100 times under load and count failures (overnight)
-	@mkdir -p bin/again; rm -f bin/again/*.log; \
-	seq $(RUNS) | xargs -P 2 -I % sh -c 'env $(ONE_BUILD) -p 3 -timeout 30m $(PAUSED) $(PACKAGES) >bin/again/%.log 2>&1 && rm bin/again/%.log; echo "run % of $(RUNS)"'; \
-	grep -shE '^(--- FAIL|FAIL.*/|panic)' bin/again/*.log | cut -d' ' -f1-3 | cut -f1-2 | sort | uniq -c; \
-	test -z "$$(find bin/again -name '*.log')" || { echo 'logs of the failed runs are in bin/again'; exit 1; }
+	@scripts/test-again.sh $(RUNS) env $(ONE_BUILD) -p 3 -timeout 30m $(PAUSED) $(PACKAGES)
 
 test-paused: ## like test-again, but injects random goroutine delays to expose more races
 	@rm -rf bin/pauses; $(GO) run ./integration/pauses bin/pauses $$($(GO) list -f '{{.Dir}}' ./...)
@@ -131,29 +119,7 @@ chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAU
 SEEDS ?= 10000
 FROM  ?= 1
 nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make chaos in all modes
-	$(GO) test -c -o bin/sim.test ./integration/sim
-	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds|ProxySeeds|DesiredSeeds|OtherZoneSeeds)$$' -test.timeout 24h -operate-seeds $(SEEDS) -proxy-seeds $(SEEDS) -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
-	$(GO) test -tags failpoints -run Failpoints ./integration/sim ./server
-	$(RACE) $$($(RACE_PACKAGES))
-	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows $(E2E)
-	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows $(E2E) ./server
-	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration/e2e/cluster -args -long -kills 200
-	$(ONE_BUILD) -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $(E2E) -args -long -backup.rounds 20 -random.seed 0
-	$(ONE_BUILD) -timeout 1h -run TestRandomHistories ./backup/internal/job -args -backup.histories 2000
-	$(ONE_BUILD) -timeout 1h -run 'TestLong(Procedures|RestartSupervised|Witness)' $(E2E) -args -long -all-procedures
-	$(ONE_BUILD) -timeout 1h ./integration/e2e/migrate -args -long -all-procedures
-	$(ONE_BUILD) -timeout 30m -run TestGrayFailures ./integration/e2e/monitoring -args -gray
-	$(GO) test -timeout 24h ./proxy/internal/session -run RandomPrograms -args -programs $(SEEDS)
-	$(ONE_BUILD) -timeout 1h -run '^TestProxy' $(E2E) -args -proxy.all -random.commands 100000
-	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
-	$(GO) test -p 1 -timeout 1h -run LargeModel ./failover/internal/model/... ./proxy/internal/model -args -large
-	$(GO) test -timeout 24h ./sentinel/internal/membership -run Model -args -more-faults 1
-	rm -rf bin/old && mkdir bin/old && git archive e3a198b | tar -x -C bin/old && cd bin/old && $(GO) build -buildvcs=false -o ../vedette-old .
-	rm -rf bin/old && mkdir bin/old && git archive f198edf | tar -x -C bin/old && cd bin/old && $(GO) build -buildvcs=false -o ../vedette-no-tunnels .
-	rm -rf bin/old
-	$(MAKE) --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
-	$(MAKE) --no-print-directory chaos FAULTS=2000 MODE=cluster,supervised
-	$(MAKE) --no-print-directory chaos FAULTS=1600 MODE=proxy OLD=bin/vedette-no-tunnels
+	@$(SCRIPT_ENV) SEEDS=$(SEEDS) FROM=$(FROM) scripts/nightly.sh $$($(RACE_PACKAGES))
 
 # Disable cgo so that these checks share the tests' build cache.
 check: export CGO_ENABLED = 0
@@ -169,11 +135,7 @@ api: ## accept additions to the public Go API: rewrites api/added.txt
 
 VULNDB ?= https://vuln.go.dev
 vulncheck: ## check for known vulnerabilities with govulncheck, if VULNDB=URL is reachable
-	@found=$$($(GO) tool govulncheck -db $(VULNDB) . 2>&1); case $$? in \
-	  0) ;; \
-	  1) echo "vulnerability check skipped: $$found" ;; \
-	  *) echo "$$found"; exit 1 ;; \
-	esac
+	@GO='$(GO)' scripts/vulncheck.sh $(VULNDB)
 
 contents: ## list the Go modules in the binary
 	@$(GO) list -deps -f '{{with .Module}}{{.Path}} {{.Version}}{{end}}' . | sort -u
@@ -196,11 +158,7 @@ profile: ## regenerate default.pgo for profile-guided optimization
 
 FUZZTIME ?= 30s
 fuzz: ## fuzz every target for FUZZTIME each
-	@for pkg in $$($(GO) list ./...); do \
-	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
-	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$pkg || exit 1; \
-	  done; \
-	done
+	@GO='$(GO)' scripts/fuzz.sh $(FUZZTIME)
 
 image: ## build the container image vedette:latest
 	deploy/image.sh

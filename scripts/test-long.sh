@@ -1,0 +1,26 @@
+#!/bin/sh
+# make test-long. Every stage runs even if an earlier one fails.
+# Arguments: the packages for the race detector. Environment: SCRIPT_ENV in the Makefile.
+set -u
+
+failed=
+# try NAME COMMAND... runs one stage.
+try() {
+	name=$1
+	shift
+	echo "$name:"
+	"$@" || failed="$failed, $name"
+}
+
+try 'integration' $MAKE --no-print-directory test-integration
+try 'race detector' env $RACE "$@"
+try 'failpoints' env $ONE_BUILD -tags failpoints -run Failpoints ./replication ./failover/... ./sentinel ./server/cluster ./server/keyspace
+try 'versitygw' $MAKE --no-print-directory bin/versitygw
+try 'object stores' env $ONE_BUILD ./backup/internal/objects -run '^TestLong' -args -long
+try 'long integration' env $ONE_BUILD -timeout 30m $E2E -run '^Test(Long|Random|KilledAtAnyInstant)' \
+  -args -long -binary "$PWD"/vedette -random.commands 100000 -crashes 50
+try 'simulator' env $ONE_BUILD -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$' \
+  -args -long -from 31 -seeds 100 -noloss-seeds 100 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40
+try 'chaos' $MAKE --no-print-directory chaos BINARY=vedette MODE=default,no-loss,cluster,supervised,proxy RESTORES=4 CHAOSFLAGS='-sample -parallel 2'
+
+test -z "$failed" || { echo "failed: ${failed#, }"; exit 1; }
