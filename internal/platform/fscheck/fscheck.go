@@ -71,9 +71,12 @@ func SocketPath(path string) error {
 	return nil
 }
 
+// Open opens a file for reading. Unlike [os.Open], it does not wait for the writer of a named pipe.
+func Open(path string) (*os.File, error) { return os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) }
+
 // ReadStart returns the first bytes of a file.
 func ReadStart(path string, limit int64) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	f, err := Open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -9,9 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/persist/inspect"
 )
@@ -92,7 +91,7 @@ func isAt(file fs.FileInfo, path string) bool {
 }
 
 func scanFile(ctx context.Context, path string) *corruption {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	f, err := fscheck.Open(path)
 	if err != nil {
 		return nil
 	}
