@@ -7,9 +7,12 @@ import (
 
 	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 )
 
-// This file determines which servers have, or may have, newer data than a candidate for master.
+// This file determines which servers have, or may have, newer data than a candidate for master, and how
+// long the candidate waits for them. Throughout, n is the candidate. The evidence is the offsets that servers
+// report or the Raft log records, except in no-loss mode; see rivals_noloss.go.
 
 // Rival is a server that has, or may have, newer data than a candidate for master.
 type Rival struct {
@@ -18,34 +21,33 @@ type Rival struct {
 	Until  time.Time // how long the candidate waits; zero means indefinitely
 }
 
-// absentGrace is how long a restarted candidate for master waits for an unreachable server that is not
-// known to have newer data. That server may still have some, because the Raft log lacks the last second
-// of offsets. After a full shutdown, servers return one by one.
-const absentGrace = 10 * time.Second
-
-// AwaitedRivals returns the servers with possibly newer data that n must still wait for. While
-// failovers are paused for maintenance, the master waits indefinitely for those known to be newer.
-func (j *Judge) AwaitedRivals(n *monitor.Server) []Rival {
-	canCatchUp := !j.Master.SDown.Down && !j.Unconfirmed() && !j.InSyncMember(n)
-	if canCatchUp || j.Supersedes(n) {
+// AwaitedRivals returns the rivals that n must still wait for. While failovers are paused for
+// maintenance, the master waits indefinitely for those known to be newer.
+func (j *Judge) AwaitedRivals(n *monitor.Server) (awaited []Rival) {
+	if j.canCatchUp(n) || j.Supersedes(n) {
 		return nil
 	}
-	if n != j.Master && j.presumedServing() && !j.Agreed.NoLossEnforced() {
-		return nil
-	}
-	var awaited []Rival
 	for _, r := range j.Rivals(n) {
-		switch {
-		case r.Until.IsZero(), r.Known && j.Paused && n == j.Master:
+		if r.Known && j.Paused && n == j.Master {
 			r.Until = time.Time{}
-		case j.Now().Before(r.Until):
-			j.recheck(r.Until)
-		default:
-			continue
 		}
-		awaited = append(awaited, r)
+		switch {
+		case r.Until.IsZero():
+			awaited = append(awaited, r)
+		case j.Now().Before(r.Until):
+			awaited = append(awaited, r)
+			j.recheck(r.Until)
+		}
 	}
 	return awaited
+}
+
+// canCatchUp reports whether a serving master can still send n what it lacks, so that rivals are irrelevant.
+func (j *Judge) canCatchUp(n *monitor.Server) bool {
+	if !j.Master.SDown.Down && !j.Unconfirmed() {
+		return !j.InSyncMember(n) // a member is verified even then
+	}
+	return n != j.Master && j.presumedServing() && !j.Agreed.NoLossEnforced()
 }
 
 // NewerDataMayExist reports whether any server, even one no longer monitored, may have newer data than
@@ -58,18 +60,35 @@ func (j *Judge) NewerDataMayExist(n *monitor.Server) bool {
 	return l != nil && !j.InSyncMember(n) && j.Newer(j.RecordedAt(l.Settled), j.DataOf(n))
 }
 
-// Rivals returns the servers that may have newer data than n, highest recorded offset first.
-func (j *Judge) Rivals(n *monitor.Server) (rivals []Rival) {
+// Rivals returns the servers that may have newer data than n, whether or not the wait for them has ended.
+func (j *Judge) Rivals(n *monitor.Server) []Rival {
 	onlyMembersCount := j.Agreed.NoLossEnforced() && !j.Settings().PreferAvailability
-	if onlyMembersCount || j.InSyncMember(n) {
+	switch l := j.Agreed.Lineage; {
+	case onlyMembersCount, j.InSyncMember(n):
 		return j.inSyncRivals(n)
+	case l != nil && j.Uninterrupted(n) && j.DataOf(n).Contains(l.DatasetAt(l.Settled)):
+		return nil // replication lag does not delay a failover; Best picks the newest
 	}
+	return j.offsetRivals(n)
+}
+
+// offsetRivals compares n with every other server. The highest recorded offset comes first.
+func (j *Judge) offsetRivals(n *monitor.Server) (rivals []Rival) {
 	for _, other := range j.Servers {
-		if other == n || other.Probe || j.IsAlias(other) {
-			continue
-		}
-		if r, ok := j.checkRival(n, other); ok {
-			rivals = append(rivals, r)
+		at, recorded := j.Position(other)
+		switch {
+		case other == n, other.Probe, j.IsAlias(other):
+		case j.HasCurrentInfo(other):
+			if j.reportsNewer(n, other) {
+				rivals = append(rivals, Rival{Server: other, Known: true, Until: j.reportedDeadline(n, other)})
+			}
+		// From here on, other is unreachable or loading, and the Raft log is the only evidence.
+		case !recorded, !j.DataOf(n).Known(): // nothing to compare
+		case j.RestartedCleanly(n): // n has all that the last master wrote
+		case j.Newer(j.RecordedAt(at.Sent), j.DataOf(n)):
+			rivals = append(rivals, Rival{Server: other, Known: true, Until: j.recordedDeadline(n, other)})
+		case j.mayExceedRecord(n, at):
+			rivals = append(rivals, Rival{Server: other, Until: j.graceDeadline(n)})
 		}
 	}
 	slices.SortStableFunc(rivals, func(a, b Rival) int {
@@ -80,135 +99,66 @@ func (j *Judge) Rivals(n *monitor.Server) (rivals []Rival) {
 	return rivals
 }
 
-// checkRival reports whether other may have newer data than n.
-func (j *Judge) checkRival(n, other *monitor.Server) (r Rival, ok bool) {
-	l, data := j.Agreed.Lineage, j.DataOf(n)
-	if l != nil && j.Uninterrupted(n) && data.Contains(l.DatasetAt(l.Settled)) {
-		return r, false // replication lag does not delay a failover; Best picks the newest
+// reportsNewer reports whether the INFO of other shows writes of this replica set that n lacks.
+func (j *Judge) reportsNewer(n, other *monitor.Server) bool {
+	copiedFromCandidate := n == j.Master && j.SyncedFromMaster(other) // its INFO is merely more recent
+	return j.Newer(j.DataOf(other), j.DataOf(n)) && !copiedFromCandidate && j.Identify(other) != monitor.Foreign
+}
+
+// mayExceedRecord reports whether a server may have newer data than n although its recorded position is not
+// ahead. The possibility is ignored while an up-to-date replica is reachable.
+func (j *Judge) mayExceedRecord(n *monitor.Server, at state.Position) bool {
+	written := j.Agreed.Lineage.Written
+	keptUp := at.Sent >= written                                 // so it may have received writes after the last record
+	writesMissing := j.Newer(j.RecordedAt(written), j.DataOf(n)) // their holder may return at any address
+	return (keptUp || writesMissing) && !slices.ContainsFunc(j.Servers, j.IsUpToDateReplica)
+}
+
+// Deadlines, one for each kind of evidence. The zero time means none.
+
+// reportedDeadline ends the wait for a server that reports newer data.
+func (j *Judge) reportedDeadline(n, other *monitor.Server) time.Time {
+	if n == j.Master && j.AllowedByConfig(other) {
+		return time.Time{} // other can be promoted instead
 	}
-	since, timeout := n.FirstSeenAt, j.Settings().FailoverTimeout
-	if j.Master.SDown.Down {
-		since = clock.Later(since, j.Master.SDown.Since)
-	}
-	r = Rival{Server: other, Known: true}
-	if j.HasCurrentInfo(other) {
-		// Limit the wait, unless n is the master and the server with newer data can be promoted
-		// instead.
-		if n != j.Master || !j.AllowedByConfig(other) {
-			r.Until = clock.Later(since, other.FirstSeenAt).Add(timeout)
-		}
-		return r, j.Newer(j.DataOf(other), data) && !(n == j.Master && j.SyncedFromMaster(other)) && j.Identify(other) != monitor.Foreign
-	}
-	grace := min(absentGrace, timeout)
-	if j.Agreed.NoLossEnforced() && j.Settings().PreferAvailability {
-		// The operator has chosen to lose writes rather than wait for an unreachable server.
-		since, timeout = clock.Later(n.FirstSeenAt, other.AwaitingSince), j.Settings().DownAfter
-		grace = min(grace, timeout)
-	}
-	at, known := j.Position(other)
+	return clock.Later(j.candidateSince(n), other.FirstSeenAt).Add(j.Settings().FailoverTimeout)
+}
+
+// recordedDeadline ends the wait for a server that has newer data according to the Raft log.
+func (j *Judge) recordedDeadline(n, other *monitor.Server) time.Time {
 	switch {
-	case !known || !data.Known() || j.RestartedCleanly(n):
-		return r, false
-	case j.Newer(j.RecordedAt(at.Sent), data):
-		if !other.HasLiveInfo() || !other.Info.Loading || !j.RepliedRecently(other) { // no timeout for a server that is loading
-			r.Until = since.Add(timeout)
-		}
-		return r, true
+	case other.HasLiveInfo() && other.Info.Loading && j.RepliedRecently(other):
+		return time.Time{} // it reports its data once that is loaded
+	case j.prefersLossToWaiting():
+		return clock.Later(n.FirstSeenAt, other.AwaitingSince).Add(j.Settings().DownAfter)
 	}
-	r.Known, r.Until = false, n.FirstSeenAt.Add(grace)
-	// If n lacks writes that the Raft log records, the server that has them may return at any address.
-	missing := j.Newer(j.RecordedAt(l.Written), data)
-	mayHaveMore := missing || at.Sent >= l.Written
-	return r, mayHaveMore && !slices.ContainsFunc(j.Servers, j.IsUpToDateReplica)
+	return j.candidateSince(n).Add(j.Settings().FailoverTimeout)
 }
 
-// In no-loss mode, the in-sync set lists each server by copy ID, which identifies its copy of the
-// dataset. A server can recover this ID from disk after a graceful stop, or with appendfsync always. A
-// rolled-back directory yields the same ID with fewer writes, so the ID alone proves nothing. Assuming
-// at most min-ack-replicas disks are rolled back, the newest of min-ack-replicas+1 members has every
-// acknowledged write.
+// absentGrace is how long a restarted candidate for master waits for an unreachable server that is not
+// known to have newer data. That server may still have some, because the Raft log lacks the last second
+// of offsets. After a full shutdown, servers return one by one.
+const absentGrace = 10 * time.Second
 
-// Recovered reports whether n loaded its data from disk and has not been master or caught up with one
-// since.
-func (j *Judge) Recovered(n *monitor.Server) bool {
-	restartedMaster := n == j.Master && j.Agreed.Lineage != nil && j.Unconfirmed()
-	return n.Info.NoLoss.Recovered || restartedMaster
+// graceDeadline ends the wait for a server that only may have newer data.
+func (j *Judge) graceDeadline(n *monitor.Server) time.Time {
+	grace := min(absentGrace, j.Settings().FailoverTimeout)
+	if j.prefersLossToWaiting() {
+		grace = min(grace, j.Settings().DownAfter)
+	}
+	return n.FirstSeenAt.Add(grace)
 }
 
-// inSyncRivals returns the servers that may have newer data than n in no-loss mode.
-//
-// A master that is still running may count an acknowledgment that n sent before restarting. Another
-// in-sync member's offset is therefore final only if it is that master or can no longer replicate: it
-// is fenced, or the master of its term has stepped down.
-func (j *Judge) inSyncRivals(n *monitor.Server) []Rival {
-	s := j.Agreed.Safety
-	if !j.Recovered(n) {
-		return nil // its data never depended on a disk
+// candidateSince returns when the process of n was first seen or, if later, when the master went down.
+func (j *Judge) candidateSince(n *monitor.Server) time.Time {
+	if j.Master.SDown.Down {
+		return clock.Later(n.FirstSeenAt, j.Master.SDown.Since)
 	}
-	if j.RestartedCleanly(n) && s.Leader.ID == n.Info.NoLoss.Copy {
-		return nil // it is the master of this term, with all that it saved
-	}
-	leader := j.ServerOf(s.Leader)
-	deposed := leader != nil && j.HasCurrentInfo(leader) && !leader.Info.NoLoss.Leads
-	since := clock.Later(n.FirstSeenAt, j.SafetyAt)
-	if deposed {
-		since = clock.Later(since, leader.FirstSeenAt)
-	}
-	var newer, unverified []Rival
-	compared, verified := 1, false
-	for _, c := range s.Set {
-		other := j.ServerOf(c)
-		if other == n || other == nil {
-			continue
-		}
-		noLoss, ahead := &other.Info.NoLoss, j.Newer(j.DataOf(other), j.DataOf(n))
-		lostItsMaster := deposed && noLoss.Term >= s.Term
-		switch {
-		case !j.HasCurrentInfo(other) || other.InfoSentAt.Before(since):
-			unverified = append(unverified, Rival{Server: other})
-		case noLoss.Copy != c.ID:
-			// After a full sync, the other server has a new ID that the in-sync set does not list, but
-			// its newer data still counts.
-			if ahead && (noLoss.Recovered || j.Uninterrupted(other)) {
-				unverified = append(unverified, Rival{Server: other, Known: true})
-			}
-		case ahead:
-			newer = append(newer, Rival{Server: other, Known: true})
-		case noLoss.Fenced, noLoss.Leads, lostItsMaster, j.noActiveMaster(): // its offset is final
-			compared, verified = compared+1, verified || !j.Recovered(other)
-		default:
-			unverified = append(unverified, Rival{Server: other, Known: !j.Recovered(other)}) // a member that did not restart needs no verification
-		}
-	}
-	if verified || compared >= j.Settings().Copies() {
-		return newer
-	}
-	for i := range unverified {
-		if j.Settings().PreferAvailability {
-			unverified[i].Until = n.FirstSeenAt.Add(j.Settings().DownAfter)
-		}
-	}
-	return append(newer, unverified...)
+	return n.FirstSeenAt
 }
 
-// noActiveMaster reports whether every server has confirmed that it is not the active master.
-func (j *Judge) noActiveMaster() bool {
-	return !slices.ContainsFunc(j.Servers, func(n *monitor.Server) bool { return !j.HasCurrentInfo(n) || n.Info.NoLoss.Leads })
-}
-
-// rolledBack reports whether the data that n loaded from disk lacks writes that the Raft log records as
-// acknowledged by every in-sync replica.
-func (j *Judge) rolledBack(n *monitor.Server) bool {
-	l := j.Agreed.Lineage
-	if l == nil || !j.Recovered(n) || n.Info.Loading {
-		return false
-	}
-	acked := l.Settled
-	for _, c := range j.Agreed.Safety.Set {
-		if c.ID != j.Agreed.Safety.Leader.ID {
-			at, _ := l.Replica(j.CanonicalAddr(c.Addr))
-			acked = min(acked, at.Acked)
-		}
-	}
-	return acked > 0 && j.Newer(j.RecordedAt(acked), j.DataOf(n))
+// prefersLossToWaiting reports whether the operator has chosen to lose writes in no-loss mode rather than wait
+// for an unreachable server.
+func (j *Judge) prefersLossToWaiting() bool {
+	return j.Agreed.NoLossEnforced() && j.Settings().PreferAvailability
 }
