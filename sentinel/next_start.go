@@ -3,16 +3,11 @@ package sentinel
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/frontend"
-	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -44,11 +39,11 @@ func CheckStart(config Config) error {
 		return err
 	}
 	c := &p.opts.Config
-	store := filepath.Join(c.Dir, fmt.Sprintf("vedette-sentinel-%d", c.StorePort()))
-	if _, err := os.Stat(store); errors.Is(err, fs.ErrNotExist) && len(c.MissingScripts) > 0 {
+	hasStore, err := raftstore.Probe(c.Dir, c.StorePort())
+	if !hasStore && len(c.MissingScripts) > 0 {
 		return c.MissingScripts[0].Err // only an existing store can excuse it; see checkMissingScripts
 	}
-	return cmp.Or(listenConfig(c).Check(), fscheck.Writable(store, "lock", "raft.db", "snapshots/"))
+	return cmp.Or(listenConfig(c).Check(), err)
 }
 
 // checkNextStart compares the configuration of the next start with that in effect. [CheckStart] does the checks

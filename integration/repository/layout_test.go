@@ -94,7 +94,7 @@ func importRules() []importRule {
 				storage+primitives+"-./server/persist/... ./server/script ./server/internal/fanout ./internal/acl ./internal/frontend"),
 			[]string{"./server/command ./replication", "./server/command ./server/persist", "./server/script ./server/loop"}},
 		{"the data path does not import operator tools",
-			never("./server/... ./replication/... ./proxy/... ./sentinel/quorum/... ./internal/frontend/... ./internal/netpoll", operatorTools),
+			never("./server/... ./replication/... ./proxy/... ./sentinel/quorum/... ./sentinel/internal/raft*/... ./internal/frontend/... ./internal/netpoll", operatorTools),
 			[]string{"./proxy ./internal/admin"}},
 		{"operator tools reach the roles over the network",
 			never("./cli/internal/... -./cli/internal/daemon", "./server/... -./server/config ./sentinel/... ./proxy/..."),

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/internal/platform/durable"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 )
 
 // The keys under which the Raft library keeps its term and vote.
@@ -52,6 +53,7 @@ type Store struct {
 
 // The contents of a store's directory.
 const (
+	lockFile     = "lock"
 	boltFile     = "raft.db"
 	snapshotsDir = "snapshots" // name fixed by the Raft library
 )
@@ -71,7 +73,7 @@ func OpenIntact(dir string, port int) (*Store, error) {
 
 func openStore(dir string, port int, log zerolog.Logger, onCorrupt func(path string, cause error) error) (*Store, error) {
 	// The path is absolute, so that it still names the same place if the working directory is moved.
-	path, err := filepath.Abs(filepath.Join(dir, fmt.Sprintf("vedette-sentinel-%d", port)))
+	path, err := filepath.Abs(storePath(dir, port))
 	if err == nil {
 		err = os.MkdirAll(path, 0o700)
 	}
@@ -163,7 +165,7 @@ func (s *Store) Slow(delay time.Duration) { s.Writes.delay = delay }
 
 // lockDir takes an exclusive flock on the store directory's lock file.
 func lockDir(path string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(path, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock the sentinel's store: %w", err)
 	}
@@ -190,4 +192,16 @@ func volatileStorage(path string) string {
 		return "an in-memory file system"
 	}
 	return ""
+}
+
+func storePath(dir string, port int) string {
+	return filepath.Join(dir, fmt.Sprintf("vedette-sentinel-%d", port))
+}
+
+// Probe reports whether a store exists, and returns an error if its files could not be opened or created. It
+// takes no lock and changes nothing.
+func Probe(dir string, port int) (exists bool, err error) {
+	path := storePath(dir, port)
+	_, err = os.Stat(path)
+	return !errors.Is(err, os.ErrNotExist), fscheck.Writable(path, lockFile, boltFile, snapshotsDir+"/")
 }
