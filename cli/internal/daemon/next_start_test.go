@@ -66,7 +66,8 @@ func startChecked(t *testing.T, r Role, lines string) (p *process, port string, 
 	return p, port, func(edit, want string) {
 		t.Helper()
 		err := cmp.Or(write(edit), check(t.Context()))
-		for try := 0; err == nil && want != "" && try < 30; try++ { // a check that times out passes
+		for try := 0; err == nil && want != "" && try < 300; try++ { // a check that times out passes, and scans run in the background
+			time.Sleep(100 * time.Millisecond)
 			err = check(t.Context())
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
@@ -122,4 +123,13 @@ func TestSentinelChecksItsNextPortsAndScripts(t *testing.T) {
 	expect(monitor, "")
 	expect(monitor+"sentinel proxy-port m "+busyPort(t), "already in use")
 	expect(monitor+"sentinel notification-script m gone", "non existing")
+}
+
+func TestServerScansItsDataFiles(t *testing.T) {
+	_, _, expect := startChecked(t, DataServer, "save ''")
+	// Only the scan reads beyond the header.
+	if err := os.WriteFile("dump.rdb", []byte("REDIS0009garbage, and more garbage"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect("", info.CorruptRDB)
 }
